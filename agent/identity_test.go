@@ -515,6 +515,9 @@ func TestSeedMovesAway(t *testing.T) {
 	withFleet(t, func(_ *testing.T, f fleet) {
 		prod, _ := f.twoClusters(place{})
 		f.leave(3)
+		// The members try a lost seed after whole seconds. Without a name or key, they take it back if that is
+		// between its start and its first join, which connects the clusters.
+		time.Sleep(500 * time.Millisecond)
 		for _, adopt := range []bool{false, true} {
 			prod.adopt = adopt
 			f.run(prod, 3)

@@ -71,7 +71,20 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	a.life.OnStop("gateway", a.gateway.Stop) // before the cluster stops, which sends its last entries
 	a.gateway.Configure(a.cfg.Sites)
 	a.joined, err = a.cluster.JoinSeeds(ctx)
+	if err == nil && a.dns != nil && a.host.Store != nil {
+		a.life.OnStop("DNS sockets", a.storeSockets)
+	}
 	return err
+}
+
+// storeSockets lets DNS queries wait for the next run of the agent.
+func (a *Agent) storeSockets(context.Context) error {
+	for _, f := range a.dns.Release() {
+		if err := a.host.Store(f); err != nil {
+			a.log.Warn("lookups fail until the agent runs again", "err", err)
+		}
+	}
+	return nil
 }
 
 // startSyslog also sends the log to syslog, if that is configured.
@@ -240,7 +253,7 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	if s := a.host.Sockets; s != nil {
 		cfg.Server.PacketConn, cfg.Server.Listener = s.ListenPacket(a.addrs.DNS), s.Listen(a.addrs.DNS)
 	}
-	cfg.Confidence, cfg.Sites = a.View().Confidence, a.sites
+	cfg.Confidence, cfg.Sites, cfg.Inherited = a.View().Confidence, a.sites, a.host.Inherited
 	if coordinates := a.cluster.Coordinates(); coordinates != nil {
 		cfg.RTT = coordinates.Distances
 	}
@@ -251,6 +264,11 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 // does not start. If the default address is in use, it runs without DNS, because several agents may
 // run on one host.
 func (a *Agent) startDNS() error {
+	defer func() {
+		for _, f := range a.host.Inherited {
+			_ = f.Close()
+		}
+	}()
 	if a.addrs.DNS == "" {
 		return nil
 	}

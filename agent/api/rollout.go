@@ -125,6 +125,9 @@ const (
 	RolloutApprove = "approve"
 	// RolloutSkipWatch ends the present watch now. The checks still run once more.
 	RolloutSkipWatch = "skip-watch"
+	// RolloutRetry tests the cause of a pause that protects traffic again, and accepts nothing. It is refused
+	// for other pauses, and by agents up to 0.5.0.
+	RolloutRetry = "retry"
 )
 
 // RolloutControlRequest changes the rollout of a key that has not ended. If its driver is lost, the

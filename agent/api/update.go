@@ -138,6 +138,9 @@ type BalancerQuestion struct {
 
 	// With Count and Rates, the question is for the Rates of Service in place of its Responses.
 	Rates bool
+
+	// Temporary means that the drain ends by itself, after an update or a reboot. A cache then keeps its keys.
+	Temporary bool `codec:",omitempty"`
 }
 
 // BalancerAnswer answers a BalancerQuestion.

@@ -164,7 +164,12 @@ func (d *deploy) run(ctx context.Context) error {
 	if err := d.awaitHosts(ctx); err != nil {
 		return err
 	}
-	if d.previous = d.status.Release; d.Undo {
+	d.previous = d.status.Release
+	if other := d.status.Unfinished(); d.repeats(other) {
+		d.adopt(ctx, *other)
+		return d.finish(ctx)
+	}
+	if d.Undo {
 		return d.undo(ctx)
 	}
 	if d.Options.Restart {
@@ -198,8 +203,7 @@ func (d *deploy) run(ctx context.Context) error {
 		case other.NoDriver: // it may be rolling back, which shows afterwards
 			err = d.takeOver(ctx, other.Rollout)
 		default:
-			d.note("the deploy of %s has not ended; following it", d.id)
-			d.own = &other.Rollout
+			d.adopt(ctx, *other)
 		}
 		if _, refused := errors.AsType[*RemoteError](err); err != nil && (!refused || !d.retry(ctx)) {
 			return err
@@ -351,6 +355,27 @@ func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 		err = fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.id, idOf(other), r.Reason)
 	}
 	return err
+}
+
+// adopt makes the rollout of an earlier call the own one. If that is paused, the cause may have ended.
+func (d *deploy) adopt(ctx context.Context, other api.Deploy) {
+	d.id, d.own = idOf(other), &other.Rollout
+	d.note("the deploy of %s has not ended; following it", d.id)
+	if other.State != api.RolloutPaused || other.NeedsApproval {
+		return
+	}
+	// After a refusal, finish reports the pause.
+	if d.control(ctx, api.RolloutControlRequest{ID: other.ID, Action: api.RolloutRetry}) == nil {
+		d.note("testing the cause of its pause again")
+	}
+}
+
+// repeats reports whether a paused rollout is the undo or the restart that this call asks for.
+func (d *deploy) repeats(other *api.Deploy) bool {
+	if other == nil || other.State != api.RolloutPaused || d.DryRun || d.Options.Force {
+		return false
+	}
+	return d.Options.Restart && other.Options.Restart || d.Undo && other.Undoes != "" && (d.UndoID == "" || d.UndoID == other.Undoes)
 }
 
 // takeOver makes this agent the driver. With the revision, it cannot approve a wave that has just ended.

@@ -142,6 +142,9 @@ func (f *CheckError) Error() string {
 	if f.Status == service.Warning {
 		output = "warning: " + output
 	}
+	if f.Check == service.DefaultCheck(f.Instance, f.Instance).Name {
+		return fmt.Sprintf("the check of %s does not pass: %s", f.Instance, output)
+	}
 	return fmt.Sprintf("check %q of %s does not pass: %s", f.Check, cmp.Or(f.Instance, "the node"), output)
 }
 

@@ -14,6 +14,8 @@ type Detail struct {
 	Checks            []Check                  `json:"checks,omitempty"` // sorted by ID; not those of the node
 	// PortChecked means that one of the checks connects to the port of the instance by TCP.
 	PortChecked bool `json:"port_checked,omitempty"`
+	// Redirected means that one of the checks passes with only a redirect to another host.
+	Redirected bool `json:"redirected,omitempty"`
 }
 
 // TaggedAddress is an address for a certain kind of client, such as "wan".
@@ -77,7 +79,8 @@ func (i Instance) EachCheck(yield func(Check, Result) bool) {
 // Equal reports whether all fields are equal. Both may be nil.
 func (d *Detail) Equal(o *Detail) bool {
 	return d == o || d != nil && o != nil && d.SocketPath == o.SocketPath && d.EnableTagOverride == o.EnableTagOverride &&
-		d.PortChecked == o.PortChecked && slices.Equal(d.Checks, o.Checks) && maps.Equal(d.TaggedAddresses, o.TaggedAddresses)
+		d.PortChecked == o.PortChecked && d.Redirected == o.Redirected &&
+		slices.Equal(d.Checks, o.Checks) && maps.Equal(d.TaggedAddresses, o.TaggedAddresses)
 }
 
 // Equal reports whether all fields are equal. Both may be nil.

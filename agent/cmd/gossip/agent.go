@@ -21,9 +21,11 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster"
 	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/host"
 	"github.com/gossip/gossip/agent/internal/logs"
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/internal/setup"
+	"github.com/gossip/gossip/agent/internal/system/fdstore"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
@@ -116,6 +118,13 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	p := &process{cli: c, src: src, signals: make(chan os.Signal, 8), reloads: make(reloads)}
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
+	if c.getenv("NOTIFY_SOCKET") != "" {
+		sockets, err := fdstore.Take()
+		if err != nil {
+			p.complain("service manager: %w", err)
+		}
+		ctx = host.With(ctx, host.Host{Inherited: sockets, Store: fdstore.Put})
+	}
 
 	src.Invitation = config.Secret(c.getenv(config.InvitationVariable))
 	if text, set := os.LookupEnv(config.InvitationVariable); set && text == "" {
@@ -376,9 +385,9 @@ func (p *process) wait(ctx context.Context) error {
 			return nil
 		case <-p.agent.Done():
 			switch err := p.agent.Err(); {
-			case errors.Is(err, cluster.ErrNameTaken):
+			case errors.Is(err, cluster.ErrNameTaken) && !config.Invited(p.cfg):
 				// The exit code is 0, as in Serf. A service manager would otherwise restart the agent
-				// forever, and each run would disturb the owner of the name.
+				// forever, and each run would disturb the owner of the name. An invited agent waits in its next run.
 				p.complain("Error: %w", err)
 			case err != nil:
 				return fatal("", err)

@@ -32,6 +32,9 @@ func serviceInitCommand() *command {
     sudo gossip service init jobs -worker -run /usr/local/bin/install-jobs -unit jobs
     sudo gossip service init site -port 80 -dir /etc/nginx/conf.d -unit nginx -key-file site.host-key
 
+With -check https://NAME/PATH, the check still asks this instance in plain HTTP. It sends the name and
+the scheme in headers, as the load balancer does.
+
 With a key from 'gossip service keygen', releases can bring files, also the Compose file. To add a
 key to a service that is set up, use only its name and -key-file.
 
@@ -42,7 +45,7 @@ To give the service tags or further checks, define it in a file, and use only -c
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			o, form := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}, formatFlag(fs)
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
-			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health (default: only connect to the port)")
+			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health, or https://NAME/health (default: only connect to the port)")
 			fs.BoolVar(&o.Worker, "worker", false, "set up a service without a port; its check is that its containers or its unit run")
 			var files stringList
 			fs.Var(&files, "compose", "`FILE`: Compose file in which an image has the tag ${RELEASE}; may be repeated")

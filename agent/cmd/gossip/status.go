@@ -163,21 +163,28 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 
 // readUncounted delays the status no longer than the stores do. Without an answer by then, the requests
 // of a service are not known to be counted.
-func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) (names []string) {
+func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) []string {
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
-	for _, s := range services {
+	const atOnce = 8 // connections
+	names, asking, places := make([]string, len(services)), requestGroup{serial: cfg.shared != nil}, make(chan struct{}, atOnce)
+	for i, s := range services {
 		if !s.Balanced {
 			continue
 		}
-		a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
-			return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
+		places <- struct{}{}
+		asking.Go(func() {
+			defer func() { <-places }()
+			a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
+				return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
+			})
+			if a.err != nil || a.value.Uncounted != "" && len(a.value.Instances) == 0 {
+				names[i] = s.Service
+			}
 		})
-		if a.err != nil || a.value.Uncounted != "" && len(a.value.Instances) == 0 {
-			names = append(names, s.Service)
-		}
 	}
-	return names
+	asking.Wait()
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {

@@ -167,7 +167,7 @@ func TestStatusClaimsNothingAgainstWhatIsSeen(t *testing.T) {
 		}},
 		{"Deployed  none", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutPromoted, Version: 1})},
 		{"Deployed  none", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutRolledBack, StableVersion: 1})},
-		{"(no value)  later deploy: rolled-back", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutRolledBack})},
+		{"(no release)  first deploy: rolled-back", api.LevelOK, deleted(api.Rollout{Key: key, State: api.RolloutRolledBack})},
 	} {
 		f := healthyFacts()
 		f.nodes.value.Members[0].Tags = map[string]string{"svc:web": "80"}

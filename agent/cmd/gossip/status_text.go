@@ -144,6 +144,9 @@ func (s *screen) cluster(c clusterStatus) string {
 }
 
 func valueText(d deployedValue) string {
+	if d.Size == nil && phrase.Service(d.Key) != "" {
+		return "(no release)"
+	}
 	if d.Size == nil {
 		return "(no value)"
 	}
@@ -182,7 +185,9 @@ func deployedText(d deployedValue, now time.Time) string {
 	}
 	if d.Later != nil {
 		later, result := "later rollout: ", string(d.Later.State)
-		if phrase.Service(d.Key) != "" {
+		if phrase.Service(d.Key) != "" && d.Size == nil {
+			later = "first deploy: "
+		} else if phrase.Service(d.Key) != "" {
 			later = "later deploy: "
 		}
 		if len(d.ReturnFailed) > 0 {

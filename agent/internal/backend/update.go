@@ -78,6 +78,7 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	case api.UpdateResume:
 		return b.cfg.Updates.Resume(limited, r)
 	case update.ActionPreStop:
+		b.cfg.Balancers.PreStop()
 		var rollouts sync.WaitGroup
 		defer rollouts.Wait()
 		rollouts.Go(func() { b.cfg.Rollouts.PreStop(limited) })

@@ -125,6 +125,8 @@ type Cluster struct {
 	search ready.Search
 	plan   contact.Plan
 	last   savedMembers // see saved
+
+	predecessor predecessor // guarded by mu
 }
 
 // New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.

@@ -135,7 +135,11 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 	if len(retry) > 0 {
 		c.replan(func(p *contact.Plan) { p.Retry(retry) })
 	}
-	c.after(seedPatience, c.seeds.warnIfSilent)
+	c.after(seedPatience, func() {
+		if !c.awaitsName() {
+			c.seeds.warnIfSilent()
+		}
+	})
 	return joined, nil
 }
 

@@ -34,7 +34,7 @@ func (c *Cluster) sendPrelude(msgs [][]byte, withheld bool) {
 	done := sync.OnceFunc(func() { close(sent) })
 	for _, m := range receivers {
 		c.life.Go(func() {
-			if withheld || c.gossip.Verify(m.name, m.addr) == nil {
+			if (withheld || c.gossip.Verify(m.name, m.addr) == nil) && c.checkNameFree(m.addr, preludeWait) == nil {
 				c.gossip.SendEntries(m.addr, m.name, msgs)
 				done()
 			}

@@ -89,6 +89,9 @@ func (c *Cluster) hasOtherStore(peer state.Contact) bool {
 
 // ExamineSeeds contacts the seeds that are no members, and notes the results for the doctor.
 func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
+	if c.awaitsName() { // the seeds are not at fault
+		return
+	}
 	l.SilentSeeds = c.seeds.stillSilent(ctx)
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()

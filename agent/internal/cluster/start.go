@@ -131,6 +131,8 @@ func (c *Cluster) newGossip() error {
 		Entry:         func(raw []byte) { c.entryMessage(raw) },
 		DirectEntry:   func(raw []byte) bool { return c.directEntry != nil && c.directEntry(raw) },
 		Recognize:     recognize,
+		BeforeJoin:    c.beforeJoin,
+		Hidden:        c.awaitsName,
 		Tried:         c.seeds.joinTried,
 		Resolve:       c.seeds.resolveForJoin,
 		Inbox:         c.core,

@@ -3,11 +3,13 @@ package entries
 import (
 	"maps"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
 // Waking a process for a packet costs more than handling dozens of entries. So while many entries of
@@ -20,6 +22,9 @@ const (
 	// busyRate is the number of changes, at once or in a second, above which they are collected. Below
 	// calmRate that ends; the gap outlasts the pauses between the packets of writers.
 	busyRate, calmRate = 50, 25
+	// Above largeCluster members, each agent forwards each change in three packets. A change then counts
+	// largeWeight times, or the drains of one wave would overload hosts before the first round.
+	largeCluster, largeWeight = 129, 4
 	// roundPause is the time between two rounds. A change is late by half of it for each hop.
 	roundPause = 200 * time.Millisecond
 	// A writer that sends to all members pauses for one round for each peersPerRound of them, up to
@@ -83,10 +88,10 @@ func (c *collector) count(changes int) float64 {
 }
 
 // send reports whether new entries wait for a round, and whether the caller must start the rounds.
-func (c *collector) send(self string, entries []*kv.Entry) (kept, start bool) {
+func (c *collector) send(self string, entries []*kv.Entry, weight int) (kept, start bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if start = c.count(len(entries)) > busyRate && !c.busy; start {
+	if start = c.count(weight*len(entries)) > busyRate && !c.busy; start {
 		c.busy, c.received, c.unsent, c.own = true, batch{}, batch{}, batch{}
 	}
 	if c.busy {
@@ -100,6 +105,18 @@ func (c *collector) send(self string, entries []*kv.Entry) (kept, start bool) {
 		}
 	}
 	return c.busy, start
+}
+
+// share adds entries of other members to the next round, if rounds are running. They add no load.
+func (c *collector) share(entries []*kv.Entry) (kept bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy {
+		for _, e := range entries {
+			c.unsent.add(e)
+		}
+	}
+	return c.busy
 }
 
 // receive reports whether the entry of another agent waits for a round.
@@ -173,11 +190,11 @@ func (c *collector) userChanged() {
 	c.userChange = time.Now()
 }
 
-// onlyMembers reports whether rounds are running, and no entry of a user has changed recently.
+// onlyMembers reports whether no entry of a user has changed recently.
 func (c *collector) onlyMembers() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.busy && time.Since(c.userChange) > userTime
+	return time.Since(c.userChange) > userTime
 }
 
 // recent reports whether rounds are running, or have ended so recently that losses are still repaired.
@@ -206,7 +223,11 @@ func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 		rep.noteUsers(entries)
 		return entries
 	}
-	kept, start := rep.collector.send(rep.cfg.Self, entries)
+	weight := 1
+	if rep.inLargeCluster() {
+		weight = largeWeight
+	}
+	kept, start := rep.collector.send(rep.cfg.Self, entries, weight)
 	if start {
 		rep.life.Go(rep.rounds)
 	}
@@ -214,6 +235,18 @@ func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 		return nil
 	}
 	return entries
+}
+
+func (rep *Replicator) inLargeCluster() bool {
+	return len(rep.cfg.View.Roster().Members) > largeCluster && rep.cfg.Network.DirectPeers() == 0
+}
+
+// SpreadTime returns about how long the rounds of a large cluster delay so many changes of instances.
+func (rep *Replicator) SpreadTime(changes int) time.Duration {
+	if changes*largeWeight <= calmRate || !rep.inLargeCluster() {
+		return 0
+	}
+	return relayHops * roundPause
 }
 
 // noteUsers keeps comparisons frequent if a user has changed one of the entries.
@@ -226,6 +259,9 @@ func (rep *Replicator) noteUsers(entries []*kv.Entry) {
 // compared sends on the new entries of a comparison, during rounds and shortly after. Either they have
 // overtaken their messages, which this agent will no longer forward, or a whole round was lost.
 func (rep *Replicator) compared(gained []*kv.Entry) {
+	if rep.Load().Rounds {
+		rep.noteUsers(rep.relayBatched(gained))
+	}
 	if !rep.collector.recent() {
 		return
 	}
@@ -245,9 +281,9 @@ func (rep *Replicator) pushTogether(entries []*kv.Entry, own bool) {
 	if len(entries) == 0 {
 		return
 	}
-	msgs := make([][]byte, len(entries))
-	for i, e := range entries {
-		msgs[i] = rep.message(e)
+	msgs := make([][]byte, 0, len(entries))
+	for _, e := range entries {
+		msgs = append(msgs, rep.pushed(e)...)
 	}
 	rep.cfg.Network.PushEntries(msgs, own)
 }
@@ -257,6 +293,10 @@ func (rep *Replicator) rounds() {
 	c := &rep.collector
 	rep.cfg.Repairs.Wake()
 	defer rep.cfg.Repairs.Wake()
+	// All agents begin their rounds together. Without an offset, each hop would take a whole pause.
+	if rep.inLargeCluster() && life.Sleep(rep.life, rand.N(roundPause)) != nil {
+		return
+	}
 	period := roundPause
 	pause := time.NewTicker(period)
 	defer pause.Stop()
@@ -273,10 +313,8 @@ func (rep *Replicator) rounds() {
 			}
 		}
 		count("rounds", 1)
-		if rep.strain.Note(time.Now(), time.Since(due)); rep.strained() {
-			rep.cfg.Network.Overloaded()
-		}
-		if next := min(rep.stretched(roundPause), maxOwnPause); next != period {
+		rep.noteLateness(due)
+		if next := rep.stretched(roundPause); next != period {
 			period = next
 			pause.Reset(period)
 		}

@@ -5,7 +5,7 @@
 //
 // An agent sends a new entry to a few random members, which forward it if they did not have it
 // (eager push). Lost messages are repaired by comparing stores, more often after a change. Under
-// load, the entries of members are sent in rounds; see collect.go.
+// load, the entries of members are sent in rounds; see collect.go and relay.go.
 package entries
 
 import (

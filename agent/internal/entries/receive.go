@@ -89,11 +89,20 @@ func (rep *Replicator) merge(entries ...*kv.Entry) []*kv.Entry {
 	return rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), entries...))
 }
 
-// mergeBound merges an entry of an operator if it is of this store.
-func (rep *Replicator) mergeBound(r received) {
-	if !rep.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, r.Entry) && rep.kv.Blank() {
+// mergeBound merges the first entry, which has a tag, if it is of this store. Batched entries that follow it
+// are merged with it, so that the readers of the store wake once. It returns how many it has taken.
+func (rep *Replicator) mergeBound(list []received) int {
+	r, entries := list[0], []*kv.Entry{list[0].Entry}
+	for _, next := range list[1:min(len(list), maxPushes)] {
+		if next.tag != r.tag || !batched(next.Entry) {
+			break
+		}
+		entries = append(entries, next.Entry)
+	}
+	if !rep.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, entries...) && rep.kv.Blank() {
 		rep.cfg.Repairs.Differs(r.from)
 	}
+	return len(entries)
 }
 
 // mergeUnder merges and forwards entries if the store has an ID that match accepts.
@@ -113,10 +122,11 @@ func (rep *Replicator) mergeReceived() {
 		case <-rep.life.Done():
 			return
 		}
-		for _, r := range rep.inbox.take() {
+		for list := rep.inbox.take(); len(list) > 0; {
+			r, taken := list[0], 1
 			switch e := r.Entry; {
 			case r.tag != 0:
-				rep.mergeBound(r)
+				taken = rep.mergeBound(list)
 			case r.from != "":
 				rep.fetch(e, r.from)
 			case !kv.Public(e.Key): // an ID that an earlier release forwards
@@ -125,6 +135,7 @@ func (rep *Replicator) mergeReceived() {
 			default:
 				rep.Spread(rep.merge(e)...)
 			}
+			list = list[taken:]
 		}
 	}
 }

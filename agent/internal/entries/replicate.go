@@ -26,6 +26,7 @@ type Replicator struct {
 
 	earlier   earlierPeers
 	collector collector
+	relay     relay
 	strain    strain.Meter
 	inbox     inbox
 	// See SetProgress.
@@ -61,7 +62,7 @@ const maxPushes = 256
 
 // Spread sends new entries to a few random members: at once, or under load in the next round.
 func (rep *Replicator) Spread(entries ...*kv.Entry) {
-	entries = rep.collect(entries)
+	entries = rep.collect(rep.relayBatched(entries))
 	for _, e := range entries[:min(len(entries), maxPushes)] {
 		rep.cfg.Network.PushEntry(rep.pushed(e), e.Writer == rep.cfg.Self)
 	}

@@ -15,12 +15,20 @@ type Load struct {
 
 // Load returns the present load.
 func (rep *Replicator) Load() Load {
-	return Load{rep.collector.isBusy(), rep.collector.onlyMembers(), rep.strain.Slowdown(time.Now())}
+	rounds := rep.collector.isBusy() || rep.relay.isBusy()
+	return Load{rounds, rounds && rep.collector.onlyMembers(), rep.strain.Slowdown(time.Now())}
 }
 
-// stretched returns a pause for the present strain.
+// noteLateness measures the strain by a round that was due at a time.
+func (rep *Replicator) noteLateness(due time.Time) {
+	if rep.strain.Note(time.Now(), time.Since(due)); rep.strained() {
+		rep.cfg.Network.Overloaded()
+	}
+}
+
+// stretched returns the pause between two rounds for the present strain.
 func (rep *Replicator) stretched(pause time.Duration) time.Duration {
-	return pause * time.Duration(rep.strain.Slowdown(time.Now()))
+	return min(pause*time.Duration(rep.strain.Slowdown(time.Now())), maxOwnPause)
 }
 
 func (rep *Replicator) strained() bool { return rep.strain.Slowdown(time.Now()) > 1 }

@@ -6,6 +6,7 @@ package host
 import (
 	"context"
 	"net"
+	"os"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/gossip"
@@ -21,6 +22,9 @@ type Host struct {
 	DNS seed.DNS
 	// Sockets connects the agent to its clients.
 	Sockets Sockets
+	// Inherited are the DNS sockets of the last run. Store, if set, keeps one for the next run.
+	Inherited []*os.File
+	Store     func(*os.File) error
 	// Dial connects the agent to other sites.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialService connects the agent to the service ports of lost members.

@@ -13,6 +13,8 @@ type replacement struct {
 	project
 	order    job
 	state    *state
+	download downloaded
+	orderly  bool       // the last install has succeeded, so Docker completes no request of it
 	saved    *settings  // if they apply in place of the files
 	inFiles  services   // of all profiles; nil if they are not known
 	before   containers // of the project
@@ -27,7 +29,7 @@ func (r *replacement) warn(format string, args ...any) {
 
 // prepareCompose changes no container.
 func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r *replacement, err error) {
-	r = &replacement{order: order, state: s}
+	r = &replacement{order: order, state: s, download: in.lastDownload(order.Order), orderly: s.current()}
 	if err = r.selectFiles(ctx, in); err != nil {
 		return nil, because("Compose does not accept the files", err)
 	}
@@ -83,7 +85,7 @@ func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error)
 }
 
 func (r *replacement) readFiles(ctx context.Context, in Installer) (err error) {
-	if r.project, err = in.readProject(ctx); err != nil {
+	if r.project, err = in.readProject(ctx); err != nil || r.download.AllActive {
 		return err
 	}
 	if list, err := r.ofAllProfiles(ctx); err == nil { // an inactive profile may be broken

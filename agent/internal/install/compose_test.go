@@ -129,7 +129,10 @@ func TestImages(t *testing.T) {
 		h.images["shop:built"] = image{ID: "1"}
 		h.images["shop:containerd"] = image{ID: "2", RepoDigests: []string{"shop@2"}}
 		h.images["shop:migrated"] = image{ID: "3", RepoDigests: []string{"shop@4"}}
-		for _, release := range []string{"built", "containerd", "migrated", "v2", "v3", "v4"} {
+		for _, release := range []string{"built", "containerd", "migrated", "v3", "v1"} {
+			h.want(h.do(ForDeploy, release, release), "[]")
+		}
+		for _, release := range []string{"v2", "v5", "v4"} {
 			h.want(h.do(ForDeploy, release, release), "[]")
 			h.want(h.do(ForRollback, "v1", release), "[]")
 		}
@@ -155,6 +158,8 @@ func TestFailedReleaseIsPulledAgain(t *testing.T) {
 func TestCompose1WithANewDockerStopsNothing(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
+		h.edit("name: web\n", "") // Compose 1 prints none
+		h.Project = "web"
 		h.answers = map[string]string{"docker compose version": "1.29.2\n", "docker version": "26.1.5+dfsg1\n"}
 		h.want(h.do(ForDeploy, "v2", "a"), "*install Compose 2*")
 		h.want(h.do(ForRollback, "v1", "a"), "skipped")

@@ -43,6 +43,10 @@ type concealed struct {
 	Output  string `json:"output"`
 }
 
+func (in Installer) mayHaveSecrets(j job, s state) bool {
+	return j.Files != "" || s.signed.began() || in.HasFiles()
+}
+
 // conceal returns only the cause of an error, and keeps the rest for the log. key is an ID.
 func (in Installer) conceal(err error, rollout, key string) error {
 	known, failed := errors.AsType[causeError](because("the install has failed", err))

@@ -66,6 +66,8 @@ func restartsAlways(policy string) bool {
 	return policy == "always" || policy == "unless-stopped" || policy == "any"
 }
 
+func (c container) removing() bool { return c.State.Status == "removing" }
+
 func (c container) runs() bool { return c.State.Running }
 
 // is compares the health of a container that runs. Docker calls each stopped one unhealthy.

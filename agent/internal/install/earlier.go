@@ -17,10 +17,7 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 	if err != nil {
 		return nil, err
 	}
-	// Through docker.socket, a command would start a Docker that the user has stopped.
-	source := in.System.Observe(observe.Expected{Project: in.Service})
-	defer source.Close()
-	if _, err := source.Read(ctx); err != nil {
+	if err := in.dockerRuns(ctx); err != nil {
 		return nil, err
 	}
 	now, err := in.containers(ctx, folderLabel, in.folder())

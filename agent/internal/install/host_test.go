@@ -39,6 +39,7 @@ type fakeHost struct {
 	Installer
 	t         *testing.T
 	onRun     func(context.Context, Command) error
+	onPull    func(context.Context) error
 	onStart   func(*container)
 	step      func() // before each command, and between the requests of Compose to Docker
 	untrusted string
@@ -47,6 +48,8 @@ type fakeHost struct {
 
 	mu      sync.Mutex
 	runs    []string
+	outputs []string
+	pulls   []string
 	images  map[string]image
 	all     containers
 	created int
@@ -119,10 +122,7 @@ func (h *fakeHost) Run(ctx context.Context, c Command) error {
 	}
 	switch last := c.Args[len(c.Args)-1]; c.Args[1] {
 	case "pull":
-		if strings.HasSuffix(last, ":none") {
-			return errors.New("manifest unknown")
-		}
-		h.images[last] = image{}
+		return h.pull(ctx, last)
 	case "rm":
 		h.remove(c.Args...)
 	case "update":
@@ -132,6 +132,17 @@ func (h *fakeHost) Run(ctx context.Context, c Command) error {
 	case "compose":
 		return h.up(c)
 	}
+	return nil
+}
+
+func (h *fakeHost) pull(ctx context.Context, name string) error {
+	if h.pulls = append(h.pulls, name); h.onPull != nil {
+		return h.onPull(ctx)
+	}
+	if strings.HasSuffix(name, ":none") {
+		return errors.New("manifest unknown")
+	}
+	h.images[name] = image{}
 	return nil
 }
 
@@ -199,9 +210,12 @@ func (h *fakeHost) create(s service, def tree) error {
 	return nil
 }
 
-func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
+func (h *fakeHost) Output(ctx context.Context, c Command) (string, error) {
 	h.step()
 	line, last := strings.Join(c.Args, " "), c.Args[len(c.Args)-1]
+	h.mu.Lock()
+	h.outputs = append(h.outputs, line)
+	h.mu.Unlock()
 	for start, answer := range h.answers {
 		if strings.HasPrefix(line, start) {
 			return answer, nil
@@ -212,6 +226,8 @@ func (h *fakeHost) Output(_ context.Context, c Command) (string, error) {
 		return string(data), err
 	}
 	switch {
+	case strings.HasPrefix(line, "docker pull"):
+		return "", h.pull(ctx, last)
 	case last == "config":
 		return h.resolved(c), nil
 	case strings.HasPrefix(line, "docker image inspect"):
@@ -262,7 +278,7 @@ func (h *fakeHost) do(purpose Purpose, release, rollout string) string {
 }
 
 func (h *fakeHost) carry(order Order, value []byte) string {
-	h.runs = nil
+	h.runs, h.outputs, h.pulls = nil, nil, nil
 	if err := h.Install(h.t.Context(), order, value); err != nil {
 		return err.Error()
 	}

@@ -37,54 +37,97 @@ func (in Installer) image(ctx context.Context, name string) (image, error) {
 	return list[0], err
 }
 
-// pull needs no registry for images that the host has. It also notes those that a migration has pulled
-// before the deploy, which may be of an inactive profile.
-func (r *replacement) pull(ctx context.Context) error {
-	own, s := images{Release: r.order.Release}, r.state
-	same := func(i images) bool { return i.Release == own.Release }
-	if at := slices.IndexFunc(s.Images, same); at >= 0 {
-		own = s.Images[at]
+// releaseImage is an image whose name has the release.
+type releaseImage struct {
+	name, service string
+	missing       bool
+	pulled        bool // the host has it from a registry
+	due           bool // the order requires a pull
+}
+
+func (i releaseImage) pull() Command {
+	c := docker("pull", "--quiet", "--", i.name)
+	c.Inherit = true // for credential helpers
+	return c
+}
+
+func (i releaseImage) failure(err error) error {
+	return because("the image of "+i.service+" cannot be pulled", err)
+}
+
+// imagesOf returns what installs have noted about a release.
+func (s state) imagesOf(release string) images {
+	if at := slices.IndexFunc(s.Images, func(i images) bool { return i.Release == release }); at >= 0 {
+		return s.Images[at]
 	}
-	var seen []string
+	return images{Release: release}
+}
+
+// releaseImages includes those of inactive profiles, which a migration may have pulled before the deploy.
+func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
+	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added)
 	for _, service := range slices.Concat(r.all, r.inFiles).released() {
-		name, active := service.image(own.Release), len(r.all.named(service.Name)) > 0
-		if slices.Contains(seen, name) {
+		i := releaseImage{name: service.image(r.order.Release), service: service.Name}
+		if slices.ContainsFunc(list, func(seen releaseImage) bool { return seen.name == i.name }) {
 			continue
 		}
-		seen = append(seen, name)
-		found, missing := r.image(ctx, name)
-		pulled := found.inRegistry()
+		found, err := r.image(ctx, i.name)
+		i.missing, i.pulled = err != nil, err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
 		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get that image.
-		retried := r.order.Purpose == ForDeploy && own.Release != s.Release && (pulled || slices.Contains(own.Pulled, name))
-		if active && (missing != nil || retried || service.Pulls && !r.order.lenient()) {
-			switch err := r.System.Run(ctx, docker("pull", "--quiet", "--", name)); {
-			case err == nil:
-				pulled = true
-			case missing != nil:
-				return because("the image of "+service.Name+" cannot be pulled", err)
-			case r.order.change != nil:
-				r.warn("the pull for %s has failed, so the image on the host applies", service.Name)
-			default:
-				r.warn("the pull of %s has failed, so the image on the host applies", name)
+		retried := r.order.Purpose == ForDeploy && r.order.Release != r.state.Release && i.pulled
+		i.due = len(r.all.named(service.Name)) > 0 && (i.missing || retried || service.Pulls && !r.order.lenient())
+		list = append(list, i)
+	}
+	return list
+}
+
+// pull needs no registry for images that the host has.
+func (r *replacement) pull(ctx context.Context) error {
+	s := r.state
+	own := s.imagesOf(r.order.Release)
+	for _, i := range r.releaseImages(ctx) {
+		fresh, tried := r.download.Pulls[i.name]
+		if i.due && (i.missing || !tried) {
+			err := r.System.Run(ctx, i.pull())
+			if fresh = err == nil; !fresh && i.missing {
+				return i.failure(err)
 			}
 		}
-		if pulled && !slices.Contains(own.Pulled, name) {
-			own.Pulled = append(own.Pulled, name)
+		switch {
+		case !i.due || fresh:
+		case r.order.change != nil:
+			r.warn("the pull for %s has failed, so the image on the host applies", i.service)
+		default:
+			r.warn("the pull of %s has failed, so the image on the host applies", i.name)
+		}
+		if (i.pulled || fresh) && !slices.Contains(own.Pulled, i.name) {
+			own.Pulled = append(own.Pulled, i.name)
 		}
 	}
-	s.Images = slices.Insert(slices.DeleteFunc(s.Images, same), 0, own)
+	failed := r.order.Purpose == ForRollback && len(s.Images) > 0 && s.Images[0].Release != own.Release
+	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == own.Release }), 0, own)
+	if failed && len(s.Images) > 2 { // the next release displaces the failed one, not the one for an undo
+		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]
+	}
 	return nil
+}
+
+// removeImages returns those that the host still has.
+func (in Installer) removeImages(ctx context.Context, names []string) []string {
+	return where(names, func(name string) bool {
+		if _, err := in.System.Output(ctx, docker("image", "rm", "--", name)); err == nil {
+			return false
+		}
+		_, err := in.image(ctx, name)
+		return err == nil || ctx.Err() != nil
+	})
 }
 
 // prune removes the images that installs have pulled, except the latest. One that Docker refuses to
 // remove is in use, and is tried again after the next install.
 func (p project) prune(ctx context.Context, s *state) {
 	for i := keptReleases; i < len(s.Images); i++ {
-		s.Images[i].Pulled = slices.DeleteFunc(s.Images[i].Pulled, func(image string) bool {
-			_, _ = p.System.Output(ctx, docker("image", "rm", "--", image))
-			_, err := p.image(ctx, image)
-			return err != nil && ctx.Err() == nil
-		})
+		s.Images[i].Pulled = p.removeImages(ctx, s.Images[i].Pulled)
 	}
 	if len(s.Images) > keptReleases {
 		old := slices.DeleteFunc(s.Images[keptReleases:], func(i images) bool { return len(i.Pulled) == 0 })

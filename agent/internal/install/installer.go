@@ -40,6 +40,7 @@ type Command struct {
 	Release string // the value of RELEASE
 	Stdin   string // only for Output
 	Stderr  bool   // Output also returns standard error
+	Inherit bool   // Output passes on the variables that systemd gives each unit
 }
 
 // Installer is the part that runs as root.
@@ -79,7 +80,7 @@ func (in Installer) Install(ctx context.Context, order Order, value []byte) erro
 		if err != nil {
 			return err
 		}
-		if j.Files == "" && !s.signed.began() && !in.HasFiles() {
+		if !in.mayHaveSecrets(j, *s) {
 			return in.carryOut(ctx, j, s)
 		}
 		in.Log = io.Discard // more users than root can read the journal

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -13,6 +12,8 @@ import (
 const (
 	logLines = 20
 	logBytes = 4 << 10
+	// linesToRead reaches the message before a long stack trace.
+	linesToRead = "300"
 	// logTime limits how long a log delays a rollback. On a busy host, Docker answers slowly for a
 	// container that keeps restarting.
 	logTime = 12 * time.Second
@@ -82,7 +83,7 @@ func (in Installer) logOfProject(ctx context.Context, s state) string {
 }
 
 func (in Installer) logOfContainer(ctx context.Context, c container) string {
-	logs := docker("logs", "--tail", "50", c.ID)
+	logs := docker("logs", "--tail", linesToRead, c.ID)
 	logs.Stderr = true
 	text, err := in.System.Output(ctx, logs)
 	if err != nil && text == "" {
@@ -97,7 +98,7 @@ func unreadable(err error) string { return fmt.Sprintln("cannot read the log:", 
 func journal(ctx context.Context, system System, filter string, since time.Time) string {
 	_, _ = system.Output(ctx, Command{Args: []string{"journalctl", "--sync"}})
 	text, _ := system.Output(ctx, Command{Args: []string{
-		"journalctl", "--quiet", "--output", "cat", "--all", "--reverse", "--lines", strconv.Itoa(logLines), filter,
+		"journalctl", "--quiet", "--output", "cat", "--all", "--reverse", "--lines", linesToRead, filter,
 		"--since", fmt.Sprintf("@%d.%06d", since.Unix(), since.Nanosecond()/1000),
 	}})
 	lines := slices.Collect(strings.Lines(text))
@@ -110,6 +111,9 @@ func journal(ctx context.Context, system System, filter string, since time.Time)
 func endOfLog(log, prefix string, shares int) (text string) {
 	log = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]|[^\P{Cc}\t\r\n]`).ReplaceAllString(strings.ToValidUTF8(log, "?"), "")
 	lines := strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
+	if len(lines) > logLines/shares {
+		lines = shortenTraces(lines)
+	}
 	for _, line := range slices.Backward(lines[max(0, len(lines)-logLines/shares):]) {
 		if line = prefix + shorten(line) + "\n"; len(line)+len(text) > logBytes/shares {
 			break
@@ -117,4 +121,22 @@ func endOfLog(log, prefix string, shares int) (text string) {
 		text = line + text
 	}
 	return text
+}
+
+// shortenTraces keeps only the ends of each long run of indented lines. Ruby, Java and Node.js print
+// the message before the stack trace, which would otherwise displace it.
+func shortenTraces(lines []string) (kept []string) {
+	const first, last = 2, 3
+	for len(lines) > 0 {
+		n := slices.IndexFunc(lines, func(line string) bool { return line[0] != ' ' && line[0] != '\t' })
+		if n < 0 {
+			n = len(lines)
+		}
+		run := lines[:max(n, 1)]
+		if lines = lines[len(run):]; n > first+last+1 {
+			run = slices.Concat(run[:first], []string{fmt.Sprintf("\t... %d lines ...", n-first-last)}, run[n-last:])
+		}
+		kept = append(kept, run...)
+	}
+	return kept
 }

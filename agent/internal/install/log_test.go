@@ -41,3 +41,18 @@ func TestRollbackLeavesTheLogInTheJournal(t *testing.T) {
 		h.want(journal.String(), "app | log of shop:v2\nmigrate | *\nworker | *\n")
 	})
 }
+
+func TestLogKeepsTheMessageOfAStackTrace(t *testing.T) {
+	frames := func(n int) string { return strings.Repeat("\tframe\n", n) }
+	short := frames(2) + "\t... 95 lines ...\n" + frames(3)
+	for name, c := range map[string]struct{ log, want string }{
+		"message first": {"wrong password\n" + frames(100), "wrong password\n" + short},
+		"message last":  {frames(100) + "wrong password\n", short + "wrong password\n"},
+		"with a cause":  {"a\n" + frames(100) + "b\n" + frames(6), "a\n" + short + "b\n" + frames(6)},
+		"it fits":       {"a\n" + frames(19), "a\n" + frames(19)},
+	} {
+		if got := endOfLog(c.log, "", 1); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -42,12 +42,19 @@ func (p project) compose(release string, args ...string) Command {
 	return Command{Args: slices.Concat(p.tool, p.options, args), Dir: p.folder(), Release: release}
 }
 
-// findCompose returns a project that has only its tool.
-func (in Installer) findCompose(ctx context.Context) (project, error) {
+func (in Installer) trustFiles() error {
 	for _, file := range append(in.composeFiles(), in.envFile()) {
 		if err := in.System.Trust(file); err != nil {
-			return project{}, public(err)
+			return public(err)
 		}
+	}
+	return nil
+}
+
+// findCompose returns a project that has only its tool.
+func (in Installer) findCompose(ctx context.Context) (project, error) {
+	if err := in.trustFiles(); err != nil {
+		return project{}, err
 	}
 	for _, tool := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
 		if version, err := in.System.Output(ctx, Command{Args: append(tool, "version", "--short"), Dir: "/"}); err == nil {
@@ -57,6 +64,35 @@ func (in Installer) findCompose(ctx context.Context) (project, error) {
 	return project{}, public(errors.New("neither 'docker compose' nor 'docker-compose' runs on this host; install Docker and Compose"))
 }
 
+// openProject returns a project with its tool and its configuration. Each start of Compose prolongs the
+// drain, so it first tries Compose 2, which alone prints a name.
+func (in Installer) openProject(ctx context.Context, release string, options []string) (p project, err error) {
+	if err = in.trustFiles(); err != nil {
+		return p, err
+	}
+	p = project{Installer: in, tool: []string{"docker", "compose"}, options: options}
+	if p.config, err = p.readConfig(ctx, p.compose(release, "config")); err == nil && textAt(p.config, "name") != "" {
+		return p, nil
+	}
+	if p, err = in.findCompose(ctx); err != nil {
+		return p, err
+	}
+	p.options = options
+	p.config, err = p.readConfig(ctx, p.compose(release, "config"))
+	return p, err
+}
+
+// fileOptions select the files of the host.
+func (in Installer) fileOptions() (options []string) {
+	for _, file := range in.composeFiles() {
+		options = append(options, "-f", file)
+	}
+	if in.Project != "" {
+		options = append(options, "--project-name="+in.Project)
+	}
+	return options
+}
+
 // readProject lets Compose read its files, so that anchors, "extends", profiles and variables work.
 func (in Installer) readProject(ctx context.Context) (project, error) {
 	for _, file := range in.composeFiles() {
@@ -64,17 +100,8 @@ func (in Installer) readProject(ctx context.Context) (project, error) {
 			return project{}, err
 		}
 	}
-	p, err := in.findCompose(ctx)
+	p, err := in.openProject(ctx, marker, in.fileOptions())
 	if err != nil {
-		return p, err
-	}
-	for _, file := range in.composeFiles() {
-		p.options = append(p.options, "-f", file)
-	}
-	if in.Project != "" {
-		p.options = append(p.options, "--project-name="+in.Project)
-	}
-	if p.config, err = p.readConfig(ctx, p.compose(marker, "config")); err != nil {
 		return p, err
 	}
 	p.all, p.Project = servicesOf(p.config), cmp.Or(in.Project, textAt(p.config, "name"))

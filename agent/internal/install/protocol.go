@@ -52,12 +52,15 @@ type request struct {
 	Watch bool `json:"watch,omitempty"`
 	// Log asks for the end of the log of what the deploy Order.Rollout has installed.
 	Log bool `json:"log,omitempty"`
+	// Download asks only for the images of an order. It has its own field, or 0.5.0 would install them.
+	Download *request `json:"download,omitempty"`
 }
 
 type answer struct {
-	Error     string `json:"error"`
-	Log       string `json:"log,omitempty"`
-	Encrypted bool   `json:"encrypted,omitempty"` // see api.DeployLog
+	Error        string `json:"error"`
+	Log          string `json:"log,omitempty"`
+	Encrypted    bool   `json:"encrypted,omitempty"`     // see api.DeployLog
+	MissingImage bool   `json:"missing_image,omitempty"` // Error is a MissingImageError
 }
 
 // Report is what the installer knows about a service now.

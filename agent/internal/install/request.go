@@ -18,17 +18,9 @@ import (
 // ends, the install is stopped. value is that of the service's key, and replaces the release of the
 // order. A rollback without a value withdraws the first release.
 func Request(ctx context.Context, socket string, order Order, value []byte) error {
-	req := request{Order: order}
-	req.Release = string(value)
-	switch {
-	case len(value) > bundle.MaxValue:
-		return fmt.Errorf("a release has at most %d KiB", bundle.MaxValue>>10)
-	case bundle.Is(value):
-		req.Release, req.Value = "", value
-	case !req.withdraws():
-		if err := api.CheckRelease(req.Release); err != nil {
-			return err
-		}
+	req, err := newRequest(order, value)
+	if err != nil {
+		return err
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
@@ -44,6 +36,37 @@ func Request(ctx context.Context, socket string, order Order, value []byte) erro
 		return errors.New(a.Error)
 	}
 	return nil
+}
+
+func newRequest(order Order, value []byte) (req request, err error) {
+	req.Order = order
+	req.Release = string(value)
+	switch {
+	case len(value) > bundle.MaxValue:
+		err = fmt.Errorf("a release has at most %d KiB", bundle.MaxValue>>10)
+	case bundle.Is(value):
+		req.Release, req.Value = "", value
+	case !req.withdraws():
+		err = api.CheckRelease(req.Release)
+	}
+	return req, err
+}
+
+// Download is to Installer.Download what Request is to Installer.Install. It closes conn.
+func Download(ctx context.Context, conn net.Conn, order Order, value []byte) error {
+	defer conn.Close()
+	req, err := newRequest(order, value)
+	if err != nil {
+		return err
+	}
+	a, err := ask(ctx, conn, request{Download: &req})
+	switch {
+	case a.MissingImage:
+		return MissingImageError(a.Error)
+	case a.Error != "":
+		return errors.New(a.Error)
+	}
+	return err
 }
 
 // Watch calls each with a fresh Report, and again when anything but an Age has changed. It returns nil
@@ -101,7 +124,7 @@ func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(
 	return cmp.Or(ctx.Err(), lines.Err(), io.EOF)
 }
 
-// Serve answers one Request, Watch or Log. It stops that when the client closes the connection.
+// Serve answers one Request, Download, Watch or Log. It stops that when the client closes the connection.
 func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
 	var req request
 	if err := json.NewDecoder(io.LimitReader(from, maxRequest)).Decode(&req); err != nil {
@@ -124,6 +147,9 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		var log api.DeployLog
 		log, err = in.sealedLog(ctx, req.Rollout)
 		a.Log, a.Encrypted = log.Text, log.Encrypted
+	case req.Download != nil:
+		err = in.Download(ctx, req.Download.Order, req.Download.Value)
+		_, a.MissingImage = errors.AsType[MissingImageError](err)
 	default:
 		err = in.Install(ctx, req.Order, req.Value)
 	}

@@ -65,17 +65,13 @@ func (last installed) stillRuns(now containers) bool {
 
 // savedProject returns the project of an earlier install. The caller must call removeSaved.
 func (in Installer) savedProject(ctx context.Context, from installed) (project, error) {
-	p, err := in.findCompose(ctx)
-	if err != nil {
-		return p, err
-	}
 	config, env := in.path(savedConfigFile), in.path(savedEnvFile)
-	p.Project, p.all = from.Expected.Project, from.Services
-	p.options = []string{"-f", config, "--env-file", env, "--project-directory", in.folder(), "--project-name=" + p.Project}
 	if err := errors.Join(os.WriteFile(config, []byte(from.Saved.Config), 0o600), os.WriteFile(env, from.Saved.Env, 0o600)); err != nil {
-		return p, err
+		return project{}, err
 	}
-	p.config, err = p.readConfig(ctx, p.compose(from.Order.Release, "config"))
+	in.Project = from.Expected.Project
+	p, err := in.openProject(ctx, from.Order.Release, []string{"-f", config, "--env-file", env, "--project-directory", in.folder(), "--project-name=" + in.Project})
+	p.all = from.Services
 	return p, err
 }
 
@@ -96,11 +92,8 @@ func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings
 		}
 		return r.readSettings(ctx, r.order.Release, env)
 	}
-	var now *settings
-	present, err := r.readProject(ctx)
-	if err == nil {
-		now, err = present.readSettings(ctx, r.order.Release, env)
-	}
+	present := project{Installer: r.Installer, tool: r.tool, options: r.fileOptions()}
+	now, err := present.readSettings(ctx, r.order.Release, env)
 	if err != nil || now.Config != r.saved.Config || env != string(r.saved.Env) {
 		r.warn(savedSettings)
 	}

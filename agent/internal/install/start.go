@@ -19,8 +19,10 @@ const (
 
 // startAll starts the services that stay, and then replaces the others. One "up" cannot do both.
 func (r *replacement) startAll(ctx context.Context) error {
-	if _, err := r.removeLeftovers(ctx); err != nil {
-		return err
+	if !r.orderly || len(r.before.leftovers()) > 0 || slices.ContainsFunc(r.before, container.removing) {
+		if _, err := r.removeLeftovers(ctx); err != nil {
+			return err
+		}
 	}
 	again := append(r.all.replaced().names(), r.failed.services()...)
 	replaced := r.all.withDependents(func(s service) bool { return slices.Contains(again, s.Name) })
@@ -59,7 +61,7 @@ func (r *replacement) up(ctx context.Context, list services, options ...string) 
 }
 
 func (r *replacement) removeLeftovers(ctx context.Context) (removed bool, err error) {
-	now, err := r.awaitNone(ctx, r.all, func(c container) bool { return c.State.Status == "removing" })
+	now, err := r.awaitNone(ctx, r.all, container.removing)
 	if ids := now.leftovers().ids(); len(ids) > 0 {
 		return true, r.System.Run(ctx, docker(append([]string{"rm"}, ids...)...))
 	}

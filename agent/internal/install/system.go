@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -82,6 +83,9 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	var out, errs bytes.Buffer
 	cmd.Stdin = strings.NewReader(c.Stdin)
 	cmd.Dir, cmd.Env = c.Dir, []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
+	if c.Inherit {
+		cmd.Env = append(os.Environ(), cmd.Env...)
+	}
 	if cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Second; c.Stderr {
 		cmd.Stderr = &out
 	}

@@ -52,11 +52,14 @@ func healthy(s service.Status) bool { return s == service.Passing || s == servic
 
 // allNodeChecks returns the checks of the node: those of files, and those that were registered at run time. The caller holds mu.
 func (r *Registry) allNodeChecks() []definition.Check {
-	node := definition.Service{Checks: slices.Clone(r.nodeChecks)}
+	checks := slices.Clone(r.nodeChecks)
 	for _, id := range slices.Sorted(maps.Keys(r.runtimeChecks)) {
-		node.Checks = append(node.Checks, r.runtimeChecks[id])
+		checks = append(checks, r.runtimeChecks[id])
 	}
-	return r.appendChecks(nil, node)
+	for i, c := range checks { // a file can add a check to the service of another file
+		checks[i] = c.At(r.configured[c.ServiceID], r.cfg.Address)
+	}
+	return checks
 }
 
 // RegisterCheck adds a check, or replaces one with the same ID: of a service that was registered at run time, or without a

@@ -30,6 +30,7 @@ func describe(i *service.Instance, s definition.Service, checks []Check, last se
 			one.Name = ""
 		}
 		detail.PortChecked = detail.PortChecked || s.Port != 0 && c.TCPPort() == strconv.Itoa(int(s.Port))
+		detail.Redirected = detail.Redirected || c.Redirected
 		own, detail.Checks = append(own, c), append(detail.Checks, one)
 	}
 	if detail.Equal(last.Detail) {

@@ -233,3 +233,15 @@ func TestExpire(t *testing.T) {
 		t.Errorf("got %q, want no service", r.published)
 	}
 }
+
+func TestSeparateCheckUsesTheAddressOfItsService(t *testing.T) {
+	r := newRig(t, "")
+	web := definition.Service{Name: "web", Address: "10.0.0.7", Port: 8080}
+	extra := definition.Check{Name: "extra", ServiceID: "web", HTTP: "/ready", Interval: time.Second}
+	web.Complete()
+	extra.Complete()
+	r.configure(t, []definition.Service{web}, []definition.Check{extra})
+	if got := r.Checks()[0].HTTP; got != "http://10.0.0.7:8080/ready" {
+		t.Errorf("the check asks %s", got)
+	}
+}

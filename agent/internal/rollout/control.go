@@ -24,7 +24,7 @@ var ErrChanged = errors.New("has changed in the meantime, so nothing was done; l
 
 // IsAction reports whether Control knows an action.
 func IsAction(action string) bool {
-	return slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutApprove, api.RolloutSkipWatch, api.RolloutAbort}, action)
+	return slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutRetry, api.RolloutApprove, api.RolloutSkipWatch, api.RolloutAbort}, action)
 }
 
 // find returns the rollout with an ID, or the newest of a key. One that has not ended goes first.
@@ -53,7 +53,8 @@ func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
 }
 
 func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
-	s := r.Status(members(r, snap), m.lost(r, snap))
+	lost := m.lost(r, snap)
+	s := r.Status(members(r, snap), lost)
 	// These fields never change, and 0.3.0 lacks them. So an upgrade alone changes no revision.
 	hashed := s
 	hashed.StartedOn, hashed.StartedBy, hashed.Services = "", "", nil
@@ -61,6 +62,9 @@ func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	sum := fnv.New64a()
 	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
 	s.Revision = strconv.FormatUint(sum.Sum64(), 36)
+	if s.State.Ended() && s.Ended.IsZero() && lost == "" { // the key has changed, and the driver is about to record that
+		s.Ended = m.cfg.Now().UTC()
+	}
 	return s
 }
 
@@ -171,7 +175,7 @@ func (m *Manager) Changes() (records, members <-chan struct{}) {
 // Control carries out an action of an operator. If the driver does not answer, this agent takes over.
 func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v Viewer) (api.Rollout, error) {
 	if !IsAction(req.Action) {
-		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume, approve, skip-watch or abort", req.Action)
+		return api.Rollout{}, fmt.Errorf("unknown action %q: use pause, resume, retry, approve, skip-watch or abort", req.Action)
 	}
 	r, snap, err := m.controllable(req)
 	if err != nil {

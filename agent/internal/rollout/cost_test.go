@@ -49,6 +49,35 @@ func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 	})
 }
 
+// Members that finish shortly after each other share a record of the driver. Their last reports are delayed,
+// and the next rollout may begin before these.
+func TestDriverWritesFewRecords(t *testing.T) {
+	const hosts, gap = 12, 4 * time.Millisecond
+	withFleet(t, 1, "v1", func(t *testing.T, f *fleet) {
+		for range hosts - 1 {
+			time.Sleep(gap) // between their checks
+			f.add(false)
+		}
+		time.Sleep(5 * time.Second)
+		allButOne := func(o *api.RolloutOptions) { o.Waves, o.MaxUnavailable = "100%", fmt.Sprint(hosts-1) }
+		r := f.start(0, "v2", allButOne)
+		cl, records := f.client(0), map[string]bool{}
+		for end := time.Now().Add(4 * time.Second); time.Now().Before(end); {
+			time.Sleep(gap)
+			e, _, err := cl.KVGet(t.Context(), "_rollout/"+r.ID+"/progress/"+name(0))
+			f.must(err)
+			records[string(e.Value)] = true
+		}
+		if delete(records, ""); len(records) < 2 || len(records) > 4 {
+			t.Errorf("got %d records, want 2 to 4: %v", len(records), records)
+		}
+		f.result(0, api.RolloutPromoted, "")
+		f.start(0, "v3", allButOne)
+		f.result(0, api.RolloutPromoted, "")
+		f.settles("v3", hosts-1)
+	})
+}
+
 // goroutines returns the stacks in the caller's bubble that match a pattern.
 func goroutines(pattern string) (found []string) {
 	buf := make([]byte, 64<<20)

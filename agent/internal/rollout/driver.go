@@ -77,6 +77,9 @@ func (m *Manager) drive(id string) {
 		if d.record(r, decision.Progress) != nil || waits != (wait{}) {
 			retry, changed = time.Now().Add(retryPause), nil
 		}
+		if pause := decisionPause(decision.Progress); pause > 0 && life.Sleep(m.life, pause) != nil {
+			return
+		}
 		select {
 		case <-changed:
 		case <-next:

@@ -199,7 +199,7 @@ func TestRestartedMemberMustPassBeforeThePromotion(t *testing.T) {
 		f.kill(0)
 		time.Sleep(10 * time.Second) // the release breaks, and the saved result expires
 		f.boot(0)
-		f.result(1, api.RolloutRolledBack, "web0 failed: check")
+		f.result(1, api.RolloutRolledBack, "web0 failed: the check of web")
 		f.settles("v1", 1)
 	})
 }

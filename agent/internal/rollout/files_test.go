@@ -72,6 +72,20 @@ func TestFilesArePartOfTheRelease(t *testing.T) {
 	})
 }
 
+func TestUndoLooksPastARestartWithFiles(t *testing.T) {
+	withInstallers(t, 2, func(t *testing.T, f *fleet) {
+		key := f.newKey(0, 1)
+		first := f.job(0, "v2", f.files(key, "a=1")).succeeds()
+		f.job(0, "v3", f.files(key, "a=2")).succeeds()
+		f.job(0, "", restarting).succeeds()
+		if r := f.job(0, "", undoing).succeeds(); r.Release != "v2" || r.Files != first.Files {
+			t.Errorf("the undo has brought %+v", r)
+		}
+		f.job(0, "", restarting).succeeds()
+		f.job(0, "", undoing).fails("is already undone")
+	})
+}
+
 func TestDeployRequiresTheKeys(t *testing.T) {
 	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
 		f.job(0, "v2", f.files(f.newKey(0), "a=1")).fails("is missing on web1")

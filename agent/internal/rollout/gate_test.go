@@ -336,6 +336,6 @@ func TestWatchEndsWithANewRun(t *testing.T) {
 		f.await(0, inPhase(0, api.PhaseUpdated))
 		_, err := f.hosts[0].agent.CheckUpdate(t.Context(), api.CheckUpdateRequest{ID: "service:app", Status: "critical"})
 		f.must(err)
-		f.result(1, api.RolloutRolledBack, "web0 failed: check")
+		f.result(1, api.RolloutRolledBack, "web0 failed: the check of worker")
 	})
 }

@@ -25,7 +25,8 @@ type installer struct {
 	drift  api.DifferenceCode // until the next install
 	always api.DifferenceCode
 	// settings is a difference that each install but a rollback brings.
-	settings api.DifferenceCode
+	settings  api.DifferenceCode
+	downloads downloads
 }
 
 // withInstallers is withDeploys with the handler of 'service init'.
@@ -133,8 +134,9 @@ func (f *fleet) dialInstaller(s *server) func(context.Context, string) (net.Conn
 func (f *fleet) serve(s *server, conn net.Conn) {
 	defer conn.Close()
 	var req struct {
-		Log     bool
-		Rollout string
+		Log      bool
+		Rollout  string
+		Download *install.Order
 	}
 	if json.NewDecoder(conn).Decode(&req) != nil {
 		return
@@ -144,6 +146,10 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		_, _ = io.Copy(io.Discard, conn)
 		close(closed)
 	}()
+	if req.Download != nil {
+		_ = out.Encode(f.serveDownload(s, closed))
+		return
+	}
 	if req.Log {
 		log, keys := "log of "+req.Rollout, f.keysOf(s)
 		if keys != nil {

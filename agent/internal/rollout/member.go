@@ -16,9 +16,6 @@ import (
 )
 
 const (
-	// reportDelay is how long a phase that only informs operators lasts before it is reported. Each
-	// report goes to all agents.
-	reportDelay = 300 * time.Millisecond
 	// resendPause is the time until a report that could not be stored, or was replaced, is written again.
 	resendPause = time.Second
 	// maxError has room for the command of a handler and its output.
@@ -62,7 +59,10 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			w.suspend()
 			return
 		}
-		snap, next := m.cfg.View.Watch()
+		snap, next := m.cfg.View.WatchRoster()
+		if w.report.Phase == api.PhaseFailed { // only then do the instances of other members matter
+			snap, next = m.cfg.View.Watch()
+		}
 		report, wake := decide.Next(w.report, r, w.host(r, snap, ended))
 		if ended = (decide.Host{}); report != w.report {
 			w.enter(report, r)
@@ -160,7 +160,7 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 	h.Servers = func() map[string][]string {
 		others := map[string][]string{}
 		for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, w.report)) {
-			others[s.Name] = slices.DeleteFunc(servers(snap, s.Name, w.plan.Options), func(name string) bool { return name == w.cfg.Self })
+			others[s.Name] = slices.DeleteFunc(servers(w.cfg.View.Load(), s.Name, w.plan.Options), func(name string) bool { return name == w.cfg.Self })
 		}
 		return others
 	}
@@ -194,13 +194,17 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	if old.Phase != api.PhaseFailed {
 		w.failed = w.cfg.Now()
 	}
-	switch next.Phase {
-	case api.PhaseDraining, api.PhaseVerifying, api.PhaseUndraining:
-		if w.unsent.IsZero() {
-			w.unsent = w.cfg.Now().Add(reportDelay)
-		}
-	default:
+	var delay time.Duration
+	switch {
+	case next.Phase == api.PhaseDraining, next.Phase == api.PhaseVerifying, next.Phase == api.PhaseUndraining:
+		delay = reportDelay(w.plan)
+	case old.Phase == api.PhaseUpdated && r.Current().State == api.RolloutPromoted:
+		delay = releaseDelay(w.plan)
+	}
+	if delay == 0 {
 		w.send()
+	} else if w.unsent.IsZero() {
+		w.unsent = w.cfg.Now().Add(delay)
 	}
 	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
 		w.save(w.life)

@@ -90,7 +90,7 @@ func (w *member) tell() {
 	case w.news.withWait(w.report) == w.report:
 		w.untold = time.Time{}
 	case w.untold.IsZero():
-		w.untold = now.Add(reportDelay << w.told)
+		w.untold = now.Add(reportDelay(w.plan) << w.told)
 	case !now.Before(w.untold):
 		w.unsent, w.untold, w.told = now, time.Time{}, w.told+1
 	}

@@ -107,7 +107,7 @@ func TestRepairedHostsDoNotReturnToTheOutage(t *testing.T) {
 }
 
 func TestDeployStopsAtTheFirstHostThatStaysCritical(t *testing.T) {
-	const cause = ` failed: check "Service 'web' check" of web does not pass: 500 Internal Server Error`
+	const cause = ` failed: the check of web does not pass: 500 Internal Server Error`
 	t.Run("outage", func(t *testing.T) {
 		withDeployKey(t, 3, "500", func(_ *testing.T, f *fleet) {
 			f.start(2, "500.2", asDeploy)

@@ -262,3 +262,17 @@ func TestDeploySucceedsWithoutAHostThatPowersOff(t *testing.T) {
 		})
 	}
 }
+
+func TestDeployDuringTheRebootOfTheOtherHost(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		f.must(f.client(2).ServiceDeregister(t.Context(), "web"))
+		f.powerOff(1)
+		f.seesFailed(0, 1)
+		f.job(0, "v2").fails("the last that serves web")
+		f.ran("", "", "")
+		f.powerOn(1)
+		f.serves(0, 0, 1)
+		f.job(0, "v2").succeeds()
+		f.serves(0, 0, 1)
+	})
+}

@@ -27,7 +27,7 @@ import (
 // All rollouts of a key share a slot. Otherwise each would leave a tombstone for each member.
 const (
 	prefix        = kv.RolloutPrefix
-	reports       = "report"
+	reports       = kv.Reports
 	partPlan      = "plan"
 	partCandidate = "candidate"
 	partStable    = "stable"

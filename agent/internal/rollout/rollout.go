@@ -86,6 +86,8 @@ type Manager struct {
 	sights  map[string]*sight    // by key
 	logs    map[string]logAnswer // by key
 
+	downloads map[string]*download // by ID; mu protects it
+
 	stopping atomic.Bool // see PreStop
 	watchMu  sync.Mutex  // held while the checks are started for the end of a watch
 }
@@ -191,7 +193,9 @@ func (m *Manager) planned(key string) bool {
 
 // dispatch starts a goroutine for each part that this agent has in a rollout. The caller holds mu.
 func (m *Manager) dispatch(restored bool) {
-	for _, r := range m.records.all(m.store) {
+	all := m.records.all(m.store)
+	m.dispatchDownloads(all)
+	for _, r := range all {
 		id, key, p := r.Plan.ID, r.Plan.Key, r.Current()
 		if r.Driver() == m.cfg.Self && p.Ended.IsZero() && !m.driving[id] {
 			m.driving[id] = m.life.Go(func() { m.drive(id); m.release(m.driving, id) })

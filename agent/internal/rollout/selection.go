@@ -56,13 +56,14 @@ func countServers(snap *view.Snapshot, o api.RolloutOptions) map[string]int {
 	return countNodes(snap, o, func(c service.Candidate) bool { return usable(c) || update.InProgress(c) })
 }
 
-// countIntended also counts the nodes that an operator has taken out of traffic. Unlike standbys, they
-// show that the service is meant to survive an update.
+// countIntended also counts the nodes that an operator has taken out of traffic, also by a shutdown. Unlike
+// standbys, they show that the service is meant to survive an update.
 func countIntended(snap *view.Snapshot, o api.RolloutOptions, answers map[string]answer) map[string]int {
 	return countNodes(snap, o, func(c service.Candidate) bool {
 		// In the view, the drain of a standby for an update and await_entry_handlers look the same.
 		a := answers[c.Node.Name]
-		return usable(c) || update.InProgress(c) || update.Withheld(c) && (a.Withheld || !a.Gate)
+		shutDown := c.Node.Status == api.StatusFailed && c.Instance.Drain
+		return usable(c) || shutDown || update.InProgress(c) || update.Withheld(c) && (a.Withheld || !a.Gate)
 	})
 }
 
@@ -240,7 +241,7 @@ func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view
 		for _, i := range m.Registered {
 			switch key := [2]string{m.Name, i.ID}; {
 			case i.Name == o.Service:
-			case report.Phase == api.PhaseWaiting || report.Hold != "" && !report.Touched:
+			case r.Phase(m.Name) == api.PhaseWaiting || report.Hold != "" && !report.Touched:
 				b[key] = i.Status == service.Passing || i.Status == service.Warning
 			case report.Phase == api.PhaseUpdated && !report.Retired && b[key] && i.Status == service.Critical && !i.Drain && !ignored(m, i, o):
 				list = append(list, decide.Bystander{Service: i.Name, ID: i.ID, Member: m.Name})

@@ -23,7 +23,7 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 		return Request{}, err
 	}
 	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
-	if at := slices.IndexFunc(all, func(r decide.Rollout) bool { return !r.Plan.Options.Repair }); at >= 0 && !active(last) {
+	if at := slices.IndexFunc(all, m.isStep); at >= 0 && !active(last) {
 		last = all[at]
 	}
 	promoted := broughtBy(m.store, all, last.Stable)
@@ -48,6 +48,16 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	}
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
 	return u, err
+}
+
+// isStep reports whether the user of an undo may mean a rollout. That excludes those that have only
+// installed the release again: a repair, and a restart whose files come with the release.
+func (m *Manager) isStep(r decide.Rollout) bool {
+	if r.Plan.Options.Restart && r.Current().State == api.RolloutPromoted {
+		e := m.store.Get(r.Plan.Key)
+		return e == nil || bundle.IDOf(e.Value).Files == ""
+	}
+	return !r.Plan.Options.Repair
 }
 
 // reinstalls reports whether a rollout installs the stable value again, which is no step to undo.
@@ -91,7 +101,7 @@ func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) erro
 	if id := bundle.IDOf(value); api.CheckRelease(id.Tag) == nil {
 		release = bundle.Name(id.Tag, id.Files)
 	}
-	return fmt.Errorf("%s; to install %s, repeat the command with -id %s", refusal, release, promoted.ID)
+	return fmt.Errorf("%s; to undo the deploy before it and to install %s, repeat the command with -id %s", refusal, release, promoted.ID)
 }
 
 // undoable returns why the rollout that has brought the present value, which may be nil, cannot be

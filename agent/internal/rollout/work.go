@@ -54,6 +54,9 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 		return o
 	}
 	w.awaitIdle(phase)
+	if o = w.awaitDownload(phase); o.err != nil {
+		return o
+	}
 	if o.err = w.open(phase, r); o.err != nil {
 		return o
 	}
@@ -196,8 +199,8 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	}
 	if !slices.Contains([]api.RolloutPhase{api.PhaseDraining, api.PhaseFailed, api.PhaseReturnDraining}, r.Phase) {
 		req.BalancerTimeout = min(w.plan.Timeout()/4, forcedWait)
-	} else if o.Drain != nil {
-		req.Drain = time.Duration(*o.Drain)
+	} else if o.Drain != nil && *o.Drain > 0 { // as many drains end as begin
+		req.Drain = time.Duration(*o.Drain) + w.cfg.Entries.Replicator().SpreadTime(2*w.plan.Limit)
 	}
 	w.update, err = w.cfg.Updater.Open(ctx, req)
 	return err

@@ -104,7 +104,9 @@ func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts O
 		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. If the invitation is old, " +
 			"the host does not need it. If the host has missed a change of the key, add -move")
 	case name == inv.Cluster:
-		return errors.New("this host has run with other keys than that of the invitation. If it belongs to another cluster, or has missed a change of the key, " + move)
+		return errors.New("this host has run with other keys than that of the invitation. If 'gossip init' ran again on a reinstalled host, " +
+			"it has founded a second, empty cluster: run 'gossip invite' here, and 'gossip join -move' with that invitation on the reinstalled host. " +
+			"Only if this host is in the wrong cluster, or has missed a change of the key, " + move)
 	}
 	return fmt.Errorf("this host belongs to %s, and the invitation is to %s. To move the host, %s", describe(name), describe(inv.Cluster), move)
 }

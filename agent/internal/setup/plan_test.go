@@ -114,6 +114,8 @@ func TestPlan(t *testing.T) {
 		{name: "another name with the same key", change: joined, inv: invitation.Invitation{Cluster: "x", Key: key(1), Store: "s1"}, fault: "-move"},
 		{name: "a cluster without a key", change: func(h *host) { h.used = true }, inv: invitation.Invitation{Key: key(1), Store: "s1"}, fault: "-move"},
 		{name: "a missed rotation", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: prod("10.0.0.11"), fault: "missed a change of the key"},
+		{name: "the first host was reinstalled", change: func(h *host) { joined(h); h.keyring = keyringForeign },
+			inv: invitation.Invitation{Cluster: "prod", Key: key(2), Store: "s2"}, fault: "run 'gossip invite' here"},
 		{name: "init on a member", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Found: true}, fault: "gossip invite"},
 		{name: "move", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, opts: Options{Move: true}, files: "moved -keyring.history keyring invitation"},
 

@@ -32,7 +32,7 @@ type survey struct {
 }
 
 // survey finds the routes to the seeds. A host that joins also waits until a seed accepts the invitation.
-// With NoWait, it asks once, and only for the name of the site.
+// With NoWait, it asks once, and refuses nothing.
 func (h host) survey(ctx context.Context, d decision, opts Options) (survey, error) {
 	if d.role == joiner && opts.NoStart {
 		return survey{}, nil
@@ -49,14 +49,20 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 			return found, nil
 		}
 		addr, listing, refusals := askSeeds(limited, others, d)
+		other, listed := listing.Members[h.node]
+		taken := listed && !h.is(other)
 		if found.site = listing.Site; opts.NoWait {
+			if taken {
+				opts.Note(fmt.Sprintf("The live member at %s has the name %q. This host joins when that member has stopped.", other, h.node))
+			}
 			return found, nil
 		}
 		failures = append(failures, refusals...)
 		err := h.seedError(failures)
-		switch other, listed := listing.Members[h.node]; {
-		case listed && !h.is(other):
-			err = fmt.Errorf("the live member at %s has the name %q; if that is another host, give this one a name with -node", other, h.node)
+		switch {
+		case taken:
+			err = fmt.Errorf("the live member at %s has the name %q; if that is another host, give this one a name with -node. "+
+				"To replace it, add -no-wait: this host then joins when that member has stopped", other, h.node)
 		case addr.IsValid():
 			return survey{sources: []netip.Addr{advertise.Source(addr)}, site: found.site}, nil
 		case errors.Is(err, gossip.ErrRefused):

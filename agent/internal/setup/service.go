@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -25,7 +24,7 @@ const packageUnitDir = "/etc/systemd/system"
 type ServiceOptions struct {
 	Name             string
 	Port             uint16
-	Check            string // the path of an HTTP check; "" checks the port
+	Check            string // the path or public URL of an HTTP check; "" checks the port
 	Compose, Program string // at most one; see install.Spec
 	Overrides        []string
 	Unit             string
@@ -115,11 +114,10 @@ func CheckServiceName(name string) error {
 
 // complete checks the options, and makes their paths absolute.
 func (o *ServiceOptions) complete() (err error) {
-	switch invalid := CheckServiceName(o.Name); {
+	_, badCheck := parseCheck(o.Check)
+	switch invalid := cmp.Or(CheckServiceName(o.Name), badCheck); {
 	case invalid != nil:
 		return invalid
-	case o.Check != "" && (!strings.HasPrefix(o.Check, "/") || strings.ContainsAny(o.Check, " \"\\") || strings.Contains(o.Check, "${")):
-		return errors.New("-check takes the path of a URL, such as /health")
 	case o.Compose+o.Program+o.Dir != "" && runtime.GOOS != "linux":
 		return errors.New("-dir, -compose and -run need systemd; on this system, write an entry handler for " + api.DeployKey(o.Name))
 	}

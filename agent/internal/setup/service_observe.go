@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install"
 	svc "github.com/gossip/gossip/agent/service"
 )
+
+// notePause is the time between two messages about a check that does not pass yet.
+const notePause = 10 * time.Second
 
 // observe runs the check of a worker without the agent. With settle, it goes on until the worker has run
 // for as long as a deploy requires.
@@ -42,7 +46,12 @@ func (s *serviceRun) verify(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	noted := time.Now()
 	for err = s.agent.probe(ctx, s.plan.own); err != nil && pause(ctx, 4*askPause); {
+		if time.Since(noted) >= notePause {
+			noted = time.Now()
+			s.Note("waiting for the check: " + err.Error())
+		}
 		if next := s.agent.probe(ctx, s.plan.own); next == nil || inTime(ctx) {
 			err = next
 		}

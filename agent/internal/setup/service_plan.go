@@ -17,11 +17,8 @@ import (
 	svc "github.com/gossip/gossip/agent/service"
 )
 
-const (
-	checkInterval = "2s"
-	// maxServiceName is the length of a DNS label. It also fits into the path of a socket.
-	maxServiceName = 63
-)
+// maxServiceName is the length of a DNS label. It also fits into the path of a socket.
+const maxServiceName = 63
 
 // serviceFiles has a path or a text for each file of a service.
 type serviceFiles struct{ settings, socket, server string }
@@ -83,7 +80,9 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		}
 		return p, nil
 	}
+	var before *definition.Service
 	if own >= 0 {
+		before = new(defined[own])
 		defined = slices.Delete(defined, own, own+1)
 	}
 	p.texts.settings = install.Head
@@ -96,7 +95,7 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		return p, errors.New("name the port of the service with -port")
 	case len(defined) == 0:
 		var text string
-		if p.own, text, err = defineService(o); err != nil {
+		if p.own, text, err = defineService(o, before); err != nil {
 			return p, err
 		}
 		p.texts.settings += text
@@ -127,20 +126,14 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 }
 
 // defineService returns the service of the options, and its block.
-func defineService(o ServiceOptions) (*definition.Service, string, error) {
+func defineService(o ServiceOptions, before *definition.Service) (*definition.Service, string, error) {
 	if o.Worker {
 		s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "meta": map[string]any{definition.WorkerMeta: "true"}}, true)
 		return &s, fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta), err
 	}
-	kind, target := "tcp", strconv.Itoa(int(o.Port))
-	if o.Check != "" {
-		kind, target = "http", o.Check
-	}
-	s, err := definition.ServiceFromObject(map[string]any{
-		"name": o.Name, "port": int(o.Port), "check": map[string]any{kind: target, "interval": checkInterval},
-	}, true)
-	return &s, fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n    %-8s = %q\n    interval = %q\n  }\n}\n",
-		o.Name, o.Port, kind, target, checkInterval), err
+	check, lines, invalid := defineCheck(o, before)
+	s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "port": int(o.Port), "check": check}, true)
+	return &s, fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n%s  }\n}\n", o.Name, o.Port, lines), cmp.Or(invalid, err)
 }
 
 // checkHandler returns an error if other settings would disturb the installs.

@@ -85,7 +85,7 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	lenient := u.req.Force || u.req.Unconfirmed
 	names := slices.Sorted(maps.Keys(instances))
 	results, errs := u.ask(ctx, names, func(name string) balancer.Change {
-		return balancer.Change{Service: name, Instances: instances[name], Serving: serving, SkipGone: lenient}
+		return balancer.Change{Service: name, Instances: instances[name], Serving: serving, Temporary: !serving && !u.lasting, SkipGone: lenient}
 	})
 	for i, name := range names {
 		result, err := results[i], errs[i]
@@ -153,6 +153,7 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 		return err
 	}
 	defer u.Close()
+	u.lasting = true
 	u.lease.ForOperator()
 	if err := u.takeOut(ctx); err != nil {
 		return err

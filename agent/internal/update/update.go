@@ -132,6 +132,7 @@ type Update struct {
 	waitEnd  time.Time // of Request.Wait
 	lease    *registry.Lease
 	before   *gate.Baseline // nil for the drain of an operator
+	lasting  bool           // the drain stays until an operator ends it
 
 	claimed  atomic.Bool // false if it shares the drain, and so the claim, of a rollout
 	verified bool        // the last Verify succeeded

@@ -25,6 +25,8 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 		case own.Level == api.LevelOK, own.Check == "view", own.Check == checkReady, own.Code == api.CodeRequestsFail:
 		case own.Check == balancer.Check:
 			l.addBalancer(own)
+		case own.Code == codes.CheckRedirected:
+			l.add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
 		case wait >= 0: // the doctor has the better remedy
 			(*l)[wait].Text, (*l)[wait].Remedy = "this agent is not ready: "+own.Text, own.Remedy
 		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):

@@ -179,6 +179,7 @@ type Local struct {
 	Credentials []api.Finding // about the tokens and certificates of this agent
 	KeyringFile error         // why a restart would change or lose the gossip key
 
+	Redirects []api.Finding // about checks in the cluster
 	Balancers []api.Finding // about the load balancers of the cluster
 }
 
@@ -378,7 +379,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
 	}
-	found = slices.Concat(found, l.seeds(), l.Balancers, l.Host.shortages())
+	found = slices.Concat(found, l.seeds(), l.Redirects, l.Balancers, l.Host.shortages())
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}

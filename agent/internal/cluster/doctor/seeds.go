@@ -85,7 +85,7 @@ func (l *Local) refusedPeer() api.Finding {
 
 // Remedies for an invited agent.
 const (
-	inviteAgain = "if both belong to one cluster, run `gossip invite` on a ready member, and `gossip join -move` on the host that is outside"
+	inviteAgain = "if both belong to one cluster, run `gossip invite` on a member that has the entries, and `gossip join -move` on the host that is outside"
 	otherSeeds  = "run `gossip join` on this host with an invitation, and name live members with -seed"
 )
 

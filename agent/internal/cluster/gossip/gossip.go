@@ -99,6 +99,10 @@ type Config struct {
 	DirectEntry func(msg []byte) bool
 	// Recognize reports whether a peer belongs to this cluster. nil trusts every address.
 	Recognize func(state.Contact) bool
+	// BeforeJoin can prevent the join of an address with an error. It may be nil.
+	BeforeJoin func(addr string) error
+	// Hidden reports whether connections of peers are closed without an answer. It may be nil.
+	Hidden func() bool
 	// Tried receives the result of each address of a join, with the address as it was given. It may be nil.
 	Tried func(given, addr string, err error)
 	// Resolve passes the addresses behind an address of a join to found as they arrive, and whether

@@ -139,12 +139,7 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 				if known := members.Load(); known != nil && (*known)[addrs[i]] {
 					return 0, nil
 				}
-				began := time.Now()
-				n, err := g.list.Join(addrs[i : i+1])
-				if n > 0 { // a starved seed counts like a late timer
-					g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
-					g.starvation.note(0)
-				}
+				n, err := g.joinResolved(addrs[i])
 				if n > 0 && list {
 					members.Store(new(g.peerList.addrs()))
 				}
@@ -169,6 +164,21 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 		return sum, nil
 	}
 	return 0, multierror.Append(unresolved, failures...).ErrorOrNil()
+}
+
+func (g *Gossip) joinResolved(addr string) (int, error) {
+	if g.cfg.BeforeJoin != nil {
+		if err := g.cfg.BeforeJoin(addr); err != nil {
+			return 0, err
+		}
+	}
+	began := time.Now()
+	n, err := g.list.Join([]string{addr})
+	if n > 0 { // a starved seed counts like a late timer
+		g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
+		g.starvation.note(0)
+	}
+	return n, err
 }
 
 // Rejoin exchanges state with a member whose name and address, ip:port, are known, after
@@ -235,7 +245,9 @@ func (g *Gossip) joinError(err error) error {
 		failures = slices.Clone(many.Errors)
 	}
 	for i, f := range failures {
-		failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Invited, g.cfg.Cluster)
+		if explained := (*JoinError)(nil); !errors.As(f, &explained) {
+			failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Invited, g.cfg.Cluster)
+		}
 	}
 	return &JoinError{Failures: failures}
 }
@@ -274,7 +286,7 @@ func explain(err error, encrypted, invited bool, cluster string) error {
 		return err
 	}
 	if hard && invited {
-		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a ready member, and 'gossip join -move' on the host that is outside"
+		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a member that has the entries, and 'gossip join -move' on the host that is outside"
 	}
 	err = fmt.Errorf("%w (%s)", err, hint)
 	if hard {

@@ -27,6 +27,7 @@ type labelFilter struct {
 	compressStreams bool
 	keyring         *Keyring                           // may be nil
 	dialed          func(to netip.AddrPort, err error) // may be nil
+	hidden          func() bool                        // may be nil
 	log             hclog.Logger
 	packets         chan *memberlist.Packet
 	streams         chan net.Conn
@@ -82,7 +83,7 @@ const mismatch = "cluster mismatch: "
 func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter, sources *sources) *labelFilter {
 	b := &labelFilter{
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources,
+		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources, hidden: cfg.Hidden,
 	}
 	b.ciphertext = ciphertextFilter{cfg.Keyring, cfg.Cluster, cfg.AcceptPlaintext, b.dropMalformed}
 	b.alive, b.end = context.WithCancel(context.Background())
@@ -155,7 +156,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	defer unwatch()
 	r := bufio.NewReader(conn)
 	cluster, err := readLabel(r)
-	if err != nil {
+	if err != nil || b.hidden != nil && b.hidden() {
 		_ = conn.Close()
 		return
 	}

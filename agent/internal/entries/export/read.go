@@ -44,15 +44,22 @@ func Parse(text []byte) ([]api.Entry, error) {
 	if err == nil {
 		return entries, nil
 	}
-	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+	_, syntax := errors.AsType[*json.SyntaxError](err)
+	if syntax && !endsEarly(text) {
 		if whole := jsontext.CheckSyntax(text); whole != nil {
 			return nil, &Error{Line: whole.Line, Key: p.key, Err: errors.New("invalid JSON: " + whole.Cause)}
 		}
 		err = fmt.Errorf("invalid JSON: %w", err)
-	} else if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	} else if syntax || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		p.at, err = len(bytes.TrimRight(text, space)), errors.New("the export is incomplete: it ends before its closing ]")
 	}
 	return nil, &Error{Line: lineAt(text, p.at), Key: p.key, Err: err}
+}
+
+// endsEarly reports whether a text is only the start of a JSON value. Between two tokens, Go 1.27 reports
+// that as a syntax error.
+func endsEarly(text []byte) bool {
+	return errors.Is(json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 }
 
 const space = " \t\r\n"

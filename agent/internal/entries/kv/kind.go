@@ -19,6 +19,9 @@ const (
 	FreezeKey      = reserved + "freeze"    // freeze.go
 )
 
+// Reports is the folder below RolloutPrefix in which the members of rollouts write.
+const Reports = "report"
+
 // A Kind says how the store treats the keys with a prefix. All releases must agree on Reserved and
 // Public, or their stores never become equal.
 type Kind struct {
@@ -50,6 +53,7 @@ const (
 	Urgent   Pace = iota // at once, and comparisons stay frequent
 	Paced                // at once, because the writer limits their rate
 	InRounds             // under load, only the newest version of each, in rounds
+	Batched              // at once by the writer; other agents forward many together
 )
 
 // kinds has one row for each kind of key. The first whose prefix matches applies.
@@ -57,7 +61,8 @@ var kinds = [...]Kind{
 	{Prefix: ServicePrefix, Reserved: true, Public: true, Renewed: true, Pace: InRounds, budget: ofAgents},
 	{Prefix: SitePrefix, Reserved: true, Public: true, Renewed: true, Pace: Paced, budget: ofCopies},
 	{Prefix: BalancerPrefix, Reserved: true, Public: true, budget: ofAgents},
-	{Prefix: RolloutPrefix, Reserved: true, budget: ofAgents},
+	{Prefix: RolloutPrefix + Reports + "/", Reserved: true, Pace: Batched, budget: ofAgents},
+	{Prefix: RolloutPrefix, Reserved: true, Pace: Paced, budget: ofAgents},
 	{Prefix: clusterPrefix, Reserved: true, id: true, kept: true, budget: ofAgents},
 	{Prefix: ProtectPrefix, Reserved: true, mark: true, budget: ofAgents},
 	{Prefix: FreezeKey, Reserved: true, Previewed: true, budget: ofAgents},

@@ -8,7 +8,8 @@ func TestKindsOfReleases(t *testing.T) {
 	for key, want := range map[string][2]bool{
 		"app/x": {}, "service/a": {}, "_external/a": {}, "_failover/web": {},
 		"_service/a/web": {true, true}, "_site/us/a": {true, true}, "_balancer/a": {true, true},
-		"_rollout/1/plan": {true}, "_cluster/1": {true}, "_freeze": {true}, "_protect/x": {true}, "_token/a": {true}, "_": {true}, "_external": {true},
+		"_rollout/1/plan": {true}, "_rollout/report/1/a": {true},
+		"_cluster/1": {true}, "_freeze": {true}, "_protect/x": {true}, "_token/a": {true}, "_": {true}, "_external": {true},
 	} {
 		if got := [2]bool{Reserved(key), Public(key)}; got != want {
 			t.Errorf("%s: reserved and public are %v, want %v", key, got, want)

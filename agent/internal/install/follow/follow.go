@@ -194,6 +194,15 @@ func (in *Installers) catchUp(service string, r install.Report, start time.Time)
 	}
 }
 
+// Download is install.Download for a service.
+func (in *Installers) Download(ctx context.Context, service string, order install.Order, value []byte) error {
+	conn, err := in.dial(ctx, service)
+	if err != nil {
+		return err
+	}
+	return install.Download(ctx, conn, order, value)
+}
+
 // Log returns the end of the log of what a deploy has installed.
 func (in *Installers) Log(ctx context.Context, service, rollout string) (api.DeployLog, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)

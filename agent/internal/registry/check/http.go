@@ -41,15 +41,16 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 			req.Header.Set(name, value)
 		}
 	}
-	// Other parts of the URL may be secret.
-	what := fmt.Sprintf("HTTP %s %s", method, &url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: req.URL.Path})
-	client := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) })
-	if c.DisableRedirects {
-		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	}
+	what := "HTTP " + method + " " + shown(req.URL)
+	client, hops := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) }), redirects{check: c}
+	client.CheckRedirect = hops.follow
 	resp, err := client.Do(req)
 	if err != nil {
-		return failed(ctx, what, withoutURL(err))
+		o := failed(ctx, what, withoutURL(err))
+		if hops.seen {
+			o.output += ", after a redirect" + advice(c, req)
+		}
+		return o
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(c.OutputMaxSize)))
@@ -58,14 +59,21 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	if err != nil && ctx.Err() != nil {
 		return failed(ctx, what+": "+resp.Status, err)
 	}
-	status := service.Critical
+	status, answer := service.Critical, resp.Status
 	switch {
 	case resp.StatusCode/100 == 2:
 		status = service.Passing
 	case resp.StatusCode == http.StatusTooManyRequests:
 		status = service.Warning
+	case hops.away != nil:
+		body = nil // it repeats the whole URL
+		if answer += " to " + shown(hops.away) + advice(c, req); c.Redirects != definition.RedirectsLocal {
+			status = redirected // earlier releases followed it, and an upgrade must turn nothing critical
+		}
+	case resp.StatusCode == http.StatusBadRequest, resp.StatusCode/100 == 3:
+		answer += advice(c, req)
 	}
-	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, resp.Status, body)}
+	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, answer, body)}
 }
 
 // newClient returns a client for one request. It uses no proxy: the check is about the service, not

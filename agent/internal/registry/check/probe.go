@@ -65,7 +65,7 @@ func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 
 // Once runs an HTTP or TCP check without an agent. The error has the output of a critical result.
 func Once(ctx context.Context, c definition.Check) error {
-	if o := new(Runner).run(ctx, c); o.status != service.Passing && o.status != service.Warning {
+	if o := new(Runner).run(ctx, c); o.status == service.Critical || o.status == notStarted {
 		return errors.New(Shorten(o.output, maxPublished/4))
 	}
 	return nil

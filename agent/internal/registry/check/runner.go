@@ -48,6 +48,8 @@ type Result struct {
 	// Obstacle is why the agent could not start the last run, or "". Skipped is when that last happened.
 	Obstacle string
 	Skipped  time.Time
+	// Redirected means that the last run has passed with only a redirect to another host.
+	Redirected bool
 
 	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -341,6 +343,9 @@ func (r *Runner) start(c *check) {
 	c.runs++
 	r.runs.Add(1)
 	c.cancel, c.pace, c.result.Took = nil, paceOf(c.def, took), took
+	if c.result.Redirected = out.status == redirected; c.result.Redirected {
+		out.status = service.Passing
+	}
 	r.set(c, out.status, out.output)
 	c.timer.Reset(c.next(took))
 }
@@ -377,7 +382,8 @@ func (r *Runner) set(c *check, status service.Status, output string) {
 	if status != c.result.Status || c.result.Since.IsZero() {
 		c.result.Status, c.result.Since = status, now
 	}
-	if changed || resumed || status != c.reported.Status || c.reported.Since.IsZero() || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
+	news := status != c.reported.Status || c.result.Redirected != c.reported.Redirected || c.reported.Since.IsZero()
+	if changed || resumed || news || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
 		r.report(c)
 	}
 }

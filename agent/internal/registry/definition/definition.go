@@ -65,6 +65,9 @@ const (
 	TypeOSService = "os_service" // not supported
 )
 
+// RedirectsLocal lets a check fail if it is redirected to another host.
+const RedirectsLocal = "local"
+
 // Check is the definition of a health check. Exactly one group of the fields for a type is in use:
 // that of Type.
 type Check struct {
@@ -84,6 +87,8 @@ type Check struct {
 	Header           map[string][]string `json:"header,omitempty"` // may contain secrets
 	Body             string              `json:"body,omitempty"`
 	DisableRedirects bool                `json:"disable_redirects,omitempty"`
+	Redirects        string              `json:"redirects,omitempty"` // "" or RedirectsLocal
+	AtInstance       bool                `json:"-"`                   // At has completed HTTP
 
 	TCP          string `json:"tcp,omitempty"` // HOST:PORT, like UDP and H2Ping
 	TCPUseTLS    bool   `json:"tcp_use_tls,omitempty"`

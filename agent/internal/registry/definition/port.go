@@ -29,7 +29,7 @@ func (c Check) At(s Service, member string) Check {
 	switch host := cmp.Or(s.Address, member); {
 	case c.onlyPath():
 		origin := url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(int(s.Port)))}
-		c.HTTP = origin.String() + c.HTTP
+		c.HTTP, c.AtInstance = origin.String()+c.HTTP, true
 	case c.onlyPort():
 		c.TCP = net.JoinHostPort(host, c.TCP)
 	}

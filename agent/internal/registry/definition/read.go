@@ -101,7 +101,8 @@ func checkFields(c *Check) map[string]any {
 	return map[string]any{
 		"id": &c.ID, "checkid": &c.ID, "name": &c.Name, "notes": &c.Notes, "serviceid": &c.ServiceID, "status": &c.Status,
 		"interval": &c.Interval, "timeout": &c.Timeout, "ttl": &c.TTL,
-		"http": &c.HTTP, "method": &c.Method, "header": &c.Header, "body": &c.Body, "disableredirects": &c.DisableRedirects,
+		"http": &c.HTTP, "method": &c.Method, "header": &c.Header, "body": &c.Body,
+		"disableredirects": &c.DisableRedirects, "redirects": &c.Redirects,
 		"tcp": &c.TCP, "tcpusetls": &c.TCPUseTLS, "udp": &c.UDP, "grpc": &c.GRPC, "grpcusetls": &c.GRPCUseTLS,
 		"h2ping": &c.H2Ping, "h2pingusetls": &c.H2PingUseTLS,
 		"tlsservername": &c.TLSServerName, "tlsskipverify": &c.TLSSkipVerify,

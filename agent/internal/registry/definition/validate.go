@@ -189,6 +189,9 @@ func (c Check) validateTarget() error {
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 			return &FieldError{"http", errors.New("expected a URL such as http://localhost:8080/health, or a path such as /health")}
 		}
+		if c.Redirects != "" && c.Redirects != RedirectsLocal {
+			return &FieldError{"redirects", fmt.Errorf("expected %q", RedirectsLocal)}
+		}
 		if !isToken(c.Method) {
 			return &FieldError{"method", errors.New("expected an HTTP method such as GET")}
 		}

@@ -88,7 +88,7 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		e.updated = map[string]Responses{}
 	}
 	for id, now := range counters {
-		phase := r.Report(id.Member).Phase
+		phase := r.Phase(id.Member)
 		phases[id.Member] = phase
 		last, known := e.last[id]
 		if !known || phase != e.phases[id.Member] {

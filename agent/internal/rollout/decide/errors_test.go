@@ -67,3 +67,16 @@ func TestUsualErrorsUndoNoRelease(t *testing.T) {
 		t.Error("want at least 99, and none")
 	}
 }
+
+// The errors of the candidate must not pass for those of the stable value while a report is on its way.
+func TestAdmittedMemberIsNoBaseline(t *testing.T) {
+	t.Parallel()
+	r := Rollout{Plan: testPlan()}
+	r.Progress = map[string]Progress{r.Driver(): {Admit: []string{"a"}}}
+	var d Driver
+	d.Count(r, map[Counter]Responses{{"lb", "a"}: {}, {"lb", "b"}: {}}, "")
+	d.Count(r, map[Counter]Responses{{"lb", "a"}: {100, 100}, {"lb", "b"}: {100, 1}}, "")
+	if want := (Responses{100, 1}); d.errors.others != want {
+		t.Errorf("got %v, want %v", d.errors.others, want)
+	}
+}

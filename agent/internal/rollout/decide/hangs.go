@@ -92,7 +92,7 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 	var stable []Counter
 	updated := map[string][]Counter{}
 	for id := range flows {
-		if phase := r.Report(id.Member).Phase; phase == api.PhaseUpdated {
+		if phase := r.Phase(id.Member); phase == api.PhaseUpdated {
 			updated[id.Member] = append(updated[id.Member], id)
 		} else if phase == api.PhaseWaiting {
 			stable = append(stable, id)

@@ -339,6 +339,7 @@ func (m *member) release() {
 	case m.updating() && m.Touched:
 		m.beginReturn()
 	case m.Busy():
+		m.Before = nil // it would go to all agents once more
 		m.rest(api.PhaseReturned)
 	}
 }

@@ -16,10 +16,18 @@ func (r Rollout) Allows(action string) error {
 		return fmt.Errorf("the rollout of %q is rolling back, which cannot be paused", r.Plan.Key)
 	case action == api.RolloutApprove && !r.needsApproval():
 		return fmt.Errorf("the rollout of %q does not wait for approval; nothing was changed", r.Plan.Key)
+	case action == api.RolloutRetry && !r.retryable():
+		return fmt.Errorf("the rollout of %q is not paused to protect traffic; nothing was changed", r.Plan.Key)
 	case action == api.RolloutSkipWatch && r.watchEnds().IsZero():
 		return fmt.Errorf("the rollout of %q has no watch that can be skipped now; nothing was changed", r.Plan.Key)
 	}
 	return nil
+}
+
+// retryable reports whether the rollout is paused only for holds that can end without an operator.
+func (r Rollout) retryable() bool {
+	p := r.Current()
+	return p.State == api.RolloutRunning && p.halted(r.Order) && len(p.Holds) > 0 && !r.needsApproval() && r.Order.Action != api.RolloutPause
 }
 
 // NextOrder returns the order for a request that the agent by has received. To resume a rollback
@@ -30,6 +38,9 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	switch action { // agents of earlier releases know only the other actions
 	case api.RolloutSkipWatch:
 		o.Skips = r.watchEnds()
+		return o
+	case api.RolloutRetry:
+		o.Action, o.By, o.Attempt = api.RolloutResume, by, o.Attempt+1
 		return o
 	case api.RolloutApprove:
 		action = api.RolloutResume

@@ -295,6 +295,16 @@ func (r Rollout) Report(member string) Report {
 	return Report{ID: r.Plan.ID, Phase: api.PhaseWaiting}
 }
 
+// Phase returns the phase of a member. One that is admitted may have the candidate before its first
+// report arrives, so it no longer counts as waiting.
+func (r Rollout) Phase(member string) api.RolloutPhase {
+	phase := r.Report(member).Phase
+	if phase == api.PhaseWaiting && slices.Contains(r.Progress[r.Driver()].Admit, member) {
+		return api.PhaseDraining
+	}
+	return phase
+}
+
 // Overwritten reports whether the key has changed since the start, also by the promotion.
 func (r Rollout) Overwritten() bool { return r.Stable > r.Plan.Base }
 

@@ -12,6 +12,7 @@ const Other = "other"
 const (
 	ServiceDown       = "service-down"
 	ServiceDegraded   = "service-degraded"
+	CheckRedirected   = "check-redirected"
 	LoopbackInstances = "loopback-instances"
 	NoHosts           = "no-hosts"
 	WrongImage        = "wrong-image"

@@ -78,6 +78,7 @@ type Balancers struct {
 	episodes  map[string]episodes    // by key
 	group     *life.Group            // of Watch
 	watching  bool                   // its goroutine runs
+	stopping  bool                   // see PreStop
 }
 
 // local is a load balancer that has announced itself since the start of this agent.
@@ -117,6 +118,8 @@ type announcement struct {
 	Problems []api.BalancerProblem `json:"problems,omitempty"`
 	// Outlives means that the process still ran when its agent left the cluster.
 	Outlives bool `json:"outlives,omitempty"`
+	// ShutDown means that the process has stopped with its host. The next start of the agent clears it.
+	ShutDown bool `json:"shut_down,omitempty"`
 	// Failovers are services by site. Only the entry without a name has them, and nothing else.
 	Failovers map[string][]string `json:"failovers,omitempty"`
 }
@@ -217,6 +220,7 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		l.questions, l.answers, l.gone = nil, nil, time.Now()
+		b.publishShutdown()
 	}, nil
 }
 
@@ -327,6 +331,8 @@ type question struct {
 	Service  string                `json:"service"`
 	Versions map[string]kv.Version `json:"versions"` // of the entries of the instances, by ID
 	Serving  bool                  `json:"serving,omitempty"`
+	// Temporary is that of api.BalancerQuestion.
+	Temporary bool `json:"temporary,omitempty"`
 	// Count asks for counters instead. Its answer is a list of counts.
 	Count bool `json:"count,omitempty"`
 	Rates bool `json:"rates,omitempty"` // with Count; see api.BalancerQuestion
@@ -364,7 +370,7 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)
 	}
-	ask := api.BalancerQuestion{ID: q.ID, Node: from, Service: q.Service, Serving: q.Serving}
+	ask := api.BalancerQuestion{ID: q.ID, Node: from, Service: q.Service, Serving: q.Serving, Temporary: q.Temporary}
 	for id, version := range q.Versions {
 		// An older version may be the drain of the update before.
 		if e := b.cfg.Instance(from, id); e == nil || e.Version < version {

@@ -107,15 +107,22 @@ func newRig(t *testing.T) *rig {
 // leave lets the agent lb leave, and copies its entry.
 func (r *rig) leave() {
 	_ = r.lb.Leaving()
-	r.web.cfg.Store.(store).Merge(time.Now(), r.lb.cfg.Store.Get(key("lb", "edge")))
+	r.publish()
 	r.setStatus(view.StatusLeft)
+}
+
+// publish copies the entry of the agent lb.
+func (r *rig) publish() {
+	r.web.cfg.Store.(store).Merge(time.Now(), r.lb.cfg.Store.Get(key("lb", "edge")))
 }
 
 func TestConfirm(t *testing.T) {
 	type fault func(*rig, *Change)
 	var (
 		killed  fault = func(r *rig, _ *Change) { r.detach() }
-		failed  fault = func(r *rig, _ *Change) { r.setStatus(view.StatusFailed) }
+		failed  fault = func(r *rig, _ *Change) { r.publish(); r.setStatus(view.StatusFailed) }
+		preStop fault = func(r *rig, _ *Change) { r.lb.PreStop() }
+		booted  fault = func(r *rig, _ *Change) { New(r.lb.cfg).publishProblems() }
 		removed fault = func(r *rig, _ *Change) { r.setStatus(view.StatusLeft) }
 		silent  fault = func(r *rig, _ *Change) { r.callErr = peer.ErrNoAnswer }
 		left    fault = func(r *rig, _ *Change) { r.leave() }
@@ -150,6 +157,12 @@ func TestConfirm(t *testing.T) {
 		"isolated, forced":    {[]fault{cut, failed, silent, forced}, time.Minute, `^0s 0 \[.*no answer.*\] \[\] <nil>`},
 		"rolled back to Serf": {[]fault{serf}, time.Minute, `^0s 0 \[\] \[.*earlier release.*\] <nil>`},
 		"failed member":       {[]fault{failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"host is off":         {[]fault{preStop, killed, failed}, time.Minute, nothing},
+		"killed, then off":    {[]fault{killed, preStop, failed}, time.Minute, nothing},
+		"host begins to stop": {[]fault{preStop}, time.Minute, `^1s 1 \[\] \[\] <nil>`},
+		"both are stopped":    {[]fault{killed, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"outlives the host":   {[]fault{preStop, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
+		"fails after a boot":  {[]fault{preStop, killed, booted, failed}, time.Minute, `^15s 0 \[\] \[.*has failed.*\] <nil>`},
 		"agent restarts":      {[]fault{left, returns}, time.Minute, `^11s 1 \[\] \[\] <nil>`},
 		"force-leave":         {[]fault{removed}, time.Minute, nothing},
 		"only the agent left": {[]fault{left}, time.Minute, `^15s 0 \[\] \[.*has left.*\] <nil>`},

@@ -33,6 +33,7 @@ type Change struct {
 	Service   string   // name
 	Instances []string // IDs
 	Serving   bool     // the instances must be in use; otherwise they must get no traffic
+	Temporary bool     // see api.BalancerQuestion
 	// SkipGone turns Result.Unconfirmed into warnings, and does not wait for their return.
 	SkipGone bool
 	// Waiting is called for each member that takes long, and again when its reason changes, at most once
@@ -53,7 +54,7 @@ type Result struct {
 // before, the error names those that have not. In a drain, one that cannot answer has returnTime
 // to come back.
 func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
-	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Brief: true, Versions: map[string]kv.Version{}}
+	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Temporary: c.Temporary, Brief: true, Versions: map[string]kv.Version{}}
 	var entries [][]byte
 	for _, id := range c.Instances {
 		e := b.cfg.Instance(b.cfg.Self, id)
@@ -200,6 +201,9 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 
 // ask sends a question to a member. silent means that its agent may run, but has not answered.
 func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer, silent bool) {
+	if b.off(member, q.Service) {
+		return answer{}, false
+	}
 	if why, down := b.down(member, q.Service); down {
 		return answer{Waiting: why, Gone: why != ""}, false
 	}

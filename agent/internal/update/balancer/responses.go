@@ -90,7 +90,7 @@ func (b *Balancers) survey(ctx context.Context, q question) (all []counts, probl
 // the previous call.
 func (b *Balancers) count(ctx context.Context, member string, q question, last []counts) (_ []counts, done bool) {
 	switch why, down := b.down(member, q.Service); {
-	case why != "":
+	case why != "" && !b.off(member, q.Service):
 		return []counts{{Problem: why}}, true
 	case down:
 		return nil, true

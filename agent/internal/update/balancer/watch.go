@@ -58,7 +58,7 @@ func (b *Balancers) publishProblems() bool {
 			known = resume(a.Problems, now)
 		}
 		next[key] = known.observe(l.problems(a.Problems, now), now)
-		a.Problems, a.Watched = next[key].lasting(), true
+		a.Problems, a.Watched, a.ShutDown = next[key].lasting(), true, b.shutsDown(key)
 		if l != nil {
 			l.announcement = a
 		}

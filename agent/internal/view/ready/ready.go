@@ -8,6 +8,7 @@ package ready
 import (
 	"cmp"
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -57,6 +58,14 @@ type Search struct {
 	// was down, so the survivor denies nothing for RejoinLimit.
 	LastLost string
 	LostAt   time.Time
+	// Predecessor is the address of another agent with the same name, whose end this agent waits for.
+	Predecessor netip.AddrPort
+}
+
+// NameTaken is the reason of an agent with a Predecessor.
+func (s Search) NameTaken() string {
+	return "the live member at " + s.Predecessor.String() + " has the name of this agent; " +
+		"this agent joins when that member has stopped, or after 'gossip join' with another name in -node"
 }
 
 // Complete reports whether the agent can answer from its list of members. Time alone changes that at
@@ -65,7 +74,7 @@ func (s Search) Complete(now time.Time) bool {
 	found := !s.Met.IsZero() && !s.Withheld && (s.Contacted || now.Sub(s.Met) >= RejoinGrace)
 	resumes := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
 	alone := (s.Contacted && s.Seeded || resumes) && !s.Refused && !now.Before(s.WaitUntil)
-	return s.Synced || found || alone
+	return s.Synced || (found || alone) && !s.Predecessor.IsValid()
 }
 
 // Outsider reports whether a seed refuses an agent that remembers no member. Its peers may then be new
@@ -104,6 +113,8 @@ type Store struct {
 // returns the stage of the store from now on.
 func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Confidence) Stage {
 	switch {
+	case s.Predecessor.IsValid():
+		c.Await(view.WaitSeeds, s.NameTaken())
 	case c.Synced:
 	case s.Refused:
 		c.Await(view.WaitAcceptance, Refused)
@@ -148,6 +159,8 @@ func (st Store) load(now time.Time, s Search, c *view.Confidence) Stage {
 	joining := s.Joins > 0 || !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
 	seedsMayAnswer := joining && !st.Fetched.IsZero() && now.Sub(st.Fetched) < SeedWait
 	switch {
+	case st.Unfounded && s.Predecessor.IsValid():
+		c.Await(view.WaitFounding, s.NameTaken())
 	case st.Unfounded && st.Conflict == nil:
 		if st.Missing > 0 && c.Synced {
 			c.Await(view.WaitEntries, loading)

@@ -70,7 +70,7 @@ export const rolloutChanges = () => allRollouts().flatMap(r => [
   {time: r.started, kind: 'update', verb: 'started'},
   ...ended(r) ? [{time: r.ended, kind: outcome(r), verb: verbs[outcome(r)]}] : [],
 ].filter(c => inLastHour(c.time)).map(c => ({
-  ...c, key: `${r.id} ${c.kind}`, time: Date.parse(c.time ?? ''), rollout: r.id, subject: `Rollout of ${r.key}`, text: transition(r),
+  ...c, key: `${r.id} ${c.kind}`, time: Date.parse(c.time ?? ''), rollout: r.id, subject: rolloutTitle(r.key), text: transition(r),
 })));
 
 /** @type {(release?: Release) => string} */
@@ -101,20 +101,34 @@ export const reason = r => r.watch_ends ? [`Watching wave ${r.wave}: `, countdow
 export const starter = r => [r.started_by && `by ${r.started_by}`, r.started_on && `on ${r.started_on}`].filter(Boolean).join(' ');
 
 /**
+ * Returns the service whose release a key is, or else the key.
+ * @param {string} key
+ * @returns {string}
+ */
+const subject = key => /^deploy\/([^/]+)\/release$/.exec(key)?.[1] ?? key;
+
+/**
+ * Names a deploy by its service, and any other rollout by its key.
+ * @param {string} key
+ * @returns {string}
+ */
+export const rolloutTitle = key => subject(key) === key ? `Rollout of ${key}` : `Deploy of ${subject(key)}`;
+
+/**
  * Returns the row of a rollout in a list.
  * @param {Deploy} r
  * @param {string} [release] replaces the transition
  * @returns {HTMLElement}
  */
 export const rolloutRow = (r, release = transition(r)) => el('li', null, el('a.row.rollout', {href: link('rollouts', r.id)},
-  el('span.name.mono', {title: r.key}, r.key), el('span', null, statusLabel(outcome(r))),
+  el('span.name.mono', {title: r.key}, subject(r.key)), el('span', null, statusLabel(outcome(r))),
   el('span.release', {title: release}, release), el('span', null, progress(r)),
   el('span', null, ago(r.started), el('span.hint', null, ' ', starter(r))),
   failures(r) && el('span.detail', null, failures(r)), r.reason && el('span.detail.clamp', null, reason(r))));
 
 /** @type {(d: Deployed) => HTMLElement} */
 const writtenRow = d => el('li', null, el('a.row.rollout', {href: link('entries', d.key)},
-  el('span.name.mono', {title: d.key}, d.key), el('span', null, statusLabel('written')),
+  el('span.name.mono', {title: d.key}, subject(d.key)), el('span', null, statusLabel('written')),
   el('span.release', null, releaseName(d.release)), el('span', null, 'without a rollout'), el('span', null, ago(d.time))));
 
 /**

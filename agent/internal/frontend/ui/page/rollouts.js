@@ -4,7 +4,7 @@ import {ago, el, fill, link, List} from './dom.js';
 import {plural, seconds, tone, words} from './model.js';
 import {get, notify, state} from './state.js';
 import {noStableValue, rolloutControls} from './controls.js';
-import {ended, failures, outcome, progress, reason, rolloutById, rolloutRow, starter, transition} from './deploys.js';
+import {ended, failures, outcome, progress, reason, rolloutById, rolloutRow, rolloutTitle, starter, transition} from './deploys.js';
 import {filterField, tableHead} from './members.js';
 import {warnings} from './plan.js';
 
@@ -102,7 +102,7 @@ export function rollout(id) {
     const r = listed && shown ? {...shown, members: undefined, from, to, can_undo, can_repeat, return_failed} : null;
     fill(head, r, () => r ? heading(r) : el('h1', null, 'Rollout'));
     if (!r) return;
-    view.title = `Rollout of ${shown.key}`;
+    view.title = rolloutTitle(shown.key);
     fill(summary, r, facts);
     fill(change, [diff === undefined, diff === null, from, to], () => diff !== undefined && difference(diff, r));
     members.update(byWave(shown));

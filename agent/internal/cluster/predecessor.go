@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"errors"
+	"math/rand/v2"
+	"net/netip"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/cluster/state"
+	"github.com/gossip/gossip/agent/internal/config"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/internal/view/ready"
+)
+
+// A replacement often boots while its predecessor of the same name still runs. So before its first
+// exchange of state, an invited agent reads the members of the peer. While another agent has the name, it
+// neither begins nor accepts an exchange, and no member learns of it (TestReplacementWaitsForItsName).
+
+// predecessorPoll is the time between two looks at the name, and the time limit of their connections.
+const predecessorPoll = time.Second
+
+// predecessor is what an agent remembers of the last member list in which another agent had its name.
+type predecessor struct {
+	seen    time.Time
+	members []netip.AddrPort // the others; the predecessor may be the only seed
+	watched bool
+}
+
+// beforeJoin is gossip.Config.BeforeJoin.
+func (c *Cluster) beforeJoin(text string) error {
+	parsed, _ := config.ParseSeed(text, c.seeds.port())
+	if addr, ok := parsed.Literal(); ok {
+		return c.checkNameFree(addr, seedDial)
+	}
+	return nil
+}
+
+func (c *Cluster) awaitsName() bool { return c.Search().Predecessor.IsValid() }
+
+// checkNameFree asks the agent at an address, and returns an error unless this agent may use its name.
+func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
+	if !config.Invited(c.cfg) || c.cfg.DisableNameResolution || !c.awaitsName() && !c.Search().Met.IsZero() {
+		return nil
+	}
+	peer, err := c.gossip.ReadState(addr, dial)
+	if err != nil {
+		return err
+	}
+	owner, others := c.splitOwner(peer)
+	switch {
+	case !owner.IsValid():
+	case len(others) == 0 && c.view.Roster().Confidence.Reason(view.WaitFounding) == "":
+		// A member that restarts must not yield to its replacement, which is still alone.
+		return errors.New("the agent at " + owner.String() + " has the same name")
+	case owner == addr || owner == c.Search().Predecessor || c.answersAsOwner(owner):
+		c.notePredecessor(owner, others)
+	}
+	if s := c.Search(); s.Predecessor.IsValid() {
+		return errors.New(s.NameTaken())
+	}
+	return nil
+}
+
+// splitOwner returns the address of this agent's name in a member list, unless it is that of this agent,
+// and the addresses of the other names.
+func (c *Cluster) splitOwner(peer state.Contact) (owner netip.AddrPort, others []netip.AddrPort) {
+	for _, n := range peer.Nodes {
+		switch addr := netip.AddrPortFrom(n.Addr.Unmap(), n.Port); {
+		case addr == c.gossip.Addr():
+		case n.Name == c.cfg.NodeName:
+			owner = addr
+		default:
+			others = append(others, addr)
+		}
+	}
+	return owner, others
+}
+
+// answersAsOwner reports false for an earlier address of this agent.
+func (c *Cluster) answersAsOwner(addr netip.AddrPort) bool {
+	peer, _ := c.gossip.ReadState(addr, predecessorPoll)
+	owner, _ := c.splitOwner(peer)
+	return owner == addr
+}
+
+func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort) {
+	var watched bool
+	c.advance(func(s *ready.Search) {
+		if s.Predecessor != owner {
+			c.log.Warn("another agent has this node name; this agent joins when the name is free", "addr", owner)
+		}
+		if len(members) == 0 { // the predecessor is restarting, or isolated
+			members = c.predecessor.members
+		}
+		watched, s.Predecessor = c.predecessor.watched, owner
+		c.predecessor = predecessor{time.Now(), members, true}
+	})
+	if !watched {
+		c.life.Go(c.watchPredecessor)
+	}
+}
+
+// watchPredecessor joins once the name is free. The members accept a new address only reclaim_timeout
+// after a failure. That time also lets the predecessor restart its agent.
+func (c *Cluster) watchPredecessor() {
+	for c.await(nil, predecessorPoll) {
+		var last predecessor
+		var owner netip.AddrPort
+		c.advance(func(s *ready.Search) {
+			if time.Since(c.predecessor.seen) > c.cfg.ReclaimTimeout+3*predecessorPoll {
+				s.Predecessor = netip.AddrPort{}
+				c.predecessor.watched = s.Met.IsZero() && len(c.predecessor.members) > 0
+			}
+			last, owner = c.predecessor, s.Predecessor
+		})
+		if !last.watched {
+			return
+		}
+		peers := []netip.AddrPort{owner}
+		if n := len(last.members); n > 0 {
+			peers = append(peers, last.members[rand.IntN(n)])
+		}
+		for _, addr := range peers {
+			if addr.IsValid() && c.checkNameFree(addr, predecessorPoll) == nil {
+				_, _ = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true) // the next round repeats it
+			}
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package install
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gossip/gossip/agent/internal/bundle"
+)
+
+// download goes through the socket. It returns the error, or the images that it has pulled.
+func (h *fakeHost) download(value, rollout string) string {
+	h.t.Helper()
+	host := func() string {
+		return fmt.Sprint(h.all, h.runs, h.read(h.Compose), h.read(h.envFile()), h.read(h.path(recordFile)), h.accepts())
+	}
+	before := host()
+	h.pulls = nil
+	near, far := net.Pipe()
+	go func() { _ = h.Serve(h.t.Context(), far, far) }()
+	err := Download(h.t.Context(), near, Order{Purpose: ForDeploy, Rollout: rollout}, []byte(value))
+	if host() != before {
+		h.t.Fatalf("the download has changed the host:\n%s\n%s", before, host())
+	}
+	if _, missing := errors.AsType[MissingImageError](err); missing {
+		return "missing: " + err.Error()
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(h.pulls)
+}
+
+func TestInstallUsesItsDownload(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.edit("app:\n", "app:\n    pull_policy: always\n")
+		h.want(h.download("v1", "same"), "[]")
+		h.want(h.download("none", "typo"), "missing: manifest unknown")
+		h.want(h.download("v2", "a"), "[shop:v2]")
+		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.pulls, "[]")
+		h.want(h.do(ForRollback, "v1", "a"), "[*]")
+		h.want(h.do(ForDeploy, "v2", "b"), "[]")
+		h.want(h.pulls, "[shop:v2]")
+
+		h.want(h.download("v3", "c"), "[shop:v3]")
+		delete(h.images, "shop:v3")
+		h.want(h.do(ForDeploy, "v3", "c"), "[]")
+		h.want(h.pulls, "[shop:v3]")
+
+		h.onPull = func(context.Context) error { return errors.New("the registry is down") }
+		h.want(h.download("v2", "d"), errDeferred.Error())
+		h.want(h.do(ForDeploy, "v2", "d"), "[the pull of shop:v2 has failed*")
+		h.want(h.pulls, "[]")
+	})
+}
+
+func TestDownloadsRemoveOnlyTheirOwnImages(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.want(h.download("none", "a"), "missing: *")
+		h.images["shop:none"] = image{ID: "built by hand"}
+		for _, release := range []string{"v2", "v3", "bad1", "bad2", "bad2", "bad3", "v4"} {
+			if h.want(h.download(release, release), "[shop:"+release+"]"); release[0] == 'v' {
+				h.want(h.do(ForDeploy, release, release), "[]")
+			}
+		}
+		h.want(slices.Sorted(maps.Keys(h.images)), "[shop:none shop:v2 shop:v3 shop:v4]")
+	})
+}
+
+func TestDownloadVerifiesFilesFirst(t *testing.T) {
+	t.Parallel()
+	withKey(t, func(h keyedHost) {
+		other, err := bundle.NewKey(h.Service)
+		must(h.t, err)
+		h.want(h.download(string(keyedHost{h.fakeHost, other}.seal("new", "shop:", "store:")), "a"), errDeferred.Error())
+		h.want(h.pulls, "[]")
+
+		value := h.seal("new", "shop:", "store:")
+		h.onPull = func(context.Context) error { return errors.New("a secret") }
+		h.want(h.download(string(value), "b"), "missing: the image of app cannot be pulled")
+		h.onPull = nil
+		h.want(h.download(string(value), "b"), "[store:v1]")
+		h.want(h.send(ForDeploy, value, "b"), "[]")
+		h.want(h.pulls, "[]")
+
+		h.want(h.download("v2", "c"), errDeferred.Error())
+		h.want(h.pulls, "[]")
+	})
+}
+
+func TestDownloadDelaysNoInstall(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.onPull = func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		go func() { _ = h.Download(h.t.Context(), Order{Release: "v2", Purpose: ForDeploy, Rollout: "a"}, nil) }()
+		synctest.Wait()
+		h.want(h.pulls, "*shop:v2]")
+		h.want(h.do(ForRestart, "v1", "b"), "[]")
+	})
+}
+
+func TestEarlierInstallerSeesNoOrderInADownload(t *testing.T) {
+	t.Parallel()
+	near, far := net.Pipe()
+	go func() {
+		var seen Order
+		if err := json.NewDecoder(far).Decode(&seen); err != nil || seen != (Order{}) {
+			t.Errorf("the request has the order %+v: %v", seen, err)
+		}
+		fmt.Fprintln(far, `{"error": "invalid release"}`)
+	}()
+	err := Download(t.Context(), near, Order{Purpose: ForDeploy, Rollout: "a"}, []byte("v2"))
+	if _, missing := errors.AsType[MissingImageError](err); missing || err == nil {
+		t.Errorf("got %#v, want an error that leaves the pull to the install", err)
+	}
+}
+
+// Each start of Compose takes a fifth of the time of "up".
+func TestCommandsWhileAHostIsDrained(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		reads := func() int {
+			return len(where(h.outputs, func(line string) bool { return strings.HasPrefix(line, "docker compose") }))
+		}
+		h.want(h.download("v2", "a"), "[shop:v2]")
+		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(reads(), "2")
+		h.want(h.do(ForRollback, "v1", "a"), "[]")
+		h.want(reads(), "2")
+	})
+}

@@ -1,0 +1,108 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+)
+
+// The members of a deploy download its images when they see the plan, and are drained only afterwards.
+// The driver does not know of that.
+
+const (
+	waitDownload = "download"
+	// pullFailed is the public form of the output of Docker.
+	pullFailed = "an image cannot be pulled; to see why, use sudo, or a token with the level write"
+)
+
+var errSlowDownload = errors.New("the download of the images did not finish in time; check the registry, or raise -timeout")
+
+// download runs before the turn of this member.
+type download struct {
+	attempt int // after a pause, the tag may have another image, or the host may have lost it
+	cancel  context.CancelFunc
+	done    chan struct{}
+	err     error
+}
+
+// needsDownload is false for an undo, a repair and a restart, whose images the hosts keep.
+func (m *Manager) needsDownload(plan *decide.Plan) bool {
+	return plan.Undoes == "" && !plan.Options.Repair && !plan.Options.Restart && m.observed(plan)
+}
+
+// dispatchDownloads starts and stops the downloads. The caller holds mu.
+func (m *Manager) dispatchDownloads(all []decide.Rollout) {
+	before := m.downloads
+	m.downloads = map[string]*download{}
+	for _, r := range all {
+		switch id, p := r.Plan.ID, r.Current(); {
+		case p.State != api.RolloutRunning:
+		case before[id] != nil && before[id].attempt == p.Attempt:
+			m.downloads[id] = before[id]
+			delete(before, id)
+		case m.needsDownload(r.Plan) && m.waitsForTurn(r) && candidate(r.Plan, m.store) != nil:
+			ctx, cancel := context.WithCancel(m.life)
+			d := &download{attempt: p.Attempt, cancel: cancel, done: make(chan struct{})}
+			m.downloads[id] = d
+			m.life.Go(func() {
+				defer close(d.done)
+				d.err = m.download(ctx, r.Plan)
+			})
+		}
+	}
+	for _, d := range before {
+		d.cancel()
+	}
+}
+
+func (m *Manager) waitsForTurn(r decide.Rollout) bool {
+	return r.Report(m.cfg.Self).Phase == api.PhaseWaiting && !slices.Contains(r.Current().Admit, m.cfg.Self) &&
+		slices.ContainsFunc(r.Plan.Members, func(p decide.Planned) bool { return p.Name == m.cfg.Self && p.Wave > 0 })
+}
+
+func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
+	e := candidate(plan, m.store)
+	if e == nil {
+		return errors.New("the candidate has not arrived")
+	}
+	order := install.Order{Purpose: install.ForDeploy, Rollout: plan.ID, Force: plan.Options.Force}
+	return m.cfg.Installs.Download(ctx, plan.Options.Service, order, e.Value)
+}
+
+// awaitDownload repeats a download that has failed, or has not begun. It leaves all errors but a missing
+// image to the install, also the refusal of an installer of 0.5.0.
+func (w *member) awaitDownload(phase context.Context) outcome {
+	if !w.needsDownload(w.plan) {
+		return outcome{}
+	}
+	ctx, cancel := context.WithTimeout(phase, w.plan.Timeout())
+	defer cancel()
+	w.news.wait(waitDownload, "it keeps serving until it has the images")
+	defer w.news.wait("", "")
+	w.mu.Lock()
+	early := w.downloads[w.plan.ID]
+	w.mu.Unlock()
+	if early != nil {
+		defer early.cancel()
+		select {
+		case <-early.done:
+			if early.err == nil {
+				return outcome{}
+			}
+		case <-ctx.Done():
+			return outcome{err: errSlowDownload}
+		}
+	}
+	err := w.download(ctx, w.plan)
+	if _, missing := errors.AsType[install.MissingImageError](err); missing {
+		return outcome{decide.Host{PublicError: pullFailed}, err}
+	}
+	if ctx.Err() != nil {
+		return outcome{err: errSlowDownload}
+	}
+	return outcome{}
+}

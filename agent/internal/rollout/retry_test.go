@@ -1,0 +1,51 @@
+package rollout_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+)
+
+func TestDeployWhileALoadBalancerIsOff(t *testing.T) {
+	withDeploys(t, 4, func(_ *testing.T, f *fleet) {
+		stop := f.balancer(0, always)
+		f.preStop(0, 2*time.Second)
+		stop()
+		f.stopHost(0)
+		time.Sleep(time.Minute)
+		f.job(2, "v2").succeeds()
+	})
+}
+
+func TestRepeatedJobTestsThePauseAgain(t *testing.T) {
+	t.Parallel()
+	for title, request := range map[string]func(*client.DeployRequest){
+		"deploy":  func(r *client.DeployRequest) { r.Release = "v3" },
+		"undo":    func(r *client.DeployRequest) { r.Undo = true },
+		"restart": restarting,
+	} {
+		t.Run(title, func(t *testing.T) {
+			withInstallers(t, 3, func(_ *testing.T, f *fleet) {
+				f.job(2, "v2").succeeds()
+				f.balancer(0, always)()
+				f.job(2, "", request).fails("has not been connected")
+				f.job(1, "", request).fails("has not been connected")
+				f.balancer(0, always)
+				f.endsWith(f.job(1, "", request).succeeds().Release)
+			})
+		})
+	}
+}
+
+func TestRepeatedJobKeepsThePauseOfAnOperator(t *testing.T) {
+	withDeploys(t, 3, func(t *testing.T, f *fleet) {
+		f.balancer(0, always)()
+		f.job(2, "v2").fails("has not been connected")
+		_, err := f.client(2).RolloutControl(t.Context(), api.RolloutControlRequest{Key: api.DeployKey("web"), Action: api.RolloutPause})
+		f.must(err)
+		f.balancer(0, always)
+		f.job(2, "v2").fails("is paused")
+	})
+}
