@@ -16,6 +16,11 @@ locals {
     [for option, value in options : "-${replace(option, "_", "-")}=${value}" if value != null],
   )) }
 
+  # A list repeats its option.
+  balancer_flags = { for name, options in var.balancers : name => flatten([for option, values in options :
+    [for value in flatten([values]) : "-${replace(option, "_", "-")}=${value}"] if option != "type" && values != null
+  ]) }
+
   steps = concat(
     [for d in local.downloads : ["download", d.url, d.sum, d.file]],
     length(local.packages) > 0 ? [concat(["install_packages"], local.packages)] : [],
@@ -33,7 +38,8 @@ locals {
     # init needs a working instance, which a new cluster has only after its first deploy. A new
     # HAProxy has no clients that a restart would disturb.
     [for name, b in var.balancers : concat(
-      ["retry", tostring(var.balancer_timeout), "gossip-lbsync", "init", b.type, "-service=${name}", "-listen=${b.listen}"],
+      ["retry", tostring(var.balancer_timeout), "gossip-lbsync", "init", b.type, "-service=${name}"],
+      local.balancer_flags[name],
       b.type == "haproxy" ? ["-restart"] : [],
     )],
   )

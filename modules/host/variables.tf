@@ -107,7 +107,7 @@ variable "join" {
 }
 
 variable "services" {
-  description = "Options of `gossip service init` by the name of the service: `port`, `check`, `compose`, `run`, `unit`, `dir`, `file_mode` and `key_file`."
+  description = "Options of `gossip service init` by the name of the service: `port` or `worker`, `check`, `compose`, `run`, `unit`, `dir`, `file_mode` and `key_file`."
   type        = map(map(string))
   default     = {}
   nullable    = false
@@ -118,15 +118,29 @@ variable "services" {
   }
 
   validation {
-    condition     = alltrue([for service in values(var.services) : try(regex("^[1-9][0-9]*$", service.port) <= 65535, false)])
-    error_message = "Each service needs a port from 1 to 65535."
+    condition     = alltrue([for s in values(var.services) : try(regex("^[1-9][0-9]*$", s.port) <= 65535, false) if try(s.worker != "true", true)])
+    error_message = "Each service needs a port from 1 to 65535, or worker = true."
+  }
+
+  validation {
+    condition = alltrue([for s in values(var.services) : s.worker == "false" || (
+      s.worker == "true" && try(s.port == null, true) && try(s.check == null, true) && (can(coalesce(s.compose)) || can(coalesce(s.unit)))
+    ) if try(s.worker != null, false)])
+    error_message = "The option worker is true or false. A worker requires compose or unit, and excludes port and check."
+  }
+
+  validation {
+    condition = alltrue([for s in values(var.services) :
+      can(regex("^(https?://\\w[\\w.-]*(:[0-9]+)?)?/[^[:cntrl:]]*$", s.check)) && !can(regex("^https?://(localhost|[0-9.]+)[:/]", s.check)) if try(s.check != null, false)
+    ])
+    error_message = "The option check is a path such as /health, or a public URL such as https://shop.example.com/health."
   }
 
   validation {
     condition = alltrue([for service in values(var.services) : try(alltrue([for name, value in service :
-      contains(["port", "unit", "file_mode"], name) || contains(["check", "compose", "run", "dir", "key_file"], name) && (value == null || can(regex("^/[^[:cntrl:]]*$", value)))
+      contains(["port", "worker", "check", "unit", "file_mode"], name) || contains(["compose", "run", "dir", "key_file"], name) && (value == null || can(regex("^/[^[:cntrl:]]*$", value)))
     ]), false)])
-    error_message = "The other options of a service are unit, file_mode, and these paths that begin with /: check, compose, run, dir and key_file."
+    error_message = "The other options of a service are worker, check, unit, file_mode, and these paths that begin with /: compose, run, dir and key_file."
   }
 
   validation {
@@ -169,29 +183,70 @@ variable "key_commands" {
 }
 
 variable "balancers" {
-  description = "Options of `gossip-lbsync init` by the name of the service: `type` (haproxy or nginx) and `listen`."
-  type        = map(map(string))
+  description = "Options of `gossip-lbsync init` by the name of the service: `type` (haproxy or nginx), `listen`, `host`, `cert`, `cert_key`, `trusted_proxy` and `mode`."
+  type        = any # a map cannot have both texts and lists
   default     = {}
   nullable    = false
 
   validation {
-    condition     = alltrue([for name in keys(var.balancers) : can(regex("^\\w[\\w.:-]{0,62}$", name))])
+    condition     = try(alltrue([for name in keys(var.balancers) : can(regex("^\\w[\\w.:-]{0,62}$", name))]), false)
     error_message = "Each key must be the name of a service, such as web."
   }
 
   validation {
-    condition     = alltrue([for b in values(var.balancers) : try(toset(keys(b)) == toset(["listen", "type"]) && contains(["haproxy", "nginx"], b.type), false)])
-    error_message = "Each load balancer has exactly two options: type (haproxy or nginx) and listen."
+    condition = alltrue([for b in var.balancers :
+      try(contains(["haproxy", "nginx"], b.type) && length(setsubtract(keys(b), ["type", "listen", "host", "cert", "cert_key", "trusted_proxy", "mode"])) == 0, false)
+    ])
+    error_message = "Each load balancer needs a type (haproxy or nginx). Its other options are listen, host, cert, cert_key, trusted_proxy and mode."
   }
 
   validation {
-    condition     = alltrue([for b in values(var.balancers) : try(regex("^(?:[0-9]+(?:\\.[0-9]+){3}|\\[[0-9a-fA-F:]+\\])?:([1-9][0-9]*)$", b.listen)[0] <= 65535, false)])
-    error_message = "The option listen must be :PORT or IP:PORT, such as \":80\"."
+    condition = alltrue([for b in var.balancers : try(b.listen == null, true) ? can(coalesce(flatten([b.host])...)) :
+      try(regex("^(?:[0-9]+(?:\\.[0-9]+){3}|\\[[0-9a-fA-F:]+\\])?:([1-9][0-9]*)$", b.listen)[0] <= 65535, false)
+    ])
+    error_message = "The option listen must be :PORT or IP:PORT, such as \":80\". Only a service with host can omit it."
   }
 
   validation {
-    condition     = length(distinct([for name, b in var.balancers : try(b.listen, name)])) == length(var.balancers)
-    error_message = "Each service needs its own listen address."
+    condition = alltrue(flatten([for b in var.balancers :
+      [for host in flatten([b.host]) : can(regex("^[a-zA-Z0-9][\\w-]{0,62}(\\.[\\w-]{1,63})*\\.?$", host))] if try(b.host != null, false)
+    ]))
+    error_message = "The option host is a name such as shop.example.com, or a list of names. They have no scheme, port or wildcard."
+  }
+
+  validation {
+    condition = alltrue(flatten([for b in var.balancers :
+      [for proxy in flatten([b.trusted_proxy]) : can(cidrhost(proxy, 0)) || can(cidrhost("${proxy}/32", 0))] if try(b.trusted_proxy != null, false)
+    ]))
+    error_message = "The option trusted_proxy is an address or a network such as 10.0.0.0/24, or a list of them."
+  }
+
+  validation {
+    condition = alltrue(flatten([for b in var.balancers : [for option, required in { cert = "host", cert_key = "cert" } :
+      can(regex("^/[^ \"'\\\\$[:cntrl:]]+$", b[option])) && can(coalesce(flatten([b[required]])...)) if try(b[option] != null, false)
+    ]]))
+    error_message = "The option cert requires host, and cert_key requires cert. Both are absolute paths without a space, quote, backslash or $."
+  }
+
+  validation {
+    condition     = !anytrue([for b in var.balancers : try(b.cert != null && endswith(b.listen, ":443"), false)])
+    error_message = "The option listen is for plain HTTP, and cert adds port 443. Omit listen."
+  }
+
+  validation {
+    condition = alltrue([for b in var.balancers : b.mode == "http" || (
+      try(b.mode == "tcp" && b.type == "haproxy", false) && !can(coalesce(flatten([b.host])...)) && !can(coalesce(flatten([b.trusted_proxy])...))
+    ) if try(b.mode != null, false)])
+    error_message = "The option mode is http or tcp. TCP requires haproxy, and excludes host, cert and trusted_proxy."
+  }
+
+  validation {
+    condition = alltrue(flatten([for first, a in var.balancers : [for second, b in var.balancers : [
+      try(a.type == b.type, false),
+      try(a.mode != "tcp", true),
+      length(setintersection([for each in [a, b] : try(coalescelist([for host in flatten([each.host]) : lower(trimsuffix(host, "."))]), ["*"])]...)) == 0,
+    ] if first != second && try(coalesce(a.listen), ":80") == try(coalesce(b.listen), ":80")]]))
+    error_message = "Services that share a listen address need HTTP, the same type, and different names in host. Only one can omit host."
   }
 }
 

@@ -23,12 +23,14 @@ type verb struct {
 func verbs() []verb {
 	return []verb{{
 		name: "init", args: "haproxy|nginx", min: 1, max: 1, standalone: true, run: initBalancer,
-		flags:    strings.Fields("config service listen name restart take-over unit pid-file dir dry-run timeout"),
+		flags:    strings.Fields("config service listen host cert cert-key trusted-proxy mode remove name restart take-over unit pid-file dir dry-run timeout"),
 		synopsis: "put the load balancer of this host in front of a service",
-		help: `It needs -service and -listen. It writes the configuration of both programs, and keeps the load
-balancer in sync from then on. -timeout applies to each step.
+		help: `It needs -service, and -host or -listen. It writes the configuration of both programs, and keeps
+the load balancer in sync from then on. -timeout applies to each step.
 
-  gossip-lbsync init haproxy -service web -listen :80`,
+  gossip-lbsync init haproxy -service web -listen :80
+  gossip-lbsync init haproxy -service shop -host shop.example.com -cert /etc/ssl/shop.pem
+  gossip-lbsync init haproxy -service redis -listen 10.0.0.5:6379 -mode tcp`,
 	}, {
 		name: "status", flags: strings.Fields("config format check"), run: status,
 		synopsis: "show services, servers and load balancers",

@@ -13,6 +13,12 @@ import (
 func initFlags(fs *flag.FlagSet, r *setup.Request) {
 	fs.StringVar(&r.Service, "service", "", "")
 	fs.StringVar(&r.Listen, "listen", "", "")
+	fs.Func("host", "", func(name string) error { r.Hosts = append(r.Hosts, name); return nil })
+	fs.StringVar(&r.Cert, "cert", "", "")
+	fs.StringVar(&r.CertKey, "cert-key", "", "")
+	fs.Func("trusted-proxy", "", func(network string) error { r.TrustedProxies = append(r.TrustedProxies, network); return nil })
+	fs.StringVar(&r.Mode, "mode", "", "")
+	fs.BoolVar(&r.Remove, "remove", false, "")
 	fs.StringVar(&r.Name, "name", "", "")
 	fs.StringVar(&r.Unit, "unit", "", "")
 	fs.StringVar(&r.PIDFile, "pid-file", "", "")

@@ -281,6 +281,7 @@ func (s initSite) startNginx() {
 	main := lbtest.Write(s.T, s.etc, "nginx.conf", fmt.Sprintf(`daemon off;
 pid %[1]s/pid;
 error_log %[1]s/log;
+include modules/*.conf;
 events {}
 http {
     access_log off;
@@ -323,7 +324,7 @@ func TestInitNginx(t *testing.T) {
 
 	// The running gossip-lbsync removes the upstream again.
 	s.daemon()
-	s.unchanged(exitError, "all changes are undone", func() result { return s.init("nginx", "api", second, "-dir", filepath.Join(s.etc, "other")) })
+	s.unchanged(exitError, "all changes are undone", func() result { return s.init("nginx", "api", second, "-dir", filepath.Join(s.etc, "modules")) })
 	s.serves(s.init("nginx", "api", second), "api", second)
 	if r := s.init("nginx", "broken", third, "-timeout", "3s"); r.code != exitError || !strings.Contains(r.stderr, "does not serve broken yet: HEAD http://"+third+"/: 503") {
 		t.Errorf("got %+v", r)

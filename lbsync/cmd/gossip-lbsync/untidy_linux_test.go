@@ -29,7 +29,8 @@ func (s initSite) startHAProxy(sections string) {
 		if !strings.Contains(reply, "worker") {
 			return fmt.Errorf("the master answers %q, %w", reply, err)
 		}
-		return nil
+		_, err = os.Stat(s.path("pid")) // HAProxy 3.2 writes it later
+		return err
 	})
 }
 
@@ -130,6 +131,7 @@ func TestInitSurvivesBadRequest(t *testing.T) {
 func TestInitIgnoresForeignChecks(t *testing.T) {
 	t.Parallel()
 	for name, lines := range map[string]string{
+		"proxy": "default-server send-proxy-v2 check-send-proxy",
 		"redis": "option redis-check",
 		"port":  "option httpchk GET /primary\n default-server port 1 check-ssl verify none",
 		"rules": "option tcp-check\n tcp-check send PING\\r\\n\n tcp-check expect string +PONG",

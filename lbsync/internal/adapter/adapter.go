@@ -137,6 +137,11 @@ type Actual struct {
 	Unread string
 	// OldWorkers is the number of processes that finish old connections after a reload.
 	OldWorkers int
+	// OldPIDs are their process IDs; nil unless all are known on this host.
+	OldPIDs []int
+	// OldPeers are the addresses to which they are connected; nil if unknown. That is costly to find,
+	// so the caller adds it while an update waits.
+	OldPeers map[netip.AddrPort]bool
 	// Version of the load balancer; empty if unknown.
 	Version string
 	// Servers are the servers of managed pools, sorted by pool and name.

@@ -182,6 +182,8 @@ type Backend struct {
 	Servers   string   `hcl:"servers" oneof:"named slots file_only"`
 	Slots     int      `hcl:"slots" range:"1 10000"` // minimum number for ServersSlots
 	Probation bool     `hcl:"probation"`             // a server added at runtime gets traffic after its checks pass
+	// ConnectTimeout is for plain connections in this site; 0 leaves it to Lines and the main file.
+	ConnectTimeout time.Duration `hcl:"connect_timeout" range:"10ms 1m"`
 }
 
 // Sections of nginx that can include a file.

@@ -286,6 +286,7 @@ func TestFaults(t *testing.T) {
 		{"directive that ends", edit("least_conn", "least_conn; }"), ":71: method is"},
 		{"line break", edit("least_conn", `least_conn\nx`), ":71: method has a control character"},
 		{"line break in a line", edit("option tcplog", `a\nb`), ":62: lines: entry"},
+		{"two timeouts", edit(`"option tcplog"]`, "\"timeout connect 1s\"]\nconnect_timeout = \"1s\""), ":62: lines: \"timeout connect 1s\" conflicts with connect_timeout"},
 		{"another section", edit("option tcplog", "backend other"), ":62: lines: \"backend other\" starts another section"},
 		{"no port", edit(`"10.0.0.1:7373"`, `"10.0.0.1:rpc"`), `:5: address is "10.0.0.1:rpc"; want host:port`},
 		{"no path", edit(`"10.0.0.1:7373"`, `"unix://run/x"`), `:5: address is "unix://run/x"; want host:port`},

@@ -169,6 +169,9 @@ func (t *targetDecoder) haproxy() {
 			if word, _, _ := strings.Cut(strings.TrimSpace(line), " "); conf.IsSection(word) {
 				b.fault("lines", "lines: %q starts another section; move it to the main file", line)
 			}
+			if be.ConnectTimeout > 0 && (conf.Line{Words: strings.Fields(line)}).Is("timeout", "connect") {
+				b.fault("lines", "lines: %q conflicts with connect_timeout; remove one of them", line)
+			}
 		}
 		if be.Servers != ServersFileOnly && servers == ServersFileOnly {
 			b.fault("servers", "servers = %q needs the Runtime API; add: runtime { socket = \"...\" }", be.Servers)

@@ -77,7 +77,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 	}
 	s.updateAsks(at, want, view.Distrust == "")
 	route := routeOf(want)
-	decision := s.applyGuard(at, view, route, over, facts, s.working(view, want, facts))
+	decision := s.applyGuard(at, view, want, route, over, facts)
 	if decision.Wait {
 		st.Waiting = decision.Reason
 		return st, view.Until
@@ -169,6 +169,9 @@ func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 		}
 		i.CountFlap(at, ask, trusted, s.rules.Flap)
 		i.SetAsk(at, ask)
+		if slices.Contains(want.Replaced, name) {
+			i.Expel()
+		}
 	}
 }
 
@@ -188,7 +191,8 @@ func (v decision) releasable() bool {
 }
 
 // applyGuard asks package guard which servers may have traffic. Those of working stay in any case.
-func (s *service) applyGuard(at time.Time, view View, route route, over Overrides, facts Facts, working []guard.Held) decision {
+func (s *service) applyGuard(at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts) decision {
+	working := s.working(view, want, facts)
 	r := guard.Request{Known: s.known, Distrust: view.Distrust, Left: map[string]bool{},
 		Policy: guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty}}
 	var unguarded, standby []string
@@ -223,7 +227,8 @@ func (s *service) applyGuard(at time.Time, view View, route route, over Override
 		d := decideWith(r, working, released)
 		d.Removed = append(d.Removed, unguarded...)
 		slices.Sort(d.Removed)
-		return s.removeDown(s.holdUntilServing(at, d, facts, released), facts, r.Distrust == "")
+		d = s.removeDown(s.holdUntilServing(at, d, facts, released), facts, r.Distrust == "")
+		return s.holdStarting(at, d, want, facts, released)
 	}
 	v := decision{size: size, standby: standby}
 	s.window.Refund(size)

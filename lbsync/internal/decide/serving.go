@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/lbsync/internal/desired"
 	"github.com/gossip/gossip/lbsync/internal/instance"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
@@ -79,6 +80,37 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 		d.Apply = append(d.Apply, name)
 		d.Held = append(d.Held, guard.Held{Name: name, Reason: "other servers are not up yet", Rule: RuleServing})
 		d.Reason = "removals wait until other servers are up"
+	}
+	slices.Sort(d.Apply)
+	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+	return d
+}
+
+// holdStarting holds the working servers whose agents have just started, while they outnumber the other
+// working servers, and at most for the drain timeout. Each agent begins with a short maintenance, so
+// agents that start together would leave no server. It gives traffic to no server that had none.
+func (s *service) holdStarting(at time.Time, d guard.Decision, want desired.Result, facts Facts, released []string) guard.Decision {
+	starting := slices.DeleteFunc(slices.Clone(d.Removed), func(name string) bool {
+		srv, _ := want.Server(name)
+		i := s.instances[name]
+		return !srv.Starting() || !facts.serves(name, i.State) || !at.Before(i.AskSince.Add(s.rules.DrainTimeout)) || slices.Contains(released, name)
+	})
+	if d.Wait || len(starting) == 0 {
+		return d
+	}
+	up := 0
+	for _, name := range d.Apply {
+		if i := s.instances[name]; i.Ask == instance.Wants && i.Traffic() && facts.serves(name, i.State) {
+			up++
+		}
+	}
+	if up >= len(starting) {
+		return d
+	}
+	d.Removed = slices.DeleteFunc(d.Removed, func(name string) bool { return slices.Contains(starting, name) })
+	d.Apply, d.Reason = append(d.Apply, starting...), cmp.Or(d.Reason, "removals wait until other servers are up")
+	for _, name := range starting {
+		d.Held = append(d.Held, guard.Held{Name: name, Reason: "most agents of the service have just started", Rule: RuleServing})
 	}
 	slices.Sort(d.Apply)
 	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })

@@ -143,7 +143,10 @@ func (s *service) rule(i *tracked, view View) (string, time.Time) {
 	case pool.Suspect:
 		return fmt.Sprintf("%s; it stays for failed_grace (%v), and the health checks of the load balancer decide", cause, s.rules.FailedGrace), i.AskSince.Add(s.rules.FailedGrace)
 	case pool.Draining:
-		return fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout), i.Since.Add(s.rules.DrainTimeout)
+		if i.Ask.Dead() {
+			return fmt.Sprintf("%s during a drain; it keeps its place for failed_grace (%v)", cause, s.rules.FailedGrace), i.DrainEnd(s.rules)
+		}
+		return fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout), i.DrainEnd(s.rules)
 	case pool.Suppressed:
 		return s.suppression(i)
 	case pool.Removing:

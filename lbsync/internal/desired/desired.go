@@ -128,6 +128,12 @@ func (s Server) Selected() bool { return s.decision.Traffic != service.TrafficNo
 // Held reports whether the server is selected only because the agent holds its failed member.
 func (s Server) Held() bool { return s.Selected() && s.Ask == instance.Failed }
 
+// Starting reports whether the server is in maintenance because its agent has not caught up since its start.
+func (s Server) Starting() bool {
+	i := s.decision.Instance
+	return i.WhyMaintenance() == service.AwaitsHandlers && !i.Drain
+}
+
 // Result is the result of Evaluate.
 type Result struct {
 	Servers []Server // sorted by name
@@ -139,6 +145,8 @@ type Result struct {
 	// Unfit has the instances that are critical or in maintenance, by the name of their server. It
 	// includes rejected ones, and those of members that are down.
 	Unfit map[string]instance.Ask
+	// Replaced are the servers of failed members whose address another member has taken.
+	Replaced []string
 }
 
 // Server finds a server by name.
@@ -179,7 +187,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 				res.Unfit[name] = ask
 			}
 			if replaced && i.Address == "" {
-				res.Unfit[name] = instance.Critical
+				res.Unfit[name], res.Replaced = instance.Critical, append(res.Replaced, name)
 				continue
 			}
 			if state, _ := service.Classify(m.Node(), i); state == service.StateDown {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -21,10 +22,21 @@ const (
 // Reload reloads HAProxy over its master socket. It returns when the reload has succeeded or
 // failed, or when ctx ends. If it failed, the old worker continues. The error wraps
 // reload.ErrNotRunning if nothing listens on the socket.
+func Reload(ctx context.Context, socket string) error {
+	// During another reload, such as that of certbot, the socket refuses connections for a moment.
+	for began := time.Now(); ; {
+		err := reloadOnce(ctx, socket)
+		if !errors.Is(err, reload.ErrNotRunning) || time.Since(began) > askLimit || reload.Pause(ctx) != nil {
+			return err
+		}
+	}
+}
+
+// reloadOnce sends one command to reload, and waits for its result.
 //
 // HAProxy 2.7 and later report Success=1 or Success=0. Earlier versions close the connection
 // without an answer. Then the list of processes shows a new worker, or a higher number of failures.
-func Reload(ctx context.Context, socket string) error {
+func reloadOnce(ctx context.Context, socket string) error {
 	before, err := processes(ctx, socket)
 	for errors.Is(err, cli.ErrSilent) {
 		if err := reload.Pause(ctx); err != nil {
@@ -77,6 +89,12 @@ func processes(ctx context.Context, socket string) (cli.Processes, error) {
 		return p, fmt.Errorf("%s is not the master socket of haproxy: %w", socket, err)
 	}
 	return p, nil
+}
+
+// foreign reports whether a process ID is not that of HAProxy here, as when it runs in a container.
+func foreign(pid int) bool {
+	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return !strings.HasPrefix(string(name), "haproxy")
 }
 
 // running adds reload.ErrNotRunning to cli.ErrNotRunning.

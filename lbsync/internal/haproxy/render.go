@@ -10,10 +10,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -36,6 +38,9 @@ func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 		}
 		if cfg.HAProxy.Runtime.Socket != "" {
 			fmt.Fprintf(&b, "    load-server-state-from-file local\n    server-state-file-name %s\n", quote(statePath(cfg.Files[0].Dest)))
+		}
+		if be.ConnectTimeout > 0 {
+			fmt.Fprintf(&b, "    timeout connect %dms\n", connectTimeout(be, set).Milliseconds())
 		}
 		for _, line := range be.Lines {
 			fmt.Fprintf(&b, "    %s\n", line)
@@ -62,6 +67,18 @@ func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 		}
 	}
 	return b.Bytes()
+}
+
+// SlowConnect is the shortest timeout for a TLS handshake, or a connection to another site.
+const SlowConnect = 2 * time.Second
+
+// connectTimeout returns the timeout that all servers of a backend can meet.
+func connectTimeout(be config.Backend, set pool.Service) time.Duration {
+	remote := slices.ContainsFunc(set.Servers, func(s pool.Server) bool { return s.Site != "" })
+	if remote || conf.DefaultServer(backendOf(be), strings.Fields(be.Options)...).TLS() {
+		return max(be.ConnectTimeout, SlowConnect)
+	}
+	return be.ConnectTimeout
 }
 
 // placeholder is the address of an unused slot. Nothing listens on the port.

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/gossip/gossip/lbsync/internal/adapter"
@@ -67,6 +68,30 @@ func TestRollingRestartOfAgents(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// The first server that returns after an outage does not get all traffic.
+func TestServersOfAnOutageReturnTogether(t *testing.T) {
+	t.Parallel()
+	for _, servers := range []string{config.ServersNamed, config.ServersSlots} {
+		t.Run(servers, func(t *testing.T) {
+			t.Parallel()
+			r, a, b := returningRig(t, servers)
+			after := func(what string, serves bool, updates ...adapter.Pools) {
+				t.Helper()
+				for _, p := range append(updates, pools(a.server(), critical(b)), pools(a.server(), b.server())) {
+					r.must(p)
+				}
+				if got := r.get() + r.get() + r.get() + r.get(); strings.Contains(got, "b") != serves || len(got) != 4 {
+					t.Fatalf("after %s, the answers are %q", what, got)
+				}
+			}
+			after("an outage", true, pools(critical(a), critical(b)))
+			after("a removal of all", true, pools())
+			after("overlapping failures", true, pools(critical(a), b.server()), pools(a.server(), b.server()))
+			after("a failure of one", false)
+		})
 	}
 }
 

@@ -50,8 +50,8 @@ type learned struct {
 	pinned   map[cli.Ref]bool
 	busy     map[cli.Ref]time.Time
 	failed   map[plan.Attempt]int
-	added    map[cli.Ref]bool            // not up since
-	proven   map[plan.Endpoint]time.Time // when a healthy server was taken out
+	added    map[cli.Ref]bool // not up since
+	proven   map[plan.Endpoint]plan.Proof
 }
 
 // update resets the state if the process is a new one.
@@ -66,13 +66,13 @@ func (l *learned) update(info cli.Info) {
 	*l = learned{
 		instance: info.Instance, version: info.Version, refused: refused, closed: map[string]bool{}, pinned: map[cli.Ref]bool{},
 		busy: map[cli.Ref]time.Time{}, failed: map[plan.Attempt]int{}, added: map[cli.Ref]bool{},
-		proven: map[plan.Endpoint]time.Time{},
+		proven: map[plan.Endpoint]plan.Proof{},
 	}
 }
 
 // expire forgets proven servers that were out for too long, are up again, or have failed a check.
 func (l *learned) expire(servers plan.Actual, now time.Time) {
-	maps.DeleteFunc(l.proven, func(_ plan.Endpoint, since time.Time) bool { return now.Sub(since) > provenFor })
+	maps.DeleteFunc(l.proven, func(_ plan.Endpoint, p plan.Proof) bool { return now.Sub(p.Since) > provenFor })
 	for backend := range servers {
 		for _, s := range servers[backend] {
 			if !s.InMaint() && (s.Up() || !s.NotFailing()) {
@@ -82,14 +82,20 @@ func (l *learned) expire(servers plan.Actual, now time.Time) {
 	}
 }
 
+// noteOutage lets all proven servers of a backend return without a probation.
+func (l *learned) noteOutage(backend string) {
+	for endpoint, p := range l.proven {
+		if endpoint.Backend == backend {
+			l.proven[endpoint] = plan.Proof{Since: p.Since, Outage: true}
+		}
+	}
+}
+
 // known returns a copy for a plan.
 func (l *learned) known(now time.Time) plan.Known {
 	k := plan.Known{
 		Version: l.version, Refused: maps.Clone(l.refused), Closed: maps.Clone(l.closed), Pinned: maps.Clone(l.pinned),
-		Busy: map[cli.Ref]bool{}, Failed: map[plan.Attempt]bool{}, Added: maps.Clone(l.added), Proven: map[plan.Endpoint]bool{},
-	}
-	for endpoint := range l.proven {
-		k.Proven[endpoint] = true
+		Busy: map[cli.Ref]bool{}, Failed: map[plan.Attempt]bool{}, Added: maps.Clone(l.added), Proven: maps.Clone(l.proven),
 	}
 	for ref, since := range l.busy {
 		if now.Sub(since) < calm {
@@ -118,7 +124,9 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	}
 	if err == nil && a.cfg.Reload.Master != "" {
 		if p, err := processes(ctx, a.cfg.Reload.Master); err == nil { // ignore errors: the master may be busy
-			out.OldWorkers = len(p.Old)
+			if out.OldWorkers = len(p.Old); !slices.ContainsFunc(p.Old, foreign) {
+				out.OldPIDs = p.Old
+			}
 		}
 	}
 	return out, err
@@ -435,12 +443,15 @@ func (a *Adapter) do(ctx context.Context, step plan.Step) error {
 		l.added[step.Ref] = true
 	case plan.Park:
 		if step.Healthy.IsValid() {
-			l.proven[plan.Endpoint{Backend: step.Backend, Addr: step.Healthy}] = time.Now()
+			l.proven[plan.Endpoint{Backend: step.Backend, Addr: step.Healthy}] = plan.Proof{Since: time.Now()}
 		}
 	case plan.Kill:
 		l.busy[step.Ref] = time.Now()
 	case plan.Delete:
 		delete(l.busy, step.Ref)
+	}
+	if step.Outage {
+		l.noteOutage(step.Backend)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ type Instance struct {
 	AskSince time.Time   `json:"ask_since"`
 	flaps
 
-	expelled bool // force-leave has removed its failed member, so there is nothing to drain
+	expelled bool // its failed member was removed or replaced, so there is nothing to drain
 }
 
 // Traffic reports whether the server gets new connections.
@@ -90,9 +90,24 @@ func (i *Instance) Traffic() bool {
 
 // SetAsk records what the member asks for now.
 func (i *Instance) SetAsk(at time.Time, ask Ask) {
+	if i.State == pool.Draining && i.Ask.Dead() && !ask.Dead() {
+		i.Since = at // after a boot, the agent can return before its service
+	}
 	if ask != i.Ask {
 		i.Ask, i.AskSince, i.expelled = ask, at, ask == Left && i.Ask == Failed
 	}
+}
+
+// Expel ends a drain, because another member has the address of the server.
+func (i *Instance) Expel() { i.expelled = i.expelled || i.State == pool.Draining }
+
+// DrainEnd returns when a draining server is removed at the latest. A host that reboots first drains and
+// then fails. It keeps its place as long as after a crash, because a removal moves the keys of a cache.
+func (i *Instance) DrainEnd(rules Rules) time.Time {
+	if i.Ask.Dead() {
+		return i.AskSince.Add(rules.FailedGrace)
+	}
+	return i.Since.Add(rules.DrainTimeout)
 }
 
 // Wanted reports whether the instance should have traffic: its member asks for it, or failed less than FailedGrace ago.
@@ -118,7 +133,7 @@ func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.St
 		}
 		return pool.Draining
 	case pool.Draining:
-		if i.Ask.Dead() || i.expelled || !at.Before(i.Since.Add(rules.DrainTimeout)) || (fact.InSync && fact.Sessions == 0) {
+		if i.expelled || !at.Before(i.DrainEnd(rules)) || (fact.InSync && fact.Sessions == 0) {
 			return pool.Removing
 		}
 		return pool.Draining
@@ -178,7 +193,7 @@ func (i *Instance) Deadline(at time.Time, rules Rules) time.Time {
 		add(i.AskSince.Add(rules.FailedGrace))
 	}
 	if i.State == pool.Draining {
-		add(i.Since.Add(rules.DrainTimeout))
+		add(i.DrainEnd(rules))
 	}
 	add(i.SuppressedUntil(rules.Flap))
 	return next

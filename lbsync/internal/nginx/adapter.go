@@ -80,6 +80,7 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	for _, pid := range workers {
 		if retired(pid) {
 			actual.OldWorkers++
+			actual.OldPIDs = append(actual.OldPIDs, pid)
 		}
 	}
 	return actual, err

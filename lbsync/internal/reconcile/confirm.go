@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -134,11 +135,14 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	if !st.Known {
 		return verdict{waits: "service " + s.Name + " waits: " + st.Waiting}
 	}
+	// A cache that returns soon stays on its ring. Otherwise its keys move twice, and old values return.
+	keepsKeys := s.Spec.Ring && q.Temporary && s.Drain.Timeout > 0
+	onlyRings := !slices.ContainsFunc(l.workersOf(s.Name), func(w *worker) bool { return w.Config().Twemproxy == nil })
 	var servers []pool.Server
 	for _, name := range desired.ServerNames(s.Spec, l.view.Members[at], q.Instances) {
 		srv, listed := st.Service.Server(name)
-		used := listed && (!srv.Draining() || s.Spec.Ring && !q.Serving) // a draining server stays on a ring
-		if srv.Name = name; used == q.Serving {
+		used := listed && (!srv.Draining() || s.Spec.Ring && !q.Serving && !keepsKeys) // a draining server stays on a ring
+		if srv.Name = name; used == q.Serving || keepsKeys && onlyRings {
 			servers = append(servers, srv)
 		} else {
 			v.add(l.undecided(s, name, q.Serving && damped(s.Spec, l.view.Members[at], name)))
@@ -157,15 +161,29 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	for _, w := range l.workersOf(s.Name) {
 		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
 		v.add(l.reach(open, s.Name, target.unchecked(s.Name, servers), q.Serving))
-		if one, final := target.applied(s.Name, open.gens[s.Name]); final {
+		if keepsKeys && w.Config().Twemproxy != nil {
+			v.add(verdict{warning: servers[0].Name + " keeps its keys in twemproxy, so requests for them fail while it is stopped"})
+		} else if one, final := target.applied(s.Name, open.gens[s.Name]); final {
 			v.add(one)
 		} else if q.Serving {
 			v.add(target.uses(s.Name, servers))
 		} else {
-			v.add(open.drained(time.Now(), target, s, servers))
+			v.add(open.drained(time.Now(), target, s, withAddresses(servers, s.Spec, l.view.Members[at])))
 		}
 	}
 	return v
+}
+
+// withAddresses completes the servers that were already removed from their service.
+func withAddresses(servers []pool.Server, spec desired.Spec, m api.Member) []pool.Server {
+	servers = slices.Clone(servers)
+	for i, s := range servers {
+		if !s.Addr.IsValid() {
+			at := desired.AddressOf(spec, m, s.Name)
+			servers[i].Addr, servers[i].Port = at.Addr(), at.Port()
+		}
+	}
+	return servers
 }
 
 // drained waits until no new request reaches the servers, and then up to drain.timeout for the requests
@@ -290,10 +308,14 @@ func (t targetState) busy(service string, servers []pool.Server) string {
 			return fmt.Sprintf("%s: %s/%s has %d sessions", t.status.Target, a.Pool, a.Name, a.InFlight)
 		}
 	}
-	if n := t.actual.OldWorkers; n > 0 {
+	if n := t.actual.OldWorkers; n > 0 && slices.ContainsFunc(servers, t.oldWorkersMayUse) {
 		return fmt.Sprintf("%s: %d old workers have connections", t.status.Target, n)
 	}
 	return ""
+}
+
+func (t targetState) oldWorkersMayUse(s pool.Server) bool {
+	return t.actual.OldPeers == nil || !s.Addr.IsValid() || t.actual.OldPeers[netip.AddrPortFrom(s.Addr, s.Port)]
 }
 
 // uses waits until servers are enabled and pass the checks of the load balancer.
@@ -338,6 +360,12 @@ func (b *sharedState) observedOf(id string) observed {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.targets[id]
+}
+
+// shareActual adds the connections of old workers. Without them, a drain waits for all old workers.
+func (w *worker) shareActual(actual adapter.Actual) {
+	actual.OldPeers, _ = w.sockets.Peers(actual.OldPIDs)
+	w.loop.shared.updateActual(w.ID(), actual)
 }
 
 // updateActual is updateHealth that also stores the sessions.

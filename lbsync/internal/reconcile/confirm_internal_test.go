@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"fmt"
+	"net/netip"
 	"regexp"
 	"testing"
 	"time"
@@ -14,10 +15,12 @@ import (
 
 func TestVerdictsOfATarget(t *testing.T) {
 	t.Parallel()
-	servers := []pool.Server{{Name: "a"}}
+	at := netip.MustParseAddrPort("10.0.0.1:80")
+	servers := []pool.Server{{Name: "a", Addr: at.Addr(), Port: at.Port()}}
 	for name, c := range map[string]struct {
 		server              adapter.ActualServer
 		oldWorkers          int
+		peers               map[netip.AddrPort]bool
 		idle, overdue, used bool // which questions are confirmed
 	}{
 		"in use":            {used: true},
@@ -28,10 +31,13 @@ func TestVerdictsOfATarget(t *testing.T) {
 		"cookies, parked":   {server: adapter.ActualServer{Out: true, Sessions: -1}, idle: true, overdue: true},
 		"parked, in flight": {server: adapter.ActualServer{Out: true, Sessions: -1, InFlight: 1}, overdue: true},
 		"old worker":        {server: adapter.ActualServer{Draining: true}, oldWorkers: 1, overdue: true},
+		"old connection":    {server: adapter.ActualServer{Draining: true}, oldWorkers: 1, peers: map[netip.AddrPort]bool{at: true}, overdue: true},
+		"to another port": {server: adapter.ActualServer{Draining: true}, oldWorkers: 1,
+			peers: map[netip.AddrPort]bool{netip.AddrPortFrom(at.Addr(), 81): true}, idle: true, overdue: true},
 	} {
 		c.server.Service, c.server.Name = "web", "a"
 		var target targetState
-		target.actual = adapter.Actual{OldWorkers: c.oldWorkers, Servers: []adapter.ActualServer{c.server, {Service: "web", Name: "b", InFlight: 9}}}
+		target.actual = adapter.Actual{OldWorkers: c.oldWorkers, OldPeers: c.peers, Servers: []adapter.ActualServer{c.server, {Service: "web", Name: "b", InFlight: 9}}}
 		// The time for requests begins when the change is applied, however old the question is.
 		now, web := time.Now(), config.Service{Name: "web", Drain: config.Drain{Timeout: time.Minute}}
 		q := question{first: now.Add(-time.Hour), closed: map[[2]string]time.Time{}}

@@ -174,7 +174,7 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 		}
 		res, err := update(ctx, o.pools())
 		if gens, updated = o.gens(), time.Now(); res.Seen {
-			w.loop.shared.updateActual(w.ID(), res.Actual)
+			w.shareActual(res.Actual)
 		}
 		if err == nil && len(res.Commands) > 0 { // the pass reports errors that last
 			w.log.Warn("the disk is slow; servers were changed ahead of the file", "commands", len(res.Commands))

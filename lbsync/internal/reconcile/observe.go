@@ -11,6 +11,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/reload"
+	"github.com/gossip/gossip/lbsync/internal/served"
 )
 
 const (
@@ -19,6 +20,8 @@ const (
 	// requests fail.
 	testInterval = 10 * time.Second
 	testsAtOnce  = 32
+	// certificateInterval is for certificates that are replaced without a reload.
+	certificateInterval = time.Minute
 )
 
 // observe records the symptoms that a load balancer does not report itself, until ctx ends. It changes
@@ -28,6 +31,7 @@ func (w *worker) observe(ctx context.Context) {
 	if cfg.Nginx == nil && cfg.HAProxy == nil || w.loop.dryRun {
 		return
 	}
+	var certificates certificateWatch
 	for examined := ""; ; {
 		select {
 		case <-time.After(testInterval):
@@ -38,7 +42,11 @@ func (w *worker) observe(ctx context.Context) {
 		if cfg.Nginx != nil && cfg.Nginx.Section == config.SectionHTTP {
 			w.testServers(ctx)
 		}
-		if now := w.processes(); now != examined && w.loop.unused != nil {
+		now := w.processes()
+		if w.loop.certified != nil {
+			w.readCertificates(ctx, &certificates, now)
+		}
+		if now != examined && w.loop.unused != nil {
 			examined = now
 			unused := w.loop.unused(ctx, cfg)
 			w.mu.Lock()
@@ -46,6 +54,28 @@ func (w *worker) observe(ctx context.Context) {
 			w.mu.Unlock()
 		}
 	}
+}
+
+// certificateWatch is the state of readCertificates.
+type certificateWatch struct {
+	processes string
+	endpoints []served.Endpoint
+	last      served.Certificates
+	read      time.Time
+}
+
+// readCertificates takes the names from the files only after they were loaded. Files that the load
+// balancer rejects are a common reason for an old certificate, and must not hide it.
+func (w *worker) readCertificates(ctx context.Context, c *certificateWatch, processes string) {
+	if processes != c.processes {
+		c.processes, c.endpoints = processes, w.loop.certified(ctx, w.Config())
+	} else if time.Since(c.read) < certificateInterval {
+		return
+	}
+	c.last, c.read = c.last.Read(ctx, c.endpoints), time.Now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen.expiring = c.last.Due(c.read)
 }
 
 // processes changes whenever the load balancer loads its files. nginx then keeps its master process.

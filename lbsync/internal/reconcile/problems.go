@@ -30,6 +30,7 @@ const (
 	codeTemplate   = "balancer-template-fails"
 	codeUnwritable = "balancer-file-unwritable"
 	codeNoServer   = "balancer-no-server"
+	codeExpires    = "balancer-certificate-expires"
 	codeOutOfSync  = "balancer-out-of-sync"
 	codeUnused     = "balancer-unused"
 	codeHeld       = "balancer-removal-held"
@@ -45,6 +46,7 @@ type symptoms struct {
 	unreachable map[string]string // why no server accepts a connection; see observe
 	failing     map[string]string // a server that the load balancer should use, but cannot
 	unused      []string          // backends or upstreams to which nothing sends requests
+	expiring    string            // describes a certificate that must be renewed
 	instance    string            // see adapter.Actual
 }
 
@@ -167,6 +169,8 @@ func (t targetFacts) fault() api.BalancerProblem {
 	case len(unserved) > 0:
 		p.Code, p.Text, p.Services = codeNoServer, fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why), unserved
 		p.Remedy = seeStatus + ", and test whether that host can connect to the instances"
+	case t.expiring != "":
+		p.Code, p.Text, p.Remedy = codeExpires, "serves "+t.expiring, "renew the certificate, and reload the load balancer"
 	}
 	return p
 }
@@ -211,13 +215,15 @@ func (t targetFacts) remark() api.BalancerProblem {
 	case t.unsaved != nil:
 		p.Code, p.Text = codeUnsaved, "cannot save its state: "+t.unsaved.Error()
 	}
+	code := t.fault().Code
+	explained := code != "" && code != codeExpires
 	for _, svc := range t.services {
 		at := slices.IndexFunc(svc.Held, func(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor })
 		if p.Text == "" && at >= 0 {
 			p.Code, p.Text = codeHeld, fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
 			p.Services = []string{source.Published(svc.Service)}
 		}
-		if cause := t.failing[svc.Name]; p.Text == "" && cause != "" && t.fault().Text == "" {
+		if cause := t.failing[svc.Name]; p.Text == "" && cause != "" && !explained {
 			p.Code, p.Text, p.Services = codeUnusable, "cannot use a server that passes its own checks: "+cause, []string{source.Published(svc.Service)}
 			p.Remedy = "test whether that host can connect to the instance"
 		}

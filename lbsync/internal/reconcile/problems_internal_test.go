@@ -29,6 +29,7 @@ func TestProblemsOfATarget(t *testing.T) {
 		unreachable change = func(t *targetFacts) { t.unreachable = map[string]string{"web": "refused"} }
 		failing     change = func(t *targetFacts) { t.failing = map[string]string{"web": "web/a is down"} }
 		unused      change = func(t *targetFacts) { t.unused = []string{"www"} }
+		expiring    change = func(t *targetFacts) { t.expiring = "a certificate" }
 		empty       change = func(t *targetFacts) { t.services[0].Status.Service.Servers = nil }
 		noInstance  change = func(t *targetFacts) { t.services[0].offered = func() bool { return false } }
 		mayBeEmpty  change = func(t *targetFacts) { t.services[0].Guard.AllowEmpty = true }
@@ -51,6 +52,9 @@ func TestProblemsOfATarget(t *testing.T) {
 		"one server fails":      {[]change{failing}, `warn balancer-server-unusable lb cannot use a server .*: web/a is down`},
 		"all servers fail":      {[]change{failing, unserved}, `fault balancer-no-server lb has no working server for web: web/a is down`},
 		"frontend is gone":      {[]change{unused, failing}, `warn balancer-unused lb passes no requests to www, [^;]*`},
+		"old certificate":       {[]change{expiring}, `fault balancer-certificate-expires lb serves a certificate`},
+		"expiry and outage":     {[]change{expiring, unserved}, `fault balancer-no-server [^;]*`},
+		"expiry, one fails":     {[]change{expiring, failing}, `fault balancer-certificate-expires .*; warn balancer-server-unusable .*`},
 		"selects no instance":   {[]change{empty}, `fault balancer-no-server lb has no working server for web: service web has no servers.*`},
 		"nothing is deployed":   {[]change{empty, unserved, noInstance}, ``},
 		"may be empty":          {[]change{empty, unserved, mayBeEmpty}, ``},

@@ -10,8 +10,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
+// It is not parallel: a process that another test starts can keep the closed listener open for a moment.
 func TestServerMustAcceptConnectionsAsBefore(t *testing.T) {
-	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

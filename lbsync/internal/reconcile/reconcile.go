@@ -28,6 +28,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 	"github.com/gossip/gossip/lbsync/internal/record"
 	"github.com/gossip/gossip/lbsync/internal/reload"
+	"github.com/gossip/gossip/lbsync/internal/served"
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
@@ -67,6 +68,8 @@ type Options struct {
 	DryRun  bool         // Run only logs what it would do; use it with record.DryRun
 	// Unused returns the backends or upstreams of a target to which nothing sends requests; may be nil.
 	Unused func(context.Context, config.Target) []string
+	// Certified returns the host names for which a target has certificates; may be nil.
+	Certified func(context.Context, config.Target) []served.Endpoint
 }
 
 // Loop keeps targets in sync with the members. Call Run or Once, and only once. The
@@ -84,6 +87,7 @@ type Loop struct {
 	metrics     *Metrics
 	permits     Permits
 	unused      func(context.Context, config.Target) []string
+	certified   func(context.Context, config.Target) []served.Endpoint
 	dryRun      bool
 	runs        atomic.Bool // Run was called
 	shared      *sharedState
@@ -106,7 +110,7 @@ type Loop struct {
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
-		unused: o.Unused, shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
+		unused: o.Unused, certified: o.Certified, shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
 		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}, accepted: map[[2]string]time.Time{}}
 	l.saver.write = l.write
 	if l.log == nil {

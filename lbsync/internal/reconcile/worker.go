@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/apply"
 	"github.com/gossip/gossip/lbsync/internal/decide"
 	"github.com/gossip/gossip/lbsync/internal/reload"
+	"github.com/gossip/gossip/lbsync/internal/sockets"
 )
 
 // After a failed pass, the pause doubles from minRetry to maxRetry, less a random quarter at most.
@@ -82,6 +83,7 @@ type worker struct {
 	retry    time.Duration // pause after a failure; 0 after a success
 	lastErr  string
 	instance string
+	sockets  sockets.Finder
 	done     map[string]uint64 // generations last in sync
 	watched  int               // passes since the last change, for minWatch
 	changes  changeLog
@@ -175,13 +177,13 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 		select {
 		case <-urgent:
 			start := time.Now()
-			if actual, err := w.Read(ctx); err == nil {
+			actual, err := w.Read(ctx)
+			if took = time.Since(start); err == nil {
 				if actual.Instance != w.instance {
 					return true
 				}
-				w.loop.shared.updateActual(w.ID(), actual)
+				w.shareActual(actual)
 			}
-			took = time.Since(start)
 		case <-w.count:
 			w.readCounters(ctx)
 		case <-changed:

@@ -43,19 +43,14 @@ func (r *run) apply(ctx context.Context) error {
 // install writes the files, and makes the load balancer load them.
 func (r *run) install(ctx context.Context) error {
 	always := context.WithoutCancel(ctx)
-	switch err := safefile.Create(r.unloaded(), nil, 0o644); {
-	case err == nil:
-		r.onFailure(func() error { return remove(r.unloaded()) })
-	case !errors.Is(err, fs.ErrExist):
+	if err := r.markUnloaded(); err != nil {
 		return err
 	}
 	for _, c := range append([]change{r.own}, r.balancer...) {
 		safefile.RemoveLeftovers(c.path) // of a run that was killed
 	}
-	for _, c := range r.support {
-		if err := r.write(c); err != nil {
-			return err
-		}
+	if err := r.write(r.support...); err != nil {
+		return err
 	}
 	if err := r.checkStaged(ctx); err != nil {
 		return err
@@ -81,10 +76,8 @@ func (r *run) install(ctx context.Context) error {
 		}
 		return r.activate(always)
 	})
-	for _, c := range r.balancer {
-		if err := r.write(c); err != nil {
-			return err
-		}
+	if err := r.write(slices.Concat(r.balancer, r.obsolete)...); err != nil {
+		return err
 	}
 	if err := r.check(ctx, nil); err != nil {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
@@ -93,11 +86,21 @@ func (r *run) install(ctx context.Context) error {
 	return r.activate(ctx)
 }
 
+func (r *run) markUnloaded() error {
+	switch err := safefile.Create(r.unloaded(), nil, 0o644); {
+	case err == nil:
+		r.onFailure(func() error { return remove(r.unloaded()) })
+	case !errors.Is(err, fs.ErrExist):
+		return err
+	}
+	return nil
+}
+
 // checkStaged validates the changes before they are made.
 func (r *run) checkStaged(ctx context.Context) error {
 	staged := map[string]string{}
 	for _, c := range append([]change{r.generated}, r.balancer...) {
-		if !c.due() {
+		if !c.due() || c.next == nil {
 			continue
 		}
 		if err := r.mkdir(filepath.Dir(c.path)); err != nil {

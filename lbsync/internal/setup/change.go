@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,10 +18,13 @@ import (
 	"github.com/gossip/gossip/agent/textfile"
 )
 
-// change is the old and the new content of a file. old is nil if the file does not exist.
+// change is the old and the new content of a file. A content is nil if the file does not exist.
 type change struct {
 	path      string
 	old, next []byte
+	mode      fs.FileMode // of a new file; 0 means 0644
+	link      bool        // the content is the target of a symbolic link, which is created or deleted
+	hideCopy  bool        // a program reads all visible files of the directory
 }
 
 // edit begins a change of a file.
@@ -37,7 +41,7 @@ func edit(files fs.FS, path string) (change, error) {
 		return change{}, fmt.Errorf("%s is not in UTF-8; save it in that encoding", path)
 	}
 	data = append([]byte{}, data...)
-	return change{path, data, data}, nil
+	return change{path: path, old: data, next: data}, nil
 }
 
 // inFS returns the name of an absolute path in a file system for the root directory.
@@ -65,13 +69,55 @@ func (c *change) add(lines string) {
 }
 
 func (c change) diff() []byte {
+	switch {
+	case c.next == nil:
+		return fmt.Appendf(nil, "Delete %s\n", c.path)
+	case c.link:
+		return fmt.Appendf(nil, "Link %s to %s\n", c.path, c.next)
+	}
 	_, text, _ := bytes.Cut(diff.Diff(c.path, c.old, c.path, c.next), []byte("\n"))
 	return text
 }
 
-// write makes the change, after it has saved a copy of the old file. The name of the copy matches
-// neither *.cfg nor *.conf.
-func (r *run) write(c change) error {
+// write makes changes in their order.
+func (r *run) write(changes ...change) error {
+	for _, c := range changes {
+		write := r.writeFile
+		if c.link {
+			write = r.writeLink
+		}
+		if err := write(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) writeLink(c change) error {
+	set := func(target []byte) error {
+		if target == nil {
+			return remove(c.path)
+		}
+		return os.Symlink(string(target), c.path)
+	}
+	if err := r.mkdir(filepath.Dir(c.path)); err != nil {
+		return err
+	}
+	if err := set(c.next); err != nil {
+		return err
+	}
+	r.onFailure(func() error {
+		if err := set(c.old); err != nil {
+			return fmt.Errorf("%w %s: %w", errRestore, c.path, err)
+		}
+		return nil
+	})
+	return nil
+}
+
+// writeFile makes a change, after it has saved a copy of the old file. The name of the copy matches
+// neither *.cfg nor *.conf, and it is not executable, because certbot would run it.
+func (r *run) writeFile(c change) error {
 	if !c.due() {
 		return nil
 	}
@@ -88,16 +134,19 @@ func (r *run) write(c change) error {
 			}
 			return nil
 		})
-		return safefile.Write(c.path, c.next, safefile.Options{NewMode: 0o644})
+		return safefile.Write(c.path, c.next, safefile.Options{NewMode: cmp.Or(c.mode, 0o644)})
 	}
 	info, err := os.Stat(c.path)
 	if err != nil {
 		return err
 	}
 	stem := c.path + "." + time.Now().Format("20060102-150405")
+	if c.hideCopy {
+		stem = filepath.Join(filepath.Dir(stem), "."+filepath.Base(stem))
+	}
 	saved := stem + ".bak"
 	for n := 2; ; n++ {
-		if err = safefile.Create(saved, c.old, info.Mode().Perm()); !errors.Is(err, fs.ErrExist) {
+		if err = safefile.Create(saved, c.old, info.Mode().Perm()&^0o111); !errors.Is(err, fs.ErrExist) {
 			break
 		}
 		saved = fmt.Sprintf("%s-%d.bak", stem, n)
@@ -108,18 +157,24 @@ func (r *run) write(c change) error {
 	r.copies = append(r.copies, saved)
 	r.onFailure(func() error {
 		if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
-			if err := safefile.Write(c.path, c.old, safefile.Options{}); err != nil {
+			if err := safefile.Write(c.path, c.old, safefile.Options{NewMode: info.Mode().Perm()}); err != nil {
 				return fmt.Errorf("%w %s from %s: %w", errRestore, c.path, saved, err)
 			}
 		}
 		return remove(saved)
 	})
+	if c.next == nil {
+		return remove(c.path)
+	}
 	return safefile.Write(c.path, c.next, safefile.Options{})
 }
 
-// mkdir creates a directory, if it is missing.
+// mkdir creates a directory and its parents, if they are missing.
 func (r *run) mkdir(dir string) error {
 	err := os.Mkdir(dir, 0o755)
+	if errors.Is(err, fs.ErrNotExist) && r.mkdir(filepath.Dir(dir)) == nil {
+		err = os.Mkdir(dir, 0o755)
+	}
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

@@ -2,8 +2,11 @@ package setup
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/gossip/gossip/lbsync/internal/haproxy"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
@@ -23,30 +26,74 @@ func serviceBlock(name string) string {
 
 // backendBlock repeats a request only if it has not reached a server, so that one bad request does
 // not hit all servers. Its check replaces that of the defaults section, which may be for a database.
+//
+//   - A request to a dead host moves on after 300 ms. The retries outlast full listen queues for 6 s.
+//   - With any other "timeout check", checks would get the short timeout, too. So would the queue.
+//   - downinter and rise end a probation in 0.2 s. fastinter would also mark servers as down sooner.
 func backendBlock(r Request, defaults conf.Section) (string, error) {
-	reset := "default-server port 0"
+	reset, err := resetChecks(r, defaults)
+	if err != nil {
+		return "", err
+	}
+	reset = append(reset, cancelInherited(defaults, proxyProtocol)...)
+	connect := 300 * time.Millisecond
+	if conf.DefaultServer(defaults).TLS() { // the generated file does not depend on the main file
+		connect = haproxy.SlowConnect
+	}
+	var mode, forward string
+	if r.Mode == modeTCP {
+		mode = "    mode    = \"tcp\"\n"
+	} else if defaults.Has("option", "forwardfor") { // it would add a second address
+		forward = ` "option forwardfor if-none",`
+	}
+	return fmt.Sprintf(`  backend %q {
+    service = %q
+%s    options = "check inter 2s downinter 200ms rise 1"
+    connect_timeout = %q
+    lines = [
+      "retries 20", "retry-on conn-failure", "timeout queue 5s", "timeout check 0",
+      "option tcp-check", "tcp-check connect default",
+      %q,
+      "timeout tunnel 1h",%s
+    ]
+  }
+`, r.Name, r.Service, mode, connect, strings.Join(reset, " "), forward), nil
+}
+
+// resetChecks returns the words of a line that cancels the inherited options of checks.
+func resetChecks(r Request, defaults conf.Section) ([]string, error) {
+	reset := []string{"default-server port 0"}
 	for _, o := range conf.InheritedChecks(defaults) {
 		switch o.Name {
 		case "port":
 		case "check-ssl", "agent-check":
-			reset += " no-" + o.Name
+			reset = append(reset, "no-"+o.Name)
 		case "observe":
-			reset += " observe none"
+			reset = append(reset, "observe none")
 		default:
-			return "", fmt.Errorf("backend %s would inherit `default-server %s` from the last defaults section of haproxy, and cannot reset it; "+
+			return nil, fmt.Errorf("backend %s would inherit `default-server %s` from the last defaults section of haproxy, and cannot reset it; "+
 				"move it to the backends that need it", r.Name, strings.Join(o.Words(), " "))
 		}
 	}
-	return fmt.Sprintf(`  backend %q {
-    service = %q
-    options = "check inter 2s"
-    lines = [
-      "timeout connect 2s", "retries 3", "retry-on conn-failure",
-      "option tcp-check", "tcp-check connect default",
-      %q,
-    ]
-  }
-`, r.Name, r.Service, reset), nil
+	return reset, nil
+}
+
+// proxyProtocol are the options that send a PROXY line, which an ordinary server rejects.
+var proxyProtocol = []string{"send-proxy", "send-proxy-v2", "send-proxy-v2-ssl", "send-proxy-v2-ssl-cn", "check-send-proxy"}
+
+// inherits reports whether default-server has an option.
+func inherits(defaults conf.Section, option string) bool {
+	return slices.ContainsFunc(defaults.Lines, func(l conf.Line) bool { return l.Is("default-server") && slices.Contains(l.Words, option) })
+}
+
+// cancelInherited returns no-OPTION for each of the options that is inherited.
+func cancelInherited(defaults conf.Section, options []string) (words []string) {
+	for _, option := range options {
+		if inherits(defaults, option) {
+			words = append(words, "no-"+option)
+		}
+	}
+	return words
 }
 
 // upstreamBlock never lets nginx mark a server as down. nginx repeats a request that fails on the
@@ -58,21 +105,4 @@ func upstreamBlock(r Request) string {
     keepalive = 16
   }
 `, r.Name, r.Service)
-}
-
-// siteBlock returns the server block of nginx, after its listen lines.
-func siteBlock(r Request, listen string) string {
-	return fmt.Sprintf(`server {
-%s    server_name "" ~^; # all names that no other site has, if nginx reads this file last
-    location / {
-        proxy_pass http://%s;
-        proxy_set_header Host $host;
-        proxy_connect_timeout 2s; # then a request to a dead host goes to another server
-        proxy_next_upstream error timeout;
-        proxy_next_upstream_tries 3;
-        proxy_http_version 1.1;   # these two lines let nginx reuse connections
-        proxy_set_header Connection "";
-    }
-}
-`, listen, r.Name)
 }

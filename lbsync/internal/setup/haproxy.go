@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/lbsync/internal/command"
 	"github.com/gossip/gossip/lbsync/internal/config"
@@ -62,7 +62,11 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 		return names
 	}
-	for _, step := range []func() error{h.addBackend, h.addFrontend, h.addFile} {
+	steps := []func() error{h.addBackend, h.checkMode, h.addFrontend, h.addFile}
+	if f.Remove {
+		steps = []func() error{h.removeBackend}
+	}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -82,6 +86,18 @@ func planHAProxy(f facts) (*plan, error) {
 		return err
 	}
 	return &h.plan, nil
+}
+
+// haproxyKnows asks the program, because its version does not show which options were backported.
+func haproxyKnows(ctx context.Context, limit time.Duration, option string) bool {
+	file, err := os.CreateTemp("", "gossip-lbsync-haproxy-*")
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close(); _ = os.Remove(file.Name()) }()
+	fmt.Fprintf(file, "frontend test\n mode http\n bind 127.0.0.1:8080\n option %s\n", option)
+	_, err = command.Run(ctx, limit, []string{"haproxy", "-c", "-f", file.Name()})
+	return err == nil
 }
 
 // sources returns the files and directories in a command line.
@@ -104,11 +120,6 @@ func reads(argv []string, path string) bool {
 }
 
 func readInDirectory(name string) bool { return strings.HasSuffix(name, ".cfg") && name[0] != '.' }
-
-func (h *haproxyPlanner) isDir(path string) bool {
-	info, err := fs.Stat(h.files, inFS(path))
-	return err == nil && info.IsDir()
-}
 
 // configFiles returns the files that HAProxy reads at its next start, if the file planned exists by then.
 func (h *haproxyPlanner) configFiles(planned string) (all []string) {
@@ -148,8 +159,8 @@ func (h *haproxyPlanner) sections(except string) (all []conf.Section, err error)
 	return all, nil
 }
 
-// addBackend extends the configuration of gossip-lbsync, and gives HAProxy a Runtime API if it has none.
-func (h *haproxyPlanner) addBackend() error {
+// describeTarget also returns the path of a Runtime API, if HAProxy has none.
+func (h *haproxyPlanner) describeTarget() (t newTarget, newSocket string, err error) {
 	dir := filepath.Dir(h.main.path)
 	if i := slices.IndexFunc(sources(h.argv), h.isDir); i >= 0 {
 		dir = sources(h.argv)[i]
@@ -157,28 +168,39 @@ func (h *haproxyPlanner) addBackend() error {
 	dest := filepath.Join(cmp.Or(h.Dir, dir), haproxyFile)
 	sections, err := h.sections(dest)
 	if err != nil {
-		return err
+		return t, "", err
 	}
 	socket, exists := h.socket(sections)
-	how, err := h.reloadSetting(sections)
-	if err != nil {
-		return err
+	if !exists {
+		newSocket = socket
 	}
+	how, err := h.reloadSetting(sections)
 	var unit string
 	if h.unit.found && h.unit.name != config.KindHAProxy {
 		unit = fmt.Sprintf("  unit   = %s\n", hclText(h.unit.name))
 	}
-	err = h.extend(h.facts, newTarget{
+	return newTarget{
 		is: func(t config.Target) bool {
 			return t.HAProxy != nil && (t.HAProxy.Main == h.main.path || reads(h.argv, t.Files[0].Dest))
 		},
 		settings: fmt.Sprintf("  config = %s\n%s  runtime { socket = %s }\n  reload { %s }\n", hclText(h.main.path), unit+h.fileBlock(dest), hclText(socket), how),
 		member:   func(existing string) (string, error) { return h.newBackend(cmp.Or(existing, dest)) },
-	})
+	}, newSocket, err
+}
+
+// addBackend extends the configuration of gossip-lbsync, and gives HAProxy a Runtime API if it has none.
+func (h *haproxyPlanner) addBackend() error {
+	t, socket, err := h.describeTarget()
 	if err != nil {
 		return err
 	}
-	if !exists && h.target.HAProxy.Runtime.Socket == socket {
+	if err := h.extend(h.facts, t); err != nil {
+		return err
+	}
+	if err := h.renewBackend(); err != nil {
+		return err
+	}
+	if socket != "" && h.target.HAProxy.Runtime.Socket == socket {
 		h.main.add(fmt.Sprintf("%s\nglobal\n    stats socket %s mode 600 level admin\n", mark, socket))
 	}
 	path, empty := haproxy.EmptyState(h.generated.path)
@@ -192,27 +214,78 @@ func (h *haproxyPlanner) addBackend() error {
 
 // newBackend returns the block of a backend that the generated file does not have yet.
 func (h *haproxyPlanner) newBackend(dest string) (string, error) {
-	var before []conf.Section // HAProxy reads them before the generated file
-	after := false
-	for _, path := range h.configFiles(dest) {
-		if path == dest {
-			after = true
-			continue
-		}
-		c, err := edit(h.files, path)
-		if err != nil {
-			return "", err
-		}
-		for _, s := range conf.Parse(string(c.old)) {
-			if s.TakesName(h.Name) {
-				return "", fmt.Errorf("haproxy has a %s %s already; choose another name with -name", s.Kind, h.Name)
-			}
-			if !after {
-				before = append(before, s)
-			}
+	sections, err := h.sections(dest)
+	if err != nil {
+		return "", err
+	}
+	for _, s := range sections {
+		if s.TakesName(h.Name) {
+			return "", fmt.Errorf("haproxy has a %s %s already; choose another name with -name", s.Kind, h.Name)
 		}
 	}
-	return backendBlock(h.Request, conf.Defaults(before))
+	defaults := h.inherited(dest)
+	h.needsHTTP = h.Mode != modeTCP && !inherits(defaults, "ssl") && !inherits(defaults, "proto")
+	return backendBlock(h.Request, defaults)
+}
+
+// inherited returns the defaults of the backends in a generated file.
+func (h *haproxyPlanner) inherited(dest string) conf.Section {
+	var before []conf.Section
+	for _, path := range h.configFiles(dest) {
+		if path == dest {
+			break
+		}
+		c, _ := edit(h.files, path) // describeTarget has read it
+		before = append(before, conf.Parse(string(c.old))...)
+	}
+	return conf.Defaults(before)
+}
+
+// renewBackend gives an unedited backend of 0.5.0 the timeout for WebSockets, when it gets a name.
+func (h *haproxyPlanner) renewBackend() error {
+	reset, _ := resetChecks(h.Request, h.inherited(h.generated.path))
+	s, ok := h.own.find(earlierBackendBlock(h.Request, reset))
+	if h.renewsBackend = ok && len(h.Hosts) > 0; !h.renewsBackend {
+		return nil
+	}
+	h.own.replace(s, linesOf(renewedBackendBlock(h.Request, reset)))
+	return h.parse(h.facts, h.target.Name)
+}
+
+// checkMode returns an error if an existing backend has another mode than the request requires.
+func (h *haproxyPlanner) checkMode() error {
+	backends := h.target.HAProxy.Backends
+	mode := backends[slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })].Mode
+	if h.tcp = mode == modeTCP; cmp.Or(h.Mode, mode) != mode || h.tcp && !h.onlyPort() {
+		return fmt.Errorf("backend %s has the mode %s; first run init with -remove, or choose another name with -name", h.Name, mode)
+	}
+	return nil
+}
+
+func (h *haproxyPlanner) removeBackend() error {
+	t, _, err := h.describeTarget()
+	if err != nil {
+		return err
+	}
+	if err := h.findTarget(h.facts, t); err != nil || h.target.Kind == "" {
+		return err
+	}
+	if err := h.removeRoutes(); err != nil {
+		return err
+	}
+	users, err := h.users()
+	if err != nil {
+		return err
+	}
+	r, defaults := h.Request, h.inherited(h.generated.path)
+	reset, _ := resetChecks(r, defaults) // with such defaults, init has not written the block
+	members := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
+	for _, r.Mode = range []string{modeHTTP, modeTCP} {
+		if block, err := backendBlock(r, defaults); err == nil {
+			members = append(members, block)
+		}
+	}
+	return h.retract(h.facts, t, members, users)
 }
 
 // fileBlock returns the file block of a new target. The default check reads only the main file,
@@ -276,43 +349,6 @@ func (h *haproxyPlanner) reloadSetting(sections []conf.Section) (string, error) 
 
 func hasClients(s conf.Section) bool {
 	return s.Kind == "frontend" || s.Kind == "listen" || s.Kind == "log-forward"
-}
-
-// wanted reports whether a section is the frontend of the request.
-func (h *haproxyPlanner) wanted(s conf.Section) bool {
-	return slices.Contains(conf.Binds([]conf.Section{s}), h.at) && slices.Equal(s.Directive("default_backend"), []string{h.Name})
-}
-
-func (h *haproxyPlanner) addFrontend() error {
-	sections, err := h.sections(h.generated.path)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(sections, func(s conf.Section) bool { return s.IsBackend(h.Name) }) {
-		return fmt.Errorf("haproxy has a backend %s already; choose another name with -name", h.Name)
-	}
-	if h.listens = slices.ContainsFunc(sections, h.wanted); h.listens {
-		return nil
-	}
-	addresses := h.addresses()
-	taken := func(at netip.AddrPort) bool {
-		return overlap(at, h.at) || len(addresses) > 1 && at.Port() == h.at.Port()
-	}
-	for _, s := range sections {
-		// HAProxy would accept both, and divide the connections between them.
-		if slices.ContainsFunc(conf.Binds([]conf.Section{s}), taken) {
-			return fmt.Errorf("%s %s of haproxy uses port %d already; choose another -listen", s.Kind, s.Name, h.at.Port())
-		}
-	}
-	name := unused(fmt.Sprintf("%s-%d", h.Name, h.at.Port()), func(name string) bool {
-		return serviceOf(h.target, name) != "" || slices.ContainsFunc(sections, func(s conf.Section) bool { return s.Name == name })
-	})
-	bind := fmt.Sprintf("%s:%d", h.at.Addr(), h.at.Port())
-	if h.addsIPv6 = len(addresses) > 1; h.addsIPv6 {
-		bind += fmt.Sprintf("\n    bind :::%d v6only", h.at.Port())
-	}
-	h.main.add(fmt.Sprintf("%s\nfrontend %s\n    mode http\n    bind %s\n    default_backend %s\n", mark, name, strings.TrimPrefix(bind, "0.0.0.0"), h.Name))
-	return nil
 }
 
 // addFile makes HAProxy read the generated file.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,8 +42,8 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 	return string(text), err
 }
 
-// planNginx plans for nginx, which gets two kinds of new files: the upstreams, and a site for each
-// address. Its existing files stay as they are.
+// planNginx plans for nginx, which gets two kinds of new files: the upstreams, and sites. The files
+// of the user stay as they are.
 func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Duration, string) (string, error)) (*plan, error) {
 	argv := strings.Fields(strings.Join(f.running, " ")) // nginx has one title in the place of its arguments
 	if f.unit.found {
@@ -69,23 +68,30 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	}
 	dir := cmp.Or(f.Dir, filepath.Join(filepath.Dir(files[0]), "conf.d"))
 	p := &plan{names: func(text []byte) []string { all, _ := parseNginx(string(text)); return arguments(all, "upstream") }}
-	err = p.extend(f, newTarget{
+	target := newTarget{
 		is: func(t config.Target) bool {
 			return t.Nginx != nil && t.Nginx.Section == config.SectionHTTP && (t.Nginx.Main == main || t.Nginx.Main == files[0])
 		},
 		settings: fmt.Sprintf("  config = %s\n  file { dest = %s }\n  reload { pid_file = %s }\n",
 			hclText(files[0]), hclText(filepath.Join(dir, "lbsync.conf")), hclText(pidFile)),
-		member: func(string) (string, error) { return upstreamBlock(f.Request), nil },
-	})
-	if err != nil {
-		return nil, err
+		member: func(string) (string, error) {
+			p.needsHTTP = true
+			return upstreamBlock(f.Request), nil
+		},
 	}
 	enabled := func(pattern string) bool { return strings.HasSuffix(pattern, "sites-enabled/*") }
 	if f.Dir == "" && slices.ContainsFunc(arguments(all, "include"), enabled) { // Debian reads it after conf.d
 		dir = filepath.Join(filepath.Dir(files[0]), "sites-enabled")
 	}
-	if err := p.addSite(f, all, dir); err != nil {
-		return nil, err
+	// unread returns an error if nginx would ignore a planned file.
+	unread := func(patterns []string) error {
+		for _, c := range append([]change{p.generated}, p.balancer...) {
+			deleted := c.old != nil && c.next == nil
+			if !deleted && !includes(patterns, filepath.Dir(files[0]), c.path) {
+				return fmt.Errorf("nginx does not read %s; include it in the http section of %s, or choose another directory with -dir", c.path, files[0])
+			}
+		}
+		return nil
 	}
 	p.check = func(ctx context.Context, staged map[string]string) error {
 		if staged != nil { // nginx reads files only at their places
@@ -96,14 +102,53 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 			return err
 		}
 		_, now := parseNginx(text)
-		for _, c := range append([]change{p.generated}, p.balancer...) {
-			if !slices.ContainsFunc(now, func(path string) bool { return filepath.Clean(path) == c.path }) {
-				return fmt.Errorf("nginx does not read %s; include it in the http section of %s, or choose another directory with -dir", c.path, files[0])
-			}
-		}
-		return nil
+		return unread(now)
 	}
-	return p, nil
+	if f.Remove {
+		return p, p.removeUpstream(f, target, all)
+	}
+	if err := p.extend(f, target); err != nil {
+		return nil, err
+	}
+	is := func(name string) bool { return strings.EqualFold(name, f.Name) }
+	if !slices.Contains(p.names(p.generated.old), f.Name) && (slices.ContainsFunc(arguments(all, "upstream"), is) || proxiesTo(all, f.Name)) {
+		return nil, fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
+	}
+	if err := p.sitesAt(f, all, dir).add(); err != nil {
+		return nil, err
+	}
+	return p, unread(slices.Concat(files, arguments(all, "include")))
+}
+
+// includes reports whether a path matches one of the arguments of include, which are relative to dir.
+func includes(patterns []string, dir, path string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if !filepath.IsAbs(pattern) {
+			pattern = filepath.Join(dir, pattern)
+		}
+		pattern = filepath.Clean(pattern)
+		ok, _ := filepath.Match(strings.ReplaceAll(pattern, "[!", "[^"), path)
+		return ok || pattern == path
+	})
+}
+
+func (p *plan) removeUpstream(f facts, t newTarget, all []directive) error {
+	if err := p.findTarget(f, t); err != nil || p.target.Kind == "" {
+		return err
+	}
+	users, err := p.removeSites(f, all)
+	if err != nil {
+		return err
+	}
+	return p.retract(f, t, []string{upstreamBlock(f.Request)}, users)
+}
+
+// passes returns the directives that can send requests to an upstream.
+func passes(all []directive) (found []directive) {
+	for _, module := range []string{"proxy", "fastcgi", "grpc", "memcached", "scgi", "uwsgi"} {
+		found = append(found, findAll(all, module+"_pass")...)
+	}
+	return slices.DeleteFunc(found, func(d directive) bool { return len(d.words) < 2 })
 }
 
 // proxiesTo reports whether a directive passes requests to an upstream or host of that name.
@@ -121,85 +166,4 @@ func hostOf(url string) string {
 		return url[:end]
 	}
 	return url
-}
-
-// addSite adds the server block, unless there is one.
-func (p *plan) addSite(f facts, all []directive, dir string) error {
-	is := func(name string) bool { return strings.EqualFold(name, f.Name) }
-	if !slices.Contains(p.names(p.generated.old), f.Name) && (slices.ContainsFunc(arguments(all, "upstream"), is) || proxiesTo(all, f.Name)) {
-		return fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
-	}
-	servers := slices.DeleteFunc(findAll(all, "server"), func(d directive) bool { return len(d.words) > 1 }) // those of upstreams
-	if p.listens = slices.ContainsFunc(servers, func(s directive) bool {
-		return slices.Contains(addresses(s), f.at) && proxiesTo(s.block, f.Name)
-	}); p.listens {
-		return nil
-	}
-	var lines string
-	for i, at := range f.addresses() {
-		sharing := slices.DeleteFunc(slices.Clone(servers), func(s directive) bool {
-			return !slices.ContainsFunc(addresses(s), func(o netip.AddrPort) bool { return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at) })
-		})
-		if i > 0 && p.listens && len(sharing) == 0 {
-			break // over IPv6, the new site would get the requests for the names of the other sites
-		}
-		for _, s := range sharing {
-			if err := mayShare(f, s, at); err != nil {
-				return err
-			}
-		}
-		if i == 0 {
-			p.listens = len(sharing) > 0
-		} else {
-			p.addsIPv6 = len(sharing) == 0
-		}
-		lines += fmt.Sprintf("    listen %s;\n", strings.TrimPrefix(at.String(), "0.0.0.0:"))
-	}
-	// Of the sites with a regular expression, the first wins. So this one must stay the last.
-	name := unused(fmt.Sprintf("zz-%s-%d", f.Name, f.at.Port()), func(name string) bool {
-		_, err := fs.Lstat(f.files, inFS(filepath.Join(dir, name+".conf")))
-		return err == nil
-	})
-	site := change{path: filepath.Join(dir, name+".conf")}
-	site.add(mark + " You may edit this file.\n" + siteBlock(f.Request, lines))
-	p.balancer = []change{site}
-	return nil
-}
-
-// mayShare returns an error unless the new site may use the port of another one.
-func mayShare(f facts, s directive, at netip.AddrPort) error {
-	taken := fmt.Sprintf("a site in %s uses port %d already; choose another -listen", s.file, at.Port())
-	pattern := func(name string) bool { return strings.HasPrefix(name, "~") }
-	// These options of an address apply to all its sites.
-	special := func(d directive) bool {
-		return slices.Contains(addresses(directive{block: []directive{d}}), at) &&
-			slices.ContainsFunc(d.words, func(word string) bool { return word == "ssl" || word == "http2" || word == "proxy_protocol" })
-	}
-	switch {
-	case !slices.Contains(addresses(s), at):
-		return errors.New(taken + ". It listens on another address, so -take-over cannot share the port")
-	case slices.ContainsFunc(arguments(s.block, "server_name"), pattern):
-		return errors.New(taken + ". Its server_name has a regular expression, so -take-over cannot tell which requests remain")
-	case slices.ContainsFunc(findAll(s.block, "listen"), special):
-		return errors.New(taken + ". Its options of listen would also apply to the new site, so -take-over cannot share the port")
-	case f.TakeOver || onlyWelcomes(f.files, s):
-		return nil
-	}
-	return fmt.Errorf("%s. With -take-over, that site keeps only the requests for its server_name, and %s gets all others", taken, f.Service)
-}
-
-// onlyWelcomes reports whether a site can serve nothing but Debian's welcome page.
-func onlyWelcomes(files fs.FS, s directive) bool {
-	var static func(list []directive) bool
-	static = func(list []directive) bool {
-		return !slices.ContainsFunc(list, func(d directive) bool {
-			return !slices.Contains([]string{"listen", "root", "index", "server_name", "location", "try_files"}, d.words[0]) || !static(d.block)
-		})
-	}
-	roots := arguments(s.block, "root")
-	if !static(s.block) || len(roots) != 1 {
-		return false
-	}
-	entries, err := fs.ReadDir(files, inFS(roots[0]))
-	return err == nil && len(entries) == 1 && entries[0].Name() == "index.nginx-debian.html"
 }

@@ -23,6 +23,21 @@ type facts struct {
 	unit    unit     // of the load balancer; zero without systemd
 	running []string // its command line; nil if it does not run
 	ipv6    bool     // the host has it
+	cert    keyPair  // of the request
+
+	tlsPort, certbotPort uint16
+	// knowsOption reports whether the installed HAProxy has an option of a frontend.
+	knowsOption func(name string) bool
+}
+
+func (f facts) isDir(path string) bool {
+	info, err := fs.Stat(f.files, inFS(path))
+	return err == nil && info.IsDir()
+}
+
+func (f facts) exists(path string) bool {
+	_, err := fs.Lstat(f.files, inFS(path))
+	return err == nil
 }
 
 // addresses returns where a new frontend or site listens. A port alone means both families.
@@ -37,10 +52,21 @@ func (f facts) addresses() []netip.AddrPort {
 type plan struct {
 	own       change   // the configuration of gossip-lbsync
 	generated change   // the file of the target; the planners set only its old content
-	support   []change // files that the generated one refers to
+	support   []change // files that the others refer to
 	balancer  []change // the configuration of the load balancer
+	obsolete  []change // files that it no longer refers to
+	notes     []string // for the user
 
-	cfg    *config.Config // after the changes
+	front front            // of the port, after the changes
+	tls   []netip.AddrPort // where it has HTTPS
+	opens []netip.AddrPort // those of tls that are new
+	tcp   bool             // the backend has that mode
+
+	needsHTTP     bool // the backend is new, and sends plain HTTP
+	renewsBackend bool // the settings of an existing backend change
+	dropsTarget   bool // a removal takes its last backend
+
+	cfg    *config.Config // after the changes, or before a removal
 	target config.Target
 	// restart means that the running process cannot load the files by a reload.
 	restart bool
@@ -56,7 +82,11 @@ type plan struct {
 }
 
 func (p *plan) changes() []change {
-	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer), func(c change) bool { return !c.due() })
+	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer, p.obsolete), func(c change) bool { return !c.due() })
+}
+
+func (p *plan) note(format string, args ...any) {
+	p.notes = append(p.notes, fmt.Sprintf(format, args...))
 }
 
 // newTarget describes a target that the configuration may lack.
@@ -66,6 +96,10 @@ type newTarget struct {
 	// member returns the backend or upstream block, for the generated file of an existing target,
 	// or for "".
 	member func(dest string) (string, error)
+}
+
+func (t newTarget) block(kind, name, member string) string {
+	return fmt.Sprintf("target %q %q {\n%s%s}\n", kind, name, t.settings, member)
 }
 
 // extend adds the service to the configuration of gossip-lbsync, with all that it needs there. A
@@ -123,8 +157,13 @@ func (p *plan) extend(f facts, t newTarget) (err error) {
 		if err != nil {
 			return err
 		}
-		p.own.add(fmt.Sprintf("target %q %q {\n%s%s}\n", f.Kind, name, t.settings, member))
+		p.own.add(t.block(f.Kind, name, member))
 	}
+	return p.parse(f, name)
+}
+
+// parse reads the planned configuration of gossip-lbsync, and the file of the target with that name.
+func (p *plan) parse(f facts, name string) (err error) {
 	if p.cfg, err = config.Parse(f.Config, p.own.next); err != nil {
 		return err
 	}

@@ -71,6 +71,8 @@ func (f files) with(more files) files {
 	return all
 }
 
+var shop = Request{Hosts: []string{"shop.test"}, Cert: "/etc/ssl/shop.pem"}
+
 type planCase struct {
 	name    string
 	request Request // without the defaults of the test
@@ -100,7 +102,8 @@ func (c planCase) plan(t *testing.T, have files) (*plan, error) {
 			dump += text
 		}
 	}
-	f := facts{Request: r, files: disk, unit: parseUnit(r.Unit, c.unit), ipv6: !c.noIPv6}
+	f := facts{Request: r, files: disk, unit: parseUnit(r.Unit, c.unit), ipv6: !c.noIPv6, cert: keyPair{r.Cert, r.Cert}, tlsPort: httpsPort, certbotPort: certbotPort}
+	f.knowsOption = func(string) bool { return true }
 	env, err := readEnvironment(disk, f.unit)
 	if err != nil {
 		t.Fatal(err)
@@ -156,7 +159,7 @@ func (c planCase) check(t *testing.T, base files) {
 
 func TestPlanHAProxy(t *testing.T) {
 	t.Parallel()
-	frontend := "frontend web-80\n    mode http\n    bind :80\n    bind :::80 v6only\n    default_backend web\n"
+	frontend := "frontend web-80\n    mode http\n    bind :80\n    bind :::80 v6only\n    option"
 	options := "\nEXTRAOPTS=\"-S /run/haproxy-master.sock -f /etc/haproxy/lbsync.cfg\"\n"
 	usual := files{mainFile: frontend, envFile: options}
 	busy := files{mainFile: debianMain + "listen old\n bind 10.0.0.1:81\n"}
@@ -181,10 +184,10 @@ func TestPlanHAProxy(t *testing.T) {
 		{name: "a unit without options", unit: strings.Replace(debianUnit, " $EXTRAOPTS", "", 1), refusal: "add `-f /etc/haproxy/lbsync.cfg` to its command line"},
 		{name: "relative path", files: files{envFile: "CONFIG=haproxy.cfg"}, refusal: "relative path"},
 		{name: "CRLF without a final newline", restart: true, files: files{mainFile: "global\r\n stats socket /s level admin", envFile: "CONFIG=\"" + mainFile + "\"\r\n"},
-			want: files{mainFile: "admin\r\n\r\n" + mark + "\r\nfrontend web-80\r\n", envFile: "lbsync.cfg\"\r\n"}},
+			want: files{mainFile: "admin\r\n\r\n" + frontMark + "\r\nfrontend web-80\r\n", envFile: "lbsync.cfg\"\r\n"}},
 		{name: "IPv6", request: Request{Listen: "[::1]:80"}, restart: true, want: usual.with(files{mainFile: "bind ::1:80\n"})},
-		{name: "without IPv6", noIPv6: true, restart: true, want: usual.with(files{mainFile: "bind :80\n    default_backend"})},
-		{name: "only IPv4", request: Request{Listen: "0.0.0.0:80"}, restart: true, want: usual.with(files{mainFile: "bind :80\n    default_backend"})},
+		{name: "without IPv6", noIPv6: true, restart: true, want: usual.with(files{mainFile: "bind :80\n    option"})},
+		{name: "only IPv4", request: Request{Listen: "0.0.0.0:80"}, restart: true, want: usual.with(files{mainFile: "bind :80\n    option"})},
 		{name: "port of an IPv6 address", files: files{mainFile: "frontend a\n bind fd00::1:80\n"}, refusal: "uses port 80"},
 		{name: "name of a frontend", files: files{mainFile: debianMain + "frontend web\n bind :81\n"}, refusal: "has a frontend web already; choose another name with -name"},
 		{name: "name of defaults", files: files{mainFile: debianMain + "defaults web\n"}, refusal: "-name"},
@@ -200,6 +203,9 @@ func TestPlanHAProxy(t *testing.T) {
 		{name: "name of a backend", files: files{mainFile: debianMain + "backend web\n"}, refusal: "choose another name with -name"},
 		{name: "-name", files: files{mainFile: debianMain + "backend web\nbackend new-80\n"}, request: Request{Name: "new"}, restart: true,
 			want: usual.with(files{mainFile: "frontend new-80-2\n", ownFile: "backend \"new\" {\n    service = \"web\""})},
+		{name: "name for a frontend of the user", files: setUpByHand, request: shop, refusal: "init cannot extend it"},
+		{name: "port 443 of the user", files: files{mainFile: "frontend a\n bind :443\n"}, request: shop, refusal: "frontend a of haproxy uses port 443"},
+		{name: "another mode", files: setUpByHand, request: Request{Mode: modeTCP}, refusal: "has the mode http"},
 		{name: "set up by hand", files: setUpByHand},
 		{name: "second service", files: setUpByHand, request: Request{Service: "api", Listen: ":81"},
 			want: files{mainFile: "frontend api-81", ownFile: "  }\n}\n\nservice \"api\" {\n  failover = true\n"}},
@@ -240,7 +246,7 @@ func TestPlanNginx(t *testing.T) {
 		{name: "default site with content", files: files{"/var/www/html/shop.html": ""}, refusal: "a site in " + nginxSite + " uses port 80 already; choose another -listen. With -take-over"},
 		{name: "edited default site", files: files{nginxSite: strings.Replace(welcome, "try_files", "fastcgi_pass", 1)}, refusal: "-take-over"},
 		{name: "-take-over", files: files{"/var/www/html/shop.html": ""}, request: Request{TakeOver: true}, want: both},
-		{name: "RHEL", files: files{nginxSite: "", nginxMain: "http { server { listen 80; listen [::]:80; server_name _; include default.d/*.conf; } }"},
+		{name: "RHEL", files: files{nginxSite: "", nginxMain: "http { include conf.d/*.conf; server { listen 80; listen [::]:80; server_name _; include default.d/*.conf; } }"},
 			request: Request{TakeOver: true}, want: both},
 		{name: "site without listen", files: files{nginxSite: `server { return 200 "a;}#"; }`}, refusal: "uses port 80"},
 		{name: "part of a wildcard", request: Request{Listen: "10.0.0.1:80", TakeOver: true}, refusal: "uses port 80"},
@@ -250,7 +256,13 @@ func TestPlanNginx(t *testing.T) {
 		{name: "name of an upstream", files: files{nginxSite: "upstream Web { server a; }"}, refusal: "choose another with -name"},
 		{name: "name of a host", files: files{nginxSite: "server { listen 81; location / { proxy_pass http://web:90/${x}; } }"}, refusal: "choose another with -name"},
 		{name: "name of a file", files: files{site: "# mine"}, want: files{"/etc/nginx/conf.d/zz-web-80-2.conf": "proxy_pass http://web;"}},
-		{name: "-dir", request: Request{Dir: "/etc/nginx/http.d"}, want: files{"/etc/nginx/http.d/zz-web-80.conf": "", ownFile: "/etc/nginx/http.d/lbsync.conf"}},
+		{name: "without conf.d", files: files{nginxMain: "http {}"}, refusal: "nginx does not read /etc/nginx/conf.d/lbsync.conf"},
+		{name: "name beside a site", request: shop, files: files{"/var/www/html/shop.html": ""}, want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "listen [::]:443 ssl http2;", "/etc/nginx/conf.d/zz-unknown-names-80.conf": "server {\n    listen 443"}},
+		{name: "name beside HTTPS", request: shop, files: files{nginxSite: "server { listen 443 ssl default_server; }"}, want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "listen 443 ssl;\n    server_name"}},
+		{name: "name of another site", request: shop, files: files{nginxSite: "server { server_name Shop.test; }"}, refusal: "has the name shop.test already"},
+		{name: "name before the default site", request: shop, files: files{nginxSite: "server { listen 80; }"}, refusal: "add default_server"},
+		{name: "plain HTTP on 443", request: shop, files: files{nginxSite: "server { listen 443; }"}, refusal: "another protocol"},
+		{name: "-dir", files: files{nginxMain: "http { include http.d/*.conf; }"}, request: Request{Dir: "/etc/nginx/http.d"}, want: files{"/etc/nginx/http.d/zz-web-80.conf": "", ownFile: "/etc/nginx/http.d/lbsync.conf"}},
 		{name: "beside HAProxy", files: files{ownFile: byHand}, want: both.with(files{ownFile: "}\n\ntarget \"nginx\" \"edge\" {"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {

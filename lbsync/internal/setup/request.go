@@ -6,11 +6,22 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/gossip/gossip/lbsync/internal/config"
 )
+
+const (
+	modeHTTP  = "http"
+	modeTCP   = "tcp"
+	httpsPort = 443
+)
+
+var hostPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,62}(\.[a-z0-9_-]{1,63})*$`)
 
 // Request is the command line of init.
 type Request struct {
@@ -27,15 +38,28 @@ type Request struct {
 	DryRun   bool
 	Timeout  time.Duration // of each step that waits
 
+	Hosts          []string // none means all names that no other service has
+	Cert, CertKey  string
+	TrustedProxies []string
+	Mode           string // empty means that of an existing backend, or http
+	Remove         bool
+
 	at netip.AddrPort // Listen
 }
 
 // Check returns what is wrong with the request, and fills in its defaults.
 func (r *Request) Check() error {
+	if len(r.Hosts) > 0 && !r.Remove {
+		r.Listen = cmp.Or(r.Listen, ":80")
+	}
 	switch {
 	case r.Kind != config.KindHAProxy && r.Kind != config.KindNginx:
 		return fmt.Errorf("init cannot set up %q; want haproxy or nginx", r.Kind)
-	case r.Service == "" || r.Listen == "":
+	case r.Cert != "" && len(r.Hosts) == 0:
+		return errors.New("-cert requires -host, the name for which the certificate is used")
+	case r.Service == "" && (r.Remove || len(r.Hosts) > 0):
+		return errors.New("init requires -service")
+	case r.Service == "" || r.Listen == "" && !r.Remove:
 		return fmt.Errorf("init requires -service and -listen, for example: gossip-lbsync init %s -service web -listen :80", r.Kind)
 	case r.Restart && r.Kind != config.KindHAProxy:
 		return errors.New("-restart has no effect on nginx")
@@ -50,7 +74,7 @@ func (r *Request) Check() error {
 			return fmt.Errorf("-%s %w", flag[0], err)
 		}
 	}
-	text := r.Listen
+	text := cmp.Or(r.Listen, ":80")
 	if strings.HasPrefix(text, ":") {
 		text = "0.0.0.0" + text
 	}
@@ -58,7 +82,7 @@ func (r *Request) Check() error {
 	if r.at, err = netip.ParseAddrPort(text); err != nil || r.at.Port() == 0 || r.at.Addr().Zone() != "" || r.at.Addr().Is4In6() {
 		return fmt.Errorf("-listen is %q; want :PORT or IP:PORT, such as :80", r.Listen)
 	}
-	for _, path := range []*string{&r.Config, &r.PIDFile, &r.Dir} {
+	for _, path := range []*string{&r.Config, &r.PIDFile, &r.Dir, &r.Cert, &r.CertKey} {
 		if *path == "" {
 			continue
 		}
@@ -66,7 +90,65 @@ func (r *Request) Check() error {
 			return err
 		}
 	}
+	return cmp.Or(r.checkProtocol(), r.checkNames())
+}
+
+func (r *Request) checkProtocol() error {
+	switch {
+	case r.Mode != "" && r.Mode != modeHTTP && r.Mode != modeTCP:
+		return fmt.Errorf("-mode is %q; want http or tcp", r.Mode)
+	case r.Mode == modeTCP && r.Kind != config.KindHAProxy:
+		return errors.New("-mode tcp requires haproxy")
+	case r.Mode == modeTCP && !r.onlyPort():
+		return errors.New("-host, -cert and -trusted-proxy require HTTP, so they cannot be used with -mode tcp")
+	case r.CertKey != "" && r.Cert == "":
+		return errors.New("-cert-key requires -cert")
+	case r.Cert != "" && r.at.Port() == httpsPort:
+		return errors.New("-listen is the port for plain HTTP, and -cert adds port 443; omit -listen, or use port 80")
+	case r.Remove && (r.Cert != "" || len(r.TrustedProxies) > 0):
+		return errors.New("-remove takes a service or a -host away, not only its -cert or -trusted-proxy; omit these two")
+	}
 	return nil
+}
+
+// checkNames checks and normalizes the values that become words in the configuration.
+func (r *Request) checkNames() error {
+	var hosts, networks []string
+	for _, given := range r.Hosts {
+		host := strings.ToLower(strings.TrimSuffix(given, "."))
+		if len(host) > 253 || !hostPattern.MatchString(host) {
+			return fmt.Errorf("-host is %q; want one name such as shop.example.com, in ASCII, and without a scheme, port or wildcard", given)
+		}
+		hosts = append(hosts, host)
+	}
+	for _, given := range r.TrustedProxies {
+		network, _ := netip.ParsePrefix(given)
+		if addr, err := netip.ParseAddr(given); err == nil {
+			network = netip.PrefixFrom(addr, addr.BitLen())
+		}
+		if !network.IsValid() || network.Addr().Is4In6() {
+			return fmt.Errorf("-trusted-proxy is %q; want one address or network, such as 10.0.0.0/24", given)
+		}
+		networks = append(networks, network.Masked().String())
+	}
+	r.Hosts, r.TrustedProxies = union(nil, hosts), networks
+	for _, path := range []string{r.Cert, r.CertKey} {
+		if strings.ContainsAny(path, ` "'\$`) || strings.ContainsFunc(path, unicode.IsControl) {
+			return fmt.Errorf("the path %q has a space, quote, backslash, $ or control character; rename it", path)
+		}
+		if r.PIDFile == "" && (strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/")) {
+			return fmt.Errorf("%s is in a folder that systemd cleans, and %s cannot start without it; move it to /etc/ssl/private", path, r.Kind)
+		}
+	}
+	return nil
+}
+
+// onlyPort reports whether any frontend or site that passes the port to the backend fulfills the request.
+func (r *Request) onlyPort() bool { return len(r.Hosts)+len(r.TrustedProxies) == 0 }
+
+// selects reports whether a removal applies to a frontend or site with these addresses.
+func (r *Request) selects(list []netip.AddrPort) bool {
+	return r.Listen == "" || slices.Contains(list, r.at)
 }
 
 // overlap reports whether a client could reach both addresses with one connection. An IPv6

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -72,8 +71,11 @@ func (r *run) render(ctx context.Context) error {
 			err = reachable(ctx, st.Service)
 		}
 		if err == nil {
-			if !slices.Contains(r.names(r.generated.old), r.Name) {
+			if r.renewsBackend || !slices.Contains(r.names(r.generated.old), r.Name) {
 				r.generated.next = o.New[0]
+			}
+			if r.needsHTTP {
+				return r.speaksHTTP(ctx, st.Service)
 			}
 			return nil
 		}
@@ -192,49 +194,4 @@ func (r *run) inSync(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("the running gossip-lbsync has no target %s; does it read %s?", r.target.ID(), r.Config)
-}
-
-// awaitServing waits until a request through the load balancer reaches a server. If none does, the
-// changes stay: they are valid, and to undo them could need another restart.
-func (r *run) awaitServing(ctx context.Context) error {
-	url := "http://" + local(r.at).String() + "/"
-	transport := &http.Transport{DisableKeepAlives: true}
-	err := r.await(ctx, func(ctx context.Context) error {
-		if r.daemon || r.service.found {
-			if err := r.inSync(ctx); err != nil {
-				return err
-			}
-		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodHead, url, nil)
-		if err != nil {
-			return err
-		}
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			return fmt.Errorf("HEAD %s: %w", url, err)
-		}
-		_ = resp.Body.Close()
-		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
-			return fmt.Errorf("HEAD %s: %s", url, resp.Status)
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\n%s", r.Kind, r.Service, err, r.remedy())
-	}
-	r.say("%s serves %s at %s.", r.Kind, r.Service, r.Listen)
-	return nil
-}
-
-// remedy returns what to check if the load balancer reaches no server, although this process does.
-func (f facts) remedy() string {
-	const general = "check that the service answers HTTP; see: gossip-lbsync status"
-	if mode, _ := fs.ReadFile(f.files, "sys/fs/selinux/enforce"); strings.TrimSpace(string(mode)) != "1" {
-		return general
-	}
-	boolean := "haproxy_connect_any"
-	if f.Kind == config.KindNginx {
-		boolean = "httpd_can_network_connect"
-	}
-	return fmt.Sprintf("SELinux may forbid the connections of %s; allow them with: setsebool -P %s 1\notherwise, %s", f.Kind, boolean, general)
 }

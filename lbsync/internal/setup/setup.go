@@ -1,8 +1,11 @@
 // Package setup implements "gossip-lbsync init": it puts the HAProxy or nginx of this host in front
 // of a service.
 //
-// A plan is made from the unit and the files of the load balancer. It only adds, and only what is
-// missing. Its files are written in an order in which the load balancer can start after each. So
+// A plan is made from the unit and the files of the load balancer. It adds what is missing, and
+// changes only lines of its own: it reads a frontend or site back (front.go), renders it before and
+// after the request, and merges the difference into the file (merge.go).
+//
+// The files are written in an order in which the load balancer can start after each. So
 // a run that was killed does no harm, and the next one completes it. A run that fails is undone.
 //
 // The settings of a new service are written out (defaults.go). As defaults, they would change
@@ -13,7 +16,9 @@
 package setup
 
 import (
+	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -43,6 +48,8 @@ type Host struct {
 	// RunDir is for files that must not survive a reboot. The default is /run, or the directory of
 	// the PID file.
 	RunDir string
+	// TLSPort and CertbotPort replace the usual ports, which require root.
+	TLSPort, CertbotPort uint16
 }
 
 // run is one execution of a request.
@@ -50,10 +57,11 @@ type run struct {
 	facts
 	Host
 	*plan
-	service unit // of gossip-lbsync; zero if none reads the configuration
-	daemon  bool // gossip-lbsync runs
-	follows bool // it runs, and writes the generated file
-	load    bool // the load balancer must load its files
+	service unit                // of gossip-lbsync; zero if none reads the configuration
+	daemon  bool                // gossip-lbsync runs
+	follows bool                // it runs, and writes the generated file
+	load    bool                // the load balancer must load its files
+	chain   []*x509.Certificate // of the request
 	copies  []string
 	undo    []func() error
 }
@@ -61,6 +69,7 @@ type run struct {
 // Run executes a request that has passed its Check.
 func Run(ctx context.Context, req Request, host Host) error {
 	r := &run{facts: facts{Request: req, files: os.DirFS("/"), ipv6: hasIPv6()}, Host: host}
+	r.tlsPort, r.certbotPort = cmp.Or(host.TLSPort, httpsPort), cmp.Or(host.CertbotPort, certbotPort)
 	if r.RunDir == "" {
 		if r.RunDir = "/run"; r.PIDFile != "" {
 			r.RunDir = filepath.Dir(r.PIDFile)
@@ -80,19 +89,23 @@ func (r *run) run(ctx context.Context) error {
 		}
 		defer func() { _ = lock.Release() }()
 	}
+	if err := r.makePlan(ctx); err != nil {
+		return err
+	}
+	if r.Remove {
+		return r.remove(ctx)
+	}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
-	r.show()
+	r.show(r.steps())
 	if r.DryRun {
 		return nil
 	}
 	if err := r.apply(ctx); err != nil {
 		return r.rollBack(err)
 	}
-	for _, path := range r.copies {
-		r.say("Kept a copy: %s", path)
-	}
+	r.showCopies()
 	if err := r.awaitServing(ctx); err != nil {
 		return err
 	}
@@ -109,12 +122,17 @@ func (r *run) unloaded() string {
 	return filepath.Join(r.RunDir, "gossip-lbsync-init-"+r.Kind+".unloaded")
 }
 
-// prepare makes the plan, and finds all obstacles that can be found without a change.
-func (r *run) prepare(ctx context.Context) (err error) {
+func (r *run) makePlan(ctx context.Context) (err error) {
+	if r.Cert != "" && !r.Remove {
+		if r.cert, r.chain, err = r.readCertificate(time.Now()); err != nil {
+			return err
+		}
+	}
 	if err := r.inspect(ctx); err != nil {
 		return err
 	}
 	if r.Kind == config.KindHAProxy {
+		r.knowsOption = func(name string) bool { return haproxyKnows(ctx, r.Timeout, name) }
 		r.plan, err = planHAProxy(r.facts)
 	} else {
 		r.plan, err = planNginx(ctx, r.facts, dumpNginx)
@@ -122,6 +140,14 @@ func (r *run) prepare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	r.noteRenewal(r.facts)
+	hook, err := r.renewalHook(r.cert)
+	r.support = append(r.support, hook)
+	return err
+}
+
+// prepare finds all obstacles that can be found without a change.
+func (r *run) prepare(ctx context.Context) error {
 	used, err := inUse(r.at)
 	if err != nil {
 		return err
@@ -132,6 +158,26 @@ func (r *run) prepare(ctx context.Context) (err error) {
 	if r.addsIPv6 && inUseOnIPv6(r.at.Port()) {
 		return fmt.Errorf("port %d is in use on IPv6; `ss -ltnp` shows the program. Stop it, or use -listen %s for IPv4 only", r.at.Port(), r.at)
 	}
+	for _, at := range r.opens {
+		if used, err := inUse(at); used || err != nil {
+			return cmp.Or(err, fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. Stop it, or choose another address with -listen", at.Port()))
+		}
+	}
+	if err := r.checkChain(ctx, nil); err != nil {
+		return err
+	}
+	if err := r.findDaemon(ctx); err != nil {
+		return err
+	}
+	if err := r.render(ctx); err != nil {
+		return err
+	}
+	_, err = os.Stat(r.unloaded())
+	r.load = err == nil || len(r.changes()) > 0 || r.restart || !used || r.servesCertificate(ctx) != nil
+	return nil
+}
+
+func (r *run) findDaemon(ctx context.Context) error {
 	status, err := r.status(ctx)
 	switch r.daemon = err == nil; {
 	case r.daemon || r.DryRun:
@@ -141,11 +187,6 @@ func (r *run) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("state directory %s: %w, which does not answer", r.cfg.StateDir, record.ErrLocked)
 	}
 	r.follows = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool { return t.Target == r.target.ID() })
-	if err := r.render(ctx); err != nil {
-		return err
-	}
-	_, err = os.Stat(r.unloaded())
-	r.load = err == nil || len(r.changes()) > 0 || r.restart || !used
 	return nil
 }
 
@@ -214,12 +255,8 @@ func (r *run) verb() string {
 	return "reload"
 }
 
-// show prints the plan.
-func (r *run) show() {
-	for _, c := range r.changes() {
-		r.say("%s", c.diff())
-	}
-	var steps []string
+// steps returns what apply does after it has written the files.
+func (r *run) steps() (steps []string) {
 	if r.load {
 		steps = append(steps, r.verb()+" "+r.Kind)
 	}
@@ -231,6 +268,17 @@ func (r *run) show() {
 			steps = append(steps, "enable "+u.name)
 		}
 	}
+	return steps
+}
+
+// show prints the plan.
+func (r *run) show(steps []string) {
+	for _, c := range r.changes() {
+		r.say("%s", c.diff())
+	}
+	for _, note := range r.notes {
+		r.say("%s", note)
+	}
 	switch {
 	case len(steps) == 0:
 		r.say("Nothing to change.")
@@ -238,5 +286,11 @@ func (r *run) show() {
 		r.say("Without -dry-run: %s.", strings.Join(steps, ", "))
 	default:
 		r.say("Steps: %s.", strings.Join(steps, ", "))
+	}
+}
+
+func (r *run) showCopies() {
+	for _, path := range r.copies {
+		r.say("Kept a copy: %s", path)
 	}
 }

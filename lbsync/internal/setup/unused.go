@@ -57,10 +57,8 @@ func (f facts) unusedBackends(t config.Target) (unused []string) {
 func unusedUpstreams(text string, t config.Target) (unused []string) {
 	all, _ := parseNginx(text)
 	used := map[string]bool{}
-	for _, module := range []string{"proxy", "fastcgi", "grpc", "memcached", "scgi", "uwsgi"} {
-		for _, url := range arguments(all, module+"_pass") {
-			used[strings.ToLower(hostOf(url))] = true
-		}
+	for _, d := range passes(all) {
+		used[strings.ToLower(hostOf(d.words[1]))] = true
 	}
 	for _, u := range t.Nginx.Upstreams {
 		if !used[strings.ToLower(u.Name)] && !used[""] { // "" is a variable

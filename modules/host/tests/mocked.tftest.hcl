@@ -251,3 +251,122 @@ run "file_mode_alone" {
 
   expect_failures = [var.services]
 }
+
+# Changed user data can replace hosts, so the line of a service with only a port must stay.
+run "shared_port" {
+  command = plan
+
+  variables {
+    balancers = {
+      api   = { type = "haproxy", host = "api.example.com", listen = null, cert = null, trusted_proxy = [] }
+      cache = { type = "haproxy", listen = ":6379", mode = "tcp", host = null }
+      shop  = { type = "haproxy", host = toset(["example.com", "shop.example.com"]), cert = "/a", cert_key = "/b" }
+      web   = { type = "haproxy", listen = ":80" }
+    }
+  }
+
+  assert {
+    condition = flatten(regexall("gossip-lbsync init haproxy (.*) -restart\n", local.script)) == [
+      "-service=api -host=api.example.com",
+      "-service=cache -listen=:6379 -mode=tcp",
+      "-service=shop -cert=/a -cert-key=/b -host=example.com -host=shop.example.com",
+      "-service=web -listen=:80",
+    ]
+    error_message = "init gets other options"
+  }
+}
+
+run "bad_names" {
+  command = plan
+
+  variables {
+    services  = { a = { port = 80, check = "example.com/health" } }
+    balancers = { a = { type = "haproxy", host = ["a", "b c"] } }
+  }
+
+  expect_failures = [var.services, var.balancers]
+}
+
+run "bad_values" {
+  command = plan
+
+  variables {
+    services  = { a = { port = 80, worker = "yes" } }
+    balancers = { a = { type = "haproxy", host = "a", trusted_proxy = "10.0.0.0/33" } }
+  }
+
+  expect_failures = [var.services, var.balancers]
+}
+
+run "required_options" {
+  command = plan
+
+  variables {
+    services  = { a = { worker = true, run = "/a" } }
+    balancers = { a = { type = "haproxy", listen = ":80", host = [], cert = "/a" } }
+  }
+
+  expect_failures = [var.services, var.balancers]
+}
+
+run "excluded_options" {
+  command = plan
+
+  variables {
+    services  = { a = { worker = true, compose = "/a", port = 80 } }
+    balancers = { a = { type = "haproxy", host = "a", mode = "tcp" } }
+  }
+
+  expect_failures = [var.services, var.balancers]
+}
+
+run "cert_as_text" {
+  command = plan
+
+  variables {
+    balancers = { a = { type = "haproxy", host = "a", cert = "-----BEGIN" } }
+  }
+
+  expect_failures = [var.balancers]
+}
+
+run "wrong_addresses" {
+  command = plan
+
+  variables {
+    services  = { a = { port = 80, check = "http://localhost:80/" } }
+    balancers = { a = { type = "haproxy", host = "a", cert = "/a", listen = ":443" } }
+  }
+
+  expect_failures = [var.services, var.balancers]
+}
+
+run "same_name" {
+  command = plan
+
+  variables {
+    balancers = { a = { type = "haproxy", host = "A." }, b = { type = "haproxy", host = ["b", "a"], listen = ":80" } }
+  }
+
+  expect_failures = [var.balancers]
+}
+
+run "shared_tcp_port" {
+  command = plan
+
+  variables {
+    balancers = { a = { type = "haproxy", host = "a" }, b = { type = "haproxy", mode = "tcp", listen = ":80" } }
+  }
+
+  expect_failures = [var.balancers]
+}
+
+run "two_defaults" {
+  command = plan
+
+  variables {
+    balancers = { a = { type = "haproxy", listen = ":80" }, b = { type = "haproxy", listen = ":80", host = [] } }
+  }
+
+  expect_failures = [var.balancers]
+}

@@ -72,12 +72,20 @@ func (s Server) Checked() bool { return s.on("check") }
 // Agent reports whether an agent on the server controls its state and weight (agent-check).
 func (s Server) Agent() bool { return s.on("agent-check") }
 
+// TLS reports whether HAProxy connects to the server with TLS.
+func (s Server) TLS() bool { return s.on("ssl") }
+
+// DefaultServer returns a server with these options at the end of a section.
+func DefaultServer(section Section, options ...string) Server {
+	section.Lines = append(slices.Clip(section.Lines), Line{Words: append([]string{"server", "", ""}, options...)})
+	servers := Servers(section)
+	return servers[len(servers)-1]
+}
+
 // InheritedChecks returns the options of default-server in a section that change where or how the
 // health of its servers is tested.
 func InheritedChecks(section Section) (all []Option) {
-	section.Lines = append(slices.Clip(section.Lines), Line{Words: []string{"server", "", ""}})
-	servers := Servers(section)
-	s := servers[len(servers)-1]
+	s := DefaultServer(section)
 	for _, name := range []string{"port", "addr", "track", "observe"} {
 		if o, ok := s.Option(name); ok && o.Value != "0" && o.Value != "none" {
 			all = append(all, o)

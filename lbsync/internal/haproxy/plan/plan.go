@@ -63,7 +63,13 @@ type Known struct {
 	Added map[cli.Ref]bool
 	// Proven are servers that were healthy when a step took them out a short time ago, and have
 	// failed no check since.
-	Proven map[Endpoint]bool
+	Proven map[Endpoint]Proof
+}
+
+// Proof is what is known about a proven server.
+type Proof struct {
+	Since  time.Time // when it was taken out
+	Outage bool      // its backend has been without servers since then
 }
 
 // Endpoint identifies a server that may return under another name, as in another slot.
@@ -127,6 +133,8 @@ type Step struct {
 	Commands []cli.Command
 	// Healthy is the address of a server that passes its checks, if the step takes it out.
 	Healthy netip.AddrPort
+	// Outage means that no server of the backend gets requests both before and after the plan.
+	Outage bool
 }
 
 // Plan is the steps to do now.
@@ -181,7 +189,7 @@ func (m *maker) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
 		m.reload("HAProxy repeatedly failed to apply %q to %s at run time", kind, ref)
 		return
 	}
-	m.Steps = append(m.Steps, Step{Attempt: a, Commands: commands})
+	m.Steps = append(m.Steps, Step{Attempt: a, Commands: commands, Outage: !m.staying})
 }
 
 func (m *maker) backend(b Backend, have map[string]Server) {

@@ -37,9 +37,11 @@ func (s Server) NotFailing() bool {
 
 // rescues reports whether a returning server skips its probation, because clients would get errors
 // otherwise. A rolling restart of agents takes each server out for a moment, and can reach the last
-// one while all others are still on probation.
+// one while all others are still on probation. The other servers of that outage skip it, too: the first
+// one could not take all traffic.
 func (m *maker) rescues(b Backend, want conf.Server) bool {
-	return !m.staying && b.Probation && want.Checked() && !want.Agent() && want.Weight > 0 && m.known.Proven[Endpoint{b.Name, want.Addr}]
+	proof, proven := m.known.Proven[Endpoint{b.Name, want.Addr}]
+	return proven && (!m.staying || proof.Outage) && b.Probation && want.Checked() && !want.Agent() && want.Weight > 0
 }
 
 // patience is the time that a server may need to pass its checks, as a multiple of CheckTime.
@@ -101,13 +103,14 @@ func (r *reserve) spare() (now, probation bool) {
 	}
 }
 
-// CheckTime returns how long a working server needs to pass its checks after it was down.
+// CheckTime returns how long a working server may need to pass its checks after it was down.
 func CheckTime(s conf.Server) time.Duration {
 	inter, rise := 2*time.Second, 2
-	for _, name := range []string{"inter", "downinter"} {
-		if o, ok := s.Option(name); ok {
-			inter = duration(o.Value, inter)
-		}
+	if o, ok := s.Option("inter"); ok {
+		inter = duration(o.Value, inter)
+	}
+	if o, ok := s.Option("downinter"); ok { // inter remains the time limit of each check
+		inter = max(inter, duration(o.Value, inter))
 	}
 	if o, ok := s.Option("rise"); ok {
 		if n, err := strconv.Atoi(o.Value); err == nil {

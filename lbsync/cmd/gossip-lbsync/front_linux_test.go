@@ -1,0 +1,326 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
+	"github.com/gossip/gossip/lbsync/internal/setup"
+)
+
+// frontSite is a load balancer whose services web and api answer with what they get.
+type frontSite struct {
+	initSite
+	kind, plain, secure, certbot string
+}
+
+func portOf(addr string) uint16 { return netip.MustParseAddrPort(addr).Port() }
+
+func forBothBalancers(t *testing.T, test func(frontSite)) {
+	t.Parallel()
+	for _, kind := range []string{"haproxy", "nginx"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			s := frontSite{newInitSite(t), kind, lbtest.FreeAddr(t, "127.0.0.1"), lbtest.FreeAddr(t, "127.0.0.1"), lbtest.Web(t, "certbot").Listener.Addr().String()}
+			if kind == "nginx" {
+				s.startNginx()
+			} else {
+				s.startHAProxy("global\n zero-warning\ndefaults\n mode http\n timeout connect 2s\n timeout client 10s\n timeout server 10s\n option forwardfor\n default-server check send-proxy\n")
+			}
+			for _, name := range []string{"web", "api"} {
+				server := httptest.NewServer(mirror(name))
+				t.Cleanup(server.Close)
+				s.offer(name, server.Listener.Addr().String())
+			}
+			test(s)
+		})
+	}
+}
+
+func (s initSite) offer(service, addr string) {
+	if err := s.agent.UpdateTags(s.Context(), map[string]string{"svc:" + service: fmt.Sprint(portOf(addr))}, nil); err != nil {
+		s.Fatal(err)
+	}
+}
+
+func mirror(name string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Upgrade") != "websocket" || !strings.EqualFold(r.Header.Get("Connection"), "upgrade") {
+			fmt.Fprintln(w, name, r.Host, r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Proto"], r.Header["X-Forwarded-Host"])
+		} else if conn, buffer, err := http.NewResponseController(w).Hijack(); err == nil {
+			defer conn.Close()
+			fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: x\r\n\r\n")
+			_, _ = io.Copy(conn, buffer.Reader)
+		}
+	}
+}
+
+// try returns a run of init with the ports of the test. The line begins with the service.
+func (s frontSite) try(line string) func() result {
+	return func() result {
+		_, opt, err := parse(append([]string{"init", s.kind, "-listen", s.plain, "-pid-file", s.path("pid"), "-service"}, strings.Fields(line)...))
+		if err != nil {
+			s.Fatal(err)
+		}
+		var out output
+		r, host := opt.setup, initHost(invocation{opt: opt, stdout: &out, stderr: io.Discard})
+		r.Kind, r.Config, r.DryRun, r.Timeout = s.kind, s.config, opt.dryRun, opt.timeout
+		host.TLSPort, host.CertbotPort = portOf(s.secure), portOf(s.certbot)
+		if err = r.Check(); err == nil {
+			err = setup.Run(s.Context(), r, host)
+		}
+		if err != nil {
+			return result{exitError, out.String(), err.Error()}
+		}
+		return result{exitOK, out.String(), ""}
+	}
+}
+
+// must runs init, and checks that a second run changes nothing.
+func (s frontSite) must(line string) {
+	s.Helper()
+	if r := s.try(line)(); r.code != exitOK {
+		s.Fatalf("%s: %+v", line, r)
+	}
+	s.unchanged(exitOK, "Nothing to change", s.try(line))
+}
+
+// send sends a request from an address, with pairs of header names and values.
+func (s frontSite) send(from, url string, headers ...string) (*http.Response, error) {
+	req, to := httptest.NewRequest(http.MethodGet, url, nil), s.plain
+	if req.RequestURI = ""; req.URL.Scheme == "https" {
+		to = s.secure
+	}
+	for i := 0; i < len(headers); i += 2 {
+		req.Header.Set(headers[i], headers[i+1])
+	}
+	return (&http.Transport{DisableKeepAlives: true, ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}).DialContext(ctx, network, to)
+		}}).RoundTrip(req)
+}
+
+// gets waits for an answer, because an old worker may still accept a connection after a reload.
+func (s frontSite) gets(want, from, url string, headers ...string) {
+	s.Helper()
+	lbtest.Eventually(s.T, func() error {
+		resp, err := s.send(from, url, headers...)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		body, err := io.ReadAll(resp.Body)
+		if got := fmt.Sprintf("%s %d %s%s", resp.Proto, resp.StatusCode, resp.Header.Get("Location"), body); !strings.Contains(got, want) {
+			return fmt.Errorf("%s: got %q, want %q", url, got, want)
+		}
+		return err
+	})
+}
+
+func (s frontSite) certificate(names ...string) (cert, key string) {
+	return lbtest.Certificate(s.T, nil, time.Now().Add(time.Hour), names...)
+}
+
+const clientIP, proxyIP = "127.0.0.1", "127.0.0.9"
+
+func TestInitNames(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		claims := []string{"X-Forwarded-For", "192.0.2.1", "X-Forwarded-Proto", "https", "X-Forwarded-Host", "claimed"}
+		before := s.files()
+		s.must("web -host Shop.test -host www.test")
+		s.must("api -host api.test")
+		s.gets("200 web SHOP.test.:81 [127.0.0.1] [http] []", clientIP, "http://SHOP.test.:81/", claims...)
+		s.gets("200 api", clientIP, "http://api.test/")
+		s.gets(" 404 ", clientIP, "http://other.test/")
+		s.unchanged(exitError, "web gets the requests for www.test", s.try("api -host www.test"))
+
+		cert, key := s.certificate("shop.test")
+		s.must("web -host shop.test -cert " + lbtest.Write(s.T, s.run, "shop.pem", cert+key))
+		s.unchanged(exitOK, "serves web at https://shop.test:", s.try("web -host shop.test -host www.test"))
+		s.gets("HTTP/2.0 200 web shop.test:444 [127.0.0.1] [https] []", clientIP, "https://shop.test:444/", "X-Forwarded-Proto", "http")
+		s.gets("308 https://shop.test/a%20b?c=d", proxyIP, "http://shop.test:80/a%20b?c=d", claims...)
+		s.gets("200 web", clientIP, "http://www.test/")
+		s.gets(" 404 ", clientIP, "https://other.test/")
+		for _, host := range []string{"shop.test", "other.test"} {
+			s.gets("200 certbot", clientIP, "http://"+host+"/.well-known/acme-challenge/x")
+		}
+		for _, url := range []string{"https://shop.test/", "http://api.test/"} {
+			resp, err := s.send(clientIP, url, "Connection", "Upgrade", "Upgrade", "websocket", "Sec-WebSocket-Key", "MDEyMzQ1Njc4OWFiY2RlZg==")
+			if err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
+				s.Fatalf("%s: %v, %v", url, resp, err)
+			}
+			s.exchange(resp.Body.(io.ReadWriteCloser), "hello\n", "hello\n")
+		}
+
+		s.must("api -host api.test -trusted-proxy 127.0.0.9/30 -trusted-proxy ::1")
+		s.unchanged(exitOK, "Nothing to change", s.try("api -host api.test"))
+		s.gets("200 web shop.test [192.0.2.1] [https] [claimed]", proxyIP, "http://shop.test/", claims...)
+		s.gets("200 api api.test [127.0.0.9] [http] []", proxyIP, "http://api.test/")
+		s.gets("200 api api.test [127.0.0.1] [http] []", clientIP, "http://api.test/", claims...)
+		s.gets(" 308 ", proxyIP, "https://shop.test/", "X-Forwarded-Proto", "http")
+		s.gets(" 308 ", clientIP, "http://shop.test/", claims...)
+		for _, host := range []string{"shop.test", "other.test"} {
+			s.gets(" 200 ", proxyIP, "http://"+host+"/lbsync-health")
+		}
+
+		s.must("api")
+		s.gets("200 api", clientIP, "https://other.test/")
+		s.must("web -host www.test -remove")
+		s.gets("200 api", clientIP, "http://www.test/")
+		s.must("api -remove")
+		s.gets(" 404 ", clientIP, "http://api.test/")
+		s.gets("200 web", clientIP, "https://shop.test/")
+		s.must("web -remove")
+		for path, text := range s.files() {
+			if text != before[path] && !strings.HasSuffix(path, ".bak") && !strings.Contains(path, "conf.d/lbsync.") {
+				s.Errorf("%s remains as:\n%s", path, text)
+			}
+		}
+		s.must("api -host shop.test")
+	})
+}
+
+func (s initSite) exchange(conn io.ReadWriteCloser, question, want string) {
+	s.Helper()
+	defer conn.Close()
+	fmt.Fprint(conn, question)
+	if got, err := bufio.NewReader(conn).ReadString('\n'); got != want {
+		s.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestInitRemoveUnderLoad(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		s.must("web -host 127.0.0.1")
+		s.must("api -host api.test")
+		s.daemon()
+		load := lbtest.StartLoad(s.T, s.plain)
+		s.unchanged(exitOK, "Without -dry-run", s.try("api -remove -dry-run"))
+		if r := s.try("api -remove")(); r.code != exitOK || strings.Contains(s.read(s.config), `= "api"`) {
+			s.Fatalf("got %+v", r)
+		}
+		s.gets(" 404 ", clientIP, "http://api.test/")
+		// Each reload of nginx closes idle connections, which a POST may just use.
+		if err := load.Stop(); load.OK.Load() == 0 || err != nil && (s.kind == "haproxy" || strings.HasPrefix(err.Error(), "status")) {
+			s.Errorf("%d of %d requests failed: %v", load.Failed.Load(), load.OK.Load(), err)
+		}
+		if r := s.try("web -remove")(); !strings.Contains(r.stderr, "web is the last service") {
+			s.Errorf("got %+v", r)
+		}
+	})
+}
+
+// init itself fails unless the load balancer serves the certificate.
+func TestInitCertificates(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		const shop = "web -host shop.example.test -cert "
+		file := func(name, text string) string { return lbtest.Write(s.T, s.run, name, text) }
+		rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
+		if err != nil {
+			s.Fatal(err)
+		}
+		issuer, _ := s.certificate("issuer")
+		cert, key := lbtest.Certificate(s.T, rsaKey, time.Now().Add(time.Hour), "*.example.test")
+		wildcard := file("all.pem", strings.ReplaceAll(key+"Bag Attributes\n  name: x\n"+cert+"\nissuer=x\n"+strings.TrimSpace(issuer), "\n", "\r\n"))
+		s.must("api -host api.example.test -cert " + wildcard)
+		s.must(shop + wildcard)
+		for range 2 { // the second time, only the content is new
+			cert, key = s.certificate("shop.example.test")
+			s.must(shop + file("shop.crt", cert+issuer) + " -cert-key " + file("shop.key", key))
+		}
+		damaged := file("damaged.pem", cert+"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"+key)
+		s.unchanged(exitError, "certificate 2 in", s.try(shop+damaged))
+		bad := lbtest.Write(s.T, s.etc, map[string]string{"haproxy": "conf.d/bad.cfg", "nginx": "conf.d/bad.conf"}[s.kind], "mistake;\n")
+		s.unchanged(exitError, "mistake", s.try(shop+wildcard))
+		s.unchanged(exitError, "mistake", s.try("web -remove"))
+		if err := os.Remove(bad); err != nil {
+			s.Fatal(err)
+		}
+		s.unchanged(exitError, "has no private key", s.try(shop+s.path("shop.crt")))
+		s.gets("200 web", clientIP, "https://shop.example.test/")
+
+		for _, dir := range []string{"live/shop", "renewal"} {
+			if err := os.MkdirAll(s.path(dir), 0o700); err != nil {
+				s.Fatal(err)
+			}
+		}
+		renew := func(names ...string) {
+			cert, key := s.certificate(names...)
+			file("live/shop/fullchain.pem", cert)
+			file("live/shop/privkey.pem", key)
+		}
+		renew("shop.example.test")
+		s.must(shop + s.path("live/shop"))
+		s.must("api -remove")
+		if err := os.Remove(wildcard); err != nil {
+			s.Fatal(err)
+		}
+		cfg, err := config.Load(s.config)
+		if err != nil {
+			s.Fatal(err)
+		}
+		endpoints := setup.Certified(s.Context(), cfg.Targets[0])
+		if len(endpoints) != 1 {
+			s.Fatalf("the endpoints are %v", endpoints)
+		}
+		renew("renewed", "shop.example.test")
+		hook := filepath.Join(s.run, "renewal-hooks/deploy/gossip-lbsync-"+s.kind)
+		if out, err := exec.Command("sh", "-c", `test -x "$0" && sh "$0"`, hook).CombinedOutput(); err != nil {
+			s.Fatalf("%v: %s", err, out)
+		}
+		lbtest.Eventually(s.T, func() error {
+			served, err := endpoints[0].Certificate(s.Context())
+			if err == nil && served.DNSNames[0] != "renewed" {
+				return fmt.Errorf("the certificate is for %q", served.DNSNames)
+			}
+			return err
+		})
+		s.must("web -remove")
+		if _, err := os.Stat(hook); err == nil {
+			s.Error("the hook remains")
+		}
+	})
+}
+
+func TestInitTCP(t *testing.T) {
+	t.Parallel()
+	program, s := lbtest.Program(t, "redis-server"), newInitSite(t)
+	redis, listen := lbtest.FreeAddr(t, "127.0.0.1"), lbtest.FreeAddr(t, "127.0.0.1")
+	process := lbtest.Start(t, program, "--bind", "127.0.0.1", "--port", fmt.Sprint(portOf(redis)), "--save", "", "--dir", s.run)
+	s.startHAProxy("global\n zero-warning\ndefaults\n mode http\n log stdout local0\n option httplog\n timeout client 10s\n timeout server 10s\n")
+	s.offer("api", redis)
+	lbtest.Eventually(t, func() error {
+		if !strings.Contains(process.Output(), "Ready to accept") {
+			return fmt.Errorf("redis has printed: %s", process.Output())
+		}
+		return nil
+	})
+	s.unchanged(exitError, "with -mode tcp", func() result { return s.init("haproxy", "api", listen) })
+	r := s.init("haproxy", "api", listen, "-mode", "tcp")
+	conn, err := net.Dial("tcp", listen)
+	if r.code != exitOK || err != nil {
+		t.Fatalf("got %+v, %v", r, err)
+	}
+	s.exchange(conn, "PING\r\n", "+PONG\r\n")
+	s.unchanged(exitOK, "Nothing to change", func() result { return s.init("haproxy", "api", listen, "-mode", "tcp") })
+	s.unchanged(exitError, "cannot extend", func() result { return s.init("haproxy", "web", listen, "-host", "shop.test") })
+	if r := s.init("haproxy", "api", listen, "-remove"); r.code != exitOK || strings.Contains(s.read(s.config), "backend") {
+		t.Errorf("got %+v", r)
+	}
+}

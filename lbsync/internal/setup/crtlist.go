@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"cmp"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// certDir is beside the main file of HAProxy. It has a crt-list for each frontend, which selects one
+// certificate for a name even if several are valid for it. HAProxy looks for the key of NAME.pem
+// only in that file and in NAME.pem.key, so these two are links to the files of the user.
+const certDir = "lbsync-certs"
+
+func isOwnList(path string) bool { return filepath.Base(filepath.Dir(path)) == certDir }
+
+// entry returns the index of the line of a name in a crt-list, or -1, and the path in that line.
+func entry(list change, host string) (int, string) {
+	for i, line := range list.lines() {
+		if words := strings.Fields(line); len(words) > 1 && words[0][0] != '#' && slices.Contains(words[1:], host) {
+			return i, words[0]
+		}
+	}
+	return -1, ""
+}
+
+// listed returns the files that a crt-list has for a name.
+func (f facts) listed(list change, host string) keyPair {
+	_, path := entry(list, host)
+	if path == "" {
+		return keyPair{}
+	}
+	chain := cmp.Or(f.linkTarget(path), path)
+	return keyPair{chain, cmp.Or(f.linkTarget(path+".key"), chain)}
+}
+
+// linkTarget returns "" if the path is no symbolic link.
+func (f facts) linkTarget(path string) string {
+	target, _ := fs.ReadLink(f.files, inFS(path))
+	return target
+}
+
+// listCertificates plans the crt-list and the links of a changed frontend. Another certificate gets
+// new links, so that HAProxy never finds it with the old key.
+func (h *haproxyPlanner) listCertificates(old, next frontend) error {
+	if next.crtList == "" {
+		return nil
+	}
+	list, err := edit(h.files, next.crtList)
+	if err != nil {
+		return err
+	}
+	var unlinked []change
+	for _, r := range slices.Concat(old.routes, next.routes) {
+		i, path := entry(list, r.host)
+		if i < 0 || h.listed(list, r.host) == next.route(r.host).cert {
+			continue
+		}
+		list.replace(span{i, i + 1}, nil)
+		for _, link := range []string{path, path + ".key"} {
+			if target := h.linkTarget(link); target != "" && isOwnList(link) {
+				unlinked = append(unlinked, change{path: link, old: []byte(target), link: true})
+			}
+		}
+	}
+	for _, r := range next.routes {
+		if i, _ := entry(list, r.host); i >= 0 || !r.secure() {
+			continue
+		}
+		path := unused(filepath.Join(filepath.Dir(list.path), r.host), func(stem string) bool {
+			return h.exists(stem+".pem") || h.exists(stem+".pem.key")
+		}) + ".pem"
+		h.support = append(h.support, change{path: path, next: []byte(r.cert.chain), link: true})
+		if r.cert.key != r.cert.chain {
+			h.support = append(h.support, change{path: path + ".key", next: []byte(r.cert.key), link: true})
+		}
+		list.insert(len(list.next), path+" "+r.host+"\n")
+	}
+	switch {
+	case len(list.next) > 0:
+		h.support = append(h.support, list)
+	case strings.Contains(string(h.main.next), list.path):
+		h.note("Left %s, because an edited line in %s uses it.", list.path, h.main.path)
+		return nil
+	default:
+		list.next = nil
+		h.obsolete = append(h.obsolete, list)
+	}
+	h.obsolete = append(h.obsolete, unlinked...)
+	return nil
+}

@@ -1,0 +1,54 @@
+package setup
+
+import (
+	"fmt"
+	"strings"
+)
+
+// This file has what init of 0.5.0 wrote. A text that still equals it may be extended or removed.
+
+const earlierSiteMark = mark + " You may edit this file."
+
+func (fe frontend) earlierText() string {
+	return fmt.Sprintf("%s\nfrontend %s\n    mode http\n%s    default_backend %s\n", mark, fe.name, bindLines(fe.plain, ""), fe.fallback)
+}
+
+func (s site) earlierText() string {
+	return fmt.Sprintf(`%s
+server {
+%s    server_name "" ~^; # all names that no other site has, if nginx reads this file last
+    location / {
+        proxy_pass http://%s;
+        proxy_set_header Host $host;
+        proxy_connect_timeout 2s; # then a request to a dead host goes to another server
+        proxy_next_upstream error timeout;
+        proxy_next_upstream_tries 3;
+        proxy_http_version 1.1;   # these two lines let nginx reuse connections
+        proxy_set_header Connection "";
+    }
+}
+`, earlierSiteMark, listenLines(s.plain, ""), s.backend)
+}
+
+func earlierBackendBlock(r Request, reset []string) string {
+	return fmt.Sprintf(`  backend %q {
+    service = %q
+    options = "check inter 2s"
+    lines = [
+      "timeout connect 2s", "retries 3", "retry-on conn-failure",
+      "option tcp-check", "tcp-check connect default",
+      %q,
+    ]
+  }
+`, r.Name, r.Service, strings.Join(reset, " "))
+}
+
+// renewedBackendBlock is the block of 0.5.0 with the timeout for WebSockets.
+func renewedBackendBlock(r Request, reset []string) string {
+	return strings.Replace(earlierBackendBlock(r, reset), "    ]\n", "      \"timeout tunnel 1h\",\n    ]\n", 1)
+}
+
+// noteHeaders warns that the service of an extended frontend or site gets other headers than before.
+func (p *plan) noteHeaders(backend string) {
+	p.note("%s now gets X-Forwarded-For and X-Forwarded-Proto from the load balancer. To keep those of a CDN, use -trusted-proxy.", backend)
+}

@@ -1,0 +1,110 @@
+package setup
+
+import (
+	"fmt"
+	"net/netip"
+	"reflect"
+	"slices"
+)
+
+const (
+	// frontMark precedes a frontend or site. Later runs find it by this line.
+	frontMark = mark + " Later runs keep your edits."
+
+	challengePath = "/.well-known/acme-challenge/"
+	// certbotPort is where "certbot --standalone" answers on loopback. It is below 1024, so that other
+	// users of the host cannot get certificates.
+	certbotPort = 402
+	// healthPath answers the probes of a trusted proxy, which have no host name.
+	healthPath = "/lbsync-health"
+)
+
+// front is what init has set up on one port. It is read from the configuration of the load balancer,
+// and is saved nowhere else.
+type front struct {
+	routes   []route
+	fallback string   // backend for all other names; without it, they get 404
+	trusted  []string // networks whose forwarding headers are kept
+}
+
+// route sends the requests for a host name to a backend or upstream.
+type route struct {
+	host, backend string
+	cert          keyPair // zero without HTTPS
+}
+
+func (r route) secure() bool { return r.cert != keyPair{} }
+
+func (f front) secure() bool { return slices.ContainsFunc(f.routes, route.secure) }
+
+func (f front) empty() bool { return len(f.routes) == 0 && f.fallback == "" }
+
+func (f front) equal(o front) bool { return reflect.DeepEqual(f, o) }
+
+// route returns the route of a name; zero if there is none.
+func (f front) route(host string) route {
+	for _, r := range f.routes {
+		if r.host == host {
+			return r
+		}
+	}
+	return route{}
+}
+
+// with adds a request. An option that the request lacks takes nothing away, so that an earlier
+// command is safe to repeat.
+func (f front) with(r Request, cert keyPair) (front, error) {
+	f.routes = slices.Clone(f.routes)
+	f.trusted = union(f.trusted, r.TrustedProxies)
+	if len(r.Hosts) == 0 {
+		if f.fallback != "" && f.fallback != r.Name {
+			return f, fmt.Errorf("%s uses port %d already; give %s a name with -host, or choose another -listen", f.fallback, r.at.Port(), r.Service)
+		}
+		f.fallback = r.Name
+	}
+	for _, host := range r.Hosts {
+		next := route{host, r.Name, cert}
+		switch i := slices.IndexFunc(f.routes, func(o route) bool { return o.host == host }); {
+		case i < 0:
+			f.routes = append(f.routes, next)
+		case f.routes[i].backend != r.Name:
+			return f, fmt.Errorf("%s gets the requests for %s; first run: gossip-lbsync init %[3]s -service %[1]s -host %[2]s -remove", f.routes[i].backend, host, r.Kind)
+		case next.secure():
+			f.routes[i] = next
+		}
+	}
+	return f, nil
+}
+
+// without removes what a request names, except for what the user has edited. The host name of the
+// fallback is "".
+func (f front) without(r Request, edited func(host string) bool) front {
+	goes := func(o route) bool {
+		return o.backend == r.Name && (len(r.Hosts) == 0 || slices.Contains(r.Hosts, o.host)) && !edited(o.host)
+	}
+	f.routes = slices.DeleteFunc(slices.Clone(f.routes), goes)
+	if goes(route{backend: f.fallback}) {
+		f.fallback = ""
+	}
+	return f
+}
+
+// union appends the words that a list lacks.
+func union(list, more []string) []string {
+	for _, word := range more {
+		if !slices.Contains(list, word) {
+			list = append(slices.Clip(list), word)
+		}
+	}
+	return list
+}
+
+// withPort returns the addresses with another port.
+func withPort(list []netip.AddrPort, port uint16) (all []netip.AddrPort) {
+	for _, at := range list {
+		if at = netip.AddrPortFrom(at.Addr(), port); !slices.Contains(all, at) {
+			all = append(all, at)
+		}
+	}
+	return all
+}

@@ -1,0 +1,173 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
+)
+
+// frontend is a frontend of HAProxy that init has written.
+type frontend struct {
+	front
+	name       string
+	plain, tls []netip.AddrPort
+	crtList    string // path of the file that has the certificate of each name
+	named      bool   // it routes by host names
+	tcp        bool
+	tcplog     bool // in the place of an inherited httplog
+	idleClose  bool
+	earlier    bool // of 0.5.0
+	span       span // in the main file
+}
+
+const (
+	setHost = "set-var(txn.host)"
+	// idleClose keeps a reload from cutting clients that reuse their connection.
+	idleClose = "idle-close-on-response"
+)
+
+// localBackend is the name of the backend for challenges and unknown names. No service can have it.
+func (fe frontend) localBackend() string { return fe.name + ":local" }
+
+func (r route) condition() string { return "{ var(txn.host) -m str " + r.host + " }" }
+
+// rule returns the line that selects the backend of a name.
+func (fe frontend) rule(host string) string {
+	if host == "" {
+		return "default_backend " + cmp.Or(fe.fallback, fe.localBackend())
+	}
+	r := fe.route(host)
+	return "use_backend " + r.backend + " if " + r.condition()
+}
+
+func (fe frontend) text() string {
+	if fe.earlier {
+		return fe.earlierText()
+	}
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
+	fmt.Fprintf(&b, "%s\nfrontend %s\n", frontMark, fe.name)
+	if fe.tcp {
+		b.WriteString("    mode tcp\n" + bindLines(fe.plain, ""))
+		if fe.tcplog {
+			line("option tcplog")
+		}
+		line("%s", fe.rule(""))
+		return b.String()
+	}
+	b.WriteString("    mode http\n" + bindLines(fe.plain, "") + bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
+	if fe.idleClose {
+		line("option %s", idleClose)
+	}
+	line("option forwardfor if-none")
+	var unlessTrusted string
+	for _, network := range fe.trusted {
+		line("acl trusted_proxy src %s", network)
+	}
+	if len(fe.trusted) > 0 {
+		unlessTrusted = " unless trusted_proxy"
+		line("http-request return status 200 if { path %s }", healthPath)
+	}
+	// The dots also match underscores, which many applications read as hyphens.
+	line("http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg%s", unlessTrusted)
+	// forwardfor alone may inherit another header, or an exception.
+	line("http-request set-header X-Forwarded-For %%[src] unless { req.hdr(x-forwarded-for) -m found }")
+	line("http-request set-header X-Forwarded-Proto https if { ssl_fc } !{ req.hdr(x-forwarded-proto) -m found }")
+	line("http-request set-header X-Forwarded-Proto http unless { req.hdr(x-forwarded-proto) -m found }")
+	if fe.named {
+		line("http-request %s req.fhdr(host),field(1,:),rtrim(.),lower", setHost)
+		line("acl challenge path_beg %s", challengePath)
+		line("acl https req.hdr(x-forwarded-proto,1) -i https")
+	}
+	for _, r := range fe.routes {
+		if r.secure() {
+			line("http-request redirect prefix https://%s code 308 if !https !challenge %s", r.host, r.condition())
+		}
+	}
+	for _, r := range fe.routes {
+		line("use_backend %s if challenge %s", fe.localBackend(), r.condition())
+		line("%s", fe.rule(r.host))
+	}
+	line("%s", fe.rule(""))
+	return b.String()
+}
+
+// localText returns the section of localBackend.
+func (fe frontend) localText(port uint16, defaults conf.Section) string {
+	return fmt.Sprintf(`%s
+backend %s
+    mode http
+    retries 0
+    http-request return status 404 unless { path_beg %s }
+    server certbot 127.0.0.1:%d %s
+`, mark, fe.localBackend(), challengePath, port,
+		strings.Join(append([]string{"no-check"}, cancelInherited(defaults, append([]string{"ssl", "agent-check"}, proxyProtocol...))...), " "))
+}
+
+func bindLines(list []netip.AddrPort, options string) (lines string) {
+	for _, at := range list {
+		address := strings.TrimPrefix(fmt.Sprintf("%s:%d", at.Addr(), at.Port()), "0.0.0.0")
+		if len(list) > 1 && at.Addr() == netip.IPv6Unspecified() {
+			address += " v6only"
+		}
+		lines += "    bind " + address + options + "\n"
+	}
+	return lines
+}
+
+// frontends returns the frontends of init in a file. Those of 0.5.0 count only without edits.
+func (f facts) frontends(main change) (all []frontend) {
+	lines := main.lines()
+	for _, s := range conf.Parse(string(main.next)) {
+		if s.Kind != "frontend" || len(s.Lines) == 0 {
+			continue
+		}
+		head := s.Lines[0].Number - 1
+		for head > 0 && !sameLine(lines[head], "frontend "+s.Name) {
+			head--
+		}
+		if head == 0 || !strings.HasPrefix(lines[head-1], mark) {
+			continue
+		}
+		fe := f.readFrontend(s)
+		fe.span, fe.earlier = span{head - 1, s.Lines[len(s.Lines)-1].Number}, !sameLine(lines[head-1], frontMark)
+		if !fe.earlier || fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0 {
+			all = append(all, fe)
+		}
+	}
+	return all
+}
+
+func (f facts) readFrontend(s conf.Section) frontend {
+	fe := frontend{name: s.Name, named: s.Has("http-request", setHost), tcp: s.Has("mode", modeTCP), tcplog: s.Has("option", "tcplog")}
+	fe.idleClose = s.Has("option", idleClose)
+	for _, l := range s.Lines {
+		at := conf.Binds([]conf.Section{{Lines: []conf.Line{l}}})
+		switch w := l.Words; {
+		case len(w) < 2 || w[1] == fe.localBackend():
+		case l.Is("bind") && isOwnList(option(w, "crt-list")):
+			fe.tls, fe.crtList = append(fe.tls, at...), option(w, "crt-list")
+		case l.Is("bind") && !slices.Contains(w, "ssl"):
+			fe.plain = append(fe.plain, at...)
+		case l.Is("acl", "trusted_proxy", "src"):
+			fe.trusted = union(fe.trusted, w[3:])
+		case l.Is("default_backend"):
+			fe.fallback = w[1]
+		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):
+			// An earlier rule for the same name is one of the user, for some of its paths.
+			fe.routes = slices.DeleteFunc(fe.routes, func(r route) bool { return r.host == w[7] })
+			fe.routes = append(fe.routes, route{host: w[7], backend: w[1]})
+		}
+	}
+	if fe.crtList != "" {
+		list, _ := edit(f.files, fe.crtList) // the check of HAProxy reports an error
+		for i, r := range fe.routes {
+			fe.routes[i].cert = f.listed(list, r.host)
+		}
+	}
+	return fe
+}

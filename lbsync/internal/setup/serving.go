@@ -1,0 +1,159 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/pool"
+	"github.com/gossip/gossip/lbsync/internal/served"
+)
+
+// awaitServing waits until a request through the load balancer reaches a server. If none does, the
+// changes stay: they are valid, and to undo them could need another restart.
+func (r *run) awaitServing(ctx context.Context) error {
+	err := r.await(ctx, func(ctx context.Context) error {
+		if r.daemon || r.service.found {
+			if err := r.inSync(ctx); err != nil {
+				return err
+			}
+		}
+		switch {
+		case r.tcp:
+			return staysOpen(ctx, local(r.at))
+		case len(r.Hosts) == 0:
+			return r.answers(ctx, "")
+		}
+		for _, host := range r.Hosts {
+			if err := r.answers(ctx, host); err != nil {
+				return err
+			}
+		}
+		return r.servesCertificate(ctx)
+	})
+	if err != nil {
+		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\n%s", r.Kind, r.Service, err, r.remedy())
+	}
+	if len(r.Hosts) == 0 {
+		r.say("%s serves %s at %s.", r.Kind, r.Service, r.Listen)
+	}
+	for _, host := range r.Hosts {
+		url, _ := r.url(host)
+		r.say("%s serves %s at %s.", r.Kind, r.Service, url)
+	}
+	return nil
+}
+
+// url returns what clients use for a name, and where this host reaches it.
+func (r *run) url(host string) (string, netip.AddrPort) {
+	scheme, at, usual := "http", local(r.at), ":80"
+	if host == "" {
+		return "http://" + at.String(), at
+	}
+	if r.front.route(host).secure() {
+		scheme, at, usual = "https", local(r.tls[0]), ":443"
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s://%s:%d", scheme, host, at.Port()), usual), at
+}
+
+func (r *run) answers(ctx context.Context, host string) error {
+	url, at := r.url(host)
+	status, err := head(ctx, url, at.String())
+	if status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout {
+		err = fmt.Errorf("%d %s", status, http.StatusText(status))
+	}
+	if err != nil {
+		return fmt.Errorf("HEAD %s/: %w", url, err)
+	}
+	return nil
+}
+
+// head sends a request to an address, whatever the name in the URL resolves to.
+func head(ctx context.Context, url, address string) (status int, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, url+"/", nil)
+	if err != nil {
+		return 0, err
+	}
+	resp, err := (&http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   served.Unverified(req.URL.Hostname()),
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, address)
+		},
+	}).RoundTrip(req)
+	if err != nil {
+		return 0, err
+	}
+	return resp.StatusCode, resp.Body.Close()
+}
+
+// servesCertificate returns an error if a name gets another certificate than that of -cert.
+func (r *run) servesCertificate(ctx context.Context) error {
+	if r.chain == nil {
+		return nil
+	}
+	for _, host := range r.Hosts {
+		got, err := served.Endpoint{Host: host, At: local(r.tls[0])}.Certificate(ctx)
+		if err != nil {
+			return err
+		}
+		if !got.Equal(r.chain[0]) {
+			return fmt.Errorf("%s gets another certificate than that in %s", host, r.cert.chain)
+		}
+	}
+	return nil
+}
+
+// staysOpen tests a TCP frontend. If its backend has no server, HAProxy closes a connection at once.
+func staysOpen(ctx context.Context, at netip.AddrPort) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_ = conn.SetReadDeadline(time.Now().Add(3 * pause))
+	if _, err := conn.Read(make([]byte, 1)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return fmt.Errorf("%s closes the connection: %w", at, err)
+	}
+	return nil
+}
+
+// speaksHTTP returns an error if each server rejects the protocol. A slow server may still speak it.
+func (r *run) speaksHTTP(ctx context.Context, s pool.Service) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	defer cancel()
+	for _, server := range s.Ready() {
+		host := server.HostPort()
+		if len(r.Hosts) > 0 {
+			host = r.Hosts[0]
+		}
+		if _, err = head(ctx, "http://"+host, server.HostPort()); err == nil || errors.Is(err, context.DeadlineExceeded) {
+			return nil
+		}
+	}
+	return fmt.Errorf("service %s does not answer HTTP (%w); for another protocol, use `init haproxy` with -mode tcp", s.Name, err)
+}
+
+// remedy returns what to check if the load balancer reaches no server, although this process does.
+func (f facts) remedy() string {
+	general := "check that the service answers HTTP; see: gossip-lbsync status"
+	if f.Mode == modeTCP {
+		general = "see: gossip-lbsync status"
+	}
+	if mode, _ := fs.ReadFile(f.files, "sys/fs/selinux/enforce"); strings.TrimSpace(string(mode)) != "1" {
+		return general
+	}
+	boolean := "haproxy_connect_any"
+	if f.Kind == config.KindNginx {
+		boolean = "httpd_can_network_connect"
+	}
+	return fmt.Sprintf("SELinux may forbid the connections of %s; allow them with: setsebool -P %s 1\notherwise, %s", f.Kind, boolean, general)
+}

@@ -1,0 +1,168 @@
+package setup
+
+import (
+	"fmt"
+	"hash/crc32"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// site is a file of nginx that init has written, with one server block. Without a host name it gets
+// all other names, and without a backend it answers 404.
+type site struct {
+	route
+	file       change
+	plain, tls []netip.AddrPort
+	trusted    []string
+	http2      bool
+	certbot    uint16 // port for challenges
+	earlier    bool   // of 0.5.0
+}
+
+// claimedHeaders are removed unless a trusted proxy sends them. nginx cannot remove by a pattern.
+var claimedHeaders = []string{"Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Prefix",
+	"X-Forwarded-Protocol", "X-Forwarded-Scheme", "X-Forwarded-Ssl"}
+
+// trustVariable is unique, because geo defines a variable for all sites.
+func (s site) trustVariable() string {
+	return fmt.Sprintf("$lbsync_trusted_%08x", crc32.ChecksumIEEE([]byte(filepath.Base(s.file.path))))
+}
+
+func (s site) text() string {
+	if s.earlier {
+		return s.earlierText()
+	}
+	var b strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
+	b.WriteString(frontMark + "\n")
+	if len(s.trusted) > 0 {
+		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", s.trustVariable(), strings.Join(s.trusted, " 1;\n    "))
+	}
+	options := " ssl"
+	if s.http2 {
+		options += " http2"
+	}
+	b.WriteString("server {\n" + listenLines(s.plain, "") + listenLines(s.tls, options))
+	if s.host == "" {
+		line(`server_name "" ~^; # all names that no other site has, if nginx reads this file last`)
+	} else {
+		line("server_name %s;", s.host)
+	}
+	if s.secure() {
+		line(`ssl_certificate "%s";`, s.cert.chain)
+		line(`ssl_certificate_key "%s";`, s.cert.key)
+	}
+	if len(s.trusted) > 0 {
+		line("location = %s { return 200; }", healthPath)
+	}
+	if s.host != "" || s.backend == "" {
+		line("location ^~ %s { proxy_pass http://127.0.0.1:%d; }", challengePath, s.certbot)
+	}
+	if s.backend == "" {
+		line("location / { return 404; }")
+	} else {
+		s.writeHeaders(line)
+		s.writeProxy(line)
+	}
+	return b.String() + "}\n"
+}
+
+func (s site) writeHeaders(line func(string, ...any)) {
+	line("set $lbsync_for $remote_addr;")
+	line("set $lbsync_proto $scheme;")
+	if len(s.trusted) > 0 {
+		for _, name := range []string{"for", "proto"} {
+			line(`set $lbsync_claim "%s:$http_x_forwarded_%s";`, s.trustVariable(), name)
+			line(`if ($lbsync_claim ~ "^1:(?<lbsync_value>.+)") { set $lbsync_%s $lbsync_value; }`, name)
+		}
+	}
+	line("proxy_set_header Host $http_host;")
+	line("proxy_set_header X-Forwarded-For $lbsync_for;")
+	line("proxy_set_header X-Forwarded-Proto $lbsync_proto;")
+	for _, header := range claimedHeaders {
+		value := `""`
+		if name := strings.ToLower(strings.ReplaceAll(header, "-", "_")); len(s.trusted) > 0 {
+			value = "$lbsync_" + name
+			line(`set %s ""; if (%s) { set %[1]s $http_%[3]s; }`, value, s.trustVariable(), name)
+		}
+		line("proxy_set_header %s %s;", header, value)
+	}
+}
+
+// writeProxy gives WebSockets a location of their own. With their timeout, other requests to a frozen
+// host would wait for an hour.
+func (s site) writeProxy(line func(string, ...any)) {
+	line(`set $lbsync_upgrade ""; set $lbsync_connection ""; # lets nginx reuse connections`)
+	line(`if ($http_upgrade ~* "^websocket$") { set $lbsync_upgrade websocket; set $lbsync_connection upgrade; }`)
+	line("proxy_set_header Upgrade $lbsync_upgrade;")
+	line("proxy_set_header Connection $lbsync_connection;")
+	line("proxy_http_version 1.1;")
+	line("proxy_connect_timeout 2s; # then a request to a dead host goes to another server")
+	line("proxy_next_upstream error timeout;")
+	line("proxy_next_upstream_tries 3;")
+	line("# Add settings and access rules here. In `location /`, they would not apply to WebSockets.")
+	line("location / {")
+	if s.secure() && s.host != "" {
+		line(`    if ($lbsync_proto !~* "^https") { return 308 https://%s$request_uri; }`, s.host)
+	}
+	line("    if ($lbsync_upgrade) { error_page 418 = @websocket; return 418; }")
+	line("    proxy_pass http://%s;", s.backend)
+	line("}")
+	line("location @websocket { proxy_pass http://%s; proxy_read_timeout 1h; }", s.backend)
+}
+
+func listenLines(list []netip.AddrPort, options string) (lines string) {
+	for _, at := range list {
+		lines += fmt.Sprintf("    listen %s%s;\n", strings.TrimPrefix(at.String(), "0.0.0.0:"), options)
+	}
+	return lines
+}
+
+func (s site) edits() []string { return s.file.edits(s.file.whole(), s.text()) }
+
+// servers returns the server blocks, without the servers of upstreams.
+func servers(all []directive) []directive {
+	return slices.DeleteFunc(findAll(all, "server"), func(d directive) bool { return len(d.words) > 1 })
+}
+
+// sites returns the sites of init in a configuration. Those of 0.5.0 count only without edits.
+func (f facts) sites(all []directive) (found []site) {
+	for _, server := range slices.CompactFunc(servers(all), func(a, b directive) bool { return a.file == b.file }) {
+		file, err := edit(f.files, filepath.Clean(server.file))
+		if err != nil || !strings.HasPrefix(string(file.old), mark) {
+			continue
+		}
+		if s := f.readSite(file, server); !s.earlier || len(s.edits()) == 0 {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+func (f facts) readSite(file change, server directive) site {
+	first := func(list []directive, name string) string { return append(arguments(list, name), "")[0] }
+	s := site{file: file, certbot: f.certbotPort, earlier: !sameLine(file.lines()[0], frontMark)}
+	s.host, s.cert = first(server.block, "server_name"), keyPair{first(server.block, "ssl_certificate"), first(server.block, "ssl_certificate_key")}
+	for _, d := range server.block {
+		switch at := addresses(directive{block: []directive{d}}); {
+		case slices.Equal(d.words, []string{"location", "/"}):
+			s.backend = hostOf(first(d.block, "proxy_pass"))
+		case d.words[0] != "listen":
+		case slices.Contains(d.words, "ssl"):
+			s.tls, s.http2 = append(s.tls, at...), slices.Contains(d.words, "http2")
+		default:
+			s.plain = append(s.plain, at...)
+		}
+	}
+	all, _ := parseNginx(string(file.old))
+	for _, geo := range findAll(all, "geo") {
+		for _, d := range geo.block {
+			if slices.Contains(geo.words, s.trustVariable()) && slices.Equal(d.words[1:], []string{"1"}) {
+				s.trusted = append(s.trusted, d.words[0])
+			}
+		}
+	}
+	return s
+}
