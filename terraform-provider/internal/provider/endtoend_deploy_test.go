@@ -12,6 +12,7 @@ import (
 
 	"github.com/gossip/gossip/agent"
 	"github.com/gossip/gossip/agent/agenttest"
+	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 )
@@ -92,6 +93,16 @@ func TestDeployLife(t *testing.T) {
 	d.byCommand(client.DeployRequest{Release: "theirs"})
 	d.expect(applyNow, "1 changed", `"theirs" -> "v2"`)
 	d.runsOnly("v2", "theirs theirs v2 v2")
+
+	down := d
+	down.addr = loopback.Addr(t)
+	down.configure("v2", "")
+	d.expect(applyNow, "No changes", "Warning: The deploy could not be read")
+	down.configure("v3", `timeouts = { update = "1s" }`)
+	d.expect(applyNow, "Error: The result of the deploy is not known")
+	d.configure("v3", "")
+	d.expect("plan -refresh=false", `"v2" -> "v3"`)
+	d.configure("v2", "")
 
 	d.expect("destroy -auto-approve", "1 destroyed")
 	d.runsOnly("v2", "")

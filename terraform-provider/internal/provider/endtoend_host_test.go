@@ -27,12 +27,14 @@ func TestHostScript(t *testing.T) {
 		"commands":   [][]string{{"download", text + "\n", ""}},
 		"join":       map[string]any{"node": text, "dns": true},
 		"services": map[string]any{
-			"web":  map[string]any{"port": 80, "run": "/" + text},
-			"wiki": map[string]any{"port": 82, "compose": "/a"},
+			"web":  map[string]any{"port": 80, "check": "https://a.example/" + text, "run": "/" + text},
+			"wiki": map[string]any{"worker": true, "compose": "/a"},
 			"www":  map[string]any{"port": 83, "dir": "/b", "unit": "nginx", "file_mode": 644, "key_file": "/k"},
 		},
-		"key_commands":     map[string][]string{"wiki": {"vault", text}},
-		"balancers":        map[string]any{"web": map[string]any{"type": "nginx", "listen": "[::1]:81"}},
+		"key_commands": map[string][]string{"wiki": {"vault", text}},
+		"balancers": map[string]any{"web": map[string]any{
+			"type": "nginx", "listen": "[::1]:81", "host": "a.example", "cert": "/`id`;*", "trusted_proxy": []string{"::1", "10.0.0.0/8"},
+		}},
 		"balancer_timeout": 0,
 	})
 	if err != nil {
@@ -46,11 +48,11 @@ func TestHostScript(t *testing.T) {
 		"dnf|-y|install|haproxy|DIR/1-a.rpm|",
 		"download|" + text + "\n||",
 		"gossip|join|-no-wait|-dns=true|-node=" + text + "|@DIR/invitation|",
-		"gossip|service|init|web|-no-wait|-port=80|-run=/" + text + "|",
+		"gossip|service|init|web|-no-wait|-check=https://a.example/" + text + "|-port=80|-run=/" + text + "|",
 		"vault|" + text + "|",
-		"SECRET>gossip|service|init|wiki|-no-wait|-compose=/a|-port=82|-key-file=-|",
+		"SECRET>gossip|service|init|wiki|-no-wait|-compose=/a|-worker=true|-key-file=-|",
 		"gossip|service|init|www|-no-wait|-dir=/b|-file-mode=644|-key-file=/k|-port=83|-unit=nginx|",
-		"gossip-lbsync|init|nginx|-service=web|-listen=[::1]:81|",
+		"gossip-lbsync|init|nginx|-service=web|-cert=/`id`;*|-host=a.example|-listen=[::1]:81|-trusted-proxy=::1|-trusted-proxy=10.0.0.0/8|",
 	}
 
 	bin := t.TempDir()

@@ -102,3 +102,36 @@ resource "terraform_data" "host" {
 		t.Errorf("the keys are %v and the primary ones %v, want only %s: %v", ring.Keys, ring.Primary, id, err)
 	}
 }
+
+func TestPlanReportsOutdatedInvitation(t *testing.T) {
+	t.Parallel()
+	a, _ := waitingAgent(t)
+	a.setDoubt(nil)
+	w := newWorkspace(t, "GOSSIP_RPC_ADDR="+a.Addr(), "TF_VAR_key="+numberedKey(0))
+	w.UseDevOverrides(t)
+	w.Write(t, "main.tf", source+`
+variable "key" {}
+resource "gossip_invitation" "prod" {
+  cluster = "prod"
+  key     = var.key
+}
+resource "gossip_cluster" "prod" {
+  invitation = merge(gossip_invitation.prod, { imported = true })
+}
+`)
+	expect := func(want string, warns bool, args ...string) {
+		t.Helper()
+		if out := w.Run(t, args...); !strings.Contains(out, want) || strings.Contains(out, "does not use the key") != warns {
+			t.Errorf("%s: want %q, and the warning: %t\n%s", args, want, warns, out)
+		}
+	}
+	expect("2 added", false, "apply", "-auto-approve")
+	// The old key is still installed, and one node does not respond.
+	a.SetKeys(2, numberedKey(1), map[string]int{numberedKey(0): 2, numberedKey(1): 2})
+	a.Mute(1)
+	expect("No changes", true, "plan")
+	expect("No changes", false, "plan", "-refresh=false")
+	expect("0 added, 1 changed", false, "apply", "-auto-approve", "-var=key="+numberedKey(1))
+	a.Stop()
+	expect("Warning: Cannot check", false, "plan")
+}

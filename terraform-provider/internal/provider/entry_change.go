@@ -47,7 +47,7 @@ func (s entrySeen) save(ctx context.Context, private privateState, diags *diag.D
 func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, diags *diag.Diagnostics) string {
 	key := entry.Key
 	list, err := r.agent.Rollouts(ctx, key)
-	if readFailed(diags, "The rollouts of the entry could not be read", err) {
+	if readFailed(diags, "The rollouts of the entry could not be read", err, false) {
 		return ""
 	}
 	// Other keys do not justify a request to each member in each refresh.

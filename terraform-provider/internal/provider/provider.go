@@ -15,6 +15,7 @@ import (
 	"maps"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
@@ -83,6 +84,7 @@ type shared struct {
 	agent          *session.Agent
 	eventSizeLimit int64 // of name and payload, in bytes
 	renames        renames
+	refreshing     atomic.Bool // a gossip_cluster was read, so this is no apply and no plan with -refresh=false
 }
 
 // fromProvider returns the data of the provider block, or nil while Terraform only validates.

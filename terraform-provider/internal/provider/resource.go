@@ -37,9 +37,15 @@ func (r *resourceBase) nodeGone(ctx context.Context, err error) bool {
 }
 
 // readFailed adds an error of Read, and reports whether there is one. If the address of the agent is
-// not known yet, the state is kept without an error.
-func readFailed(diags *diag.Diagnostics, summary string, err error) bool {
-	if err != nil && !errors.Is(err, session.ErrUnknownAddress) {
+// not known yet, the state is kept without an error. If the agent is down, it is kept with a warning,
+// because the apply may replace that host. An import has no state to keep.
+func readFailed(diags *diag.Diagnostics, summary string, err error, importing bool) bool {
+	switch {
+	case err == nil, errors.Is(err, session.ErrUnknownAddress):
+	case session.Unreachable(err) && !importing:
+		diags.AddWarning(summary, explain(err)+"\n\nTerraform keeps the last known state, which may differ from the "+
+			"cluster. A change of this resource waits for the agent. When the agent is back, plan again.")
+	default:
 		addError(diags, summary, err)
 	}
 	return err != nil

@@ -2,8 +2,14 @@ package provider
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"time"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -11,7 +17,10 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
-const defaultClusterTimeout = 10 * time.Minute
+const (
+	defaultClusterTimeout = 10 * time.Minute
+	keyCheckTimeout       = time.Minute
+)
 
 // clusterResource is the resource gossip_cluster. No argument replaces it: a second founding, on a
 // new host that is cut off, would give empty answers.
@@ -49,8 +58,9 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Founds a cluster of invited agents during creation, as `gossip cluster found` does. " +
 			"It waits for the agent, and returns when that is ready. Let resources that use the cluster depend on " +
-			"it. It never founds again: no argument replaces it, and reading, changing and destroying do not " +
-			"contact the agent. Never use it with `replace_triggered_by`.",
+			"it. It never founds again: no argument replaces it, and changing and destroying do not " +
+			"contact the agent. Never use it with `replace_triggered_by`. Later plans warn if the cluster does not use " +
+			"the key of the invitation.",
 		Attributes: map[string]schema.Attribute{
 			"invitation": schema.SingleNestedAttribute{
 				Required: true,
@@ -65,6 +75,8 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 						Required:            true,
 						MarkdownDescription: "ID of the store. Unless the invitation is imported, an agent with another one is an error.",
 					},
+					"key_id": optionalString("Fingerprint of the key, which plans compare with the primary key of the " +
+						"cluster. A change of only this attribute is not saved."),
 					"imported": schema.BoolAttribute{
 						Required: true,
 						MarkdownDescription: "Whether the cluster exists already. The resource then only waits " +
@@ -80,12 +92,49 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 }
 
 func (r *clusterResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	var plan clusterModel
-	if r.planDestroy(ctx, req, resp, &clusterModel{}) || !req.State.Raw.IsNull() {
+	var plan, state clusterModel
+	if r.planDestroy(ctx, req, resp, &state) {
 		return
 	}
-	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
-	r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
+	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); req.State.Raw.IsNull() {
+		r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
+		return
+	}
+	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+		return
+	}
+	r.checkKey(ctx, &plan, &resp.Diagnostics)
+	// States of 0.5.0 have no key_id. A planned change would make the results of dependent data sources unknown.
+	planned, saved := plan.Invitation.Attributes(), state.Invitation.Attributes()
+	if planned["key_id"] = saved["key_id"]; maps.EqualFunc(planned, saved, attr.Value.Equal) {
+		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("invitation"), state.Invitation)...)
+	}
+}
+
+// Read leaves the check of the key to the plan, because only the configuration has the present key_id.
+func (r *clusterResource) Read(context.Context, resource.ReadRequest, *resource.ReadResponse) {
+	r.refreshing.Store(true)
+}
+
+// checkKey warns if a new host could not decrypt the messages of the cluster. gossip_invitation cannot
+// check that: its provider block often has no address.
+func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diags *diag.Diagnostics) {
+	id, _ := plan.Invitation.Attributes()["key_id"].(types.String)
+	name, _ := plan.Invitation.Attributes()["cluster"].(types.String)
+	if r.shared == nil || !r.refreshing.Load() || !known(id) || !known(name) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
+	defer cancel()
+	switch nodes, err := r.agent.PrimaryKeys(ctx, plan.name()); {
+	case errors.Is(err, session.ErrUnknownAddress):
+	case err != nil:
+		diags.AddWarning(fmt.Sprintf("Cannot check whether the cluster %s uses the key of its invitation", name), explain(err))
+	case nodes[id.ValueString()] == 0:
+		diags.AddAttributeWarning(path.Root("invitation"), fmt.Sprintf("The cluster %s does not use the key of its invitation", name),
+			"Unless this apply rotates the key with gossip_primary_key, the invitation is outdated, and new or replaced "+
+				"hosts cannot join. Set `key` of the gossip_invitation to the primary key that `sudo gossip keys ls` shows.")
+	}
 }
 
 func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {

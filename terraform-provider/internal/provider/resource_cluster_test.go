@@ -23,7 +23,8 @@ func storeBlock(name, store string, imported bool, timeout string) block {
 	}
 	return block{arguments: map[string]tftypes.Value{
 		"invitation": of(map[string]tftypes.Value{
-			"cluster": text(name), "store_id": text(store), "imported": tftypes.NewValue(tftypes.Bool, imported),
+			"cluster": text(name), "store_id": text(store), "key_id": tftypes.NewValue(tftypes.String, nil),
+			"imported": tftypes.NewValue(tftypes.Bool, imported),
 		}),
 		"timeouts": of(map[string]tftypes.Value{"create": text(timeout)}),
 	}}

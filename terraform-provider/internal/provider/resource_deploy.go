@@ -208,7 +208,7 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
 	}
 	switch {
-	case readFailed(&resp.Diagnostics, "The deploy could not be read", err):
+	case readFailed(&resp.Diagnostics, "The deploy could not be read", err, state.Release.IsNull()):
 	case status.Release == "":
 		resp.State.RemoveResource(ctx)
 	default:

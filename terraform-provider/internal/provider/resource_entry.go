@@ -314,7 +314,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
 	}
 	switch {
-	case readFailed(&resp.Diagnostics, "The entry could not be read", err):
+	case readFailed(&resp.Diagnostics, "The entry could not be read", err, state.Version.IsNull()):
 	case !exists:
 		resp.State.RemoveResource(ctx)
 	default:

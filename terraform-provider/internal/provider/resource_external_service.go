@@ -171,7 +171,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	}
 	defer state.object(r.agent).Reading()()
 	view, err := r.agent.View(ctx)
-	if readFailed(&resp.Diagnostics, "The external service could not be read", err) {
+	if readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
 		return
 	}
 	for _, node := range view.External {
@@ -186,7 +186,7 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	}
 	// An isolated agent may not have received the service, and a scope may hide it. An import has no name yet.
 	err = cmp.Or(membership.Guard{RefuseIsolated: true}.Check(view), r.agent.Require(ctx, view, cmp.Or(state.Name.ValueString(), "*")))
-	if !readFailed(&resp.Diagnostics, "The external service could not be read", err) {
+	if !readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
 		resp.State.RemoveResource(ctx)
 	}
 }

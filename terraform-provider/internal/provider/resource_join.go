@@ -245,7 +245,7 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	switch {
 	case r.nodeGone(ctx, err):
 		resp.State.RemoveResource(ctx)
-	case errors.As(err, &wrong):
+	case errors.As(err, &wrong), session.Unreachable(err) && state.Joined.IsNull(): // an import has no state to keep
 		addError(&resp.Diagnostics, "The members could not be read", err)
 	case err == nil:
 		state.Joined = types.BoolValue(!view.Alone())

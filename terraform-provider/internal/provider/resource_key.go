@@ -271,7 +271,7 @@ func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *
 	// The framework requires the identity even if the resource is then removed from the state.
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{state.KeyID})...)
 	ring, err := r.agent.Keyring(ctx)
-	if readFailed(&resp.Diagnostics, "The keys could not be read", err) {
+	if readFailed(&resp.Diagnostics, "The keys could not be read", err, state.RequireAll.IsNull()) {
 		return
 	}
 	id := state.KeyID.ValueString()

@@ -108,7 +108,7 @@ func (r *primaryKeyResource) Read(ctx context.Context, req resource.ReadRequest,
 		return
 	}
 	ring, err := r.agent.Keyring(ctx)
-	if readFailed(&resp.Diagnostics, "The keys could not be read", err) {
+	if readFailed(&resp.Diagnostics, "The keys could not be read", err, state.Consistent.IsNull()) {
 		return
 	}
 	if id, ok := ring.CommonPrimary(); ok {

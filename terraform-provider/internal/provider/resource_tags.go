@@ -225,7 +225,7 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	if names := service.OfTags(o.Set); err == nil && len(names) > 0 { // a scope hides the tags of other services
 		_, err = r.agent.ViewOf(ctx, names...)
 	}
-	if readFailed(&resp.Diagnostics, "The tags could not be read", err) {
+	if readFailed(&resp.Diagnostics, "The tags could not be read", err, false) {
 		return
 	}
 	present := map[string]types.String{}

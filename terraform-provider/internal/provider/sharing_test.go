@@ -72,3 +72,30 @@ func (c *core) destroyUnread(s served, name string, errs *strings.Builder) {
 	c.read(s, old, errs)
 	c.change(c.configure(), name, object{value: old.value, private: resp.PlannedPrivate}, object{value: none}, new(sync.Mutex), errs)
 }
+
+// With many instances, creations can take all of Terraform's workers, so that no deletion can begin.
+func TestRenameWithLateDeletion(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t, "kv-1", nil)
+	c, exists := newCore(t, "gossip_entry", a.RPCAddr()), hasEntry(t, agenttest.Dial(t, a), "k", "v")
+	b := block{arguments: map[string]tftypes.Value{"key": text("k"), "value": text("v")}}
+	c.succeeds(b)
+	create, destroy := step{name: "new", block: b, create: true}, step{name: "this", destroy: true, old: c.state["this"]}
+	run := func(steps ...step) string {
+		var errs strings.Builder
+		s := c.configure()
+		for _, next := range steps {
+			c.act(s, next, new(sync.Mutex), &errs)
+		}
+		if err := exists(nil); err != nil || len(c.state) != 1 {
+			t.Fatal(err, c.state, &errs)
+		}
+		return errs.String()
+	}
+	if errs := run(create, destroy); strings.Count(errs, "apply again") != 2 {
+		t.Errorf("both errors should name the remedy: %s", errs)
+	}
+	if errs := run(destroy, create); errs != "" {
+		t.Error(errs)
+	}
+}

@@ -87,7 +87,9 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 		case occupied && o.deletion != nil:
 			write.If = o.deletion.If
 		}
-		return change(write)
+		keep := change(write)
+		o.refused = occupied && o.deletion == nil && !keep
+		return keep
 	})
 	return nil
 }
@@ -98,7 +100,12 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtected bool) (resp api.KVWriteResponse, err error) {
 	write.Delete = true
 	a.LeaveEntry(write)
-	err = a.EntryObject(write.Key).Release(ctx, func() (err error) {
+	o := a.EntryObject(write.Key)
+	err = o.Release(ctx, func() (err error) {
+		if o.refused { // the entry would be missing until the next apply
+			return fmt.Errorf("the entry %q stays, because another resource of this apply could not create it while "+
+				"it existed; apply again to complete the rename", write.Key)
+		}
 		if resp, err = a.changeEntry(ctx, write); !evenProtected || !errors.Is(err, api.ErrProtected) {
 			return err
 		}

@@ -24,6 +24,12 @@ type unreachableError struct{ error }
 
 func (e unreachableError) Unwrap() error { return e.error }
 
+// Unreachable reports whether a request has failed because no agent answers at any address.
+func Unreachable(err error) bool {
+	var mark unreachableError
+	return errors.As(err, &mark) && !errors.Is(err, context.Canceled)
+}
+
 // finalError marks an error that a retry cannot fix.
 type finalError struct{ error }
 
@@ -100,10 +106,11 @@ func (e *Error) Hint() string {
 		return "Check `address` and `expected_cluster` in the provider block. Agents report the " +
 			"name in their setting `cluster`; Serf agents report none."
 	case errors.As(e.Err, &tags):
-		return "Remove these tags from the resource, import them, or set `overwrite` to true."
+		return "Remove these tags from the resource, import them, or set `overwrite` to true. If you have renamed " +
+			"the resource without a `moved` block, the tags may now be missing: apply again to restore them."
 	case errors.As(e.Err, &entry) && entry.Want == 0:
 		return "To manage this entry, import it: `terraform import gossip_entry.NAME '" + entry.Key +
-			"'`. To replace it, set `overwrite = true`."
+			"'`. To replace it, set `overwrite = true`. If you have renamed the resource without a `moved` block, apply again."
 	case errors.As(e.Err, &entry):
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."
 	case errors.Is(e.Err, api.ErrProtected):

@@ -49,17 +49,22 @@ func (a *Agent) AwaitReady(ctx context.Context, cluster string) error {
 // await repeats fn at an agent of the cluster until it succeeds, fails for good, or ctx ends.
 func (a *Agent) await(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
 	return poll.Until(ctx, readyPoll, 0, func(ctx context.Context) (bool, error) {
-		err := a.run(ctx, op, func(ctx context.Context, c *client.Client) error {
-			stats, err := c.Stats(ctx)
-			if err != nil {
-				return err
-			}
-			if got := stats["gossip"]["cluster"]; got != cluster {
-				return finalError{fmt.Errorf("the agent belongs to the cluster %q, but the invitation is for %q; "+
-					"check `address` in the provider block", got, cluster)}
-			}
-			return fn(ctx, c)
-		}, func(*Error) bool { return false })
+		err := a.tryIn(ctx, op, cluster, fn)
 		return err == nil, err
 	})
+}
+
+// tryIn runs fn once, if the agent belongs to the cluster.
+func (a *Agent) tryIn(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
+	return a.run(ctx, op, func(ctx context.Context, c *client.Client) error {
+		stats, err := c.Stats(ctx)
+		if err != nil {
+			return err
+		}
+		if got := stats["gossip"]["cluster"]; got != cluster {
+			return finalError{fmt.Errorf("the agent belongs to the cluster %q, but the invitation is for %q; "+
+				"check `address` in the provider block", got, cluster)}
+		}
+		return fn(ctx, c)
+	}, func(*Error) bool { return false })
 }

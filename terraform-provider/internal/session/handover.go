@@ -26,6 +26,7 @@ type Object struct {
 	read     bool
 	taken    bool
 	removed  bool
+	refused  bool         // a resource could not create the entry, because it was not released yet
 	deletion *api.KVWrite // of an entry, by the resource that releases it
 }
 

@@ -146,6 +146,19 @@ func (a *Agent) HasKey(ctx context.Context, id string) (found bool, err error) {
 	return found, err
 }
 
+// PrimaryKeys returns how many nodes of the cluster with this name encrypt with each key. It ignores
+// nodes that do not respond, and tries only once.
+func (a *Agent) PrimaryKeys(ctx context.Context, cluster string) (nodes map[string]int, err error) {
+	err = a.tryIn(ctx, "list the keys", cluster, func(ctx context.Context, c *client.Client) error {
+		ring, err := listKeys(ctx, c)
+		if nodes = ring.Primary; len(nodes) > 0 {
+			return nil
+		}
+		return err
+	})
+	return nodes, err
+}
+
 // listKeys returns the keys of the nodes that have responded, also with an error.
 func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 	resp, err := c.ListKeys(ctx)
