@@ -62,7 +62,9 @@ var sections = []section{
 		{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
 		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 	}},
-	{"fleet", []test{{"deploy", (*bench).testFleet}}},
+	{"fleet", []test{{"changes", (*bench).testFleet}}},
+	{"waves", []test{{"installs", (*bench).testSlowInstalls}, {"scaling", (*bench).testScaling}}},
+	{"containers", []test{{containersTest, (*bench).testContainers}}},
 	{"files", []test{{"full", (*bench).testFiles}}},
 	{"rpc", []test{{"calls", (*bench).testCalls}}},
 	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
@@ -94,7 +96,7 @@ const defaultPage = "docs/internals/performance.md"
 
 // settings are the options of the command line.
 type settings struct {
-	gossip, page             string
+	gossip, packages, page   string
 	peers                    bool
 	large, small             int
 	events, trials, repeated int
@@ -142,7 +144,7 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 		}
 		if whole && set.page != "" {
 			results.note("%s", measured)
-			failures = append(failures, publish(set.page, s.name, results.String()))
+			failures = append(failures, publish(set.page, s.name, results.page()))
 		}
 	}
 	return errors.Join(failures...)
@@ -187,6 +189,9 @@ func progress(format string, args ...any) {
 }
 
 func (t test) measure(ctx context.Context, set settings, results *table, alone <-chan struct{}) error {
+	if t.name == containersTest {
+		set.timeout *= 2
+	}
 	ctx, cancel := context.WithTimeout(ctx, set.timeout)
 	defer cancel()
 	// In memory if possible: all agents share this host's disk, which would be measured otherwise.
@@ -211,6 +216,7 @@ func (t test) measure(ctx context.Context, set settings, results *table, alone <
 func parse(all []section, args []string) (s settings, names []string, err error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the agent to measure")
+	f.StringVar(&s.packages, "packages", "", "the folder of the packages for the section containers; by default, they are built")
 	f.StringVar(&s.page, "page", defaultPage, "the page for the results of whole sections; empty: only print them")
 	f.BoolVar(&s.peers, "peers", true, "also measure Serf, etcd and Consul")
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
@@ -221,7 +227,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
 	f.DurationVar(&s.idle, "idle", 30*time.Second, "how long to measure idle agents")
 	f.DurationVar(&s.outage, "outage", time.Minute, "minimum time without a link between two sites")
-	f.DurationVar(&s.timeout, "timeout", 6*time.Minute, "time limit of a test")
+	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
 	var known []string
 	var list strings.Builder
 	for _, section := range all {

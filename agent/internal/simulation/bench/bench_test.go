@@ -40,6 +40,9 @@ Once.
 	if got := r.String(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
+	if got := r.page(); !strings.Contains(got, "(10–30) | 0.1 × Serf |\n| lost | 1 | – |  |\n") || strings.Contains(got, "target") {
+		t.Errorf("the page has\n%s", got)
+	}
 }
 
 // TestLossyNetwork: every event reaches every member although each tenth packet is lost. Programs
@@ -211,9 +214,10 @@ func TestHarm(t *testing.T) {
 		{at(990), at(5990), noAnswer},
 		{at(1500), at(3600), "after a retry"},
 		{at(4000), at(4010), noAnswer},
-		{at(9000), at(9400), "in time"},
+		{at(5000), at(5300), "delayed"},
+		{at(9000), at(9100), "in time"},
 	}, at(1000))
-	if want := (harm{slow: 1, failed: 2, lasts: 3 * time.Second, longest: 2100 * time.Millisecond}); got != want {
+	if want := (harm{slow: 1, failed: 2, lasts: 4 * time.Second, longest: 2100 * time.Millisecond, waited: 7510 * time.Millisecond}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

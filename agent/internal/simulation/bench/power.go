@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -24,10 +25,12 @@ const edgeHost, webHosts = consulServers, 5
 
 const (
 	requestEvery = 10 * time.Millisecond
-	// slowRequest is far above the time of a normal request, and below all timeouts of HAProxy.
-	slowRequest = 500 * time.Millisecond
+	// A delayed request has waited for a connection to the dead host. A slow one is noticed by its user.
+	delayedRequest = 250 * time.Millisecond
+	slowRequest    = 500 * time.Millisecond
 	// clientTimeout is longer than a timeout of HAProxy for the connection, and a retry.
 	clientTimeout = 5 * time.Second
+	serverPause   = 3 * time.Second
 )
 
 // edgeConfig has the timeouts of Debian's package.
@@ -53,12 +56,14 @@ resolvers consul
 backend web
     balance roundrobin
     option redispatch 1
-    timeout connect 2s
-    retries 3
+    timeout connect 300ms
+    timeout queue 5s
+    timeout check 0
+    retries 20
     retry-on conn-failure
     option tcp-check
     tcp-check connect default
-    server-template web 10 _web._tcp.service.consul resolvers consul resolve-opts allow-dup-ip resolve-prefer ipv4 check inter 2s
+    server-template web 10 _web._tcp.service.consul resolvers consul resolve-opts allow-dup-ip resolve-prefer ipv4 check inter 2s downinter 200ms rise 1
 `
 
 // edge is HAProxy in front of the web servers of a cluster.
@@ -66,6 +71,7 @@ type edge struct {
 	*webCluster
 	balancer balancer
 	servers  map[int]*http.Server // by host
+	paused   sync.RWMutex         // while it is locked, no server answers
 }
 
 // testPowerLoss measures what the clients of HAProxy notice when a web host loses power. Trials mostly
@@ -87,7 +93,10 @@ func (b *bench) testPowerLoss() error {
 		for trial := 0; trial < b.set.trials && err == nil; trial++ {
 			err = e.losePower(edgeHost + 1 + trial%webHosts)
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return e.pauseServers()
 	}))
 }
 
@@ -103,10 +112,17 @@ func (e *edge) serve(i int) error {
 
 func (e *edge) listen(i int) error {
 	l, err := e.net.ListenTCP(i, 80)
-	if err == nil {
-		e.servers[i] = serveHTTP(l, agentName(i))
+	if err != nil {
+		return err
 	}
-	return err
+	s := &http.Server{ReadHeaderTimeout: limit, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		e.paused.RLock()
+		defer e.paused.RUnlock()
+		_, _ = io.WriteString(w, agentName(i))
+	})}
+	e.servers[i] = s
+	go func() { _ = s.Serve(l) }()
+	return nil
 }
 
 func (e *edge) end() {
@@ -171,17 +187,40 @@ func (e *edge) awaitServers(least, most int) error {
 	}
 }
 
-// losePower is one trial. The host is back at its end.
-func (e *edge) losePower(i int) error {
-	if err := e.awaitServers(webHosts, webHosts); err != nil {
-		return err
-	}
-	client := &http.Client{Timeout: clientTimeout, Transport: &http.Transport{
+// visitor returns a client on the host of HAProxy.
+func (e *edge) visitor() *http.Client {
+	return &http.Client{Timeout: clientTimeout, Transport: &http.Transport{
 		MaxIdleConnsPerHost: 100,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return e.net.Dial(ctx, edgeHost, netip.MustParseAddrPort(addr))
 		},
 	}}
+}
+
+// pauseServers shows whether the short timeouts mistake a pause for a failure.
+func (e *edge) pauseServers() error {
+	if err := e.awaitServers(webHosts, webHosts); err != nil {
+		return err
+	}
+	client := e.visitor()
+	defer client.CloseIdleConnections()
+	began := time.Now()
+	p := startProbe(e.ctx, "HAProxy", requestEvery, func() string { return fetch(client, "http://127.0.0.1:80") })
+	e.paused.Lock()
+	e.sleep(serverPause)
+	e.paused.Unlock()
+	e.sleep(serverPause)
+	p.stop()
+	e.add("requests that fail if all servers pause for 3 s", "", atMost(0), float64(harmOf(p.answers[0], began).failed))
+	return nil
+}
+
+// losePower is one trial. The host is back at its end.
+func (e *edge) losePower(i int) error {
+	if err := e.awaitServers(webHosts, webHosts); err != nil {
+		return err
+	}
+	client := e.visitor()
 	defer client.CloseIdleConnections()
 	p := startProbe(e.ctx, "HAProxy", requestEvery, func() string { return fetch(client, "http://127.0.0.1:80") })
 	defer p.stop()
@@ -198,9 +237,10 @@ func (e *edge) losePower(i int) error {
 		return fmt.Errorf("%s got no request before its loss", agentName(i))
 	}
 	h := harmOf(p.answers[0], began)
-	e.add("requests that fail, or wait for over 0.5 s", "", relative(0.99, consul), float64(h.slow+h.failed))
+	e.add("requests that fail, or wait for over 0.5 s", "", atMost(5), float64(h.slow+h.failed))
 	e.add("of these, those that fail", "", noTarget, float64(h.failed))
-	e.add("from the loss until the last of them is sent", "s", relative(0.8, consul), h.lasts.Seconds())
+	e.add("sum of the waiting of all requests", "s", noTarget, h.waited.Seconds())
+	e.add("from the loss until the last delayed request is sent", "s", relative(0.8, consul), h.lasts.Seconds())
 	e.add("longest wait for an answer", "s", noTarget, h.longest.Seconds())
 	e.net.Isolate(-1)
 	return errors.Join(e.listen(i), e.restart(i, 0))
@@ -222,20 +262,25 @@ func fetch(client *http.Client, url string) string {
 // harm is what clients have noticed of a fault.
 type harm struct {
 	slow, failed int
-	lasts        time.Duration // from the fault until the last slow or failed request was sent
+	lasts        time.Duration // from the fault until the last delayed or failed request was sent
 	longest      time.Duration // of the requests that have succeeded
+	waited       time.Duration // by all requests, also the failed ones
 }
 
 // harmOf counts the requests that were open at a fault, or were sent after it.
 func harmOf(answers []answer, fault time.Time) (h harm) {
 	for _, a := range answers {
-		switch took := a.received.Sub(a.sent); {
-		case a.received.Before(fault):
+		if a.received.Before(fault) {
 			continue
+		}
+		took := a.received.Sub(a.sent)
+		switch h.waited += took; {
 		case a.text == noAnswer:
 			h.failed++
 		case took > slowRequest:
 			h.slow, h.longest = h.slow+1, max(h.longest, took)
+		case took > delayedRequest:
+			h.longest = max(h.longest, took)
 		default:
 			continue
 		}

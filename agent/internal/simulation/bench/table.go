@@ -80,16 +80,22 @@ func (t *table) note(format string, args ...any) {
 	}
 }
 
-// String returns Markdown.
-func (t *table) String() string {
+// String returns Markdown with the targets, which are for developers.
+func (t *table) String() string { return t.markdown("target", t.verdict) }
+
+// page returns Markdown for the manual.
+func (t *table) page() string { return t.markdown("ratio", t.ratio) }
+
+// markdown leaves the last column out if it is empty.
+func (t *table) markdown(title string, last func(row) string) string {
 	var out strings.Builder
 	line := func(cells []string) { fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | ")) }
 	programs := append([]string{gossip}, t.peers...)
-	targets := slices.ContainsFunc(t.rows, func(r row) bool { return r.target.set })
+	filled := slices.ContainsFunc(t.rows, func(r row) bool { return last(r) != "" })
 	if len(t.rows) > 0 {
 		head := append([]string{""}, programs...)
-		if targets {
-			head = append(head, "target")
+		if filled {
+			head = append(head, title)
 		}
 		line(head)
 		line(slices.Repeat([]string{"---"}, len(head)))
@@ -98,8 +104,8 @@ func (t *table) String() string {
 			for _, p := range programs {
 				cells = append(cells, summary(t.values[cell{r.what, p}], r.unit))
 			}
-			if targets {
-				cells = append(cells, t.verdict(r))
+			if filled {
+				cells = append(cells, last(r))
 			}
 			line(cells)
 		}
@@ -109,6 +115,15 @@ func (t *table) String() string {
 		out.WriteString(n + "\n")
 	}
 	return out.String()
+}
+
+// ratio compares gossip with the peer of a row's target.
+func (t *table) ratio(r row) string {
+	own, peer := t.values[cell{r.what, gossip}], t.values[cell{r.what, r.target.of}]
+	if len(own) == 0 || len(peer) == 0 || median(peer) == 0 {
+		return ""
+	}
+	return number(median(own)/median(peer)) + " × " + r.target.of
 }
 
 // verdict returns the target of a row, and whether gossip meets it.

@@ -1,0 +1,208 @@
+//go:build linux
+
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/simulation/netns"
+)
+
+// containersTest has twice the time limit, because both programs use its hosts in turn.
+const containersTest = "rolling"
+
+const swarm = "Swarm"
+
+// rollingCase is a release that both programs deploy.
+type rollingCase struct {
+	label, tag string
+	watched    bool
+	serves     string // the tag that runs afterwards
+	duration   target
+}
+
+var (
+	goodRelease  = rollingCase{"good release", "good", true, "good", noTarget}
+	badRelease   = rollingCase{"release that exits", "exits", true, "good", atMost(10)}
+	quickRelease = rollingCase{"no watches", "quick", false, "quick", noTarget}
+	largeRelease = rollingCase{"no watches, download of 20 s", "large", false, "large", noTarget}
+)
+
+// testContainers replaces the containers of four hosts behind HAProxy.
+func (b *bench) testContainers() error {
+	if os.Geteuid() != 0 {
+		return netns.ErrNotAllowed
+	}
+	cache, _ := os.UserCacheDir()
+	compose, _ := filepath.Glob(filepath.Join(cache, "gossip/docker-compose/bin/docker-compose"))
+	if len(compose) == 0 {
+		b.note("**Not measured**: Compose 2 is missing. `.ci/deps bench` installs it with micromamba.")
+		return nil
+	}
+	d := dockerHosts{b}
+	if err := d.build(); err != nil {
+		return err
+	}
+	_, stop, err := b.bootHost()
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if err := d.setUp(compose[0]); err != nil {
+		return err
+	}
+	return untilError(d.noteVersions, d.measureDeploys, d.measureSwarm)
+}
+
+func (d dockerHosts) noteVersions() error {
+	out, err := d.shell(dockerWebs[0], "docker --version; docker compose version --short")
+	docker, compose, _ := strings.Cut(out, "\n")
+	d.note("Docker %s, Compose %s.", versionPattern.FindString(docker), versionPattern.FindString(compose))
+	return err
+}
+
+// composeAlone returns the seconds that Compose needs on each host.
+func (d dockerHosts) composeAlone() (times []float64, err error) {
+	err = inTurn(dockerWebs, func(host string) error {
+		out, err := d.shell(host, `cd /srv/web; start=$EPOCHREALTIME; docker compose up -d --force-recreate 2>/dev/null
+			until curl -fs http://$HOSTNAME:8080/health; do sleep 0.01; done; echo $start $EPOCHREALTIME`)
+		var start, end float64
+		_, scanErr := fmt.Sscan(out, &start, &end)
+		times = append(times, end-start)
+		return errors.Join(err, scanErr)
+	})
+	return times, err
+}
+
+func (d dockerHosts) measureDeploys() error {
+	var turns []float64
+	err := d.awaitRelease("gossip-first")
+	for _, c := range []rollingCase{goodRelease, badRelease, quickRelease, largeRelease} {
+		if err != nil {
+			return err
+		}
+		command := "gossip deploy web gossip-" + c.tag + " -waves 1,2"
+		if !c.watched {
+			command += " -watch 100ms"
+		}
+		if c.serves != c.tag {
+			command = "! " + command
+		}
+		var out string
+		if out, err = d.measure(gossip, c, command); c == goodRelease || c == quickRelease {
+			turns = append(turns, turnTimes(out)...)
+		}
+	}
+	alone, aloneErr := d.composeAlone() // last, because a container by hand changes the next rollback
+	if err := errors.Join(err, aloneErr); err != nil {
+		return err
+	}
+	d.add("`compose up` by hand, until the first answer", "s", noTarget, alone...)
+	for _, turn := range turns {
+		d.add("turn of a host, above that", "s", atMost(2), turn-median(alone))
+	}
+	return nil
+}
+
+// turnTimes returns the seconds from the first line of each host in the output of a deploy until it is updated.
+func turnTimes(output string) (times []float64) {
+	began := map[string]time.Duration{}
+	for line := range strings.Lines(output) {
+		words := strings.Fields(line)
+		if len(words) < 3 || !slices.Contains(dockerWebs, words[1]) {
+			continue
+		}
+		at, err := time.ParseDuration(words[0])
+		switch start, seen := began[words[1]]; {
+		case err != nil:
+		case !seen:
+			began[words[1]] = at
+		case words[2] == "updated":
+			times = append(times, (at - start).Seconds())
+		}
+	}
+	return times
+}
+
+// measureSwarm takes over the port of the service. Without gossip-lbsync, HAProxy keeps its servers.
+func (d dockerHosts) measureSwarm() error {
+	if !d.set.peers {
+		return nil
+	}
+	steps := []func() error{
+		d.on("systemctl stop gossip-lbsync gossip", dockerEdge),
+		d.on("systemctl stop gossip; cd /srv/web; docker compose down", dockerWebs...),
+		d.join(startDocker+"docker swarm init --advertise-addr 10.0.0.13 --availability drain", `docker swarm join --token .*`),
+		d.on(`docker service create -d --name web --mode global --hostname '{{.Node.Hostname}}' -p mode=host,published=8080,target=8080 \
+			--health-cmd 'busybox wget -qO- http://127.0.0.1:8080/health' --health-interval 2s \
+			--update-failure-action rollback --no-resolve-image `+dockerImage+":gossip-large", dockerEdge),
+		func() error { return d.awaitRelease("gossip-large") },
+	}
+	for _, c := range []rollingCase{goodRelease, badRelease, largeRelease} {
+		watch := "--update-delay 0s --update-monitor 100ms"
+		if c.watched {
+			watch = "--update-delay 10s --update-monitor 10s"
+		}
+		state := "completed"
+		if c.serves != c.tag {
+			state = "rollback_completed"
+		}
+		// The exit code of a rollback depends on the version of Docker.
+		command := fmt.Sprintf(`docker service update -q %s --image %s:swarm-%s web || true
+			until docker service inspect -f '{{.UpdateStatus.State}}' web | grep -x %s; do sleep 0.25; done`, watch, dockerImage, c.tag, state)
+		steps = append(steps, func() error {
+			_, err := d.measure(swarm, c, command)
+			return err
+		})
+	}
+	return untilError(steps...)
+}
+
+// measure runs a command on the edge, adds what clients get meanwhile, and returns its output.
+func (d dockerHosts) measure(program string, c rollingCase, command string) (out string, err error) {
+	progress("%s: %s", program, c.label)
+	var start, end time.Time
+	results, err := d.underLoad(func() (err error) {
+		start = time.Now()
+		out, err = d.shell(dockerEdge, command)
+		if end = time.Now(); err != nil {
+			return err
+		}
+		return d.awaitRelease(strings.ToLower(program) + "-" + c.serves)
+	})
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprint(os.Stderr, out)
+	failed, last, gaps := 0.0, map[string]clientResult{}, map[string]float64{}
+	var changed time.Time
+	for _, r := range results {
+		if r.Error != "" {
+			failed++
+			continue
+		}
+		if before, seen := last[r.Server]; seen {
+			if gaps[r.Server] = max(gaps[r.Server], r.Start.Sub(before.Start).Seconds()); r.Body != before.Body {
+				changed = r.End
+			}
+		}
+		last[r.Server] = r
+	}
+	if len(gaps) != len(dockerWebs) {
+		return "", fmt.Errorf("%d hosts have answered the %d requests", len(gaps), len(results))
+	}
+	d.put(program, c.label+": until the command ends", "s", c.duration, end.Sub(start).Seconds())
+	if c == goodRelease {
+		d.put(program, c.label+": until all hosts serve it", "s", noTarget, changed.Sub(start).Seconds())
+	}
+	d.put(program, c.label+": longest time that a host is out", "s", noTarget, slices.Max(slices.Collect(maps.Values(gaps))))
+	d.put(program, c.label+": failed requests", "", atMost(0), failed)
+	return out, nil
+}

@@ -1,0 +1,128 @@
+//go:build linux
+
+package bench
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+const (
+	// deploysInRow is the number of deploys in the largest cluster.
+	deploysInRow = 3
+	// afterDeploy is how long the agents still work for a deploy after its command has ended.
+	afterDeploy = 10 * time.Second
+)
+
+// testSlowInstalls deploys to half a large cluster, whose hosts need time for a release.
+func (b *bench) testSlowInstalls() error {
+	return b.withApp(b.set.large/2, "sleep 2; ", func(c *webCluster) error {
+		took, err := c.deploy("v1")
+		if err == nil {
+			c.add(c.row("an install of 2 s, time of the command"), "s", atMost(55), took.Seconds())
+		}
+		return err
+	})
+}
+
+// testScaling compares the deploys in twice a large cluster with one in a tenth of that.
+func (b *bench) testScaling() error {
+	many := min(2*b.set.large, maxMass)
+	few := max(many/10, steady)
+	small, err := b.deployCost(few, 1, noTarget)
+	if err != nil {
+		return err
+	}
+	large, err := b.deployCost(many, deploysInRow, atMost(60))
+	if err == nil {
+		b.add(fmt.Sprintf("processor time of each agent, %d agents against %d", many, few), "times", atMost(4), large/small)
+	}
+	return err
+}
+
+// deployCost returns the processor time of one agent for one deploy, above that of an idle agent. goal is
+// for the time of the command.
+func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error) {
+	err = b.withApp(n, "", func(c *webCluster) error {
+		return c.watched("deploys", func() error {
+			idle, err := c.used(func() error { c.sleep(settled); return nil })
+			if err != nil {
+				return err
+			}
+			var costs []float64
+			for k := range deploys {
+				var took time.Duration
+				began := time.Now()
+				used, err := c.used(func() (err error) {
+					took, err = c.deploy(fmt.Sprint("v", 1+k))
+					c.sleep(afterDeploy)
+					return err
+				})
+				if err != nil {
+					return err
+				}
+				costs = append(costs, (ms(used)-ms(idle)*time.Since(began).Seconds()/settled.Seconds())/float64(n))
+				c.add(c.row("time of the command"), "s", goal, took.Seconds())
+				c.add(c.row("processor time of each for one deploy, above idle"), "ms", noTarget, costs[k])
+			}
+			cost = median(costs)
+			return nil
+		})
+	})
+	return cost, err
+}
+
+// withApp runs f with n agents that have the service app. It is set up as by 'gossip service init', but
+// the handler only runs the commands in install, and stores the release.
+func (b *bench) withApp(n int, install string, f func(*webCluster) error) error {
+	process, err := serveTCP("127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = process.Close() }()
+	definition := fmt.Sprintf(`{"Name": "app", "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`, process.Addr())
+	kind := b.gossip(stormAgents)
+	kind.flags = []string{
+		fmt.Sprintf("-event-handler=entry:%s=%scat >%s$GOSSIP_SELF_NAME", api.DeployKey("app"), install, b.installedOn(n, "")), "-await-entry-handlers",
+	}
+	return b.withWeb(n, func(c *webCluster) error {
+		c.checks = fleetChecks
+		register := func() error {
+			return each(c.all, func(i int) error {
+				_, _, err := c.call(i, http.MethodPut, "agent/service/register", definition)
+				return err
+			})
+		}
+		serving := func() error { return c.awaitEverywhere("app") }
+		return untilError(register, serving, c.fill, func() error { return f(c) }, serving, c.allPass)
+	})(kind)
+}
+
+// installedOn returns the file in which the handler of one of n agents stores the release.
+func (b *bench) installedOn(n int, name string) string {
+	return filepath.Join(b.dir, fmt.Sprintf("release-%d-%s", n, name))
+}
+
+// deploy runs 'gossip deploy' with its defaults, and tests what its exit code promises.
+func (c *webCluster) deploy(release string) (time.Duration, error) {
+	progress("%s", c.row("deploy of "+release))
+	began := time.Now()
+	cmd := exec.CommandContext(c.ctx, c.kind.path, "deploy", "-rpc-addr="+c.agents[1].rpcAddr.String(), "app", release) //nolint:gosec // the measured program
+	if out, err := c.output(1, cmd); err != nil {
+		return 0, fmt.Errorf("gossip deploy: %w: %s", err, out)
+	}
+	return time.Since(began), inTurn(c.agents, func(a *agent) error {
+		text, err := os.ReadFile(c.installedOn(len(c.agents), a.name))
+		if string(text) != release {
+			return cmp.Or(err, fmt.Errorf("%s has %q after the deploy of %s", a.name, text, release))
+		}
+		return nil
+	})
+}
