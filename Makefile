@@ -7,6 +7,9 @@ SOAKTIME ?= 10m
 BENCH    ?= .
 N        ?= 10,30,100,300,1000
 
+# Releases are built with this Go, whichever is installed. The go command downloads it.
+RELEASE_GO ?= go1.27.3
+
 # Static binaries without local paths. All builds use these flags, so that they share the compiler
 # cache.
 GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags '-s -w -X main.version=$(or $(VERSION),$(shell .ci/version)) -X main.commit=$(COMMIT)'
@@ -23,7 +26,7 @@ demo: build ## Show agents, DNS, HAProxy, Terraform, a rollback and a failure, i
 .PHONY: release
 release: ## Build archives and packages into bin/release/ (PLATFORMS=linux/amd64 selects some)
 	rm -rf bin/release
-	GOWORK=off go -C .ci/release run -trimpath . -version '$(or $(VERSION),$(shell .ci/version -release))' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
+	GOTOOLCHAIN=$(RELEASE_GO) GOWORK=off go -C .ci/release run -trimpath . -version '$(or $(VERSION),$(shell .ci/version -release))' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
 .PHONY: tags
 tags: ## Create the git tags of the releases, for all modules
@@ -56,7 +59,7 @@ lint: ## Run only the linter, which is built on first use
 	@.ci/lint
 
 .PHONY: bench
-bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (35 minutes; ARGS=-h)
+bench: build ## Measure gossip and its peers, and write docs/internals/performance.md (50 minutes; ARGS=-h)
 	@.ci/deps bench
 	$(GOBUILD) -o bin/.bench ./agent/internal/simulation/cmd/bench
 	bin/.bench $(ARGS)

@@ -167,6 +167,9 @@ func tryInstaller(t *testing.T, writer, reader *build, options ...string) *insta
 	options = append(options, "-port=19004")
 	blank := h.files("etc")
 	setUp(options...).ok(t, `"changed": true`)
+	if writer == tree { // a step of the downgrade in docs/upgrade.md
+		write(t, h.dir, handlerFile, strings.ReplaceAll(read(t, h.dir, handlerFile), "    redirects = \"local\"\n", ""))
+	}
 	same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
 	h.handle(writer, "v1").ok(t)
 	h.handle(writer, "v2").ok(t)

@@ -116,11 +116,18 @@ func TestLbsyncInit(t *testing.T) {
 
 		line := fmt.Sprintf("init -service=web -listen=%s:19006 -pid-file=%s/pid haproxy", ip, lb.dir)
 		lb.cli(writer, line).ok(t)
+		if writer == tree { // a step of the downgrade in docs/upgrade.md
+			back := strings.NewReplacer(`connect_timeout = "300ms"`, "", `"retries 20"`, `"timeout connect 2s", "retries 3"`)
+			write(t, lb.dir, "lbsync.hcl", back.Replace(read(t, lb.dir, "lbsync.hcl")))
+		}
 		lb.cli(reader, "check -live").ok(t)
 		lb.start(reader)
 		awaitPage(t, "http://"+ip+":19006/tags", "svc:web")
 		// Tools that configure hosts repeat the command.
 		lb.cli(reader, line).ok(t)
+		if reader == tree { // the service gets a name, and keeps all others
+			lb.cli(tree, strings.Replace(line, "init", "init -host=web.test", 1)).ok(t)
+		}
 		awaitPage(t, "http://"+ip+":19006/tags", "svc:web")
 	})
 }

@@ -2,7 +2,6 @@ package journeys
 
 import (
 	"flag"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ func TestRareJourneys(t *testing.T) {
 		"upgrade":                      (*cluster).upgradeAndBack,
 		"projects":                     apps(projectCases),
 		"installs":                     apps(installCases),
+		"https with " + withNginx:      frontJourney(withNginx),
 	} {
 		lanes.Go(func() { t.Run(name, func(t *testing.T) { run(boot(t, dir)) }) })
 	}
@@ -63,11 +63,16 @@ func TestJourneys(t *testing.T) {
 	lanes.Go(func() {
 		deploysWith(withProgram)
 		part("requests", apps(requestCases))
+		part("application", (*cluster).applicationJourney)
 	})
-	lanes.Go(func() { deploysWith(withCompose2) })
+	lanes.Go(func() {
+		deploysWith(withCompose2)
+		part("https", frontJourney(withHAProxy))
+	})
 	lanes.Go(func() {
 		part("terraform", (*cluster).terraformRecipe)
 		part("files", (*cluster).filesJourney)
+		part("routine", (*cluster).routineWork)
 	})
 	part("operations", (*cluster).operations)
 	part("containers", (*cluster).agentsInContainers)
@@ -156,6 +161,7 @@ func (c *cluster) upgrade() {
 	}
 	const files = "sudo sha256sum /etc/gossip/agent.d/* /var/lib/gossip/keyring"
 	c.run(web2, "echo '# changed' | sudo tee -a /etc/gossip/agent.d/agent.hcl")
+	c.follow("upgrade", "redirects = ", web2)
 	before := c.run(web2, files)
 	c.run(web2, "gossip kv put -wait upgrade 1")
 	defer c.run(web2, "gossip kv rm -wait upgrade")
@@ -180,7 +186,7 @@ func (c *cluster) upgrade() {
 	})
 	c.await(web2, files, before)
 	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")
-	c.await(web2, "gossip version", runtime.Version())
+	c.await(web2, "gossip version", "Go: "+releaseGo(c.T, root))
 	c.await(web2, "man gossip", "-retry-join")
 	c.run(web2, "gossip completion bash | diff -B - /usr/share/bash-completion/completions/gossip")
 }

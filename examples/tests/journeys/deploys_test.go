@@ -172,6 +172,8 @@ func (d *deploys) bad() {
 		d.serves()
 	}
 	if d.mode != withProgram {
+		// The second host has downloaded each release before its turn, and keeps only the last.
+		d.await(web2, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | grep -v ^v | sort", "tags unhealthy")
 		d.run(web1, "sudo docker logout registry.example.com")
 		d.exits(1, "gossip deploy web v4", "no basic auth credentials")
 		d.follow(recipes, "docker login", web1)
@@ -198,9 +200,16 @@ func (d *deploys) dropped() {
 func (d *deploys) slowDownload() {
 	d.registry("STOP")
 	out, err := d.try(edge, "! gossip deploy web large -timeout 10s", "in time")
+	end := time.Now()
 	d.registry("CONT")
 	check(d.T, err)
 	d.Log(out)
+	list := d.load.until(end)
+	d.noneFailed(list)
+	served := list.after(end.Add(-7 * time.Second)).where(func(r request) bool { return r.Server == web1 && end.Sub(r.End) > 5*time.Second })
+	if d.mode != withProgram && len(served) == 0 {
+		d.Error("web-1 has got no requests during its download")
+	}
 	for range 5 {
 		d.serves()
 	}
@@ -225,7 +234,7 @@ func (d *deploys) invalid() {
 
 // jobs are those of a CI, whose user has no rights apart from its token.
 func (d *deploys) jobs() {
-	d.run(edge, d.script(recipes, "token new ci-web")+" >ci-web.token")
+	d.run(edge, newTokenOfWeb+" >ci-web.token")
 	d.run(edge, "chmod 755 .; chmod 644 ci-web.token")
 	const job = "sudo -u nobody gossip deploy web %s -token-file ci-web.token"
 	d.exits(1, "sudo -u nobody gossip deploy web v3", "token")
@@ -347,7 +356,7 @@ func (d *deploys) atOnce(command string) string {
 func (d *deploys) initAgain() {
 	before := d.process(d.webHosts()...)
 	d.atOnce(d.initCommand())
-	d.run(web1, `sudo sed -i 's/service install web/& -- /' /etc/gossip/agent.d/service-web.hcl; gossip reload; `+d.initCommand())
+	d.run(web1, `sudo sed -i 's/service install web/& -- /' /etc/gossip/agent.d/service-web.hcl; sudo gossip reload; `+d.initCommand())
 	if after := d.process(d.webHosts()...); !slices.Equal(after, before) {
 		d.Errorf("init has restarted the web servers: %q, then %q", before, after)
 	}

@@ -70,7 +70,7 @@ func (f *files) prepare() {
 	for _, host := range f.hosts {
 		f.initHost(host)
 	}
-	f.ci.ends(0, f.script(recipes, "-files ./deploy")+" -watch 1s", "Deployed")
+	f.ci.ends(0, f.ci.command("v2")+" -watch 1s", "Deployed")
 	f.tag, f.color = "v2", "blue"
 	f.balance("")
 	f.journey.load = f.load
@@ -159,7 +159,7 @@ func (f *files) newKey() {
 	}
 	remove, last := f.adapt("deploy", "-remove-key", "ID", old[1]), f.hosts[len(f.hosts)-1]
 	running := f.untouched(f.name, f.hosts...)
-	f.ci.run("mkdir old; mv web.*-key old\n" + f.adapt(recipes, "keygen web", "web-1 web-2", strings.Join(f.hosts, " ")))
+	f.ci.run("mkdir old; mv web.*-key old\n" + f.adapt("deploy", "keygen web", "web-1 web-2", strings.Join(f.hosts, " ")))
 	f.endsOn(web1, 1, remove, "needs the key")
 	running()
 

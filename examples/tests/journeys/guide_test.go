@@ -10,11 +10,14 @@ import (
 	"testing"
 )
 
-const tutorial, recipes, production, problems = "guide/tutorial", "guide/recipes", "guide/production", "guide/problems"
+const (
+	tutorial, application         = "guide/tutorial", "guide/application"
+	recipes, production, problems = "guide/recipes", "guide/production", "guide/problems"
+)
 
 // guidePages are the guide, and the pages of the reference that have procedures.
 var guidePages = []string{
-	"guide/README", tutorial, "guide/how-it-works", recipes, production, problems,
+	"guide/README", tutorial, "guide/how-it-works", application, recipes, production, problems,
 	"install", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
 }
 
@@ -95,6 +98,12 @@ func (g guide) find(t *testing.T, page, text string) example {
 		t.Fatalf("docs/%s.md has no block with %q", page, text)
 	}
 	return g[i]
+}
+
+// hasRecipe reports whether a script contains a block of the recipes. The other pages of the guide have
+// journeys that take no optional step.
+func (g guide) hasRecipe(script string) bool {
+	return slices.ContainsFunc(g, func(e example) bool { return e.page == recipes && !e.inline && strings.Contains(script, e.script) })
 }
 
 // missing returns the commands that are not part of an executed script.

@@ -112,10 +112,20 @@ func (c *cluster) try(host, script, want string) (string, error) {
 	return c.tryFor(2*time.Minute, host, script, want)
 }
 
+// withoutGroup undoes an optional step of the guide until the script ends. The agent reads the groups of a
+// user for each connection.
+const withoutGroup = `if id -nG admin | grep -qw gossip; then
+	sudo gpasswd -d admin gossip >/dev/null; trap 'sudo gpasswd -a admin gossip >/dev/null' EXIT
+fi
+`
+
 func (c *cluster) tryFor(limit time.Duration, host, script, want string) (string, error) {
 	c.executed = append(c.executed, script)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
+	if c.guide.hasRecipe(script) {
+		script = withoutGroup + script
+	}
 	script = "set -eo pipefail\n" + strings.ReplaceAll(script, "amd64", runtime.GOARCH)
 	out, err := expect(exec.CommandContext(ctx, hostsScript, "on", c.dir, host, script), want)
 	if err == nil && want != "" {

@@ -29,6 +29,8 @@ type request struct {
 	Server, Error string
 	Body          string
 	Closed        bool
+	Key           string
+	Stale         bool
 }
 
 func (r request) String() string {
@@ -69,7 +71,7 @@ func (c *cluster) noneFailed(list requests) {
 	}
 }
 
-// load is the steady requests of clients on the host outside. Each request is returned once.
+// load is the steady requests of clients on one host. Each request is returned once.
 type load struct {
 	c       *cluster
 	stdin   io.Closer
@@ -86,7 +88,12 @@ const lightInterval = 125 * time.Millisecond
 
 func (c *cluster) startLoadEvery(interval time.Duration, urls ...string) *load {
 	c.Helper()
-	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, outside, "traffic", "load", interval.String()}, urls...)...)
+	return c.startLoadOn(outside, interval, urls...)
+}
+
+func (c *cluster) startLoadOn(host string, interval time.Duration, urls ...string) *load {
+	c.Helper()
+	cmd := exec.Command(hostsScript, append([]string{"on", c.dir, host, "traffic", "load", interval.String()}, urls...)...)
 	stdin, err := cmd.StdinPipe()
 	check(c.T, err)
 	stdout, err := cmd.StdoutPipe()

@@ -2,6 +2,8 @@ package journeys
 
 import "fmt"
 
+const newTokenOfWeb = "sudo gossip token new ci-web -level write -service web -key deploy/web/release"
+
 // prepareCI gives the host outside the program without an agent, and a user without rights on edge.
 func (c *cluster) prepareCI() {
 	c.Helper()
@@ -20,7 +22,7 @@ type pipeline struct {
 
 func (p pipeline) createToken() {
 	p.c.Helper()
-	p.run("ssh edge " + p.c.adapt(recipes, "token new ci-web", "web", p.service) + " >" + p.service + ".token")
+	p.run(p.c.adapt(application, "token new", "deploy-shop", "ci-"+p.service, "shop", p.service))
 }
 
 func (p pipeline) job(script string) string {

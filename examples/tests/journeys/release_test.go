@@ -29,8 +29,21 @@ func buildRelease(t *testing.T, checkout, version, dir string) {
 	t.Helper()
 	cmd := exec.Command("go", "-C", checkout+"/.ci/release", "run", ".", "-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
 	cmd.Env = append(os.Environ(), "GOWORK=off")
+	if name := releaseGo(t, checkout); name != "" {
+		cmd.Env = append(cmd.Env, "GOTOOLCHAIN="+name)
+	}
 	_, err := expect(cmd, "")
 	check(t, err)
+}
+
+// releaseGo returns the Go with which "make release" builds a checkout. Up to 0.5.0, it names none.
+func releaseGo(t *testing.T, checkout string) string {
+	t.Helper()
+	makefile, err := os.ReadFile(checkout + "/Makefile")
+	check(t, err)
+	_, rest, _ := strings.Cut(string(makefile), "\nRELEASE_GO ?= ")
+	name, _, _ := strings.Cut(rest, "\n")
+	return name
 }
 
 // packages returns a folder with the release that the guide installs, and with the Debian packages of

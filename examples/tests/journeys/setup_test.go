@@ -19,6 +19,8 @@ func (c *cluster) setUp() {
 		c.await(edge, "! gossip "+change, "admin_group")
 	}
 	c.follow(production, "usermod", allHosts...)
+	c.run(edge, "gossip invite")
+	c.await(edge, withoutGroup+"! gossip invite", "admin_group")
 }
 
 // startCluster takes the first step of the tutorial. It calls alone when only web-1 is a member.

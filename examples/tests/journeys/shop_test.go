@@ -23,9 +23,13 @@ type shop struct {
 	orders   []string          // the numbers that clients were given
 }
 
-func (c *cluster) shopJourney() {
+func (c *cluster) newShop() *shop {
 	c.needCompose2()
-	s := &shop{journey: &journey{cluster: c}, releases: map[string]string{"shop": "v1", "api": "v1"}}
+	return &shop{journey: &journey{cluster: c}, releases: map[string]string{"shop": "v1", "api": "v1"}}
+}
+
+func (c *cluster) shopJourney() {
+	s := c.newShop()
 	s.setUp()
 	var steps []step
 	for _, next := range []step{
@@ -60,14 +64,52 @@ func (s *shop) inFolder(script string, hosts ...string) {
 	}
 }
 
-// shopCertificate stands in for an authority that the clients trust.
-const shopCertificate = `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=shop -keyout key -out certificate \
-	-addext subjectAltName=DNS:shop.example.com,DNS:api.example.com
-cat certificate key | ssh edge sudo install -m 600 /dev/stdin /etc/haproxy/shop.pem
-sudo tee -a /etc/ssl/certs/ca-certificates.crt <certificate
+// shopAuthority is one that the clients trust. "./issue DAYS NAME..." prints a key, and a certificate
+// of 90 days that has so many left.
+const shopAuthority = `request='openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
+$request -x509 -subj /CN=authority -keyout authority.key -out authority.crt
+sudo tee -a /etc/ssl/certs/ca-certificates.crt <authority.crt
+printf '%s\n' '[own]' database=issued.txt rand_serial=yes copy_extensions=copy policy=names '[names]' commonName=supplied >authority.cnf
+install /dev/stdin issue <<END
+#!/bin/sh -e
+days=\$1; shift; names=\$(printf ,DNS:%s "\$@"); : >issued.txt
+day() { date -ud "\$1 days" +%y%m%d%H%M%SZ; }
+$request -subj /CN=server -addext "subjectAltName=\${names#,}" -keyout issued.key -out issued.csr
+cat issued.key
+openssl ca -batch -config authority.cnf -name own -cert authority.crt -keyfile authority.key -md sha256 \
+	-outdir . -in issued.csr -startdate \$(day \$((days - 90))) -enddate \$(day \$days)
+END
 echo 10.0.0.13 shop.example.com api.example.com | sudo tee -a /etc/hosts`
 
+const shopPEM, shopNames = "/etc/ssl/private/shop.pem", "shop.example.com api.example.com"
+
+// issue puts a key and its certificate on edge.
+func (s *shop) issue(path string, days int, names string) {
+	s.Helper()
+	s.run(outside, fmt.Sprintf("./issue %d %s | ssh edge sudo install -m 600 /dev/stdin %s", days, names, path))
+}
+
+// setUp publishes three releases. v2 has a further migration, and the worker of v3 crashes after 15 s.
 func (s *shop) setUp() {
+	s.prepare(shopMigration, "echo 'import time; time.sleep(15); import payments' >app/worker.py")
+	s.Log(s.runLong(edge, s.readme("gossip deploy")))
+	s.run(edge, strings.ReplaceAll(untidyHAProxy, "web.service.gossip:8080", "shop.service.gossip:8000"))
+	s.run(edge, s.readme("gossip-lbsync init"))
+	s.run(edge, `sudo sed -i '/^frontend http-80/a http-response set-header X-Host %s' /etc/haproxy/haproxy.cfg; sudo systemctl reload haproxy`)
+	s.await(outside, s.readme("curl")+" -i", "x-host: web-")
+	s.await(outside, s.readme("curl"), `"orders": 0`)
+	s.load = s.startLoadEvery(lightInterval, shopURL, apiURL)
+}
+
+// prepare follows the README up to the first deploy, and gives edge its certificate.
+func (s *shop) prepare(changes ...string) {
+	s.provide(changes...)
+	s.inFolder(s.readme("-compose"), web1, web2)
+	s.issue(shopPEM, 90, shopNames)
+}
+
+// provide makes the cluster, the databases and the images.
+func (s *shop) provide(changes ...string) {
 	s.machine("start", db)
 	s.run(db, "sudo systemctl enable --now postgresql redis-server")
 	s.startCluster(func() {})
@@ -79,20 +121,13 @@ func (s *shop) setUp() {
 	}
 	s.inFolder(s.readme("openssl rand")+"\n"+s.readme("CREATE USER"), db)
 
-	s.publish()
+	s.publish(changes...)
 	for _, host := range []string{web1, web2} {
 		s.startDockerOn(host)
 		s.installCompose2(host)
 		s.follow(recipes, "docker login", host)
-		s.inFolder(s.readme("-compose"), host)
 	}
-	s.Log(s.runLong(edge, s.readme("gossip deploy")))
-
-	s.run(outside, shopCertificate)
-	s.run(edge, strings.ReplaceAll(untidyHAProxy, "web.service.gossip:8080", "shop.service.gossip:8000"))
-	s.inFolder(`printf '\thttp-response set-header X-Host %%s\n' >>frontend.cfg`+"\n"+s.readme("gossip-lbsync init"), edge)
-	s.await(outside, s.readme("curl"), `"orders": 0`)
-	s.load = s.startLoadEvery(lightInterval, shopURL, apiURL)
+	s.run(outside, shopAuthority)
 }
 
 // shopMigration adds a column that the release before does not fill.
@@ -104,9 +139,9 @@ class Migration(migrations.Migration):
 END
 echo '    note = models.TextField(null=True)' >>app/models.py`
 
-// publish builds the Containerfile, on a base image that has its packages already. v2 has a further
-// migration, and the worker of v3 crashes after 15 s.
-func (s *shop) publish() {
+// publish builds the Containerfile, on a base image that has its packages already. Each change makes
+// a further release after v1.
+func (s *shop) publish(changes ...string) {
 	file, err := os.ReadFile(filepath.Join(root, "examples/shop/Containerfile"))
 	check(s.T, err)
 	m := regexp.MustCompile(`(?s)FROM (\S+).*--no-install-recommends (.*?) &&`).FindStringSubmatch(string(file))
@@ -116,7 +151,7 @@ func (s *shop) publish() {
 	s.startDockerOn(outside)
 	s.run(outside, startRegistry+"\ndocker import base.tar "+m[1]+"; rm -f base.tar; scp -r edge:shop .")
 	s.follow(recipes, "docker login", outside)
-	for i, change := range []string{"", shopMigration, "echo 'import time; time.sleep(15); import payments' >app/worker.py"} {
+	for i, change := range append([]string{""}, changes...) {
 		s.runLong(outside, "cd shop\n"+change+"\n"+strings.ReplaceAll(s.readme("docker build"), "v1", fmt.Sprint("v", i+1)))
 	}
 	s.run(outside, "sudo systemctl stop docker.socket docker containerd")
@@ -199,7 +234,7 @@ func (s *shop) order() {
 // productionSettings checks those settings that a set-up for toys gets wrong.
 func (s *shop) productionSettings() {
 	for request, want := range map[string]string{
-		"http://shop.example.com/":                             "301 https://shop.example.com/",
+		"http://shop.example.com/":                             "308 https://shop.example.com/",
 		"-d item=book https://shop.example.com/":               "403",
 		"http://web-1:8000/health":                             "400",
 		"-H 'Host: shop.example.com' http://web-1:8000/health": "301 https://shop.example.com/health",

@@ -62,7 +62,7 @@ systemctl list-unit-files 'gossip*'; getent group gossip | cut -d: -f4`
 func (c *cluster) terraformRecipe() {
 	t := c.T
 	t.Cleanup(func() {
-		for _, host := range allHosts {
+		for _, host := range []string{web1, web2, edge, db} {
 			if t.Failed() {
 				log, _ := c.try(host, "sudo tail -n 40 /var/log/cloud-init-output.log", "")
 				t.Log(log)
@@ -103,6 +103,54 @@ func (c *cluster) terraformRecipe() {
 	c.run(edge2, `sum=$(sha256sum gossip_`+packageVersions(t, recipes)[0]+`_amd64.deb | cut -c-64)
 		sudo sed -i -E "s/[0-9a-f]{64}/$sum/" /root/gossip-host/setup; sudo sh /root/gossip-host/setup`)
 	c.await(web1, "gossip members -status alive", edge2)
+	c.followKey()
+	c.replaceEdge()
+}
+
+// followKey changes the key by hand, and then does what the plan advises.
+func (c *cluster) followKey() {
+	const (
+		plan     = "CHECKPOINT_DISABLE=1 terraform plan -no-color -var release=v42"
+		outdated = "the invitation is outdated"
+	)
+	c.follow(recipes, "OLD=", web1)
+	_, err := c.try(outside, plan, outdated)
+	check(c.T, err)
+	c.run(outside, `key=$(ssh web-1 sudo gossip keys ls | awk '/primary/ {print $1}')
+		echo "resource \"gossip_invitation\" \"prod\" { key = \"$key\" }" >override.tf`)
+	if out := c.run(outside, plan); strings.Contains(normalize(out), outdated) {
+		c.Errorf("the invitation has the new key, but the plan prints:\n%s", out)
+	}
+}
+
+// replaceEdge loses the host of the provider's agent. The unused host db becomes the new machine,
+// with the same name and another address. Its load balancer also gets host names.
+func (c *cluster) replaceEdge() {
+	c.machine("start", db)
+	c.install(db, "/usr/local/bin/first-boot", firstBoot)
+	c.run(db, "echo edge | sudo tee /etc/hostname")
+	c.machine("cut", edge)
+	c.run(outside, `sudo sed -i 's/^10.0.0.13 /10.0.0.16 /' /etc/hosts
+		sed -i 's/listen = ":80"/host = ["edge", "www.example.com"]/' main.tf`)
+	out, ok := c.apply(`v42 -replace='terraform_data.machine["edge"]'`)
+	if !ok || !strings.Contains(out, "Warning: The deploy could not be read") {
+		c.Fatalf("the apply should warn, and replace the host:\n%s", out)
+	}
+	start := time.Now()
+	for _, step := range [][2]string{
+		{outside, "curl -fsS -m 2 http://edge/ | grep -x v42"}, {db, "gossip status"}, {web1, "gossip status"}, {web2, "gossip status"},
+	} {
+		pollUntil(c.T, start.Add(75*time.Second), func() error {
+			_, err := c.try(step[0], step[1], "")
+			return err
+		})
+	}
+	c.Logf("the status is green %.0f s after the apply", time.Since(start).Seconds())
+	c.await(outside, "! curl -fsS http://10.0.0.16/", "404")
+	c.await(db, "cloud-init status", "status: done")
+	if out := c.run(outside, "CHECKPOINT_DISABLE=1 terraform plan -detailed-exitcode -var release=v42"); strings.Contains(out, "Warning") {
+		c.Errorf("the agent is back, but the plan prints:\n%s", out)
+	}
 }
 
 // installTerraform gives a host the program, and a mirror with the provider of the packages.
@@ -144,7 +192,7 @@ func (c *cluster) prepareTerraform() {
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
 		skip(c.T, "no Docker on this machine: "+err.Error())
 	}
-	c.run(outside, strings.Replace(local.Replace(workstation), "TUNNEL", "ssh "+tunnel, 1))
+	c.run(outside, strings.Replace(local.Replace(workstation), "TUNNEL", "ssh -o ServerAliveInterval=3 "+tunnel, 1))
 }
 
 // apply runs the command of the manual, which can take longer than one script may.

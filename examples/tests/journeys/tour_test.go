@@ -29,6 +29,8 @@ func (c *cluster) tour() {
 	t.fromCI()
 	t.backup()
 	t.rebootAndRetire()
+	t.secondBalancer()
+	t.heartbeat()
 	t.faults()
 }
 
@@ -134,9 +136,9 @@ func (t *tour) addHost() {
 
 func (t *tour) fromCI() {
 	t.prepareCI()
-	token := t.run(edge, t.script(recipes, "token new ci-web")+" 2>/dev/null")
+	token := t.run(edge, newTokenOfWeb+" 2>/dev/null")
 	job := func(token, tag string) string {
-		return "export GOSSIP_RPC_AUTH=" + token + " TAG=" + tag + "\n" + t.script(recipes, "ssh://")
+		return fmt.Sprintf("GOSSIP_RPC_ADDR=ssh://ci@edge GOSSIP_RPC_AUTH=%s gossip deploy web %q", token, tag)
 	}
 	t.await(outside, "! ("+job("", "v1")+")", "Authentication required")
 	t.await(outside, "! ("+job("mistake", "v1")+")", "Invalid authentication token")
@@ -171,6 +173,39 @@ func (t *tour) rebootAndRetire() {
 	t.noneFailed(t.load.stop())
 }
 
+// secondBalancer moves the address by a stop of HAProxy, and back by a power cut.
+func (t *tour) secondBalancer() {
+	const request, address = "curl -fsS -m 1 http://10.0.0.100/", "ip -br address show eth0"
+	t.run(spare, "sudo apt purge -y gossip")
+	t.enter(tutorial, "install -y haproxy", edge2)
+	t.run(edge, t.adapt(recipes, "gossip invite |", web3, edge2))
+	t.enter(tutorial, "gossip-lbsync init", edge2)
+	t.enter(recipes, "vrrp_script", edge)
+	t.await(outside, request, "v2 on web-")
+	t.enter(recipes, "vrrp_script", edge2)
+
+	t.run(edge, "sudo systemctl stop haproxy")
+	t.await(edge2, address, "10.0.0.100")
+	t.await(outside, request, "v2 on web-")
+	t.run(edge, "sudo systemctl start haproxy")
+	t.machine("cut", edge2)
+	start := time.Now()
+	t.await(outside, request, "v2 on web-")
+	t.Logf("the address answers %.1f s after the power cut", time.Since(start).Seconds())
+	t.await(edge, "gossip members -status failed", edge2)
+	t.run(edge, "sudo gossip force-leave "+edge2)
+}
+
+// heartbeat waits for the first call of the timer. faults checks that the calls end.
+func (t *tour) heartbeat() {
+	t.await(web1, "gossip status", "2 of 2 available")
+	t.run(outside, "mkdir calls; touch calls/prod; sudo systemd-run -d -u calls busybox httpd -f -vv -p 8099 -h calls")
+	t.run(web1, t.adapt(recipes, "heartbeat.timer", "https://heartbeat.example.com", "http://outside:8099"))
+	t.await(outside, heartbeats, "url:/prod")
+}
+
+const heartbeats = "sudo journalctl -u calls -o cat"
+
 // faults ends with the loss of both web hosts.
 func (t *tour) faults() {
 	t.run(edge, "sudo systemctl stop haproxy")
@@ -179,6 +214,9 @@ func (t *tour) faults() {
 	t.observe(problems, "gossip why", edge)
 	t.enter(tutorial, "docker start", web1, web2)
 	t.await(web1, "! gossip status", "load balancer on")
+	silent := t.unchanged(heartbeats, outside)
+	t.run(web1, "! sudo systemctl start heartbeat")
+	silent()
 	t.await(edge, t.script(problems, "gossip-lbsync status")+" || true", "haproxy")
 	t.run(edge, "sudo systemctl start haproxy")
 

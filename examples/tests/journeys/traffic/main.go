@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -26,8 +27,9 @@ import (
 )
 
 const (
-	timeout = 5 * time.Second  // of a request
-	longest = 30 * time.Minute // of a load
+	timeout = 5 * time.Second        // of a request
+	longest = 30 * time.Minute       // of a load
+	slow    = 400 * time.Millisecond // of an answer to "?slow"
 )
 
 func main() {
@@ -64,6 +66,9 @@ func files(dir string) http.HandlerFunc {
 		switch r.URL.Path {
 		case "/crash":
 			panic(http.ErrAbortHandler)
+		case "/headers":
+			fmt.Fprintln(w, r.Host, r.Header["X-Forwarded-For"], r.Header["X-Forwarded-Proto"], r.Header["X-Real-Ip"])
+			return
 		case "/health":
 			name = "health"
 		}
@@ -73,11 +78,15 @@ func files(dir string) http.HandlerFunc {
 			return
 		}
 		switch r.URL.RawQuery {
-		case "websocket":
+		case "websocket", "reply":
 			serveWebSocket(w, r, text)
 			return
 		case "poll":
 			time.Sleep(hold)
+		case "slow":
+			time.Sleep(slow)
+		case "close":
+			w.Header().Set("Connection", "close")
 		}
 		_, _ = w.Write(text)
 	}
@@ -90,12 +99,18 @@ type result struct {
 	Body          string
 	// Closed is set if a kept connection was closed without an answer.
 	Closed bool
+	// Key is set for a cache. Stale is set if its value was older than a confirmed write.
+	Key   string
+	Stale bool
 }
 
 // printLoad keeps its connections, and sends each fifth request as POST, which no client or proxy may
 // repeat. A URL that ends in "?post" or "?get" gets only that method. If it ends in "?form", each POST
 // is an order for the shop. "?poll" makes long polls, and "?websocket" WebSockets. A slow answer delays
 // no other request. Results are printed in the order of their start.
+//
+// "?slow" makes slow POSTs. With "?close", each request needs a new connection, and so a lookup.
+// "memcache://ADDRESS" is a cache.
 func printLoad(interval time.Duration, urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
@@ -109,10 +124,15 @@ func printLoad(interval time.Duration, urls []string) {
 		client.Timeout += hold
 	}
 	clients, n := load.New(ctx), 0
+	var values cache
 	round := func() {
 		for _, target := range urls {
 			start, req, done := time.Now(), request(target, n), make(chan result, 1)
 			pending <- done
+			if strings.HasPrefix(target, cacheScheme) {
+				go func() { done <- values.overwrite(target, start) }()
+				continue
+			}
 			go func() { done <- send(client, req, start) }()
 		}
 		n++
@@ -136,7 +156,7 @@ func request(target string, n int) load.Request {
 	if strings.HasSuffix(target, "?websocket") {
 		return load.Request{Method: http.MethodGet, URL: target, Header: upgrade}
 	}
-	if strings.HasSuffix(target, "?get") || n%5 != 0 && !strings.HasSuffix(target, "?post") {
+	if strings.HasSuffix(target, "?get") || n%5 != 0 && !strings.HasSuffix(target, "?post") && !strings.HasSuffix(target, "?slow") {
 		return load.Request{Method: http.MethodGet, URL: target}
 	}
 	req := load.Request{Method: http.MethodPost, URL: target, Body: "order=1"}

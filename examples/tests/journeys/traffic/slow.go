@@ -19,7 +19,8 @@ var upgrade = http.Header{
 // frameHeader is the number of bytes before a short message of a server.
 const frameHeader = 2
 
-// serveWebSocket sends one short message, and closes the connection (RFC 6455).
+// serveWebSocket sends one short message, and closes the connection (RFC 6455). With "?reply", it first
+// waits for a message of the client.
 func serveWebSocket(w http.ResponseWriter, r *http.Request, message []byte) {
 	sum := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 	w.Header().Set("Sec-WebSocket-Accept", base64.StdEncoding.EncodeToString(sum[:]))
@@ -31,6 +32,10 @@ func serveWebSocket(w http.ResponseWriter, r *http.Request, message []byte) {
 		panic(err)
 	}
 	defer conn.Close()
-	time.Sleep(hold)
+	if r.URL.RawQuery != "reply" {
+		time.Sleep(hold)
+	} else if _, err := conn.Read(make([]byte, 128)); err != nil {
+		return
+	}
 	fmt.Fprintf(conn, "\x81%c%s", len(message), message)
 }
