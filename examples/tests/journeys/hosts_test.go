@@ -69,7 +69,7 @@ func boot(t *testing.T, packages string) *cluster {
 
 func (c *cluster) logs(hosts ...string) {
 	for _, host := range hosts {
-		log, _ := c.try(host, "sudo journalctl -n 30 -o short-precise -u 'gossip*' -u haproxy -u nginx", "")
+		log, _ := c.try(host, "sudo journalctl -o short-precise -u 'gossip*' -u haproxy -u nginx | grep -v 'Accepted client' | tail -n 20", "")
 		c.Log(log)
 	}
 }

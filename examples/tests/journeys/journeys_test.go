@@ -185,7 +185,7 @@ func (j *journey) leaves() requests {
 	list := j.load.until(time.Now().Add(leaveTime + watchTime))
 	for url, at := range left {
 		reached := list.to(url).where(func(r request) bool {
-			return r.failed() || r.Server == web2 || r.End.Sub(r.Start) >= connectTimeout
+			return r.failed() || r.Server == web2 || list.waited(r)
 		})
 		if late := reached.after(at.Add(leaveTime)); len(late) > 0 {
 			j.Errorf("web-2 has left DNS at %s, but got %s", at.Format("15:04:05.000"), late)

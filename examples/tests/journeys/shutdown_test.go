@@ -43,7 +43,7 @@ func (j *journey) rebootWebHost() {
 		j.Helper()
 		list := j.load.until(time.Now().Add(time.Second))
 		j.noneFailed(list)
-		if slow := list.where(func(r request) bool { return r.End.Sub(r.Start) >= connectTimeout }); len(slow) > 0 {
+		if slow := list.where(list.waited); len(slow) > 0 {
 			j.Errorf("these have waited: %s", slow)
 		}
 		j.returned()
