@@ -2,6 +2,7 @@ package journeys
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -86,25 +87,38 @@ func (f *front) otherNames() {
 }
 
 // deployBesideWebSocket leaves the WebSocket with an old worker. A drain that waits for that worker
-// takes 30 s for each of the two hosts.
+// takes 30 s. The other clients reconnect: their idle connections could still reach a drained server,
+// so a drain must wait for them.
 func (f *front) deployBesideWebSocket() {
-	deploy := func() time.Duration {
-		start := time.Now()
-		f.ends(0, "sudo gossip deploy api -restart -watch 1s")
-		return time.Since(start)
-	}
-	alone := deploy()
 	f.run(outside, `mkfifo frames
 		openssl s_client -quiet -verify_return_error -connect www.example.com:443 <>frames >websocket 2>&1 &
 		printf '%s\r\n' 'GET /?reply HTTP/1.1' 'Host: www.example.com' 'Connection: Upgrade' 'Upgrade: websocket' \
 			'Sec-WebSocket-Version: 13' 'Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==' '' >frames`)
 	f.await(outside, "cat websocket", "HTTP/1.1 101")
 	f.idleSince = time.Now()
-	f.run(edge, "sudo systemctl reload "+f.kind)
-	beside := deploy()
-	f.Logf("%.0f s alone, %.0f s beside the WebSocket", alone.Seconds(), beside.Seconds())
-	if beside > alone+30*time.Second {
-		f.Error("the deploy waits for the WebSocket of another service")
+	f.run(edge, fmt.Sprintf(`master=$(systemctl show -P MainPID %s)
+		printf 'pid=%%s,\n' $(cat /proc/$master/task/$master/children) >old-workers; sudo systemctl reload %[1]s`, f.kind))
+	f.await(edge, "sudo ss -ltnp | { ! grep -f old-workers; }", "")
+	f.startClients(shopURL, apiURL, webURL)
+
+	out := f.ends(0, "sudo gossip deploy api -restart -watch 1s")
+	f.run(edge, "sudo ss -tnp dport :8080 | grep -f old-workers")
+	for _, host := range []string{web1, web2} {
+		// The deploy can skip the line of a short phase.
+		var began, ended time.Duration
+		lines := regexp.MustCompile(`(?m)^ *(\S+s) +`+host+` +(\w+)`).FindAllStringSubmatch(out, -1)
+		for i, line := range lines {
+			at, err := time.ParseDuration(line[1])
+			if check(f.T, err); i == 0 {
+				began = at
+			}
+			if ended = at; line[2] != "draining" {
+				break
+			}
+		}
+		if len(lines) == 0 || ended-began > 15*time.Second {
+			f.Errorf("the drain of %s took %v, in %d lines", host, ended-began, len(lines))
+		}
 	}
 }
 
