@@ -30,12 +30,14 @@ type appCase struct {
 var (
 	requestCases = []appCase{
 		{"hanging release", "search", []string{web1, web2}, (*app).hangingRelease},
-		{"long polls", "feed", []string{web1, web2}, (*app).longPolls},
 		{"last host", "gallery", []string{web2}, (*app).lastHost},
 	}
 	workerCases = []appCase{
 		{"container", "mailer", []string{web1, web2}, (*app).workerInContainer},
 		{"unit", "indexer", []string{web1, web2}, (*app).workerInUnit},
+	}
+	longRequestCases = []appCase{
+		{"long polls", "feed", []string{web1, web2}, (*app).longPolls},
 		{"odd containers and WebSockets", "chat", []string{web1, web2}, (*app).oddContainers},
 	}
 	projectCases = []appCase{

@@ -23,6 +23,7 @@ func TestRareJourneys(t *testing.T) {
 		"deploys with " + withCompose1: func(c *cluster) { c.deployJourneys(withCompose1) },
 		"upgrade":                      (*cluster).upgradeAndBack,
 		"projects":                     apps(projectCases),
+		"long requests":                apps(longRequestCases),
 		"installs":                     apps(installCases),
 		"https with " + withNginx:      frontJourney(withNginx),
 	} {
