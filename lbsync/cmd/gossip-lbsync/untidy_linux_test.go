@@ -110,13 +110,21 @@ func TestInitSurvivesBadRequest(t *testing.T) {
 				}
 				return nil
 			})
+			client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 			for range names {
-				crashes.Store(0)
-				resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + listen + "/bad")
-				if err != nil {
-					t.Fatal(err)
-				}
-				_ = resp.Body.Close()
+				// An old worker of nginx can still accept a connection after a new one has answered.
+				var resp *http.Response
+				lbtest.Eventually(t, func() (err error) {
+					crashes.Store(0)
+					if resp, err = client.Get("http://" + listen + "/bad"); err != nil {
+						t.Fatal(err)
+					}
+					defer resp.Body.Close()
+					if got, _ := io.ReadAll(resp.Body); string(got) == "web" {
+						return fmt.Errorf("%s still answers", got)
+					}
+					return nil
+				})
 				if n := crashes.Load(); resp.StatusCode != http.StatusBadGateway || n != most {
 					t.Errorf("got %s after %d servers, want %d", resp.Status, n, most)
 				}
