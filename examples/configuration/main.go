@@ -115,7 +115,7 @@ func (e *example) startHAProxy(h *host) error {
 
 // change changes an entry. All hosts get the new configuration.
 func (e *example) change(ctx context.Context) error {
-	if err := e.run(ctx, "kv", "put", "-wait", "web/release", "v2"); err != nil {
+	if err := e.run(ctx, "kv", "put", "-wait=30s", "web/release", "v2"); err != nil {
 		return err
 	}
 	return e.answer(ctx, "v2")
@@ -131,7 +131,7 @@ func (e *example) absence(ctx context.Context) error {
 	if err := e.hosts[0].agent.Sees(ctx, down.name, "failed"); err != nil {
 		return err
 	}
-	if err := e.run(ctx, "kv", "put", "-wait", "web/release", "v3"); err != nil {
+	if err := e.run(ctx, "kv", "put", "-wait=30s", "web/release", "v3"); err != nil {
 		return err
 	}
 	e.Say("\n%s returns.", down.name)
@@ -157,7 +157,7 @@ func (e *example) mistake(ctx context.Context) error {
 	if err := e.answer(ctx, "v3"); err != nil {
 		return err
 	}
-	return e.run(ctx, "kv", "put", "-wait", "web/timeout", "10s")
+	return e.run(ctx, "kv", "put", "-wait=30s", "web/timeout", "10s")
 }
 
 var errFailed = errors.New("the command failed")
