@@ -139,6 +139,20 @@ func (s frontSite) certificate(names ...string) (cert, key string) {
 
 const clientIP, proxyIP = "127.0.0.1", "127.0.0.9"
 
+// Behind a proxy that ends TLS, an application that gets "http" redirects for ever.
+func TestInitPassesHeaders(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		const url = "http://shop.test/"
+		claims := []string{"X-Forwarded-For", "192.0.2.1, 192.0.2.2", "X-Forwarded-Proto", "https", "X-Forwarded-Host", "claimed"}
+		s.must("web")
+		s.gets("200 web shop.test [192.0.2.1, 192.0.2.2, 127.0.0.9] [https] [claimed]", proxyIP, url, claims...)
+		s.gets("200 web shop.test [127.0.0.1] [http] []", clientIP, url)
+		s.must("web -trusted-proxy " + proxyIP)
+		s.gets("200 web shop.test [192.0.2.1, 192.0.2.2] [https] [claimed]", proxyIP, url, claims...)
+		s.gets("200 web shop.test [127.0.0.1] [http] []", clientIP, url, claims...)
+	})
+}
+
 func TestInitNames(t *testing.T) {
 	forBothBalancers(t, func(s frontSite) {
 		claims := []string{"X-Forwarded-For", "192.0.2.1", "X-Forwarded-Proto", "https", "X-Forwarded-Host", "claimed"}

@@ -10,6 +10,9 @@ import (
 const (
 	// frontMark precedes a frontend or site. Later runs find it by this line.
 	frontMark = mark + " Later runs keep your edits."
+	// passingMark replaces frontMark where the forwarding headers of all clients pass. With frontMark,
+	// 0.6.0 would take that for an edit, and add names without protecting them.
+	passingMark = mark + " Forwarding headers pass. Later runs keep your edits."
 
 	challengePath = "/.well-known/acme-challenge/"
 	// certbotPort is where "certbot --standalone" answers on loopback. It is below 1024, so that other
@@ -38,6 +41,18 @@ func (r route) secure() bool { return r.cert != keyPair{} }
 func (f front) secure() bool { return slices.ContainsFunc(f.routes, route.secure) }
 
 func (f front) empty() bool { return len(f.routes) == 0 && f.fallback == "" }
+
+// onlyPort reports whether the port has neither names nor trusted proxies. A new one then passes
+// forwarding headers: it has no HTTPS, so a proxy before it may end TLS.
+func (f front) onlyPort() bool { return len(f.routes)+len(f.trusted) == 0 }
+
+// markOf returns the first line of a frontend or site.
+func markOf(passing bool) string {
+	if passing {
+		return passingMark
+	}
+	return frontMark
+}
 
 func (f front) equal(o front) bool { return reflect.DeepEqual(f, o) }
 

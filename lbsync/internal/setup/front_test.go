@@ -213,7 +213,9 @@ func TestEarlierSite(t *testing.T) {
 	const path = "/etc/nginx/conf.d/zz-web-80.conf"
 	h := history{t, "nginx", files{nginxMain: "http { include conf.d/*.conf; }"}}
 	h.apply(Request{Listen: "0.0.0.0:80"})
-	present := h.files[path]
+	extended := history{t, "nginx", maps.Clone(h.files)}
+	extended.apply(api)
+	present := extended.files[path]
 	earlier := site{route: route{backend: "web"}, plain: []netip.AddrPort{netip.MustParseAddrPort("0.0.0.0:80")}}.earlierText()
 	for text, want := range map[string]string{earlier: present, earlier + "# mine\n": earlier + "# mine\n"} {
 		h := history{t, "nginx", h.files.with(files{path: text})}
@@ -224,6 +226,35 @@ func TestEarlierSite(t *testing.T) {
 			t.Errorf("-host writes:\n%s", h.files[path])
 		}
 		h.has(h.files["/etc/nginx/conf.d/zz-api.test-80.conf"], "listen 80;\n    server_name api.test;")
+	}
+}
+
+// A name or a trusted proxy ends the passing of headers, and no later command brings it back.
+func TestPassingHeadersEnds(t *testing.T) {
+	t.Parallel()
+	const siteFile = "/etc/nginx/conf.d/zz-web-80.conf"
+	for kind, c := range map[string]struct{ path, passing, protection string }{
+		"haproxy": {mainFile, "req.fhdr(x-forwarded-for,-1)", "|x.real.ip"},
+		"nginx":   {siteFile, "if ($http_x_forwarded_proto)", "proxy_set_header X-Real-IP"},
+	} {
+		for _, r := range []Request{api, shop, {TrustedProxies: []string{"::1"}}} {
+			h := history{t, kind, files{mainFile: debianMain, nginxMain: "http { include conf.d/*.conf; }"}}
+			h.apply(Request{})
+			h.edit(c.path, c.passing, "edited")
+			if _, err := h.plan(r); err == nil || !strings.Contains(err.Error(), "that line was edited") {
+				t.Errorf("%s, %+v: got %v", kind, r, err)
+			}
+			h.edit(c.path, "edited", c.passing)
+			h.has(h.apply(r), "web now gets X-Forwarded-For")
+			if len(r.Hosts) > 0 {
+				h.apply(Request{Service: r.Service, Hosts: r.Hosts, Remove: true})
+			}
+			h.apply(Request{})
+			h.has(h.files[c.path], frontMark, c.protection)
+			if strings.Contains(h.files[c.path], c.passing) {
+				t.Errorf("headers still pass after %+v:\n%s", r, h.files[c.path])
+			}
+		}
 	}
 }
 

@@ -20,6 +20,7 @@ type frontend struct {
 	tcp        bool
 	tcplog     bool // in the place of an inherited httplog
 	idleClose  bool
+	passing    bool // forwarding headers of all clients pass
 	earlier    bool // of 0.5.0
 	span       span // in the main file
 }
@@ -50,7 +51,7 @@ func (fe frontend) text() string {
 	}
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	fmt.Fprintf(&b, "%s\nfrontend %s\n", frontMark, fe.name)
+	fmt.Fprintf(&b, "%s\nfrontend %s\n", markOf(fe.passing), fe.name)
 	if fe.tcp {
 		b.WriteString("    mode tcp\n" + bindLines(fe.plain, ""))
 		if fe.tcplog {
@@ -72,8 +73,14 @@ func (fe frontend) text() string {
 		unlessTrusted = " unless trusted_proxy"
 		line("http-request return status 200 if { path %s }", healthPath)
 	}
-	// The dots also match underscores, which many applications read as hyphens.
-	line("http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg%s", unlessTrusted)
+	// Both patterns also match underscores, which many applications read as hyphens.
+	if fe.passing {
+		line("http-request del-header '^x([^-]forwarded.|.forwarded[^-])for$' -m reg")
+		// add-header would add a second line, and many applications read only the first.
+		line(`http-request set-header X-Forwarded-For "%%[req.fhdr(x-forwarded-for,-1)], %%[src]" if { req.hdr(x-forwarded-for) -m found }`)
+	} else {
+		line("http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg%s", unlessTrusted)
+	}
 	// forwardfor alone may inherit another header, or an exception.
 	line("http-request set-header X-Forwarded-For %%[src] unless { req.hdr(x-forwarded-for) -m found }")
 	line("http-request set-header X-Forwarded-Proto https if { ssl_fc } !{ req.hdr(x-forwarded-proto) -m found }")
@@ -134,7 +141,9 @@ func (f facts) frontends(main change) (all []frontend) {
 			continue
 		}
 		fe := f.readFrontend(s)
-		fe.span, fe.earlier = span{head - 1, s.Lines[len(s.Lines)-1].Number}, !sameLine(lines[head-1], frontMark)
+		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
+		fe.passing = sameLine(lines[head-1], passingMark)
+		fe.earlier = !sameLine(lines[head-1], markOf(fe.passing))
 		if !fe.earlier || fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0 {
 			all = append(all, fe)
 		}

@@ -50,7 +50,8 @@ func (h *haproxyPlanner) addFrontend() error {
 	if h.front, h.tls = next.front, next.tls; next.equal(old.front) {
 		return nil
 	}
-	if old.earlier {
+	next.passing = (old.passing || !h.listens) && next.onlyPort() && !next.tcp
+	if old.earlier || old.passing && !next.passing {
 		h.noteHeaders(old.fallback)
 	}
 	if old.earlier || !h.listens {

@@ -184,7 +184,7 @@ func TestPlanHAProxy(t *testing.T) {
 		{name: "a unit without options", unit: strings.Replace(debianUnit, " $EXTRAOPTS", "", 1), refusal: "add `-f /etc/haproxy/lbsync.cfg` to its command line"},
 		{name: "relative path", files: files{envFile: "CONFIG=haproxy.cfg"}, refusal: "relative path"},
 		{name: "CRLF without a final newline", restart: true, files: files{mainFile: "global\r\n stats socket /s level admin", envFile: "CONFIG=\"" + mainFile + "\"\r\n"},
-			want: files{mainFile: "admin\r\n\r\n" + frontMark + "\r\nfrontend web-80\r\n", envFile: "lbsync.cfg\"\r\n"}},
+			want: files{mainFile: "admin\r\n\r\n" + passingMark + "\r\nfrontend web-80\r\n", envFile: "lbsync.cfg\"\r\n"}},
 		{name: "IPv6", request: Request{Listen: "[::1]:80"}, restart: true, want: usual.with(files{mainFile: "bind ::1:80\n"})},
 		{name: "without IPv6", noIPv6: true, restart: true, want: usual.with(files{mainFile: "bind :80\n    option"})},
 		{name: "only IPv4", request: Request{Listen: "0.0.0.0:80"}, restart: true, want: usual.with(files{mainFile: "bind :80\n    option"})},

@@ -18,6 +18,7 @@ type site struct {
 	trusted    []string
 	http2      bool
 	certbot    uint16 // port for challenges
+	passing    bool   // forwarding headers of all clients pass
 	earlier    bool   // of 0.5.0
 }
 
@@ -36,7 +37,7 @@ func (s site) text() string {
 	}
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	b.WriteString(frontMark + "\n")
+	b.WriteString(markOf(s.passing) + "\n")
 	if len(s.trusted) > 0 {
 		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", s.trustVariable(), strings.Join(s.trusted, " 1;\n    "))
 	}
@@ -70,8 +71,14 @@ func (s site) text() string {
 }
 
 func (s site) writeHeaders(line func(string, ...any)) {
-	line("set $lbsync_for $remote_addr;")
-	line("set $lbsync_proto $scheme;")
+	if s.passing {
+		line("set $lbsync_for $proxy_add_x_forwarded_for;")
+		// As one line, merge must replace it, and so refuses an edit that would keep the header.
+		line("set $lbsync_proto $scheme; if ($http_x_forwarded_proto) { set $lbsync_proto $http_x_forwarded_proto; }")
+	} else {
+		line("set $lbsync_for $remote_addr;")
+		line("set $lbsync_proto $scheme;")
+	}
 	if len(s.trusted) > 0 {
 		for _, name := range []string{"for", "proto"} {
 			line(`set $lbsync_claim "%s:$http_x_forwarded_%s";`, s.trustVariable(), name)
@@ -81,6 +88,9 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	line("proxy_set_header Host $http_host;")
 	line("proxy_set_header X-Forwarded-For $lbsync_for;")
 	line("proxy_set_header X-Forwarded-Proto $lbsync_proto;")
+	if s.passing {
+		return
+	}
 	for _, header := range claimedHeaders {
 		value := `""`
 		if name := strings.ToLower(strings.ReplaceAll(header, "-", "_")); len(s.trusted) > 0 {
@@ -143,7 +153,8 @@ func (f facts) sites(all []directive) (found []site) {
 
 func (f facts) readSite(file change, server directive) site {
 	first := func(list []directive, name string) string { return append(arguments(list, name), "")[0] }
-	s := site{file: file, certbot: f.certbotPort, earlier: !sameLine(file.lines()[0], frontMark)}
+	s := site{file: file, certbot: f.certbotPort, passing: sameLine(file.lines()[0], passingMark)}
+	s.earlier = !sameLine(file.lines()[0], markOf(s.passing))
 	s.host, s.cert = first(server.block, "server_name"), keyPair{first(server.block, "ssl_certificate"), first(server.block, "ssl_certificate_key")}
 	for _, d := range server.block {
 		switch at := addresses(directive{block: []directive{d}}); {

@@ -198,6 +198,7 @@ func (n *sitePlanner) write(next front) error {
 		s.trusted, s.certbot, s.http2 = next.trusted, n.certbotPort, n.alone(s.tls)
 		i := slices.IndexFunc(left, func(o site) bool { return o.host == s.host && o.backend == s.backend })
 		if i < 0 {
+			s.passing = next.onlyPort()
 			s.file.path = unused(filepath.Join(n.dir, n.stem(s.route)), func(stem string) bool { return n.exists(stem + ".conf") }) + ".conf"
 			s.file.add(s.text())
 			n.balancer = append(n.balancer, s.file)
@@ -225,6 +226,7 @@ func (n *sitePlanner) write(next front) error {
 // update plans the change of an existing site.
 func (n *sitePlanner) update(old, s site, next front) error {
 	s.file, s.plain = old.file, old.plain
+	s.passing = old.passing && (next.onlyPort() || n.Remove)
 	// The site for other names borrows the certificate of a name, unless the user has given it one.
 	has := func(f front) bool {
 		return slices.ContainsFunc(f.routes, func(r route) bool { return r.cert == old.cert })
@@ -238,8 +240,10 @@ func (n *sitePlanner) update(old, s site, next front) error {
 	if s.text() == old.text() || old.earlier && n.Remove {
 		return nil
 	}
-	if old.earlier {
+	if old.earlier || old.passing && !s.passing {
 		n.noteHeaders(old.backend)
+	}
+	if old.earlier {
 		s.file.replace(s.file.whole(), linesOf(s.text()))
 	} else if err := s.file.merge(s.file.whole(), old.text(), s.text()); err != nil {
 		return err
