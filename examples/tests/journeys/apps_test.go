@@ -66,14 +66,12 @@ func apps(cases []appCase) func(*cluster) {
 		}
 		c.provideImages(slices.Compact(slices.Sorted(slices.Values(hosts)))...)
 		for i, test := range cases {
-			complete := false
 			parent.Run(test.name, func(t *testing.T) {
 				c.T = t
 				test.run(&app{cluster: c, name: test.service, port: 8080 + i, hosts: test.hosts})
 				j.green()
-				complete = true
 			})
-			c.T, c.incomplete = parent, c.incomplete || !complete
+			c.T = parent
 		}
 	}
 }
@@ -95,7 +93,7 @@ func (c *cluster) provideImages(hosts ...string) {
 	for _, host := range hosts {
 		c.startDockerOn(host)
 		c.installCompose2(host)
-		c.upload(host, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
+		c.upload(host, filepath.Join(workDir, "traffic"), "/usr/local/bin/traffic")
 		c.install(host, "/usr/local/bin/work", work)
 		c.run(host, "sudo systemctl stop web\n"+appImages)
 	}

@@ -1,102 +1,10 @@
 package journeys
 
 import (
-	"flag"
-	"slices"
+	"runtime"
 	"strings"
-	"sync"
-	"testing"
 	"time"
 )
-
-var rare = flag.Bool("rare", false, "run TestRareJourneys")
-
-// TestRareJourneys has those that the guide does not need, and for which .ci/run has no time.
-func TestRareJourneys(t *testing.T) {
-	if !*rare {
-		t.Skip("run '.ci/test rare-journeys'")
-	}
-	needRoot(t, "mmdebstrap", "unshare", "ip")
-	dir := packages(t)
-	var lanes sync.WaitGroup
-	for name, run := range map[string]func(*cluster){
-		"deploys with " + withCompose1: func(c *cluster) { c.deployJourneys(withCompose1) },
-		"upgrade":                      (*cluster).upgradeAndBack,
-		"projects":                     apps(projectCases),
-		"long requests":                apps(longRequestCases),
-		"installs":                     apps(installCases),
-		"https with " + withNginx:      frontJourney(withNginx),
-	} {
-		lanes.Go(func() { t.Run(name, func(t *testing.T) { run(boot(t, dir)) }) })
-	}
-	lanes.Wait()
-}
-
-// TestJourneys follows the guide and the reference on fresh hosts, with the packages. It
-// fails if a page has a command that was not executed. The journeys mostly wait, so they run beside
-// the rest.
-func TestJourneys(t *testing.T) {
-	needRoot(t, "mmdebstrap", "unshare", "ip")
-	dir := packages(t)
-	t.Run("image", func(t *testing.T) { testImage(t, dir) })
-	var mu sync.Mutex
-	var parts []*cluster // nil for one that has not run to its end
-	part := func(name string, run func(*cluster)) {
-		var ended *cluster
-		t.Run(name, func(t *testing.T) {
-			c := boot(t, dir)
-			run(c)
-			ended = c
-		})
-		mu.Lock()
-		defer mu.Unlock()
-		parts = append(parts, ended)
-	}
-	// Each lane runs its parts in turn. More lanes would overload two processors, and make installs
-	// exceed 30 s.
-	var lanes sync.WaitGroup
-	deploysWith := func(mode string) { part("deploys with "+mode, func(c *cluster) { c.deployJourneys(mode) }) }
-	lanes.Go(func() { part("shop", (*cluster).shopJourney) })
-	lanes.Go(func() {
-		part("journeys", (*cluster).journeys)
-		part("workers", apps(workerCases))
-	})
-	lanes.Go(func() {
-		deploysWith(withProgram)
-		part("requests", apps(requestCases))
-		part("application", (*cluster).applicationJourney)
-	})
-	lanes.Go(func() {
-		deploysWith(withCompose2)
-		part("https", frontJourney(withHAProxy))
-	})
-	lanes.Go(func() {
-		part("terraform", (*cluster).terraformRecipe)
-		part("files", (*cluster).filesJourney)
-		part("routine", (*cluster).routineWork)
-	})
-	part("operations", (*cluster).operations)
-	part("containers", (*cluster).agentsInContainers)
-	part("invitations", (*cluster).invitations)
-	part("tour", (*cluster).tour)
-	lanes.Wait()
-
-	var executed, printed []string
-	for _, c := range parts {
-		if c == nil || c.incomplete {
-			return
-		}
-		executed, printed = append(executed, c.executed...), append(printed, c.printed...)
-	}
-	for _, command := range readGuide(t).missing(executed) {
-		t.Errorf("neither executed nor marked with <!-- Not executed by tests: REASON -->: %s", command)
-	}
-	for _, message := range messages(t) {
-		if !slices.Contains(printed, message) {
-			t.Errorf("docs/%s.md explains %q, but no step expects this message", problems, message)
-		}
-	}
-}
 
 // operations runs the procedures of the guide on the three hosts of the tutorial.
 func (c *cluster) operations() {
@@ -187,7 +95,7 @@ func (c *cluster) upgrade() {
 	})
 	c.await(web2, files, before)
 	c.run(web2, "sudo gossip agent -check -config-dir=/etc/gossip/agent.d")
-	c.await(web2, "gossip version", "Go: "+releaseGo(c.T, root))
+	c.await(web2, "gossip version", "Go: "+runtime.Version())
 	c.await(web2, "man gossip", "-retry-join")
 	c.run(web2, "gossip completion bash | diff -B - /usr/share/bash-completion/completions/gossip")
 }

@@ -33,7 +33,7 @@ func (c *cluster) startDocker(host string) error {
 // while its web server runs in a container.
 func (j *journey) namesInContainers() {
 	if j.noDocker != nil {
-		skip(j.T, j.noDocker.Error())
+		j.Skip(j.noDocker.Error())
 	}
 	for _, block := range []string{"docker.service.d", "containers.hcl", "daemon.json"} {
 		j.follow("hosts", block, web2)
@@ -58,8 +58,9 @@ func (j *journey) namesInContainers() {
 
 // agentsInContainers runs the Compose example, and then the recipe for agents in containers.
 func (c *cluster) agentsInContainers() {
+	c.needCompose2()
 	if err := c.startDocker(edge); err != nil {
-		skip(c.T, err.Error())
+		c.Skip(err)
 	}
 	files, err := filepath.Glob(filepath.Join(root, "examples/containers/*"))
 	check(c.T, err)
@@ -73,12 +74,8 @@ func (c *cluster) agentsInContainers() {
 
 	example := c.block("examples/containers/README.md", "docker compose up")
 	c.composeExample(strings.ReplaceAll(example, "docker compose", "docker-compose"))
-	if c.cached("docker-compose") != "" {
-		c.installCompose2(edge)
-		c.composeExample(example)
-	} else {
-		c.Log("Compose 2 is skipped: .ci/deps installs it with micromamba")
-	}
+	c.installCompose2(edge)
+	c.composeExample(example)
 
 	const page = "hosts"
 	c.follow(page, "docker build", edge)

@@ -26,7 +26,7 @@ type example struct {
 	page, script string
 	output       string // of a command behind a prompt
 	inline       bool
-	executedBy   string // the name of a test other than TestJourneys
+	executedBy   string // the name of a test outside this package
 }
 
 var (

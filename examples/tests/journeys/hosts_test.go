@@ -29,22 +29,18 @@ type cluster struct {
 	executed []string
 	printed  []string // the texts that commands have printed as expected
 	secret   string   // the invitation of the tutorial
-	// incomplete is set if a step was skipped, or has failed.
-	incomplete bool
 }
 
-// boot starts fresh hosts, which have the packages of a folder.
-func boot(t *testing.T, packages string) *cluster {
-	c := &cluster{T: t, dir: t.TempDir(), packages: packages, guide: readGuide(t)}
-	files, err := filepath.Glob(filepath.Join(packages, "*.deb"))
-	check(t, err)
-	for _, file := range files {
-		check(t, os.Symlink(file, filepath.Join(c.dir, filepath.Base(file))))
+// boot starts fresh hosts, which have the packages of some folders. The first is the tested release.
+func boot(t *testing.T, releases []string) *cluster {
+	c := &cluster{T: t, dir: t.TempDir(), packages: releases[0], guide: readGuide(t)}
+	for _, release := range releases {
+		files, err := filepath.Glob(filepath.Join(release, "*.deb"))
+		check(t, err)
+		for _, file := range files {
+			check(t, os.Symlink(file, filepath.Join(c.dir, filepath.Base(file))))
+		}
 	}
-	build := exec.Command("go", "build", "-o", c.dir, "./traffic")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	_, err = expect(build, "")
-	check(t, err)
 
 	cmd := exec.Command(hostsScript, "up", c.dir)
 	cmd.Stderr = t.Output()
@@ -63,7 +59,7 @@ func boot(t *testing.T, packages string) *cluster {
 	if !bufio.NewScanner(stdout).Scan() {
 		t.Fatal("the hosts did not boot")
 	}
-	c.upload(outside, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
+	c.upload(outside, filepath.Join(workDir, "traffic"), "/usr/local/bin/traffic")
 	return c
 }
 

@@ -1,3 +1,5 @@
+//go:build long
+
 package journeys
 
 import (
@@ -30,15 +32,15 @@ haproxy -c -f "$example/haproxy.cfg"
 find "$storage" -name kv.db -printf 'data of user %U'
 `
 
-// testImage builds the Containerfile, and runs the image with the configuration of the Compose file.
+// TestImage builds the Containerfile, and runs the image with the configuration of the Compose file.
 // The health check must fail without an agent, and pass before the founding. The agent must save its data
 // without being root.
-func testImage(t *testing.T, release string) {
+func TestImage(t *testing.T) {
 	needRoot(t, "buildah", "haproxy", "unshare", "ip")
 	example, err := filepath.Abs(filepath.Join(root, "examples", "containers"))
 	check(t, err)
 	programs, archive := t.TempDir(), "gossip_"+packageVersions(t, tutorial)[0]+"_linux_"+runtime.GOARCH+".tar.gz"
-	_, err = output("tar", "-C", programs, "--strip-components=1", "-xf", filepath.Join(release, archive))
+	_, err = output("tar", "-C", programs, "--strip-components=1", "-xf", filepath.Join(packages(t), archive))
 	check(t, err)
 	_, err = expect(exec.Command("timeout", "-s", "KILL", "120", "unshare", "-mnp", "--mount-proc", "--kill-child",
 		"sh", "-euc", imageScript, "sh", example, programs, t.TempDir()), "data of user 65532")

@@ -33,9 +33,10 @@ type journey struct {
 	noDocker error
 }
 
-// journeys takes the set-up through faults and ordinary work. A step takes those requests from the
-// load that may fail, and judges them. No other request may fail. Each step ends with a green status.
-func (c *cluster) journeys() {
+// faultsJourney takes the set-up through faults and ordinary work. A step takes those requests from
+// the load that may fail, and judges them. No other request may fail. Each step ends with a green
+// status. Only the long run has the steps that mostly wait for a report.
+func (c *cluster) faultsJourney() {
 	j := &journey{cluster: c}
 	j.setUp()
 	j.take([]step{
@@ -43,12 +44,23 @@ func (c *cluster) journeys() {
 		{"killed worker", j.killedWorker}, {"critical instance", j.criticalInstance},
 		{"power cut", j.powerCut}, {"frozen host", j.frozenHost}, {"upgrade", j.upgradeAll},
 		{"reboot of load balancers", j.rebootBalancers},
-		// Outages do not follow each other, because a fault that returns soon is reported sooner.
-		{"stopped load balancers", j.stoppedBalancers}, {"names in containers", j.namesInContainers},
-		{"rejected files", j.rejectedFiles}, {"deploys", j.deploys}, {"closed port", j.closedPort},
-		{"warnings", j.warnings}, {"short tokens", j.shortTokens}, {"replaced seed", j.replacedSeed},
-		{"reboot of a web host", j.rebootWebHost}, {"poweroff of all hosts", j.powerOffAll}, {"rest", j.rest},
+		{"stopped load balancers", j.stoppedBalancers},
 	})
+	// Outages do not follow each other, because a fault that returns soon is reported sooner.
+	if long {
+		j.take([]step{{"names in containers", j.namesInContainers}, {"rejected files", j.rejectedFiles}})
+	}
+	j.take([]step{{"deploys", j.deploys}})
+	if long {
+		j.take([]step{{"closed port", j.closedPort}, {"warnings", j.warnings}})
+	}
+	j.take([]step{
+		{"short tokens", j.shortTokens}, {"replaced seed", j.replacedSeed},
+		{"reboot of a web host", j.rebootWebHost}, {"poweroff of all hosts", j.powerOffAll},
+	})
+	if long {
+		j.take([]step{{"rest", j.rest}})
+	}
 }
 
 type step struct {
@@ -60,7 +72,6 @@ type step struct {
 func (j *journey) take(steps []step) {
 	c, parent := j.cluster, j.T
 	for _, step := range steps {
-		complete := false
 		parent.Run(step.name, func(t *testing.T) {
 			c.T = t
 			t.Cleanup(func() {
@@ -68,14 +79,13 @@ func (j *journey) take(steps []step) {
 					c.logs(j.members...)
 					j.load.until(time.Now()) // the next step does not answer for these
 				}
+				manual.noteSkip(t)
 				c.T = parent
 			})
 			step.run()
 			j.green()
 			j.noneFailed(j.load.until(time.Now()))
-			complete = true
 		})
-		c.incomplete = c.incomplete || !complete
 	}
 }
 

@@ -17,7 +17,7 @@ const viaHAProxy, viaNginx = "http://10.0.0.13/", "http://10.0.0.15/"
 func (c *cluster) serve(hosts ...string) {
 	c.Helper()
 	for _, host := range hosts {
-		c.upload(host, filepath.Join(c.dir, "traffic"), "/usr/local/bin/traffic")
+		c.upload(host, filepath.Join(workDir, "traffic"), "/usr/local/bin/traffic")
 		c.run(host, `sudo sed -i 's,^ExecStart=.*,ExecStart=traffic serve /srv,' /etc/systemd/system/web.service
 			sudo systemctl daemon-reload; sudo systemctl restart web`)
 	}

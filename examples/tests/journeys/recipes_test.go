@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 )
 
 // These steps run the recipes for handlers, entries and templates under the packaged units. They
@@ -191,7 +192,9 @@ func (c *cluster) caddy() {
 func (c *cluster) traefik() {
 	program := c.cached("traefik")
 	if program == "" {
-		c.Log("Traefik is skipped: .ci/deps installs it with micromamba")
+		c.Run("traefik", func(t *testing.T) {
+			t.Skip("there is no Traefik: .ci/deps installs it with micromamba")
+		})
 		return
 	}
 	c.upload(edge, program, "/usr/local/bin/traefik")

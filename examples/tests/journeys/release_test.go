@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -24,48 +25,39 @@ const (
 
 var otherPackages = flag.String("packages", "", "take the journeys with the release in this absolute `folder`")
 
-// buildRelease builds the files of a release from a checkout, for this architecture.
-func buildRelease(t *testing.T, checkout, version, dir string) {
-	t.Helper()
-	cmd := exec.Command("go", "-C", checkout+"/.ci/release", "run", ".", "-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
-	cmd.Env = append(os.Environ(), "GOWORK=off")
-	if name := releaseGo(t, checkout); name != "" {
-		cmd.Env = append(cmd.Env, "GOTOOLCHAIN="+name)
-	}
+// buildRelease builds the files of a release from a checkout, for this architecture. It uses the Go
+// of the test, which "go test" puts first into PATH, and so shares its compiler cache.
+func buildRelease(checkout, version, dir string) error {
+	cmd := exec.Command("go", "-C", checkout+"/.ci/release", "run", "-trimpath", ".",
+		"-version", version, "-out", dir, "-platforms", "linux/"+runtime.GOARCH)
+	cmd.Env = append(os.Environ(), "GOWORK=off", "GOTOOLCHAIN=local", "CGO_ENABLED=0")
 	_, err := expect(cmd, "")
-	check(t, err)
+	return err
 }
 
-// releaseGo returns the Go with which "make release" builds a checkout. Up to 0.5.0, it names none.
-func releaseGo(t *testing.T, checkout string) string {
-	t.Helper()
-	makefile, err := os.ReadFile(checkout + "/Makefile")
-	check(t, err)
-	_, rest, _ := strings.Cut(string(makefile), "\nRELEASE_GO ?= ")
-	name, _, _ := strings.Cut(rest, "\n")
-	return name
+var treeBuild struct {
+	once sync.Once
+	err  error
 }
 
-// packages returns a folder with the release that the guide installs, and with the Debian packages of
-// the earlier releases that the journeys need.
+// packages returns a folder with the release that the guide installs.
 func packages(t *testing.T) string {
 	t.Helper()
-	dir, present := t.TempDir(), packageVersions(t, tutorial)[0]
 	if *otherPackages != "" {
-		check(t, os.CopyFS(dir, os.DirFS(*otherPackages)))
-	} else {
-		buildRelease(t, root, present, dir)
+		return *otherPackages
 	}
-	for _, version := range append(packageVersions(t, "upgrade"), beforeObservations) {
-		for _, name := range []string{"gossip", "gossip-lbsync"} {
-			file := fmt.Sprintf("%s_%s_%s.deb", name, version, runtime.GOARCH)
-			if _, err := os.Stat(filepath.Join(dir, file)); err != nil {
-				check(t, os.Symlink(filepath.Join(earlierRelease(t, version), file), filepath.Join(dir, file)))
-			}
-		}
-	}
+	dir, version := filepath.Join(workDir, "release"), packageVersions(t, tutorial)[0]
+	treeBuild.once.Do(func() { treeBuild.err = buildRelease(root, version, dir) })
+	check(t, treeBuild.err)
 	return dir
 }
+
+var buildTraffic = sync.OnceValue(func() error {
+	cmd := exec.Command("go", "build", "-trimpath", "-o", workDir, "./traffic")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	_, err := expect(cmd, "")
+	return err
+})
 
 // earlierRelease returns a folder with a release of .ci/releases. It builds its commit once.
 func earlierRelease(t *testing.T, version string) string {
@@ -89,7 +81,7 @@ func earlierRelease(t *testing.T, version string) string {
 	if _, err := output("git", "-C", checkout, "checkout", m[1]); err != nil {
 		t.Fatalf("use a full clone, or run 'git fetch --unshallow': %v", err)
 	}
-	buildRelease(t, checkout, version, partial)
+	check(t, buildRelease(checkout, version, partial))
 	if err := os.Rename(partial, dir); !errors.Is(err, os.ErrExist) { // another run may have been faster
 		check(t, err)
 	}
@@ -178,18 +170,10 @@ func needRoot(t *testing.T, tools ...string) {
 	}
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, err.Error())
+			t.Skip(err)
 		}
 	}
 	if os.Geteuid() != 0 {
-		skip(t, "namespaces need root")
+		t.Skip("namespaces need root")
 	}
-}
-
-func skip(t *testing.T, reason string) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatal(reason)
-	}
-	t.Skip(reason)
 }

@@ -66,13 +66,13 @@ func (d *deploys) publish() {
 
 func (c *cluster) startDockerOn(host string) {
 	if _, err := c.try(host, useRegistry, ""); err != nil {
-		skip(c.T, "no Docker on this machine: "+err.Error())
+		c.Skip("no Docker on this machine: " + err.Error())
 	}
 }
 
 func (c *cluster) needCompose2() {
 	if c.cached("docker-compose") == "" {
-		skip(c.T, "there is no Compose 2: .ci/deps installs it with micromamba")
+		c.Skip("there is no Compose 2: .ci/deps installs it with micromamba")
 	}
 }
 
@@ -85,7 +85,7 @@ func (c *cluster) installCompose2(host string) {
 func (d *deploys) provide(host string) {
 	d.run(host, "sudo mkdir /srv/web; sudo systemctl stop web")
 	if d.mode == withProgram {
-		d.upload(host, filepath.Join(d.dir, "traffic"), "/usr/local/bin/traffic")
+		d.upload(host, filepath.Join(workDir, "traffic"), "/usr/local/bin/traffic")
 		d.run(host, d.adapt(recipes, "new.tar", "https://releases.example.com", "http://10.0.0.1"))
 		d.run(host, webUnit+"\nsudo install-release v1")
 		return

@@ -63,7 +63,7 @@ func (r *routine) setUp() {
 
 func (r *routine) prepareHost(host string) {
 	r.Helper()
-	r.upload(host, filepath.Join(r.dir, "traffic"), "/usr/local/bin/traffic")
+	r.upload(host, filepath.Join(workDir, "traffic"), "/usr/local/bin/traffic")
 	if !isEdge(host) {
 		r.run(host, routineUnits)
 		r.install(host, "/usr/local/bin/install-release", routineInstall)

@@ -157,7 +157,7 @@ func (c *cluster) replaceEdge() {
 func (c *cluster) installTerraform(host string) {
 	program, err := exec.Command(root+"/.ci/terraform", "-no-build").Output()
 	if err != nil {
-		skip(c.T, "there is neither terraform nor tofu; .ci/terraform builds one")
+		c.Skip("there is neither terraform nor tofu; .ci/terraform builds one")
 	}
 	c.upload(host, strings.TrimSpace(string(program)), "/usr/local/bin/terraform")
 	archive := fmt.Sprintf("terraform-provider-gossip_%s_linux_%s.zip", packageVersions(c.T, recipes)[0], runtime.GOARCH)
@@ -190,7 +190,7 @@ func (c *cluster) prepareTerraform() {
 	c.install(outside, "main.tf", local.Replace(recipe+machines))
 	c.installTerraform(outside)
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
-		skip(c.T, "no Docker on this machine: "+err.Error())
+		c.Skip("no Docker on this machine: " + err.Error())
 	}
 	c.run(outside, strings.Replace(local.Replace(workstation), "TUNNEL", "ssh -o ServerAliveInterval=3 "+tunnel, 1))
 }

@@ -38,7 +38,7 @@ func (c *cluster) tour() {
 func (t *tour) prepare(host string) {
 	t.run(host, "sudo systemctl stop web; sudo rm /etc/systemd/system/{,*/}web.service")
 	if err := t.startDocker(host); err != nil {
-		skip(t.T, err.Error())
+		t.Skip(err)
 	}
 }
 

@@ -1,4 +1,7 @@
-package journeys
+//go:build long && linux
+
+// Package windows runs the program for Windows under Wine.
+package windows
 
 import (
 	"context"
@@ -7,17 +10,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
+
+const root = "../../.." // of the repository
 
 // wineOverlay returns a file for "go build -overlay". It replaces two calls in Go's standard library
 // that Wine does not have: ProcessPrng (Wine 8) and SIO_UDP_NETRESET (Wine 8 and 10).
 func wineOverlay(t *testing.T) string {
 	t.Helper()
-	goroot, err := output("go", "env", "GOROOT")
+	goroot, err := expect(exec.Command("go", "env", "GOROOT"), "")
 	check(t, err)
 	if strings.Contains(goroot, "toolchain@") {
 		t.Skip("overlays need an installed Go, not a toolchain in the module cache")
@@ -40,11 +47,9 @@ func wineOverlay(t *testing.T) string {
 }
 
 // TestWindowsService installs the Windows program as a service with the commands of the guide, and
-// joins it with a Linux agent. Wine is optional, also in CI.
+// joins it with a Linux agent.
 func TestWindowsService(t *testing.T) {
-	if _, err := exec.LookPath("wine"); err != nil || runtime.GOOS != "linux" || testing.Short() {
-		t.Skip("needs Linux with Wine, and no -short")
-	}
+	harnesstest.Need(t, "wine")
 	dir, overlay := t.TempDir(), wineOverlay(t)
 	for _, system := range []string{"windows", "linux"} {
 		build := exec.Command("go", "-C", root, "build", "-trimpath", "-overlay", overlay, "-o", dir+"/", "./agent/cmd/gossip")
@@ -66,14 +71,16 @@ func TestWindowsService(t *testing.T) {
 	}
 	await := func(script, want string) {
 		t.Helper()
-		poll(t, func() error {
-			_, err := expect(sh(script), want)
-			return err
-		})
+		for limit := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			if _, err := expect(sh(script), want); err == nil || time.Now().After(limit) {
+				check(t, err)
+				return
+			}
+		}
 	}
 	follow := func(text string) {
 		t.Helper()
-		script := readGuide(t).find(t, "hosts", text).script
+		script := block(t, text)
 		check(t, os.WriteFile(filepath.Join(dir, "guide.bat"), []byte(strings.ReplaceAll(script+"\n", "\n", "\r\n")), 0o644))
 		_, err := expect(sh("wine cmd /c guide.bat"), "successfully")
 		check(t, err)
@@ -116,4 +123,35 @@ END`), "")
 	await("cat wine.log", "gossip agent running!")
 	follow("net stop")
 	await("./gossip members -status left", "windows")
+}
+
+// block returns the commands for Windows in the manual that contain the text.
+func block(t *testing.T, text string) string {
+	t.Helper()
+	page, err := os.ReadFile(root + "/docs/hosts.md")
+	check(t, err)
+	for _, m := range regexp.MustCompile("(?s)```bat\n(.*?)\n```").FindAllSubmatch(page, -1) {
+		if script := string(m[1]); strings.Contains(script, text) {
+			return script
+		}
+	}
+	t.Fatalf("docs/hosts.md has no block with %q", text)
+	return ""
+}
+
+// expect returns an error unless a command succeeds and prints want, with any amount of white space.
+func expect(cmd *exec.Cmd, want string) (string, error) {
+	cmd.WaitDelay = 5 * time.Second
+	out, err := cmd.CombinedOutput()
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+		return "", fmt.Errorf("%s should print %q; error: %v\n%s", cmd, want, err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
