@@ -315,7 +315,7 @@ func (d *deploys) undoOutage() {
 	d.start("undo", "gossip deploy web -undo")
 	d.succeeds("undo")
 	d.run(outside, "rm flags/slow")
-	d.load.until(time.Now())
+	d.load.excuse("the step has broken all hosts")
 	d.release = "slow"
 }
 

@@ -51,7 +51,7 @@ func (c *cluster) filesJourney() {
 		}})
 	}
 	f.journey.take(steps)
-	f.load.stop()
+	f.noneFailed(f.load.stop())
 	parent := c.T
 	parent.Run("rebuild", func(t *testing.T) {
 		c.T = t

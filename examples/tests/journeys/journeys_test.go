@@ -14,8 +14,6 @@ import (
 const (
 	// leaveTime is how long a load balancer may use a host that has left DNS.
 	leaveTime = 4 * time.Second
-	// connectTimeout is what a request loses if it is first sent to a dead host.
-	connectTimeout = 2 * time.Second
 	// watchTime is how long the requests are observed after a change.
 	watchTime = 4 * time.Second
 	// reportTime is how long "gossip status" may lag behind the requests.
@@ -77,7 +75,7 @@ func (j *journey) take(steps []step) {
 			t.Cleanup(func() {
 				if t.Failed() {
 					c.logs(j.members...)
-					j.load.until(time.Now()) // the next step does not answer for these
+					j.load.excuse("this step has failed already")
 				}
 				manual.noteSkip(t)
 				c.T = parent
@@ -131,7 +129,7 @@ func (j *journey) outage(breakIt, repair func()) {
 	for host := range balancers {
 		j.run(host, "status=0; sudo gossip-lbsync status -check || status=$?; [ $status = 1 ]")
 	}
-	j.load.until(time.Now())
+	j.load.excuse("the step has caused an outage")
 	if working := j.load.until(time.Now().Add(time.Second)).where(func(r request) bool { return r.Error == "" }); len(working) > 0 {
 		j.Errorf("this is no outage: %s", working)
 	}
@@ -142,7 +140,7 @@ func (j *journey) outage(breakIt, repair func()) {
 func (j *journey) recovered() {
 	j.Helper()
 	poll(j.T, func() error {
-		j.load.until(time.Now())
+		j.load.excuse("the outage of this step is ending")
 		return j.usesAll(j.load.until(time.Now().Add(time.Second)))
 	})
 }
@@ -192,10 +190,16 @@ func (j *journey) leaves() requests {
 		}
 		return nil
 	})
-	list := j.load.until(time.Now().Add(leaveTime + watchTime))
+	var list requests
+	for _, host := range []string{edge, edge2} {
+		counted := left[balancers[host]].Add(leaveTime + connectTimeouts[host])
+		list = append(list, j.load.until(counted)...)
+		defer j.noRedispatches(host)()
+	}
+	list = append(list, j.load.until(time.Now().Add(watchTime))...)
 	for url, at := range left {
 		reached := list.to(url).where(func(r request) bool {
-			return r.failed() || r.Server == web2 || list.waited(r)
+			return r.failed() || r.Server == web2
 		})
 		if late := reached.after(at.Add(leaveTime)); len(late) > 0 {
 			j.Errorf("web-2 has left DNS at %s, but got %s", at.Format("15:04:05.000"), late)
@@ -239,6 +243,7 @@ func (j *journey) frozenHost() {
 func (j *journey) powerCut() {
 	defer j.returned()
 	defer j.machine("start", web2)
+	byHAProxy, byNginx := j.redispatches(edge), j.redispatches(edge2)
 	j.machine("cut", web2)
 	open := map[string]int{}
 	for host, url := range balancers {
@@ -248,6 +253,10 @@ func (j *journey) powerCut() {
 		j.Logf("%s: %d connections were open", url, n)
 	}
 	list := j.leaves()
+	j.Logf("redispatches: %d by HAProxy, %d by nginx", byHAProxy(), byNginx())
+	if byHAProxy() == 0 {
+		j.Error("HAProxy has counted no redispatch, so the checks of that counter cannot fail")
+	}
 	for url, n := range open {
 		if failed := list.to(url).where(request.failed); len(failed) > n {
 			j.Errorf("%d connections were open, but these have failed: %s", n, failed)
@@ -332,7 +341,11 @@ func (j *journey) closedPort() {
 			j.run(web2, script)
 		}
 	}
+	byNginx := j.redispatches(edge2)
 	j.outage(firewall(closePort), firewall(openPort))
+	if byNginx() == 0 {
+		j.Error("nginx has logged no failed connection, so the checks of that log cannot fail")
+	}
 }
 
 // warnings closes the port of one server, and takes the site or frontend from each load balancer in

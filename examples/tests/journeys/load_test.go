@@ -7,7 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"testing"
 	"time"
 )
 
@@ -55,49 +54,6 @@ func (list requests) to(url string) requests {
 
 func (list requests) after(t time.Time) requests {
 	return list.where(func(r request) bool { return r.Start.After(t) })
-}
-
-// waited reports whether a request of the list has taken connectTimeout. The clients start requests at a
-// steady rate, whatever the answers are. So the longest time without a start does not count: then the
-// clients themselves did not run, as when a virtual machine is paused.
-func (list requests) waited(r request) bool {
-	var pause time.Duration
-	last := r.Start
-	for _, next := range list.after(r.Start) {
-		if next.Start.After(r.End) {
-			pause = max(pause, r.End.Sub(last))
-			break
-		}
-		pause, last = max(pause, next.Start.Sub(last)), next.Start
-	}
-	if pause < connectTimeout/4 { // the usual interval, on a busy machine
-		pause = 0
-	}
-	return r.End.Sub(r.Start)-pause >= connectTimeout
-}
-
-func TestWaited(t *testing.T) {
-	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
-	for _, tt := range []struct {
-		name              string
-		took, pause, load int // milliseconds
-		want              bool
-	}{
-		{"fast", 10, 0, 9000, false},
-		{"dead host", 2000, 0, 9000, true},
-		{"dead host at the end of the list", 2000, 0, 40, true},
-		{"paused clients", 3510, 3500, 3540, false},
-		{"paused clients, and the answer comes first", 3490, 3500, 3540, false},
-		{"paused clients and a dead host", 5500, 3500, 9000, true},
-	} {
-		list := requests{{Start: at(0), End: at(tt.took)}}
-		for ms := tt.pause; ms < tt.load; ms += 40 {
-			list = append(list, request{Start: at(ms), End: at(ms + 1)})
-		}
-		if got := list.waited(list[0]); got != tt.want {
-			t.Errorf("%s: got %v", tt.name, got)
-		}
-	}
 }
 
 // String returns the number of requests, and the first and the last.
@@ -170,6 +126,15 @@ func (l *load) until(t time.Time) (list requests) {
 	}
 	l.c.Fatal("the load has ended")
 	return nil
+}
+
+// excuse takes the requests until now from the load, and logs those that have failed. The cause must
+// be an outage that the step has made, and that gossip cannot prevent.
+func (l *load) excuse(cause string) {
+	l.c.Helper()
+	if failed := l.until(time.Now()).where(request.failed); len(failed) > 0 {
+		l.c.Logf("failed, because %s: %s", cause, failed)
+	}
 }
 
 // stop ends the load, and returns the remaining requests.

@@ -84,5 +84,5 @@ func (s *shop) stoppedDatabase() {
 		s.reportsNothing(since, web1, name)
 	}
 	s.Logf("green after %.0f s", time.Since(since).Seconds())
-	s.load.until(time.Now())
+	s.load.excuse("the database was stopped")
 }

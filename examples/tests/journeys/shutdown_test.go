@@ -37,39 +37,32 @@ func (j *journey) powerOff(hosts ...string) {
 	}
 }
 
-// rebootWebHost stops each web host in turn. No request may fail, or wait for a host that is gone.
+// rebootWebHost stops each web host in turn. No request may fail, or go to a host that is gone.
 func (j *journey) rebootWebHost() {
-	unnoticed := func() {
-		j.Helper()
-		list := j.load.until(time.Now().Add(time.Second))
-		j.noneFailed(list)
-		if slow := list.where(list.waited); len(slow) > 0 {
-			j.Errorf("these have waited: %s", slow)
-		}
-		j.returned()
-	}
+	defer j.noRedispatches(edge)()
+	defer j.noRedispatches(edge2)()
 	j.run(web3, "gossip service pre-stop; sudo systemctl stop gossip-pre-stop; sudo systemctl restart gossip; sudo systemctl restart gossip-pre-stop gossip")
 	j.await(web3, "systemctl is-active gossip-pre-stop; sudo journalctl -u gossip-pre-stop | { ! grep draining; }", "active")
-	unnoticed()
+	j.returned()
 
 	j.run(web3, lateWeb)
 	defer j.run(web3, "sudo rm /etc/systemd/system/web.service.d/late.conf; sudo systemctl daemon-reload")
 	j.machine("reboot", web3)
-	unnoticed()
+	j.returned()
 	// Load balancers repeat a refused request, so only a long one would show a wrong order.
 	j.await(web3, "sudo journalctl -o cat -u gossip-pre-stop -u web | grep -E '^(The host can shut down|Stopping web)' | tail -n 2",
 		"restart the agent. Stopping web")
 
 	j.powerOff(web2)
 	j.machine("start", web2)
-	unnoticed()
+	j.returned()
 
 	j.run(web3, "gossip service drain on")
 	j.powerOff(web3)
 	j.machine("start", web3)
 	j.await(web3, "gossip service ls", "passing, draining")
 	j.run(web3, "gossip service drain off")
-	unnoticed()
+	j.returned()
 }
 
 // powerOffAll begins with a load balancer that has just died.

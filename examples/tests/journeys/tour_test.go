@@ -88,7 +88,7 @@ func (t *tour) stopServer() {
 // deploys runs the good and the bad release of the tutorial. The README shows these requests.
 func (t *tour) deploys() {
 	t.load = t.startLoad(viaHAProxy + "?get")
-	t.load.until(time.Now().Add(2 * time.Second))
+	t.noneFailed(t.load.until(time.Now().Add(2 * time.Second)))
 	list := t.load.until(time.Now().Add(4 * time.Second))
 	good := span{command: "gossip deploy web v2", result: "deployed", start: time.Now()}
 	t.enter(tutorial, "deploy web v2", edge)

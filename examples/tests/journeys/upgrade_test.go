@@ -52,7 +52,7 @@ func (c *cluster) upgradeAndBack() {
 	}
 	a.lists(a.name, "differs", "v1", web2)
 	c.await(web2, containers, before)
-	a.load.until(time.Now())
+	a.load.excuse("Docker has closed the ports during its start")
 
 	a.deploy(0, "v2 -watch 1s")
 	a.runs("v2", "web", "worker")
