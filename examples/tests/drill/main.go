@@ -14,6 +14,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -32,6 +33,8 @@ const (
 	// minParallel drills run side by side even on a busy machine.
 	minParallel = 8
 )
+
+var maxParallel = 16 * runtime.NumCPU()
 
 // spec determines all choices of a drill.
 type spec struct {
@@ -54,15 +57,15 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
-	flag.StringVar(&o.earlier, "earlier", builtRelease(earlierRelease), "directory with the programs to upgrade from")
+	flag.StringVar(&o.earlier, "earlier", "", "directory with the programs to upgrade from (default: build "+earlierRelease+")")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
 	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", "))
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
 	flag.DurationVar(&o.watch, "watch", shortWatch, "time to watch the fleet after the procedure")
-	flag.IntVar(&o.parallel, "parallel", 16*runtime.NumCPU(), "maximum number of drills at a time")
-	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure, or skip them if this machine cannot")
+	flag.IntVar(&o.parallel, "parallel", maxParallel, "maximum number of drills at a time")
+	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure")
 	flag.BoolVar(&o.long, "long", false, "run each procedure once, and watch the fleet for "+longWatch.String()+"; cuts last "+longCut.String())
 	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
 	inside := flag.String("inside", "", "internal: run one drill in this directory, in new namespaces")
@@ -149,9 +152,6 @@ func (o options) missing(s spec) error {
 			return fmt.Errorf("%s is not installed; run `make deps`", program)
 		}
 	}
-	if _, err := os.Stat(filepath.Join(o.earlier, "gossip")); f.earlier && err != nil {
-		return fmt.Errorf("%w; `.ci/test compat` builds that release", err)
-	}
 	if !f.way.usesTerraform() && !f.plans {
 		return nil
 	}
@@ -176,66 +176,79 @@ func busy() bool {
 	return waiting > 4*runtime.NumCPU()*samples
 }
 
-func runAll(o options) error {
-	if err := supported(); err != nil {
-		if !o.fixed {
-			return fmt.Errorf("drills cannot run here: %w", err)
-		}
-		fmt.Println("drill: the drills were skipped:", err)
-		return nil
-	}
+// withPrograms checks the programs under test, and builds those of the earlier release if necessary.
+func (o options) withPrograms() (options, error) {
 	for _, program := range []string{"gossip", "gossip-lbsync"} {
 		if _, err := os.Stat(filepath.Join(o.bin, program)); err != nil {
-			return fmt.Errorf("%w; run `make`, or correct -bin", err)
+			return o, fmt.Errorf("%w; run `make`, or correct -bin", err)
 		}
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	var (
-		running                sync.WaitGroup
-		mu                     sync.Mutex
-		ended, failed, skipped int
-	)
-	slots, start := make(chan struct{}, o.parallel), time.Now()
+	var err error
+	if o.earlier == "" && slices.Contains(procedureNames(o.procedure), "invited-upgrade") {
+		o.earlier, err = buildEarlier()
+	}
+	return o, err
+}
+
+// each calls run for the selected drills, side by side as far as the machine allows.
+func (o options) each(ctx context.Context, run func(spec)) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, o.parallel)
 	for s := range o.specs() {
-		if err := o.missing(s); err != nil {
-			fmt.Printf("skip %s: %v\n", s, err)
-			skipped++
-			time.Sleep(100 * time.Millisecond) // bounds the output of -time
-			continue
-		}
 		for busy() && len(slots) >= minParallel && ctx.Err() == nil {
 			continue // busy takes a second
 		}
-		if slots <- struct{}{}; ctx.Err() != nil {
+		slots <- struct{}{}
+		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {
 			defer func() { <-slots }()
-			report, passed := runOne(ctx, o, s)
-			mu.Lock()
-			defer mu.Unlock()
-			if ctx.Err() != nil {
-				return
-			}
-			fmt.Print(report)
-			if ended++; !passed {
-				failed++
-			}
+			run(s)
 		})
 	}
 	running.Wait()
-	fmt.Printf("drill: %d of %d drills passed in %s\n", ended-failed, ended, time.Since(start).Round(time.Second))
-	if skipped > 0 {
-		fmt.Printf("drill: %d more were skipped\n", skipped)
+}
+
+func runAll(o options) error {
+	if err := supported(); err != nil {
+		return fmt.Errorf("drills cannot run here: %w", err)
 	}
+	o, err := o.withPrograms()
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var mu sync.Mutex
+	results := summary{skipped: map[string]int{}}
+	o.each(ctx, func(s spec) {
+		if err := o.missing(s); err != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			fmt.Printf("skip %s: %v\n", s, err)
+			results.skipped[err.Error()]++
+			return
+		}
+		report, passed := runOne(ctx, o, s)
+		if ctx.Err() != nil {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		fmt.Print(report)
+		if passed {
+			results.passed++
+		} else {
+			line, _, _ := strings.Cut(report, "\n")
+			results.failed = append(results.failed, line)
+		}
+	})
+	fmt.Print(results)
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
-	if failed > 0 {
-		return fmt.Errorf("%d failed", failed)
-	}
-	return nil
+	return results.err(os.Getenv("CI") == "true")
 }
 
 // runOne runs a drill in new namespaces. After a failure, it keeps the files of the hosts.

@@ -1,32 +1,12 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
-
-// earlierRelease is the last one without invitations.
-const earlierRelease = "0.3.0"
-
-// builtRelease returns the directory into which `.ci/test compat` builds the programs of a release.
-// After an error, that directory does not exist, and the drill of the upgrade is skipped.
-func builtRelease(number string) string {
-	cache, _ := os.UserCacheDir()
-	list, _ := os.ReadFile(".ci/releases")
-	commit := number
-	for line := range strings.Lines(string(list)) {
-		if rest, ok := strings.CutPrefix(line, number+" "); ok {
-			commit = strings.TrimSpace(rest)
-		}
-	}
-	return filepath.Join(cache, "gossip", "release-"+commit, "bin")
-}
 
 func forCuts(f *fleet) {
 	invited(f)
