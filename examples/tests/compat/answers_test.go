@@ -151,6 +151,12 @@ func (h *host) prepare(line string, peer *host) {
 		addShop(h, peer)
 	case line == statusWithProblems, strings.HasSuffix(line, "/attention"):
 		h.addProblems()
+	case !h.build.since("0.6.0"):
+	case strings.Contains(line, "/deploys?"):
+		addShop(h, peer)
+		h.deploy(h.build, "v1").ok(h.t)
+	case strings.Contains(line, "-retire"):
+		h.addUnusedRelease()
 	}
 }
 
@@ -183,7 +189,7 @@ func TestJSON(t *testing.T) {
 			}
 			h.prepare(line, hosts[1])
 			r := run(t, h.dir, env, b.path(gossip), strings.Fields(values.Replace(line+" "))...)
-			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == releases[len(releases)-1] {
+			if !s.addJSON("("+strings.Replace(line, ":", "", 1)+")", r.stdout) && b == previous() {
 				t.Errorf("want JSON from %v", r)
 			}
 		}
@@ -205,7 +211,7 @@ func TestHTTP(t *testing.T) {
 			if strings.Contains(line, "$DONE") && b.has(t, "rollout") {
 				done = decode[struct{ ID string }](t, h.cli("rollout", "status", "-format=json", "app/done").ok(t)).ID
 			}
-			if !s.addRoute(t, h.http(), line, "$PEER", hosts[1].bind(), "$DONE", done) && b == releases[len(releases)-1] {
+			if !s.addRoute(t, h.http(), line, "$PEER", hosts[1].bind(), "$DONE", done) && b == previous() {
 				t.Errorf("%s fails", line)
 			}
 		}

@@ -1,5 +1,7 @@
 // Package compat compares the working tree with the releases in .ci/releases: their public surfaces,
 // clusters of mixed versions, and stored data. It imports no package of the product.
+//
+// It uses only the previous release. With the build tag long, it uses all.
 package compat
 
 import (
@@ -11,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -33,9 +36,10 @@ var (
 	releases []*build // oldest first
 	builds   []*build // the releases, then the tree
 
-	ends = flag.Bool("ends", false, "build and compare only the first and the last release")
-	// omitted maps the number of each release that -ends leaves out to that of the first release.
-	omitted = map[string]string{}
+	// allReleases is set by the build tag long. Without it, releases has only the previous one.
+	allReleases bool
+	numbers     []string // of all releases, oldest first
+	omitted     []string // the numbers that are not in releases
 )
 
 func TestMain(m *testing.M) {
@@ -75,8 +79,9 @@ func findBuilds() error {
 		if !ok {
 			return fmt.Errorf(".ci/releases has the line %q; want NUMBER COMMIT", line)
 		}
-		if *ends && i > 0 && i < len(lines)-1 {
-			omitted[number] = releases[0].name
+		numbers = append(numbers, number)
+		if !allReleases && i < len(lines)-1 {
+			omitted = append(omitted, number)
 			continue
 		}
 		b, err := buildRelease(root, number, commit)
@@ -90,6 +95,14 @@ func findBuilds() error {
 	}
 	builds = append(builds, tree)
 	return nil
+}
+
+// previous returns the latest release.
+func previous() *build { return releases[len(releases)-1] }
+
+// since reports whether a build is the release with this number, or later.
+func (b *build) since(number string) bool {
+	return b == tree || slices.Index(numbers, b.name) >= slices.Index(numbers, number)
 }
 
 // buildRelease builds a commit with its own Makefile, unless the cache has it.
@@ -140,8 +153,9 @@ func buildRelease(repository, number, commit string) (*build, error) {
 }
 
 // goEnv selects the workspace of a checkout: its go.mod files may pin siblings at older commits.
+// With the flags and the Go of the tree, only the packages that differ are compiled.
 func goEnv(src string) []string {
-	return append(os.Environ(), "GOWORK="+filepath.Join(src, "go.work"),
+	return append(os.Environ(), "GOWORK="+filepath.Join(src, "go.work"), "GOTOOLCHAIN=local",
 		"CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false", "MAKEFLAGS=")
 }
 

@@ -193,6 +193,12 @@ func (h *host) deploy(client *build, release string, options ...string) result {
 	return h.client(client, append([]string{"deploy", "shop", release, "-drain=0s", "-watch=0s"}, options...)...)
 }
 
+// addUnusedRelease adds a release of the service unused, which no host has.
+func (h *host) addUnusedRelease() {
+	h.t.Helper()
+	h.cli("kv", "put", "-protect", "deploy/unused/release", "v1").ok(h.t)
+}
+
 // addProblems adds a service that is down, and a load balancer that ignores the failover rule of web.
 func (h *host) addProblems() {
 	h.t.Helper()

@@ -17,31 +17,26 @@ func bothWays(t *testing.T, test func(t *testing.T, writer, reader *build)) {
 
 // bothWaysWith is bothWays for the releases that have a command.
 func bothWaysWith(t *testing.T, command string, test func(t *testing.T, writer, reader *build)) {
+	bothWaysSince(t, releasesWith(t, command)[0].name, test)
+}
+
+// bothWaysSince is bothWays for a release and all later ones.
+func bothWaysSince(t *testing.T, number string, test func(t *testing.T, writer, reader *build)) {
 	t.Parallel()
-	for _, release := range releasesWith(t, command) {
+	for _, release := range releases {
+		if !release.since(number) {
+			continue
+		}
 		parallel(t, "from "+release.name, func(t *testing.T) { test(t, release, tree) })
 		parallel(t, "back to "+release.name, func(t *testing.T) { test(t, tree, release) })
 	}
 }
 
 func releasesWith(t *testing.T, command string) []*build {
-	if !releases[len(releases)-1].has(t, command) {
+	if !previous().has(t, command) {
 		t.Fatalf("did not find the command %s in the latest release", command)
 	}
 	return slices.DeleteFunc(slices.Clone(releases), func(b *build) bool { return !b.has(t, command) })
-}
-
-// releasesBetween returns the releases that have one command, but not yet another.
-func releasesBetween(t *testing.T, has, lacks string) []*build {
-	list := slices.DeleteFunc(releasesWith(t, has), func(b *build) bool { return b.has(t, lacks) })
-	switch {
-	case len(list) > 0:
-	case *ends:
-		t.Skipf("-ends omits the releases that have the command %s, but not %s", has, lacks)
-	default:
-		t.Fatalf("found no release that has the command %s, but not %s", has, lacks)
-	}
-	return list
 }
 
 func same(t *testing.T, what, before, after string) {
@@ -448,7 +443,7 @@ func TestLbsyncState(t *testing.T) {
 		// The releases reduce weights above 256 in different ways. An upgrade must keep either ring,
 		// but an earlier release cannot know the rule of a later one.
 		weights := []int{200, 400, 600}
-		if reader == releases[0] {
+		if !reader.since("0.2.0") {
 			weights = []int{20, 40, 60}
 		}
 		lb := newBalancer(t, writer, weights...)

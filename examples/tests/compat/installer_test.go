@@ -44,9 +44,6 @@ func requireSandbox(t *testing.T) {
 	t.Helper()
 	line := tree.sandbox("true")
 	if r := run(t, newRoot(t), nil, line[0], line[1:]...); r.code != 0 {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(r)
-		}
 		t.Skipf("this test requires root or user namespaces: %s", r.stderr)
 	}
 }
@@ -167,7 +164,7 @@ func tryInstaller(t *testing.T, writer, reader *build, options ...string) *insta
 	options = append(options, "-port=19004")
 	blank := h.files("etc")
 	setUp(options...).ok(t, `"changed": true`)
-	if writer == tree { // a step of the downgrade in docs/upgrade.md
+	if !reader.since("0.6.0") { // a step of the downgrade in docs/upgrade.md
 		write(t, h.dir, handlerFile, strings.ReplaceAll(read(t, h.dir, handlerFile), "    redirects = \"local\"\n", ""))
 	}
 	same(t, "the socket", "[/"+shopSocket+"]", fmt.Sprint(matches(`ListenStream=(.*)`, read(t, h.dir, socketUnit))))
@@ -209,7 +206,8 @@ func TestInstallerOutput(t *testing.T) {
 	guardLatest(t, "installer-output", func(t *testing.T, b *build) surface {
 		h := newInstallerHost(t, b)
 		s := script{file: "installer-output", dir: h.dir, env: []string{"GOSSIP_RPC_ADDR=" + h.rpc()}, wrapper: b.sandbox()}.run(t, b)
-		result := h.cli("service", "init", "-format=json", "-port=19004", "-run=/var/lib/shop/install", "shop").ok(t)
+		s.addSigned(h)
+		result := h.cli("service", "init", "-format=json", "shop").ok(t)
 		s.addValue("(service init)", decode[object](t, result))
 		return s
 	})

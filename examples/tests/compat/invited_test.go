@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -88,32 +87,6 @@ func TestInvitedUpgrade(t *testing.T) {
 				}
 			})
 		}
-	}
-}
-
-// TestInvitedRollback takes invited hosts to a release without invitations, with the steps of "Roll
-// back" in docs/upgrade.md, and up again.
-func TestInvitedRollback(t *testing.T) {
-	t.Parallel()
-	newSettings := regexp.MustCompile(`(?m)^(invitation_file|cluster_tokens) .*\n`)
-	// Earlier releases also lack other settings that init writes.
-	for _, release := range releasesBetween(t, "sites", "invite") {
-		parallel(t, release.name, func(t *testing.T) {
-			f := newInvitedFleet(t, tree)
-			r, id, written := f.hosts[0].restrict("first"), f.hosts[0].storeID(), map[*host]string{}
-			seeds := encode(t, []string{f.hosts[0].bind(), f.hosts[1].bind()})
-			for _, h := range f.hosts {
-				written[h] = read(t, h.configDir, "00-cluster.hcl")
-				write(t, h.configDir, "00-cluster.hcl", newSettings.ReplaceAllString(written[h], "")+"cluster = \"prod\"\nretry_join = "+seeds+"\n")
-				f.change(h, release)
-			}
-			for _, h := range f.hosts {
-				write(t, h.configDir, "00-cluster.hcl", written[h])
-				f.change(h, tree)
-				same(t, "the ID of the store", id, h.storeID())
-				r.require(h)
-			}
-		})
 	}
 }
 

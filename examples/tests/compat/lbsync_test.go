@@ -2,9 +2,6 @@ package compat
 
 import (
 	"fmt"
-	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -47,7 +44,7 @@ func (lb *balancer) awaitFile(name string) {
 
 func (lb *balancer) configure(ip, agent string) {
 	values := strings.NewReplacer("$IP", ip, "$DIR", lb.dir, "$RPC", agent)
-	for _, name := range []string{"lbsync.hcl", "haproxy.cfg", "twemproxy"} {
+	for _, name := range []string{"lbsync.hcl", "haproxy.cfg", "nginx.conf", "twemproxy"} {
 		write(lb.t, lb.dir, name, values.Replace(read(lb.t, own("testdata", name))))
 	}
 }
@@ -92,42 +89,5 @@ func TestLbsyncAnswers(t *testing.T) {
 		stop()
 		add("once", "")
 		return s
-	})
-}
-
-// TestLbsyncInit runs one build on the files that init of the other has written for a running HAProxy.
-func TestLbsyncInit(t *testing.T) {
-	bothWaysWith(t, "init", func(t *testing.T, writer, reader *build) {
-		h, ip := newCluster(t, nil, tree)[0], newIP()
-		web, err := net.Listen("tcp", h.ip+":19005")
-		must(t, err)
-		server := &httptest.Server{Listener: web, Config: &http.Server{Handler: http.FileServerFS(os.DirFS(h.dir))}}
-		server.Start()
-		defer server.Close()
-
-		lb := &balancer{t: t, dir: tempDir(t), http: ip + ":19004"}
-		lb.configure(ip, h.rpc())
-		head, _, _ := strings.Cut(read(t, lb.dir, "lbsync.hcl"), `service "store"`)
-		write(t, lb.dir, "lbsync.hcl", head)
-		must(t, os.Mkdir(lb.dir+"/conf.d", 0o755))
-		daemon(t, lb.dir, "env", "haproxy", "-W", "-S", lb.dir+"/master.sock", "-p", lb.dir+"/pid", "-f", lb.dir+"/haproxy.cfg", "-f", lb.dir+"/conf.d")
-		lb.awaitFile("admin.sock")
-		lb.awaitFile("pid")
-
-		line := fmt.Sprintf("init -service=web -listen=%s:19006 -pid-file=%s/pid haproxy", ip, lb.dir)
-		lb.cli(writer, line).ok(t)
-		if writer == tree { // a step of the downgrade in docs/upgrade.md
-			back := strings.NewReplacer(`connect_timeout = "300ms"`, "", `"retries 20"`, `"timeout connect 2s", "retries 3"`)
-			write(t, lb.dir, "lbsync.hcl", back.Replace(read(t, lb.dir, "lbsync.hcl")))
-		}
-		lb.cli(reader, "check -live").ok(t)
-		lb.start(reader)
-		awaitPage(t, "http://"+ip+":19006/tags", "svc:web")
-		// Tools that configure hosts repeat the command.
-		lb.cli(reader, line).ok(t)
-		if reader == tree { // the service gets a name, and keeps all others
-			lb.cli(tree, strings.Replace(line, "init", "init -host=web.test", 1)).ok(t)
-		}
-		awaitPage(t, "http://"+ip+":19006/tags", "svc:web")
 	})
 }

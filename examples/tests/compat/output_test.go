@@ -36,7 +36,7 @@ var (
 		newMask(`[\w+/]{43}=|[\w+/]{22}==|^[A-Z2-7]{26}$`, "SECRET"),
 		newMask(`(\+013\+)\d+`, "${1}TAG"),
 		newMask(`DS \d+ 13 2 [0-9A-F]{64}`, "DS TAG 13 2 DIGEST"),
-		newMask(`((?:digest|hash)(?: =)? )[0-9a-f]+`, "${1}HASH"),
+		newMask(`((?:digest|hash|Created the key)(?: =)? )[0-9a-f]+`, "${1}HASH"),
 		newMask(`(^|[Rr]ollout |Started |\(ID )[0-9a-f]{8}\b`, "${1}ID"),
 		newMask(`process \w+@\d+`, "process ID"),
 		newMask(`\d{10,}`, "SERIAL"),

@@ -17,6 +17,12 @@ import (
 // call sends one command on a new connection. It returns the error of the answer, and a function
 // that reads the next header or body.
 func (h *host) call(name string, body object) (failure string, next func() object) {
+	next = h.send(name, body)
+	return next()["Error"].(string), next
+}
+
+// send is call without the wait for the header of the answer.
+func (h *host) send(name string, body object) (next func() object) {
 	t := h.t
 	conn, err := net.Dial("tcp", h.rpc())
 	must(t, err)
@@ -42,7 +48,7 @@ func (h *host) call(name string, body object) (failure string, next func() objec
 		return v
 	}
 	next()
-	return next()["Error"].(string), next
+	return next
 }
 
 // mustCall is call for a command that must succeed.
@@ -84,6 +90,11 @@ func TestRPC(t *testing.T) {
 		if b.has(t, "deploy") {
 			s.addDeploy(h, hosts[1])
 			s.addReport(hosts[1])
+		}
+		if b.since("0.6.0") {
+			h.addUnusedRelease()
+			s.addAnswer(h, "x-gossip-deploy-retire", object{"Service": "unused"})
+			s.addRates(hosts[1])
 		}
 		for filter, cause := range map[string]string{
 			"user:a": "event -coalesce=false a x", "query:a": "query -timeout=1s a x",
@@ -193,6 +204,23 @@ func (s surface) addReport(h *host) {
 	h.mustCall("x-gossip-balancer-answer", object{"Name": "reporting", "ID": asked["ID"], "Done": true, "Problems": object{"Items": []object{
 		{"target": "haproxy/edge", "services": []string{"shop"}, "level": "warn", "text": "it is slow", "remedy": "wait"},
 	}}})
+}
+
+// addRates adds the question for the requests of a service, and the sum of the answers.
+func (s surface) addRates(h *host) {
+	question := h.mustCall("x-gossip-balancer", object{"Name": "rating", "Services": []string{"web"}, "Counts": true, "Rates": true})
+	answer := h.send("x-gossip-requests", object{"Service": "web"})
+	var asked object
+	for asked["Rates"] != true {
+		question() // the header
+		asked = question()
+	}
+	s.addValue("record x-gossip-balancer with Rates", asked)
+	h.mustCall("x-gossip-balancer-answer", object{"Name": "rating", "ID": asked["ID"], "Done": true, "Rates": object{"Items": []object{
+		{"node": h.name, "id": "web", "per_second": 2.5, "failed_share": 0.5},
+	}}})
+	answer() // the header
+	s.addValue("answer x-gossip-requests", answer())
 }
 
 // addConflict adds the answers about two stores.

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,7 +26,7 @@ const (
 var surfaceKinds = []string{
 	"go", "commands", "settings", "lbsync-settings", "fields", "json", "rpc", "http", "metrics",
 	"declared", "lbsync", "provider", "modules", "make", "bootstrap", "ring",
-	"output", "lbsync-output", "installer-output", "stated-defaults", "defaults",
+	"output", "lbsync-output", "installer-output", "stated-defaults", "defaults", "traffic",
 }
 
 // difference is something that worked with a release, and does not with the tree.
@@ -103,26 +102,24 @@ func partOf(name, parent string) bool {
 }
 
 // judge returns the differences without an exception, and the exceptions without a difference.
-// The exception of an omitted release is never stale. It applies to the first release, which may have
-// the same name.
-func judge(kind string, found []difference, exceptions string, omitted map[string]string) (faults []string) {
+// The exception of an omitted release is ignored.
+func judge(kind string, found []difference, exceptions string, omitted []string) (faults []string) {
 	for _, line := range contentLines(exceptions) {
 		cells := strings.Split(line, " | ")
 		if len(cells) != 4 || !slices.Contains(surfaceKinds, cells[1]) {
 			faults = append(faults, fmt.Sprintf("invalid exception %q; want RELEASE | SURFACE | NAMES | REASON", line))
 			continue
 		}
-		if cells[1] != kind {
+		if cells[1] != kind || slices.Contains(omitted, cells[0]) {
 			continue
 		}
-		release := cmp.Or(omitted[cells[0]], cells[0])
 		for pattern := range strings.SplitSeq(cells[2], ", ") {
 			prefix, open := strings.CutSuffix(pattern, "*")
 			before := len(found)
 			found = slices.DeleteFunc(found, func(d difference) bool {
-				return d.release == release && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
+				return d.release == cells[0] && (d.name == pattern || open && strings.HasPrefix(d.name, prefix))
 			})
-			if len(found) == before && release == cells[0] {
+			if len(found) == before {
 				faults = append(faults, fmt.Sprintf("stale exception %s | %s | %s: delete it", cells[0], kind, pattern))
 			}
 		}
@@ -152,7 +149,7 @@ func guard(t *testing.T, kind string, extract func(*testing.T, *build) surface) 
 		if !t.Run(b.name, func(t *testing.T) { s = extract(t, b) }) {
 			return
 		}
-		if s == nil && all == nil && b != releases[len(releases)-1] {
+		if s == nil && all == nil && b != previous() {
 			continue
 		}
 		if len(s) == 0 {
@@ -169,7 +166,7 @@ func guard(t *testing.T, kind string, extract func(*testing.T, *build) surface) 
 func guardLatest(t *testing.T, kind string, extract func(*testing.T, *build) surface) {
 	t.Helper()
 	guard(t, kind, func(t *testing.T, b *build) surface {
-		if b != tree && b != releases[len(releases)-1] {
+		if b != tree && b != previous() {
 			return nil
 		}
 		return extract(t, b)
@@ -198,12 +195,12 @@ func TestRules(t *testing.T) {
 		"added line":      {second: s{"a": exactText}, tree: s{"a": exactText + "x"}, want: `r2 | go | a: "x": added`},
 		"later text wins": {first: s{"a": exactText + "x"}, second: s{"a": exactText + "y"}, tree: s{"a": exactText + "y"}},
 		"accepted line":   {second: s{"a": exactText}, tree: s{"a": exactText + "x\ny"}, exceptions: `r2 | go | a: "x\n" | reason`, want: `r2 | go | a: "y": added`},
-		"omitted release": {first: s{"a": "x"}, second: s{"b": "x"}, exceptions: "omitted | go | a, b, c | reason", want: "r2 | go | b: removed"},
+		"omitted release": {second: s{"b": "x"}, exceptions: "omitted | go | a, b, c | reason", want: "r2 | go | b: removed"},
 		"unknown release": {exceptions: "r9 | go | a | reason", want: "stale exception r9 | go | a: delete it"},
 		"no reason":       {exceptions: "r1 | go | a | ", want: `invalid exception "r1 | go | a |"; want RELEASE | SURFACE | NAMES | REASON`},
 	} {
 		found := differences([]string{"r1", "r2"}, []s{c.first, c.second}, c.tree)
-		if got := strings.Join(judge("go", found, c.exceptions, map[string]string{"omitted": "r1"}), "\n"); got != c.want {
+		if got := strings.Join(judge("go", found, c.exceptions, []string{"omitted"}), "\n"); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -1,0 +1,118 @@
+package compat
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const installerState = "var/lib/gossip-install"
+
+// signed returns the options of a deploy whose only file is a password.
+func (h *installerHost) signed(password string) []string {
+	must(h.t, os.MkdirAll(h.dir+"/files", 0o755))
+	write(h.t, h.dir, "files/password", password)
+	return []string{"-files=files", "-key-file=shop.deploy-key"}
+}
+
+// newKeys replaces the keys of testdata/root.
+func (h *installerHost) newKeys(b *build) {
+	for _, name := range []string{"shop.deploy-key", "shop.host-key"} {
+		must(h.t, os.Remove(filepath.Join(h.dir, name)))
+	}
+	h.client(b, "service", "keygen", "shop").ok(h.t)
+}
+
+// TestSignedReleases runs one build on the keys, the releases and the installer's files of the other.
+func TestSignedReleases(t *testing.T) {
+	requireSandbox(t)
+	bothWaysSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+		parallel(t, "compose", func(t *testing.T) {
+			trySigned(t, writer, reader, "var/lib/shop", "-compose=/var/lib/shop/compose.yaml")
+		})
+		parallel(t, "dir", func(t *testing.T) {
+			trySigned(t, writer, reader, "etc/shop", "-dir=/etc/shop -file-mode=640 -run=/var/lib/shop/install")
+		})
+	})
+}
+
+func trySigned(t *testing.T, writer, reader *build, folder, options string) {
+	h := newInstallerHost(t, writer)
+	var installs []string
+	has := func(password, newInstalls string) {
+		t.Helper()
+		same(t, "the password", password, read(t, h.dir, folder, "password"))
+		installs = append(installs, strings.Fields(newInstalls)...)
+		h.requireInstalls(strings.Join(installs, " "))
+	}
+	must(t, os.MkdirAll(filepath.Join(h.dir, folder), 0o755))
+	write(t, h.dir, folder+"/password", "of the host")
+	h.newKeys(writer)
+	setUp := strings.Fields("service init shop -format=json -port=19004 -key-file=shop.host-key " + options)
+	h.cli(setUp...).ok(t, `"changed": true`)
+	h.deploy(writer, "v1", h.signed("one")...).ok(t)
+	h.deploy(writer, "v2", h.signed("two")...).ok(t)
+	has("two", "v1 v2")
+	before := h.files("etc", "var/lib")
+
+	// Neither the change nor a repeated command restarts the application.
+	h.change(reader)
+	h.await("resolve -short shop.service", h.ip)
+	h.cli(setUp...).ok(t, `"changed": false`, `"release": "v2"`)
+	h.deploy(reader, "v2", h.signed("two")...).ok(t)
+	same(t, "the files", before, h.files("etc", "var/lib"))
+	if r := h.handle(reader, "v9"); r.code != 1 || !strings.Contains(r.stderr, "only signed releases") {
+		t.Errorf("want the refusal of a tag from %v", r)
+	}
+	has("two", "")
+
+	// The reader verifies and decrypts a stored release.
+	h.cli("deploy", "shop", "-undo").ok(t)
+	has("one", "v1")
+
+	// The writer decrypts the log of the reader.
+	if r := h.deploy(writer, "bad", h.signed("three")...); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "no such release") {
+		t.Errorf("want the error of the install from %v", r)
+	}
+	has("one", "bad v1")
+
+	// Only the journal has the original of the host.
+	without := append(h.signed("four"), "-force")
+	must(t, os.Rename(h.dir+"/files/password", h.dir+"/files/other"))
+	h.deploy(reader, "v3", without...).ok(t)
+	has("of the host", "v3")
+}
+
+// The ID of the files is in the state. With another one, an upgrade of the provider would deploy.
+func TestTerraformSignedRelease(t *testing.T) {
+	requireSandbox(t)
+	bothWaysSince(t, "0.6.0", func(t *testing.T, writer, reader *build) {
+		h := newInstallerHost(t, writer)
+		must(t, os.Mkdir(h.dir+"/etc/shop", 0o755))
+		h.cli("service", "init", "shop", "-port=19004", "-dir=/etc/shop", "-run=/var/lib/shop/install", "-key-file=shop.host-key").ok(t)
+		dir := h.workspace("files.tf")
+		write(t, dir, "terraform.tfvars.json", encode(t, object{"dir": h.dir + "/files", "key": h.dir + "/shop.deploy-key"}))
+		h.signed("one")
+		writer.terraform(t, dir, "apply", "-auto-approve").ok(t)
+		reader.terraform(t, dir, "plan", "-detailed-exitcode").ok(t, "No changes")
+		h.signed("two")
+		reader.terraform(t, dir, "apply", "-auto-approve").ok(t, "1 changed")
+		same(t, "the password", "two", read(t, h.dir, "etc/shop/password"))
+	})
+}
+
+// addSigned adds the answers about a signed release that has failed, and the fields of the
+// installer's files. The installer would silently ignore a field that has got another name.
+func (s surface) addSigned(h *installerHost) {
+	t := h.t
+	failed := h.deploy(h.build, "bad", append(h.signed("2"), "-format=json")...).stdout
+	s.addValue("(deploy -files shop bad)", decode[object](t, failed))
+	s.addValue("(deploy shop) as JSON", decode[object](t, h.cli("deploy", "shop", "-format=json").ok(t, "accepts", "observed")))
+	id := decode[struct{ Rollout struct{ ID string } }](t, failed).Rollout.ID
+	s.addAnswer(h.host, "x-gossip-deploy-log", object{"Service": "shop", "ID": id, "Host": h.name})
+	for _, extension := range []string{"json", "details", "signed", "journal", "download", "failure", "project"} {
+		s.addValue("(shop."+extension+")", decode[object](t, read(t, h.dir, installerState, "shop."+extension)))
+	}
+	s["(shop.keys)"] = exactText + read(t, h.dir, installerState, "shop.keys")
+}
