@@ -263,7 +263,7 @@ func (g *Gossip) Listen() (err error) {
 		g.lastPacket = t.LastPacket
 	}
 	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter, &g.sources)
-	ml.Transport = g.filter
+	ml.Transport = sameNameFilter{g.filter, g}
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return fmt.Errorf("start gossip: %w", err)
