@@ -70,18 +70,10 @@ func (s *Stage) StartAgent(ctx context.Context, c AgentConfig) (*Agent, error) {
 		return nil, err
 	}
 	a.Process = p
-	ended := false
-	err = Eventually(ctx, func() error {
-		if ended = !p.Running(); ended {
-			return nil
-		}
+	return a, Eventually(ctx, func() error {
 		_, err := a.Members(ctx)
 		return err
-	})
-	if ended {
-		err = fmt.Errorf("agent %s ended: %s", a.Name, LastLines(p.Log(), 3))
-	}
-	return a, err
+	}, p)
 }
 
 // Command runs a subcommand for this agent, such as `members` or `event deploy v2`.
@@ -112,6 +104,8 @@ type Member struct {
 
 // Members returns the members in the list of the agent, by name.
 func (a *Agent) Members(ctx context.Context) (map[string]Member, error) {
+	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
+	defer cancel()
 	out, err := a.Must(ctx, "members", "-format=json")
 	if err != nil {
 		return nil, err
@@ -140,5 +134,5 @@ func (a *Agent) Sees(ctx context.Context, member, status string) error {
 			return fmt.Errorf("%s sees %s as %q, not yet as %q", a.Name, member, m.Status, status)
 		}
 		return nil
-	})
+	}, a.Process)
 }

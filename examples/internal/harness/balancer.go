@@ -4,7 +4,6 @@ import (
 	"context"
 	"embed"
 	"errors"
-	"fmt"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 )
@@ -52,12 +51,7 @@ func (s *Stage) StartBalancer(ctx context.Context, agent *Agent) (*Balancer, err
 		return nil, err
 	}
 	return b, Eventually(ctx, func() error {
-		for _, p := range []*Process{b.HAProxy, b.Sync} {
-			if !p.Running() {
-				return fmt.Errorf("%s ended: %s", p.Name, LastLines(p.Log(), 3))
-			}
-		}
 		_, err := Get(ctx, b.Addr)
 		return err
-	})
+	}, b.HAProxy, b.Sync)
 }

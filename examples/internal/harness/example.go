@@ -106,6 +106,8 @@ func (e *Example) Answered(ctx context.Context, l *load.Load, names ...string) e
 
 // WriteFirst writes the file of gossip-lbsync for a balancer that requires it to start.
 func (s *Stage) WriteFirst(ctx context.Context, config string) error {
+	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
+	defer cancel()
 	r, err := s.Run(ctx, nil, "gossip-lbsync", "once", "-no-reload", "-config", config)
 	if err == nil && r.Code != 0 {
 		err = fmt.Errorf("gossip-lbsync once: exit code %d: %s", r.Code, r.Stderr)
@@ -115,8 +117,9 @@ func (s *Stage) WriteFirst(ctx context.Context, config string) error {
 
 // Follow starts gossip-lbsync and waits until all its targets are in sync.
 func (s *Stage) Follow(ctx context.Context, config string) error {
-	if _, err := s.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", config); err != nil {
+	p, err := s.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", config)
+	if err != nil {
 		return err
 	}
-	return s.InSync(ctx, config)
+	return s.InSync(ctx, config, p)
 }

@@ -182,9 +182,14 @@ func (p *Process) Done() <-chan struct{} { return p.done }
 // Signal sends the program, but not its children, a signal.
 func (p *Process) Signal(sig os.Signal) error { return p.cmd.Process.Signal(sig) }
 
-// Code waits until the program ends and returns its exit code, or -1 after a signal.
+// Code waits until the program ends and returns its exit code, or -1 after a signal. It kills a
+// program that still runs after WaitLimit.
 func (p *Process) Code() int {
-	<-p.done
+	select {
+	case <-p.done:
+	case <-time.After(WaitLimit):
+		p.Kill()
+	}
 	return p.cmd.ProcessState.ExitCode()
 }
 
@@ -236,31 +241,6 @@ func (s *Stage) Run(ctx context.Context, env []string, program string, args ...s
 		return result, fmt.Errorf("run %s: %w", program, err)
 	}
 	return result, nil
-}
-
-// Eventually calls condition until it returns nil, with growing pauses. When ctx ends, it returns the last error.
-func Eventually(ctx context.Context, condition func() error) error {
-	const shortest, longest = 20 * time.Millisecond, 500 * time.Millisecond
-	pause := shortest
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	var last error
-	for {
-		err := condition()
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		timer.Reset(pause)
-		pause = min(pause*5/4, longest)
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("gave up waiting: %w", last)
-		case <-timer.C:
-		}
-	}
 }
 
 // LastLines returns the last n lines of a text.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -81,6 +82,33 @@ func TestRun(t *testing.T) {
 	}
 }
 
+func TestWaitHasItsOwnLimit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		start := time.Now()
+		err := Eventually(ctx, func() error { return os.ErrNotExist })
+		if took := time.Since(start); !errors.Is(err, os.ErrNotExist) || took != WaitLimit {
+			t.Errorf("got %v after %v", err, took)
+		}
+	})
+}
+
+func TestWaitEndsWithItsProgram(t *testing.T) {
+	t.Parallel()
+	s := &Stage{Dir: t.TempDir()}
+	defer s.Close()
+	p, err := s.Start("server", "/bin/sh", "-c", "echo port in use; exit 3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = Eventually(t.Context(), func() error { return errors.New("no answer") }, p)
+	if want := "no answer; server has ended (exit status 3):\nport in use"; fmt.Sprint(err) != want {
+		t.Errorf("got %q, want %q", err, want)
+	}
+}
+
 // TestStopScript: the script ends a program that is still running, but not another program that has
 // the same process ID now.
 func TestStopScript(t *testing.T) {
@@ -116,7 +144,11 @@ func TestStopScript(t *testing.T) {
 	if out := play(script); out != "" {
 		t.Errorf("the script says %s", out)
 	}
-	<-p.Done()
+	select {
+	case <-p.Done():
+	case <-time.After(10 * time.Second):
+		t.Fatal("the program still runs")
+	}
 	if _, err := os.Stat(s.Dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the directory is still there: %v", err)
 	}

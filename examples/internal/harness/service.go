@@ -40,7 +40,11 @@ func (s *Service) Open() error {
 }
 
 // Stop stops the server after it has completed all requests.
-func (s *Service) Stop(ctx context.Context) error { return s.http.Shutdown(ctx) }
+func (s *Service) Stop(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
+	defer cancel()
+	return s.http.Shutdown(ctx)
+}
 
 // Kill stops the server and closes all connections.
 func (s *Service) Kill() { _ = s.http.Close() }
@@ -83,7 +87,9 @@ func (s *Stage) Unpack(files fs.FS, replace map[string]string) error {
 }
 
 // InSync waits until the gossip-lbsync with this configuration reports that all targets are in sync.
-func (s *Stage) InSync(ctx context.Context, config string) error {
+func (s *Stage) InSync(ctx context.Context, config string, required ...*Process) error {
+	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
+	defer cancel()
 	return Eventually(ctx, func() error {
 		r, err := s.Run(ctx, nil, "gossip-lbsync", "status", "-format=json", "-config", config)
 		if err != nil {
@@ -104,5 +110,5 @@ func (s *Stage) InSync(ctx context.Context, config string) error {
 			}
 		}
 		return nil
-	})
+	}, required...)
 }

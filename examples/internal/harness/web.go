@@ -71,6 +71,8 @@ func StartLoad(addr string, clients int, pause time.Duration) *load.Load {
 
 // AnsweredBy waits until exactly these Web servers respond to a load.
 func AnsweredBy(ctx context.Context, l *load.Load, names ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
+	defer cancel()
 	var want []string
 	for _, name := range names {
 		want = append(want, "hello from "+name)

@@ -23,8 +23,9 @@ func TestMixedCommandLine(t *testing.T) {
 	dead := m.start("gossip3", "-join="+agents[0].Gossip)
 	gone := m.start("serf3", "-join="+agents[0].Gossip)
 	m.agree(agents, "alive", "gossip3", "serf3")
-	dead.Kill()
+	m.kill(dead)
 	m.must(gone, "leave")
+	m.exitCode(gone.Process)
 	m.agree(agents, "failed", "gossip3")
 	m.agree(agents, "left", "serf3")
 	for _, args := range [][]string{
@@ -56,7 +57,7 @@ func TestMixedCommandLine(t *testing.T) {
 		{"tags", "-set=x=" + strings.Repeat("x", 600)},
 		{"monitor", "-log-level=loud"},
 	} {
-		eventually(m.ctx, t, func() error { // an answer to a query may be lost on a busy machine
+		m.eventually(func() error { // an answer to a query may be lost on a busy machine
 			outputs := map[string][]string{}
 			for _, a := range agents[:2] {
 				theirs, ours := m.cli("serf", a, args[0], args[1:]...), m.cli("gossip", a, args[0], args[1:]...)
@@ -125,7 +126,7 @@ func TestMixedRTT(t *testing.T) {
 				for _, pair := range [][]string{{"gossip1", "serf1"}, {"serf2", "gossip2"}, {"serf2"}, {"gossip2"}} {
 					shown := append(slices.Clone(pair), a.Name)[:2]
 					want := regexp.MustCompile(`^Estimated ` + shown[0] + ` <-> ` + shown[1] + ` rtt: \d+\.\d{3} ms\n$`)
-					eventually(m.ctx, m.T, func() error { // until they have probed each other
+					m.eventually(func() error { // until they have probed each other
 						if r := m.cli(program, a, "rtt", pair...); r.Code != 0 || !want.MatchString(r.Stdout) {
 							return fmt.Errorf("%s rtt %v at %s: %+v", program, pair, a.Name, r)
 						}
@@ -189,7 +190,7 @@ func TestMixedProtocols(t *testing.T) {
 				t.Errorf("%s shows %q, want %q", a.Name, detail, want)
 			}
 		}
-		eventually(m.ctx, t, func() error { // an answer to a query may be lost on a busy machine
+		m.eventually(func() error { // an answer to a query may be lost on a busy machine
 			x := m.cli("serf", ours, "query", "-timeout=1500ms", "load")
 			y := m.cli("serf", theirs, "query", "-timeout=1500ms", "load")
 			if x.Code != y.Code || squeeze(x.Stdout) != squeeze(y.Stdout) {

@@ -43,7 +43,7 @@ func TestMixedEvents(t *testing.T) {
 			m.must(a, "event", "-coalesce=false", "raw", payload)
 			for _, b := range agents {
 				raw := m.stage.Path("raw." + b.Name)
-				eventually(m.ctx, m.T, func() error {
+				m.eventually(func() error {
 					if got, err := os.ReadFile(raw); err != nil || string(got) != payload+"\n" {
 						return fmt.Errorf("%s got %q, %v, want %q", b.Name, got, err, payload+"\n")
 					}
@@ -56,14 +56,14 @@ func TestMixedEvents(t *testing.T) {
 		// this may need several attempts.
 		for _, a := range agents {
 			round := 0
-			eventually(m.ctx, m.T, func() error {
+			m.eventually(func() error {
 				round++
 				name := fmt.Sprintf("coalesced-%s-%d", a.Name, round)
 				for _, payload := range []string{"1", "2", "3"} {
 					m.must(a, "event", name, payload)
 				}
 				for _, b := range agents {
-					eventually(m.ctx, m.T, func() error {
+					m.eventually(func() error {
 						got := lines(m.stage.Path(b.Name + ".user"))
 						if !slices.Contains(got, name+" 3") {
 							return fmt.Errorf("%s has not got %s 3", b.Name, name)
@@ -136,8 +136,8 @@ func TestMixedMonitor(t *testing.T) {
 			if program == "serf" {
 				path = m.serf
 			}
-			p := must(m.stage.Start("monitor-"+program+"-"+a.Name, path, "monitor", "-rpc-addr="+a.RPC, "-log-level=debug"))(t)
-			eventually(m.ctx, t, func() error {
+			p := m.launch("monitor-"+program+"-"+a.Name, path, "monitor", "-rpc-addr="+a.RPC, "-log-level=debug")
+			m.eventually(func() error {
 				if !strings.Contains(p.Log(), "Accepted client") { // a line from before, so that it listens
 					return fmt.Errorf("%s shows %q", p.Name, p.Log())
 				}
@@ -158,7 +158,7 @@ func TestMixedMonitor(t *testing.T) {
 			want := []string{
 				"\tCoalesce: false", "\tEvent: \"user\"", fmt.Sprintf("\tLTime: %d\n", i+1), fmt.Sprintf("\tName: %q", name), payload,
 			}
-			eventually(m.ctx, t, func() error {
+			m.eventually(func() error {
 				_, after, _ := strings.Cut(p.Log(), name) // in the block of the event, whose lines come in any order
 				block := p.Log()[max(0, len(p.Log())-len(after)-400):]
 				for _, line := range want {

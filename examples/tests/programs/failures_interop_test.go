@@ -31,7 +31,7 @@ func TestMixedForceLeave(t *testing.T) {
 			// The leave intent may be lost, but must not be repeated too soon. If a leave and a
 			// refutation have the same Lamport time, Serf applies the one that arrives first, and
 			// gossip needs a minute to correct this.
-			eventually(m.ctx, m.T, func() error {
+			m.eventually(func() error {
 				m.must(a, "force-leave", other.Name)
 				soon, cancel := context.WithTimeout(m.ctx, 5*time.Second)
 				defer cancel()
@@ -40,7 +40,7 @@ func TestMixedForceLeave(t *testing.T) {
 						return fmt.Errorf("%s has not refuted that it left", other.Name)
 					}
 					return nil
-				})
+				}, m.running...)
 			})
 			m.agree(agents, "alive", other.Name)
 			// Serf reports success for an unknown name.
@@ -50,14 +50,14 @@ func TestMixedForceLeave(t *testing.T) {
 		}
 
 		for _, v := range victims {
-			v.Kill()
+			m.kill(v)
 		}
 		m.agree(agents, "failed", names(victims)...)
 		// If the leave intent reaches only dead members, it is lost. So repeat it until all members
 		// have it.
 		remove := func(from int, status string, args ...string) {
 			m.Helper()
-			eventually(m.ctx, m.T, func() error {
+			m.eventually(func() error {
 				m.must(agents[from], "force-leave", args...)
 				for _, a := range agents {
 					name := args[len(args)-1]
@@ -105,7 +105,7 @@ func TestMixedRejoin(t *testing.T) {
 				// the snapshot is complete. Use one agent for this, because two agents could use
 				// the same Lamport time.
 				var told []string
-				eventually(m.ctx, t, func() error {
+				m.eventually(func() error {
 					event := fmt.Sprintf("before-%d", len(told))
 					m.must(agents[0], "event", "-coalesce=false", event)
 					told = append(told, event+" ")
@@ -120,7 +120,7 @@ func TestMixedRejoin(t *testing.T) {
 				})
 				last := told[len(told)-1]
 				if before == "gossip" { // gossip writes its snapshot at once
-					eventually(m.ctx, t, func() error {
+					m.eventually(func() error {
 						b, err := os.ReadFile(snapshot)
 						if part := fmt.Sprintf("event-clock: %d\n", len(told)); err == nil && !strings.Contains(string(b), part) {
 							err = fmt.Errorf("the snapshot has no %q: %q", part, b)
@@ -128,7 +128,7 @@ func TestMixedRejoin(t *testing.T) {
 						return err
 					})
 				}
-				x.Kill()
+				m.kill(x)
 				m.agree(agents, "failed", x.Name)
 				for i, a := range agents {
 					m.must(a, "event", "-coalesce=false", fmt.Sprintf("between-%d", i))
@@ -144,7 +144,7 @@ func TestMixedRejoin(t *testing.T) {
 				told = append(told, "after ")
 				// The newest event from before the restart may be missing in Serf's snapshot. It is
 				// then handled again.
-				eventually(m.ctx, t, func() error {
+				m.eventually(func() error {
 					got := lines(m.stage.Path(x.Name + ".user"))
 					if before == "serf" && len(got) == len(told)+1 {
 						i := slices.Index(got, last)
@@ -180,16 +180,11 @@ func TestMixedConflict(t *testing.T) {
 			if program == "gossip" {
 				args = append(args, "-dns-addr=")
 			}
-			p := must(m.stage.Start("second-"+old.Name, program, append(args, m.flags...)...))(m.T)
-			select {
-			case <-p.Done():
-			case <-m.ctx.Done():
-				m.Fatalf("the second %s goes on:\n%s", old.Name, p.Log())
-			}
-			if code := p.Code(); code != 0 || !strings.Contains(p.Log(), "minority in name conflict resolution") {
+			p := m.launch("second-"+old.Name, program, append(args, m.flags...)...)
+			if code := m.exitCode(p); code != 0 || !strings.Contains(p.Log(), "minority in name conflict resolution") {
 				m.Errorf("the second %s ended with exit code %d:\n%s", old.Name, code, p.Log())
 			}
-			eventually(m.ctx, m.T, func() error {
+			m.eventually(func() error {
 				if !strings.Contains(old.Log(), "majority in name conflict resolution") {
 					return fmt.Errorf("%s has won no vote", old.Name)
 				}
@@ -215,16 +210,16 @@ func TestMixedReusedAddress(t *testing.T) {
 	stays := m.start("serf-stays")
 	moves, down := m.start("serf-moves", "-join="+stays.Gossip), m.start("gossip-down", snapshot, "-join="+stays.Gossip)
 	m.agree([]*harness.Agent{stays, moves, down}, "alive", stays.Name, moves.Name, down.Name)
-	eventually(m.ctx, t, func() error {
+	m.eventually(func() error {
 		b, err := os.ReadFile(m.stage.Path("snapshot"))
 		if err == nil && strings.Count(string(b), "alive: serf-") != 2 {
 			err = fmt.Errorf("the snapshot lacks members: %q", b)
 		}
 		return err
 	})
-	down.Kill()
+	m.kill(down)
 	m.must(moves, "leave")
-	moves.Kill()
+	m.kill(moves)
 	m.agree([]*harness.Agent{stays}, "left", moves.Name) // or it would contact the address again
 	other := m.start("serf-other")
 	moves = m.again(moves, m.serf, "-join="+other.Gossip)
@@ -232,7 +227,7 @@ func TestMixedReusedAddress(t *testing.T) {
 	m.agree([]*harness.Agent{moves}, "alive", other.Name)
 	down = m.again(down, "gossip", snapshot)
 	m.agree([]*harness.Agent{stays, down}, "alive", stays.Name, down.Name)
-	eventually(m.ctx, t, func() error {
+	m.eventually(func() error {
 		if log := down.Log(); !strings.Contains(log, "ignoring an agent of another cluster") {
 			return fmt.Errorf("the agent has not rejected the peer: %s", log)
 		}

@@ -31,6 +31,8 @@ type mix struct {
 	serf  string   // the program's path
 	flags []string // of every agent
 	next  int      // loopback address
+	// running are the programs whose end fails a wait.
+	running []*harness.Process
 }
 
 // newMix prepares an empty cluster.
@@ -74,7 +76,7 @@ func (m *mix) program(name string) string {
 func (m *mix) start(name string, args ...string) *harness.Agent {
 	m.Helper()
 	m.next++
-	return startAgent(m.ctx, m.T, m.stage, harness.AgentConfig{
+	return m.startAgent(harness.AgentConfig{
 		Name: name, Program: m.program(name), Host: harness.Loopback(m.next), Args: slices.Concat(m.flags, args),
 	})
 }
@@ -82,7 +84,7 @@ func (m *mix) start(name string, args ...string) *harness.Agent {
 // again restarts an agent that has ended, at the same address.
 func (m *mix) again(a *harness.Agent, program string, args ...string) *harness.Agent {
 	m.Helper()
-	return startAgent(m.ctx, m.T, m.stage, harness.AgentConfig{
+	return m.startAgent(harness.AgentConfig{
 		Name: a.Name, Program: program, Host: harness.Host(a.Gossip), Gossip: a.Gossip, RPC: a.RPC, Args: slices.Concat(m.flags, args),
 	})
 }
@@ -119,7 +121,7 @@ func names(agents []*harness.Agent) []string {
 func (m *mix) agree(agents []*harness.Agent, status string, members ...string) {
 	m.Helper()
 	for _, a := range agents {
-		eventually(m.ctx, m.T, func() error {
+		m.eventually(func() error {
 			known, err := a.Members(m.ctx)
 			for _, name := range members {
 				if got := known[name].Status; err == nil && got != status {
@@ -134,7 +136,7 @@ func (m *mix) agree(agents []*harness.Agent, status string, members ...string) {
 // must runs a command of the agent's own program, which must succeed.
 func (m *mix) must(a *harness.Agent, command string, args ...string) string {
 	m.Helper()
-	return must(a.Must(m.ctx, command, args...))(m.T)
+	return must(a.Must(m.limited(), command, args...))(m.T)
 }
 
 // cli runs a command of "serf" or "gossip" against an agent of any kind.
@@ -143,7 +145,7 @@ func (m *mix) cli(program string, a *harness.Agent, command string, args ...stri
 	if program == "serf" {
 		program = m.serf
 	}
-	return must(m.stage.Run(m.ctx, nil, program, append([]string{command, "-rpc-addr=" + a.RPC}, args...)...))(m.T)
+	return must(m.stage.Run(m.limited(), nil, program, append([]string{command, "-rpc-addr=" + a.RPC}, args...)...))(m.T)
 }
 
 // writes returns the flag for a handler that writes each event as one line into the file NAME.KIND:
@@ -161,7 +163,7 @@ func (m *mix) written(a *harness.Agent, kind string, want ...string) {
 	m.Helper()
 	path := m.stage.Path(a.Name + "." + kind)
 	slices.Sort(want)
-	eventually(m.ctx, m.T, func() error {
+	m.eventually(func() error {
 		got := lines(path)
 		slices.Sort(got)
 		if !slices.Equal(got, want) {
@@ -194,7 +196,7 @@ func TestMixedMembers(t *testing.T) {
 		sameTags := func() {
 			m.Helper()
 			for _, a := range agents {
-				eventually(m.ctx, m.T, func() error {
+				m.eventually(func() error {
 					members, err := a.Members(m.ctx)
 					for name, want := range tags {
 						if got := members[name].Tags; err == nil && !maps.Equal(got, want) {
@@ -222,7 +224,7 @@ func TestMixedMembers(t *testing.T) {
 		// One of each kind leaves on a signal and another one by command.
 		left := func(a *harness.Agent) {
 			m.Helper()
-			if code := a.Code(); code != 0 {
+			if code := m.exitCode(a.Process); code != 0 {
 				m.Errorf("%s left with exit code %d", a.Name, code)
 			}
 		}
@@ -270,7 +272,7 @@ func TestMixedSignals(t *testing.T) {
 				if err := a.Signal(end.signal); err != nil {
 					t.Fatal(err)
 				}
-				if code := a.Code(); code != end.code {
+				if code := m.exitCode(a.Process); code != end.code {
 					t.Errorf("%s ended by %v with exit code %d, want %d", name, end.signal, code, end.code)
 				}
 				m.agree(observers, end.status, name)

@@ -34,7 +34,7 @@ func TestMixedKeys(t *testing.T) {
 	// be lost on a busy machine.
 	keys := func(program string, at int, want string, flags ...string) {
 		t.Helper()
-		eventually(m.ctx, t, func() error {
+		m.eventually(func() error {
 			r := m.cli(program, agents[at], "keys", flags...)
 			if r.Code != 0 || !strings.Contains(r.Stdout, want) {
 				return fmt.Errorf("%s keys %v at %s: %+v", program, flags, agents[at].Name, r)
@@ -63,7 +63,7 @@ func TestMixedKeys(t *testing.T) {
 			m.written(a, "user", slices.Clone(told)...)
 		}
 		m.must(late, "leave")
-		late.Code()
+		m.exitCode(late.Process)
 		m.agree(agents, "left", late.Name)
 
 		// Back to the first key for the next round.
@@ -76,7 +76,7 @@ func TestMixedKeys(t *testing.T) {
 	// Each program reports the same errors with each kind of agent.
 	for _, flags := range [][]string{{"-remove=" + firstKey}, {"-use=" + secondKey}, {"-install=AAAA"}, {"-install=!"}} {
 		// Again if an answer got lost on the way: then a member is missing in the text.
-		eventually(m.ctx, t, func() error {
+		m.eventually(func() error {
 			var texts []string
 			for _, a := range agents[:2] {
 				for _, program := range []string{"serf", "gossip"} {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/examples/internal/harness"
 )
 
 // answers is the output of `query -format=json`.
@@ -74,7 +76,7 @@ func TestMixedQueries(t *testing.T) {
 					want[name] = "load of " + name + ": '" + payload + "'\n"
 				}
 				// A packet may be lost on a busy machine, so repeat the query within the timeout.
-				eventually(m.ctx, m.T, func() error {
+				m.eventually(func() error {
 					var got answers
 					r := m.cli(program, a, "query", slices.Concat([]string{"-format=json"}, test.flags, test.query)...)
 					if err := json.Unmarshal([]byte(r.Stdout), &got); r.Code != 0 || err != nil {
@@ -110,15 +112,12 @@ func TestMixedRelay(t *testing.T) {
 				load := "-event-handler=query:load=echo 42"
 				relays := m.start(kinds[2]+"-relays", "-join="+proxy.addr)
 				answers := m.start(kinds[1]+"-answers", "-join="+proxy.addr, load)
-				for _, a := range []string{asks.Name, relays.Name, answers.Name} {
-					sees(m.ctx, t, asks, a, "alive")
-					sees(m.ctx, t, answers, a, "alive")
-					sees(m.ctx, t, relays, a, "alive")
-				}
+				agents := []*harness.Agent{asks, relays, answers}
+				m.agree(agents, "alive", names(agents)...)
 				ask := func(factor int) string {
 					return m.must(asks, "query", "-node="+answers.Name, "-timeout=2s", "-relay-factor="+strconv.Itoa(factor), "load")
 				}
-				eventually(m.ctx, t, func() error { // on a busy machine, the handler may end after the query
+				m.eventually(func() error { // on a busy machine, the handler may end after the query
 					if got := ask(0); !strings.Contains(got, "Response from '"+answers.Name+"': 42") {
 						return fmt.Errorf("before the way is cut: %s", got)
 					}
@@ -130,7 +129,7 @@ func TestMixedRelay(t *testing.T) {
 				}
 				// Serf chooses relays at random. If it chooses the sender of the query, the answer
 				// is lost.
-				eventually(m.ctx, t, func() error {
+				m.eventually(func() error {
 					if got := ask(2); !strings.Contains(got, "Total Acks: 1\n") || !strings.Contains(got, "Response from '"+answers.Name+"': 42") {
 						return fmt.Errorf("with relays: %s", got)
 					}

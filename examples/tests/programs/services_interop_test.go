@@ -27,7 +27,7 @@ func TestMixedServices(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(web.Kill)
-	must(first.Must(m.ctx, "service", "register", "-name=web", fmt.Sprint("-port=", harness.Port(web.Addr)), "-check-tcp="+web.Addr, "-interval=1s"))(t)
+	must(first.Must(m.limited(), "service", "register", "-name=web", fmt.Sprint("-port=", harness.Port(web.Addr)), "-check-tcp="+web.Addr, "-interval=1s"))(t)
 
 	must(m.stage.Write("lbsync.hcl", fmt.Sprintf(`
 state_dir = "state"
@@ -47,7 +47,7 @@ target "template" "servers" {
 }
 `, first.RPC)))(t)
 	must(m.stage.Write("servers.tmpl", "{{range ready .Services.web}}{{.HostPort}}\n{{end}}"))(t)
-	must(m.stage.Start("gossip-lbsync", "gossip-lbsync", "run", "-config", "lbsync.hcl"))(t)
+	m.launch("gossip-lbsync", "gossip-lbsync", "run", "-config", "lbsync.hcl")
 	terraform, err := m.stage.Terraform(fmt.Sprintf(`
 terraform {
   required_providers {
@@ -58,16 +58,16 @@ provider "gossip" { address = %q }
 data "gossip_service" "web" { name = "web" }
 output "endpoints" { value = data.gossip_service.web.endpoints }
 `, first.RPC))
-	if errors.Is(err, harness.ErrNoTerraform) && os.Getenv("CI") == "" {
+	if errors.Is(err, harness.ErrNoTerraform) {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)
 	}
-	must(terraform.Must(m.ctx, "init"))(t)
+	must(terraform.Must(m.limited(), "init"))(t)
 
 	readers := map[string]func() (string, error){
 		"DNS": func() (string, error) {
-			r, err := m.stage.Run(m.ctx, nil, dig, "@"+harness.Host(first.DNS), "-p", fmt.Sprint(harness.Port(first.DNS)), "+short", "web.service.gossip", "SRV")
+			r, err := m.stage.Run(m.limited(), nil, dig, "@"+harness.Host(first.DNS), "-p", fmt.Sprint(harness.Port(first.DNS)), "+short", "web.service.gossip", "SRV")
 			return r.Stdout, err
 		},
 		"gossip-lbsync": func() (string, error) {
@@ -75,16 +75,16 @@ output "endpoints" { value = data.gossip_service.web.endpoints }
 			return string(text), err
 		},
 		"Terraform": func() (string, error) {
-			if _, err := terraform.Must(m.ctx, "apply", "-auto-approve"); err != nil {
+			if _, err := terraform.Must(m.limited(), "apply", "-auto-approve"); err != nil {
 				return "", err
 			}
-			return terraform.Must(m.ctx, "output", "-json", "endpoints")
+			return terraform.Must(m.limited(), "output", "-json", "endpoints")
 		},
 	}
 	ports := func(want ...int) {
 		t.Helper()
 		for name, read := range readers {
-			eventually(m.ctx, t, func() error {
+			m.eventually(func() error {
 				text, err := read()
 				if err != nil {
 					return err

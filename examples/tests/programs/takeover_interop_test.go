@@ -64,21 +64,18 @@ func (h *host) sh(line string) string {
 			h.Fatal(err)
 		}
 		want := map[string]int{"gossip": 0, "serf": 1}[words[2]]
-		if code := h.agent.Code(); code != want {
+		if code := h.exitCode(h.agent); code != want {
 			h.Errorf("%s on %s: exit code %d, want %d", line, h.name, code, want)
 		}
 		return ""
 	case words[1] == "agent":
 		h.runs++
-		h.agent = must(h.stage.Start(fmt.Sprintf("%s-%d-%s", h.name, h.runs, words[0]), program, words[1:]...))(h.T)
+		h.agent = h.launch(fmt.Sprintf("%s-%d-%s", h.name, h.runs, words[0]), program, words[1:]...)
 		return ""
 	}
 	var out string
-	eventually(h.ctx, h.T, func() error {
-		if !h.agent.Running() {
-			return fmt.Errorf("the agent of %s has ended: %s", h.name, harness.LastLines(h.agent.Log(), 3))
-		}
-		r, err := h.stage.Run(h.ctx, []string{"SERF_RPC_ADDR=" + h.rpc, "SERF_RPC_AUTH=" + rpcToken}, program, words[1:]...)
+	h.eventually(func() error {
+		r, err := h.stage.Run(h.limited(), []string{"SERF_RPC_ADDR=" + h.rpc, "SERF_RPC_AUTH=" + rpcToken}, program, words[1:]...)
 		if out = r.Stdout; err == nil && r.Code != 0 {
 			err = fmt.Errorf("%s on %s: %+v", line, h.name, r)
 		}
@@ -114,7 +111,7 @@ func TestTakeover(t *testing.T) {
 	intact := func(when string) {
 		t.Helper()
 		for _, h := range hosts {
-			eventually(m.ctx, t, func() error {
+			m.eventually(func() error {
 				var list struct{ Members []harness.Member }
 				if err := json.Unmarshal([]byte(h.sh("gossip members -format=json")), &list); err != nil {
 					return err
@@ -139,7 +136,7 @@ func TestTakeover(t *testing.T) {
 		for _, h := range hosts {
 			m.written(&harness.Agent{Name: h.name}, "user", slices.Clone(told)...)
 			h.sh("gossip reachability")
-			eventually(m.ctx, t, func() error {
+			m.eventually(func() error {
 				out := h.sh("gossip query -timeout=2s load")
 				for _, h := range hosts {
 					if want := fmt.Sprintf("Response from '%s': load of %s in east\n", h.name, h.name); !strings.Contains(out, want) {
