@@ -1,0 +1,150 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+)
+
+// The actions with which a test ends.
+const (
+	pass = "pass"
+	fail = "fail"
+	skip = "skip"
+)
+
+// testID names a test or a subtest. Without Test, it names a package.
+type testID struct{ Package, Test string }
+
+func (id testID) String() string {
+	folder := strings.TrimPrefix(id.Package, "github.com/gossip/gossip/")
+	return strings.TrimSpace(folder + " " + id.Test)
+}
+
+// event is a line of "go test -json".
+type event struct {
+	testID
+	Action      string
+	Elapsed     float64
+	Output      string
+	Key, Value  string // of t.Attr
+	ImportPath  string // replaces Package in the output of the compiler
+	FailedBuild string
+}
+
+// result is the end of a test, or a failure of a package or command.
+type result struct {
+	testID
+	Action   string
+	Seconds  float64
+	Output   string `json:",omitempty"`
+	Expected bool   `json:",omitempty"` // the skip does not fail CI
+}
+
+func (r result) failed() bool { return r.Action == fail }
+
+// running is a test or package that has not ended.
+type running struct {
+	output       strings.Builder
+	paused       bool
+	skipExpected bool
+}
+
+// collector turns the output of a command into results, and prints a line for each package.
+type collector struct {
+	progress io.Writer
+	short    bool
+	partial  []byte // the beginning of the next line
+	running  map[testID]*running
+	text     strings.Builder // the lines that are no events
+	results  []result
+}
+
+func newCollector(progress io.Writer, short bool) *collector {
+	return &collector{progress: progress, short: short, running: map[testID]*running{}}
+}
+
+func (c *collector) Write(p []byte) (int, error) {
+	for part := range bytes.Lines(p) {
+		c.partial = append(c.partial, part...)
+		if bytes.HasSuffix(part, []byte("\n")) {
+			c.flush()
+		}
+	}
+	return len(p), nil
+}
+
+func (c *collector) flush() {
+	line := c.partial
+	c.partial = nil
+	var e event
+	if json.Unmarshal(line, &e) == nil && e.Action != "" {
+		c.add(e)
+		return
+	}
+	c.text.Write(line)
+	fmt.Fprintf(c.progress, "%s", line)
+}
+
+func (c *collector) add(e event) {
+	id := testID{cmp.Or(e.Package, e.ImportPath), e.Test}
+	if c.running[id] == nil {
+		c.running[id] = &running{}
+	}
+	test := c.running[id]
+	switch e.Action {
+	case "output", "build-output":
+		if !strings.HasPrefix(e.Output, "=== ") && !strings.HasPrefix(e.Output, "--- SKIP") {
+			test.output.WriteString(e.Output)
+		}
+	case "pause", "cont":
+		test.paused = e.Action == "pause"
+	case "attr":
+		if e.Key == "skip" {
+			test.skipExpected = e.Value == "expected"
+		}
+	case pass, fail, skip:
+		delete(c.running, id)
+		if e.Test == "" {
+			c.endPackage(e, test.output.String())
+		} else {
+			c.endTest(e, test)
+		}
+	}
+}
+
+func (c *collector) endTest(e event, test *running) {
+	r := result{testID: e.testID, Action: e.Action, Seconds: e.Elapsed}
+	if e.Action != pass {
+		r.Output = test.output.String()
+		r.Expected = c.short || test.skipExpected
+	}
+	if r.failed() {
+		fmt.Fprintf(c.progress, "FAIL %6.1f s  %s\n", e.Elapsed, e.testID)
+	}
+	c.results = append(c.results, r)
+}
+
+func (c *collector) endPackage(e event, output string) {
+	if e.Action == pass {
+		fmt.Fprintf(c.progress, "ok   %6.1f s  %s\n", e.Elapsed, e.testID)
+	}
+	if e.Action != fail {
+		return
+	}
+	fmt.Fprintf(c.progress, "FAIL %6.1f s  %s\n", e.Elapsed, e.testID)
+	if build := c.running[testID{Package: e.FailedBuild}]; build != nil {
+		output = build.output.String() + output
+	}
+	// After a timeout or a panic, tests have no last event.
+	for id, test := range c.running {
+		if id.Package == e.Package && !test.paused {
+			test.output.WriteString("the test has not ended\n")
+			c.endTest(event{testID: id, Action: fail}, test)
+		}
+	}
+	c.results = append(c.results, result{testID: e.testID, Action: fail, Output: output})
+}
