@@ -37,16 +37,34 @@ quick: ## Run the short tests of the packages that have changed, without real pr
 	@.ci/test quick
 
 .PHONY: test
-test: build ## Test all modules, with real agents, load balancers and DNS servers
-	@.ci/deps test
-	@.ci/test modules
+test: build ## Run the fast tests of all packages, and the main job with real dig, HAProxy and Terraform
+	@.ci/deps demo
+	@.ci/test fast
+
+.PHONY: test-hosts
+test-hosts: build deps ## Run all journeys, and check that they execute the manual (root, up to an hour)
+	@.ci/test hosts
+
+.PHONY: test-faults
+test-faults: build deps ## Run the drills, all seeds, and all tests with the race detector (root, up to an hour)
+	@.ci/test faults
+
+.PHONY: test-outside
+test-outside: build ## Test all releases, Consul's clients, browser, Wine, go install, platforms, fuzzing, advisories (root, up to an hour)
+	@.ci/deps outside
+	@.ci/test outside
 
 .PHONY: test-all
-test-all: build deps ## Run all tests: also all seeds, load, race detector, drills, releases, go install, Consul's clients, browser, journeys
-	@.ci/test modules slow simulations load race tagged benchmarks compat drill consul browser release journeys rare-journeys
+test-all: ## Run .ci/run and the three long runs, as a release requires
+	@.ci/run
+	@CI=true $(MAKE) -j1 -k test-hosts test-faults test-outside
+
+.PHONY: advisories
+advisories: ## Look for known vulnerabilities in the dependencies, and in the Go of releases
+	@GOVERSION=$(RELEASE_GO) .ci/advisories
 
 .PHONY: check
-check: ## Check the code without tests: gofmt, go vet, linters, types, pins, go mod tidy, builds for six platforms
+check: ## Check the code without tests: gofmt, linters, types, pins, go mod tidy, builds for Windows and macOS
 	@.ci/deps check
 	@.ci/check
 
@@ -98,8 +116,8 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 	@FUZZTIME=$(FUZZTIME) .ci/fuzz
 
 .PHONY: deps
-deps: ## Install missing Debian packages for the tests and the demo
-	@.ci/deps all
+deps: ## Install the programs that .ci/run needs (Debian)
+	@.ci/deps gate
 
 .PHONY: clean
 clean: ## Remove bin/

@@ -41,6 +41,9 @@ func keyring(t *testing.T, name string, c byte) (*tsig.Key, *tsig.Keyring) {
 // TestReplaceKeysUnderLoad: while keys are replaced, every query gets an answer with valid
 // signatures.
 func TestReplaceKeysUnderLoad(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	z := testZone(t, 20, zone.OrderRandom)
 	secret, ring := keyring(t, "reader", 'A')

@@ -2,7 +2,6 @@ package dnsserver
 
 import (
 	"net/netip"
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -20,9 +19,6 @@ func program(t *testing.T, name, pkg string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("%s is not installed (Debian package %s)", name, pkg)
-		}
 		t.Skipf("%s is not installed (Debian package %s)", name, pkg)
 	}
 	return path

@@ -184,6 +184,9 @@ func mixedCase(name string, random *rand.Rand) string {
 // TestPathsAgree compares the fast path with the slow path for every combination of name, type,
 // flags, EDNS and transport: octet for octet if the order is stable, otherwise record by record.
 func TestPathsAgree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	random := rand.New(rand.NewPCG(1, 2))
 	client, now := netip.MustParseAddr("192.0.2.7"), time.Now()

@@ -14,7 +14,7 @@ import (
 // TestManualIsComplete unpacks an archive and the packages, and follows what their pages link to and
 // use. The programs are empty files, so that nothing is compiled.
 func TestManualIsComplete(t *testing.T) {
-	if _, err := exec.LookPath("dpkg-deb"); err != nil && os.Getenv("CI") != "true" {
+	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip(err)
 	}
 	p, out, host := platform{"linux", "amd64"}, t.TempDir(), t.TempDir()

@@ -14,6 +14,9 @@ const largeZone = 10_000 // members, with about 180,000 records
 // TestLargeZone: in a large zone a small change is a small increment. A change of all
 // members causes one full transfer, after which increments are small again.
 func TestLargeZone(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	p := newPrimary(t, largeZone, "192.0.2.1")
 	tcp := Request{TCP: true, From: netip.MustParseAddr("192.0.2.1")}

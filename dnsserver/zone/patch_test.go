@@ -12,6 +12,9 @@ import (
 // TestPatchedSetsAreLikeNew compares patched record sets with sets built from scratch, over random
 // small changes.
 func TestPatchedSetsAreLikeNew(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(9, 10))
 	empty, err := New(Config{Origin: "gossip."})

@@ -69,6 +69,9 @@ func (a storeAgent) counts(t *testing.T) (n [2]int) {
 
 // A kill at any step of an adoption or a merge leaves the old store or the new one.
 func TestKillWhileConflictEnds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	exists := func(pattern string) func(string, os.FileInfo) bool {
 		return func(dir string, _ os.FileInfo) bool {

@@ -119,6 +119,9 @@ const crashKey1, crashKey2 = "MTExMTExMTExMTExMTExMQ==", "MjIyMjIyMjIyMjIyMjIyMg
 
 // After a crash at any step, the agent starts and has all confirmed changes.
 func TestCrashOfAgent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	tags := []savedChange{
 		{"tags -set x=1", "members", "x=1"},
@@ -221,6 +224,9 @@ func TestCrashOfDNSKeygen(t *testing.T) {
 
 // An agent that takes another store has its own entries in the old store or in a file, and never a mix.
 func TestCrashOfAdoption(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	alone := func(*agent.Config, string) {}
 	crash.Test(t, func(dir string, confirm func()) {

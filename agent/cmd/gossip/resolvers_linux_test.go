@@ -11,8 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 )
 
-// findProgram also searches /usr/sbin. If the program is missing, the test is skipped. With
-// CI=true, it fails.
+// findProgram also searches /usr/sbin. If the program is missing, the test is skipped.
 func findProgram(t *testing.T, names ...string) {
 	t.Helper()
 	t.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin")

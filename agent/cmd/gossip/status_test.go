@@ -21,6 +21,9 @@ func healthyFacts() (f statusFacts) {
 }
 
 func TestStatusOfALargeClusterIsOneScreenOfText(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	const evil = "\x1b[2J\nNothing needs attention.\xff\u009b"
 	long := evil + strings.Repeat("x", 500)

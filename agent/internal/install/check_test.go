@@ -82,8 +82,11 @@ func TestRealComposeResolvesAndReadsSavedSettings(t *testing.T) {
 	t.Parallel()
 	cache, _ := os.UserCacheDir()
 	program := filepath.Join(cache, "gossip", "docker-compose", "bin", "docker-compose")
-	if _, err := os.Stat(program); err != nil || testing.Short() {
-		t.Skip("this test requires " + program + ", and no -short")
+	if testing.Short() {
+		t.Skip("starts docker-compose")
+	}
+	if _, err := os.Stat(program); err != nil {
+		t.Skip(program, "is not installed")
 	}
 	h, ctx := newFakeHost(t, true), t.Context()
 	h.System = realCompose{h, program}

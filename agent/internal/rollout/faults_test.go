@@ -90,6 +90,9 @@ func TestAnotherAgentTakesOver(t *testing.T) {
 }
 
 func TestSilenceIsFailure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	inEachPhase(t, 4, func(_ *testing.T, f *fleet, back bool) {
 		f.partition(1)
 		reason := "web1 failed: no answer"

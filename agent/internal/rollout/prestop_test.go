@@ -195,6 +195,9 @@ func TestPreStopWaitsForTheUpdateOfTheOtherInstance(t *testing.T) {
 }
 
 func TestPowerOffDuringARollout(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	for role, driver := range map[string]int{"member": 4, "driver": 1} {
 		for _, phase := range append([]api.RolloutPhase{api.PhaseWaiting}, moments[:4]...) {

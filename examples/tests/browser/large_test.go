@@ -255,6 +255,7 @@ func TestIsolatedAgent(t *testing.T) {
 // The pictures of the documentation.
 func TestScreenshots(t *testing.T) {
 	if os.Getenv("GOSSIP_SCREENSHOTS") == "" {
+		t.Attr("skip", "expected")
 		t.Skip("set GOSSIP_SCREENSHOTS to a directory")
 	}
 	c := newCluster(120, 0)

@@ -110,9 +110,6 @@ func TestConsulTemplate(t *testing.T) {
 func TestPython(t *testing.T) {
 	const python = "/usr/bin/python3" // has Debian's modules
 	if exec.CommandContext(t.Context(), python, "-c", "import consul").Run() != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal("python3-consul is not installed")
-		}
 		t.Skip("python3-consul is not installed")
 	}
 	a := start(t)
@@ -160,9 +157,6 @@ func TestNode(t *testing.T) {
 		return cmd.CombinedOutput()
 	}
 	if out, err := run("npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-update-notifier"); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatalf("install the client: %v\n%s", err, out)
-		}
 		t.Skipf("install the client: %v\n%s", err, out)
 	}
 	a := start(t)

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // demo is the demo as a process, with a temporary directory of its own.
@@ -39,7 +41,7 @@ func startDemo(ctx context.Context, t *testing.T, args ...string) demo {
 	}
 	log := must(os.Create(filepath.Join(t.TempDir(), "out")))(t)
 	defer log.Close()
-	cmd := exec.Command(program, append([]string{"-bin", programs}, args...)...)
+	cmd := exec.Command(program, append([]string{"-bin", harnesstest.Bin()}, args...)...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {

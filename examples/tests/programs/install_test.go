@@ -1,4 +1,4 @@
-//go:build unix && testall
+//go:build unix && long
 
 package programs_test
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // TestExamples runs the examples, each of which checks its own steps.
@@ -33,7 +35,7 @@ func TestExamples(t *testing.T) {
 			if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./"+name).CombinedOutput(); err != nil {
 				t.Fatalf("build the example: %v\n%s", err, out)
 			}
-			out, err := exec.CommandContext(ctx, program, "-bin", programs).CombinedOutput()
+			out, err := exec.CommandContext(ctx, program, "-bin", harnesstest.Bin()).CombinedOutput()
 			if err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}

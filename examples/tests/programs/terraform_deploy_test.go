@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // TestTerraformDeploy runs the example, which checks each of its own steps.
@@ -19,7 +21,7 @@ func TestTerraformDeploy(t *testing.T) {
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./terraform-deploy").CombinedOutput(); err != nil {
 		t.Fatalf("build the example: %v\n%s", err, out)
 	}
-	out, err := exec.CommandContext(ctx, program, "-bin", programs).CombinedOutput()
+	out, err := exec.CommandContext(ctx, program, "-bin", harnesstest.Bin()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/harnesstest"
 )
 
 // If the environment variable resolving is set, the test runs in a namespace whose name server is
@@ -41,7 +42,7 @@ func TestMoveByName(t *testing.T) {
 		t.Skipf("a network of its own cannot be made here: %v: %s", err, out)
 	}
 	cmd := exec.CommandContext(within(t), "unshare", "-m", "-n", "sh", "-c", enter, "sh", conf, os.Args[0], "-test.run=^TestMoveByName$", "-test.v")
-	cmd.Env = append(os.Environ(), resolving+"=1", "GOSSIP_BIN="+programs)
+	cmd.Env = append(os.Environ(), resolving+"=1", "GOSSIP_BIN="+harnesstest.Bin())
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 )
 
-// Program returns the path of a program. If it is missing the test is skipped, or fails when CI=true.
+// Program returns the path of a program. If it is missing the test is skipped.
 // With -short, the test is always skipped.
 func Program(t testing.TB, name string) string {
 	t.Helper()
@@ -35,9 +35,6 @@ func Program(t testing.TB, name string) string {
 	path, err := exec.LookPath(name)
 	if err == nil {
 		return path
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s is not installed; CI must have it (make deps)", name)
 	}
 	t.Skipf("%s is not installed; make deps gets it", name)
 	return ""

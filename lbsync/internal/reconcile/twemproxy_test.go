@@ -40,6 +40,9 @@ func ring(statuses map[string]string) (members []api.Member) {
 // TestRingKeepsTheFailed: with the default settings, a failed memcached stays on the ring for ten
 // minutes, and a failed redis until it leaves. A member that leaves is removed after two minutes.
 func TestRingKeepsTheFailed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	cfg, err := config.Load(lbtest.Write(t, dir, "lbsync.hcl", `

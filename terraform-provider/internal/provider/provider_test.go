@@ -49,7 +49,6 @@ func useInProcess(dir string) error {
 		return err
 	}
 	return errors.Join(
-		os.Setenv("TF_ACC", "1"),
 		os.Setenv("TF_ACC_TERRAFORM_PATH", b.Path),
 		os.Setenv("TF_ACC_PROVIDER_HOST", b.Host()),
 		os.Setenv("TF_ACC_PROVIDER_NAMESPACE", "hashicorp"),
@@ -62,7 +61,7 @@ var factories = map[string]func() (tfprotov6.ProviderServer, error){
 	"gossip": providerserver.NewProtocol6WithError(New("test")()),
 }
 
-// apply runs steps with Terraform and the provider in this process.
+// apply runs steps with Terraform and the provider in this process. It requires TF_ACC=1.
 func apply(t *testing.T, steps ...resource.TestStep) {
 	t.Helper()
 	requireTerraform(t)

@@ -45,11 +45,7 @@ func newSerfWith(t *testing.T, name, token string, more map[string]any, tags ...
 		t.Skip("starts serf")
 	}
 	program, err := exec.LookPath("serf")
-	switch {
-	case err == nil:
-	case os.Getenv("CI") == "true":
-		t.Fatalf("this test needs Debian's serf: %v", err)
-	default:
+	if err != nil {
 		t.Skipf("this test needs Debian's serf: %v", err)
 	}
 	dir := t.TempDir()

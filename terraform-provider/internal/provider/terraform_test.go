@@ -48,19 +48,14 @@ var findTerraform = sync.OnceValues(func() (terraformBinary, error) {
 	return terraformBinary{Path: path, Tofu: strings.Contains(string(out), "OpenTofu v")}, nil
 })
 
-// requireTerraform returns the binary to use. Without one, it skips the test, or fails it if CI=true.
+// requireTerraform returns the binary to use. Without one, it skips the test.
 func requireTerraform(tb testing.TB) terraformBinary {
 	tb.Helper()
 	if testing.Short() {
-		tb.Skip("starts Terraform")
+		tb.Skip("starts terraform")
 	}
 	b, err := findTerraform()
-	switch {
-	case err == nil:
-		return b
-	case os.Getenv("CI") == "true":
-		tb.Fatalf("this test needs Terraform or OpenTofu: %v", err)
-	default:
+	if err != nil {
 		tb.Skipf("this test needs Terraform or OpenTofu: %v", err)
 	}
 	return b

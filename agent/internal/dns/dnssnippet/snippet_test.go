@@ -101,7 +101,6 @@ func TestAccepted(t *testing.T) {
 }
 
 // lookup returns the path of a program, also in /usr/sbin. If it is missing, the test is skipped.
-// With CI=true, it fails.
 func lookup(t *testing.T, program string) string {
 	t.Helper()
 	if testing.Short() {
@@ -111,9 +110,6 @@ func lookup(t *testing.T, program string) string {
 		if found, err := exec.LookPath(filepath.Join(dir, program)); err == nil {
 			return found
 		}
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s is not installed; run 'make deps'", program)
 	}
 	t.Skipf("%s is not installed", program)
 	return ""

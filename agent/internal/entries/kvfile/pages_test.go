@@ -90,6 +90,9 @@ func limit(t *testing.T) (begin func(name string)) {
 // No changed bit of a header or a branch hangs the agent, stops its saves, or loses an entry silently.
 // It is not parallel, because it measures the memory of the process.
 func TestEachBitOfHeadersAndBranches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many cases")
+	}
 	whole, store := branched(t)
 	path, size, branches := filepath.Join(t.TempDir(), "kv.db"), os.Getpagesize(), 0
 	begin := limit(t)

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Program returns the path of a program. If it is missing, the test is skipped, or fails with CI=true.
+// Program returns the path of a program. If it is missing, the test is skipped.
 // With -short, the test is always skipped.
 func Program(tb testing.TB, name string) string {
 	tb.Helper()
@@ -19,9 +19,6 @@ func Program(tb testing.TB, name string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		if os.Getenv("CI") == "true" {
-			tb.Fatalf("%s is not installed; run 'make deps'", name)
-		}
 		tb.Skipf("%s is not installed", name)
 	}
 	return path
@@ -78,7 +75,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 func Run(tb testing.TB, cmd *exec.Cmd) *Process {
 	tb.Helper()
 	if testing.Short() {
-		tb.Skip("starts", cmd.Path)
+		tb.Skip("starts the programs")
 	}
 	p, err := Start(cmd)
 	if err != nil {

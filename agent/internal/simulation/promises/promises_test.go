@@ -74,6 +74,7 @@ func TestScenarios(t *testing.T) {
 
 func TestSoak(t *testing.T) {
 	if *soakTime == 0 && *soakSeeds == 0 {
+		t.Attr("skip", "expected")
 		t.Skip("run by make soak")
 	}
 	seed, failed := *firstSeed, 0

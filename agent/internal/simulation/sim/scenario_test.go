@@ -1,3 +1,5 @@
+//go:build long
+
 package sim
 
 import (
@@ -10,7 +12,7 @@ import (
 )
 
 // seed repeats one random scenario:
-// go test ./agent/internal/simulation/sim -run RandomScenarios -seed 17
+// go test -tags long ./agent/internal/simulation/sim -run RandomScenarios -seed 17
 var (
 	seed  = flag.Uint64("seed", 0, "run only the random scenario of this seed")
 	seeds = flag.Uint64("seeds", 30, "number of random scenarios")
@@ -98,7 +100,7 @@ func TestRandomScenarios(t *testing.T) {
 			playMemberlist(t, randomScenario(s, 20, 15), s, s%2 == 0)
 		}
 		if t.Failed() {
-			t.Fatalf("repeat it: go test ./agent/internal/simulation/sim -run RandomScenarios -seed %d", s)
+			t.Fatalf("repeat it: go test -tags long ./agent/internal/simulation/sim -run RandomScenarios -seed %d", s)
 		}
 	}
 }

@@ -37,20 +37,16 @@ func Stage(t testing.TB, bin string) *harness.Stage {
 	return s
 }
 
-// Need returns the path of an external program. If it is not installed, the test is skipped. With
-// CI=true, it fails.
+// Need returns the path of an external program. If it is not installed, the test is skipped.
 func Need(t testing.TB, names ...string) string {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("starts", names)
+		t.Skip("starts", names[0])
 	}
 	for _, name := range names {
 		if path, err := harness.LookPath(name); err == nil {
 			return path
 		}
-	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("this test needs %v, and none of them is here; `make deps` installs what Debian has", names)
 	}
 	t.Skipf("this test needs %v, and none of them is here; `make deps` installs what Debian has", names)
 	return ""

@@ -177,9 +177,7 @@ func TestServices(t *testing.T) {
 		t.Run(trial.name, func(t *testing.T) {
 			t.Parallel()
 			for _, err := range []error{lookPath(trial.balancer), lookPath(*bin + "/gossip-lbsync")} {
-				if err != nil && os.Getenv("CI") == "true" {
-					t.Fatal(err)
-				} else if err != nil {
+				if err != nil {
 					t.Skip(err)
 				}
 			}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package programs_test
+package underload_test
 
 import (
 	"bytes"

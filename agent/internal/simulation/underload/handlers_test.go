@@ -1,4 +1,5 @@
-package agent_test
+// Package underload tests many agents in real time. No other package runs beside it.
+package underload
 
 import (
 	"context"

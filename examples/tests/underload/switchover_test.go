@@ -1,4 +1,4 @@
-package programs_test
+package underload_test
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build linux
 
-package programs_test
+package underload_test
 
 import (
 	"context"
@@ -15,25 +15,26 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
 
-// These tests have the cases of rollouts that need load balancers. rollout_full_test.go runs them
-// with more hosts, more requests and the default times. Faults of agents and of the network are
-// tested in agent/internal/rollout.
+// These tests have the cases of rollouts that need load balancers. Faults of agents and of the
+// network are tested in agent/internal/rollout.
 
-const releaseKey = "release/web"
+const (
+	releaseKey = "release/web"
+	perSecond  = 50 // requests to each load balancer
+)
 
 // deploys is a fleet behind HAProxy and nginx whose entry handler only installs and restarts.
 type deploys struct {
 	*fleet.Fleet
-	t         *testing.T
-	stage     *harness.Stage
-	perSecond int    // requests to each load balancer
-	stable    string // the release that all hosts run
+	t      *testing.T
+	stage  *harness.Stage
+	stable string // the release that all hosts run
 }
 
 // deployer rolls a release out.
 type deployer func(release string) (harness.Result, error)
 
-func startDeploys(ctx context.Context, t *testing.T, hosts, perSecond int) *deploys {
+func startDeploys(ctx context.Context, t *testing.T, hosts int) *deploys {
 	t.Helper()
 	s := stage(t)
 	f := startFleet(ctx, t, s, fleet.Config{Hosts: hosts, HAProxy: true, Nginx: true, Args: func(h *fleet.Host) []string {
@@ -42,7 +43,7 @@ func startDeploys(ctx context.Context, t *testing.T, hosts, perSecond int) *depl
 	}})
 	must(f.LB.Must(ctx, "kv", "put", "-wait=2m", releaseKey, fleet.FirstRelease))(t)
 	must(s.Write("prepared", ""))(t)
-	return &deploys{Fleet: f, t: t, stage: s, perSecond: perSecond, stable: fleet.FirstRelease}
+	return &deploys{Fleet: f, t: t, stage: s, stable: fleet.FirstRelease}
 }
 
 func (d *deploys) command(ctx context.Context, options ...string) deployer {
@@ -87,7 +88,7 @@ func (d *deploys) run(ctx context.Context, deploy deployer, release, cause strin
 	for _, h := range d.Hosts {
 		before[h] = len(h.Releases())
 	}
-	clients := d.StartLoad(ctx, d.perSecond)
+	clients := d.StartLoad(ctx, perSecond)
 	defer clients.Stop()
 	r := must(deploy(release))(t)
 	result := clients.Stop()
@@ -147,7 +148,7 @@ var causes = map[string]string{
 func TestRolloutOfGoodRelease(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
-	d := startDeploys(ctx, t, 12, 50)
+	d := startDeploys(ctx, t, 12)
 	d.withoutFailure(ctx, d.command(ctx, "-watch=0s", "-drain=0s"), "v2", "")
 
 	// The command is killed, and the release breaks as soon as it has passed. Requests fail until a
@@ -179,7 +180,7 @@ func TestRolloutOfGoodRelease(t *testing.T) {
 func TestRolloutOfBadReleases(t *testing.T) {
 	t.Parallel()
 	ctx := within(t)
-	d := startDeploys(ctx, t, 3, 50)
+	d := startDeploys(ctx, t, 3)
 	for _, release := range []string{fleet.Answers500, fleet.DoesNotStart, fleet.InstallFails} {
 		d.withoutFailure(ctx, d.command(ctx, "-drain=0s", "-timeout=12s"), release, causes[release])
 	}
@@ -189,7 +190,7 @@ func TestRolloutByTerraform(t *testing.T) {
 	t.Parallel()
 	need(t, "terraform", "tofu")
 	ctx := within(t)
-	d := startDeploys(ctx, t, 2, 50)
+	d := startDeploys(ctx, t, 2)
 	apply := d.terraform(ctx, `watch = "0s"`, `drain = "0s"`, `timeout = "12s"`)
 	d.withoutFailure(ctx, apply, "v2", "")
 	d.withoutFailure(ctx, apply, fleet.Answers500, causes[fleet.Answers500])

@@ -1,47 +1,16 @@
-package programs_test
+package smoke_test
 
 import (
-	"context"
+	"errors"
 	"fmt"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"net"
-
 	"github.com/gossip/gossip/examples/internal/harness"
 )
-
-// webServer starts a web page on a free port of the host and returns its address.
-func webServer(t *testing.T, host, name string) (addr string, stop func()) {
-	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewUnstartedServer(harness.Web(name))
-	_ = server.Listener.Close() // replaced by the listener of this test
-	server.Listener = l
-	server.Start()
-	t.Cleanup(server.Close)
-	return l.Addr().String(), server.Close
-}
-
-// dig returns the lines of dig +short.
-func dig(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, name, kind string) []string {
-	t.Helper()
-	host, port, err := net.SplitHostPort(a.DNS)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := must(s.Run(ctx, nil, need(t, "dig"), "@"+host, "-p", port, "+short", "+time=2", name, kind))(t)
-	lines := strings.Fields(strings.ReplaceAll(r.Stdout, " ", "_"))
-	slices.Sort(lines)
-	return lines
-}
 
 // TestServiceDiscovery: web servers join, leave and die. DNS and HAProxy follow.
 func TestServiceDiscovery(t *testing.T) {
@@ -135,7 +104,12 @@ func TestServiceDiscovery(t *testing.T) {
 	// One member leaves gracefully. When its server gets no more requests, it ends. No request
 	// fails.
 	must(agents["web-3"].Must(ctx, "leave"))(t)
-	<-agents["web-3"].Done()
+	eventually(ctx, t, func() error {
+		if agents["web-3"].Running() {
+			return errors.New("web-3 still runs after its leave")
+		}
+		return nil
+	})
 	sees(ctx, t, agents["web-1"], "web-3", "left")
 	resolves(agents["web-1"], "web-1", "web-2")
 	answeredBy("web-1", "web-2")

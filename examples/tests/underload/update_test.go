@@ -1,6 +1,6 @@
 //go:build linux
 
-package programs_test
+package underload_test
 
 import (
 	"context"
@@ -13,22 +13,6 @@ import (
 	"github.com/gossip/gossip/examples/internal/harness"
 	"github.com/gossip/gossip/examples/tests/internal/fleet"
 )
-
-func startFleet(ctx context.Context, t *testing.T, s *harness.Stage, cfg fleet.Config) *fleet.Fleet {
-	t.Helper()
-	if cfg.HAProxy {
-		need(t, "haproxy")
-	}
-	if cfg.Nginx {
-		need(t, "nginx")
-	}
-	f, err := fleet.Start(ctx, s, cfg)
-	t.Cleanup(f.Close)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return f
-}
 
 // onService runs 'gossip service' on a host, and checks its exit code and output.
 func onService(ctx context.Context, t *testing.T, h *fleet.Host, code int, want string, args ...string) {
