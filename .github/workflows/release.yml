@@ -13,8 +13,11 @@ jobs:
   test:
     uses: ./.github/workflows/test.yml
 
+  long:
+    uses: ./.github/workflows/nightly.yml
+
   release:
-    needs: test
+    needs: [test, long]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container: golang:1.26-bookworm

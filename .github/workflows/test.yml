@@ -10,24 +10,23 @@ permissions:
   contents: read
 
 jobs:
-  make:
+  gate:
+    uses: ./.github/workflows/linux.yml
+    with:
+      command: .ci/run
+
+  short:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    # The scripts install Debian's packages. Tests create namespaces, and wait for orphans to vanish.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --init
+        system: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
     steps:
+      - run: git config --global core.autocrlf false # tests compare files byte for byte
       - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
         with:
-          fetch-depth: 0 # pins and releases are commits
-      - run: git config --global --add safe.directory '*'
-      # It installs the programs that Debian lacks. With CI=true, a missing one is a failure.
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
-      - run: make ${{ matrix.target }}
+          go-version-file: go.work
+          cache-dependency-path: '*/go.sum'
+      - run: go test -short ./agent/... ./dnsserver/... ./lbsync/... ./terraform-provider/...
