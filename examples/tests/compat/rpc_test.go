@@ -185,7 +185,7 @@ func (s surface) addDeploy(h, peer *host) {
 	addShop(h, peer)
 	s.addAnswer(h, "x-gossip-deploy-announce", object{"Service": "shop", "Release": "v1"})
 	h.mustCall("x-gossip-rollout-start", object{
-		"key": shopKey, "value": []byte("v1"), "options": object{"service": "shop", "deploy": true, "drain": 0, "watch": 0},
+		"key": shopKey, "value": []byte("v1"), "options": object{"service": "shop", "deploy": true, "drain_seconds": 0, "watch_seconds": 0},
 	})
 	h.await("deploy -format=json shop", `"promoted"`, `"ended"`, `"deploy": true`, `"requested": "v1"`)
 	s.addAnswer(h, "x-gossip-deploy-status", object{"Service": "shop"})
