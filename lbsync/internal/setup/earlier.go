@@ -49,6 +49,12 @@ func renewedBackendBlock(r Request, reset []string) string {
 }
 
 // noteHeaders warns that the service of an extended frontend or site gets other headers than before.
-func (p *plan) noteHeaders(backend string) {
-	p.note("%s now gets X-Forwarded-For and X-Forwarded-Proto from the load balancer. To keep those of a CDN, use -trusted-proxy.", backend)
+func (p *plan) noteHeaders(backend string, next front) {
+	const changed = "%s now gets X-Forwarded-For and X-Forwarded-Proto from the load balancer"
+	if len(next.trusted) > 0 {
+		p.note(changed+", unless a trusted proxy sends them.", backend)
+		return
+	}
+	p.note("Warning: "+changed+". If a CDN or the balancer of a cloud ends TLS in front of this host, "+
+		"repeat the command with -trusted-proxy CIDR, or %[1]s can redirect for ever.", backend)
 }

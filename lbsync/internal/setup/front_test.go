@@ -245,7 +245,11 @@ func TestPassingHeadersEnds(t *testing.T) {
 				t.Errorf("%s, %+v: got %v", kind, r, err)
 			}
 			h.edit(c.path, "edited", c.passing)
-			h.has(h.apply(r), "web now gets X-Forwarded-For")
+			notes := h.apply(r)
+			h.has(notes, "web now gets X-Forwarded-For")
+			if strings.Contains(notes, "web can redirect for ever") != (len(r.TrustedProxies) == 0) {
+				t.Errorf("%s, %+v: want the warning only without a trusted proxy, got %q", kind, r, notes)
+			}
 			if len(r.Hosts) > 0 {
 				h.apply(Request{Service: r.Service, Hosts: r.Hosts, Remove: true})
 			}

@@ -52,7 +52,7 @@ func (h *haproxyPlanner) addFrontend() error {
 	}
 	next.passing = (old.passing || !h.listens) && next.onlyPort() && !next.tcp
 	if old.earlier || old.passing && !next.passing {
-		h.noteHeaders(old.fallback)
+		h.noteHeaders(old.fallback, next.front)
 	}
 	if old.earlier || !h.listens {
 		next.idleClose = h.knowsOption(idleClose)

@@ -13,6 +13,7 @@ import (
 // all other names, and without a backend it answers 404.
 type site struct {
 	route
+	inherited
 	file       change
 	plain, tls []netip.AddrPort
 	trusted    []string
@@ -39,7 +40,11 @@ func (s site) text() string {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
 	b.WriteString(markOf(s.passing) + "\n")
 	if len(s.trusted) > 0 {
-		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", s.trustVariable(), strings.Join(s.trusted, " 1;\n    "))
+		variables := s.trustVariable()
+		if s.realIP {
+			variables = peerVariable + " " + variables
+		}
+		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", variables, strings.Join(s.trusted, " 1;\n    "))
 	}
 	options := " ssl"
 	if s.http2 {
@@ -88,9 +93,11 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	line("proxy_set_header Host $http_host;")
 	line("proxy_set_header X-Forwarded-For $lbsync_for;")
 	line("proxy_set_header X-Forwarded-Proto $lbsync_proto;")
+	s.removeUnderscores(line, "X-Forwarded-For", "X-Forwarded-Proto")
 	if s.passing {
 		return
 	}
+	s.removeUnderscores(line, claimedHeaders...)
 	for _, header := range claimedHeaders {
 		value := `""`
 		if name := strings.ToLower(strings.ReplaceAll(header, "-", "_")); len(s.trusted) > 0 {
@@ -168,6 +175,7 @@ func (f facts) readSite(file change, server directive) site {
 		}
 	}
 	all, _ := parseNginx(string(file.old))
+	s.inherited = writtenFor(all)
 	for _, geo := range findAll(all, "geo") {
 		for _, d := range geo.block {
 			if slices.Contains(geo.words, s.trustVariable()) && slices.Equal(d.words[1:], []string{"1"}) {

@@ -15,6 +15,7 @@ import (
 type sitePlanner struct {
 	facts
 	*plan
+	inherited
 	dir     string // for new sites
 	own     []site
 	old     front       // of own
@@ -23,7 +24,7 @@ type sitePlanner struct {
 }
 
 func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
-	n := &sitePlanner{facts: f, plan: p, dir: dir, others: servers(all)}
+	n := &sitePlanner{facts: f, plan: p, inherited: inheritedFrom(all), dir: dir, others: servers(all)}
 	for _, s := range f.sites(all) {
 		onlyTLS := len(s.plain) == 0 && s.backend == "" && slices.Contains(s.tls, netip.AddrPortFrom(f.at.Addr(), f.tlsPort))
 		if !slices.Contains(s.plain, f.at) && (!onlyTLS || !strings.HasPrefix(filepath.Base(s.file.path), n.stem(route{}))) {
@@ -196,12 +197,13 @@ func (n *sitePlanner) write(next front) error {
 	left := slices.Clone(n.own)
 	for _, s := range n.wantedSites(next) {
 		s.trusted, s.certbot, s.http2 = next.trusted, n.certbotPort, n.alone(s.tls)
+		s.inherited = n.inherited
 		i := slices.IndexFunc(left, func(o site) bool { return o.host == s.host && o.backend == s.backend })
 		if i < 0 {
 			s.passing = next.onlyPort()
-			s.file.path = unused(filepath.Join(n.dir, n.stem(s.route)), func(stem string) bool { return n.exists(stem + ".conf") }) + ".conf"
-			s.file.add(s.text())
-			n.balancer = append(n.balancer, s.file)
+			if err := n.create(s); err != nil {
+				return err
+			}
 			continue
 		}
 		if err := n.update(left[i], s, next); err != nil {
@@ -223,6 +225,25 @@ func (n *sitePlanner) write(next front) error {
 	return nil
 }
 
+// create plans a new site. If its service has got these requests through the site for all names, it
+// gets the edits of that site, because they may be access rules.
+func (n *sitePlanner) create(s site) error {
+	s.file.path = unused(filepath.Join(n.dir, n.stem(s.route)), func(stem string) bool { return n.exists(stem + ".conf") }) + ".conf"
+	text := s.text()
+	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == "" && o.backend == s.backend })
+	if i >= 0 && len(n.own[i].edits()) > 0 {
+		edited := n.own[i].file
+		if err := edited.merge(edited.whole(), n.own[i].text(), text); err != nil {
+			return err
+		}
+		text = string(edited.next)
+		n.note("%s has a copy of your edits in %s.", s.file.path, edited.path)
+	}
+	s.file.add(text)
+	n.balancer = append(n.balancer, s.file)
+	return nil
+}
+
 // update plans the change of an existing site.
 func (n *sitePlanner) update(old, s site, next front) error {
 	s.file, s.plain = old.file, old.plain
@@ -241,7 +262,7 @@ func (n *sitePlanner) update(old, s site, next front) error {
 		return nil
 	}
 	if old.earlier || old.passing && !s.passing {
-		n.noteHeaders(old.backend)
+		n.noteHeaders(old.backend, next)
 	}
 	if old.earlier {
 		s.file.replace(s.file.whole(), linesOf(s.text()))

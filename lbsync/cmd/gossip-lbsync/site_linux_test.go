@@ -1,0 +1,66 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
+)
+
+// untidyNginx has settings for all sites. Its service reads underscores as hyphens, as CGI does.
+func untidyNginx(t *testing.T, settings string) frontSite {
+	t.Parallel()
+	free := func() string { return lbtest.FreeAddr(t, "127.0.0.1") }
+	s := frontSite{newInitSite(t), "nginx", free(), free(), free()}
+	s.startNginx()
+	lbtest.Write(t, s.etc, "conf.d/00-own.conf", settings)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for name, values := range r.Header.Clone() {
+			if strings.Contains(name, "_") {
+				r.Header.Add(strings.ReplaceAll(name, "_", "-"), values[0])
+			}
+		}
+		mirror("web")(w, r)
+	}))
+	t.Cleanup(server.Close)
+	s.offer("web", server.Listener.Addr().String())
+	return s
+}
+
+func TestInitNameKeepsAccessRules(t *testing.T) {
+	s := untidyNginx(t, "")
+	s.must("web")
+	name := fmt.Sprintf("conf.d/zz-web-%d.conf", portOf(s.plain))
+	const place = "    location / {"
+	text := s.read(filepath.Join(s.etc, name))
+	lbtest.Write(t, s.etc, name, strings.Replace(text, place, "    deny "+clientIP+";\n"+place, 1))
+	cert, key := s.certificate("shop.test")
+	s.must("web -host shop.test -cert " + lbtest.Write(t, s.run, "shop.pem", cert+key))
+	s.gets("200 web", proxyIP, "https://shop.test/")
+	s.gets(" 403 ", clientIP, "https://shop.test/")
+}
+
+func TestInitTrustsProxyDespiteRealIP(t *testing.T) {
+	s := untidyNginx(t, "set_real_ip_from 127.0.0.0/8; real_ip_header X-Forwarded-For;")
+	const url = "http://shop.test/"
+	s.must("web -trusted-proxy " + proxyIP)
+	s.gets("[192.0.2.1] [https]", proxyIP, url, "X-Forwarded-For", "192.0.2.1", "X-Forwarded-Proto", "https")
+	s.gets("[http]", clientIP, url, "X-Forwarded-For", proxyIP, "X-Forwarded-Proto", "https")
+}
+
+func TestInitRemovesHeadersWithUnderscores(t *testing.T) {
+	s := untidyNginx(t, "underscores_in_headers on;")
+	const url, want = "http://shop.test/", "[127.0.0.1] [http] []"
+	s.must("web")
+	s.gets(want, clientIP, url, "X_Forwarded_For", "192.0.2.1", "X-Forwarded_For", "192.0.2.2")
+	s.must("web -host shop.test")
+	s.gets(want, clientIP, url, "X_Forwarded-For", "192.0.2.1", "X_Forwarded_Proto", "https", "X_Forwarded_Host", "claimed")
+	s.must("web -remove")
+	if left, _ := filepath.Glob(filepath.Join(s.etc, "conf.d/zz-*.conf")); len(left) > 0 {
+		t.Errorf("-remove has left %v", left)
+	}
+}
