@@ -15,9 +15,9 @@ import (
 var (
 	// occasional matches fields that depend on the speed of the machine. TestFields and
 	// TestDeclaredNames cover them.
-	occasional = regexp.MustCompile(`(?i)(doctor.*\.remedy|\.(due|waits|remains)` +
+	occasional = regexp.MustCompile(`(?i)(doctor.*\.(remedy|code|subject)|\.(due|waits|remains)|members\[\]\.code` +
 		// The driver may not have seen the last order yet. The list of rollouts has the same fields.
-		`|(rollouts/|rollout )(pause|resume)\b.*\.(reason|watch_ends)` +
+		`|(rollouts/|rollout )(pause|resume)\b.*\.(reason|code|watch_ends)` +
 		// These return while the rollout moves, or before its driver has saved the time of the end.
 		`|/(approve|skip-watch|repeat)\?.*\.body\..*|rollout (start|promote|skip-watch|abort) .*\.ended|deploy .*\.rollout\.ended)$`)
 	// keyText matches the keys of objects that are values: gossip keys and versions.

@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
