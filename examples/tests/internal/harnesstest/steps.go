@@ -39,10 +39,10 @@ func Must[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-// Eventually waits until the condition holds.
-func Eventually(ctx context.Context, t *testing.T, condition func() error) {
+// Eventually waits until the condition holds. It fails at once if a required program exits.
+func Eventually(ctx context.Context, t *testing.T, condition func() error, required ...*harness.Process) {
 	t.Helper()
-	if err := harness.Eventually(ctx, condition); err != nil {
+	if err := harness.Eventually(ctx, condition, required...); err != nil {
 		t.Fatal(err)
 	}
 }
