@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"os"
 
 	"github.com/hashicorp/terraform-plugin-framework/providerserver"
 
@@ -13,19 +14,45 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/provider"
 )
 
+const usage = `Usage: terraform-provider-gossip [options] [install | version]
+
+  Terraform and OpenTofu start this program as a plugin.
+
+Commands:
+  install  Copy this program to the folder in which Terraform and OpenTofu find your plugins
+  version  Print the version and the commit
+
+Options:
+`
+
 // Main serves the provider until Terraform stops it. The linker may have set version and commit.
 func Main(version, commit string) {
 	debug := flag.Bool("debug", false, "run outside of Terraform, and print how Terraform can "+
 		"connect")
 	printVersion := flag.Bool("version", false, "print the version and the commit")
+	flag.Usage = func() {
+		fmt.Fprint(os.Stderr, usage)
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 	build := buildinfo.Read(version, commit)
 	if *printVersion || flag.Arg(0) == "version" {
 		fmt.Println("terraform-provider-gossip", build)
 		return
 	}
+	if flag.Arg(0) == "install" {
+		if flag.NArg() > 1 {
+			flag.Usage()
+			os.Exit(2)
+		}
+		if err := installSelf(os.Stdout, build.Version); err != nil {
+			fmt.Fprintln(os.Stderr, "terraform-provider-gossip: cannot install:", err)
+			os.Exit(1)
+		}
+		return
+	}
 	err := providerserver.Serve(context.Background(), provider.New(build.Version), providerserver.ServeOpts{
-		Address:         "registry.terraform.io/gossip/gossip",
+		Address:         "registry.terraform.io/" + source,
 		Debug:           *debug,
 		ProtocolVersion: 6,
 	})

@@ -52,8 +52,8 @@ func TestExamplesInDocs(t *testing.T) {
 	}
 }
 
-// The installation in docs/terraform.md works: the shell commands create the mirror, and the
-// provider is found with each of the CLI configurations. Only the home directory is replaced.
+// The installation in docs/terraform.md works: the provider is found without a CLI configuration,
+// also after a rebuild, and with each configuration there. Only the home directory is replaced.
 func TestInstallInDocs(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../docs/terraform.md")
@@ -67,7 +67,7 @@ func TestInstallInDocs(t *testing.T) {
 		return out
 	}
 	shell, configs := blocks("sh"), blocks("text")
-	if len(shell) == 0 || !strings.Contains(shell[0], "mirror=") || len(configs) < 2 ||
+	if len(shell) < 2 || !strings.Contains(shell[1], "providers lock") || len(configs) < 2 ||
 		!strings.Contains(configs[0], "filesystem_mirror") || !strings.Contains(configs[1], "dev_overrides") {
 		t.Fatalf("the page is another one than this test knows: %q, %q", shell, configs)
 	}
@@ -81,13 +81,33 @@ func TestInstallInDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(program, filepath.Join(checkout, "bin", "terraform-provider-gossip")); err != nil {
+	content, err := os.ReadFile(program)
+	if err != nil {
 		t.Fatal(err)
 	}
-	fill := exec.CommandContext(t.Context(), "sh", "-eu", "-c", shell[0])
-	fill.Dir, fill.Env = checkout, append(os.Environ(), "HOME="+home)
-	if out, err := fill.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	bin := filepath.Join(checkout, "bin")
+	plain := newWorkspace(t, "HOME="+home, "PATH="+bin+":"+os.Getenv("PATH"))
+	plain.Configure(t, "")
+	plain.Write(t, "main.tf", source+"data \"gossip_members\" \"all\" {}\n")
+	run := func(script string) {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), "sh", "-eu", "-c", script)
+		cmd.Dir, cmd.Env = plain.Dir, plain.command(t).Env
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+	}
+	for i, build := range [][]byte{content, append(content, "another build"...)} {
+		// A file that this process has just written may still be open in one of its children, and
+		// then cannot be executed.
+		plain.Write(t, "build", string(build))
+		run(`install build "$HOME/gossip/bin/terraform-provider-gossip"`)
+		run(shell[0])
+		if i > 0 {
+			run(strings.Replace(shell[1], "terraform", binary.Path, 1))
+		}
+		plain.Run(t, "init")
+		plain.Run(t, "validate")
 	}
 	t.Run("mirror", func(t *testing.T) {
 		t.Parallel()

@@ -1,0 +1,82 @@
+package plugin
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+
+	"github.com/gossip/gossip/agent/safefile"
+)
+
+const source = "gossip/gossip"
+
+// versionNumber omits a suffix such as -dev: Terraform selects a prerelease only if the
+// configuration names exactly that version.
+var versionNumber = regexp.MustCompile(`^v?(\d+\.\d+\.\d+)`)
+
+// installSelf installs the running program for the current user.
+func installSelf(out io.Writer, version string) error {
+	dir, err := pluginDir()
+	if err != nil {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	program, err := os.ReadFile(self)
+	if err != nil {
+		return err
+	}
+	return install(out, dir, version, program)
+}
+
+// pluginDir returns the folder that Terraform and OpenTofu search without any configuration.
+func pluginDir() (string, error) {
+	if runtime.GOOS == "windows" {
+		appData, err := os.UserConfigDir()
+		return filepath.Join(appData, "terraform.d", "plugins"), err
+	}
+	home, err := os.UserHomeDir()
+	return filepath.Join(home, ".terraform.d", "plugins"), err
+}
+
+// install writes the program into dir, in the layout of a filesystem mirror.
+func install(out io.Writer, dir, version string, program []byte) error {
+	match := versionNumber.FindStringSubmatch(version)
+	if match == nil {
+		return fmt.Errorf("the version %q has no number; build with one such as v1.2.3", version)
+	}
+	number := match[1]
+	name := "terraform-provider-gossip_v" + number
+	if runtime.GOOS == "windows" {
+		name += ".exe"
+	}
+	replaced := false
+	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
+		path := filepath.Join(dir, registry, source, number, runtime.GOOS+"_"+runtime.GOARCH, name)
+		if old, err := os.ReadFile(path); err == nil {
+			if bytes.Equal(old, program) {
+				continue // Windows cannot replace a program while it runs
+			}
+			replaced = true
+		}
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := safefile.Write(path, program, safefile.Options{Mode: 0o755}); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(out, "Installed %s %s for Terraform and OpenTofu in %s\n", source, number, dir)
+	if replaced {
+		fmt.Fprintf(out, "This replaced another build of %s. In each configuration that has used "+
+			"it, update the lock file\nwith terraform or tofu:\n"+
+			"  terraform providers lock -fs-mirror=\"%s\" %s\n", number, dir, source)
+	}
+	return nil
+}
