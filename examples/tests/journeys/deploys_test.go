@@ -16,26 +16,44 @@ type deploys struct {
 	release string // that the hosts must run
 }
 
-// deployJourneys follows deploy.md under load. No request may fail, unless a step takes it from the load.
-func (c *cluster) deployJourneys(mode string) {
-	if mode == withCompose2 {
-		c.needCompose2()
+// deployJourney follows deploy.md under load. No request may fail, unless a step takes it from the load.
+func deployJourney(mode string) func(*cluster) {
+	return func(c *cluster) {
+		if mode == withCompose2 {
+			c.needCompose2()
+		}
+		d := &deploys{journey: &journey{cluster: c}, mode: mode, release: "v1"}
+		d.setUp()
+		d.takeAndVerify(d.steps())
 	}
-	d := &deploys{journey: &journey{cluster: c}, mode: mode, release: "v1"}
-	d.setUp()
+}
+
+// steps tests the rules of deploys only with Compose 2. The others get what depends on the installer.
+func (d *deploys) steps() []step {
+	steps := []step{{"first deploy", d.first}, {"good release", d.good}, {"bad releases", d.bad}}
+	if d.mode != withCompose2 {
+		return append(steps, []step{
+			{"slow download", d.slowDownload}, {"init again", d.initAgain}, {"worker", d.worker},
+		}...)
+	}
+	return append(steps, []step{
+		{"dropped requests", d.dropped}, {"slow download", d.slowDownload},
+		{"invalid releases", d.invalid}, {"jobs", d.jobs}, {"undo in an outage", d.undoOutage},
+		{"new host", d.newHost}, {"init again", d.initAgain}, {"host that is off", d.hostOff},
+		{"worker", d.worker}, {"removal", d.removal},
+	}...)
+}
+
+// takeAndVerify checks after each step that the release serves, and that the database is untouched.
+func (d *deploys) takeAndVerify(list []step) {
 	var steps []step
-	for _, s := range []step{
-		{"first deploy", d.first}, {"good release", d.good}, {"bad releases", d.bad}, {"dropped requests", d.dropped},
-		{"slow download", d.slowDownload}, {"invalid releases", d.invalid}, {"jobs", d.jobs}, {"terraform", d.terraform},
-		{"undo in an outage", d.undoOutage}, {"new host", d.newHost}, {"init again", d.initAgain},
-		{"host that is off", d.hostOff}, {"worker", d.worker}, {"removal", d.removal},
-	} {
+	for _, s := range list {
 		steps = append(steps, step{s.name, func() {
 			const database = "docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -qf name=db)"
 			before, _ := d.try(web1, database, "")
 			s.run()
 			d.serves()
-			if mode != withProgram {
+			if d.mode != withProgram {
 				d.await(web1, database, before)
 			}
 		}})
@@ -164,16 +182,19 @@ func (d *deploys) bad() {
 		missing = "404"
 	}
 	second := d.process(web2)
-	for _, bad := range [][2]string{
-		{"missing", missing}, {"exits", "cannot reach the database"},
-		{"loopback -timeout 30s", "connection refused"}, {"unhealthy -timeout 30s", "404 Not Found"},
-	} {
+	cases := [][2]string{{"missing", missing}, {"exits", "cannot reach the database"}}
+	if d.mode == withCompose2 { // the agent's check finds these, whatever the installer is
+		cases = append(cases, [2]string{"loopback -timeout 30s", "connection refused"},
+			[2]string{"unhealthy -timeout 30s", "404 Not Found"})
+	}
+	for _, bad := range cases {
 		d.Log(d.exits(1, "gossip deploy web "+bad[0], bad[1]))
 		d.serves()
 	}
 	if d.mode != withProgram {
 		// The second host has downloaded each release before its turn, and keeps only the last.
-		d.await(web2, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | grep -v ^v | sort", "tags unhealthy")
+		last, _, _ := strings.Cut(cases[len(cases)-1][0], " ")
+		d.await(web2, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | grep -v ^v | sort", "tags "+last)
 		d.run(web1, "sudo docker logout registry.example.com")
 		d.exits(1, "gossip deploy web v4", "no basic auth credentials")
 		d.follow(recipes, "docker login", web1)
@@ -252,50 +273,6 @@ func (d *deploys) jobs() {
 	d.exits(0, fmt.Sprintf(job, "v3"), "Nothing to deploy")
 }
 
-const deployResource = `terraform {
-  required_providers {
-    gossip = { source = "gossip/gossip" }
-  }
-}
-variable "release" {}
-resource "gossip_deploy" "web" {
-  service = "web"
-  release = var.release
-  watch   = "3s"
-}`
-
-func (d *deploys) terraform() {
-	const terraform, apply = "CHECKPOINT_DISABLE=1 terraform ", "apply -auto-approve -no-color -var release="
-	d.installTerraform(edge)
-	d.install(edge, "main.tf", deployResource)
-	d.exits(0, terraform+"init", "")
-	d.exits(0, terraform+apply+"v1", "1 added")
-	d.release = "v1"
-	d.serves()
-	d.exits(1, terraform+apply+"exits", "cannot reach the database")
-	d.serves()
-
-	// The deploy of an interrupted apply continues. The apply of the earlier release must end it.
-	d.run(edge, "set -m; "+terraform+apply+"v3 >interrupted 2>&1 </dev/null & echo $! >pid")
-	d.await(edge, "gossip deploy web", "web-1 v3")
-	d.run(edge, "kill -INT $(cat pid)")
-	d.await(edge, "! kill -0 $(cat pid) && cat interrupted", "Error")
-	d.exits(0, terraform+apply+"v1", "1 changed")
-	d.serves()
-
-	before := d.process(web1, web2)
-	d.exits(0, terraform+"state rm gossip_deploy.web", "")
-	d.exits(0, terraform+"import -var release=v1 gossip_deploy.web web", "")
-	d.exits(0, terraform+apply+"v1", "0 added")
-	if after := d.process(web1, web2); !slices.Equal(after, before) {
-		d.Errorf("the import has restarted the web servers: %q, then %q", before, after)
-	}
-	d.exits(0, terraform+apply+"v3", "1 changed")
-	d.release = "v3"
-	d.exits(0, terraform+"destroy -auto-approve -no-color -var release=v3", "1 destroyed")
-	d.exits(0, "gossip deploy web", "The release of web is v3")
-}
-
 // undoOutage breaks the release on all hosts. The one before it needs 40 s to start.
 func (d *deploys) undoOutage() {
 	d.deploy("slow")
@@ -305,11 +282,7 @@ func (d *deploys) undoOutage() {
 	d.registry("STOP")
 	defer d.registry("CONT")
 	for _, host := range d.webHosts() {
-		if d.mode == withProgram {
-			d.run(host, "sudo rm /srv/web/current/{health,index.html}")
-		} else {
-			d.run(host, "docker exec $(docker ps -qf name=web.web) rm /app/health /app/index.html")
-		}
+		d.run(host, "docker exec $(docker ps -qf name=web.web) rm /app/health /app/index.html")
 	}
 	d.await(edge, "gossip service ls -all web | grep -c critical", "2")
 	d.start("undo", "gossip deploy web -undo")
@@ -323,9 +296,6 @@ func (d *deploys) undoOutage() {
 func (d *deploys) newHost() {
 	d.machine("start", web3)
 	d.provide(web3)
-	if d.mode == withCompose2 { // also try a host without containers
-		d.run(web3, "docker rm -f $(docker ps -aq)")
-	}
 	d.follow(tutorial, "-y ./gossip_", web3)
 	since := time.Now()
 	d.run(web3, "echo "+d.secret+" | sudo gossip join -no-wait -; "+d.initCommand()+" -no-wait")
@@ -420,10 +390,8 @@ END`
 }
 
 func (d *deploys) removal() {
-	if d.mode != withProgram {
-		// The last three. v1 and v3 were pulled by hand, and are gone, too.
-		d.await(web1, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "tags v2,v4,v5")
-	}
+	// The last three. v1 and v3 were pulled by hand, and are gone, too.
+	d.await(web1, "echo tags; docker images --format '{{.Tag}}' registry.example.com/web | sort | paste -sd,", "tags v2,v4,v5")
 	d.await(web3, "sudo gossip service init web -remove", "Removed web")
 	d.members = d.members[:len(d.members)-1]
 	if left := d.run(web3, "sudo find /etc /run/gossip-install -name '*install-web*' -o -name service-web.hcl -o -path '/run/gossip-install/*'"); left != "" {

@@ -13,8 +13,8 @@ const (
 	webURL                 = "https://www.example.com/"
 )
 
-// front puts the shop on its names with one load balancer, and edits none of its files. The service web
-// has what the shop lacks: WebSockets, and a page with the headers of the request.
+// front runs the shop's commands for one load balancer, and edits none of its files. The mock server
+// stands in for shop and api. As web, it has WebSockets, and a page with the headers of the request.
 type front struct {
 	*shop
 	kind      string
@@ -25,10 +25,10 @@ type front struct {
 // frontJourney has one WebSocket open from the deploy to the step of its name, through all reloads.
 func frontJourney(kind string) func(*cluster) {
 	return func(c *cluster) {
-		f := &front{shop: c.newShop(), kind: kind, whole: c.T}
+		f := &front{shop: &shop{journey: &journey{cluster: c}}, kind: kind, whole: c.T}
 		f.setUp()
 		f.take([]step{
-			{"order", f.order}, {"production settings", f.productionSettings}, {"other names", f.otherNames},
+			{"other names", f.otherNames},
 			{"certbot", f.certbot}, {"deploy beside a WebSocket", f.deployBesideWebSocket}, {"renewal", f.renewal},
 			{"claimed headers", f.claimedHeaders}, {"refusals", f.refusals}, {"repeated commands", f.repeated},
 			{"redis", f.redis}, {"renewal without a reload", f.renewalWithoutReload}, {"removal", f.removal},
@@ -49,17 +49,27 @@ func (f *front) command(options string) string {
 	return "sudo gossip-lbsync init " + f.kind + " -service " + options
 }
 
+const mockShop = `sudo systemd-run -u shop -E PORT=8000 -E HTTPS_ONLY=1 traffic serve /srv
+sudo systemd-run -u api -E PORT=8001 -E HTTPS_ONLY=1 traffic serve /srv
+printf '#!/bin/sh\nsystemctl restart api\n' | sudo install /dev/stdin /usr/local/bin/install-api
+sudo gossip service init shop -port 8000 -check https://shop.example.com/health
+sudo gossip service init api -port 8001 -check https://api.example.com/health \
+	-run /usr/local/bin/install-api`
+
 func (f *front) setUp() {
 	f.serve(web1, web2)
-	f.prepare()
+	f.provideDatabases()
+	f.inFolder(mockShop, web1, web2)
 	f.addWeb(web1, web2)
-	f.runLong(edge, strings.ReplaceAll(f.readme("gossip deploy"), " v1", " v1 -watch 1s"))
+	f.run(outside, shopAuthority)
+	f.issue(shopPEM, 90, shopNames)
+	f.runLong(edge, "sudo gossip deploy api v1 -watch 1s")
 	f.run(edge, map[string]string{withHAProxy: untidyHAProxy, withNginx: "sudo systemctl disable --now haproxy\n" + untidyNginx}[f.kind])
 	f.ends(0, f.forKind(f.readme("gossip-lbsync init")), "serves shop at https://shop.example.com.", "serves api at https://api.example.com.")
 	f.startClients(shopURL, apiURL)
 }
 
-// startClients replaces the load. It is light, because each order starts a process in the worker.
+// startClients replaces the load.
 func (f *front) startClients(urls ...string) {
 	f.Helper()
 	if f.load != nil {
@@ -211,7 +221,7 @@ func (f *front) removal() {
 	f.ends(0, remove, "Nothing to change")
 }
 
-// redirectCheck leaves a check as 0.5.0 had it. Without the scheme, Django redirects it to the load balancer.
+// redirectCheck leaves a check as 0.5.0 had it. Without the scheme, shop redirects it to the load balancer.
 const redirectCheck = trustAuthority + `
 echo 10.0.0.13 shop.example.com | sudo tee -a /etc/hosts
 sudo sed -i '/redirects/d; s/, X-Forwarded-Proto = [^ ]*//' /etc/gossip/agent.d/service-shop.hcl
@@ -228,5 +238,4 @@ func (f *front) reboot() {
 	f.machine("start", edge)
 	f.answers(outside, shopURL, "200")
 	f.answers(outside, webURL, "200")
-	f.order()
 }

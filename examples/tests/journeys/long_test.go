@@ -32,5 +32,3 @@ func TestOperations(t *testing.T) {
 func TestUpgradeAndBack(t *testing.T) {
 	runJourney(t, (*cluster).upgradeAndBack, beforeObservations)
 }
-
-func deployJourney(mode string) func(*cluster) { return func(c *cluster) { c.deployJourneys(mode) } }

@@ -91,7 +91,9 @@ func (s *shop) issue(path string, days int, names string) {
 
 // setUp publishes three releases. v2 has a further migration, and the worker of v3 crashes after 15 s.
 func (s *shop) setUp() {
-	s.prepare(shopMigration, "echo 'import time; time.sleep(15); import payments' >app/worker.py")
+	s.provide(shopMigration, "echo 'import time; time.sleep(15); import payments' >app/worker.py")
+	s.inFolder(s.readme("-compose"), web1, web2)
+	s.issue(shopPEM, 90, shopNames)
 	s.Log(s.runLong(edge, s.readme("gossip deploy")))
 	s.run(edge, strings.ReplaceAll(untidyHAProxy, "web.service.gossip:8080", "shop.service.gossip:8000"))
 	s.run(edge, s.readme("gossip-lbsync init"))
@@ -101,15 +103,8 @@ func (s *shop) setUp() {
 	s.load = s.startLoadEvery(lightInterval, shopURL, apiURL)
 }
 
-// prepare follows the README up to the first deploy, and gives edge its certificate.
-func (s *shop) prepare(changes ...string) {
-	s.provide(changes...)
-	s.inFolder(s.readme("-compose"), web1, web2)
-	s.issue(shopPEM, 90, shopNames)
-}
-
-// provide makes the cluster, the databases and the images.
-func (s *shop) provide(changes ...string) {
+// provideDatabases makes the cluster and the databases.
+func (s *shop) provideDatabases() {
 	s.machine("start", db)
 	s.run(db, "sudo systemctl enable --now postgresql redis-server")
 	s.startCluster(func() {})
@@ -120,7 +115,11 @@ func (s *shop) provide(changes ...string) {
 		s.run(host, s.readme("cp -r")+"\n"+shopVolume)
 	}
 	s.inFolder(s.readme("openssl rand")+"\n"+s.readme("CREATE USER"), db)
+}
 
+// provide makes the cluster, the databases and the images.
+func (s *shop) provide(changes ...string) {
+	s.provideDatabases()
 	s.publish(changes...)
 	for _, host := range []string{web1, web2} {
 		s.startDockerOn(host)

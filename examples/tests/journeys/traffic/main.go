@@ -48,7 +48,8 @@ func main() {
 }
 
 // files answers each method. /crash closes the connection, as a worker that dies does. With the
-// variable FLAKY, so does each seventh POST. With VERSION=hangs, only /health answers.
+// variable FLAKY, so does each seventh POST. With VERSION=hangs, only /health answers. With
+// HTTPS_ONLY, it redirects as Django does behind a proxy.
 func files(dir string) http.HandlerFunc {
 	host, _ := os.Hostname()
 	var posts atomic.Int64
@@ -60,6 +61,10 @@ func files(dir string) http.HandlerFunc {
 			log.Print("waiting for a lock")
 			<-r.Context().Done()
 			panic(http.ErrAbortHandler)
+		}
+		if os.Getenv("HTTPS_ONLY") != "" && r.Header.Get("X-Forwarded-Proto") != "https" {
+			http.Redirect(w, r, "https://"+r.Host+r.RequestURI, http.StatusMovedPermanently)
+			return
 		}
 		w.Header().Set("X-Host", host)
 		name := "index.html"
