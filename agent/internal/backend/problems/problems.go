@@ -221,6 +221,7 @@ func (l *list) addServices(members []api.Member) {
 			l.add("service "+name+" is degraded", name, finding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy, "%s on %s: %s", name, where, Explain(troubled[0])))
 		}
 	}
+	l.addUnchecked(members, instances)
 }
 
 func (l *list) addRollouts(rollouts []api.Rollout) {

@@ -1,0 +1,58 @@
+package problems
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// addUnchecked warns if a tag adds an instance to a service that other hosts define. A tag such as
+// role=web may be meant only as a description, but it attracts traffic even without a server.
+func (l *list) addUnchecked(members []api.Member, instances map[string][]service.Decision) {
+	registered := make(map[string][]service.Instance, len(members))
+	defined := map[string]bool{} // in lower case, as in DNS
+	for _, m := range members {
+		if m.Status == api.StatusLeft {
+			continue
+		}
+		registered[m.Name] = append(registered[m.Name], m.Registered...)
+		for _, i := range m.Registered {
+			if !isStoppedTag(i, m.Tags) {
+				defined[strings.ToLower(i.Name)] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(instances)) {
+		var hosts []string
+		hasName := func(i service.Instance) bool { return i.Name == name }
+		for _, d := range instances[name] {
+			if d.Traffic != service.TrafficNone && !slices.ContainsFunc(registered[d.Node.Name], hasName) {
+				hosts = append(hosts, d.Node.Name)
+			}
+		}
+		if len(hosts) == 0 || !defined[strings.ToLower(name)] {
+			continue
+		}
+		remedy := "define the service there too, or remove the tag role=" + name + " or svc:" + name
+		l.add("service "+name+" has unchecked instances", name,
+			finding(api.LevelWarn, codes.UncheckedInstances, checkServices, remedy,
+				"%s gets traffic on %s because of a tag, without a health check", name, phrase.Some(hosts)))
+	}
+}
+
+// isStoppedTag reports whether a registered instance may stand for a tag. Agents list the services
+// of tags as registered while their node is out of traffic.
+func isStoppedTag(i service.Instance, tags map[string]string) bool {
+	if i.Available() {
+		return false
+	}
+	fromTags, _ := service.FromTags(tags) // the DNS server logs tags that cannot be read
+	return slices.ContainsFunc(fromTags, func(t service.Instance) bool {
+		return t.Name == i.Name && t.Port == i.Port
+	})
+}

@@ -1,0 +1,50 @@
+package problems
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+func TestUncheckedInstances(t *testing.T) {
+	t.Parallel()
+	tagged := func(key, value string) api.Member {
+		return api.Member{Status: api.StatusAlive, Tags: map[string]string{key: value}}
+	}
+	with := func(m api.Member, status service.Status) api.Member {
+		m.Registered = []service.Instance{{ID: "web", Name: "web", Port: 80, Weight: 1, Status: status}}
+		return m
+	}
+	role, svc := tagged("role", "web"), tagged("svc:web", "80")
+	defined := with(tagged("dc", "eu"), service.Passing)
+	left := defined
+	left.Status = api.StatusLeft
+	for name, tt := range map[string]struct {
+		a, b api.Member
+		want bool
+	}{
+		"role":                   {defined, role, true},
+		"svc":                    {defined, svc, true},
+		"upper case":             {defined, tagged("role", "Web"), true},
+		"both have the tag":      {with(svc, service.Passing), svc, true},
+		"the check fails":        {with(role, service.Critical), role, true},
+		"only tags":              {role, svc, false},
+		"a tag in maintenance":   {with(svc, service.Maintenance), svc, false},
+		"the tag is ignored":     {defined, with(role, service.Passing), false},
+		"the tag has no traffic": {defined, tagged("svc:web", "80,drain"), false},
+		"another service":        {defined, tagged("role", "db"), false},
+		"the definition is gone": {left, role, false},
+	} {
+		tt.a.Name, tt.b.Name = "a", "b"
+		var l list
+		l.addServices([]api.Member{tt.a, tt.b})
+		got := slices.ContainsFunc(l, func(p Problem) bool {
+			return p.Code == "unchecked-instances" && p.Level == api.LevelWarn
+		})
+		if got != tt.want {
+			t.Errorf("%s: got %+v", name, l)
+		}
+	}
+}
