@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"runtime"
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
@@ -152,7 +153,7 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
 		err = withAuthHint(err, cfg)
 	case errors.Is(err, client.ErrAuth):
-		hint := "use sudo, or -token-file with a token of"
+		hint := "use " + hintsFor(runtime.GOOS).sudo + "-token-file with a token of"
 		if cfg.AuthKey != "" {
 			hint = "the token is valid, but may not deploy " + name + "; create another with"
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"flag"
+	"runtime"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ func dnsCheckCommand() *command {
 		help: `Look up names of the zone in three ways: from the agent's DNS, from each resolver of this host,
 and with the system's own lookup, as programs do. The output shows which step fails, and a remedy.
 The largest service is tested, too, because resolvers and HAProxy limit the size of answers.
+On macOS and Windows, the resolvers are tested only with -resolv-conf.
 
 Exit codes:
 
@@ -34,7 +36,7 @@ Exit codes:
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			where := dnsWhereFlags(c, fs)
 			form := formatFlag(fs)
-			resolvConf := fs.String("resolv-conf", "/etc/resolv.conf", "`FILE`: file that lists the resolvers of this host (default /etc/resolv.conf)")
+			resolvConf := fs.String("resolv-conf", dnspath.ResolvConf(runtime.GOOS), "`FILE`: file that lists the resolvers of this host (default /etc/resolv.conf)")
 			host := fs.String("name", "", "`NAME`: name in the zone to look up (default: the zone's primary server)")
 			return func(ctx context.Context, args []string) error {
 				server, zone, err := where.find(ctx)
@@ -43,6 +45,7 @@ Exit codes:
 				}
 				cfg := dnspath.Config{
 					Server: server, Zone: strings.TrimSuffix(zone, ".") + ".", Ask: dnsclient.Ask, Lookup: dnspath.Lookup,
+					OS: runtime.GOOS,
 				}
 				if *host != "" {
 					cfg.Host = qualify(*host, zone)

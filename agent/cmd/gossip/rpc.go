@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"strings"
 	"time"
 
@@ -178,8 +179,8 @@ func withAuthHint(err error, cfg client.Config) error {
 	case cfg.AuthKey == "" && overSSH(cfg.Addr):
 		hint = "give a token whose level allows this, with -token-file or GOSSIP_TOKEN_FILE, or log in as a member of admin_group"
 	case cfg.AuthKey == "":
-		hint = "if the agent has admin_group, use sudo, or join that group and log in again; " +
-			"otherwise give a token whose level allows this, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
+		hint = hintsFor(runtime.GOOS).adminGroup +
+			"give a token whose level allows this, with -token-file, -rpc-auth or GOSSIP_RPC_AUTH"
 	case !errors.Is(err, api.ErrInvalidToken):
 		hint = "the token is valid, but its level or scope does not allow this; 'gossip token ls' shows both"
 	case refusal != nil && refusal.Detail != "": // it has expired

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -101,12 +102,13 @@ func (c *cli) printFounded(form format, result setup.Result, opts setup.Options)
 		return err
 	}
 	value["invitation"] = secret
-	join := "sudo gossip join"
+	hint := hintsFor(runtime.GOOS)
+	join := hint.join
 	if opts.DNS {
 		join += " -dns"
 	}
 	// sudo logs its arguments, but not its input. The invitation stays last, where scripts look for it.
-	return c.print(form, value, text+"On every other host, run:\n\n    "+join+" - <<< "+secret+"\n\n")
+	return c.print(form, value, text+"On every other host, run:\n\n    "+join+hint.input+secret+"\n\n")
 }
 
 // writesToJournal reports whether systemd logs standard output. Terminals can inherit the variable.

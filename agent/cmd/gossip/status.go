@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"runtime"
 	"slices"
 	"time"
 
@@ -18,12 +19,6 @@ import (
 const errIncomplete = codeError(2)
 
 const statusTimeout = 10 * time.Second
-
-const noAgentAdvice = `
-To start a new cluster on this host:  sudo gossip init NAME
-To join a cluster:                    sudo gossip join - <<< INVITATION  ('gossip invite' on a member prints it)
-If this host is set up already, start the service gossip, and read its log if that fails.
-`
 
 func statusCommand() *command {
 	return &command{
@@ -55,7 +50,7 @@ Exit codes:
 				}
 				facts, err := readStatus(ctx, cfg, *timeout)
 				if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.As(err, new(*net.AddrError)) {
-					fmt.Fprintf(c.stderr, "%s\n%s", withoutSerf(err), noAgentAdvice)
+					fmt.Fprintf(c.stderr, "%s\n%s", withoutSerf(err), hintsFor(runtime.GOOS).noAgent())
 					return errSilent
 				}
 				if err != nil {

@@ -25,6 +25,7 @@ const (
 type Config struct {
 	Server string // host:port of the agent's DNS
 	Zone   string // with the last dot
+	OS     string // as runtime.GOOS
 	// Resolvers are the host's resolvers in order, as host:port. Unknown explains why there are
 	// none.
 	Resolvers []string
@@ -251,7 +252,7 @@ func (c *check) system(ctx context.Context) {
 	found, err := c.cfg.Lookup(ctx, host)
 	good := slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(c.addrs, a.Unmap()) })
 	broken := slices.ContainsFunc(c.findings, func(f api.Finding) bool { return f.Check == resolverCheck && f.Level == api.LevelFault })
-	remedy := "check the line hosts of /etc/nsswitch.conf, which must have dns (or resolve), and caches such as nscd"
+	remedy := c.systemRemedy()
 	if broken {
 		remedy = "repair the resolver first"
 	}
@@ -263,6 +264,20 @@ func (c *check) system(ctx context.Context) {
 	default:
 		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy, "programs on this host find %s at %v, but the agent knows it at %v", host, found, c.addrs)
 	}
+}
+
+// systemRemedy returns how to make the system's lookup find the zone.
+func (c *check) systemRemedy() string {
+	host, port, _ := net.SplitHostPort(c.cfg.Server)
+	zone := strings.TrimSuffix(c.cfg.Zone, ".")
+	switch c.cfg.OS {
+	case "darwin":
+		return fmt.Sprintf("write the lines 'nameserver %s' and 'port %s' to /etc/resolver/%s", host, port, zone)
+	case "windows":
+		return fmt.Sprintf("check that dns_addr has %s, and run in PowerShell as administrator: "+
+			"Add-DnsClientNrptRule -Namespace .%s -NameServers %s", net.JoinHostPort(host, "53"), zone, host)
+	}
+	return "check the line hosts of /etc/nsswitch.conf, which must have dns (or resolve), and caches such as nscd"
 }
 
 // soaOf returns the primary and the mailbox of the SOA record in an answer, which identify a zone;

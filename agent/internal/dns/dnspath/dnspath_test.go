@@ -256,3 +256,20 @@ func FuzzParse(f *testing.F) {
 		parseHosts(text)
 	})
 }
+
+func TestMacOSAndWindows(t *testing.T) {
+	t.Parallel()
+	w := world{agentAddr + " SOA": goodSOA, agentAddr + " SOA tcp": goodSOA, agentAddr + " A": address}
+	for goos, remedy := range map[string]string{
+		"darwin":  "'nameserver 127.0.0.1' and 'port 8600' to /etc/resolver/gossip",
+		"windows": "Add-DnsClientNrptRule -Namespace .gossip -NameServers 127.0.0.1",
+	} {
+		cfg := Config{Server: agentAddr, Zone: "gossip.", OS: goos, Ask: w.ask}
+		cfg.Resolvers, _ = Resolvers(ResolvConf(goos))
+		cfg.Lookup = func(context.Context, string) ([]netip.Addr, error) { return nil, errSilent }
+		findings, code := Check(t.Context(), cfg)
+		if code != CodeSystem || !strings.HasSuffix(findings[len(findings)-1].Remedy, remedy) {
+			t.Errorf("%s: code %d, %+v", goos, code, findings)
+		}
+	}
+}

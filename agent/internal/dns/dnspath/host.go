@@ -18,8 +18,20 @@ import (
 // maxResolvers is how many nameserver lines of resolv.conf are used (resolv.conf(5)).
 const maxResolvers = 3
 
+// ResolvConf returns the file with the resolvers of a system, or "". macOS and Windows choose a
+// server for each zone, so their general resolvers need not know the zone.
+func ResolvConf(goos string) string {
+	if goos == "darwin" || goos == "windows" {
+		return ""
+	}
+	return "/etc/resolv.conf"
+}
+
 // Resolvers reads the servers from a resolv.conf, as host:port.
 func Resolvers(path string) ([]string, error) {
+	if path == "" {
+		return nil, errors.New("no file lists them")
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
