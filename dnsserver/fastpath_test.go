@@ -56,6 +56,10 @@ func richZone(t testing.TB, origin string, order zone.Order) *zone.Zone {
 			add("drained", zone.Service{Port: 1, Drain: true})
 			add("few", zone.Service{Port: 443, Weight: uint16(i)})
 		}
+		if i == 3 {
+			m.Name = "node3.example.com"
+			add("few", zone.Service{Port: 444, Weight: 1, Tags: []string{"v1.2"}})
+		}
 		if i == 8 {
 			add("old", zone.Service{Port: 443, Weight: uint16(i)})
 		}
@@ -73,6 +77,7 @@ var richNames = []string{
 	"_old._tcp.service", "_nope._tcp.service", "_tens3._sctp.service", "dc1.dc.tag", "dc.tag", "no.dc.tag", "dc1.dc.all.service", "no.dc.all.service", "dc.all.service",
 	"ns-node0", "ns-node1", "ns-node2", "hostmaster", "x.ns-node0", "a.b.c.d", strings.Repeat("a.", 60) + "b", strings.Repeat("a", 63),
 	"_services._dns-sd._udp", "status", "v2.twice.service", "0a090901.addr", "named.service",
+	"node3.example.com.node", "com.node", "v1.2.few.service", "2.few.service",
 }
 
 var richTypes = []uint16{

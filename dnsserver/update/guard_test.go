@@ -82,3 +82,23 @@ func TestGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeWithDotsCountsOnce(t *testing.T) {
+	t.Parallel()
+	p, guard := newPrimary(t), &atMost{}
+	s, _ := newSession(t, p, 0)
+	s.cfg.Guard, s.cfg.Source = guard, members(t, 1, "a.lan", "b.lan").Load
+	if err := steps(t, s); err != nil {
+		t.Fatal(err)
+	}
+	if n := p.count("a.lan.node.svc.example.com.", "A"); n != 1 || guard.asked != "[] of 3" {
+		t.Errorf("%d addresses; asked about %s", n, guard.asked)
+	}
+	s.cfg.Source = members(t, 1).Load
+	if err := steps(t, s); err != nil {
+		t.Fatal(err)
+	}
+	if n := p.count("a.lan.node.svc.example.com.", "A"); n != 0 || guard.gone != 2 {
+		t.Errorf("%d addresses; %d nodes are gone", n, guard.gone)
+	}
+}

@@ -140,7 +140,7 @@ func (r *reconciler) count() (published, pending, conflicts, rejected int) {
 // nodes. suffix is the part of their names after the node.
 func (r *reconciler) countNodes(suffix string) (removed []string, of int) {
 	for owner, n := range r.names {
-		node, ok := strings.CutSuffix(owner, suffix)
+		node, ok := nodeOf(owner, suffix)
 		if !ok || !n.marked {
 			continue
 		}

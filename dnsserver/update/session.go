@@ -124,6 +124,13 @@ func (s *session) baseName() string {
 // nodeSuffix returns the part after the node in the names of nodes.
 func (s *session) nodeSuffix() string { return ".node." + s.baseName() }
 
+// nodeOf returns the label of the node with this name. A node with dots has two names, of which
+// only the escaped one counts.
+func nodeOf(owner, suffix string) (label string, ok bool) {
+	label, ok = strings.CutSuffix(owner, suffix)
+	return label, ok && !strings.Contains(label, ".")
+}
+
 // reportRemoved reports removed nodes to the guard.
 func (s *session) reportRemoved(changes []change) {
 	if s.cfg.Guard == nil {
@@ -131,7 +138,7 @@ func (s *session) reportRemoved(changes []change) {
 	}
 	var removed []string
 	for _, c := range changes {
-		if node, ok := strings.CutSuffix(c.name, s.nodeSuffix()); ok && c.removeMarker {
+		if node, ok := nodeOf(c.name, s.nodeSuffix()); ok && c.removeMarker {
 			removed = append(removed, node)
 		}
 	}

@@ -128,9 +128,16 @@ func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	if len(labels) > fixed {
 		rest := labels[fixed:]
 		slices.Reverse(rest)
-		key = append(append(key, bytes.Join(rest, []byte("_x2e"))...), 0) // see Label
+		key = append(append(key, bytes.Join(rest, []byte(escapedDot))...), 0)
 	}
 	n, _, exists = z.names.find(key)
+	switch { // the end of a name with dots is an empty non-terminal
+	case exists:
+	case string(labels[0]) == nodeLabel:
+		_, _, exists = z.names.find(rel)
+	default:
+		_, _, exists = z.dottedTags.find(rel)
+	}
 	return n, exists
 }
 

@@ -45,8 +45,11 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 // 0a000001.addr is 10.0.0.1.
 const addrLabel = "addr"
 
-// label returns the first label of the name, or "" if there is no name.
+// label returns the label of the member or address, or "" if there is no name.
 func (h *Host) label() string {
+	if h.escaped != "" {
+		return h.escaped
+	}
 	label, _, _ := strings.Cut(h.Name, ".")
 	return label
 }

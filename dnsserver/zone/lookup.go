@@ -68,6 +68,11 @@ func (z *Zone) lookupStored(in *Zone, rel []byte, t Type) Result {
 	case !ok:
 		return z.lookupMissing(in, rel, below, t)
 	}
+	return z.resultAt(in, n, t)
+}
+
+// resultAt returns the result for a name that exists.
+func (z *Zone) resultAt(in *Zone, n Name, t Type) Result {
 	if set := n.answer(t); set != nil {
 		return Result{Success, in, set}
 	}

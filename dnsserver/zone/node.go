@@ -78,7 +78,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 			AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale, Addrs: aaaa},
 		}
 		if label != "" {
-			n.host.Name = label + "." + nodeLabel + "." + cfg.origin.text
+			n.host.escaped = label
+			n.host.Name = hostName(label) + "." + nodeLabel + "." + cfg.origin.text
 			if l := nsPrefix + label; len(l) <= maxLabel {
 				n.nsHost = &Host{Name: l + "." + cfg.origin.text, A: n.host.A, AAAA: n.host.AAAA}
 			}

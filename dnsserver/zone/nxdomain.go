@@ -16,6 +16,9 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 			return Result{outcome, in, set}
 		}
 	}
+	if n, exists := in.findDottedTag(rel); exists {
+		return z.resultAt(in, n, t)
+	}
 	if z.trust == Doubtful {
 		return Result{Unsure, in, nil} // the name may belong to a member that is not listed
 	}

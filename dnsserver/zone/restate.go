@@ -42,7 +42,7 @@ func (u *update) restate(old *node, m *Member) bool {
 	if changed {
 		u.changed = true
 		u.members.set(n.name, &n)
-		u.names.set(key(n.label, nodeLabel), Name{shapeNode, &n})
+		u.setNode(n.label, Name{shapeNode, &n})
 	}
 	return true
 }

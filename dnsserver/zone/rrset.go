@@ -108,6 +108,7 @@ type Host struct {
 	// resolved has the addresses of a host name. They are in answers for the service, but not in the
 	// additional section: this server has no authority for that name.
 	resolved *Host
+	escaped  string // of a member: its name as one label
 }
 
 // SRV is the data of an SRV record (RFC 2782).

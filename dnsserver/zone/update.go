@@ -16,6 +16,8 @@ func (z *Zone) Update(changes []Change) *Zone {
 		cfg:            z.cfg,
 		members:        z.members.edit(),
 		names:          z.names.edit(),
+		dottedTags:     z.dottedTags.edit(),
+		dottedValues:   z.dottedValues.edit(),
 		servers:        z.servers.edit(),
 		labelConflicts: z.labelConflicts,
 		services:       make(map[string]*Service),
@@ -44,6 +46,8 @@ func (z *Zone) Update(changes []Change) *Zone {
 	}
 	next.members, _ = u.members.done()
 	next.names, _ = u.names.done()
+	next.dottedTags, _ = u.dottedTags.done()
+	next.dottedValues, _ = u.dottedValues.done()
 	next.servers, _ = u.servers.done()
 	hosts, primary := next.hosts(), next.primary()
 	next.setApex(hosts, primary)
@@ -58,6 +62,8 @@ type update struct {
 	cfg               *settings
 	members           *treeEdit[*node]
 	names             *treeEdit[Name]
+	dottedTags        *treeEdit[Name]
+	dottedValues      *treeEdit[Name]
 	servers           *treeEdit[*Host]
 	labelConflicts    map[string][]*node
 	ownLabelConflicts bool                      // labelConflicts was copied and may be modified
@@ -218,7 +224,7 @@ func (u *update) unlink(n *node) {
 	u.members.delete(n.name)
 	u.servers.delete(n.name)
 	if n.label != "" {
-		u.names.delete(key(n.label, nodeLabel))
+		u.setNode(n.label, Name{})
 		u.names.delete(key(nsPrefix + n.label))
 	}
 	for k := range u.groupsOf(n) {
@@ -238,7 +244,7 @@ func (u *update) unlink(n *node) {
 func (u *update) link(n *node) {
 	u.members.set(n.name, n)
 	if n.label != "" {
-		u.names.set(key(n.label, nodeLabel), Name{shapeNode, n})
+		u.setNode(n.label, Name{shapeNode, n})
 	}
 	serves := n.nameserver && n.live
 	if n.nsHost != nil && (serves || n.name == u.cfg.self) {
@@ -392,11 +398,12 @@ func (u *update) setRFC2782(label, tag string, g *group) {
 }
 
 func (u *update) setGroup(key string, shape shape, g *group) {
-	if g.entries.len() == 0 {
-		u.names.delete(key)
-		return
+	var n Name
+	if g.entries.len() > 0 {
+		n = Name{shape, g}
 	}
-	u.names.set(key, Name{shape, g})
+	u.names.set(key, n)
+	u.setDottedTag(key, n)
 }
 
 // finishReverse returns the reverse zones after the update.

@@ -75,17 +75,17 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
-	names := []string{"a", "A", "b", "B", "c.d", "e", strings.Repeat("l", 70), "n1", "n2", "n3", "web1"}
+	names := []string{"a", "A", "b", "B", "c.d", "C.d", "e", strings.Repeat("l", 70), "n1", "n2", "n3", "web1"}
 	random := func(name string) *zone.Member {
 		m := &zone.Member{Name: name, Addrs: addrs(fmt.Sprintf("10.0.0.%d", rng.IntN(6)), fmt.Sprintf("10.0.1.%d", rng.IntN(200))), Live: rng.IntN(4) > 0,
 			Down: rng.IntN(6) == 0, Stale: rng.IntN(6) == 0, Nameserver: rng.IntN(3) == 0, Tags: map[string]string{}}
 		for range rng.IntN(3) {
-			m.Tags[pick("dc", "DC", "v")] = pick("1", "2", "x", "X", "")
+			m.Tags[pick("dc", "DC", "v")] = pick("1", "2", "x", "X", "", "1.2")
 		}
 		for range rng.IntN(3) {
 			s := zone.Service{Name: pick("web", "Web", "api"), Port: uint16(rng.IntN(3)), Weight: uint16(rng.IntN(3)),
 				Drain: rng.IntN(4) == 0, Critical: rng.IntN(4) == 0, KeepCritical: rng.IntN(2) == 0, Flapping: rng.IntN(4) == 0,
-				Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2")}}
+				Tags: []string{pick("v1", "V1", "tcp"), pick("dc", "v2", "1.dc", "1.2.v")}}
 			if rng.IntN(2) == 0 {
 				s.Address = pick("10.0.0.1", "10.9.9.1", "fd00::9", "db.example.com", "DB.example.com.", "not a name")
 			}
@@ -95,13 +95,14 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 		return m
 	}
 	var questions []string
-	for _, n := range []string{"a", "_x41", "b", "_x42", "c_x2ed", "e", "n1", "web1"} {
+	for _, n := range []string{"a", "_x41", "b", "_x42", "c_x2ed", "c.d", "d", "e", "n1", "web1"} {
 		questions = append(questions, n+".node.gossip", "ns-"+n+".gossip")
 	}
 	questions = append(questions, "gossip", "dc.tag.gossip", "v.tag.gossip", "web.service.gossip", "api.service.gossip", "_web._tcp.service.gossip",
 		"1.dc.web.service.gossip", "2.v.1.dc.web.service.gossip", "v.1.dc.web.service.gossip", "_web._tcp.gossip", "_services._dns-sd._udp.gossip", "n1._web._tcp.gossip",
 		"1.0.0.10.in-addr.arpa", "195.1.0.10.in-addr.arpa", "0.0.10.in-addr.arpa", "dc.web.service.gossip", "v1.web.service.gossip", "_web._v1.service.gossip", "0a090901.addr.gossip",
 		"web.service.consul", "v1.web.service.consul", "a.node.consul", "0a090901.addr.consul", "1.dc.tag.gossip", "x.dc.tag.gossip", "2.v.tag.gossip")
+	questions = append(questions, "1.2.v.tag.gossip", "1.2.v.web.service.gossip", "2.v.web.service.gossip")
 	dump := func(z *zone.Zone) map[string]any {
 		checkOrder(t, z)
 		all := map[string]any{"problems": fmt.Sprint(z.Problems()), "members": z.Members()}

@@ -4,7 +4,7 @@ import "iter"
 
 // Names yields all stored names with the last dot, in canonical order (RFC 4034 section 6.1): the
 // origin first, and a name before those below it. It skips empty non-terminals, and services with
-// several tags, which are computed for each query.
+// several tags, which are computed for each query. Tags with dots have only their escaped names.
 func (z *Zone) Names() iter.Seq2[string, Name] {
 	return func(yield func(string, Name) bool) {
 		for k, n := range z.names.all() {

@@ -51,6 +51,8 @@ type Zone struct {
 
 	// Only in the main zone:
 	members        tree[*node]        // by member name
+	dottedTags     tree[Name]         // TAG.SERVICE.service with dots in TAG; see setDottedTag
+	dottedValues   tree[Name]         // the same for VALUE.KEY
 	servers        tree[*Host]        // the name servers, by member name
 	labelConflicts map[string][]*node // by label: other members whose names differ only in case
 	problems       *problemCache      // nil without members

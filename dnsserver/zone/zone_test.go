@@ -148,7 +148,7 @@ func TestLookup(t *testing.T) {
 		{"v6.service.gossip. AAAA", zone.Success, []string{"0 AAAA fd00::6"}},
 		{"dark.service.gossip. A", zone.NoData, nil},
 		{"dark.service.gossip. SRV", zone.Success, []string{"0 SRV 0 256 9 nowhere.node.gossip."}},
-		{"my_x20db.service.gossip. SRV", zone.Success, []string{"0 SRV 0 256 5432 db1_x2eexample.node.gossip."}},
+		{"my_x20db.service.gossip. SRV", zone.Success, []string{"0 SRV 0 256 5432 db1.example.node.gossip."}},
 		{"nope.service.gossip. A", zone.NXDomain, nil},
 
 		// Drained or leaving: no records, but the name exists.

@@ -205,24 +205,8 @@ func TestResolveNames(t *testing.T) {
 		"n. is not in a zone of the DNS server at s:1 (REFUSED): Not Authoritative; name its zone with -dns-zone": {Rcode: "REFUSED", Reason: "Not Authoritative"},
 		"the DNS server at s:1 cannot answer for n. (SERVFAIL): Not Ready":                                        {Rcode: "SERVFAIL", Reason: "Not Ready"},
 	} {
-		if err := negative("n.", "A", "s:1", "gossip.", a); err == nil || err.Error() != want {
+		if err := negative("n.", "A", "s:1", a); err == nil || err.Error() != want {
 			t.Errorf(" got %v\nwant %s", err, want)
-		}
-	}
-}
-
-// If a name is written as in the output of 'gossip members', the error shows the DNS name of the
-// node.
-func TestResolveOfADottedNode(t *testing.T) {
-	t.Parallel()
-	for name, want := range map[string]string{
-		"db1.example.com.node.gossip.": "a node whose name has dots is found as db1_x2eexample_x2ecom.node.gossip.",
-		"db1.node.gossip.":             "names are NODE.node or SERVICE.service, see 'gossip members'",
-		"node.gossip.":                 "names are NODE.node or SERVICE.service, see 'gossip members'",
-		"a.b.node.example.":            "names are NODE.node or SERVICE.service, see 'gossip members'",
-	} {
-		if err := negative(name, "A", "s:1", "gossip", dnsclient.Answer{Rcode: "NXDOMAIN"}); !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

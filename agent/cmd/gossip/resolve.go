@@ -56,7 +56,7 @@ For names that begin with an underscore, the default type is SRV. For others, it
 				if len(answer.Records) > 0 && answer.Reason != "" {
 					c.notef("%s", answer.Reason)
 				}
-				return negative(name, qtype, server, *zone, answer)
+				return negative(name, qtype, server, answer)
 			}
 		},
 	}
@@ -93,7 +93,7 @@ func (st style) resolveText(answer dnsclient.Answer, short bool) string {
 }
 
 // negative returns an error that explains an answer without records.
-func negative(name, qtype, server, zone string, answer dnsclient.Answer) error {
+func negative(name, qtype, server string, answer dnsclient.Answer) error {
 	reason := ""
 	if answer.Reason != "" {
 		reason = ": " + answer.Reason
@@ -102,9 +102,6 @@ func negative(name, qtype, server, zone string, answer dnsclient.Answer) error {
 	case len(answer.Records) > 0:
 		return nil
 	case answer.Rcode == "NXDOMAIN":
-		if label, ok := escapedNode(name, zone); ok {
-			return fmt.Errorf("%s does not exist (NXDOMAIN)%s; a node whose name has dots is found as %s", name, reason, label)
-		}
 		return fmt.Errorf("%s does not exist (NXDOMAIN)%s; names are NODE.node or SERVICE.service, see 'gossip members'", name, reason)
 	case answer.Rcode == "NOERROR":
 		return fmt.Errorf("%s exists but has no %s record%s", name, qtype, reason)
@@ -112,11 +109,4 @@ func negative(name, qtype, server, zone string, answer dnsclient.Answer) error {
 		return fmt.Errorf("%s is not in a zone of the DNS server at %s (REFUSED)%s; name its zone with -dns-zone", name, server, reason)
 	}
 	return fmt.Errorf("the DNS server at %s cannot answer for %s (%s)%s", server, name, answer.Rcode, reason)
-}
-
-// escapedNode returns the DNS name of a node whose name has dots, if name is such a query.
-func escapedNode(name, zone string) (string, bool) {
-	below := ".node." + strings.Trim(zone, ".") + "."
-	node, ok := strings.CutSuffix(name, below)
-	return strings.ReplaceAll(node, ".", "_x2e") + below, ok && strings.Contains(node, ".")
 }

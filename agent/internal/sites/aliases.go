@@ -68,7 +68,7 @@ func (a aliases) parse(address string) (to target, found bool) {
 		}
 		switch name := relative[:dot]; relative[dot+1:] {
 		case "node":
-			return target{true, name}, true
+			return target{true, strings.ReplaceAll(name, ".", "_x2e")}, true // see zone.Label
 		case "service", "query":
 			return target{false, name[strings.LastIndexByte(name, '.')+1:]}, true
 		}

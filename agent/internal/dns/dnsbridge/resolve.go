@@ -40,6 +40,7 @@ func memberAddr(snap *view.Snapshot, label, host string) ([]netip.Addr, error) {
 	if m, ok := snap.Member(label); ok && m.Status != view.StatusLeft {
 		return []netip.Addr{m.Addr}, nil
 	}
+	label = strings.ReplaceAll(label, ".", "_x2e") // see zone.Label
 	for _, m := range snap.Members {
 		if l, _ := zone.Label(m.Name); l == label && m.Status != view.StatusLeft {
 			return []netip.Addr{m.Addr}, nil

@@ -15,6 +15,7 @@ func TestResolver(t *testing.T) {
 	for host, want := range map[string]string{
 		"A.node.gossip.invalid.":      "[10.0.0.1] <nil>",
 		"db_x2e1.node.gossip.invalid": "[10.0.0.2] <nil>",
+		"db.1.node.gossip.invalid":    "[10.0.0.2] <nil>",
 		"b.node.gossip.invalid":       "[] lookup b.node.gossip.invalid: no such member",
 		"web.service.gossip.invalid":  "[] <nil>",
 		"db.invalid":                  "[] lookup db.invalid: no such host",
