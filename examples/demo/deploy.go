@@ -14,7 +14,7 @@ import (
 
 const (
 	releaseKey = "deploy/web/release"
-	badRelease = "v43"
+	badRelease = "v44"
 )
 
 // installScript handles the entry releaseKey on the web servers. On real hosts, 'gossip service init'
@@ -34,14 +34,18 @@ func site(name string) http.Handler {
 
 // deploy deploys a good release and a bad one while clients send requests.
 func (d *demo) deploy(ctx context.Context) error {
-	d.title("v42 is deployed. %s answers with status 500, so it is stopped and undone", badRelease)
+	d.title("v43 is deployed. %s answers with status 500, so it is stopped and undone", badRelease)
 	rpc := "-rpc-addr=" + d.Agents["web-1"].RPC
+	// A deploy can be undone only if the cluster knows the release before it.
+	if _, err := d.show(ctx, "gossip", "kv", "put", rpc, "-wait", releaseKey, "v42"); err != nil {
+		return err
+	}
 	var clients *load.Load
 	if d.balancer != nil {
 		clients = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
 		defer clients.Stop()
 	}
-	if _, err := d.show(ctx, "gossip", "deploy", "web", "v42", "-watch=1s", rpc); err != nil {
+	if _, err := d.show(ctx, "gossip", "deploy", "web", "v43", "-watch=3s", rpc); err != nil {
 		return err
 	}
 	args := []string{"deploy", "web", badRelease, "-timeout=8s", rpc}
@@ -51,7 +55,7 @@ func (d *demo) deploy(ctx context.Context) error {
 		return err
 	}
 	d.Say("%s", strings.TrimSpace(r.Stdout+r.Stderr))
-	if !strings.Contains(r.Stderr, "web keeps v42") {
+	if !strings.Contains(r.Stderr, "web keeps v43") {
 		return fmt.Errorf("the deploy was not rolled back; its exit code is %d", r.Code)
 	}
 	if clients == nil {

@@ -1,5 +1,5 @@
-# Joins the agent that Terraform talks to, and then announces a release. To deploy in waves, with
-# health checks and a rollback, use gossip_entry with the block rollout instead.
+# Joins the agent that Terraform talks to, and then announces a release. To choose between
+# the resources, see docs/terraform.md#event-entry-or-deploy.
 
 terraform {
   required_providers {
@@ -23,6 +23,7 @@ resource "gossip_event" "deploy" {
   name       = "deploy"
   payload    = var.release
   coalesce   = true # never run an older release after a newer one
+  wait       = { timeout = "30s" }
   depends_on = [gossip_join.this]
 }
 

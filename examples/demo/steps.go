@@ -22,6 +22,8 @@ var terraformConfig string
 const handlerScript = `echo "  $GOSSIP_SELF_NAME handles $GOSSIP_USER_EVENT $(cat)" >>%s
 `
 
+const webName = "web.service.gossip"
+
 // patience is the maximum duration of a step that takes seconds.
 const patience = 30 * time.Second
 
@@ -44,7 +46,7 @@ func (d *demo) cluster(ctx context.Context) error {
 			args = append(args, "-event-handler=entry:"+releaseKey+"=sh "+install)
 		}
 		if first := d.Agents["web-1"]; name == "web-2" {
-			args = append(args, "-join="+first.Gossip)
+			args = append(args, "-tag=zone=west", "-join="+first.Gossip)
 		}
 		ready, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
@@ -107,7 +109,7 @@ func (d *demo) startPage(name string) error {
 // resolved waits until DNS returns exactly these members.
 func (d *demo) resolved(ctx context.Context, names ...string) error {
 	return harness.Eventually(ctx, func() error {
-		answer, err := d.resolve(ctx, false, d.Agents["web-1"].DNS, "SRV")
+		answer, err := d.resolve(ctx, false, d.Agents["web-1"].DNS, webName, "SRV")
 		for _, name := range []string{"web-1", "web-2"} {
 			if err == nil && strings.Contains(answer, name) != slices.Contains(names, name) {
 				err = fmt.Errorf("DNS answers %q, want %v", answer, names)
@@ -129,19 +131,21 @@ func (d *demo) dns(ctx context.Context) error {
 		d.skip("dig is not on the PATH; asking with gossip resolve")
 	}
 	for _, kind := range []string{"A", "SRV"} {
-		if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, kind); err != nil {
+		if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, webName, kind); err != nil {
 			return err
 		}
 	}
-	return nil
+	d.Say("Tags are names, too. Only web-2 has the tag zone=west:")
+	_, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, "west.zone."+webName, "SRV")
+	return err
 }
 
-// resolve resolves web.service.gossip with dig, or with gossip resolve if dig is missing.
-func (d *demo) resolve(ctx context.Context, show bool, dns, kind string) (string, error) {
-	program, args := "gossip", []string{"resolve", "-dns-addr=" + dns, "web.service.gossip", kind}
+// resolve resolves a name with dig, or with gossip resolve if dig is missing.
+func (d *demo) resolve(ctx context.Context, show bool, dns, name, kind string) (string, error) {
+	program, args := "gossip", []string{"resolve", "-dns-addr=" + dns, name, kind}
 	if dig, err := exec.LookPath("dig"); err == nil {
 		program = dig
-		args = []string{"@" + harness.Host(dns), "-p", fmt.Sprint(harness.Port(dns)), "+noall", "+answer", "web.service.gossip", kind}
+		args = []string{"@" + harness.Host(dns), "-p", fmt.Sprint(harness.Port(dns)), "+noall", "+answer", name, kind}
 	}
 	if show {
 		return d.show(ctx, program, args...)
@@ -155,7 +159,7 @@ func (d *demo) balance(ctx context.Context) error {
 	d.title("HAProxy in front, kept in sync by gossip-lbsync")
 	ready, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	b, err := d.StartBalancer(ready, d.Agents["web-1"])
+	b, err := d.StartRuntimeBalancer(ready, d.Agents["web-1"])
 	if errors.Is(err, harness.ErrNoHAProxy) {
 		d.skip(err.Error())
 		return nil
@@ -169,6 +173,11 @@ func (d *demo) balance(ctx context.Context) error {
 	if err := d.balanced(ready, "web-1", "web-2"); err != nil {
 		return err
 	}
+	backend, err := os.ReadFile(b.Backend)
+	if err != nil {
+		return err
+	}
+	d.Say("$ cat %s\n%s", b.Backend, strings.TrimSpace(string(backend)))
 	return d.curl(ctx, 4)
 }
 
@@ -216,7 +225,7 @@ func (d *demo) event(ctx context.Context) error {
 		return err
 	}
 	d.Say("$ cat %s\n%s", d.Path("handler"), strings.TrimSpace(string(script)))
-	if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+d.Agents["web-1"].RPC, "deploy", "v41"); err != nil {
+	if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+d.Agents["web-1"].RPC, "-wait", "deploy", "v41"); err != nil {
 		return err
 	}
 	return d.handled(ctx, "v41", "web-1", "web-2")
@@ -258,7 +267,7 @@ func (d *demo) terraform(ctx context.Context) error {
 		if _, err := d.show(ctx, "gossip", "join", "-rpc-addr="+db.RPC, web.Gossip); err != nil {
 			return err
 		}
-		if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+db.RPC, "deploy", "v42"); err != nil {
+		if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+db.RPC, "-wait", "deploy", "v42"); err != nil {
 			return err
 		}
 	} else if err != nil {
@@ -387,7 +396,7 @@ func (d *demo) failure(ctx context.Context) error {
 	if _, err := d.members(ctx); err != nil {
 		return err
 	}
-	if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, "A"); err != nil {
+	if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, webName, "A"); err != nil {
 		return err
 	}
 	if d.balancer != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"embed"
 	"errors"
+	"fmt"
 
 	"github.com/gossip/gossip/agent/agenttest/loopback"
 )
@@ -24,6 +25,17 @@ var ErrNoHAProxy = errors.New("haproxy is not on the PATH")
 
 // StartBalancer starts HAProxy, and gossip-lbsync with this agent, and waits until HAProxy responds.
 func (s *Stage) StartBalancer(ctx context.Context, agent *Agent) (*Balancer, error) {
+	return s.startBalancer(ctx, agent, "")
+}
+
+// StartRuntimeBalancer is like StartBalancer, but gossip-lbsync uses HAProxy's Runtime API. So it
+// changes servers without reloads, and counts responses.
+func (s *Stage) StartRuntimeBalancer(ctx context.Context, agent *Agent) (*Balancer, error) {
+	return s.startBalancer(ctx, agent, fmt.Sprintf("runtime {\n    socket = %q\n  }\n  ",
+		s.Path("haproxy.sock")))
+}
+
+func (s *Stage) startBalancer(ctx context.Context, agent *Agent, block string) (*Balancer, error) {
 	haproxy, err := LookPath("haproxy")
 	if err != nil {
 		return nil, ErrNoHAProxy
@@ -35,6 +47,7 @@ func (s *Stage) StartBalancer(ctx context.Context, agent *Agent) (*Balancer, err
 	b := &Balancer{Addr: addr, Backend: s.Path("backend.cfg")}
 	if err := s.Unpack(balancerFiles, map[string]string{
 		"127.0.0.1:8080": addr, "127.0.0.1:7373": agent.RPC, "/run/haproxy": s.Dir,
+		"reload {": block + "reload {",
 	}); err != nil {
 		return nil, err
 	}

@@ -81,14 +81,19 @@ func TestDemo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
+		`west\.zone\.web\.service\.gossip\.\s.*web-2`, `server web-2 127\.`, `wait += \{`,
+		"2 of 2 members received it",
 		`SRV\s.*web-1\.node\.gossip\.`, "hello from web-2", "web-2 handles deploy v41", "Resources: 2 added", "db-1 handles deploy v42",
-		"Deployed: web runs v42 on 2 hosts", "web keeps v42: web-1 failed.*500", `HAProxy got [1-9]\d+ requests, and 0 failed`,
+		"Deployed: web runs v43 on 2 hosts", "web keeps v43: web-1 failed.*500", `HAProxy got [1-9]\d+ requests, and 0 failed`,
 		`DNS returns web-1\n.*HAProxy sends requests to web-1\n`, "Service web: critical .*(connection refused|reset by peer|broken pipe|EOF|closed)", "HAProxy sends requests to web-1 and web-2",
 		`web-2 .* failed`, "HAProxy sends all requests to web-1", "5 programs stopped",
 	} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("the demo does not show %q", want)
 		}
+	}
+	if strings.Contains(out, "Warning") {
+		t.Error("the demo prints a warning")
 	}
 	if strings.Contains(out, "skipped") {
 		t.Error("the demo left something out")
