@@ -73,7 +73,10 @@ func TestProviderIsAClient(t *testing.T) {
 // It may import only small, public packages of the agent.
 func TestImportsFromAgent(t *testing.T) {
 	t.Parallel()
-	allowed := []string{agent + "/api", agent + "/buildinfo", agent + "/client", agent + "/format", agent + "/gate", agent + "/guard", agent + "/invitation", agent + "/service", agent + "/textfile"}
+	allowed := []string{
+		agent + "/api", agent + "/buildinfo", agent + "/client", agent + "/format", agent + "/gate", agent + "/guard",
+		agent + "/invitation", agent + "/safefile", agent + "/service", agent + "/textfile",
+	}
 	for _, p := range list(t, module+"/...") {
 		for _, path := range p.Imports {
 			if in(path, agent) && !slices.Contains(allowed, path) {
