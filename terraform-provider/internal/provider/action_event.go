@@ -26,7 +26,8 @@ func newEventAction() action.Action {
 		stringvalidator.ConflictsWith(path.MatchRoot("payload_base64")))
 	attributes["coalesce"] = optionalBool(descCoalesce)
 	attributes["wait_timeout"] = optionalString("How long to wait for receipts. The action fails if a member "+
-		"did not receive the event or its handler failed. Not supported by Serf agents. Defaults to not waiting.",
+		"did not receive the event or its handler failed. Not supported by Serf agents. Without it, the action waits up to "+
+		"5 seconds, and only warns of failed handlers.",
 		validate.Duration(time.Millisecond))
 	return &agentAction[eventActionModel]{
 		name: "event",
@@ -52,7 +53,7 @@ func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func
 	if known(m.WaitTimeout) {
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
-	node, receipts, err := sh.fire(ctx, objectDuration(m.Timeouts, "invoke", defaultEventTimeout), event, wait)
+	node, receipts, err := sh.fire(ctx, objectDuration(m.Timeouts, "invoke", defaultEventTimeout), firing{EventReceiptsRequest: event, diags: diags}, wait)
 	addFireWarnings(diags, event.Name, receipts)
 	if len(receipts.Receipts) > 0 || err == nil {
 		progress(fmt.Sprintf("fired %s at %s", event.Name, node))

@@ -44,7 +44,7 @@ func (s entrySeen) save(ctx context.Context, private privateState, diags *diag.D
 
 // reviewRollouts warns if rollouts may have left members with another value than the entry's. It returns
 // the ID of one that has not ended, or "".
-func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, diags *diag.Diagnostics) string {
+func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) string {
 	key := entry.Key
 	list, err := r.agent.Rollouts(ctx, key)
 	if readFailed(diags, "The rollouts of the entry could not be read", err, false) {
@@ -54,7 +54,7 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, dia
 	rejected := slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted })
 	if list = slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() }); len(list) == 0 {
 		if rejected {
-			r.warnFailedHandlers(ctx, entry, diags)
+			r.warnFailedHandlers(ctx, entry, secret, diags)
 		}
 		return ""
 	}
@@ -66,16 +66,28 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, dia
 
 // warnFailedHandlers names the members whose handlers have failed with the present value. An agent
 // repeats such a handler, so one that has not ended is named, too.
-func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry, diags *diag.Diagnostics) {
-	const shown = 20
+func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) {
 	status, err := r.agent.EntryStatus(ctx, entry.Key, entry.Version, time.Second)
 	if err != nil {
 		diags.AddWarning(fmt.Sprintf("Cannot check whether the members have applied the entry %q", entry.Key), explain(err))
 		return
 	}
+	if lines := handlerLines(status, secret, func(h api.KVHandler) bool { return h.State != "done" }); lines != "" {
+		diags.AddWarning(fmt.Sprintf("Handlers have not succeeded with the present value of %q", entry.Key), fmt.Sprintf(
+			"These members may still run another value, such as that of a rollout that has failed:%s\n\nIf a handler fails, repair "+
+				"the cause, or apply a value that works. For details, run `gossip kv status %s`.", lines, entry.Key))
+	}
+}
+
+// handlerLines returns a line for each member with a handler that matches.
+func handlerLines(status api.KVStatusResponse, secret bool, matches func(api.KVHandler) bool) string {
+	const shown = 20
+	if secret {
+		concealEntryStatus(status)
+	}
 	var lines []string
 	for _, m := range status.Members {
-		if i := slices.IndexFunc(m.Handlers, func(h api.KVHandler) bool { return h.State != "done" }); i >= 0 {
+		if i := slices.IndexFunc(m.Handlers, matches); i >= 0 {
 			h := m.Handlers[i]
 			lines = append(lines, strings.TrimRight(fmt.Sprintf("\n  - %s: handler %s: %s: %s", m.Name, h.Command, h.State, h.Output), ": "))
 		}
@@ -83,10 +95,22 @@ func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry,
 	if len(lines) > shown {
 		lines = append(lines[:shown], fmt.Sprintf("\n  - and %d more", len(lines)-shown))
 	}
-	if len(lines) > 0 {
-		diags.AddWarning(fmt.Sprintf("Handlers have not succeeded with the present value of %q", entry.Key), fmt.Sprintf(
-			"These members may still run another value, such as that of a rollout that has failed:%s\n\nIf a handler fails, repair "+
-				"the cause, or apply a value that works. For details, run `gossip kv status %s`.", strings.Join(lines, ""), entry.Key))
+	return printable(strings.Join(lines, ""))
+}
+
+// warnFailures waits briefly after a write without wait, and names the members whose handlers have failed.
+func (c *entryChange) warnFailures(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout+briefWait)
+	defer cancel()
+	version := uint64(c.plan.Version.ValueInt64()) //nolint:gosec // not negative
+	status, err := c.agent.EntryStatus(ctx, c.write.Key, version, briefWait)
+	if err != nil {
+		return // the entry is written, and only wait requires a result
+	}
+	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool { return m.Status == api.KVOther || m.Status == api.KVMissing })
+	if lines := handlerLines(status, c.secret, func(h api.KVHandler) bool { return h.State == "failed" }); lines != "" {
+		c.diags.AddWarning(fmt.Sprintf("Handlers of the entry %q have failed", c.write.Key), "The entry was written, and the agents "+
+			"repeat these handlers:"+lines+"\n\nTo make this an error, set `wait`. For details, run `gossip kv status "+c.write.Key+"`.")
 	}
 }
 
@@ -99,12 +123,27 @@ type entryChange struct {
 	diags          *diag.Diagnostics
 	timeout        time.Duration // of a request
 	rolloutTimeout time.Duration
+	secret         bool // the new or the earlier value is write-only
+	unprotected    bool // this change has removed the protection
 }
 
 // run changes the value and the protection, and sets the version of the plan. It reports whether the
 // entry has the value.
 func (c *entryChange) run(ctx context.Context) bool {
 	seen := loadEntrySeen(ctx, c.private, c.diags)
+	ok := c.change(ctx, seen)
+	switch {
+	case !c.unprotected:
+	case !ok: // the entry may belong to another configuration
+		c.setProtection(context.WithoutCancel(ctx), true)
+	case !seen.Protected:
+		c.diags.AddWarning(fmt.Sprintf("The protection of the entry %q was removed", c.write.Key),
+			"The resource has `protect = false`, but the plan did not show that the entry was protected.")
+	}
+	return ok
+}
+
+func (c *entryChange) change(ctx context.Context, seen entrySeen) bool {
 	protect := known(c.plan.Protect) && !c.plan.Protect.Equal(c.state.Protect)
 	if protect && !c.prepareProtection(ctx) {
 		return false
@@ -134,7 +173,7 @@ func (c *entryChange) run(ctx context.Context) bool {
 // writeValue returns the version of the entry with the value.
 func (c *entryChange) writeValue(ctx context.Context, seen *entrySeen) uint64 {
 	if known(c.plan.Rollout) {
-		rollout := c.rollOut(ctx, c.write, c.plan.Rollout, c.timeout, c.rolloutTimeout, c.diags)
+		rollout := c.rollOut(ctx)
 		if rollout.ID != "" && !rollout.State.Ended() { // for a plan without a refresh
 			seen.Rollout = rollout.ID
 			seen.save(ctx, c.private, c.diags)
@@ -159,11 +198,18 @@ func (c *entryChange) writeValue(ctx context.Context, seen *entrySeen) uint64 {
 
 // prepareProtection removes the protection, or checks that the agent can set it after the write.
 func (c *entryChange) prepareProtection(ctx context.Context) bool {
-	if !c.plan.Protect.ValueBool() {
-		return c.setProtection(ctx, false)
-	}
 	ctx, cancel := operation(ctx, c.timeout)
 	defer cancel()
+	if !c.plan.Protect.ValueBool() {
+		entry, _, err := c.agent.Entry(ctx, c.write.Key)
+		if err != nil {
+			addError(c.diags, "The entry could not be read", err)
+			return false
+		}
+		ok := c.setProtection(ctx, false)
+		c.unprotected = ok && entry.Protected
+		return ok
+	}
 	err := c.agent.CanProtect(ctx, c.write.Key)
 	if err != nil {
 		addError(c.diags, "The entry cannot be protected, and was not changed", err)
@@ -194,6 +240,9 @@ func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool 
 		following, cancel := context.WithTimeout(ctx, c.rolloutTimeout)
 		defer cancel()
 		rollout, err = c.agent.FollowRollout(following, rollout)
+	}
+	if c.secret {
+		concealRollout(&rollout)
 	}
 	notes := rolloutMembers(rollout)
 	unhealthy := slices.ContainsFunc(rollout.Members, func(m api.RolloutMember) bool { return m.Phase == api.PhaseReturnFailed })

@@ -151,24 +151,24 @@ func (r *entryResource) ValidateConfig(ctx context.Context, req resource.Validat
 	}
 }
 
-// rollOut changes the entry by a rollout, and returns its last state. The start
-// may take timeout, and the rollout limit.
-func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument types.Object, timeout, limit time.Duration, diags *diag.Diagnostics) api.Rollout {
-	options, problems := rolloutOptions(ctx, argument)
+// rollOut changes the entry by a rollout, and returns its last state.
+func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
+	write, diags := c.write, c.diags
+	options, problems := rolloutOptions(ctx, c.plan.Rollout)
 	if diags.Append(problems...); diags.HasError() {
 		return api.Rollout{}
 	}
-	starting, cancel := operation(ctx, timeout)
+	starting, cancel := operation(ctx, c.timeout)
 	defer cancel()
-	rollout, err := r.agent.StartRollout(starting, write, options)
+	rollout, err := c.agent.StartRollout(starting, write, options)
 	if err != nil && ctx.Err() == nil {
 		addError(diags, "The rollout could not be started", err)
 		return api.Rollout{}
 	}
 	if err == nil {
-		following, cancel := context.WithTimeout(ctx, limit)
+		following, cancel := context.WithTimeout(ctx, c.rolloutTimeout)
 		defer cancel()
-		rollout, err = r.agent.FollowRollout(following, rollout)
+		rollout, err = c.agent.FollowRollout(following, rollout)
 	}
 	switch {
 	case ctx.Err() != nil && err != nil:
@@ -179,6 +179,9 @@ func (r *entryResource) rollOut(ctx context.Context, write api.KVWrite, argument
 		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`", rollout.Wave, rollout.ID)
 	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
 		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
+	}
+	if c.secret {
+		concealRollout(&rollout)
 	}
 	addWarnings(diags, fmt.Sprintf("Warnings of the rollout of %q", write.Key), rollout.Warnings)
 	notes := rolloutMembers(rollout)

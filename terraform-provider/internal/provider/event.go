@@ -25,6 +25,8 @@ import (
 const (
 	defaultEventTimeout = 30 * time.Second
 	defaultReceiptWait  = 30 * time.Second
+	// briefWait is how long an event or an entry without wait looks for failed handlers.
+	briefWait = 5 * time.Second
 )
 
 const descCoalesce = "Whether a newer event of this name replaces this one. If true, a member never handles it after " +
@@ -90,20 +92,62 @@ type receiptsModel struct {
 	AcceptFailures types.Int64  `tfsdk:"accept_failures"`
 }
 
+// firing is an event, and how to report its result.
+type firing struct {
+	api.EventReceiptsRequest
+	secret bool // the payload is write-only
+	diags  *diag.Diagnostics
+}
+
 // fire fires an event and returns the node name of the agent that sent it. If wait is not nil, fire
-// waits for receipts, and returns a [*receiptsError] if too many members did not handle the event.
-func (sh *shared) fire(ctx context.Context, timeout time.Duration, event api.EventReceiptsRequest, wait *receiptsModel) (
+// returns the receipts, and a [*receiptsError] if too many members did not handle the event.
+func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing, wait *receiptsModel) (
 	node string, receipts api.EventReceiptsResponse, err error,
 ) {
-	if wait != nil {
-		event.Wait = min(duration(wait.Timeout, defaultReceiptWait), api.MaxReceiptWait)
+	if wait == nil {
+		node, err = sh.fireAndWarn(ctx, timeout, event)
+		return node, receipts, err
 	}
-	ctx, cancel := operation(ctx, timeout+event.Wait)
-	defer cancel()
-	if node, receipts, err = sh.agent.Fire(ctx, event); err != nil || wait == nil {
+	event.Wait = min(duration(wait.Timeout, defaultReceiptWait), api.MaxReceiptWait)
+	if node, receipts, err = event.send(ctx, timeout, sh.agent.Fire); err != nil {
 		return node, receipts, err
 	}
 	return node, receipts, checkReceipts(receipts, wait.AcceptFailures.ValueInt64())
+}
+
+// send calls fire, and returns receipts that may be printed.
+func (f firing) send(
+	ctx context.Context, timeout time.Duration, fire func(context.Context, api.EventReceiptsRequest) (string, api.EventReceiptsResponse, error),
+) (string, api.EventReceiptsResponse, error) {
+	ctx, cancel := operation(ctx, timeout+f.Wait)
+	defer cancel()
+	node, receipts, err := fire(ctx, f.EventReceiptsRequest)
+	if f.secret {
+		concealReceipts(receipts)
+	}
+	return node, receipts, err
+}
+
+// fireAndWarn fires an event without wait. It warns of failures, but not of slow or silent members.
+func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event firing) (string, error) {
+	event.Wait = briefWait
+	node, response, err := event.send(ctx, timeout, sh.agent.FireAnyway)
+	if errors.Is(err, session.ErrNoReceipts) { // as an error, an event that restarts agents could never be applied
+		event.diags.AddWarning(fmt.Sprintf("The result of the event %q is unknown", event.Name), "The agent closed the connection "+
+			"after the request, as it does if a handler restarts it. If members lack the event, fire it again; for a resource, use `-replace`.")
+		return node, nil
+	}
+	members := len(response.Receipts)
+	response.Receipts = slices.DeleteFunc(response.Receipts, func(r api.EventReceipt) bool {
+		return r.Status != api.ReceiptFailed && r.Status != api.ReceiptLost &&
+			!slices.ContainsFunc(r.Handlers, func(h api.HandlerRun) bool { return h.State == api.HandlerFailed })
+	})
+	if lines := failures(response); len(lines) > 0 {
+		event.diags.AddWarning(fmt.Sprintf("Handlers of the event %q have failed", event.Name), printable(fmt.Sprintf(
+			"%d of %d members did not handle the event:\n%s\n\nThe next apply does not repeat it. To make this an error, "+
+				"set `wait`, or `wait_timeout` of an action.", len(lines), members, strings.Join(lines, "\n"))))
+	}
+	return node, err
 }
 
 // errNoResult reports that an event was fired, but that the response does not show its result.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/gossip/gossip/agent/api"
 )
@@ -53,6 +54,42 @@ func TestFireWarnings(t *testing.T) {
 		addFireWarnings(&diags, "deploy", api.EventReceiptsResponse{Receipts: []api.EventReceipt{{Status: tc.status}}, Down: tc.down})
 		if diags.HasError() || (len(diags) == 0) != (tc.want == "") || len(diags) > 0 && !strings.Contains(diags[0].Detail(), tc.want) {
 			t.Errorf("%+v: got %v", tc, diags)
+		}
+	}
+}
+
+// Without wait, the event is fired once in each situation, and only failures cause a warning.
+func TestEventWithoutWait(t *testing.T) {
+	t.Parallel()
+	answers := func(status string) func(*fakeAgent) {
+		return func(a *fakeAgent) { a.BecomeOurs(api.EventReceipt{Node: "n2", Status: status}) }
+	}
+	for name, tc := range map[string]struct {
+		prepare func(*fakeAgent)
+		warning string
+		plain   int // requests without receipts
+	}{
+		"Serf agent":  {func(*fakeAgent) {}, "", 1},
+		"Serf member": {answers(api.ReceiptUnknown), "", 0},
+		"silent":      {answers(api.ReceiptSilent), "", 0},
+		"slow":        {answers(api.ReceiptRunning), "", 0},
+		"failed":      {answers(api.ReceiptFailed), "n2: the handler failed", 0},
+		"isolated":    {func(a *fakeAgent) { a.BecomeOurs(); a.Fail(api.CommandEventReceipts, "isolated") }, "", 1},
+		"restarted":   {func(a *fakeAgent) { a.BecomeOurs(); a.Drop(api.CommandEventReceipts, 2) }, "closed the connection", 0},
+	} {
+		a := newFakeAgent(t, "n1", "")
+		tc.prepare(a)
+		arguments := map[string]tftypes.Value{"name": text("deploy")}
+		c := newCore(t, "gossip_event", a.Addr())
+		errs := c.apply(map[string]block{"e": {arguments: arguments}})
+		if errs != "" || a.Calls(api.CommandEvent) != tc.plain || a.Calls(api.CommandEventReceipts) > 1 {
+			t.Errorf("%s: got %q after the events %v", name, errs, a.Requests().Events)
+		}
+		_, ofAction := serve(t, a).invoke("gossip_event", arguments)
+		for _, got := range []string{c.warnings.String(), ofAction} {
+			if (got == "") != (tc.warning == "") || !strings.Contains(got, tc.warning) {
+				t.Errorf("%s: got the warning %q, want %q", name, got, tc.warning)
+			}
 		}
 	}
 }

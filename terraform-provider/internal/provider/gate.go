@@ -49,6 +49,8 @@ type gateModel struct {
 	CoveredTags   types.Map    `tfsdk:"covered_tags"`
 	IgnoreChecks  types.Set    `tfsdk:"ignore_checks"`
 	Earlier       types.List   `tfsdk:"earlier"`
+
+	secret bool // the payload of the event is write-only
 }
 
 func gateAttribute() schema.Attribute {
@@ -163,6 +165,7 @@ func (m *gateModel) wait(ctx context.Context, sh *shared, health *serviceGate, h
 		if err != nil {
 			return false, err
 		}
+		latest.secret = m.secret
 		result = &latest
 		return result.passed() || result.hopeless, nil
 	})

@@ -131,7 +131,7 @@ func (m *gateModel) warnUnselected(ctx context.Context, sh *shared, receipts api
 		diags.AddWarning("Unselected members ran the handler: "+strings.Join(names[:min(len(names), 3)], ", "), fmt.Sprintf(
 			"These members are in the wave, but do not match `filter_tags`: %s. All members receive all events, so they "+
 				"may have installed the release, and the gate has not checked them. Let the handler compare the tags, use "+
-				"another name for the event, or use `gossip_entry` with `rollout`.", strings.Join(names, ", ")))
+				"another name for the event, or use `gossip_deploy`.", strings.Join(names, ", ")))
 	}
 }
 
@@ -155,7 +155,7 @@ func (h handlerResults) faults(approved []string) map[string]string {
 
 // fire is shared.fire; m may be nil. If the gate checks handlers, it also returns their
 // results, and a [*receiptsError] if the gate cannot pass with them.
-func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event api.EventReceiptsRequest, wait *receiptsModel) (
+func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event firing, wait *receiptsModel) (
 	node string, receipts api.EventReceiptsResponse, handlers handlerResults, err error,
 ) {
 	if m == nil || known(m.Query) && !m.CheckHandlers.ValueBool() {
@@ -199,14 +199,12 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 
 // fireForReceipts fires an event, and returns the receipts that it can get. A gate with a query also
 // works without them: with a Serf agent, or if the deployment restarts the agent.
-func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout time.Duration, event api.EventReceiptsRequest) (
+func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout time.Duration, event firing) (
 	string, api.EventReceiptsResponse, error,
 ) {
 	waiting := event
 	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
-	limited, cancel := operation(ctx, timeout+waiting.Wait)
-	defer cancel()
-	node, receipts, err := sh.agent.Fire(limited, waiting)
+	node, receipts, err := waiting.send(ctx, timeout, sh.agent.Fire)
 	failure, ok := errors.AsType[*session.Error](err)
 	switch {
 	case !known(m.Query):

@@ -87,6 +87,7 @@ type gateResult struct {
 	rejected   map[string]string // why other members do not count
 	noQuery    bool
 	hopeless   bool // waiting cannot make it pass
+	secret     bool // responses and the output of checks can quote a write-only payload
 }
 
 func (r gateResult) passed() bool { return len(r.expected) >= r.required }
@@ -105,6 +106,16 @@ func (r gateResult) String() string {
 	fmt.Fprintf(&b, "%d of %d members %s, %d required", len(r.expected), r.queried, verb, r.required)
 	if r.queried == 0 {
 		b.WriteString("; no alive member matches the filters")
+	}
+	if r.secret {
+		hidden := map[string]string{}
+		for node := range r.rejected {
+			hidden[node] = "did not pass; " + concealed
+		}
+		for node := range r.unexpected {
+			hidden[node] = "responded differently; " + concealed
+		}
+		r.rejected, r.unexpected = hidden, nil
 	}
 	for i, line := range faultLines(r.rejected) {
 		if i == maxMembers {

@@ -127,6 +127,7 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 			faults[name] = w.Members[name].fault
 		}
 		if result := rule.reject(rule.admit(names), faults); !result.passed() {
+			result.secret = g.secret
 			if len(names)-len(w.names(isBroken)) < w.Required {
 				return &earlierError{result, true}
 			}

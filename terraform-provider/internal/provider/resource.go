@@ -11,6 +11,9 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
+// descChoice ends the descriptions of the resources that can run handlers on all members.
+const descChoice = "\n\nSee [when to use an event, an entry or a deploy](../../../docs/terraform.md#event-entry-or-deploy)."
+
 // resourceBase is embedded by all resources.
 type resourceBase struct {
 	*shared
@@ -63,6 +66,14 @@ type oneTimeResource struct{ resourceBase }
 
 // oneTime returns a oneTimeResource with this name.
 func oneTime(name string) oneTimeResource { return oneTimeResource{resourceBase{name: name}} }
+
+// mayHaveActed reports whether members may have got a request that has failed with err. The resource
+// is then saved as tainted. Otherwise create_before_destroy restores the earlier resource, and a
+// return to its arguments plans no change.
+func mayHaveActed(err error) bool {
+	failure, ok := errors.AsType[*session.Error](err)
+	return !ok || !failure.NotSent() && !failure.Refused()
+}
 
 // Read keeps the state.
 func (*oneTimeResource) Read(context.Context, resource.ReadRequest, *resource.ReadResponse) {}

@@ -93,7 +93,8 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 		MarkdownDescription: "Deploys a release to the hosts of a service, as `gossip deploy` does. The apply succeeds only " +
 			"if each host that is up, and not in maintenance, has the release and passes its checks. After a failure, the " +
 			"hosts return to the release before. If something else has deployed another release, or is deploying one, the " +
-			"next apply replaces it. Destroying the resource changes nothing in the cluster.",
+			"next plan shows that, and its apply replaces it. If that happens after the plan, an update fails. Destroying " +
+			"the resource changes nothing in the cluster." + descChoice,
 		Attributes: attributes,
 	}
 }
@@ -140,25 +141,52 @@ func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest,
 	}
 	request := plan.request()
 	request.MinHosts = int(plan.MinHosts.ValueInt64())
-	if r.deploy(ctx, &plan, request, "create", &resp.Diagnostics) {
+	if r.deploy(ctx, &plan, request, "create", nil, &resp.Diagnostics) {
 		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	}
 }
 
 func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	var plan deployModel
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	var plan, state deployModel
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
-	if r.deploy(ctx, &plan, plan.request(), "update", &resp.Diagnostics) {
+	shown := append(loadPending(ctx, req.Private, &resp.Diagnostics), state.releaseName())
+	if r.deploy(ctx, &plan, plan.request(), "update", shown, &resp.Diagnostics) {
+		savePending(ctx, resp.Private, nil, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	} else { // so that the earlier release is applied again, also without a refresh
+		savePending(ctx, resp.Private, append(shown, plan.releaseName()), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("complete"), false)...)
 	}
 }
 
+func (m deployModel) releaseName() string {
+	return releaseName(m.Release.ValueString(), m.FilesID.ValueString())
+}
+
+func releaseName(tag, files string) string {
+	if files == "" {
+		return cmp.Or(tag, "an unknown release")
+	}
+	return tag + " with the files " + files
+}
+
+// pendingReleases returns the release of a deploy that has not ended, if any.
+func pendingReleases(status api.DeployStatus) []string {
+	if d := status.Unfinished(); d != nil {
+		return []string{releaseName(d.Release, d.Files)}
+	}
+	return nil
+}
+
 // deploy reports whether the hosts run the release. It sets the ID of files that the plan does not know.
-func (r *deployResource) deploy(run context.Context, plan *deployModel, req session.DeployRequest, action string, diags *diag.Diagnostics) bool {
+// shown has the releases that the plan has shown.
+func (r *deployResource) deploy(
+	run context.Context, plan *deployModel, req session.DeployRequest, action string, shown []string, diags *diag.Diagnostics,
+) bool {
 	id, err := plan.addFiles(&req)
 	if err != nil {
 		addError(diags, "The files cannot be deployed", err)
@@ -170,7 +198,17 @@ func (r *deployResource) deploy(run context.Context, plan *deployModel, req sess
 	timeout := objectDuration(plan.Timeouts, action, defaultRolloutWait)
 	ctx, cancel := operation(run, timeout)
 	defer cancel()
-	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString())
+	expected := expectation{
+		object: fmt.Sprintf("the release of %q", req.Service), create: action == "create",
+		values: append([]string{plan.releaseName()}, shown...), diags: diags,
+	}
+	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus) error {
+		found := pendingReleases(status)
+		if status.Release != "" {
+			found = append(found, releaseName(status.Release, status.Files))
+		}
+		return expected.check(found...)
+	})
 	var warnings []string
 	if result.Rollout != nil {
 		warnings = result.Rollout.Warnings
@@ -212,6 +250,7 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 	case status.Release == "":
 		resp.State.RemoveResource(ctx)
 	default:
+		savePending(ctx, resp.Private, pendingReleases(status), &resp.Diagnostics)
 		incomplete := status.Complete()
 		if incomplete != nil {
 			resp.Diagnostics.AddWarning(fmt.Sprintf("The deploy of %q is not complete", status.Service), explain(incomplete)+

@@ -72,7 +72,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		MarkdownDescription: "Writes an entry of the key-value store, which every gossip agent has. " +
 			"Members that are down get it when they return. If the entry is changed or deleted by " +
 			"something else, the next apply writes it again. If a rollout of another value has not ended, the " +
-			"apply aborts it. Destroying the resource deletes the entry, unless it is protected.",
+			"apply aborts it. Destroying the resource deletes the entry, unless it is protected." + descChoice,
 		Attributes: map[string]schema.Attribute{
 			"key": schema.StringAttribute{
 				Required:            true,
@@ -102,7 +102,7 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				"it before you destroy the resource. Defaults to `false`: the entry stays, with a warning."),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
-				"are ignored.", map[string]schema.Attribute{
+				"are ignored. Without `wait` and `rollout`, the apply waits up to 5 seconds, and only warns of failed handlers.", map[string]schema.Attribute{
 				"timeout": optionalDuration("Maximum time to wait. Defaults to `30s`; at most `10m`.", time.Millisecond),
 			}),
 			"timeouts": timeoutsAttribute(map[string]string{
@@ -169,6 +169,11 @@ func (m *entryModel) sameValue(state *entryModel) bool {
 		m.ValueBase64.Equal(state.ValueBase64) && m.ValueWOVersion.Equal(state.ValueWOVersion)
 }
 
+// writeOnly reports whether the model has value_wo. A refresh can remove its value_wo_version.
+func (m *entryModel) writeOnly() bool {
+	return !m.Key.IsNull() && m.Value.IsNull() && m.ValueBase64.IsNull()
+}
+
 // staysBehind reports whether destroying the resource leaves the entry.
 func (m *entryModel) staysBehind(protected bool) bool {
 	return (protected || m.Protect.ValueBool()) && !m.DeleteProtected.ValueBool()
@@ -203,6 +208,7 @@ func (r *entryResource) apply(
 	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + limit
 	change := entryChange{
 		entryResource: r, plan: &plan, state: &state, write: plan.write(&state), private: private, diags: diags,
+		secret:  plan.writeOnly() || state.writeOnly(),
 		timeout: timeout, rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
 	}
 	var err error
@@ -218,6 +224,9 @@ func (r *entryResource) apply(
 		defer cancel()
 		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
 		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, limit)
+		if change.secret {
+			concealEntryStatus(status)
+		}
 		if err == nil {
 			err = checkEntryStatus(status, version)
 		}
@@ -226,6 +235,8 @@ func (r *entryResource) apply(
 				explain(err)+"\n\nThe entry remains, and members that return get it. For details, run `gossip kv status "+
 					plan.Key.ValueString()+"`.")
 		}
+	} else if !known(plan.Rollout) && !plan.Version.Equal(state.Version) {
+		change.warnFailures(ctx)
 	}
 	diags.Append(saved.Set(ctx, &plan)...)
 }
@@ -322,7 +333,8 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 		if known(state.Protect) {
 			state.Protect = types.BoolValue(entry.Protected)
 		}
-		entrySeen{Protected: entry.Protected, Rollout: r.reviewRollouts(ctx, entry, &resp.Diagnostics)}.save(ctx, resp.Private, &resp.Diagnostics)
+		rollout := r.reviewRollouts(ctx, entry, state.writeOnly(), &resp.Diagnostics)
+		entrySeen{Protected: entry.Protected, Rollout: rollout}.save(ctx, resp.Private, &resp.Diagnostics)
 		if !state.staysBehind(entry.Protected) {
 			r.renames.stored(state.asset())
 		}
@@ -336,7 +348,7 @@ func (m *entryModel) refresh(entry api.Entry) {
 	version := types.Int64Value(int64(entry.Version)) //nolint:gosec // below 2^53
 	// Agents that write without contact can choose the same version.
 	value, _ := m.bytes()
-	writeOnly := m.Value.IsNull() && m.ValueBase64.IsNull()
+	writeOnly := m.writeOnly()
 	if m.Version.Equal(version) && (writeOnly || bytes.Equal(value, entry.Value)) {
 		return
 	}
@@ -371,6 +383,11 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv rm %[1]s`.", key))
 	} else if err != nil {
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
+		// Terraform can plan the next destroy from this state, without the result of the refresh.
+		if conflict, ok := errors.AsType[*session.EntryConflictError](err); ok {
+			state.refresh(conflict.Have)
+			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+		}
 	} else if deleted.Unsaved != "" {
 		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
 			"deletion, but the agent has it only in memory: "+deleted.Unsaved)

@@ -76,7 +76,8 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 		"their handlers succeeded. If a member did not receive it, fails in the meantime, or its handler failed, "+
 		"the apply fails. An isolated agent does not fire the event. "+
 		"Members that run Serf send no receipts and are ignored. If the provider is connected to a Serf "+
-		"agent, the apply fails and no event is fired.", map[string]schema.Attribute{
+		"agent, the apply fails and no event is fired. Without `wait`, the apply waits up to 5 seconds, and only "+
+		"warns of failed handlers.", map[string]schema.Attribute{
 		"timeout": optionalDuration("Maximum time to wait for receipts. Defaults to `30s`; at most `10m`.",
 			time.Millisecond),
 		"accept_failures": optionalCount("Number of members that may miss the event or fail to handle it. "+
@@ -111,9 +112,9 @@ func (r *eventResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Fires a user event when the resource is created. If the event or " +
 			"`triggers` change, the resource is replaced and the event is fired again. Reading " +
-			"and destroying do not contact the agent.\n\nIf an apply fails, the resource is not " +
-			"saved and the next apply fires the event again. So one apply fires the event at " +
-			"most once, but handlers must tolerate a repetition by the next apply.",
+			"and destroying do not contact the agent.\n\nIf an apply fails after the event, the resource is " +
+			"tainted, and the next apply fires the event again. So one apply fires the event at " +
+			"most once, but handlers must tolerate a repetition by the next apply." + descChoice,
 		Attributes: replaceOnChange(attributes, "name", "payload", "payload_base64", "payload_wo_version", "triggers"),
 	}
 }
@@ -169,10 +170,12 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		wait = &receiptsModel{}
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
+	secret := !config.PayloadWO.IsNull()
 	var gate *gateModel
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
+		gate.secret = secret
 	}
 	if resp.Diagnostics.HasError() {
 		return
@@ -186,15 +189,17 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was not fired", event.Name), explain(err))
 		return
 	}
-	node, receipts, handlers, err := gate.fire(ctx, r.shared, timeout, event, wait)
+	node, receipts, handlers, err := gate.fire(ctx, r.shared, timeout, firing{event, secret, &resp.Diagnostics}, wait)
 	if err == nil || len(receipts.Receipts) > 0 {
 		receipts.Down = gate.addLeft(ctx, r.shared, receipts.Down, &resp.Diagnostics)
 		gate.warnUnselected(ctx, r.shared, receipts, &resp.Diagnostics)
 	}
 	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
-	if err != nil { // nothing is saved, so the next apply creates the resource again
+	if err != nil {
 		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
-		return
+		if node == "" || !mayHaveActed(err) {
+			return
+		}
 	}
 	plan.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
 	plan.FiredBy = types.StringValue(node)
@@ -211,16 +216,20 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	resp.Diagnostics.Append(diags...)
 
 	approved := []string{}
-	if gate != nil {
-		approved, err = gate.wait(ctx, r.shared, health, handlers)
-	}
-	if plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics); err != nil {
-		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
-			explain(err)+"\n\nThe next apply fires the event and repeats the query.")
-		return
+	plan.Baseline = types.StringNull()
+	if gate != nil && err == nil {
+		passed, err := gate.wait(ctx, r.shared, health, handlers)
+		approved = append(approved, passed...)
+		if plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics); err != nil {
+			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
+				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
+		}
 	}
 	plan.Approved, diags = types.ListValueFrom(ctx, types.StringType, approved)
 	resp.Diagnostics.Append(diags...)
+	if resp.Diagnostics.HasError() { // replacing the tainted resource must not fire another event
+		plan.OnDestroy = types.ObjectNull(plan.OnDestroy.AttributeTypes(ctx))
+	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
 
@@ -236,9 +245,11 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout))
-	defer cancel()
-	if _, _, err := r.agent.Fire(ctx, api.EventReceiptsRequest{Name: last.Name.ValueString(), Payload: []byte(last.Payload.ValueString())}); err != nil {
+	event := firing{
+		EventReceiptsRequest: api.EventReceiptsRequest{Name: last.Name.ValueString(), Payload: []byte(last.Payload.ValueString())},
+		secret:               !state.PayloadWOVersion.IsNull(), diags: &resp.Diagnostics,
+	}
+	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+
 			"\n\nTo skip the event, remove `on_destroy` and apply, or remove the resource from "+
 			"the state with `terraform state rm`.")

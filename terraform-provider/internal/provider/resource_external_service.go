@@ -3,7 +3,9 @@ package provider
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math"
 	"net"
@@ -60,7 +62,8 @@ func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaReq
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Registers a service that runs on no member, such as a managed database. DNS, load " +
 			"balancers and `gossip_service` list it like other instances. No agent checks it. It replaces an " +
-			"external service with the same node and ID. Destroying the resource deregisters it.",
+			"external service with the same node and ID, with a warning. Destroying the resource deregisters it. " +
+			"If the service changes after the plan, an update or a destroy fails.",
 		Attributes: replaceOnChange(map[string]schema.Attribute{
 			"node":         required("Name for the host of the service. Must not be the name of a member."),
 			"name":         required("Name of the service, such as `db`."),
@@ -142,7 +145,10 @@ func (r *externalServiceResource) Update(ctx context.Context, req resource.Updat
 }
 
 func (r *externalServiceResource) register(ctx context.Context, operationName string, planned tfsdk.Plan, saved *tfsdk.State, diags *diag.Diagnostics) {
-	var plan externalServiceModel
+	var plan, state externalServiceModel
+	if !saved.Raw.IsNull() {
+		diags.Append(saved.Get(ctx, &state)...)
+	}
 	if diags.Append(planned.Get(ctx, &plan)...); diags.HasError() {
 		return
 	}
@@ -153,12 +159,30 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 		"id": plan.id(), "name": plan.Name.ValueString(), "address": plan.Address.ValueString(), "port": plan.Port.ValueInt64(),
 		"tags": elements(plan.Tags), "meta": meta, "weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
 	})
+	var warnings diag.Diagnostics
+	expected := plan.expectation(&warnings)
+	if expected.create = saved.Raw.IsNull(); !expected.create {
+		expected.values = append(expected.values, state.definition())
+	}
 	if err == nil {
-		err = r.agent.RegisterExternal(ctx, plan.id(), api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition})
+		request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition}
+		err = r.agent.RegisterExternal(ctx, plan.id(), request, func() error {
+			view, err := r.agent.View(ctx)
+			if err != nil {
+				return err
+			}
+			if present := plan; present.find(ctx, view, diags) {
+				return expected.check(present.definition())
+			}
+			return expected.check()
+		})
 	}
 	if err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
+	}
+	if len(warnings) > 0 && !plan.object(r.agent).HandedOver(ctx) { // the plan has shown a rename
+		diags.Append(warnings...)
 	}
 	plan.Endpoint = plan.endpoint()
 	diags.Append(saved.Set(ctx, &plan)...)
@@ -174,21 +198,42 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 	if readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
 		return
 	}
-	for _, node := range view.External {
-		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == state.id() })
-		if strings.EqualFold(node.Name, state.Node.ValueString()) && at >= 0 {
-			node.Instance = &node.Services[at]
-			state.refresh(ctx, node, &resp.Diagnostics)
-			saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
-			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
-			return
-		}
+	if state.find(ctx, view, &resp.Diagnostics) {
+		saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
+		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+		return
 	}
 	// An isolated agent may not have received the service, and a scope may hide it. An import has no name yet.
 	err = cmp.Or(membership.Guard{RefuseIsolated: true}.Check(view), r.agent.Require(ctx, view, cmp.Or(state.Name.ValueString(), "*")))
 	if !readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
 		resp.State.RemoveResource(ctx)
 	}
+}
+
+// find reports whether the view has the service, and if so, updates the model with it.
+func (m *externalServiceModel) find(ctx context.Context, view membership.View, diags *diag.Diagnostics) bool {
+	for _, node := range view.External {
+		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == m.id() })
+		if strings.EqualFold(node.Name, m.Node.ValueString()) && at >= 0 {
+			node.Instance = &node.Services[at]
+			m.refresh(ctx, node, diags)
+			return true
+		}
+	}
+	return false
+}
+
+// definition describes all that the resource registers. Tags and metadata can be long or sensitive,
+// so it has only their checksum.
+func (m *externalServiceModel) definition() string {
+	meta, _ := mapElements(m.Meta)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", elements(m.Tags), meta))
+	return fmt.Sprintf("%s at %s (weight %d, checksum of tags and metadata %x)", m.Name.ValueString(),
+		cmp.Or(m.endpoint().ValueString(), m.Address.ValueString()), m.weight(), sum[:4])
+}
+
+func (m *externalServiceModel) expectation(diags *diag.Diagnostics) expectation {
+	return expectation{object: fmt.Sprintf("the external service %q", m.asset().name), values: []string{m.definition()}, diags: diags}
 }
 
 // refresh updates the state with the selected instance of a node. Equal values keep their form.
@@ -226,7 +271,17 @@ func (r *externalServiceResource) Delete(ctx context.Context, req resource.Delet
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultExternalTimeout))
 	defer cancel()
-	if err := r.agent.DeregisterExternal(ctx, state.Node.ValueString(), state.id()); err != nil {
+	expected := state.expectation(&resp.Diagnostics)
+	err := r.agent.DeregisterExternal(ctx, state.Node.ValueString(), state.id(), func() error {
+		view, err := r.agent.View(ctx)
+		if err != nil || !state.find(ctx, view, &resp.Diagnostics) {
+			return err
+		}
+		return expected.check(state.definition())
+	})
+	if err != nil {
+		// Terraform can plan the next destroy from this state, without the result of the refresh.
+		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		addError(&resp.Diagnostics, "The external service could not be deregistered", err)
 	}
 }

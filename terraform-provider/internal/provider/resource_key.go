@@ -201,10 +201,11 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
 	plan.KeyID, plan.Complete = types.StringValue(id), types.BoolValue(true)
-	remains := false
+	remains, adopted := false, false
 	r.agent.KeyObject(id).Take(func() bool {
 		var before membership.View
-		existed, err := r.agent.HasKey(ctx, id)
+		existed, primary, err := r.agent.HasKey(ctx, id)
+		adopted = existed && !primary // destroying never removes a primary key
 		if err == nil {
 			before, err = r.agent.View(ctx)
 		}
@@ -223,6 +224,9 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 		plan.Complete = types.BoolValue(false)
 	case resp.Diagnostics.HasError():
 		return // nothing is saved: the key is gone, or it existed before and must stay
+	case adopted && !r.agent.KeyObject(id).HandedOver(ctx):
+		resp.Diagnostics.AddWarning(fmt.Sprintf("The key %s was installed already", id), "Destroying this resource removes it "+
+			"from all nodes. If another configuration manages it, remove the resource from one of them with `terraform state rm`.")
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)

@@ -3,6 +3,8 @@ package provider
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -77,20 +79,23 @@ func (r *primaryKeyResource) ModifyPlan(ctx context.Context, req resource.Modify
 func (r *primaryKeyResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan primaryKeyModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
-	r.use(ctx, "create", plan, &resp.Diagnostics)
+	r.use(ctx, "create", plan, nil, &resp.Diagnostics)
 	if !resp.Diagnostics.HasError() {
 		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	}
 }
 
-// use makes all nodes encrypt with the key.
-func (r *primaryKeyResource) use(ctx context.Context, operationName string, plan primaryKeyModel, diags *diag.Diagnostics) {
+// use makes all nodes encrypt with the key. shown has the primary keys that the plan has shown.
+func (r *primaryKeyResource) use(ctx context.Context, operationName string, plan primaryKeyModel, shown []string, diags *diag.Diagnostics) {
 	if diags.HasError() {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultKeyTimeout))
 	defer cancel()
-	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), known(plan.RequireAll) && !plan.RequireAll.ValueBool())
+	expected := expectation{
+		object: "the primary key", create: operationName == "create", values: append([]string{plan.KeyID.ValueString()}, shown...), diags: diags,
+	}
+	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), known(plan.RequireAll) && !plan.RequireAll.ValueBool(), expected.check)
 	warnRisks(risks, diags)
 	if errors.Is(err, session.ErrNoSuchKey) {
 		err = errors.Join(err, errors.New("install the key with gossip_key first, and use its key_id"))
@@ -121,6 +126,8 @@ func (r *primaryKeyResource) Read(ctx context.Context, req resource.ReadRequest,
 		return
 	}
 	state.Consistent = types.BoolValue(len(ring.Primary) <= 1)
+	delete(ring.Primary, state.KeyID.ValueString())
+	savePending(ctx, resp.Private, slices.Collect(maps.Keys(ring.Primary)), &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 
@@ -128,12 +135,16 @@ func (r *primaryKeyResource) Update(ctx context.Context, req resource.UpdateRequ
 	var plan, state primaryKeyModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	shown := append(loadPending(ctx, req.Private, &resp.Diagnostics), state.KeyID.ValueString())
 	if !plan.KeyID.Equal(state.KeyID) || !state.Consistent.ValueBool() {
-		r.use(ctx, "update", plan, &resp.Diagnostics)
+		r.use(ctx, "update", plan, shown, &resp.Diagnostics)
 	}
-	if !resp.Diagnostics.HasError() {
-		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
+		savePending(ctx, resp.Private, append(shown, plan.KeyID.ValueString()), &resp.Diagnostics)
+		return
 	}
+	savePending(ctx, resp.Private, nil, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
 
 // Delete changes nothing: an encrypted cluster always has a primary key.

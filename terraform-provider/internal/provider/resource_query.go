@@ -79,7 +79,9 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 	if err != nil {
 		addError(&resp.Diagnostics, fmt.Sprintf("The query %q failed", query.Name), err)
-		return
+		if len(queried) == 0 || !mayHaveActed(err) {
+			return
+		}
 	}
 	plan.setResults(ctx, responses, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)

@@ -81,7 +81,7 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 				Computed: true,
 				Default:  booldefault.StaticBool(false),
 				MarkdownDescription: "Whether to overwrite existing tags that have a different " +
-					"value. If `false`, such tags are an error. Defaults to `false`.",
+					"value, or that have changed since the plan. If `false`, such tags are an error. Defaults to `false`.",
 			},
 			"timeouts": timeoutsAttribute(map[string]string{
 				"create": "Timeout for setting the tags. Defaults to 30s.",
@@ -273,6 +273,11 @@ func (r *tagsResource) Update(ctx context.Context, req resource.UpdateRequest, r
 func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o ownership, plan *tagsModel, state *tfsdk.State, private privateState,
 	diags *diag.Diagnostics,
 ) {
+	var prior tagsModel
+	if !state.Raw.IsNull() {
+		diags.Append(state.Get(ctx, &prior)...)
+	}
+	shown, _ := mapElements(prior.Tags)
 	want, ok := mapElements(plan.Tags)
 	if !ok {
 		diags.AddAttributeError(path.Root("tags"), "Unknown tag value", "This is a bug in the "+
@@ -283,7 +288,8 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 	}
 	ctx, cancel := operation(ctx, timeout)
 	defer cancel()
-	node, result, err := r.agent.ChangeTags(ctx, plan.Node.ValueString(), tagowner.Change{Owned: o.Tags, Want: want, Overwrite: plan.Overwrite.ValueBool()})
+	change := tagowner.Change{Owned: o.Tags, Want: want, Shown: shown, Overwrite: plan.Overwrite.ValueBool()}
+	node, result, err := r.agent.ChangeTags(ctx, plan.Node.ValueString(), change)
 	if err != nil {
 		addError(diags, "The tags could not be changed", err)
 	}
@@ -291,6 +297,9 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 		return
 	}
 	warnRemaining(node, result.Remaining, diags)
+	for _, key := range result.Restored {
+		warnRestored(fmt.Sprintf("the tag %q of %s", key, node), diags)
+	}
 	plan.Node = types.StringValue(node)
 	diags.Append(state.Set(ctx, plan)...)
 	ownership{ID: o.ID, Tags: result.Owned}.save(ctx, private, diags)

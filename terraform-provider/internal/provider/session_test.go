@@ -49,7 +49,7 @@ func TestRefusalsAreNotRepeated(t *testing.T) {
 	t.Parallel()
 	fake := newFakeAgent(t, "n1", "")
 	fake.Fail(api.CommandEvent, "no")
-	_, _, err := session.New(quick(fake.Addr())).Fire(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
+	_, _, err := session.New(quick(fake.Addr())).FireAnyway(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
 	if f := failure(t, err); !f.Refused() || !f.Permanent() || f.NotSent() || fake.Calls(api.CommandEvent) != 1 {
 		t.Errorf("the failure is %+v after %d calls, want a refusal after one", f, fake.Calls(api.CommandEvent))
 	}
@@ -60,7 +60,7 @@ func TestWritesAreNotRepeatedOnceSent(t *testing.T) {
 	fake := newFakeAgent(t, "n1", "")
 	fake.Drop(api.CommandStats, 2) // before anything was sent
 	fake.Drop(api.CommandEvent, 1)
-	_, _, err := session.New(quick(fake.Addr())).Fire(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
+	_, _, err := session.New(quick(fake.Addr())).FireAnyway(t.Context(), api.EventReceiptsRequest{Name: "deploy"})
 	if f := failure(t, err); f.NotSent() || f.Refused() {
 		t.Errorf("the failure is %+v, want one that leaves open whether the event was fired", f)
 	}

@@ -105,13 +105,13 @@ func (e *Error) Hint() string {
 	case errors.As(e.Err, &cluster):
 		return "Check `address` and `expected_cluster` in the provider block. Agents report the " +
 			"name in their setting `cluster`; Serf agents report none."
-	case errors.As(e.Err, &tags):
+	case errors.As(e.Err, &tags) && !tags.SincePlan:
 		return "Remove these tags from the resource, import them, or set `overwrite` to true. If you have renamed " +
 			"the resource without a `moved` block, the tags may now be missing: apply again to restore them."
 	case errors.As(e.Err, &entry) && entry.Want == 0:
 		return "To manage this entry, import it: `terraform import gossip_entry.NAME '" + entry.Key +
 			"'`. To replace it, set `overwrite = true`. If you have renamed the resource without a `moved` block, apply again."
-	case errors.As(e.Err, &entry):
+	case errors.As(e.Err, &entry), errors.As(e.Err, &tags):
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."
 	case errors.Is(e.Err, api.ErrProtected):
 		return "Add the block `rollout` to the resource. To change all members at once, set `protect = false`."

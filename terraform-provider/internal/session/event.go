@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
@@ -12,26 +13,52 @@ import (
 // ErrUnsupported reports that only gossip agents, or newer ones, support the request.
 var ErrUnsupported = client.ErrUnsupported
 
-// Fire fires a user event at most once and returns the node name of the agent that sent it. If
-// event.Wait is not 0, Fire waits for receipts of all members. A Serf agent then returns
+// Fire fires a user event at most once and returns the node name of the agent that sent it. It
+// waits up to event.Wait for receipts of all members. A Serf agent returns
 // [ErrUnsupported], and no event is fired. After an error that is neither [Error.Refused] nor
 // [Error.NotSent], the event may have been fired.
 func (a *Agent) Fire(ctx context.Context, event api.EventReceiptsRequest) (node string, receipts api.EventReceiptsResponse, err error) {
+	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, _ api.Stats) (err error) {
+		receipts, err = c.EventReceipts(ctx, event)
+		return err
+	})
+	return node, receipts, err
+}
+
+// ErrNoReceipts reports that the connection ended while the agent waited for receipts.
+var ErrNoReceipts = errors.New("the agent closed the connection before it reported the result")
+
+// FireAnyway is like Fire, but also fires the event if the agent cannot collect receipts: it runs Serf,
+// is isolated, or has not reached its cluster. It can return [ErrNoReceipts].
+func (a *Agent) FireAnyway(ctx context.Context, event api.EventReceiptsRequest) (node string, receipts api.EventReceiptsResponse, err error) {
+	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, stats api.Stats) (err error) {
+		if stats["gossip"] != nil {
+			receipts, err = c.EventReceipts(ctx, event)
+			if errors.Is(err, client.ErrClosed) && ctx.Err() == nil {
+				return ErrNoReceipts
+			}
+			if _, refused := errors.AsType[*client.RemoteError](err); !refused { // the agent refuses only before it sends
+				return err
+			}
+		}
+		return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
+	})
+	return node, receipts, err
+}
+
+// fire calls send at most once, and returns the node name of the agent.
+func (a *Agent) fire(ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, api.Stats) error) (node string, err error) {
 	err = a.write(ctx, "fire the event", func(ctx context.Context, c *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+event.Wait)
+		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+wait)
 		defer cancel()
 		stats, err := c.Stats(ctx)
 		if err != nil {
 			return notSentError{err}
 		}
 		node = stats["agent"]["name"]
-		if event.Wait == 0 {
-			return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
-		}
-		receipts, err = c.EventReceipts(ctx, event)
-		return err
+		return send(ctx, c, stats)
 	})
-	return node, receipts, err
+	return node, err
 }
 
 // Query sends a query and returns the first response of each node. It ends at the timeout of the

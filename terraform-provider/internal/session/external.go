@@ -14,9 +14,16 @@ func (a *Agent) ExternalObject(node, id string) *Object {
 	return a.object("external " + strings.ToLower(node) + "/" + id)
 }
 
-// RegisterExternal adds or replaces an external service, whose definition has this ID.
-func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.ExternalRegisterRequest) (err error) {
-	a.ExternalObject(req.Node, id).Take(func() bool {
+// RegisterExternal adds or replaces an external service, whose definition has this ID. An error
+// of check prevents that. It is not called if another resource of this run has changed the service.
+func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.ExternalRegisterRequest, check func() error) (err error) {
+	o := a.ExternalObject(req.Node, id)
+	o.Take(func() bool {
+		if !o.removed && !o.taken {
+			if err = check(); err != nil {
+				return false
+			}
+		}
 		err = a.read(ctx, fmt.Sprintf("register the external service %q", id), func(ctx context.Context, c *client.Client) error {
 			_, err := c.ExternalRegister(ctx, req)
 			return err
@@ -27,8 +34,12 @@ func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.Externa
 }
 
 // DeregisterExternal removes an external service, unless another resource of this run registers it.
-func (a *Agent) DeregisterExternal(ctx context.Context, node, id string) error {
+// An error of check prevents that.
+func (a *Agent) DeregisterExternal(ctx context.Context, node, id string, check func() error) error {
 	return a.ExternalObject(node, id).Release(ctx, func() error {
+		if err := check(); err != nil {
+			return err
+		}
 		return a.read(ctx, fmt.Sprintf("deregister the external service %q", id), func(ctx context.Context, c *client.Client) error {
 			return c.ExternalDeregister(ctx, api.ExternalDeregisterRequest{Node: node, ID: id})
 		})

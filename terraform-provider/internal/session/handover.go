@@ -154,3 +154,6 @@ func (o *Object) Release(ctx context.Context, remove func() error) error {
 	o.removed = o.removed || err == nil
 	return err
 }
+
+// HandedOver reports whether another resource of this run releases the object. It waits for that briefly.
+func (o *Object) HandedOver(ctx context.Context) bool { return o.released.await(ctx, o.handover/4) }

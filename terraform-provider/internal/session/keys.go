@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -134,16 +135,18 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 	return ring, err
 }
 
-// HasKey reports whether a node that responds has the key. It does not wait for the others.
-func (a *Agent) HasKey(ctx context.Context, id string) (found bool, err error) {
+// HasKey reports whether a node that responds has the key, and whether one encrypts with it. It does
+// not wait for the others.
+func (a *Agent) HasKey(ctx context.Context, id string) (found, primary bool, err error) {
 	err = a.read(ctx, "list the keys", func(ctx context.Context, c *client.Client) error {
 		ring, err := listKeys(ctx, c)
-		if found = ring.Keys[id] > 0; len(ring.Keys) > 0 {
+		found, primary = ring.Keys[id] > 0, ring.Primary[id] > 0
+		if len(ring.Keys) > 0 {
 			return nil
 		}
 		return err
 	})
-	return found, err
+	return found, primary, err
 }
 
 // PrimaryKeys returns how many nodes of the cluster with this name encrypt with each key. It ignores
@@ -245,11 +248,16 @@ func checkKey(ctx context.Context, c *client.Client, command, key string, force 
 
 // UseKey makes all nodes encrypt with an installed key. If nodes would lose contact with the
 // cluster, it changes nothing and returns a [*KeyRisksError]. With force, it continues and returns
-// these nodes.
-func (a *Agent) UseKey(ctx context.Context, id string, force bool) (risks []api.KeyRisk, err error) {
-	err = a.changeInstalledKey(ctx, "set the primary key", id, func(ctx context.Context, c *client.Client, _ Keyring, key string) (err error) {
+// these nodes. check gets the present primary keys, if the agent reports them, and can prevent the change.
+func (a *Agent) UseKey(ctx context.Context, id string, force bool, check func(ids ...string) error) (risks []api.KeyRisk, err error) {
+	err = a.changeInstalledKey(ctx, "set the primary key", id, func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
 		if risks, err = checkKey(ctx, c, api.CommandUseKey, key, force); err != nil {
 			return err
+		}
+		if len(ring.Primary) > 0 {
+			if err := check(slices.Collect(maps.Keys(ring.Primary))...); err != nil {
+				return finalError{err}
+			}
 		}
 		return keyError(c.UseKey(ctx, key))
 	})

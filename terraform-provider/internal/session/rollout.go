@@ -84,9 +84,10 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 	return r, nil
 }
 
+// logRollout omits the reason, in which a handler can quote a secret.
 func logRollout(ctx context.Context, r api.Rollout) {
 	tflog.Info(ctx, "rollout", map[string]any{
-		"key": r.Key, "id": r.ID, "state": r.State, "reason": r.Reason, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
+		"key": r.Key, "id": r.ID, "state": r.State, "code": r.Code, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
 	})
 }
 

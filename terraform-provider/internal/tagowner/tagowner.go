@@ -26,7 +26,8 @@ type Others struct {
 type Change struct {
 	Owned     Tags
 	Want      map[string]string
-	Overwrite bool // overwrite existing tags with a different value
+	Shown     map[string]string // the owned tags at the time of the plan; if nil, no change counts as new
+	Overwrite bool              // overwrite existing tags with a different value
 }
 
 // Result contains the tags to change on the agent, and the tags that the resource then owns.
@@ -34,15 +35,21 @@ type Result struct {
 	Set       map[string]string
 	Delete    []string
 	Owned     Tags
+	Restored  []string // owned tags that were deleted since the plan
 	Remaining []string // released tags that still exist afterwards, as KEY=VALUE
 }
 
-// ConflictError reports existing tags with a different value that the resource does not own.
+// ConflictError reports existing tags with a different value that the resource does not own, or
+// that have changed since the plan.
 type ConflictError struct {
-	Tags []string // as KEY=VALUE
+	Tags      []string // as KEY=VALUE
+	SincePlan bool
 }
 
 func (e *ConflictError) Error() string {
+	if e.SincePlan {
+		return "these tags have changed since the plan: " + strings.Join(e.Tags, ", ")
+	}
 	return "these tags already exist with another value: " + strings.Join(e.Tags, ", ")
 }
 
@@ -50,6 +57,11 @@ func (e *ConflictError) Error() string {
 // All lists are sorted.
 func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 	next := Result{Set: map[string]string{}, Owned: Tags{Set: c.Want, Previous: map[string]string{}}}
+	changed, deleted := c.sincePlan(now, others)
+	if len(changed) > 0 && !c.Overwrite {
+		return Result{}, &ConflictError{Tags: changed, SincePlan: true}
+	}
+	next.Restored = deleted
 	var conflicts []string
 	for _, key := range slices.Sorted(maps.Keys(c.Want)) {
 		current, exists := now[key]
@@ -89,6 +101,24 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		}
 	}
 	return next, nil
+}
+
+// sincePlan returns the tags that the resource keeps, and that something else has changed (as
+// KEY=VALUE) or deleted since the plan.
+func (c Change) sincePlan(now map[string]string, others Others) (changed, deleted []string) {
+	for _, key := range slices.Sorted(maps.Keys(c.Want)) {
+		_, owned := c.Owned.Set[key]
+		_, handed := others.Released[key]
+		shown, existed := c.Shown[key]
+		switch current, exists := now[key]; {
+		case c.Shown == nil, !owned, handed, exists == existed && current == shown:
+		case !exists:
+			deleted = append(deleted, key)
+		case current != c.Want[key]:
+			changed = append(changed, key+"="+current)
+		}
+	}
+	return changed, deleted
 }
 
 // Released returns the tags that the resource gives up, with the value before the resource or nil.

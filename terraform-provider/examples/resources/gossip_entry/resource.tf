@@ -1,4 +1,4 @@
-# A release that reaches one web server first. If a handler or a check fails, all return to the
+# A value that reaches one web server first. If a handler or a check fails, all return to the
 # stable value and the apply fails.
 resource "gossip_entry" "release" {
   key     = "release/web"

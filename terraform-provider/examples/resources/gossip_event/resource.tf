@@ -9,7 +9,7 @@ resource "gossip_event" "reload" {
   wait     = { timeout = "1m" }
 }
 
-# For Serf agents: deploy by an event. With gossip agents, use gossip_entry with the block rollout.
+# A deploy by a handler of your own. This also works with Serf agents.
 variable "release" {
   type = string
 }
