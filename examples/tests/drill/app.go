@@ -31,8 +31,6 @@ const (
 	breaksNext  flaw = "breaks on a host when the next one starts it"
 	failsHalf   flaw = "passes its checks and fails half of the requests"
 	dropsPosts  flaw = "passes its checks and closes the connection at each seventh request"
-	failsAll    flaw = "passes its checks and fails all requests"
-	outdated    flaw = "is outdated: it passes its checks and fails all requests"
 )
 
 // release is a version of the web server.
@@ -41,7 +39,6 @@ type release struct {
 	flaw     flaw
 	worksOn  *host // in spite of its flaw
 	download time.Duration
-	warmUp   time.Duration // after its start, it fails checks and requests for this time
 }
 
 // apps are the web servers of a fleet with deploys. They run in the process of the drill, which
@@ -52,8 +49,6 @@ type apps struct {
 	all        []*app
 	live       bool // before, a handler has nothing to restart
 	primary    *host
-	movesRole  bool // the primary hands its role over when it restarts
-	dbDown     bool
 }
 
 // app is the web server of a host, with its service manager.
@@ -64,9 +59,6 @@ type app struct {
 	release  *release
 	flaw     flaw // of the release on this host
 	broken   bool
-	warm     time.Time // the end of the warm-up
-	blip     bool      // the next run of the check of web fails
-	diskFull bool      // downloads fail
 	server   *http.Server
 	starts   int
 	requests int
@@ -77,7 +69,7 @@ type app struct {
 func (d *drill) newRelease(f flaw) *release {
 	d.apps.Lock()
 	defer d.apps.Unlock()
-	r := &release{name: fmt.Sprint("v", len(d.apps.releases)), flaw: f}
+	r := &release{name: fmt.Sprint("v", len(d.apps.releases)+1), flaw: f}
 	if d.fleet.slowHandler {
 		r.download = 4 * time.Second
 	}
@@ -156,13 +148,10 @@ func (d *drill) bootApp(h *host) {
 	})
 	for path, action := range map[string]func(*app, *release){"/download/": d.download, "/restart/": d.restartApp} {
 		mux.HandleFunc(path+"{release}", func(w http.ResponseWriter, req *http.Request) {
-			switch r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] }); {
-			case r == nil:
-				http.NotFound(w, req)
-			case locked(d, func() bool { return a.diskFull }):
-				w.WriteHeader(http.StatusInsufficientStorage)
-			default:
+			if r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] }); r != nil {
 				action(a, r)
+			} else {
+				http.NotFound(w, req)
 			}
 		})
 	}
@@ -200,9 +189,6 @@ func (d *drill) restartApp(a *app, r *release) {
 			if other.release == r && r.flaw == breaksNext {
 				d.breakApp(other)
 			}
-			if d.apps.movesRole && d.apps.primary == h {
-				d.apps.primary = other.host
-			}
 		}
 	})
 	time.Sleep(startTime)
@@ -216,9 +202,9 @@ func (d *drill) startApp(a *app, r *release) {
 	defer d.apps.Unlock()
 	a.starts++
 	a.release, a.flaw = r, r.flawOn(a.host)
-	a.broken, a.warm = a.flaw == dead, time.Now().Add(r.warmUp)
+	a.broken = a.flaw == dead
 	// A check that only warns leaves the instance in traffic, unless the failure is undone.
-	if a.flaw == failsHalf || a.flaw == dropsPosts || a.flaw == failsAll || a.broken && d.fleet.checkWarns && !d.fleet.undoes() {
+	if a.flaw == failsHalf || a.flaw == dropsPosts || a.broken && d.fleet.checkWarns && !d.fleet.undoes() {
 		d.oracle.ReleaseBroke(a.host.id, time.Now())
 	}
 	if start := a.starts; a.flaw == breaksLater {
@@ -232,8 +218,7 @@ func (d *drill) startApp(a *app, r *release) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/health", d.check(func() int {
-		healthy := d.works(a) && !a.blip
-		a.blip = false
+		healthy := !a.broken
 		if !healthy && d.fleet.checkWarns {
 			return http.StatusTooManyRequests
 		}
@@ -260,11 +245,8 @@ func (d *drill) accepts(a *app) bool {
 	if a.requests++; a.flaw == breaksInUse {
 		d.breakApp(a)
 	}
-	return d.works(a) && a.flaw != outdated && a.flaw != failsAll && (a.flaw != failsHalf || a.requests%2 == 0)
+	return !a.broken && (a.flaw != failsHalf || a.requests%2 == 0)
 }
-
-// works reports whether a web server passes its check. The caller holds d.apps.
-func (d *drill) works(a *app) bool { return !a.broken && !d.apps.dbDown && time.Now().After(a.warm) }
 
 // breakApp lets a web server fail until it restarts. The caller holds d.apps.
 func (d *drill) breakApp(a *app) {

@@ -214,8 +214,6 @@ func (d *drill) startRequests(ns *namespace) {
 		client := ns.client()
 		client.Transport = &http.Transport{DialContext: ns.dial, DisableKeepAlives: !d.fleet.keepAlive}
 		user(busyInterval, client, http.MethodPost, "/work/0")
-	case d.fleet.quiet:
-		user(time.Second, ns.client(), http.MethodPost, "/work/0")
 	default:
 		user(requestInterval, ns.client(), http.MethodPost, "/work/2")
 	}

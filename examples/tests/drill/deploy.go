@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -28,19 +27,14 @@ func simpleOption(name, value string) option {
 
 // deployer is the state of an operator who deploys.
 type deployer struct {
-	operator           *host    // runs the commands, and its agent drives the rollouts
-	original, outdated *release // what hosts boot with; and the release before it
-	options            []option
-	forced             bool    // service update gets -force
-	healthyFor         string  // of rolling-deploy
-	reach              int     // for the oracle, if it is not the first wave of a bad release
-	unselected         []*host // for the oracle
-	printed            string  // by the last command
+	operator   *host    // runs the commands, and its agent drives the rollouts
+	original   *release // what hosts boot with
+	options    []option
+	forced     bool   // service update gets -force
+	healthyFor string // of rolling-deploy
+	reach      int    // for the oracle, if it is not the first wave of a bad release
 
 	terraform *harness.Terraform
-	resource  string // the name of the gossip_entry
-	arguments string // more of its arguments
-	blocks    string // more of the configuration
 	imported  bool
 }
 
@@ -54,9 +48,6 @@ func (d *drill) selection() []option {
 		options = append(options, option{"-service-tag=blue", `service_tags = ["blue"]`})
 	case d.fleet.standby:
 		options = []option{{"-tag=role=web", `tags = { role = "web" }`}}
-	}
-	if d.fleet.pauses {
-		options = append(options, simpleOption("on-failure", "pause"))
 	}
 	return options
 }
@@ -73,9 +64,6 @@ func (d *drill) announce(r *release) {
 	if d.fleet.staging {
 		deploy.Unselected = []string{d.hosts[2].id}
 	}
-	for _, h := range d.unselected {
-		deploy.Unselected = append(deploy.Unselected, h.id)
-	}
 	deploy.Complete = d.fleet.way == byDeploy
 	d.oracle.Deploying(deploy)
 }
@@ -87,11 +75,12 @@ func (d *drill) background(h *host, args ...string) *harness.Process {
 }
 
 // begin starts the command that deploys a release to all hosts. service update has none.
-func (d *drill) begin(r *release, flags ...string) *harness.Process {
+func (d *drill) begin(r *release) *harness.Process {
 	d.announce(r)
 	if d.fleet.way.usesTerraform() {
-		return d.apply(r, flags...)
+		return d.apply(r)
 	}
+	var flags []string
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		flags = append(flags, o.flag)
 	}
@@ -100,15 +89,6 @@ func (d *drill) begin(r *release, flags ...string) *harness.Process {
 		command = []string{"deploy", "web", r.name}
 	}
 	return d.background(d.operator, append(command, flags...)...)
-}
-
-// undo returns to the release before the last deploy.
-func (d *drill) undo(r *release) {
-	command := []string{"rollout", "undo", d.fleet.key()}
-	if d.announce(r); d.fleet.way == byDeploy {
-		command = []string{"deploy", "web", "-undo"}
-	}
-	d.conclude(d.background(d.operator, command...))
 }
 
 // deploy deploys a release in the way of the fleet, and reports whether that has succeeded.
@@ -142,26 +122,7 @@ func (d *drill) wait(p *harness.Process) int {
 		return strings.TrimSpace(line) == "" || strings.Contains(line, ": Still ")
 	})
 	d.step(nil, "# exit code %d:\n%s", p.Code(), harness.LastLines(strings.Join(lines, "\n"), 14))
-	d.printed = p.Log()
 	return p.Code()
-}
-
-// requireFailure waits for a command that must not report success.
-func (d *drill) requireFailure(p *harness.Process, why string) {
-	if d.wait(p) == 0 {
-		d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: "the command", Text: "reports success although " + why})
-	}
-}
-
-var resumeAdvice = regexp.MustCompile(`gossip (rollout resume [^'"\s]+)`)
-
-// approval returns the arguments that the last command has printed for an approval.
-func (d *drill) approval() []string {
-	advice := resumeAdvice.FindStringSubmatch(d.printed)
-	if advice == nil {
-		d.stuck(d.operator, "has a deploy that waits for approval, and names no command")
-	}
-	return strings.Fields(advice[1])
 }
 
 // conclude shows the oracle the result of a command, and reports whether it has succeeded.
@@ -289,19 +250,19 @@ func (d *drill) terraformConfig(r *release) string {
 		}
 		return config + "}\n"
 	}
-	config := fmt.Sprintf("resource \"gossip_entry\" %q {\n  key = %q\n  value = %q\n%s  rollout {\n", d.resource, d.fleet.key(), r.name, d.arguments)
+	config := fmt.Sprintf("resource \"gossip_entry\" \"release\" {\n  key = %q\n  value = %q\n  rollout {\n", d.fleet.key(), r.name)
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		config += "    " + o.argument + "\n"
 	}
-	config += "  }\n}\n" + d.blocks
-	if !d.imported && !d.fleet.noKey {
-		config += fmt.Sprintf("import {\n  to = gossip_entry.%s\n  id = %q\n}\n", d.resource, d.fleet.key())
+	config += "  }\n}\n"
+	if !d.imported {
+		config += fmt.Sprintf("import {\n  to = gossip_entry.release\n  id = %q\n}\n", d.fleet.key())
 	}
 	return config
 }
 
 // apply writes the configuration for a release, and starts terraform apply.
-func (d *drill) apply(r *release, flags ...string) *harness.Process {
+func (d *drill) apply(r *release) *harness.Process {
 	config := d.terraformConfig(r)
 	d.step(d.operator, "write main.tf:\n%s", config)
 	if d.terraform == nil {
@@ -316,7 +277,7 @@ func (d *drill) apply(r *release, flags ...string) *harness.Process {
 		}
 	}
 	d.write("terraform/main.tf", providerConfig+config)
-	return d.startTerraform(append([]string{"apply", "-auto-approve"}, flags...)...)
+	return d.startTerraform("apply", "-auto-approve")
 }
 
 func (d *drill) startTerraform(args ...string) *harness.Process {

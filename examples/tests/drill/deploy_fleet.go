@@ -33,8 +33,6 @@ func (w way) usesTerraform() bool { return w == byEntry || w == byModule }
 type deployFleet struct {
 	way         way
 	protected   bool // the key of the release
-	noKey       bool // the key has no value yet
-	pauses      bool // -on-failure pause
 	api         bool // each host has a second service
 	standby     bool // each host has db, which is critical except on the primary
 	green       bool // each host has a second instance of web, which is stopped
@@ -52,7 +50,6 @@ type deployFleet struct {
 	sticky      bool
 	longRequest time.Duration
 	busy        bool // enough requests to judge the errors of one host
-	quiet       bool // enough only to judge all hosts together
 	keepAlive   bool // clients keep their connections
 	failover    bool // to a second site
 }
@@ -93,7 +90,7 @@ func (f *fleet) reconcile() {
 	f.green = f.green && !f.newID
 	f.nested = f.nested && f.way.usesKey() && !f.newID
 	f.noHandler = f.noHandler && f.way.usesKey()
-	f.protected = f.protected && f.way.usesKey() && !f.noKey
+	f.protected = f.protected && f.way.usesKey()
 	f.sudo = f.sudo && f.way != byUpdate
 }
 
@@ -106,17 +103,17 @@ func (f deployFleet) key() string {
 }
 
 // undoes reports whether a failed deploy is expected to roll back by itself.
-func (f deployFleet) undoes() bool { return f.way.usesKey() && !f.pauses }
+func (f deployFleet) undoes() bool { return f.way.usesKey() }
 
 func (f deployFleet) traits() []trait {
 	return []trait{
-		{f.way != "", "deploys by " + string(f.way)}, {f.protected, "a protected key"}, {f.noKey, "a new key"},
+		{f.way != "", "deploys by " + string(f.way)}, {f.protected, "a protected key"},
 		{f.api, "two services on a host"}, {f.standby, "a primary with standbys"}, {f.green, "a stopped second instance"},
 		{f.newID, "a new ID at each start"}, {f.nodeWarns, "a node check that warns"},
 		{f.checkWarns, "a check whose failure is a warning"}, {f.interval > 0, "checks every " + f.interval.String()},
 		{f.slowHandler, "slow handlers"}, {f.noHandler, "a host without a handler"}, {f.sudo, "sudo"},
 		{f.stubborn, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
-		{f.quiet, "one request a second"}, {f.keepAlive, "kept connections"},
+		{f.keepAlive, "kept connections"},
 		{f.staging, "a host of another role"}, {f.sticky, "sticky sessions"},
 		{f.longRequest > 0, "requests of " + f.longRequest.String()}, {f.failover, "a failover rule"},
 	}
@@ -162,9 +159,8 @@ func (d *drill) writeScript(name, text string) string {
 // prepareDeploys creates what the hosts need before they boot.
 func (d *drill) prepareDeploys() {
 	d.apps.releases = map[string]*release{}
-	d.outdated = d.newRelease(outdated)
 	d.original = d.newRelease(sound)
-	d.oracle.Manages(oracle.Key{Name: d.fleet.key(), Protected: d.fleet.protected, Missing: d.fleet.noKey}, d.original.name)
+	d.oracle.Manages(d.fleet.key(), d.original.name)
 	script := installScript
 	if d.fleet.stubborn {
 		script = "trap '' TERM\n" + script
@@ -309,7 +305,7 @@ func (d *drill) offers(word string, command ...string) bool {
 // storeRelease takes the first steps of deploy.md, before the fleet gets traffic.
 func (d *drill) storeRelease() {
 	d.operator = d.pick(d.members(d.prod))
-	if d.fleet.way.usesKey() && !d.fleet.noKey {
+	if d.fleet.way.usesKey() {
 		args := []string{"kv", "put", "-wait=30s"}
 		if d.fleet.protected && d.offers("-protect", "kv", "put") {
 			args = append(args, "-protect")

@@ -59,7 +59,7 @@ func newRandom(s spec) *rand.Rand {
 func runInside(stage *harness.Stage, o options, s spec) {
 	p, _ := findProcedure(s.procedure)
 	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: o.modules, earlierBin: o.earlier}
-	d.resource, d.long = "release", s.watch >= longWatch
+	d.long = s.watch >= longWatch
 	d.fleet = chooseFleet(d.random, p, s.seed)
 	d.fleet.invited = d.fleet.invited && d.offers("invite")
 	if d.fleet.way == byDeploy && !d.offers("-undo", "deploy") {

@@ -86,7 +86,6 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	if f.shares { // so that the fixed seeds cover both load balancers
 		f.nginx = seed%2 == 0
 	}
-	f.nginx = f.nginx && (!f.quiet || seed != 1) // only HAProxy counts errors
 	f.keepAlive = f.busy && (f.careless || seed == 1)
 	f.reconcile()
 	// Without a name or key, stores that were written to before they met need not merge.

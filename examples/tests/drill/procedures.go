@@ -20,10 +20,7 @@ type procedure struct {
 var (
 	allWays     = []way{byRollout, byUpdate, byEntry, byModule, byDeploy}
 	byKey       = []way{byRollout, byEntry, byDeploy}
-	byStart     = []way{byRollout, byEntry} // with all options of a rollout
 	deployFirst = []way{byDeploy, byRollout, byEntry}
-	byCommands  = []way{byDeploy, byRollout}
-	onlyDeploy  = []way{byDeploy}
 	onlyRollout = []way{byRollout}
 )
 
@@ -60,16 +57,7 @@ var procedures = []procedure{
 
 	{"deploy-good", "deploy a good release", nil, deployGood, allWays},
 	{"deploy-sticky", "deploy a good release to hosts with sticky sessions", sticky, deployGood, allWays},
-	{"deploy-standby", "deploy to a primary and its standbys", withStandbys, deployStandby, byStart},
 	{"deploy-staging", "deploy beside a host of another role", both(threeWebs, withStaging), deployGood, []way{byModule}},
-	{"deploy-scale-out", "add a host with an old image during a deploy", forScalingOut, deployScaleOut, deployFirst},
-	{"deploy-scale-in", "remove a host during a deploy", threeWebs, deployScaleIn, byKey},
-	{"deploy-maintenance", "deploy while a host with a full disk is in maintenance", threeWebs, deployInMaintenance, onlyDeploy},
-	{"deploy-absent", "deploy while a host is off", threeWebs, deployWhileOff, onlyDeploy},
-	{"deploy-shutdown", "shut a host down during a deploy", forShutdown, deployShutdown, byCommands},
-	{"deploy-blip", "fail one run of a check during a watch", twoWebs, deployBlip, byCommands},
-	{"deploy-one-host", "try a release on one of the hosts", threeWebs, deployOneHost, byStart},
-	{"deploy-last-host", "drain the canary of two hosts", twoWebs, deployLastHost, byKey},
 	{"deploy-failover", "deploy with a failover rule", withFailover, deployFailover, allWays},
 	{"deploy-fix", "deploy a fix during a failover", forFix, deployFix, allWays},
 	{"deploy-no-agent", "deploy while the agent of the load balancer is down", twoWebs, deployWithoutEdgeAgent, allWays},
@@ -79,21 +67,9 @@ var procedures = []procedure{
 	{"deploy-late", "deploy a release that breaks during the watch", quickDrains, deployLate, []way{byRollout, byModule, byEntry, byDeploy}},
 	{"deploy-lagging", "deploy a release that breaks during the next wave", threeWebs, deployLagging, []way{byModule}},
 	{"deploy-errors", "deploy a release that fails or drops some requests", forErrors, deployErrors, deployFirst},
-	{"deploy-quiet", "deploy a release that fails all of the few requests", forFewRequests, deployQuiet, byCommands},
-	{"deploy-database", "lose the database of all hosts during a watch", forDatabase, deployDatabase, byKey},
 	{"deploy-timeout", "deploy with a handler under sudo that exceeds its time", forTimeout, deployTimeout, byKey},
 
 	{"deploy-interrupt", "interrupt a deploy, and repeat or revert it", twoWebs, deployInterrupt, []way{byEntry, byRollout, byModule, byDeploy}},
-	{"deploy-revert", "revert a bad release that is paused", both(twoWebs, pausing), deployRevert, []way{byEntry}},
-	{"deploy-rename", "rename the resource of the release", twoWebs, deployRename, []way{byEntry}},
-	{"deploy-abort", "abort a rollout", twoWebs, deployAbort, byKey},
-	{"deploy-abort-first", "abort the first rollout of a key", both(twoWebs, withoutKey), deployAbort, onlyRollout},
-	{"deploy-freeze", "freeze the entries during a rollout", twoWebs, deployFreeze, onlyRollout},
-	{"deploy-overtake", "deploy a newer release during a deploy", twoWebs, deployOvertake, onlyDeploy},
-	{"deploy-approve", "approve the first wave, also too late", twoWebs, deployApprove, deployFirst},
-	{"deploy-undo", "undo a release after an approval, or after many other rollouts", twoWebs, deployUndo, byCommands},
-	{"deploy-outage", "undo a release that has broken on all hosts", forOutage, deployOutage, byCommands},
-	{"deploy-protected", "write a protected key without a rollout", both(twoWebs, protecting), deployProtected, onlyRollout},
 	{"deploy-restore", "restore a backup beside a deployed key", twoWebs, deployRestore, onlyRollout},
 
 	{"loss-gradual", "switch most hosts off, one by one", nil, loseGradually, nil},

@@ -30,13 +30,6 @@ type Deploy struct {
 	Complete bool
 }
 
-// Key is the entry that has the release.
-type Key struct {
-	Name      string
-	Protected bool
-	Missing   bool // it has no value to return to
-}
-
 // Report is what the command of a deploy, and then its status, tell the operator.
 type Report struct {
 	Succeeded, RolledBack bool
@@ -57,7 +50,7 @@ type program struct {
 
 // deploys is the state of all deploys of a drill.
 type deploys struct {
-	key      Key
+	key      string          // has the release
 	stable   string          // the release on which the hosts must end
 	open     map[string]bool // releases whose deploys have neither succeeded nor been undone
 	complete time.Time       // when a complete deploy has made it stable
@@ -65,12 +58,10 @@ type deploys struct {
 	count    int
 	reached  map[string]bool // hosts that count against present.Reach
 	obstacle []string
-	deleted  string // a host whose handler has run for a deletion
-	warned   bool   // a plan of an open deploy has announced that
 }
 
 // Manages records the key of the release, and the release that all hosts run.
-func (o *Oracle) Manages(key Key, release string) {
+func (o *Oracle) Manages(key, release string) {
 	defer o.lock()()
 	o.deploys.key, o.deploys.stable = key, release
 }
@@ -90,12 +81,6 @@ func (o *Oracle) Deploying(d Deploy) {
 		s.count++
 	}
 	s.present, s.open[d.Release] = d, true
-}
-
-// Aborted records that the operator has aborted the deploy long before any host could start its release.
-func (o *Oracle) Aborted() {
-	defer o.lock()()
-	clear(o.deploys.open)
 }
 
 // Obstacle records a reason for which the deploy of a good release may stop. The next report of a
@@ -138,7 +123,7 @@ func (o *Oracle) Installing(id, release string) *Finding {
 	defer o.lock()()
 	p := &o.host(id).program
 	if p.handled == release {
-		return found(NeedlessRun, id, "ran its handler again for %s", describe(o.deploys.key.Name, release))
+		return found(NeedlessRun, id, "ran its handler again for %s", describe(o.deploys.key, release))
 	}
 	p.handled = ""
 	return o.deploys.judgeWanted(id, "ran its handler for", release)
@@ -147,16 +132,7 @@ func (o *Oracle) Installing(id, release string) *Finding {
 // Uninstalling judges a run of that handler for a deletion.
 func (o *Oracle) Uninstalling(id string) *Finding {
 	defer o.lock()()
-	s := &o.deploys
-	o.host(id).program.handled = ""
-	switch {
-	case s.key.Missing:
-	case s.key.Protected || len(s.open) == 0:
-		return found(LostEntry, id, "ran its handler for a deletion of %s", s.key.Name)
-	default:
-		s.deleted = id // the report must have a warning
-	}
-	return nil
+	return found(LostEntry, id, "ran its handler for a deletion of %s", o.deploys.key)
 }
 
 // Restarting judges that a host stops its web server to start a release, which may be bad on it.
@@ -213,10 +189,6 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	defer o.lock()()
 	s := &o.deploys
 	o.extend(now.Add(Rejoin))
-	s.warned = s.warned || strings.Contains(r.Output, "Warning") && strings.Contains(r.Output, "moved")
-	if s.deleted != "" && !s.warned {
-		return found(LostEntry, s.deleted, "ran its handler for a deletion of %s, and the plan had no warning", s.key.Name)
-	}
 	f := o.judgeFailure(r)
 	if r.Succeeded {
 		f = o.judgeSuccess(r)
@@ -229,9 +201,8 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	}
 	if r.Succeeded || r.RolledBack {
 		clear(s.open)
-		s.warned = false
 	}
-	s.obstacle, s.deleted = nil, ""
+	s.obstacle = nil
 	return f
 }
 
@@ -274,17 +245,6 @@ func (o *Oracle) judgeClaim(ids []string, claim, release string) *Finding {
 	return nil
 }
 
-// Bypassed judges the answer to an attempt to change the protected key without a rollout.
-func (o *Oracle) Bypassed(attempt string, succeeded bool, output string) *Finding {
-	if succeeded {
-		return found(WrongRelease, attempt, "succeeds on a protected key")
-	}
-	if !strings.Contains(output, "rollout start") {
-		return found(Stuck, attempt, "is refused without naming `rollout start`: %s", output)
-	}
-	return nil
-}
-
 // judgeAnswer judges the release of a host that has served a request.
 func (o *Oracle) judgeAnswer(id string, start time.Time) *Finding {
 	s, h := &o.deploys, o.host(id)
@@ -305,10 +265,10 @@ func (o *Oracle) Stored(id, value string) *Finding {
 	defer o.lock()()
 	s := &o.deploys
 	if value != s.stable {
-		return found(LostEntry, id, "has %s, not %s", describe(s.key.Name, value), s.stable)
+		return found(LostEntry, id, "has %s, not %s", describe(s.key, value), s.stable)
 	}
 	if followed := o.host(id).program.followed; followed != value {
-		return found(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key.Name, value), followed)
+		return found(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key, value), followed)
 	}
 	return nil
 }

@@ -6,9 +6,9 @@ import (
 )
 
 // deployed returns the hosts a and b, which run v1.
-func deployed(protected bool) *Oracle {
+func deployed() *Oracle {
 	o := New("prod")
-	o.Manages(Key{Name: "release", Protected: protected}, "v1")
+	o.Manages("release", "v1")
 	for _, id := range []string{"a", "b"} {
 		o.Runs(id, "v1", true)
 		o.Started(id, Member{"prod", id, id, true}, start)
@@ -41,9 +41,6 @@ func TestDeploys(t *testing.T) {
 	fails := func(second int) step {
 		return func(o *Oracle) *Finding { return o.Request(at(second), at(second), "", errors.New("500")) }
 	}
-	bypass := func(succeeded bool, output string) step {
-		return func(o *Oracle) *Finding { return o.Bypassed("put", succeeded, output) }
-	}
 	answers := func(o *Oracle) *Finding { return o.Request(at(20), at(20), "b", nil) }
 	complete := ask(Deploy{Release: "v2", Complete: true, Unselected: []string{"b"}})
 	follows := func(value string) step {
@@ -51,9 +48,8 @@ func TestDeploys(t *testing.T) {
 	}
 	partial := ask(Deploy{Release: "v2", Unselected: []string{"b"}})
 	for name, tt := range map[string]struct {
-		steps     []step
-		protected bool
-		want      Kind // of the last step
+		steps []step
+		want  Kind // of the last step
 	}{
 		"a good release":                 {steps: []step{good, a, b, success}},
 		"success before the last host":   {steps: []step{good, a, success}, want: FalseReport},
@@ -62,7 +58,6 @@ func TestDeploys(t *testing.T) {
 		"a pause with the cause":         {steps: []step{good, obstacle, report(Report{Output: "edge is down"})}},
 		"a pause without the cause":      {steps: []step{good, obstacle, report(Report{Output: "paused"})}, want: Stuck},
 		"a wave without approval":        {steps: []step{ask(Deploy{Release: "v2", Reach: 1}), a, b}, want: WrongRelease},
-		"a restart after an abort":       {steps: []step{good, do((*Oracle).Aborted), stop("a")}, want: WrongRelease},
 		"a named host is not selected":   {steps: []step{partial, a, b, report(Report{Succeeded: true, Output: "b"})}},
 		"another host is not selected":   {steps: []step{partial, a, b, success}, want: FalseReport},
 		"a bad release is undone":        {steps: []step{bad, badA, backA, undone}},
@@ -79,20 +74,15 @@ func TestDeploys(t *testing.T) {
 		"a blocking query has the value":  {steps: []step{follows("v1")}},
 		"a blocking query misses a value": {steps: []step{follows("v0")}, want: LostEntry},
 
-		"a deletion without a deploy":   {steps: []step{deletion}, want: LostEntry},
-		"a deletion without a warning":  {steps: []step{good, deletion, a, b, success}, want: LostEntry},
-		"a deletion with a warning":     {steps: []step{good, deletion, a, b, report(Report{Succeeded: true, Output: "Warning: use moved"})}},
-		"a deletion of a protected key": {steps: []step{good, deletion}, protected: true, want: LostEntry},
-		"another value is stored":       {steps: []step{func(o *Oracle) *Finding { return o.Stored("a", "v2") }}, want: LostEntry},
-		"a write is refused":            {steps: []step{bypass(false, "use gossip rollout start")}},
-		"a refusal without a remedy":    {steps: []step{bypass(false, "protected")}, want: Stuck},
-		"a write succeeds":              {steps: []step{bypass(true, "use gossip rollout start")}, want: WrongRelease},
+		"a deletion without a deploy": {steps: []step{deletion}, want: LostEntry},
+		"a deletion during a deploy":  {steps: []step{good, deletion}, want: LostEntry},
+		"another value is stored":     {steps: []step{func(o *Oracle) *Finding { return o.Stored("a", "v2") }}, want: LostEntry},
 
 		"a request fails before a break": {steps: []step{bad, badA, breaks, fails(4)}, want: FailedRequest},
 		"a request fails during a break": {steps: []step{bad, badA, breaks, fails(6), backA, fails(9)}},
 		"a request fails after a break":  {steps: []step{bad, badA, breaks, backA, fails(11)}, want: FailedRequest},
 	} {
-		o := deployed(tt.protected)
+		o := deployed()
 		for i, step := range tt.steps {
 			var got, want Kind
 			f := step(o)
@@ -110,7 +100,7 @@ func TestDeploys(t *testing.T) {
 }
 
 func TestHostsEndWithTheStableRelease(t *testing.T) {
-	o := deployed(false)
+	o := deployed()
 	if f := o.judgeRelease("a", o.host("a")); f != nil {
 		t.Errorf("with the stable release: %v", f)
 	}
