@@ -7,9 +7,10 @@ import (
 )
 
 // This file removes the output of handlers from results for write-only values. A handler can print
-// any part of the value in any encoding, so searching for the value is not enough.
+// any part of the value in any encoding, so searching for the value is not enough. Warnings without
+// wait never have the output, because Terraform does not tell a provider which values are sensitive.
 
-const concealed = "the output is not shown for a write-only value"
+const concealed = "the output is hidden, because it may quote a secret"
 
 func conceal(text *string) {
 	if *text != "" {

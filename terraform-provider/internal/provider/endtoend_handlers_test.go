@@ -63,7 +63,7 @@ resource "terraform_data" "dependent" {
 	}
 }
 
-// Each failed handler is reported, and its output is shown unless the value is write-only.
+// Each failed handler is reported, but its output only with wait, and not for a write-only value.
 func TestFailedHandlersAreReported(t *testing.T) {
 	t.Parallel()
 	log := filepath.Join(t.TempDir(), "log")
@@ -78,13 +78,15 @@ func TestFailedHandlersAreReported(t *testing.T) {
 		value   = "value_wo = \"hunter\"\nvalue_wo_version = 1\n"
 	)
 	rows := map[string]struct{ arguments, severity string }{
-		"gossip_event.plain":     {"name = \"deploy\"\npayload = \"of-event\"", "warning"},
+		"gossip_event.plain":     {"name = \"deploy\"\npayload = sensitive(\"hunter\")", "warning"},
+		"gossip_event.shown":     {"name = \"deploy\"\npayload = \"of-event\"\nwait = {}", "error"},
 		"gossip_event.unhandled": {`name = "other"`, ""},
 		"gossip_event.secret":    {payload, "warning"},
 		"gossip_event.wait":      {payload + "wait = {}", "error"},
 		"gossip_event.handlers":  {payload + `gate = { query = "release", check_handlers = true }`, "error"},
 		"gossip_event.query":     {payload + `gate = { query = "release", timeout = "1ms" }`, "error"},
-		"gossip_entry.plain":     {"key = \"app/a\"\nvalue = \"of-entry\"", "warning"},
+		"gossip_entry.plain":     {"key = \"app/a\"\nvalue = sensitive(\"hunter\")", "warning"},
+		"gossip_entry.shown":     {"key = \"app/e\"\nvalue = \"of-entry\"\nwait = { timeout = \"5s\" }", "error"},
 		"gossip_entry.unhandled": {value + `key = "other"`, ""},
 		"gossip_entry.secret":    {value + `key = "app/b"`, "warning"},
 		"gossip_entry.wait":      {value + "key = \"app/c\"\nwait = { timeout = \"3s\" }", "error"},

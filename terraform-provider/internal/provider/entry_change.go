@@ -108,7 +108,7 @@ func (c *entryChange) warnFailures(ctx context.Context) {
 		return // the entry is written, and only wait requires a result
 	}
 	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool { return m.Status == api.KVOther || m.Status == api.KVMissing })
-	if lines := handlerLines(status, c.secret, func(h api.KVHandler) bool { return h.State == "failed" }); lines != "" {
+	if lines := handlerLines(status, true, func(h api.KVHandler) bool { return h.State == "failed" }); lines != "" {
 		c.diags.AddWarning(fmt.Sprintf("Handlers of the entry %q have failed", c.write.Key), "The entry was written, and the agents "+
 			"repeat these handlers:"+lines+"\n\nTo make this an error, set `wait`. For details, run `gossip kv status "+c.write.Key+"`.")
 	}

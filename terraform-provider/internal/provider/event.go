@@ -95,7 +95,7 @@ type receiptsModel struct {
 // firing is an event, and how to report its result.
 type firing struct {
 	api.EventReceiptsRequest
-	secret bool // the payload is write-only
+	secret bool // hide the output of handlers
 	diags  *diag.Diagnostics
 }
 
@@ -131,6 +131,7 @@ func (f firing) send(
 // fireAndWarn fires an event without wait. It warns of failures, but not of slow or silent members.
 func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event firing) (string, error) {
 	event.Wait = briefWait
+	event.secret = true
 	node, response, err := event.send(ctx, timeout, sh.agent.FireAnyway)
 	if errors.Is(err, session.ErrNoReceipts) { // as an error, an event that restarts agents could never be applied
 		event.diags.AddWarning(fmt.Sprintf("The result of the event %q is unknown", event.Name), "The agent closed the connection "+
@@ -144,7 +145,7 @@ func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event 
 	})
 	if lines := failures(response); len(lines) > 0 {
 		event.diags.AddWarning(fmt.Sprintf("Handlers of the event %q have failed", event.Name), printable(fmt.Sprintf(
-			"%d of %d members did not handle the event:\n%s\n\nThe next apply does not repeat it. To make this an error, "+
+			"%d of %d members did not handle the event:\n%s\n\nThe next apply does not repeat it. To make this an error with the output, "+
 				"set `wait`, or `wait_timeout` of an action.", len(lines), members, strings.Join(lines, "\n"))))
 	}
 	return node, err

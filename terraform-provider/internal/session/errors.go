@@ -145,7 +145,8 @@ func (e *Error) Hint() string {
 		return "The run was interrupted."
 	case errors.Is(e.Err, client.ErrAuth):
 		return "Set `token` in the provider block, or GOSSIP_RPC_AUTH, to the `rpc_auth` of the " +
-			"agent, or to a token whose level and scope allow the request. `gossip token ls` shows them."
+			"agent, or to a token whose level and scope allow the request. `gossip token ls` shows them. " +
+			"Events, for example, require the level operate."
 	case errors.As(e.Err, &refusal):
 		return "The agent rejected the request."
 	case errors.Is(e.Err, context.DeadlineExceeded):
