@@ -99,7 +99,7 @@ func (c *cluster) handlers() {
 	c.install(web1, "/etc/gossip/agent.d/handlers.hcl", c.block(page, "query:release"))
 	c.run(web1, "echo v42 | sudo tee /etc/release-id; sudo systemctl reload gossip")
 	c.await(edge, "gossip query release -node web-1 -timeout 1s", "Response from 'web-1': v42")
-	c.await(edge, "gossip event -wait purge all", "1 handler succeeded")
+	c.await(edge, "gossip event -wait -coalesce=false purge all", "1 handler succeeded")
 
 	c.restrict(web1)
 	c.install(web1, "/usr/local/bin/backup", "#!/bin/sh\nexec sleep 600")

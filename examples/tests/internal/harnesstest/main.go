@@ -39,7 +39,7 @@ func run(m *testing.M) int {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		defer os.RemoveAll(dir)
+		defer func() { _ = os.RemoveAll(dir) }()
 		bin = dir
 		for name, source := range map[string]string{
 			"gossip": "../agent/cmd/gossip", "gossip-lbsync": "../lbsync/cmd/gossip-lbsync", "terraform-provider-gossip": "../terraform-provider/cmd/terraform-provider-gossip",
