@@ -3,7 +3,6 @@ package agent
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/host"
@@ -13,7 +12,7 @@ import (
 
 // A former primary returns with a check that hangs. No agent lists it in any revision.
 func TestFormerPrimaryReturns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		const others = 4
 		b, dir := newBubble(t), t.TempDir()
 		defer b.End()
@@ -60,7 +59,7 @@ func TestFormerPrimaryReturns(t *testing.T) {
 
 // Prometheus finds a dead host by its tags, also after a restart of the agent that it asks.
 func TestFailedMemberKeepsTagsAcrossRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b, dir := newBubble(t), t.TempDir()
 		defer b.End()
 		saving := func(cfg *Config) { cfg.DataDir = dir }

@@ -17,10 +17,17 @@ type bubble struct{ *inmemory.Cluster[*Agent] }
 
 var nthName, nthAddr, everyone = inmemory.Name, inmemory.Addr, inmemory.Everyone
 
-func bubbleOn(t *testing.T, network *simnet.Network) *bubble {
+// simulate runs a test of whole agents in virtual time. It skips outside of synctest.Test, which
+// reports a skipped test as passed.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("simulates a cluster")
 	}
+	synctest.Test(t, test)
+}
+
+func bubbleOn(t *testing.T, network *simnet.Network) *bubble {
 	return &bubble{inmemory.New(t, network, func(addr netip.AddrPort, cfg Config) *Agent {
 		return startSimulated(t, network, addr, cfg, host.Host{})
 	})}
@@ -42,7 +49,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 
 // withCluster runs a test with agents that have known each other for a while.
 func withCluster(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}))
 		defer b.End()
 		b.Form(agents, change)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -31,7 +30,7 @@ type awaiting struct {
 }
 
 func withAwaiting(t *testing.T, test func(*awaiting)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		f := &awaiting{bubble: newBubble(t), dir: t.TempDir()}
 		defer f.End()
 		f.StartNth(0, nil)

@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -18,7 +17,7 @@ type fleet struct {
 }
 
 func withFleet(t *testing.T, test func(*testing.T, fleet)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		f := fleet{newBubble(t), t.TempDir()}
 		defer f.End()
 		test(t, f)

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -27,7 +26,7 @@ func TestIsolatedPart(t *testing.T) {
 		{lost: 8, isolated: 0, within: 2 * time.Minute},
 	} {
 		t.Run(fmt.Sprintf("%d apart, %d lost", tt.part, tt.lost), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				const n = 20
 				b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond, Jitter: time.Millisecond}))
 				defer b.End()

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -64,7 +63,7 @@ func newBubble(t *testing.T) *bubble {
 // TestPartitionedEntries: both halves of a cluster are written for a minute. When they are connected again, the newest value of each
 // key wins on all agents, and nothing else is lost.
 func TestPartitionedEntries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.End()
 		const n = 10
@@ -117,7 +116,7 @@ func TestPartitionedEntries(t *testing.T) {
 // TestServicesOfReapedMember: no other member can change the services of a member. When it is forgotten, they are deleted on all agents
 // alike. When it returns, so do they.
 func TestServicesOfReapedMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.End()
 		dir := t.TempDir()
@@ -186,7 +185,7 @@ func TestServicesOfReapedMember(t *testing.T) {
 // TestLongAbsence: an agent that was away for longer than kv_tombstone_ttl brings back no deleted entry, and keeps what the
 // others still have.
 func TestLongAbsence(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.End()
 		dir := t.TempDir()

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
@@ -12,7 +11,7 @@ import (
 // Agents that start at once, with slow seeds, find each other with bounded work and without a failure.
 // "make bench ARGS=start" does this with processes that lack processor time.
 func TestMassStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		const n = 40
 		b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: 5 * time.Millisecond, Jitter: 20 * time.Millisecond}))
 		defer b.End()

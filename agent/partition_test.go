@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
@@ -15,10 +14,10 @@ import (
 // that died or were removed in the meantime keep their status.
 func TestPartitionHeals(t *testing.T) {
 	t.Run("without seeds", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { partition(t, 40, false) })
+		simulate(t, func(t *testing.T) { partition(t, 40, false) })
 	})
 	t.Run("with seeds", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { partition(t, 10, true) })
+		simulate(t, func(t *testing.T) { partition(t, 10, true) })
 	})
 }
 

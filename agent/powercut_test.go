@@ -2,7 +2,6 @@ package agent
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/simulation/simnet"
@@ -41,7 +40,7 @@ func TestLargeClusterReturnsWithoutItsSeed(t *testing.T) {
 	t.Parallel()
 	const hosts = 24
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := bubbleOn(t, simnet.New(simnet.Options{Seed: 1, Delay: time.Millisecond}))
 		defer b.End()
 		start := func(from int) {

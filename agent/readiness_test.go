@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -14,7 +13,7 @@ import (
 
 // withServices runs a test with agents that each offer the service web.
 func withServices(t *testing.T, agents int, change func(*Config), test func(*testing.T, *bubble)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newBubble(t)
 		defer b.End()
 		for i := range agents {

@@ -71,7 +71,7 @@ func (b rejoinBubble) check(when, name string, synced, isolated bool) {
 // TestAloneAfterRestart: if the peers of a restarted agent no longer exist, it waits for a limited
 // time, and not again after the next restart.
 func TestAloneAfterRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abc")
@@ -104,7 +104,7 @@ func TestAloneAfterRestart(t *testing.T) {
 
 // TestRestartOfLastSurvivor: an isolated agent does not wait again for the members and seeds that it has lost.
 func TestRestartOfLastSurvivor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcd")
@@ -121,7 +121,7 @@ func TestRestartOfLastSurvivor(t *testing.T) {
 
 // TestRestartAfterGradualLosses: the last agent answers, but denies nothing until its last member is removed.
 func TestRestartAfterGradualLosses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abc")
@@ -144,7 +144,7 @@ func TestRestartAfterGradualLosses(t *testing.T) {
 
 // TestRestartInPair: a restart does not make the survivor of two hosts isolated.
 func TestRestartInPair(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("ab")
@@ -162,7 +162,7 @@ func TestRestartInPair(t *testing.T) {
 
 // TestRestartAfterScaleDown: a restarted agent does not wait for members that left.
 func TestRestartAfterScaleDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abc")
@@ -184,7 +184,7 @@ func TestRestartAfterScaleDown(t *testing.T) {
 // TestRestartInSmallerPart: an agent restarts in the smaller part of a partition. It finds the
 // other agents of this part, and reports that members are missing.
 func TestRestartInSmallerPart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcdef")
@@ -212,7 +212,7 @@ func TestRestartInSmallerPart(t *testing.T) {
 
 // An agent that restarts at the start of a partition does not try the silent members one by one.
 func TestRestartAmongSilentMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcdefghi")
@@ -234,7 +234,7 @@ func TestRestartAmongSilentMembers(t *testing.T) {
 // TestNewAgentInSmallerPart: a new agent that reaches only isolated ones does not take them for the
 // whole cluster, also after its restart.
 func TestNewAgentInSmallerPart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcdefg")
@@ -261,7 +261,7 @@ func TestNewAgentInSmallerPart(t *testing.T) {
 
 // TestRestartKeepsTimeOfFailure: a member that fails soon after this agent's start keeps that time.
 func TestRestartKeepsTimeOfFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcd")
@@ -284,7 +284,7 @@ func TestRestartKeepsTimeOfFailure(t *testing.T) {
 // TestRestartOfAll: all agents restart one after the other, and find each other at once, no matter
 // in which order they stopped.
 func TestRestartOfAll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		b.cluster("abcd")
@@ -308,7 +308,7 @@ func TestRestartOfAll(t *testing.T) {
 // complete for the first agent of a cluster and for the last one, but not for an agent that had
 // peers.
 func TestRetryJoinOfItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b := newRejoinBubble(t)
 		defer b.End()
 		start := func() {

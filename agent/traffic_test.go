@@ -7,7 +7,6 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -66,7 +65,7 @@ func TestHold(t *testing.T) {
 
 // All web hosts vanish, so the last agent holds them. Then a foreign host gets the address of one.
 func TestForeignHostDoesNotTakeAllTraffic(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		var reused atomic.Bool
 		dial := func(_ context.Context, _, addr string) (net.Conn, error) {
 			if !reused.Load() || netip.MustParseAddrPort(addr).Addr() != nthAddr(1).Addr() {

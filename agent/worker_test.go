@@ -7,7 +7,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -52,7 +51,7 @@ func (r *reporter) set(code api.DifferenceCode, send bool) int {
 }
 
 func TestWorkerCheck(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		b, installer, cfg := newBubble(t), new(reporter), DefaultConfig()
 		defer b.End()
 		cfg.NodeName, cfg.LogLevel = nthName(0), "ERR"
