@@ -127,6 +127,15 @@ func Eventually(t testing.TB, condition func() error) {
 	}
 }
 
+// Kill ends a process that a program of the test has started.
+func Kill(pid int) error {
+	process, err := os.FindProcess(pid)
+	if err != nil {
+		return err
+	}
+	return process.Kill()
+}
+
 // Write writes a file in the directory and returns its path.
 func Write(t testing.TB, dir, name, content string) string {
 	t.Helper()

@@ -8,12 +8,12 @@ import (
 	"net"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -421,7 +421,7 @@ func TestForeignHands(t *testing.T) {
 		t.Fatal(err)
 	}
 	right("")
-	if err := b.Signal(syscall.SIGUSR2); err != nil {
+	if err := exec.Command("kill", "-USR2", strconv.Itoa(b.Pid)).Run(); err != nil {
 		t.Fatal(err)
 	}
 	second := right(first)
@@ -434,7 +434,7 @@ func TestForeignHands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(worker, syscall.SIGKILL); err != nil {
+	if err := lbtest.Kill(worker); err != nil {
 		t.Fatal(err)
 	}
 	<-b.Done() // the master goes with it

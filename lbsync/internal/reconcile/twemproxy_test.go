@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -140,7 +139,7 @@ exec %[2]s -d -c %[1]s/pools.yml -p %[1]s/pid -o %[1]s/log -a 127.0.0.1 -s %[3]s
 	t.Cleanup(func() { // after the loop has ended
 		if text, err := os.ReadFile(filepath.Join(dir, "pid")); err == nil {
 			if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && pid > 1 {
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+				_ = lbtest.Kill(pid) // it may have ended
 			}
 		}
 		if text, err := os.ReadFile(filepath.Join(dir, "log")); err == nil && t.Failed() {

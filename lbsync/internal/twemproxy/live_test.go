@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -171,7 +170,7 @@ exec %[3]s %[4]s -d -c %[5]s -p %[2]s -o %[1]s/log -a 127.0.0.1 -s %[6]s -i 100
 		_ = store.Close() // the folder goes anyway
 		if text, err := os.ReadFile(pid); err == nil {
 			if n, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && n > 1 {
-				_ = syscall.Kill(n, syscall.SIGKILL) // it may have ended
+				_ = lbtest.Kill(n) // it may have ended
 			}
 		}
 		if text, err := os.ReadFile(filepath.Join(dir, "log")); err == nil && t.Failed() {
