@@ -148,6 +148,7 @@ func (r *routine) balancerOff() {
 		r.addApp(db, "")
 		r.deploySite()
 		r.await(outside, "curl -fsSi http://edge/{,,}", "x-host: "+db)
+		r.run(web1, "sudo gossip service drain web on -wait")
 		r.run(web1, "sudo gossip service init web -remove; sudo systemctl disable --now web")
 		r.web.hosts = []string{web2, db}
 		r.machine("start", edge2)
