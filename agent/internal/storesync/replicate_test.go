@@ -1,6 +1,7 @@
 package storesync
 
 import (
+	"cmp"
 	"bytes"
 	"context"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
+	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/internal/view/ready"
 )
@@ -56,6 +58,9 @@ func newCluster(ctx context.Context, size int, loss float64) *fleet {
 	first := c.agents[0].sync
 	for _, a := range c.agents {
 		a.store.SetID(first.admission.ID())
+		if loss > 0 {
+			go a.compareDigests(ctx)
+		}
 	}
 	first.record(first.cfg.Self, kv.Compared{}, nil) // no assessor finds it complete
 	return c
@@ -105,6 +110,18 @@ func (a *agent) pick() *agent {
 	return a.agents[(a.index+1+a.random.IntN(len(a.agents)-1))%len(a.agents)]
 }
 
+// compareDigests stands in for antientropy.Comparer. Once the other stores are idle, only digests find
+// an entry of which all pushes were lost.
+func (a *agent) compareDigests(ctx context.Context) {
+	timing := antientropy.Timing{Gossip: 200 * time.Millisecond, PushPull: 30 * time.Second}
+	schedule := antientropy.NewSchedule(time.Now(), timing, len(a.agents), rand.New(rand.NewPCG(2, uint64(a.index))))
+	for life.Sleep(ctx, schedule.Pause(1)) == nil {
+		if to := a.pick(); a.arrives(to) && to.arrives(a) && to.store.Digest() != a.store.Digest() {
+			a.sync.cfg.Repairs.Differs(to.name())
+		}
+	}
+}
+
 func (a *agent) FetchMembers(context.Context, string, bool) error { return nil }
 
 func (a *agent) Settings() (name string, keys [][]byte, seeds []string, self string) {
@@ -146,14 +163,14 @@ func (a *agent) PushEntries(msgs [][]byte, _ bool) {
 	}
 }
 
-func (a *agent) Call(_ context.Context, member string, kind uint8, question []byte, _ peer.Options) (peer.Reply, error) {
+func (a *agent) Call(_ context.Context, member string, kind uint8, question []byte, o peer.Options) (peer.Reply, error) {
 	var to *agent
 	for _, other := range a.agents {
 		if other.name() == member {
 			to = other
 		}
 	}
-	for range 3 {
+	for attempt := range 3 {
 		if a.arrives(to) && to.arrives(a) {
 			time.Sleep(2 * latency)
 			answer, err := map[uint8]peer.Handler{
@@ -169,7 +186,7 @@ func (a *agent) Call(_ context.Context, member string, kind uint8, question []by
 			a.bytes += len(question) + len(answer)
 			return peer.Reply{Body: answer}, err
 		}
-		time.Sleep(busyInterval)
+		time.Sleep(cmp.Or(o.Wait, 300*time.Millisecond) << attempt) // as peer.Ask does
 	}
 	return peer.Reply{}, peer.ErrNoAnswer
 }
@@ -201,10 +218,9 @@ func test(t *testing.T, size int, loss float64, f func(t *testing.T, c *fleet)) 
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // versions have no time before 2025
 		ctx, cancel := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute) // packets under way
 		defer cancel()
 		f(t, newCluster(ctx, size, loss))
-		cancel()
-		time.Sleep(time.Minute) // packets under way
 	})
 }
 
