@@ -71,8 +71,12 @@ type Instance struct {
 	Resolved []string `json:"resolved,omitempty"`
 	// Flapping means that its checks fail and recover too often. Status is still their real result.
 	Flapping bool `json:"flapping,omitempty"`
-	// KeepCritical means that it is critical, but passed within the time keep_critical of its service.
+	// KeepCritical means that it is critical, but gets traffic if no other instance can serve: it
+	// passed within the time keep_critical of its service, or it has recently TimedOut.
 	KeepCritical bool `json:"keep_critical,omitempty"`
+	// TimedOut means that it is critical, and its checks have only timed out since they passed. It is
+	// set only for checks with just a path or a port, and only if the service sets no keep_critical.
+	TimedOut bool `json:"timed_out,omitempty"`
 	// Updating means that only an update drains it, and that it could take requests before. Status is
 	// still the real result of its checks.
 	Updating bool `json:"updating,omitempty"`
@@ -116,7 +120,7 @@ func (i Instance) Equal(o Instance) bool {
 	return i.ID == o.ID && i.Name == o.Name && i.Address == o.Address && i.Port == o.Port && i.Weight == o.Weight &&
 		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
 		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && i.Updating == o.Updating && slices.Equal(i.Resolved, o.Resolved) &&
-		i.MaintenanceCode == o.MaintenanceCode &&
+		i.MaintenanceCode == o.MaintenanceCode && i.TimedOut == o.TimedOut &&
 		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
 		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta) && i.Detail.Equal(o.Detail) && i.Results.Equal(o.Results)
 }

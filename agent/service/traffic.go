@@ -88,7 +88,11 @@ func decide(pool []*Decision) {
 		case d.State == StateFlapping:
 			d.Reason += ", but too few instances are steady"
 		case d.State == StateCritical && d.Instance.KeepCritical && len(surplus) == 0:
-			d.Reason += ", but no other instance can serve and keep_critical applies"
+			if d.Instance.TimedOut {
+				d.Reason += ", but it has only timed out and no other instance can serve"
+			} else {
+				d.Reason += ", but no other instance can serve and keep_critical applies"
+			}
 		case !d.State.Usable():
 			continue
 		}

@@ -66,7 +66,7 @@ func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 			earliest(until)
 		}
 		if s.Instance.KeepCritical {
-			earliest(s.Instance.Since.Add(s.KeepCritical))
+			earliest(s.keptUntil())
 		}
 	}
 	r.flaps = next

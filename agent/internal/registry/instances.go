@@ -98,15 +98,16 @@ const pausePerService, maxPause = 100 * time.Microsecond, 100 * time.Millisecond
 
 // reported is the part of a result that instances show.
 type reported struct {
-	status service.Status
-	output string
-	since  time.Time
+	status   service.Status
+	output   string
+	since    time.Time
+	timedOut bool
 }
 
 // Changed is check.Config.Changed. It publishes a single result at once.
 func (r *Registry) Changed(id string, result check.Result) {
 	r.publishing.Lock()
-	known, pause := r.reported[id] == reported{result.Status, result.Output, result.Since}, time.Until(r.pauseEnd)
+	known, pause := r.reported[id] == reported{result.Status, result.Output, result.Since, result.TimedOut()}, time.Until(r.pauseEnd)
 	r.publishing.Unlock()
 	if !known {
 		time.Sleep(pause)
@@ -132,7 +133,7 @@ func (r *Registry) refresh() {
 	r.reported = make(map[string]reported, len(checks))
 	for i := range checks {
 		c := &checks[i]
-		r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since}
+		r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
 	}
 	r.pauseEnd = time.Now().Add(min(time.Duration(len(services))*pausePerService, maxPause))
 	instances := slices.Grow([]service.Instance(nil), len(services))
@@ -167,9 +168,13 @@ func (r *Registry) restate(c Check) bool {
 		return false
 	}
 	i := r.instance(s, r.checksOf(s))
+	if i.TimedOut { // so does a timeout
+		r.mu.Unlock()
+		return false
+	}
 	r.last[s.ID] = i
 	r.mu.Unlock()
-	r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since}
+	r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
 	if !i.Equal(r.published[at]) {
 		r.published = slices.Clone(r.published)
 		r.published[at] = i
@@ -241,6 +246,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
 	i.KeepCritical = known && keepCritical(s, last, i) && !r.unmeasured(checks)
+	r.keepTimedOut(&i, s, checks)
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	s.Weights.Apply(&i)
 	describe(&i, s, checks, last, i.Status == service.Maintenance && !r.states[s.ID].Maintenance)

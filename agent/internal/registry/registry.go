@@ -90,6 +90,8 @@ type Registry struct {
 	held    map[string]state            // by name of the service; see HoldService
 	absent  bool                        // this run began after an absence; see absence.go
 
+	replaced map[string]time.Time // by ID of the service; see NoteTakeovers
+
 	lastPause time.Time // when the agent last continued after more than maxAbsence
 
 	publishing      sync.Mutex // held from a change until it is published, before mu; guards the fields below

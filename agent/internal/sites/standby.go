@@ -13,6 +13,12 @@ func (s *State) CanFailOver(name string) bool {
 	return ruled && failover.Choose(rule, s.candidates(name), 0, false).Site != ""
 }
 
+// HasRule reports whether a failover rule applies to a service in lower case.
+func (s *State) HasRule(name string) bool {
+	_, ruled := s.Rules.For(name)
+	return ruled
+}
+
 // AnyUp reports whether another site is up.
 func (s *State) AnyUp() bool {
 	return slices.ContainsFunc(s.Sites, func(site *Site) bool { return site.State == api.SiteUp })

@@ -57,6 +57,7 @@ func (m *Member) withoutHostOnly(self netip.Addr) {
 		}
 		i := &m.Registered[n]
 		i.Status, i.Results, i.KeepCritical, i.Updating = service.Critical, results, false, false
+		i.TimedOut = false
 		i.Output = fmt.Sprintf("%s is a loopback address, which only clients on its own host can use", i.Address)
 	}
 }

@@ -279,7 +279,7 @@ func sameDefinition(a, b service.Instance) bool {
 			i.Weight = 0 // follows the status
 		}
 		i.Status, i.Since, i.Output, i.Results, i.Drain, i.Flapping, i.KeepCritical = "", time.Time{}, "", nil, false, false, false
-		i.Updating, i.MaintenanceCode = false, ""
+		i.Updating, i.TimedOut, i.MaintenanceCode = false, false, ""
 	}
 	return a.Equal(b)
 }

@@ -46,7 +46,7 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	client.CheckRedirect = hops.follow
 	resp, err := client.Do(req)
 	if err != nil {
-		o := failed(ctx, what, withoutURL(err))
+		o := unanswered(ctx, c, what, withoutURL(err))
 		if hops.seen {
 			o.output += ", after a redirect" + advice(c, req)
 		}
@@ -57,6 +57,9 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 	// The status decides. Small health scripts often announce a wrong length, or cause a reset because
 	// they exit without reading the request.
 	if err != nil && ctx.Err() != nil {
+		if resp.StatusCode/100 == 2 {
+			return unanswered(ctx, c, what+": "+resp.Status, err)
+		}
 		return failed(ctx, what+": "+resp.Status, err)
 	}
 	status, answer := service.Critical, resp.Status

@@ -65,7 +65,7 @@ func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 
 // Once runs an HTTP or TCP check without an agent. The error has the output of a critical result.
 func Once(ctx context.Context, c definition.Check) error {
-	if o := new(Runner).run(ctx, c); o.status == service.Critical || o.status == notStarted {
+	if o := new(Runner).run(ctx, c); o.status == service.Critical || o.status == TimedOut || o.status == notStarted {
 		return errors.New(Shorten(o.output, maxPublished/4))
 	}
 	return nil
@@ -89,7 +89,7 @@ func probeTCP(ctx context.Context, c definition.Check) outcome {
 	what := "TCP connect " + c.TCP
 	conn, err := dial(ctx, "tcp", c.TCP, c.Timeout, tlsFor(c, c.TCPUseTLS))
 	if err != nil {
-		return failed(ctx, what, err)
+		return unanswered(ctx, c, what, err)
 	}
 	_ = conn.Close()
 	return passing("%s: Success", what)

@@ -1,6 +1,8 @@
 package check
 
 import (
+	"time"
+
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -34,6 +36,7 @@ func (r *Runner) Invalidate(id, why string) {
 func (r *Runner) Remeasure(id string) {
 	r.with(id, func(c *check) {
 		c.tracker = tracker{}
+		c.result.Passed = time.Time{} // the agent may have missed an error
 		c.restart()
 	})
 }

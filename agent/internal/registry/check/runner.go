@@ -50,6 +50,9 @@ type Result struct {
 	Skipped  time.Time
 	// Redirected means that the last run has passed with only a redirect to another host.
 	Redirected bool
+	// Passed is when the last passing run began, for a check with only a path or a port. It is zero after
+	// any failure but a timeout, after Remeasure, and after a restart.
+	Passed time.Time
 
 	// Only Results and Result set these fields, for Restore.
 	Expires             time.Time // of a ttl check
@@ -149,6 +152,9 @@ func (r *Runner) Set(checks []definition.Check) {
 		c := &check{def: def, result: Result{Status: def.Status}}
 		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
 			c.result = was.result
+			if was.def.HTTP != def.HTTP || was.def.TCP != def.TCP {
+				c.result.Passed = time.Time{}
+			}
 		}
 		c.reported, c.tracker.status = c.result, c.result.Status
 		r.checks[def.ID] = c
@@ -369,10 +375,14 @@ func (c *check) next(took time.Duration) time.Duration {
 // set applies a result. The caller holds mu.
 func (r *Runner) set(c *check, status service.Status, output string) {
 	now := time.Now()
-	resumed := c.result.Obstacle != ""
+	resumed, run := c.result.Obstacle != "", status
+	if run == TimedOut {
+		status = service.Critical
+	}
 	c.result.Raw, c.result.Obstacle = status, ""
 	r.wake()
 	c.tracker.threshold(c.def, status)
+	c.notePass(now, run)
 	status = c.tracker.status
 	changed := status != c.result.Status
 	c.result.Output = c.limited(output)
@@ -382,7 +392,8 @@ func (r *Runner) set(c *check, status service.Status, output string) {
 	if status != c.result.Status || c.result.Since.IsZero() {
 		c.result.Status, c.result.Since = status, now
 	}
-	news := status != c.reported.Status || c.result.Redirected != c.reported.Redirected || c.reported.Since.IsZero()
+	news := status != c.reported.Status || c.result.Redirected != c.reported.Redirected || c.reported.Since.IsZero() ||
+		c.result.TimedOut() != c.reported.TimedOut()
 	if changed || resumed || news || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
 		r.report(c)
 	}

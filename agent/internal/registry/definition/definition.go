@@ -27,8 +27,10 @@ type Service struct {
 	EnableTagOverride bool               `json:"enable_tag_override,omitempty"` // only shown to clients
 	Checks            []Check            `json:"checks,omitempty"`
 	// KeepCritical is how long after it last passed a critical instance gets traffic if no other
-	// instance can serve; 0 means never.
+	// instance can serve; with 0, that applies only to timeouts.
 	KeepCritical time.Duration `json:"keep_critical,omitempty"`
+	// KeepNever means that keep_critical is set to 0, which also turns the rule for timeouts off.
+	KeepNever bool `json:"-"`
 }
 
 // Address is an address for a certain kind of client, such as "wan".
@@ -88,7 +90,7 @@ type Check struct {
 	Body             string              `json:"body,omitempty"`
 	DisableRedirects bool                `json:"disable_redirects,omitempty"`
 	Redirects        string              `json:"redirects,omitempty"` // "" or RedirectsLocal
-	AtInstance       bool                `json:"-"`                   // At has completed HTTP
+	AtInstance       bool                `json:"-"`                   // At has completed HTTP or TCP
 
 	TCP          string `json:"tcp,omitempty"` // HOST:PORT, like UDP and H2Ping
 	TCPUseTLS    bool   `json:"tcp_use_tls,omitempty"`

@@ -31,7 +31,7 @@ func (c Check) At(s Service, member string) Check {
 		origin := url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(int(s.Port)))}
 		c.HTTP, c.AtInstance = origin.String()+c.HTTP, true
 	case c.onlyPort():
-		c.TCP = net.JoinHostPort(host, c.TCP)
+		c.TCP, c.AtInstance = net.JoinHostPort(host, c.TCP), true
 	}
 	return c
 }

@@ -39,6 +39,8 @@ func ServiceFromObject(object map[string]any, strict bool) (Service, error) {
 	r := reader{strict: strict, names: map[string]string{}}
 	err := r.object(object, serviceFields(&s), "", "")
 	if err == nil {
+		_, given := r.names["keepcritical"]
+		s.KeepNever = given && s.KeepCritical == 0
 		s.Complete()
 		err = r.locate(s.Validate())
 	}

@@ -1,0 +1,35 @@
+package check
+
+import (
+	"context"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// TimedOut is the status of a run that got neither an answer nor a refusal in time. Its result is
+// critical. Config.Simulate may return it.
+const TimedOut service.Status = "timed out"
+
+// unanswered is failed for a run that has no sign of an error in the service yet.
+func unanswered(ctx context.Context, c definition.Check, what string, err error) outcome {
+	o := failed(ctx, what, err)
+	if c.AtInstance && o.status == service.Critical && ctx.Err() != nil {
+		o.status = TimedOut
+	}
+	return o
+}
+
+// TimedOut reports whether the check is critical, and has only timed out since it passed.
+func (r Result) TimedOut() bool { return r.Status == service.Critical && !r.Passed.IsZero() }
+
+// notePass updates Result.Passed after a run, whose status the tracker already has.
+func (c *check) notePass(now time.Time, run service.Status) {
+	switch {
+	case !c.def.AtInstance, run == service.Critical:
+		c.result.Passed = time.Time{}
+	case run != TimedOut && c.tracker.status != service.Critical:
+		c.result.Passed = now.Add(-c.result.Took)
+	}
+}

@@ -1,0 +1,37 @@
+package definition
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// plainService is a Service without its methods.
+type plainService Service
+
+// serviceJSON tells a keep_critical of 0 from none, in a form that earlier releases read.
+type serviceJSON struct {
+	plainService
+	Keep *time.Duration `json:"keep_critical,omitempty"`
+}
+
+// MarshalJSON writes KeepNever as a keep_critical of 0.
+func (s Service) MarshalJSON() ([]byte, error) {
+	form := serviceJSON{plainService: plainService(s)}
+	if s.KeepNever || s.KeepCritical != 0 {
+		form.Keep = &s.KeepCritical
+	}
+	return json.Marshal(form)
+}
+
+// UnmarshalJSON reads the result of MarshalJSON.
+func (s *Service) UnmarshalJSON(data []byte) error {
+	form := serviceJSON{plainService: plainService(*s)}
+	if err := json.Unmarshal(data, &form); err != nil {
+		return err
+	}
+	*s = Service(form.plainService)
+	if form.Keep != nil {
+		s.KeepCritical, s.KeepNever = *form.Keep, *form.Keep == 0
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package registry
+
+import (
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/registry/definition"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// A timeout alone does not empty a service. The agent of the instance decides that, and publishes it as
+// KeepCritical. So readers need no memory: those that restart, and earlier releases, answer alike.
+
+// timeoutKeep is how long after its last pass such an instance can get traffic. In a burst of requests,
+// the checks wait in the queues of all instances at once, and slow answers would turn into an outage
+// (TestHangingInstances).
+const timeoutKeep = 5 * time.Minute
+
+// keepTimedOut applies the rule to an instance that has its status. The caller holds mu.
+func (r *Registry) keepTimedOut(i *service.Instance, s definition.Service, checks []Check) {
+	if i.Status != service.Critical || s.KeepCritical > 0 || s.KeepNever || r.leases[s.ID].evict() {
+		return
+	}
+	if passed := passedBeforeTimeouts(checks); !passed.IsZero() {
+		i.TimedOut = true
+		i.KeepCritical = time.Since(passed) < timeoutKeep && passed.After(r.replaced[s.ID])
+	}
+}
+
+// passedBeforeTimeouts returns the oldest of the last passes of the critical checks. It is zero unless
+// all of them belong to the service, and have only timed out.
+func passedBeforeTimeouts(checks []Check) (passed time.Time) {
+	for _, c := range checks {
+		switch {
+		case c.Result.Status != service.Critical:
+		case !c.TimedOut() || c.ServiceID == "":
+			return time.Time{}
+		case passed.IsZero() || c.Passed.Before(passed):
+			passed = c.Passed
+		}
+	}
+	return passed
+}
+
+// keptUntil returns when time ends Instance.KeepCritical.
+func (s *Service) keptUntil() time.Time {
+	if s.Instance.TimedOut {
+		return passedBeforeTimeouts(s.Checks).Add(timeoutKeep)
+	}
+	return s.Instance.Since.Add(s.KeepCritical)
+}
+
+// NoteTakeovers ends the rule for each instance that another one may have replaced between two views,
+// until it passes again. That includes instances that are not critical yet: a replica can be promoted
+// before the check of its primary times out. applies selects services by their names in lower case.
+func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service string) bool) {
+	names := r.keepable()
+	services := map[string]bool{}
+	for _, name := range names {
+		if applies(name) {
+			services[name] = true
+		}
+	}
+	if len(services) == 0 {
+		return
+	}
+	if found := takeovers(old, next, services); len(found) > 0 && r.replace(names, found) {
+		r.Refresh()
+	}
+}
+
+// keepable returns the names in lower case of the services whose checks can time out by the rule, by ID.
+func (r *Registry) keepable() map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	names := map[string]string{}
+	checks := r.allChecks()
+	for n := range checks {
+		if !checks[n].AtInstance {
+			continue
+		}
+		if s, ok := r.service(checks[n].ServiceID); ok {
+			names[s.ID] = strings.ToLower(s.Name)
+		}
+	}
+	return names
+}
+
+// replace records takeovers for a result of keepable. It reports whether a kept instance is among them.
+func (r *Registry) replace(names map[string]string, found map[string][]takeover) (kept bool) {
+	r.publishing.Lock() // or a refresh in progress could publish an instance that last lacks
+	defer r.publishing.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	replaced := make(map[string]time.Time, len(names))
+	for id, name := range names {
+		replaced[id] = r.replaced[id]
+		for _, by := range found[name] {
+			if !by.local || by.id != id {
+				replaced[id] = time.Now()
+				kept = kept || r.last[id].KeepCritical
+				break
+			}
+		}
+	}
+	r.replaced = replaced
+	return kept
+}
