@@ -187,6 +187,7 @@ func (a *Agent) openCluster() error {
 		},
 		cluster.Hooks{
 			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
+			HasRule: func(service string) bool { return a.sites.Load().HasRule(service) },
 			Sites: func() (func(string) bool, bool) {
 				state := a.sites.Load()
 				return state.CanFailOver, state.AnyUp()

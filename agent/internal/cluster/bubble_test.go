@@ -50,6 +50,7 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	m := &member{Cluster: c, events: event.NewLog(eventTimes)}
 	m.all = m.events.Subscribe()
 	hooks := Hooks{
+		HasRule:  func(string) bool { return false },
 		Compared: func(string, bool) {},
 		Sites:    func() (func(string) bool, bool) { return func(string) bool { return false }, false },
 		Renamed:  func() { m.renamed.Store(true) },

@@ -62,6 +62,8 @@ type Hooks struct {
 	Renamed func()
 	// Sites reports which services can fail over, and whether another site is up.
 	Sites func() (failover func(service string) bool, up bool)
+	// HasRule reports whether a service in lower case has a failover rule.
+	HasRule func(service string) bool
 	// Quit is called when the membership cannot continue.
 	Quit func(reason error)
 }

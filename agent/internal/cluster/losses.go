@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/cluster/reach"
+	"github.com/gossip/gossip/agent/internal/config"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/system/strain"
 	"github.com/gossip/gossip/agent/internal/view"
@@ -91,9 +92,14 @@ func (c *Cluster) judgeLosses() {
 	j := c.trustTracker
 	ports := reach.Ports{Dial: serviceDialer(c.place), Changed: func() { wake(j.judge) }}
 	defer ports.Wait()
+	hosts := reach.Hosts{Connect: c.gossip.Connect, Changed: ports.Changed}
+	defer hosts.Wait()
 	questions, answers := make(chan survey, 1), make(chan survey, 1)
 	c.life.Go(func() { c.askServers(questions, answers) })
 	var last trust.Last
+	if config.StoppedLimit(c.cfg) > 0 {
+		last.Limit = c.cfg.DNSStaleLimit
+	}
 	for pause := time.Duration(0); c.await(j.judge, pause); {
 		select {
 		case s := <-answers:
@@ -109,7 +115,10 @@ func (c *Cluster) judgeLosses() {
 		c.view.Reassess() // waits for the snapshot with these failures
 		began := time.Now()
 		failover, siteUp := c.hooks.Sites()
-		evidence := trust.Evidence{View: c.view.Load(), Lost: lost, Port: ports.Result, Failover: failover, Alone: doubt.Unheard && !siteUp}
+		evidence := trust.Evidence{
+			View: c.view.Load(), Lost: lost, Port: ports.Result, Host: hosts.Result,
+			Failover: failover, Ruled: c.hooks.HasRule, Alone: doubt.Unheard && !siteUp,
+		}
 		verdicts, ask := last.Judge(began, recent, evidence)
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
 		rest := min(lastRest*time.Since(began), judgePause)
@@ -120,6 +129,7 @@ func (c *Cluster) judgeLosses() {
 		}
 		c.view.Reassess()
 		ports.Probe(c.life)
+		hosts.Probe(c.life)
 		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
 			questions <- survey{began, ask}
 		}

@@ -47,7 +47,9 @@ func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
 		synced: synced, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
-		tracker: trust.New(trust.Config{Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit}, cfg.NodeName),
+		tracker: trust.New(trust.Config{
+			Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit, StoppedLimit: config.StoppedLimit(cfg),
+		}, cfg.NodeName),
 	}
 }
 

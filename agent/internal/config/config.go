@@ -188,6 +188,8 @@ type Config struct {
 	DNS            DNS
 	Replication    Replication
 
+	staleLimitGiven bool // see StoppedLimit
+
 	// HandlerConcurrency above 0 makes all event handlers parallel, and limits how many run at a time.
 	//
 	// Deprecated: Add "parallel" to the filters of handlers.

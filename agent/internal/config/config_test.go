@@ -67,7 +67,7 @@ var keyCases = map[string]keyCase{
 	"dns_reverse": {`["10.0.0.0/8"]`, `["10.0.0.0/8"]`, []string{"-dns-reverse", "10.0.0.0/8"},
 		func(c *Config) { c.DNSReverse = []string{"10.0.0.0/8"} }},
 	"dns_alt_zones":       {`["consul."]`, `["consul."]`, []string{"-dns-alt-zone", "consul."}, func(c *Config) { c.DNS.AltZones = []string{"consul."} }},
-	"dns_stale_limit":     {`"9s"`, `"9s"`, []string{"-dns-stale-limit", "9s"}, func(c *Config) { c.DNSStaleLimit = 9 * time.Second }},
+	"dns_stale_limit":     {`"9s"`, `"9s"`, []string{"-dns-stale-limit", "9s"}, func(c *Config) { c.DNSStaleLimit, c.staleLimitGiven = 9*time.Second, true }},
 	"dns_tsig_keys":       {`"k"`, `"k"`, []string{"-dns-tsig-keys", "k"}, func(c *Config) { c.Replication.Keys = "k" }},
 	"dns_dnssec_nxdomain": {`true`, `true`, []string{"-dns-dnssec-nxdomain"}, func(c *Config) { c.DNS.NXDomain = true }},
 	"dns_dnssec_key":      {`["k"]`, `["k"]`, []string{"-dns-dnssec-key", "k"}, func(c *Config) { c.DNS.SigningKeys = []string{"k"} }},

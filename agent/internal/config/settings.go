@@ -200,8 +200,9 @@ var settings = []setting{
 		help: "settings for one service, such as web=ttl=10s,order=nearest,answers=3; may be repeated"},
 	{key: "dns_reverse", flag: "dns-reverse", arg: "NETWORK", field: func(c *Config) any { return &c.DNSReverse },
 		help: "answer PTR queries for addresses in NETWORK, such as 10.0.0.0/8; may be repeated"},
-	{key: "dns_stale_limit", flag: "dns-stale-limit", arg: "TIME", zero: true, initial: 5 * time.Minute,
+	{key: "dns_stale_limit", flag: "dns-stale-limit", arg: "TIME", zero: true, initial: defaultStaleLimit,
 		field: func(c *Config) any { return &c.DNSStaleLimit },
+		given: func(c *Config) { c.staleLimitGiven = true },
 		help:  "how long failed members keep their traffic while this agent appears isolated"},
 
 	{group: "DNS limits and security", key: "dns_udp_size", flag: "dns-udp-size", arg: "BYTES", zero: true, max: maxUDPSize, check: checkUDPSize,

@@ -47,5 +47,6 @@
 //
 // While its loss is open, for at most Config.HoldLimit. Once two polls have missed most members, Judge
 // decides about each instance. After a settled loss, Last holds only the last instances of a service.
+// If only their agent has stopped, that lasts until Config.StoppedLimit.
 // For agents that do not measure, see Hold.
 package trust

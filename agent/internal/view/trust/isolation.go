@@ -112,7 +112,7 @@ func (t *Tracker) minority(now time.Time) string {
 	switch {
 	case l.accepting:
 		return "most members do not answer, but services of them accept connections, so a firewall may block the gossip port, " +
-			"or their agents have stopped" + remedy
+			"or their agents have stopped" // a removal would take these services away
 	case len(l.open) > left:
 		return fmt.Sprintf("%d members vanished within a minute, which is more than the %d that are left, this one included",
 			len(l.open), left) + remedy

@@ -22,11 +22,16 @@ const askInterval = time.Second
 //
 // The zero value is ready. It is not safe for concurrent use.
 type Last struct {
+	// Limit is how long after a failure the ports are probed; 0 means as long as the member is recent.
+	// Afterwards, only the instances of a stopped agent are held; see stopped.go.
+	Limit time.Duration
+
 	failed map[string]*failure // by member
 }
 
 type failure struct {
 	at         time.Time
+	refused    time.Time // when its host last refused on the gossip port
 	candidates []*candidate
 }
 
@@ -36,6 +41,7 @@ type candidate struct {
 	addr        netip.AddrPort
 	waiting     bool // not held: another instance seemed to serve, and its own port has not accepted since
 	judged      bool
+	lasting     bool // see mayLast
 	asked       time.Time
 }
 
@@ -52,9 +58,13 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 	for name, f := range l.failed {
 		m, _ := e.View.Member(name)
 		var held, reached []string
+		stopped, late := l.stopped(now, f, m, e), l.Limit > 0 && now.Sub(f.at) >= l.Limit
 		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) (givenUp bool) {
 			wasHeld := c.judged && !c.waiting
 			c.judged = true
+			if late && (!stopped || !c.lasts(e)) {
+				return true
+			}
 			if server := servers[c.service]; server != nil {
 				if wasHeld || server.External != nil || server.Name == e.View.Local {
 					return true
@@ -70,7 +80,11 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 			if taken[m.AddrPort()] || taken[c.addr] || e.Failover(c.service) {
 				return true
 			}
-			switch e.Port(c.addr) {
+			port := Accepts
+			if !late {
+				port = e.Port(c.addr)
+			}
+			switch port {
 			case Accepts:
 				c.waiting, reached = false, append(reached, c.id)
 			case Refuses, Silent:
@@ -83,7 +97,7 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 			return false
 		})
 		if len(held) > 0 {
-			verdicts[name] = Verdict{Held: true, Down: othersOf(m, held), Reached: view.NewIDs(reached)}
+			verdicts[name] = Verdict{Held: true, Down: othersOf(m, held), Reached: view.NewIDs(reached), Stopped: stopped}
 		} else if len(f.candidates) > 0 {
 			verdicts[name] = Verdict{}
 		}
@@ -127,7 +141,7 @@ func candidatesOf(m *view.Member) (list []*candidate) {
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
 		if addr := target(m, i); addr.IsValid() && mayServe(i) {
-			list = append(list, &candidate{id: i.ID, service: strings.ToLower(i.Name), addr: addr})
+			list = append(list, &candidate{id: i.ID, service: strings.ToLower(i.Name), addr: addr, lasting: mayLast(m, i)})
 		}
 	}
 	return list
@@ -181,7 +195,7 @@ func (t *Tracker) Recent(now time.Time) map[string]time.Time {
 	l, recent := &t.losses, map[string]time.Time{}
 	sudden := l.sudden() || t.isolated
 	maps.DeleteFunc(l.recent, func(name string, p *peer) bool {
-		if sudden && l.open[name] != nil || now.Sub(p.lost) >= t.cfg.HoldLimit {
+		if sudden && l.open[name] != nil || !now.Before(t.lastHoldEnd(p)) {
 			t.changes[name] = struct{}{}
 			return true
 		}
@@ -216,10 +230,12 @@ func (t *Tracker) withLastHold(name string, p *peer, m view.Mark) view.Mark {
 		return m
 	case v == nil || v.Reached == "":
 		m.Reason = "held while this agent tests the ports of its services"
+	case v.Stopped:
+		m.Reason = "held, because a service has no other instance, and only the agent has stopped"
 	default:
 		m.Reason = "held, because a service has no other instance, and accepts connections"
 	}
-	if m.Held, m.Until = true, p.lost.Add(t.cfg.HoldLimit); p.last != nil {
+	if m.Held, m.Until = true, t.lastHoldEnd(p); p.last != nil {
 		m.Down, m.Reached = p.last.Down, p.last.Reached
 	}
 	return m

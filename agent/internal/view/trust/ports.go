@@ -23,6 +23,8 @@ const (
 type Verdict struct {
 	Held          bool
 	Down, Reached view.IDs
+	// Stopped means that Last holds an instance beyond its Limit, because only the agent has stopped.
+	Stopped bool
 }
 
 // Evidence is what an agent has measured after a sudden loss.
@@ -33,6 +35,10 @@ type Evidence struct {
 	Port func(netip.AddrPort) Port
 	// Failover reports whether a rule can send a service in lower case to another site.
 	Failover func(service string) bool
+	// Host returns the last result for the gossip address of a member, and Ruled whether a service in lower
+	// case has a failover rule. Only Last uses them; see Last.Limit.
+	Host  func(netip.AddrPort) Port
+	Ruled func(service string) bool
 	// Alone means that no member answers, and no other site is up.
 	Alone bool
 }

@@ -27,6 +27,9 @@ type Config struct {
 	Measured bool
 	// HoldLimit is how long a member is held; 0 means not at all.
 	HoldLimit time.Duration
+	// StoppedLimit extends HoldLimit for the last instances on a host whose agent has stopped; see
+	// Last.Limit. 0 does not.
+	StoppedLimit time.Duration
 }
 
 // Tracker collects the changes of the members. It is not safe for concurrent use. Times must not go
