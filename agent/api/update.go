@@ -48,7 +48,7 @@ type ServiceUpdateRequest struct {
 const (
 	DefaultUpdateTimeout = 10 * time.Minute
 	DefaultStepTimeout   = time.Minute
-	// With sticky sessions, gossip-lbsync needs up to twice its drain.timeout of 30 s.
+	// With sticky sessions, gossip-lbsync needs up to twice its drain.timeout, which init sets to 55 s.
 	DefaultBalancerTimeout = 2 * time.Minute
 )
 
@@ -79,7 +79,8 @@ type ServiceUpdateRecord struct {
 type ServiceUpdateFinishRequest struct{ ID uint64 }
 
 // BalancerRequest announces a program that directs traffic to services. Updates of these services
-// wait for its answers, also for some time after its stream has ended.
+// wait for its answers, also after its stream has ended. A request without Services and Entries
+// withdraws the announcement of that Name: the agent forgets it when this stream ends.
 type BalancerRequest struct {
 	Name     string   // identifies it on this agent, also after a restart
 	Services []string // names
@@ -157,6 +158,9 @@ type BalancerAnswer struct {
 	Problems *List[BalancerProblem]
 	// Rates answer a question with Rates. The agent adds up those of one instance.
 	Rates *List[InstanceRequests]
+	// Hosts, in the answer to a question with Report, are the host names that it passes to services.
+	// Releases up to 0.6.0 give none.
+	Hosts *List[string] `codec:",omitempty"`
 }
 
 // BalancerProblem is something that is wrong with a load balancer now. The agent shows it to the
