@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/gossip/gossip/lbsync/internal/haproxy"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
@@ -15,31 +13,40 @@ import (
 
 // serviceBlock removes a dead host within 3 s after it has left DNS. The wait begins after the
 // grace, and nginx then needs a reload.
-func serviceBlock(name string) string {
+//
+// The drain outlasts Debian's "timeout server" of 50 s, because clients repeat a POST that is cut on
+// a kept connection. Twice its time, as for sticky sessions, fits into api.DefaultBalancerTimeout.
+// Pools never close their connections to a database, so there it would only delay each update.
+func serviceBlock(name, mode string) string {
+	var drain string
+	if mode != modeTCP {
+		drain = "  drain { timeout = \"55s\" }\n"
+	}
 	return fmt.Sprintf(`service %q {
   failover = true
   guard { failed_grace = "2s" }
   wait { fail = "200ms" }
-}
-`, name)
+%s}
+`, name, drain)
 }
 
 // backendBlock repeats a request only if it has not reached a server, so that one bad request does
 // not hit all servers. Its check replaces that of the defaults section, which may be for a database.
 //
-//   - A request to a dead host moves on after 300 ms. The retries outlast full listen queues for 6 s.
-//   - With any other "timeout check", checks would get the short timeout, too. So would the queue.
+//   - A request to a dead host moves on after 2 s. A full link has round trips of up to 0.8 s, and
+//     a timeout below that fails every new connection.
+//   - "timeout queue" and "timeout check 0" keep the queue and the checks independent of that timeout.
 //   - downinter and rise end a probation in 0.2 s. fastinter would also mark servers as down sooner.
 func backendBlock(r Request, defaults conf.Section) (string, error) {
+	return backendBlockWith(r, defaults, "2s", 3)
+}
+
+func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, retries int) (string, error) {
 	reset, err := resetChecks(r, defaults)
 	if err != nil {
 		return "", err
 	}
 	reset = append(reset, cancelInherited(defaults, proxyProtocol)...)
-	connect := 300 * time.Millisecond
-	if conf.DefaultServer(defaults).TLS() { // the generated file does not depend on the main file
-		connect = haproxy.SlowConnect
-	}
 	var mode, forward string
 	if r.Mode == modeTCP {
 		mode = "    mode    = \"tcp\"\n"
@@ -51,13 +58,13 @@ func backendBlock(r Request, defaults conf.Section) (string, error) {
 %s    options = "check inter 2s downinter 200ms rise 1"
     connect_timeout = %q
     lines = [
-      "retries 20", "retry-on conn-failure", "timeout queue 5s", "timeout check 0",
+      "retries %d", "retry-on conn-failure", "timeout queue 5s", "timeout check 0",
       "option tcp-check", "tcp-check connect default",
       %q,
       "timeout tunnel 1h",%s
     ]
   }
-`, r.Name, r.Service, mode, connect, strings.Join(reset, " "), forward), nil
+`, r.Name, r.Service, mode, connectTimeout, retries, strings.Join(reset, " "), forward), nil
 }
 
 // resetChecks returns the words of a line that cancels the inherited options of checks.

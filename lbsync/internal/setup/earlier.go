@@ -3,9 +3,12 @@ package setup
 import (
 	"fmt"
 	"strings"
+
+	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
-// This file has what init of 0.5.0 wrote. A text that still equals it may be extended or removed.
+// This file has what init of 0.5.0 and 0.6.0 wrote. A text that still equals it may be extended or
+// removed.
 
 const earlierSiteMark = mark + " You may edit this file."
 
@@ -46,6 +49,24 @@ func earlierBackendBlock(r Request, reset []string) string {
 // renewedBackendBlock is the block of 0.5.0 with the timeout for WebSockets.
 func renewedBackendBlock(r Request, reset []string) string {
 	return strings.Replace(earlierBackendBlock(r, reset), "    ]\n", "      \"timeout tunnel 1h\",\n    ]\n", 1)
+}
+
+// shortTimeoutBackendBlock is the block of 0.6.0.
+func shortTimeoutBackendBlock(r Request, defaults conf.Section) (string, error) {
+	if conf.DefaultServer(defaults).TLS() {
+		return backendBlockWith(r, defaults, "2s", 20)
+	}
+	return backendBlockWith(r, defaults, "300ms", 20)
+}
+
+// earlierServiceBlock is the block of 0.5.0 and 0.6.0, for both modes.
+func earlierServiceBlock(name string) string {
+	return fmt.Sprintf(`service %q {
+  failover = true
+  guard { failed_grace = "2s" }
+  wait { fail = "200ms" }
+}
+`, name)
 }
 
 // noteHeaders warns that the service of an extended frontend or site gets other headers than before.

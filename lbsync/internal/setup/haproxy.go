@@ -284,6 +284,9 @@ func (h *haproxyPlanner) removeBackend() error {
 		if block, err := backendBlock(r, defaults); err == nil {
 			members = append(members, block)
 		}
+		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
+			members = append(members, block)
+		}
 	}
 	return h.retract(h.facts, t, members, users)
 }

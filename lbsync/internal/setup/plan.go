@@ -149,7 +149,7 @@ func (p *plan) extend(f facts, t newTarget) (err error) {
 		p.own.add("source \"gossip\" {}\n")
 	}
 	if find("service", f.Service) < 0 {
-		p.own.add(serviceBlock(f.Service))
+		p.own.add(serviceBlock(f.Service, f.Mode))
 	}
 	if len(targets) == 0 {
 		name = unused(name, func(name string) bool { return find("target", f.Kind, name) >= 0 })

@@ -279,7 +279,7 @@ func TestManualHasDefaults(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/load-balancers.md")
 	r := Request{Name: "web", Service: "web"}
 	backend, _ := backendBlock(r, conf.Section{})
-	for _, block := range []string{serviceBlock(r.Service), backend, upstreamBlock(r)} {
+	for _, block := range []string{serviceBlock(r.Service, modeHTTP), backend, upstreamBlock(r)} {
 		if !strings.Contains(string(page), block) {
 			t.Errorf("the page lacks (%v):\n%s", err, block)
 		}

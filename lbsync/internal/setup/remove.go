@@ -60,7 +60,8 @@ func (p *plan) retract(f facts, t newTarget, members, users []string) error {
 		remaining = cfg.Targets
 	}
 	used := slices.ContainsFunc(remaining, func(t config.Target) bool { return slices.Contains(t.Services, f.Service) })
-	if !used && !p.own.cutText(serviceBlock(f.Service)) {
+	blocks := []string{serviceBlock(f.Service, modeHTTP), serviceBlock(f.Service, modeTCP), earlierServiceBlock(f.Service)}
+	if !used && !slices.ContainsFunc(blocks, p.own.cutText) {
 		p.note("Left the block of service %s in %s, because it was edited.", f.Service, f.Config)
 	}
 	// The file stays even without paragraphs, because the command line of HAProxy may have it.
