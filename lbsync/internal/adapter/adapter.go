@@ -135,6 +135,8 @@ type Actual struct {
 	// Unread says that the load balancer does not use the file of the target, and what to do;
 	// otherwise empty.
 	Unread string
+	// Exposed says, as a predicate, that all users can read a password in the file; otherwise empty.
+	Exposed string
 	// OldWorkers is the number of processes that finish old connections after a reload.
 	OldWorkers int
 	// OldPIDs are their process IDs; nil unless all are known on this host.
@@ -172,6 +174,7 @@ type ActualServer struct {
 	Weight   int
 	Health   Health
 	Failing  bool // Down because its last check failed, not because it is on probation
+	Slow     bool // its check passes, but took longer to connect than requests may
 	Draining bool // gets no new connections
 	Out      bool // in maintenance
 	// Sessions is the number of open sessions; -1 if unknown. With a cookie or a stick table,

@@ -52,12 +52,18 @@ type Service struct {
 	Wait  Wait
 	Guard Guard
 	Drain Drain
+	// TCP means that a load balancer passes whole connections to it, as to a database, and no ring uses it.
+	TCP bool
+	// Redis means that a pool of twemproxy with redis = true uses it.
+	Redis bool
 }
 
 // Drain says how long a removed server may finish its sessions.
 type Drain struct {
 	Timeout time.Duration `hcl:"timeout" range:"0s 24h"`
 	Force   bool          `hcl:"force"` // end the remaining sessions after that
+	// Interrupted replaces Timeout, unless it is 0, for a server on a ring that is critical or updates.
+	Interrupted time.Duration
 }
 
 // Wait is how long to collect changes before they are applied.

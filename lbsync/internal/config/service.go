@@ -129,7 +129,7 @@ func (cfg *Config) setGraces() {
 				s.Spec.Ring = true
 				grace, drain = max(grace, 10*time.Minute), 2*time.Minute // a host can reboot without a restart of twemproxy
 				if p.Redis {
-					grace = Forever
+					s.Redis, grace = true, Forever
 				}
 			}
 		}
@@ -138,6 +138,17 @@ func (cfg *Config) setGraces() {
 		}
 		if s.Drain.Timeout == unset {
 			s.Drain.Timeout = drain
+			if s.Spec.Ring {
+				s.Drain.Interrupted = max(drain, s.Guard.FailedGrace)
+			}
 		}
+		s.TCP = !s.Spec.Ring && slices.ContainsFunc(cfg.Targets, func(t Target) bool { return t.passesTCP(s.Name) })
 	}
+}
+
+func (t Target) passesTCP(service string) bool {
+	if t.HAProxy != nil {
+		return slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool { return b.Service == service && b.Mode == "tcp" })
+	}
+	return t.Nginx != nil && t.Nginx.Section == SectionStream && slices.Contains(t.Services, service)
 }

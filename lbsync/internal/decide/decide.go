@@ -67,6 +67,7 @@ type Kept struct {
 	HighWeights string `json:"high_weights,omitempty"`
 	// Selection is the last desired.Spec.Selection that found an instance; empty if unknown.
 	Selection string `json:"selection,omitempty"`
+	Roles     Roles  `json:"roles,omitzero"`
 }
 
 // Initial is the start of a service.
@@ -85,7 +86,9 @@ type Status struct {
 	Known         bool
 	Changed       bool             // this step changed the traffic
 	Moved         bool             // this step changed something to save
-	Reselected    bool             // this step changed Kept.Selection
+	SaveNow       bool             // this step changed something else that a crash must not lose
+	Interrupted   []string         // servers that are out of service, but on a ring; sorted
+	Lost          bool             // no server is left, and the agent has forgotten the failed member of one
 	Before        pool.Service     // before this step
 	Added         []string         // by this step, sorted
 	Updated       []string         // with another address, port, weight, priority or tags
@@ -141,7 +144,7 @@ func (d *Decider) service(name string) *service {
 // Kept returns the state of a service to save.
 func (d *Decider) Kept(name string) Kept {
 	s := d.service(name)
-	k := Kept{Instances: s.list(), Window: s.window.Spent(), Selection: s.proven}
+	k := Kept{Instances: s.list(), Window: s.window.Spent(), Selection: s.proven, Roles: s.roles}
 	if s.cfg.Spec.Ring {
 		k.HighWeights = s.cfg.Spec.HighWeights
 	}

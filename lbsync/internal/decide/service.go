@@ -28,6 +28,8 @@ type service struct {
 	unsure    string
 	selection string // of cfg
 	proven    string // see Kept.Selection
+	roles     Roles
+	unsaved   bool // see Status.SaveNow
 	changes   debounce
 	window    guard.Window
 	heldSince map[string]time.Time
@@ -47,10 +49,13 @@ func newService(cfg config.Service, in Initial) *service {
 	cfg.Spec.HighWeights = cmp.Or(cfg.Spec.HighWeights, in.Last.HighWeights)
 	g := cfg.Guard
 	s := &service{cfg: cfg, known: in.Known, unsure: in.Unsure, gen: 1, instances: map[string]*tracked{},
-		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout, Flap: instance.Flap(g.Flap)},
+		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout, Interrupted: cfg.Drain.Interrupted, Flap: instance.Flap(g.Flap)},
 		window: guard.Window{Length: g.Window, Ratio: g.MaxRemoval}, heldSince: map[string]time.Time{}, released: map[string]bool{},
 		status: Status{Waiting: "no members received yet"}}
 	s.selection, s.proven = cfg.Spec.Selection(), in.Last.Selection
+	if cfg.TCP {
+		s.roles = in.Last.Roles
+	}
 	s.window.Resume(in.Last.Window)
 	for _, i := range in.Last.Instances {
 		s.instances[i.Server.Name] = &tracked{i, s.gen}
@@ -69,6 +74,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 	if view.Distrust == "" {
 		view.Distrust = cmp.Or(s.forgotten(want), s.unmatched(want))
 	}
+	want = s.followPrimary(at, view, want)
 	over, facts := view.Overrides[s.cfg.Name], view.Facts[s.cfg.Name]
 	st := Status{Service: s.set, Gen: s.gen, Before: s.set, Known: s.known, Refused: want.Rejected, Failover: s.failover(view, want)}
 	if !s.known && len(want.Servers) == 0 && view.Distrust == "" && s.unsure != "" {
@@ -76,6 +82,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		return st, time.Time{}
 	}
 	s.updateAsks(at, want, view.Distrust == "")
+	s.updateInterrupted(at, want)
 	route := routeOf(want)
 	decision := s.applyGuard(at, view, want, route, over, facts)
 	if decision.Wait {
@@ -83,7 +90,7 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		return st, view.Until
 	}
 	if len(want.Servers) > 0 && s.proven != s.selection {
-		s.proven, st.Reselected = s.selection, true
+		s.proven, s.unsaved = s.selection, true
 	}
 	st.Held = decision.Held
 	if decision.releasable() {
@@ -167,11 +174,27 @@ func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 		if i.Traffic() {
 			ask = cmp.Or(want.Unfit[name], ask)
 		}
+		if s.cfg.Spec.Ring && ask.Dead() && s.cfg.Spec.Drains(i.Server) {
+			ask = instance.Drains // force-leave cannot remove a member that the agents have forgotten
+		}
 		i.CountFlap(at, ask, trusted, s.rules.Flap)
 		i.SetAsk(at, ask)
 		if slices.Contains(want.Replaced, name) {
 			i.Expel()
 		}
+	}
+}
+
+// updateInterrupted marks the servers of a ring that are expected to return.
+func (s *service) updateInterrupted(at time.Time, want desired.Result) {
+	for name, i := range s.instances {
+		interrupted := i.Ask.Dead()
+		if srv, offered := want.Server(name); offered {
+			interrupted = srv.Interrupted()
+		}
+		interrupted = interrupted && s.cfg.Spec.Ring && i.State.In() && !s.cfg.Spec.Drains(i.Server)
+		s.unsaved = s.unsaved || interrupted != i.Interrupted
+		i.SetInterrupted(at, interrupted, s.rules)
 	}
 }
 
@@ -422,17 +445,37 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	}
 	st.Moved = len(next) > 0 || !s.known
 	st.Changed = st.Changed || !s.known
-	for name, i := range s.instances {
-		if i.Forgettable() && !i.HasFlapHistory(at, s.rules.Flap) {
-			delete(s.instances, name)
-		}
-	}
+	st.SaveNow, s.unsaved = s.unsaved, false
+	st.Lost = s.forget(at)
 	s.known = true
-	if st.Moved || s.set.HoldReason != holdReason {
+	if st.Moved || s.set.HoldReason != holdReason || !slices.Equal(s.set.Fenced, s.fencedAddresses()) {
 		s.gen++
 		s.set = s.build(holdReason)
 	}
 	st.Service, st.Gen, st.Known = s.set, s.gen, true
+	for _, srv := range s.set.Servers {
+		if s.instances[srv.Name].Interrupted {
+			st.Interrupted = append(st.Interrupted, srv.Name)
+		}
+	}
+}
+
+// forget deletes the instances that no longer matter, and returns Status.Lost. A service without servers
+// keeps its failed ones. Otherwise its outage would look like a service that was never deployed, as soon as
+// the agents forget these members.
+func (s *service) forget(at time.Time) (lost bool) {
+	empty := true
+	for _, i := range s.instances {
+		empty = empty && !i.Traffic()
+	}
+	for name, i := range s.instances {
+		if empty && i.Ask.Dead() && i.Server.Site == "" {
+			lost = lost || i.Ask == instance.Vanished
+		} else if i.Forgettable() && !i.HasFlapHistory(at, s.rules.Flap) {
+			delete(s.instances, name)
+		}
+	}
+	return lost
 }
 
 // build returns the servers for the load balancers.
@@ -445,6 +488,7 @@ func (s *service) build(holdReason string) pool.Service {
 			set.Servers = append(set.Servers, srv)
 		}
 	}
+	set.Fenced = s.fencedAddresses()
 	pool.AssignIDs(set.Servers)
 	return set
 }
@@ -460,7 +504,7 @@ func (s *service) list() []instance.Instance {
 
 // wake returns when a decision can change without an event; zero means never.
 func (s *service) wake(at time.Time, view View, st Status) time.Time {
-	next := st.Due
+	next := Earlier(st.Due, s.roles.deadline())
 	for _, i := range s.instances {
 		next = Earlier(next, i.Deadline(at, s.rules))
 	}

@@ -92,6 +92,10 @@ func (s *service) why(member string, view View, st Status) Why {
 		w.Rule = "an operator drains it; to end this, run: gossip-lbsync resume " + s.cfg.Name + " " + member
 		return w
 	}
+	if s.roles.fences(member) {
+		w.Rule = "another instance has replaced it as the only one; it gets no traffic until its agent reports that it can serve"
+		return w
+	}
 	if i == nil || i.State == instance.Out {
 		w.Rule = desired.Explain(s.cfg.Spec, view.Members, member)
 		return w
@@ -145,6 +149,9 @@ func (s *service) rule(i *tracked, view View) (string, time.Time) {
 	case pool.Draining:
 		if i.Ask.Dead() {
 			return fmt.Sprintf("%s during a drain; it keeps its place for failed_grace (%v)", cause, s.rules.FailedGrace), i.DrainEnd(s.rules)
+		}
+		if i.Interrupted && s.rules.Interrupted > 0 {
+			return cause + "; it keeps its place on the ring for failed_grace", i.DrainEnd(s.rules)
 		}
 		return fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout), i.DrainEnd(s.rules)
 	case pool.Suppressed:

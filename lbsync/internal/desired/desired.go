@@ -67,6 +67,8 @@ type Spec struct {
 	Ring bool
 	// Drained are the servers and members that an operator drains.
 	Drained map[string]bool
+	// Fenced are the servers of former primaries. They are critical, whatever their members last reported.
+	Fenced []string
 }
 
 // Selection identifies the settings that decide which instances become servers.
@@ -183,6 +185,9 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		}
 		for _, i := range offered {
 			name := serverName(m, i)
+			if slices.Contains(spec.Fenced, name) {
+				i.Status, i.KeepCritical = service.Critical, false
+			}
 			if ask := unfit(i); ask != "" {
 				res.Unfit[name] = ask
 			}

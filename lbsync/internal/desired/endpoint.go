@@ -47,7 +47,7 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 	i.Drain = i.Drain || spec.Drains(s.Server)
 	for key, value := range spec.DrainTags {
 		if got, ok := m.Tags[key]; ok && got == value {
-			i.Drain = true
+			i.Drain, i.Updating = true, false
 		}
 	}
 	s.decision.Candidate = service.Candidate{Node: m.Node(), Instance: i}

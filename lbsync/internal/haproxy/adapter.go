@@ -37,6 +37,7 @@ type Adapter struct {
 	slots    slots
 	busy     map[cli.Ref]bool // servers that had sessions at the last read
 	rendered parsed           // the last result of Render
+	pools    adapter.Pools    // its input
 	passed   string           // structure of the last file that passed Check
 	main     mainFile
 	learned  learned
@@ -44,6 +45,9 @@ type Adapter struct {
 	bound    []netip.AddrPort // in the configuration when the running process was first seen
 	replaced string           // instance before the last reload
 	loaded   string           // instance after it
+
+	old       []oldSessions
+	masterErr error // why the last read has not found the old workers
 }
 
 // parsed is a generated file, parsed again.
@@ -92,6 +96,7 @@ func (a *Adapter) Render(pools adapter.Pools) (adapter.Rendered, error) {
 	if !bytes.Equal(out.Files[0], a.rendered.text) {
 		a.rendered = a.parse(out.Files[0])
 	}
+	a.pools = pools
 	out.Structure = a.rendered.structure
 	return out, nil
 }
@@ -150,7 +155,7 @@ func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, use func(co
 			}
 			all = append(all, plan.Backend{
 				Name: be.Name, Fixed: be.Servers == config.ServersSlots, Static: !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
-				Probation: be.Probation, Force: pools.Services[be.Service].Force, Grace: grace, Manual: a.manual,
+				Probation: be.Probation, Force: pools.Services[be.Service].Force, Grace: grace, Manual: a.manual, Fenced: fenced(be, pools),
 				Ordered: !s.Has("option", "allbackups"), External: s.Has("option", "external-check"), DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"), Servers: conf.Servers(s),
 			})
 		}
@@ -226,6 +231,7 @@ func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan 
 			Verb: string(s.Kind), Pool: s.Backend, Server: s.Server, Text: strings.Join(texts, "; "), Detail: s,
 		})
 	}
+	a.planOldSessions(&out, seen.at)
 	return out
 }
 

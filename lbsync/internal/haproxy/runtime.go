@@ -39,6 +39,7 @@ type reading struct {
 	servers  plan.Actual
 	known    plan.Known
 	defaults conf.Section
+	at       time.Time
 }
 
 // learned is what replies have shown about the running process.
@@ -123,7 +124,11 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 		}
 	}
 	if err == nil && a.cfg.Reload.Master != "" {
-		if p, err := processes(ctx, a.cfg.Reload.Master); err == nil { // ignore errors: the master may be busy
+		var p cli.Processes
+		if p, a.masterErr = processes(ctx, a.cfg.Reload.Master); a.masterErr == nil { // the master may be busy
+			if a.Traits().Runtime {
+				a.readOldSessions(ctx, p.Old)
+			}
 			if out.OldWorkers = len(p.Old); !slices.ContainsFunc(p.Old, foreign) {
 				out.OldPIDs = p.Old
 			}
@@ -163,7 +168,7 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	return adapter.Actual{
 		Unread:   a.unread(ctx, servers),
 		Instance: info.Instance, Started: info.Started, Version: info.Version.Text,
-		Servers: a.describe(servers), Detail: reading{servers, known, a.main.defaults},
+		Servers: a.describe(servers), Detail: reading{servers, known, a.main.defaults, time.Now()},
 	}, nil
 }
 
@@ -324,6 +329,7 @@ func addStat(servers map[string]plan.Server, reply string) error {
 		if s, ok := servers[st.Ref.Server]; ok {
 			s.Used, s.Backup, s.Cookie = max(s.Used, st.Sessions+st.Queued), st.Backup, st.Cookie
 			s.Found, s.Since, s.Requests, s.Open = st.Check, st.Since, st.Requests, st.Sessions
+			s.Took = st.Took
 			servers[st.Ref.Server] = s
 		}
 	}
@@ -359,7 +365,7 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 				Pool: be.Name, Service: be.Service, Name: name, Addr: s.Addr.Addr(), Port: s.Addr.Port(), Weight: s.Weight,
 				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, InFlight: s.Used,
 				Found: explain(s.Found), For: s.Since, Failing: health(s) == adapter.Down && failed(s.Found),
-				Counters: counters(s, members != nil),
+				Counters: counters(s, members != nil), Slow: a.slow(be, s),
 			})
 		}
 	}
@@ -367,6 +373,13 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 		return strings.Compare(a.Pool+"\x00"+a.Name, b.Pool+"\x00"+b.Name)
 	})
 	return out
+}
+
+// slow reports whether a check that only connects has passed after more than connect_timeout.
+func (a *Adapter) slow(be config.Backend, s plan.Server) bool {
+	status := plan.CheckStatus(s.Found)
+	return be.ConnectTimeout > 0 && (status == "L4OK" || status == "L6OK") &&
+		s.Took > be.ConnectTimeout && s.Took > connectTimeout(be, a.pools.Services[be.Service])
 }
 
 // counters converts the statistics of a server. A retry on another server counts as a redispatch, and
@@ -417,6 +430,10 @@ func sticky(backend conf.Section) bool { return backend.Has("cookie") || backend
 // reason, the next plan avoids it, and there is no error.
 func (a *Adapter) Apply(ctx context.Context, commands []adapter.Command, done func(adapter.Command, error)) error {
 	for _, c := range commands {
+		if old, ok := c.Detail.(oldServer); ok {
+			done(c, a.closeOldSessions(ctx, old)) // a reload would not help, so the pass goes on
+			continue
+		}
 		step, ok := c.Detail.(plan.Step)
 		if !ok {
 			return fmt.Errorf("command %q is not from a plan for haproxy", c.Text)

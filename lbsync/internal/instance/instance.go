@@ -53,6 +53,7 @@ const Out pool.State = ""
 type Rules struct {
 	FailedGrace  time.Duration // how long a failed server stays
 	DrainTimeout time.Duration // maximum time to drain
+	Interrupted  time.Duration // the same for an interrupted server, unless it is 0
 	Flap         Flap
 }
 
@@ -78,6 +79,10 @@ type Instance struct {
 	Since    time.Time   `json:"since"` // start of State
 	Ask      Ask         `json:"ask"`
 	AskSince time.Time   `json:"ask_since"`
+	// Interrupted means that a server on a ring is out of service although no operator has taken it out.
+	// A Redis that stops for minutes would lose the writes that other servers take for it. The flag is
+	// saved, so that its end is also noticed after a restart (TestRingKeepsInterruptedServers).
+	Interrupted bool `json:"interrupted,omitempty"`
 	flaps
 
 	expelled bool // its failed member was removed or replaced, so there is nothing to drain
@@ -98,6 +103,14 @@ func (i *Instance) SetAsk(at time.Time, ask Ask) {
 	}
 }
 
+// SetInterrupted sets Interrupted. A drain that follows gets its whole time: it may be that of a reboot.
+func (i *Instance) SetInterrupted(at time.Time, interrupted bool, rules Rules) {
+	if i.State == pool.Draining && i.Interrupted && !interrupted && rules.Interrupted > 0 {
+		i.Since = at
+	}
+	i.Interrupted = interrupted
+}
+
 // Expel ends a drain, because another member has the address of the server.
 func (i *Instance) Expel() { i.expelled = i.expelled || i.State == pool.Draining }
 
@@ -106,6 +119,9 @@ func (i *Instance) Expel() { i.expelled = i.expelled || i.State == pool.Draining
 func (i *Instance) DrainEnd(rules Rules) time.Time {
 	if i.Ask.Dead() {
 		return i.AskSince.Add(rules.FailedGrace)
+	}
+	if i.Interrupted && rules.Interrupted > 0 {
+		return i.Since.Add(rules.Interrupted)
 	}
 	return i.Since.Add(rules.DrainTimeout)
 }

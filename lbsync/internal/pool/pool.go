@@ -121,6 +121,8 @@ type Service struct {
 	Force bool `json:"force,omitempty"`
 	// DrainTimeout is the time that a request in progress gets to finish.
 	DrainTimeout time.Duration `json:"-"`
+	// Fenced are the addresses of former primaries, whose TCP sessions are closed.
+	Fenced []netip.AddrPort `json:"-"`
 	// HoldReason is why removals are held; empty if they are not.
 	HoldReason string `json:"hold_reason,omitempty"`
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -24,14 +25,16 @@ type serverHealth struct {
 	up     map[string]int // number of working servers by service
 	// unserved has the services with a backend without a working server, and the first failed check.
 	unserved map[string]string
-	failing  map[string]string // by service: its first server that fails its check
+	failing  map[string]string    // by service: its first server that fails its check
+	slow     map[string]api.Level // by service: a fault if all working servers of a backend are Slow, a warning if some are
 }
 
 func healthOf(servers []adapter.ActualServer) serverHealth {
-	t := serverHealth{up: map[string]int{}, unserved: map[string]string{}, failing: map[string]string{}}
+	t := serverHealth{up: map[string]int{}, unserved: map[string]string{}, failing: map[string]string{}, slow: map[string]api.Level{}}
 	var outages, long []string
 	for len(servers) > 0 {
 		name, service, up, down := servers[0].Pool, servers[0].Service, 0, []string{}
+		slow := 0
 		for ; len(servers) > 0 && servers[0].Pool == name; servers = servers[1:] {
 			s := servers[0]
 			t.up[s.Service] += 0
@@ -51,9 +54,17 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 			default:
 				up++
 				t.up[s.Service]++
+				if s.Slow {
+					slow++
+				}
 			}
 		}
 		t.down = append(t.down, down...)
+		if slow > 0 && slow == up {
+			t.slow[service] = api.LevelFault
+		} else if slow > 0 {
+			t.slow[service] = cmp.Or(t.slow[service], api.LevelWarn)
+		}
 		if up == 0 {
 			outages = append(outages, "no server of backend "+name+" takes traffic")
 			t.unserved[service] = append(down, "all servers of backend "+name+" are disabled")[0]

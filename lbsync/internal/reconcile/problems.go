@@ -35,19 +35,24 @@ const (
 	codeUnused     = "balancer-unused"
 	codeHeld       = "balancer-removal-held"
 	codeUnusable   = "balancer-server-unusable"
+	codeShardDown  = "balancer-shard-down"
+	codeSlow       = "balancer-connect-timeout"
+	codeExposed    = "balancer-password-readable"
 	codeOnHold     = "balancer-on-hold"
 )
 
 // symptoms are observed between passes, so they are also known for a target that is on hold, waits, or
 // rejects its file. The maps are by service, and are replaced instead of changed.
 type symptoms struct {
-	down        string            // why the load balancer serves nothing, as a predicate; empty if it may
-	unserved    map[string]string // why a backend has no working server
-	unreachable map[string]string // why no server accepts a connection; see observe
-	failing     map[string]string // a server that the load balancer should use, but cannot
-	unused      []string          // backends or upstreams to which nothing sends requests
-	expiring    string            // describes a certificate that must be renewed
-	instance    string            // see adapter.Actual
+	down        string               // why the load balancer serves nothing, as a predicate; empty if it may
+	unserved    map[string]string    // why a backend has no working server
+	unreachable map[string]string    // why no server accepts a connection; see observe
+	failing     map[string]string    // a server that the load balancer should use, but cannot
+	unused      []string             // backends or upstreams to which nothing sends requests
+	expiring    string               // describes a certificate that must be renewed
+	slow        map[string]api.Level // see serverHealth
+	exposed     string               // see adapter.Actual
+	instance    string               // see adapter.Actual
 }
 
 // noteRead records the result of reading the load balancer.
@@ -63,6 +68,7 @@ func (w *worker) noteRead(actual adapter.Actual, err error) {
 	defer w.mu.Unlock()
 	health := healthOf(actual.Servers)
 	w.seen.down, w.seen.unserved, w.seen.instance = down, health.unserved, actual.Instance
+	w.seen.slow, w.seen.exposed = health.slow, actual.Exposed
 	if w.Config().Nginx == nil {
 		w.seen.failing = health.failing
 	}
@@ -80,6 +86,7 @@ type targetFacts struct {
 	status TargetStatus
 	symptoms
 	balancer bool // see isBalancer
+	ring     bool // it is twemproxy
 	unsaved  error
 	services []serviceFacts
 }
@@ -109,7 +116,7 @@ func (l *Loop) problems() []api.BalancerProblem {
 	}
 	for _, w := range l.workers {
 		w.mu.Lock()
-		t := targetFacts{status: w.status, symptoms: w.seen, balancer: isBalancer(w.Config())}
+		t := targetFacts{status: w.status, symptoms: w.seen, balancer: isBalancer(w.Config()), ring: w.Config().Twemproxy != nil}
 		w.mu.Unlock()
 		t.unsaved = l.saver.fault()
 		for _, s := range l.cfg.Services {
@@ -147,13 +154,17 @@ func (t targetFacts) problems() (list []api.BalancerProblem) {
 	return list
 }
 
-const seeStatus = "run `gossip-lbsync status`"
+const (
+	seeStatus    = "run `gossip-lbsync status`"
+	raiseTimeout = "raise connect_timeout in the backend block of gossip-lbsync, and run `gossip-lbsync reload`"
+)
 
 // fault returns the worst fault, with a predicate as its text, or nothing.
 func (t targetFacts) fault() api.BalancerProblem {
 	const retry = "correct the cause, and run `gossip-lbsync reload`"
 	p, s := api.BalancerProblem{Level: api.LevelFault}, t.status
 	unserved, why := t.outage()
+	other := t.serviceFault()
 	s.Error = strings.TrimPrefix(s.Error, "target "+s.Target+": ")
 	switch {
 	case t.down != "":
@@ -169,10 +180,36 @@ func (t targetFacts) fault() api.BalancerProblem {
 	case len(unserved) > 0:
 		p.Code, p.Text, p.Services = codeNoServer, fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why), unserved
 		p.Remedy = seeStatus + ", and test whether that host can connect to the instances"
+	case other.Text != "":
+		return other
 	case t.expiring != "":
 		p.Code, p.Text, p.Remedy = codeExpires, "serves "+t.expiring, "renew the certificate, and reload the load balancer"
 	}
 	return p
+}
+
+// serviceFault returns the first fault that only one service has, or nothing.
+func (t targetFacts) serviceFault() api.BalancerProblem {
+	for _, s := range t.services {
+		name := source.Published(s.Service)
+		p := api.BalancerProblem{Level: api.LevelFault, Services: []string{name}}
+		switch {
+		case t.slow[s.Name] == api.LevelFault:
+			p.Code, p.Remedy = codeSlow, raiseTimeout
+			p.Text = "needs longer than connect_timeout to connect to each server of " + name + ", although their checks pass"
+		case t.ring && s.Redis && len(s.Interrupted) > 0:
+			p.Code = codeShardDown
+			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s", name, strings.Join(s.Interrupted, ", "))
+			p.Remedy = fmt.Sprintf("start Redis and the agent there; or give up its keys with `gossip-lbsync drain %s %s`", s.Name, s.Interrupted[0])
+		case t.balancer && s.Lost && !s.Guard.AllowEmpty:
+			p.Code, p.Text = codeNoServer, "has no working server for "+name+": its last members have failed"
+			p.Remedy = "start an instance, or remove the service from gossip-lbsync"
+		default:
+			continue
+		}
+		return p
+	}
+	return api.BalancerProblem{}
 }
 
 // outage returns the published services without a working server although an instance should get
@@ -227,6 +264,13 @@ func (t targetFacts) remark() api.BalancerProblem {
 			p.Code, p.Text, p.Services = codeUnusable, "cannot use a server that passes its own checks: "+cause, []string{source.Published(svc.Service)}
 			p.Remedy = "test whether that host can connect to the instance"
 		}
+		if name := source.Published(svc.Service); p.Text == "" && t.slow[svc.Name] == api.LevelWarn {
+			p.Code, p.Services, p.Remedy = codeSlow, []string{name}, raiseTimeout
+			p.Text = "needs longer than connect_timeout to connect to some servers of " + name + ", although their checks pass"
+		}
+	}
+	if p.Text == "" && t.exposed != "" {
+		p.Code, p.Text, p.Remedy = codeExposed, t.exposed, "run `chgrp nutcracker` and `chmod 640` on that file; gossip-lbsync keeps both"
 	}
 	return p
 }

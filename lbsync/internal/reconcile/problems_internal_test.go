@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/guard"
+	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
@@ -23,7 +24,14 @@ func TestProblemsOfATarget(t *testing.T) {
 	held := func(rule guard.Rule) change {
 		return func(t *targetFacts) { t.services[0].Held = []guard.Held{{Name: "b", Reason: "why", Rule: rule}} }
 	}
+	slow := func(a, b bool) change {
+		return func(t *targetFacts) {
+			t.slow = healthOf([]adapter.ActualServer{{Service: "web", Slow: a}, {Service: "web", Slow: b}, {Service: "web", Out: true}}).slow
+		}
+	}
 	var (
+		lost        change = func(t *targetFacts) { t.services[0].Lost = true }
+		exposed     change = func(t *targetFacts) { t.exposed = "shows it" }
 		stopped     change = func(t *targetFacts) { t.down = notRunning("read: not running: no pid file") }
 		unserved    change = func(t *targetFacts) { t.unserved = map[string]string{"web": "web/a is down"} }
 		unreachable change = func(t *targetFacts) { t.unreachable = map[string]string{"web": "refused"} }
@@ -57,6 +65,10 @@ func TestProblemsOfATarget(t *testing.T) {
 		"expiry, one fails":     {[]change{expiring, failing}, `fault balancer-certificate-expires .*; warn balancer-server-unusable .*`},
 		"selects no instance":   {[]change{empty}, `fault balancer-no-server lb has no working server for web: service web has no servers.*`},
 		"nothing is deployed":   {[]change{empty, unserved, noInstance}, ``},
+		"hosts are forgotten":   {[]change{empty, unserved, noInstance, lost}, `fault balancer-no-server .* members have failed`},
+		"slow link":             {[]change{slow(true, true)}, `fault balancer-connect-timeout [^;]* connect_timeout [^;]*`},
+		"one slow server":       {[]change{slow(true, false)}, `warn balancer-connect-timeout .* connect_timeout .*`},
+		"readable password":     {[]change{exposed}, `warn balancer-password-readable lb shows it`},
 		"may be empty":          {[]change{empty, unserved, mayBeEmpty}, ``},
 		"may be empty, is not":  {[]change{unserved, mayBeEmpty}, `fault balancer-no-server lb has no working server.*`},
 		"empty template":        {[]change{empty, template}, ``},

@@ -15,7 +15,7 @@ import (
 // a server must accept connections after an update only if it did before.
 
 const (
-	dialTimeout = time.Second
+	dialTimeout = 2 * time.Second // as in the sites of nginx, so that a slow link is no outage
 	dialPause   = 100 * time.Millisecond
 	// acceptedLife is how long a connection before an update counts. It covers a rollback and a repeated job.
 	acceptedLife = time.Hour

@@ -276,11 +276,11 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
 }
 
-// save saves a service if its traffic or selection changed. Other changes of its state are saved with the next one,
+// save saves a service if its traffic changed, or with SaveNow. Other changes of its state are saved with the next one,
 // or by flush. If that fails, the load balancers are updated all the same. The caller holds mu.
 func (l *Loop) save(st decide.Status) {
 	name := st.Service.Name
-	if l.unsaved[name] = l.unsaved[name] || st.Moved; !st.Changed && !st.Reselected {
+	if l.unsaved[name] = l.unsaved[name] || st.Moved; !st.Changed && !st.SaveNow {
 		return
 	}
 	l.unsaved[name] = false

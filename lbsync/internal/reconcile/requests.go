@@ -17,6 +17,8 @@ import (
 type recent struct {
 	requests.Window
 	last requests.Counts // of the last read; it has each server with counters
+	// unconnected means that the last failed requests got no connection to a server that passes its check.
+	unconnected bool
 }
 
 // requestProblems returns the fault or the warnings for the requests of a service. The agent stores
@@ -32,6 +34,9 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 		p.Level, p.Code = api.LevelFault, api.CodeRequestsFail
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over half of the requests to %s", w.ID(), name)
 		p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; `gossip why -service %[1]s` shows each instance", name)
+		if r.unconnected {
+			p.Remedy = "connections fail although checks pass: if the network is slow, " + raiseTimeout
+		}
 		return append(list, p)
 	}
 	for _, server := range servers {

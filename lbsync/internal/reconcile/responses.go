@@ -143,6 +143,7 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		sums = map[string]totals{}
 		l.responses[source.Published(s)] = sums
 	}
+	var failed, unconnected int64
 	for _, srv := range servers {
 		key := sampled{srv.Pool, srv.Name, srv.Counters.ID}
 		last, known := before.servers[key]
@@ -150,7 +151,11 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		if before.instance != w.sample.instance || !known && srv.Counters.Shared {
 			last = baseline(srv.Counters)
 		}
+		if srv.Health == adapter.Up {
+			unconnected += max(0, srv.Counters.Refused-last.Refused)
+		}
 		got, sent := last.advance(srv.Counters, !srv.Draining && !srv.Out)
+		failed += int64(got.Errors)
 		w.sample.servers[key], counts[srv.Name] = last, counts[srv.Name].Add(got)
 		if member := members[srv.Name]; member != "" {
 			t := sums[member]
@@ -162,6 +167,9 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })
 	r := cmp.Or(w.recent[s.Name], &recent{})
 	r.Add(now, counts)
+	if failed > 0 {
+		r.unconnected = 2*unconnected > failed
+	}
 	l.metrics.count(w.ID(), s.Name, counts)
 	r.last, w.recent[s.Name] = counts, r
 }

@@ -180,13 +180,13 @@ func (a *Adapter) installed() (File, error) {
 // Read identifies the running nutcracker by its start time, if the statistics are configured.
 func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	if a.stats == "" {
-		return adapter.Actual{}, a.silent(ctx)
+		return adapter.Actual{Exposed: a.exposed()}, a.silent(ctx)
 	}
 	s, err := a.running(ctx)
 	if err != nil {
 		return adapter.Actual{}, err
 	}
-	return adapter.Actual{Instance: s.instance(), Version: s.Version}, nil
+	return adapter.Actual{Instance: s.instance(), Version: s.Version, Exposed: a.exposed()}, nil
 }
 
 // running reads the statistics. The error wraps reload.ErrNotRunning if nutcracker does not run.
@@ -308,9 +308,12 @@ func (a *Adapter) unverified(ctx context.Context, want File, before string) erro
 	return nil
 }
 
-// Lint warns about distributions that move many keys, about DNS names, and about public statistics.
+// Lint warns about distributions that move many keys, DNS names, a readable password, and public statistics.
 func (a *Adapter) Lint() []string {
 	var advice []string
+	if text := a.exposed(); text != "" {
+		advice = append(advice, "it "+text+`; set mode = "0640" and group = "nutcracker" in the file block, and give both to an existing file`)
+	}
 	for _, p := range a.cfg.Twemproxy.Pools {
 		if p.Distribution != "ketama" && !a.Templated() {
 			advice = append(advice, fmt.Sprintf("pool %q: distribution %s moves nearly all keys when a server is added or removed; ketama moves only the keys of that server", p.Name, p.Distribution))

@@ -182,6 +182,7 @@ type ServerStat struct {
 	Cookie   string        // empty if there is none, or if this version does not report it
 	Check    string        // result of the last check, such as "L7STS/503"
 	Since    time.Duration // since the last change of the status
+	Took     time.Duration // by the last check
 	Connects int           // connections made since the server was added
 	Reused   int           // requests over idle connections
 	Requests Requests
@@ -229,6 +230,7 @@ func ParseStat(reply string) ([]ServerStat, error) {
 			Ref: Ref{r.get("pxname"), r.get("svname")}, Backup: r.get("bck") == "1", Sessions: r.number("scur"), Queued: r.number("qcur"),
 			Status: r.get("status"), Cookie: r.get("cookie"), Check: check(r), Since: time.Duration(r.number("lastchg")) * time.Second,
 			Connects: r.number("connect"), Reused: r.number("reuse"), Requests: requests(r),
+			Took: time.Duration(r.number("check_duration")) * time.Millisecond,
 		}
 		if s.Ref.Server == "" || s.Status == "" {
 			return nil, fmt.Errorf("%w: show stat has the row %.80q", ErrFormat, r.fields)

@@ -35,6 +35,8 @@ type Backend struct {
 	Force bool
 	// Grace delays Force, because requests could begin until the server was put into maintenance.
 	Grace time.Duration
+	// Fenced are the addresses of former primaries. Their sessions end at once.
+	Fenced []netip.AddrPort
 	// Ordered means that HAProxy uses only the first backup that is up.
 	Ordered bool
 	// External means that HAProxy runs a program for each check.
@@ -104,6 +106,7 @@ type Server struct {
 	// Found is the result of the last check, and Since the time since the last change of status.
 	Found string
 	Since time.Duration
+	Took  time.Duration // by the last check
 	// Requests are the counters, and Open the sessions among them that have not ended.
 	Requests cli.Requests
 	Open     int
@@ -213,6 +216,9 @@ func (m *maker) backend(b Backend, have map[string]Server) {
 			}
 		case want.Disabled && want.Weight == 0 && ok && got.Addr == want.Addr: // critical; sessions may finish
 			m.park(ref, got)
+			if got.Used > 0 && slices.Contains(b.Fenced, got.Addr) {
+				m.remains(b, ref, got)
+			}
 		case !ok:
 			m.add(b, ref, want)
 		case got.ID != want.ID && want.ID != 0:
@@ -460,7 +466,7 @@ func (m *maker) remove(b Backend, ref cli.Ref, got Server) {
 // remains reports a server that still has sessions, and ends them if required.
 func (m *maker) remains(b Backend, ref cli.Ref, got Server) {
 	overdue := b.Grace == 0 || got.InMaint() && got.Since > b.Grace
-	if b.Force && overdue && !m.known.Busy[ref] {
+	if (b.Force && overdue || slices.Contains(b.Fenced, got.Addr)) && !m.known.Busy[ref] {
 		m.step(Kill, ref, cli.On("shutdown sessions server", ref))
 	}
 	clause(&m.Remains, "%s: %d sessions", ref, got.Used)

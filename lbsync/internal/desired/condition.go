@@ -1,0 +1,33 @@
+package desired
+
+import (
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// This file has what an instance reports of itself, whether or not it is selected.
+
+// Alive reports whether the member is alive, so that the results of its checks are current.
+func (s Server) Alive() bool { return s.decision.Node.Status == api.StatusAlive }
+
+// Healthy reports whether the server is known to pass its checks, without a drain or maintenance.
+func (s Server) Healthy() bool {
+	return s.Alive() && s.decision.Instance.Available() && s.decision.Instance.Weight > 0
+}
+
+// FailsCheck reports whether a check is critical, also during a drain or with keep_critical.
+func (s Server) FailsCheck() bool { return s.decision.Instance.Status == service.Critical }
+
+// Declines reports whether a check rejects the server, as that of a role rejects a replica. Overload
+// and updates do not count.
+func (s Server) Declines() bool {
+	i := s.decision.Instance
+	return s.FailsCheck() && !i.Drain && !i.TimedOut
+}
+
+// Interrupted reports whether the server is out of service although no operator has taken it out.
+func (s Server) Interrupted() bool {
+	i := s.decision.Instance
+	ordered := i.Drain && !i.Updating || i.Weight == 0 || i.WhyMaintenance() == service.ByOperator
+	return !s.Alive() || !s.Healthy() && !ordered // a host that shuts down drains first
+}

@@ -1,0 +1,156 @@
+package haproxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/adapter"
+	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
+)
+
+// This file closes the sessions of former primaries in old workers. These refuse "shutdown sessions
+// server", so each session is closed by its ID, through the master.
+
+const (
+	sessionsPerLine = 100
+	// silentPause is the time between two questions to a worker that fails, each of which can delay a pass.
+	silentPause = 10 * askLimit
+)
+
+// oldServer is a server in an old worker. Its address identifies it, because slots are reused.
+type oldServer struct {
+	pid int
+	plan.Endpoint
+}
+
+// oldSessions is what is known about the sessions of an oldServer.
+type oldSessions struct {
+	oldServer
+	count int
+	err   error
+	pause time.Time // nothing is sent before
+}
+
+// fenced returns the addresses at which a backend must have no sessions.
+func fenced(be config.Backend, pools adapter.Pools) []netip.AddrPort {
+	if be.Mode != "tcp" {
+		return nil
+	}
+	return pools.Services[be.Service].Fenced
+}
+
+// fencedEndpoints returns those of all backends, as of the last Render.
+func (a *Adapter) fencedEndpoints() (list []plan.Endpoint) {
+	for _, be := range a.cfg.HAProxy.Backends {
+		for _, addr := range fenced(be, a.pools) {
+			list = append(list, plan.Endpoint{Backend: be.Name, Addr: addr})
+		}
+	}
+	return list
+}
+
+// readOldSessions counts the sessions to close. An old worker gets no new clients, so it is asked only
+// until it has none.
+func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
+	var next []oldSessions
+	for _, endpoint := range a.fencedEndpoints() {
+		for _, pid := range pids {
+			o := oldSessions{oldServer: oldServer{pid, endpoint}}
+			at := a.oldIndex(o.oldServer)
+			if at >= 0 {
+				o = a.old[at]
+			}
+			if at < 0 || o.err == nil && o.count > 0 || o.err != nil && time.Now().After(o.pause) {
+				ids, err := a.sessionsOf(ctx, o.oldServer)
+				o.count, o.err = len(ids), err
+				if err != nil {
+					o.pause = time.Now().Add(silentPause)
+				}
+			}
+			next = append(next, o)
+		}
+	}
+	a.old = next
+}
+
+func (a *Adapter) oldIndex(s oldServer) int {
+	return slices.IndexFunc(a.old, func(o oldSessions) bool { return o.oldServer == s })
+}
+
+func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, err error) {
+	master := cli.NewMaster(a.cfg.Reload.Master, askLimit)
+	reply, err := master.Do(ctx, cli.ShowState(s.Backend).InWorker(s.pid))
+	if err != nil {
+		return nil, err
+	}
+	servers, err := cli.ParseServersState(reply)
+	if refused, ok := errors.AsType[*cli.RefusedError](err); ok && refused.Kind == cli.NoSuchBackend {
+		return nil, nil
+	}
+	servers = slices.DeleteFunc(servers, func(srv cli.ServerState) bool { return srv.Addr != s.Addr })
+	if len(servers) == 0 {
+		return nil, err
+	}
+	if reply, err = master.Do(ctx, cli.ShowSessions().InWorker(s.pid)); err != nil {
+		return nil, err
+	}
+	sessions, err := cli.ParseSessions(reply)
+	for _, srv := range servers {
+		ids = append(ids, sessions[cli.Ref{Backend: s.Backend, Server: srv.Name}]...)
+	}
+	return ids, err
+}
+
+// planOldSessions adds to a plan what the last read has found.
+func (a *Adapter) planOldSessions(p *adapter.Plan, now time.Time) {
+	endpoints := a.fencedEndpoints()
+	if a.masterErr != nil && len(endpoints) > 0 {
+		p.Remains = append(p.Remains, "old workers may have sessions of a former primary: "+a.masterErr.Error())
+		p.Again = again
+		return
+	}
+	for _, o := range a.old {
+		if o.count == 0 && o.err == nil || !slices.Contains(endpoints, o.Endpoint) {
+			continue
+		}
+		what := fmt.Sprintf("sessions of backend %s to %s in old worker %d", o.Backend, o.Addr, o.pid)
+		if o.err != nil {
+			what += ": " + o.err.Error()
+		} else if now.After(o.pause) {
+			p.Commands = append(p.Commands, adapter.Command{
+				Verb: string(plan.Kill), Pool: o.Backend, Server: o.Addr.String(), Text: "close the " + what, Detail: o.oldServer,
+			})
+		}
+		p.Remains, p.Again = append(p.Remains, what), again
+	}
+}
+
+// closeOldSessions lists the sessions again, because an ID is a memory address that HAProxy reuses. It
+// ignores the replies: the worker exits with its last session, and the next read shows the result.
+func (a *Adapter) closeOldSessions(ctx context.Context, s oldServer) error {
+	defer func() {
+		if at := a.oldIndex(s); at >= 0 {
+			a.old[at].pause = time.Now().Add(calm)
+		}
+	}()
+	ids, err := a.sessionsOf(ctx, s)
+	if err != nil {
+		return err
+	}
+	for some := range slices.Chunk(ids, sessionsPerLine) {
+		var line []cli.Command
+		for _, id := range some {
+			line = append(line, cli.ShutdownSession(id).InWorker(s.pid))
+		}
+		if _, err := cli.NewMaster(a.cfg.Reload.Master, askLimit).Do(ctx, line...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
