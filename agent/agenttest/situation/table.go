@@ -20,6 +20,8 @@ var (
 	critical = service.Instance{Status: service.Critical, Output: "not the primary"}
 	starting = service.Instance{Status: service.Critical, Output: "no result yet"}
 	kept     = service.Instance{Status: service.Critical, KeepCritical: true}
+	hanging  = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true}
+	replaced = service.Instance{Status: service.Critical, TimedOut: true}
 	flapping = service.Instance{Flapping: true}
 
 	failed = api.Member{Status: api.StatusFailed}
@@ -66,6 +68,20 @@ func checks() []Situation {
 			row{node: 2, instance: service.Instance{Drain: true}, state: service.StateDraining, traffic: none},
 			row{node: 3, tag: "8080,drain", state: service.StateDraining, traffic: none},
 			row{node: 4, instance: service.Instance{Status: service.Maintenance}, state: service.StateMaintenance, traffic: none},
+		),
+		build("all time out",
+			row{node: 1, instance: hanging, state: service.StateCritical, traffic: active},
+			row{node: 2, instance: hanging, state: service.StateCritical, traffic: active},
+			row{node: 3, instance: critical, state: service.StateCritical, traffic: none},
+		),
+		build("two of three time out",
+			row{node: 1, instance: hanging, state: service.StateCritical, traffic: none},
+			row{node: 2, instance: hanging, state: service.StateCritical, traffic: none},
+			row{node: 3, state: service.StateServing, traffic: active},
+		),
+		build("the successor of a hanging primary drains",
+			row{node: 1, instance: replaced, state: service.StateCritical, traffic: none},
+			row{node: 2, instance: service.Instance{Drain: true}, state: service.StateDraining, traffic: none},
 		),
 		build("keep_critical while none passes",
 			row{node: 1, instance: kept, state: service.StateCritical, traffic: active},

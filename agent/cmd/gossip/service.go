@@ -441,7 +441,7 @@ func serviceShowCommand() *command {
 		args:     "[options] id",
 		synopsis: "Show a service of this agent with its checks",
 		help: `Show a service of this agent with its checks, their latest results and output. If the service gets
-no traffic, the exit code is 1.`,
+no traffic, or its checks time out, the exit code is 1.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -458,7 +458,7 @@ no traffic, the exit code is 1.`,
 						if err != nil {
 							return nil, "", err
 						}
-						if decided[i].Traffic != service.TrafficActive {
+						if decided[i].Traffic != service.TrafficActive || decided[i].TimedOut {
 							err = errSilent
 						}
 						return services[i], c.serviceText(decided[i], services[i]), err

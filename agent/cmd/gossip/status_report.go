@@ -195,7 +195,7 @@ func (r *statusReport) addServices(f statusFacts) {
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		s := serviceStatus{Name: name, Instances: len(instances[name]), States: map[service.State]int{}}
 		for _, d := range instances[name] {
-			if s.States[d.State]++; d.Traffic != service.TrafficNone {
+			if s.States[d.State]++; problems.Available(d) {
 				s.Available++
 			}
 		}

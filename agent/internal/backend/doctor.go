@@ -67,6 +67,9 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		for _, m := range snap.Members {
 			if node == "" && m.Status == view.StatusFailed {
 				l.FailedNames = append(l.FailedNames, m.Name)
+				if snap.Marks.Of(m.Name).Held {
+					l.HeldNames = append(l.HeldNames, m.Name)
+				}
 			}
 			if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != l.Addr.Addr().Unmap().Is4() {
 				l.OtherFamily = append(l.OtherFamily, m.Name)

@@ -29,6 +29,19 @@ type WaitError struct {
 	Elapsed   time.Duration
 	LastError error // of the last check, if it failed
 	Cause     error // context.DeadlineExceeded or context.Canceled
+
+	byStatus bool // the filter names the statuses that it wants
+}
+
+// counted returns how many of Selected count for the minimum. An instance whose checks time out is listed
+// for lack of another, but a wait is for healthy ones.
+func (e *WaitError) counted() (n int64) {
+	for _, m := range e.Selected {
+		if m.Instance == nil || !m.Instance.TimedOut || e.byStatus {
+			n++
+		}
+	}
+	return n
 }
 
 func (e *WaitError) Error() string {
@@ -38,13 +51,13 @@ func (e *WaitError) Error() string {
 		return fmt.Sprintf("interrupted after %s while waiting for members", elapsed)
 	case e.LastError != nil:
 		return fmt.Sprintf("gave up after %s: %v", elapsed, e.LastError)
-	case int64(len(e.Selected)) < e.Want.Min:
+	case e.counted() < e.Want.Min:
 		what := "members"
 		if e.Instances {
 			what = "instances"
 		}
 		return fmt.Sprintf("%d of %d %s after %s; selected: %s; the agent sees: %s",
-			len(e.Selected), e.Want.Min, what, elapsed, Summary(e.Selected), Summary(e.Seen))
+			e.counted(), e.Want.Min, what, elapsed, Summary(e.Selected), Summary(e.Seen))
 	default:
 		return fmt.Sprintf("the selection did not stay unchanged for %s within %s; selected at "+
 			"the end: %s",
@@ -73,13 +86,14 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 		digest string
 		since  time.Time // start of the time in which the selection has had this digest
 	)
+	last.byStatus = last.Instances && len(filter.Instance.Statuses) > 0
 	err := poll.Until(ctx, interval, poll.MinTry, func(ctx context.Context) (bool, error) {
 		view, err := read(ctx)
 		if err == nil {
 			met, last.Selected, last.Seen = view, filter.SelectIn(view), view.Members
 			err = guard.Check(view)
 		}
-		if err != nil || int64(len(last.Selected)) < w.Min {
+		if err != nil || last.counted() < w.Min {
 			digest = ""
 			return false, err
 		}

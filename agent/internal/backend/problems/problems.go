@@ -152,13 +152,16 @@ func (l *list) addWaits(f Facts) {
 }
 
 func (l *list) addMembers(members []api.Member) {
-	var failed, flapping []string
+	var failed, held, flapping []string
 	alive := 0
 	for _, m := range members {
 		switch {
 		case m.External:
 		case m.Status == api.StatusFailed:
 			failed = append(failed, m.Name)
+			if m.Held {
+				held = append(held, m.Name)
+			}
 		case m.Status == api.StatusAlive:
 			if alive++; m.Damped {
 				flapping = append(flapping, m.Name)
@@ -166,7 +169,7 @@ func (l *list) addMembers(members []api.Member) {
 		}
 	}
 	if slices.Sort(failed); len(failed) > 0 {
-		l.addAbout(failed, "has failed", "have failed", doctor.FailedMembers(failed, alive))
+		l.addAbout(failed, "has failed", "have failed", doctor.FailedMembers(failed, held, alive))
 	}
 	if slices.Sort(flapping); len(flapping) > 0 {
 		l.addAbout(flapping, "is flapping", "are flapping",
@@ -208,8 +211,10 @@ func (l *list) addServices(members []api.Member) {
 				(d.State != service.StateFlapping || !d.Instance.Flapping)
 		})
 		remedy := runAdvice("why -service", name, "NAME")
-		switch {
-		case !slices.ContainsFunc(instances[name], func(d service.Decision) bool { return d.Traffic != service.TrafficNone }):
+		switch held := onlyHeld(instances[name]); {
+		case len(held) > 0:
+			l.addHeld(name, held)
+		case !slices.ContainsFunc(instances[name], Available):
 			first := slices.Concat(troubled, instances[name])[0]
 			l.add("service "+name+" is down", name,
 				finding(api.LevelFault, codes.ServiceDown, checkServices, remedy, "%s has no healthy instance; on %s, %s", name, first.Node.Name, Explain(first)))

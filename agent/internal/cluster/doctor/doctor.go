@@ -168,6 +168,7 @@ type Local struct {
 
 	OtherFamily []string // alive or failed members that announce IPv6 if this agent announces IPv4, or the reverse
 	FailedNames []string // of the failed members, if all members are tested
+	HeldNames   []string // those of them that are held
 	SilentSeeds []string // configured seeds that never answered, and are not members
 	Seeds       []Seed   // that answer, but are no members
 	RefusedPeer string   // a host that this agent has recently refused for its name or key
@@ -391,7 +392,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})
 	}
 	if len(l.FailedNames) > 0 {
-		found = append(found, FailedMembers(l.FailedNames, l.Alive))
+		found = append(found, FailedMembers(l.FailedNames, l.HeldNames, l.Alive))
 	}
 	found = append(found, l.serviceAddresses()...)
 	for _, site := range l.Sites {
@@ -419,12 +420,16 @@ func (l *Local) families() api.Finding {
 
 const checkMembers = "members"
 
-// FailedMembers is a fault from half of the cluster on. A large cluster always has a few.
-func FailedMembers(names []string, alive int) api.Finding {
+// FailedMembers is a fault from half of the cluster on. A large cluster always has a few. held are
+// those of them whose instances a removal would take out of traffic.
+func FailedMembers(names, held []string, alive int) api.Finding {
 	f := api.Finding{Check: checkMembers, Level: api.LevelWarn, Code: codes.MembersFailed, Remedy: "start them, or remove them with `gossip force-leave NAME`"}
 	verb := "have"
 	if len(names) == 1 {
 		verb, f.Remedy = "has", "start its agent, or remove it with `gossip force-leave "+phrase.Argument(names[0], "NAME")+"`"
+	}
+	if len(held) > 0 {
+		f.Remedy = "start the agent on " + phrase.Some(held) + ", or repair the network; services there may still get traffic"
 	}
 	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", len(names), len(names)+alive, verb, phrase.Some(names))
 	if len(names) >= alive {

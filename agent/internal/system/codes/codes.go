@@ -11,6 +11,7 @@ const Other = "other"
 // Services and deploys.
 const (
 	ServiceDown        = "service-down"
+	ServiceHeld        = "service-held"
 	ServiceDegraded    = "service-degraded"
 	UncheckedInstances = "unchecked-instances"
 	CheckRedirected    = "check-redirected"

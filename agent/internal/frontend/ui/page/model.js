@@ -68,7 +68,7 @@ export function services(members) {
     for (const instance of member.services) {
       let service = found.get(instance.name);
       if (!service) found.set(instance.name, service = {name: instance.name, instances: [], available: 0});
-      if (instance.traffic !== 'none') service.available++;
+      if (instance.traffic !== 'none' && !instance.timed_out) service.available++;
       service.instances.push({member, instance, status: instance.state});
     }
   }
