@@ -33,6 +33,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
 	"github.com/gossip/gossip/agent/internal/storesync"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/invitation"
@@ -111,7 +112,8 @@ type Agent struct {
 
 	host host.Host
 
-	life *life.Group
+	life     *life.Group
+	watchdog selfcheck.Watchdog
 
 	quitOnce sync.Once
 	done     chan struct{}

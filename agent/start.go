@@ -52,6 +52,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := a.openDataDir(); err != nil {
 		return err
 	}
+	a.recordCrashes()
 	if err := registry.CheckFile(a.servicesFile()); err != nil {
 		return err
 	}
@@ -70,11 +71,14 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	}
 	a.life.OnStop("gateway", a.gateway.Stop) // before the cluster stops, which sends its last entries
 	a.gateway.Configure(a.cfg.Sites)
-	a.joined, err = a.cluster.JoinSeeds(ctx)
-	if err == nil && a.dns != nil && a.host.Store != nil {
+	if a.joined, err = a.cluster.JoinSeeds(ctx); err != nil {
+		return err
+	}
+	if a.dns != nil && a.host.Store != nil {
 		a.life.OnStop("DNS sockets", a.storeSockets)
 	}
-	return err
+	a.startWatchdog()
+	return nil
 }
 
 // storeSockets lets DNS queries wait for the next run of the agent.
@@ -204,7 +208,7 @@ func (a *Agent) openBackend() {
 		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Found: a.storeSync.Found, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
 		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
 		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
-		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders,
+		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders, Hang: a.watchdog.Err,
 	})
 	a.backend.SetCredentials(credentialFiles(a.cfg))
 	a.backend.FollowTokens()

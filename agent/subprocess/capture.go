@@ -34,6 +34,7 @@ func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	stdout, stderr := &head{limit: limit, exceeded: cancel}, &tail{keep: captureErrors}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, captureGrace
+	cmd.Env = withoutSupervisor(cmd.Environ())
 	g, err := startGroup(ctx, cmd)
 	if err != nil {
 		return nil, err

@@ -24,7 +24,8 @@ type Process struct {
 // Start runs argv in a process group of its own. When ctx ends before the command exits, the command and its
 // child processes get SIGTERM, which sudo passes on, and SIGKILL 2 s later. Windows kills them at once.
 // env is its whole environment, input its standard input. The last keep bytes of standard
-// output and standard error together are kept for Output.
+// output and standard error together are kept for Output. The command does not get the variables
+// with which this process reports to systemd.
 func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Process, error) {
 	p := &Process{cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), ended: make(chan struct{}), output: tail{keep: keep}}
 	stdin, in, err := os.Pipe()
@@ -42,6 +43,7 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 	// With files in place of readers and writers, Wait returns as soon as the command exits, and the pipes stay
 	// open for programs that it leaves behind.
 	p.cmd.Env, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = env, stdin, stdout, stdout
+	p.cmd.Env = withoutSupervisor(p.cmd.Environ())
 	if p.group, err = startGroup(ctx, p.cmd); err != nil {
 		p.close()
 		return nil, err

@@ -26,6 +26,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/fdstore"
+	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
@@ -96,6 +97,8 @@ type process struct {
 	agent   *agent.Agent
 	signals chan os.Signal
 	reloads reloads
+
+	notifier func(state string) error // nil unless systemd watches this process
 }
 
 // loadConfig reads files and flags.
@@ -118,13 +121,22 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	p := &process{cli: c, src: src, signals: make(chan os.Signal, 8), reloads: make(reloads)}
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
+	machine := host.From(ctx)
+	machine.OwnsProcess = true
 	if c.getenv("NOTIFY_SOCKET") != "" {
 		sockets, err := fdstore.Take()
 		if err != nil {
 			p.complain("service manager: %w", err)
 		}
-		ctx = host.With(ctx, host.Host{Inherited: sockets, Store: fdstore.Put})
+		machine.Inherited, machine.Store = sockets, fdstore.Put
 	}
+	if c.supervised() {
+		p.notifier, _ = fdstore.OpenNotifier() // if this fails, so does the report of readiness
+	}
+	if p.notifier != nil {
+		machine.Feed, machine.Exit = func() { _ = p.notifier(systemd.Watchdog) }, p.exitHung
+	}
+	ctx = host.With(ctx, machine)
 
 	src.Invitation = config.Secret(c.getenv(config.InvitationVariable))
 	if text, set := os.LookupEnv(config.InvitationVariable); set && text == "" {
@@ -184,6 +196,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if err := systemd.Notify(systemd.Ready); err != nil {
 		p.complain("%w", err)
 	}
+	p.setWatchdog(selfcheck.FrozenLimit)
 	if c.ready != nil {
 		c.ready(p.signals)
 	}
@@ -485,6 +498,9 @@ func (p *process) reload() reloaded {
 // end stops the agent and returns result, or the error of the stop if result is nil. Another signal ends the wait.
 func (p *process) end(result error) error {
 	defer subprocess.Abandon()
+	if result == nil { // a slow disk must not turn a leave into a failure, and so into a restart
+		p.setWatchdog(0)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if _, err := p.await(begin(func() error { return p.agent.Stop(ctx) })); err != nil && result == nil {

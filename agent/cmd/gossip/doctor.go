@@ -23,10 +23,26 @@ sites and failover rules that cannot work, and tokens and certificates that expi
 shows a remedy for each fault.
 
 Without a member, the output ends with the problems that 'gossip status' shows. Members that run Serf
-support fewer tests. If there is a fault, the exit code is 1.`,
+support fewer tests. If there is a fault, the exit code is 1.
+
+With -report, test nothing, and write a text file for a bug report: versions, status, settings, the
+end of the log, and the stacks of the last hang or crash. It has no keys, tokens, entries or commands.
+Run it as root on the host of the agent, which may hang or be stopped.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
+			bug := bugReport{request: r}
+			fs.StringVar(&bug.file, "report", "", "`FILE`: write a file for a bug report")
+			fs.StringVar(&bug.configDir, "config-dir", "", "`DIR`: settings of the agent, for -report (default /etc/gossip/agent.d)")
+			fs.StringVar(&bug.dataDir, "data-dir", "", "`DIR`: data_dir of the agent, for -report (default: as in its settings)")
 			return func(ctx context.Context, args []string) error {
+				switch {
+				case bug.file != "" && len(args) > 0:
+					return usagef("-report describes this host, so name no member")
+				case bug.file != "":
+					return bug.write(ctx)
+				case bug.configDir != "" || bug.dataDir != "":
+					return usagef("-config-dir and -data-dir require -report")
+				}
 				if len(args) > 1 {
 					return usagef("name one member, or none to test all")
 				}

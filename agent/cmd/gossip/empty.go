@@ -17,6 +17,7 @@ var emptyRules = map[string]emptyRule{
 	"cluster adopt":       {selects: []string{"node", "rpc-addr"}},
 	"cluster merge":       {selects: []string{"node", "rpc-addr"}},
 	"deploy":              {argument: true, selects: []string{"id", "files", "key-file"}, optional: []string{"waves", "max-errors"}},
+	"doctor":              {selects: []string{"report"}},
 	"keys init":           {optional: []string{"key"}},
 	"leave":               {selects: []string{"rpc-addr"}},
 	"restore":             {selects: []string{"rpc-addr"}},

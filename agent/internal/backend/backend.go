@@ -42,6 +42,8 @@ type Config struct {
 	Reload func(context.Context) (api.ReloadResponse, error)
 	// Folders returns the folder of this agent in data_dir, and the unused ones beside it. It may be nil.
 	Folders func() (own string, unused []string)
+	// Hang is selfcheck.Watchdog.Err. It may be nil.
+	Hang func() error
 
 	Cluster  *cluster.Cluster
 	View     *view.Store
@@ -100,6 +102,9 @@ type Exposure struct {
 
 // New returns a Backend. Operations that wait end with ctx.
 func New(ctx context.Context, cfg Config) *Backend {
+	if cfg.Hang == nil {
+		cfg.Hang = func() error { return nil }
+	}
 	b := &Backend{cfg: cfg, life: ctx, started: time.Now(), log: cfg.Logs.Logger("agent")}
 	b.audit = access.Audit{Log: cfg.Logs.Logger("access")}
 	b.SetRPC("", Exposure{})

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
@@ -42,8 +43,20 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 
 func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, s.Events} }
 
+// hang returns an error while a part is blocked. A diagnosis would wait for that part, or describe an
+// outdated view.
+func (b *Backend) hang() error {
+	if err := b.cfg.Hang(); err != nil {
+		return fmt.Errorf("%w; restart it, unless systemd does, and run 'gossip doctor -report FILE'", err)
+	}
+	return nil
+}
+
 // doctor tests the network between this agent and other members. It returns peer.ErrUnknownMember for an unknown name.
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
+	if err := b.hang(); err != nil {
+		return api.DoctorResponse{}, err
+	}
 	snap, node := b.cfg.View.Load(), req.Node
 	var tested []*view.Member
 	for _, m := range snap.Members {
@@ -133,6 +146,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 	if b.cfg.Folders != nil {
 		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()
 		l.Host.Damaged = atomicfile.Damaged(l.Host.Folder)
+		l.Host.Crashed = selfcheck.Recent(l.Host.Folder)
 	}
 	if dns == nil {
 		return l

@@ -14,6 +14,9 @@ import (
 // Ready returns nil, or the first reason why the agent is not ready, and in a second line all that it
 // waits for. Every client may know that.
 func (b *Backend) Ready() error {
+	if err := b.hang(); err != nil {
+		return err
+	}
 	c := &b.cfg.View.Load().Confidence
 	waits := c.Waits()
 	if len(waits) == 0 {

@@ -25,6 +25,11 @@ type Host struct {
 	// Inherited are the DNS sockets of the last run. Store, if set, keeps one for the next run.
 	Inherited []*os.File
 	Store     func(*os.File) error
+	// OwnsProcess means that a crash of the process is one of this agent.
+	OwnsProcess bool
+	// Feed and Exit are those of selfcheck.Config. They are nil unless a supervisor restarts the agent.
+	Feed func()
+	Exit func(hang error)
 	// Dial connects the agent to other sites.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// DialService connects the agent to the service ports of lost members.

@@ -78,6 +78,7 @@ type Core struct {
 	slow    map[string]chan func()
 	members atomic.Int64  // number of members of every status
 	time    atomic.Uint64 // Lamport time of the member clock
+	steps   atomic.Uint64
 	stop    chan struct{}
 	once    sync.Once
 	running sync.WaitGroup
@@ -140,6 +141,9 @@ func (c *Core) NumMembers() int { return int(c.members.Load()) }
 // MemberTime returns the Lamport time of the member clock.
 func (c *Core) MemberTime() lamport.Time { return lamport.Time(c.time.Load()) }
 
+// Steps returns how many inputs the core has taken from its inbox.
+func (c *Core) Steps() uint64 { return c.steps.Load() }
+
 // Inspect runs f with exclusive access to the state. It returns false if the core has stopped.
 func (c *Core) Inspect(f func(*state.State)) bool {
 	done := make(chan reply, 1)
@@ -189,6 +193,7 @@ func (c *Core) loop() {
 		}
 		for _, it := range items {
 			later = c.step(it, later)
+			c.steps.Add(1)
 		}
 		c.publish()
 		c.time.Store(uint64(c.cfg.State.Clocks().Member))

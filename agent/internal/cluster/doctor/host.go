@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 )
 
 const checkData = "data"
@@ -20,6 +21,7 @@ type Host struct {
 	Folder        string     // of this agent in data_dir
 	UnusedFolders []string   // of other node names
 	Damaged       []string   // names of files in Folder that were set aside
+	Crashed       time.Time  // or hung, within the last day; else zero
 
 	SlowSave      time.Duration // of the services, recently; 0 if the disk is fast
 	SkippedChecks int           // health checks that the agent cannot start
@@ -39,6 +41,13 @@ func (h Host) shortages() (found []api.Finding) {
 			Check: "disk", Level: api.LevelWarn, Code: codes.DiskSlow,
 			Text:   fmt.Sprintf("the disk is slow: saving the services has taken %v", h.SlowSave.Round(time.Second)),
 			Remedy: "reduce the load on the disk of data_dir, or move data_dir to a faster one",
+		})
+	}
+	if !h.Crashed.IsZero() {
+		found = append(found, api.Finding{
+			Check: "crash", Level: api.LevelWarn, Code: codes.AgentCrashed,
+			Text:   "the agent crashed or hung at " + h.Crashed.Format("2006-01-02 15:04 MST"),
+			Remedy: "run `sudo gossip doctor -report FILE` for a bug report; then delete " + filepath.Join(h.Folder, selfcheck.StacksFile),
 		})
 	}
 	for _, name := range h.Damaged {

@@ -67,6 +67,7 @@ const (
 	ChecksSkipped     = "checks-skipped"
 	DiskSlow          = "disk-slow"
 	FileDamaged       = "file-damaged"
+	AgentCrashed      = "agent-crashed"
 	DataUnused        = "data-unused"
 	RestartNeeded     = "restart-needed"
 	KeyringFile       = "keyring-file"

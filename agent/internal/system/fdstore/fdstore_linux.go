@@ -32,6 +32,18 @@ func Put(f *os.File) error {
 	return notify("FDSTORE=1", syscall.UnixRights(int(f.Fd())))
 }
 
+// OpenNotifier returns a function that sends a state to systemd. Its socket stays open, so it also works
+// while the process has no free descriptor.
+func OpenNotifier() (func(state string) error, error) {
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	return func(state string) error {
+		return syscall.Sendto(fd, []byte(state), 0, &syscall.SockaddrUnix{Name: os.Getenv("NOTIFY_SOCKET")})
+	}, nil
+}
+
 func notify(state string, rights []byte) error {
 	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {

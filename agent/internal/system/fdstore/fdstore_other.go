@@ -8,5 +8,8 @@ import "os"
 // Take returns nothing.
 func Take() ([]*os.File, error) { return nil, nil }
 
+// OpenNotifier returns nothing.
+func OpenNotifier() (func(state string) error, error) { return nil, nil }
+
 // Put closes a file.
 func Put(f *os.File) error { return f.Close() }

@@ -1,0 +1,136 @@
+// Package selfcheck finds a part of the agent that hangs, and keeps the stacks of hangs and crashes.
+//
+// memberlist answers probes, and readers take no lock. Without these timers, an agent with a blocked
+// part would stay alive and ready, and give outdated answers until an operator restarts it.
+package selfcheck
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+const (
+	interval = 5 * time.Second
+	// maxLate is how late a tick may be. After more, the process was paused or starved, and the
+	// interval does not count.
+	maxLate = time.Second
+	// jitter keeps agents that hang on the same input from restarting together.
+	reportAfter, exitAfter, jitter = 20 * time.Second, time.Minute, 15 * time.Second
+	saveWait                       = 2 * time.Second
+)
+
+// FrozenLimit is the time without a call of Config.Feed after which the process has not run for 90 s.
+const FrozenLimit = 90*time.Second + interval
+
+// Part is a part of the agent.
+type Part struct {
+	Name string
+	// Pass returns unless the part is blocked. It must not wait for a disk, a peer or a script, even
+	// through a lock: a stalled shared disk would restart all agents.
+	Pass func()
+}
+
+// Config sets up a Watchdog.
+type Config struct {
+	// Parts come after the parts that they wait for, so that the first blocked one is the cause.
+	Parts []Part
+	// Progress has a counter for each part with a queue, by name. While it rises, the part is only busy.
+	Progress map[string]func() uint64
+	// Save records a hang when it is reported, and again before Exit. It may block.
+	Save func(hang error)
+	// Feed is called at each interval, and Exit when a hang has lasted. Both may be nil.
+	Feed func()
+	Exit func(hang error)
+}
+
+// Watchdog passes through the parts. The zero value reports no hang. Safe for concurrent use.
+type Watchdog struct {
+	at   atomic.Pointer[Part] // where the pass is; nil between passes
+	hang atomic.Pointer[error]
+}
+
+// Err returns an error that names the part that hangs, or nil.
+func (w *Watchdog) Err() error {
+	if hang := w.hang.Load(); hang != nil {
+		return *hang
+	}
+	return nil
+}
+
+// Start watches the parts until the group ends.
+func (w *Watchdog) Start(g *life.Group, cfg Config) {
+	limit := exitAfter + rand.N(jitter).Truncate(interval) //nolint:gosec // spreads restarts
+	s := stall{looked: time.Now()}
+	g.Every(interval, func(time.Time) {
+		if cfg.Feed != nil { // also during a slow pass, or the supervisor would end a busy agent
+			cfg.Feed()
+		}
+		at := position{part: w.at.Load()}
+		if at.part == nil {
+			w.at.Store(&cfg.Parts[0]) // so that no second pass starts
+			g.Go(func() { w.pass(cfg.Parts) })
+		} else if progress := cfg.Progress[at.part.Name]; progress != nil {
+			at.progress = progress()
+		}
+		counted := s.observe(time.Now(), at)
+		if s.length < reportAfter {
+			w.hang.Store(nil)
+			return
+		}
+		hang := fmt.Errorf("this agent hangs: its %s has been blocked for %v", at.part.Name, s.length)
+		w.hang.Store(&hang)
+		if !counted || s.length != reportAfter && s.length != limit {
+			return
+		}
+		saved := make(chan struct{})
+		g.Go(func() {
+			cfg.Save(hang)
+			close(saved)
+		})
+		select {
+		case <-saved:
+		case <-time.After(saveWait):
+		}
+		if s.length == limit && cfg.Exit != nil {
+			cfg.Exit(hang)
+		}
+	})
+}
+
+func (w *Watchdog) pass(parts []Part) {
+	for i := range parts {
+		w.at.Store(&parts[i])
+		parts[i].Pass()
+	}
+	w.at.Store(nil)
+}
+
+// position is how far a pass has come.
+type position struct {
+	part     *Part
+	progress uint64
+}
+
+// stall measures how long a pass has had one position while the process ran.
+type stall struct {
+	at     position
+	looked time.Time
+	length time.Duration
+}
+
+// observe is called at each tick. It reports whether the stall has grown.
+func (s *stall) observe(now time.Time, at position) bool {
+	if at != s.at {
+		s.length = 0
+	}
+	counts := at.part != nil && (now.Sub(s.looked)-interval).Abs() <= maxLate
+	if counts {
+		s.length += interval
+	}
+	s.at, s.looked = at, now
+	return counts
+}

@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/gossip/gossip/agent/internal/system/selfcheck"
+)
+
+// startWatchdog is the last step of the start, which may take any time.
+func (a *Agent) startWatchdog() {
+	parts := []selfcheck.Part{
+		{Name: "store", Pass: a.kv.Pass},
+		{Name: "view", Pass: a.View().Pass},
+		{Name: "catalog", Pass: a.catalog.Pass},
+		{Name: "registry", Pass: a.services.Pass},
+		{Name: "core", Pass: a.cluster.Pass},
+	}
+	if a.dns != nil {
+		parts = append(parts, selfcheck.Part{Name: "DNS zone", Pass: a.dns.Pass})
+	}
+	a.watchdog.Start(a.life, selfcheck.Config{
+		Parts: parts, Progress: map[string]func() uint64{"core": a.cluster.Steps},
+		Save: a.saveHang, Feed: a.host.Feed, Exit: a.host.Exit,
+	})
+}
+
+func (a *Agent) saveHang(hang error) {
+	defer a.log.Error(hang.Error()) // last, because the log may be what blocks
+	if a.dataDir == "" {
+		return
+	}
+	if err := selfcheck.SaveStacks(a.dataDir, hang); err != nil {
+		a.log.Error("cannot save the stacks", "err", err)
+	}
+}
+
+func (a *Agent) recordCrashes() {
+	if !a.host.OwnsProcess || a.dataDir == "" {
+		return
+	}
+	stop, err := selfcheck.RecordCrashes(a.dataDir)
+	if err != nil {
+		a.log.Warn("the stacks of a crash would only be printed, not saved", "err", err)
+		return
+	}
+	a.life.OnStop("file for crashes", func(context.Context) error { return stop() })
+}
