@@ -56,6 +56,7 @@ type link struct {
 	loss
 	contact
 	accepts, refuses history   // the ports of its instances
+	dark             history   // its host neither accepts nor refuses on the gossip port
 	rebooted         bool      // the observer had marked it as failed, and its start is the latest event
 	untested         time.Time // until then, the observer may still wait for its first connection to the old host
 }
@@ -67,6 +68,7 @@ type model struct {
 	calm      time.Time // from then on, past faults of the network have no effect
 	detected  time.Time // failureBound after the last change of a partition
 	strike    strike
+	lastStep  time.Time     // see stepped
 	retention time.Duration // reconnect_timeout
 	rejoin    time.Duration // healBound or quickHeal
 	invited   bool          // hosts are set up by gossip init and gossip join

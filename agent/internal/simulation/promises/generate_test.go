@@ -235,7 +235,20 @@ func generateServices(seed uint64) scenario {
 	}
 	g.operate()
 	kinds := [2]int{g.IntN(len(faults)), g.IntN(len(faults))}
+	if seed%3 == 0 {
+		g.hang()
+	}
 	return g.withFaults(func() func(*generator) string { return faults[kinds[g.IntN(2)]] })
+}
+
+// hang lets the check of one instance time out. Another one hangs, too, or replaces it.
+func (g *generator) hang() {
+	first, second := g.host(), g.host()
+	g.add("programs", second, g.pick("up", "standby"))
+	g.add("register", first, "web-http\nregister", second, "web-http\nwait for=25s")
+	g.add("programs", first, "hung\nwait", g.pick("for=1s", "for=25s"))
+	g.add("programs", second, g.pick("up", "hung"), "\nwait for=20s")
+	g.add(g.pick("", "drain "+second+" web-http on"))
 }
 
 // generateLarge returns a short scenario with all hosts, because some code begins above 16 members. Above

@@ -27,6 +27,7 @@ type loss struct {
 	noticed time.Time // when the observer has shown the failure, or had to
 	final   time.Time // from then on, it does not count: it was gradual, a leave, or removed by an operator
 	removed time.Time // from then on, o knows of a force-leave
+	lapsed  bool      // its host has been silent after holdLimit
 }
 
 func (l loss) isFinal() bool { return !l.final.IsZero() && passed(l.final) }
@@ -63,6 +64,8 @@ func (m *model) advanceLosses(o *member) {
 		m.trackLoss(o, h)
 		l.accepts.record(known(m.port(o, h) == accepting))
 		l.refuses.record(known(m.port(o, h) == refusing))
+		l.dark.record(known(h.silent || m.fault.verb == "cut" && m.affected(o) != m.affected(h)))
+		l.lapsed = l.lapsed || m.pastLimit(o, h) && l.dark.since(after(-probeBound)) == yes
 		switch {
 		case h.runsSerf: // it is a member, although the model promises nothing for it
 			if left.most++; l.works != yes {
@@ -234,26 +237,39 @@ func (m *model) mayHold(o, h *member) bool {
 // mayKeep reports whether o may hold the last instances of a service on h, although it reaches most members.
 func (m *model) mayKeep(o, h *member) bool {
 	l := o.links[h.index]
-	return m.alive(o, h) != yes && (l.removed.IsZero() || !passed(l.removed)) &&
-		(l.gone.IsZero() || !passed(l.gone.Add(m.failureBound()+holdLimit)))
+	return m.alive(o, h) != yes && (l.removed.IsZero() || !passed(l.removed)) && !l.lapsed
+}
+
+// pastLimit reports whether o must have stopped connecting to the instances of h.
+func (m *model) pastLimit(o, h *member) bool {
+	gone := o.links[h.index].gone
+	return !gone.IsZero() && passed(gone.Add(m.failureBound()+holdLimit))
 }
 
 // keeps reports whether an answer may have an instance of an unreachable member, because it is among the last.
 func (v *verdict) keeps(h *member, a answer) bool {
 	l := v.o.links[h.index]
-	works := l.accepts.since(after(-probeBound)) != no || l.noticed.IsZero() || !passed(l.noticed.Add(firstProbe))
+	probed := earliest(time.Now(), l.gone.Add(holdLimit))
+	works := l.accepts.since(probed.Add(-probeBound)) != no || l.noticed.IsZero() || !passed(l.noticed.Add(firstProbe))
 	failover := a.service == copiedService && v.o.copy.fallback.since(after(-judgeBound)) == yes
 	return v.mayKeep(v.o, h) && works && v.served(a) != yes && !failover
 }
 
-// mustKeep reports whether a closed gossip port has taken all hosts of a service from the larger side.
+// mustKeep reports whether a closed gossip port, or the end of their agents, has taken all hosts of a
+// service from the larger side.
 func (v *verdict) mustKeep(h *member, a answer) bool {
+	limit := min(holdLimit, v.retention)
+	if v.connected() && !a.kept {
+		limit = v.retention
+	}
 	behind := func(h *member) bool {
 		l := v.o.links[h.index]
-		return l.abrupt && !l.gone.Before(v.strike.at) && l.removed.IsZero() && v.affected(h) != v.affected(v.o)
+		closed := v.fault.has("gossip") && v.affected(h) != v.affected(v.o)
+		stopped := v.connected() && !h.running && !h.left && !h.silent
+		return l.abrupt && !l.gone.Before(v.strike.at) && l.removed.IsZero() && (closed || stopped)
 	}
-	if !v.fault.has("gossip") || v.sites || !v.strike.clean || v.mayBeCutOff(v.o) || !behind(h) || v.o.links[h.index].accepts.since(v.strike.at) != yes ||
-		!passed(v.strike.at.Add(v.failureBound())) || passed(v.strike.at.Add(min(holdLimit, v.retention))) {
+	if v.sites || !v.strike.clean || v.mayBeCutOff(v.o) || !behind(h) || v.o.links[h.index].accepts.since(v.strike.at) != yes ||
+		!passed(v.strike.at.Add(v.failureBound())) || passed(v.strike.at.Add(limit)) {
 		return false
 	}
 	for _, other := range v.members {

@@ -202,8 +202,8 @@ func (m *member) record() {
 		if slot == tagSlot {
 			open, kept = m.off(), m.off()
 		} else if slot == polledSlot {
+			kept = min(open, max(m.polled(), m.timedOut()))
 			open = min(open, m.polled())
-			kept = open
 		}
 		for version, defined := range i.defined {
 			p := portOf(m.index, slot, version)

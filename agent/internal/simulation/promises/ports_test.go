@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/registry/check"
 	"github.com/gossip/gossip/agent/internal/system/errno"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -29,11 +30,12 @@ const (
 
 // programs is the true state of the instances on a host. They do not depend on its agent.
 type programs struct {
-	state      string    // up, standby or down; "" is up
+	state      string    // up, standby, hung or down; "" is up
 	fit        history   // polledCheck would pass
 	silent     bool      // the host has no power
 	booted     time.Time // when it last got it back
 	registered time.Time // the last request that defined polledSlot
+	hang
 }
 
 // polled returns the result of polledCheck.
@@ -74,12 +76,14 @@ type portTable struct {
 	addrs  [maxHosts]netip.Addr
 	states [maxHosts][maxHosts]portState // by origin and target
 	fit    [maxHosts]bool
+	hung   [maxHosts]bool
 }
 
 func (w *world) wirePorts() {
 	var t portTable
 	for i, m := range w.machines {
 		t.addrs[i], t.fit[i] = m.addr.Addr(), m.state == "" || m.state == "up"
+		t.hung[i] = m.state == "hung"
 		m.fit.record(known(t.fit[i]))
 		for j, target := range w.machines {
 			t.states[i][j] = w.model.port(m.member, target.member)
@@ -126,6 +130,8 @@ func (w *world) checker(h int, server *site) func(string) service.Status {
 			return server.probe(name)
 		case w.ports.table.Load().fit[h]:
 			return service.Passing
+		case w.ports.table.Load().hung[h]:
+			return check.TimedOut
 		}
 		return service.Critical
 	}
@@ -133,6 +139,7 @@ func (w *world) checker(h int, server *site) func(string) service.Status {
 
 // setPrograms changes the state of all instances on a host.
 func (w *world) setPrograms(m *machine, s step) {
+	w.model.changePrograms(m.member, s.words[0])
 	if m.state = s.words[0]; m.state == "up" && m.fit.now() == no {
 		m.returns++
 	}
@@ -141,7 +148,7 @@ func (w *world) setPrograms(m *machine, s step) {
 
 // observeProbes requires a loss for each connection to an instance.
 func (w *world) observeProbes(m *machine) {
-	lost := func(h *member) bool { return w.model.mayKeep(m.member, h) }
+	lost := func(h *member) bool { return w.model.mayKeep(m.member, h) && !w.model.pastLimit(m.member, h) }
 	if w.ports.probed[m.index].Swap(false) && !w.model.mayBeCutOff(m.member) && passed(m.joined) && !slices.ContainsFunc(w.model.peers(m.member), lost) {
 		w.report(violation{"probe without a loss", hostName(m.index) + " connects to an instance"})
 	}

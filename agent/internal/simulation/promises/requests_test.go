@@ -40,7 +40,7 @@ func register(m *member, s step) request {
 	}
 	if slot == polledSlot {
 		definition["check"] = map[string]any{
-			"name": polledCheck, "http": fmt.Sprintf("http://127.0.0.1:%d/", definition["port"]),
+			"name": polledCheck, "http": "/",
 			"interval": polledInterval.String(), "failures_before_critical": patience,
 		}
 	}

@@ -149,6 +149,7 @@ func (w *world) log(what any) {
 }
 
 func (w *world) take(s step) {
+	w.model.stepped(s)
 	if act := actions[s.verb]; act != nil {
 		w.finish()
 		w.log(s)

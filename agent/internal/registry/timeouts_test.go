@@ -1,0 +1,101 @@
+package registry
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/registry/check"
+	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
+)
+
+func TestTimeouts(t *testing.T) {
+	t.Parallel()
+	const path = `"check":{"http":"/","interval":"2s"}`
+	results := map[string]service.Status{"pass": service.Passing, "error": service.Critical, "hang": check.TimedOut}
+	replica := func(status service.Status) *view.Snapshot {
+		return &view.Snapshot{Members: []*view.Member{{Name: "b", Registered: []service.Instance{{ID: "web", Name: "Web", Status: status}}}}}
+	}
+	for n, tt := range []struct {
+		fields, steps string
+		kept          bool
+	}{
+		{path, "pass hang", true},
+		{`"check":{"tcp":"80","interval":"2s"}`, "pass hang", true},
+		{`"check":{"http":"http://127.0.0.1/","interval":"2s"}`, "pass hang", false},
+		{path, "hang", false},
+		{path, "pass hang 4m50s", true},
+		{path, "pass hang 4m58s", false},
+		{path, "pass hang error", false},
+		{path, "pass hang error hang", false},
+		{`"check":{"http":"/","interval":"2s","failures_before_critical":4}`, "pass error hang 10s", false},
+		{`"check":{"http":"/","interval":"2s","success_before_passing":4}`, "error pass hang", false},
+		{`"checks":[{"http":"/","interval":"2s"},{"ttl":"1m","status":"passing"}]`, "pass hang", true},
+		{`"checks":[{"http":"/","interval":"2s"},{"ttl":"1m","status":"passing"}]`, "pass hang 1m", false},
+		{path, "pass hang promotion", false},
+		{path, "pass promotion hang", false},
+		{path, "pass hang promotion pass hang", true},
+		{path, "pass hang restart hang", false},
+		{path, "restart pass hang", true},
+		{path + `,"keep_critical":"0s"`, "pass hang", false},
+		{path + `,"keep_critical":"0s"`, "restart pass hang", false},
+		{path + `,"keep_critical":"1m"`, "pass hang 1m", false},
+		{path + `,"keep_critical":"1h"`, "restart pass hang promotion 10m", true},
+	} {
+		onNode(t, fmt.Sprint(n, " ", tt.steps), func(n *node) {
+			var result atomic.Value
+			result.Store(service.Critical)
+			n.probe = func(string) service.Status { return result.Load().(service.Status) }
+			n.restartAfter(0)
+			n.must(n.register(`{"name":"web","port":80,` + tt.fields + `}`))
+			for step := range strings.FieldsSeq(tt.steps) {
+				switch wait, err := time.ParseDuration(step); {
+				case err == nil:
+					time.Sleep(wait)
+				case step == "restart":
+					n.restartAfter(0)
+				case step == "promotion":
+					n.NoteTakeovers(replica(service.Critical), replica(service.Passing), func(string) bool { return true })
+				default:
+					result.Store(results[step])
+					time.Sleep(3 * time.Second)
+				}
+			}
+			n.lock.Lock()
+			defer n.lock.Unlock()
+			if i := n.instances[0]; i.Status != service.Critical || i.KeepCritical != tt.kept {
+				n.t.Errorf("got %+v, want KeepCritical %t", i, tt.kept)
+			}
+		})
+	}
+}
+
+func TestMayBePromoted(t *testing.T) {
+	t.Parallel()
+	serving, standby := service.Instance{Status: service.Passing}, service.Instance{Status: service.Critical}
+	slow, drained := service.Instance{Status: service.Critical, TimedOut: true}, service.Instance{Status: service.Passing, Drain: true}
+	for name, tt := range map[string]struct {
+		was, is    service.Instance
+		lost, want bool
+	}{
+		"it serves on":                {was: serving, is: serving},
+		"it stays a standby":          {was: standby, is: standby},
+		"it was slow":                 {was: slow, is: serving},
+		"a slow one is lost":          {was: slow, is: slow, lost: true},
+		"it passes in an update":      {was: service.Instance{Status: service.Critical, Drain: true}, is: drained},
+		"promoted":                    {was: standby, is: serving, want: true},
+		"promoted during a drain":     {was: drained, is: serving, want: true},
+		"promoted and drained unseen": {was: standby, is: drained, want: true},
+		"promoted and failed unseen":  {was: standby, is: service.Instance{Status: service.Critical, Since: time.Unix(1, 0)}, want: true},
+		"a standby is out of sight":   {was: standby, is: standby, lost: true, want: true},
+		"new":                         {is: serving, want: true},
+		"another tag":                 {was: serving, is: service.Instance{Status: service.Passing, Tags: []string{"primary"}}, want: true},
+	} {
+		if got := mayBePromoted(tt.was, tt.is, tt.lost); got != tt.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
