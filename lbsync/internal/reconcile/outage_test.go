@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	gossipapi "github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/lbsync/internal/adapter"
 	"github.com/gossip/gossip/lbsync/internal/config"
 	"github.com/gossip/gossip/lbsync/internal/pool"
@@ -48,6 +49,7 @@ func TestTrouble(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
+			tt.want.slow = map[string]gossipapi.Level{}
 			if got := healthOf(tt.servers); !reflect.DeepEqual(got, tt.want) {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}

@@ -85,7 +85,7 @@ func TestRingThroughAShutdown(t *testing.T) {
 	shutdown := []step{{"serves", time.Minute, true}, {"drains", time.Minute, true}, {"failed", 9 * time.Minute, true}}
 	for name, steps := range map[string][]step{
 		"reboot":             {{"critical", time.Minute, true}, {"serves", time.Hour, true}},
-		"cache never starts": {{"critical", 3 * time.Minute, false}},
+		"cache never starts": {{"critical", 9 * time.Minute, true}, {"critical", 2 * time.Minute, false}},
 		"stays off":          {{"failed", 2 * time.Minute, false}},
 		"force-leave":        {{"left", time.Second, false}},
 		"address is taken":   {{"replaced", time.Second, false}},

@@ -163,3 +163,20 @@ func TestFailedRequestsAreProblems(t *testing.T) {
 	}
 	expect("/500", "fault requests-fail[web]")
 }
+
+// The check has a port of its own, so it passes while requests get no connection.
+func TestFailedConnectionsNameTheTimeout(t *testing.T) {
+	t.Parallel()
+	lb, src := lbtest.HAProxyWith(t, func(*lbtest.Balancer) lbtest.HAProxyLines { return lbtest.HAProxyLines{Defaults: "retries 0"} }), newSource()
+	a := registered("a", lbtest.Web(t, "a"), false)
+	_, loop := runLoop(t, src, lb.Dir, head+strings.Replace(runtimeTarget, "inter 100ms", fmt.Sprint("inter 1s port ", a.Registered[0].Port), 1))
+	a.Registered[0].Port = 1
+	src.members(a)
+	lbtest.Eventually(t, func() error {
+		fetch(t.Context(), lb.Addr, "/", "")
+		if list := loop.Problems(); len(list) != 1 || !strings.Contains(list[0].Remedy, "connect_timeout") {
+			return fmt.Errorf("got %+v", list)
+		}
+		return nil
+	})
+}
