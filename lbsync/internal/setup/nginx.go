@@ -117,6 +117,7 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	if err := p.sitesAt(f, all, dir).add(); err != nil {
 		return nil, err
 	}
+	p.allowLongNames(f, all, dir)
 	return p, unread(slices.Concat(files, arguments(all, "include")))
 }
 

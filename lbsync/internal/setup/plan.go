@@ -19,11 +19,12 @@ const mark = "# Added by gossip-lbsync init."
 // facts is what a plan is made from.
 type facts struct {
 	Request
-	files   fs.FS    // the root directory
-	unit    unit     // of the load balancer; zero without systemd
-	running []string // its command line; nil if it does not run
-	ipv6    bool     // the host has it
-	cert    keyPair  // of the request
+	files   fs.FS     // the root directory
+	unit    unit      // of the load balancer; zero without systemd
+	running []string  // its command line; nil if it does not run
+	ipv6    bool      // the host has it
+	cert    keyPair   // of the request
+	http2   http2Form // of the installed nginx
 
 	tlsPort, certbotPort uint16
 	// knowsOption reports whether the installed HAProxy has an option of a frontend.

@@ -79,6 +79,7 @@ type planCase struct {
 	unit    string
 	stopped bool
 	noIPv6  bool
+	version string // as "nginx -v" prints it
 	files   files
 	want    files // a part of each file that changes
 	restart bool
@@ -103,6 +104,7 @@ func (c planCase) plan(t *testing.T, have files) (*plan, error) {
 		}
 	}
 	f := facts{Request: r, files: disk, unit: parseUnit(r.Unit, c.unit), ipv6: !c.noIPv6, cert: keyPair{r.Cert, r.Cert}, tlsPort: httpsPort, certbotPort: certbotPort}
+	f.http2 = http2FormOf(c.version)
 	f.knowsOption = func(string) bool { return true }
 	env, err := readEnvironment(disk, f.unit)
 	if err != nil {
@@ -259,6 +261,11 @@ func TestPlanNginx(t *testing.T) {
 		{name: "without conf.d", files: files{nginxMain: "http {}"}, refusal: "nginx does not read /etc/nginx/conf.d/lbsync.conf"},
 		{name: "name beside a site", request: shop, files: files{"/var/www/html/shop.html": ""}, want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "listen [::]:443 ssl http2;", "/etc/nginx/conf.d/zz-unknown-names-80.conf": "server {\n    listen 443"}},
 		{name: "name beside HTTPS", request: shop, files: files{nginxSite: "server { listen 443 ssl default_server; }"}, want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "listen 443 ssl;\n    server_name"}},
+		{name: "HTTP/2 of 1.25.0", request: shop, version: "nginx version: nginx/1.25.0", want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "443 ssl http2;\n    server_name"}},
+		{name: "HTTP/2 of 1.26", request: shop, version: "nginx version: nginx/1.26.3 (Ubuntu)", want: files{"/etc/nginx/conf.d/zz-shop.test-80.conf": "443 ssl;\n    http2 on;"}},
+		{name: "cache and buffers for all sites", files: files{nginxMain: "http { proxy_cache all; include conf.d/*.conf; }", "/etc/nginx/conf.d/own.conf": "proxy_buffer_size 64k;"},
+			want: files{site: "tries 3;\n    # Add"}},
+		{name: "buffers of another site", files: files{nginxSite: "server { listen 81; proxy_buffer_size 8k; }"}, want: files{site: largeHeadersLine}},
 		{name: "name of another site", request: shop, files: files{nginxSite: "server { server_name Shop.test; }"}, refusal: "has the name shop.test already"},
 		{name: "name before the default site", request: shop, files: files{nginxSite: "server { listen 80; }"}, refusal: "add default_server"},
 		{name: "plain HTTP on 443", request: shop, files: files{nginxSite: "server { listen 443; }"}, refusal: "another protocol"},

@@ -135,6 +135,7 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 		r.knowsOption = func(name string) bool { return haproxyKnows(ctx, r.Timeout, name) }
 		r.plan, err = planHAProxy(r.facts)
 	} else {
+		r.http2 = installedHTTP2(ctx, r.Timeout)
 		r.plan, err = planNginx(ctx, r.facts, dumpNginx)
 	}
 	if err != nil {

@@ -14,10 +14,11 @@ import (
 type site struct {
 	route
 	inherited
+	buffering
 	file       change
 	plain, tls []netip.AddrPort
 	trusted    []string
-	http2      bool
+	http2      http2Form
 	certbot    uint16 // port for challenges
 	passing    bool   // forwarding headers of all clients pass
 	earlier    bool   // of 0.5.0
@@ -47,10 +48,13 @@ func (s site) text() string {
 		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", variables, strings.Join(s.trusted, " 1;\n    "))
 	}
 	options := " ssl"
-	if s.http2 {
+	if s.http2 == http2Option {
 		options += " http2"
 	}
 	b.WriteString("server {\n" + listenLines(s.plain, "") + listenLines(s.tls, options))
+	if s.http2 == http2Directive {
+		line("http2 on;")
+	}
 	if s.host == "" {
 		line(`server_name "" ~^; # all names that no other site has, if nginx reads this file last`)
 	} else {
@@ -119,6 +123,12 @@ func (s site) writeProxy(line func(string, ...any)) {
 	line("proxy_connect_timeout 2s; # then a request to a dead host goes to another server")
 	line("proxy_next_upstream error timeout;")
 	line("proxy_next_upstream_tries 3;")
+	if s.unbuffered {
+		line(unbufferedLine)
+	}
+	if s.largeHeaders {
+		line(largeHeadersLine)
+	}
 	line("# Add settings and access rules here. In `location /`, they would not apply to WebSockets.")
 	line("location / {")
 	if s.secure() && s.host != "" {
@@ -167,15 +177,20 @@ func (f facts) readSite(file change, server directive) site {
 		switch at := addresses(directive{block: []directive{d}}); {
 		case slices.Equal(d.words, []string{"location", "/"}):
 			s.backend = hostOf(first(d.block, "proxy_pass"))
+		case slices.Equal(d.words, []string{"http2", "on"}):
+			s.http2 = http2Directive
 		case d.words[0] != "listen":
 		case slices.Contains(d.words, "ssl"):
-			s.tls, s.http2 = append(s.tls, at...), slices.Contains(d.words, "http2")
+			s.tls = append(s.tls, at...)
+			if slices.Contains(d.words, "http2") {
+				s.http2 = http2Option
+			}
 		default:
 			s.plain = append(s.plain, at...)
 		}
 	}
 	all, _ := parseNginx(string(file.old))
-	s.inherited = writtenFor(all)
+	s.inherited, s.buffering = writtenFor(all), bufferingOf(file)
 	for _, geo := range findAll(all, "geo") {
 		for _, d := range geo.block {
 			if slices.Contains(geo.words, s.trustVariable()) && slices.Equal(d.words[1:], []string{"1"}) {

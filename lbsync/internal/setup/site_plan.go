@@ -16,15 +16,16 @@ type sitePlanner struct {
 	facts
 	*plan
 	inherited
-	dir     string // for new sites
-	own     []site
-	old     front       // of own
-	others  []directive // all other server blocks
-	address []netip.AddrPort
+	buffering        // of new sites
+	dir       string // for new sites
+	own       []site
+	old       front       // of own
+	others    []directive // all other server blocks
+	address   []netip.AddrPort
 }
 
 func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
-	n := &sitePlanner{facts: f, plan: p, inherited: inheritedFrom(all), dir: dir, others: servers(all)}
+	n := &sitePlanner{facts: f, plan: p, inherited: inheritedFrom(all), buffering: bufferingFor(all), dir: dir, others: servers(all)}
 	for _, s := range f.sites(all) {
 		onlyTLS := len(s.plain) == 0 && s.backend == "" && slices.Contains(s.tls, netip.AddrPortFrom(f.at.Addr(), f.tlsPort))
 		if !slices.Contains(s.plain, f.at) && (!onlyTLS || !strings.HasPrefix(filepath.Base(s.file.path), n.stem(route{}))) {
@@ -196,8 +197,8 @@ func (n *sitePlanner) wantedSites(next front) (all []site) {
 func (n *sitePlanner) write(next front) error {
 	left := slices.Clone(n.own)
 	for _, s := range n.wantedSites(next) {
-		s.trusted, s.certbot, s.http2 = next.trusted, n.certbotPort, n.alone(s.tls)
-		s.inherited = n.inherited
+		s.trusted, s.certbot, s.http2 = next.trusted, n.certbotPort, n.newHTTP2(s)
+		s.inherited, s.buffering = n.inherited, n.buffering
 		i := slices.IndexFunc(left, func(o site) bool { return o.host == s.host && o.backend == s.backend })
 		if i < 0 {
 			s.passing = next.onlyPort()
@@ -233,7 +234,8 @@ func (n *sitePlanner) create(s site) error {
 	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == "" && o.backend == s.backend })
 	if i >= 0 && len(n.own[i].edits()) > 0 {
 		edited := n.own[i].file
-		if err := edited.merge(edited.whole(), n.own[i].text(), text); err != nil {
+		s.buffering = n.own[i].buffering // the edits may have these settings
+		if err := edited.merge(edited.whole(), n.own[i].text(), s.text()); err != nil {
 			return err
 		}
 		text = string(edited.next)
@@ -247,6 +249,9 @@ func (n *sitePlanner) create(s site) error {
 // update plans the change of an existing site.
 func (n *sitePlanner) update(old, s site, next front) error {
 	s.file, s.plain = old.file, old.plain
+	if !old.earlier {
+		s.buffering = old.buffering
+	}
 	s.passing = old.passing && (next.onlyPort() || n.Remove)
 	// The site for other names borrows the certificate of a name, unless the user has given it one.
 	has := func(f front) bool {
@@ -257,6 +262,9 @@ func (n *sitePlanner) update(old, s site, next front) error {
 	}
 	if s.secure() && old.secure() {
 		s.tls, s.http2 = old.tls, old.http2
+	}
+	if !old.secure() && old.http2 == http2Directive { // a line of the user
+		s.http2 = old.http2
 	}
 	if s.text() == old.text() || old.earlier && n.Remove {
 		return nil
@@ -299,18 +307,21 @@ func (p *plan) removeSites(f facts, all []directive) (users []string, err error)
 		}
 		routes = append(routes, n.old.routes...)
 	}
-	gone := func(path string) bool {
-		return slices.ContainsFunc(p.balancer, func(c change) bool { return c.path == filepath.Clean(path) && c.next == nil })
-	}
-	if !slices.ContainsFunc(sites, func(s site) bool { return s.host != "" && s.secure() && !gone(s.file.path) }) {
+	p.dropLongNames(f, all)
+	if !slices.ContainsFunc(sites, func(s site) bool { return s.host != "" && s.secure() && !p.deletes(s.file.path) }) {
 		p.dropHooks(f, routes)
 	}
 	for _, d := range passes(all) {
-		if host := hostOf(d.words[1]); !gone(d.file) && (host == "" || strings.EqualFold(host, f.Name)) {
+		if host := hostOf(d.words[1]); !p.deletes(d.file) && (host == "" || strings.EqualFold(host, f.Name)) {
 			users = union(users, []string{d.file + ": " + strings.Join(d.words, " ")})
 		}
 	}
 	return users, nil
+}
+
+// deletes reports whether the plan deletes a file of the load balancer.
+func (p *plan) deletes(path string) bool {
+	return slices.ContainsFunc(p.balancer, func(c change) bool { return c.path == filepath.Clean(path) && c.next == nil })
 }
 
 // mayShare returns an error unless the new site may use the port of another one.

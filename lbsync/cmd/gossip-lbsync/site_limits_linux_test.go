@@ -1,0 +1,80 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/lbsync/internal/lbtest"
+)
+
+// serveSecurely sets a handler up as https://shop.test.
+func (s frontSite) serveSecurely(handler http.HandlerFunc) {
+	server := httptest.NewServer(handler)
+	s.Cleanup(server.Close)
+	s.offer("web", server.Listener.Addr().String())
+	cert, key := s.certificate("shop.test")
+	s.must("web -host shop.test -cert " + lbtest.Write(s.T, s.run, "shop.pem", cert+key))
+}
+
+func TestInitPassesServerSentEvents(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		stream, end := context.WithCancel(s.Context())
+		defer end()
+		s.serveSecurely(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/events" {
+				w.Header().Set("Content-Type", "text/event-stream")
+				w.Header().Set("Transfer-Encoding", "identity") // chunks can pass a buffer of nginx
+				fmt.Fprint(w, "data: first\n\n")
+				_ = http.NewResponseController(w).Flush()
+				<-stream.Done()
+			}
+		})
+		defer time.AfterFunc(20*time.Second, end).Stop()
+		resp, err := s.send(clientIP, "https://shop.test/events")
+		if err != nil {
+			s.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if line, err := bufio.NewReader(resp.Body).ReadString('\n'); line != "data: first\n" || stream.Err() != nil {
+			s.Errorf("got %q, %v; the end of the stream: %v", line, err, stream.Err())
+		}
+	})
+}
+
+func TestInitPassesLargeHeaders(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		s.serveSecurely(func(w http.ResponseWriter, r *http.Request) {
+			w.Header()["Set-Cookie"] = []string{r.Header.Get("Cookie"), r.Header.Get("Cookie")}
+		})
+		s.gets(" 200 ", clientIP, "https://shop.test/", "Cookie", "a="+strings.Repeat("b", 6000))
+	})
+}
+
+func TestInitLongNames(t *testing.T) {
+	forBothBalancers(t, func(s frontSite) {
+		first, second := strings.Repeat("a", 51)+".test", strings.Repeat("example.", 20)+"test"
+		s.must("web -host " + first)
+		s.must("api -host " + second)
+		s.gets("200 web", clientIP, "http://"+first+"/")
+		s.must("web -remove")
+		s.gets("200 api", clientIP, "http://"+second+"/")
+	})
+}
+
+func TestInitCausesNoWarningOfNginx(t *testing.T) {
+	s := untidyNginx(t, "proxy_busy_buffers_size 8k;") // too small for the buffers of init
+	s.serveSecurely(mirror("web"))
+	s.gets("HTTP/2.0 200 web", clientIP, "https://shop.test/")
+	out, err := exec.Command("nginx", "-t", "-c", filepath.Join(s.etc, "nginx.conf")).CombinedOutput()
+	if err != nil || strings.Contains(string(out), "[warn]") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
