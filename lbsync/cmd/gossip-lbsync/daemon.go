@@ -99,7 +99,7 @@ func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile
 	}
 	return newLoop(reconcile.Options{
 		Config: cfg, Source: d.watch.watcher, Permits: d.watch.permits, Store: d.store, Log: d.log, Metrics: d.counts,
-		DryRun: d.opt.dryRun, Unused: setup.Unused, Certified: setup.Certified,
+		DryRun: d.opt.dryRun, Unused: setup.Unused, Certified: setup.Certified, HostNames: setup.HostNames,
 	}, targets)
 }
 

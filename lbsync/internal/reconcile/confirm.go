@@ -76,7 +76,7 @@ func (l *Loop) workersOf(service string) []*worker {
 // Answer answers a question of the agent.
 func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 	if q.Report {
-		return api.BalancerAnswer{Done: true, Problems: api.ListOf(l.Problems()...)}
+		return api.BalancerAnswer{Done: true, Problems: api.ListOf(l.Problems()...), Hosts: api.ListOf(l.seenHostNames()...)}
 	}
 	if !q.Count {
 		a.Done, a.Text = l.Confirm(q)

@@ -46,14 +46,35 @@ func (w *worker) observe(ctx context.Context) {
 		if w.loop.certified != nil {
 			w.readCertificates(ctx, &certificates, now)
 		}
-		if now != examined && w.loop.unused != nil {
+		if now != examined {
 			examined = now
-			unused := w.loop.unused(ctx, cfg)
-			w.mu.Lock()
-			w.seen.unused = unused
-			w.mu.Unlock()
+			w.readRoutes(ctx)
 		}
 	}
+}
+
+// readRoutes records what the frontends or sites pass to the services.
+func (w *worker) readRoutes(ctx context.Context) {
+	var unused, names []string
+	if w.loop.unused != nil {
+		unused = w.loop.unused(ctx, w.Config())
+	}
+	if w.loop.hostNames != nil {
+		names = w.loop.hostNames(ctx, w.Config())
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen.unused, w.seen.hostNames = unused, names
+}
+
+// seenHostNames returns the host names of all targets.
+func (l *Loop) seenHostNames() (names []string) {
+	for _, w := range l.workers {
+		w.mu.Lock()
+		names = append(names, w.seen.hostNames...)
+		w.mu.Unlock()
+	}
+	return names
 }
 
 // certificateWatch is the state of readCertificates.

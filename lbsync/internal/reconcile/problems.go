@@ -49,6 +49,7 @@ type symptoms struct {
 	unreachable map[string]string    // why no server accepts a connection; see observe
 	failing     map[string]string    // a server that the load balancer should use, but cannot
 	unused      []string             // backends or upstreams to which nothing sends requests
+	hostNames   []string             // that it passes to services
 	expiring    string               // describes a certificate that must be renewed
 	slow        map[string]api.Level // see serverHealth
 	exposed     string               // see adapter.Actual

@@ -70,6 +70,8 @@ type Options struct {
 	Unused func(context.Context, config.Target) []string
 	// Certified returns the host names for which a target has certificates; may be nil.
 	Certified func(context.Context, config.Target) []served.Endpoint
+	// HostNames returns the host names that a target passes to its services; may be nil.
+	HostNames func(context.Context, config.Target) []string
 }
 
 // Loop keeps targets in sync with the members. Call Run or Once, and only once. The
@@ -88,6 +90,7 @@ type Loop struct {
 	permits     Permits
 	unused      func(context.Context, config.Target) []string
 	certified   func(context.Context, config.Target) []served.Endpoint
+	hostNames   func(context.Context, config.Target) []string
 	dryRun      bool
 	runs        atomic.Bool // Run was called
 	shared      *sharedState
@@ -110,7 +113,8 @@ type Loop struct {
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
 	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
-		unused: o.Unused, certified: o.Certified, shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
+		unused: o.Unused, certified: o.Certified, hostNames: o.HostNames,
+		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
 		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}, accepted: map[[2]string]time.Time{}}
 	l.saver.write = l.write
 	if l.log == nil {

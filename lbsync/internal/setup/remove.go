@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/lbsync/internal/config"
+	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
 // findTarget reads the configuration of gossip-lbsync for a removal. The target stays zero if none
@@ -126,7 +127,18 @@ func (r *run) remove(ctx context.Context) error {
 		return r.rollBack(err)
 	}
 	r.showCopies()
+	if r.stopsDaemon() {
+		r.withdraw(ctx)
+	}
 	return nil
+}
+
+// withdraw only warns, because a removal also works on a host whose agent is gone.
+func (r *run) withdraw(ctx context.Context) {
+	if err := source.Withdraw(ctx, r.cfg); err != nil {
+		r.say("Warning: deploys may still wait for this load balancer: %v\n"+
+			"Run this on any member, with the name of this one: gossip service forget-balancer NODE", err)
+	}
 }
 
 // uninstall writes in the reverse order of install: first the routes go, then their backend.

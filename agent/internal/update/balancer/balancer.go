@@ -35,10 +35,11 @@ const (
 	prefix      = kv.BalancerPrefix
 	notAnswered = "gossip-lbsync has not answered"
 
-	// A load balancer whose process is gone is known until forgetTime. Updates wait returnTime for it,
-	// which covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
+	// A load balancer whose process is gone stays known. Updates wait returnTime for it, which
+	// covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
 	returnTime = 15 * time.Second
 	blockTime  = 10 * time.Minute
+	// forgetTime ends the entries without services, and those of members that are gone.
 	forgetTime = 24 * time.Hour
 
 	maxBalancers = 32       // of one agent
@@ -113,6 +114,8 @@ type announcement struct {
 	// Reports and WithoutFailover are those of api.BalancerRequest.
 	Reports         bool     `json:"reports,omitempty"`
 	WithoutFailover []string `json:"without_failover,omitempty"`
+	// Hosts are those of the last report. Without any, they are unknown.
+	Hosts []string `json:"hosts,omitempty"`
 	// Watched means that its agent maintains Problems. Earlier releases do not.
 	Watched  bool                  `json:"watched,omitempty"`
 	Problems []api.BalancerProblem `json:"problems,omitempty"`
@@ -206,7 +209,7 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 		return nil, nil, fmt.Errorf("a load balancer with the name %q is already connected to this agent", req.Name)
 	}
 	if known := b.remembered(api.BalancerQuestion{}); len(known) >= maxBalancers && !slices.Contains(known, own) {
-		return nil, nil, fmt.Errorf("an agent has at most %d load balancers", maxBalancers)
+		return nil, nil, fmt.Errorf("an agent has at most %d load balancers; stop one, and %s", maxBalancers, forgetRemedy(b.cfg.Self))
 	}
 	announced.Problems = announcementOf(b.cfg.Store.Get(own)).Problems // a restart repairs nothing
 	if err := b.write(own, announced); err != nil {
@@ -220,6 +223,9 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		l.questions, l.answers, l.gone = nil, nil, time.Now()
+		if len(l.Services)+len(l.Entries) == 0 { // see api.BalancerRequest
+			b.drop(own)
+		}
 		b.publishShutdown()
 	}, nil
 }
@@ -237,19 +243,25 @@ func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 	return 0, false
 }
 
-// remembered is keys for the load balancers of this agent. It deletes the entries that are older than
-// forgetTime. The caller holds mu.
+// remembered is keys for the load balancers of this agent. It deletes the entries of mere templates
+// after forgetTime. One with services never expires, because its load balancer may still send
+// requests. The caller holds mu.
 func (b *Balancers) remembered(q api.BalancerQuestion) []string {
 	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), q), func(key string) bool {
 		if _, name := splitKey(key); name == "" {
 			return true
 		}
-		if d, _ := b.absence(key); d < forgetTime {
+		if d, _ := b.absence(key); d < forgetTime || len(announcementOf(b.cfg.Store.Get(key)).Services) > 0 {
 			return false
 		}
-		delete(b.local, key)
-		return b.cfg.Store.WriteReserved(kv.Write{Key: key, Delete: true}) == nil
+		return b.drop(key)
 	})
+}
+
+// drop deletes a load balancer of this agent, and reports whether that has worked. The caller holds mu.
+func (b *Balancers) drop(key string) bool {
+	delete(b.local, key)
+	return b.cfg.Store.WriteReserved(kv.Write{Key: key, Delete: true}) == nil
 }
 
 // buryOrphans deletes the entries of forgotten members. New load balancers usually replace them.
@@ -309,6 +321,7 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	}
 	if a.ID == l.reportID {
 		l.report, l.reported = bounded(a.Problems.All()), time.Now()
+		l.Hosts = boundedHosts(a.Hosts.All())
 		return nil
 	}
 	if l.recorded >= maxAnswers {

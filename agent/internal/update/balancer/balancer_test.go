@@ -148,7 +148,7 @@ func TestConfirm(t *testing.T) {
 		"killed":              {[]fault{killed}, time.Minute, `^15s 0 \[\] \[` + gone + `\] <nil>`},
 		"killed, short limit": {[]fault{killed}, 5 * time.Second, `^5s 0 \[\] \[` + gone + `\] <nil>`},
 		"gone for long":       {[]fault{killed, after(time.Hour)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
-		"gone for a day":      {[]fault{killed, after(forgetTime)}, time.Minute, nothing},
+		"gone for a day":      {[]fault{killed, after(forgetTime)}, time.Minute, `^0s 0 \[\] \[` + gone + `\] <nil>`},
 		"killed, forced":      {[]fault{killed, forced}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
 		"killed, serving":     {[]fault{killed, serving}, time.Minute, `^0s 0 \[` + gone + `\] \[\] <nil>`},
 		"killed, forgotten":   {[]fault{killed, forget}, time.Minute, nothing},

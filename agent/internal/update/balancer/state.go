@@ -18,6 +18,7 @@ const Check = "balancers"
 const (
 	codeAgentDown  = "balancer-agent-down"
 	codeNoFailover = "balancer-ignores-failover"
+	codeLacksHost  = "balancer-lacks-host"
 	codeAbsent     = "lbsync-down"
 	codeSilent     = "lbsync-silent"
 )
@@ -38,7 +39,7 @@ type State struct {
 // States returns the load balancers of the cluster, sorted by member. It asks no other agent. hasRule
 // reports whether a service has a failover rule.
 func (b *Balancers) States(hasRule func(service string) bool) []State {
-	list := []State{}
+	list, hosts := []State{}, hostNames{}
 	for _, entry := range b.keys(prefix, api.BalancerQuestion{}) {
 		node, name := splitKey(entry)
 		why, down := b.down(node, "")
@@ -62,7 +63,15 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 				Remedy: "set failover = true in that service block of gossip-lbsync, and reload gossip-lbsync",
 			}, node))
 		}
+		if !down && len(a.Hosts) > 0 {
+			hosts[node] = set(append(hosts[node], a.Hosts...))
+		}
 		list = append(list, s)
+	}
+	for i, s := range list {
+		if p, found := hosts.lacking(s.Node); found {
+			list[i].Problems = append(s.Problems, withHost(p, s.Node))
+		}
 	}
 	return list
 }

@@ -148,6 +148,12 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 			w.request = api.BalancerRequest{Name: "edge", Services: []string{"www"}}
 			w.connect()
 		}
+		announces = func(entries ...string) step {
+			return func(w *watched) {
+				w.request = api.BalancerRequest{Name: "edge", Entries: entries, Reports: true}
+				w.connect()
+			}
+		}
 		earlierAgent step = func(w *watched) {
 			w.stop()
 			synctest.Wait()
@@ -187,6 +193,11 @@ func TestProblemsOnAnotherMember(t *testing.T) {
 		"repaired by a reboot":      {[]step{down, after(35), agentRestarts, repaired, after(3), connects, after(3)}, ``},
 		"boot without lbsync":       {[]step{agentRestarts, after(35)}, absent},
 		"removed":                   {[]step{killed, after(35), forget, after(60)}, ``},
+		"stopped for a day":         {[]step{killed, after(25 * 3600)}, absent},
+		"withdrawn":                 {[]step{killed, after(35), announces(), killed}, ``},
+		"withdrawn, agent restarts": {[]step{announces(), killed, agentRestarts, after(60)}, ``},
+		"template is stopped":       {[]step{announces("app/"), killed, after(35)}, absent},
+		"template expires":          {[]step{announces("app/"), killed, after(25 * 3600)}, ``},
 		"host reboots":              {[]step{failed, after(25)}, ``},
 		"host is dead":              {[]step{failed, after(30)}, `fault load balancer on lb: its member has failed -> .*forget-balancer lb.*`},
 		"only the agent left":       {[]step{leaving, left, after(30)}, `fault .* has left the cluster.*`},

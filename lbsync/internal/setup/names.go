@@ -12,10 +12,26 @@ import (
 // Certified reads the endpoints of a target from the configuration of its load balancer. It returns
 // none if it cannot read that.
 func Certified(ctx context.Context, t config.Target) (all []served.Endpoint) {
+	eachName(ctx, t, func(r route, tls []netip.AddrPort) {
+		if r.secure() && len(tls) > 0 {
+			all = append(all, served.Endpoint{Host: r.host, Backend: r.backend, At: local(tls[0])})
+		}
+	})
+	return all
+}
+
+// HostNames reads the names that init has given to the services of a target. It returns none if it
+// cannot read the configuration of the load balancer.
+func HostNames(ctx context.Context, t config.Target) (names []string) {
+	eachName(ctx, t, func(r route, _ []netip.AddrPort) { names = append(names, r.host) })
+	return names
+}
+
+func eachName(ctx context.Context, t config.Target, visit func(r route, tls []netip.AddrPort)) {
 	f := facts{files: os.DirFS("/")}
-	add := func(r route, at []netip.AddrPort) {
-		if r.host != "" && r.secure() && len(at) > 0 && serviceOf(t, r.backend) != "" {
-			all = append(all, served.Endpoint{Host: r.host, Backend: r.backend, At: local(at[0])})
+	add := func(r route, tls []netip.AddrPort) {
+		if r.host != "" && serviceOf(t, r.backend) != "" {
+			visit(r, tls)
 		}
 	}
 	switch {
@@ -33,5 +49,4 @@ func Certified(ctx context.Context, t config.Target) (all []served.Endpoint) {
 			add(s.route, s.tls)
 		}
 	}
-	return all
 }

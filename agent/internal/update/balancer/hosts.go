@@ -1,0 +1,54 @@
+package balancer
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
+)
+
+// Load balancers with a common host name usually replace each other. If one lacks another name, its
+// requests get 404, but only after a failover.
+
+// maxHostBytes limits the host names in an entry.
+const maxHostBytes = 16 << 10
+
+// boundedHosts returns host names that are fit for an entry, sorted. Too many count as unknown,
+// because a part of them would seem to lack the others.
+func boundedHosts(reported []string) (hosts []string) {
+	size := 0
+	for _, name := range reported {
+		if size += len(name) + len(`"",`); size > maxHostBytes {
+			return nil
+		}
+		hosts = append(hosts, printable(name))
+	}
+	return set(hosts)
+}
+
+// hostNames has the sorted host names of the load balancers on each member.
+type hostNames map[string][]string
+
+// lacking returns a warning if a member shares a name with another, and lacks further names of it.
+func (h hostNames) lacking(member string) (p api.BalancerProblem, found bool) {
+	has := func(name string) bool {
+		_, ok := slices.BinarySearch(h[member], name)
+		return ok
+	}
+	for _, other := range slices.Sorted(maps.Keys(h)) {
+		shared := slices.IndexFunc(h[other], has)
+		if shared < 0 {
+			continue
+		}
+		if missing := slices.DeleteFunc(slices.Clone(h[other]), has); len(missing) > 0 {
+			return api.BalancerProblem{
+				Level: api.LevelWarn, Code: codeLacksHost,
+				Text:   printable(fmt.Sprintf("it shares %s with %s, but lacks %s", h[other][shared], other, phrase.Some(missing))),
+				Remedy: "repeat the `gossip-lbsync init` commands of " + printable(other) + ", or these requests can fail after a failover",
+			}, true
+		}
+	}
+	return p, false
+}
