@@ -2,6 +2,7 @@ package compat
 
 import (
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -41,7 +42,7 @@ func TestLbsyncInit(t *testing.T) {
 				f := newFront(t, kind)
 				f.init(writer, "").ok(t)
 				if !reader.since("0.6.0") { // a step of the downgrade in docs/upgrade.md
-					back := strings.NewReplacer(`connect_timeout = "300ms"`, "", `"retries 20"`, `"timeout connect 2s", "retries 3"`)
+					back := strings.NewReplacer(`connect_timeout = "2s"`, "", `"retries 3"`, `"timeout connect 2s", "retries 3"`)
 					write(t, f.dir, "lbsync.hcl", back.Replace(read(t, f.dir, "lbsync.hcl")))
 				}
 				f.takeOver(reader, "")
@@ -72,6 +73,9 @@ func TestLbsyncInitRemove(t *testing.T) {
 					f.init(writer, options).ok(t)
 					stop := f.takeOver(reader, options)
 					stop()
+					if reader.name == "0.6.0" {
+						f.restoreEarlierLines()
+					}
 					f.init(reader, "-remove").ok(t)
 					same(t, "the configuration", before, f.frontends())
 					if text := read(t, f.dir, "lbsync.hcl"); strings.Contains(text, "target ") {
@@ -81,6 +85,18 @@ func TestLbsyncInitRemove(t *testing.T) {
 			}
 		}
 	})
+}
+
+// restoreEarlierLines is a step of "Roll back" in docs/upgrade.md. 0.6.0 takes the new lines for edits.
+func (f front) restoreEarlierLines() {
+	back := strings.NewReplacer(`connect_timeout = "2s"`, `connect_timeout = "300ms"`, `"retries 3"`, `"retries 20"`)
+	write(f.t, f.dir, "lbsync.hcl", back.Replace(read(f.t, f.dir, "lbsync.hcl")))
+	sites, err := filepath.Glob(f.dir + "/conf.d/zz-*.conf")
+	must(f.t, err)
+	buffers := regexp.MustCompile(`(?m)^ *proxy_buffer.*\n`)
+	for _, path := range sites {
+		write(f.t, filepath.Dir(path), filepath.Base(path), buffers.ReplaceAllString(read(f.t, path), ""))
+	}
 }
 
 // takeOver starts the daemon of a build, and repeats init, as tools do that configure hosts.

@@ -249,6 +249,9 @@ func (c *cluster) stores() {
 
 func (c *cluster) purge() {
 	c.run(edge, "sudo cp /usr/bin/gossip /usr/local/bin/; sudo apt purge gossip-lbsync")
+	if out := c.run(edge, "! sudo gossip service forget-balancer edge 2>&1"); !strings.Contains(out, "no load balancer is known") {
+		c.Errorf("the load balancer has outlasted its package: %s", out)
+	}
 	c.install(edge, "/etc/gossip/agent.d/left.hcl", `event_handlers = ["user:left=sleep 600 >/dev/null 2>&1 &"]`)
 	c.await(edge, "sudo systemctl reload gossip; gossip event -wait -coalesce=false left", "1 handler succeeded")
 	c.follow("install", "purge", edge)

@@ -192,7 +192,7 @@ func (j *journey) leaves() requests {
 	})
 	var list requests
 	for _, host := range []string{edge, edge2} {
-		counted := left[balancers[host]].Add(leaveTime + connectTimeouts[host])
+		counted := left[balancers[host]].Add(leaveTime + connectTimeout)
 		list = append(list, j.load.until(counted)...)
 		defer j.noRedispatches(host)()
 	}

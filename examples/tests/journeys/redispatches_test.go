@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// If a server is gone, a load balancer sends the request to another one. HAProxy does that so soon
-// that clients cannot distinguish it from a busy machine. So the journeys ask the load balancers.
+// If a server is gone, a load balancer sends the request to another one. Clients cannot
+// distinguish that from a busy machine. So the journeys ask the load balancers.
 
-// connectTimeouts has how long each load balancer waits for a dead host before it counts a request.
-var connectTimeouts = map[string]time.Duration{edge: 300 * time.Millisecond, edge2: 2 * time.Second}
+// connectTimeout is how long a load balancer waits for a dead host before it counts a request.
+const connectTimeout = 2 * time.Second
 
 // countRedispatches has scripts that print the identity of a counter, and its value.
 var countRedispatches = map[string]string{

@@ -183,6 +183,7 @@ func (t *tour) secondBalancer() {
 	t.enter(recipes, "vrrp_script", edge)
 	t.await(outside, request, "v2 on web-")
 	t.enter(recipes, "vrrp_script", edge2)
+	t.run(edge2, `python3 -c 'import socket; socket.socket().bind(("10.0.0.100", 0))'`) // as HAProxy at a boot
 
 	t.run(edge, "sudo systemctl stop haproxy")
 	t.await(edge2, address, "10.0.0.100")

@@ -56,10 +56,10 @@ resolvers consul
 backend web
     balance roundrobin
     option redispatch 1
-    timeout connect 300ms
+    timeout connect 2s
     timeout queue 5s
     timeout check 0
-    retries 20
+    retries 3
     retry-on conn-failure
     option tcp-check
     tcp-check connect default
