@@ -201,7 +201,7 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 		case t.ring && s.Redis && len(s.Interrupted) > 0:
 			p.Code = codeShardDown
 			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s", name, strings.Join(s.Interrupted, ", "))
-			p.Remedy = fmt.Sprintf("start Redis and the agent there; or give up its keys with `gossip-lbsync drain %s %s`", s.Name, s.Interrupted[0])
+			p.Remedy = fmt.Sprintf("change nothing, but start Redis and the agent of %[2]s; to give up its keys, run `gossip-lbsync drain %[1]s %[2]s` on each proxy", s.Name, s.Interrupted[0])
 		case t.balancer && s.Lost && !s.Guard.AllowEmpty:
 			p.Code, p.Text = codeNoServer, "has no working server for "+name+": its last members have failed"
 			p.Remedy = "start an instance, or remove the service from gossip-lbsync"
