@@ -97,7 +97,7 @@ func (f *front) otherNames() {
 }
 
 // deployBesideWebSocket leaves the WebSocket with an old worker. A drain that waits for that worker
-// takes 30 s. The other clients reconnect: their idle connections could still reach a drained server,
+// takes 55 s. The other clients reconnect: their idle connections could still reach a drained server,
 // so a drain must wait for them.
 func (f *front) deployBesideWebSocket() {
 	f.run(outside, `mkfifo frames
