@@ -32,6 +32,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 			_ = a.Stop(ctx) // the first error matters more
 		}
 	}()
+	began := time.Now()
 	a.host = host.From(ctx)
 	if err := a.startSyslog(); err != nil {
 		return err
@@ -77,7 +78,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if a.dns != nil && a.host.Store != nil {
 		a.life.OnStop("DNS sockets", a.storeSockets)
 	}
-	a.startWatchdog()
+	a.startWatchdog(began)
 	return nil
 }
 

@@ -2,12 +2,13 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 )
 
 // startWatchdog is the last step of the start, which may take any time.
-func (a *Agent) startWatchdog() {
+func (a *Agent) startWatchdog(began time.Time) {
 	parts := []selfcheck.Part{
 		{Name: "store", Pass: a.kv.Pass},
 		{Name: "view", Pass: a.View().Pass},
@@ -20,7 +21,7 @@ func (a *Agent) startWatchdog() {
 	}
 	a.watchdog.Start(a.life, selfcheck.Config{
 		Parts: parts, Progress: map[string]func() uint64{"core": a.cluster.Steps},
-		Save: a.saveHang, Feed: a.host.Feed, Exit: a.host.Exit,
+		Began: began, Save: a.saveHang, Feed: a.host.Feed, Exit: a.host.Exit,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/simulation/harness"
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
@@ -60,8 +61,13 @@ func TestBlockedPartIsNamed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := cl.Stats(t.Context()); err == nil || !strings.Contains(err.Error(), "its "+part) {
-			t.Errorf("%s: the statistics end with %v", part, err)
+		if resp, err := cl.Doctor(t.Context(), api.DoctorRequest{}); resp.Healthy || !strings.Contains(fmt.Sprint(resp.Local), "its "+part) {
+			t.Errorf("%s: the doctor reports %v, %v", part, resp, err)
+		}
+		if part == "registry" { // the statistics do not wait for it
+			if stats, err := cl.Stats(t.Context()); stats[api.StatsWaits]["hang"] == "" || stats["gossip"][api.StatWatch] == "" {
+				t.Errorf("the statistics are %v, %v", stats, err)
+			}
 		}
 		_ = cl.Close()
 		harness.Eventually(t, harness.That("the stacks show the place", func() bool {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 	"unicode"
@@ -26,7 +27,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs/telemetry"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/internal/system/fdstore"
-	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/wire"
 	"github.com/gossip/gossip/agent/logqueue"
 	"github.com/gossip/gossip/agent/subprocess"
@@ -98,7 +98,8 @@ type process struct {
 	signals chan os.Signal
 	reloads reloads
 
-	notifier func(state string) error // nil unless systemd watches this process
+	notifying sync.Mutex
+	notifier  func(state string) error // nil unless systemd watches this process
 }
 
 // loadConfig reads files and flags.
@@ -134,7 +135,7 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		p.notifier, _ = fdstore.OpenNotifier() // if this fails, so does the report of readiness
 	}
 	if p.notifier != nil {
-		machine.Feed, machine.Exit = func() { _ = p.notifier(systemd.Watchdog) }, p.exitHung
+		machine.Feed, machine.Exit = p.feedWatchdog, p.exitHung
 	}
 	ctx = host.With(ctx, machine)
 
@@ -196,7 +197,6 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if err := systemd.Notify(systemd.Ready); err != nil {
 		p.complain("%w", err)
 	}
-	p.setWatchdog(selfcheck.FrozenLimit)
 	if c.ready != nil {
 		c.ready(p.signals)
 	}
@@ -499,7 +499,7 @@ func (p *process) reload() reloaded {
 func (p *process) end(result error) error {
 	defer subprocess.Abandon()
 	if result == nil { // a slow disk must not turn a leave into a failure, and so into a restart
-		p.setWatchdog(0)
+		p.feedWatchdog(0)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()

@@ -16,14 +16,16 @@ func (c *cli) supervised() bool {
 	return c.getenv("NOTIFY_SOCKET") != "" && (pid == strconv.Itoa(os.Getpid()) || pid == "" && os.Getppid() == 1)
 }
 
-// setWatchdog sets the limit of systemd's watchdog for this run; 0 turns it off. WatchdogSec in the
-// unit would kill an earlier version after a downgrade.
-func (p *process) setWatchdog(limit time.Duration) {
-	if p.notifier == nil {
-		return
+// feedWatchdog restarts systemd's watchdog with a limit; 0 turns it off for the rest of this run.
+// WatchdogSec in the unit would kill an earlier version after a downgrade.
+func (p *process) feedWatchdog(limit time.Duration) {
+	p.notifying.Lock()
+	defer p.notifying.Unlock()
+	if p.notifier != nil {
+		_ = p.notifier(fmt.Sprintf("WATCHDOG_USEC=%d\nWATCHDOG=1", limit.Microseconds())) // the next tick tries again
 	}
-	if err := p.notifier(fmt.Sprint("WATCHDOG_USEC=", limit.Microseconds())); err != nil {
-		p.complain("%w", err)
+	if limit == 0 {
+		p.notifier = nil
 	}
 }
 

@@ -102,7 +102,7 @@ func ask[T any](ctx context.Context, cfg *statusConfig, f func(*client.Client) (
 // readStatus fails only if the agent does not answer its first request.
 func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f statusFacts, err error) {
 	err = withAgentFor(ctx, cfg, limit, func(ctx context.Context, cl *client.Client) (err error) {
-		if f.stats, err = cl.Stats(ctx); err != nil {
+		if f.stats, err = statsOrHang(ctx, cfg, cl); err != nil {
 			return failed("Error asking agent", err)
 		}
 		rest := &statusConfig{Config: cfg}

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/dns/dnsbridge"
 	"github.com/gossip/gossip/agent/internal/system/atomicfile"
+	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -43,19 +44,13 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 
 func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, s.Events} }
 
-// hang returns an error while a part is blocked. A diagnosis would wait for that part, or describe an
-// outdated view.
-func (b *Backend) hang() error {
-	if err := b.cfg.Hang(); err != nil {
-		return fmt.Errorf("%w; restart it, unless systemd does, and run 'gossip doctor -report FILE'", err)
-	}
-	return nil
-}
-
 // doctor tests the network between this agent and other members. It returns peer.ErrUnknownMember for an unknown name.
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
-	if err := b.hang(); err != nil {
-		return api.DoctorResponse{}, err
+	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
+		return api.DoctorResponse{Local: []api.Finding{{
+			Check: "ready", Level: api.LevelFault, Code: codes.WaitsFor + view.WaitHang, Text: err.Error(),
+			Remedy: "run `sudo gossip doctor -report FILE`, and restart the agent unless systemd does",
+		}}}, nil
 	}
 	snap, node := b.cfg.View.Load(), req.Node
 	var tested []*view.Member

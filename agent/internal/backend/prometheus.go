@@ -14,8 +14,8 @@ import (
 // Ready returns nil, or the first reason why the agent is not ready, and in a second line all that it
 // waits for. Every client may know that.
 func (b *Backend) Ready() error {
-	if err := b.hang(); err != nil {
-		return err
+	if err := b.cfg.Hang(); err != nil {
+		return errors.New(err.Error() + "\nwaits for: " + view.WaitHang)
 	}
 	c := &b.cfg.View.Load().Confidence
 	waits := c.Waits()

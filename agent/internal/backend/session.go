@@ -42,9 +42,6 @@ func (s Session) Stats() (api.Stats, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return nil, err
 	}
-	if err := s.b.hang(); err != nil {
-		return nil, err
-	}
 	return s.visibleStats(s.b.stats()), nil
 }
 

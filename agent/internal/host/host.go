@@ -28,7 +28,7 @@ type Host struct {
 	// OwnsProcess means that a crash of the process is one of this agent.
 	OwnsProcess bool
 	// Feed and Exit are those of selfcheck.Config. They are nil unless a supervisor restarts the agent.
-	Feed func()
+	Feed func(limit time.Duration)
 	Exit func(hang error)
 	// Dial connects the agent to other sites.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

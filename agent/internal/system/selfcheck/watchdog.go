@@ -23,8 +23,13 @@ const (
 	saveWait                       = 2 * time.Second
 )
 
-// FrozenLimit is the time without a call of Config.Feed after which the process has not run for 90 s.
-const FrozenLimit = 90*time.Second + interval
+const (
+	// frozenLimit is the time without a tick after which the process has not run for 90 s.
+	frozenLimit = 90*time.Second + interval
+	// starvedLimit applies for starvedTime after a tick was missed, or the start took that long. With
+	// 200 busy processes on one core, the ticks of a healthy agent were 98 s apart.
+	starvedLimit, starvedTime = 10 * time.Minute, time.Minute
+)
 
 // Part is a part of the agent.
 type Part struct {
@@ -42,8 +47,11 @@ type Config struct {
 	Progress map[string]func() uint64
 	// Save records a hang when it is reported, and again before Exit. It may block.
 	Save func(hang error)
-	// Feed is called at each interval, and Exit when a hang has lasted. Both may be nil.
-	Feed func()
+	// Began is when the agent began to start.
+	Began time.Time
+	// Feed is called at each tick, with the time that a supervisor should wait for the next call. Exit
+	// is called when a hang has lasted. Both may be nil.
+	Feed func(limit time.Duration)
 	Exit func(hang error)
 }
 
@@ -65,10 +73,15 @@ func (w *Watchdog) Err() error {
 func (w *Watchdog) Start(g *life.Group, cfg Config) {
 	limit := exitAfter + rand.N(jitter).Truncate(interval) //nolint:gosec // spreads restarts
 	s := stall{looked: time.Now()}
-	g.Every(interval, func(time.Time) {
-		if cfg.Feed != nil { // also during a slow pass, or the supervisor would end a busy agent
-			cfg.Feed()
+	pace := pace{due: cfg.Began}
+	feed := func() {
+		if cfg.Feed != nil {
+			cfg.Feed(pace.limit(time.Now()))
 		}
+	}
+	feed()
+	g.Every(interval, func(time.Time) {
+		feed() // also during a slow pass, or the supervisor would end a busy agent
 		at := position{part: w.at.Load()}
 		if at.part == nil {
 			w.at.Store(&cfg.Parts[0]) // so that no second pass starts
@@ -107,6 +120,21 @@ func (w *Watchdog) pass(parts []Part) {
 		parts[i].Pass()
 	}
 	w.at.Store(nil)
+}
+
+// pace notices that the process is starved.
+type pace struct{ due, starvedUntil time.Time }
+
+// limit is called at each tick. It returns how long the next one may take.
+func (p *pace) limit(now time.Time) time.Duration {
+	if now.Sub(p.due) > interval {
+		p.starvedUntil = now.Add(starvedTime)
+	}
+	p.due = now.Add(interval)
+	if now.Before(p.starvedUntil) {
+		return starvedLimit
+	}
+	return frozenLimit
 }
 
 // position is how far a pass has come.

@@ -35,7 +35,7 @@ func TestWatchdog(t *testing.T) {
 				began := time.Now().Add(interval)
 				cfg := Config{
 					Parts: []Part{{"store", func() {}}, {"core", func() { time.Sleep(c.blocked - time.Since(began)) }}},
-					Feed:  func() { feeds.Add(1) },
+					Feed:  func(time.Duration) { feeds.Add(1) },
 					Save: func(error) {
 						saves.Add(1)
 						time.Sleep(c.disk)
@@ -60,7 +60,7 @@ func TestWatchdog(t *testing.T) {
 					t.Errorf("after 26 s: %v", err)
 				}
 				time.Sleep(long)
-				if w.Err() != nil || saves.Load() != c.saves || exits.Load() != c.exits || feeds.Load() != 125 {
+				if w.Err() != nil || saves.Load() != c.saves || exits.Load() != c.exits || feeds.Load() != 126 {
 					t.Errorf("at the end: %v, %d saves, %d exits, %d feeds", w.Err(), saves.Load(), exits.Load(), feeds.Load())
 				}
 			})
@@ -83,6 +83,27 @@ func TestOnlyRunningTimeCounts(t *testing.T) {
 		}
 		if s.length != c.want {
 			t.Errorf("%s: counted %v, want %v", name, s.length, c.want)
+		}
+	}
+}
+
+func TestStarvedProcessGetsMoreTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		ticks []int // in seconds since the start began
+		want  time.Duration
+	}{
+		"a little late": {[]int{1, 6, 15}, frozenLimit},
+		"slow start":    {[]int{6}, starvedLimit},
+		"missed tick":   {[]int{0, 11, 15, 20}, starvedLimit},
+		"recovered":     {[]int{0, 11, 20, 30, 40, 50, 60, 70, 75}, frozenLimit},
+	} {
+		began := time.Now()
+		p, got := pace{due: began}, time.Duration(0)
+		for _, tick := range c.ticks {
+			got = p.limit(began.Add(time.Duration(tick) * time.Second))
+		}
+		if got != c.want {
+			t.Errorf("%s: the limit is %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -1,0 +1,33 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/client"
+	"github.com/gossip/gossip/agent/internal/system/codes"
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// statsOrHang returns the statistics. They can wait for a blocked part, which the doctor names at once.
+func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api.Stats, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hang := make(chan error, 1)
+	defer time.AfterFunc(2*time.Second, func() {
+		a := ask(ctx, &statusConfig{Config: cfg}, func(cl *client.Client) (api.DoctorResponse, error) {
+			return cl.Doctor(ctx, api.DoctorRequest{Node: " "}) // no member, so that a slow agent tests nothing
+		})
+		if own := a.value.Local; len(own) == 1 && own[0].Code == codes.WaitsFor+view.WaitHang {
+			hang <- errors.New(own[0].Text + "; " + own[0].Remedy)
+			cancel()
+		}
+	}).Stop()
+	stats, err := cl.Stats(ctx)
+	if len(hang) > 0 {
+		return nil, <-hang
+	}
+	return stats, err
+}
