@@ -138,8 +138,9 @@ func (d *drill) awaitSync() {
 	var r harness.Result
 	for due := time.Now().Add(commandLimit); time.Now().Before(due); time.Sleep(time.Second) {
 		r = d.run(d.edge, nil, "gossip-lbsync", "status", "-format", "json", "-config", d.path(d.edge, "lbsync.hcl"))
-		var status struct{ Targets []struct{ State string } }
-		if json.Unmarshal([]byte(r.Stdout), &status) == nil && len(status.Targets) == 1 && status.Targets[0].State == "in sync" {
+		type target struct{ State string }
+		var status struct{ Targets []target }
+		if json.Unmarshal([]byte(r.Stdout), &status) == nil && len(status.Targets) > 0 && len(without(status.Targets, target{"in sync"})) == 0 {
 			return
 		}
 	}
@@ -161,23 +162,26 @@ func (d *drill) startBalancer() {
 	d.openBalancer()
 }
 
-// startProxy starts HAProxy or nginx, and waits for its PID file.
-func (d *drill) startProxy() {
-	h, b := d.edge, &d.balancer
+func (d *drill) startProxy() { d.balancer.proxy = d.spawnProxy(d.fleet.nginx, d.path(d.edge, "")) }
+
+// spawnProxy starts HAProxy or nginx with the files of a directory, and waits for its PID file.
+func (d *drill) spawnProxy(nginx bool, dir string) (proxy *harness.Process) {
+	h := d.edge
 	d.step(h, "start the load balancer")
-	config, pidFile := d.path(h, "balancer.conf"), d.path(h, "balancer.pid")
+	config, pidFile := dir+"/balancer.conf", dir+"/balancer.pid"
 	d.must(os.RemoveAll(pidFile))
-	if d.fleet.nginx {
-		b.proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
+	if nginx {
+		proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", dir, "-c", config)
 	} else {
-		b.proxy = d.spawn(h, "haproxy", d.system("haproxy"), "-W", "-S", d.path(h, "master.sock"), "-p", pidFile, "-f", config, "-f", d.path(h, "conf.d"))
+		proxy = d.spawn(h, "haproxy", d.system("haproxy"), "-W", "-S", dir+"/master.sock", "-p", pidFile, "-f", config, "-f", dir+"/conf.d")
 	}
 	d.must(d.eventually(func() error {
 		if pid, _ := os.ReadFile(pidFile); len(pid) == 0 {
-			return fmt.Errorf("the load balancer has not started: %s", harness.LastLines(b.proxy.Log(), 4))
+			return fmt.Errorf("the load balancer has not started: %s", harness.LastLines(proxy.Log(), 4))
 		}
 		return nil
 	}))
+	return proxy
 }
 
 // openBalancer starts the users, once the load balancer listens.

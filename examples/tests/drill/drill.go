@@ -57,6 +57,10 @@ func newRandom(s spec) *rand.Rand {
 }
 
 func runInside(stage *harness.Stage, o options, s spec) {
+	if isTwin(s.procedure) {
+		runTwin(stage, s)
+		return
+	}
 	p, _ := findProcedure(s.procedure)
 	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: o.modules, earlierBin: o.earlier}
 	d.long = s.watch >= longWatch

@@ -230,16 +230,7 @@ func (d *drill) start(hosts ...*host) {
 		if h.storage != persistent {
 			d.wipe(h)
 		}
-		d.step(h, "start the agent")
-		args := []string{"HANDLED=" + d.path(h, "handled")}
-		if h.boots > 1 {
-			args = append(args, d.newBoot(h)...)
-		}
-		if d.fleet.sudo && h.web {
-			args = append(args, unprivileged...)
-		}
-		args = slices.Concat(args, []string{d.stage.Program(h.program("gossip"))}, d.agentCommand(h))
-		h.agent = d.spawn(h, "agent", d.system("env"), args...)
+		d.spawnAgent(h)
 	}
 	for _, h := range hosts {
 		if err := d.eventually(func() error {
@@ -252,6 +243,19 @@ func (d *drill) start(hosts ...*host) {
 		d.register(h)
 		d.watch(h)
 	}
+}
+
+func (d *drill) spawnAgent(h *host) {
+	d.step(h, "start the agent")
+	args := []string{"HANDLED=" + d.path(h, "handled")}
+	if h.boots > 1 {
+		args = append(args, d.newBoot(h)...)
+	}
+	if d.fleet.sudo && h.web {
+		args = append(args, unprivileged...)
+	}
+	args = slices.Concat(args, []string{d.stage.Program(h.program("gossip"))}, d.agentCommand(h))
+	h.agent = d.spawn(h, "agent", d.system("env"), args...)
 }
 
 func (d *drill) agentCommand(h *host) []string {

@@ -248,6 +248,15 @@ func (d *drill) cut(side []*host, verdict string, gossipOnly bool) (due time.Tim
 	if gossipOnly {
 		verdict = "meta l4proto { tcp, udp } th dport 7946 " + verdict
 	}
+	remove := d.filterBetween("cut", side, verdict)
+	return due, func() {
+		d.oracle.Heals(time.Now())
+		remove()
+	}
+}
+
+// filterBetween adds a table with a rule for the packets between the hosts of one side and the others.
+func (d *drill) filterBetween(table string, side []*host, rule string) (remove func()) {
 	// Each host filters what arrives. A rule for its own packets would give the agent an error that a
 	// firewall in the network does not.
 	hosts := d.members(d.prod)
@@ -258,13 +267,12 @@ func (d *drill) cut(side []*host, verdict string, gossipOnly bool) (due time.Tim
 				far = append(far, other.addr)
 			}
 		}
-		d.nft(h, fmt.Sprintf("add table ip cut; add chain ip cut input { type filter hook input priority 0; }; "+
-			"add rule ip cut input ip saddr { %s } %s", strings.Join(far, ", "), verdict))
+		d.nft(h, fmt.Sprintf("add table ip %[1]s; add chain ip %[1]s input { type filter hook input priority 0; }; "+
+			"add rule ip %[1]s input ip saddr { %s } %s", table, strings.Join(far, ", "), rule))
 	}
-	return due, func() {
-		d.oracle.Heals(time.Now())
+	return func() {
 		for _, h := range hosts {
-			d.nft(h, "delete table ip cut")
+			d.nft(h, "delete table ip "+table)
 		}
 	}
 }

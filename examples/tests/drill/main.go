@@ -59,7 +59,8 @@ func main() {
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
 	flag.StringVar(&o.earlier, "earlier", "", "directory with the programs to upgrade from (default: build "+earlierRelease+")")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
-	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", "))
+	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", ")+
+		"; or compare with fixed addresses: twin:all, twin:pairs, twin:FAULT[+FAULT][@ROW]")
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
@@ -70,7 +71,7 @@ func main() {
 	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
 	inside := flag.String("inside", "", "internal: run one drill in this directory, in new namespaces")
 	flag.Parse()
-	if flag.NArg() > 0 || o.parallel < 1 || len(procedureNames(o.procedure)) == 0 {
+	if flag.NArg() > 0 || o.parallel < 1 || len(procedureNames(o.procedure)) == 0 && !isTwin(o.procedure) {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -96,6 +97,9 @@ func (o options) specs() iter.Seq[spec] {
 	}
 	if o.seed == 0 {
 		o.seed = uint64(time.Now().UnixMilli())
+	}
+	if isTwin(o.procedure) {
+		return slices.Values(twinSpecs(o.procedure, o.seed, o.count))
 	}
 	var first []spec
 	for _, name := range names {
@@ -145,6 +149,9 @@ func supported() error {
 
 // missing returns what a drill needs beyond the others, and this machine lacks.
 func (o options) missing(s spec) error {
+	if isTwin(s.procedure) {
+		return missingForTwin(s.procedure)
+	}
 	p, _ := findProcedure(s.procedure)
 	f := chooseFleet(newRandom(s), p, s.seed)
 	for program, needed := range map[string]bool{"curl": f.way != "", "sudo": f.sudo, "setpriv": f.sudo, "nft": f.firewall} {
@@ -281,7 +288,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	summary, details, _ := strings.Cut(verdict.String(), "\n")
 	if err == nil || interrupted.Err() != nil {
 		stage.Close()
-		report = fmt.Sprintf("ok   %s (%s): %s\n", s, time.Since(start).Round(time.Second), summary)
+		report = fmt.Sprintf("ok   %s (%s): %s\n%s", s, time.Since(start).Round(time.Second), summary, details)
 		if o.verbose {
 			report += steps.String()
 		}

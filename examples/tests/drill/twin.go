@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/internal/load"
+	"github.com/gossip/gossip/examples/tests/internal/oracle"
+	"github.com/gossip/gossip/examples/tests/internal/static"
+)
+
+const (
+	// calmTime without a failed request precedes the first fault.
+	calmTime = 2 * time.Second
+	// recoveryTime without a failed request ends a drill. It covers a restart of twemproxy.
+	recoveryTime = 7 * time.Second
+)
+
+// twin is a drill that sends the same requests through gossip and through fixed addresses, while both
+// suffer the same faults. The package static compares the results.
+type twin struct {
+	*drill
+	machines []*machine // without edge
+	front    *machine   // edge
+	routes   []*route
+	primary  *machine
+	episodes []static.Episode
+	tables   int // of nftables, so far
+
+	mu   sync.Mutex    // guards work, and the pairs of the routes
+	work time.Duration // of each new HTTP request
+}
+
+func runTwin(stage *harness.Stage, s spec) {
+	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed}
+	d.fleet = fleet{seeds: byAddress, storage: persistent}
+	invited(&d.fleet)
+	c, err := parseTwinCase(s.procedure)
+	d.must(err)
+	d.network, err = newNetwork(stage)
+	d.must(err)
+	t := &twin{drill: d}
+	t.build(c)
+
+	users := load.New(context.Background())
+	for _, r := range t.routes {
+		users.AtRate(static.Rate, 1000, func(int) { t.sendPair(r) })
+	}
+	if !t.awaitCalm(calmTime, commandLimit) {
+		d.stuck(d.edge, "fails requests without a fault:\n%s", t.timelines())
+	}
+	t.inject(c.faults)
+	if !c.hasRequirement() {
+		t.awaitCalm(recoveryTime, static.Rejoin+2*recoveryTime) // the verdict counts what still fails
+	}
+	users.Stop()
+	for _, r := range t.routes {
+		t.readBack(r)
+	}
+	t.conclude(c)
+}
+
+// now returns the time since the start of the drill.
+func (t *twin) now() time.Duration { return time.Since(t.began) }
+
+func (t *twin) update(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+}
+
+// inject begins and ends the faults. The first one hits the host with the database and the primary.
+// For a second one, the seed chooses the host and the delay.
+func (t *twin) inject(faults []fault) {
+	type action struct {
+		at time.Duration
+		do func()
+	}
+	var actions []action
+	t.episodes = make([]static.Episode, len(faults))
+	for i, f := range faults {
+		m, at := t.machines[0], time.Duration(0)
+		if i > 0 {
+			m = pick(t.random, t.machines[:2]...)
+			at = time.Duration(t.random.Int64N(int64(faults[0].duration() * 2 / 3)))
+		}
+		e, targets := &t.episodes[i], f.on(t, m)
+		e.Effect = f.effect
+		for _, target := range targets {
+			e.Hosts = append(e.Hosts, target.id)
+		}
+		var end func()
+		actions = append(actions, action{at, func() {
+			t.step(nil, "# %s begins on %s", f.name, e.Hosts)
+			e.Began = t.now()
+			end = f.begin(t, targets)
+			e.Applied = t.now()
+		}}, action{at + f.duration(), func() {
+			end()
+			e.Ended = t.now()
+			t.step(nil, "# %s has ended", f.name)
+		}})
+	}
+	slices.SortStableFunc(actions, func(a, b action) int { return cmp.Compare(a.at, b.at) })
+	start := time.Now()
+	for _, a := range actions {
+		time.Sleep(time.Until(start.Add(a.at)))
+		a.do()
+	}
+}
+
+// awaitCalm waits until all new requests have succeeded for a time, and reports whether they have.
+func (t *twin) awaitCalm(calm, limit time.Duration) bool {
+	due := t.now() + limit
+	for time.Sleep(calm); t.now() < due; time.Sleep(time.Second / 2) {
+		if !slices.ContainsFunc(t.routes, func(r *route) bool {
+			return slices.ContainsFunc(t.pairsSince(r, t.now()-calm), func(p static.Pair) bool {
+				return slices.ContainsFunc(p[:], func(q static.Request) bool {
+					return q.Err != nil || q.End == 0 && t.now()-q.Start > time.Second
+				})
+			})
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// pairsSince returns the requests that have started since a time. Open ones have no end.
+func (t *twin) pairsSince(r *route, since time.Duration) []static.Pair {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(r.pairs), func(p static.Pair) bool { return p[static.Gossip].Start < since })
+}
+
+func (t *twin) timelines() (text string) {
+	for _, r := range t.routes {
+		text += static.Timeline(r.row, t.pairsSince(r, 0))
+	}
+	return text
+}
+
+// conclude ends the drill with its verdict, and its line for the table in performance.md.
+func (t *twin) conclude(c twinCase) {
+	var worse, excepted []string
+	cells := slices.Repeat([]string{"–"}, len(static.Rows))
+	for _, r := range t.routes {
+		result := static.Compare(r.row, t.pairsSince(r, t.episodes[0].Began-calmTime), t.episodes)
+		if c.hasRequirement() {
+			result.Worse, result.Exceptions = "", nil
+		}
+		cells[slices.Index(static.Rows, r.row)] = result.String()
+		if result.Worse != "" {
+			worse = append(worse, fmt.Sprintf("%s %s", r.row, result.Worse))
+		}
+		for _, name := range result.Exceptions {
+			excepted = append(excepted, fmt.Sprintf("%s (%s)", name, r.row))
+		}
+	}
+	t.step(nil, "# failed requests and lost writes:\n%s", t.timelines())
+	line := fmt.Sprintf("\n| `%s` | %s |", c, strings.Join(cells, " | "))
+	switch {
+	case len(worse) > 0:
+		t.exit(1, "worse than the twin: "+strings.Join(worse, "; ")+line)
+	case len(excepted) > 0:
+		t.exit(0, "exceptions: "+strings.Join(excepted, ", ")+line)
+	case c.hasRequirement():
+		t.exit(0, "meets its requirement"+line)
+	}
+	t.exit(0, "no worse than the twin"+line)
+}

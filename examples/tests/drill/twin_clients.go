@@ -1,0 +1,180 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/internal/load"
+	"github.com/gossip/gossip/examples/tests/internal/static"
+)
+
+// clientLimit is how long a client of a twin waits. No client repeats a request.
+const clientLimit = 30 * time.Second
+
+// sendPair sends the next request of a route to both sides at once.
+func (t *twin) sendPair(r *route) {
+	var n int
+	var work time.Duration
+	t.update(func() {
+		n, work = len(r.pairs), t.work
+		r.pairs = append(r.pairs, static.Pair{{Start: t.now()}, {Start: t.now()}})
+	})
+	var sides sync.WaitGroup
+	for _, side := range static.Sides {
+		sides.Go(func() {
+			var server string
+			var err error
+			if r.isHTTP() {
+				server, err = t.call(r, side, n, work)
+			} else {
+				err = t.writeKey(r, side, n)
+			}
+			t.update(func() {
+				q := &r.pairs[n][side]
+				q.End, q.Server, q.Err = t.now(), server, err
+			})
+		})
+	}
+	sides.Wait()
+}
+
+// call sends a GET or a POST, and returns the host that has answered. Without a proxy, the client takes
+// its addresses in turn.
+func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (string, error) {
+	var addrs []string
+	port := r.port
+	switch {
+	case r.listen != 0:
+		addrs, port = []string{"127.0.0.1"}, r.listen
+	case side == static.Gossip:
+		addrs = t.edge.ns.lookUp(r.service + ".service")
+		slices.Sort(addrs)
+	default:
+		for _, m := range t.instances(r) {
+			addrs = append(addrs, m.addr)
+		}
+	}
+	if len(addrs) == 0 {
+		return "", errors.New("no address")
+	}
+	request := load.Request{URL: fmt.Sprintf("http://%s:%d/?work=%s", addrs[n%len(addrs)], port+int(side), work)}
+	if n%5 < 2 || work > 0 { // no number of instances divides 5, so each gets both methods
+		request.Method = http.MethodPost
+	}
+	client := t.edge.ns.client()
+	client.Timeout = clientLimit + work
+	result := request.Send(context.Background(), client)
+	if result.Err != nil {
+		return "", result.Err
+	}
+	return result.Body, nil
+}
+
+// keyOf returns the key of a request. The text after the number spreads the keys over a ring.
+func keyOf(n int) string { return fmt.Sprintf("%d-key-%d-of-a-twin", n, n) }
+
+// writeKey adds the name of a side to a new key. So both sides write to the same place in a ring.
+func (t *twin) writeKey(r *route, side static.Side, n int) error {
+	command, want := redisCommand("SADD", keyOf(n), side.String()), ":1\r\n"
+	if r.row == static.Memcached {
+		command = fmt.Sprintf("add %s 0 0 1 noreply\r\n-\r\nappend %[1]s 0 0 %d\r\n%s\r\n", keyOf(n), len(side.String()), side)
+		want = "STORED\r\n"
+	}
+	reply, err := r.pools[side].exchange(t.edge.ns, r.listen+int(side), command, oneLine)
+	if err == nil && reply != want {
+		return errors.New(strings.TrimSpace(reply))
+	}
+	return err
+}
+
+// readBack marks the acknowledged writes that a new client does not find. The clients have stopped.
+func (t *twin) readBack(r *route) {
+	if r.isHTTP() {
+		return
+	}
+	for _, side := range static.Sides {
+		var p pool
+		for n := range r.pairs {
+			if q := &r.pairs[n][side]; q.Err == nil {
+				q.Lost = !t.findKey(&p, r, side, n) && !t.findKey(&p, r, side, n) // one timeout is no loss
+			}
+		}
+	}
+}
+
+func (t *twin) findKey(p *pool, r *route, side static.Side, n int) bool {
+	ns, port := t.edge.ns, r.listen+int(side)
+	command, isLast, want := redisCommand("SISMEMBER", keyOf(n), side.String()), oneLine, ":1\r\n"
+	switch r.row {
+	case static.Primary:
+		ns, port = t.primary.ns, r.port
+	case static.Memcached:
+		command, want = "get "+keyOf(n)+"\r\n", side.String()
+		isLast = func(line string) bool { return line == "END\r\n" || strings.Contains(line, "ERROR") }
+	}
+	reply, err := p.exchange(ns, port, command, isLast)
+	return err == nil && strings.Contains(strings.ReplaceAll(reply, keyOf(n), ""), want)
+}
+
+func redisCommand(words ...string) string {
+	command := fmt.Sprintf("*%d\r\n", len(words))
+	for _, word := range words {
+		command += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+	}
+	return command
+}
+
+func oneLine(string) bool { return true }
+
+// pool keeps one idle connection. Like the pools of applications, it drops a connection that the
+// server has closed, and keeps one that has returned an error message.
+type pool struct {
+	mu   sync.Mutex
+	idle net.Conn
+}
+
+func (p *pool) swap(conn net.Conn) net.Conn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.idle
+	p.idle = conn
+	return old
+}
+
+// exchange sends a command to a port on loopback, and returns the lines of the reply.
+func (p *pool) exchange(ns *namespace, port int, command string, isLast func(line string) bool) (reply string, err error) {
+	conn := p.swap(nil)
+	if conn != nil && closedByPeer(conn) {
+		conn.Close()
+		conn = nil
+	}
+	if conn == nil {
+		if conn, err = ns.dial(context.Background(), "tcp", fmt.Sprint("127.0.0.1:", port)); err != nil {
+			return "", err
+		}
+	}
+	_ = conn.SetDeadline(time.Now().Add(clientLimit))
+	_, err = io.WriteString(conn, command)
+	for lines := bufio.NewReader(conn); err == nil; {
+		var line string
+		line, err = lines.ReadString('\n')
+		reply += line
+		if err == nil && isLast(line) {
+			conn = p.swap(conn)
+			break
+		}
+	}
+	if conn != nil {
+		conn.Close()
+	}
+	return reply, err
+}

@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync"
+
+	"github.com/gossip/gossip/examples/internal/harness"
+	"github.com/gossip/gossip/examples/tests/internal/static"
+)
+
+// trouble is a state of a machine that a fault causes.
+type trouble int
+
+const (
+	unplugged trouble = iota
+	serversPaused
+	serversHung // as paused, but a restart ends it
+	serversDown
+	agentStopped
+	agentKilled
+	agentFrozen
+	syncStopped
+	syncKilled
+	syncFrozen
+)
+
+// machine is a host of a twin.
+type machine struct {
+	*host
+	troubles map[trouble]int // the number of faults that cause each
+	offline  bool
+	hung     bool
+	workers  []*worker
+	stores   []*store
+	line     *delayLine
+}
+
+// store is a Redis or memcached.
+type store struct {
+	route   *route
+	process *harness.Process
+}
+
+func (m *machine) has(troubles ...trouble) bool {
+	for _, tr := range troubles {
+		if m.troubles[tr] > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// cause returns the beginning of a fault that consists of troubles. Such faults may overlap.
+func cause(troubles ...trouble) func(*twin, []*machine) func() {
+	return func(t *twin, machines []*machine) func() {
+		add := func(n int) {
+			var all sync.WaitGroup
+			for _, m := range machines {
+				for _, tr := range troubles {
+					m.troubles[tr] += n
+				}
+				all.Go(func() { t.apply(m) })
+			}
+			all.Wait()
+		}
+		add(1)
+		return func() { add(-1) }
+	}
+}
+
+// apply brings a machine into the state that its troubles describe.
+func (t *twin) apply(m *machine) {
+	if m.has(unplugged) && !m.offline {
+		t.must(m.ns.disconnect())
+	} else if !m.has(unplugged) && m.offline {
+		t.must(m.ns.reconnect())
+		m.boots++
+	}
+	m.offline = m.has(unplugged)
+	t.applyToServers(m)
+	if control(m.agent, m.has(agentKilled), m.has(agentStopped), m.has(agentFrozen)) {
+		t.spawnAgent(m.host)
+		t.awaitPort(m, httpAddr)
+		setFrozen(m.agent, m.has(agentFrozen))
+	}
+	if p := t.balancer.sync; m == t.front && p != nil && control(p, m.has(syncKilled), m.has(syncStopped), m.has(syncFrozen)) {
+		t.startSync()
+		setFrozen(t.balancer.sync, m.has(syncFrozen))
+	}
+}
+
+// control ends, freezes or thaws a program, and reports whether it must be started.
+func control(p *harness.Process, killed, stopped, frozen bool) (start bool) {
+	switch {
+	case p == nil || !p.Running():
+		return !killed && !stopped
+	case killed || stopped && frozen:
+		p.Kill()
+	case stopped:
+		p.Stop()
+	default:
+		setFrozen(p, frozen)
+	}
+	return false
+}
+
+func (t *twin) addServers(m *machine, r *route) {
+	if r.isHTTP() {
+		m.workers = append(m.workers, newWorker(m.id, r, static.Gossip), newWorker(m.id, r, static.Twin))
+	} else {
+		m.stores = append(m.stores, &store{route: r})
+	}
+}
+
+func (t *twin) applyToServers(m *machine) {
+	restart := m.hung && !m.has(serversHung)
+	m.hung = m.has(serversHung)
+	down, paused := m.has(serversDown), m.has(serversPaused, serversHung)
+	for _, w := range m.workers {
+		if down || restart {
+			w.stop()
+		}
+		w.set(func() { w.paused = paused })
+		if !down {
+			t.startWorker(m, w)
+		}
+	}
+	for _, s := range m.stores {
+		if restart {
+			s.process.Kill()
+		}
+		if control(s.process, down, false, paused) {
+			t.startStore(m, s)
+			setFrozen(s.process, paused)
+		}
+	}
+}
+
+// startStore starts memcached, or a Redis whose writes survive a crash.
+func (t *twin) startStore(m *machine, s *store) {
+	r := s.route
+	port, dir := fmt.Sprint(r.port), t.path(m.host, r.service)
+	program, args := "memcached", []string{"-u", "root", "-t", "1", "-c", "100", "-o", "no_lru_maintainer,no_lru_crawler", "-p", port}
+	if r.row != static.Memcached {
+		t.must(os.MkdirAll(dir, 0o755))
+		program, args = "redis-server", []string{
+			"--port", port, "--dir", dir, "--protected-mode", "no", "--hz", "2", "--save", "",
+			"--appendonly", "yes", "--appendfsync", "no", "--repl-diskless-sync-delay", "0",
+		}
+	}
+	if r.row == static.Primary && m != t.primary {
+		args = append(args, "--replicaof", t.primary.addr, port)
+	}
+	s.process = t.spawn(m.host, r.service, t.system(program), args...)
+	t.awaitPort(m, "127.0.0.1:"+port)
+}
+
+func (t *twin) awaitPort(m *machine, addr string) {
+	t.must(t.eventually(func() error {
+		conn, err := m.ns.dial(context.Background(), "tcp", addr)
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	}))
+}
+
+// assignRole does the work of a failover tool. A paused Redis gets the command when it continues, and
+// one that is down gets its role at its start.
+func (t *twin) assignRole(m *machine) {
+	command := redisCommand("REPLICAOF", t.primary.addr, "6379")
+	if m == t.primary {
+		command = redisCommand("REPLICAOF", "NO", "ONE")
+	}
+	send := func() { _, _ = new(pool).exchange(m.ns, 6379, command, oneLine) }
+	if m.has(serversPaused, serversHung) {
+		go send()
+	} else {
+		send()
+	}
+}

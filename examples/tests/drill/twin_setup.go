@@ -1,0 +1,253 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/examples/tests/internal/static"
+)
+
+// route is a service, and the two ways in which clients on edge reach it.
+type route struct {
+	row       static.Row
+	service   string
+	instances int // 0: on each host
+	// port is that of the instances, and listen that of the proxy. The proxy and the HTTP servers of
+	// the twin have the next higher ones. Both sides share Redis and memcached.
+	port, listen int
+
+	pools [2]pool
+	pairs []static.Pair
+}
+
+func newRoutes() []*route {
+	return []*route{
+		{row: static.HAProxy, service: "web", port: 8080, listen: 80},
+		{row: static.Nginx, service: "site", port: 8082, listen: 82},
+		{row: static.Primary, service: "redis-primary", instances: 2, port: 6379, listen: 6379},
+		{row: static.Service, service: "api", port: 8084},
+		{row: static.Database, service: "db", instances: 1, port: 5432},
+		{row: static.Redis, service: "redis", port: 6380, listen: 22123},
+		{row: static.Memcached, service: "memcached", port: 11211, listen: 22121},
+	}
+}
+
+var (
+	httpRows = []static.Row{static.HAProxy, static.Nginx, static.Service, static.Database}
+	webRows  = httpRows[:3] // with several instances, and a check by HTTP
+	ringRows = []static.Row{static.Redis, static.Memcached}
+)
+
+func (r *route) isHTTP() bool { return slices.Contains(httpRows, r.row) }
+
+// The files that a team without gossip writes. Each gets a port and the lines of its servers.
+const (
+	staticWeb = `listen web
+    bind :%d
+    option redispatch
+%s`
+	staticPrimary = `listen primary
+    bind :%d
+    mode tcp
+    option redispatch
+    option tcp-check
+    tcp-check send info\ replication\r\n
+    tcp-check expect string role:master
+    default-server on-marked-down shutdown-sessions
+%s`
+	staticSite = `    server {
+        listen %d;
+        location / { proxy_pass http://site; }
+    }
+    upstream site {
+%s    }
+`
+	// restartRing stands for systemctl. Its arguments are the file, and the port for statistics.
+	restartRing = `if old=$(cat "$1.pid" 2>/dev/null); then
+	kill "$old"
+	while kill -0 "$old" 2>/dev/null; do sleep 0.02; done
+fi
+exec nutcracker -d -c "$1" -p "$1.pid" -o "$1.log" -a 127.0.0.1 -s "$2"
+`
+)
+
+func (t *twin) instances(r *route) []*machine {
+	if r.instances == 0 {
+		return t.machines
+	}
+	return t.machines[:r.instances]
+}
+
+func (t *twin) addMachine(id string) *machine {
+	h := t.newHost(t.prod, id)
+	h.web = false // it gets the servers of the routes instead
+	return &machine{host: h, troubles: map[trouble]int{}}
+}
+
+// build starts the hosts, their servers, and the proxies of both sides.
+func (t *twin) build(c twinCase) {
+	t.routes = slices.DeleteFunc(newRoutes(), func(r *route) bool { return !slices.Contains(c.rows, r.row) })
+	t.prod = t.newCluster("prod")
+	t.machines = []*machine{t.addMachine("web-1"), t.addMachine("web-2"), t.addMachine("web-3")}
+	t.front = t.addMachine(static.Edge)
+	t.edge, t.primary = t.front.host, t.machines[0]
+	for _, f := range c.faults {
+		if f.prepare != nil {
+			f.prepare(t)
+		}
+	}
+	t.found(t.prod, t.hosts...)
+	for _, r := range t.routes {
+		definition := t.define(r)
+		for _, m := range t.instances(r) {
+			t.write(m.id+"/"+configDir+"/"+r.service+".hcl", definition)
+			t.addServers(m, r)
+		}
+	}
+	for _, m := range t.machines {
+		t.applyToServers(m)
+		t.gossip(m.host, "reload")
+	}
+	if t.fleet.failover {
+		t.linkSite()
+	}
+	for _, h := range t.hosts {
+		h.stopWatching() // only clients judge a twin
+	}
+	t.awaitInstances()
+	t.startProxies()
+}
+
+// recipe returns the block of a page of the manual that has this beginning.
+func (t *twin) recipe(page, beginning string) string {
+	block := regexp.MustCompile(`(?s)` + regexp.QuoteMeta(beginning) + `.*?\n}\n`).FindString(t.read("docs/" + page))
+	if block == "" {
+		t.must(fmt.Errorf("%s has no block %q", page, beginning))
+	}
+	return block
+}
+
+// define returns the definition of a service, as service init or the manual writes it.
+func (t *twin) define(r *route) string {
+	if r.row == static.Primary {
+		return t.recipe("services.md", "service {\n  name = \"redis-primary\"")
+	}
+	dir := t.stage.Path("services/" + r.service)
+	t.must(os.MkdirAll(dir, 0o755))
+	args := []string{"service", "init", r.service, "-port", fmt.Sprint(r.port), "-no-start", "-config-dir", dir, "-unit-dir", dir}
+	if slices.Contains(webRows, r.row) {
+		args = append(args, "-check", "/health")
+	}
+	t.tool(args...)
+	files, err := os.ReadDir(dir)
+	t.must(err)
+	return t.read(dir + "/" + files[0].Name())
+}
+
+func (t *twin) awaitInstances() {
+	for _, r := range t.routes {
+		want := len(t.instances(r))
+		if r.row == static.Primary {
+			want = 1
+		}
+		t.expect(commandLimit, "all instances of "+r.service+" are in DNS", func() bool {
+			return len(t.edge.ns.lookUp(r.service+".service")) == want
+		})
+	}
+}
+
+// serverLines formats the name, address and port of each instance.
+func (t *twin) serverLines(r *route, format string, port int) (lines string) {
+	for _, m := range t.instances(r) {
+		lines += fmt.Sprintf(format, m.id, m.addr, port)
+	}
+	return lines
+}
+
+func (t *twin) startProxies() {
+	const checked = "    server %s %s:%d check\n"
+	config := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {}\n", t.path(t.edge, "lbsync"))
+	sites := map[string]string{} // of the twin, by program
+	var inits [][]string
+	var rings []*route
+	for _, r := range t.routes {
+		args := []string{"-service", r.service, "-listen", fmt.Sprint("127.0.0.1:", r.listen)}
+		switch r.row {
+		case static.HAProxy:
+			sites["haproxy"] += fmt.Sprintf(staticWeb, r.listen+1, t.serverLines(r, checked, r.port+1))
+			inits = append(inits, append([]string{"init", "haproxy"}, args...))
+		case static.Primary:
+			sites["haproxy"] += fmt.Sprintf(staticPrimary, r.listen+1, t.serverLines(r, checked, r.port))
+			inits = append(inits, append([]string{"init", "haproxy", "-mode", "tcp"}, args...))
+		case static.Nginx:
+			sites["nginx"] = fmt.Sprintf(staticSite, r.listen+1, t.serverLines(r, "        server %[2]s:%[3]d;\n", r.port+1))
+			inits = append(inits, append([]string{"init", "nginx"}, args...))
+		case static.Redis, static.Memcached:
+			rings = append(rings, r)
+		}
+	}
+	if len(inits)+len(rings) == 0 {
+		return
+	}
+	for kind, site := range sites {
+		t.startOwnProxy(kind, "static-"+kind, site)
+		t.startOwnProxy(kind, kind, "")
+	}
+	file := t.write("edge/lbsync.hcl", config)
+	for _, args := range inits {
+		t.lbsync(append(args, "-pid-file", t.path(t.edge, args[1]+"/balancer.pid"))...)
+	}
+	for _, r := range rings {
+		t.write("edge/lbsync.hcl", t.read(file)+t.ringTarget(r))
+	}
+	t.startSync()
+	t.awaitSync()
+	for _, r := range rings {
+		t.startFixedRing(r)
+	}
+}
+
+// startOwnProxy starts HAProxy or nginx with Debian's timeouts, in a directory of its own.
+func (t *twin) startOwnProxy(kind, name, site string) {
+	dir, config := t.path(t.edge, name), haproxyConfig
+	if kind == "nginx" {
+		config = nginxConfig
+	}
+	t.must(os.MkdirAll(dir+"/conf.d", 0o755))
+	t.write("edge/"+name+"/balancer.conf", strings.NewReplacer("DIR", dir, "SITE", site, "maxconn 200", "maxconn 450").Replace(config))
+	t.spawnProxy(kind == "nginx", dir)
+}
+
+func (t *twin) ringFile(r *route) string { return t.path(t.edge, "rings/"+r.service+".yml") }
+
+// ringTarget returns the recipe for a cache cluster, with the paths and ports of a route.
+func (t *twin) ringTarget(r *route) string {
+	t.must(os.MkdirAll(t.path(t.edge, "rings"), 0o755))
+	stats := fmt.Sprint(r.listen + 100)
+	changes := []string{
+		`"cache"`, toJSON(r.service), `"memcached"`, toJSON(r.service), "22121", fmt.Sprint(r.listen), "22222", stats,
+		"/etc/nutcracker/nutcracker.yml", t.ringFile(r),
+		`["systemctl", "restart", "nutcracker"]`, toJSON([]string{"sh", t.write("restart-ring", restartRing), t.ringFile(r), stats}),
+	}
+	if r.row == static.Redis {
+		changes = append(changes, `pool "mc" {`, "pool \"redis\" {\n    redis = true", `"400"`, `"3000"`)
+	}
+	recipe := t.recipe("guide/recipes.md", `service "memcached" {`)
+	for change := range slices.Chunk(changes, 2) {
+		if !strings.Contains(recipe, change[0]) {
+			t.must(fmt.Errorf("the recipe for a cache cluster lacks %s", change[0]))
+		}
+	}
+	return strings.NewReplacer(changes...).Replace(recipe)
+}
+
+// startFixedRing starts twemproxy with a copy of the first ring, so a key has one server on both sides.
+func (t *twin) startFixedRing(r *route) {
+	ring := strings.ReplaceAll(t.read(t.ringFile(r)), fmt.Sprint(":", r.listen), fmt.Sprint(":", r.listen+1))
+	file := t.write("edge/static-"+r.service+".yml", ring)
+	t.spawn(t.edge, "nutcracker", t.system("nutcracker"), "-c", file, "-a", "127.0.0.1", "-s", fmt.Sprint(r.listen+101))
+	t.awaitPort(t.front, fmt.Sprint("127.0.0.1:", r.listen+1))
+}

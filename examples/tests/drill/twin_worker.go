@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gossip/gossip/examples/tests/internal/static"
+)
+
+// worker is an HTTP server with one queue, in which its health check waits, too. It answers with the
+// ID of its host. Its work only takes time, so an overload needs no processor.
+type worker struct {
+	id     string
+	route  *route
+	side   static.Side
+	server *http.Server
+
+	mu         sync.Mutex
+	changed    chan struct{} // closed by set
+	paused     bool
+	replica    bool // its check fails
+	checkHangs bool
+	cost       time.Duration // of a request; 0 empties the queue
+	idleAt     time.Time     // when the queue is empty
+}
+
+func newWorker(id string, r *route, side static.Side) *worker {
+	return &worker{id: id, route: r, side: side, changed: make(chan struct{})}
+}
+
+func (t *twin) startWorker(m *machine, w *worker) {
+	if w.server == nil {
+		w.server = t.serve(m.host, fmt.Sprint(":", w.route.port+int(w.side)), w)
+	}
+}
+
+// stop closes the port and all connections.
+func (w *worker) stop() {
+	if w.server != nil {
+		_ = w.server.Close()
+		w.server = nil
+		w.set(func() { w.idleAt = time.Time{} })
+	}
+}
+
+func (w *worker) set(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
+	close(w.changed)
+	w.changed = make(chan struct{})
+}
+
+func (m *machine) setWorkers(change func(*worker)) {
+	for _, w := range m.workers {
+		w.set(func() { change(w) })
+	}
+}
+
+func (w *worker) ServeHTTP(rw http.ResponseWriter, req *http.Request) {
+	isCheck := req.URL.Path == "/health"
+	healthy := w.awaitTurn(req.Context(), isCheck)
+	if work, err := time.ParseDuration(req.FormValue("work")); err == nil {
+		time.Sleep(work)
+	}
+	rw.WriteHeader(statusOf(healthy || !isCheck))
+	fmt.Fprint(rw, w.id)
+}
+
+func (w *worker) awaitTurn(ctx context.Context, isCheck bool) (healthy bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !isCheck {
+		w.idleAt = time.Now().Add(max(0, time.Until(w.idleAt)) + w.cost)
+	}
+	due := w.idleAt
+	turn := time.After(time.Until(due))
+	for ctx.Err() == nil && (w.paused || isCheck && w.checkHangs || w.cost > 0 && time.Now().Before(due)) {
+		changed := w.changed
+		w.mu.Unlock()
+		select {
+		case <-changed:
+		case <-turn:
+		case <-ctx.Done():
+		}
+		w.mu.Lock()
+	}
+	return !w.replica
+}

@@ -1,0 +1,46 @@
+package static
+
+import (
+	"slices"
+	"time"
+)
+
+// Edge is the host with the clients and the proxies.
+const Edge = "edge"
+
+// Effect is a set of things that a fault does.
+type Effect int
+
+// The effects.
+const (
+	Delay Effect = 1 << iota
+	PacketLoss
+	PortClosed  // only the gossip port
+	Unreachable // by a partition or a power loss
+	Slow        // servers answer late
+	Down        // servers never answer
+	NewPrimary
+	NoAgent
+	NoSync // gossip-lbsync does not run
+	FullDisk
+	ClockJump
+	NoProof   // nothing shows that only one agent has stopped
+	Forgotten // reconnect_timeout is Forget
+)
+
+// Episode is a fault in a drill.
+type Episode struct {
+	Effect Effect
+	Hosts  []string
+	// The fault took effect between Began and Applied, and was over at Ended.
+	Began, Applied, Ended time.Duration
+}
+
+func (e Episode) is(effects Effect) bool { return e.Effect&effects != 0 }
+
+func (e Episode) hits(host string) bool { return slices.Contains(e.Hosts, host) }
+
+// during reports whether a request was open between a time after the beginning, and one after the end.
+func (e Episode) during(q Request, afterBeginning, afterEnd time.Duration) bool {
+	return q.End >= e.Began+afterBeginning && q.Start <= e.Ended+afterEnd
+}
