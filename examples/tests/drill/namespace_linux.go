@@ -20,6 +20,7 @@ func isolated() (*syscall.SysProcAttr, error) {
 	return &syscall.SysProcAttr{
 		Cloneflags:   unix.CLONE_NEWNET | unix.CLONE_NEWUTS | unix.CLONE_NEWPID,
 		Unshareflags: unix.CLONE_NEWNS, // also makes all mounts private
+		Setsid:       true,             // Linux shares processors by session, so a busy drill does not starve the others
 		Pdeathsig:    unix.SIGKILL,
 	}, nil
 }
@@ -95,22 +96,34 @@ func (n *namespace) setHostname(name string) error {
 }
 
 func (n *namespace) enter() error {
-	if err := errors.Join(unix.Setns(int(n.net.Fd()), 0), unix.Setns(int(n.uts.Fd()), 0)); err != nil {
-		return fmt.Errorf("enter a namespace: %w", err)
+	for _, file := range []*os.File{n.net, n.uts} {
+		// The call never blocks. A raw one keeps the runtime from handing the processor to another thread.
+		if _, _, errno := unix.RawSyscall(unix.SYS_SETNS, file.Fd(), 0, 0); errno != 0 {
+			return fmt.Errorf("enter a namespace: %w", errno)
+		}
 	}
 	return nil
 }
+
+// dialing lets one dial at a time lock a thread. Otherwise a backlog of requests gets a thread for each.
+var dialing sync.Mutex
 
 // dial connects from the namespace to an IP address. It releases its thread as soon as the socket
 // exists: each wait of a locked thread needs other threads to wake up, which takes seconds in sum on a
 // busy machine.
 func (n *namespace) dial(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	dialing.Lock()
+	unlock := sync.OnceFunc(dialing.Unlock)
+	defer unlock()
 	back, err := depart()
 	if err != nil {
 		return nil, err
 	}
 	if err = n.enter(); err == nil {
-		dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error { return back() }}
+		dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error {
+			defer unlock()
+			return back()
+		}}
 		conn, err = dialer.DialContext(ctx, network, addr)
 	}
 	return conn, cmp.Or(back(), err)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/examples/internal/harness"
-	"github.com/gossip/gossip/examples/internal/load"
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
 	"github.com/gossip/gossip/examples/tests/internal/static"
 )
@@ -48,18 +46,23 @@ func runTwin(stage *harness.Stage, s spec) {
 	t := &twin{drill: d}
 	t.build(c)
 
-	users := load.New(context.Background())
-	for _, r := range t.routes {
-		users.AtRate(static.Rate, 1000, func(int) { t.sendPair(r) })
-	}
+	var requests sync.WaitGroup
+	stopUsers := every(time.Second/static.Rate, func() {
+		for _, r := range t.routes {
+			requests.Go(func() { t.sendPair(r) })
+		}
+	})
 	if !t.awaitCalm(calmTime, commandLimit) {
 		d.stuck(d.edge, "fails requests without a fault:\n%s", t.timelines())
 	}
+	stalls := t.watchMachine()
 	t.inject(c.faults)
 	if !c.hasRequirement() {
 		t.awaitCalm(recoveryTime, static.Rejoin+2*recoveryTime) // the verdict counts what still fails
 	}
-	users.Stop()
+	stopUsers()
+	requests.Wait()
+	t.episodes = append(t.episodes, stalls()...)
 	for _, r := range t.routes {
 		t.readBack(r)
 	}
@@ -112,6 +115,25 @@ func (t *twin) inject(faults []fault) {
 	for _, a := range actions {
 		time.Sleep(time.Until(start.Add(a.at)))
 		a.do()
+	}
+}
+
+// watchMachine notes when this process has not run for as long as the shortest timeout, that of twemproxy.
+func (t *twin) watchMachine() (stop func() []static.Episode) {
+	const interval, limit = 100 * time.Millisecond, 400 * time.Millisecond
+	var stalls []static.Episode
+	last := t.now()
+	stopTicks := every(interval, func() {
+		now := t.now()
+		if now-last > interval+limit {
+			t.step(nil, "# the machine has stalled for %.1f s", (now - last).Seconds())
+			stalls = append(stalls, static.Episode{Effect: static.Stall, Began: last, Ended: now})
+		}
+		last = now
+	})
+	return func() []static.Episode {
+		stopTicks()
+		return stalls
 	}
 }
 

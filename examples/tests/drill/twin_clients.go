@@ -17,9 +17,6 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/static"
 )
 
-// clientLimit is how long a client of a twin waits. No client repeats a request.
-const clientLimit = 30 * time.Second
-
 // sendPair sends the next request of a route to both sides at once.
 func (t *twin) sendPair(r *route) {
 	var n int
@@ -71,7 +68,7 @@ func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (stri
 		request.Method = http.MethodPost
 	}
 	client := t.edge.ns.client()
-	client.Timeout = clientLimit + work
+	client.Timeout = static.Patience + work
 	result := request.Send(context.Background(), client)
 	if result.Err != nil {
 		return "", result.Err
@@ -162,7 +159,7 @@ func (p *pool) exchange(ns *namespace, port int, command string, isLast func(lin
 			return "", err
 		}
 	}
-	_ = conn.SetDeadline(time.Now().Add(clientLimit))
+	_ = conn.SetDeadline(time.Now().Add(static.Patience))
 	_, err = io.WriteString(conn, command)
 	for lines := bufio.NewReader(conn); err == nil; {
 		var line string

@@ -26,6 +26,8 @@ const (
 	ClockJump
 	NoProof   // nothing shows that only one agent has stopped
 	Forgotten // reconnect_timeout is Forget
+	Overload  // queues grow, so that the checks of some instances time out before those of others
+	Stall     // no fault of the drill: its machine has not run it
 )
 
 // Episode is a fault in a drill.

@@ -45,8 +45,31 @@ func (x exception) covers(row Row, q Request, episodes []Episode) bool {
 	return false
 }
 
+var (
+	byName = []Row{Service, Database}
+	// checked are the rows in which a failure takes an instance out at once. A ring keeps it.
+	checked = []Row{HAProxy, Nginx, Primary, Service, Database}
+)
+
+// stalled is no exception of the product. If the machine of the drill stalls, timeouts expire by chance.
+var stalled = exception{name: "NOT JUDGED after a stall of the machine", rows: Rows, applies: func(q Request, e, _ Episode) bool {
+	return e.is(Stall) && e.during(q, 0, Change)
+}}
+
 var exceptions = []exception{
-	{name: "No local agent", rows: []Row{Service, Database}, applies: func(q Request, e, _ Episode) bool {
+	{name: "No local agent", rows: byName, applies: func(q Request, e, _ Episode) bool {
 		return e.is(NoAgent) && e.hits(Edge) && e.during(q, 0, Change)
+	}},
+	{name: "Unreachable host", rows: []Row{Nginx, Service, Database}, applies: func(q Request, e, _ Episode) bool {
+		return e.is(Unreachable) && e.during(q, 0, 0)
+	}},
+	{name: "Late return", rows: checked, applies: func(q Request, e, _ Episode) bool {
+		return q.End >= e.Ended && (e.is(Down) && e.during(q, 0, Change) || e.is(Unreachable) && e.during(q, 0, Rejoin))
+	}},
+	{name: "Uneven load", rows: []Row{HAProxy, Nginx, Service}, applies: func(q Request, e, _ Episode) bool {
+		return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= Patience // never an error at once
+	}},
+	{name: "End of a hold", rows: checked, applies: func(q Request, e, _ Episode) bool {
+		return e.is(NoProof) && e.during(q, Hold, Rejoin) || e.is(Forgotten) && e.during(q, Forget, Rejoin)
 	}},
 }

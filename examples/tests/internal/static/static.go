@@ -12,6 +12,9 @@ import (
 // Rate is the number of requests a second, for each row and side.
 const Rate = 5
 
+// Patience is how long a client waits. No client repeats a request.
+const Patience = 30 * time.Second
+
 // checkPhase is the number of requests in one interval of a health check. The checks of the two sides
 // do not run at the same moments, so either can notice a change that much earlier.
 const checkPhase = 2 * Rate
@@ -74,7 +77,7 @@ type Result struct {
 // Compare judges the requests of a row.
 func Compare(row Row, pairs []Pair, episodes []Episode) Result {
 	r := Result{Totals: sum(pairs), Worse: worse(pairs, episodes)}
-	for _, x := range exceptions {
+	for _, x := range append(slices.Clone(exceptions), stalled) {
 		if r.Worse == "" {
 			break
 		}
