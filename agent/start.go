@@ -192,10 +192,9 @@ func (a *Agent) openCluster() error {
 		},
 		cluster.Hooks{
 			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
-			HasRule: func(service string) bool { return a.sites.Load().HasRule(service) },
-			Sites: func() (func(string) bool, bool) {
+			Sites: func() (failover, ruled func(string) bool, up bool) {
 				state := a.sites.Load()
-				return state.CanFailOver, state.AnyUp()
+				return state.CanFailOver, state.HasRule, state.AnyUp()
 			},
 			Forget:   func(member string) { a.catalog.Forget(member) },
 			Compared: func(member string, knowsDigests bool) { a.rollbacks.Compared(member, knowsDigests) },

@@ -49,8 +49,7 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 }
 
 func (b *Backend) hasFailoverRule(service string) bool {
-	_, found := b.cfg.Sites.Load().Rules.For(strings.ToLower(service))
-	return found
+	return b.cfg.Sites.Load().HasRule(strings.ToLower(service))
 }
 
 // recordBalancers publishes which load balancers outlive this agent. A failure does not stop the leave.

@@ -49,10 +49,10 @@ func startSimulated(tb testing.TB, network *simnet.Network, addr netip.AddrPort,
 	must(nil, err)
 	m := &member{Cluster: c, events: event.NewLog(eventTimes)}
 	m.all = m.events.Subscribe()
+	none := func(string) bool { return false }
 	hooks := Hooks{
-		HasRule:  func(string) bool { return false },
 		Compared: func(string, bool) {},
-		Sites:    func() (func(string) bool, bool) { return func(string) bool { return false }, false },
+		Sites:    func() (failover, ruled func(string) bool, up bool) { return none, none, false },
 		Renamed:  func() { m.renamed.Store(true) },
 		Emit:     func(e event.Event) { m.events.Append(e) }, Forget: func(string) {},
 		Quit: func(reason error) { tb.Errorf("%s quits: %v", cfg.NodeName, reason) },

@@ -60,10 +60,8 @@ type Hooks struct {
 	Compared func(member string, knowsDigests bool)
 	// Renamed is called when the members need no further notice of Place.FormerNames. It may block.
 	Renamed func()
-	// Sites reports which services can fail over, and whether another site is up.
-	Sites func() (failover func(service string) bool, up bool)
-	// HasRule reports whether a service in lower case has a failover rule.
-	HasRule func(service string) bool
+	// Sites reports which services can fail over, which have a rule for that, and whether another site is up.
+	Sites func() (failover, ruled func(service string) bool, up bool)
 	// Quit is called when the membership cannot continue.
 	Quit func(reason error)
 }

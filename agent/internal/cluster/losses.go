@@ -64,7 +64,7 @@ func (c *Cluster) pollMembers() {
 		if doubt.Sudden || doubt.Lost == 0 {
 			pause = suddenPause * c.gossip.ProbeInterval()
 			wake(j.judge)
-			if _, siteUp := c.hooks.Sites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
+			if _, _, siteUp := c.hooks.Sites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
 				c.detector.Sweep(c.life)
 			}
 		}
@@ -114,10 +114,10 @@ func (c *Cluster) judgeLosses() {
 		j.with(func(t *trust.Tracker) { recent, lost, doubt = t.Recent(time.Now()), t.Lost(), t.Doubt() })
 		c.view.Reassess() // waits for the snapshot with these failures
 		began := time.Now()
-		failover, siteUp := c.hooks.Sites()
+		failover, ruled, siteUp := c.hooks.Sites()
 		evidence := trust.Evidence{
 			View: c.view.Load(), Lost: lost, Port: ports.Result, Host: hosts.Result,
-			Failover: failover, Ruled: c.hooks.HasRule, Alone: doubt.Unheard && !siteUp,
+			Failover: failover, Ruled: ruled, Alone: doubt.Unheard && !siteUp,
 		}
 		verdicts, ask := last.Judge(began, recent, evidence)
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
