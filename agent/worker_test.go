@@ -11,7 +11,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/host"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 	"github.com/gossip/gossip/agent/internal/update"
 	"github.com/gossip/gossip/agent/service"
@@ -20,7 +20,7 @@ import (
 // reporter is an installer that answers each connection with its present report.
 type reporter struct {
 	mu     sync.Mutex
-	report install.Report
+	report protocol.Report
 	conns  []net.Conn
 }
 
@@ -40,7 +40,7 @@ func (r *reporter) dial(context.Context, string) (net.Conn, error) {
 func (r *reporter) set(code api.DifferenceCode, send bool) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.report = install.Report{Order: install.Order{Release: "v1"}, Observed: &api.Observation{}}
+	r.report = protocol.Report{Order: protocol.Order{Release: "v1"}, Observed: &api.Observation{}}
 	if code != "" {
 		r.report.Observed.Differences = []api.Difference{{Code: code, Text: string(code)}}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/setup"
 	"github.com/gossip/gossip/agent/service"
 )
@@ -222,18 +223,18 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 	if key == "" {
 		return usagef("only the agent runs this command; use 'gossip deploy'")
 	}
-	order := install.Order{Purpose: install.Purpose(c.getenv(install.EnvPurpose)), Rollout: c.getenv(install.EnvRollout)}
-	order.Force = c.getenv(install.EnvForce) == "true"
+	order := protocol.Order{Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)), Rollout: c.getenv(protocol.EnvRollout)}
+	order.Force = c.getenv(protocol.EnvForce) == "true"
 	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
-	if key != api.DeployKey(name) || deleted && order.Purpose != install.ForRollback {
+	if key != api.DeployKey(name) || deleted && order.Purpose != protocol.ForRollback {
 		return nil
 	}
 	if deleted {
-		return install.Request(ctx, install.SocketPath(name), order, nil)
+		return protocol.Request(ctx, protocol.SocketPath(name), order, nil)
 	}
 	value, err := io.ReadAll(io.LimitReader(c.stdin, bundle.MaxValue+1))
 	if err != nil || len(value) == 0 { // an empty value must not count as a deletion
 		return cmp.Or(err, api.CheckRelease(""))
 	}
-	return install.Request(ctx, install.SocketPath(name), order, value)
+	return protocol.Request(ctx, protocol.SocketPath(name), order, value)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // This file decides which releases root accepts. No field of an Order is signed, so none may widen that.
@@ -60,16 +61,16 @@ func (s state) lastTag() string {
 }
 
 // beginSigned notes that an install with files is about to change the host.
-func (s *state) beginSigned(order Order) {
+func (s *state) beginSigned(order protocol.Order) {
 	s.signed.Tag = s.lastTag()
 	if s.signed.First == "" {
 		s.signed.Rollout = order.Rollout
 	}
-	s.signed.Format, s.signed.Key, s.signed.Active = stateFormat, order.id().Key(), true
+	s.signed.Format, s.signed.Key, s.signed.Active = stateFormat, order.ID().Key(), true
 }
 
 // succeed notes the end of any install.
-func (s *signed) succeed(order Order) {
+func (s *signed) succeed(order protocol.Order) {
 	if s.Active = order.Files != ""; s.Active {
 		name := order.Release + " " + order.Files
 		s.First = cmp.Or(s.First, name)
@@ -95,7 +96,7 @@ func (in Installer) accepts() *api.Acceptance {
 }
 
 // admit verifies a request. value is empty unless the release has files.
-func (in Installer) admit(order Order, value []byte, s state) (job, error) {
+func (in Installer) admit(order protocol.Order, value []byte, s state) (job, error) {
 	const maxText = 256 // a Report repeats the order
 	order.Files = ""
 	keys, err := in.Keys()
@@ -111,7 +112,7 @@ func (in Installer) admit(order Order, value []byte, s state) (job, error) {
 		h, files, err := bundle.Open(value, in.Service, keys...)
 		order.Release, order.Files = h.Tag, h.ID().Files
 		return job{Order: order, files: files}, err
-	case order.withdraws():
+	case order.Withdraws():
 		if s.signed.Active && s.changedBy(order.Rollout) && (s.signed.Closed || s.signed.Rollout != order.Rollout) {
 			err = errors.New("this host accepts only signed releases, so it keeps the present one; deploy another with -files and -key-file")
 		}

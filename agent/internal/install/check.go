@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
 // Check returns an error unless releases can be installed, and warnings about the Compose file.
@@ -31,7 +31,7 @@ func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkVersions(ctx); err != nil {
+	if err := p.compose.CheckVersions(ctx); err != nil {
 		return nil, err
 	}
 	if warnings, err = p.checkReferences(); err != nil {
@@ -41,10 +41,10 @@ func (in Installer) Check(ctx context.Context) (warnings []string, err error) {
 }
 
 func (p project) checkReferences() (warnings []string, err error) {
-	for _, r := range p.references() {
-		if strings.ContainsAny(r.path, "$~:") { // a variable, a home folder or a URL
-			warnings = append(warnings, fmt.Sprintf("the owner of %s is not checked; make sure that the user %s cannot change it", r.path, User))
-		} else if err := p.System.Trust(r.path); err != nil && r.defines {
+	for _, r := range p.projectFiles().References() {
+		if strings.ContainsAny(r.Path, "$~:") { // a variable, a home folder or a URL
+			warnings = append(warnings, fmt.Sprintf("the owner of %s is not checked; make sure that the user %s cannot change it", r.Path, User))
+		} else if err := p.System.Trust(r.Path); err != nil && r.Defines {
 			return nil, err
 		} else if err != nil {
 			warnings = append(warnings, err.Error())
@@ -54,23 +54,21 @@ func (p project) checkReferences() (warnings []string, err error) {
 }
 
 func (p project) fileWarnings(ctx context.Context) (list []string) {
-	for _, s := range p.all.released() {
-		if before, _, _ := strings.Cut(s.Image, marker); !strings.ContainsAny(before[strings.LastIndex(before, "/")+1:], ":@") {
+	for _, s := range p.all.Released() {
+		if before, _, _ := strings.Cut(s.Image, compose.Marker); !strings.ContainsAny(before[strings.LastIndex(before, "/")+1:], ":@") {
 			list = append(list, fmt.Sprintf("a deploy can run images of other repositories as %s; write its image like 'registry.example.com/%s:${RELEASE}'", s.Name, p.Service))
 		}
 	}
-	for _, s := range p.all.replaced() {
-		if grace, _ := time.ParseDuration(textAt(p.config, "services", s.Name, "stop_grace_period")); grace >= api.DefaultRolloutTimeout {
-			list = append(list, fmt.Sprintf("%s may take %v to stop; give deploys a longer -timeout, or their rollback interrupts its job", s.Name, grace))
+	for _, s := range p.all.Replaced() {
+		if s.StopGrace >= api.DefaultRolloutTimeout {
+			list = append(list, fmt.Sprintf("%s may take %v to stop; give deploys a longer -timeout, or their rollback interrupts its job", s.Name, s.StopGrace))
 		}
 	}
-	lasting := where(p.all.released(), func(s service) bool { return !p.all.await(s.Name, whenCompleted) })
-	if len(lasting) > 0 && !slices.ContainsFunc(lasting, func(s service) bool {
-		return restartsAlways(restartPolicy(treeAt(p.config, "services", s.Name)))
-	}) {
+	lasting := where(p.all.Released(), func(s compose.Service) bool { return !p.all.Await(s.Name, compose.WhenCompleted) })
+	if len(lasting) > 0 && !slices.ContainsFunc(lasting, func(s compose.Service) bool { return !s.Ends }) {
 		list = append(list, fmt.Sprintf("%s stays down after a reboot; add 'restart: unless-stopped' to it in %s", lasting[0].Name, p.Compose))
 	}
-	files, _ := p.listedFiles(ctx) // Compose has just read the same .env
+	files, _ := p.compose.ListedFiles(ctx) // Compose has just read the same .env
 	if len(files) == 0 {
 		base := strings.TrimSuffix(p.Compose, filepath.Ext(p.Compose))
 		files = []string{base + ".override.yaml", base + ".override.yml"}
@@ -90,10 +88,10 @@ func (p project) hostWarnings(ctx context.Context) (list []string) {
 		list = append(list, "Docker does not start at boot; run 'sudo systemctl enable docker'")
 	}
 	now, _ := p.list(ctx) // Docker need not run yet
-	for _, c := range where(now, container.runs) {
-		if len(p.all.named(c.service())) == 0 && p.inFolder(c) {
+	for _, c := range where(now, compose.Container.Runs) {
+		if len(p.all.Named(c.Service())) == 0 && p.inFolder(c) {
 			list = append(list, fmt.Sprintf("%s runs, but is no active service of %s, so no deploy replaces it; if it is obsolete, run 'docker stop %s'",
-				c.service(), p.Compose, strings.TrimPrefix(c.Name, "/")))
+				c.Service(), p.Compose, strings.TrimPrefix(c.Name, "/")))
 		}
 	}
 	return list

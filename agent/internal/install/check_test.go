@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 func TestCheck(t *testing.T) {
@@ -34,7 +36,7 @@ func TestCheck(t *testing.T) {
 			h.edit(tt.from, tt.to)
 			h.write(cmp.Or(tt.file, "unused"), "include: [compose.yaml, theirs]")
 			h.want(fmt.Sprint(h.Check(h.t.Context())), tt.want)
-			h.want(h.do(ForDeploy, "v2", "a"), "[*]") // a unit of 0.5.0 keeps deploying
+			h.want(h.do(protocol.ForDeploy, "v2", "a"), "[*]") // a unit of 0.5.0 keeps deploying
 		})
 	}
 }
@@ -51,7 +53,7 @@ func TestTakeover(t *testing.T) {
 		{`volumes: ["data:/data:rw"]`, data, "<nil>"},
 		{`volumes: ["data:/data:ro"]`, data, "*mount /data*"},
 		{`volumes: ["/srv:/data"]`, data, "*mount /data*"},
-		{"", `{"Config": {"Labels": {"` + folderLabel + `": "/other"}}}`, "*already runs from /other*"},
+		{"", `{"Config": {"Labels": {"` + compose.FolderLabel + `": "/other"}}}`, "*already runs from /other*"},
 	} {
 		withShop(t, func(h *fakeHost) {
 			h.edit("name: web", "name: web\nvolumes: {data: }")
@@ -103,9 +105,9 @@ func TestRealComposeResolvesAndReadsSavedSettings(t *testing.T) {
 	h.Spec, err = h.Resolve(ctx)
 	h.want(fmt.Sprint(h.Project, h.Overrides, err), "shop[*/more.yaml] <nil>")
 	p, err := h.readProject(ctx)
-	h.want(fmt.Sprint(p.all.released().names(), err), "[app migrate worker] <nil>")
-	all, err := p.ofAllProfiles(ctx)
-	h.want(fmt.Sprint(all.released().names(), err), "[app migrate tools worker] <nil>")
+	h.want(fmt.Sprint(p.all.Released().Names(), err), "[app migrate worker] <nil>")
+	all, err := p.compose.OfAllProfiles(ctx)
+	h.want(fmt.Sprint(all.Released().Names(), err), "[app migrate tools worker] <nil>")
 
 	saved, err := p.readSettings(ctx, "v1", h.read(h.envFile()))
 	must(t, errors.Join(err, os.Mkdir(h.StateDir, 0o700)))
@@ -113,5 +115,7 @@ func TestRealComposeResolvesAndReadsSavedSettings(t *testing.T) {
 	h.write("secrets", "A=later\nE=later\n")
 	p, err = h.savedProject(ctx, installed{Saved: saved, Expected: observe.Expected{Project: "shop"}})
 	must(t, err)
-	h.want(at(p.config, "services", "worker", "environment"), "map[A:x$$y B:010 C:a\n b D:<nil>]")
+	env, err := json.Marshal(p.compose.Environment("worker"))
+	must(t, err)
+	h.want(string(env), `{"A":"x$y","B":"010","C":"a\n b","D":null}`)
 }

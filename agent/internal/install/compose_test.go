@@ -12,26 +12,29 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 func TestWhichOrdersInstall(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
 		saved := h.read(h.path(recordFile)) + h.read(h.path(detailsFile))
-		h.want(h.do(ForDeploy, "v1", "a"), "skipped")
-		h.want(h.do(ForDeploy, "none", "b"), "manifest unknown")
-		h.want(h.do(ForRollback, "v1", "b"), "skipped")
+		h.want(h.do(protocol.ForDeploy, "v1", "a"), "skipped")
+		h.want(h.do(protocol.ForDeploy, "none", "b"), "manifest unknown")
+		h.want(h.do(protocol.ForRollback, "v1", "b"), "skipped")
 		h.remove(h.find("worker").ID)
 		h.want(h.do("", "v1", ""), "skipped")
-		h.want(h.do(ForDeploy, "v1", "first"), "skipped")
+		h.want(h.do(protocol.ForDeploy, "v1", "first"), "skipped")
 		h.want(h.read(h.path(recordFile))+h.read(h.path(detailsFile)), saved)
-		for _, purpose := range []Purpose{ForDeploy, ForRepair, ForRestart} {
+		for _, purpose := range []protocol.Purpose{protocol.ForDeploy, protocol.ForRepair, protocol.ForRestart} {
 			h.want(h.do(purpose, "v1", string(purpose)), "[]")
 			h.want(h.do(purpose, "v1", string(purpose)), "skipped")
 		}
-		h.want(h.do(ForRollback, "", "restart"), "skipped")
+		h.want(h.do(protocol.ForRollback, "", "restart"), "skipped")
 		h.want(h.running(), shopWith("v1"))
-		h.want(h.Has(Order{Release: "v1"}.id()), "false")
+		h.want(h.Has(protocol.Order{Release: "v1"}.ID()), "false")
 		h.want(h.LogOf(h.t.Context(), "restart"), "app | log of shop:v1\nmigrate | *\nworker | *\n")
 		h.want(strings.Contains(h.read(h.path(detailsFile)), "PASSWORD"), "false")
 	})
@@ -41,20 +44,20 @@ func TestRollbackReturnsToTheSettingsThatRan(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
 		h.edit("right", "wrong")
-		for _, o := range []Order{{Release: "v2", Purpose: ForDeploy, Rollout: "a"}, {Release: "v1", Purpose: ForRestart, Rollout: "b"}, {Release: "v1", Purpose: ForRestart, Rollout: "c"}} {
+		for _, o := range []protocol.Order{{Release: "v2", Purpose: protocol.ForDeploy, Rollout: "a"}, {Release: "v1", Purpose: protocol.ForRestart, Rollout: "b"}, {Release: "v1", Purpose: protocol.ForRestart, Rollout: "c"}} {
 			h.want(h.do(o.Purpose, o.Release, o.Rollout), "[]")
 			h.want(h.running(), "*PASSWORD=wrong*")
-			h.want(h.do(ForRollback, "v1", o.Rollout), "["+savedSettings+"]")
+			h.want(h.do(protocol.ForRollback, "v1", o.Rollout), "["+savedSettings+"]")
 			h.want(h.running(), shopWith("v1"))
 			h.want(h.read(h.envFile()), "RELEASE=v1\n")
 			h.remove(h.find("worker").ID)
 		}
-		h.want(h.do(ForRepair, "v1", "repair"), "["+savedSettings+"]")
+		h.want(h.do(protocol.ForRepair, "v1", "repair"), "["+savedSettings+"]")
 		h.want(h.running(), shopWith("v1"))
 		h.edit("wrong", "rotated")
 		h.find("app").ID = "by-hand"
-		h.want(h.do(ForDeploy, "v2", "d"), "[]")
-		h.want(h.do(ForRollback, "v1", "d"), "["+presentFiles+"]")
+		h.want(h.do(protocol.ForDeploy, "v2", "d"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "d"), "["+presentFiles+"]")
 		h.want(h.running(), "*PASSWORD=rotated*")
 	})
 }
@@ -63,8 +66,8 @@ func TestRollbackStopsWhatTheDeployHasAdded(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
 		h.edit("  db:", "  sidecar: {image: envoy, network_mode: \"service:app\"}\n  db:")
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
-		h.want(h.do(ForRollback, "v1", "a"), "*stopped sidecar*")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "*stopped sidecar*")
 		h.want(h.running(), shopWith("v1"))
 	})
 }
@@ -72,17 +75,17 @@ func TestRollbackStopsWhatTheDeployHasAdded(t *testing.T) {
 func TestFailedMigration(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
-		h.when("migrate", func(c *container) { exit(c, 3) })
-		h.want(h.do(ForDeploy, "v2", "a"), "the container of migrate has exited: log of shop:v2")
+		h.when("migrate", func(c *compose.Container) { exit(c, 3) })
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "the container of migrate has exited: log of shop:v2")
 		h.want(h.last().Expected, "<nil>")
-		h.want(h.do(ForRollback, "v1", "a"), "[migrate has exited with 3*")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "[migrate has exited with 3*")
 		h.want(h.running(), shopWith("v1"))
 		h.want(h.LogOf(h.t.Context(), "a"), "migrate | log of shop:v2\n")
 		h.want(h.LogOf(h.t.Context(), "other"), "")
 
 		h.edit("migrate: {image", "migrate: {restart: on-failure, image")
-		h.when("migrate", func(c *container) { c.State.Status, c.State.Running, c.State.ExitCode = "restarting", true, 3 })
-		h.want(h.do(ForUndo, "v0", "b"), "*migrate has exited with 3*")
+		h.when("migrate", func(c *compose.Container) { c.State.Status, c.State.Running, c.State.ExitCode = "restarting", true, 3 })
+		h.want(h.do(protocol.ForUndo, "v0", "b"), "*migrate has exited with 3*")
 		h.want(h.running(), "[app/shop:v0*proxy*")
 	})
 }
@@ -90,15 +93,15 @@ func TestFailedMigration(t *testing.T) {
 func TestOnlyAHealthcheckThatHasPassedCounts(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
-		h.when("app", func(c *container) { c.State.Health.Status = unhealthy })
-		h.want(h.do(ForDeploy, "v2", "a"), "the container of app is unhealthy*")
+		h.when("app", func(c *compose.Container) { c.State.Health.Status = compose.Unhealthy })
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "the container of app is unhealthy*")
 
 		h.all = nil
 		must(h.t, os.RemoveAll(h.StateDir))
-		h.want(h.do(ForDeploy, "v1", "b"), "[app is unhealthy*")
-		h.when("app", func(c *container) { c.State.Health.Status = starting })
+		h.want(h.do(protocol.ForDeploy, "v1", "b"), "[app is unhealthy*")
+		h.when("app", func(c *compose.Container) { c.State.Health.Status = compose.Starting })
 		for _, release := range []string{"v2", "v3"} {
-			h.want(h.do(ForDeploy, release, release), "[]")
+			h.want(h.do(protocol.ForDeploy, release, release), "[]")
 			h.want(h.running(), shopWith(release))
 			h.want(h.last().Expected.Services[0].WasUnhealthy, "true")
 		}
@@ -110,15 +113,15 @@ func TestChangedServices(t *testing.T) {
 	withShop(t, func(h *fakeHost) {
 		h.edit("worker:", "jobs:")
 		h.edit("postgres:17", "postgres:18")
-		h.want(h.do(ForDeploy, "v2", "a"), "[stopped worker,* the definition of db has changed*")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[stopped worker,* the definition of db has changed*")
 		h.want(h.running(), "[app/* db/postgres:17 jobs/shop:v2 proxy/nginx]")
 		h.want(h.find("worker").HostConfig.RestartPolicy.Name, "no")
-		h.want(h.do(ForRollback, "v1", "a"), "*stopped jobs*")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "*stopped jobs*")
 		h.want(h.running(), shopWith("v1"))
 
 		h.edit("db: {image", `db: {labels: {gossip.replace: "true"}, image`)
 		h.edit("  proxy:", "#")
-		h.want(h.do(ForDeploy, "v2", "b"), "[stopped worker, which the Compose project no longer has]")
+		h.want(h.do(protocol.ForDeploy, "v2", "b"), "[stopped worker, which the Compose project no longer has]")
 		h.want(h.running(), "[app/* db/postgres:18 jobs/shop:v2 proxy/nginx]")
 	})
 }
@@ -130,16 +133,16 @@ func TestImages(t *testing.T) {
 		h.images["shop:containerd"] = image{ID: "2", RepoDigests: []string{"shop@2"}}
 		h.images["shop:migrated"] = image{ID: "3", RepoDigests: []string{"shop@4"}}
 		for _, release := range []string{"built", "containerd", "migrated", "v3", "v1"} {
-			h.want(h.do(ForDeploy, release, release), "[]")
+			h.want(h.do(protocol.ForDeploy, release, release), "[]")
 		}
 		for _, release := range []string{"v2", "v5", "v4"} {
-			h.want(h.do(ForDeploy, release, release), "[]")
-			h.want(h.do(ForRollback, "v1", release), "[]")
+			h.want(h.do(protocol.ForDeploy, release, release), "[]")
+			h.want(h.do(protocol.ForRollback, "v1", release), "[]")
 		}
 		h.want(slices.Sorted(maps.Keys(h.images)), "[shop:built shop:containerd shop:v1 shop:v3 shop:v4]")
 
 		h.edit("worker: {", "worker: {pull_policy: always, ")
-		h.want(h.do(ForUndo, "v3", "undo"), "[*]")
+		h.want(h.do(protocol.ForUndo, "v3", "undo"), "[*]")
 		h.want(h.runs, "[compose * --pull=missing app migrate proxy worker]")
 	})
 }
@@ -147,10 +150,10 @@ func TestImages(t *testing.T) {
 func TestFailedReleaseIsPulledAgain(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
-		h.want(h.do(ForRollback, "v1", "a"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "[]")
 		h.want(h.runs, "[compose *")
-		h.want(h.do(ForDeploy, "v2", "b"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v2", "b"), "[]")
 		h.want(h.runs, "[pull * shop:v2 *")
 	})
 }
@@ -161,8 +164,8 @@ func TestCompose1WithANewDockerStopsNothing(t *testing.T) {
 		h.edit("name: web\n", "") // Compose 1 prints none
 		h.Project = "web"
 		h.answers = map[string]string{"docker compose version": "1.29.2\n", "docker version": "26.1.5+dfsg1\n"}
-		h.want(h.do(ForDeploy, "v2", "a"), "*install Compose 2*")
-		h.want(h.do(ForRollback, "v1", "a"), "skipped")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "*install Compose 2*")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "skipped")
 		h.want(h.running(), shopWith("v1"))
 	})
 }
@@ -183,11 +186,11 @@ func TestRecordOfEarlierRelease(t *testing.T) {
 		for _, edit := range [][2]string{{"worker:", "jobs:"}, {"shop:", "store:"}, {"services:", "]["}, {"][", "services:"}, {"store:", "shop:"}} {
 			h.edit(edit[0], edit[1])
 			h.want(differences(), "[]")
-			h.want(h.do(ForDeploy, "v1", "a"), "skipped")
+			h.want(h.do(protocol.ForDeploy, "v1", "a"), "skipped")
 		}
 		h.find("app").Config.Image, h.find("app").Created = "shop:v0", time.Now().Add(time.Second)
 		h.want(differences(), "[{wrong-image app *")
-		h.want(h.do(ForDeploy, "v1", "a"), "[stopped worker*")
+		h.want(h.do(protocol.ForDeploy, "v1", "a"), "[stopped worker*")
 	})
 }
 
@@ -214,7 +217,7 @@ func TestContainersThatCrashOutsideADeploy(t *testing.T) {
 			if h.closed = tt.closed; !tt.worker {
 				h.write(h.Compose, `{name: web, services: {app: {image: "shop:${RELEASE}"}}}`)
 			}
-			h.when("app", func(c *container) { must(t, json.Unmarshal([]byte(tt.state), &c.State)) })
+			h.when("app", func(c *compose.Container) { must(t, json.Unmarshal([]byte(tt.state), &c.State)) })
 			h.want(h.do("", "v1", ""), tt.want)
 			h.want(time.Since(start).Truncate(time.Second), tt.took.String())
 		})
@@ -224,7 +227,7 @@ func TestContainersThatCrashOutsideADeploy(t *testing.T) {
 // TestInterruptedInstall kills an install before each of its steps, and each of those of Compose.
 func TestInterruptedInstall(t *testing.T) {
 	t.Parallel()
-	for _, next := range []Order{{Release: "v1", Purpose: ForRollback, Rollout: "a"}, {Release: "v2", Purpose: ForDeploy, Rollout: "a"}, {Release: "v3", Purpose: ForDeploy, Rollout: "b"}, {Release: "v1"}} {
+	for _, next := range []protocol.Order{{Release: "v1", Purpose: protocol.ForRollback, Rollout: "a"}, {Release: "v2", Purpose: protocol.ForDeploy, Rollout: "a"}, {Release: "v3", Purpose: protocol.ForDeploy, Rollout: "b"}, {Release: "v1"}} {
 		for moment, completed := 0, false; !completed; moment++ {
 			withShop(t, func(h *fakeHost) {
 				volume, left := h.find("app").Image, moment
@@ -237,7 +240,7 @@ func TestInterruptedInstall(t *testing.T) {
 				}
 				var install sync.WaitGroup
 				install.Go(func() {
-					h.do(ForDeploy, "v2", "a")
+					h.do(protocol.ForDeploy, "v2", "a")
 					completed = true
 				})
 				install.Wait()
@@ -248,7 +251,7 @@ func TestInterruptedInstall(t *testing.T) {
 				if h.last().Expected != nil {
 					h.want(h.running(), shopWith("v1"))
 				}
-				if next.Purpose != ForRollback {
+				if next.Purpose != protocol.ForRollback {
 					h.write(h.Compose, shopFile)
 				}
 				must(h.t, h.Install(h.t.Context(), next, nil))
@@ -262,7 +265,7 @@ func TestInterruptedInstall(t *testing.T) {
 func TestLogOfAProgram(t *testing.T) {
 	t.Parallel()
 	h := newFakeHost(t, false)
-	h.want(h.do(ForDeploy, "v1", "a"), "[]")
+	h.want(h.do(protocol.ForDeploy, "v1", "a"), "[]")
 	for journal, want := range map[string]string{
 		"\x1b[31mlast\x1b[0m\a\nfirst\xff\r\n":             "first?\nlast\n",
 		strings.Repeat("x\n", 30):                          strings.Repeat("x\n", logLines),
@@ -283,10 +286,9 @@ func TestExpectedServices(t *testing.T) {
 		`a: {image: R}, b: {image: R, deploy: {replicas: 0}}`:                                              "[a:1 b:0]",
 		`a: {image: R, depends_on: {b: {condition: service_completed_successfully}}}, b: {image: R}`:       "[a:1 b:1 one-shot]",
 	} {
-		config, err := parseConfig("services: {" + strings.ReplaceAll(text, "R", marker) + "}")
-		must(t, err)
+		p := h.parse("services: {" + strings.ReplaceAll(text, "R", compose.Marker) + "}")
 		var got []string
-		for _, s := range servicesOf(config).expected("v1", 80, nil, nil) {
+		for _, s := range expected(p.Active(), "v1", 80, nil, nil) {
 			if got = append(got, fmt.Sprint(s.Name, ":", s.Replicas)); s.Worker {
 				got = append(got, "worker")
 			} else if s.OneShot {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // This file pulls the images of a deploy before its install, while the service still gets traffic.
@@ -17,16 +18,11 @@ const downloadFile = ".download"
 // errDeferred has no cause, which may have secrets.
 var errDeferred = errors.New("the download is incomplete; the install reports the cause")
 
-// MissingImageError means that a host lacks an image of a release, and cannot pull it.
-type MissingImageError string
-
-func (e MissingImageError) Error() string { return string(e) }
-
 // downloaded is the last download. It is not in the record, because a release that never reaches this
 // host must not displace the images for an undo.
 type downloaded struct {
-	Format int   `json:"format"`
-	Order  Order `json:"order"`
+	Format int            `json:"format"`
+	Order  protocol.Order `json:"order"`
 	// Pulls has whether the pull of each image has succeeded. The install of Order repeats none.
 	Pulls map[string]bool `json:"pulls,omitempty"`
 	// Added has the pulled images that the host lacked. The next download removes those without an install.
@@ -36,7 +32,7 @@ type downloaded struct {
 }
 
 // lastDownload returns only Added unless that download was for an order.
-func (in Installer) lastDownload(order Order) downloaded {
+func (in Installer) lastDownload(order protocol.Order) downloaded {
 	d, _ := readState[downloaded](in.path(downloadFile)) // without it, the install pulls
 	if d.Order != order {
 		return downloaded{Added: d.Added}
@@ -48,8 +44,8 @@ func (in Installer) lastDownload(order Order) downloaded {
 // of the service. After an error other than a MissingImageError, the install may still succeed.
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
-func (in Installer) Download(ctx context.Context, order Order, value []byte) error {
-	if in.Compose == "" || order.Purpose != ForDeploy {
+func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
+	if in.Compose == "" || order.Purpose != protocol.ForDeploy {
 		return nil
 	}
 	in.Log = io.Discard
@@ -88,7 +84,7 @@ func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []
 		return nil, err
 	}
 	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}}
-	d.AllActive = len(r.inFiles) == len(r.all) && len(without(now.services(), r.all.names())) == 0
+	d.AllActive = len(r.inFiles) == len(r.all) && len(without(now.Services(), r.all.Names())) == 0
 	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.due })
 	for _, i := range wanted {
 		if !i.missing && slices.Contains(r.download.Added, i.name) {
@@ -112,9 +108,9 @@ func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage)
 			return errDeferred
 		case err != nil && i.missing:
 			if err = i.failure(err); r.mayHaveSecrets(r.order, *r.state) {
-				err = r.conceal(err, r.order.Rollout, cmp.Or(r.order.id().Key(), r.state.signed.Key))
+				err = r.conceal(err, r.order.Rollout, cmp.Or(r.order.ID().Key(), r.state.signed.Key))
 			}
-			return MissingImageError(err.Error())
+			return protocol.MissingImageError(err.Error())
 		case err != nil:
 			incomplete = errDeferred
 		case i.missing: // not before: after a failed pull, the user may build the image on the host

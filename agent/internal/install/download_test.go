@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // download goes through the socket. It returns the error, or the images that it has pulled.
@@ -25,11 +25,11 @@ func (h *fakeHost) download(value, rollout string) string {
 	h.pulls = nil
 	near, far := net.Pipe()
 	go func() { _ = h.Serve(h.t.Context(), far, far) }()
-	err := Download(h.t.Context(), near, Order{Purpose: ForDeploy, Rollout: rollout}, []byte(value))
+	err := protocol.Download(h.t.Context(), near, protocol.Order{Purpose: protocol.ForDeploy, Rollout: rollout}, []byte(value))
 	if host() != before {
 		h.t.Fatalf("the download has changed the host:\n%s\n%s", before, host())
 	}
-	if _, missing := errors.AsType[MissingImageError](err); missing {
+	if _, missing := errors.AsType[protocol.MissingImageError](err); missing {
 		return "missing: " + err.Error()
 	}
 	if err != nil {
@@ -45,20 +45,20 @@ func TestInstallUsesItsDownload(t *testing.T) {
 		h.want(h.download("v1", "same"), "[]")
 		h.want(h.download("none", "typo"), "missing: manifest unknown")
 		h.want(h.download("v2", "a"), "[shop:v2]")
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
 		h.want(h.pulls, "[]")
-		h.want(h.do(ForRollback, "v1", "a"), "[*]")
-		h.want(h.do(ForDeploy, "v2", "b"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "[*]")
+		h.want(h.do(protocol.ForDeploy, "v2", "b"), "[]")
 		h.want(h.pulls, "[shop:v2]")
 
 		h.want(h.download("v3", "c"), "[shop:v3]")
 		delete(h.images, "shop:v3")
-		h.want(h.do(ForDeploy, "v3", "c"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v3", "c"), "[]")
 		h.want(h.pulls, "[shop:v3]")
 
 		h.onPull = func(context.Context) error { return errors.New("the registry is down") }
 		h.want(h.download("v2", "d"), errDeferred.Error())
-		h.want(h.do(ForDeploy, "v2", "d"), "[the pull of shop:v2 has failed*")
+		h.want(h.do(protocol.ForDeploy, "v2", "d"), "[the pull of shop:v2 has failed*")
 		h.want(h.pulls, "[]")
 	})
 }
@@ -70,7 +70,7 @@ func TestDownloadsRemoveOnlyTheirOwnImages(t *testing.T) {
 		h.images["shop:none"] = image{ID: "built by hand"}
 		for _, release := range []string{"v2", "v3", "bad1", "bad2", "bad2", "bad3", "v4"} {
 			if h.want(h.download(release, release), "[shop:"+release+"]"); release[0] == 'v' {
-				h.want(h.do(ForDeploy, release, release), "[]")
+				h.want(h.do(protocol.ForDeploy, release, release), "[]")
 			}
 		}
 		h.want(slices.Sorted(maps.Keys(h.images)), "[shop:none shop:v2 shop:v3 shop:v4]")
@@ -90,7 +90,7 @@ func TestDownloadVerifiesFilesFirst(t *testing.T) {
 		h.want(h.download(string(value), "b"), "missing: the image of app cannot be pulled")
 		h.onPull = nil
 		h.want(h.download(string(value), "b"), "[store:v1]")
-		h.want(h.send(ForDeploy, value, "b"), "[]")
+		h.want(h.send(protocol.ForDeploy, value, "b"), "[]")
 		h.want(h.pulls, "[]")
 
 		h.want(h.download("v2", "c"), errDeferred.Error())
@@ -105,27 +105,13 @@ func TestDownloadDelaysNoInstall(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		}
-		go func() { _ = h.Download(h.t.Context(), Order{Release: "v2", Purpose: ForDeploy, Rollout: "a"}, nil) }()
+		go func() {
+			_ = h.Download(h.t.Context(), protocol.Order{Release: "v2", Purpose: protocol.ForDeploy, Rollout: "a"}, nil)
+		}()
 		synctest.Wait()
 		h.want(h.pulls, "*shop:v2]")
-		h.want(h.do(ForRestart, "v1", "b"), "[]")
+		h.want(h.do(protocol.ForRestart, "v1", "b"), "[]")
 	})
-}
-
-func TestEarlierInstallerSeesNoOrderInADownload(t *testing.T) {
-	t.Parallel()
-	near, far := net.Pipe()
-	go func() {
-		var seen Order
-		if err := json.NewDecoder(far).Decode(&seen); err != nil || seen != (Order{}) {
-			t.Errorf("the request has the order %+v: %v", seen, err)
-		}
-		fmt.Fprintln(far, `{"error": "invalid release"}`)
-	}()
-	err := Download(t.Context(), near, Order{Purpose: ForDeploy, Rollout: "a"}, []byte("v2"))
-	if _, missing := errors.AsType[MissingImageError](err); missing || err == nil {
-		t.Errorf("got %#v, want an error that leaves the pull to the install", err)
-	}
 }
 
 // Each start of Compose takes a fifth of the time of "up".
@@ -136,9 +122,9 @@ func TestCommandsWhileAHostIsDrained(t *testing.T) {
 			return len(where(h.outputs, func(line string) bool { return strings.HasPrefix(line, "docker compose") }))
 		}
 		h.want(h.download("v2", "a"), "[shop:v2]")
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
 		h.want(reads(), "2")
-		h.want(h.do(ForRollback, "v1", "a"), "[]")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "[]")
 		h.want(reads(), "2")
 	})
 }

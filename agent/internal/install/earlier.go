@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
 )
 
@@ -20,15 +21,15 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 	if err := in.dockerRuns(ctx); err != nil {
 		return nil, err
 	}
-	now, err := in.containers(ctx, folderLabel, in.folder())
+	now, err := in.listContainers(ctx, compose.FolderLabel, in.folder())
 	if err != nil {
 		return nil, err
 	}
-	now = where(now, func(c container) bool { return slices.Contains(c.files(), in.Compose) })
+	now = where(now, func(c compose.Container) bool { return slices.Contains(c.Files(), in.Compose) })
 	in.Overrides = nil
 	p, err := in.readProject(ctx)
 	// 0.5.0 has replaced no service for its profile or its label.
-	list := where(p.all, func(s service) bool { return at(p.config, "services", s.Name, "profiles") == nil })
+	list := where(p.all, func(s compose.Service) bool { return !s.HasProfile })
 	for i := range list {
 		list[i].Replace = false
 	}
@@ -37,37 +38,37 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 		if len(list) == 0 {
 			return nil, ctx.Err()
 		}
-		p.Project = now.of(list[0].Name)[0].Config.Labels[projectLabel]
+		p.Project = now.Of(list[0].Name)[0].Config.Labels[compose.ProjectLabel]
 	}
-	return &observe.Expected{Release: release, Project: p.Project, Services: list.expected(release, in.Port, now, now.verdicts())}, ctx.Err()
+	return &observe.Expected{Release: release, Project: p.Project, Services: expected(list, release, in.Port, now, now.Verdicts())}, ctx.Err()
 }
 
 func (in Installer) editedSince(when time.Time) bool {
-	return slices.ContainsFunc(append(in.references(), reference{path: in.Compose}, reference{path: in.envFile()}), func(r reference) bool {
-		changed, err := changeTime(r.path)
+	return slices.ContainsFunc(append(in.projectFiles().References(), compose.Reference{Path: in.Compose}, compose.Reference{Path: in.envFile()}), func(r compose.Reference) bool {
+		changed, err := changeTime(r.Path)
 		return err != nil || changed.After(when)
 	})
 }
 
 // servicesOfContainers returns the services whose containers have a release, or have got another one
 // since its install. inFiles may have been edited.
-func servicesOfContainers(now containers, inFiles services, release string, installed time.Time) (list services) {
-	for _, name := range now.services() {
-		own := where(now.of(name), container.started)
+func servicesOfContainers(now compose.Containers, inFiles compose.Services, release string, installed time.Time) (list compose.Services) {
+	for _, name := range now.Services() {
+		own := where(now.Of(name), compose.Container.Started)
 		if len(own) == 0 {
 			continue
 		}
-		c, s := own[0], service{Name: name}
-		if found := inFiles.named(name); len(found) > 0 {
+		c, s := own[0], compose.Service{Name: name}
+		if found := inFiles.Named(name); len(found) > 0 {
 			s = found[0]
-		} else if !c.runs() {
+		} else if !c.Runs() {
 			continue
 		}
 		repository, tagged := strings.CutSuffix(c.Config.Image, ":"+release)
 		switch {
-		case s.released() && (s.image(release) == c.Config.Image || c.Created.After(installed) && matches(s.Image, c.Config.Image)):
+		case s.Released() && (s.ImageOf(release) == c.Config.Image || c.Created.After(installed) && compose.Matches(s.Image, c.Config.Image)):
 		case tagged && s.Image != c.Config.Image:
-			s.Image = repository + ":" + marker
+			s.Image = repository + ":" + compose.Marker
 		default:
 			continue
 		}

@@ -10,26 +10,23 @@ import (
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/folder"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 const journalFile = ".journal"
 
 // job is an order that root has accepted.
 type job struct {
-	Order
+	protocol.Order
 	files  []bundle.File
 	change *folder.Change // nil if no files come or go
 }
 
-func (o Order) id() bundle.ID { return bundle.ID{Tag: o.Release, Files: o.Files} }
-
 // refusable reports whether the user can answer a refusal with -force. A host that catches up or returns
 // must get the release.
-func (o Order) refusable() bool { return o.Purpose == ForDeploy && !o.Force }
-
-// withdraws reports whether the order is the rollback of the first release.
-func (o Order) withdraws() bool { return o.Purpose == ForRollback && o.Release == "" }
+func (o job) refusable() bool { return o.Purpose == protocol.ForDeploy && !o.Force }
 
 func (in Installer) destination() folder.Folder {
 	if in.Compose != "" {
@@ -67,7 +64,7 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	files, to := slices.Clone(j.files), in.destination()
 	for i, f := range files {
 		if f.Name == ".env" && in.Compose != "" {
-			files[i].Data = []byte(withRelease(string(f.Data), j.Release))
+			files[i].Data = []byte(compose.WithRelease(string(f.Data), j.Release))
 		}
 	}
 	change, err := to.Plan(files)
@@ -133,7 +130,7 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
 	}
 	return func(done *installed) error {
-		if j.change == nil && (j.Purpose == ForRollback || j.Purpose == ForUndo) {
+		if j.change == nil && (j.Purpose == protocol.ForRollback || j.Purpose == protocol.ForUndo) {
 			done.Warnings = []string{presentFiles}
 		}
 		if in.Dir != "" && in.Unit != "" {

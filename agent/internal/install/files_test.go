@@ -12,6 +12,8 @@ import (
 
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // keyedHost is a fakeHost with a host key.
@@ -38,8 +40,8 @@ func (h keyedHost) seal(password string, edits ...string) []byte {
 	return value
 }
 
-func (h keyedHost) send(purpose Purpose, value []byte, rollout string) string {
-	return h.carry(Order{Purpose: purpose, Rollout: rollout}, value)
+func (h keyedHost) send(purpose protocol.Purpose, value []byte, rollout string) string {
+	return h.carry(protocol.Order{Purpose: purpose, Rollout: rollout}, value)
 }
 
 func (h keyedHost) wantOriginal() {
@@ -54,51 +56,51 @@ func TestChangeToFiles(t *testing.T) {
 		h.want(h.accepts().AnyTag, "true")
 		db := *h.find("db")
 		for _, id := range []string{"a", "b"} {
-			h.want(h.send(ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, image"), id), "[]")
+			h.want(h.send(protocol.ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, image"), id), "[]")
 			h.want(h.last().Expected.Project, "web")
 			h.want(h.read(h.envFile()) == "RELEASE=v1\n", "true")
 			h.want(readableByEarlier(), "false")
 			failed := h.find("db").ID
-			h.want(h.do(ForRollback, "v1", id), "[]")
+			h.want(h.do(protocol.ForRollback, "v1", id), "[]")
 			h.wantOriginal()
 			h.want(h.find("cache") == nil && h.find("db").ID != failed && h.find("db").Image == db.Image, "true")
 			h.want(readableByEarlier(), "true")
 		}
-		for _, purpose := range []Purpose{ForDeploy, ForRestart, ForRepair} {
+		for _, purpose := range []protocol.Purpose{protocol.ForDeploy, protocol.ForRestart, protocol.ForRepair} {
 			h.want(h.send(purpose, h.seal("good"), string(purpose)), "[]")
 			h.want(*h.accepts(), "{[*] false v1}")
 		}
-		h.want(h.send(ForDeploy, h.seal("good"), "c"), "skipped")
-		h.want(h.do(ForDeploy, "v2", "d"), "*only signed*")
-		h.want(h.do(ForRollback, "", string(ForRepair)), "*only signed*")
-		h.want(h.send(ForDeploy, h.seal("bad"), "e"), "[]")
+		h.want(h.send(protocol.ForDeploy, h.seal("good"), "c"), "skipped")
+		h.want(h.do(protocol.ForDeploy, "v2", "d"), "*only signed*")
+		h.want(h.do(protocol.ForRollback, "", string(protocol.ForRepair)), "*only signed*")
+		h.want(h.send(protocol.ForDeploy, h.seal("bad"), "e"), "[]")
 		h.want(*h.accepts(), "{[*] false }")
-		h.want(h.send(ForRollback, h.seal("good"), "e"), "[]")
+		h.want(h.send(protocol.ForRollback, h.seal("good"), "e"), "[]")
 		h.want(h.running(), "*PASSWORD=good *")
 
 		must(h.t, h.SetKeys(h.t.Context(), nil))
-		h.want(addKey(h.fakeHost).do(ForDeploy, "v1", "f"), "*only signed*")
+		h.want(addKey(h.fakeHost).do(protocol.ForDeploy, "v1", "f"), "*only signed*")
 		must(h.t, h.SetKeys(h.t.Context(), nil))
 		h.want(h.accepts(), "<nil>")
-		h.want(h.do(ForDeploy, "v1", "f"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v1", "f"), "[]")
 		h.wantOriginal()
 	})
 }
 
 func TestRefusedValues(t *testing.T) {
 	withKey(t, func(h keyedHost) {
-		h.want(h.send(ForDeploy, h.seal("one"), "a")+h.send(ForDeploy, h.seal("two"), "b"), "[][]")
+		h.want(h.send(protocol.ForDeploy, h.seal("one"), "a")+h.send(protocol.ForDeploy, h.seal("two"), "b"), "[][]")
 		changed := h.seal("two")
 		changed[len(changed)-70]++
 		other, _ := bundle.NewKey("web")
 		last, compose := h.last().Order, h.read(h.Compose)
-		for _, purpose := range []Purpose{"", ForDeploy, ForRestart, ForRepair, ForUndo, ForRollback} {
+		for _, purpose := range []protocol.Purpose{"", protocol.ForDeploy, protocol.ForRestart, protocol.ForRepair, protocol.ForUndo, protocol.ForRollback} {
 			for _, rollout := range []string{"", "a", "b"} {
 				for _, value := range [][]byte{nil, changed, []byte("v1"), keyedHost{h.fakeHost, other}.seal("two")} {
 					for _, tag := range []string{"", "v1"} {
-						o := Order{tag, purpose, rollout, last.Files, true}
+						o := protocol.Order{Release: tag, Purpose: purpose, Rollout: rollout, Files: last.Files, Force: true}
 						got := h.carry(o, value)
-						if got == "skipped" && !o.withdraws() || len(h.runs) > 0 || h.last().Order != last || h.read(h.Compose) != compose {
+						if got == "skipped" && !o.Withdraws() || len(h.runs) > 0 || h.last().Order != last || h.read(h.Compose) != compose {
 							h.t.Fatalf("%+v with %.20q: %s", o, value, got)
 						}
 					}
@@ -106,7 +108,7 @@ func TestRefusedValues(t *testing.T) {
 			}
 		}
 		// The saved settings have the same tag, but other files.
-		h.want(h.send(ForRollback, h.seal("three"), "b"), "[]")
+		h.want(h.send(protocol.ForRollback, h.seal("three"), "b"), "[]")
 		h.want(h.running(), "*PASSWORD=three *")
 
 		h.write(h.path(signedFile), "")
@@ -125,28 +127,28 @@ func TestWithdrawnFiles(t *testing.T) {
 		h := addKey(plain)
 		h.Project = "web"
 		for _, id := range []string{"a", "b"} {
-			h.want(h.send(ForDeploy, h.seal(id), id)+h.do(ForRollback, "", id), "[][]")
+			h.want(h.send(protocol.ForDeploy, h.seal(id), id)+h.do(protocol.ForRollback, "", id), "[][]")
 			h.wantOriginal()
 		}
 		h.all = nil
 		must(h.t, os.Remove(h.Compose))
-		h.want(h.send(ForDeploy, h.seal("c"), "c")+h.do(ForRollback, "", "c"), "[][]")
+		h.want(h.send(protocol.ForDeploy, h.seal("c"), "c")+h.do(protocol.ForRollback, "", "c"), "[][]")
 		h.want(fmt.Sprint(len(h.all), h.AwaitsFiles()), "0 true")
 	})
 }
 
 func TestChangesThatNeedForce(t *testing.T) {
-	for mount, text := range map[string]string{
+	for mounted, text := range map[string]string{
 		`{"Type": "volume", "Name": "web_old", "Destination": "/data"}`: "*volume of db*",
 		`{"Type": "bind", "Source": "FOLDER", "Destination": "/etc"}`:   "*file that db mounts*",
 	} {
 		withKey(t, func(h keyedHost) {
-			must(h.t, json.Unmarshal([]byte("["+strings.ReplaceAll(mount, "FOLDER", h.folder())+"]"), &h.find("db").Mounts))
+			must(h.t, json.Unmarshal([]byte("["+strings.ReplaceAll(mounted, "FOLDER", h.folder())+"]"), &h.find("db").Mounts))
 			edit := []string{"db: {image", `db: {volumes: ["new:/data"], image`}
-			h.want(h.send(ForDeploy, h.seal("a", edit...), "a"), text+"-force")
-			h.want(h.do(ForRollback, "v1", "a"), "skipped")
+			h.want(h.send(protocol.ForDeploy, h.seal("a", edit...), "a"), text+"-force")
+			h.want(h.do(protocol.ForRollback, "v1", "a"), "skipped")
 			h.wantOriginal()
-			for i, o := range []Order{{Purpose: ForDeploy, Force: true}, {Purpose: ForUndo}, {}} {
+			for i, o := range []protocol.Order{{Purpose: protocol.ForDeploy, Force: true}, {Purpose: protocol.ForUndo}, {}} {
 				h.want(h.carry(o, h.seal(fmt.Sprint(i), edit...)), "["+text+"]")
 			}
 		})
@@ -155,24 +157,24 @@ func TestChangesThatNeedForce(t *testing.T) {
 
 func TestSidecarFollowsASharedPassword(t *testing.T) {
 	withKey(t, func(h keyedHost) {
-		h.want(h.send(ForDeploy, h.seal("a"), "a"), "[]")
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
 		const changed = "db: {environment: {SHARED: b}, "
-		h.want(h.send(ForDeploy, h.seal("b", "db: {", changed), "b"), "*definition of db*-force")
-		h.want(h.send(ForDeploy, h.seal("b", "db: {", changed+"labels: {gossip.replace: true}, "), "c"), "[]")
+		h.want(h.send(protocol.ForDeploy, h.seal("b", "db: {", changed), "b"), "*definition of db*-force")
+		h.want(h.send(protocol.ForDeploy, h.seal("b", "db: {", changed+"labels: {gossip.replace: true}, "), "c"), "[]")
 		h.want(h.running(), "*SHARED=b*")
-		h.want(h.send(ForUndo, h.seal("a"), "d"), "[]")
+		h.want(h.send(protocol.ForUndo, h.seal("a"), "d"), "[]")
 		h.want(strings.Contains(fmt.Sprint(h.running()), "SHARED"), "false")
 	})
 }
 
 func TestOriginalReturnsOnlyWithForce(t *testing.T) {
 	withKey(t, func(h keyedHost) {
-		h.want(h.send(ForDeploy, h.seal("a"), "a"), "[]")
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
 		value, _, err := h.key.Seal("v1", []bundle.File{{Name: "other"}})
 		must(h.t, err)
-		h.want(h.send(ForDeploy, value, "b"), "the release lacks compose.yaml*-force")
+		h.want(h.send(protocol.ForDeploy, value, "b"), "the release lacks compose.yaml*-force")
 		h.want(h.running(), "*PASSWORD=a *")
-		h.want(h.carry(Order{Purpose: ForDeploy, Force: true}, value), "[]")
+		h.want(h.carry(protocol.Order{Purpose: protocol.ForDeploy, Force: true}, value), "[]")
 		h.wantOriginal()
 	})
 }
@@ -187,18 +189,18 @@ func TestOutputIsEncrypted(t *testing.T) {
 			return strings.ReplaceAll(text, "\n", " ")
 		}
 		h.onRun = func(context.Context, Command) error { return errors.New("secret") }
-		h.want(h.send(ForDeploy, h.seal("a", "shop:", "other:"), "a"), "the image of app cannot be pulled")
+		h.want(h.send(protocol.ForDeploy, h.seal("a", "shop:", "other:"), "a"), "the image of app cannot be pulled")
 		h.want(log("a"), "secret ")
-		h.want(h.send(ForDeploy, h.seal("{secret"), "b"), "Compose does not accept the files")
+		h.want(h.send(protocol.ForDeploy, h.seal("{secret"), "b"), "Compose does not accept the files")
 		h.untrusted = ".env"
-		h.want(h.send(ForDeploy, h.seal("a"), "b"), "untrusted")
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "b"), "untrusted")
 		h.want(h.accepts().AnyTag, "true")
 
 		h.onRun, h.untrusted = nil, ""
-		h.when("migrate", func(c *container) { exit(c, 1) })
-		h.want(h.send(ForDeploy, h.seal("a"), "c"), "the container of migrate has exited")
+		h.when("migrate", func(c *compose.Container) { exit(c, 1) })
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "c"), "the container of migrate has exited")
 		h.onRun = func(context.Context, Command) error { return errors.New("secret") }
-		h.want(h.do(ForRollback, "v1", "c"), "Compose cannot start the containers")
+		h.want(h.do(protocol.ForRollback, "v1", "c"), "Compose cannot start the containers")
 		h.want(log("c"), "migrate | log of *secret ")
 	})
 }
@@ -212,8 +214,8 @@ func TestDirWithUnit(t *testing.T) {
 		}
 		return nil
 	}
-	h.want(h.send(ForDeploy, h.seal("a"), "a"), "the unit nginx.service does not start")
-	h.want(h.do(ForRollback, "", "a"), "[]")
+	h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "the unit nginx.service does not start")
+	h.want(h.do(protocol.ForRollback, "", "a"), "[]")
 	h.want(h.runs, "[restart nginx.service]")
 
 	h.FileMode = 0o640
@@ -225,7 +227,7 @@ func TestAnyRequestFinishesTheJournal(t *testing.T) {
 	withKey(t, func(h keyedHost) {
 		obstacle := absolute(h.folder(), ".gossip-new")
 		must(h.t, os.MkdirAll(obstacle+"/x", 0o700))
-		h.want(h.send(ForDeploy, h.seal("new"), "a"), "cannot write the files*")
+		h.want(h.send(protocol.ForDeploy, h.seal("new"), "a"), "cannot write the files*")
 		must(h.t, os.RemoveAll(obstacle))
 		h.want(h.Serve(h.t.Context(), strings.NewReader(`{"release": "v9"}`), io.Discard), "*only signed*")
 		h.want(strings.Contains(h.read(h.Compose), "PASSWORD: new"), "true")

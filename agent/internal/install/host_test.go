@@ -17,7 +17,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 const shopFile = `name: web
@@ -40,7 +42,7 @@ type fakeHost struct {
 	t         *testing.T
 	onRun     func(context.Context, Command) error
 	onPull    func(context.Context) error
-	onStart   func(*container)
+	onStart   func(*compose.Container)
 	step      func() // before each command, and between the requests of Compose to Docker
 	untrusted string
 	closed    bool              // the port of the service
@@ -51,18 +53,18 @@ type fakeHost struct {
 	outputs []string
 	pulls   []string
 	images  map[string]image
-	all     containers
+	all     compose.Containers
 	created int
 }
 
-func newFakeHost(t *testing.T, compose bool) *fakeHost {
+func newFakeHost(t *testing.T, withCompose bool) *fakeHost {
 	if runtime.GOOS == "windows" {
 		t.Skip("installs need systemd")
 	}
 	dir := t.TempDir()
-	h := &fakeHost{t: t, onStart: func(*container) {}, step: func() {}, images: map[string]image{}}
+	h := &fakeHost{t: t, onStart: func(*compose.Container) {}, step: func() {}, images: map[string]image{}}
 	spec := Spec{Service: "web", Program: filepath.Join(dir, "install")}
-	if compose {
+	if withCompose {
 		spec = Spec{Service: "web", Compose: filepath.Join(dir, "compose.yaml"), Port: 8080}
 	}
 	must(t, os.WriteFile(spec.Source(), []byte(shopFile), 0o755))
@@ -88,25 +90,25 @@ func (h *fakeHost) resolved(c Command) string {
 	return strings.ReplaceAll(h.read(c.Args[slices.Index(c.Args, "-f")+1]), "${RELEASE}", c.Release)
 }
 
-func (h *fakeHost) find(key string) *container {
-	if i := slices.IndexFunc(h.all, func(c container) bool { return c.ID == key || c.Name == key || c.service() == key }); i >= 0 {
+func (h *fakeHost) find(key string) *compose.Container {
+	if i := slices.IndexFunc(h.all, func(c compose.Container) bool { return c.ID == key || c.Name == key || c.Service() == key }); i >= 0 {
 		return &h.all[i]
 	}
 	return nil
 }
 
 func (h *fakeHost) remove(ids ...string) {
-	h.all = where(h.all, func(c container) bool { return !slices.Contains(ids, c.ID) })
+	h.all = where(h.all, func(c compose.Container) bool { return !slices.Contains(ids, c.ID) })
 }
 
-func exit(c *container, code int) {
+func exit(c *compose.Container, code int) {
 	c.State.Status, c.State.Running, c.State.ExitCode = "exited", false, code
 }
 
 // when changes the containers of a service at their start.
-func (h *fakeHost) when(service string, change func(*container)) {
-	h.onStart = func(c *container) {
-		if c.service() == service {
+func (h *fakeHost) when(name string, change func(*compose.Container)) {
+	h.onStart = func(c *compose.Container) {
+		if c.Service() == name {
 			change(c)
 		}
 	}
@@ -147,34 +149,33 @@ func (h *fakeHost) pull(ctx context.Context, name string) error {
 }
 
 func (h *fakeHost) up(c Command) error {
-	config, err := parseConfig(h.resolved(c))
-	must(h.t, err)
-	list := servicesOf(config).named(c.Args...)
+	p := h.parse(h.resolved(c))
+	list := p.Active().Named(c.Args...)
 	for _, s := range list {
 		if h.find(s.Name) == nil || !slices.Contains(c.Args, keep) {
-			if err := h.create(s, treeAt(config, "services", s.Name)); err != nil {
+			if err := h.create(s, p); err != nil {
 				return err
 			}
 		}
 	}
 	for left := list; len(left) > 0 && !slices.Contains(c.Args, "--no-start"); {
-		s := where(left, func(s service) bool { return len(left.named(slices.Collect(maps.Keys(s.Needs))...)) == 0 })[0]
-		left = where(left, func(other service) bool { return other.Name != s.Name })
-		for _, d := range h.all.of(list.names()...) {
-			switch when := s.Needs[d.service()]; {
-			case when == whenCompleted && d.runs(), when == whenHealthy && d.is(starting):
-				h.t.Fatalf("Compose waits for %s", d.service())
-			case when == whenCompleted && d.failed(), when == whenHealthy && d.is(unhealthy):
+		s := where(left, func(s compose.Service) bool { return len(left.Named(slices.Collect(maps.Keys(s.Needs))...)) == 0 })[0]
+		left = where(left, func(other compose.Service) bool { return other.Name != s.Name })
+		for _, d := range h.all.Of(list.Names()...) {
+			switch when := s.Needs[d.Service()]; {
+			case when == compose.WhenCompleted && d.Runs(), when == compose.WhenHealthy && d.Is(compose.Starting):
+				h.t.Fatalf("Compose waits for %s", d.Service())
+			case when == compose.WhenCompleted && d.Failed(), when == compose.WhenHealthy && d.Is(compose.Unhealthy):
 				return errors.New("dependency failed to start")
 			}
 		}
 		h.step()
-		if own := h.find(s.Name); !own.runs() {
-			own.State.Status, own.State.Running, own.State.Health.Status = "running", true, healthy
+		if own := h.find(s.Name); !own.Runs() {
+			own.State.Status, own.State.Running, own.State.Health.Status = "running", true, compose.Healthy
 			if s.Name == "migrate" {
 				exit(own, 0)
 			}
-			if h.onStart(own); !own.started() {
+			if h.onStart(own); !own.Started() {
 				return errors.New("up has failed")
 			}
 		}
@@ -183,14 +184,14 @@ func (h *fakeHost) up(c Command) error {
 }
 
 // create takes the steps of Compose 2. The field Image stands for an anonymous volume.
-func (h *fakeHost) create(s service, def tree) error {
+func (h *fakeHost) create(s compose.Service, p compose.Project) error {
 	h.created++
-	c := container{ID: fmt.Sprint(h.created), Name: s.Name, Created: time.Now(), Image: fmt.Sprint("volume", h.created)}
+	c := compose.Container{ID: fmt.Sprint(h.created), Name: s.Name, Created: time.Now(), Image: fmt.Sprint("volume", h.created)}
 	time.Sleep(time.Millisecond) // virtual
-	c.State.Status, c.HostConfig.RestartPolicy.Name, c.Config.Image = "created", textAt(def, "restart"), s.Image
-	c.Config.Labels = map[string]string{serviceLabel: s.Name, projectLabel: "web", folderLabel: h.folder(), filesLabel: h.Compose}
-	for name, value := range treeAt(def, "environment") {
-		c.Config.Env = append(c.Config.Env, name+"="+textAt(value))
+	c.State.Status, c.HostConfig.RestartPolicy.Name, c.Config.Image = "created", map[bool]string{false: "always"}[s.Ends], s.Image
+	c.Config.Labels = map[string]string{compose.ServiceLabel: s.Name, compose.ProjectLabel: "web", compose.FolderLabel: h.folder(), compose.FilesLabel: h.Compose}
+	for name, value := range p.Environment(s.Name) {
+		c.Config.Env = append(c.Config.Env, name+"="+*value)
 	}
 	old := h.find(s.Name)
 	if old == nil {
@@ -239,9 +240,9 @@ func (h *fakeHost) Output(ctx context.Context, c Command) (string, error) {
 		delete(h.images, last)
 	case strings.HasPrefix(line, "docker ps"):
 		filter := strings.SplitN(last, "=", 3)
-		return strings.Join(where(h.all, func(c container) bool { return c.Config.Labels[filter[1]] == filter[2] }).ids(), "\n"), nil
+		return strings.Join(where(h.all, func(c compose.Container) bool { return c.Config.Labels[filter[1]] == filter[2] }).IDs(), "\n"), nil
 	case strings.HasPrefix(line, "docker container inspect"):
-		return encode(where(h.all, func(found container) bool { return slices.Contains(c.Args, found.ID) }))
+		return encode(where(h.all, func(found compose.Container) bool { return slices.Contains(c.Args, found.ID) }))
 	case strings.HasPrefix(line, "docker logs"):
 		return "log of " + h.find(last).Config.Image + "\n", nil
 	}
@@ -263,8 +264,8 @@ func (*fakeHost) Close() {}
 
 func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 	for _, c := range h.all {
-		i := observe.Instance{Part: c.service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.failed()}
-		if c.runs() {
+		i := observe.Instance{Part: c.Service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.Failed()}
+		if c.Runs() {
 			i.Phase = observe.Running
 		}
 		f.Instances = append(f.Instances, i)
@@ -273,11 +274,11 @@ func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 }
 
 // do carries out an order. It returns "skipped", the error, or the warnings in brackets.
-func (h *fakeHost) do(purpose Purpose, release, rollout string) string {
-	return h.carry(Order{Release: release, Purpose: purpose, Rollout: rollout}, nil)
+func (h *fakeHost) do(purpose protocol.Purpose, release, rollout string) string {
+	return h.carry(protocol.Order{Release: release, Purpose: purpose, Rollout: rollout}, nil)
 }
 
-func (h *fakeHost) carry(order Order, value []byte) string {
+func (h *fakeHost) carry(order protocol.Order, value []byte) string {
 	h.runs, h.outputs, h.pulls = nil, nil, nil
 	if err := h.Install(h.t.Context(), order, value); err != nil {
 		return err.Error()
@@ -296,7 +297,7 @@ func (h *fakeHost) last() Last {
 
 // running describes the containers that run.
 func (h *fakeHost) running() (list []string) {
-	for _, c := range where(h.all, container.runs) {
+	for _, c := range where(h.all, compose.Container.Runs) {
 		list = append(list, strings.Join(append([]string{c.Name, c.Config.Image}, c.Config.Env...), "/"))
 	}
 	slices.Sort(list)
@@ -310,7 +311,7 @@ func shopWith(release string) string {
 // want compares a value with a text in which * is any text.
 func (h *fakeHost) want(got any, pattern string) {
 	h.t.Helper()
-	if !matches(strings.ReplaceAll(pattern, "*", marker), fmt.Sprint(got)) {
+	if !compose.Matches(strings.ReplaceAll(pattern, "*", compose.Marker), fmt.Sprint(got)) {
 		h.t.Fatalf("got %v, want %s", got, pattern)
 	}
 }
@@ -319,7 +320,25 @@ func (h *fakeHost) want(got any, pattern string) {
 func withShop(t *testing.T, test func(h *fakeHost)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newFakeHost(t, true)
-		h.want(h.do(ForDeploy, "v1", "first"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v1", "first"), "[]")
 		test(h)
 	})
+}
+
+// printed is a Compose that prints one text.
+type printed string
+
+func (p printed) Output(context.Context, Command) (string, error) { return string(p), nil }
+
+func (h *fakeHost) parse(config string) compose.Project {
+	p, err := compose.Read(h.t.Context(), printed(config), h.projectFiles())
+	must(h.t, err)
+	return p
+}
+
+func absolute(dir, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, path)
 }

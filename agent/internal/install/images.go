@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"strings"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // keptReleases is the number of releases whose images stay, so that an undo needs no registry.
@@ -66,16 +68,16 @@ func (s state) imagesOf(release string) images {
 // releaseImages includes those of inactive profiles, which a migration may have pulled before the deploy.
 func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added)
-	for _, service := range slices.Concat(r.all, r.inFiles).released() {
-		i := releaseImage{name: service.image(r.order.Release), service: service.Name}
+	for _, s := range slices.Concat(r.all, r.inFiles).Released() {
+		i := releaseImage{name: s.ImageOf(r.order.Release), service: s.Name}
 		if slices.ContainsFunc(list, func(seen releaseImage) bool { return seen.name == i.name }) {
 			continue
 		}
 		found, err := r.image(ctx, i.name)
 		i.missing, i.pulled = err != nil, err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
 		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get that image.
-		retried := r.order.Purpose == ForDeploy && r.order.Release != r.state.Release && i.pulled
-		i.due = len(r.all.named(service.Name)) > 0 && (i.missing || retried || service.Pulls && !r.order.lenient())
+		retried := r.order.Purpose == protocol.ForDeploy && r.order.Release != r.state.Release && i.pulled
+		i.due = len(r.all.Named(s.Name)) > 0 && (i.missing || retried || s.Pulls && !r.order.lenient())
 		list = append(list, i)
 	}
 	return list
@@ -104,7 +106,7 @@ func (r *replacement) pull(ctx context.Context) error {
 			own.Pulled = append(own.Pulled, i.name)
 		}
 	}
-	failed := r.order.Purpose == ForRollback && len(s.Images) > 0 && s.Images[0].Release != own.Release
+	failed := r.order.Purpose == protocol.ForRollback && len(s.Images) > 0 && s.Images[0].Release != own.Release
 	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == own.Release }), 0, own)
 	if failed && len(s.Images) > 2 { // the next release displaces the failed one, not the one for an undo
 		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]

@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // User is the user of the agent.
@@ -53,9 +55,6 @@ func SocketUnit(service string) string { return Unit(service) + ".socket" }
 // ServerUnit returns the name of the template that answers them.
 func ServerUnit(service string) string { return Unit(service) + "@.service" }
 
-// SocketPath returns where SocketUnit listens.
-func SocketPath(service string) string { return "/run/gossip-install/" + service }
-
 // Head is the first line of each file that 'gossip service init' writes.
 const Head = "# Written by 'gossip service init', which replaces all changes.\n"
 
@@ -73,7 +72,7 @@ RemoveOnStop=yes
 
 [Install]
 WantedBy=sockets.target
-`, Head, s.Service, SocketPath(s.Service), User)
+`, Head, s.Service, protocol.SocketPath(s.Service), User)
 }
 
 // ServerText returns the content of ServerUnit. program is the path of gossip.

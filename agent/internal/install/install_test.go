@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 func must(t *testing.T, err error) {
@@ -26,7 +28,7 @@ func must(t *testing.T, err error) {
 func (h *fakeHost) expect(t *testing.T, release, fault string, runs ...string) {
 	t.Helper()
 	h.runs = nil
-	err := h.Install(t.Context(), Order{Release: release}, nil)
+	err := h.Install(t.Context(), protocol.Order{Release: release}, nil)
 	if (err != nil) != (fault != "") || !strings.Contains(fmt.Sprint(err), fault) || !slices.Equal(h.runs, runs) {
 		t.Fatalf("%q: got %v and %q, want %q and %q", release, err, h.runs, fault, runs)
 	}
@@ -106,16 +108,16 @@ func TestRollbackWaitsForTheStoppedInstall(t *testing.T) {
 		}
 	})
 	socket := listener.Addr().String()
-	must(t, Request(t.Context(), socket, Order{}, []byte("v1")))
+	must(t, protocol.Request(t.Context(), socket, protocol.Order{}, []byte("v1")))
 	candidate, kill := context.WithCancel(t.Context())
 	running.Go(func() {
 		<-began
 		kill()
 	})
-	if Request(candidate, socket, Order{}, []byte("slow")) == nil {
+	if protocol.Request(candidate, socket, protocol.Order{}, []byte("slow")) == nil {
 		t.Error("the stopped install has succeeded")
 	}
-	must(t, Request(t.Context(), socket, Order{}, []byte("v1")))
+	must(t, protocol.Request(t.Context(), socket, protocol.Order{}, []byte("v1")))
 	if want := []string{"v1", "slow", "stopped", "v1"}; !slices.Equal(h.runs, want) {
 		t.Errorf("got %q, want %q", h.runs, want)
 	}
@@ -124,26 +126,9 @@ func TestRollbackWaitsForTheStoppedInstall(t *testing.T) {
 func TestRootChecksTheRelease(t *testing.T) {
 	t.Parallel()
 	h := newFakeHost(t, false)
-	for _, request := range []string{`{"release": "../x"}`, `{}`, "v1\n", `{"release": "` + strings.Repeat("a", maxMessage) + `"}`} {
+	for _, request := range []string{`{"release": "../x"}`, `{}`, "v1\n", `{"release": "` + strings.Repeat("a", protocol.MaxMessage) + `"}`} {
 		if err := h.Serve(t.Context(), strings.NewReader(request), io.Discard); err == nil || len(h.runs) > 0 {
 			t.Errorf("%.40s: got %v, and %q has run", request, err, h.runs)
-		}
-	}
-}
-
-func TestWithRelease(t *testing.T) {
-	t.Parallel()
-	for env, want := range map[string]string{
-		"":                                    "RELEASE=v2\n",
-		"TAG=${RELEASE}":                      "RELEASE=v2\nTAG=${RELEASE}",
-		"A=1":                                 "A=1\nRELEASE=v2\n",
-		"A=\xff\r\nRELEASE=\"v1\"\r\nB=2\r\n": "A=\xff\r\nRELEASE=v2\r\nB=2\r\n",
-		"\uFEFFRELEASE=v1":                    "\uFEFFRELEASE=v2",
-		"export RELEASE=v0\nRELEASE =v1\n":    "export RELEASE=v2\nRELEASE =v2\n",
-		"#RELEASE=v1\nMY_RELEASE=v1\n":        "#RELEASE=v1\nMY_RELEASE=v1\nRELEASE=v2\n",
-	} {
-		if got := withRelease(env, "v2"); got != want {
-			t.Errorf("%q: got %q, want %q", env, got, want)
 		}
 	}
 }

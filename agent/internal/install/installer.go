@@ -12,7 +12,9 @@ import (
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -33,15 +35,8 @@ type System interface {
 	Observe(e observe.Expected) observe.Source
 }
 
-// Command is a program with its arguments. No shell reads them.
-type Command struct {
-	Args    []string
-	Dir     string
-	Release string // the value of RELEASE
-	Stdin   string // only for Output
-	Stderr  bool   // Output also returns standard error
-	Inherit bool   // Output passes on the variables that systemd gives each unit
-}
+// Command is a program with its arguments.
+type Command = compose.Command
 
 // Installer is the part that runs as root.
 type Installer struct {
@@ -68,13 +63,13 @@ func (in Installer) checkProgram() error {
 }
 
 // lenient reports whether a failed one-shot only warns: an old migration can reject a new schema.
-func (o Order) lenient() bool {
-	return o.Purpose == ForRollback || o.Purpose == ForUndo || o.Purpose == ForRepair
+func (o job) lenient() bool {
+	return o.Purpose == protocol.ForRollback || o.Purpose == protocol.ForUndo || o.Purpose == protocol.ForRepair
 }
 
 // Install carries out an order, unless the host already has its result. value is empty, or a release with
 // files, which then names the release. A rollback without a release withdraws the first one.
-func (in Installer) Install(ctx context.Context, order Order, value []byte) error {
+func (in Installer) Install(ctx context.Context, order protocol.Order, value []byte) error {
 	return in.locked(ctx, func(s *state) error {
 		j, err := in.admit(order, value, *s)
 		if err != nil {
@@ -84,17 +79,17 @@ func (in Installer) Install(ctx context.Context, order Order, value []byte) erro
 			return in.carryOut(ctx, j, s)
 		}
 		in.Log = io.Discard // more users than root can read the journal
-		key := cmp.Or(j.id().Key(), s.signed.Key)
+		key := cmp.Or(j.ID().Key(), s.signed.Key)
 		return in.conceal(in.carryOut(ctx, j, s), j.Rollout, key)
 	})
 }
 
 func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
-	if j.Purpose == ForRollback && s.changedBy(j.Rollout) {
+	if j.Purpose == protocol.ForRollback && s.changedBy(j.Rollout) {
 		in.keepLog(ctx, s)
 	}
 	switch {
-	case j.withdraws():
+	case j.Withdraws():
 		return in.withdraw(ctx, j, s)
 	case in.skips(ctx, j.Order, *s):
 		return nil
@@ -102,15 +97,15 @@ func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
 	return in.install(ctx, j, s)
 }
 
-func (in Installer) skips(ctx context.Context, order Order, s state) bool {
+func (in Installer) skips(ctx context.Context, order protocol.Order, s state) bool {
 	switch {
-	case !in.has(s.record, order.id()):
+	case !in.has(s.record, order.ID()):
 		return false
 	case order.Purpose == "" || s.current() && s.Last.Order == order:
 		return true
-	case order.Purpose == ForRollback:
+	case order.Purpose == protocol.ForRollback:
 		return !s.changedBy(order.Rollout)
-	case order.Purpose == ForRestart || order.Purpose == ForRepair:
+	case order.Purpose == protocol.ForRestart || order.Purpose == protocol.ForRepair:
 		return false
 	}
 	last, err := in.lastOf(ctx, s)
@@ -139,7 +134,7 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
 		Release: order.Release, Began: time.Now(), Lenient: order.lenient(), Unit: in.Unit,
 	}}
-	attempts := order.Rollout != "" && order.Purpose != ForRollback
+	attempts := order.Rollout != "" && order.Purpose != protocol.ForRollback
 	if order.Files != "" {
 		s.beginSigned(order.Order)
 	}
@@ -176,7 +171,7 @@ func (in Installer) prepare(ctx context.Context, order job, s *state) (steps fun
 	switch {
 	case in.Compose == "":
 		return in.prepareProgram(ctx, order)
-	case order.withdraws():
+	case order.Withdraws():
 		return func(*installed) error { return in.removeWithdrawn(ctx, order.Rollout, *s) }, nil
 	}
 	r, err := in.prepareCompose(ctx, order, s)
@@ -185,7 +180,7 @@ func (in Installer) prepare(ctx context.Context, order job, s *state) (steps fun
 
 // Last is the last install of a service. It is zero unless that has succeeded.
 type Last struct {
-	Order    Order
+	Order    protocol.Order
 	Warnings []string
 	Expected *observe.Expected // nil if there is nothing to observe
 }
@@ -201,7 +196,7 @@ func (in Installer) Last(ctx context.Context) (Last, error) {
 }
 
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
-	last.Order = Order{Release: s.Release, Files: s.Files}
+	last.Order = protocol.Order{Release: s.Release, Files: s.Files}
 	if s.current() {
 		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
 const (
@@ -64,25 +66,27 @@ func (in Installer) readLog(ctx context.Context, s state) string {
 
 // logOfProject prefers the containers that have failed.
 func (in Installer) logOfProject(ctx context.Context, s state) string {
-	all, err := in.containers(ctx, projectLabel, s.Attempt.Project)
+	all, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {
 		return unreadable(err)
 	}
-	all = where(all, func(c container) bool { return c.started() && !c.Created.Before(s.Attempt.Began) })
-	list := where(all, func(c container) bool { return c.crashed() || c.is(unhealthy) && s.Healthy[c.service()] })
+	all = where(all, func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
+	list := where(all, func(c compose.Container) bool {
+		return c.Crashed() || c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
+	})
 	if len(list) == 0 {
-		list = all.of(s.Released...)
+		list = all.Of(s.Released...)
 	}
-	list = slices.CompactFunc(list, func(a, b container) bool { return a.service() == b.service() })
+	list = slices.CompactFunc(list, func(a, b compose.Container) bool { return a.Service() == b.Service() })
 	list = list[:min(len(list), logContainers)]
 	var text strings.Builder
 	for _, c := range list {
-		text.WriteString(endOfLog(in.logOfContainer(ctx, c), c.service()+" | ", len(list)))
+		text.WriteString(endOfLog(in.logOfContainer(ctx, c), c.Service()+" | ", len(list)))
 	}
 	return text.String()
 }
 
-func (in Installer) logOfContainer(ctx context.Context, c container) string {
+func (in Installer) logOfContainer(ctx context.Context, c compose.Container) string {
 	logs := docker("logs", "--tail", linesToRead, c.ID)
 	logs.Stderr = true
 	text, err := in.System.Output(ctx, logs)

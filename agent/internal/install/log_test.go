@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // failingDocker fails one command of Docker without output, as at a time limit.
@@ -23,7 +25,7 @@ func (f failingDocker) Output(ctx context.Context, c Command) (string, error) {
 func TestUnreadableLogGivesTheCause(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
 		for command, lines := range map[string]int{"ps": 1, "logs": 3} {
 			h.System = failingDocker{h, command}
 			h.want(h.LogOf(h.t.Context(), "a"), strings.Repeat("*cannot read the log: killed\n", lines))
@@ -36,8 +38,8 @@ func TestRollbackLeavesTheLogInTheJournal(t *testing.T) {
 	withShop(t, func(h *fakeHost) {
 		var journal strings.Builder
 		h.Log = &journal
-		h.want(h.do(ForDeploy, "v2", "a"), "[]")
-		h.do(ForRollback, "v1", "a")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.do(protocol.ForRollback, "v1", "a")
 		h.want(journal.String(), "app | log of shop:v2\nmigrate | *\nworker | *\n")
 	})
 }

@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // The warnings about the files that a rollback or an undo has used.
@@ -33,31 +34,22 @@ type settings struct {
 	Containers []string `json:"containers"` // the IDs of those that were replaced, without one-shots
 }
 
-// readSettings resolves the present files.
+// readSettings resolves the present files. It returns nil if this Compose cannot.
 func (p project) readSettings(ctx context.Context, release, env string) (*settings, error) {
-	config, err := p.readConfig(ctx, p.compose(release, "config"))
-	if err != nil {
+	config, err := p.compose.Snapshot(ctx, release)
+	if config == "" {
 		return nil, err
 	}
-	all := treeAt(config, "services")
-	for _, def := range all {
-		delete(treeAt(def), "profiles")
-		delete(treeAt(def), "env_file")
-		delete(treeAt(def), "label_file")
-		// Compose prints an optional dependency on an inactive service, but refuses to read it.
-		maps.DeleteFunc(treeAt(def, "depends_on"), func(name string, _ any) bool { return all[name] == nil })
-	}
-	text, err := yaml.Marshal(config)
-	return &settings{Config: string(text), Env: []byte(env)}, err
+	return &settings{Config: config, Env: []byte(env)}, err
 }
 
 // stillRuns reports whether some containers of an install run, and no others have replaced any. Otherwise
 // its settings may be outdated, as after the change of a password by hand.
-func (last installed) stillRuns(now containers) bool {
+func (last installed) stillRuns(now compose.Containers) bool {
 	var ids []string
 	for _, s := range last.Expected.Services {
 		if !s.OneShot {
-			ids = append(ids, where(now.of(s.Name), container.runs).ids()...)
+			ids = append(ids, where(now.Of(s.Name), compose.Container.Runs).IDs()...)
 		}
 	}
 	return last.Saved != nil && len(ids) > 0 && len(without(ids, last.Saved.Containers)) == 0
@@ -70,7 +62,9 @@ func (in Installer) savedProject(ctx context.Context, from installed) (project, 
 		return project{}, err
 	}
 	in.Project = from.Expected.Project
-	p, err := in.openProject(ctx, from.Order.Release, []string{"-f", config, "--env-file", env, "--project-directory", in.folder(), "--project-name=" + in.Project})
+	p, err := in.openProject(ctx, func(ctx context.Context, runner compose.Runner, files compose.Files) (compose.Project, error) {
+		return compose.ReadSnapshot(ctx, runner, files, from.Order.Release, config, env)
+	})
 	p.all = from.Services
 	return p, err
 }
@@ -84,25 +78,22 @@ func (in Installer) removeSaved() {
 // others. env is the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
-		if r.order.change == nil && (r.order.Purpose == ForRollback || r.order.Purpose == ForUndo) {
+		if r.order.change == nil && (r.order.Purpose == protocol.ForRollback || r.order.Purpose == protocol.ForUndo) {
 			r.warn(presentFiles)
-		}
-		if r.v1 {
-			return nil, nil
 		}
 		return r.readSettings(ctx, r.order.Release, env)
 	}
-	present := project{Installer: r.Installer, tool: r.tool, options: r.fileOptions()}
+	present := project{Installer: r.Installer, compose: r.compose.At(r.System, r.projectFiles())}
 	now, err := present.readSettings(ctx, r.order.Release, env)
-	if err != nil || now.Config != r.saved.Config || env != string(r.saved.Env) {
+	if err != nil || now == nil || now.Config != r.saved.Config || env != string(r.saved.Env) {
 		r.warn(savedSettings)
 	}
-	if r.order.change == nil && slices.ContainsFunc(r.all.replaced(), func(s service) bool { return r.mountsFiles(s.Name) }) {
+	if r.order.change == nil && slices.ContainsFunc(r.all.Replaced(), func(s compose.Service) bool { return r.mountsFiles(s.Name) }) {
 		r.warn(mountedFiles)
 	}
 	return &settings{Config: r.saved.Config, Env: r.saved.Env}, nil
 }
 
-func (p project) mountsFiles(service string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.mounts(service))), func(m mount) bool { return filepath.IsAbs(m.source) })
+func (p project) mountsFiles(name string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.compose.Mounts(name))), func(m compose.Mount) bool { return filepath.IsAbs(m.Source) })
 }

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // This file has what an install with Compose does in addition if files come or go.
@@ -50,21 +52,21 @@ func (s Spec) AwaitsFiles() bool {
 
 // FolderProject returns the name that Compose derives from the folder.
 func (s Spec) FolderProject() string {
-	return cmp.Or(strings.TrimLeft(normalName(filepath.Base(filepath.Dir(s.Compose))), "-_"), normalName(s.Service))
+	return cmp.Or(strings.TrimLeft(compose.NormalName(filepath.Base(filepath.Dir(s.Compose))), "-_"), compose.NormalName(s.Service))
 }
 
 // CheckAwaiting is Check and CheckTakeover for a project that has no files yet.
 func (in Installer) CheckAwaiting(ctx context.Context) (warnings []string, err error) {
-	p, err := in.findCompose(ctx)
+	p, err := in.openProject(ctx, compose.Find)
 	if err != nil {
 		return nil, err
 	}
 	now, _ := p.list(ctx) // Docker need not run yet
-	if others := where(now, func(c container) bool { return !p.inFolder(c) }); len(others) > 0 {
+	if others := where(now, func(c compose.Container) bool { return !p.inFolder(c) }); len(others) > 0 {
 		return nil, fmt.Errorf("a project with the name %s already runs from %s; use the Compose file there, or a folder with another name",
-			p.Project, others[0].Config.Labels[folderLabel])
+			p.Project, others[0].Config.Labels[compose.FolderLabel])
 	}
-	return p.hostWarnings(ctx), p.checkVersions(ctx)
+	return p.hostWarnings(ctx), p.compose.CheckVersions(ctx)
 }
 
 // readStaged reads the project as it will be after the files are written.
@@ -95,15 +97,11 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	if err := r.readFiles(ctx, staged); err != nil {
 		return err
 	}
-	check := r.compose(r.order.Release, "config", "--quiet")
-	check.Stderr = true
-	if text, _ := system.Output(ctx, check); strings.Contains(text, "variable is not set") { // Compose has no code for it
+	if r.compose.LacksVariable(ctx, r.order.Release) {
 		r.warn(unsetVariable)
 	}
 	r.Installer = in
-	for i, option := range r.options {
-		r.options[i] = system.strip(option)
-	}
+	r.compose = r.compose.At(in.System, in.projectFiles())
 	return nil
 }
 
@@ -128,16 +126,16 @@ func (r *replacement) checkChange(ctx context.Context) error {
 	if r.order.Files != "" && !r.state.signed.Active {
 		r.state.signed.Ran = r.runningTag(ctx)
 	}
-	if r.order.Purpose == ForRollback {
-		r.failed = r.before.createdBy(r.order.Rollout, *r.state)
+	if r.order.Purpose == protocol.ForRollback {
+		r.failed = createdBy(r.before, r.order.Rollout, *r.state)
 		return nil
 	}
 	for i, s := range r.all { // the label may have come with the release that is undone
-		if last := r.state.Last.Services.named(s.Name); r.order.Purpose == ForUndo && len(last) > 0 && last[0].Replace {
+		if last := r.state.Last.Services.Named(s.Name); r.order.Purpose == protocol.ForUndo && len(last) > 0 && last[0].Replace {
 			r.all[i].Replace = true
 		}
 	}
-	for _, c := range r.before.of(r.all.names()...) {
+	for _, c := range r.before.Of(r.all.Names()...) {
 		switch problem, remedy := r.endangers(c); {
 		case problem == "" || slices.Contains(r.warnings, problem):
 		case r.order.refusable():
@@ -150,21 +148,21 @@ func (r *replacement) checkChange(ctx context.Context) error {
 }
 
 // endangers returns "" unless a container would lose its data, or keep outdated settings.
-func (r *replacement) endangers(c container) (problem, remedy string) {
-	name := c.service()
-	wanted, stays := r.mounts(name), len(r.all.replaced().named(name)) == 0 && c.runs()
+func (r *replacement) endangers(c compose.Container) (problem, remedy string) {
+	name := c.Service()
+	wanted, stays := r.compose.Mounts(name), len(r.all.Replaced().Named(name)) == 0 && c.Runs()
 	for _, m := range c.Mounts {
 		info, err := os.Stat(m.Source)
 		hasData := m.Type == "volume" || m.Type == "bind" && m.RW && err == nil && info.IsDir()
 		source := anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
-		if next, ok := wanted[filepath.Clean(m.Destination)]; ok && hasData && !next.hasSource(source) {
+		if next, ok := wanted[filepath.Clean(m.Destination)]; ok && hasData && !hasSource(next, source) {
 			return "the release gives a volume of " + name + " another source, without the present data", "keep the source"
 		}
 		if stays && m.Type == "bind" && r.changesBelow(m.Source) {
 			return "the release changes a file that " + name + " mounts, but no deploy replaces that container", `give it the label gossip.replace: "true"`
 		}
 	}
-	if last := r.state.Last.Services.named(name); stays && r.order.refusable() && len(last) > 0 && last[0].Hash != r.all.named(name)[0].Hash {
+	if last := r.state.Last.Services.Named(name); stays && r.order.refusable() && len(last) > 0 && last[0].Hash != r.all.Named(name)[0].Hash {
 		return "the release changes the definition of " + name + ", but no deploy replaces that container", `give it the label gossip.replace: "true"`
 	}
 	return "", ""
@@ -185,11 +183,11 @@ func (r *replacement) changesBelow(source string) bool {
 // runningTag returns the release with which the present files run, or "".
 func (r *replacement) runningTag(ctx context.Context) string {
 	present, _ := r.readProject(ctx) // without it, there is nothing to return to
-	for _, s := range present.all.released() {
-		prefix, suffix, _ := strings.Cut(s.Image, marker)
-		for _, c := range r.before.of(s.Name) {
+	for _, s := range present.all.Released() {
+		prefix, suffix, _ := strings.Cut(s.Image, compose.Marker)
+		for _, c := range r.before.Of(s.Name) {
 			tag := strings.TrimSuffix(strings.TrimPrefix(c.Config.Image, prefix), suffix)
-			if s.image(tag) == c.Config.Image && api.CheckRelease(tag) == nil {
+			if s.ImageOf(tag) == c.Config.Image && api.CheckRelease(tag) == nil {
 				return tag
 			}
 		}
@@ -198,27 +196,27 @@ func (r *replacement) runningTag(ctx context.Context) string {
 }
 
 // createdBy returns the containers that may have the secrets of a deploy.
-func (list containers) createdBy(rollout string, s state) containers {
-	return where(list, func(c container) bool { return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began) })
+func createdBy(list compose.Containers, rollout string, s state) compose.Containers {
+	return where(list, func(c compose.Container) bool { return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began) })
 }
 
 // removeContainers keeps their volumes.
-func (in Installer) removeContainers(ctx context.Context, list containers) error {
+func (in Installer) removeContainers(ctx context.Context, list compose.Containers) error {
 	if len(list) == 0 {
 		return nil
 	}
-	err := in.System.Run(ctx, docker(append([]string{"stop"}, list.ids()...)...))
+	err := in.System.Run(ctx, docker(append([]string{"stop"}, list.IDs()...)...))
 	if err == nil {
-		err = in.System.Run(ctx, docker(append([]string{"rm"}, list.ids()...)...))
+		err = in.System.Run(ctx, docker(append([]string{"rm"}, list.IDs()...)...))
 	}
 	return because("the containers of the failed release cannot be removed", err)
 }
 
 // removeWithdrawn ends a first release on a host where nothing ran before it.
 func (in Installer) removeWithdrawn(ctx context.Context, rollout string, s state) error {
-	now, err := in.containers(ctx, projectLabel, s.Attempt.Project)
+	now, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {
 		return err
 	}
-	return in.removeContainers(ctx, now.createdBy(rollout, s))
+	return in.removeContainers(ctx, createdBy(now, rollout, s))
 }

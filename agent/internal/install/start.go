@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -19,17 +20,17 @@ const (
 
 // startAll starts the services that stay, and then replaces the others. One "up" cannot do both.
 func (r *replacement) startAll(ctx context.Context) error {
-	if !r.orderly || len(r.before.leftovers()) > 0 || slices.ContainsFunc(r.before, container.removing) {
+	if !r.orderly || len(r.before.Leftovers()) > 0 || slices.ContainsFunc(r.before, compose.Container.Removing) {
 		if _, err := r.removeLeftovers(ctx); err != nil {
 			return err
 		}
 	}
-	again := append(r.all.replaced().names(), r.failed.services()...)
-	replaced := r.all.withDependents(func(s service) bool { return slices.Contains(again, s.Name) })
-	others := r.all.named(without(r.all.names(), replaced.names())...)
+	again := append(r.all.Replaced().Names(), r.failed.Services()...)
+	replaced := r.all.WithDependents(func(s compose.Service) bool { return slices.Contains(again, s.Name) })
+	others := r.all.Named(without(r.all.Names(), replaced.Names())...)
 	// The corrected file counts for a container that has never started.
-	unused := without(r.before.services(), where(r.before, container.started).services())
-	if err := r.up(ctx, others.named(unused...), "--no-start"); err != nil {
+	unused := without(r.before.Services(), where(r.before, compose.Container.Started).Services())
+	if err := r.up(ctx, others.Named(unused...), "--no-start"); err != nil {
 		return err
 	}
 	if err := r.start(ctx, others, keep); err != nil {
@@ -42,14 +43,11 @@ func (r *replacement) startAll(ctx context.Context) error {
 }
 
 // up lets Compose wait only for the dependencies among a list.
-func (r *replacement) up(ctx context.Context, list services, options ...string) error {
+func (r *replacement) up(ctx context.Context, list compose.Services, options ...string) error {
 	if len(list) == 0 {
 		return nil
 	}
-	if !r.v1 && slices.ContainsFunc(list, func(s service) bool { return s.Pulls }) {
-		options = append(options, "--pull=missing")
-	}
-	up := r.compose(r.order.Release, slices.Concat([]string{"up", "--no-deps"}, options, list.names())...)
+	up := r.compose.Up(r.order.Release, list, options...)
 	err := r.System.Run(ctx, up)
 	if err != nil {
 		// Docker may have completed a request of an interrupted install since the last look.
@@ -61,18 +59,18 @@ func (r *replacement) up(ctx context.Context, list services, options ...string) 
 }
 
 func (r *replacement) removeLeftovers(ctx context.Context) (removed bool, err error) {
-	now, err := r.awaitNone(ctx, r.all, container.removing)
-	if ids := now.leftovers().ids(); len(ids) > 0 {
+	now, err := r.awaitNone(ctx, r.all, compose.Container.Removing)
+	if ids := now.Leftovers().IDs(); len(ids) > 0 {
 		return true, r.System.Run(ctx, docker(append([]string{"rm"}, ids...)...))
 	}
 	return false, err
 }
 
 // awaitNone returns the containers of some services when none of them is busy.
-func (r *replacement) awaitNone(ctx context.Context, list services, busy func(container) bool) (containers, error) {
+func (r *replacement) awaitNone(ctx context.Context, list compose.Services, busy func(compose.Container) bool) (compose.Containers, error) {
 	for {
 		now, err := r.list(ctx)
-		if now = now.of(list.names()...); err != nil || !slices.ContainsFunc(now, busy) {
+		if now = now.Of(list.Names()...); err != nil || !slices.ContainsFunc(now, busy) {
 			return now, err
 		}
 		if err := life.Sleep(ctx, 5*pollPause); err != nil {
@@ -89,17 +87,17 @@ func (r *replacement) wasUnhealthy(name string) bool {
 
 // start does not let Compose wait for a tolerated failure that takes long. By default, a HEALTHCHECK
 // fails after 90 s, and a one-shot that Docker restarts never does.
-func (r *replacement) start(ctx context.Context, list services, mode string) error {
-	later := list.withDependents(func(s service) bool {
-		return slices.ContainsFunc(list, func(needed service) bool {
+func (r *replacement) start(ctx context.Context, list compose.Services, mode string) error {
+	later := list.WithDependents(func(s compose.Service) bool {
+		return slices.ContainsFunc(list, func(needed compose.Service) bool {
 			when := s.Needs[needed.Name]
-			return when == whenHealthy && r.wasUnhealthy(needed.Name) || when == whenCompleted && needed.Retries && r.order.lenient()
+			return when == compose.WhenHealthy && r.wasUnhealthy(needed.Name) || when == compose.WhenCompleted && needed.Retries && r.order.lenient()
 		})
 	})
 	if len(later) == 0 || len(later) == len(list) {
 		return r.startTogether(ctx, list, mode)
 	}
-	first := list.named(without(list.names(), later.names())...)
+	first := list.Named(without(list.Names(), later.Names())...)
 	if err := r.startTogether(ctx, first, mode); err != nil {
 		return err
 	}
@@ -110,13 +108,13 @@ func (r *replacement) start(ctx context.Context, list services, mode string) err
 }
 
 // startTogether continues without a dependency whose failure is tolerated.
-func (r *replacement) startTogether(ctx context.Context, list services, mode string) error {
+func (r *replacement) startTogether(ctx context.Context, list compose.Services, mode string) error {
 	failure := r.up(ctx, list, "--detach", mode)
 	if failure == nil {
 		return nil
 	}
 	now, _ := r.list(ctx) // without it, Compose has named the cause
-	now = where(now.of(list.names()...), func(c container) bool { return mode == keep || r.isNew(c) })
+	now = where(now.Of(list.Names()...), func(c compose.Container) bool { return mode == keep || r.isNew(c) })
 	blockers, err := r.judgeDependencies(ctx, now, list)
 	if err != nil {
 		return err
@@ -124,27 +122,27 @@ func (r *replacement) startTogether(ctx context.Context, list services, mode str
 	if len(blockers) == 0 {
 		return r.explain(ctx, now, failure)
 	}
-	if !r.v1 { // Compose 2 creates all containers before it starts the first
+	if r.compose.CreatesAllFirst() {
 		mode = keep
 	}
-	ended := append(blockers, where(now, container.finished)...)
-	return r.startTogether(ctx, list.named(without(list.names(), ended.services())...), mode)
+	ended := append(blockers, where(now, compose.Container.Finished)...)
+	return r.startTogether(ctx, list.Named(without(list.Names(), ended.Services())...), mode)
 }
 
-func (r *replacement) isNew(c container) bool { return !slices.Contains(r.before.ids(), c.ID) }
+func (r *replacement) isNew(c compose.Container) bool { return !slices.Contains(r.before.IDs(), c.ID) }
 
-func (r *replacement) mustSucceed(oneShot container) bool {
+func (r *replacement) mustSucceed(oneShot compose.Container) bool {
 	return r.isNew(oneShot) && !r.order.lenient()
 }
 
 // awaitOthers waits for the dependencies of some services on others that have started.
-func (r *replacement) awaitOthers(ctx context.Context, started, waiting services) error {
+func (r *replacement) awaitOthers(ctx context.Context, started, waiting compose.Services) error {
 	if len(started) == 0 {
 		return nil
 	}
-	now, err := r.awaitNone(ctx, started, func(c container) bool {
-		return waiting.await(c.service(), whenHealthy) && c.is(starting) && !r.wasUnhealthy(c.service()) ||
-			waiting.await(c.service(), whenCompleted) && c.runs() && (!c.failed() || r.mustSucceed(c))
+	now, err := r.awaitNone(ctx, started, func(c compose.Container) bool {
+		return waiting.Await(c.Service(), compose.WhenHealthy) && c.Is(compose.Starting) && !r.wasUnhealthy(c.Service()) ||
+			waiting.Await(c.Service(), compose.WhenCompleted) && c.Runs() && (!c.Failed() || r.mustSucceed(c))
 	})
 	if err == nil {
 		_, err = r.judgeDependencies(ctx, now, waiting)
@@ -154,15 +152,15 @@ func (r *replacement) awaitOthers(ctx context.Context, started, waiting services
 
 // judgeDependencies returns the containers for which some services would wait in vain, or an error if
 // that fails the install. A container that the install has not created is no fault of the release.
-func (r *replacement) judgeDependencies(ctx context.Context, now containers, waiting services) (tolerated containers, err error) {
+func (r *replacement) judgeDependencies(ctx context.Context, now compose.Containers, waiting compose.Services) (tolerated compose.Containers, err error) {
 	for _, c := range now {
-		switch name := c.service(); {
-		case waiting.await(name, whenCompleted) && c.failed():
+		switch name := c.Service(); {
+		case waiting.Await(name, compose.WhenCompleted) && c.Failed():
 			if r.mustSucceed(c) {
 				return nil, r.describe(ctx, c, "has exited")
 			}
 			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)
-		case waiting.await(name, whenHealthy) && c.is(unhealthy):
+		case waiting.Await(name, compose.WhenHealthy) && c.Is(compose.Unhealthy):
 			if r.isNew(c) && r.state.Healthy[name] {
 				return nil, r.describe(ctx, c, "is unhealthy")
 			}
@@ -176,11 +174,11 @@ func (r *replacement) judgeDependencies(ctx context.Context, now containers, wai
 }
 
 // explain prefers the cause in a container to the last words of Compose.
-func (r *replacement) explain(ctx context.Context, now containers, failure error) error {
-	if list := where(now, func(c container) bool { return c.State.Error != "" }); len(list) > 0 {
-		return list[0].failure("cannot start", list[0].State.Error)
+func (r *replacement) explain(ctx context.Context, now compose.Containers, failure error) error {
+	if list := where(now, func(c compose.Container) bool { return c.State.Error != "" }); len(list) > 0 {
+		return containerFailure(list[0], "cannot start", list[0].State.Error)
 	}
-	if list := where(now, func(c container) bool { return r.isNew(c) && c.crashed() }); len(list) > 0 {
+	if list := where(now, func(c compose.Container) bool { return r.isNew(c) && c.Crashed() }); len(list) > 0 {
 		return r.describe(ctx, list[0], "has exited")
 	}
 	return failure
@@ -189,14 +187,14 @@ func (r *replacement) explain(ctx context.Context, now containers, failure error
 // watchStart returns an error if no container of the release runs, or if one has crashed. An open port
 // ends the watch only for a single service: it says nothing about a worker.
 func (r *replacement) watchStart(ctx context.Context) error {
-	released := r.all.released().names()
+	released := r.all.Released().Names()
 	codes := map[string]int{} // of the last exit that was seen
 	for end := time.Now().Add(startWatch); len(released) > 1 || !r.System.Listens(ctx, r.Port); {
 		now, err := r.list(ctx)
-		if now = now.of(released...); err != nil || len(now) == 0 {
+		if now = now.Of(released...); err != nil || len(now) == 0 {
 			return err
 		}
-		crashed := where(now, func(c container) bool {
+		crashed := where(now, func(c compose.Container) bool {
 			if c.State.Status != "running" {
 				codes[c.ID] = c.State.ExitCode
 			}
@@ -204,7 +202,7 @@ func (r *replacement) watchStart(ctx context.Context) error {
 			return code != 0 || !seen && c.RestartCount > 1
 		})
 		switch over := time.Now().After(end); {
-		case !slices.ContainsFunc(now, container.runs) || over && len(crashed) > 0:
+		case !slices.ContainsFunc(now, compose.Container.Runs) || over && len(crashed) > 0:
 			return r.describe(ctx, append(crashed, now...)[0], "has exited")
 		case over:
 			return nil
@@ -217,13 +215,13 @@ func (r *replacement) watchStart(ctx context.Context) error {
 }
 
 // describe returns an error with the last words of a container. More of its log goes to the journal.
-func (r *replacement) describe(ctx context.Context, c container, what string) error {
+func (r *replacement) describe(ctx context.Context, c compose.Container, what string) error {
 	text := r.logOfContainer(ctx, c)
 	fmt.Fprint(r.Log, text)
-	return c.failure(what, text)
+	return containerFailure(c, what, text)
 }
 
-func (c container) failure(what, output string) error {
-	cause := "the container of " + c.service() + " " + what
+func containerFailure(c compose.Container, what, output string) error {
+	cause := "the container of " + c.Service() + " " + what
 	return because(cause, fmt.Errorf("%s: %s", cause, tail(output)))
 }

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/format"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/safefile"
 )
 
@@ -57,10 +59,10 @@ type details struct {
 // installed is an install that has succeeded.
 type installed struct {
 	ID       string           `json:"id"`
-	Order    Order            `json:"order"`
+	Order    protocol.Order   `json:"order"`
 	Warnings []string         `json:"warnings,omitempty"`
 	Expected observe.Expected `json:"expected"`
-	Services services         `json:"services,omitempty"`
+	Services compose.Services `json:"services,omitempty"`
 	Saved    *settings        `json:"saved,omitempty"` // only with Compose 2
 }
 

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
 // CheckTakeover returns an error if the containers that run have other mounts or variables than an
@@ -23,11 +25,11 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nearby, _ := in.containers(ctx, folderLabel, in.folder()) // without Docker, nothing runs
+	nearby, _ := in.listContainers(ctx, compose.FolderLabel, in.folder()) // without Docker, nothing runs
 	now, _ := p.list(ctx)
-	now = where(now, container.runs)
+	now = where(now, compose.Container.Runs)
 	for _, c := range nearby {
-		if name := c.Config.Labels[projectLabel]; len(now) == 0 && c.runs() && slices.Contains(c.files(), in.Compose) {
+		if name := c.Config.Labels[compose.ProjectLabel]; len(now) == 0 && c.Runs() && slices.Contains(c.Files(), in.Compose) {
 			return fmt.Errorf("%s runs as the project %s, but a deploy would start the project %s, with other volumes; add COMPOSE_PROJECT_NAME=%[2]s to %[4]s",
 				in.Compose, name, p.Project, in.envFile())
 		}
@@ -36,9 +38,9 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 	for _, c := range now {
 		if !p.inFolder(c) {
 			return fmt.Errorf("a project with the name %s already runs from %s; use the Compose file there, or give the new project another 'name:'",
-				p.Project, c.Config.Labels[folderLabel])
+				p.Project, c.Config.Labels[compose.FolderLabel])
 		}
-		if len(p.all.named(c.service())) == 0 {
+		if len(p.all.Named(c.Service())) == 0 {
 			continue
 		}
 		base, err := in.image(ctx, c.Image)
@@ -46,8 +48,8 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 			return err
 		}
 		if found := append(p.changedMounts(c, base), p.changedVariables(c, base)...); len(found) > 0 {
-			changes = append(changes, c.service()+" ("+strings.Join(found, ", ")+")")
-			files = append(files, without(c.files(), slices.Concat(in.composeFiles(), files, []string{in.path(savedConfigFile)}))...)
+			changes = append(changes, c.Service()+" ("+strings.Join(found, ", ")+")")
+			files = append(files, without(c.Files(), slices.Concat(in.composeFiles(), files, []string{in.path(savedConfigFile)}))...)
 		}
 	}
 	if len(changes) == 0 {
@@ -60,8 +62,8 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 	return fmt.Errorf("the running containers differ from what a deploy would start: %s; %s", strings.Join(slices.Compact(changes), ", "), remedy)
 }
 
-func (p project) inFolder(c container) bool {
-	dir := c.Config.Labels[folderLabel]
+func (p project) inFolder(c compose.Container) bool {
+	dir := c.Config.Labels[compose.FolderLabel]
 	return dir == "" || samePath(dir, p.folder())
 }
 
@@ -71,21 +73,18 @@ func samePath(a, b string) bool {
 	return filepath.Clean(a) == filepath.Clean(b) || errX == nil && errY == nil && os.SameFile(x, y)
 }
 
-// unescape reverses what "compose config" does to a value.
-func unescape(text string) string { return strings.ReplaceAll(text, "$$", "$") }
-
-func (p project) changedVariables(c container, base image) []string {
+func (p project) changedVariables(c compose.Container, base image) []string {
 	have, want := parseVariables(c.Config.Env), parseVariables(base.Config.Env)
-	for name, value := range treeAt(p.config, "services", c.service(), "environment") {
+	for name, value := range p.compose.Environment(c.Service()) {
 		if _, set := have[name]; value != nil {
-			want[name] = unescape(textAt(value))
+			want[name] = *value
 		} else if !set {
 			delete(want, name)
 		}
 	}
 	delete(have, "RELEASE")
 	delete(want, "RELEASE")
-	return changedKeys("variable ", want, have, matches)
+	return changedKeys("variable ", want, have, compose.Matches)
 }
 
 func parseVariables(list []string) map[string]string {
@@ -98,64 +97,26 @@ func parseVariables(list []string) map[string]string {
 	return vars
 }
 
-// mount is a path of the host, the name of a volume, or "" for an anonymous volume.
-type mount struct {
-	source   string
-	readOnly bool
-}
-
 var anonymousVolume = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{64}$`) })
 
-func (m mount) hasSource(source string) bool {
-	return matches(m.source, source) || filepath.IsAbs(m.source) && samePath(m.source, source)
+func hasSource(m compose.Mount, source string) bool {
+	return compose.Matches(m.Source, source) || filepath.IsAbs(m.Source) && samePath(m.Source, source)
 }
 
-func (p project) changedMounts(c container, base image) []string {
-	have, want := map[string]mount{}, p.mounts(c.service())
-	inherits := at(p.config, "services", c.service(), "volumes_from") != nil
+func (p project) changedMounts(c compose.Container, base image) []string {
+	have, want := map[string]compose.Mount{}, p.compose.Mounts(c.Service())
+	inherits := p.all.Named(c.Service())[0].InheritsVolumes
 	for _, m := range c.Mounts {
 		target, source := filepath.Clean(m.Destination), anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
 		_, declared := want[target]
 		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool { return filepath.Clean(v) == target })
 		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {
-			have[target] = mount{source, !m.RW}
+			have[target] = compose.Mount{Source: source, ReadOnly: !m.RW}
 		}
 	}
-	return changedKeys("mount ", want, have, func(a, b mount) bool {
-		return a.readOnly == b.readOnly && a.hasSource(b.source)
+	return changedKeys("mount ", want, have, func(a, b compose.Mount) bool {
+		return a.ReadOnly == b.ReadOnly && hasSource(a, b.Source)
 	})
-}
-
-// mounts returns the volumes and files of a service by their path in the container.
-func (p project) mounts(service string) map[string]mount {
-	def, all := at(p.config, "services", service), map[string]mount{}
-	for _, from := range listAt(def, "volumes_from") { // Compose refuses a cycle
-		name, mode, _ := strings.Cut(strings.TrimPrefix(textAt(from), "service:"), ":")
-		for target, m := range p.mounts(name) {
-			all[target] = mount{m.source, m.readOnly || mode == "ro"}
-		}
-	}
-	for _, v := range listAt(def, "volumes") {
-		target, m := cmp.Or(textAt(v), textAt(v, "target")), mount{textAt(v, "source"), textAt(v, "read_only") == "true"}
-		if parts := strings.Split(textAt(v), ":"); len(parts) > 1 {
-			target, m = parts[1], mount{parts[0], slices.Contains(strings.Split(parts[len(parts)-1], ","), "ro")}
-		}
-		if volume, named := treeAt(p.config, "volumes")[m.source]; named {
-			m.source = cmp.Or(textAt(volume, "name"), textAt(volume, "external", "name"), p.Project+"_"+m.source)
-		}
-		if kind := textAt(v, "type"); kind == "" || kind == "bind" || kind == "volume" {
-			all[filepath.Clean(unescape(target))] = mount{unescape(m.source), m.readOnly}
-		}
-	}
-	for kind, dir := range map[string]string{"secrets": "/run/secrets", "configs": "/"} {
-		for _, item := range listAt(def, kind) {
-			name := cmp.Or(textAt(item), textAt(item, "source"))
-			if file := textAt(p.config, kind, name, "file"); file != "" {
-				all[absolute(dir, cmp.Or(textAt(item, "target"), name))] = mount{unescape(file), true}
-			}
-		}
-	}
-	return all
 }
 
 // changedKeys returns the sorted keys at which two maps differ, each with a prefix.

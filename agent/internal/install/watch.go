@@ -7,11 +7,11 @@ import (
 	"os"
 	"reflect"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -53,8 +53,8 @@ func (in Installer) serveWatch(ctx context.Context, to io.Writer) {
 		if ctx.Err() != nil || w.stamp != in.recordStamp() { // the look may show half of an install
 			continue
 		}
-		if ageless := encode(r.withoutAges()); !bytes.Equal(ageless, sent) {
-			if _, err := to.Write(r.message()); err != nil {
+		if ageless := r.Fingerprint(); !bytes.Equal(ageless, sent) {
+			if _, err := to.Write(r.Line()); err != nil {
 				return
 			}
 			sent = ageless
@@ -76,7 +76,7 @@ type watcher struct {
 	comparison observe.Comparison
 }
 
-func (w *watcher) report(ctx context.Context) Report {
+func (w *watcher) report(ctx context.Context) protocol.Report {
 	const retryPause = 10 * time.Second // Last may run programs
 	if stamp := w.in.recordStamp(); w.read.IsZero() || stamp != w.stamp || w.err != nil && time.Since(w.read) >= retryPause {
 		before := w.last.Expected
@@ -88,9 +88,9 @@ func (w *watcher) report(ctx context.Context) Report {
 			}
 		}
 	}
-	r := Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
+	r := protocol.Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
 	switch { // the error may have the output of a program
-	case w.err != nil && r.Order == Order{}:
+	case w.err != nil && r.Order == protocol.Order{}:
 		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))
 	case w.err != nil:
 		r.Observed = new(w.comparison.Unknown(observe.ErrSilent.Error(), time.Now()))
@@ -114,15 +114,4 @@ func (in Installer) recordStamp() (stamp [2]int64) {
 		stamp = [2]int64{info.Size(), info.ModTime().UnixNano()}
 	}
 	return stamp
-}
-
-func (r Report) withoutAges() Report {
-	if r.Observed != nil {
-		r.Observed = new(*r.Observed)
-		r.Observed.Differences = slices.Clone(r.Observed.Differences)
-		for i := range r.Observed.Differences {
-			r.Observed.Differences[i].Age = 0
-		}
-	}
-	return r
 }

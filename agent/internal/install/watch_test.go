@@ -2,8 +2,6 @@ package install
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -15,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // watchedUnit is a System that can only be observed. Without facts, it does not answer.
@@ -51,7 +49,7 @@ func TestWatchReportsOnlyChanges(t *testing.T) {
 		}
 		reports := make(chan string, 1000)
 		go func() {
-			_ = Watch(t.Context(), connect(), func(r Report) bool {
+			_ = protocol.Watch(t.Context(), connect(), func(r protocol.Report) bool {
 				text := fmt.Sprintf("%s/%t", r.Order.Release, r.Settling)
 				if r.Observed != nil && len(r.Observed.Differences) > 0 {
 					text += "/" + string(r.Observed.Differences[0].Code)
@@ -76,10 +74,10 @@ func TestWatchReportsOnlyChanges(t *testing.T) {
 
 		unit.facts.Store(&observe.Facts{Instances: []observe.Instance{{Part: "jobs", Phase: observe.Running, Started: time.Now()}}})
 		s := state{record: record{Release: "v2", Source: in.Source(), Install: "1"}}
-		s.Last = installed{ID: "1", Order: Order{Release: "v2"}, Expected: observe.Expected{Unit: "jobs", Began: time.Now()}}
-		s.Attempt = attempt{Rollout: "7", Log: new(strings.Repeat("<", maxMessage) + "the cause")}
+		s.Last = installed{ID: "1", Order: protocol.Order{Release: "v2"}, Expected: observe.Expected{Unit: "jobs", Began: time.Now()}}
+		s.Attempt = attempt{Rollout: "7", Log: new(strings.Repeat("<", protocol.MaxMessage) + "the cause")}
 		expect(in.save(s), "v2/true", "v2/false")
-		if log, err := Log(t.Context(), connect(), "7"); err != nil || !strings.HasSuffix(log.Text, "<the cause") {
+		if log, err := protocol.Log(t.Context(), connect(), "7"); err != nil || !strings.HasSuffix(log.Text, "<the cause") {
 			t.Errorf("the log is %.40q, %v", log.Text, err)
 		}
 		unit.facts.Store(&observe.Facts{})
@@ -89,31 +87,4 @@ func TestWatchReportsOnlyChanges(t *testing.T) {
 		expect(in.save(state{}), "/false")
 		expect(os.WriteFile(in.path(recordFile), []byte(`{"format":99}`), 0o600), "/false/not-known")
 	})
-}
-
-func TestWatchOfEarlierInstaller(t *testing.T) {
-	t.Parallel()
-	client, server := net.Pipe()
-	go func() {
-		_ = json.NewDecoder(server).Decode(new(request))
-		fmt.Fprintln(server, `{"error":"the release is empty"}`)
-		server.Close()
-	}()
-	if err := Watch(t.Context(), client, func(Report) bool { return false }); err == nil || errors.Is(err, io.EOF) {
-		t.Errorf("got %v, want the refusal", err)
-	}
-}
-
-func TestLargeReportFits(t *testing.T) {
-	t.Parallel()
-	long := strings.Repeat("<", 200)
-	r := Report{Warnings: slices.Repeat([]string{long}, 500), Observed: &api.Observation{
-		Parts:       slices.Repeat([]api.Part{{Name: long}}, 500),
-		Differences: slices.Repeat([]api.Difference{{Code: api.DifferenceMissing, Text: long}}, 500),
-	}}
-	var got Report
-	line := r.message()
-	if err := json.Unmarshal(line, &got); err != nil || len(line) > maxMessage || got.Observed.Failure() == nil || len(r.Observed.Parts) != 500 {
-		t.Errorf("%d bytes, %v: %.200s", len(line), err, line)
-	}
 }

@@ -42,7 +42,7 @@ type answer struct {
 	Phase api.RolloutPhase `json:"phase,omitempty"`
 	// Failing means that the member is updated, but its checks lack a result or do not pass.
 	Failing bool `json:"failing,omitempty"`
-	// Waits is set if an observation is the cause of Failing. Settling is that of install.Report.
+	// Waits is set if an observation is the cause of Failing. Settling is that of protocol.Report.
 	Waits    wait      `json:"waits,omitzero"`
 	Settling bool      `json:"settling,omitempty"`
 	Log      logAnswer `json:"log,omitzero"`

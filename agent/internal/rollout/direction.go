@@ -5,7 +5,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
@@ -22,19 +22,19 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	if to == "" || !plan.Options.Deploy {
 		return env
 	}
-	purpose := install.ForDeploy
+	purpose := protocol.ForDeploy
 	switch {
 	case plan.Options.Repair: // its rollback repeats the order, so it reverts no host
-		purpose = install.ForRepair
+		purpose = protocol.ForRepair
 	case to == toStable:
-		purpose = install.ForRollback
+		purpose = protocol.ForRollback
 	case plan.Undoes != "":
-		purpose = install.ForUndo
+		purpose = protocol.ForUndo
 	case plan.Options.Restart:
-		purpose = install.ForRestart
+		purpose = protocol.ForRestart
 	}
-	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID,
-		install.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
+	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
+		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
@@ -69,7 +69,7 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 	if e == nil {
 		return errors.New("the candidate has not arrived")
 	}
-	order := install.Order{Purpose: install.ForDeploy, Rollout: plan.ID, Force: plan.Options.Force}
+	order := protocol.Order{Purpose: protocol.ForDeploy, Rollout: plan.ID, Force: plan.Options.Force}
 	return m.cfg.Installs.Download(ctx, plan.Options.Service, order, e.Value)
 }
 
@@ -98,7 +98,7 @@ func (w *member) awaitDownload(phase context.Context) outcome {
 		}
 	}
 	err := w.download(ctx, w.plan)
-	if _, missing := errors.AsType[install.MissingImageError](err); missing {
+	if _, missing := errors.AsType[protocol.MissingImageError](err); missing {
 		return outcome{decide.Host{PublicError: pullFailed}, err}
 	}
 	if ctx.Err() != nil {

@@ -14,12 +14,12 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // installer stands in for root's part of a host. The fleet's mu protects it.
 type installer struct {
-	last   install.Order
+	last   protocol.Order
 	keys   []bundle.HostKey
 	orders []string           // the purposes of the installs that were not skipped
 	drift  api.DifferenceCode // until the next install
@@ -49,7 +49,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	if s.root == nil {
 		return f.install(s, release)
 	}
-	o := install.Order{Release: release}
+	o := protocol.Order{Release: release}
 	if bundle.Is([]byte(release)) {
 		h, _, err := bundle.Open([]byte(release), "web", f.keysOf(s)...)
 		if err != nil {
@@ -59,16 +59,16 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	}
 	for _, line := range env {
 		switch variable, value, _ := strings.Cut(line, "="); variable {
-		case install.EnvPurpose:
-			o.Purpose = install.Purpose(value)
-		case install.EnvRollout:
+		case protocol.EnvPurpose:
+			o.Purpose = protocol.Purpose(value)
+		case protocol.EnvRollout:
 			o.Rollout = value
 		}
 	}
 	skip := false
 	f.change(s.index, func(s *server) {
 		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release && o.Files == s.root.last.Files; !skip {
-			s.root.last, s.root.orders = install.Order{}, append(s.root.orders, string(o.Purpose))
+			s.root.last, s.root.orders = protocol.Order{}, append(s.root.orders, string(o.Purpose))
 		}
 	})
 	if skip {
@@ -78,7 +78,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 		return err
 	}
 	f.change(s.index, func(s *server) {
-		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == install.ForRollback {
+		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == protocol.ForRollback {
 			s.root.drift = ""
 		}
 	})
@@ -92,7 +92,7 @@ func (f *fleet) keysOf(s *server) []bundle.HostKey {
 }
 
 // report gives each release whose name has "worker" one. That of "crashing-worker" exits every 15 s.
-func (f *fleet) report(s *server) (r install.Report) {
+func (f *fleet) report(s *server) (r protocol.Report) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, key := range s.root.keys {
@@ -114,7 +114,7 @@ func (f *fleet) report(s *server) (r install.Report) {
 			r.Observed.Differences = append(r.Observed.Differences, api.Difference{Code: code, Text: "the worker is " + string(code)})
 		}
 	}
-	if r.Order.Purpose == install.ForRollback {
+	if r.Order.Purpose == protocol.ForRollback {
 		r.Warnings = []string{"the files still have the change"}
 	}
 	return r
@@ -136,7 +136,7 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 	var req struct {
 		Log      bool
 		Rollout  string
-		Download *install.Order
+		Download *protocol.Order
 	}
 	if json.NewDecoder(conn).Decode(&req) != nil {
 		return
@@ -158,7 +158,7 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		_ = out.Encode(map[string]any{"log": log, "encrypted": keys != nil})
 		return
 	}
-	for sent := (*install.Report)(nil); ; {
+	for sent := (*protocol.Report)(nil); ; {
 		if r := f.report(s); !reflect.DeepEqual(sent, &r) {
 			sent, _ = &r, out.Encode(r)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
@@ -30,7 +30,7 @@ func (m *Manager) observed(plan *decide.Plan) bool {
 
 // look returns a new report, and a channel that is closed when the next may differ. The lasting
 // connection adds what needs a history. live is false if that connection has not seen the install.
-func (w *member) look(ctx context.Context) (r install.Report, changed <-chan struct{}, live bool) {
+func (w *member) look(ctx context.Context) (r protocol.Report, changed <-chan struct{}, live bool) {
 	name := w.plan.Options.Service
 	lasting, _, changed := w.cfg.Installs.Report(name)
 	r = w.cfg.Installs.Look(ctx, name)
@@ -46,7 +46,7 @@ func (w *member) look(ctx context.Context) (r install.Report, changed <-chan str
 }
 
 // difference returns the text of the first difference with a code, or "".
-func difference(r install.Report, code api.DifferenceCode) string {
+func difference(r protocol.Report, code api.DifferenceCode) string {
 	switch d := r.Observed.Find(code); {
 	case d != nil:
 		return d.Text

@@ -15,6 +15,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
@@ -416,7 +417,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		installed = release
 		s.result.setRelease(release)
 		s.Note("installing " + s.result.ID().String())
-		if err := install.Request(ctx, install.SocketPath(s.Name), install.Order{}, []byte(release)); err != nil {
+		if err := protocol.Request(ctx, protocol.SocketPath(s.Name), protocol.Order{}, []byte(release)); err != nil {
 			return err
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	svc "github.com/gossip/gossip/agent/service"
 )
 
@@ -18,9 +18,9 @@ const notePause = 10 * time.Second
 // observe runs the check of a worker without the agent. With settle, it goes on until the worker has run
 // for as long as a deploy requires.
 func observe(ctx context.Context, name string, settle bool) (failure error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", install.SocketPath(name))
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", protocol.SocketPath(name))
 	if err == nil {
-		err = install.Watch(ctx, conn, func(r install.Report) bool {
+		err = protocol.Watch(ctx, conn, func(r protocol.Report) bool {
 			if status, output := r.Check(); status != svc.Passing {
 				failure = errors.New(output)
 			}

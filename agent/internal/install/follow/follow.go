@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -43,7 +43,7 @@ type Installers struct {
 type followed struct {
 	stop   context.CancelFunc
 	wake   chan struct{} // ends the pause before the next connection
-	report install.Report
+	report protocol.Report
 	at     time.Time // of report
 	lost   bool      // report is not from the installer
 }
@@ -52,7 +52,7 @@ type followed struct {
 func New(group *life.Group, dial Dial) *Installers {
 	if dial == nil {
 		dial = func(ctx context.Context, service string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", install.SocketPath(service))
+			return new(net.Dialer).DialContext(ctx, "unix", protocol.SocketPath(service))
 		}
 	}
 	return &Installers{life: group, dial: dial, services: map[string]*followed{}, changed: make(chan struct{})}
@@ -83,7 +83,7 @@ func (in *Installers) run(ctx context.Context, name string, f *followed) {
 	var keys []string
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		start := time.Now()
-		err := in.watch(ctx, name, func(r install.Report) bool {
+		err := in.watch(ctx, name, func(r protocol.Report) bool {
 			in.set(f, r, false)
 			before := keys
 			if keys = nil; r.Accepts != nil {
@@ -107,16 +107,16 @@ func (in *Installers) run(ctx context.Context, name string, f *followed) {
 	}
 }
 
-func (in *Installers) watch(ctx context.Context, name string, each func(install.Report) bool) error {
+func (in *Installers) watch(ctx context.Context, name string, each func(protocol.Report) bool) error {
 	conn, err := in.dial(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	return install.Watch(ctx, conn, each)
+	return protocol.Watch(ctx, conn, each)
 }
 
-func (in *Installers) set(f *followed, r install.Report, lost bool) {
+func (in *Installers) set(f *followed, r protocol.Report, lost bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if !lost || !f.lost {
@@ -131,17 +131,17 @@ func (in *Installers) notify() {
 	in.changed = make(chan struct{})
 }
 
-func unknown(cause error) install.Report {
+func unknown(cause error) protocol.Report {
 	d := api.Difference{Code: api.DifferenceUnknown, Text: "the installer does not answer"}
 	if cause != nil {
 		d.Text += ": " + cause.Error()
 	}
-	return install.Report{Observed: &api.Observation{Differences: []api.Difference{d}}}
+	return protocol.Report{Observed: &api.Observation{Differences: []api.Difference{d}}}
 }
 
 // Report returns the latest report about a service, and a channel that is closed when any report
 // changes. Without a connection, it has api.DifferenceUnknown.
-func (in *Installers) Report(service string) (r install.Report, followed bool, changed <-chan struct{}) {
+func (in *Installers) Report(service string) (r protocol.Report, followed bool, changed <-chan struct{}) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	f := in.services[service]
@@ -160,12 +160,12 @@ func (in *Installers) Report(service string) (r install.Report, followed bool, c
 
 // Look returns a report that is newer than the call, also about a service that is not followed.
 // Without an answer, it has api.DifferenceUnknown.
-func (in *Installers) Look(ctx context.Context, service string) install.Report {
+func (in *Installers) Look(ctx context.Context, service string) protocol.Report {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	var first *install.Report
+	var first *protocol.Report
 	start := time.Now()
-	err := in.watch(ctx, service, func(r install.Report) bool {
+	err := in.watch(ctx, service, func(r protocol.Report) bool {
 		first = &r
 		return false
 	})
@@ -178,7 +178,7 @@ func (in *Installers) Look(ctx context.Context, service string) install.Report {
 
 // catchUp keeps Report from being about an earlier install than a look that began at start. About the
 // same install, the lasting connection knows more.
-func (in *Installers) catchUp(service string, r install.Report, start time.Time) {
+func (in *Installers) catchUp(service string, r protocol.Report, start time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	switch f := in.services[service]; {
@@ -194,13 +194,13 @@ func (in *Installers) catchUp(service string, r install.Report, start time.Time)
 	}
 }
 
-// Download is install.Download for a service.
-func (in *Installers) Download(ctx context.Context, service string, order install.Order, value []byte) error {
+// Download is protocol.Download for a service.
+func (in *Installers) Download(ctx context.Context, service string, order protocol.Order, value []byte) error {
 	conn, err := in.dial(ctx, service)
 	if err != nil {
 		return err
 	}
-	return install.Download(ctx, conn, order, value)
+	return protocol.Download(ctx, conn, order, value)
 }
 
 // Log returns the end of the log of what a deploy has installed.
@@ -212,5 +212,5 @@ func (in *Installers) Log(ctx context.Context, service, rollout string) (api.Dep
 		return api.DeployLog{}, err
 	}
 	defer conn.Close()
-	return install.Log(ctx, conn, rollout)
+	return protocol.Log(ctx, conn, rollout)
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -30,7 +30,7 @@ func TestInstallerComesAndGoes(t *testing.T) {
 			open.Add(1)
 			go func() { _, _ = io.Copy(io.Discard, own); open.Add(-1) }()
 			go func() {
-				_ = json.NewEncoder(own).Encode(install.Report{Order: install.Order{Release: *release.Load()}, Accepts: &api.Acceptance{Keys: []string{"a"}}})
+				_ = json.NewEncoder(own).Encode(protocol.Report{Order: protocol.Order{Release: *release.Load()}, Accepts: &api.Acceptance{Keys: []string{"a"}}})
 			}()
 			return theirs, nil
 		})

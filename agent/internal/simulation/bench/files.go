@@ -22,6 +22,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
@@ -66,7 +67,7 @@ func (noSystemd) Output(context.Context, install.Command) (string, error) {
 // serveInstaller answers on the socket of a service below root, until ctx ends.
 func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name string, keys install.Keys) error {
 	in := install.Installer{Spec: install.Spec{Service: name, Program: "/bin/true"}, System: noSystemd{}, StateDir: root, Log: io.Discard}
-	socket := filepath.Join(root, install.SocketPath(name))
+	socket := filepath.Join(root, protocol.SocketPath(name))
 	err := os.MkdirAll(filepath.Dir(socket), 0o700)
 	if keys != nil {
 		in.Dir = filepath.Join(root, name)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
@@ -137,7 +138,7 @@ func (h systemHost) install(specs []install.Spec) error {
 	}
 	h.note("Docker %s.", versionPattern.FindString(version))
 	return each(specs, func(s install.Spec) error {
-		return install.Request(h.ctx, h.root+install.SocketPath(s.Service), install.Order{Purpose: install.ForDeploy, Rollout: "bench"}, []byte("v1"))
+		return protocol.Request(h.ctx, h.root+protocol.SocketPath(s.Service), protocol.Order{Purpose: protocol.ForDeploy, Rollout: "bench"}, []byte("v1"))
 	})
 }
 
@@ -157,12 +158,12 @@ func (h systemHost) observe(label string, specs []install.Spec, base float64) er
 	ctx, fail := context.WithCancelCause(h.ctx)
 	defer fail(nil)
 	for _, s := range specs {
-		conn, err := net.Dial("unix", h.root+install.SocketPath(s.Service))
+		conn, err := net.Dial("unix", h.root+protocol.SocketPath(s.Service))
 		if err != nil {
 			return err
 		}
 		watches.Go(func() {
-			fail(install.Watch(ctx, conn, func(r install.Report) bool {
+			fail(protocol.Watch(ctx, conn, func(r protocol.Report) bool {
 				if r.Observed == nil || len(r.Observed.Differences) > 0 {
 					fail(fmt.Errorf("%s does not run: %+v", s.Service, r.Observed))
 				}

@@ -1,4 +1,4 @@
-package install
+package compose
 
 import (
 	"bytes"
@@ -11,27 +11,27 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// reference is a file that a Compose file names. "compose config" does not list them.
-type reference struct {
-	path string
-	// defines means that it can define containers, and not only their variables.
-	defines bool
+// Reference is a file that a Compose file names. "compose config" does not list them.
+type Reference struct {
+	Path string
+	// Defines means that it can define containers, and not only their variables.
+	Defines bool
 }
 
-// references returns the files of include, extends and env_file. A path keeps its variables.
-func (in Installer) references() []reference {
+// References returns the files of include, extends and env_file. A path keeps its variables.
+func (f Files) References() []Reference {
 	var list referenceList
-	for _, file := range in.composeFiles() {
-		list.read(file, in.folder())
+	for _, file := range f.Paths {
+		list.read(file, f.Dir())
 	}
 	return list
 }
 
-type referenceList []reference
+type referenceList []Reference
 
 // add reports whether the file is new.
 func (list *referenceList) add(dir, path string, defines bool) bool {
-	r := reference{absolute(dir, path), defines}
+	r := Reference{absolute(dir, path), defines}
 	if path == "" || slices.Contains(*list, r) {
 		return false
 	}

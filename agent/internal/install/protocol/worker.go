@@ -1,4 +1,4 @@
-package install
+package protocol
 
 import svc "github.com/gossip/gossip/agent/service"
 

@@ -1,19 +1,20 @@
-package install
+// Package protocol has the messages between the agent and the installer of a service, and their
+// client. Each message is one line of JSON on the socket of that service.
+package protocol
 
 import (
 	"encoding/json"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
 )
 
-// The messages on the socket of a service. Each is one line of JSON.
+// MaxMessage limits each message of the installer, in bytes.
+const MaxMessage = 16 << 10
 
-// maxMessage limits each message of the installer, in bytes.
-const maxMessage = 16 << 10
-
-// maxRequest also has room for a release with files, in base64.
-const maxRequest = maxMessage + bundle.MaxValue*4/3
+// MaxCall also has room for a release with files, in base64.
+const MaxCall = MaxMessage + bundle.MaxValue*4/3
 
 // Purpose is why a release is installed.
 type Purpose string
@@ -43,8 +44,8 @@ type Order struct {
 	Force   bool    `json:"force,omitempty"`   // that of the deploy
 }
 
-// request is the first message of a client. The installer of 0.5.0 refuses those without a release.
-type request struct {
+// Call is the first message of a client. The installer of 0.5.0 refuses those without a release.
+type Call struct {
 	Order
 	// Value is a release with files. Order then names no release.
 	Value []byte `json:"value,omitempty"`
@@ -53,10 +54,11 @@ type request struct {
 	// Log asks for the end of the log of what the deploy Order.Rollout has installed.
 	Log bool `json:"log,omitempty"`
 	// Download asks only for the images of an order. It has its own field, or 0.5.0 would install them.
-	Download *request `json:"download,omitempty"`
+	Download *Call `json:"download,omitempty"`
 }
 
-type answer struct {
+// Answer ends each Call but a watch.
+type Answer struct {
 	Error        string `json:"error"`
 	Log          string `json:"log,omitempty"`
 	Encrypted    bool   `json:"encrypted,omitempty"`     // see api.DeployLog
@@ -82,22 +84,22 @@ func encode(message any) []byte {
 	return append(line, '\n')
 }
 
-// message keeps as much of the beginning of an error, and of the end of a log, as fits.
-func (a answer) message() []byte {
-	for len(encode(a)) > maxMessage {
+// Line keeps as much of the beginning of an error, and of the end of a log, as fits.
+func (a Answer) Line() []byte {
+	for len(encode(a)) > MaxMessage {
 		a.Error, a.Log = a.Error[:len(a.Error)*3/4], a.Log[len(a.Log)/4:]
 	}
 	return encode(a)
 }
 
-// message shortens the lists of a report that is too long. The worst differences stay.
-func (r Report) message() []byte {
+// Line shortens the lists of a report that is too long. The worst differences stay.
+func (r Report) Line() []byte {
 	var o api.Observation
 	if r.Observed != nil {
 		o, r.Observed = *r.Observed, &o
 	}
-	const share = maxMessage / 4
-	if len(encode(r)) > maxMessage {
+	const share = MaxMessage / 4
+	if len(encode(r)) > MaxMessage {
 		r.Warnings, o.Parts, o.Differences = fitting(r.Warnings, share), fitting(o.Parts, share), fitting(o.Differences, share)
 	}
 	return encode(r)
@@ -111,4 +113,30 @@ func fitting[T any](list []T, room int) []T {
 		}
 	}
 	return list
+}
+
+// ID identifies the release of the order.
+func (o Order) ID() bundle.ID { return bundle.ID{Tag: o.Release, Files: o.Files} }
+
+// Withdraws reports whether the order is the rollback of the first release.
+func (o Order) Withdraws() bool { return o.Purpose == ForRollback && o.Release == "" }
+
+// MissingImageError means that a host lacks an image of a release, and cannot pull it.
+type MissingImageError string
+
+func (e MissingImageError) Error() string { return string(e) }
+
+// SocketPath returns where the installer of a service listens.
+func SocketPath(service string) string { return "/run/gossip-install/" + service }
+
+// Fingerprint is equal for reports that differ only in their ages.
+func (r Report) Fingerprint() []byte {
+	if r.Observed != nil {
+		r.Observed = new(*r.Observed)
+		r.Observed.Differences = slices.Clone(r.Observed.Differences)
+		for i := range r.Observed.Differences {
+			r.Observed.Differences[i].Age = 0
+		}
+	}
+	return encode(r)
 }

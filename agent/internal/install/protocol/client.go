@@ -1,4 +1,4 @@
-package install
+package protocol
 
 import (
 	"bufio"
@@ -38,7 +38,7 @@ func Request(ctx context.Context, socket string, order Order, value []byte) erro
 	return nil
 }
 
-func newRequest(order Order, value []byte) (req request, err error) {
+func newRequest(order Order, value []byte) (req Call, err error) {
 	req.Order = order
 	req.Release = string(value)
 	switch {
@@ -46,7 +46,7 @@ func newRequest(order Order, value []byte) (req request, err error) {
 		err = fmt.Errorf("a release has at most %d KiB", bundle.MaxValue>>10)
 	case bundle.Is(value):
 		req.Release, req.Value = "", value
-	case !req.withdraws():
+	case !req.Withdraws():
 		err = api.CheckRelease(req.Release)
 	}
 	return req, err
@@ -59,7 +59,7 @@ func Download(ctx context.Context, conn net.Conn, order Order, value []byte) err
 	if err != nil {
 		return err
 	}
-	a, err := ask(ctx, conn, request{Download: &req})
+	a, err := ask(ctx, conn, Call{Download: &req})
 	switch {
 	case a.MissingImage:
 		return MissingImageError(a.Error)
@@ -77,7 +77,7 @@ func Watch(ctx context.Context, conn net.Conn, each func(Report) bool) error {
 		Error string `json:"error"`
 	}
 	var refused error
-	err := exchange(ctx, conn, request{Watch: true}, func(m message) bool {
+	err := exchange(ctx, conn, Call{Watch: true}, func(m message) bool {
 		if m.Error != "" {
 			refused = errors.New(m.Error)
 		}
@@ -88,15 +88,15 @@ func Watch(ctx context.Context, conn net.Conn, each func(Report) bool) error {
 
 // Log returns the end of the log of what a deploy has installed. It closes conn.
 func Log(ctx context.Context, conn net.Conn, rollout string) (api.DeployLog, error) {
-	a, err := ask(ctx, conn, request{Order: Order{Rollout: rollout}, Log: true})
+	a, err := ask(ctx, conn, Call{Order: Order{Rollout: rollout}, Log: true})
 	if a.Error != "" {
 		return api.DeployLog{}, errors.New(a.Error)
 	}
 	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted}, err
 }
 
-func ask(ctx context.Context, conn net.Conn, req request) (a answer, err error) {
-	err = exchange(ctx, conn, req, func(got answer) bool {
+func ask(ctx context.Context, conn net.Conn, req Call) (a Answer, err error) {
+	err = exchange(ctx, conn, req, func(got Answer) bool {
 		a = got
 		return false
 	})
@@ -104,14 +104,14 @@ func ask(ctx context.Context, conn net.Conn, req request) (a answer, err error) 
 }
 
 // exchange sends req, reads messages until each returns false, and closes conn.
-func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(M) bool) error {
+func exchange[M any](ctx context.Context, conn net.Conn, req Call, each func(M) bool) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	if err := json.NewEncoder(conn).Encode(req); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
 	lines := bufio.NewScanner(conn)
-	lines.Buffer(nil, maxMessage)
+	lines.Buffer(nil, MaxMessage)
 	for lines.Scan() {
 		var m M
 		if err := json.Unmarshal(lines.Bytes(), &m); err != nil {
@@ -122,40 +122,4 @@ func exchange[M any](ctx context.Context, conn net.Conn, req request, each func(
 		}
 	}
 	return cmp.Or(ctx.Err(), lines.Err(), io.EOF)
-}
-
-// Serve answers one Request, Download, Watch or Log. It stops that when the client closes the connection.
-func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
-	var req request
-	if err := json.NewDecoder(io.LimitReader(from, maxRequest)).Decode(&req); err != nil {
-		return fmt.Errorf("invalid request: %w", err)
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		_, _ = io.Copy(io.Discard, from)
-		cancel()
-	}()
-	in.finishFiles()
-	var a answer
-	var err error
-	switch {
-	case req.Watch:
-		in.serveWatch(ctx, to)
-		return nil
-	case req.Log:
-		var log api.DeployLog
-		log, err = in.sealedLog(ctx, req.Rollout)
-		a.Log, a.Encrypted = log.Text, log.Encrypted
-	case req.Download != nil:
-		err = in.Download(ctx, req.Download.Order, req.Download.Value)
-		_, a.MissingImage = errors.AsType[MissingImageError](err)
-	default:
-		err = in.Install(ctx, req.Order, req.Value)
-	}
-	if err != nil {
-		a.Error = err.Error()
-	}
-	_, unsent := to.Write(a.message())
-	return errors.Join(err, unsent)
 }

@@ -1,0 +1,168 @@
+package compose
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Marker is the value of RELEASE that shows which images depend on it.
+const Marker = "gossip-release-marker"
+
+// The conditions of depends_on for which Compose waits.
+const (
+	WhenHealthy   = "service_healthy"
+	WhenCompleted = "service_completed_successfully"
+)
+
+// Service is what an install needs to know about a service of a Compose file.
+type Service struct {
+	Name     string `json:"name"`
+	Image    string `json:"image,omitempty"` // with the marker
+	Replicas int    `json:"replicas"`
+	// Needs has the services that it depends on, with their conditions.
+	Needs   map[string]string `json:"needs,omitempty"`
+	Ports   []string          `json:"ports,omitempty"`   // those of the host, or ranges of them
+	Replace bool              `json:"replace,omitempty"` // by its label
+	Pulls   bool              `json:"pulls,omitempty"`   // also if the host has the image
+	Retries bool              `json:"retries,omitempty"` // Docker restarts it only after a failure
+	Ends    bool              `json:"ends,omitempty"`    // Docker does not restart it after an exit with 0
+	Hash    string            `json:"hash"`              // of its definition
+
+	// The state of the installer lacks the following.
+	HasProfile      bool          `json:"-"`
+	InheritsVolumes bool          `json:"-"` // by volumes_from
+	StopGrace       time.Duration `json:"-"`
+}
+
+// Services are sorted by name.
+type Services []Service
+
+// parseServices returns the services, sorted by name.
+func (p Project) parseServices() (list Services) {
+	for _, name := range slices.Sorted(maps.Keys(treeAt(p.config, "services"))) {
+		def := treeAt(p.config, "services", name)
+		s := Service{Name: name, Image: textAt(def, "image"), Needs: needsOf(def), Hash: hashOf(def)}
+		s.Replicas, _ = strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
+		s.Replace = strings.EqualFold(textAt(def, "labels", "gossip.replace"), "true")
+		s.Retries = strings.HasPrefix(restartPolicy(def), "on-failure")
+		s.Ends = !RestartsAlways(restartPolicy(def))
+		s.Pulls = !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, textAt(def, "pull_policy"))
+		s.HasProfile = def["profiles"] != nil
+		s.InheritsVolumes = def["volumes_from"] != nil
+		s.StopGrace, _ = time.ParseDuration(textAt(def, "stop_grace_period"))
+		for _, port := range listAt(def, "ports") {
+			if parts := strings.Split(textAt(port), ":"); len(parts) > 1 {
+				s.Ports = append(s.Ports, parts[len(parts)-2])
+			} else if published := textAt(port, "published"); published != "" {
+				s.Ports = append(s.Ports, published)
+			}
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+func restartPolicy(def tree) string {
+	return cmp.Or(textAt(def, "deploy", "restart_policy", "condition"), textAt(def, "restart"))
+}
+
+func needsOf(def tree) map[string]string {
+	needs := map[string]string{}
+	for _, item := range slices.Concat(listAt(def, "depends_on"), listAt(def, "links")) {
+		name, _, _ := strings.Cut(textAt(item), ":")
+		needs[name] = ""
+	}
+	if name, ok := strings.CutPrefix(textAt(def, "network_mode"), "service:"); ok {
+		needs[name] = ""
+	}
+	for name, how := range treeAt(def, "depends_on") {
+		needs[name] = textAt(how, "condition")
+	}
+	return needs
+}
+
+// hashOf leaves out RELEASE, which "env_file: .env" gives to a service.
+func hashOf(def tree) string {
+	def, env := maps.Clone(def), maps.Clone(treeAt(def, "environment"))
+	delete(def, "environment")
+	delete(env, "RELEASE")
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v %#v", def, env)))
+}
+
+// Released reports whether its image has the release.
+func (s Service) Released() bool { return strings.Contains(s.Image, Marker) }
+
+// ImageOf returns its image in a release.
+func (s Service) ImageOf(release string) string { return strings.ReplaceAll(s.Image, Marker, release) }
+
+// Matches reports whether some release in place of the marker turns a pattern into a text.
+func Matches(pattern, text string) bool {
+	ok, _ := regexp.MatchString("^"+strings.ReplaceAll(regexp.QuoteMeta(pattern), Marker, ".*")+"$", text)
+	return ok || pattern == text
+}
+
+// Publishes reports whether it uses a port of the host.
+func (s Service) Publishes(port uint16) bool {
+	return slices.ContainsFunc(s.Ports, func(ports string) bool {
+		var first, last uint16
+		_, _ = fmt.Sscanf(ports, "%d-%d", &first, &last)
+		return first <= port && port <= max(first, last)
+	})
+}
+
+// Names returns the name of each service.
+func (list Services) Names() (names []string) {
+	for _, s := range list {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// Named returns the services with some names.
+func (list Services) Named(names ...string) Services {
+	return list.Where(func(s Service) bool { return slices.Contains(names, s.Name) })
+}
+
+// Released returns the services whose image has the release.
+func (list Services) Released() Services { return list.Where(Service.Released) }
+
+// Replaced returns the services that a deploy replaces. Without the dependents, a proxy would keep the
+// address of the old container, and a sidecar its network.
+func (list Services) Replaced() Services {
+	return list.WithDependents(func(s Service) bool { return s.Released() || s.Replace })
+}
+
+// WithDependents returns the services that match, and those that depend on them.
+func (list Services) WithDependents(match func(Service) bool) Services {
+	names := list.Where(match).Names()
+	for i := 0; i < len(names); i++ {
+		for _, s := range list {
+			if _, needs := s.Needs[names[i]]; needs && !slices.Contains(names, s.Name) {
+				names = append(names, s.Name)
+			}
+		}
+	}
+	return list.Named(names...)
+}
+
+// Await reports whether any of the services waits for another with a condition.
+func (list Services) Await(name, condition string) bool {
+	return slices.ContainsFunc(list, func(s Service) bool { return s.Needs[name] == condition })
+}
+
+// Where returns a copy with the services that match.
+func (list Services) Where(match func(Service) bool) Services {
+	return slices.DeleteFunc(slices.Clone(list), func(s Service) bool { return !match(s) })
+}
+
+// Except returns a copy without some services.
+func (list Services) Except(names ...string) Services {
+	return list.Where(func(s Service) bool { return !slices.Contains(names, s.Name) })
+}

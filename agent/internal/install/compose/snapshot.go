@@ -1,0 +1,35 @@
+package compose
+
+import (
+	"context"
+	"maps"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Snapshot returns a Compose file that starts the same containers, whatever the files later say. It
+// returns "" if this Compose cannot provide one.
+func (p Project) Snapshot(ctx context.Context, release string) (string, error) {
+	if p.v1 {
+		return "", nil
+	}
+	config, err := p.readConfig(ctx, p.command(release, "config"))
+	if err != nil {
+		return "", err
+	}
+	all := treeAt(config, "services")
+	for _, def := range all {
+		delete(treeAt(def), "profiles")
+		delete(treeAt(def), "env_file")
+		delete(treeAt(def), "label_file")
+		// Compose prints an optional dependency on an inactive service, but refuses to read it.
+		maps.DeleteFunc(treeAt(def, "depends_on"), func(name string, _ any) bool { return all[name] == nil })
+	}
+	text, err := yaml.Marshal(config)
+	return string(text), err
+}
+
+// ReadSnapshot is Read with the paths of a Snapshot and of its .env in place of the files.
+func ReadSnapshot(ctx context.Context, runner Runner, files Files, release, snapshot, env string) (Project, error) {
+	return open(ctx, runner, files, release, []string{"-f", snapshot, "--env-file", env, "--project-directory", files.Dir(), "--project-name=" + files.Name})
+}

@@ -1,0 +1,74 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// applyVariables is for Compose 1, which prints no name, and the services of all profiles.
+func (p *Project) applyVariables(ctx context.Context) error {
+	vars, err := p.ownVariables(ctx)
+	p.Name = NormalName(cmp.Or(p.Name, textAt(vars, "COMPOSE_PROJECT_NAME"), filepath.Base(p.Dir())))
+	active := strings.Split(textAt(vars, "COMPOSE_PROFILES"), ",")
+	for name, def := range treeAt(p.config, "services") {
+		profiles := listAt(def, "profiles")
+		if len(profiles) > 0 && !slices.ContainsFunc(profiles, func(name any) bool { return slices.Contains(active, textAt(name)) }) {
+			p.inactive = append(p.inactive, name)
+		}
+	}
+	return err
+}
+
+// ownVariables returns Compose's own settings in .env.
+func (p Project) ownVariables(ctx context.Context) (tree, error) {
+	if env, err := p.ReadEnv(); !strings.Contains(env, "COMPOSE_") {
+		return nil, err
+	}
+	return p.variables(ctx, "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME")
+}
+
+// variables lets Compose read values from .env, because the syntax of that file depends on its version.
+func (p Project) variables(ctx context.Context, names ...string) (tree, error) {
+	p.selection = []string{"-f", "-", "--env-file", p.EnvFile(), "--project-directory", p.Dir()}
+	probe := p.command(Marker, "config")
+	list, _ := json.Marshal(names)
+	probe.Stdin = fmt.Sprintf(`{version: "2.1", services: {probe: {image: probe, environment: %s}}}`, list)
+	config, err := p.readConfig(ctx, probe)
+	return treeAt(config, "services", "probe", "environment"), err
+}
+
+// ListedFiles returns the files of COMPOSE_FILE.
+func (p Project) ListedFiles(ctx context.Context) (files []string, err error) {
+	vars, err := p.ownVariables(ctx)
+	for file := range strings.SplitSeq(textAt(vars, "COMPOSE_FILE"), cmp.Or(textAt(vars, "COMPOSE_PATH_SEPARATOR"), ":")) {
+		if file != "" {
+			files = append(files, absolute(p.Dir(), file))
+		}
+	}
+	return files, err
+}
+
+// LacksVariable reports whether the files use a variable that is not set.
+func (p Project) LacksVariable(ctx context.Context, release string) bool {
+	check := p.command(release, "config", "--quiet")
+	check.Stderr = true
+	text, _ := p.runner.Output(ctx, check)
+	return strings.Contains(text, "variable is not set") // Compose has no code for it
+}
+
+// Environment returns the variables of a service. A variable without a value is nil.
+func (p Project) Environment(name string) map[string]*string {
+	vars := map[string]*string{}
+	for key, value := range treeAt(p.config, "services", name, "environment") {
+		vars[key] = nil
+		if value != nil {
+			vars[key] = new(unescape(textAt(value)))
+		}
+	}
+	return vars
+}

@@ -1,0 +1,51 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/install/compose"
+)
+
+func docker(args ...string) Command {
+	return Command{Args: append([]string{"docker"}, args...), Dir: "/"}
+}
+
+// listContainers returns those with a label, sorted by service, without those of "compose run".
+func (in Installer) listContainers(ctx context.Context, label, value string) (list compose.Containers, err error) {
+	for last := ""; ; {
+		ids, psErr := in.System.Output(ctx, docker("ps", "--all", "--quiet",
+			"--filter", "label=com.docker.compose.oneoff=False", "--filter", "label="+label+"="+value))
+		if psErr != nil || ids == "" {
+			return nil, psErr
+		}
+		if ids == last { // the cause is not a container that was removed meanwhile
+			return nil, err
+		}
+		if err = in.inspect(ctx, &list, "container", strings.Fields(ids)...); err == nil {
+			slices.SortStableFunc(list, func(a, b compose.Container) int { return cmp.Compare(a.Service(), b.Service()) })
+			return list, nil
+		}
+		last = ids
+	}
+}
+
+func (in Installer) inspect(ctx context.Context, result any, kind string, names ...string) error {
+	text, err := in.System.Output(ctx, docker(append([]string{kind, "inspect", "--"}, names...)...))
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(text), result)
+}
+
+// where returns a copy of a list with the elements that match.
+func where[S ~[]E, E any](list S, match func(E) bool) S {
+	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !match(e) })
+}
+
+func without(names, others []string) []string {
+	return where(names, func(name string) bool { return !slices.Contains(others, name) })
+}
