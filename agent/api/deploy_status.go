@@ -153,6 +153,8 @@ type DeployHost struct {
 	// Observed is nil if it is not known what runs: with an agent of 0.5.0, with a handler of the user, for
 	// a program without a unit, and until an install has succeeded.
 	Observed *Observation `json:"observed,omitempty"`
+	// Install is nil if there is nothing to add, and after an install by gossip 0.6.0 or earlier.
+	Install *InstallStatus `json:"install,omitempty"`
 	// Accepts is nil for a host without keys, which installs each tag, and no files.
 	Accepts *Acceptance `json:"accepts,omitempty"`
 }
@@ -173,5 +175,6 @@ func (h DeployHost) Runs(release string) bool {
 
 // NeedsRepair reports whether a deploy of the stable release installs it again on the host.
 func (h DeployHost) NeedsRepair() bool {
-	return h.Installer && (h.State == HostFailed || h.State == HostDiffers || h.State == HostCritical && h.Observed.Failure() != nil)
+	drifts := (h.State == HostReady || h.State == HostCritical) && slices.ContainsFunc(h.Drift(), Drift.Repairable)
+	return h.Installer && (drifts || h.State == HostFailed || h.State == HostDiffers || h.State == HostCritical && h.Observed.Failure() != nil)
 }
