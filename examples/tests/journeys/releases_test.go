@@ -1,7 +1,9 @@
 package journeys
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 )
 
@@ -70,14 +72,19 @@ func (c *cluster) startDockerOn(host string) {
 	}
 }
 
+// compose2 returns the path of the Compose that the hosts get, or "". It has the version 2 or later.
+func (c *cluster) compose2() string {
+	return cmp.Or(os.Getenv("GOSSIP_TEST_COMPOSE"), c.cached("docker-compose"))
+}
+
 func (c *cluster) needCompose2() {
-	if c.cached("docker-compose") == "" {
+	if c.compose2() == "" {
 		c.Skip("there is no Compose 2: .ci/deps installs it with micromamba")
 	}
 }
 
 func (c *cluster) installCompose2(host string) {
-	c.upload(host, c.cached("docker-compose"), "/usr/local/lib/docker/cli-plugins/docker-compose")
+	c.upload(host, c.compose2(), "/usr/local/lib/docker/cli-plugins/docker-compose")
 }
 
 // provide gives a host the one file of the user, and starts v1 by hand. The Compose file also has a
