@@ -47,8 +47,11 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 	if f.Cert != "" {
 		chain, errChain := textfile.ReadFile(f.Cert)
 		key, errKey := textfile.ReadFile(f.Key)
+		if err := cmp.Or(errChain, errKey); err != nil { // without the paths: one may be the key itself
+			return nil, fmt.Errorf("client certificate: %w", err)
+		}
 		pair, err := tls.X509KeyPair(chain, key)
-		if err := cmp.Or(errChain, errKey, err); err != nil {
+		if err != nil {
 			return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
 		// With Certificates, a certificate of another authority is not sent, and is reported as missing.

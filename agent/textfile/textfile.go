@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -23,7 +22,7 @@ const (
 
 // ReadFile is [Read] for a file of up to [MaxSize] bytes. The error is an *fs.PathError.
 func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/gossip/gossip/agent/flags"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/textfile"
 )
 
 func kvCommand() *command {
@@ -190,7 +191,7 @@ func (c *cli) openInput(arg string) (io.ReadCloser, error) {
 	if arg == "-" {
 		return io.NopCloser(c.stdin), nil
 	}
-	return os.Open(strings.TrimPrefix(arg, "@"))
+	return textfile.Open(strings.TrimPrefix(arg, "@"))
 }
 
 // inputName names the input of openInput in errors.

@@ -234,3 +234,31 @@ func TestConcurrentChangesOfTokens(t *testing.T) {
 		t.Errorf("got %v, %v", tokens, err)
 	}
 }
+
+func TestSpaceAroundAToken(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "tokens")
+	token, err := Add(path, "ci", Write)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		rpcAuth, sent string
+		want          Level
+	}{
+		{"", token + "\n", Write},
+		{"", " " + token + "\r\n", Write},
+		{"", "\n", None},
+		{"secret", "secret\n", Operate},
+		{"secret ", "secret ", Operate},
+		{"secret ", "secret", None},
+	} {
+		g, err := New(Config{TokensFile: path, Secret: tt.rpcAuth, Default: Operate})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := g.Caller(Client{Token: tt.sent, Local: true}).Level; got != tt.want {
+			t.Errorf("%q with rpc_auth %q: got %v, want %v", tt.sent, tt.rpcAuth, got, tt.want)
+		}
+	}
+}

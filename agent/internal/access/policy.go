@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -66,7 +67,7 @@ func (p *policy) caller(c Client) Caller {
 	case c.RPC && p.OpenRPC:
 		return Caller{Name: Anonymous, Level: Operate}
 	case c.Token != "" && (p.TokensFile != "" || p.Secret != "" || p.Cluster != nil):
-		return p.tokenCaller(sha256.Sum256([]byte(c.Token)))
+		return p.tokenCaller(c.Token)
 	}
 	if caller, ok := p.certificateCaller(c.TLS); ok {
 		return caller
@@ -117,9 +118,13 @@ func (p *policy) certificateCaller(state *tls.ConnectionState) (caller Caller, f
 	return caller, found
 }
 
-// tokenCaller compares hashes, so its duration reveals nothing about a token.
-func (p *policy) tokenCaller(hash digest) Caller {
-	if p.Secret != "" && hash == sha256.Sum256([]byte(p.Secret)) {
+// tokenCaller compares hashes, so its duration reveals nothing about a token. It ignores space around
+// the token: the secrets of CI systems often keep the last newline of a file. Clients cannot remove
+// that, because it can be a part of rpc_auth.
+func (p *policy) tokenCaller(token string) Caller {
+	hash := sha256.Sum256([]byte(strings.TrimSpace(token)))
+	secret := sha256.Sum256([]byte(p.Secret))
+	if p.Secret != "" && (secret == hash || secret == sha256.Sum256([]byte(token))) {
 		return Caller{Name: "rpc_auth", Level: Operate}
 	}
 	caller, inFile := Caller{Name: Anonymous}, false
