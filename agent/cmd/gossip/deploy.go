@@ -38,7 +38,7 @@ what runs where, and the last deploys.
 
 A token for the deploys of one service:
 
-  gossip token new -level write -service web -key deploy/web/release ci-web`,
+  gossip token new -level write -key deploy/web/release ci-web`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r, all := c.requestFlags(fs), flag.NewFlagSet("", flag.ContinueOnError)
 			options := rolloutFlags(all)
@@ -115,7 +115,7 @@ func (r request) showDeploys(ctx context.Context, service string) error {
 			return nil, "", errors.New(s.Refusal)
 		}
 		if *r.format == formatText {
-			fmt.Fprint(r.cli.stderr, unseenText(s.Hosts))
+			fmt.Fprint(r.cli.stderr, unseenText(s.Hosts), otherKeysText(s))
 		}
 		return s, deployStatusText(s), nil
 	})
@@ -157,8 +157,8 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 		if cfg.AuthKey != "" {
 			hint = "the token is valid, but may not deploy " + name + "; create another with"
 		}
-		err = fmt.Errorf("%w (%s 'gossip token new -level write -service %s -key %s NAME')",
-			err, hint, name, phrase.Argument(api.DeployKey(req.Service), "KEY"))
+		err = fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME'; agents before 0.7.0 also require -service %s)",
+			err, hint, phrase.Argument(api.DeployKey(req.Service), "KEY"), name)
 	}
 	report, text := deployReport{OK: err == nil, DeployResult: result}, ""
 	if err == nil {

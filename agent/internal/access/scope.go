@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/gossip/gossip/agent/api"
 )
 
 // All in a list of a Scope stands for all names.
@@ -105,6 +107,13 @@ func Covers(patterns []string, name string) bool {
 		return (&Scope{Services: patterns}).has(See, Services, start, someBelow)
 	}
 	return (&Scope{Services: patterns}).has(See, Services, name, oneName)
+}
+
+// Deploys reports whether a scope names exactly the key of a service's release. It then allows the
+// deploys of the service without the service itself, with which a token could register instances that
+// get traffic. A prefix is not enough, because the services of its scope limit what it deploys.
+func (s *Scope) Deploys(service string) bool {
+	return s != nil && slices.Contains(s.ExactKeys, api.DeployKey(service))
 }
 
 // extent says which names a request with a name concerns.

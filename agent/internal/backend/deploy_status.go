@@ -16,7 +16,8 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 			return api.DeployStatusResponse{}, err
 		}
 		names = slices.DeleteFunc(s.b.cfg.Rollouts.Deployed(), func(name string) bool {
-			return !s.seesService(name) || !s.sees(access.Entries, api.DeployKey(name))
+			visible := s.seesService(name) || s.caller.Scope.Deploys(name)
+			return !visible || !s.sees(access.Entries, api.DeployKey(name))
 		})
 	} else if err := s.allowDeploy(access.See, req.Service); err != nil {
 		return api.DeployStatusResponse{}, err
@@ -69,8 +70,10 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 }
 
 func (s Session) allowDeploy(action access.Action, service string) error {
-	if err := s.allow(action, access.Services, service); err != nil {
-		return err
+	if !s.caller.Scope.Deploys(service) {
+		if err := s.allow(action, access.Services, service); err != nil {
+			return err
+		}
 	}
 	return s.allow(action, access.Entries, api.DeployKey(service))
 }

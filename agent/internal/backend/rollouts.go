@@ -27,11 +27,18 @@ func (s Session) RolloutStart(ctx context.Context, req api.RolloutStartRequest) 
 	return s.startRollout(ctx, rollout.Request{RolloutStartRequest: req})
 }
 
-func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rollout, error) {
-	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
-		return api.Rollout{}, err
+func (s Session) allowRollout(key string, o api.RolloutOptions) error {
+	if err := s.allow(access.Change, access.Entries, key); err != nil {
+		return err
 	}
-	if err := s.allow(access.Change, access.Services, req.Options.Service); err != nil {
+	if o.Deploy && key == api.DeployKey(o.Service) {
+		return s.allowDeploy(access.Change, o.Service)
+	}
+	return s.allow(access.Change, access.Services, o.Service)
+}
+
+func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rollout, error) {
+	if err := s.allowRollout(req.Key, req.Options); err != nil {
 		return api.Rollout{}, err
 	}
 	if s.caller.Name != access.Anonymous {

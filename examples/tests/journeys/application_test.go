@@ -9,7 +9,7 @@ import (
 )
 
 // secretsOfCI leaves a job with a checkout, the secrets that the guide lists, and nothing else.
-const secretsOfCI = `export SSH_KEY=$(cat ci-key) KNOWN_HOSTS=$(ssh-keygen -F edge) GOSSIP_RPC_AUTH=$(cat shop.token)
+const secretsOfCI = `export SSH_KEY=$(cat ci-key) KNOWN_HOSTS=$(ssh-keygen -F edge) GOSSIP_RPC_AUTH=$(cat shop.token)$'\n'
 export DEPLOY_KEY=$(cat shop.deploy-key) SECRETS=$(cat deploy/secrets.env)
 mkdir -p job/deploy; cp deploy/compose.yaml job/deploy; rm -r .ssh; cd job
 `
@@ -67,6 +67,10 @@ func (c *cluster) applicationJourney() {
 
 	s.follow(application, "useradd", outside)
 	s.endsOn(outside, 1, "ssh -i ci-key ci@edge true")
+	for _, port := range []string{"9000", "127.0.0.1:1"} {
+		s.endsOn(outside, 255, "ssh -i ci-key -o ExitOnForwardFailure=yes -R "+port+":127.0.0.1:22 ci@edge true", "forwarding failed")
+	}
+	s.endsOn(outside, 1, export+"gossip service register -name shop -port 9000", "scope")
 	change(secretsOfCI+"TAG=v1\n"+s.script(application, "ssh-agent")+" -watch 1s", append(changed, "SHOP_RELEASE=v1")...)
 	s.order()
 	s.noneFailed(s.load.stop())

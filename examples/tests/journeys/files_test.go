@@ -173,8 +173,10 @@ func (f *files) newKey() {
 
 	defer f.untouched(f.name, f.hosts...)()
 	for _, host := range f.hosts {
+		f.await(edge, "gossip deploy web 2>&1 | grep 'remove-key "+old[1]+"'", host)
 		f.run(host, remove)
 	}
+	f.await(edge, "! gossip deploy web 2>&1 | grep remove-key", "")
 	for _, command := range []string{f.ci.command("v2") + " -key-file old/web.deploy-key", "gossip deploy web -undo"} {
 		f.ci.ends(1, command, old[1], "is missing on")
 	}

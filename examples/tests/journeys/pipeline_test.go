@@ -2,7 +2,7 @@ package journeys
 
 import "fmt"
 
-const newTokenOfWeb = "sudo gossip token new ci-web -level write -service web -key deploy/web/release"
+const newTokenOfWeb = "sudo gossip token new ci-web -level write -key deploy/web/release"
 
 // prepareCI gives the host outside the program without an agent, and a user without rights on edge.
 func (c *cluster) prepareCI() {
