@@ -54,7 +54,7 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 	if strings.TrimSpace(log) == "" && !bytes.HasPrefix(out, []byte("Job ")) {
 		log = string(out) // systemd has refused the unit
 	}
-	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(log))
+	return fmt.Errorf("%s failed: %s", filepath.Base(c.Args[0]), tail(c.WithoutContent(log)))
 }
 
 // withPipe gives a command a pipe for its output. The journal's socket cannot be opened by a path, so
@@ -90,7 +90,7 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 		cmd.Stderr = &out
 	}
 	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%s failed: %s", c.Args[0], tail(cmp.Or(errs.String(), err.Error())))
+		return out.String(), fmt.Errorf("%s failed: %s", c.Args[0], tail(cmp.Or(c.WithoutContent(errs.String()), err.Error())))
 	}
 	return out.String(), nil
 }

@@ -1,0 +1,80 @@
+package compose
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Compose quotes the text that it cannot read, and that is often a password. It has no codes for its
+// errors, so their words must identify them.
+
+const escapeDollar = "a $ begins no valid variable; put the value in single quotes in an env file, or write $$ in a Compose file"
+
+// envMistakes are the errors that quote an env file. Each pattern ends with the quoted text.
+var envMistakes = []struct{ pattern, cause string }{
+	{`unterminated quoted value (.*)`, "a quote is not closed"},
+	{`unexpected character .*? in variable name (?:near )?(.*\\x00.*)`, "the file is UTF-16; save it as UTF-8"},
+	{`unexpected character .*? in variable name (?:near )?(.*)`, "this is not NAME=VALUE; look for a stray quote here, or in a line before"},
+	{`Invalid template: (.*)`, escapeDollar},
+}
+
+// WithoutContent returns the output of a failed command. For Compose, it has the file, the line and the
+// cause of a mistake in place of the content of the file.
+func (c Command) WithoutContent(output string) string {
+	if c.Args[0] != "docker-compose" && !slices.Equal(c.Args[:min(2, len(c.Args))], []string{"docker", "compose"}) {
+		return output
+	}
+	for _, mistake := range envMistakes {
+		m := regexp.MustCompile(`(?:failed to read (.+?): )?(?:line \d+: )?` + mistake.pattern).FindStringSubmatch(output)
+		if m != nil {
+			return c.locate(m[1], m[2]) + ": " + mistake.cause
+		}
+	}
+	if m := regexp.MustCompile(`(?i)invalid interpolation format for (.+?)(?:\.\s|: )`).FindStringSubmatch(output); m != nil {
+		return m[1] + ": " + escapeDollar
+	}
+	// The name may be the rest of a password that has a $.
+	return regexp.MustCompile(`The \S+ variable is not set`).ReplaceAllString(output, "A variable is not set")
+}
+
+// locate returns the file and the line of a quoted text. Compose 2.26 names no file, and for an open
+// quote, each version names the last line.
+func (c Command) locate(file, quoted string) string {
+	if text, err := strconv.Unquote(quoted); err == nil {
+		quoted = text
+	}
+	candidates := []string{file}
+	if file == "" {
+		file = "an env file"
+		candidates = c.envFiles()
+	}
+	for _, path := range candidates {
+		content, _ := os.ReadFile(path) // without it, the line is not known
+		if at := strings.LastIndex(string(content), quoted); at >= 0 {
+			return fmt.Sprintf("%s, line %d", path, 1+strings.Count(string(content[:at]), "\n"))
+		}
+	}
+	return file
+}
+
+// envFiles returns the env files of the project that the command selects.
+func (c Command) envFiles() []string {
+	var files Files
+	for i, arg := range c.Args[1:] {
+		if c.Args[i] == "-f" {
+			files.Paths = append(files.Paths, arg)
+		}
+	}
+	var list []string
+	for _, r := range files.References() {
+		if !r.Defines {
+			list = append(list, r.Path)
+		}
+	}
+	return append(list, filepath.Join(c.Dir, ".env"))
+}
