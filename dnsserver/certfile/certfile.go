@@ -83,8 +83,11 @@ func (p *Pair) load(files [2]string) (*tls.Certificate, error) {
 	}
 	chain, errChain := read(files[0])
 	key, errKey := read(files[1])
+	if err := cmp.Or(errChain, errKey); err != nil { // without the paths: one may be the key itself
+		return nil, fmt.Errorf("certificate: %w", err)
+	}
 	cert, err := tls.X509KeyPair(chain, key)
-	if err := cmp.Or(errChain, errKey, err); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", files[0], files[1], err)
 	}
 	return &cert, nil
