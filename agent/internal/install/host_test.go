@@ -43,7 +43,9 @@ type fakeHost struct {
 	onRun     func(context.Context, Command) error
 	onPull    func(context.Context) error
 	onStart   func(*compose.Container)
-	step      func() // before each command, and between the requests of Compose to Docker
+	onCreate  func(*compose.Container, compose.Service)
+	resolve   func(Command) string // replaces the plain "compose config"
+	step      func()               // before each command, and between the requests of Compose to Docker
 	untrusted string
 	closed    bool              // the port of the service
 	answers   map[string]string // by the beginning of a command
@@ -87,6 +89,9 @@ func (h *fakeHost) edit(from, to string) {
 }
 
 func (h *fakeHost) resolved(c Command) string {
+	if h.resolve != nil {
+		return h.resolve(c)
+	}
 	return strings.ReplaceAll(h.read(c.Args[slices.Index(c.Args, "-f")+1]), "${RELEASE}", c.Release)
 }
 
@@ -128,9 +133,15 @@ func (h *fakeHost) Run(ctx context.Context, c Command) error {
 	case "rm":
 		h.remove(c.Args...)
 	case "update":
-		h.find(last).HostConfig.RestartPolicy.Name = "no"
+		for _, id := range c.Args[3:] {
+			h.find(id).HostConfig.RestartPolicy.Name = "no"
+		}
 	case "stop":
-		exit(h.find(last), 137)
+		for _, id := range c.Args[2:] {
+			exit(h.find(id), 137)
+		}
+	case "rename":
+		h.find(c.Args[2]).Name = last
 	case "compose":
 		return h.up(c)
 	}
@@ -172,6 +183,8 @@ func (h *fakeHost) up(c Command) error {
 		h.step()
 		if own := h.find(s.Name); !own.Runs() {
 			own.State.Status, own.State.Running, own.State.Health.Status = "running", true, compose.Healthy
+			time.Sleep(time.Millisecond) // virtual
+			own.State.StartedAt, own.State.ExitCode = time.Now(), 0
 			if s.Name == "migrate" {
 				exit(own, 0)
 			}
@@ -194,11 +207,17 @@ func (h *fakeHost) create(s compose.Service, p compose.Project) error {
 		c.Config.Env = append(c.Config.Env, name+"="+*value)
 	}
 	old := h.find(s.Name)
+	if old != nil {
+		c.Name, c.Image = old.ID+"_"+s.Name, old.Image
+	}
+	if h.onCreate != nil {
+		h.onCreate(&c, s)
+	}
 	if old == nil {
 		h.all = append(h.all, c)
 		return nil
 	}
-	if c.Name, c.Image = old.ID+"_"+s.Name, old.Image; h.find(c.Name) != nil {
+	if h.find(c.Name) != nil {
 		return errors.New("the name is in use")
 	}
 	h.all = append(h.all, c)
@@ -264,7 +283,7 @@ func (*fakeHost) Close() {}
 
 func (h *fakeHost) Read(context.Context) (f observe.Facts, err error) {
 	for _, c := range h.all {
-		i := observe.Instance{Part: c.Service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.Failed()}
+		i := observe.Instance{Part: c.Service(), Image: c.Config.Image, Phase: observe.Exited, Failed: c.Failed(), Created: c.Created, Started: c.State.StartedAt}
 		if c.Runs() {
 			i.Phase = observe.Running
 		}

@@ -28,21 +28,30 @@ type Container struct {
 	Created         time.Time
 	RestartCount    int
 	State           struct {
-		Status, Error string
-		Running       bool // also between restarts
-		ExitCode      int
-		Health        struct{ Status string }
+		Status, Error         string
+		Running               bool // also between restarts
+		ExitCode              int
+		StartedAt, FinishedAt time.Time
+		Health                struct{ Status string }
 	}
 	Config struct {
 		Image  string
 		Env    []string
 		Labels map[string]string
 	}
-	HostConfig struct{ RestartPolicy struct{ Name string } }
-	Mounts     []struct {
-		Type, Name, Source, Destination string
-		RW                              bool
+	HostConfig struct {
+		RestartPolicy struct{ Name string }
+		PortBindings  map[string][]struct{ HostPort string }
 	}
+	Mounts []Attachment
+}
+
+// Attachment is a mount that a container has.
+type Attachment struct {
+	Type, Name, Source, Destination string
+	RW                              bool
+	// Folder means that Source is a folder. Docker does not report that.
+	Folder bool `json:"-"`
 }
 
 // Service returns the name of its Compose service.

@@ -148,13 +148,7 @@ func (in *Installers) Report(service string) (r protocol.Report, followed bool, 
 	if f == nil {
 		return r, false, in.changed
 	}
-	if r = f.report; r.Observed != nil {
-		r.Observed = new(*r.Observed)
-		r.Observed.Differences = slices.Clone(r.Observed.Differences)
-		for i := range r.Observed.Differences {
-			r.Observed.Differences[i].Age += api.Duration(time.Since(f.at))
-		}
-	}
+	r = f.report.WithAges(func(age api.Duration) api.Duration { return age + api.Duration(time.Since(f.at)) })
 	return r, true, in.changed
 }
 

@@ -61,6 +61,8 @@ func Download(ctx context.Context, conn net.Conn, order Order, value []byte) err
 	}
 	a, err := ask(ctx, conn, Call{Download: &req})
 	switch {
+	case a.Refused:
+		return RefusedError(a.Error)
 	case a.MissingImage:
 		return MissingImageError(a.Error)
 	case a.Error != "":

@@ -30,9 +30,10 @@ const (
 
 // The variables in which the handler gets the fields of its Order.
 const (
-	EnvPurpose = "GOSSIP_DEPLOY_PURPOSE"
-	EnvRollout = "GOSSIP_DEPLOY_ID"
-	EnvForce   = "GOSSIP_DEPLOY_FORCE" // "true" or "false"
+	EnvPurpose   = "GOSSIP_DEPLOY_PURPOSE"
+	EnvRollout   = "GOSSIP_DEPLOY_ID"
+	EnvForce     = "GOSSIP_DEPLOY_FORCE"      // "true" or "false"
+	EnvAfterUndo = "GOSSIP_DEPLOY_AFTER_UNDO" // "true", or not set
 )
 
 // Order asks for an install.
@@ -42,6 +43,8 @@ type Order struct {
 	Rollout string  `json:"rollout,omitempty"` // the ID of the deploy
 	Files   string  `json:"files,omitempty"`   // see bundle.ID
 	Force   bool    `json:"force,omitempty"`   // that of the deploy
+	// AfterUndo means that an undo has made the release the stable one.
+	AfterUndo bool `json:"after_undo,omitempty"`
 }
 
 // Call is the first message of a client. The installer of 0.5.0 refuses those without a release.
@@ -63,6 +66,7 @@ type Answer struct {
 	Log          string `json:"log,omitempty"`
 	Encrypted    bool   `json:"encrypted,omitempty"`     // see api.DeployLog
 	MissingImage bool   `json:"missing_image,omitempty"` // Error is a MissingImageError
+	Refused      bool   `json:"refused,omitempty"`       // Error is a RefusedError
 }
 
 // Report is what the installer knows about a service now.
@@ -73,6 +77,9 @@ type Report struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Observed is nil for a program without a unit. Without an Order, it is nil or "not known".
 	Observed *api.Observation `json:"observed,omitempty"`
+	// Actions and Drift are as in api.InstallStatus.
+	Actions []api.ServiceAction `json:"actions,omitempty"`
+	Drift   []api.Drift         `json:"drift,omitempty"`
 	// Settling means that a worker has not yet run for 30 s since the install, or since its last crash.
 	Settling bool `json:"settling,omitempty"`
 	// Accepts is as in api.DeployHost, also without an Order.
@@ -98,9 +105,10 @@ func (r Report) Line() []byte {
 	if r.Observed != nil {
 		o, r.Observed = *r.Observed, &o
 	}
-	const share = MaxMessage / 4
+	const share = MaxMessage / 6
 	if len(encode(r)) > MaxMessage {
 		r.Warnings, o.Parts, o.Differences = fitting(r.Warnings, share), fitting(o.Parts, share), fitting(o.Differences, share)
+		r.Actions, r.Drift = fitting(r.Actions, share), fitting(r.Drift, share)
 	}
 	return encode(r)
 }
@@ -126,17 +134,31 @@ type MissingImageError string
 
 func (e MissingImageError) Error() string { return string(e) }
 
+// RefusedError means that a host installs a release only with -force. It has no secrets.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
 // SocketPath returns where the installer of a service listens.
 func SocketPath(service string) string { return "/run/gossip-install/" + service }
 
-// Fingerprint is equal for reports that differ only in their ages.
-func (r Report) Fingerprint() []byte {
+// WithAges returns a copy in which each age is replaced.
+func (r Report) WithAges(replace func(api.Duration) api.Duration) Report {
 	if r.Observed != nil {
 		r.Observed = new(*r.Observed)
 		r.Observed.Differences = slices.Clone(r.Observed.Differences)
-		for i := range r.Observed.Differences {
-			r.Observed.Differences[i].Age = 0
+		for i, d := range r.Observed.Differences {
+			r.Observed.Differences[i].Age = replace(d.Age)
 		}
 	}
-	return encode(r)
+	r.Drift = slices.Clone(r.Drift)
+	for i, d := range r.Drift {
+		r.Drift[i].Age = replace(d.Age)
+	}
+	return r
+}
+
+// Fingerprint is equal for reports that differ only in their ages.
+func (r Report) Fingerprint() []byte {
+	return encode(r.WithAges(func(api.Duration) api.Duration { return 0 }))
 }
