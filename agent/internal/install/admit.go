@@ -111,7 +111,7 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 	case len(value) > 0:
 		h, files, err := bundle.Open(value, in.Service, keys...)
 		order.Release, order.Files = h.Tag, h.ID().Files
-		return job{Order: order, files: files}, err
+		return newJob(order, files), err
 	case order.Withdraws():
 		if s.signed.Active && s.changedBy(order.Rollout) && (s.signed.Closed || s.signed.Rollout != order.Rollout) {
 			err = errors.New("this host accepts only signed releases, so it keeps the present one; deploy another with -files and -key-file")
@@ -121,5 +121,5 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 			err = errors.New("the release has no signature, and this host accepts only signed releases; deploy with -files and -key-file")
 		}
 	}
-	return job{Order: order}, err
+	return newJob(order, nil), err
 }

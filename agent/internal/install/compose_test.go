@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
@@ -113,7 +114,7 @@ func TestChangedServices(t *testing.T) {
 	withShop(t, func(h *fakeHost) {
 		h.edit("worker:", "jobs:")
 		h.edit("postgres:17", "postgres:18")
-		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[stopped worker,* the definition of db has changed*")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[the definition of db has changed* stopped worker,*")
 		h.want(h.running(), "[app/* db/postgres:17 jobs/shop:v2 proxy/nginx]")
 		h.want(h.find("worker").HostConfig.RestartPolicy.Name, "no")
 		h.want(h.do(protocol.ForRollback, "v1", "a"), "*stopped jobs*")
@@ -176,7 +177,7 @@ func TestRecordOfEarlierRelease(t *testing.T) {
 		// 0.5.0 has installed the same release again.
 		must(h.t, writeState(h.path(recordFile), record{Format: 1, Release: "v1", Source: h.Compose, Images: []images{{Release: "v1"}}}))
 		h.want(h.last().Order.Rollout, "")
-		differences := func() any { return h.look(h.t.Context(), *h.last().Expected).Differences }
+		differences := func() any { return h.report().Observed.Differences }
 		h.want(differences(), "[]")
 		h.remove(h.find("proxy").ID)
 		h.want(differences(), "[{missing proxy *")
@@ -288,7 +289,9 @@ func TestExpectedServices(t *testing.T) {
 	} {
 		p := h.parse("services: {" + strings.ReplaceAll(text, "R", compose.Marker) + "}")
 		var got []string
-		for _, s := range expected(p.Active(), "v1", 80, nil, nil) {
+		decided := plan.Decide(plan.Input{Wanted: p.Active()})
+		required, _ := decided.Expected(plan.Outcome{Release: "v1", Port: 80})
+		for _, s := range required {
 			if got = append(got, fmt.Sprint(s.Name, ":", s.Replicas)); s.Worker {
 				got = append(got, "worker")
 			} else if s.OneShot {

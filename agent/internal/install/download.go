@@ -29,6 +29,8 @@ type downloaded struct {
 	Added []string `json:"added,omitempty"`
 	// AllActive means that the project has no other services or containers than the active ones.
 	AllActive bool `json:"all_active,omitempty"`
+	// AllSet means that the files use no variable without a value. Each of the two saves a start of Compose.
+	AllSet bool `json:"all_set,omitempty"`
 }
 
 // lastDownload returns only Added unless that download was for an order.
@@ -41,11 +43,12 @@ func (in Installer) lastDownload(order protocol.Order) downloaded {
 }
 
 // Download pulls the images that Install would pull for a deploy. It changes no container, and no file
-// of the service. After an error other than a MissingImageError, the install may still succeed.
+// of the service. It returns a RefusedError before the host is drained. After other errors than that
+// and a MissingImageError, the install may still succeed.
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
 func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
-	if in.Compose == "" || order.Purpose != protocol.ForDeploy {
+	if in.Compose+in.Dir == "" || !policyOf(order).deploys {
 		return nil
 	}
 	in.Log = io.Discard
@@ -53,12 +56,15 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 	var wanted []releaseImage
 	err := in.locked(ctx, func(s *state) error {
 		j, err := in.admit(order, value, *s)
-		if err == nil && !in.skips(ctx, j.Order, *s) {
+		if err == nil && !in.skips(ctx, j, *s) {
 			r = &replacement{order: j, state: s, download: downloaded{Added: in.lastDownload(j.Order).Added}}
 			wanted, err = r.planDownload(ctx, in)
 		}
 		return err
 	})
+	if refusal, refused := errors.AsType[protocol.RefusedError](err); refused {
+		return refusal
+	}
 	if err != nil {
 		return errDeferred
 	}
@@ -70,21 +76,23 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 
 // planDownload returns the images to pull.
 func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []releaseImage, err error) {
-	if err = in.dockerRuns(ctx); err != nil {
-		return nil, err
-	}
 	if r.order.change, err = in.planFiles(r.order, *r.state); err != nil {
 		return nil, err
 	}
+	if in.Compose == "" {
+		return nil, r.order.refusal(r.order.findings)
+	}
+	if err = in.dockerRuns(ctx); err != nil {
+		return nil, err
+	}
 	if err = r.selectFiles(ctx, in); err != nil {
+		return nil, cmp.Or(r.order.refusal(r.order.findings), err)
+	}
+	if err = r.decide(ctx); err != nil {
 		return nil, err
 	}
-	now, err := r.list(ctx)
-	if err != nil {
-		return nil, err
-	}
-	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}}
-	d.AllActive = len(r.inFiles) == len(r.all) && len(without(now.Services(), r.all.Names())) == 0
+	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}, AllSet: r.download.AllSet}
+	d.AllActive = len(r.inFiles) == len(r.all) && len(without(r.before.Services(), r.all.Names())) == 0
 	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.due })
 	for _, i := range wanted {
 		if !i.missing && slices.Contains(r.download.Added, i.name) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 )
 
 // expectedOfEarlier derives what 0.5.0 has started, which has saved only the release. The files count
@@ -40,7 +41,10 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 		}
 		p.Project = now.Of(list[0].Name)[0].Config.Labels[compose.ProjectLabel]
 	}
-	return &observe.Expected{Release: release, Project: p.Project, Services: expected(list, release, in.Port, now, now.Verdicts())}, ctx.Err()
+	installed := plan.Decide(plan.Input{Wanted: list})
+	e := &observe.Expected{Release: release, Project: p.Project}
+	e.Services, e.Others = installed.Expected(plan.Outcome{Release: release, Port: in.Port, Containers: now, WasHealthy: now.Verdicts()})
+	return e, ctx.Err()
 }
 
 func (in Installer) editedSince(when time.Time) bool {

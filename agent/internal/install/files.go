@@ -12,6 +12,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/folder"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
@@ -20,13 +21,23 @@ const journalFile = ".journal"
 // job is an order that root has accepted.
 type job struct {
 	protocol.Order
-	files  []bundle.File
-	change *folder.Change // nil if no files come or go
+	policy
+	findings *plan.Findings
+	files    []bundle.File
+	change   *folder.Change // nil if no files come or go
 }
 
-// refusable reports whether the user can answer a refusal with -force. A host that catches up or returns
-// must get the release.
-func (o job) refusable() bool { return o.Purpose == protocol.ForDeploy && !o.Force }
+func newJob(order protocol.Order, files []bundle.File) job {
+	return job{Order: order, policy: policyOf(order), findings: &plan.Findings{}, files: files}
+}
+
+// attempts reports whether a rollback can follow.
+func (j job) attempts() bool { return j.Rollout != "" && !j.RollsBack }
+
+// edits compares the folder with the files of an install.
+func (in Installer) edits(last installed) *folder.Edits {
+	return &folder.Edits{Dir: in.destination().Dir, Want: last.Checksums}
+}
 
 func (in Installer) destination() folder.Folder {
 	if in.Compose != "" {
@@ -72,8 +83,10 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 		return nil, err
 	}
 	// A checkout without its ignored files would bring back the passwords from before the first release.
-	if len(change.Restored) > 0 && j.Files != "" && j.refusable() {
-		return nil, fmt.Errorf("the release lacks %s, so the host's own file from before would return; add the file, which may be empty, or use -force", change.Restored[0])
+	for _, name := range change.Restored {
+		if j.Files != "" && j.deploys {
+			j.findings.Object(true, "the release lacks "+name+", so the host's own file from before would return", "add the file, which may be empty")
+		}
 	}
 	for _, name := range change.Names() {
 		if err := in.System.Trust(filepath.Join(to.Dir, name)); err != nil {
@@ -129,14 +142,14 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 	if in.Program != "" {
 		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
 	}
-	return func(done *installed) error {
-		if j.change == nil && (j.Purpose == protocol.ForRollback || j.Purpose == protocol.ForUndo) {
-			done.Warnings = []string{presentFiles}
+	return func(*installed) error {
+		if j.change == nil && j.returns() {
+			j.findings.Warn(presentFiles)
 		}
 		if in.Dir != "" && in.Unit != "" {
 			// A bad release uses up the start limit of the unit. This fails for a unit that is not loaded.
 			_, _ = in.System.Output(ctx, Command{Args: []string{"systemctl", "reset-failed", in.Unit}, Dir: "/"})
 		}
 		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))
-	}, public(err)
+	}, cmp.Or(public(err), j.refusal(j.findings))
 }

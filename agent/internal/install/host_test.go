@@ -361,3 +361,9 @@ func absolute(dir, path string) string {
 	}
 	return filepath.Join(dir, path)
 }
+
+func (h *fakeHost) report() protocol.Report {
+	w := watcher{in: h.Installer}
+	defer w.close()
+	return w.report(h.t.Context())
+}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-
-	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // keptReleases is the number of releases whose images stay, so that an undo needs no registry.
@@ -65,6 +63,25 @@ func (s state) imagesOf(release string) images {
 	return images{Release: release}
 }
 
+// namesRegistry is false for a name that could be that of a local build. A pull would ask Docker Hub for it.
+func namesRegistry(image string) bool {
+	host, _, hasPath := strings.Cut(image, "/")
+	return hasPath && (host == "localhost" || strings.ContainsAny(host, ".:"))
+}
+
+func (r *replacement) newTag() bool { return r.order.deploys && r.order.Release != r.state.Release }
+
+// knownImages returns the images of the recent releases.
+func (r *replacement) knownImages() (names []string) {
+	for _, known := range r.state.Images {
+		names = append(names, known.Pulled...)
+		for _, s := range r.all.Released() {
+			names = append(names, s.ImageOf(known.Release))
+		}
+	}
+	return names
+}
+
 // releaseImages includes those of inactive profiles, which a migration may have pulled before the deploy.
 func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added)
@@ -76,8 +93,8 @@ func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 		found, err := r.image(ctx, i.name)
 		i.missing, i.pulled = err != nil, err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
 		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get that image.
-		retried := r.order.Purpose == protocol.ForDeploy && r.order.Release != r.state.Release && i.pulled
-		i.due = len(r.all.Named(s.Name)) > 0 && (i.missing || retried || s.Pulls && !r.order.lenient())
+		retried := r.newTag() && (i.pulled || namesRegistry(i.name) && !s.Local)
+		i.due = len(r.all.Named(s.Name)) > 0 && (i.missing || retried || s.Pulls && !r.order.Lenient)
 		list = append(list, i)
 	}
 	return list
@@ -106,7 +123,7 @@ func (r *replacement) pull(ctx context.Context) error {
 			own.Pulled = append(own.Pulled, i.name)
 		}
 	}
-	failed := r.order.Purpose == protocol.ForRollback && len(s.Images) > 0 && s.Images[0].Release != own.Release
+	failed := r.order.RollsBack && len(s.Images) > 0 && s.Images[0].Release != own.Release
 	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == own.Release }), 0, own)
 	if failed && len(s.Images) > 2 { // the next release displaces the failed one, not the one for an undo
 		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]

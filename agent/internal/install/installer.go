@@ -8,12 +8,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
@@ -62,11 +65,6 @@ func (in Installer) checkProgram() error {
 	return in.System.Trust(in.Program)
 }
 
-// lenient reports whether a failed one-shot only warns: an old migration can reject a new schema.
-func (o job) lenient() bool {
-	return o.Purpose == protocol.ForRollback || o.Purpose == protocol.ForUndo || o.Purpose == protocol.ForRepair
-}
-
 // Install carries out an order, unless the host already has its result. value is empty, or a release with
 // files, which then names the release. A rollback without a release withdraws the first one.
 func (in Installer) Install(ctx context.Context, order protocol.Order, value []byte) error {
@@ -85,35 +83,33 @@ func (in Installer) Install(ctx context.Context, order protocol.Order, value []b
 }
 
 func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
-	if j.Purpose == protocol.ForRollback && s.changedBy(j.Rollout) {
+	if j.RollsBack && s.changedBy(j.Rollout) {
 		in.keepLog(ctx, s)
 	}
 	switch {
 	case j.Withdraws():
 		return in.withdraw(ctx, j, s)
-	case in.skips(ctx, j.Order, *s):
+	case in.skips(ctx, j, *s):
 		return nil
 	}
 	return in.install(ctx, j, s)
 }
 
-func (in Installer) skips(ctx context.Context, order protocol.Order, s state) bool {
+func (in Installer) skips(ctx context.Context, order job, s state) bool {
 	switch {
 	case !in.has(s.record, order.ID()):
 		return false
-	case order.Purpose == "" || s.current() && s.Last.Order == order:
+	case order.unattended || s.current() && s.Last.Order == order.Order:
 		return true
-	case order.Purpose == protocol.ForRollback:
+	case order.RollsBack:
 		return !s.changedBy(order.Rollout)
-	case order.Purpose == protocol.ForRestart || order.Purpose == protocol.ForRepair:
+	case order.reinstalls:
 		return false
 	}
-	last, err := in.lastOf(ctx, s)
-	if err != nil || last.Expected == nil {
-		return err == nil
-	}
-	seen := in.look(ctx, *last.Expected)
-	return seen.Failure() == nil
+	w := watcher{in: in}
+	defer w.close()
+	seen := w.report(ctx)
+	return w.err == nil && seen.Observed.Failure() == nil && !slices.ContainsFunc(seen.Drift, api.Drift.Repairable)
 }
 
 func (in Installer) install(ctx context.Context, order job, s *state) (err error) {
@@ -132,21 +128,21 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
-		Release: order.Release, Began: time.Now(), Lenient: order.lenient(), Unit: in.Unit,
+		Release: order.Release, Began: time.Now(), Lenient: order.Lenient, Unit: in.Unit,
 	}}
-	attempts := order.Rollout != "" && order.Purpose != protocol.ForRollback
 	if order.Files != "" {
 		s.beginSigned(order.Order)
 	}
-	if attempts {
+	if order.attempts() {
 		if order.change == nil || !s.changedBy(order.Rollout) { // a rollback removes the containers of all tries
 			s.Attempt.Began = done.Expected.Began
 		}
 		s.Attempt.Rollout, s.Attempt.Key, s.Attempt.Log = order.Rollout, s.signed.Key, nil
 		s.Attempt.Replaces = s.Install
 	}
+	s.signed.Tag = s.lastTag()
 	// After half an install, the rollback to the last release must not be skipped.
-	s.signed.Tag, s.record = s.lastTag(), record{Images: s.Images}
+	s.record = record{Images: s.Images}
 	if err := in.save(*s); err != nil {
 		return err
 	}
@@ -154,14 +150,22 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	if err := steps(&done); err != nil {
-		if attempts {
+		if order.attempts() {
 			in.keepLog(ctx, s)
 		}
 		return err
 	}
 	done.Expected.Ended = time.Now()
+	done.Warnings = order.warnings(order.findings)
+	done.Drift = order.findings.Drift
+	if order.Files != "" {
+		done.Checksums = order.change.Checksums
+	} else {
+		s.History = plan.History{} // the user manages the files
+	}
 	s.signed.succeed(order.Order)
-	s.Release, s.Files, s.Source, s.Install, s.Last = order.Release, order.Files, in.Source(), done.ID, done
+	s.Last = done
+	s.record = record{Release: order.Release, Files: order.Files, Source: in.Source(), Install: done.ID, Images: s.Images}
 	return in.save(*s)
 }
 
@@ -183,6 +187,8 @@ type Last struct {
 	Order    protocol.Order
 	Warnings []string
 	Expected *observe.Expected // nil if there is nothing to observe
+
+	details installed // zero after an install by 0.5.0
 }
 
 // Last takes no lock. After an install by 0.5.0 it asks Docker; if that fails, the result still has
@@ -198,7 +204,7 @@ func (in Installer) Last(ctx context.Context) (Last, error) {
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
 	last.Order = protocol.Order{Release: s.Release, Files: s.Files}
 	if s.current() {
-		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected}
+		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected, s.Last}
 	}
 	switch {
 	case in.Compose == "" && in.Unit == "":

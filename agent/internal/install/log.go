@@ -72,7 +72,7 @@ func (in Installer) logOfProject(ctx context.Context, s state) string {
 	}
 	all = where(all, func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
 	list := where(all, func(c compose.Container) bool {
-		return c.Crashed() || c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
+		return crashed(c) || c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
 	})
 	if len(list) == 0 {
 		list = all.Of(s.Released...)

@@ -37,6 +37,7 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)
 		_, a.MissingImage = errors.AsType[protocol.MissingImageError](err)
+		_, a.Refused = errors.AsType[protocol.RefusedError](err)
 	default:
 		err = in.Install(ctx, req.Order, req.Value)
 	}

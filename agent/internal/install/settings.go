@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // The warnings about the files that a rollback or an undo has used.
@@ -19,7 +18,7 @@ const (
 	mountedFiles  = "mounted files were not rolled back"
 )
 
-// The extensions of the files from which Compose reads saved settings during a rollback.
+// The extensions of the files from which Compose reads settings during an install.
 const (
 	savedConfigFile = ".compose"
 	savedEnvFile    = ".env"
@@ -55,18 +54,43 @@ func (last installed) stillRuns(now compose.Containers) bool {
 	return last.Saved != nil && len(ids) > 0 && len(without(ids, last.Saved.Containers)) == 0
 }
 
-// savedProject returns the project of an earlier install. The caller must call removeSaved.
-func (in Installer) savedProject(ctx context.Context, from installed) (project, error) {
+// openSettings returns the project of some settings. The caller must call removeSaved.
+func (in Installer) openSettings(ctx context.Context, release string, from settings) (project, error) {
 	config, env := in.path(savedConfigFile), in.path(savedEnvFile)
-	if err := errors.Join(os.WriteFile(config, []byte(from.Saved.Config), 0o600), os.WriteFile(env, from.Saved.Env, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(config, []byte(from.Config), 0o600), os.WriteFile(env, from.Env, 0o600)); err != nil {
 		return project{}, err
 	}
-	in.Project = from.Expected.Project
-	p, err := in.openProject(ctx, func(ctx context.Context, runner compose.Runner, files compose.Files) (compose.Project, error) {
-		return compose.ReadSnapshot(ctx, runner, files, from.Order.Release, config, env)
+	return in.openProject(ctx, func(ctx context.Context, runner compose.Runner, files compose.Files) (compose.Project, error) {
+		return compose.ReadSnapshot(ctx, runner, files, release, config, env)
 	})
-	p.all = from.Services
+}
+
+// savedProject returns the project of an earlier install.
+func (in Installer) savedProject(ctx context.Context, from installed) (project, error) {
+	in.Project = from.Expected.Project
+	p, err := in.openSettings(ctx, from.Order.Release, *from.Saved)
+	for i := range p.all { // the settings have the release in place of the marker
+		s := &p.all[i]
+		if found := from.Services.Named(s.Name); len(found) > 0 {
+			s.Image, s.Hash, s.Definition = found[0].Image, found[0].Hash, found[0].Definition
+		}
+	}
 	return p, err
+}
+
+// useExisting keeps Compose from changing networks and volumes. A Compose without settings is too old to
+// do that.
+func (r *replacement) useExisting(ctx context.Context, from *settings) error {
+	if len(r.existing) == 0 || from == nil {
+		return nil
+	}
+	config, err := compose.WithExisting(from.Config, r.existing)
+	if err != nil {
+		return err
+	}
+	p, err := r.openSettings(ctx, r.order.Release, settings{Config: config, Env: from.Env})
+	r.compose = p.compose
+	return err
 }
 
 func (in Installer) removeSaved() {
@@ -78,7 +102,7 @@ func (in Installer) removeSaved() {
 // others. env is the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
-		if r.order.change == nil && (r.order.Purpose == protocol.ForRollback || r.order.Purpose == protocol.ForUndo) {
+		if r.order.change == nil && r.order.returns() {
 			r.warn(presentFiles)
 		}
 		return r.readSettings(ctx, r.order.Release, env)

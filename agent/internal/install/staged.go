@@ -13,7 +13,6 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install/compose"
-	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // This file has what an install with Compose does in addition if files come or go.
@@ -97,7 +96,11 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	if err := r.readFiles(ctx, staged); err != nil {
 		return err
 	}
-	if r.compose.LacksVariable(ctx, r.order.Release) {
+	if r.all, err = r.compose.Defined(ctx); err != nil {
+		return err
+	}
+	r.download.AllSet = r.download.AllSet || !r.compose.LacksVariable(ctx, r.order.Release)
+	if !r.download.AllSet {
 		r.warn(unsetVariable)
 	}
 	r.Installer = in
@@ -118,72 +121,9 @@ func (in Installer) pinProject(ctx context.Context) (string, error) {
 	return in.Project, public(in.SaveProject())
 }
 
-// checkChange refuses files that endanger a container, or warns about them.
-func (r *replacement) checkChange(ctx context.Context) error {
-	if r.order.change == nil {
-		return nil
-	}
-	if r.order.Files != "" && !r.state.signed.Active {
-		r.state.signed.Ran = r.runningTag(ctx)
-	}
-	if r.order.Purpose == protocol.ForRollback {
-		r.failed = createdBy(r.before, r.order.Rollout, *r.state)
-		return nil
-	}
-	for i, s := range r.all { // the label may have come with the release that is undone
-		if last := r.state.Last.Services.Named(s.Name); r.order.Purpose == protocol.ForUndo && len(last) > 0 && last[0].Replace {
-			r.all[i].Replace = true
-		}
-	}
-	for _, c := range r.before.Of(r.all.Names()...) {
-		switch problem, remedy := r.endangers(c); {
-		case problem == "" || slices.Contains(r.warnings, problem):
-		case r.order.refusable():
-			return public(fmt.Errorf("%s; %s, or use -force", problem, remedy))
-		default:
-			r.warn("%s", problem)
-		}
-	}
-	return nil
-}
-
-// endangers returns "" unless a container would lose its data, or keep outdated settings.
-func (r *replacement) endangers(c compose.Container) (problem, remedy string) {
-	name := c.Service()
-	wanted, stays := r.compose.Mounts(name), len(r.all.Replaced().Named(name)) == 0 && c.Runs()
-	for _, m := range c.Mounts {
-		info, err := os.Stat(m.Source)
-		hasData := m.Type == "volume" || m.Type == "bind" && m.RW && err == nil && info.IsDir()
-		source := anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
-		if next, ok := wanted[filepath.Clean(m.Destination)]; ok && hasData && !hasSource(next, source) {
-			return "the release gives a volume of " + name + " another source, without the present data", "keep the source"
-		}
-		if stays && m.Type == "bind" && r.changesBelow(m.Source) {
-			return "the release changes a file that " + name + " mounts, but no deploy replaces that container", `give it the label gossip.replace: "true"`
-		}
-	}
-	if last := r.state.Last.Services.Named(name); stays && r.order.refusable() && len(last) > 0 && last[0].Hash != r.all.Named(name)[0].Hash {
-		return "the release changes the definition of " + name + ", but no deploy replaces that container", `give it the label gossip.replace: "true"`
-	}
-	return "", ""
-}
-
-// changesBelow ignores the parents of the folder, which monitors mount, and .env, which each tag changes.
-func (r *replacement) changesBelow(source string) bool {
-	return slices.ContainsFunc(r.order.change.Differing, func(name string) bool {
-		for ; !samePath(source, filepath.Join(r.folder(), name)); name = filepath.Dir(name) {
-			if name == "." || name == ".env" {
-				return false
-			}
-		}
-		return true
-	})
-}
-
 // runningTag returns the release with which the present files run, or "".
-func (r *replacement) runningTag(ctx context.Context) string {
-	present, _ := r.readProject(ctx) // without it, there is nothing to return to
-	for _, s := range present.all.Released() {
+func (r *replacement) runningTag(present compose.Services) string {
+	for _, s := range present.Released() {
 		prefix, suffix, _ := strings.Cut(s.Image, compose.Marker)
 		for _, c := range r.before.Of(s.Name) {
 			tag := strings.TrimSuffix(strings.TrimPrefix(c.Config.Image, prefix), suffix)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -18,28 +20,29 @@ const (
 	recreate = "--force-recreate" // unlike "rm", this keeps anonymous volumes
 )
 
-// startAll starts the services that stay, and then replaces the others. One "up" cannot do both.
+// startAll takes the stages of the plan.
 func (r *replacement) startAll(ctx context.Context) error {
 	if !r.orderly || len(r.before.Leftovers()) > 0 || slices.ContainsFunc(r.before, compose.Container.Removing) {
 		if _, err := r.removeLeftovers(ctx); err != nil {
 			return err
 		}
 	}
-	again := append(r.all.Replaced().Names(), r.failed.Services()...)
-	replaced := r.all.WithDependents(func(s compose.Service) bool { return slices.Contains(again, s.Name) })
-	others := r.all.Named(without(r.all.Names(), replaced.Names())...)
-	// The corrected file counts for a container that has never started.
-	unused := without(r.before.Services(), where(r.before, compose.Container.Started).Services())
-	if err := r.up(ctx, others.Named(unused...), "--no-start"); err != nil {
-		return err
+	var started compose.Services
+	for _, stage := range r.plan.Stages() {
+		err := r.awaitOthers(ctx, started, stage.Services)
+		switch {
+		case err != nil:
+		case stage.Action == plan.Start:
+			err = r.start(ctx, stage.Services, keep)
+		case stage.Action == plan.Replace:
+			err = r.start(ctx, stage.Services, recreate)
+		}
+		if err != nil {
+			return err
+		}
+		started = append(started, stage.Services...)
 	}
-	if err := r.start(ctx, others, keep); err != nil {
-		return err
-	}
-	if err := r.awaitOthers(ctx, others, replaced); err != nil {
-		return err
-	}
-	return r.start(ctx, replaced, recreate)
+	return nil
 }
 
 // up lets Compose wait only for the dependencies among a list.
@@ -73,7 +76,7 @@ func (r *replacement) awaitNone(ctx context.Context, list compose.Services, busy
 		if now = now.Of(list.Names()...); err != nil || !slices.ContainsFunc(now, busy) {
 			return now, err
 		}
-		if err := life.Sleep(ctx, 5*pollPause); err != nil {
+		if err := life.Sleep(ctx, 2*pollPause); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +94,7 @@ func (r *replacement) start(ctx context.Context, list compose.Services, mode str
 	later := list.WithDependents(func(s compose.Service) bool {
 		return slices.ContainsFunc(list, func(needed compose.Service) bool {
 			when := s.Needs[needed.Name]
-			return when == compose.WhenHealthy && r.wasUnhealthy(needed.Name) || when == compose.WhenCompleted && needed.Retries && r.order.lenient()
+			return when == compose.WhenHealthy && r.wasUnhealthy(needed.Name) || when == compose.WhenCompleted && needed.Retries && !r.plan.Step(needed.Name).MustSucceed
 		})
 	})
 	if len(later) == 0 || len(later) == len(list) {
@@ -131,18 +134,17 @@ func (r *replacement) startTogether(ctx context.Context, list compose.Services, 
 
 func (r *replacement) isNew(c compose.Container) bool { return !slices.Contains(r.before.IDs(), c.ID) }
 
-func (r *replacement) mustSucceed(oneShot compose.Container) bool {
-	return r.isNew(oneShot) && !r.order.lenient()
-}
-
 // awaitOthers waits for the dependencies of some services on others that have started.
 func (r *replacement) awaitOthers(ctx context.Context, started, waiting compose.Services) error {
+	started = started.Where(func(s compose.Service) bool {
+		return waiting.Await(s.Name, compose.WhenHealthy) || waiting.Await(s.Name, compose.WhenCompleted)
+	})
 	if len(started) == 0 {
 		return nil
 	}
 	now, err := r.awaitNone(ctx, started, func(c compose.Container) bool {
 		return waiting.Await(c.Service(), compose.WhenHealthy) && c.Is(compose.Starting) && !r.wasUnhealthy(c.Service()) ||
-			waiting.Await(c.Service(), compose.WhenCompleted) && c.Runs() && (!c.Failed() || r.mustSucceed(c))
+			waiting.Await(c.Service(), compose.WhenCompleted) && c.Runs() && (!c.Failed() || r.plan.Step(c.Service()).MustSucceed)
 	})
 	if err == nil {
 		_, err = r.judgeDependencies(ctx, now, waiting)
@@ -156,7 +158,7 @@ func (r *replacement) judgeDependencies(ctx context.Context, now compose.Contain
 	for _, c := range now {
 		switch name := c.Service(); {
 		case waiting.Await(name, compose.WhenCompleted) && c.Failed():
-			if r.mustSucceed(c) {
+			if r.plan.Step(c.Service()).MustSucceed {
 				return nil, r.describe(ctx, c, "has exited")
 			}
 			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)
@@ -178,7 +180,7 @@ func (r *replacement) explain(ctx context.Context, now compose.Containers, failu
 	if list := where(now, func(c compose.Container) bool { return c.State.Error != "" }); len(list) > 0 {
 		return containerFailure(list[0], "cannot start", list[0].State.Error)
 	}
-	if list := where(now, func(c compose.Container) bool { return r.isNew(c) && c.Crashed() }); len(list) > 0 {
+	if list := where(now, func(c compose.Container) bool { return r.isNew(c) && crashed(c) }); len(list) > 0 {
 		return r.describe(ctx, list[0], "has exited")
 	}
 	return failure
@@ -188,22 +190,25 @@ func (r *replacement) explain(ctx context.Context, now compose.Containers, failu
 // ends the watch only for a single service: it says nothing about a worker.
 func (r *replacement) watchStart(ctx context.Context) error {
 	released := r.all.Released().Names()
-	codes := map[string]int{} // of the last exit that was seen
+	exits := map[string][]observe.Event{} // the last one of each container; a restart resets its exit code
 	for end := time.Now().Add(startWatch); len(released) > 1 || !r.System.Listens(ctx, r.Port); {
 		now, err := r.list(ctx)
 		if now = now.Of(released...); err != nil || len(now) == 0 {
 			return err
 		}
-		crashed := where(now, func(c compose.Container) bool {
-			if c.State.Status != "running" {
-				codes[c.ID] = c.State.ExitCode
+		failed := now.Where(func(c compose.Container) bool {
+			i := plan.Instance(c)
+			if i.Failed {
+				exits[c.ID] = []observe.Event{{Kind: observe.FailedExit, At: time.Now()}}
+			} else if i.Phase != observe.Running {
+				exits[c.ID] = []observe.Event{{Kind: observe.CleanExit, At: time.Now()}}
 			}
-			code, seen := codes[c.ID]
-			return code != 0 || !seen && c.RestartCount > 1
+			i.Events = exits[c.ID]
+			return observe.Crashed(i)
 		})
 		switch over := time.Now().After(end); {
-		case !slices.ContainsFunc(now, compose.Container.Runs) || over && len(crashed) > 0:
-			return r.describe(ctx, append(crashed, now...)[0], "has exited")
+		case !slices.ContainsFunc(now, compose.Container.Runs) || over && len(failed) > 0:
+			return r.describe(ctx, append(failed, now...)[0], "has exited")
 		case over:
 			return nil
 		}
@@ -213,6 +218,8 @@ func (r *replacement) watchStart(ctx context.Context) error {
 	}
 	return nil
 }
+
+func crashed(c compose.Container) bool { return observe.Crashed(plan.Instance(c)) }
 
 // describe returns an error with the last words of a container. More of its log goes to the journal.
 func (r *replacement) describe(ctx context.Context, c compose.Container, what string) error {

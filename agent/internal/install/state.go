@@ -8,9 +8,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/format"
 	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/folder"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/safefile"
 )
@@ -33,7 +36,14 @@ type state struct {
 	signed signed
 }
 
-// record is the file that 0.5.0 also reads and writes.
+// record is the file that 0.5.0 also reads and writes. It has these states:
+//
+//	state     Release  Install     meaning
+//	open      ""       ""          no install has ended, or it was forgotten; no order is skipped
+//	current   set      Last.ID     details.Last describes the host
+//	earlier   set      any other   0.5.0 has installed it, or the details are lost; Docker is asked
+//
+// An install saves "open" before its first change, and "current" after its last.
 type record struct {
 	Format int `json:"format"`
 	// Release and Source are those of the last install, if it has succeeded.
@@ -54,6 +64,8 @@ type details struct {
 	Released []string `json:"released,omitempty"`
 	// Healthy has the last verdict of the HEALTHCHECK of each Compose service before a deploy.
 	Healthy map[string]bool `json:"healthy,omitempty"`
+	// History is zero without files. 0.6.0 drops it at its next install.
+	History plan.History `json:"history,omitzero"`
 }
 
 // installed is an install that has succeeded.
@@ -64,6 +76,11 @@ type installed struct {
 	Expected observe.Expected `json:"expected"`
 	Services compose.Services `json:"services,omitempty"`
 	Saved    *settings        `json:"saved,omitempty"` // only with Compose 2
+
+	// Installs by 0.6.0 lack the following.
+	Actions   []api.ServiceAction `json:"actions,omitempty"`
+	Drift     []api.Drift         `json:"drift,omitempty"` // see plan.Findings
+	Checksums folder.Checksums    `json:"checksums,omitempty"`
 }
 
 // attempt is the last deploy that has begun to change this host.
@@ -146,7 +163,8 @@ func (in Installer) save(s state) error {
 	if err != nil {
 		return err
 	}
-	if s.Format = stateFormat; s.signed.Active || s.Files != "" {
+	s.Format = stateFormat
+	if s.signed.Active || s.Files != "" {
 		s.Format = filesFormat
 	}
 	return writeState(in.path(recordFile), s.record)

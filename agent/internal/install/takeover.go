@@ -1,16 +1,13 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
 )
@@ -97,8 +94,6 @@ func parseVariables(list []string) map[string]string {
 	return vars
 }
 
-var anonymousVolume = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{64}$`) })
-
 func hasSource(m compose.Mount, source string) bool {
 	return compose.Matches(m.Source, source) || filepath.IsAbs(m.Source) && samePath(m.Source, source)
 }
@@ -107,7 +102,7 @@ func (p project) changedMounts(c compose.Container, base image) []string {
 	have, want := map[string]compose.Mount{}, p.compose.Mounts(c.Service())
 	inherits := p.all.Named(c.Service())[0].InheritsVolumes
 	for _, m := range c.Mounts {
-		target, source := filepath.Clean(m.Destination), anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
+		target, source := m.Target(), m.Origin()
 		_, declared := want[target]
 		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool { return filepath.Clean(v) == target })
 		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {

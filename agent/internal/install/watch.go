@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -10,9 +11,11 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/folder"
 	"github.com/gossip/gossip/agent/internal/install/observe"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // Observe opens the Docker or the systemd of this host.
@@ -20,22 +23,6 @@ func (s systemd) Observe(e observe.Expected) observe.Source {
 	return observe.Open(e, func(ctx context.Context, args ...string) (string, error) {
 		return s.Output(ctx, Command{Args: args, Dir: "/"})
 	})
-}
-
-// look compares the host with an install once.
-func (in Installer) look(ctx context.Context, e observe.Expected) api.Observation {
-	source := in.System.Observe(e)
-	defer source.Close()
-	o, _ := compareNow(ctx, source, &observe.Comparison{Expected: e})
-	return o
-}
-
-func compareNow(ctx context.Context, source observe.Source, c *observe.Comparison) (o api.Observation, settling bool) {
-	facts, err := source.Read(ctx)
-	if err != nil {
-		return c.Unknown(err.Error(), time.Now()), false
-	}
-	return c.Compare(facts, time.Now())
 }
 
 // watchPause is the time between two looks of a Watch.
@@ -72,6 +59,9 @@ type watcher struct {
 	last  Last
 	err   error
 
+	edits       *folder.Edits
+	editedSince time.Time // zero while no file is edited
+
 	source     observe.Source // nil without last.Expected
 	comparison observe.Comparison
 }
@@ -82,6 +72,7 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 		before := w.last.Expected
 		w.last, w.err = w.in.Last(ctx)
 		w.stamp, w.read = stamp, time.Now()
+		w.edits = w.in.edits(w.last.details)
 		if e := w.last.Expected; !reflect.DeepEqual(e, before) {
 			if w.close(); e != nil {
 				w.source, w.comparison = w.in.System.Observe(*e), observe.Comparison{Expected: *e}
@@ -89,16 +80,45 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 		}
 	}
 	r := protocol.Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
+	r.Actions, r.Drift = w.last.details.Actions, w.driftOfInstall()
 	switch { // the error may have the output of a program
 	case w.err != nil && r.Order == protocol.Order{}:
 		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))
 	case w.err != nil:
 		r.Observed = new(w.comparison.Unknown(observe.ErrSilent.Error(), time.Now()))
 	case w.source != nil:
-		r.Observed = new(api.Observation)
-		*r.Observed, r.Settling = compareNow(ctx, w.source, &w.comparison)
+		w.compare(ctx, &r)
 	}
 	return r
+}
+
+func (w *watcher) compare(ctx context.Context, r *protocol.Report) {
+	facts, err := w.source.Read(ctx)
+	if err != nil {
+		r.Observed = new(w.comparison.Unknown(err.Error(), time.Now()))
+		return
+	}
+	r.Observed = new(api.Observation)
+	*r.Observed, r.Settling = w.comparison.Compare(facts, time.Now())
+	r.Drift = append(w.comparison.Drift(facts, time.Now()), r.Drift...)
+}
+
+// driftOfInstall returns the drift that needs no answer from Docker: edited files, and what the plan has found.
+func (w *watcher) driftOfInstall() (list []api.Drift) {
+	if names := w.edits.Find(); len(names) > 0 {
+		w.editedSince = cmp.Or(w.editedSince, time.Now())
+		list = append(list, api.Drift{
+			Part: names[0], Text: "files of the release were edited or deleted: " + phrase.Some(names),
+			Age: api.Duration(time.Since(w.editedSince)),
+		})
+	} else {
+		w.editedSince = time.Time{}
+	}
+	for _, d := range w.last.details.Drift {
+		d.Age = api.Duration(max(0, time.Since(w.last.details.Expected.Ended)))
+		list = append(list, d)
+	}
+	return list
 }
 
 func (w *watcher) close() {

@@ -2,6 +2,7 @@ package compose
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -46,14 +47,6 @@ type Container struct {
 	Mounts []Attachment
 }
 
-// Attachment is a mount that a container has.
-type Attachment struct {
-	Type, Name, Source, Destination string
-	RW                              bool
-	// Folder means that Source is a folder. Docker does not report that.
-	Folder bool `json:"-"`
-}
-
 // Service returns the name of its Compose service.
 func (c Container) Service() string { return c.Config.Labels[ServiceLabel] }
 
@@ -62,11 +55,6 @@ func (c Container) Started() bool { return c.State.Status != "created" }
 
 // Failed reports whether its last run has ended with an error.
 func (c Container) Failed() bool { return c.Started() && c.State.ExitCode != 0 }
-
-// Crashed can be wrong for a container that runs again: Docker has then reset its exit code.
-func (c Container) Crashed() bool {
-	return c.Failed() || c.RestartCount > 0 && c.State.Status == "running"
-}
 
 // Finished reports whether it has exited with 0, and is not restarted.
 func (c Container) Finished() bool {
@@ -87,6 +75,18 @@ func (c Container) Runs() bool { return c.State.Running }
 // Is compares the health of a container that runs. Docker calls each stopped one unhealthy.
 func (c Container) Is(health string) bool {
 	return c.State.Status == "running" && c.State.Health.Status == health
+}
+
+// Ports returns the fixed ports of the host that it publishes.
+func (c Container) Ports() (ports []uint16) {
+	for _, bindings := range c.HostConfig.PortBindings {
+		for _, b := range bindings {
+			if port, err := strconv.ParseUint(b.HostPort, 10, 16); err == nil && port != 0 {
+				ports = append(ports, uint16(port))
+			}
+		}
+	}
+	return ports
 }
 
 // Files returns the Compose files that it was created from.

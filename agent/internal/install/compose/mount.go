@@ -3,8 +3,10 @@ package compose
 import (
 	"cmp"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Mount is a path of the host, the name of a volume, or "" for an anonymous volume.
@@ -14,11 +16,17 @@ type Mount struct {
 }
 
 // Mounts returns the volumes and files of a service by their path in the container.
-func (p Project) Mounts(serviceName string) map[string]Mount {
+func (p Project) Mounts(name string) map[string]Mount { return p.mounts(name, nil) }
+
+// mounts ends a cycle of volumes_from, which Compose 1 refuses only at the start.
+func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
+	if slices.Contains(heirs, serviceName) {
+		return nil
+	}
 	def, all := at(p.config, "services", serviceName), map[string]Mount{}
-	for _, from := range listAt(def, "volumes_from") { // Compose refuses a cycle
+	for _, from := range listAt(def, "volumes_from") {
 		name, mode, _ := strings.Cut(strings.TrimPrefix(textAt(from), "service:"), ":")
-		for target, m := range p.Mounts(name) {
+		for target, m := range p.mounts(name, append(heirs, serviceName)) {
 			all[target] = Mount{m.Source, m.ReadOnly || mode == "ro"}
 		}
 	}
@@ -27,8 +35,8 @@ func (p Project) Mounts(serviceName string) map[string]Mount {
 		if parts := strings.Split(textAt(v), ":"); len(parts) > 1 {
 			target, m = parts[1], Mount{parts[0], slices.Contains(strings.Split(parts[len(parts)-1], ","), "ro")}
 		}
-		if volume, named := treeAt(p.config, "volumes")[m.Source]; named {
-			m.Source = cmp.Or(textAt(volume, "name"), textAt(volume, "external", "name"), p.Name+"_"+m.Source)
+		if _, named := treeAt(p.config, "volumes")[m.Source]; named {
+			m.Source = p.resourceName("volumes", m.Source)
 		}
 		if kind := textAt(v, "type"); kind == "" || kind == "bind" || kind == "volume" {
 			all[filepath.Clean(unescape(target))] = Mount{unescape(m.Source), m.ReadOnly}
@@ -44,3 +52,24 @@ func (p Project) Mounts(serviceName string) map[string]Mount {
 	}
 	return all
 }
+
+// Attachment is a mount that a container has.
+type Attachment struct {
+	Type, Name, Source, Destination string
+	RW                              bool
+	// Folder means that Source is a folder. Docker does not report that.
+	Folder bool `json:"-"`
+}
+
+var anonymousVolume = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9a-f]{64}$`) })
+
+// Target returns its path in the container.
+func (a Attachment) Target() string { return filepath.Clean(a.Destination) }
+
+// Origin returns what Mount.Source would be.
+func (a Attachment) Origin() string {
+	return anonymousVolume().ReplaceAllString(cmp.Or(a.Name, a.Source), "")
+}
+
+// HasData reports whether the container can store files there.
+func (a Attachment) HasData() bool { return a.RW && (a.Type == "volume" || a.Folder) }

@@ -74,3 +74,8 @@ func (list *referenceList) include(item any, dir string) {
 		list.add(dir, textAt(path), true)
 	}
 }
+
+// DefaultNames returns the files that Compose looks for without the option -f.
+func DefaultNames() []string {
+	return []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}
+}

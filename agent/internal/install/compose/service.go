@@ -33,12 +33,20 @@ type Service struct {
 	Pulls   bool              `json:"pulls,omitempty"`   // also if the host has the image
 	Retries bool              `json:"retries,omitempty"` // Docker restarts it only after a failure
 	Ends    bool              `json:"ends,omitempty"`    // Docker does not restart it after an exit with 0
-	Hash    string            `json:"hash"`              // of its definition
+	// Hash is a simpler Definition for deploys without files. After a downgrade, 0.6.0 compares it.
+	Hash       string     `json:"hash"`
+	Definition Definition `json:"definition,omitzero"` // only with files
 
 	// The state of the installer lacks the following.
-	HasProfile      bool          `json:"-"`
-	InheritsVolumes bool          `json:"-"` // by volumes_from
-	StopGrace       time.Duration `json:"-"`
+	Mounts          map[string]Mount `json:"-"` // by their paths in the container
+	Optional        []string         `json:"-"` // the Needs with "required: false"
+	EnvFiles        []string         `json:"-"` // those that Compose has not resolved, as 2.24.7 does
+	ContainerName   string           `json:"-"`
+	Local           bool             `json:"-"` // its pull_policy forbids a pull
+	PreStart        bool             `json:"-"` // it has such a hook
+	HasProfile      bool             `json:"-"`
+	InheritsVolumes bool             `json:"-"` // by volumes_from
+	StopGrace       time.Duration    `json:"-"`
 }
 
 // Services are sorted by name.
@@ -50,10 +58,22 @@ func (p Project) parseServices() (list Services) {
 		def := treeAt(p.config, "services", name)
 		s := Service{Name: name, Image: textAt(def, "image"), Needs: needsOf(def), Hash: hashOf(def)}
 		s.Replicas, _ = strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
-		s.Replace = strings.EqualFold(textAt(def, "labels", "gossip.replace"), "true")
+		s.Replace = strings.EqualFold(textAt(def, "labels", ReplaceLabel), "true")
 		s.Retries = strings.HasPrefix(restartPolicy(def), "on-failure")
 		s.Ends = !RestartsAlways(restartPolicy(def))
 		s.Pulls = !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, textAt(def, "pull_policy"))
+		s.Local = slices.Contains([]string{"never", "build"}, textAt(def, "pull_policy"))
+		s.Mounts = p.Mounts(name)
+		s.ContainerName = textAt(def, "container_name")
+		s.PreStart = def["pre_start"] != nil
+		for needed, how := range treeAt(def, "depends_on") {
+			if textAt(how, "required") == "false" {
+				s.Optional = append(s.Optional, needed)
+			}
+		}
+		for _, file := range listAt(def, "env_file") {
+			s.EnvFiles = append(s.EnvFiles, cmp.Or(textAt(file), textAt(file, "path")))
+		}
 		s.HasProfile = def["profiles"] != nil
 		s.InheritsVolumes = def["volumes_from"] != nil
 		s.StopGrace, _ = time.ParseDuration(textAt(def, "stop_grace_period"))
@@ -104,6 +124,9 @@ func (s Service) ImageOf(release string) string { return strings.ReplaceAll(s.Im
 
 // Matches reports whether some release in place of the marker turns a pattern into a text.
 func Matches(pattern, text string) bool {
+	if !strings.Contains(pattern, Marker) {
+		return pattern == text
+	}
 	ok, _ := regexp.MatchString("^"+strings.ReplaceAll(regexp.QuoteMeta(pattern), Marker, ".*")+"$", text)
 	return ok || pattern == text
 }
@@ -150,6 +173,26 @@ func (list Services) WithDependents(match func(Service) bool) Services {
 		}
 	}
 	return list.Named(names...)
+}
+
+// WithDependencies returns the services that match, and those that they depend on.
+func (list Services) WithDependencies(match func(Service) bool) Services {
+	found := list.Where(match)
+	for i := 0; i < len(found); i++ {
+		needed := list.Named(slices.Collect(maps.Keys(found[i].Needs))...)
+		found = append(found, needed.Except(found.Names()...)...)
+	}
+	return list.Named(found.Names()...)
+}
+
+// Has reports whether a service is in the list.
+func (list Services) Has(name string) bool {
+	return slices.ContainsFunc(list, func(s Service) bool { return s.Name == name })
+}
+
+// Require reports whether any of the services starts only if a one-shot has succeeded.
+func (list Services) Require(name string) bool {
+	return list.Where(func(s Service) bool { return !slices.Contains(s.Optional, name) }).Await(name, WhenCompleted)
 }
 
 // Await reports whether any of the services waits for another with a condition.

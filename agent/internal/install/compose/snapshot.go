@@ -3,14 +3,20 @@ package compose
 import (
 	"context"
 	"maps"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 )
 
+// CanSnapshot is false for Compose 1, and if a snapshot would lack the secrets of an env_file.
+func (p Project) CanSnapshot() bool {
+	return !p.v1 && !slices.ContainsFunc(p.Active(), func(s Service) bool { return len(s.EnvFiles) > 0 })
+}
+
 // Snapshot returns a Compose file that starts the same containers, whatever the files later say. It
 // returns "" if this Compose cannot provide one.
 func (p Project) Snapshot(ctx context.Context, release string) (string, error) {
-	if p.v1 {
+	if !p.CanSnapshot() {
 		return "", nil
 	}
 	config, err := p.readConfig(ctx, p.command(release, "config"))
@@ -20,7 +26,6 @@ func (p Project) Snapshot(ctx context.Context, release string) (string, error) {
 	all := treeAt(config, "services")
 	for _, def := range all {
 		delete(treeAt(def), "profiles")
-		delete(treeAt(def), "env_file")
 		delete(treeAt(def), "label_file")
 		// Compose prints an optional dependency on an inactive service, but refuses to read it.
 		maps.DeleteFunc(treeAt(def, "depends_on"), func(name string, _ any) bool { return all[name] == nil })

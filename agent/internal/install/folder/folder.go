@@ -40,6 +40,8 @@ type Change struct {
 	Differing []string
 	// Restored has those of them that get their original back.
 	Restored []string
+	// Checksums has the files of the release.
+	Checksums Checksums
 }
 
 // Plan changes nothing. Without files, the Change restores all originals.
@@ -48,7 +50,7 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Change{folder: f, next: j.Folders[f.Dir]}
+	c := &Change{folder: f, next: j.Folders[f.Dir], Checksums: Checksums{}}
 	e := &c.next
 	if e.Originals == nil {
 		e.Originals = map[string]*file{}
@@ -101,6 +103,7 @@ func (c *Change) add(wanted bundle.File) error {
 	}
 	next := &file{Data: wanted.Data, Mode: c.folder.NewMode, UID: -1, GID: -1}
 	e.Wanted[name] = next
+	c.Checksums[name] = checksum(wanted.Data)
 	switch {
 	case next.Mode == 0:
 		next.Mode = 0o644

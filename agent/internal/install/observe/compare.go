@@ -26,6 +26,7 @@ type Comparison struct {
 	since    map[string]time.Time // for each part that differed then
 	finished map[string]bool      // the parts that have turned out to be one-shots
 	unknown  time.Time            // since when there are no Facts
+	others   *Comparison          // of Expected.Others
 }
 
 // finding is a difference of a part. since is zero if the Facts have no time for it.
@@ -50,7 +51,7 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 	for _, s := range e.parts() {
 		instances := f.of(s)
 		// Before the first look, "docker system prune" may have removed a one-shot.
-		finished[s.Name] = len(instances) == 0 && (c.finished[s.Name] || c.finished == nil && s.MayEnd && f.anyRuns())
+		finished[s.Name] = len(instances) == 0 && (c.finished[s.Name] || c.finished == nil && s.MayEnd && m.anyRuns())
 		var found []finding
 		for _, i := range instances {
 			o.Parts = append(o.Parts, api.Part{Name: s.Name, Image: i.Image, State: i.State})
@@ -157,8 +158,11 @@ func (m moment) endedLikeOneShot(s Service, i Instance, h history) bool {
 	return i.Phase == Exited && i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") && m.anyRuns()
 }
 
-func (f Facts) anyRuns() bool {
-	return slices.ContainsFunc(f.Instances, func(i Instance) bool { return !i.down() })
+// anyRuns ignores the Others: a database that runs does not make the only worker a one-shot.
+func (m moment) anyRuns() bool {
+	return slices.ContainsFunc(m.Instances, func(i Instance) bool {
+		return !i.down() && !slices.ContainsFunc(m.Others, func(s Service) bool { return s.Name == i.Part })
+	})
 }
 
 // stale allows for a clock that was wrong at the boot, and for systemd's whole seconds.

@@ -115,7 +115,7 @@ func (s *dockerSource) filters(by map[string][]string) string {
 
 // concerns leaves out the containers of other services, and those of "compose run".
 func (s *dockerSource) concerns(l labels) bool {
-	return l.OneOff == "False" && slices.ContainsFunc(s.expected.Services, func(e Service) bool { return e.Name == l.Service })
+	return l.OneOff == "False" && slices.ContainsFunc(slices.Concat(s.expected.Services, s.expected.Others), func(e Service) bool { return e.Name == l.Service })
 }
 
 // poll records the new events. The periods overlap, because an event gets its time before it is listed.
@@ -193,11 +193,20 @@ func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, e
 func (c *dockerContainer) instance(events []Event) Instance {
 	return Instance{
 		Part: c.Config.Labels.Service, Image: c.Config.Image, State: c.State.Status, Health: c.State.Health.Status,
-		Phase:  map[string]Phase{"running": Running, "restarting": Restarting, "exited": Exited, "removing": Exited}[c.State.Status],
-		Policy: map[string]Policy{"": Never, "no": Never, "on-failure": OnFailure}[c.HostConfig.RestartPolicy.Name],
+		Phase: PhaseOf(c.State.Status), Policy: PolicyOf(c.HostConfig.RestartPolicy.Name),
 		Failed: c.State.ExitCode != 0, Restarts: c.RestartCount, Temporary: temporaryName.MatchString(c.Name),
 		Created: c.Created, Started: c.State.StartedAt, Finished: c.State.FinishedAt, Events: events,
 	}
 }
 
 var temporaryName = regexp.MustCompile(`^/[0-9a-f]{12}_`)
+
+// PhaseOf translates the status of a container.
+func PhaseOf(status string) Phase {
+	return map[string]Phase{"running": Running, "restarting": Restarting, "exited": Exited, "removing": Exited}[status]
+}
+
+// PolicyOf translates the restart policy of a container.
+func PolicyOf(name string) Policy {
+	return map[string]Policy{"": Never, "no": Never, "on-failure": OnFailure}[name]
+}

@@ -13,14 +13,16 @@ type Expected struct {
 	Lenient bool `json:"lenient,omitempty"`
 
 	Project  string    `json:"project,omitempty"`  // the name of the Compose project
-	Services []Service `json:"services,omitempty"` // those that a deploy replaces
+	Services []Service `json:"services,omitempty"` // those that the install has replaced or added
+	// Others has the rest of the project, whose differences only warn. 0.6.0 ignores it.
+	Others []Service `json:"others,omitempty"`
 
 	Unit string `json:"unit,omitempty"` // in place of a project
 	// Portless means that the service has no port, so that its unit is a worker.
 	Portless bool `json:"portless,omitempty"`
 }
 
-// Service is a Compose service that a deploy replaces.
+// Service is a Compose service.
 type Service struct {
 	Name string `json:"name"`
 	// Image is set if it has the release. The images of other services are not compared.
@@ -29,7 +31,7 @@ type Service struct {
 	// OneShot means that another service awaits its completion, or that the install has seen it exit with 0
 	// without a restart.
 	OneShot bool `json:"one_shot,omitempty"`
-	// MayEnd marks a worker that would be a one-shot if it exited with 0 after the install.
+	// MayEnd marks a service that would be a one-shot if it exited with 0 after the install.
 	MayEnd bool `json:"may_end,omitempty"`
 	// Worker means that it has the release, and that the check of the service's port does not test it.
 	Worker bool `json:"worker,omitempty"`
@@ -37,4 +39,17 @@ type Service struct {
 	WasUnhealthy bool `json:"was_unhealthy,omitempty"`
 	// Untested means that its HEALTHCHECK had no verdict before the install.
 	Untested bool `json:"untested,omitempty"`
+	// Daemon means that it is known to be no one-shot, so an exit with 0 is reported.
+	Daemon    bool      `json:"daemon,omitempty"`
+	Deviation Deviation `json:"deviation,omitempty"`
 }
+
+// Deviation says how a container that an install has kept differs from the release.
+type Deviation string
+
+// The values of Deviation.
+const (
+	OldSettings Deviation = "settings" // until it is recreated
+	OldFiles    Deviation = "files"    // until it is restarted
+	Obsolete    Deviation = "obsolete" // until it is stopped
+)

@@ -31,10 +31,20 @@ type history struct {
 	stopped   bool      // the end of the last run was requested
 	passed    bool      // its HEALTHCHECK, at any time
 	unhealthy time.Time
-	brief     int // the last runs in a row that ended with 0 before minRecovery
+	// suspect means that no exit is among the events, but the state suggests a crash. It could also be a
+	// requested stop, or exits with 0.
+	suspect bool
+	brief   int // the last runs in a row that ended with 0 before minRecovery
 }
 
-// historyOf leaves out the crashes before a time.
+// Crashed reports whether an instance has crashed, or probably has. That suits an install, which
+// has just created it.
+func Crashed(i Instance) bool {
+	h := historyOf(i, time.Time{})
+	return len(h.crashes) > 0 || h.suspect
+}
+
+// historyOf alone decides what a crash is. It leaves out the crashes before a time.
 func historyOf(i Instance, since time.Time) (h history) {
 	var started, exited time.Time
 	crashed := func(start, end time.Time) {
@@ -69,6 +79,7 @@ func historyOf(i Instance, since time.Time) (h history) {
 	case i.Phase == Restarting && i.Failed && exited.Before(i.Started):
 		crashed(i.Started, i.Finished)
 	}
+	h.suspect = exited.IsZero() && !h.stopped && (i.Failed || i.Phase == Running && i.Restarts > 1)
 	h.crashes = slices.DeleteFunc(h.crashes, func(c crash) bool { return !c.at.After(since) })
 	if n := len(h.crashes); n > 0 && h.resumed.IsZero() && i.Phase == Running {
 		h.resumed = later(i.Started, h.crashes[n-1].at)

@@ -1,0 +1,137 @@
+package install
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/plan"
+)
+
+// This file relates the files of a release to the services that use them.
+
+// nameInFolder returns the name of a mounted path in the folder of the project, or "". So it ignores the
+// parents of that folder, which monitors mount.
+func (in Installer) nameInFolder(source string) string {
+	if name, err := filepath.Rel(in.folder(), source); err == nil && filepath.IsLocal(name) {
+		return name
+	}
+	for dir := source; filepath.IsAbs(dir) && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if samePath(dir, in.folder()) { // through a link
+			return filepath.Join(".", strings.TrimPrefix(source, dir))
+		}
+	}
+	return ""
+}
+
+// addFiles completes the definitions with the content of the files of a release.
+func (in Installer) addFiles(list compose.Services, contents map[string][]byte) {
+	sums := map[string]string{}
+	for name, data := range contents {
+		if name == ".env" { // each tag changes it
+			data = []byte(compose.WithRelease(string(data), ""))
+		}
+		sums[name] = compose.Digest(string(data))
+	}
+	for i, s := range list {
+		mounted := map[string]string{}
+		for _, m := range s.Mounts {
+			source := in.nameInFolder(m.Source)
+			for name, sum := range sums {
+				if source == "." || source == name || strings.HasPrefix(name, source+string(filepath.Separator)) {
+					mounted[name] = sum
+				}
+			}
+		}
+		d := &list[i].Definition
+		d.Files = compose.Digest(mounted)
+		for _, path := range s.EnvFiles {
+			d.Settings = compose.Digest(d.Settings, sums[in.nameInFolder(path)])
+		}
+	}
+}
+
+// losesMount reports whether the install detaches a mount: the container keeps a folder that is deleted,
+// and an edited file that is replaced.
+func (r *replacement) losesMount(c compose.Container, edited []string) bool {
+	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
+		name, change := r.nameInFolder(m.Origin()), r.order.change
+		return slices.Contains(edited, name) && slices.Contains(change.Differing, name) || r.emptiesFolder(name)
+	})
+}
+
+func (r *replacement) emptiesFolder(dir string) bool {
+	return r.order.change.Empties(dir) && slices.ContainsFunc(r.order.change.Removed(), func(name string) bool {
+		return strings.HasPrefix(name, dir+string(filepath.Separator))
+	})
+}
+
+// keepMountedFiles deletes no file that the release still mounts. Docker would put a folder in its place.
+func (r *replacement) keepMountedFiles() error {
+	if r.order.Files == "" { // the host returns to its own files
+		return nil
+	}
+	const remedy = "add it to the release, remove the mount"
+	removed, last, findings := r.order.change.Removed(), r.state.Last.Checksums, r.order.findings
+	for _, s := range r.all {
+		for _, target := range slices.Sorted(maps.Keys(s.Mounts)) {
+			name := r.nameInFolder(s.Mounts[target].Source)
+			problem := "the release lacks " + name + ", which " + s.Name + " mounts"
+			if r.emptiesFolder(name) {
+				findings.Object(true, problem, remedy)
+			}
+			if !slices.Contains(removed, name) {
+				continue
+			}
+			findings.Object(last == nil || last[name] != "", problem, remedy)
+			findings.Drift = append(findings.Drift, api.Drift{
+				Part: s.Name, Text: problem + ", so the host has kept the earlier file",
+				Remedy: "add the file to the release, or remove the mount",
+			})
+			if err := r.order.change.Keep(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// keepFilesOfKept lets the outdated containers start after the next boot.
+func (r *replacement) keepFilesOfKept() (err error) {
+	if r.order.Files == "" {
+		return nil
+	}
+	removed := r.order.change.Removed()
+	for _, c := range r.plan.Containers(plan.Keep, plan.Skip) {
+		for _, m := range c.Mounts {
+			if name := r.nameInFolder(m.Origin()); slices.Contains(removed, name) {
+				err = errors.Join(err, r.order.change.Keep(name))
+			}
+		}
+	}
+	return public(err)
+}
+
+// checkComposeName objects to a release whose Compose file the host would ignore.
+func (r *replacement) checkComposeName() {
+	used := r.composeFiles()
+	brings := func(path string) bool { return r.order.change.Checksums[r.nameInFolder(path)] != "" }
+	if slices.ContainsFunc(used, brings) {
+		return
+	}
+	for _, reference := range r.projectFiles().References() {
+		used = append(used, reference.Path)
+	}
+	for _, name := range compose.DefaultNames() {
+		if path := filepath.Join(r.folder(), name); brings(path) && !slices.Contains(used, path) {
+			problem := "the release has " + name + ", but the host runs its own " + filepath.Base(r.Compose)
+			const remedy = "rename the file in the release"
+			r.order.findings.Object(slices.Contains(r.order.change.Differing, name), problem, remedy)
+			r.order.findings.Drift = append(r.order.findings.Drift, api.Drift{Part: name, Text: problem, Remedy: remedy})
+		}
+	}
+}

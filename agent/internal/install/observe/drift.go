@@ -1,0 +1,67 @@
+package observe
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+)
+
+// Drift returns the differences of containers that only warn, at most one for each service.
+func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
+	e := c.Expected
+	if c.others == nil {
+		c.others = &Comparison{Expected: Expected{Began: e.Began, Ended: e.Ended, Services: e.Others}}
+	}
+	add := func(d api.Drift) {
+		if d.Text != "" && !slices.ContainsFunc(list, func(other api.Drift) bool { return other.Part == d.Part }) {
+			list = append(list, d)
+		}
+	}
+	seen, _ := c.others.Compare(f, now)
+	for _, d := range seen.Differences {
+		drift := api.Drift{Part: d.Part, Text: d.Text, Age: d.Age}
+		if d.Code != api.DifferenceMissing && d.Code != api.DifferenceStopped { // an install keeps what runs
+			drift.Remedy = "read the log of " + d.Part
+		}
+		if d.Code != api.DifferenceStarting {
+			add(drift)
+		}
+	}
+	m := moment{e, f, now}
+	for _, s := range slices.Concat(e.Services, e.Others) {
+		for _, i := range f.of(s) {
+			add(m.drift(s, i))
+		}
+	}
+	return list
+}
+
+// drift returns a value without a text if the instance has none.
+func (m moment) drift(s Service, i Instance) api.Drift {
+	d, since := api.Drift{Part: s.Name}, m.installed()
+	switch {
+	case m.completed(s, i, m.history(i)) && m.shouldContinue(s, i):
+		d.Text = m.subject(s) + " has exited with 0, and is not restarted"
+		since = later(since, i.Finished)
+	case i.down():
+	case s.Deviation == Obsolete:
+		d.Text = m.subject(s) + " still runs, but the release lacks it"
+		d.Remedy = "if it is obsolete, remove it with `docker stop` and `docker rm`, which keep its volumes"
+	case s.Deviation == OldSettings && !i.Created.After(m.Began):
+		d.Text = m.subject(s) + " has another definition than the release"
+		d.Remedy = "in the folder of the project, run `docker compose up -d --no-deps --force-recreate " + s.Name + "`"
+	case s.Deviation == OldFiles && !i.Started.After(m.Began):
+		d.Text = m.subject(s) + " has started with other files than those of the release"
+		d.Remedy = "in the folder of the project, run `docker compose restart " + s.Name + "`"
+	}
+	d.Age = api.Duration(max(0, m.now.Sub(since)))
+	return d
+}
+
+// shouldContinue tells a worker that has exited with 0 from a one-shot. Both often have the policy
+// on-failure, so one that has outlasted the deploy counts as a worker.
+func (m moment) shouldContinue(s Service, i Instance) bool {
+	outlasted := !m.Ended.IsZero() && i.Finished.Sub(later(m.Ended, i.Started)) >= settleTime
+	return s.Daemon || !s.OneShot && i.Policy == OnFailure && outlasted
+}

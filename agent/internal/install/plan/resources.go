@@ -1,0 +1,41 @@
+package plan
+
+import (
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+)
+
+// Resource is the history of a network or a volume.
+type Resource struct {
+	Has    string `json:"has"`    // the digest with which it was created
+	Latest string `json:"latest"` // the digest in the latest release that had it
+	// Identity changes if the user creates it again. It is set while the two digests differ.
+	Identity string `json:"identity,omitempty"`
+}
+
+// MayDiffer reports whether Reconcile needs the identity of a resource.
+func (h History) MayDiffer(r compose.Resource) bool {
+	known, listed := h.Resources[r.String()]
+	return listed && (known.Has != r.Digest || known.Has != known.Latest)
+}
+
+// Reconcile records a resource of a release, and reports whether the host has it with another definition.
+// It is then used unchanged. identity is "" if the host lacks it. h is from At.
+func (h History) Reconcile(r compose.Resource, identity string, f *Findings) (differs bool) {
+	known := h.Resources[r.String()]
+	if known.Identity != "" && known.Identity != identity {
+		known.Has = known.Latest
+	}
+	if identity == "" || known.Has == r.Digest {
+		h.Resources[r.String()] = Resource{Has: r.Digest, Latest: r.Digest}
+		return false
+	}
+	h.Resources[r.String()] = Resource{known.Has, r.Digest, identity}
+	problem := "the release changes the " + r.String() + ", but Docker cannot change an existing " + r.Kind
+	f.Object(known.Latest != r.Digest, problem, "keep its definition, give it another name")
+	f.Drift = append(f.Drift, api.Drift{
+		Part: r.Name, Text: "the " + r.String() + " has another definition than the release",
+		Remedy: "deploy its earlier definition, or give the " + r.Kind + " another name in the release",
+	})
+	return true
+}

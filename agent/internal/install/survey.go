@@ -1,0 +1,162 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/plan"
+)
+
+// This file collects the facts for the plan of an install with Compose.
+
+// decide makes the plan, and returns a refusal. It changes nothing on the host.
+func (r *replacement) decide(ctx context.Context) (err error) {
+	if r.before, err = r.list(ctx); err != nil {
+		return because("Docker does not list the containers", err)
+	}
+	r.resolveMounts()
+	s := r.state
+	in := plan.Input{
+		Policy: r.order.Policy, WithFiles: r.order.change != nil, NewTag: r.newTag(), FromSnapshot: r.saved != nil,
+		Previous: s.Last.Services, PreviousEnded: s.Last.Expected.Ended, Wanted: r.all,
+		Containers: r.before, Attempted: createdBy(r.before, r.order.Rollout, *s),
+		Declared: r.inFiles, ComposeFiles: r.composeFiles(), Released: s.Released, ReleaseImages: r.knownImages(),
+	}
+	if in.WithFiles {
+		if err := r.surveyFiles(ctx, &in); err != nil {
+			return err
+		}
+	}
+	r.plan = plan.Decide(in)
+	r.order.findings.Add(r.plan.Findings)
+	return cmp.Or(r.keepFilesOfKept(), r.order.refusal(r.order.findings))
+}
+
+// resolveMounts adds what only the file system knows: which sources are folders, or links to the wanted ones.
+func (r *replacement) resolveMounts() {
+	for _, c := range r.before {
+		wanted := r.compose.Mounts(c.Service())
+		for i, m := range c.Mounts {
+			if m.Type != "bind" {
+				continue
+			}
+			info, err := os.Stat(m.Source)
+			c.Mounts[i].Folder = err == nil && info.IsDir()
+			if source := wanted[m.Target()].Source; filepath.IsAbs(source) && samePath(source, m.Source) {
+				c.Mounts[i].Source = source
+			}
+		}
+	}
+}
+
+// surveyFiles adds the definitions of both sides.
+func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
+	s := r.state
+	r.checkComposeName()
+	if err := r.keepMountedFiles(); err != nil {
+		return public(err)
+	}
+	if r.saved == nil {
+		r.addFiles(in.Wanted, r.order.change.After())
+	}
+	in.History = s.History.At(time.Now(), r.before)
+	resources := r.compose.Resources()
+	var edited []string
+	if s.current() {
+		edited = r.edits(s.Last).Find()
+	}
+	switch {
+	case r.saved != nil:
+	case !s.signed.Active: // the first release with files
+		in.History = plan.History{}.At(time.Now(), r.before)
+		present := r.rebase(ctx, in)
+		s.signed.Ran = r.runningTag(present)
+		in.Previous = present.Named(append(r.before.Where(compose.Container.Started).Services(), in.Previous.Names()...)...)
+	case in.History.Disagrees(in.Wanted, resources) && s.current() && len(edited) == 0 && !r.editedSinceInstall():
+		r.rebase(ctx, in)
+	}
+	r.noteEdits(in.History, edited)
+	for _, resource := range resources {
+		identity, err := r.identify(ctx, resource, in.History)
+		if err != nil {
+			return because("Docker does not show the "+resource.String(), err)
+		}
+		if in.History.Reconcile(resource, identity, r.order.findings) {
+			r.existing = append(r.existing, resource)
+		}
+	}
+	return nil
+}
+
+// rebase resolves the files from before the install, and returns their services. If Compose cannot read
+// them, the saved definitions count.
+func (r *replacement) rebase(ctx context.Context, in *plan.Input) compose.Services {
+	project, err := r.readProject(ctx)
+	if err != nil {
+		return nil
+	}
+	present, err := project.compose.Defined(ctx)
+	if err != nil {
+		return project.all
+	}
+	r.addFiles(present, r.order.change.Before())
+	in.History.Rebase(present, project.compose.Resources(), r.before)
+	last := r.state.Last.Services // a rollback returns to these
+	for i := range last {
+		if found := present.Named(last[i].Name); len(found) > 0 {
+			last[i].Definition = found[0].Definition
+		}
+	}
+	return present
+}
+
+// editedSinceInstall also covers the files of the host, and installs that have saved no checksums.
+func (in Installer) editedSinceInstall() bool {
+	record, err := os.Stat(in.path(recordFile))
+	paths := append(in.composeFiles(), in.envFile())
+	for _, r := range in.projectFiles().References() {
+		paths = append(paths, r.Path)
+	}
+	return err != nil || slices.ContainsFunc(paths, func(path string) bool {
+		changed, err := changeTime(path)
+		return err == nil && changed.After(record.ModTime())
+	})
+}
+
+// noteEdits corrects the history of the containers that have something other than files of a release.
+func (r *replacement) noteEdits(h plan.History, edited []string) {
+	for _, c := range r.before {
+		switch has := h.Containers[c.ID]; {
+		case len(edited) > 0 && c.Created.After(r.state.Last.Expected.Ended): // the user has applied the edit
+			h.Containers[c.ID] = compose.Definition{}
+		case has.Known() && r.losesMount(c, edited):
+			has.Files = "detached"
+			h.Containers[c.ID] = has
+		}
+	}
+}
+
+// identify returns the identity of a resource for plan.History.Reconcile. It asks Docker only if the
+// resource may differ.
+func (in Installer) identify(ctx context.Context, r compose.Resource, h plan.History) (string, error) {
+	if !h.MayDiffer(r) {
+		return "", nil
+	}
+	names, err := in.System.Output(ctx, docker(r.Kind, "ls", "--format", "{{.Name}}"))
+	if err != nil || !slices.Contains(strings.Split(names, "\n"), r.Name) {
+		return "", err
+	}
+	var found [1]struct { // a volume has no ID
+		ID, Driver      string
+		Labels, Options map[string]string
+	}
+	err = in.inspect(ctx, &found, r.Kind, r.Name)
+	return compose.Digest(found[0].ID, found[0].Driver, fmt.Sprint(found[0].Labels, found[0].Options)), err
+}
