@@ -46,7 +46,7 @@ type DeployResult struct {
 	Service string `json:"service"`
 	Release string `json:"release"`
 	Files   string `json:"files,omitempty"` // as in api.DeployStatus
-	// Changes are set by a dry run with files, sorted by name.
+	// Changes are set by a request with files, sorted by name.
 	Changes []FileChange `json:"changes,omitempty"`
 	// Previous is the release at the start, or "".
 	Previous string `json:"previous,omitempty"`
@@ -158,6 +158,8 @@ type deploy struct {
 	repair   bool
 	retries  int
 	noted    []string
+
+	askedForActions, notedActions bool
 }
 
 func (d *deploy) run(ctx context.Context) error {
@@ -422,7 +424,8 @@ func (d *deploy) verify(ctx context.Context) error {
 			if err = d.status.Complete(); err == nil && d.own == nil && time.Now().Before(until) {
 				err = d.starting()
 			}
-			if err == nil {
+			if err == nil && !d.repairable() { // a host with drift is ready, too
+				d.noteResult()
 				return nil
 			}
 			// A host that installs may yet fail, and then belongs to the repair.
@@ -476,6 +479,7 @@ func (d *deploy) follow(ctx context.Context, one api.Deploy) (api.Rollout, error
 		if one.Rollout = r; d.Progress != nil {
 			d.Progress(one)
 		}
+		d.noteChanges(ctx, r)
 	})
 	return one.Rollout, err
 }

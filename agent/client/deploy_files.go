@@ -88,7 +88,7 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 	_, old, err := bundle.Open(stable.Value, d.Service, *d.reader)
 	if d.forged = err != nil && id == d.id; d.forged || err != nil && id.Files != "" && d.DryRun {
 		d.note("the files of the present release %s cannot be compared: %v", id, err)
-	} else if d.DryRun {
+	} else if err == nil || id.Files == "" {
 		d.changes = compare(old, d.files)
 	}
 	return nil

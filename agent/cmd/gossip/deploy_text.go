@@ -141,6 +141,9 @@ func hostRow(h api.DeployHost) []string {
 			detail = cmp.Or(detail, o.Differences[0].Text)
 		}
 	}
+	if drift := h.Drift(); len(drift) > 0 {
+		detail = cmp.Or(detail, drift[0].Text)
+	}
 	if release != h.Release || h.State == api.HostFailed || h.State == api.HostInstalling {
 		h.Files = "" // it may have others
 	}

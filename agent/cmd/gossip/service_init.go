@@ -225,6 +225,7 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 	}
 	order := protocol.Order{Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)), Rollout: c.getenv(protocol.EnvRollout)}
 	order.Force = c.getenv(protocol.EnvForce) == "true"
+	order.AfterUndo = c.getenv(protocol.EnvAfterUndo) == "true"
 	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
 	if key != api.DeployKey(name) || deleted && order.Purpose != protocol.ForRollback {
 		return nil

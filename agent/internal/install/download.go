@@ -48,7 +48,7 @@ func (in Installer) lastDownload(order protocol.Order) downloaded {
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
 func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
-	if in.Compose+in.Dir == "" || !policyOf(order).deploys {
+	if in.Compose+in.Dir == "" || !policyOf(order).Deploys() {
 		return nil
 	}
 	in.Log = io.Discard

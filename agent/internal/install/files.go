@@ -84,7 +84,7 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	}
 	// A checkout without its ignored files would bring back the passwords from before the first release.
 	for _, name := range change.Restored {
-		if j.Files != "" && j.deploys {
+		if j.Files != "" && j.Deploys() {
 			j.findings.Object(true, "the release lacks "+name+", so the host's own file from before would return", "add the file, which may be empty")
 		}
 	}

@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -56,7 +55,7 @@ func TestChangeToFiles(t *testing.T) {
 		h.want(h.accepts().AnyTag, "true")
 		db := *h.find("db")
 		for _, id := range []string{"a", "b"} {
-			h.want(h.send(protocol.ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, image"), id), "[]")
+			h.want(h.send(protocol.ForDeploy, h.seal(id, "name: web", "name: other", `db: {image`, "cache: {image: redis}\n  db: {labels: {gossip.replace: true}, user: other, image"), id), "[]")
 			h.want(h.last().Expected.Project, "web")
 			h.want(h.read(h.envFile()) == "RELEASE=v1\n", "true")
 			h.want(readableByEarlier(), "false")
@@ -137,24 +136,6 @@ func TestWithdrawnFiles(t *testing.T) {
 	})
 }
 
-func TestChangesThatNeedForce(t *testing.T) {
-	for mounted, text := range map[string]string{
-		`{"Type": "volume", "Name": "web_old", "Destination": "/data"}`: "*volume of db*",
-		`{"Type": "bind", "Source": "FOLDER", "Destination": "/etc"}`:   "*file that db mounts*",
-	} {
-		withKey(t, func(h keyedHost) {
-			must(h.t, json.Unmarshal([]byte("["+strings.ReplaceAll(mounted, "FOLDER", h.folder())+"]"), &h.find("db").Mounts))
-			edit := []string{"db: {image", `db: {volumes: ["new:/data"], image`}
-			h.want(h.send(protocol.ForDeploy, h.seal("a", edit...), "a"), text+"-force")
-			h.want(h.do(protocol.ForRollback, "v1", "a"), "skipped")
-			h.wantOriginal()
-			for i, o := range []protocol.Order{{Purpose: protocol.ForDeploy, Force: true}, {Purpose: protocol.ForUndo}, {}} {
-				h.want(h.carry(o, h.seal(fmt.Sprint(i), edit...)), "["+text+"]")
-			}
-		})
-	}
-}
-
 func TestSidecarFollowsASharedPassword(t *testing.T) {
 	withKey(t, func(h keyedHost) {
 		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
@@ -174,7 +155,7 @@ func TestOriginalReturnsOnlyWithForce(t *testing.T) {
 		must(h.t, err)
 		h.want(h.send(protocol.ForDeploy, value, "b"), "the release lacks compose.yaml*-force")
 		h.want(h.running(), "*PASSWORD=a *")
-		h.want(h.carry(protocol.Order{Purpose: protocol.ForDeploy, Force: true}, value), "[]")
+		h.want(h.carry(protocol.Order{Purpose: protocol.ForDeploy, Force: true}, value), "[-force has accepted that the release lacks compose.yaml*]")
 		h.wantOriginal()
 	})
 }

@@ -70,7 +70,7 @@ func newFakeHost(t *testing.T, withCompose bool) *fakeHost {
 		spec = Spec{Service: "web", Compose: filepath.Join(dir, "compose.yaml"), Port: 8080}
 	}
 	must(t, os.WriteFile(spec.Source(), []byte(shopFile), 0o755))
-	h.Installer = Installer{spec, h, filepath.Join(dir, "state"), io.Discard}
+	h.Installer = Installer{Spec: spec, System: h, StateDir: filepath.Join(dir, "state"), Log: io.Discard}
 	return h
 }
 

@@ -69,7 +69,7 @@ func namesRegistry(image string) bool {
 	return hasPath && (host == "localhost" || strings.ContainsAny(host, ".:"))
 }
 
-func (r *replacement) newTag() bool { return r.order.deploys && r.order.Release != r.state.Release }
+func (r *replacement) newTag() bool { return r.order.Deploys() && r.order.Release != r.state.Release }
 
 // knownImages returns the images of the recent releases.
 func (r *replacement) knownImages() (names []string) {

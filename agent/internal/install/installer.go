@@ -47,11 +47,13 @@ type Installer struct {
 	System   System
 	StateDir string
 	Log      io.Writer
+
+	afterWrite func() // lets tests stop between the files of the state
 }
 
 // New returns the Installer of this host.
 func New(s Spec) Installer {
-	return Installer{s, systemd{Unit(s.Service)}, "/var/lib/gossip-install", os.Stderr}
+	return Installer{Spec: s, System: systemd{Unit(s.Service)}, StateDir: "/var/lib/gossip-install", Log: os.Stderr}
 }
 
 func (in Installer) checkProgram() error {

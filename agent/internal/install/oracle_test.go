@@ -55,7 +55,7 @@ type trialResult struct {
 
 func newTrial(t *testing.T, host dockerHost, dir string) *trial {
 	spec := Spec{Service: "web", Project: "web", Port: 18000, Compose: filepath.Join(dir, "web", "compose.yaml")}
-	tr := &trial{Installer: Installer{spec, host, filepath.Join(dir, "state"), io.Discard}, t: t, host: host}
+	tr := &trial{Installer: Installer{Spec: spec, System: host, StateDir: filepath.Join(dir, "state"), Log: io.Discard}, t: t, host: host}
 	var err error
 	tr.key, err = bundle.NewKey("web")
 	must(t, errors.Join(err, tr.SetKeys(t.Context(), Keys{tr.key.Host()})))

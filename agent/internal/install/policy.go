@@ -10,8 +10,6 @@ import (
 // policy has all that depends on the purpose of an install.
 type policy struct {
 	plan.Policy
-	// deploys means that the release is new. The host downloads it early, and pulls a new tag again.
-	deploys bool
 	// reinstalls means that a host which runs the release installs it, too.
 	reinstalls bool
 	// restores means that saved settings apply, not what the user has edited since.
@@ -24,7 +22,7 @@ type policy struct {
 func policyOf(o protocol.Order) policy {
 	p := map[protocol.Purpose]policy{
 		"":                   {unattended: true},
-		protocol.ForDeploy:   {deploys: true, Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}},
+		protocol.ForDeploy:   {Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}},
 		protocol.ForRestart:  {reinstalls: true},
 		protocol.ForRepair:   {reinstalls: true, restores: true, Policy: plan.Policy{Lenient: true}},
 		protocol.ForUndo:     {Policy: plan.Policy{Lenient: true, Undoes: true}},

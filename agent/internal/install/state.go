@@ -152,11 +152,11 @@ func readFormat[T any](path string, latest int) (T, error) {
 // save writes the record last, so that it never names an install without details.
 func (in Installer) save(s state) error {
 	if s.signed.began() {
-		if err := writeState(in.path(signedFile), s.signed); err != nil {
+		if err := in.savePart(signedFile, s.signed); err != nil {
 			return err
 		}
 	}
-	err := writeState(in.path(detailsFile), struct {
+	err := in.savePart(detailsFile, struct {
 		Format int `json:"format"`
 		details
 	}{stateFormat, s.details})
@@ -167,7 +167,14 @@ func (in Installer) save(s state) error {
 	if s.signed.Active || s.Files != "" {
 		s.Format = filesFormat
 	}
-	return writeState(in.path(recordFile), s.record)
+	return in.savePart(recordFile, s.record)
+}
+
+func (in Installer) savePart(extension string, value any) error {
+	if in.afterWrite != nil {
+		defer in.afterWrite()
+	}
+	return writeState(in.path(extension), value)
 }
 
 func writeState(path string, value any) error {

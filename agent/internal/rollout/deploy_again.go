@@ -40,8 +40,8 @@ func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.Dep
 		case s.Skip != "":
 		case at >= 0 && hosts[at].Installer && !hosts[at].NeedsRepair():
 			s.Skip = "needs no repair"
-		case at >= 0 && hosts[at].Observed.Failure() != nil:
-			s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+hosts[at].Observed.Failure().Text)
+		case at >= 0 && repairCause(hosts[at]) != "":
+			s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+repairCause(hosts[at]))
 			fallthrough
 		default:
 			included++
@@ -52,4 +52,15 @@ func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.Dep
 	}
 	o.MaxErrors = ""
 	return o
+}
+
+// repairCause returns the difference that a repair ends, or "".
+func repairCause(h api.DeployHost) string {
+	if failure := h.Observed.Failure(); failure != nil {
+		return failure.Text
+	}
+	if at := slices.IndexFunc(h.Drift(), api.Drift.Repairable); at >= 0 {
+		return h.Drift()[at].Text
+	}
+	return ""
 }

@@ -176,6 +176,9 @@ func (m *Manager) answerDeploys(q question) answer {
 func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost {
 	r, followed, _ := m.cfg.Installs.Report(name)
 	h.Installer, h.Observed, h.Accepts = followed, r.Observed, r.Accepts
+	if len(r.Actions)+len(r.Drift) > 0 {
+		h.Install = &api.InstallStatus{Rollout: r.Order.Rollout, Actions: r.Actions, Drift: r.Drift}
+	}
 	switch d := h.Observed.Failure(); {
 	case d == nil:
 	case h.State == api.HostReady:

@@ -1,12 +1,14 @@
 package rollout
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // The values of GOSSIP_ROLLOUT.
@@ -19,6 +21,9 @@ const (
 func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	to, plan := direction(self, store, e)
 	env := []string{"GOSSIP_ROLLOUT=" + to}
+	if (to == "" || plan.Options.Restart) && afterUndo(store, e) {
+		env = append(env, protocol.EnvAfterUndo+"=true")
+	}
 	if to == "" || !plan.Options.Deploy {
 		return env
 	}
@@ -35,6 +40,24 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	}
 	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
 		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
+}
+
+// afterUndo reports whether the undo of a deploy has brought the value of an entry. A host that installs it
+// later meets the same newer schema as the undo did.
+func afterUndo(store kv.Reader, e *kv.Entry) bool {
+	if phrase.Service(e.Key) == "" {
+		return false
+	}
+	var entries []*kv.Entry
+	store.Each(prefix, "", func(record *kv.Entry) bool {
+		if id, _, _ := splitKey(record.Key); id != reports {
+			entries = append(entries, record)
+		}
+		return true
+	})
+	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool { return r.Plan.Key != e.Key })
+	plan := broughtBy(store, all, uint64(e.Version))
+	return plan != nil && plan.Options.Deploy && plan.Undoes != ""
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

@@ -74,7 +74,7 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 }
 
 // awaitDownload repeats a download that has failed, or has not begun. It leaves all errors but a missing
-// image to the install, also the refusal of an installer of 0.5.0.
+// image and a refused release to the install, also that of an installer of 0.5.0, which has no downloads.
 func (w *member) awaitDownload(phase context.Context) outcome {
 	if !w.needsDownload(w.plan) {
 		return outcome{}
@@ -100,6 +100,9 @@ func (w *member) awaitDownload(phase context.Context) outcome {
 	err := w.download(ctx, w.plan)
 	if _, missing := errors.AsType[protocol.MissingImageError](err); missing {
 		return outcome{decide.Host{PublicError: pullFailed}, err}
+	}
+	if _, refused := errors.AsType[protocol.RefusedError](err); refused {
+		return outcome{err: err}
 	}
 	if ctx.Err() != nil {
 		return outcome{err: errSlowDownload}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,6 +28,8 @@ type installer struct {
 	// settings is a difference that each install but a rollback brings.
 	settings  api.DifferenceCode
 	downloads downloads
+	refusal   string      // of each download without -force
+	warns     []api.Drift // until the next install, unless they have a remedy
 }
 
 // withInstallers is withDeploys with the handler of 'service init'.
@@ -63,6 +66,8 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 			o.Purpose = protocol.Purpose(value)
 		case protocol.EnvRollout:
 			o.Rollout = value
+		case protocol.EnvAfterUndo:
+			o.AfterUndo = value == "true"
 		}
 	}
 	skip := false
@@ -78,6 +83,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 		return err
 	}
 	f.change(s.index, func(s *server) {
+		s.root.warns = slices.DeleteFunc(slices.Clone(s.root.warns), api.Drift.Repairable)
 		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == protocol.ForRollback {
 			s.root.drift = ""
 		}
@@ -102,6 +108,8 @@ func (f *fleet) report(s *server) (r protocol.Report) {
 	if r.Order = s.root.last; r.Order.Release == "" {
 		return r
 	}
+	r.Drift = s.root.warns
+	r.Actions = []api.ServiceAction{{Name: "app", Action: "replace"}, {Name: "db", Action: "keep"}, {Name: "worker", Action: "replace"}}
 	age := time.Since(s.started)
 	r.Observed = &api.Observation{Release: s.release}
 	r.Settling = s.release == "crashing-worker" || s.release == "worker" && age < 30*time.Second
@@ -146,6 +154,13 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		_, _ = io.Copy(io.Discard, conn)
 		close(closed)
 	}()
+	f.mu.Lock()
+	refusal := s.root.refusal
+	f.mu.Unlock()
+	if req.Download != nil && refusal != "" && !req.Download.Force {
+		_ = out.Encode(protocol.Answer{Error: refusal, Refused: true})
+		return
+	}
 	if req.Download != nil {
 		_ = out.Encode(f.serveDownload(s, closed))
 		return

@@ -417,7 +417,8 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		installed = release
 		s.result.setRelease(release)
 		s.Note("installing " + s.result.ID().String())
-		if err := protocol.Request(ctx, protocol.SocketPath(s.Name), protocol.Order{}, []byte(release)); err != nil {
+		order := protocol.Order{AfterUndo: s.agent.afterUndo(ctx, s.Name)}
+		if err := protocol.Request(ctx, protocol.SocketPath(s.Name), order, []byte(release)); err != nil {
 			return err
 		}
 	}

@@ -84,6 +84,17 @@ func (a *localAgent) release(ctx context.Context, name string) (string, error) {
 	return string(e.Value), err
 }
 
+// afterUndo reports whether the last deploy that has changed the release was an undo.
+func (a *localAgent) afterUndo(ctx context.Context, name string) bool {
+	list, _ := a.RolloutList(ctx, api.DeployKey(name)) // without it, a failed one-shot fails the install
+	for _, r := range list {
+		if r.State == api.RolloutPromoted && !r.Options.Restart && !r.Options.Repair {
+			return r.Undoes != ""
+		}
+	}
+	return false
+}
+
 func (a *localAgent) reload(ctx context.Context) error {
 	if a.Client == nil {
 		return nil

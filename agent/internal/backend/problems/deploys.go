@@ -18,6 +18,7 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 			l.addWithoutHosts(s)
 		}
 		l.addDifferences(s)
+		l.addDrift(s)
 		if s.Unfinished() != nil {
 			continue
 		}

@@ -42,10 +42,7 @@ func Differing(s api.DeployStatus) (names []string) {
 // addDifferences also applies during a deploy, because each host is compared with its own last install.
 func (l *list) addDifferences(s api.DeployStatus) {
 	included := slices.DeleteFunc(slices.Clone(s.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
-	repair := "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " + phrase.Argument(s.Release, "RELEASE") + "` to repair it"
-	if s.Unfinished() != nil { // that command would replace the deploy
-		repair = runAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
-	}
+	repair := repairAdvice(s)
 	for _, g := range lastingDifferences(included) {
 		readLog := "read the log of " + g.first.Part + " on " + g.hosts[0]
 		f := finding(api.LevelWarn, g.code, checkDeploys, repair+"; for the cause, "+readLog,
@@ -69,6 +66,13 @@ func (l *list) addDifferences(s api.DeployStatus) {
 		}
 		l.add("service "+s.Service+" "+title+" on "+where, s.Service, f)
 	}
+}
+
+func repairAdvice(s api.DeployStatus) string {
+	if s.Unfinished() != nil { // the repair would replace the deploy
+		return runAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
+	}
+	return "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " + phrase.Argument(s.Release, "RELEASE") + "` to repair it"
 }
 
 // mayHave reports whether a part belongs to the release on a host, or whether that is not known. With

@@ -18,7 +18,6 @@ func (p *Plan) decideAbsent(name string) Step {
 		p.Object(true, "the project lacks "+name+", whose container has data", "keep the service")
 	}
 	attempted := len(in.Attempted.Of(name)) > 0
-	hasData := slices.ContainsFunc(own, in.holdsData)
 	switch {
 	case attempted && in.RollsBack && in.WithFiles: // it may have the secrets of that release
 		return step(Remove, "the failed deploy has created it")
@@ -27,13 +26,13 @@ func (p *Plan) decideAbsent(name string) Step {
 	case attempted && in.FromSnapshot:
 		return step(Stop, "the failed deploy has created it")
 	case slices.ContainsFunc(own, in.hasRelease): // old code must not continue to take jobs
-		if hasData && in.WithFiles && (in.Refuses || in.Forced) {
+		if in.WithFiles && in.Deploys() && slices.ContainsFunc(own, in.hasOwnData) {
 			object()
 		}
 		return step(Stop, lacking)
 	case !in.managed(name) && !slices.ContainsFunc(own, in.renamed):
 		return step(Leave, "no release has had it")
-	case !hasData && in.managed(name):
+	case !slices.ContainsFunc(own, hasData) && in.managed(name):
 		return step(Stop, lacking)
 	case slices.ContainsFunc(own, p.inTheWay):
 		object()
@@ -57,8 +56,12 @@ func (in Input) managed(name string) bool {
 	return in.WithFiles && (known || in.Previous.Has(name))
 }
 
-// holdsData leaves out what the application also mounts, such as its uploads.
-func (in Input) holdsData(c compose.Container) bool {
+func hasData(c compose.Container) bool {
+	return slices.ContainsFunc(c.Mounts, compose.Attachment.HasData)
+}
+
+// hasOwnData leaves out what the application also mounts, such as its uploads.
+func (in Input) hasOwnData(c compose.Container) bool {
 	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
 		return m.HasData() && !slices.ContainsFunc(in.Wanted.Released(), func(s compose.Service) bool { return mounts(s, m) })
 	})

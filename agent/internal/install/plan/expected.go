@@ -63,6 +63,8 @@ func (p *Plan) requires(s compose.Service) bool {
 		return false
 	case p.in.awaited(s.Name):
 		return p.in.Wanted.Require(s.Name)
+	case !p.in.Deploys(): // a broken sidecar must not stop an undo, or keep a new host out
+		return false
 	default:
 		return step.Action != Keep || len(p.in.Attempted.Of(s.Name)) > 0
 	}

@@ -23,6 +23,9 @@ type Policy struct {
 	RollsBack bool // what the failed deploy has created is removed or replaced
 }
 
+// Deploys reports whether the release is new to the cluster.
+func (p Policy) Deploys() bool { return p.Refuses || p.Forced }
+
 // Input is what a plan depends on.
 type Input struct {
 	Policy

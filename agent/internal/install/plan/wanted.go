@@ -41,7 +41,7 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	step.MustSucceed = p.mustSucceed(s, step.Action)
 	p.checkVolumes(s)
 	p.checkDefinition(s, step)
-	if s.PreStart && p.replaced.Has(s.Name) && (in.Refuses || in.Forced) {
+	if s.PreStart && p.replaced.Has(s.Name) && in.Deploys() {
 		p.Warn("a rollback fails if pre_start of %s rejects a newer schema; run a migration as a one-shot that %[1]s awaits with %s", s.Name, compose.WhenCompleted)
 	}
 	return step

@@ -20,6 +20,7 @@ const (
 	PartDown           = "part-down"
 	OneShotFailed      = "one-shot-failed"
 	Tolerated          = "tolerated"
+	Drift              = "drift"
 	NotKnown           = "not-known"
 	HandlerMissing     = "handler-missing"
 	ReleaseMissing     = "release-missing"

@@ -1,0 +1,247 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/internal/install/plan"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
+)
+
+// withTrial runs a test on a model that has deployed firstRelease. next is a copy with another tag.
+func withTrial(t *testing.T, test func(m *modelHost, tr *trial, next testRelease)) {
+	if runtime.GOOS == "windows" {
+		t.Skip("installs need systemd")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newModelHost(t)
+		tr, next := newTrial(t, m, filepath.Dir(m.folder())), firstRelease()
+		tr.succeeded(tr.send(tr.order(protocol.ForDeploy), firstRelease()))
+		next.tag++
+		test(m, tr, next)
+	})
+}
+
+// try returns the error of an install, or its warnings and the parts that drift.
+func (tr *trial) try(purpose protocol.Purpose, force bool, r testRelease) string {
+	order := tr.order(purpose)
+	order.Force = force
+	if err := tr.send(order, r); err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(tr.succeeded(nil).Warnings, tr.drifting())
+}
+
+func (tr *trial) deployed(r testRelease) string { return tr.try(protocol.ForDeploy, false, r) }
+
+func (tr *trial) drifting() (parts []string) {
+	for _, d := range tr.report().Drift {
+		parts = append(parts, d.Part)
+	}
+	return parts
+}
+
+func TestChangesThatNeedForce(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		change         func(*testRelease)
+		problem, drift string
+	}{
+		{func(r *testRelease) { r.edit("db", func(s *testService) { s.volume = "other" }) }, "volume of db another source", "[db]"},
+		{func(r *testRelease) { r.editions["db.conf"]++ }, "file that db mounts", "[db]"},
+		{func(r *testRelease) { r.editions["secret"]++ }, "definition of db", "[db]"},
+		{func(r *testRelease) { r.editions["data"]++ }, "changes the volume web_data", "[web_data]"},
+		{func(r *testRelease) { r.editions["back"]++ }, "changes the network web_back", "[web_back]"},
+		{func(r *testRelease) { r.lacks = "app.conf" }, "lacks app.conf, which app mounts", "[app]"},
+		{func(r *testRelease) { r.rename("db", "postgres") }, "lacks db", "[]"},
+	} {
+		withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+			tt.change(&next)
+			m.want(tr.deployed(next), "the*"+tt.problem+"*, or use -force")
+			m.want(tr.Install(m.t.Context(), tr.order(protocol.ForDeploy), tr.seal(next)), "*, or use -force") // without a download
+			m.want(tr.try(protocol.ForDeploy, true, next), "[-force has accepted that*"+tt.problem+"*] "+tt.drift)
+			next.tag++
+			m.want(tr.deployed(next), "[*] "+tt.drift)
+			m.want(tr.try(protocol.ForUndo, false, firstRelease()), "[*] []")
+			m.want(tr.try("", false, next), "[the*"+tt.problem+"*] "+tt.drift)
+			tr.compareWithNewHosts()
+		})
+	}
+}
+
+func TestRemedyEndsTheDrift(t *testing.T) {
+	t.Parallel()
+	for changed, mode := range map[string]string{"secret": recreate, "db.conf": keep} {
+		withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+			next.editions[changed]++
+			m.want(tr.try(protocol.ForDeploy, true, next), "[*] [db]")
+			exit(m.find("db"), 0)
+			must(m.t, m.Run(m.t.Context(), Command{Args: []string{"docker", "compose", "-f", m.Compose, "up", "--no-deps", mode, "db"}, Dir: m.folder()}))
+			m.want(tr.drifting(), "[]")
+			next.tag++
+			m.want(tr.deployed(next), "[] []")
+			m.want(tr.deployed(firstRelease()), "*-force")
+		})
+	}
+}
+
+func TestAnotherVersionOfComposeIsNoChange(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		m.dialect = "isolation"
+		order := tr.order(protocol.ForDeploy)
+		m.want(tr.succeeded(tr.send(order, next)).Warnings, "[]")
+		m.want(tr.rollBack(order, firstRelease()).Drift, "[]")
+		m.dialect = "cgroup"
+		m.want(tr.deployed(next), "[] []")
+		m.dialect = ""
+		next.editions["secret"]++
+		m.want(tr.deployed(next), "*definition of db*-force")
+	})
+}
+
+// TestStateOfEarlierVersions removes what 0.6.0 does not save. So does an install after a downgrade.
+func TestStateOfEarlierVersions(t *testing.T) {
+	t.Parallel()
+	for _, changes := range []bool{false, true} {
+		withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+			s, err := tr.load()
+			s.History, s.Last.Checksums, s.Last.Actions, s.Last.Expected.Others = plan.History{}, nil, nil, nil
+			for i := range s.Last.Services {
+				s.Last.Services[i].Definition = compose.Definition{}
+			}
+			must(m.t, errors.Join(err, tr.save(s)))
+			before := tr.processes()
+			m.want(tr.try("", false, firstRelease()), "[] []")
+			m.want(tr.processes(), fmt.Sprint(before))
+			if changes {
+				next.editions["secret"]++
+				next.editions["data"]++
+				m.want(tr.deployed(next), "*volume web_data*definition of db*-force")
+				return
+			}
+			order := tr.order(protocol.ForDeploy)
+			m.want(tr.succeeded(tr.send(order, next)).Warnings, "[]")
+			tr.rollBack(order, firstRelease())
+			tr.compareWithNewHosts()
+		})
+	}
+}
+
+func TestFirstFilesOnAHostWithItsOwn(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		tr.plainUp(firstRelease())
+		must(m.t, errors.Join(os.RemoveAll(tr.StateDir), tr.SetKeys(m.t.Context(), Keys{tr.key.Host()})))
+		must(m.t, writeState(tr.path(recordFile), record{Format: 1, Release: "v0", Source: tr.Compose})) // as 0.5.0 does
+		renamed := next.clone()
+		renamed.rename("db", "postgres")
+		m.want(tr.deployed(renamed), "*lacks db*-force")
+		m.want(tr.deployed(next), "[] []")
+	})
+}
+
+func TestWhichOneShotsMustSucceed(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		m.when("migrate", func(c *compose.Container) { exit(c, 1) })
+		for range 2 {
+			next.tag++
+			m.want(tr.deployed(next), "[migrate has exited with 1*] []")
+		}
+		next.editions["script"]++
+		for range 2 {
+			m.want(tr.deployed(next), "the container of migrate has exited")
+		}
+		m.want(tr.try("", false, next), "the container of migrate has exited*")
+		tr.succeeded(tr.send(protocol.Order{AfterUndo: true}, next))
+	})
+}
+
+func TestPortMovesToANewProxy(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		next.services["proxy"] = testService{image: "stock:1", network: "back", port: 18000}
+		next.edit("app", func(s *testService) { s.port = 0 })
+		m.want(tr.deployed(next), "[] []")
+		m.want(tr.try(protocol.ForUndo, false, firstRelease()), "[stopped proxy*] []")
+		tr.compareWithNewHosts()
+	})
+}
+
+func TestSameDeployRepairsDrift(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		m.want(tr.deployed(next), "[] []")
+		exit(m.find("db"), 0)
+		m.write("app.conf", "edited")
+		m.want(tr.drifting(), "[db app.conf]")
+		m.want(tr.report().Observed.Differences, "[]")
+		m.want(tr.deployed(next), "[] []")
+		tr.compareWithNewHosts()
+	})
+	h := addKey(newFakeHost(t, false))
+	h.Dir = t.TempDir()
+	h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
+	w := watcher{in: h.Installer}
+	h.want(w.report(t.Context()).Drift, "[]")
+	h.write(filepath.Join(h.Dir, ".env"), "edited")
+	must(t, os.Remove(filepath.Join(h.Dir, "compose.yaml")))
+	h.want(w.report(t.Context()).Drift, "*edited or deleted: .env, compose.yaml*")
+	h.want(h.send(protocol.ForRepair, h.seal("a"), "b"), "[]")
+	h.want(h.report().Drift, "[]")
+}
+
+func TestComposeFileWithAnotherName(t *testing.T) {
+	t.Parallel()
+	withKey(t, func(h keyedHost) {
+		value, _, err := h.key.Seal("v2", []bundle.File{{Name: "docker-compose.yml", Data: []byte(shopFile)}})
+		must(h.t, err)
+		const problem = "the release has docker-compose.yml, but the host runs its own compose.yaml"
+		h.want(h.download(string(value), "a"), problem+"*-force")
+		h.want(h.send("", value, ""), "["+problem+"]")
+		h.want(h.report().Drift, "*"+problem+"*")
+	})
+}
+
+func TestNewTagIsPulledFromItsRegistry(t *testing.T) {
+	t.Parallel()
+	for repository, want := range map[string]string{"registry.example.com/shop": "[*:v2]", "localhost:5000/shop": "[*:v2]", "team/shop": "[]"} {
+		withShop(t, func(h *fakeHost) {
+			h.edit("shop:", repository+":")
+			h.images[repository+":v2"] = image{ID: "1", RepoDigests: []string{repository + "@1"}} // as containerd has it
+			h.want(h.download("v2", "a"), want)
+		})
+	}
+}
+
+func TestUnresolvedEnvFileSavesNoSettings(t *testing.T) {
+	t.Parallel()
+	withShop(t, func(h *fakeHost) {
+		h.edit("worker: {", "worker: {env_file: [secrets.env], ")
+		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
+		h.want(h.last().details.Saved, "<nil>")
+		h.want(h.do(protocol.ForRollback, "v1", "a"), "["+presentFiles+"]")
+	})
+}
+
+// A migration needs an "up" of its own, so the download takes over one of the other starts of Compose.
+func TestStartsOfComposeWithFiles(t *testing.T) {
+	t.Parallel()
+	withKey(t, func(h keyedHost) {
+		h.Project = "web"
+		h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
+		h.download(string(h.seal("b")), "b")
+		h.want(h.send(protocol.ForDeploy, h.seal("b"), "b"), "[]")
+		h.want(len(where(h.outputs, func(line string) bool { return strings.HasPrefix(line, "docker compose") })), "2")
+		h.want(len(h.runs), "2")
+	})
+}
