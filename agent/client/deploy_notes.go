@@ -8,8 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// noteChanges names the files that the own rollout changes, and what its first host has done. It asks the
-// hosts only once.
+// noteChanges names the files that the own rollout changes, and what its first host has done. It
+// asks the hosts only once.
 func (d *deploy) noteChanges(ctx context.Context, r api.Rollout) {
 	if d.Note == nil || d.own == nil || d.own.ID != r.ID {
 		return

@@ -20,3 +20,14 @@ func TestAgentKnowsOnlyTheProtocolOfInstalls(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanOfAnInstallIsPure(t *testing.T) {
+	t.Parallel()
+	for _, p := range packages(t) {
+		for _, name := range []string{"context", "net", "os", "os/exec", "sync"} {
+			if p.ImportPath == module+"/internal/install/plan" && slices.Contains(p.Imports, name) {
+				t.Errorf("package plan imports %s: the installer collects the facts", name)
+			}
+		}
+	}
+}

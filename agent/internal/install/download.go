@@ -18,18 +18,20 @@ const downloadFile = ".download"
 // errDeferred has no cause, which may have secrets.
 var errDeferred = errors.New("the download is incomplete; the install reports the cause")
 
-// downloaded is the last download. It is not in the record, because a release that never reaches this
-// host must not displace the images for an undo.
+// downloaded is the last download. It is not in the record, because a release that never reaches
+// this host must not displace the images for an undo.
 type downloaded struct {
 	Format int            `json:"format"`
 	Order  protocol.Order `json:"order"`
 	// Pulls has whether the pull of each image has succeeded. The install of Order repeats none.
 	Pulls map[string]bool `json:"pulls,omitempty"`
-	// Added has the pulled images that the host lacked. The next download removes those without an install.
+	// Added has the pulled images that the host lacked. The next download removes those without an
+	// install.
 	Added []string `json:"added,omitempty"`
 	// AllActive means that the project has no other services or containers than the active ones.
 	AllActive bool `json:"all_active,omitempty"`
-	// AllSet means that the files use no variable without a value. Each of the two saves a start of Compose.
+	// AllSet means that the files use no variable without a value. Each of the two saves a start of
+	// Compose.
 	AllSet bool `json:"all_set,omitempty"`
 }
 
@@ -42,9 +44,9 @@ func (in Installer) lastDownload(order protocol.Order) downloaded {
 	return d
 }
 
-// Download pulls the images that Install would pull for a deploy. It changes no container, and no file
-// of the service. It returns a RefusedError before the host is drained. After other errors than that
-// and a MissingImageError, the install may still succeed.
+// Download pulls the images that Install would pull for a deploy. It changes no container, and no
+// file of the service. It returns a RefusedError before the host is drained. After other errors
+// than that and a MissingImageError, the install may still succeed.
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
 func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
@@ -129,7 +131,8 @@ func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage)
 	return incomplete
 }
 
-// dockerRuns uses no command: through docker.socket, that would start a Docker that the user has stopped.
+// dockerRuns uses no command: through docker.socket, that would start a Docker that the user has
+// stopped.
 func (in Installer) dockerRuns(ctx context.Context) error {
 	source := in.System.Observe(observe.Expected{Project: in.Service})
 	defer source.Close()

@@ -2,14 +2,17 @@
 // of one service with Docker Compose or with a program of the user.
 //
 // The agent and its handlers run in a sandbox, as the user gossip. So the handler only passes the
-// release to a socket (Request). For each connection, systemd starts a process of root (Serve),
-// whose command line says what may run. That process checks the release again, and runs each step
-// in one unit for the service.
+// release to a socket (package protocol). For each connection, systemd starts a process of root
+// (Serve), whose command line says what may run. That process checks the release again, and runs
+// each step in one unit for the service.
 //
 // A lock orders the installs of a service, because one whose handler was killed could start its
 // next step after the rollback. The last release is forgotten only after the pull, so a mistyped
-// tag restarts nothing. Compose services that depend on those of the release are replaced with
-// them: a proxy would keep the old address, and a sidecar a dead network.
+// tag restarts nothing.
+//
+// An install admits its order (admit.go), looks up its rules (policy.go), collects facts
+// (survey.go), lets package plan decide, saves its state, and carries the plan out
+// (replacement.go).
 package install
 
 import (
@@ -77,8 +80,9 @@ WantedBy=sockets.target
 
 // ServerText returns the content of ServerUnit. program is the path of gossip.
 //
-// 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use the
-// last -compose. New options come last, where its 'service init' fails before it changes anything.
+// 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use
+// the last -compose. New options come last, where its 'service init' fails before it changes
+// anything.
 func (s Spec) ServerText(program string) string {
 	options := ""
 	add := func(name string, values ...string) {

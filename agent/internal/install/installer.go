@@ -16,7 +16,6 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
-	"github.com/gossip/gossip/agent/internal/install/plan"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
@@ -162,8 +161,11 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 	done.Drift = order.findings.Drift
 	if order.Files != "" {
 		done.Checksums = order.change.Checksums
+		for _, name := range in.edits(done).Find() { // the service itself changes them, so no repair would last
+			delete(done.Checksums, name)
+		}
 	} else {
-		s.History = plan.History{} // the user manages the files
+		s.History = s.History.OfResources() // the user manages the containers
 	}
 	s.signed.succeed(order.Order)
 	s.Last = done

@@ -14,8 +14,8 @@ import (
 
 // This file relates the files of a release to the services that use them.
 
-// nameInFolder returns the name of a mounted path in the folder of the project, or "". So it ignores the
-// parents of that folder, which monitors mount.
+// nameInFolder returns the name of a mounted path in the folder of the project, or "". So it
+// ignores the parents of that folder, which monitors mount.
 func (in Installer) nameInFolder(source string) string {
 	if name, err := filepath.Rel(in.folder(), source); err == nil && filepath.IsLocal(name) {
 		return name
@@ -55,8 +55,8 @@ func (in Installer) addFiles(list compose.Services, contents map[string][]byte) 
 	}
 }
 
-// losesMount reports whether the install detaches a mount: the container keeps a folder that is deleted,
-// and an edited file that is replaced.
+// losesMount reports whether the install detaches a mount: the container keeps a folder that is
+// deleted, and an edited file that is replaced.
 func (r *replacement) losesMount(c compose.Container, edited []string) bool {
 	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
 		name, change := r.nameInFolder(m.Origin()), r.order.change
@@ -70,7 +70,8 @@ func (r *replacement) emptiesFolder(dir string) bool {
 	})
 }
 
-// keepMountedFiles deletes no file that the release still mounts. Docker would put a folder in its place.
+// keepMountedFiles deletes no file that the release still mounts. Docker would put a folder in its
+// place.
 func (r *replacement) keepMountedFiles() error {
 	if r.order.Files == "" { // the host returns to its own files
 		return nil

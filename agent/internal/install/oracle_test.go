@@ -211,7 +211,8 @@ func (tr *trial) plainUp(r testRelease) {
 	tr.host.Settle()
 }
 
-// compareWithNewHosts requires that each result has reported exactly the parts that differ. It wipes the host.
+// compareWithNewHosts requires that each result has reported exactly the parts that differ. It
+// wipes the host.
 func (tr *trial) compareWithNewHosts() {
 	tr.t.Helper()
 	known := map[string]map[string]string{}

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -128,8 +129,9 @@ func TestStateOfEarlierVersions(t *testing.T) {
 				m.want(tr.deployed(next), "*volume web_data*definition of db*-force")
 				return
 			}
-			order := tr.order(protocol.ForDeploy)
+			order, oneShot := tr.order(protocol.ForDeploy), m.find("migrate").ID
 			m.want(tr.succeeded(tr.send(order, next)).Warnings, "[]")
+			m.want(m.find("migrate").ID == oneShot, "false")
 			tr.rollBack(order, firstRelease())
 			tr.compareWithNewHosts()
 		})
@@ -244,4 +246,36 @@ func TestStartsOfComposeWithFiles(t *testing.T) {
 		h.want(len(where(h.outputs, func(line string) bool { return strings.HasPrefix(line, "docker compose") })), "2")
 		h.want(len(h.runs), "2")
 	})
+}
+
+func TestVolumeOfAWithdrawnRelease(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		must(m.t, tr.Install(m.t.Context(), protocol.Order{Purpose: protocol.ForRollback, Rollout: tr.report().Order.Rollout}, nil))
+		next.editions["data"]++
+		m.want(tr.deployed(next), "*volume web_data*-force")
+		m.Wipe()
+		m.want(tr.deployed(next), "[] []")
+	})
+}
+
+func TestEditThatTheUserHasApplied(t *testing.T) {
+	t.Parallel()
+	withTrial(t, func(m *modelHost, tr *trial, next testRelease) {
+		m.write(".env", "PASSWORD=edition-1\n")
+		must(m.t, m.Run(m.t.Context(), Command{Args: []string{"docker", "compose", "-f", m.Compose, "up", "--no-deps", "db"}, Dir: m.folder()}))
+		m.want(tr.try(protocol.ForRepair, false, firstRelease()), "[*] [db]")
+		next.editions["secret"] = 1
+		m.want(tr.deployed(next), "[] []")
+		tr.compareWithNewHosts()
+	})
+}
+
+func TestProgramMayChangeItsFiles(t *testing.T) {
+	t.Parallel()
+	h := addKey(newFakeHost(t, false))
+	h.Dir = t.TempDir()
+	h.onRun = func(context.Context, Command) error { return os.Remove(filepath.Join(h.Dir, ".env")) }
+	h.want(h.send(protocol.ForDeploy, h.seal("a"), "a"), "[]")
+	h.want(h.report().Drift, "[]")
 }

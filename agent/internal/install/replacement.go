@@ -47,7 +47,9 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 		r.noteWhatRuns()
 	}
 	s.Released = append(r.all.Released().Names(), r.plan.Containers(plan.Stop).Of(s.Released...).Services()...)
-	s.History = r.plan.History()
+	if order.change != nil {
+		s.History = r.plan.History()
+	}
 	return r, nil
 }
 

@@ -24,7 +24,8 @@ const (
 	savedEnvFile    = ".env"
 )
 
-// settings are what a rollback needs to start the same containers again, whatever the files then say.
+// settings are what a rollback needs to start the same containers again, whatever the files then
+// say.
 type settings struct {
 	// Config has the content of each env_file. Compose has written each $ in it as $$.
 	Config string `json:"config"`
@@ -42,8 +43,8 @@ func (p project) readSettings(ctx context.Context, release, env string) (*settin
 	return &settings{Config: config, Env: []byte(env)}, err
 }
 
-// stillRuns reports whether some containers of an install run, and no others have replaced any. Otherwise
-// its settings may be outdated, as after the change of a password by hand.
+// stillRuns reports whether some containers of an install run, and no others have replaced any.
+// Otherwise its settings may be outdated, as after the change of a password by hand.
 func (last installed) stillRuns(now compose.Containers) bool {
 	var ids []string
 	for _, s := range last.Expected.Services {
@@ -78,8 +79,8 @@ func (in Installer) savedProject(ctx context.Context, from installed) (project, 
 	return p, err
 }
 
-// useExisting keeps Compose from changing networks and volumes. A Compose without settings is too old to
-// do that.
+// useExisting keeps Compose from changing networks and volumes. A Compose without settings is too
+// old to do that.
 func (r *replacement) useExisting(ctx context.Context, from *settings) error {
 	if len(r.existing) == 0 || from == nil {
 		return nil
@@ -98,8 +99,8 @@ func (in Installer) removeSaved() {
 	_ = os.Remove(in.path(savedEnvFile))
 }
 
-// settingsToSave returns the settings with which the containers start, and warns if the user may expect
-// others. env is the present .env.
+// settingsToSave returns the settings with which the containers start, and warns if the user may
+// expect others. env is the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
 		if r.order.change == nil && r.order.returns() {

@@ -64,7 +64,7 @@ type details struct {
 	Released []string `json:"released,omitempty"`
 	// Healthy has the last verdict of the HEALTHCHECK of each Compose service before a deploy.
 	Healthy map[string]bool `json:"healthy,omitempty"`
-	// History is zero without files. 0.6.0 drops it at its next install.
+	// History is kept by installs with files. 0.6.0 drops it at its next install.
 	History plan.History `json:"history,omitzero"`
 }
 

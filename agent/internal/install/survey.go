@@ -39,7 +39,8 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 	return cmp.Or(r.keepFilesOfKept(), r.order.refusal(r.order.findings))
 }
 
-// resolveMounts adds what only the file system knows: which sources are folders, or links to the wanted ones.
+// resolveMounts adds what only the file system knows: which sources are folders, or links to the
+// wanted ones.
 func (r *replacement) resolveMounts() {
 	for _, c := range r.before {
 		wanted := r.compose.Mounts(c.Service())
@@ -75,14 +76,14 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 	switch {
 	case r.saved != nil:
 	case !s.signed.Active: // the first release with files
-		in.History = plan.History{}.At(time.Now(), r.before)
+		in.History = s.History.OfResources().At(time.Now(), r.before)
 		present := r.rebase(ctx, in)
 		s.signed.Ran = r.runningTag(present)
 		in.Previous = present.Named(append(r.before.Where(compose.Container.Started).Services(), in.Previous.Names()...)...)
 	case in.History.Disagrees(in.Wanted, resources) && s.current() && len(edited) == 0 && !r.editedSinceInstall():
 		r.rebase(ctx, in)
 	}
-	r.noteEdits(in.History, edited)
+	r.noteEdits(ctx, in.History, edited)
 	for _, resource := range resources {
 		identity, err := r.identify(ctx, resource, in.History)
 		if err != nil {
@@ -95,25 +96,32 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 	return nil
 }
 
-// rebase resolves the files from before the install, and returns their services. If Compose cannot read
-// them, the saved definitions count.
-func (r *replacement) rebase(ctx context.Context, in *plan.Input) compose.Services {
-	project, err := r.readProject(ctx)
+// readPresent resolves the files from before the install. It returns nothing if Compose cannot read
+// them.
+func (r *replacement) readPresent(ctx context.Context) (compose.Services, []compose.Resource) {
+	p, err := r.readProject(ctx)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
-	present, err := project.compose.Defined(ctx)
+	present, err := p.compose.Defined(ctx)
 	if err != nil {
-		return project.all
+		return nil, nil
 	}
 	r.addFiles(present, r.order.change.Before())
-	in.History.Rebase(present, project.compose.Resources(), r.before)
+	return present, p.compose.Resources()
+}
+
+// rebase replaces the saved definitions with those of readPresent, and returns these services.
+func (r *replacement) rebase(ctx context.Context, in *plan.Input) compose.Services {
+	present, resources := r.readPresent(ctx)
+	in.History.Rebase(present, resources, r.before)
 	last := r.state.Last.Services // a rollback returns to these
 	for i := range last {
 		if found := present.Named(last[i].Name); len(found) > 0 {
 			last[i].Definition = found[0].Definition
 		}
 	}
+	in.Previous = last
 	return present
 }
 
@@ -130,21 +138,28 @@ func (in Installer) editedSinceInstall() bool {
 	})
 }
 
-// noteEdits corrects the history of the containers that have something other than files of a release.
-func (r *replacement) noteEdits(h plan.History, edited []string) {
+// noteEdits corrects the history of the containers that have something other than files of a
+// release.
+func (r *replacement) noteEdits(ctx context.Context, h plan.History, edited []string) {
+	byHand := r.before.Where(func(c compose.Container) bool { return c.Created.After(r.state.Last.Expected.Ended) })
+	if len(edited) > 0 && len(byHand) > 0 { // the user has applied the edit
+		present, _ := r.readPresent(ctx)
+		for _, s := range present {
+			for _, id := range byHand.Of(s.Name).IDs() {
+				h.Containers[id] = s.Definition
+			}
+		}
+	}
 	for _, c := range r.before {
-		switch has := h.Containers[c.ID]; {
-		case len(edited) > 0 && c.Created.After(r.state.Last.Expected.Ended): // the user has applied the edit
-			h.Containers[c.ID] = compose.Definition{}
-		case has.Known() && r.losesMount(c, edited):
+		if has := h.Containers[c.ID]; has.Known() && r.losesMount(c, edited) {
 			has.Files = "detached"
 			h.Containers[c.ID] = has
 		}
 	}
 }
 
-// identify returns the identity of a resource for plan.History.Reconcile. It asks Docker only if the
-// resource may differ.
+// identify returns the identity of a resource for plan.History.Reconcile. It asks Docker only if
+// the resource may differ.
 func (in Installer) identify(ctx context.Context, r compose.Resource, h plan.History) (string, error) {
 	if !h.MayDiffer(r) {
 		return "", nil

@@ -17,9 +17,14 @@ func TestRefusedReleaseDrainsNoHost(t *testing.T) {
 	withInstallers(t, 2, func(t *testing.T, f *fleet) {
 		f.change(0, func(s *server) { s.root.refusal = "the project lacks db" })
 		f.change(1, func(s *server) { s.root.refusal = "the project lacks db" })
+		f.change(0, func(*server) { f.maxDrained = 0 })
 		f.job(0, "v2").fails("the project lacks db")
 		f.ordered("", "")
-		f.endsWith("v1")
+		f.change(0, func(*server) {
+			if f.maxDrained > 0 {
+				t.Error("a host was drained")
+			}
+		})
 		f.job(0, "v2", forcing).succeeds()
 	})
 }

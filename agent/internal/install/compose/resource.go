@@ -41,8 +41,8 @@ func (p Project) Resources() (list []Resource) {
 	return list
 }
 
-// WithExisting returns a Snapshot in which some resources are external, so that Compose uses them as they
-// are. For a changed network, it would otherwise stop containers, and then fail.
+// WithExisting returns a Snapshot in which some resources are external, so that Compose uses them
+// as they are. For a changed network, it would otherwise stop containers, and then fail.
 func WithExisting(snapshot string, existing []Resource) (string, error) {
 	var config tree
 	if yaml.Unmarshal([]byte(snapshot), &config) != nil { // the error could quote a secret

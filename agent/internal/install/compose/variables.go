@@ -32,7 +32,8 @@ func (p Project) ownVariables(ctx context.Context) (tree, error) {
 	return p.variables(ctx, "COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROFILES", "COMPOSE_PROJECT_NAME")
 }
 
-// variables lets Compose read values from .env, because the syntax of that file depends on its version.
+// variables lets Compose read values from .env, because the syntax of that file depends on its
+// version.
 func (p Project) variables(ctx context.Context, names ...string) (tree, error) {
 	p.selection = []string{"-f", "-", "--env-file", p.EnvFile(), "--project-directory", p.Dir()}
 	probe := p.command(Marker, "config")

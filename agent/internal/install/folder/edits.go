@@ -26,7 +26,8 @@ type verdict struct {
 	edited bool
 }
 
-// Find returns their sorted names. It reads a file again only if its inode, size or time has changed.
+// Find returns their sorted names. It reads a file again only if its inode, size or time has
+// changed.
 func (e *Edits) Find() (names []string) {
 	if e.seen == nil {
 		e.seen = map[string]verdict{}

@@ -67,7 +67,8 @@ func (in Input) hasOwnData(c compose.Container) bool {
 	})
 }
 
-// leftTheFiles is false if the user may have started a container with a profile, or from another file.
+// leftTheFiles is false if the user may have started a container with a profile, or from another
+// file.
 func (in Input) leftTheFiles(c compose.Container) bool {
 	return in.Declared != nil && !in.Declared.Has(c.Service()) &&
 		!slices.ContainsFunc(c.Files(), func(file string) bool { return !slices.Contains(in.ComposeFiles, file) })
@@ -78,8 +79,8 @@ func (in Input) hasRelease(c compose.Container) bool {
 	return slices.Contains(in.Released, c.Service()) || in.leftTheFiles(c) && slices.Contains(in.ReleaseImages, c.Config.Image)
 }
 
-// renamed reports whether a service is about to start with the data of a container, at the same path.
-// That also counts without files, because two databases on one volume destroy it.
+// renamed reports whether a service is about to start with the data of a container, at the same
+// path. That also counts without files, because two databases on one volume destroy it.
 func (in Input) renamed(c compose.Container) bool {
 	return in.leftTheFiles(c) && slices.ContainsFunc(in.Wanted, func(s compose.Service) bool {
 		return !s.Released() && !in.awaited(s.Name) && slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {

@@ -31,7 +31,8 @@ func takesName(s compose.Service, c compose.Container) bool {
 	return s.ContainerName != "" && s.ContainerName == strings.TrimPrefix(c.Name, "/")
 }
 
-// takes reports whether a service needs something that a container has, and loses with this release.
+// takes reports whether a service needs something that a container has, and loses with this
+// release.
 func (in Input) takes(s compose.Service, c compose.Container) bool {
 	var owner compose.Service
 	if found := in.Wanted.Named(c.Service()); len(found) > 0 {
@@ -67,8 +68,8 @@ func (p *Plan) skipBlocked() {
 	}
 }
 
-// NameHolders returns the containers that must be renamed once they are stopped, because another service
-// gets their container_name.
+// NameHolders returns the containers that must be renamed once they are stopped, because another
+// service gets their container_name.
 func (p *Plan) NameHolders() compose.Containers {
 	return p.Containers(Stop, Leave).Where(func(c compose.Container) bool {
 		return (p.Step(c.Service()).Action == Stop || !mayRun(c)) &&

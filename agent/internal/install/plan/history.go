@@ -8,9 +8,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
-// History says which definitions the containers, networks and volumes of a host have. Docker cannot: the
-// hash in its labels ignores the content of files, and changes with the version of Compose. Without it, a
-// database that -force has kept would count as up to date from the next release on.
+// History says which definitions the containers, networks and volumes of a host have. Docker
+// cannot: the hash in its labels ignores the content of files, and changes with the version of
+// Compose. Without it, a database that -force has kept would count as up to date from the next
+// release on.
 //
 // An install saves it before the first change, so it also holds after an interruption.
 type History struct {
@@ -47,8 +48,11 @@ func (h History) At(now time.Time, containers compose.Containers) History {
 	return next
 }
 
-// Disagrees reports whether a project differs from the latest one in a way that could refuse it. Then the
-// caller should Rebase.
+// OfResources returns the part that outlasts a time without files.
+func (h History) OfResources() History { return History{Resources: h.Resources} }
+
+// Disagrees reports whether a project differs from the latest one in a way that could refuse it.
+// Then the caller should Rebase.
 func (h History) Disagrees(wanted compose.Services, resources []compose.Resource) bool {
 	for _, s := range wanted.Except(wanted.Replaced().Names()...) {
 		latest, listed := h.Services[s.Name]
@@ -65,8 +69,9 @@ func (h History) Disagrees(wanted compose.Services, resources []compose.Resource
 	})
 }
 
-// Rebase takes the project of the latest install, as the present Compose resolves it. So another version
-// of Compose is no change. It also fills in what earlier versions of gossip have not saved. h is from At.
+// Rebase takes the project of the latest install, as the present Compose resolves it. So another
+// version of Compose is no change. It also fills in what earlier versions of gossip have not saved.
+// h is from At.
 func (h History) Rebase(present compose.Services, resources []compose.Resource, containers compose.Containers) {
 	rebased := func(has, before, after string) string {
 		if has == before {
@@ -77,6 +82,9 @@ func (h History) Rebase(present compose.Services, resources []compose.Resource, 
 	for _, s := range present {
 		before := h.Services[s.Name]
 		for _, id := range containers.Of(s.Name).IDs() {
+			if !h.Containers[id].Known() && present.Await(s.Name, compose.WhenCompleted) {
+				continue // 0.6.0 has kept the container of a changed one-shot
+			}
 			h.Containers[id] = compose.Definition{
 				Settings: rebased(h.Containers[id].Settings, before.Settings, s.Definition.Settings),
 				Files:    rebased(h.Containers[id].Files, before.Files, s.Definition.Files),
@@ -90,12 +98,9 @@ func (h History) Rebase(present compose.Services, resources []compose.Resource, 
 	}
 }
 
-// History returns what to save before the plan is carried out. A container with an unknown definition
-// counts as up to date from then on, so that the next change is noticed.
+// History returns what to save before the plan is carried out. A container with an unknown
+// definition counts as up to date from then on, so that the next change is noticed.
 func (p *Plan) History() History {
-	if !p.in.WithFiles {
-		return History{}
-	}
 	h := p.in.History.At(p.in.History.Saved, p.in.Containers)
 	clear(h.Services)
 	for _, name := range p.Containers(Keep, Stop, Remove).Services() {

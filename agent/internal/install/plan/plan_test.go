@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +24,7 @@ func service(text string) compose.Service {
 		case "changed":
 			s.Definition.Settings = "second"
 		case "data":
-			s.Mounts = map[string]compose.Mount{"/data": {Source: value}}
+			s.Mounts = map[string]compose.Mount{filepath.FromSlash("/data"): {Source: value}}
 		case "port":
 			s.Ports = []string{value}
 		case "name":
@@ -43,7 +44,7 @@ func service(text string) compose.Service {
 
 // input gives each service of the host a container. It may be "stopped", "crashing" or "foreign".
 func input(policy Policy, host, wanted string) Input {
-	in := Input{Policy: policy, WithFiles: true, NewTag: true, History: History{}.At(time.Time{}, nil), ComposeFiles: []string{"/compose.yaml"}}
+	in := Input{Policy: policy, WithFiles: true, NewTag: true, History: History{}.At(time.Time{}, nil), ComposeFiles: []string{filepath.FromSlash("/compose.yaml")}}
 	for text := range strings.SplitSeq(host, ",") {
 		s := service(text)
 		c := compose.Container{ID: s.Name, Name: "/" + s.ContainerName}

@@ -19,8 +19,8 @@ func (h History) MayDiffer(r compose.Resource) bool {
 	return listed && (known.Has != r.Digest || known.Has != known.Latest)
 }
 
-// Reconcile records a resource of a release, and reports whether the host has it with another definition.
-// It is then used unchanged. identity is "" if the host lacks it. h is from At.
+// Reconcile records a resource of a release, and reports whether the host has it with another
+// definition. It is then used unchanged. identity is "" if the host lacks it. h is from At.
 func (h History) Reconcile(r compose.Resource, identity string, f *Findings) (differs bool) {
 	known := h.Resources[r.String()]
 	if known.Identity != "" && known.Identity != identity {

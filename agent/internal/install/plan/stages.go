@@ -6,7 +6,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
-// Stage is a group of services that start together, after their dependencies in earlier stages are ready.
+// Stage is a group of services that start together, after their dependencies in earlier stages are
+// ready.
 type Stage struct {
 	Services compose.Services
 	// Action is Keep, Start or Replace, which also creates. One "compose up" can do only one of them.

@@ -26,6 +26,8 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 		step.Action, step.Reason = Replace, "it has never started"
 	case deviation != "" && in.awaited(s.Name):
 		step.Action, step.Reason = Replace, "it is a one-shot that has changed"
+	case in.WithFiles && in.unknown(s) && in.awaited(s.Name):
+		step.Action, step.Reason = Replace, "it is a one-shot that may have changed"
 	case deviation != "" && !slices.ContainsFunc(own, works):
 		step.Action, step.Reason = Replace, "it has changed, and does not run"
 	case deviation != "": // even without a volume, it may be a queue
@@ -47,19 +49,22 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	return step
 }
 
-// works is false for a container that waits for its restart after a crash. Its correction needs no label.
+// works is false for a container that waits for its restart after a crash. Its correction needs no
+// label.
 func works(c compose.Container) bool {
 	return c.Runs() && !(c.Failed() && observe.Crashed(Instance(c)))
 }
 
-// wasRetired recognizes a container that has lost its restart policy or its name with the action Stop.
+// wasRetired recognizes a container that has lost its restart policy or its name with the action
+// Stop.
 func wasRetired(s compose.Service, c compose.Container) bool {
 	return c.HostConfig.RestartPolicy.Name == "no" && (!s.Ends || s.Retries) || s.ContainerName != "" && !takesName(s, c)
 }
 
 func (in Input) awaited(name string) bool { return in.Wanted.Await(name, compose.WhenCompleted) }
 
-// replaced adds what a return must change back: the label may have come with the release that it leaves.
+// replaced adds what a return must change back: the label may have come with the release that it
+// leaves.
 func (in Input) replaced() compose.Services {
 	var touched []string
 	switch {
@@ -115,8 +120,8 @@ func (in Input) brings(s compose.Service) bool {
 	return len(previous) == 0 || previous[0].Definition.Differs(s.Definition)
 }
 
-// mustSucceed excuses a one-shot that the previous release has run unchanged. Many fail at their second
-// run, such as one that creates a bucket.
+// mustSucceed excuses a one-shot that the previous release has run unchanged. Many fail at their
+// second run, such as one that creates a bucket.
 func (p *Plan) mustSucceed(s compose.Service, action Action) bool {
 	switch in := p.in; {
 	case in.Lenient || !in.awaited(s.Name):
