@@ -10,26 +10,34 @@ import (
 
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/folder"
+	"github.com/gossip/gossip/agent/internal/install/plan"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 const journalFile = ".journal"
 
 // job is an order that root has accepted.
 type job struct {
-	Order
-	files  []bundle.File
-	change *folder.Change // nil if no files come or go
+	protocol.Order
+	policy
+	findings *plan.Findings
+	files    []bundle.File
+	change   *folder.Change // nil if no files come or go
 }
 
-func (o Order) id() bundle.ID { return bundle.ID{Tag: o.Release, Files: o.Files} }
+func newJob(order protocol.Order, files []bundle.File) job {
+	return job{Order: order, policy: policyOf(order), findings: &plan.Findings{}, files: files}
+}
 
-// refusable reports whether the user can answer a refusal with -force. A host that catches up or returns
-// must get the release.
-func (o Order) refusable() bool { return o.Purpose == ForDeploy && !o.Force }
+// attempts reports whether a rollback can follow.
+func (j job) attempts() bool { return j.Rollout != "" && !j.RollsBack }
 
-// withdraws reports whether the order is the rollback of the first release.
-func (o Order) withdraws() bool { return o.Purpose == ForRollback && o.Release == "" }
+// edits compares the folder with the files of an install.
+func (in Installer) edits(last installed) *folder.Edits {
+	return &folder.Edits{Dir: in.destination().Dir, Want: last.Checksums}
+}
 
 func (in Installer) destination() folder.Folder {
 	if in.Compose != "" {
@@ -67,7 +75,7 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	files, to := slices.Clone(j.files), in.destination()
 	for i, f := range files {
 		if f.Name == ".env" && in.Compose != "" {
-			files[i].Data = []byte(withRelease(string(f.Data), j.Release))
+			files[i].Data = []byte(compose.WithRelease(string(f.Data), j.Release))
 		}
 	}
 	change, err := to.Plan(files)
@@ -75,8 +83,10 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 		return nil, err
 	}
 	// A checkout without its ignored files would bring back the passwords from before the first release.
-	if len(change.Restored) > 0 && j.Files != "" && j.refusable() {
-		return nil, fmt.Errorf("the release lacks %s, so the host's own file from before would return; add the file, which may be empty, or use -force", change.Restored[0])
+	for _, name := range change.Restored {
+		if j.Files != "" && j.Deploys() {
+			j.findings.Object(true, "the release lacks "+name+", so the host's own file from before would return", "add the file, which may be empty")
+		}
 	}
 	for _, name := range change.Names() {
 		if err := in.System.Trust(filepath.Join(to.Dir, name)); err != nil {
@@ -132,14 +142,14 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 	if in.Program != "" {
 		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
 	}
-	return func(done *installed) error {
-		if j.change == nil && (j.Purpose == ForRollback || j.Purpose == ForUndo) {
-			done.Warnings = []string{presentFiles}
+	return func(*installed) error {
+		if j.change == nil && j.returns() {
+			j.findings.Warn(presentFiles)
 		}
 		if in.Dir != "" && in.Unit != "" {
 			// A bad release uses up the start limit of the unit. This fails for a unit that is not loaded.
 			_, _ = in.System.Output(ctx, Command{Args: []string{"systemctl", "reset-failed", in.Unit}, Dir: "/"})
 		}
 		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))
-	}, public(err)
+	}, cmp.Or(public(err), j.refusal(j.findings))
 }

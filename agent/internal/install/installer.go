@@ -8,11 +8,15 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/filelock"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
 )
 
@@ -33,15 +37,8 @@ type System interface {
 	Observe(e observe.Expected) observe.Source
 }
 
-// Command is a program with its arguments. No shell reads them.
-type Command struct {
-	Args    []string
-	Dir     string
-	Release string // the value of RELEASE
-	Stdin   string // only for Output
-	Stderr  bool   // Output also returns standard error
-	Inherit bool   // Output passes on the variables that systemd gives each unit
-}
+// Command is a program with its arguments.
+type Command = compose.Command
 
 // Installer is the part that runs as root.
 type Installer struct {
@@ -49,11 +46,13 @@ type Installer struct {
 	System   System
 	StateDir string
 	Log      io.Writer
+
+	afterWrite func() // lets tests stop between the files of the state
 }
 
 // New returns the Installer of this host.
 func New(s Spec) Installer {
-	return Installer{s, systemd{Unit(s.Service)}, "/var/lib/gossip-install", os.Stderr}
+	return Installer{Spec: s, System: systemd{Unit(s.Service)}, StateDir: "/var/lib/gossip-install", Log: os.Stderr}
 }
 
 func (in Installer) checkProgram() error {
@@ -67,14 +66,9 @@ func (in Installer) checkProgram() error {
 	return in.System.Trust(in.Program)
 }
 
-// lenient reports whether a failed one-shot only warns: an old migration can reject a new schema.
-func (o Order) lenient() bool {
-	return o.Purpose == ForRollback || o.Purpose == ForUndo || o.Purpose == ForRepair
-}
-
 // Install carries out an order, unless the host already has its result. value is empty, or a release with
 // files, which then names the release. A rollback without a release withdraws the first one.
-func (in Installer) Install(ctx context.Context, order Order, value []byte) error {
+func (in Installer) Install(ctx context.Context, order protocol.Order, value []byte) error {
 	return in.locked(ctx, func(s *state) error {
 		j, err := in.admit(order, value, *s)
 		if err != nil {
@@ -84,41 +78,39 @@ func (in Installer) Install(ctx context.Context, order Order, value []byte) erro
 			return in.carryOut(ctx, j, s)
 		}
 		in.Log = io.Discard // more users than root can read the journal
-		key := cmp.Or(j.id().Key(), s.signed.Key)
+		key := cmp.Or(j.ID().Key(), s.signed.Key)
 		return in.conceal(in.carryOut(ctx, j, s), j.Rollout, key)
 	})
 }
 
 func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
-	if j.Purpose == ForRollback && s.changedBy(j.Rollout) {
+	if j.RollsBack && s.changedBy(j.Rollout) {
 		in.keepLog(ctx, s)
 	}
 	switch {
-	case j.withdraws():
+	case j.Withdraws():
 		return in.withdraw(ctx, j, s)
-	case in.skips(ctx, j.Order, *s):
+	case in.skips(ctx, j, *s):
 		return nil
 	}
 	return in.install(ctx, j, s)
 }
 
-func (in Installer) skips(ctx context.Context, order Order, s state) bool {
+func (in Installer) skips(ctx context.Context, order job, s state) bool {
 	switch {
-	case !in.has(s.record, order.id()):
+	case !in.has(s.record, order.ID()):
 		return false
-	case order.Purpose == "" || s.current() && s.Last.Order == order:
+	case order.unattended || s.current() && s.Last.Order == order.Order:
 		return true
-	case order.Purpose == ForRollback:
+	case order.RollsBack:
 		return !s.changedBy(order.Rollout)
-	case order.Purpose == ForRestart || order.Purpose == ForRepair:
+	case order.reinstalls:
 		return false
 	}
-	last, err := in.lastOf(ctx, s)
-	if err != nil || last.Expected == nil {
-		return err == nil
-	}
-	seen := in.look(ctx, *last.Expected)
-	return seen.Failure() == nil
+	w := watcher{in: in}
+	defer w.close()
+	seen := w.report(ctx)
+	return w.err == nil && seen.Observed.Failure() == nil && !slices.ContainsFunc(seen.Drift, api.Drift.Repairable)
 }
 
 func (in Installer) install(ctx context.Context, order job, s *state) (err error) {
@@ -137,21 +129,21 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
-		Release: order.Release, Began: time.Now(), Lenient: order.lenient(), Unit: in.Unit,
+		Release: order.Release, Began: time.Now(), Lenient: order.Lenient, Unit: in.Unit,
 	}}
-	attempts := order.Rollout != "" && order.Purpose != ForRollback
 	if order.Files != "" {
 		s.beginSigned(order.Order)
 	}
-	if attempts {
+	if order.attempts() {
 		if order.change == nil || !s.changedBy(order.Rollout) { // a rollback removes the containers of all tries
 			s.Attempt.Began = done.Expected.Began
 		}
 		s.Attempt.Rollout, s.Attempt.Key, s.Attempt.Log = order.Rollout, s.signed.Key, nil
 		s.Attempt.Replaces = s.Install
 	}
+	s.signed.Tag = s.lastTag()
 	// After half an install, the rollback to the last release must not be skipped.
-	s.signed.Tag, s.record = s.lastTag(), record{Images: s.Images}
+	s.record = record{Images: s.Images}
 	if err := in.save(*s); err != nil {
 		return err
 	}
@@ -159,14 +151,25 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	if err := steps(&done); err != nil {
-		if attempts {
+		if order.attempts() {
 			in.keepLog(ctx, s)
 		}
 		return err
 	}
 	done.Expected.Ended = time.Now()
+	done.Warnings = order.warnings(order.findings)
+	done.Drift = order.findings.Drift
+	if order.Files != "" {
+		done.Checksums = order.change.Checksums
+		for _, name := range in.edits(done).Find() { // the service itself changes them, so no repair would last
+			delete(done.Checksums, name)
+		}
+	} else {
+		s.History = s.History.OfResources() // the user manages the containers
+	}
 	s.signed.succeed(order.Order)
-	s.Release, s.Files, s.Source, s.Install, s.Last = order.Release, order.Files, in.Source(), done.ID, done
+	s.Last = done
+	s.record = record{Release: order.Release, Files: order.Files, Source: in.Source(), Install: done.ID, Images: s.Images}
 	return in.save(*s)
 }
 
@@ -176,7 +179,7 @@ func (in Installer) prepare(ctx context.Context, order job, s *state) (steps fun
 	switch {
 	case in.Compose == "":
 		return in.prepareProgram(ctx, order)
-	case order.withdraws():
+	case order.Withdraws():
 		return func(*installed) error { return in.removeWithdrawn(ctx, order.Rollout, *s) }, nil
 	}
 	r, err := in.prepareCompose(ctx, order, s)
@@ -185,9 +188,11 @@ func (in Installer) prepare(ctx context.Context, order job, s *state) (steps fun
 
 // Last is the last install of a service. It is zero unless that has succeeded.
 type Last struct {
-	Order    Order
+	Order    protocol.Order
 	Warnings []string
 	Expected *observe.Expected // nil if there is nothing to observe
+
+	details installed // zero after an install by 0.5.0
 }
 
 // Last takes no lock. After an install by 0.5.0 it asks Docker; if that fails, the result still has
@@ -201,9 +206,9 @@ func (in Installer) Last(ctx context.Context) (Last, error) {
 }
 
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
-	last.Order = Order{Release: s.Release, Files: s.Files}
+	last.Order = protocol.Order{Release: s.Release, Files: s.Files}
 	if s.current() {
-		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected}
+		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected, s.Last}
 	}
 	switch {
 	case in.Compose == "" && in.Unit == "":

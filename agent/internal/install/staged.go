@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
 // This file has what an install with Compose does in addition if files come or go.
@@ -50,21 +51,21 @@ func (s Spec) AwaitsFiles() bool {
 
 // FolderProject returns the name that Compose derives from the folder.
 func (s Spec) FolderProject() string {
-	return cmp.Or(strings.TrimLeft(normalName(filepath.Base(filepath.Dir(s.Compose))), "-_"), normalName(s.Service))
+	return cmp.Or(strings.TrimLeft(compose.NormalName(filepath.Base(filepath.Dir(s.Compose))), "-_"), compose.NormalName(s.Service))
 }
 
 // CheckAwaiting is Check and CheckTakeover for a project that has no files yet.
 func (in Installer) CheckAwaiting(ctx context.Context) (warnings []string, err error) {
-	p, err := in.findCompose(ctx)
+	p, err := in.openProject(ctx, compose.Find)
 	if err != nil {
 		return nil, err
 	}
 	now, _ := p.list(ctx) // Docker need not run yet
-	if others := where(now, func(c container) bool { return !p.inFolder(c) }); len(others) > 0 {
+	if others := where(now, func(c compose.Container) bool { return !p.inFolder(c) }); len(others) > 0 {
 		return nil, fmt.Errorf("a project with the name %s already runs from %s; use the Compose file there, or a folder with another name",
-			p.Project, others[0].Config.Labels[folderLabel])
+			p.Project, others[0].Config.Labels[compose.FolderLabel])
 	}
-	return p.hostWarnings(ctx), p.checkVersions(ctx)
+	return p.hostWarnings(ctx), p.compose.CheckVersions(ctx)
 }
 
 // readStaged reads the project as it will be after the files are written.
@@ -95,15 +96,15 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	if err := r.readFiles(ctx, staged); err != nil {
 		return err
 	}
-	check := r.compose(r.order.Release, "config", "--quiet")
-	check.Stderr = true
-	if text, _ := system.Output(ctx, check); strings.Contains(text, "variable is not set") { // Compose has no code for it
+	if r.all, err = r.compose.Defined(ctx); err != nil {
+		return err
+	}
+	r.download.AllSet = r.download.AllSet || !r.compose.LacksVariable(ctx, r.order.Release)
+	if !r.download.AllSet {
 		r.warn(unsetVariable)
 	}
 	r.Installer = in
-	for i, option := range r.options {
-		r.options[i] = system.strip(option)
-	}
+	r.compose = r.compose.At(in.System, in.projectFiles())
 	return nil
 }
 
@@ -120,76 +121,13 @@ func (in Installer) pinProject(ctx context.Context) (string, error) {
 	return in.Project, public(in.SaveProject())
 }
 
-// checkChange refuses files that endanger a container, or warns about them.
-func (r *replacement) checkChange(ctx context.Context) error {
-	if r.order.change == nil {
-		return nil
-	}
-	if r.order.Files != "" && !r.state.signed.Active {
-		r.state.signed.Ran = r.runningTag(ctx)
-	}
-	if r.order.Purpose == ForRollback {
-		r.failed = r.before.createdBy(r.order.Rollout, *r.state)
-		return nil
-	}
-	for i, s := range r.all { // the label may have come with the release that is undone
-		if last := r.state.Last.Services.named(s.Name); r.order.Purpose == ForUndo && len(last) > 0 && last[0].Replace {
-			r.all[i].Replace = true
-		}
-	}
-	for _, c := range r.before.of(r.all.names()...) {
-		switch problem, remedy := r.endangers(c); {
-		case problem == "" || slices.Contains(r.warnings, problem):
-		case r.order.refusable():
-			return public(fmt.Errorf("%s; %s, or use -force", problem, remedy))
-		default:
-			r.warn("%s", problem)
-		}
-	}
-	return nil
-}
-
-// endangers returns "" unless a container would lose its data, or keep outdated settings.
-func (r *replacement) endangers(c container) (problem, remedy string) {
-	name := c.service()
-	wanted, stays := r.mounts(name), len(r.all.replaced().named(name)) == 0 && c.runs()
-	for _, m := range c.Mounts {
-		info, err := os.Stat(m.Source)
-		hasData := m.Type == "volume" || m.Type == "bind" && m.RW && err == nil && info.IsDir()
-		source := anonymousVolume().ReplaceAllString(cmp.Or(m.Name, m.Source), "")
-		if next, ok := wanted[filepath.Clean(m.Destination)]; ok && hasData && !next.hasSource(source) {
-			return "the release gives a volume of " + name + " another source, without the present data", "keep the source"
-		}
-		if stays && m.Type == "bind" && r.changesBelow(m.Source) {
-			return "the release changes a file that " + name + " mounts, but no deploy replaces that container", `give it the label gossip.replace: "true"`
-		}
-	}
-	if last := r.state.Last.Services.named(name); stays && r.order.refusable() && len(last) > 0 && last[0].Hash != r.all.named(name)[0].Hash {
-		return "the release changes the definition of " + name + ", but no deploy replaces that container", `give it the label gossip.replace: "true"`
-	}
-	return "", ""
-}
-
-// changesBelow ignores the parents of the folder, which monitors mount, and .env, which each tag changes.
-func (r *replacement) changesBelow(source string) bool {
-	return slices.ContainsFunc(r.order.change.Differing, func(name string) bool {
-		for ; !samePath(source, filepath.Join(r.folder(), name)); name = filepath.Dir(name) {
-			if name == "." || name == ".env" {
-				return false
-			}
-		}
-		return true
-	})
-}
-
 // runningTag returns the release with which the present files run, or "".
-func (r *replacement) runningTag(ctx context.Context) string {
-	present, _ := r.readProject(ctx) // without it, there is nothing to return to
-	for _, s := range present.all.released() {
-		prefix, suffix, _ := strings.Cut(s.Image, marker)
-		for _, c := range r.before.of(s.Name) {
+func (r *replacement) runningTag(present compose.Services) string {
+	for _, s := range present.Released() {
+		prefix, suffix, _ := strings.Cut(s.Image, compose.Marker)
+		for _, c := range r.before.Of(s.Name) {
 			tag := strings.TrimSuffix(strings.TrimPrefix(c.Config.Image, prefix), suffix)
-			if s.image(tag) == c.Config.Image && api.CheckRelease(tag) == nil {
+			if s.ImageOf(tag) == c.Config.Image && api.CheckRelease(tag) == nil {
 				return tag
 			}
 		}
@@ -198,27 +136,27 @@ func (r *replacement) runningTag(ctx context.Context) string {
 }
 
 // createdBy returns the containers that may have the secrets of a deploy.
-func (list containers) createdBy(rollout string, s state) containers {
-	return where(list, func(c container) bool { return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began) })
+func createdBy(list compose.Containers, rollout string, s state) compose.Containers {
+	return where(list, func(c compose.Container) bool { return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began) })
 }
 
 // removeContainers keeps their volumes.
-func (in Installer) removeContainers(ctx context.Context, list containers) error {
+func (in Installer) removeContainers(ctx context.Context, list compose.Containers) error {
 	if len(list) == 0 {
 		return nil
 	}
-	err := in.System.Run(ctx, docker(append([]string{"stop"}, list.ids()...)...))
+	err := in.System.Run(ctx, docker(append([]string{"stop"}, list.IDs()...)...))
 	if err == nil {
-		err = in.System.Run(ctx, docker(append([]string{"rm"}, list.ids()...)...))
+		err = in.System.Run(ctx, docker(append([]string{"rm"}, list.IDs()...)...))
 	}
 	return because("the containers of the failed release cannot be removed", err)
 }
 
 // removeWithdrawn ends a first release on a host where nothing ran before it.
 func (in Installer) removeWithdrawn(ctx context.Context, rollout string, s state) error {
-	now, err := in.containers(ctx, projectLabel, s.Attempt.Project)
+	now, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {
 		return err
 	}
-	return in.removeContainers(ctx, now.createdBy(rollout, s))
+	return in.removeContainers(ctx, createdBy(now, rollout, s))
 }

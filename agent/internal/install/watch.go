@@ -2,17 +2,20 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"os"
 	"reflect"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/folder"
 	"github.com/gossip/gossip/agent/internal/install/observe"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // Observe opens the Docker or the systemd of this host.
@@ -20,22 +23,6 @@ func (s systemd) Observe(e observe.Expected) observe.Source {
 	return observe.Open(e, func(ctx context.Context, args ...string) (string, error) {
 		return s.Output(ctx, Command{Args: args, Dir: "/"})
 	})
-}
-
-// look compares the host with an install once.
-func (in Installer) look(ctx context.Context, e observe.Expected) api.Observation {
-	source := in.System.Observe(e)
-	defer source.Close()
-	o, _ := compareNow(ctx, source, &observe.Comparison{Expected: e})
-	return o
-}
-
-func compareNow(ctx context.Context, source observe.Source, c *observe.Comparison) (o api.Observation, settling bool) {
-	facts, err := source.Read(ctx)
-	if err != nil {
-		return c.Unknown(err.Error(), time.Now()), false
-	}
-	return c.Compare(facts, time.Now())
 }
 
 // watchPause is the time between two looks of a Watch.
@@ -53,8 +40,8 @@ func (in Installer) serveWatch(ctx context.Context, to io.Writer) {
 		if ctx.Err() != nil || w.stamp != in.recordStamp() { // the look may show half of an install
 			continue
 		}
-		if ageless := encode(r.withoutAges()); !bytes.Equal(ageless, sent) {
-			if _, err := to.Write(r.message()); err != nil {
+		if ageless := r.Fingerprint(); !bytes.Equal(ageless, sent) {
+			if _, err := to.Write(r.Line()); err != nil {
 				return
 			}
 			sent = ageless
@@ -72,33 +59,66 @@ type watcher struct {
 	last  Last
 	err   error
 
+	edits       *folder.Edits
+	editedSince time.Time // zero while no file is edited
+
 	source     observe.Source // nil without last.Expected
 	comparison observe.Comparison
 }
 
-func (w *watcher) report(ctx context.Context) Report {
+func (w *watcher) report(ctx context.Context) protocol.Report {
 	const retryPause = 10 * time.Second // Last may run programs
 	if stamp := w.in.recordStamp(); w.read.IsZero() || stamp != w.stamp || w.err != nil && time.Since(w.read) >= retryPause {
 		before := w.last.Expected
 		w.last, w.err = w.in.Last(ctx)
 		w.stamp, w.read = stamp, time.Now()
+		w.edits = w.in.edits(w.last.details)
 		if e := w.last.Expected; !reflect.DeepEqual(e, before) {
 			if w.close(); e != nil {
 				w.source, w.comparison = w.in.System.Observe(*e), observe.Comparison{Expected: *e}
 			}
 		}
 	}
-	r := Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
+	r := protocol.Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
+	r.Actions, r.Drift = w.last.details.Actions, w.driftOfInstall()
 	switch { // the error may have the output of a program
-	case w.err != nil && r.Order == Order{}:
+	case w.err != nil && r.Order == protocol.Order{}:
 		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))
 	case w.err != nil:
 		r.Observed = new(w.comparison.Unknown(observe.ErrSilent.Error(), time.Now()))
 	case w.source != nil:
-		r.Observed = new(api.Observation)
-		*r.Observed, r.Settling = compareNow(ctx, w.source, &w.comparison)
+		w.compare(ctx, &r)
 	}
 	return r
+}
+
+func (w *watcher) compare(ctx context.Context, r *protocol.Report) {
+	facts, err := w.source.Read(ctx)
+	if err != nil {
+		r.Observed = new(w.comparison.Unknown(err.Error(), time.Now()))
+		return
+	}
+	r.Observed = new(api.Observation)
+	*r.Observed, r.Settling = w.comparison.Compare(facts, time.Now())
+	r.Drift = append(w.comparison.Drift(facts, time.Now()), r.Drift...)
+}
+
+// driftOfInstall returns the drift that needs no answer from Docker: edited files, and what the plan has found.
+func (w *watcher) driftOfInstall() (list []api.Drift) {
+	if names := w.edits.Find(); len(names) > 0 {
+		w.editedSince = cmp.Or(w.editedSince, time.Now())
+		list = append(list, api.Drift{
+			Part: names[0], Text: "files of the release were edited or deleted: " + phrase.Some(names),
+			Age: api.Duration(time.Since(w.editedSince)),
+		})
+	} else {
+		w.editedSince = time.Time{}
+	}
+	for _, d := range w.last.details.Drift {
+		d.Age = api.Duration(max(0, time.Since(w.last.details.Expected.Ended)))
+		list = append(list, d)
+	}
+	return list
 }
 
 func (w *watcher) close() {
@@ -114,15 +134,4 @@ func (in Installer) recordStamp() (stamp [2]int64) {
 		stamp = [2]int64{info.Size(), info.ModTime().UnixNano()}
 	}
 	return stamp
-}
-
-func (r Report) withoutAges() Report {
-	if r.Observed != nil {
-		r.Observed = new(*r.Observed)
-		r.Observed.Differences = slices.Clone(r.Observed.Differences)
-		for i := range r.Observed.Differences {
-			r.Observed.Differences[i].Age = 0
-		}
-	}
-	return r
 }

@@ -1,12 +1,14 @@
 package rollout
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // The values of GOSSIP_ROLLOUT.
@@ -19,22 +21,43 @@ const (
 func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	to, plan := direction(self, store, e)
 	env := []string{"GOSSIP_ROLLOUT=" + to}
+	if (to == "" || plan.Options.Restart) && afterUndo(store, e) {
+		env = append(env, protocol.EnvAfterUndo+"=true")
+	}
 	if to == "" || !plan.Options.Deploy {
 		return env
 	}
-	purpose := install.ForDeploy
+	purpose := protocol.ForDeploy
 	switch {
 	case plan.Options.Repair: // its rollback repeats the order, so it reverts no host
-		purpose = install.ForRepair
+		purpose = protocol.ForRepair
 	case to == toStable:
-		purpose = install.ForRollback
+		purpose = protocol.ForRollback
 	case plan.Undoes != "":
-		purpose = install.ForUndo
+		purpose = protocol.ForUndo
 	case plan.Options.Restart:
-		purpose = install.ForRestart
+		purpose = protocol.ForRestart
 	}
-	return append(env, install.EnvPurpose+"="+string(purpose), install.EnvRollout+"="+plan.ID,
-		install.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
+	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
+		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
+}
+
+// afterUndo reports whether the undo of a deploy has brought the value of an entry. A host that installs it
+// later meets the same newer schema as the undo did.
+func afterUndo(store kv.Reader, e *kv.Entry) bool {
+	if phrase.Service(e.Key) == "" {
+		return false
+	}
+	var entries []*kv.Entry
+	store.Each(prefix, "", func(record *kv.Entry) bool {
+		if id, _, _ := splitKey(record.Key); id != reports {
+			entries = append(entries, record)
+		}
+		return true
+	})
+	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool { return r.Plan.Key != e.Key })
+	plan := broughtBy(store, all, uint64(e.Version))
+	return plan != nil && plan.Options.Deploy && plan.Undoes != ""
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

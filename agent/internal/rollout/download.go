@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 )
 
@@ -69,12 +69,12 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 	if e == nil {
 		return errors.New("the candidate has not arrived")
 	}
-	order := install.Order{Purpose: install.ForDeploy, Rollout: plan.ID, Force: plan.Options.Force}
+	order := protocol.Order{Purpose: protocol.ForDeploy, Rollout: plan.ID, Force: plan.Options.Force}
 	return m.cfg.Installs.Download(ctx, plan.Options.Service, order, e.Value)
 }
 
 // awaitDownload repeats a download that has failed, or has not begun. It leaves all errors but a missing
-// image to the install, also the refusal of an installer of 0.5.0.
+// image and a refused release to the install, also that of an installer of 0.5.0, which has no downloads.
 func (w *member) awaitDownload(phase context.Context) outcome {
 	if !w.needsDownload(w.plan) {
 		return outcome{}
@@ -98,8 +98,11 @@ func (w *member) awaitDownload(phase context.Context) outcome {
 		}
 	}
 	err := w.download(ctx, w.plan)
-	if _, missing := errors.AsType[install.MissingImageError](err); missing {
+	if _, missing := errors.AsType[protocol.MissingImageError](err); missing {
 		return outcome{decide.Host{PublicError: pullFailed}, err}
+	}
+	if _, refused := errors.AsType[protocol.RefusedError](err); refused {
+		return outcome{err: err}
 	}
 	if ctx.Err() != nil {
 		return outcome{err: errSlowDownload}

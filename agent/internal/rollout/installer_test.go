@@ -8,18 +8,19 @@ import (
 	"io"
 	"net"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
-	"github.com/gossip/gossip/agent/internal/install"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
 // installer stands in for root's part of a host. The fleet's mu protects it.
 type installer struct {
-	last   install.Order
+	last   protocol.Order
 	keys   []bundle.HostKey
 	orders []string           // the purposes of the installs that were not skipped
 	drift  api.DifferenceCode // until the next install
@@ -27,6 +28,8 @@ type installer struct {
 	// settings is a difference that each install but a rollback brings.
 	settings  api.DifferenceCode
 	downloads downloads
+	refusal   string      // of each download without -force
+	warns     []api.Drift // until the next install, unless they have a remedy
 }
 
 // withInstallers is withDeploys with the handler of 'service init'.
@@ -49,7 +52,7 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	if s.root == nil {
 		return f.install(s, release)
 	}
-	o := install.Order{Release: release}
+	o := protocol.Order{Release: release}
 	if bundle.Is([]byte(release)) {
 		h, _, err := bundle.Open([]byte(release), "web", f.keysOf(s)...)
 		if err != nil {
@@ -59,16 +62,18 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	}
 	for _, line := range env {
 		switch variable, value, _ := strings.Cut(line, "="); variable {
-		case install.EnvPurpose:
-			o.Purpose = install.Purpose(value)
-		case install.EnvRollout:
+		case protocol.EnvPurpose:
+			o.Purpose = protocol.Purpose(value)
+		case protocol.EnvRollout:
 			o.Rollout = value
+		case protocol.EnvAfterUndo:
+			o.AfterUndo = value == "true"
 		}
 	}
 	skip := false
 	f.change(s.index, func(s *server) {
 		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release && o.Files == s.root.last.Files; !skip {
-			s.root.last, s.root.orders = install.Order{}, append(s.root.orders, string(o.Purpose))
+			s.root.last, s.root.orders = protocol.Order{}, append(s.root.orders, string(o.Purpose))
 		}
 	})
 	if skip {
@@ -78,7 +83,8 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 		return err
 	}
 	f.change(s.index, func(s *server) {
-		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == install.ForRollback {
+		s.root.warns = slices.DeleteFunc(slices.Clone(s.root.warns), api.Drift.Repairable)
+		if s.root.last, s.root.drift = o, s.root.settings; o.Purpose == protocol.ForRollback {
 			s.root.drift = ""
 		}
 	})
@@ -92,7 +98,7 @@ func (f *fleet) keysOf(s *server) []bundle.HostKey {
 }
 
 // report gives each release whose name has "worker" one. That of "crashing-worker" exits every 15 s.
-func (f *fleet) report(s *server) (r install.Report) {
+func (f *fleet) report(s *server) (r protocol.Report) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, key := range s.root.keys {
@@ -102,6 +108,8 @@ func (f *fleet) report(s *server) (r install.Report) {
 	if r.Order = s.root.last; r.Order.Release == "" {
 		return r
 	}
+	r.Drift = s.root.warns
+	r.Actions = []api.ServiceAction{{Name: "app", Action: "replace"}, {Name: "db", Action: "keep"}, {Name: "worker", Action: "replace"}}
 	age := time.Since(s.started)
 	r.Observed = &api.Observation{Release: s.release}
 	r.Settling = s.release == "crashing-worker" || s.release == "worker" && age < 30*time.Second
@@ -114,7 +122,7 @@ func (f *fleet) report(s *server) (r install.Report) {
 			r.Observed.Differences = append(r.Observed.Differences, api.Difference{Code: code, Text: "the worker is " + string(code)})
 		}
 	}
-	if r.Order.Purpose == install.ForRollback {
+	if r.Order.Purpose == protocol.ForRollback {
 		r.Warnings = []string{"the files still have the change"}
 	}
 	return r
@@ -136,7 +144,7 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 	var req struct {
 		Log      bool
 		Rollout  string
-		Download *install.Order
+		Download *protocol.Order
 	}
 	if json.NewDecoder(conn).Decode(&req) != nil {
 		return
@@ -146,6 +154,13 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		_, _ = io.Copy(io.Discard, conn)
 		close(closed)
 	}()
+	f.mu.Lock()
+	refusal := s.root.refusal
+	f.mu.Unlock()
+	if req.Download != nil && refusal != "" && !req.Download.Force {
+		_ = out.Encode(protocol.Answer{Error: refusal, Refused: true})
+		return
+	}
 	if req.Download != nil {
 		_ = out.Encode(f.serveDownload(s, closed))
 		return
@@ -158,7 +173,7 @@ func (f *fleet) serve(s *server, conn net.Conn) {
 		_ = out.Encode(map[string]any{"log": log, "encrypted": keys != nil})
 		return
 	}
-	for sent := (*install.Report)(nil); ; {
+	for sent := (*protocol.Report)(nil); ; {
 		if r := f.report(s); !reflect.DeepEqual(sent, &r) {
 			sent, _ = &r, out.Encode(r)
 		}
