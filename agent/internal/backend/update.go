@@ -156,6 +156,9 @@ func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(a
 	if err := s.allowAll(access.See, access.Entries, req.Entries...); err != nil {
 		return nil, err
 	}
+	if err := s.b.cfg.Balancers.MayReplace(req.Name, s.seesService); err != nil {
+		return nil, err
+	}
 	questions, detach, err := s.b.cfg.Balancers.Attach(req)
 	if err != nil {
 		return nil, err

@@ -189,6 +189,17 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 	return keys
 }
 
+// MayReplace refuses a client whose scope lacks a service of the known load balancer with a name.
+// Updates of that service would otherwise no longer wait for it.
+func (b *Balancers) MayReplace(name string, sees func(service string) bool) error {
+	for _, service := range announcementOf(b.cfg.Store.Get(key(b.cfg.Self, name))).Services {
+		if !sees(service) {
+			return fmt.Errorf("a load balancer with this name has services outside the scope of the token; %s", forgetRemedy(b.cfg.Self))
+		}
+	}
+	return nil
+}
+
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
 	announced := announcement{Services: set(req.Services), Entries: set(req.Entries), Counts: req.Counts, Parts: req.Parts,
