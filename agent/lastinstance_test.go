@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -284,6 +285,32 @@ func TestStoppedAgent(t *testing.T) {
 		stop(d, 6*time.Minute)
 		d.Start("new", nthAddr(1), func(cfg *Config) { cfg.RetryJoin = []string{nthAddr(0).String()} })
 		time.Sleep(checkBound)
+		d.serves("", time.Minute)
+	})
+}
+
+// The gossip ports of the reader and of the primary close. Only that of the reader opens again.
+func TestLastInstanceAfterIsolation(t *testing.T) {
+	closePorts := func(d *databases, closed ...netip.AddrPort) {
+		d.Net.Drop(func(from, to netip.AddrPort) bool {
+			return slices.Contains(closed, from) || slices.Contains(closed, to)
+		})
+	}
+	withDatabases(t, "the only instance", nil, []service.Status{healthyDB}, func(d *databases) {
+		closePorts(d, nthAddr(0), nthAddr(1))
+		d.serves("1", time.Minute)
+		closePorts(d, nthAddr(1))
+		d.serves("1", 4*time.Minute)
+		time.Sleep(time.Minute)
+		d.serves("", time.Second)
+	})
+	withDatabases(t, "replaced unseen", nil, []service.Status{healthyDB, standbyDB}, func(d *databases) {
+		closePorts(d, nthAddr(0), nthAddr(1))
+		d.serves("1", time.Minute)
+		d.set(healthyDB, 2)
+		d.drain(2)
+		closePorts(d, nthAddr(1))
+		time.Sleep(2 * time.Minute)
 		d.serves("", time.Minute)
 	})
 }

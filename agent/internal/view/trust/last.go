@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -120,6 +121,7 @@ func (l *Last) Answered(asked time.Time, m *view.Member) {
 func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed, services = make(map[string]*failure, len(recent)), map[string]bool{}
+	unreached := sync.OnceValue(func() map[string]bool { return unreachedServices(snap) })
 	for name, at := range recent {
 		m, ok := snap.Member(name)
 		if !ok || m.Status != view.StatusFailed {
@@ -128,11 +130,38 @@ func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (service
 		f := known[name]
 		if f == nil || !f.at.Equal(at) {
 			f = &failure{at: at, candidates: candidatesOf(m)}
+			if snap.Marks.Of(name).Reached != "" {
+				f.afterSuddenLoss(unreached())
+			}
 		}
 		for _, c := range f.candidates {
 			services[c.service] = true
 		}
 		l.failed[name] = f
+	}
+	return services
+}
+
+// afterSuddenLoss limits the candidates of a member that Judge has held until now. This agent may have
+// missed a new primary meanwhile, so their service must have no other instance in any state.
+func (f *failure) afterSuddenLoss(unreached map[string]bool) {
+	f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool { return unreached[c.service] })
+	for _, c := range f.candidates {
+		c.lasting = false
+	}
+}
+
+// unreachedServices returns the services in lower case with an instance that is not held for its open port.
+func unreachedServices(snap *view.Snapshot) map[string]bool {
+	services := map[string]bool{}
+	for _, m := range snap.Nodes() {
+		reached := snap.Marks.Of(m.Name).Reached.List()
+		instances, _ := m.Instances() // the DNS server logs tags that cannot be read
+		for _, i := range instances {
+			if !slices.Contains(reached, i.ID) {
+				services[strings.ToLower(i.Name)] = true
+			}
+		}
 	}
 	return services
 }

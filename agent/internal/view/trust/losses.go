@@ -65,6 +65,9 @@ func (t *Tracker) closeLoss(name string, p *peer) {
 
 func (t *Tracker) settleLoss(name string, p *peer) {
 	p.settled = true
+	if mark := t.marks.Of(name); mark.Held && mark.Reached != "" && p.verdict != nil && p.lost.After(t.restored) {
+		p.last, t.losses.recent[name] = p.verdict, p // Last takes over; see afterSuddenLoss
+	}
 	t.closeLoss(name, p)
 }
 

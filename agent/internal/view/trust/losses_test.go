@@ -95,6 +95,7 @@ func TestLosses(t *testing.T) {
 			w.set(2, 4, view.StatusAlive)
 			w.poll(4)
 			w.pass(2*quiet, true)
+			w.t.JudgedLast(w.t.Recent(w.now), nil) // it has no last instance
 		}, result{}},
 		{"polls are wrong", func(w *world) {
 			w.set(5, 5, view.StatusFailed)
@@ -102,6 +103,7 @@ func TestLosses(t *testing.T) {
 			w.poll(0)
 			w.t.Judged(map[string]trust.Verdict{name(5): accepts})
 			w.pass(trust.Burst+2*quiet, true)
+			w.t.JudgedLast(w.t.Recent(w.now), nil) // it has no last instance
 		}, result{}},
 	}
 	for _, tt := range tests {
