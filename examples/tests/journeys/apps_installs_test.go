@@ -115,6 +115,23 @@ volumes: {data: {}}`)
 	a.on(host, kept)
 }
 
+// correctedTag leaves a host with an outdated build of v2, as after a pull by hand. With the image store
+// of containerd, nothing shows that this image came from a registry.
+func (a *app) correctedTag() {
+	const (
+		image = "registry.example.com/app"
+		push  = "push() { docker tag app:$1 " + image + ":$2; sudo docker push -q " + image + ":$2; }\n"
+	)
+	host := a.hosts[0]
+	a.run(outside, startRegistry)
+	a.follow(recipes, "docker login", host)
+	a.run(host, push+"push v1 v1; push v3 v2")
+	a.setUp(strings.Replace(webService, "app", image, 1))
+	a.run(host, push+"push v2 v2; docker tag app:v3 "+image+":v2")
+	a.deploy(0, "v2 -watch 1s")
+	a.answers("v2", host)
+}
+
 // oldMigration begins with a wrong port in the file. Later, v2 migrates and fails, and the migration of
 // v1 rejects the new schema.
 func (a *app) oldMigration() {

@@ -44,6 +44,7 @@ var (
 		{"undo with a full disk", "blog", []string{web1, web2, web3}, (*app).undoWithFullDisk},
 		{"running project", "billing", []string{web1}, (*app).runningProject},
 		{"old migration", "ledger", []string{web2}, (*app).oldMigration},
+		{"corrected tag", "quotes", []string{web1}, (*app).correctedTag},
 	}
 	installCases = []appCase{{"interruptions", "wiki", []string{web1}, (*app).interruptedInstalls}}
 )
@@ -185,7 +186,7 @@ func (a *app) serves(release string) {
 func (a *app) answers(release string, hosts ...string) {
 	a.Helper()
 	for _, host := range hosts {
-		if got := a.on(host, "curl -fsS http://{host}:{port}/"); got != release {
+		if got := a.run(host, fmt.Sprintf("curl -fsS http://%s:%d/", host, a.port)); got != release {
 			a.Errorf("%s answers with %s, want %s", host, got, release)
 		}
 	}

@@ -35,6 +35,20 @@ func (f *files) refusedFolders() {
 	f.ci.ends(1, "gossip deploy web v3", "only signed releases")
 }
 
+// damagedEnvFiles have mistakes for which Compose prints the password.
+func (f *files) damagedEnvFiles() {
+	defer f.untouched(f.name, f.hosts...)()
+	for edit, cause := range map[string]string{
+		`printf 'PASSWORD="hunter2\nOTHER=1\n' >>settings.env`:  "/srv/web/settings.env, line 2: a quote is not closed",
+		"echo PASSWORD=hunter2 | iconv -t UTF-16 >settings.env": "/srv/web/settings.env, line 1: the file is UTF-16",
+	} {
+		out := f.endsOn(outside, 1, f.ci.job(f.ci.branch(edit).command("v3")), cause)
+		if strings.Contains(strings.ReplaceAll(out, `\x00`, ""), "hunter2") {
+			f.Error("the job has printed the password")
+		}
+	}
+}
+
 // keyFiles saves the keys as editors and CI systems do.
 func (f *files) keyFiles() {
 	defer f.untouched(f.name, f.hosts...)()

@@ -41,7 +41,7 @@ func (c *cluster) filesJourney() {
 	var steps []step
 	for _, next := range []step{
 		{"refused folders", f.refusedFolders}, {"key files", f.keyFiles}, {"undo", f.undo}, {"nginx", f.nginxFiles},
-		{"unsigned values", f.unsignedValues}, {"power cut", f.powerCut}, {"new host", f.newHost},
+		{"damaged env files", f.damagedEnvFiles}, {"unsigned values", f.unsignedValues}, {"power cut", f.powerCut}, {"new host", f.newHost},
 		{"new key and a host that was off", f.newKey},
 	} {
 		steps = append(steps, step{next.name, func() {

@@ -26,11 +26,14 @@ echo 'DOCKER_OPTS="--insecure-registry registry.example.com"' | sudo tee /etc/de
 sudo systemctl enable --now docker
 echo secret >password`
 
-// startRegistry requires the password of useRegistry.
+// startRegistry requires the password of useRegistry. It uses TLS, because Docker does not try port 80
+// with the image store of containerd.
 const startRegistry = `echo 'deploy:$2b$04$fb1bRzMQsPq7V.G8RbDNSuiITEpZh6oM0j3LmpkKeLUDpthiSr1ne' >htpasswd
-sudo systemd-run -u releases -E REGISTRY_HTTP_ADDR=:80 -E REGISTRY_AUTH=htpasswd -E REGISTRY_AUTH_HTPASSWD_REALM=test \
+openssl req -x509 -newkey ed25519 -nodes -subj /CN=registry.example.com -keyout registry.key -out registry.crt
+sudo systemd-run -u releases -E REGISTRY_HTTP_ADDR=:443 -E REGISTRY_AUTH=htpasswd -E REGISTRY_AUTH_HTPASSWD_REALM=test \
+	-E REGISTRY_HTTP_TLS_CERTIFICATE=$PWD/registry.crt -E REGISTRY_HTTP_TLS_KEY=$PWD/registry.key \
 	-E REGISTRY_AUTH_HTPASSWD_PATH=$PWD/htpasswd docker-registry serve /etc/docker/registry/config.yml
-curl -sS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1/v2/`
+curl -ksS --retry 30 --retry-connrefused --retry-delay 1 https://10.0.0.1/v2/`
 
 // importBase makes the image of the database, on which the releases build.
 const importBase = `mkdir -p base/bin; cp /bin/busybox /usr/local/bin/traffic base/bin
