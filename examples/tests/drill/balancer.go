@@ -164,7 +164,7 @@ func (d *drill) startBalancer() {
 
 func (d *drill) startProxy() { d.balancer.proxy = d.spawnProxy(d.fleet.nginx, d.path(d.edge, "")) }
 
-// spawnProxy starts HAProxy or nginx with the files of a directory, and waits for its PID file.
+// spawnProxy starts HAProxy or nginx with the files of a directory, and waits until it takes commands.
 func (d *drill) spawnProxy(nginx bool, dir string) (proxy *harness.Process) {
 	h := d.edge
 	d.step(h, "start the load balancer")
@@ -176,7 +176,7 @@ func (d *drill) spawnProxy(nginx bool, dir string) (proxy *harness.Process) {
 		proxy = d.spawn(h, "haproxy", d.system("haproxy"), "-W", "-S", dir+"/master.sock", "-p", pidFile, "-f", config, "-f", dir+"/conf.d")
 	}
 	d.must(d.eventually(func() error {
-		if pid, _ := os.ReadFile(pidFile); len(pid) == 0 {
+		if pid, _ := os.ReadFile(pidFile); len(pid) == 0 || !nginx && !strings.Contains(proxy.Log(), "Loading success") {
 			return fmt.Errorf("the load balancer has not started: %s", harness.LastLines(proxy.Log(), 4))
 		}
 		return nil

@@ -19,7 +19,8 @@ type delayedPacket struct {
 }
 
 // newDelayLine routes the packets of a host into a tun device, from which a raw socket sends them on.
-func newDelayLine(ns *namespace, addr string) (*delayLine, error) {
+// late gets the time by which each packet has missed its turn.
+func newDelayLine(ns *namespace, addr string, late func(time.Duration)) (*delayLine, error) {
 	var tun, raw int
 	err := ns.do(func() error {
 		request, err := unix.NewIfreq("slow")
@@ -46,6 +47,7 @@ func newDelayLine(ns *namespace, addr string) (*delayLine, error) {
 	go func() {
 		for p := range queue {
 			time.Sleep(time.Until(p.due))
+			late(time.Since(p.due))
 			_ = unix.Sendto(raw, p.data, unix.MSG_DONTWAIT, &unix.SockaddrInet4{Addr: [4]byte(p.data[16:20])}) // the link may be down
 		}
 	}()

@@ -1,10 +1,9 @@
-//go:build long
-
 package main
 
 import (
 	"cmp"
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -15,10 +14,17 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func TestFixedSeeds(t *testing.T) { testDrills(t, options{fixed: true}) }
-
-// TestNewSeeds runs each procedure once, with seeds from the clock.
-func TestNewSeeds(t *testing.T) { testDrills(t, options{count: len(procedures)}) }
+// TestTwin has cases in which chance decides nothing: either no request may fail, or those of the twin
+// fail for much longer.
+func TestTwin(t *testing.T) {
+	testDrills(t, options{seed: 1, procedure: twinPrefix + strings.Join([]string{
+		"full-link@haproxy+nginx",
+		"overload+lbsync-kill@haproxy+nginx+service",
+		"new-primary@primary",
+		"agent-stop+full-disk@haproxy+database+redis",
+		"primary-check-hangs@haproxy+service",
+	}, ",")})
+}
 
 // testDrills runs each drill as a subtest. The load of the machine limits their number, not -parallel.
 func testDrills(t *testing.T, o options) {

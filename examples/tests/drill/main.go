@@ -200,6 +200,9 @@ func (o options) withPrograms() (options, error) {
 // each calls run for the selected drills, side by side as far as the machine allows.
 func (o options) each(ctx context.Context, run func(spec)) {
 	var running sync.WaitGroup
+	if isTwin(o.procedure) { // it is idle at first, so busy would admit too many
+		o.parallel = min(o.parallel, 6*runtime.NumCPU())
+	}
 	slots := make(chan struct{}, o.parallel)
 	for s := range o.specs() {
 		for busy() && len(slots) >= minParallel && ctx.Err() == nil {

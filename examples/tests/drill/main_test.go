@@ -44,6 +44,20 @@ func TestPrintedSeedRepeatsTheFleet(t *testing.T) {
 	}
 }
 
+func TestTwinCases(t *testing.T) {
+	for s := range (options{procedure: "twin:all,pairs", count: 100, seed: 1}).specs() {
+		again := slices.Collect(options{procedure: s.procedure, seed: s.seed}.specs())
+		if _, err := parseTwinCase(s.procedure); err != nil || !slices.Equal(again, []spec{s}) {
+			t.Errorf("%s is repeated as %v: %v", s, again, err)
+		}
+	}
+	for _, name := range []string{"twin:", "twin:loss+rain", "twin:loss@caddy"} {
+		if _, err := parseTwinCase(name); err == nil {
+			t.Errorf("%s is accepted", name)
+		}
+	}
+}
+
 func TestMostFleetsAreInvited(t *testing.T) {
 	for _, p := range procedures {
 		invited, seeds := 0, 0

@@ -31,8 +31,9 @@ type twin struct {
 	episodes []static.Episode
 	tables   int // of nftables, so far
 
-	mu   sync.Mutex    // guards work, and the pairs of the routes
-	work time.Duration // of each new HTTP request
+	mu     sync.Mutex    // guards the fields below, and the pairs of the routes
+	work   time.Duration // of each new HTTP request
+	stalls []static.Episode
 }
 
 func runTwin(stage *harness.Stage, s spec) {
@@ -55,14 +56,15 @@ func runTwin(stage *harness.Stage, s spec) {
 	if !t.awaitCalm(calmTime, commandLimit) {
 		d.stuck(d.edge, "fails requests without a fault:\n%s", t.timelines())
 	}
-	stalls := t.watchMachine()
+	stopWatching := t.watchMachine()
 	t.inject(c.faults)
 	if !c.hasRequirement() {
 		t.awaitCalm(recoveryTime, static.Rejoin+2*recoveryTime) // the verdict counts what still fails
 	}
 	stopUsers()
 	requests.Wait()
-	t.episodes = append(t.episodes, stalls()...)
+	stopWatching()
+	t.update(func() { t.episodes = append(t.episodes, t.stalls...) })
 	for _, r := range t.routes {
 		t.readBack(r)
 	}
@@ -105,6 +107,7 @@ func (t *twin) inject(faults []fault) {
 			end = f.begin(t, targets)
 			e.Applied = t.now()
 		}}, action{at + f.duration(), func() {
+			e.Ending = t.now()
 			end()
 			e.Ended = t.now()
 			t.step(nil, "# %s has ended", f.name)
@@ -118,23 +121,31 @@ func (t *twin) inject(faults []fault) {
 	}
 }
 
-// watchMachine notes when this process has not run for as long as the shortest timeout, that of twemproxy.
-func (t *twin) watchMachine() (stop func() []static.Episode) {
-	const interval, limit = 100 * time.Millisecond, 400 * time.Millisecond
-	var stalls []static.Episode
+// watchMachine notes when this process does not run.
+func (t *twin) watchMachine() (stop func()) {
+	const interval = 100 * time.Millisecond
 	last := t.now()
-	stopTicks := every(interval, func() {
+	return every(interval, func() {
 		now := t.now()
-		if now-last > interval+limit {
-			t.step(nil, "# the machine has stalled for %.1f s", (now - last).Seconds())
-			stalls = append(stalls, static.Episode{Effect: static.Stall, Began: last, Ended: now})
-		}
+		t.late(now - last - interval)
 		last = now
 	})
-	return func() []static.Episode {
-		stopTicks()
-		return stalls
+}
+
+// late records a stall if the drill is behind by the shortest timeout, that of twemproxy.
+func (t *twin) late(by time.Duration) {
+	if by < 400*time.Millisecond {
+		return
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	if n := len(t.stalls); n > 0 && t.stalls[n-1].Ended >= now-by {
+		t.stalls[n-1].Ended = now
+		return
+	}
+	t.step(nil, "# the machine has stalled for %.1f s", by.Seconds())
+	t.stalls = append(t.stalls, static.Episode{Effect: static.Stall, Began: now - by, Ended: now})
 }
 
 // awaitCalm waits until all new requests have succeeded for a time, and reports whether they have.

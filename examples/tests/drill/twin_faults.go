@@ -107,7 +107,7 @@ func delay(least, swing time.Duration) func(*twin, []*machine) func() {
 		m := on[0]
 		if m.line == nil {
 			var err error
-			m.line, err = newDelayLine(m.ns, m.addr)
+			m.line, err = newDelayLine(m.ns, m.addr, t.late)
 			t.must(err)
 		}
 		m.line.add(least, swing)

@@ -34,13 +34,21 @@ const (
 type Episode struct {
 	Effect Effect
 	Hosts  []string
-	// The fault took effect between Began and Applied, and was over at Ended.
-	Began, Applied, Ended time.Duration
+	// The fault took effect between Began and Applied, and was undone between Ending and Ended.
+	Began, Applied, Ending, Ended time.Duration
 }
 
 func (e Episode) is(effects Effect) bool { return e.Effect&effects != 0 }
 
 func (e Episode) hits(host string) bool { return slices.Contains(e.Hosts, host) }
+
+// recovery returns the bound in which all agents notice the end of the fault.
+func (e Episode) recovery() time.Duration {
+	if e.is(Unreachable | PortClosed | Delay) {
+		return Rejoin
+	}
+	return Change
+}
 
 // during reports whether a request was open between a time after the beginning, and one after the end.
 func (e Episode) during(q Request, afterBeginning, afterEnd time.Duration) bool {

@@ -64,7 +64,27 @@ var exceptions = []exception{
 		return e.is(Unreachable) && e.during(q, 0, 0)
 	}},
 	{name: "Late return", rows: checked, applies: func(q Request, e, _ Episode) bool {
-		return q.End >= e.Ended && (e.is(Down) && e.during(q, 0, Change) || e.is(Unreachable) && e.during(q, 0, Rejoin))
+		return q.End >= e.Ending && e.is(Down|Unreachable) && e.during(q, 0, e.recovery())
+	}},
+	{name: "Unreported change", rows: checked, applies: func(q Request, e, other Episode) bool {
+		changed := other.Ending
+		if other.is(NewPrimary) {
+			changed = other.Began
+		}
+		return e.is(NoAgent|NoSync|PortClosed|FullDisk) && other.is(Down|Unreachable|Slow|NewPrimary) &&
+			e.Began <= changed+Change && q.End >= changed && e.during(q, 0, e.recovery())
+	}},
+	{name: "Restart during timeouts", rows: checked, applies: func(q Request, e, other Episode) bool {
+		return e.is(NoAgent) && other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits) &&
+			q.End >= e.Ending && other.during(q, 0, Change)
+	}},
+	{name: "No hold after a restart", rows: byName, applies: func(q Request, e, other Episode) bool {
+		return e.is(NoAgent) && e.hits(Edge) && other.is(NoAgent|PortClosed) &&
+			q.End >= e.Ending && other.during(q, 0, other.recovery())
+	}},
+	{name: "Lost probe", rows: byName, applies: func(q Request, e, other Episode) bool {
+		return e.is(NoAgent|PortClosed|Delay) && (other.is(PacketLoss) || e.is(Delay) && other.is(Delay)) &&
+			q.End >= other.Began && e.during(q, 0, e.recovery())
 	}},
 	{name: "Uneven load", rows: []Row{HAProxy, Nginx, Service}, applies: func(q Request, e, _ Episode) bool {
 		return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= Patience // never an error at once

@@ -1,0 +1,87 @@
+package static
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// requests returns a pair for each letter, a second apart: "." succeeds, "x" fails, and "l" is lost.
+func requests(sides ...string) []Pair {
+	pairs := make([]Pair, max(len(sides[0]), len(sides[1])))
+	for side, letters := range sides {
+		for i, letter := range letters + strings.Repeat(".", len(pairs)-len(letters)) {
+			start := time.Duration(i) * time.Second
+			pairs[i][side] = Request{Start: start, End: start + time.Millisecond, Lost: letter == 'l'}
+			if letter == 'x' {
+				pairs[i][side].Err = errors.New("refused")
+			}
+		}
+	}
+	return pairs
+}
+
+func TestCompare(t *testing.T) {
+	n := strings.Repeat
+	for _, tt := range []struct {
+		name         string
+		row          Row
+		effect       Effect // on edge, from the first request until second 40
+		gossip, twin string
+		worse        bool
+		exception    string
+	}{
+		{"better", HAProxy, Down, ".x", ".xxx", false, ""},
+		{"one failure is too many", HAProxy, Down, ".x", "", true, ""},
+		{"in flight at a crash", HAProxy, Down, "x", "", false, ""},
+		{"nothing is in flight when an agent stops", HAProxy, NoAgent, "x", "", true, ""},
+		{"the twin's request in flight excuses no other", HAProxy, Down, ".x", "x", true, ""},
+		{"one interval of a check", HAProxy, Slow, n("x", 30), n("x", 20), false, ""},
+		{"more than that", HAProxy, Slow, n("x", 31), n("x", 20), true, ""},
+		{"over twice as many", HAProxy, Slow, "xxx", "x", true, ""},
+		{"random drops", Memcached, PacketLoss, "xxxx", "x", false, ""},
+		{"more than random drops", Memcached, PacketLoss, n("x", 20), "x", true, ""},
+		{"both lose a write", Memcached, Down, ".l", ".l", false, ""},
+		{"the twin loses another write", Redis, Down, ".l.", "..l", true, ""},
+		{"a loss is worse than an error", Redis, Down, ".l", ".x", true, ""},
+		{"an exception", Database, NoAgent, ".xx", "", false, "No local agent"},
+		{"an exception ends", Database, NoAgent, n(".", 51) + "x", "", true, ""},
+		{"excepted failures of the twin excuse no others", Database, NoAgent, n("x", 52), n("x", 9), true, "No local agent"},
+		{"an exception for errors excuses no loss", Primary, Down, n(".", 41) + "l", "", true, ""},
+		{"overload excuses no quick error", HAProxy, Overload, ".x", "", true, ""},
+	} {
+		episodes := []Episode{{Effect: tt.effect, Hosts: []string{Edge}, Ending: 40 * time.Second, Ended: 40 * time.Second}}
+		r := Compare(tt.row, requests(tt.gossip, tt.twin), episodes)
+		if (r.Worse != "") != tt.worse || strings.Join(r.Exceptions, ",") != tt.exception {
+			t.Errorf("%s: worse %q, exceptions %q", tt.name, r.Worse, r.Exceptions)
+		}
+		if got := r.Totals[Gossip].Failed; got != strings.Count(tt.gossip, "x") {
+			t.Errorf("%s: the total has %d failures", tt.name, got)
+		}
+	}
+}
+
+func TestManualHasTheExceptions(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/guarantees.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "| exception |")
+	var documented, names []string
+	for _, line := range strings.Split(table, "\n")[2:] {
+		cells := strings.Split(line, "|")
+		if len(cells) < 2 {
+			break
+		}
+		documented = append(documented, strings.TrimSpace(cells[1]))
+	}
+	for _, x := range exceptions {
+		names = append(names, x.name)
+	}
+	if !slices.Equal(documented, names) {
+		t.Errorf("guarantees.md has %q, the verdict %q", documented, names)
+	}
+}
