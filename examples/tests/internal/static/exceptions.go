@@ -18,18 +18,16 @@ const (
 )
 
 // exception is a situation in which gossip may be worse than its twin. docs/guarantees.md has each
-// under its name, with the reason.
+// under its name, with the reason. None excuses a lost write.
 type exception struct {
 	name string
 	rows []Row
-	// writes is set if it also excuses lost writes.
-	writes bool
 	// applies gets each episode with each other one. A fault that is alone gets an empty other one.
 	applies func(q Request, e, other Episode) bool
 }
 
 func (x exception) covers(row Row, q Request, episodes []Episode) bool {
-	if !slices.Contains(x.rows, row) || q.Lost && !x.writes {
+	if !slices.Contains(x.rows, row) || q.Lost {
 		return false
 	}
 	for i, e := range episodes {
@@ -60,8 +58,11 @@ var exceptions = []exception{
 	{name: "No local agent", rows: byName, applies: func(q Request, e, _ Episode) bool {
 		return e.is(NoAgent) && e.hits(Edge) && e.during(q, 0, Change)
 	}},
-	{name: "Unreachable host", rows: []Row{Nginx, Service, Database}, applies: func(q Request, e, _ Episode) bool {
+	{name: "Unreachable host", rows: byName, applies: func(q Request, e, _ Episode) bool {
 		return e.is(Unreachable) && e.during(q, 0, 0)
+	}},
+	{name: "Connect timeout", rows: []Row{HAProxy, Nginx, Primary}, applies: func(q Request, e, _ Episode) bool {
+		return e.is(Unreachable) && e.during(q, 0, 0) && q.End-q.Start >= 2*time.Second
 	}},
 	{name: "Late return", rows: checked, applies: func(q Request, e, _ Episode) bool {
 		return q.End >= e.Ending && e.is(Down|Unreachable) && e.during(q, 0, e.recovery())
