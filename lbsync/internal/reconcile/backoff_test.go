@@ -117,3 +117,20 @@ func TestFailedReloads(t *testing.T) {
 		}
 	})
 }
+
+// TestChangesDoNotLengthenThePause: instances return one by one while the disk is full for a moment.
+func TestChangesDoNotLengthenThePause(t *testing.T) {
+	t.Parallel()
+	r := &fakeTarget{cfg: www(), err: errors.New("no space left")}
+	bubble(t, r, time.Hour, reconcile.Options{}, func(t *testing.T, loop *reconcile.Loop, src *fakeSource, _ func()) {
+		for port := 80; port < 88; port++ {
+			src.members(member("a", fmt.Sprint("10.0.0.1:", port), "alive"))
+			time.Sleep(200 * time.Millisecond)
+		}
+		r.fail(nil)
+		time.Sleep(2 * time.Second)
+		if got := loop.Status().Targets[0]; got.State != reconcile.InSync {
+			t.Errorf("2 s after a fault of 2 s: %+v", got)
+		}
+	})
+}

@@ -81,6 +81,7 @@ type worker struct {
 
 	// Only for the goroutine of follow.
 	retry    time.Duration // pause after a failure; 0 after a success
+	retryAt  time.Time     // its end
 	lastErr  string
 	instance string
 	sockets  sockets.Finder
@@ -237,8 +238,12 @@ func (w *worker) pass(ctx context.Context, o desiredState, next time.Time) time.
 	}
 	w.report(o, res, err)
 	if err != nil {
-		w.retry = min(max(2*w.retry, minRetry), maxRetry)
+		// Only a pause that has run out doubles. Otherwise a few changes in a second would make it a minute.
+		if w.retry == 0 || !time.Now().Before(w.retryAt) {
+			w.retry = min(max(2*w.retry, minRetry), maxRetry)
+		}
 		pause := w.retry - rand.N(w.retry/4)
+		w.retryAt = time.Now().Add(pause)
 		if text := withoutNumbers(err.Error()); text != w.lastErr {
 			what := "not in sync; the load balancer keeps its old configuration"
 			if errors.Is(err, reload.ErrNotRunning) {
@@ -247,7 +252,7 @@ func (w *worker) pass(ctx context.Context, o desiredState, next time.Time) time.
 			w.log.Error(what, "error", err, "retry_in", pause.Round(time.Millisecond))
 			w.lastErr = text
 		}
-		return time.Now().Add(pause)
+		return w.retryAt
 	}
 	w.logResult(res)
 	if res.Waits == "" { // a postponed reload may be the failed one: keep its pauses
