@@ -39,6 +39,8 @@ type DeployRequest struct {
 	Note func(text string)
 	// Progress, if not nil, gets each state of the rollout, and before it those of one that is aborted.
 	Progress func(api.Deploy)
+	// Compared, if not nil, gets DeployResult.Changes before the rollout starts.
+	Compared func([]FileChange)
 }
 
 // DeployResult is what Deploy has found last, also after an error.
@@ -479,7 +481,7 @@ func (d *deploy) follow(ctx context.Context, one api.Deploy) (api.Rollout, error
 		if one.Rollout = r; d.Progress != nil {
 			d.Progress(one)
 		}
-		d.noteChanges(ctx, r)
+		d.noteFirstHost(ctx, r)
 	})
 	return one.Rollout, err
 }

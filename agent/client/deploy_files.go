@@ -90,6 +90,9 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 		d.note("the files of the present release %s cannot be compared: %v", id, err)
 	} else if err == nil || id.Files == "" {
 		d.changes = compare(old, d.files)
+		if d.Compared != nil {
+			d.Compared(d.changes)
+		}
 	}
 	return nil
 }

@@ -8,14 +8,10 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// noteChanges names the files that the own rollout changes, and what its first host has done. It
-// asks the hosts only once.
-func (d *deploy) noteChanges(ctx context.Context, r api.Rollout) {
+// noteFirstHost names what the first host of the own rollout has done. It asks the hosts only once.
+func (d *deploy) noteFirstHost(ctx context.Context, r api.Rollout) {
 	if d.Note == nil || d.own == nil || d.own.ID != r.ID {
 		return
-	}
-	for _, c := range d.changes {
-		d.note("file %s: %s", c.Change, c.Name)
 	}
 	updated := slices.ContainsFunc(r.Members, func(m api.RolloutMember) bool { return m.Phase == api.PhaseUpdated })
 	if !updated || d.askedForActions || !slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Installer }) {

@@ -145,6 +145,7 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	if *r.format == formatText {
 		display := &deployDisplay{cli: r.cli, service: req.Service, release: req.Release}
 		req.Note, req.Progress = display.note, display.show
+		req.Compared = func(changes []client.FileChange) { display.changes = changes }
 	}
 	result, err := client.Deploy(ctx, cfg, req)
 	switch name := phrase.Argument(req.Service, "NAME"); {

@@ -19,6 +19,7 @@ type deployDisplay struct {
 	service, release string // release is empty for an undo or a restart
 	id               string // of the rollout that progress shows
 	progress         *progress
+	changes          []client.FileChange
 }
 
 func (d *deployDisplay) note(text string) {
@@ -33,7 +34,7 @@ func (d *deployDisplay) show(one api.Deploy) {
 		d.id, d.progress = one.ID, newProgress(d.cli.stdout, d.cli.getenv)
 		d.progress.warned = one.Warnings
 		if d.release == "" || one.Release == d.release && one.State != api.RolloutRollingBack {
-			_ = d.cli.printf("%s", deployPlanText(d.service, one))
+			_ = d.cli.printf("%s", deployPlanText(d.service, one)+fileChangesText(d.changes))
 		}
 	}
 	one.Members = slices.Clone(one.Members)
@@ -88,6 +89,14 @@ func deployPlanText(service string, d api.Deploy) string {
 	return b.String()
 }
 
+func fileChangesText(changes []client.FileChange) string {
+	var b strings.Builder
+	for _, c := range changes {
+		fmt.Fprintf(&b, "File %s: %s\n", c.Change, clean(c.Name))
+	}
+	return b.String()
+}
+
 // deployResultText is the end of a deploy that has succeeded.
 func deployResultText(r client.DeployResult, dryRun bool) string {
 	service, release := clean(r.Service), shortRelease(r.Release, r.Files)
@@ -95,11 +104,7 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	case dryRun && r.Rollout == nil:
 		return fmt.Sprintf("Dry run: %s is already the release of %s, so the deploy would only check its hosts.\n", release, service)
 	case dryRun:
-		var files strings.Builder
-		for _, c := range r.Changes {
-			fmt.Fprintf(&files, "File %s: %s\n", c.Change, clean(c.Name))
-		}
-		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release, Files: r.Files}) + files.String() + "Dry run: nothing was changed.\n"
+		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release, Files: r.Files}) + fileChangesText(r.Changes) + "Dry run: nothing was changed.\n"
 	}
 	var leftOut []string
 	for _, h := range r.Hosts {

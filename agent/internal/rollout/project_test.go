@@ -1,6 +1,7 @@
 package rollout_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -10,7 +11,10 @@ import (
 )
 
 func collectNotes(notes *[]string) func(*client.DeployRequest) {
-	return func(r *client.DeployRequest) { r.Note = func(text string) { *notes = append(*notes, text) } }
+	return func(r *client.DeployRequest) {
+		r.Note = func(text string) { *notes = append(*notes, text) }
+		r.Compared = func(changes []client.FileChange) { r.Note(fmt.Sprint(changes)) }
+	}
 }
 
 func TestRefusedReleaseDrainsNoHost(t *testing.T) {
@@ -34,7 +38,7 @@ func TestDeployNamesFilesAndContainers(t *testing.T) {
 		var notes []string
 		r := f.job(0, "v2", f.files(f.newKey(0, 1), "a=1"), collectNotes(&notes)).succeeds()
 		first := r.Rollout.Members[slices.IndexFunc(r.Rollout.Members, func(m api.RolloutMember) bool { return m.Wave == 1 })]
-		want := []string{"file added: a", "containers on " + first.Name + ": replace app, worker; keep db"}
+		want := []string{"[{a added}]", "containers on " + first.Name + ": replace app, worker; keep db"}
 		if !slices.Equal(notes[:min(2, len(notes))], want) {
 			t.Errorf("got %q, want %q", notes, want)
 		}
