@@ -46,7 +46,7 @@ func (t *twin) expect(bound time.Duration, what string, condition func() bool) {
 // expectOnly requires that these hosts answer all requests through gossip, from within a bound on.
 func (t *twin) expectOnly(bound time.Duration, hosts ...string) {
 	const window, open = 3 * time.Second, time.Second
-	t.expect(bound+window, "only "+strings.Join(hosts, " and ")+" have answered for 3 s", func() bool {
+	t.expect(bound+window, "all answers of 3 s are from "+strings.Join(hosts, " or "), func() bool {
 		return !slices.ContainsFunc(t.routes, func(r *route) bool {
 			return slices.ContainsFunc(t.pairsSince(r, t.now()-window), func(p static.Pair) bool {
 				q := p[static.Gossip]

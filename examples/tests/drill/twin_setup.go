@@ -66,11 +66,13 @@ const (
 %s    }
 `
 	// restartRing stands for systemctl. Its arguments are the file, and the port for statistics.
+	// As a daemon, twemproxy would have its own session, and so another share of the processors than its twin.
 	restartRing = `if old=$(cat "$1.pid" 2>/dev/null); then
 	kill "$old"
 	while kill -0 "$old" 2>/dev/null; do sleep 0.02; done
 fi
-exec nutcracker -d -c "$1" -p "$1.pid" -o "$1.log" -a 127.0.0.1 -s "$2"
+set -m
+nutcracker -c "$1" -p "$1.pid" -o "$1.log" -a 127.0.0.1 -s "$2" </dev/null >/dev/null 2>&1 &
 `
 )
 
@@ -230,7 +232,7 @@ func (t *twin) ringTarget(r *route) string {
 	changes := []string{
 		`"cache"`, toJSON(r.service), `"memcached"`, toJSON(r.service), "22121", fmt.Sprint(r.listen), "22222", stats,
 		"/etc/nutcracker/nutcracker.yml", t.ringFile(r),
-		`["systemctl", "restart", "nutcracker"]`, toJSON([]string{"sh", t.write("restart-ring", restartRing), t.ringFile(r), stats}),
+		`["systemctl", "restart", "nutcracker"]`, toJSON([]string{"bash", t.write("restart-ring", restartRing), t.ringFile(r), stats}),
 	}
 	if r.row == static.Redis {
 		changes = append(changes, `pool "mc" {`, "pool \"redis\" {\n    redis = true", `"400"`, `"3000"`)
