@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -94,6 +95,9 @@ func missingForTwin(procedure string) error {
 		if _, err := harness.LookPath(program); err != nil {
 			return fmt.Errorf("%s is not installed; run `make deps`", program)
 		}
+	}
+	if _, err := os.Stat("/dev/net/tun"); err != nil {
+		return err
 	}
 	c, _ := parseTwinCase(procedure) // the drill reports the error
 	if runtime.GOARCH != "amd64" && slices.ContainsFunc(c.faults, func(f fault) bool { return f.effect == static.ClockJump }) {
