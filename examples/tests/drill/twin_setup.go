@@ -72,7 +72,8 @@ const (
 	while kill -0 "$old" 2>/dev/null; do sleep 0.02; done
 fi
 set -m
-nutcracker -c "$1" -p "$1.pid" -o "$1.log" -a 127.0.0.1 -s "$2" </dev/null >/dev/null 2>&1 &
+nutcracker -c "$1" -o "$1.log" -a 127.0.0.1 -s "$2" </dev/null >/dev/null 2>&1 &
+echo $! >"$1.pid"
 `
 )
 
