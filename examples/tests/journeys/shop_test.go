@@ -148,7 +148,7 @@ func (s *shop) publish(changes ...string) {
 	check(s.T, err)
 	s.upload(outside, filepath.Join(s.dir, "base.tar"), "base.tar")
 	s.startDockerOn(outside)
-	s.run(outside, startRegistry+"\ndocker import base.tar "+m[1]+"; rm -f base.tar; scp -r edge:shop .")
+	s.runLong(outside, startRegistry+"\ndocker import base.tar "+m[1]+"; rm -f base.tar; scp -r edge:shop .")
 	s.follow(recipes, "docker login", outside)
 	for i, change := range append([]string{""}, changes...) {
 		s.runLong(outside, "cd shop\n"+change+"\n"+strings.ReplaceAll(s.readme("docker build"), "v1", fmt.Sprint("v", i+1)))
