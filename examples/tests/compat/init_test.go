@@ -93,7 +93,7 @@ func (f front) restoreEarlierLines() {
 	write(f.t, f.dir, "lbsync.hcl", back.Replace(read(f.t, f.dir, "lbsync.hcl")))
 	sites, err := filepath.Glob(f.dir + "/conf.d/zz-*.conf")
 	must(f.t, err)
-	buffers := regexp.MustCompile(`(?m)^ *proxy_buffer.*\n`)
+	buffers := regexp.MustCompile(`(?m)^.*(proxy_buffer|@events).*\n`)
 	for _, path := range sites {
 		write(f.t, filepath.Dir(path), filepath.Base(path), buffers.ReplaceAllString(read(f.t, path), ""))
 	}

@@ -3,12 +3,15 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,7 +41,7 @@ func TestInitPassesServerSentEvents(t *testing.T) {
 			}
 		})
 		defer time.AfterFunc(20*time.Second, end).Stop()
-		resp, err := s.send(clientIP, "https://shop.test/events")
+		resp, err := s.send(clientIP, "https://shop.test/events", "Accept", "text/event-stream")
 		if err != nil {
 			s.Fatal(err)
 		}
@@ -46,6 +49,33 @@ func TestInitPassesServerSentEvents(t *testing.T) {
 		if line, err := bufio.NewReader(resp.Body).ReadString('\n'); line != "data: first\n" || stream.Err() != nil {
 			s.Errorf("got %q, %v; the end of the stream: %v", line, err, stream.Err())
 		}
+	})
+}
+
+// The response is larger than the buffers of the sockets, and its client reads nothing.
+func TestSlowClientOfNginxOccupiesNoWorker(t *testing.T) {
+	s := untidyNginx(t, "")
+	if err := os.Chmod(filepath.Dir(s.run), 0o711); err != nil { // for the temporary files of nginx's user
+		t.Fatal(err)
+	}
+	var written atomic.Bool
+	s.serveSecurely(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/download" {
+			_, err := w.Write(make([]byte, 64<<20))
+			written.Store(err == nil)
+		}
+	})
+	s.gets(" 200 ", clientIP, "https://shop.test/")
+	resp, err := s.send(clientIP, "https://shop.test/download")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	lbtest.Eventually(t, func() error {
+		if !written.Load() {
+			return errors.New("the service has not written its response")
+		}
+		return nil
 	})
 }
 

@@ -33,10 +33,10 @@ func TestSiteKeepsItsBuffers(t *testing.T) {
 	const path = "/etc/nginx/conf.d/zz-web-80.conf"
 	h := history{t, "nginx", files{nginxMain: "http { include conf.d/*.conf; }"}}
 	h.apply(Request{})
-	h.edit(path, unbufferedLine+"\n    "+largeHeadersLine, "proxy_buffer_size 8k;")
+	h.edit(path, largeHeadersLine, "proxy_buffer_size 8k;")
 	h.apply(shop)
 	for _, text := range []string{h.files[path], h.files["/etc/nginx/conf.d/zz-shop.test-80.conf"]} {
-		if strings.Count(text, "proxy_buffer") != 1 {
+		if strings.Count(text, "proxy_buffer_size") != 1 {
 			t.Errorf("got:\n%s", text)
 		}
 	}

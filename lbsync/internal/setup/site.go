@@ -123,9 +123,6 @@ func (s site) writeProxy(line func(string, ...any)) {
 	line("proxy_connect_timeout 2s; # then a request to a dead host goes to another server")
 	line("proxy_next_upstream error timeout;")
 	line("proxy_next_upstream_tries 3;")
-	if s.unbuffered {
-		line(unbufferedLine)
-	}
 	if s.largeHeaders {
 		line(largeHeadersLine)
 	}
@@ -135,8 +132,14 @@ func (s site) writeProxy(line func(string, ...any)) {
 		line(`    if ($lbsync_proto !~* "^https") { return 308 https://%s$request_uri; }`, s.host)
 	}
 	line("    if ($lbsync_upgrade) { error_page 418 = @websocket; return 418; }")
+	if s.events {
+		line("    " + eventsLine)
+	}
 	line("    proxy_pass http://%s;", s.backend)
 	line("}")
+	if s.events {
+		line("location @events { proxy_pass http://%s; proxy_buffering off; }", s.backend)
+	}
 	line("location @websocket { proxy_pass http://%s; proxy_read_timeout 1h; }", s.backend)
 }
 

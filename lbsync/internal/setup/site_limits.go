@@ -15,15 +15,17 @@ import (
 // lines, and nginx rejects a setting that appears twice, so settings of the user come first.
 
 const (
-	unbufferedLine   = "proxy_buffering off; # for server-sent events; proxy_cache and limit_rate require on"
+	// eventsLine turns buffering off only for server-sent events. For all requests, a few slow
+	// downloads would occupy all workers of the service.
+	eventsLine       = `if ($http_accept ~* "text/event-stream") { error_page 418 = @events; return 418; }`
 	largeHeadersLine = "proxy_buffer_size 16k; proxy_buffers 4 16k; # for large response headers"
 )
 
 // buffering says which of these lines a site has. Sites of 0.6.0 have none.
-type buffering struct{ unbuffered, largeHeaders bool }
+type buffering struct{ events, largeHeaders bool }
 
 func bufferingOf(file change) (b buffering) {
-	_, b.unbuffered = file.find(unbufferedLine)
+	_, b.events = file.find(eventsLine)
 	_, b.largeHeaders = file.find(largeHeadersLine)
 	return b
 }
@@ -38,7 +40,7 @@ func bufferingFor(all []directive) buffering {
 		return slices.ContainsFunc(general, func(d directive) bool { return slices.Contains(names, d.words[0]) })
 	}
 	return buffering{
-		unbuffered:   !sets("proxy_buffering", "proxy_cache", "limit_rate"),
+		events:       !sets("proxy_buffering", "proxy_cache", "limit_rate"),
 		largeHeaders: !sets("proxy_buffer_size", "proxy_buffers", "proxy_busy_buffers_size", "proxy_temp_file_write_size"),
 	}
 }
