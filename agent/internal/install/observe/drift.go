@@ -51,6 +51,9 @@ func (m moment) drift(s Service, i Instance) api.Drift {
 	case s.Deviation == OldSettings && !i.Created.After(m.Began):
 		d.Text = m.subject(s) + " has another definition than the release"
 		d.Remedy = "in the folder of the project, run `docker compose up -d --no-deps --force-recreate " + s.Name + "`"
+	case s.Deviation == OtherData && !i.Created.After(m.Began):
+		d.Text = m.subject(s) + " has its data in another volume or folder than the release names"
+		d.Remedy = "put its present mount into the release, or move the data before you recreate " + s.Name
 	case s.Deviation == OldFiles && !i.Started.After(m.Began):
 		d.Text = m.subject(s) + " has started with other files than those of the release"
 		d.Remedy = "in the folder of the project, run `docker compose restart " + s.Name + "`"

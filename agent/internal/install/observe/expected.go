@@ -50,6 +50,7 @@ type Deviation string
 // The values of Deviation.
 const (
 	OldSettings Deviation = "settings" // until it is recreated
+	OtherData   Deviation = "data"     // the same, but a new container would lack its data
 	OldFiles    Deviation = "files"    // until it is restarted
 	Obsolete    Deviation = "obsolete" // until it is stopped
 )

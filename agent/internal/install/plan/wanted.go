@@ -20,6 +20,9 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	switch {
 	case len(own) == 0:
 		step.Action, step.Reason = Create, "it has no container"
+	case p.keepsData(s):
+		step.Action, step.Reason = Keep, "a new container would lack its data"
+		step.Deviation = observe.OtherData
 	case p.replaced.Has(s.Name):
 		step.Action, step.Reason = Replace, in.whyReplaced(s)
 	case !slices.ContainsFunc(own, compose.Container.Started):
@@ -47,6 +50,26 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 		p.Warn("a rollback fails if pre_start of %s rejects a newer schema; run a migration as a one-shot that %[1]s awaits with %s", s.Name, compose.WhenCompleted)
 	}
 	return step
+}
+
+// keepsData reports whether a working container stays, because the release names another volume.
+// A deploy can refuse to replace it. Other installs cannot, so they keep a mount that the user has
+// changed on the host.
+func (p *Plan) keepsData(s compose.Service) bool {
+	in := p.in
+	intended := p.replaced.Has(s.Name) && (in.Deploys() || in.RollsBack || in.brings(s))
+	if !in.WithFiles || s.Released() || in.awaited(s.Name) || intended {
+		return false
+	}
+	return slices.ContainsFunc(in.Containers.Of(s.Name), func(c compose.Container) bool {
+		return works(c) && slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool { return movesData(s, m) })
+	})
+}
+
+// movesData reports whether a service gets another source in place of a mount with data.
+func movesData(s compose.Service, m compose.Attachment) bool {
+	wanted, declared := s.Mounts[m.Target()]
+	return declared && (m.Type == "volume" || m.HasData()) && !compose.Matches(wanted.Source, m.Origin())
 }
 
 // works is false for a container that waits for its restart after a crash. Its correction needs no
@@ -137,7 +160,7 @@ func (p *Plan) mustSucceed(s compose.Service, action Action) bool {
 func (p *Plan) checkDefinition(s compose.Service, step Step) {
 	const kept = ", but no deploy replaces that container"
 	switch in := p.in; {
-	case step.Deviation == observe.OldSettings:
+	case step.Deviation == observe.OldSettings, step.Deviation == observe.OtherData && in.brings(s):
 		p.Object(in.brings(s), "the release changes the definition of "+s.Name+kept, addLabel)
 	case step.Deviation == observe.OldFiles:
 		p.Object(in.brings(s), "the release changes a file that "+s.Name+" mounts"+kept, addLabel)
@@ -159,9 +182,7 @@ func (in Input) editedOnHost(s compose.Service) bool {
 func (p *Plan) checkVolumes(s compose.Service) {
 	for _, c := range p.in.Containers.Of(s.Name) {
 		for _, m := range c.Mounts {
-			wanted, declared := s.Mounts[m.Target()]
-			moves := declared && (m.Type == "volume" || m.HasData()) && !compose.Matches(wanted.Source, m.Origin())
-			switch {
+			switch moves := movesData(s, m); {
 			case moves && p.in.WithFiles && !p.in.RollsBack:
 				isNew := p.in.brings(s) || p.replaced.Has(s.Name) || !works(c)
 				p.Object(isNew, "the release gives a volume of "+s.Name+" another source, without the present data", "keep the source")
