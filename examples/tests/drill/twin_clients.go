@@ -102,7 +102,8 @@ func (t *twin) readBack(r *route) {
 		var p pool
 		for n := range r.pairs {
 			if q := &r.pairs[n][side]; q.Err == nil {
-				q.Lost = !t.findKey(&p, r, side, n) && !t.findKey(&p, r, side, n) // one timeout is no loss
+				found := t.findKey(&p, r, side, n)
+				q.Lost = !found && !t.findKey(&p, r, side, n) // one timeout is no loss
 			}
 		}
 	}

@@ -51,7 +51,7 @@ func TestRingKeepsInterruptedServers(t *testing.T) {
 	t.Parallel()
 	type step struct {
 		state   string
-		minutes time.Duration
+		minutes int
 		want    string
 	}
 	for name, c := range map[string]struct {
@@ -108,7 +108,7 @@ target "twemproxy" "cache" {
 						t.Fatal(err)
 					}
 					src.members(shards(s.state)...)
-					ctx, stop := context.WithTimeout(t.Context(), s.minutes*time.Minute+5*time.Second)
+					ctx, stop := context.WithTimeout(t.Context(), time.Duration(s.minutes)*time.Minute+5*time.Second)
 					loop.Run(ctx)
 					stop()
 					got := map[bool]string{true: "on", false: "off"}[cache.has("red", "a")]

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/view"
@@ -121,7 +120,7 @@ func (l *Last) Answered(asked time.Time, m *view.Member) {
 func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed, services = make(map[string]*failure, len(recent)), map[string]bool{}
-	unreached := sync.OnceValue(func() map[string]bool { return unreachedServices(snap) })
+	var unreached map[string]bool // computed at most once, because it reads all members
 	for name, at := range recent {
 		m, ok := snap.Member(name)
 		if !ok || m.Status != view.StatusFailed {
@@ -131,7 +130,10 @@ func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (service
 		if f == nil || !f.at.Equal(at) {
 			f = &failure{at: at, candidates: candidatesOf(m)}
 			if snap.Marks.Of(name).Reached != "" {
-				f.afterSuddenLoss(unreached())
+				if unreached == nil {
+					unreached = unreachedServices(snap)
+				}
+				f.afterSuddenLoss(unreached)
 			}
 		}
 		for _, c := range f.candidates {
