@@ -1,8 +1,8 @@
 package storesync
 
 import (
-	"cmp"
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
