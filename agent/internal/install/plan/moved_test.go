@@ -23,7 +23,7 @@ func TestMovedDataStaysInUse(t *testing.T) {
 		"forced change":      {Policy{Forced: true}, "db data=main changed", true, false},
 		"undo of a new name": {Policy{Undoes: true}, "db data=main changed label", false, false},
 	} {
-		p := Decide(input(tt.policy, "db data=large", tt.wanted))
+		p := Decide(input(tt.policy, "db data=large label", tt.wanted))
 		step := p.Step("db")
 		kept := step.Action == Keep && step.Deviation == observe.OtherData
 		if kept != tt.kept || tt.policy.Refuses && (len(p.Objections) > 0) != tt.refused {

@@ -110,6 +110,7 @@ func TestDecide(t *testing.T) {
 		{undo, "db label", "db", "keep", ""},
 		{deploy, "cache crashing", "cache changed", "replace", "keep"},
 		{deploy, "db data=a", "db data=b changed label", "replace objects", "replace"},
+		{catchUp, "db data=a", "db data=b label", "replace objects", "replace"},
 		{catchUp, "db data=a", "db data=b changed, copy data=a", "keep skip objects", "keep create"},
 
 		{deploy, "db, init stopped", "db awaits=init, init", "keep start", ""},

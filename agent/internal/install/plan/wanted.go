@@ -57,7 +57,8 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 // changed on the host.
 func (p *Plan) keepsData(s compose.Service) bool {
 	in := p.in
-	intended := p.replaced.Has(s.Name) && (in.Deploys() || in.RollsBack || in.brings(s))
+	byHand := in.Previous.Replaced().Has(s.Name) && !in.brings(s) // the last install gave it the same mounts
+	intended := p.replaced.Has(s.Name) && (in.Deploys() || in.RollsBack || !byHand)
 	if !in.WithFiles || s.Released() || in.awaited(s.Name) || intended {
 		return false
 	}
