@@ -47,7 +47,7 @@ func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, 
 // doctor tests the network between this agent and other members. It returns peer.ErrUnknownMember for an unknown name.
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
 	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
-		return api.DoctorResponse{Local: []api.Finding{{
+		return api.DoctorResponse{Local: []api.Finding{{ //nolint:nilerr // the hang is the diagnosis
 			Check: "ready", Level: api.LevelFault, Code: codes.WaitsFor + view.WaitHang, Text: err.Error(),
 			Remedy: "run `sudo gossip doctor -report FILE`, and restart the agent unless systemd does",
 		}}}, nil
