@@ -62,6 +62,20 @@ func TestCrashIsDetected(t *testing.T) {
 	}
 }
 
+// logHistories shows the recent evidence of each agent. memberlist has no seed, so no run can be
+// repeated.
+func (b *bubble) logHistories(recent time.Duration) {
+	for observer, a := range b.Agents {
+		for name := range b.Agents {
+			for _, e := range a.History().Of(time.Now(), name).Entries {
+				if age := time.Since(e.Last); age < recent {
+					b.T.Logf("%v ago, %s about %s: %s %s", age, observer, name, e.Kind, e.Text)
+				}
+			}
+		}
+	}
+}
+
 func TestRestartIsNoFailure(t *testing.T) {
 	withCluster(t, 10, nil, func(t *testing.T, b *bubble) {
 		failed := b.watchFailures()
@@ -71,6 +85,7 @@ func TestRestartIsNoFailure(t *testing.T) {
 			b.StartNth(1+i%3, nil)
 			time.Sleep(2 * time.Second)
 			if failed.Load() {
+				b.logHistories(10 * time.Second)
 				t.Fatalf("restart %d counted as a failure", i)
 			}
 		}
