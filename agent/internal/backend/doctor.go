@@ -132,6 +132,7 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 	}
 	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
 	l.Host.LostAddress = status.Lost
+	l.Host.Neighbours = doctor.MeasureNeighbours(status.Addr.Addr(), snap.Members)
 	l.Host.SlowSave = b.cfg.Registry.SlowSave()
 	for _, c := range b.cfg.Registry.Checks() {
 		if c.Obstacle != "" {

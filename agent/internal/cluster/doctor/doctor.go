@@ -1,4 +1,4 @@
-// Package doctor tests the network between agents. measure.go measures it. The other files are pure: they turn the measurements
+// Package doctor tests the network between agents. measure*.go measure it. The other files are pure: they turn the measurements
 // into findings in words, with the severity and a remedy.
 package doctor
 

@@ -25,6 +25,7 @@ type Host struct {
 
 	SlowSave      time.Duration // of the services, recently; 0 if the disk is fast
 	SkippedChecks int           // health checks that the agent cannot start
+	Neighbours    Neighbours
 }
 
 // shortages returns the findings about what the host cannot give this agent.
@@ -58,7 +59,7 @@ func (h Host) shortages() (found []api.Finding) {
 			})
 		}
 	}
-	return found
+	return append(found, h.Neighbours.examine()...)
 }
 
 // irreplaceable has the files whose content the agent can neither measure nor fetch again.

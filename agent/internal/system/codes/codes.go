@@ -58,6 +58,7 @@ const (
 	AddressUnreachable = "address-unreachable"
 	AddressLost        = "address-lost"
 	AddressFamilies    = "address-families"
+	ARPTable           = "arp-table"
 )
 
 // An agent and its host.

@@ -1,0 +1,51 @@
+package doctor
+
+import (
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gossip/gossip/agent/internal/view"
+)
+
+// MeasureNeighbours describes the table for the address family of this agent. Only Linux shows its
+// size, and not in a container with its own network.
+func MeasureNeighbours(self netip.Addr, members []*view.Member) Neighbours {
+	return measureNeighbours(os.DirFS("/proc/sys/net"), localSubnets, self, members)
+}
+
+func measureNeighbours(sysctl fs.FS, subnets func() []netip.Prefix, self netip.Addr, members []*view.Member) Neighbours {
+	n, is4 := Neighbours{Family: "ipv6", Members: len(members)}, self.Unmap().Is4()
+	if is4 {
+		n.Family = "ipv4"
+	}
+	if text, err := fs.ReadFile(sysctl, n.Family+"/neigh/default/gc_thresh3"); err == nil {
+		n.Size, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+	}
+	if !n.nearlyFull() { // not even with all members; a host with containers has hundreds of interfaces
+		return Neighbours{}
+	}
+	n.Members = countNeighbours(members, slices.DeleteFunc(subnets(), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 }))
+	return n
+}
+
+// localSubnets leaves out loopback and tunnels such as WireGuard, which resolve no addresses.
+func localSubnets() (subnets []netip.Prefix) {
+	interfaces, _ := net.Interfaces() // none if they cannot be read
+	for _, i := range interfaces {
+		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagBroadcast == 0 {
+			continue
+		}
+		addrs, _ := i.Addrs()
+		for _, addr := range addrs {
+			if subnet, err := netip.ParsePrefix(addr.String()); err == nil {
+				subnets = append(subnets, subnet)
+			}
+		}
+	}
+	return subnets
+}
