@@ -79,6 +79,11 @@ var sections = []section{
 	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
 	{"observing", []test{{"installers", (*bench).testObserving}}},
 	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
+	{"tools", []test{
+		{"status", testTools((*tools).status)},
+		{"browser", testTools((*tools).browser)},
+		{"lbsync", testTools((*tools).syncHAProxy)},
+	}},
 	{"sites", []test{
 		{"question", (*bench).testRemote},
 		{"failover", (*bench).testFailover},
@@ -222,7 +227,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
 	f.IntVar(&s.events, "events", 25, "number of events")
-	f.IntVar(&s.trials, "trials", 5, "number of killed agents, and of power losses in each cluster")
+	f.IntVar(&s.trials, "trials", 5, "number of killed agents, of power losses in each cluster, and of runs of each tool")
 	f.IntVar(&s.silences, "silences", 24, "number of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
 	f.DurationVar(&s.idle, "idle", 30*time.Second, "how long to measure idle agents")

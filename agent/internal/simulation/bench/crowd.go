@@ -35,6 +35,8 @@ type crowd struct {
 	members int
 	agent   netip.AddrPort
 	store   *kv.Store
+	// further, if set, returns the answers to other kinds of requests, or nil.
+	further func(member string, kind uint8, body []byte) []byte
 
 	udp      *net.UDPConn
 	tcp      net.Listener
@@ -140,9 +142,14 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 		fallthrough
 	case peer.KindCompare, peer.KindComparePublic:
 		a.Body, _, err = c.store.Answer(time.Now(), kv.AllEntries, r.Body, max(limit, peer.MaxPacket))
-	case peer.KindEntry: // shows that the member maintains its services
 	default:
-		a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready
+		if c.further != nil {
+			a.Body = c.further(member, r.Kind, r.Body)
+		}
+		// An answer to KindEntry shows that the member maintains its services.
+		if a.Body == nil && r.Kind != peer.KindEntry {
+			a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready
+		}
 	}
 	if need := len(a.Body) + wire.PeerOverhead + len(member); err != nil {
 		a.Status = wire.StatusRefused

@@ -137,6 +137,12 @@ type balancer struct {
 // startBalancer starts HAProxy on the host of an agent, with a backend for each of the services web0,
 // web1 and so on. settings are those of each service. It returns nil without HAProxy.
 func (c *cluster) startBalancer(host, services int, settings string) (*balancer, error) {
+	// HAProxy's own check lets a new server in, but is too slow to notice the end of the process.
+	return c.startBalancerWith(host, services, settings, "check inter 1s fall 100")
+}
+
+// startBalancerWith also takes the options of each server.
+func (c *cluster) startBalancerWith(host, services int, settings, options string) (*balancer, error) {
 	b := c.bench
 	haproxy := b.installed("haproxy", "-v")
 	if haproxy == "" {
@@ -152,8 +158,7 @@ func (c *cluster) startBalancer(host, services int, settings string) (*balancer,
 		"  reload {\n    master = \"admin-master\"\n  }\n  runtime {\n    socket = \"admin\"\n  }\n"
 	for i := range services {
 		config += fmt.Sprintf("service \"web%d\" {\n  %s\n}\n", i, settings)
-		// HAProxy's own check lets a new server in, but is too slow to notice the end of the process.
-		target += fmt.Sprintf("  backend \"web%d\" {\n    service = \"web%d\"\n    options = \"check inter 1s fall 100\"\n  }\n", i, i)
+		target += fmt.Sprintf("  backend \"web%d\" {\n    service = \"web%d\"\n    options = %q\n  }\n", i, i, options)
 	}
 	for name, text := range map[string]string{
 		"lbsync.hcl": config + target + "}\n",

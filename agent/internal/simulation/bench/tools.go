@@ -1,0 +1,219 @@
+//go:build linux
+
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/service"
+)
+
+// tools measures the programs that read a whole cluster, with one real agent in a crowd.
+type tools struct {
+	*webCluster
+	others *deployedCrowd
+}
+
+// testTools returns a test with 1,000 members and 5,000 instances.
+func testTools(measure func(*tools) error) func(*bench) error {
+	return func(b *bench) error {
+		return b.withTools(1000, 100, func(t *tools) error {
+			return untilError(func() error { return t.others.drain(b.ctx) }, func() error { return measure(t) }, t.addLoad)
+		})
+	}
+}
+
+func (b *bench) withTools(members, services int, f func(*tools) error) error {
+	web, err := b.startWeb(b.gossip(agentKind{plain: true, http: true}), 1)
+	if err != nil {
+		return err
+	}
+	c := &deployedCrowd{services: services, crowd: crowd{
+		subnet: byte(b.subnet), members: members, agent: netip.AddrPortFrom(web.addr(0), web.port()), //nolint:gosec // below 200
+		store: kv.New(kv.Config{Writer: crowdName(0), Limit: 1 << 20, TombstoneTTL: time.Hour}),
+	}}
+	t, a := &tools{web, c}, web.agents[0]
+	versions, err := a.rpc.Versions(b.ctx, api.VersionsRequest{})
+	c.version, c.further = versions.Versions[a.name], c.answerStatus
+	if err == nil {
+		err = c.listen(b.ctx)
+	}
+	if err != nil {
+		web.stop()
+		return err
+	}
+	defer c.stop()
+	defer web.stop()
+	defer web.client.CloseIdleConnections()
+	return untilError(c.fill, t.join, t.copyDigest, func() error { return f(t) })
+}
+
+func (t *tools) join() error {
+	c, a := t.others, t.agents[0]
+	if _, err := a.rpc.Join(t.ctx, []string{c.addr(0).String()}, false); err != nil {
+		return err
+	}
+	for i := range c.services {
+		if err := t.await(serviceName(i), c.members*servicesEach/c.services); err != nil {
+			return err
+		}
+	}
+	return t.complete(a, c.members+1)
+}
+
+// copyDigest lets the crowd claim to have the entries of the agent.
+func (t *tools) copyDigest() error {
+	stats, err := t.agents[0].rpc.Stats(t.ctx)
+	if err != nil {
+		return err
+	}
+	digest, err := strconv.ParseUint(stats["kv"]["digest"], 16, 64)
+	t.others.digest.Store(digest)
+	return err
+}
+
+// addLoad shows whether other programs have prolonged the wall times.
+func (t *tools) addLoad() error {
+	text, err := os.ReadFile("/proc/loadavg")
+	if err != nil {
+		return err
+	}
+	var load float64
+	_, err = fmt.Sscan(string(text), &load)
+	t.add("load average of the machine, after each test", "", noTarget, load)
+	return err
+}
+
+// runStatus returns the processor time of 'gossip status', which must find no fault.
+func (t *tools) runStatus() (time.Duration, error) {
+	cmd := exec.CommandContext(t.ctx, t.set.gossip, "status", "-timeout="+limit.String(), "-rpc-addr="+t.agents[0].rpcAddr.String()) //nolint:gosec // the program that the user named
+	out, err := t.output(0, cmd)
+	if err != nil {
+		return 0, fmt.Errorf("gossip status: %w\n%s", err, out)
+	}
+	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
+}
+
+func (t *tools) status() error { return t.timeStatus("`gossip status`") }
+
+func (t *tools) timeStatus(what string) error {
+	for range t.set.trials {
+		if err := t.copyDigest(); err != nil {
+			return err
+		}
+		t.others.records.Store(0)
+		var command time.Duration
+		began := time.Now()
+		used, err := t.used(func() (err error) {
+			command, err = t.runStatus()
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		t.add(what, "s", atMost(3), time.Since(began).Seconds())
+		t.add(what+": processor time of the agent", "s", noTarget, used.Seconds())
+		t.add(what+": processor time of the command", "s", noTarget, command.Seconds())
+		t.add("states of services that it asks for, with repeats by TCP", "", noTarget, float64(t.others.records.Load()))
+	}
+	return nil
+}
+
+// change sets the status of the first instance of some members.
+func (t *tools) change(status service.Status, members ...int) error {
+	return inTurn(members, func(member int) error {
+		written, err := t.others.setInstance(member, t.others.servicesOf(member)[0], status)
+		if err != nil {
+			return err
+		}
+		return t.others.push(written[0])
+	})
+}
+
+func (t *tools) browser() error {
+	if t.installed("chromium", "--version") == "" {
+		return nil
+	}
+	results, err := t.goBench("./examples/tests/browser", "RunningAgent", fmt.Sprint("-count=", t.set.trials),
+		fmt.Sprintf("-page=http://%s/ui/", t.clientAddr(0, httpPort)))
+	if err != nil {
+		return err
+	}
+	return inTurn([]goRow{
+		{what: "page: the overview has its verdict", metric: "ms/overview"},
+		{what: "page: the list of members opens", metric: "ms/members"},
+		{what: "page: the list of services opens", metric: "ms/services"},
+		{what: "page: a service opens", metric: "ms/service"},
+		{what: "page: its longest task", metric: "ms/longest-task"},
+		{what: "page: its longest task, processor time", metric: "cpu-ms/longest-task"},
+	}, func(r goRow) error {
+		r.unit, r.benchmark = "ms", "RunningAgent"
+		return t.putGo(gossip, r, noTarget, results)
+	})
+}
+
+// syncHAProxy puts all instances behind one HAProxy.
+func (t *tools) syncHAProxy() error {
+	began := time.Now()
+	// With frequent checks, HAProxy and the crowd would use most of the machine.
+	l, err := t.startBalancerWith(0, t.others.services, "endpoint { allow_loopback = true }", "check inter 30s fastinter 1s downinter 1s rise 1 fall 1")
+	if l == nil {
+		return err
+	}
+	defer l.stop()
+	if err := t.awaitServers(l, t.others.members*servicesEach); err != nil {
+		return err
+	}
+	t.add("`gossip-lbsync once`, until a new HAProxy has all servers", "s", noTarget, time.Since(began).Seconds())
+	daemon := &cluster{agents: []*agent{{name: "gossip-lbsync", cmd: l.processes[1]}}}
+	t.sleep(10 * time.Second)
+	idle, err := daemon.used(func() error {
+		t.sleep(t.set.idle)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	t.add("`gossip-lbsync` at rest: share of a core", "%", noTarget, 100*idle.Seconds()/t.set.idle.Seconds())
+	if err := t.timeStatus("`gossip status` with HAProxy"); err != nil {
+		return err
+	}
+	for member := range t.set.trials {
+		t.sleep(2 * time.Second)
+		began := time.Now()
+		used, err := daemon.used(func() error {
+			return errors.Join(t.change(service.Critical, member), l.await(t.ctx, t.others.servicesOf(member)[0], crowdName(member), false))
+		})
+		if err != nil {
+			return err
+		}
+		t.add("a critical instance leaves HAProxy", "ms", noTarget, ms(time.Since(began)))
+		t.add("processor time of `gossip-lbsync` until then", "ms", noTarget, ms(used))
+	}
+	memory, err := daemon.agents[0].memory("RssAnon")
+	t.add("memory of `gossip-lbsync`, without mapped files", "MiB", noTarget, memory/(1<<20))
+	return err
+}
+
+// awaitServers waits until so many servers get requests.
+func (t *tools) awaitServers(l *balancer, want int) error {
+	for began := time.Now(); ; t.sleep(100 * time.Millisecond) {
+		text, err := l.ask(t.ctx, "show stat -1 4 -1") // 4: servers
+		up := strings.Count(text, ",UP")
+		if err == nil && up == want {
+			return nil
+		}
+		if time.Since(began) > limit || t.ctx.Err() != nil {
+			return errors.Join(err, fmt.Errorf("HAProxy has %d servers that are up, not %d", up, want))
+		}
+	}
+}
