@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -15,9 +16,10 @@ import (
 // be the output of a program.
 func (d *deploy) failure(r api.Rollout) error {
 	what := "the deploy of " + d.id.String()
-	if r.Options.Restart {
+	switch kind.OfRollout(r) {
+	case kind.Restart:
 		what = "the restart of " + d.Service
-	} else if r.Options.Repair {
+	case kind.Repair:
 		what = "the repair of " + d.Service
 	}
 	switch failed := failedHosts(r); {
@@ -33,7 +35,7 @@ func (d *deploy) failure(r api.Rollout) error {
 			what, r.Wave, ErrNeedsApproval, r.ID)
 	case r.State == api.RolloutPaused:
 		return fmt.Errorf("%s is paused until 'gossip rollout resume %s' or 'gossip rollout abort %[2]s': %s", what, r.ID, r.Reason)
-	case r.State != api.RolloutRolledBack, r.Options.Repair:
+	case r.State != api.RolloutRolledBack, kind.OfRollout(r) == kind.Repair:
 		return fmt.Errorf("%s has failed: %s", what, r.Reason)
 	}
 	var stuck []string

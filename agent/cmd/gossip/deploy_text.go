@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/client"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -52,9 +53,10 @@ func shortRelease(tag, files string) string { return cmp.Or(clean(bundle.Name(ta
 func deployPlanText(service string, d api.Deploy) string {
 	var b strings.Builder
 	title := "Deploy of %s %s to %s"
-	if d.Options.Restart {
+	switch kind.OfRollout(d.Rollout) {
+	case kind.Restart:
 		title = "Restart of %s %s on %s"
-	} else if d.Options.Repair {
+	case kind.Repair:
 		title = "Repair of %s %s on %s"
 	}
 	fmt.Fprintf(&b, title, clean(service), shortRelease(d.Release, d.Files), counted(d.Total, "host"))
@@ -65,7 +67,7 @@ func deployPlanText(service string, d api.Deploy) string {
 	waves := make([][]string, d.Waves+1)
 	var notes []string
 	for _, m := range d.Members {
-		if m.Wave == 0 && d.Options.Repair {
+		if m.Wave == 0 && kind.OfRollout(d.Rollout) == kind.Repair {
 			continue
 		}
 		if m.Wave == 0 {
@@ -203,12 +205,12 @@ func deployStatusText(s api.DeployStatus) string {
 		} else if d.State == api.RolloutRolledBack && len(d.ReturnFailed) > 0 {
 			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
 		}
-		switch {
-		case d.Undoes != "":
+		switch kind.OfRollout(d.Rollout) {
+		case kind.Undo, kind.PlainUndo:
 			result += " (undo)"
-		case d.Options.Restart:
+		case kind.Restart:
 			result += " (restart)"
-		case d.Options.Repair:
+		case kind.Repair:
 			result += " (repair)"
 		}
 		rows = append(rows, []string{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend/problems"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 	"github.com/gossip/gossip/agent/service"
@@ -157,9 +158,10 @@ func deployedText(d deployedValue, now time.Time) string {
 	var parts []string
 	if r := d.Promoted; r != nil && r.Options.Deploy {
 		verb := "deployed "
-		if r.Options.Restart {
+		switch kind.OfRollout(*r) {
+		case kind.Restart:
 			verb = "restarted "
-		} else if r.Options.Repair {
+		case kind.Repair:
 			verb = "repaired "
 		}
 		parts = append(parts, verb+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 	"github.com/gossip/gossip/agent/internal/view"
 	"github.com/gossip/gossip/agent/service"
@@ -21,12 +22,12 @@ import (
 // countIntended.
 func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Selected, intended map[string]int) (*decide.Plan, error) {
 	o := req.Options
-	if !o.Deploy {
+	if !req.kind().Deploys() {
 		return decide.Arrange(o, selected)
 	}
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
-	emergency := req.Undoes != ""
-	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(o, hosts)); err != nil && !emergency {
+	emergency := req.kind() == kind.Undo
+	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(req.kind(), hosts)); err != nil && !emergency {
 		return nil, err
 	}
 	next, stable := bundle.IDOf(req.Value), releaseIn(m.store.Get(req.Key))
@@ -44,7 +45,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
 		o.NoDrain, o.Drain = true, nil
 	}
-	if o.Repair {
+	if req.kind() == kind.Repair {
 		o = forRepair(o, selected, hosts)
 	}
 	// Only the user knows how long the requests from another site take.
@@ -68,7 +69,7 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 // forDeploy prepares the options of a request for Complete. The plan decides about the drain, also for
 // an undo that has the options of a time with one host.
 func (req *Request) forDeploy() {
-	if req.Options.Deploy {
+	if req.kind().Deploys() {
 		req.Options.NoDrain, req.drainStated = false, req.Options.Drain != nil
 	}
 }

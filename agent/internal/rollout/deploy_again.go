@@ -7,13 +7,14 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // This file has the plans of restarts and repairs, which install the stable release again.
 
 // checkAgain returns why a restart or repair cannot start.
-func checkAgain(o api.RolloutOptions, hosts []api.DeployHost) error {
+func checkAgain(k kind.Kind, hosts []api.DeployHost) error {
 	var unable []string
 	for _, h := range hosts {
 		if !h.Installer && !h.State.LeftOut() {
@@ -21,9 +22,9 @@ func checkAgain(o api.RolloutOptions, hosts []api.DeployHost) error {
 		}
 	}
 	switch {
-	case o.Restart && len(unable) > 0:
+	case k == kind.Restart && len(unable) > 0:
 		return fmt.Errorf("nothing would restart on %s; a restart requires gossip 0.6.0, and 'gossip service init' with -compose or -run", phrase.Some(unable))
-	case o.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
+	case k == kind.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
 		return errors.New("no host needs a repair")
 	}
 	return nil

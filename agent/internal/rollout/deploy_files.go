@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -69,8 +70,7 @@ func checkKeys(o api.RolloutOptions, hosts []api.DeployHost, candidate, stable b
 
 // checkUndoable returns an error if the store could lose the value that an undo of a request needs.
 func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, answers map[string]answer) error {
-	o := req.Options
-	if !o.Deploy || !bundle.Is(req.Value) || req.Undoes != "" || o.Restart || o.Repair {
+	if req.kind() != kind.Deploy || !bundle.Is(req.Value) {
 		return nil
 	}
 	var old []string

@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -21,21 +22,21 @@ const (
 func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	to, plan := direction(self, store, e)
 	env := []string{"GOSSIP_ROLLOUT=" + to}
-	if (to == "" || plan.Options.Restart) && afterUndo(store, e) {
+	if (to == "" || plan.Kind() == kind.Restart) && afterUndo(store, e) {
 		env = append(env, protocol.EnvAfterUndo+"=true")
 	}
-	if to == "" || !plan.Options.Deploy {
+	if to == "" || !plan.Kind().Deploys() {
 		return env
 	}
 	purpose := protocol.ForDeploy
 	switch {
-	case plan.Options.Repair: // its rollback repeats the order, so it reverts no host
+	case plan.Kind() == kind.Repair: // its rollback repeats the order, so it reverts no host
 		purpose = protocol.ForRepair
 	case to == toStable:
 		purpose = protocol.ForRollback
-	case plan.Undoes != "":
+	case plan.Kind().Undoes():
 		purpose = protocol.ForUndo
-	case plan.Options.Restart:
+	case plan.Kind() == kind.Restart:
 		purpose = protocol.ForRestart
 	}
 	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
@@ -57,7 +58,7 @@ func afterUndo(store kv.Reader, e *kv.Entry) bool {
 	})
 	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool { return r.Plan.Key != e.Key })
 	plan := broughtBy(store, all, uint64(e.Version))
-	return plan != nil && plan.Options.Deploy && plan.Undoes != ""
+	return plan != nil && plan.Options.Deploy && plan.Kind().Undoes()
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

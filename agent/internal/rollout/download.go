@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 )
 
 // The members of a deploy download its images when they see the plan, and are drained only afterwards.
@@ -31,7 +32,7 @@ type download struct {
 
 // needsDownload is false for an undo, a repair and a restart, whose images the hosts keep.
 func (m *Manager) needsDownload(plan *decide.Plan) bool {
-	return plan.Undoes == "" && !plan.Options.Repair && !plan.Options.Restart && m.observed(plan)
+	return plan.Kind() == kind.Deploy && m.observed(plan)
 }
 
 // dispatchDownloads starts and stops the downloads. The caller holds mu.

@@ -25,7 +25,7 @@ func (e differsError) Error() string { return string(e) }
 // observed reports whether this member's installer observes the service of a deploy.
 func (m *Manager) observed(plan *decide.Plan) bool {
 	_, followed, _ := m.cfg.Installs.Report(plan.Options.Service)
-	return followed && plan.Options.Deploy
+	return followed && plan.Kind().Deploys()
 }
 
 // look returns a new report, and a channel that is closed when the next may differ. The lasting

@@ -39,7 +39,7 @@ func (r records) retain(store kv.Reader) map[string]stay {
 	keptBytes := 0
 	for i, one := range past {
 		id, recent := one.Plan.ID, i < maxPast-1
-		kind := series{one.Plan.Key, reinstalls(one.Plan)}
+		kind := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
 		perKey[kind]++
 		all, values := sizes(store, id)
 		kept, small := needed(one, perKey[kind], store), values <= smallValues
@@ -78,7 +78,7 @@ func (r records) undos(store kv.Reader) map[string]bool {
 		byKey[one.Plan.Key] = append(byKey[one.Plan.Key], one)
 	}
 	for key, all := range byKey {
-		if plan := broughtBy(store, all, all[0].Stable); plan != nil && plan.Options.Deploy && releaseIn(store.Get(key)).Files != "" {
+		if plan := broughtBy(store, all, all[0].Stable); plan != nil && plan.Kind().Deploys() && releaseIn(store.Get(key)).Files != "" {
 			ids[plan.ID] = true
 		}
 	}
@@ -89,7 +89,7 @@ func (r records) undos(store kv.Reader) map[string]bool {
 func (r records) undoBytes(store kv.Reader, except string) (sum int) {
 	undos, most := r.undos(store), map[string]int{}
 	for _, one := range r.all(store) {
-		if p := one.Plan; p.Key != except && (undos[p.ID] || active(one) && p.Options.Deploy) {
+		if p := one.Plan; p.Key != except && (undos[p.ID] || active(one) && p.Kind().Deploys()) {
 			_, values := sizes(store, p.ID)
 			most[p.Key] = max(most[p.Key], values)
 		}

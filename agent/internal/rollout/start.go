@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -39,6 +40,8 @@ type Request struct {
 
 	drainStated bool // Options.Drain is not the default
 }
+
+func (req *Request) kind() kind.Kind { return kind.Of(req.Options, req.Undoes) }
 
 // Begin plans a rollout, and starts it unless the request is a dry run. If a rollout with the same
 // value has not ended, Begin returns that one.
@@ -69,7 +72,7 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	records, _ := m.load()
 	r, err := m.find(records, req.Key, "")
 	// Hosts that a rollout has passed would miss the files of a later restart.
-	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil || req.Options.Restart {
+	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil || req.kind() == kind.Restart {
 		return api.Rollout{}, false
 	}
 	e, s := candidate(r.Plan, m.store), m.statusFor(req.Viewer, r, m.cfg.View.Load())
@@ -107,7 +110,7 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		}
 		defer m.unclaim(req.Key)
 	}
-	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service, replaces: options.Deploy && req.DryRun})
+	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service, replaces: req.kind().Deploys() && req.DryRun})
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -130,7 +133,7 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
 		}
 	}
-	if reinstalls(plan) && !sameValue(stable, req.Value) {
+	if plan.Kind().Reinstalls() && !sameValue(stable, req.Value) {
 		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", bundle.IDOf(req.Value), options.Service)
 	}
 	records, _ := m.loadOwn()

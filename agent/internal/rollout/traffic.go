@@ -25,7 +25,7 @@ func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *vie
 		case why == "":
 		case plan.RequiresCounts():
 			return fmt.Errorf("max-errors cannot judge the release: %s; it requires HAProxy with gossip-lbsync, so set that up or omit max-errors", why)
-		case o.Deploy:
+		case plan.Kind().Deploys():
 			plan.Warnings, plan.Uncounted = append(plan.Warnings, "the error rate will not be tested: "+why), true
 		default:
 			plan.Warnings, plan.Uncounted = append(plan.Warnings, "max-errors cannot judge the release: "+why), true

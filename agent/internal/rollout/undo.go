@@ -8,6 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 )
 
 const undoRemedy = "find the value with 'gossip kv history', and use 'gossip rollout start'"
@@ -32,7 +33,7 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	}) {
 		req.ID = promoted.ID // the ID of a later repair or restart stands for it
 	}
-	if last.Plan.Options.Restart && !active(last) && promoted != nil && req.ID == "" {
+	if last.Plan.Kind() == kind.Restart && !active(last) && promoted != nil && req.ID == "" {
 		return Request{}, m.afterRestart(all, promoted)
 	}
 	if err := undoable(last, promoted, req.ID); err != nil {
@@ -42,7 +43,7 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	u.Options = m.withoutLostMembers(promoted.Options)
 	// An undo is for emergencies: it waits for no approval, and the errors of an outage do not stop it.
 	u.Options.Force, u.Options.PauseAfter, u.Options.MaxErrors = req.Force, 0, ""
-	if u.Options.Deploy {
+	if u.kind() == kind.Undo {
 		// OnFailure is for agents up to 0.5.0, which would otherwise bring the bad release back.
 		u.Options.Members, u.Options.Tags, u.Options.OnFailure = nil, nil, api.OnFailurePause
 	}
@@ -53,15 +54,12 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 // isStep reports whether the user of an undo may mean a rollout. That excludes those that have only
 // installed the release again: a repair, and a restart whose files come with the release.
 func (m *Manager) isStep(r decide.Rollout) bool {
-	if r.Plan.Options.Restart && r.Current().State == api.RolloutPromoted {
+	if r.Plan.Kind() == kind.Restart && r.Current().State == api.RolloutPromoted {
 		e := m.store.Get(r.Plan.Key)
 		return e == nil || bundle.IDOf(e.Value).Files == ""
 	}
-	return !r.Plan.Options.Repair
+	return r.Plan.Kind() != kind.Repair
 }
-
-// reinstalls reports whether a rollout installs the stable value again, which is no step to undo.
-func reinstalls(plan *decide.Plan) bool { return plan.Options.Repair || plan.Options.Restart }
 
 // broughtBy returns the rollout that has brought the value of a version, or nil. It looks past repairs
 // and restarts, not all of which may be kept. all are the rollouts of the key, newest first.
@@ -71,7 +69,7 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 		return nil
 	}
 	plan := all[at].Plan
-	if !reinstalls(plan) {
+	if !plan.Kind().Reinstalls() {
 		return plan
 	}
 	value := store.Get(plan.Key)
@@ -79,7 +77,7 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 		value = candidate(plan, store)
 	}
 	for _, r := range all[at:] {
-		if reinstalls(r.Plan) || r.Plan.Version != plan.Base && r.Current().State != api.RolloutPromoted {
+		if r.Plan.Kind().Reinstalls() || r.Plan.Version != plan.Base && r.Current().State != api.RolloutPromoted {
 			continue
 		}
 		if e := candidate(r.Plan, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
@@ -117,7 +115,7 @@ func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 		return nil
 	case id != "":
 		return fmt.Errorf("rollout %s has brought the present value of %q, not %.40q; nothing was changed", promoted.ID, key, id)
-	case promoted.Undoes != "":
+	case promoted.Kind().Undoes():
 		return fmt.Errorf("rollout %s of %q is already undone; to bring its value back, repeat the command with -id %s", promoted.Undoes, key, promoted.ID)
 	case last.Plan != promoted:
 		return fmt.Errorf("rollout %s of %q was not promoted, so there is nothing to undo; to undo the one before it, repeat the command with -id %s",
@@ -165,7 +163,7 @@ func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	}
 	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, If: version, Options: m.withoutLostMembers(r.Plan.Options)}
 	req.Options.Force, req.Options.Repair, req.Options.Restart = false, false, false
-	if r.Plan.Undoes != "" && req.Options.Deploy {
+	if r.Plan.Kind() == kind.Undo {
 		req.Options.OnFailure = "" // Undoing has set it
 	}
 	return Request{RolloutStartRequest: req}, nil

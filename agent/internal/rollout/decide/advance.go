@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -41,7 +42,7 @@ func (s *step) census() census {
 		case !m.Up && (out || r.Phase == api.PhaseUpdated):
 			c.silent = append(c.silent, m.Name)
 		case out || !m.Up:
-		case r.failed() && s.Plan.restores():
+		case r.failed() && s.Plan.Kind().Restores():
 			s.setAside(&c, m)
 		case r.Phase == api.PhaseUpdated:
 			c.updated, c.proven = append(c.updated, m.Name), c.proven || s.proves(r)
@@ -127,7 +128,7 @@ func (s *step) advance() (watching bool) {
 // urgent reports whether an undo ends an outage: only members that it has repaired serve. A watch would
 // keep the others down, and leave all requests to these.
 func (s *step) urgent() bool {
-	return s.Plan.Undoes != "" && !slices.ContainsFunc(s.Members, func(m Member) bool {
+	return s.Plan.Kind().Undoes() && !slices.ContainsFunc(s.Members, func(m Member) bool {
 		if r := s.Report(m.Name); r.Touched {
 			return !r.Down
 		}
@@ -228,7 +229,7 @@ func (s *step) admit(c census) {
 	case c.out > 0:
 	case full:
 		s.holdForBroken(c.broken, c.updated)
-	case len(last) > 0 && len(c.failed) > 0 && s.Plan.Options.Repair:
+	case len(last) > 0 && len(c.failed) > 0 && s.Plan.Kind() == kind.Repair:
 		s.holdForBroken(c.failed, c.updated)
 	case len(last) > 0:
 		s.holdForCapacity(last)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -238,12 +239,12 @@ func (s *step) judge() {
 func (s *step) fail(cause text) {
 	p, pauses := &s.Decision.Progress, s.Plan.pauses()
 	switch repaired := s.repaired(); {
-	case s.Plan.Options.Repair:
+	case s.Plan.Kind() == kind.Repair:
 		pauses = false
 	case len(repaired) > 0:
 		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that was critical there"))
 		pauses = true
-	case s.Plan.restores():
+	case s.Plan.Kind().Restores():
 		pauses = p.Proven
 	}
 	switch {
@@ -270,10 +271,10 @@ func (s *step) repaired() (names []string) {
 func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if r.failed() && s.reported(r) && !s.Plan.restores() {
+		if r.failed() && s.reported(r) && !s.Plan.Kind().Restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
 		}
-		if s.Plan.Options.Deploy && r.Phase == api.PhaseUpdated && r.Unhealthy { // it has joined with an earlier release
+		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && r.Unhealthy { // it has joined with an earlier release
 			return plain(m.Name + " failed: it stayed critical")
 		}
 		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {
@@ -295,7 +296,7 @@ func (s *step) rollBack() {
 		switch r := s.Report(m.Name); {
 		case s.out(m):
 			out += count(s.lost(m) == "")
-		case r.Phase == api.PhaseReturnFailed && s.Plan.Options.Repair: // the others already run that value
+		case r.Phase == api.PhaseReturnFailed && s.Plan.Kind() == kind.Repair: // the others already run that value
 		case r.Phase == api.PhaseReturnFailed && (r.Broken || len(m.Serves) == 0) && !r.Down && !slices.Contains(s.Order.Excused, m.Name):
 			broken = append(broken, m.Name)
 		case !m.Up:

@@ -23,9 +23,9 @@ const (
 // ErrorLimit returns the max-errors that applies, or "". An undo must not fail for the errors of an outage.
 func (p *Plan) ErrorLimit() string {
 	switch {
-	case p.Undoes != "":
+	case p.Kind().Undoes():
 		return ""
-	case p.Options.MaxErrors == "" && p.Options.Deploy:
+	case p.Options.MaxErrors == "" && p.Kind().Deploys():
 		return deployErrors
 	}
 	return p.Options.MaxErrors
@@ -37,7 +37,7 @@ func (p *Plan) errorShare() (share float64, limited bool) {
 }
 
 // RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
-func (p *Plan) RequiresCounts() bool { return p.Options.Deploy && p.Options.MaxErrors != "" }
+func (p *Plan) RequiresCounts() bool { return p.Kind().Deploys() && p.Options.MaxErrors != "" }
 
 // Responses are counted by a load balancer.
 type Responses api.RequestCount
@@ -169,7 +169,7 @@ func (s *step) errorWarnings() []string {
 	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
 		return nil
 	}
-	if s.Plan.Options.Deploy { // its user may not know the option
+	if s.Plan.Kind().Deploys() { // its user may not know the option
 		return []string{fmt.Sprintf("the error rate of wave %d was not tested: %s", s.Decision.Progress.Wave, why)}
 	}
 	return []string{fmt.Sprintf("max-errors could not judge wave %d: %s", s.Decision.Progress.Wave, why)}

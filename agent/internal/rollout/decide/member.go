@@ -251,7 +251,7 @@ func (m *member) hold() {
 	case m.cutOff():
 		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
 		fallthrough
-	case m.undone() && m.turn(), returns && m.plan.restores() && !m.undone(), returns && m.orphanTurn():
+	case m.undone() && m.turn(), returns && m.plan.Kind().Restores() && !m.undone(), returns && m.orphanTurn():
 		m.Drain, m.Broken = !m.plan.Options.NoDrain, m.Broken || m.progress.Blamed == m.host.Name
 		m.enter(api.PhaseReturnDraining)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():

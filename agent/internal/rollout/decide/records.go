@@ -20,6 +20,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/gate"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/service"
 )
 
@@ -71,6 +72,9 @@ type Planned struct {
 	Idle bool `json:"idle,omitempty"`
 }
 
+// Kind returns the purpose of the rollout.
+func (p *Plan) Kind() kind.Kind { return kind.Of(p.Options, p.Undoes) }
+
 // LateWave is the wave of members that join or return during the rollout. They follow a watch and
 // the approval, also if the plan has only one wave.
 func (p *Plan) LateWave() int { return max(p.Waves, 2, p.Options.PauseAfter+1) }
@@ -102,7 +106,7 @@ const maxPatience = 30 * time.Second
 // Recovery is how long a member that was critical before has to pass with the candidate, before the
 // rollout goes on. With 0, it fails if it has not passed at the timeout.
 func (p *Plan) Recovery() time.Duration {
-	if p.Options.Deploy {
+	if p.Kind().Deploys() {
 		return 0
 	}
 	return p.Timeout()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -14,14 +15,10 @@ import (
 // maxTrials is how many members may fail before any has passed.
 const maxTrials = 2
 
-// restores reports whether these rules apply. The clients of other undos take a promotion to mean
-// that all members have passed. Those of a deploy also ask the hosts.
-func (p *Plan) restores() bool { return p.Options.Repair || p.Options.Deploy && p.Undoes != "" }
-
 func (r Report) failed() bool { return r.Error != "" && r.Hold == "" }
 
 // onTrial reports whether members go one at a time, because none has passed its watch.
-func (s *step) onTrial() bool { return s.Plan.restores() && !s.Decision.Progress.Proven }
+func (s *step) onTrial() bool { return s.Plan.Kind().Restores() && !s.Decision.Progress.Proven }
 
 // attempt returns Progress.Attempt. The end of the trial counts as a resume: a member that has failed
 // and returned would otherwise get the candidate at the promotion, without a drain.
@@ -63,7 +60,7 @@ func (s *step) holdForBroken(broken, updated []string) {
 	switch s.timers.starved = cmp.Or(s.starved, s.Now); {
 	case !s.passed(s.timers.starved, s.Plan.Patience()):
 		s.wait(codeBroken, "waiting for "+phrase.Some(broken)+" to serve again")
-	case !s.Plan.Options.Repair:
+	case s.Plan.Kind() != kind.Repair:
 		s.halt(reason+"; a resume continues with the others", prefixed(holdBroken, broken)...)
 	case len(updated) == 0:
 		s.fail(plain(reason))
@@ -78,8 +75,8 @@ func (m *member) keepsCandidate() bool {
 	switch {
 	case m.undone():
 		return false
-	case m.plan.restores():
-		return m.progress.Proven || m.plan.Options.Repair
+	case m.plan.Kind().Restores():
+		return m.progress.Proven || m.plan.Kind() == kind.Repair
 	}
 	return m.plan.pauses()
 }

@@ -15,7 +15,7 @@ func (r Rollout) result(report Report, m Member, state api.RolloutState) Result 
 	switch {
 	case report.Hold != "" && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
-	case state == api.RolloutPromoted && report.failed() && r.Plan.restores():
+	case state == api.RolloutPromoted && report.failed() && r.Plan.Kind().Restores():
 		result.Phase = api.PhaseFailed
 	case state == api.RolloutPromoted && !report.Touched:
 		return Result{Phase: api.PhaseWaiting}
@@ -143,7 +143,7 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		s.Updated += count(status.Phase == api.PhaseUpdated)
 		s.Unchanged += count(status.Phase == api.PhaseUnchanged)
 	}
-	if s.Total = len(s.Members); p.State == api.RolloutPromoted && plan.restores() {
+	if s.Total = len(s.Members); p.State == api.RolloutPromoted && plan.Kind().Restores() {
 		addFailures(&s)
 	}
 	var skipped []api.RolloutMember
