@@ -46,5 +46,6 @@ func (c RequestCount) Exceeds(limit float64, minErrors uint64, others RequestCou
 // The values of BalancerProblem.Code and Finding.Code for failed requests.
 const (
 	CodeRequestsFail         = "requests-fail"          // over half of those of a service
+	CodeManyRequestsFail     = "many-requests-fail"     // over a tenth of those of a service
 	CodeInstanceRequestsFail = "instance-requests-fail" // over 5%, and twice the share of the other instances
 )

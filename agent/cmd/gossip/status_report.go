@@ -201,7 +201,7 @@ func (r *statusReport) addServices(f statusFacts) {
 		}
 		s.Uncounted = slices.Contains(f.uncounted, name)
 		s.RequestsFail = slices.ContainsFunc(r.Attention, func(p problems.Problem) bool {
-			return strings.EqualFold(p.Subject, name) && (p.Code == api.CodeRequestsFail || p.Code == api.CodeInstanceRequestsFail)
+			return strings.EqualFold(p.Subject, name) && (p.Code == api.CodeRequestsFail || p.Code == api.CodeManyRequestsFail || p.Code == api.CodeInstanceRequestsFail)
 		})
 		r.Services = append(r.Services, s)
 	}

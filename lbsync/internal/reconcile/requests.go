@@ -29,15 +29,20 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 		return nil
 	}
 	p := api.BalancerProblem{Target: w.ID(), Services: []string{name}}
+	p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; `gossip why -service %[1]s` shows each instance", name)
 	outage, servers := r.Judge(time.Now())
 	if outage {
 		p.Level, p.Code = api.LevelFault, api.CodeRequestsFail
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over half of the requests to %s", w.ID(), name)
-		p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; `gossip why -service %[1]s` shows each instance", name)
 		if r.unconnected {
 			p.Remedy = "connections fail although checks pass: if the network is slow, " + raiseTimeout
 		}
 		return append(list, p)
+	}
+	if r.Degraded(time.Now(), servers) {
+		p.Level, p.Code = api.LevelWarn, api.CodeManyRequestsFail
+		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over a tenth of the requests to %s", w.ID(), name)
+		list = append(list, p)
 	}
 	for _, server := range servers {
 		if srv, listed := l.decider.Status(s.Name).Service.Server(server); listed && !srv.Draining() {

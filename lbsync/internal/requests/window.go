@@ -19,9 +19,10 @@ const (
 	// minSample limits a Window to about 60 samples, however often the load balancer is read.
 	minSample = time.Second
 
-	minErrors    = 10
-	serviceLimit = 0.5
-	serverLimit  = 0.05
+	minErrors     = 10
+	serviceLimit  = 0.5
+	degradedLimit = 0.1
+	serverLimit   = 0.05
 )
 
 // Counts are requests by the name of their server.
@@ -85,6 +86,19 @@ func (w *Window) Judge(now time.Time) (outage bool, servers []string) {
 	return false, slices.DeleteFunc(slices.Sorted(maps.Keys(failing)), func(name string) bool {
 		return !w.exceeds(now, serverLimit, func(s sample) api.RequestCount { return s.servers[name] })
 	})
+}
+
+// Degraded reports whether over a tenth of the requests fail, apart from those of some servers.
+func (w *Window) Degraded(now time.Time, except []string) bool {
+	var rest Window
+	for _, s := range w.samples {
+		for _, name := range except {
+			s.all.Total -= s.servers[name].Total
+			s.all.Errors -= s.servers[name].Errors
+		}
+		rest.samples = append(rest.samples, s)
+	}
+	return rest.exceeds(now, degradedLimit, func(s sample) api.RequestCount { return s.all })
 }
 
 // exceeds reports whether too many of a part of the requests have failed, recently or in the whole minute.

@@ -106,3 +106,33 @@ func TestRateWithFrequentReads(t *testing.T) {
 		t.Errorf("got %v a second, %v failed, %d samples", perSecond, failed, len(w.samples))
 	}
 }
+
+func TestDegradedService(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		a, b uint64 // errors among 20 requests
+		want bool
+	}{
+		"two fifths fail":        {8, 8, true},
+		"a tenth fails":          {2, 2, false},
+		"one server explains it": {16, 0, false},
+		"the other fails, too":   {12, 4, true},
+	} {
+		var w Window
+		now := start
+		for range 30 {
+			now = now.Add(2 * time.Second)
+			w.Add(now, Counts{"a": count(20, c.a), "b": count(20, c.b)})
+		}
+		if _, servers := w.Judge(now); w.Degraded(now, servers) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+		for range 8 {
+			now = now.Add(2 * time.Second)
+			w.Add(now, Counts{"a": count(20, 0), "b": count(20, 0)})
+		}
+		if w.Degraded(now, nil) {
+			t.Errorf("%s: the warning outlasts the repair", name)
+		}
+	}
+}

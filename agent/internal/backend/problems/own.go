@@ -49,6 +49,8 @@ func (l *list) addOutages(own []api.Finding) {
 func (l *list) addBalancer(f api.Finding) {
 	title := "a load balancer has a warning"
 	switch {
+	case f.Code == api.CodeManyRequestsFail:
+		title = "many requests to service " + f.Subject + " fail"
 	case f.Code == api.CodeInstanceRequestsFail:
 		title = "requests to an instance of " + f.Subject + " fail"
 	case f.Level == api.LevelFault:

@@ -36,7 +36,7 @@ func subjectOf(p api.BalancerProblem) subject {
 
 // ofRequests reports whether a problem is one of a service, which the load balancer only observes.
 func ofRequests(p api.BalancerProblem) bool {
-	return p.Code == api.CodeRequestsFail || p.Code == api.CodeInstanceRequestsFail
+	return p.Code == api.CodeRequestsFail || p.Code == api.CodeManyRequestsFail || p.Code == api.CodeInstanceRequestsFail
 }
 
 // episode is a problem from its first observation until it has ended.

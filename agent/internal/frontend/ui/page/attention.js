@@ -27,7 +27,7 @@ export function attentionReader() {
 }
 
 /** @type {(p: {code?: string}) => boolean} */
-export const aboutRequests = p => p.code === 'requests-fail' || p.code === 'instance-requests-fail';
+export const aboutRequests = p => ['requests-fail', 'many-requests-fail', 'instance-requests-fail'].includes(p.code);
 
 /**
  * Returns the problems of services that their checks do not show, the worst first.
