@@ -105,6 +105,9 @@ type Agent struct {
 	dns       *dnsbridge.Bridge // nil if off
 	syslog    *syslog.Feed      // nil if off
 
+	// startedRollouts is rollouts for the entry handlers, which start earlier.
+	startedRollouts atomic.Pointer[rollout.Manager]
+
 	dataDir  string       // this agent's directory; "" if off
 	unusable error        // why it is off although it is configured
 	folder   *nodedir.Dir // nil if off

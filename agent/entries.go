@@ -34,6 +34,10 @@ func (a *Agent) openKV() error {
 				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
 				Shell: a.host.Shell,
 			}
+			if rollouts := a.startedRollouts.Load(); rollouts != nil {
+				finish := rollouts.DrainForRetry(ctx, env)
+				defer finish()
+			}
 			a.scripts.Add(1)
 			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)

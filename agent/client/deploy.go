@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
 // DeployRequest installs a release on the hosts of a service.
@@ -329,6 +330,10 @@ func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
 	if other.Undoes != "" && other.State != api.RolloutRollingBack {
 		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", idOf(other))
 	}
+	if len(other.Repaired) > 0 && !other.NeedsApproval && !other.NoDriver {
+		return fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+
+			"finish it with 'gossip rollout resume %s', or use -force to abort it", idOf(other), phrase.Some(other.Repaired), other.ID)
+	}
 	return d.with(ctx, func(c *Client) error {
 		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: other.ID})
 		return cmp.Or(err, d.uncleanRollback(idOf(other), r))
@@ -429,6 +434,9 @@ func (d *deploy) verify(ctx context.Context) error {
 			if err == nil && !d.repairable() { // a host with drift is ready, too
 				d.noteResult()
 				return nil
+			}
+			if crashing := d.stillCrashing(); crashing != nil {
+				return crashing
 			}
 			// A host that installs may yet fail, and then belongs to the repair.
 			installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.State == api.HostInstalling })

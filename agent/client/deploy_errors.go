@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
@@ -54,7 +55,46 @@ func (d *deploy) failure(r api.Rollout) error {
 	case len(stuck) > 0:
 		state = fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.stable(), d.Service)
 	}
-	return fmt.Errorf("%s has failed, and %s: %s", what, state, r.Reason)
+	return fmt.Errorf("%s has failed, and %s%s: %s", what, state, d.waysBack(r), r.Reason)
+}
+
+// waysBack returns the remedies for an undo that was rolled back, in parentheses, or "".
+func (d *deploy) waysBack(r api.Rollout) string {
+	var ways []string
+	if d.id.Files != d.stable().Files {
+		ways = append(ways, fmt.Sprintf("its files may have a password that no longer works; "+
+			"to go back with the present files, run 'gossip deploy %s %s -files DIR -key-file FILE'", d.Service, d.id.Tag))
+	}
+	if r.Blamed != "" {
+		ways = append(ways, "to accept the failed requests, repeat the undo with -force")
+	}
+	if kind.OfRollout(r) != kind.Undo || len(ways) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(ways, "; ") + ")"
+}
+
+// stillCrashing returns an error if the own rollout has reached all hosts, and only containers or units
+// are down. They were down before, or the rollout would have failed, so a wait would not help.
+func (d *deploy) stillCrashing() error {
+	var hosts, causes []string
+	for _, h := range d.status.Hosts {
+		if h.State.LeftOut() || h.Runs(d.id.Tag) {
+			continue
+		}
+		found := cmp.Or(h.Observed.Find(api.DifferenceCrashing), h.Observed.Find(api.DifferenceStopped))
+		if h.State != api.HostDiffers || h.Release != d.id.Tag || found == nil {
+			return nil
+		}
+		hosts = append(hosts, h.Name)
+		if !slices.Contains(causes, found.Text) {
+			causes = append(causes, found.Text)
+		}
+	}
+	if d.own == nil || hosts == nil {
+		return nil
+	}
+	return fmt.Errorf("%s is the release of %s, but is not ready on %s (%s: %s)", d.id.Tag, d.Service, phrase.Some(hosts), api.HostDiffers, strings.Join(causes, "; "))
 }
 
 func failedHosts(r api.Rollout) []api.RolloutMember {

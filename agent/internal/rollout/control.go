@@ -59,6 +59,7 @@ func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	hashed := s
 	hashed.StartedOn, hashed.StartedBy, hashed.Services = "", "", nil
 	hashed.Code, hashed.Blamed, hashed.Untested = "", "", false // 0.5.0 lacks these, which change with Reason or Warnings
+	hashed.Repaired = nil                                       // 0.6.0 lacks it
 	sum := fnv.New64a()
 	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
 	s.Revision = strconv.FormatUint(sum.Sum64(), 36)

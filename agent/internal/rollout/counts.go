@@ -1,46 +1,112 @@
 package rollout
 
 import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
+	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
-// countPause is the time between two reads of the responses, for the option max-errors.
-const countPause = time.Second
+const (
+	// countPause is the time between two reads of the responses, for the option max-errors.
+	countPause = time.Second
+	// recentTime is the time that api.RequestsResponse covers. Its counts are up to recentLag old.
+	recentTime, recentLag = 15 * time.Second, 2 * time.Second
+)
 
-// sample has the counters of the load balancers.
+// sample has the counters of the load balancers on one host.
 type sample struct {
-	counters map[decide.Counter]decide.Responses
-	flows    map[decide.Counter]decide.Flow // only of those that track open requests
-	problem  string
-	read     time.Time
+	host      string // "" if no host has a load balancer
+	responses []balancer.Responses
+	problem   string
+	before    decide.Rollout // at the time of the question
 }
 
-func (s sample) addTo(d *decide.Driver, r decide.Rollout) {
-	d.Count(r, s.counters, s.problem)
-	d.Track(r, s.flows, s.read)
-}
-
-// count reads the responses of a service until the driver ends.
-func (d *driver) count(service string) {
+// count reads the responses of a service until the driver ends. A host that answers late delays no other.
+func (d *driver) count(plan *decide.Plan) {
+	var asked sync.Map // hosts that have not answered yet
 	for {
-		list, problem := d.cfg.Responses(d.run, service)
-		s := sample{map[decide.Counter]decide.Responses{}, map[decide.Counter]decide.Flow{}, problem, time.Now()}
-		for _, r := range list {
-			id := decide.Counter{Balancer: r.Balancer, Member: r.Member}
-			s.counters[id] = decide.Responses{Total: r.Total, Errors: r.Errors}
-			if r.Tracked {
-				s.flows[id] = decide.Flow{Sent: r.Sent, Total: r.Total, Errors: r.Errors, Waiting: r.Waiting}
-			}
+		records, _ := d.load()
+		before := records.rollout(plan, d.store)
+		hosts := d.cfg.BalancerHosts(plan.Options.Service)
+		if len(hosts) == 0 {
+			d.deliver(sample{})
 		}
-		select {
-		case d.samples <- s:
-		case <-d.run.Done():
+		for _, host := range hosts {
+			if _, open := asked.LoadOrStore(host, true); open {
+				continue
+			}
+			d.run.Go(func() {
+				defer asked.Delete(host)
+				list, problem := d.cfg.Responses(d.run, host, plan.Options.Service)
+				d.deliver(sample{host, list, problem, before})
+			})
 		}
 		if life.Sleep(d.run, countPause) != nil {
 			return
 		}
 	}
+}
+
+func (d *driver) deliver(s sample) {
+	select {
+	case d.samples <- s:
+	case <-d.run.Done():
+	}
+}
+
+// addSample passes the counters on to package decide.
+func (d *driver) addSample(s sample, r decide.Rollout) {
+	counters := map[decide.Counter]decide.Responses{}
+	for _, c := range s.responses {
+		if s.before.Phase(c.Member) == r.Phase(c.Member) { // otherwise the counter may be of either release
+			counters[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Responses{Total: c.Total, Errors: c.Errors}
+		}
+	}
+	d.latest[s.host] = s
+	flows, counted := map[decide.Counter]decide.Flow{}, false
+	var problems []string
+	for _, host := range d.cfg.BalancerHosts(r.Plan.Options.Service) {
+		if problem := d.latest[host].problem; problem != "" {
+			problems = append(problems, problem)
+		}
+		for _, c := range d.latest[host].responses {
+			counted = true
+			if c.Tracked {
+				flows[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Flow{Sent: c.Sent, Total: c.Total, Errors: c.Errors, Waiting: c.Waiting}
+			}
+		}
+	}
+	if !counted && problems == nil {
+		problems = []string{balancer.NoneCounts(r.Plan.Options.Service)}
+	}
+	d.timers.Count(r, counters, shorten(strings.Join(problems, "; ")))
+	d.timers.Track(r, flows, time.Now())
+}
+
+// recentResponses returns the responses that each member has just given with the stable value.
+func (m *Manager) recentResponses(ctx context.Context, plan *decide.Plan) map[string]decide.Responses {
+	recent := map[string]decide.Responses{}
+	for _, i := range m.cfg.Requests(ctx, plan.Options.Service).Instances {
+		sum, requests := recent[i.Node], i.PerSecond*recentTime.Seconds()
+		sum.Total += uint64(math.Round(requests))
+		sum.Errors += uint64(math.Round(requests * i.FailedShare))
+		recent[i.Node] = sum
+	}
+	// The errors of a release that was just replaced must not excuse the next one.
+	records, _ := m.load()
+	if slices.ContainsFunc(records.all(m.store), func(r decide.Rollout) bool {
+		ended := r.Current().Ended
+		return r.Plan.Key == plan.Key && (ended.IsZero() || m.cfg.Now().Sub(ended) < recentTime+recentLag)
+	}) {
+		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
+	}
+	return recent
 }

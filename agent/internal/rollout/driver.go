@@ -30,9 +30,10 @@ type driver struct {
 	run      *life.Group
 	others   bystanders
 	timers   decide.Driver
-	silent   sync.Map      // names of members that are alive, but do not answer
-	answered chan struct{} // one of them does again
-	samples  chan sample   // nil without an error limit
+	silent   sync.Map          // names of members that are alive, but do not answer
+	answered chan struct{}     // one of them does again
+	samples  chan sample       // nil without an error limit
+	latest   map[string]sample // by host
 }
 
 // drive returns when the rollout has ended, or when another agent has taken over.
@@ -52,8 +53,8 @@ func (m *Manager) drive(id string) {
 			return
 		}
 		if plan.ErrorLimit() != "" && d.samples == nil {
-			d.samples = make(chan sample)
-			d.run.Go(func() { d.count(plan.Options.Service) })
+			d.samples, d.latest = make(chan sample), map[string]sample{}
+			d.run.Go(func() { d.count(plan) })
 		}
 		var retry time.Time
 		var waits wait
@@ -86,7 +87,7 @@ func (m *Manager) drive(id string) {
 		case <-d.answered:
 		case s := <-d.samples:
 			records, _ = m.load()
-			s.addTo(&d.timers, records.rollout(plan, m.store))
+			d.addSample(s, records.rollout(plan, m.store))
 		case <-after(time.Now(), decision.Wake, retry):
 		case <-m.life.Done():
 		}
@@ -199,7 +200,7 @@ func (d *driver) record(r decide.Rollout, p decide.Progress) error {
 	if !p.Ended.IsZero() {
 		p.Ended = d.cfg.Now().UTC()
 	}
-	for _, list := range []*[]string{&p.Admit, &p.Return, &p.Holds, &p.Retested, &p.Warnings} {
+	for _, list := range []*[]string{&p.Admit, &p.Return, &p.Holds, &p.Retested, &p.Improved, &p.Warnings} {
 		if len(*list) == 0 {
 			*list = nil // as in a decoded record
 		}

@@ -45,6 +45,15 @@ func (w *member) look(ctx context.Context) (r protocol.Report, changed <-chan st
 	return r, changed, live
 }
 
+// noteParts returns the state of the containers before the drain.
+func (w *member) noteParts() *decide.Parts {
+	if !w.observed(w.plan) {
+		return nil
+	}
+	report, _, _ := w.cfg.Installs.Report(w.plan.Options.Service)
+	return decide.NoteParts(report.Observed)
+}
+
 // difference returns the text of the first difference with a code, or "".
 func difference(r protocol.Report, code api.DifferenceCode) string {
 	switch d := r.Observed.Find(code); {
@@ -86,7 +95,11 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		}
 		unknown, starting := difference(report, api.DifferenceUnknown), difference(report, api.DifferenceStarting)
 		var waits wait
-		switch failure := report.Observed.Failure(); {
+		failure, asBefore := r.CompareParts(report.Observed)
+		if asBefore != nil {
+			w.news.warn(asBefore.Text + ", and did not run before the change either")
+		}
+		switch {
 		case w.withheld(r) && !r.Withheld: // an operator retires the host
 		case failure != nil && restored && time.Since(start) < w.plan.Patience():
 			waits = wait{string(failure.Code), failure.Text}
@@ -101,9 +114,11 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		default:
 			w.news.warn(starting, difference(report, api.DifferenceTolerated))
 		}
-		sight.saw(watch, waits, report.Settling)
+		// A worker that crashes as before never settles. The other workers still get their time.
+		settling := report.Settling && (asBefore == nil || time.Since(start) < w.plan.Patience())
+		sight.saw(watch, waits, settling)
 		var again <-chan time.Time
-		if !live || waits != (wait{}) {
+		if !live || waits != (wait{}) || settling && asBefore != nil {
 			again = time.After(lookPause)
 		}
 		select {

@@ -54,8 +54,10 @@ type Config struct {
 	Templates func(ctx context.Context, key string) error
 	// HasTemplate reports whether a template of this host reads a key.
 	HasTemplate func(key string) bool
-	// Responses is balancer.Balancers.Responses.
-	Responses func(ctx context.Context, service string) (list []balancer.Responses, problem string)
+	// BalancerHosts, Responses and Requests are Hosts, Responses and Requests of balancer.Balancers.
+	BalancerHosts func(service string) []string
+	Responses     func(ctx context.Context, host, service string) (list []balancer.Responses, problem string)
+	Requests      func(ctx context.Context, service string) api.RequestsResponse
 	// Uncounted and FailoverWarnings are those of balancer.Balancers.
 	Uncounted        func(ctx context.Context, service string) string
 	FailoverWarnings func(service string) []string

@@ -20,7 +20,10 @@ func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *vie
 			"They would all get the value at the promotion, without a drain. Select them, and use pause-after to try one host first; or use force",
 			plan.Key, phrase.Some(list))
 	}
-	if plan.ErrorLimit() != "" {
+	if plan.ErrorLimit() != "" && plan.ID != "" { // a dry run judges no requests
+		plan.NoteRequests(m.recentResponses(ctx, plan))
+	}
+	if plan.ErrorLimit() != "" && !plan.Kind().Undoes() {
 		switch why := m.cfg.Uncounted(ctx, o.Service); {
 		case why == "":
 		case plan.RequiresCounts():

@@ -41,7 +41,7 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	}
 	u := Request{RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable}, Undoes: promoted.ID}
 	u.Options = m.withoutLostMembers(promoted.Options)
-	// An undo is for emergencies: it waits for no approval, and the errors of an outage do not stop it.
+	// An undo is for emergencies: it waits for no approval, and requires no counted requests.
 	u.Options.Force, u.Options.PauseAfter, u.Options.MaxErrors = req.Force, 0, ""
 	if u.kind() == kind.Undo {
 		// OnFailure is for agents up to 0.5.0, which would otherwise bring the bad release back.

@@ -118,7 +118,7 @@ func (s *step) advance() (watching bool) {
 	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
 		p.Wait(codeWatch, fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()))
 		p.WatchEnds = ends
-	case s.failErrors(minErrors), s.holdForRequests():
+	case s.holdForErrors(), s.holdForRequests():
 	default:
 		s.endWatch(c)
 	}
@@ -148,7 +148,7 @@ func (s *step) unproven(updated []string) string {
 // candidate if none has, or else with the approval, the next wave or the promotion.
 func (s *step) endWatch(c census) {
 	p := &s.Decision.Progress
-	s.Confirm, s.Watch = c.updated, s.timers.watching.UnixNano()
+	s.Confirm, s.Watch = s.soundFirst(c.updated), s.timers.watching.UnixNano()
 	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())...)
 	if slices.Contains(c.updated, p.Canary) {
 		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
@@ -168,12 +168,34 @@ func (s *step) endWatch(c census) {
 	}
 	switch {
 	case s.holdForApproval():
+	case s.needsSecondCanary(c):
+		s.admit(c)
 	case p.Wave < s.Plan.lastWave(s.Members):
 		p.Wave++
 		s.admit(s.census())
 	default:
 		s.Promote = true
 	}
+}
+
+// needsSecondCanary reports whether c.due goes ahead of its wave. Containers that were down before
+// cannot show that the candidate breaks them. If they are down on two members, they likely are on all.
+func (s *step) needsSecondCanary(c census) bool {
+	if len(c.updated) != 1 || s.Report(c.updated[0]).Parts == nil || c.due == nil {
+		return false
+	}
+	inNextWave := 0
+	for _, m := range c.remaining {
+		inNextWave += count(m.Wave <= s.Decision.Progress.Wave+1)
+	}
+	return inNextWave > len(c.due)
+}
+
+// soundFirst begins with the members whose containers all ran before, because the promotion waits for
+// the workers of the first member.
+func (s *step) soundFirst(updated []string) []string {
+	impaired := func(name string) int { return count(classify(s.Report(name), fine) == asBad) }
+	return slices.SortedStableFunc(slices.Values(updated), func(a, b string) int { return impaired(a) - impaired(b) })
 }
 
 // untilProven returns the remaining members of a wave up to the first that can prove the candidate,

@@ -212,6 +212,8 @@ func (s *step) lost(m Member) string {
 // judge ends or pauses a rollout that must not go on.
 func (s *step) judge() {
 	p := &s.Decision.Progress
+	requests := s.classifyRequests(false)
+	s.noteRequests(requests)
 	failure := s.failure()
 	switch {
 	case s.Order.Action == api.RolloutAbort:
@@ -224,7 +226,7 @@ func (s *step) judge() {
 		p.conclude(api.RolloutRollingBack, plain("rollout "+s.Rival+" of the same key was started earlier"))
 	case failure.all != "":
 		s.fail(failure)
-	case s.failErrors(earlyErrors):
+	case s.failErrors(requests):
 	case s.Frozen:
 		if p.Halt == "" {
 			p.pause(codeFrozen, plain("the entries are frozen; 'gossip kv thaw' allows a resume"))
@@ -238,11 +240,12 @@ func (s *step) judge() {
 // That of a repair changes no value.
 func (s *step) fail(cause text) {
 	p, pauses := &s.Decision.Progress, s.Plan.pauses()
-	switch repaired := s.repaired(); {
+	switch repaired := s.repaired(*p, s.Members); {
 	case s.Plan.Kind() == kind.Repair:
 		pauses = false
 	case len(repaired) > 0:
-		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that was critical there"))
+		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that " + s.formerFault(repaired) +
+			" there; to go on, repair the failed member or stop its agent, and resume"))
 		pauses = true
 	case s.Plan.Kind().Restores():
 		pauses = p.Proven
@@ -255,26 +258,38 @@ func (s *step) fail(cause text) {
 	}
 }
 
-// repaired returns the members that were critical before, and pass with the candidate. It reads the
-// reports, because the view may still show their drains.
-func (s *step) repaired() (names []string) {
-	for _, m := range s.Members {
-		r := s.Report(m.Name)
-		passes := !r.Unhealthy && (r.Phase == api.PhaseUpdated || r.Phase == api.PhaseUndraining) && m.Name != s.Decision.Progress.Blamed
-		if m.Up && r.Down && passes && !r.Retired && !r.Withheld {
+// repaired returns the members that are better with the candidate. It reads the reports, because the
+// view may still show their drains.
+func (r Rollout) repaired(p Progress, members []Member) (names []string) {
+	for _, m := range members {
+		requests := fine
+		if m.Name == p.Blamed {
+			requests = worse
+		} else if slices.Contains(p.Improved, m.Name) {
+			requests = better
+		}
+		if m.Up && classify(r.Report(m.Name), requests) == better {
 			names = append(names, m.Name)
 		}
 	}
 	return names
 }
 
+func (s *step) formerFault(repaired []string) string {
+	if s.Report(repaired[0]).Down {
+		return "was critical"
+	}
+	return "failed most requests"
+}
+
 func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		if r.failed() && s.reported(r) && !s.Plan.Kind().Restores() {
+		class := classify(r, fine) // failErrors has the requests
+		if class == worse && s.reported(r) && !s.Plan.Kind().Restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
 		}
-		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && r.Unhealthy { // it has joined with an earlier release
+		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && class == stillCritical { // it has joined with an earlier release
 			return plain(m.Name + " failed: it stayed critical")
 		}
 		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {
@@ -340,6 +355,7 @@ func (s *step) end(state api.RolloutState) {
 		}
 	}
 	p.State, p.Admit, p.Return, s.Wake = state, nil, nil, time.Time{}
+	p.Improved = nil
 	p.Wait("", "")
 	p.unpause()
 }

@@ -3,158 +3,165 @@ package decide
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 )
 
-const (
-	// minRequests is how many responses a share of errors needs.
-	minRequests = 20
-	// minErrors is how many errors a verdict needs. Among the few requests of one watch, two stray
-	// ones are above 5% (TestUsualErrorsUndoNoRelease).
-	minErrors = 5
-	// earlyErrors is how many errors end a wave before its watch has. With fewer, one of the many
-	// looks at a good release would find too many by chance. So many need no minRequests.
-	earlyErrors = 10
-	// deployErrors is the error limit of a deploy that has none in its options.
-	deployErrors = "5%"
-)
+// This file has what a driver does about failed requests: it fails a wave, watches it longer, or warns.
 
-// ErrorLimit returns the max-errors that applies, or "". An undo must not fail for the errors of an outage.
+// deployErrors is the error limit of a deploy that has none in its options.
+const deployErrors = "5%"
+
+// ErrorLimit returns the max-errors that applies, or "".
 func (p *Plan) ErrorLimit() string {
-	switch {
-	case p.Kind().Undoes():
-		return ""
-	case p.Options.MaxErrors == "" && p.Kind().Deploys():
+	if p.Options.MaxErrors == "" && p.Kind().Deploys() {
 		return deployErrors
 	}
 	return p.Options.MaxErrors
 }
 
-func (p *Plan) errorShare() (share float64, limited bool) {
-	share, _ = api.RolloutOptions{MaxErrors: p.ErrorLimit()}.ErrorShare() // checked at the start
-	return share, p.ErrorLimit() != ""
-}
-
 // RequiresCounts reports whether the rollout must not go on if the error limit cannot judge it.
 func (p *Plan) RequiresCounts() bool { return p.Kind().Deploys() && p.Options.MaxErrors != "" }
 
-// Responses are counted by a load balancer.
-type Responses api.RequestCount
-
-// Counter identifies cumulative Responses.
-type Counter struct{ Balancer, Member string }
-
-// errorCount has the responses since the start of the wave, for the option max-errors.
-type errorCount struct {
-	wave, attempt int
-	last          map[Counter]Responses
-	phases        map[string]api.RolloutPhase // at the time of last
-	problem       string
-
-	updated map[string]Responses
-	// others are of the members without the candidate. The last wave may leave none, so earlier has
-	// those of the waves before.
-	others, earlier Responses
-
-	stalls map[string]stall // of the updated members; see hangs.go
+// errorShare returns the share of requests that may fail. An operator can accept all errors of an undo.
+func (s *step) errorShare() (share float64, limited bool) {
+	share, _ = api.RolloutOptions{MaxErrors: s.Plan.ErrorLimit()}.ErrorShare() // checked at the start
+	accepted := s.Plan.Kind() == kind.Undo && s.overrides(holdErrors)
+	return share, s.Plan.ErrorLimit() != "" && !accepted
 }
 
-// begin starts again with each wave, so that a late break is not diluted. Members with too few
-// responses keep theirs.
-func (e *errorCount) begin(wave, attempt int) {
-	if e.wave == wave && e.attempt == attempt {
-		return
-	}
-	if e.attempt != attempt {
-		clear(e.stalls)
-	}
-	e.wave, e.attempt = wave, attempt
-	for name, r := range e.updated {
-		if r.Total >= minRequests {
-			delete(e.updated, name)
-		}
-	}
-	if e.others.Total >= minRequests {
-		e.others, e.earlier = Responses{}, e.others
-	}
+// cannotWorsen reports whether the requests of a member never fail the rollout.
+func (s *step) cannotWorsen(name string) bool {
+	return s.Plan.isOutlier(name) || s.Plan.Kind() == kind.Undo && s.Report(name).Down
 }
 
-// Count adds the responses since the last call, of members whose phase has not changed in between.
-// problem is why counters are missing.
-func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string) {
-	e, phases := &d.errors, map[string]api.RolloutPhase{}
-	if e.updated == nil {
-		e.updated = map[string]Responses{}
-	}
-	for id, now := range counters {
-		phase := r.Phase(id.Member)
-		phases[id.Member] = phase
-		last, known := e.last[id]
-		if !known || phase != e.phases[id.Member] {
-			continue
-		}
-		if now.Total < last.Total || now.Errors < last.Errors { // the load balancer has reloaded
-			last = Responses{}
-		}
-		add := func(sum Responses) Responses {
-			return Responses{sum.Total + now.Total - last.Total, sum.Errors + now.Errors - last.Errors}
-		}
-		if phase == api.PhaseUpdated {
-			e.updated[id.Member] = add(e.updated[id.Member])
-		} else if phase == api.PhaseWaiting {
-			e.others = add(e.others)
-		}
-	}
-	e.last, e.phases, e.problem = counters, phases, problem
+// finding is the class of the requests of one updated member, or of all together.
+type finding struct {
+	class
+	window
+	subject string
+	member  string // the one with the most errors
 }
 
-// pooled returns the responses of all updated members.
-func (e *errorCount) pooled() (sum Responses) {
-	for _, r := range e.updated {
-		sum = Responses{sum.Total + r.Total, sum.Errors + r.Errors}
+// findings has each updated member, and then all together: with little traffic, only these have
+// enough requests.
+type findings []finding
+
+func (list findings) first(c class) (finding, bool) {
+	if at := slices.IndexFunc(list, func(f finding) bool { return f.class == c }); at >= 0 {
+		return list[at], true
 	}
-	return sum
+	return finding{}, false
 }
 
-// failErrors fails the rollout if an updated member hangs, or has too large a share of errors, and at
-// least a number of them. With little traffic, only all updated members together have enough requests.
-func (s *step) failErrors(least uint64) bool {
-	share, limited := s.Plan.errorShare()
+func (list findings) pooled() finding { return list[len(list)-1] }
+
+// classifyRequests returns nil without an error limit. timedOut is that of evidence.
+func (s *step) classifyRequests(timedOut bool) (list findings) {
+	limit, limited := s.errorShare()
 	if !limited {
-		return false
+		return nil
 	}
-	e := &s.timers.errors
-	others := api.RequestCount(e.others)
-	if others.Total < minRequests {
-		others = api.RequestCount(e.earlier)
-	}
-	fails := func(r Responses, blamed, subject string) bool {
-		if r.Total < minRequests && r.Errors < earlyErrors || !api.RequestCount(r).Exceeds(share, least, others) {
-			return false
-		}
-		s.Decision.Progress.Blamed = blamed
-		s.fail(plain(fmt.Sprintf("%s failed: %d of %d requests got 5xx or no answer, which is more than %s; the others had %.1f%%",
-			subject, r.Errors, r.Total, s.Plan.ErrorLimit(), 100*others.Share())))
-		return true
-	}
+	counts := &s.timers.errors
+	e := evidence{timedOut: timedOut}
+	e.watched = counts.doubt != nil && s.passed(counts.doubt.since, min(s.Plan.Watch(), s.Plan.Timeout()))
+	var pool []string
 	worst := ""
 	for _, m := range s.Members {
-		r := e.updated[m.Name]
-		if fails(r, m.Name, m.Name) {
-			return true
+		own := counts.updated[m.Name]
+		if own.Total == 0 {
+			continue
 		}
-		if r.Errors > e.updated[worst].Errors {
-			worst = m.Name
+		e.whole, e.fresh = counts.windows(s.Plan, m.Name)
+		if s.cannotWorsen(m.Name) {
+			e.whole.baseline = Responses{minRequests, minRequests} // it served no client before
+		} else {
+			pool = append(pool, m.Name)
+			if own.Errors > counts.updated[worst].Errors {
+				worst = m.Name
+			}
+		}
+		f := finding{e.classify(limit), e.whole, m.Name, m.Name}
+		if f.class == inDoubt && own.Errors < minErrors && !own.mostlyFail() {
+			f.class = fine // among many members, some always have a stray error
+		}
+		list = append(list, f)
+	}
+	e.whole, e.fresh = counts.windows(s.Plan, pool...)
+	return append(list, finding{e.classify(limit), e.whole, "the updated members", worst})
+}
+
+// noteRequests keeps what the next decisions need: the members whose requests the candidate has
+// repaired, and the start of the fresh window if many errors need not wait for the end of the watch.
+func (s *step) noteRequests(list findings) {
+	p := &s.Decision.Progress
+	for _, f := range list {
+		switch {
+		case f.class == inDoubt && f.own.Errors >= manyErrors:
+			s.timers.errors.beginDoubt(s.Now)
+		case f.subject != f.member:
+		case f.class == better:
+			p.Improved = extend(p.Improved, f.member)
+		case f.own.mostlyFail():
+			p.Improved = slices.DeleteFunc(slices.Clone(p.Improved), func(name string) bool { return name == f.member })
 		}
 	}
-	return fails(e.pooled(), worst, "the updated members") || s.failHangs()
+}
+
+// failErrors fails the rollout if the requests of updated members are worse, or if one of them hangs.
+// Without a baseline, the errors of an undo may be those of the outage, so they only warn.
+func (s *step) failErrors(list findings) bool {
+	f, found := list.first(worse)
+	if !found || s.Plan.Kind() == kind.Undo && !f.hasBaseline() {
+		return s.failHangs()
+	}
+	cause := fmt.Sprintf("%s failed: %s, which is more than %s; %s", f.subject, f.describeOwn(), s.Plan.ErrorLimit(), f.describeBaseline())
+	s.blame(f.member, cause, list.pooled().own.Errors == list.pooled().own.Total)
+	return true
+}
+
+// blame fails the rollout for the requests of a member. allFail means that no updated member has answered
+// a request: on a quiet site, an undo can pass its first watch without one.
+func (s *step) blame(member, cause string, allFail bool) {
+	p := &s.Decision.Progress
+	p.Blamed = member
+	switch {
+	case s.Plan.Kind() != kind.Undo:
+		s.fail(plain(cause))
+	case (allFail || !p.Proven) && len(s.repaired(*p, s.Members)) == 0:
+		p.conclude(api.RolloutRollingBack, plain(cause))
+	default:
+		s.halt(cause+"; a resume continues despite failed requests", holdErrors)
+	}
+}
+
+// holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong that.
+// A few errors are all that a broken release causes on a quiet site, and a scanner causes as many.
+func (s *step) holdForErrors() bool {
+	list := s.classifyRequests(false)
+	f, doubtful := list.first(inDoubt)
+	switch {
+	case !doubtful:
+		return false
+	case s.passed(s.timers.watching, s.Plan.Watch()+s.Plan.Timeout()):
+		return s.failErrors(s.classifyRequests(true))
+	}
+	s.timers.errors.beginDoubt(s.Now)
+	s.wait(holdErrors, fmt.Sprintf("watching wave %d for up to %v more, because over %s of the requests to %s have failed",
+		s.Decision.Progress.Wave, s.Plan.Timeout(), s.Plan.ErrorLimit(), f.subject))
+	return true
 }
 
 // unjudged returns why the error limit cannot judge the present wave, or "".
 func (s *step) unjudged() string {
-	switch e := &s.timers.errors; {
-	case s.Plan.ErrorLimit() == "" || e.pooled().Total >= minRequests:
+	e := &s.timers.errors
+	switch _, limited := s.errorShare(); {
+	case !limited || sum(e.updated, slices.Collect(maps.Keys(e.updated))).Total >= minRequests:
+		return ""
+	case s.Plan.Kind() == kind.Undo && (len(e.last) == 0 || s.urgent()): // it requires neither counters nor a watch
 		return ""
 	case e.problem != "":
 		return e.problem
@@ -162,17 +169,38 @@ func (s *step) unjudged() string {
 	return fmt.Sprintf("the updated members had fewer than %d requests", minRequests)
 }
 
-// errorWarnings records that a wave was not judged, and says so unless the plan has said that none will be.
-func (s *step) errorWarnings() []string {
-	why := cmp.Or(s.unjudgedStall(), s.unjudged())
-	s.Decision.Progress.Untested = s.Decision.Progress.Untested || why != ""
+// undecided returns the figures of errors that have not led to a verdict, or "".
+func (list findings) undecided() string {
+	for _, f := range list {
+		if f.class == inDoubt || f.class == worse {
+			return f.describeOwn() + " on " + f.subject + ", which allows no verdict; " + f.describeBaseline()
+		}
+	}
+	return ""
+}
+
+// errorWarnings names the errors with which a wave has passed. It records that a wave was not judged,
+// and says so unless the plan has said that none will be.
+func (s *step) errorWarnings() (warnings []string) {
+	p, list := &s.Decision.Progress, s.classifyRequests(false)
+	for _, f := range list {
+		switch {
+		case f.class != asBad || len(warnings) == maxErrors:
+		case f.subject != f.member:
+			warnings = append(warnings, fmt.Sprintf("in wave %d, %s (%.1f%%), but %s", p.Wave, f.describeOwn(), 100*f.own.share(), f.describeBaseline()))
+		case s.cannotWorsen(f.member):
+			warnings = append(warnings, "most requests to "+f.member+" fail, but it did not serve them before either")
+		}
+	}
+	why := cmp.Or(s.unjudgedStall(), list.undecided(), s.unjudged())
+	p.Untested = p.Untested || why != ""
 	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
-		return nil
+		return warnings
 	}
 	if s.Plan.Kind().Deploys() { // its user may not know the option
-		return []string{fmt.Sprintf("the error rate of wave %d was not tested: %s", s.Decision.Progress.Wave, why)}
+		return append(warnings, fmt.Sprintf("the error rate of wave %d was not tested: %s", p.Wave, why))
 	}
-	return []string{fmt.Sprintf("max-errors could not judge wave %d: %s", s.Decision.Progress.Wave, why)}
+	return append(warnings, fmt.Sprintf("max-errors could not judge wave %d: %s", p.Wave, why))
 }
 
 // holdForRequests reports whether a member may hang, or a deploy lacks the requests for the error limit

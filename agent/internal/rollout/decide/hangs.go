@@ -126,7 +126,7 @@ func (st stall) hangs() bool {
 
 // stalls returns those of the members by name, or none if nine tenths of the requests may fail.
 func (s *step) stalls() map[string]stall {
-	if share, limited := s.Plan.errorShare(); !limited || share >= 0.9 {
+	if share, limited := s.errorShare(); !limited || share >= 0.9 {
 		return nil
 	}
 	return s.timers.errors.stalls
@@ -136,10 +136,9 @@ func (s *step) stalls() map[string]stall {
 func (s *step) failHangs() bool {
 	stalls := s.stalls()
 	for _, m := range s.Members {
-		if st := stalls[m.Name]; st.hangs() {
-			s.Decision.Progress.Blamed = m.Name
-			s.fail(plain(fmt.Sprintf("%s failed: it hangs: it answered %d of %d requests in %v, while the others answered theirs",
-				m.Name, st.own.answered, st.own.requests(), st.read.Sub(st.since).Round(time.Second))))
+		if st := stalls[m.Name]; st.hangs() && !s.cannotWorsen(m.Name) {
+			s.blame(m.Name, fmt.Sprintf("%s failed: it hangs: it answered %d of %d requests in %v, while the others answered theirs",
+				m.Name, st.own.answered, st.own.requests(), st.read.Sub(st.since).Round(time.Second)), false)
 			return true
 		}
 	}
@@ -150,7 +149,7 @@ func (s *step) failHangs() bool {
 func (s *step) holdForAnswers() bool {
 	stalls := s.stalls()
 	for _, m := range s.Members {
-		if st := stalls[m.Name]; st.suspect && !s.passed(st.since, maxHangWait) && !s.passed(s.timers.watching, s.Plan.Watch()+maxHangWait) {
+		if st := stalls[m.Name]; st.suspect && !s.cannotWorsen(m.Name) && !s.passed(st.since, maxHangWait) && !s.passed(s.timers.watching, s.Plan.Watch()+maxHangWait) {
 			s.wait(codeUnanswered, fmt.Sprintf("waiting, because %s answers under a tenth of its requests, unlike the others", m.Name))
 			return true
 		}

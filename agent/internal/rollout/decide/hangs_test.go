@@ -152,7 +152,7 @@ func TestReleaseThatHangs(t *testing.T) {
 		"leastconn":              {load{rate: 30, patience: 5, leastConns: true, stable: takes(1)}, stopped},
 		"one client":             {load{clients: 1, patience: 5}, stopped},
 		"four clients":           {load{clients: 4, patience: 5}, stopped},
-		"four patient clients":   {load{clients: 4, timeout: 50}, stopped},
+		"four patient clients":   {load{clients: 4, timeout: 50}, `wave 1 blames h0, held true: .*4 of 4 requests got 5xx or no answer`},
 		"fifty stuck clients":    {load{clients: 50}, stopped},
 		"four stuck clients":     {load{clients: 4}, `promoted, held true, untested true .*too few were counted`},
 		"after its first answer": {load{rate: 30, patience: 5, candidate: func(_ *rand.Rand, age int) int { return never * count(age > 5) }}, stopped},
@@ -163,7 +163,8 @@ func TestReleaseThatHangs(t *testing.T) {
 		"the counters end":       {load{rate: 30, silentFrom: 30}, `promoted, held true, untested true`},
 		"restart":                {load{rate: 30, plan: func(p *Plan) { p.Options.Restart = true }}, stopped},
 		"repair":                 {load{rate: 30, plan: func(p *Plan) { p.Options.Repair = true }}, stopped},
-		"undo":                   {load{rate: 30, plan: func(p *Plan) { p.Undoes = "earlier" }}, `promoted, held false, untested false`},
+		"undo":                   {load{rate: 30, plan: func(p *Plan) { p.Undoes = "earlier" }}, stopped},
+		"forced undo":            {load{rate: 30, plan: func(p *Plan) { p.Undoes, p.Options.Force = "earlier", true }}, `promoted, held false, untested false`},
 		"nearly all may fail":    {load{rate: 30, plan: func(p *Plan) { p.Options.Deploy, p.Options.MaxErrors = false, "90%" }}, `promoted, held false`},
 	} {
 		if c.hosts == 0 {

@@ -15,6 +15,7 @@ import (
 const (
 	holdApproval  = "approval"
 	holdRequests  = "requests"
+	holdErrors    = "errors"
 	HoldBalancers = "balancers"
 	HoldLast      = "last:"   // and the service
 	holdLeft      = "left:"   // and the member

@@ -101,11 +101,13 @@ func TestMaxErrors(t *testing.T) {
 		early, want   string
 	}{
 		"good":                {Responses{100, 5}, Responses{100, 0}, "", "watching", "admit bc"},
-		"half fail":           {Responses{10, 5}, Responses{10, 0}, "", "a failed: 45 of 90 requests got 5xx or no answer", ""},
-		"few errors":          {Responses{4, 1}, Responses{4, 0}, "", "watching", "a failed: 9 of 36"},
-		"the others fail too": {Responses{100, 19}, Responses{100, 10}, "", "watching", "admit bc"},
-		"twice the others":    {Responses{100, 20}, Responses{100, 10}, "", "the others had 10.0%", ""},
-		"too few requests":    {Responses{1, 1}, Responses{1, 0}, "", "watching", "could not judge wave 1: the updated members had fewer than 20 requests"},
+		"most fail":           {Responses{10, 6}, Responses{10, 0}, "", "a failed: 54 of 90 requests got 5xx or no answer", ""},
+		"few errors":          {Responses{4, 1}, Responses{4, 0}, "", "watching", "could not judge wave 1: 9 of 36"},
+		"the others fail too": {Responses{100, 19}, Responses{100, 10}, "", "watching", "admit bcin wave 1, 171 of 900 requests got 5xx or no answer (19.0%)"},
+		"twice the others":    {Responses{100, 60}, Responses{100, 30}, "", "the others had 30.0%", ""},
+		"no others":           {Responses{100, 60}, Responses{}, "", "more than 5%; too few requests to the stable value", ""},
+		"too few requests":    {Responses{1, 0}, Responses{1, 0}, "", "watching", "could not judge wave 1: the updated members had fewer than 20 requests"},
+		"none succeeds":       {Responses{1, 1}, Responses{1, 0}, "", "watching", "a failed: 9 of 9"},
 		"few, and all fail":   {Responses{2, 2}, Responses{2, 0}, "", "a failed: 18 of 18", ""},
 		"no HAProxy":          {Responses{}, Responses{}, "none counts", "watching", "could not judge wave 1: none counts"},
 	} {
@@ -121,7 +123,7 @@ func TestMaxErrors(t *testing.T) {
 			}, c.problem)
 		}
 		early := d.Decide(r, cluster).String()
-		cluster.Now = start.Add(time.Minute)
+		cluster.Now = start.Add(r.Plan.Watch() + r.Plan.Timeout())
 		late := d.Decide(r, cluster)
 		if got := late.String() + strings.Join(late.Progress.Warnings, ""); !strings.Contains(early, c.early) || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, then %q", name, early, got)
@@ -137,12 +139,12 @@ func TestErrorLimitOfDeploys(t *testing.T) {
 		each          Responses // of the three updated members
 		early, late   string    // after the watch, and after the timeout
 	}{
-		"members together":      {false, "5%", "", Responses{7, 2}, "the updated members failed: 6 of 21", ""},
-		"stray errors":          {false, "5%", "", Responses{7, 1}, "admit de", ""},
+		"members together":      {false, "5%", "", Responses{7, 4}, "the updated members failed: 12 of 21", ""},
+		"stray errors":          {false, "5%", "", Responses{7, 1}, "watching wave 2 for up to 1m0s more", ""},
 		"no limit":              {false, "", "", Responses{70, 10}, "admit de", ""},
-		"default of a deploy":   {true, "", "", Responses{70, 10}, "more than 5%", ""},
+		"default of a deploy":   {true, "", "", Responses{70, 10}, "over 5%", ""},
 		"its own limit":         {true, "20%", "", Responses{70, 10}, "admit de", ""},
-		"undo":                  {true, "", "earlier", Responses{70, 10}, "admit de", ""},
+		"undo without baseline": {true, "", "earlier", Responses{70, 70}, "admit dethe error rate of wave 2 was not tested: 70 of 70", ""},
 		"default, few requests": {true, "", "", Responses{6, 0}, "admit dethe error rate of wave 2 was not tested", ""},
 		"given, few requests":   {true, "5%", "", Responses{6, 0}, "waits waiting, because max-errors cannot", "halt max-errors cannot judge wave 2"},
 	} {
@@ -169,6 +171,51 @@ func TestErrorLimitOfDeploys(t *testing.T) {
 		r.Order.Seq = 1
 		if got = settle(&d, &r, &cluster); !strings.Contains(got.String(), "admit de") || len(got.Progress.Warnings) != 1 {
 			t.Errorf("%s after a resume: got %+v", name, got.Progress)
+		}
+	}
+}
+
+func TestSecondCanary(t *testing.T) {
+	t.Parallel()
+	for members, want := range map[string]string{"a=updated": "running 1, admit b", "a=updated b=updated": "running 2, admit c"} {
+		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, members)
+		for name, report := range r.Reports {
+			report.Parts = &Parts{Down: []string{"worker"}}
+			r.Reports[name] = report
+		}
+		if got := settle(new(Driver), &r, &cluster).String(); got != want {
+			t.Errorf("%s: got %q, want %q", members, got, want)
+		}
+	}
+}
+
+func TestCompareParts(t *testing.T) {
+	t.Parallel()
+	observed := func(text string) *api.Observation {
+		o := &api.Observation{Parts: []api.Part{{Name: "migrate", State: "exited"}, {Name: "web", State: "running"}, {Name: "worker", State: "running"}}}
+		for field := range strings.FieldsSeq(text) {
+			part, code, _ := strings.Cut(field, "=")
+			o.Differences = append(o.Differences, api.Difference{Part: part, Code: api.DifferenceCode(code)})
+		}
+		return o
+	}
+	for _, c := range []struct {
+		before, after   string
+		critical, fails bool
+	}{
+		{"", "worker=crashing", false, true},
+		{"worker=crashing", "worker=crashing", false, false},
+		{"worker=stopped", "worker=crashing", false, false},
+		{"worker=unhealthy", "worker=crashing", false, true},
+		{"=not-known", "worker=crashing", false, true},
+		{"worker=crashing", "worker=wrong-image", false, true},
+		{"worker=crashing", "worker=crashing web=crashing", false, true},
+		{"worker=crashing web=crashing", "worker=crashing", true, false},
+		{"worker=crashing web=crashing", "worker=crashing web=crashing", true, true},
+	} {
+		failure, asBefore := Report{Parts: NoteParts(observed(c.before)), Down: c.critical}.CompareParts(observed(c.after))
+		if (failure != nil) != c.fails || (asBefore == nil) != c.fails {
+			t.Errorf("%+v: got %v and %v", c, failure, asBefore)
 		}
 	}
 }

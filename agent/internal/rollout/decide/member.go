@@ -26,6 +26,7 @@ type Host struct {
 	Differs bool
 	// The other results of the work have the meaning of the fields of Report.
 	Before                       *gate.Baseline
+	Parts                        *Parts
 	Down, Broken, Idle, Withheld bool
 	Hold, Notice                 string
 	// Waited is how long the work has waited for handlers that were busy with other keys.
@@ -169,6 +170,7 @@ func (m *member) begin() {
 func (m *member) note() {
 	h := m.host
 	m.Touched, m.Before, m.Down, m.Idle, m.Withheld = true, h.Before, h.Down, h.Idle, h.Withheld
+	m.Parts = h.Parts
 	if h.Before != nil {
 		m.Critical, m.Warning = h.Before.Has(service.Critical), h.Before.Has(service.Warning)
 	}
@@ -339,7 +341,7 @@ func (m *member) release() {
 	case m.updating() && m.Touched:
 		m.beginReturn()
 	case m.Busy():
-		m.Before = nil // it would go to all agents once more
+		m.Before, m.Parts = nil, nil // they would go to all agents once more
 		m.rest(api.PhaseReturned)
 	}
 }

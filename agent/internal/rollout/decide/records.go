@@ -59,7 +59,14 @@ type Plan struct {
 	Undoes      string `json:"undoes,omitempty"` // the ID of a rollout
 	StableFlags uint64 `json:"stable_flags,omitempty"`
 	Caller      string `json:"caller,omitempty"` // see api.Rollout.StartedBy
+
+	// Requests are the responses just before the start. They lack those of the Outliers, which failed
+	// most requests while the other members worked. So one broken host excuses no release on the others.
+	Requests Responses `json:"requests,omitzero"`
+	Outliers []string  `json:"outliers,omitempty"`
 }
+
+func (p *Plan) isOutlier(member string) bool { return slices.Contains(p.Outliers, member) }
 
 // Planned is a selected member.
 type Planned struct {
@@ -177,6 +184,9 @@ type Progress struct {
 	Blamed   string   `json:"blamed,omitempty"` // the member with too many errors
 	Warnings []string `json:"warnings,omitempty"`
 	Untested bool     `json:"untested,omitempty"` // see api.Rollout
+	// Improved has the members whose requests the candidate has repaired. Counts end with their wave
+	// and their driver, and a later failure must not bring the outage back (TestFixOutlastsAFailure).
+	Improved []string `json:"improved,omitempty"`
 
 	// Ended and Results are set at the end, because the next rollout of the key replaces the reports.
 	Ended   time.Time         `json:"ended,omitzero"`
@@ -207,6 +217,8 @@ type Report struct {
 	Before   *gate.Baseline `json:"before,omitempty"`
 	Critical bool           `json:"critical,omitempty"`
 	Warning  bool           `json:"warning,omitempty"`
+	// Parts is nil unless containers were down before the change, as workers are without their queue.
+	Parts *Parts `json:"parts,omitempty"`
 	// Down means that the checks kept all instances out of traffic before, and Unhealthy that they still do.
 	Down      bool `json:"down,omitempty"`
 	Unhealthy bool `json:"unhealthy,omitempty"`
@@ -333,6 +345,7 @@ func (r Rollout) Current() Progress {
 		}
 		if !own || other.Seq > p.Seq { // these members may be on their way
 			p.Admit, p.Return, p.Attempt = union(p.Admit, other.Admit), union(p.Return, other.Return), max(p.Attempt, other.Attempt)
+			p.Improved = extend(p.Improved, other.Improved...)
 		}
 	}
 	switch {

@@ -120,6 +120,9 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		s.State, s.Code, s.Reason = api.RolloutPaused, code, paused
 		s.NeedsApproval = r.needsApproval()
 		s.NoDriver = r.Paused("") == ""
+		if p.State == api.RolloutRunning && plan.Created != 0 {
+			s.Repaired = r.repaired(p, members)
+		}
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:

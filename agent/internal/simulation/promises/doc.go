@@ -55,6 +55,9 @@
 // derives from that, and from the steps of operators, which releases must fail and which must arrive
 // (rolloutmodel_test.go).
 //
+// baddays_test.go has seeds of its own for the promise that a deploy makes nothing worse. They run
+// client.Deploy on hosts that are sick before, with workers and a load balancer that counts requests.
+//
 // A failure prints a shrunk scenario. Save it in testdata to make it a fixed test. A seed always
 // gives the same scenario, but agents choose peers at random, so a failure may need several runs:
 //

@@ -227,18 +227,18 @@ func TestResponses(t *testing.T) {
 		"killed":           {func(r *rig) { r.detach() }, "[] " + on + "gossip-lbsync is not connected to its agent"},
 		"failed member":    {func(r *rig) { r.setStatus(view.StatusFailed) }, "[] " + on + "its member has failed"},
 		"silent agent":     {func(r *rig) { r.callErr = peer.ErrNoAnswer }, "[] " + on + "cannot ask its agent: " + peer.ErrNoAnswer.Error()},
-		"removed":          {func(r *rig) { r.setStatus(view.StatusLeft) }, "[] no load balancer counts the responses of www"},
+		"removed":          {func(r *rig) { r.setStatus(view.StatusLeft) }, "[] "},
 		"earlier release": {func(r *rig) { _ = r.web.write(key("lb", "edge"), announcement{Services: []string{"www"}}) },
 			"[] " + on + "its agent or " + cannotCount},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newRig(t)
-				r.web.Responses(t.Context(), "www")
+				r.web.Responses(t.Context(), "lb", "www")
 				c.fault(r)
 				start := time.Now()
-				list, problem := r.web.Responses(t.Context(), "www")
-				if got := fmt.Sprint(list, " ", problem); got != c.want || time.Since(start) > countTime {
+				list, problem := r.web.Responses(t.Context(), "lb", "www")
+				if got := fmt.Sprint(list, " ", problem); got != c.want || time.Since(start) > lateCountTime {
 					t.Errorf("got %q after %v, want %q", got, time.Since(start), c.want)
 				}
 			})

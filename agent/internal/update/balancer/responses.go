@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -10,8 +11,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 )
 
-// countTime limits the wait for counters, and so their age.
-const countTime = time.Second
+const (
+	// countTime limits the wait for counters while a user waits.
+	countTime = time.Second
+	// lateCountTime is the limit during a rollout. An overloaded load balancer answers late.
+	lateCountTime = 10 * time.Second
+)
 
 // Responses are the counters of one load balancer for the servers of one member. They begin again
 // at 0 when gossip-lbsync starts or reloads its configuration.
@@ -33,44 +38,45 @@ type counts struct {
 	Pending bool                    `json:"pending,omitempty"` // ask again
 }
 
-// Responses returns the counters of all load balancers that count the responses of a service. They
-// are read during the call. problem is why some or all are missing, or "".
-func (b *Balancers) Responses(ctx context.Context, service string) (list []Responses, problem string) {
-	list, _, problem = b.responses(ctx, service)
-	return list, problem
-}
+// Hosts returns the members that have a load balancer for a service.
+func (b *Balancers) Hosts(service string) []string { return b.members(service) }
 
-// Uncounted returns why no load balancer counts the responses of a service, or "" if one may. One
-// that has no server yet counts, as before the first release.
-func (b *Balancers) Uncounted(ctx context.Context, service string) string {
-	if _, counted, problem := b.responses(ctx, service); !counted {
-		return problem
-	}
-	return ""
-}
-
-func (b *Balancers) responses(ctx context.Context, service string) (list []Responses, counted bool, problem string) {
-	answers, problem := b.survey(ctx, question{Service: service, Count: true})
+// Responses returns the counters that the load balancers on a host have for a service. They are read
+// during the call. problem is why some or all are missing, or "".
+func (b *Balancers) Responses(ctx context.Context, host, service string) (list []Responses, problem string) {
+	answers, problem := b.surveyOf(ctx, []string{host}, question{Service: service, Count: true}, lateCountTime)
 	for _, c := range answers {
-		counted = counted || len(c.Members) > 0 || c.Problem == "" || c.Pending
 		for _, m := range c.Members {
 			list = append(list, Responses{Balancer: c.Name, Member: m.Node, Total: m.Total, Errors: m.Errors,
 				Tracked: m.Tracked, Sent: m.Sent, Waiting: m.Waiting})
 		}
 	}
-	if len(list) == 0 && problem == "" {
-		problem = "no load balancer counts the responses of " + service
+	return list, problem
+}
+
+// NoneCounts is the problem of a service without counters, if no load balancer gives a reason.
+func NoneCounts(service string) string { return "no load balancer counts the responses of " + service }
+
+// Uncounted returns why no load balancer counts the responses of a service, or "" if one may. One
+// that has no server yet counts, as before the first release.
+func (b *Balancers) Uncounted(ctx context.Context, service string) string {
+	answers, problem := b.survey(ctx, question{Service: service, Count: true})
+	if slices.ContainsFunc(answers, func(c counts) bool { return len(c.Members) > 0 || c.Problem == "" || c.Pending }) {
+		return ""
 	}
-	return list, counted, problem
+	return cmp.Or(problem, NoneCounts(service))
 }
 
 // survey asks all load balancers of a service a question with Count. The names in the answers are
 // MEMBER/NAME.
 func (b *Balancers) survey(ctx context.Context, q question) (all []counts, problem string) {
-	members := b.members(q.Service)
+	return b.surveyOf(ctx, b.members(q.Service), q, countTime)
+}
+
+func (b *Balancers) surveyOf(ctx context.Context, members []string, q question, limit time.Duration) (all []counts, problem string) {
 	answers := make([][]counts, len(members))
 	q.ID = rand.Uint64()
-	peer.AskAll(ctx, members, peer.Survey{Timeout: countTime, Again: pause}, func(ctx context.Context, i int, member string) (done bool) {
+	peer.AskAll(ctx, members, peer.Survey{Timeout: limit, Again: pause}, func(ctx context.Context, i int, member string) (done bool) {
 		answers[i], done = b.count(ctx, member, q, answers[i])
 		return done
 	})
