@@ -43,6 +43,8 @@ type DeployLog struct {
 	Text string `json:"text"`
 	// Encrypted means that only a key of the service can read Text.
 	Encrypted bool `json:"encrypted,omitempty"`
+	// File is where the host has saved more of the log, which only root can read, or "".
+	File string `json:"file,omitempty"`
 }
 
 // DeployRetireRequest deletes the release of a service, and its protection. The response is Done.

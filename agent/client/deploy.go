@@ -10,6 +10,7 @@ import (
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -329,6 +330,10 @@ func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
 	}
 	if other.Undoes != "" && other.State != api.RolloutRollingBack {
 		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", idOf(other))
+	}
+	if other.Code == protocol.WaitMigration {
+		return fmt.Errorf("the paused deploy of %s may still run a migration; "+
+			"finish it with 'gossip rollout resume %s', or use -force to stop it", idOf(other), other.ID)
 	}
 	if len(other.Repaired) > 0 && !other.NeedsApproval && !other.NoDriver {
 		return fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+

@@ -123,8 +123,12 @@ func (d *deploy) decrypt(log api.DeployLog) (api.DeployLog, error) {
 		return log, nil
 	}
 	if d.reader == nil {
-		return api.DeployLog{}, fmt.Errorf("it is encrypted; to see it, give -key-file %s.deploy-key", d.Service)
+		remedy := "give -key-file " + d.Service + ".deploy-key"
+		if log.File != "" {
+			remedy += ", or read " + log.File + " there as root"
+		}
+		return api.DeployLog{}, fmt.Errorf("it is encrypted; to see it, %s", remedy)
 	}
 	text, err := d.reader.OpenOutput(log.Text)
-	return api.DeployLog{Host: log.Host, Text: text}, err
+	return api.DeployLog{Host: log.Host, Text: text, File: log.File}, err
 }

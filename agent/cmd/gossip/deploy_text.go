@@ -134,6 +134,9 @@ func deployLogText(log api.DeployLog) string {
 	for line := range strings.Lines(log.Text) {
 		fmt.Fprintf(&b, "  %s\n", harmless(strings.TrimRight(line, "\r\n")))
 	}
+	if log.File != "" {
+		fmt.Fprintf(&b, "For more, read %s on %s as root.\n", clean(log.File), clean(log.Host))
+	}
 	return b.String()
 }
 

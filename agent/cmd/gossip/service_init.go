@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
@@ -226,6 +227,7 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 	order := protocol.Order{Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)), Rollout: c.getenv(protocol.EnvRollout)}
 	order.Force = c.getenv(protocol.EnvForce) == "true"
 	order.AfterUndo = c.getenv(protocol.EnvAfterUndo) == "true"
+	order.Timeout, _ = time.ParseDuration(c.getenv(protocol.EnvTimeout)) // it is not set outside a deploy
 	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
 	if key != api.DeployKey(name) || deleted && order.Purpose != protocol.ForRollback {
 		return nil

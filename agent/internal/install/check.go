@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
@@ -57,11 +56,6 @@ func (p project) fileWarnings(ctx context.Context) (list []string) {
 	for _, s := range p.all.Released() {
 		if before, _, _ := strings.Cut(s.Image, compose.Marker); !strings.ContainsAny(before[strings.LastIndex(before, "/")+1:], ":@") {
 			list = append(list, fmt.Sprintf("a deploy can run images of other repositories as %s; write its image like 'registry.example.com/%s:${RELEASE}'", s.Name, p.Service))
-		}
-	}
-	for _, s := range p.all.Replaced() {
-		if s.StopGrace >= api.DefaultRolloutTimeout {
-			list = append(list, fmt.Sprintf("%s may take %v to stop; give deploys a longer -timeout, or their rollback interrupts its job", s.Name, s.StopGrace))
 		}
 	}
 	lasting := where(p.all.Released(), func(s compose.Service) bool { return !p.all.Await(s.Name, compose.WhenCompleted) })

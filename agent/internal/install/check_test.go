@@ -20,7 +20,7 @@ func TestCheck(t *testing.T) {
 	for _, tt := range []struct{ from, to, file, boot, want string }{
 		{want: "[] <nil>"},
 		{from: "always", to: "on-failure", want: "[app stays down after a reboot*"},
-		{from: "worker: {", to: "worker: {stop_grace_period: 10m, ", want: "[worker may take 10m0s to stop*"},
+		{from: "worker: {", to: "worker: {stop_grace_period: 10m, ", want: "[]*"},
 		{from: "worker:", to: "jobs:", want: "*'docker stop worker'] <nil>"},
 		{from: "shop:", want: "[a deploy can run images of other repositories*"},
 		{from: "shop:", to: "host:5000/", want: "[a deploy can run images of other repositories*"},

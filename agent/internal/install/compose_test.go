@@ -36,7 +36,7 @@ func TestWhichOrdersInstall(t *testing.T) {
 		h.want(h.do(protocol.ForRollback, "", "restart"), "skipped")
 		h.want(h.running(), shopWith("v1"))
 		h.want(h.Has(protocol.Order{Release: "v1"}.ID()), "false")
-		h.want(h.LogOf(h.t.Context(), "restart"), "app | log of shop:v1\nmigrate | *\nworker | *\n")
+		h.want(h.LogOf(h.t.Context(), "restart"), "app | log of shop:v1\n")
 		h.want(strings.Contains(h.read(h.path(detailsFile)), "PASSWORD"), "false")
 	})
 }

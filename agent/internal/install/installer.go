@@ -129,7 +129,7 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
-		Release: order.Release, Began: time.Now(), Lenient: order.Lenient, Unit: in.Unit,
+		Release: order.Release, Began: time.Now(), Lenient: order.Lenient, Unit: in.Unit, StartTime: order.Timeout,
 	}}
 	if order.Files != "" {
 		s.beginSigned(order.Order)
@@ -168,7 +168,7 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		s.History = s.History.OfResources() // the user manages the containers
 	}
 	s.signed.succeed(order.Order)
-	s.Last = done
+	s.Last, s.Underway = done, nil
 	s.record = record{Release: order.Release, Files: order.Files, Source: in.Source(), Install: done.ID, Images: s.Images}
 	return in.save(*s)
 }

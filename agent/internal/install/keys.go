@@ -53,7 +53,7 @@ func (in Installer) SetKeys(ctx context.Context, keys Keys) error {
 	if len(keys) == 0 {
 		return in.locked(ctx, func(s *state) error {
 			s.signed = signed{}
-			return errors.Join(os.RemoveAll(in.path(signedFile)), os.RemoveAll(in.path(failureFile)), os.RemoveAll(in.path(keysFile)), in.save(*s))
+			return errors.Join(os.RemoveAll(in.path(signedFile)), os.RemoveAll(in.path(failureFile)), os.RemoveAll(in.path(logFile)), os.RemoveAll(in.path(keysFile)), in.save(*s))
 		})
 	}
 	var text []byte

@@ -9,9 +9,13 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/install/compose"
+	"github.com/gossip/gossip/agent/safefile"
 )
 
 const (
+	// logFile has all that was read of the containers of the last deploy that has failed.
+	logFile = ".log"
+
 	logLines = 20
 	logBytes = 4 << 10
 	// linesToRead reaches the message before a long stack trace.
@@ -30,7 +34,8 @@ func (in Installer) LogOf(ctx context.Context, rollout string) string {
 	case s.Attempt.Log != nil:
 		return *s.Attempt.Log
 	case s.current() && s.Last.Order.Rollout == rollout:
-		return in.readLog(ctx, s)
+		excerpt, _ := in.readLog(ctx, s)
+		return excerpt
 	}
 	return ""
 }
@@ -39,16 +44,25 @@ func (in Installer) LogOf(ctx context.Context, rollout string) string {
 // containers that have it.
 func (in Installer) keepLog(ctx context.Context, s *state) {
 	if s.Attempt.Log == nil {
-		text := in.readLog(context.WithoutCancel(ctx), *s)
+		text, whole := in.readLog(context.WithoutCancel(ctx), *s)
 		s.Attempt.Log = &text
 		if in.Compose != "" { // the log of a program is in the journal already
 			fmt.Fprint(in.Log, text)
+			s.Attempt.LogSaved = whole != "" && safefile.Write(in.path(logFile), []byte(whole), safefile.Options{Mode: 0o600}) == nil
 		}
 		_ = in.save(*s) // the next save reports a full disk
 	}
 }
 
-func (in Installer) readLog(ctx context.Context, s state) string {
+// logFileOf returns the file with the log of a deploy, or "".
+func (in Installer) logFileOf(rollout string) string {
+	if s, err := in.load(); err != nil || !s.changedBy(rollout) || s.Attempt.Log == nil || !s.Attempt.LogSaved {
+		return ""
+	}
+	return in.path(logFile)
+}
+
+func (in Installer) readLog(ctx context.Context, s state) (excerpt, whole string) {
 	ctx, cancel := context.WithTimeout(ctx, logTime)
 	defer cancel()
 	if in.Compose != "" {
@@ -61,29 +75,44 @@ func (in Installer) readLog(ctx context.Context, s state) string {
 	if text == "" || !s.current() {
 		text += journal(ctx, in.System, "--identifier="+Unit(in.Service), s.Attempt.Began)
 	}
-	return endOfLog(text, "", 1)
+	return endOfLog(text, "", 1), text
 }
 
-// logOfProject prefers the containers that have failed.
-func (in Installer) logOfProject(ctx context.Context, s state) string {
+// logOfProject reads the containers of the attempt. The suspects come first, and share the excerpt.
+func (in Installer) logOfProject(ctx context.Context, s state) (excerpt, whole string) {
 	all, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {
-		return unreadable(err)
+		return unreadable(err), ""
 	}
-	all = where(all, func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
-	list := where(all, func(c compose.Container) bool {
+	all = all.Where(func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
+	suspects := slices.CompactFunc(in.suspects(all, s), func(a, b compose.Container) bool { return a.Service() == b.Service() })
+	suspects = suspects[:min(len(suspects), logContainers)]
+	others := all.Where(func(c compose.Container) bool { return !slices.Contains(suspects.IDs(), c.ID) })
+	for i, c := range slices.Concat(suspects, others) {
+		text := in.logOfContainer(ctx, c)
+		whole += fmt.Sprintf("==> %s, deploy %s <==\n%s\n", strings.TrimPrefix(c.Name, "/"), s.Attempt.Rollout, text)
+		if i < len(suspects) {
+			excerpt += endOfLog(text, c.Service()+" | ", len(suspects))
+		}
+	}
+	return excerpt, whole
+}
+
+// suspects returns the containers that have failed. Without one, a check or requests have, so it returns
+// those behind the port. A container that crashed before the deploy does not hide these.
+func (in Installer) suspects(all compose.Containers, s state) compose.Containers {
+	failed := all.Where(func(c compose.Container) bool {
 		return crashed(c) || c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
 	})
-	if len(list) == 0 {
-		list = all.Of(s.Released...)
+	if anew := failed.Of(without(failed.Services(), s.Attempt.Crashed)...); len(anew) > 0 {
+		return anew
 	}
-	list = slices.CompactFunc(list, func(a, b compose.Container) bool { return a.Service() == b.Service() })
-	list = list[:min(len(list), logContainers)]
-	var text strings.Builder
-	for _, c := range list {
-		text.WriteString(endOfLog(in.logOfContainer(ctx, c), c.Service()+" | ", len(list)))
+	behindPort := s.Last.Services.WithDependencies(func(service compose.Service) bool { return in.Port != 0 && service.Publishes(in.Port) })
+	serving := all.Of(behindPort.Names()...).Where(compose.Container.Runs)
+	if len(serving) == 0 && len(failed) == 0 {
+		return all.Of(s.Released...)
 	}
-	return text.String()
+	return all.Of(append(serving.Services(), failed.Services()...)...)
 }
 
 func (in Installer) logOfContainer(ctx context.Context, c compose.Container) string {
@@ -127,12 +156,13 @@ func endOfLog(log, prefix string, shares int) (text string) {
 	return text
 }
 
-// shortenTraces keeps only the ends of each long run of indented lines. Ruby, Java and Node.js print
-// the message before the stack trace, which would otherwise displace it.
+// shortenTraces keeps only the ends of each long run of indented or numbered frames. Ruby, Java,
+// Node.js and PHP print the message before the stack trace, which would otherwise displace it.
 func shortenTraces(lines []string) (kept []string) {
 	const first, last = 2, 3
+	frame := regexp.MustCompile(`^[ \t]|(^|[ "])#\d+ [/{[]`)
 	for len(lines) > 0 {
-		n := slices.IndexFunc(lines, func(line string) bool { return line[0] != ' ' && line[0] != '\t' })
+		n := slices.IndexFunc(lines, func(line string) bool { return !frame.MatchString(line) })
 		if n < 0 {
 			n = len(lines)
 		}

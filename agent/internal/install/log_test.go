@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -26,7 +27,7 @@ func TestUnreadableLogGivesTheCause(t *testing.T) {
 	t.Parallel()
 	withShop(t, func(h *fakeHost) {
 		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
-		for command, lines := range map[string]int{"ps": 1, "logs": 3} {
+		for command, lines := range map[string]int{"ps": 1, "logs": 1} {
 			h.System = failingDocker{h, command}
 			h.want(h.LogOf(h.t.Context(), "a"), strings.Repeat("*cannot read the log: killed\n", lines))
 		}
@@ -40,7 +41,12 @@ func TestRollbackLeavesTheLogInTheJournal(t *testing.T) {
 		h.Log = &journal
 		h.want(h.do(protocol.ForDeploy, "v2", "a"), "[]")
 		h.do(protocol.ForRollback, "v1", "a")
-		h.want(journal.String(), "app | log of shop:v2\nmigrate | *\nworker | *\n")
+		h.want(journal.String(), "app | log of shop:v2\n")
+		h.want(h.read(h.logFileOf("a")), "==> app, deploy a <==\nlog of shop:v2\n"+strings.Repeat("\n==> *\nlog of *\n", 3)+"\n")
+		info, err := os.Stat(h.logFileOf("a"))
+		must(h.t, err)
+		h.want(info.Mode(), "-rw-------")
+		h.want(h.logFileOf("b"), "")
 	})
 }
 
@@ -51,6 +57,7 @@ func TestLogKeepsTheMessageOfAStackTrace(t *testing.T) {
 		"message first": {"wrong password\n" + frames(100), "wrong password\n" + short},
 		"message last":  {frames(100) + "wrong password\n", short + "wrong password\n"},
 		"with a cause":  {"a\n" + frames(100) + "b\n" + frames(6), "a\n" + short + "b\n" + frames(6)},
+		"PHP":           {"a\n" + strings.Repeat("#1 /f\n", 30), "a\n#1 /f\n#1 /f\n\t... 25 lines ...\n#1 /f\n#1 /f\n#1 /f\n"},
 		"it fits":       {"a\n" + frames(19), "a\n" + frames(19)},
 	} {
 		if got := endOfLog(c.log, "", 1); got != c.want {

@@ -50,6 +50,7 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 	if order.change != nil {
 		s.History = r.plan.History()
 	}
+	s.Underway = r.underway()
 	return r, nil
 }
 
@@ -104,7 +105,7 @@ func (r *replacement) noteWhatRuns() {
 	maps.Copy(verdicts, r.before.Verdicts())
 	s.Healthy = verdicts
 	if r.order.attempts() {
-		s.Attempt = attempt{Project: r.Project}
+		s.Attempt = attempt{Project: r.Project, Crashed: r.before.Where(crashed).Services()}
 		if last := s.Last; last.stillRuns(r.before) && r.compose.CanSnapshot() {
 			s.Attempt.Before = &last
 		}
@@ -121,6 +122,9 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 		return err
 	}
 	if err := r.useExisting(ctx, done.Saved); err != nil {
+		return err
+	}
+	if err := r.awaitMigrations(ctx); err != nil {
 		return err
 	}
 	if err := r.stopAbsent(ctx); err != nil { // first, because a renamed service needs their ports and volumes

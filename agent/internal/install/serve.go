@@ -34,6 +34,7 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 		var log api.DeployLog
 		log, err = in.sealedLog(ctx, req.Rollout)
 		a.Log, a.Encrypted = log.Text, log.Encrypted
+		a.LogFile = in.logFileOf(req.Rollout)
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)
 		_, a.MissingImage = errors.AsType[protocol.MissingImageError](err)

@@ -163,16 +163,25 @@ func (r *replacement) judgeDependencies(ctx context.Context, now compose.Contain
 			}
 			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)
 		case waiting.Await(name, compose.WhenHealthy) && c.Is(compose.Unhealthy):
-			if r.isNew(c) && r.state.Healthy[name] {
+			if !r.isNew(c) || !r.state.Healthy[name] {
+				r.warn("%s is unhealthy; the other containers were started anyway", name)
+			} else if !r.passesInTime(ctx, c) {
 				return nil, r.describe(ctx, c, "is unhealthy")
 			}
-			r.warn("%s is unhealthy; the other containers were started anyway", name)
 		default:
 			continue
 		}
 		tolerated = append(tolerated, c)
 	}
 	return tolerated, nil
+}
+
+// passesInTime gives a new container the timeout of the deploy to pass its HEALTHCHECK.
+func (r *replacement) passesInTime(ctx context.Context, c compose.Container) bool {
+	now, _ := r.awaitNone(ctx, r.all.Named(c.Service()), func(other compose.Container) bool { // after an error, none has passed
+		return other.ID == c.ID && other.Is(compose.Unhealthy) && time.Since(c.State.StartedAt) < r.order.Timeout
+	})
+	return slices.ContainsFunc(now, func(other compose.Container) bool { return other.ID == c.ID && other.Is(compose.Healthy) })
 }
 
 // explain prefers the cause in a container to the last words of Compose.

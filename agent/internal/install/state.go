@@ -64,6 +64,8 @@ type details struct {
 	Released []string `json:"released,omitempty"`
 	// Healthy has the last verdict of the HEALTHCHECK of each Compose service before a deploy.
 	Healthy map[string]bool `json:"healthy,omitempty"`
+	// Underway belongs to the install that has left the record open.
+	Underway *observe.Underway `json:"underway,omitempty"`
 	// History is kept by installs with files. 0.6.0 drops it at its next install.
 	History plan.History `json:"history,omitzero"`
 }
@@ -94,6 +96,10 @@ type attempt struct {
 	// Before is the install whose containers ran at that time, if its settings are saved.
 	Before *installed `json:"before,omitempty"`
 	Log    *string    `json:"log,omitempty"` // nil until it fails or is rolled back
+	// LogSaved means that logFile has more of Log.
+	LogSaved bool `json:"log_saved,omitempty"`
+	// Crashed has the services whose containers had crashed before it.
+	Crashed []string `json:"crashed,omitempty"`
 }
 
 // current reports whether Last is the install of the record.

@@ -64,6 +64,7 @@ type watcher struct {
 
 	source     observe.Source // nil without last.Expected
 	comparison observe.Comparison
+	underway   progressWatcher
 }
 
 func (w *watcher) report(ctx context.Context) protocol.Report {
@@ -78,9 +79,11 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 				w.source, w.comparison = w.in.System.Observe(*e), observe.Comparison{Expected: *e}
 			}
 		}
+		w.underway.load(w.in)
 	}
 	r := protocol.Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
 	r.Actions, r.Drift = w.last.details.Actions, w.driftOfInstall()
+	r.Wait = w.underway.read(ctx)
 	switch { // the error may have the output of a program
 	case w.err != nil && r.Order == protocol.Order{}:
 		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))
@@ -122,6 +125,7 @@ func (w *watcher) driftOfInstall() (list []api.Drift) {
 }
 
 func (w *watcher) close() {
+	w.underway.close()
 	if w.source != nil {
 		w.source.Close()
 	}

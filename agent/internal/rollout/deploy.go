@@ -36,6 +36,9 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	}
 	included := 0
 	for i, s := range selected {
+		if stable.Tag == "" { // nothing runs before the first release
+			selected[i].Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == noteCritical })
+		}
 		if slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.State == api.HostMaintenance }) {
 			selected[i].Skip, selected[i].Down = "is in maintenance", true
 		} else if s.Skip == "" {

@@ -22,6 +22,7 @@ type logAnswer struct {
 	Pending   bool   `json:"pending,omitempty"`
 	Text      string `json:"text,omitempty"`
 	Encrypted bool   `json:"encrypted,omitempty"`
+	File      string `json:"file,omitempty"`
 	Error     string `json:"error,omitempty"`
 }
 
@@ -36,7 +37,7 @@ func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (api.Deploy
 		case a.Log.Error != "":
 			return api.DeployLog{}, errors.New(a.Log.Error)
 		case !a.Log.Pending:
-			return api.DeployLog{Host: req.Host, Text: a.Log.Text, Encrypted: a.Log.Encrypted}, nil
+			return api.DeployLog{Host: req.Host, Text: a.Log.Text, Encrypted: a.Log.Encrypted, File: a.Log.File}, nil
 		}
 		if err := life.Sleep(ctx, retryPause); err != nil {
 			return api.DeployLog{}, err
@@ -63,7 +64,7 @@ func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 
 func (m *Manager) fetchLog(plan *decide.Plan) {
 	log, err := m.cfg.Installs.Log(m.life, plan.Options.Service, plan.ID)
-	a := logAnswer{id: plan.ID, Text: log.Text, Encrypted: log.Encrypted}
+	a := logAnswer{id: plan.ID, Text: log.Text, Encrypted: log.Encrypted, File: log.File}
 	if err != nil {
 		a.Error = err.Error()
 	}

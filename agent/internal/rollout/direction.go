@@ -40,7 +40,7 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 		purpose = protocol.ForRestart
 	}
 	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
-		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force))
+		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force), protocol.EnvTimeout+"="+plan.Timeout().String())
 }
 
 // afterUndo reports whether the undo of a deploy has brought the value of an entry. A host that installs it
@@ -58,7 +58,7 @@ func afterUndo(store kv.Reader, e *kv.Entry) bool {
 	})
 	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool { return r.Plan.Key != e.Key })
 	plan := broughtBy(store, all, uint64(e.Version))
-	return plan != nil && plan.Options.Deploy && plan.Kind().Undoes()
+	return plan != nil && plan.Kind() == kind.Undo
 }
 
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {

@@ -28,8 +28,10 @@ type installer struct {
 	// settings is a difference that each install but a rollback brings.
 	settings  api.DifferenceCode
 	downloads downloads
-	refusal   string      // of each download without -force
-	warns     []api.Drift // until the next install, unless they have a remedy
+	refusal   string        // of each download without -force
+	warns     []api.Drift   // until the next install, unless they have a remedy
+	wait      protocol.Wait // during an install
+	hangs     time.Duration // each install is stopped after this time, before any change
 }
 
 // withInstallers is withDeploys with the handler of 'service init'.
@@ -70,14 +72,19 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 			o.AfterUndo = value == "true"
 		}
 	}
-	skip := false
+	skip, hangs := false, time.Duration(0)
 	f.change(s.index, func(s *server) {
+		hangs = s.root.hangs
 		if skip = o == s.root.last || o.Purpose == "" && release == s.root.last.Release && o.Files == s.root.last.Files; !skip {
 			s.root.last, s.root.orders = protocol.Order{}, append(s.root.orders, string(o.Purpose))
 		}
 	})
 	if skip {
 		return nil
+	}
+	if hangs > 0 {
+		time.Sleep(hangs)
+		return errors.New("the install was stopped")
 	}
 	if err := f.install(s, release); err != nil {
 		return err
@@ -106,6 +113,7 @@ func (f *fleet) report(s *server) (r protocol.Report) {
 		r.Accepts.Keys = append(r.Accepts.Keys, key.ID())
 	}
 	if r.Order = s.root.last; r.Order.Release == "" {
+		r.Wait = s.root.wait
 		return r
 	}
 	r.Drift = s.root.warns

@@ -36,10 +36,11 @@ type member struct {
 	untold time.Time // when to report a wait
 	told   int       // waits that were reported in this phase
 
-	// update belongs to the work while it runs.
-	update *update.Update
-	cancel context.CancelFunc
-	result chan outcome // of the work; nil if none runs
+	// update and installed belong to the work while it runs.
+	installed time.Time // when the handlers last ended
+	update    *update.Update
+	cancel    context.CancelFunc
+	result    chan outcome // of the work; nil if none runs
 }
 
 // takePart returns when this member neither has the candidate nor is admitted.
@@ -68,7 +69,7 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			w.enter(report, r)
 			continue
 		}
-		if w.show(r); w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort {
+		if w.show(r); w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort && !w.inGrace() {
 			w.killCandidate(errAborted)
 		}
 		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {

@@ -32,13 +32,18 @@ func (w *member) killCandidate(cause error) {
 // deadline: without the drain, they would restart the service in traffic.
 func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	left := r.Deadline.Sub(w.cfg.Now())
-	defer time.AfterFunc(left-w.plan.Timeout(), func() { w.killCandidate(errOverdue) }).Stop()
-	applying, cancel := context.WithTimeout(phase, max(left, 0)+w.plan.BalancerWait())
+	applying, cancel := context.WithCancel(phase)
 	defer cancel()
-	if err := w.awaitApplied(applying); err != nil {
+	stopKill := w.afterInstallTime(left-w.plan.Timeout(), func() { w.killCandidate(errOverdue) })
+	stopWait := w.afterInstallTime(max(left, 0)+w.plan.BalancerWait(), cancel)
+	err := w.awaitApplied(applying)
+	stopKill()
+	deadline := r.Deadline.Add(stopWait())
+	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(phase, max(w.plan.Patience(), r.Deadline.Sub(w.cfg.Now())))
+	w.installed = time.Now()
+	ctx, cancel := context.WithTimeout(phase, max(w.plan.Patience(), deadline.Sub(w.cfg.Now())))
 	defer cancel()
 	if _, err := w.update.Verify(ctx); err != nil {
 		return err

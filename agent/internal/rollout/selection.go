@@ -162,6 +162,8 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 	return chosen, nil
 }
 
+const noteCritical = "was critical before"
+
 // describe adds what the members have answered. intended is the result of countIntended.
 func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer, intended map[string]int) (list []decide.Selected) {
 	counts := countServers(snap, o)
@@ -194,7 +196,7 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 			s.Notes = append(s.Notes, earlierGate(o))
 		}
 		if ids, all := critical(own); all {
-			s.Notes = append(s.Notes, "was critical before")
+			s.Notes = append(s.Notes, noteCritical)
 		} else if len(ids) > 0 {
 			s.Notes = append(s.Notes, "had critical instances before: "+strings.Join(ids, ", "))
 		}

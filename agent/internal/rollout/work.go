@@ -98,10 +98,11 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 	defer cancel()
 	switch r.Phase {
 	case api.PhaseApplying:
-		if o.err = w.awaitApplied(ctx); ctx.Err() != nil && phase.Err() == nil {
-			w.killCandidate(errOverdue)
-		}
+		queued := o.Waited
+		o = w.apply(phase, left)
+		o.Waited += queued
 	case api.PhaseVerifying:
+		w.installed = time.Now()
 		o = w.whileRunning(ctx, r, restored, func(ctx context.Context) outcome {
 			v, err := w.update.VerifyWith(ctx, w.plan.Recovery())
 			return outcome{decide.Host{Down: v.Down != nil}, err}
@@ -190,7 +191,7 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 				w.news.warn(text)
 			}
 		},
-		Waiting: w.news.wait,
+		Waiting: w.reportWait,
 	}
 	if r.Phase == api.PhaseDraining {
 		req.NotLast = w.rollout(records).Guarded()
@@ -205,6 +206,14 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	}
 	w.update, err = w.cfg.Updater.Open(ctx, req)
 	return err
+}
+
+// reportWait leaves out the output of checks just after an install, when those of a good release fail, too.
+func (w *member) reportWait(code, text string) {
+	if code == update.WaitChecks && w.observed(w.plan) && time.Since(w.installed) < min(w.plan.Timeout()/4, w.plan.Patience()) {
+		text = "it is starting"
+	}
+	w.news.wait(code, text)
 }
 
 func (w *member) closeUpdate() {

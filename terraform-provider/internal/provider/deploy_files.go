@@ -80,5 +80,8 @@ func (m deployModel) logText(result session.DeployResult) string {
 	}
 	// Terraform does not wrap indented lines.
 	lines := strings.NewReplacer("\r\n", "\n  ", "\n", "\n  ").Replace(strings.TrimSpace(result.Log.Text))
+	if result.Log.File != "" {
+		lines += "\n\nFor more, read " + result.Log.File + " on that host as root."
+	}
 	return printable("\n\nThe end of the log on " + result.Log.Host + ":\n\n  " + lines)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 	"github.com/gossip/gossip/agent/internal/system/codes"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/service"
 )
 
 const checkDeploys = "deploys"
@@ -43,6 +44,16 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 				"%s gets traffic on %s, but its release %s is not installed there", s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files)))
 		}
 	}
+}
+
+// replacesWorker reports whether a running deploy is replacing an instance without a port. That is no
+// outage: the old worker may finish a long job, and new jobs wait in their queue.
+func replacesWorker(deploys []api.DeployStatus, d service.Decision) bool {
+	return d.Instance.Port == 0 && slices.ContainsFunc(deploys, func(s api.DeployStatus) bool {
+		deploy := s.Unfinished()
+		return s.Service == d.Instance.Name && deploy != nil && deploy.State == api.RolloutRunning &&
+			slices.ContainsFunc(s.Hosts, func(h api.DeployHost) bool { return h.Name == d.Node.Name && h.State == api.HostInstalling })
+	})
 }
 
 // installedOther reports whether the last install of a host runs, but is not that of its agent.

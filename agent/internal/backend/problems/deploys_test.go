@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/service"
 )
 
 func TestDeployWarnings(t *testing.T) {
@@ -44,6 +45,27 @@ func TestReleaseWithoutHosts(t *testing.T) {
 		})
 		if len(found) != 1 || found[0].Level != want || found[0].Code != "no-hosts" || !strings.Contains(found[0].Remedy, "`gossip deploy web -retire`") {
 			t.Errorf("balanced %v: %+v", balanced, found)
+		}
+	}
+}
+
+func TestWorkerThatIsReplacedIsNotDown(t *testing.T) {
+	for _, c := range []struct {
+		port  uint16
+		host  api.HostState
+		state api.RolloutState
+		want  bool
+	}{
+		{0, api.HostInstalling, api.RolloutRunning, true},
+		{80, api.HostInstalling, api.RolloutRunning, false},
+		{0, api.HostCritical, api.RolloutRunning, false},
+		{0, api.HostInstalling, api.RolloutPromoted, false},
+	} {
+		s := api.DeployStatus{Service: "mailer", Hosts: []api.DeployHost{{Name: "a", State: c.host}}, Deploys: []api.Deploy{{Rollout: api.Rollout{State: c.state}}}}
+		var d service.Decision
+		d.Node.Name, d.Instance.Name, d.Instance.Port = "a", "mailer", c.port
+		if replacesWorker([]api.DeployStatus{s}, d) != c.want {
+			t.Errorf("%+v: got the opposite", c)
 		}
 	}
 }

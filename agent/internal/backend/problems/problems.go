@@ -66,7 +66,7 @@ func Find(f Facts) []Problem {
 	l.addWaits(f)
 	l.addMembers(f.Nodes.Members)
 	if c := f.Nodes.Confidence; c.Distrust() == "" || c.Synced {
-		l.addServices(f.Nodes.Members)
+		l.addServices(f.Nodes.Members, f.Deploys)
 	}
 	l.addOutages(f.Own)
 	l.addRollouts(f.Rollouts)
@@ -203,18 +203,20 @@ func Explain(d service.Decision) string {
 }
 
 // addServices leaves instances of failed members to the finding about these members.
-func (l *list) addServices(members []api.Member) {
+func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
 	instances := Instances(members)
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		troubled := slices.DeleteFunc(slices.Clone(instances[name]), func(d service.Decision) bool {
 			return d.State != service.StateCritical && d.State != service.StateWarning && d.State != service.StateMaintenance &&
 				(d.State != service.StateFlapping || !d.Instance.Flapping)
 		})
+		replaced := func(d service.Decision) bool { return replacesWorker(deploys, d) }
+		troubled = slices.DeleteFunc(troubled, replaced)
 		remedy := runAdvice("why -service", name, "NAME")
 		switch held := onlyHeld(instances[name]); {
 		case len(held) > 0:
 			l.addHeld(name, held)
-		case !slices.ContainsFunc(instances[name], Available):
+		case !slices.ContainsFunc(instances[name], Available) && !slices.ContainsFunc(instances[name], replaced):
 			first := slices.Concat(troubled, instances[name])[0]
 			l.add("service "+name+" is down", name,
 				finding(api.LevelFault, codes.ServiceDown, checkServices, remedy, "%s has no healthy instance; on %s, %s", name, first.Node.Name, Explain(first)))

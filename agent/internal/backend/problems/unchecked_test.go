@@ -39,7 +39,7 @@ func TestUncheckedInstances(t *testing.T) {
 	} {
 		tt.a.Name, tt.b.Name = "a", "b"
 		var l list
-		l.addServices([]api.Member{tt.a, tt.b})
+		l.addServices([]api.Member{tt.a, tt.b}, nil)
 		got := slices.ContainsFunc(l, func(p Problem) bool {
 			return p.Code == "unchecked-instances" && p.Level == api.LevelWarn
 		})

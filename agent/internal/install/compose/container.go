@@ -39,6 +39,8 @@ type Container struct {
 		Image  string
 		Env    []string
 		Labels map[string]string
+
+		StopTimeout int // in seconds; 0 without a stop_grace_period
 	}
 	HostConfig struct {
 		RestartPolicy struct{ Name string }

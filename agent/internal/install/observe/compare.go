@@ -147,6 +147,11 @@ func (m moment) settling(i Instance, h history) bool {
 	return m.now.Sub(later(m.installed(), i.Created)) < settleTime || !h.steady(settleTime, m.now)
 }
 
+// mayStillStart excuses a HEALTHCHECK whose retries end before a slow start does.
+func (m moment) mayStillStart(i Instance, h history) bool {
+	return !h.passed && !i.Created.Before(m.Began) && m.StartTime > 0 && m.now.Sub(m.installed()) < m.StartTime
+}
+
 // completed reports whether an instance is a one-shot that has succeeded.
 func (m moment) completed(s Service, i Instance, h history) bool {
 	return i.Phase == Exited && !i.Failed && (s.OneShot || m.endedLikeOneShot(s, i, h))
@@ -207,9 +212,9 @@ func (m moment) judge(s Service, i Instance, h history) finding {
 		return finding{api.DifferenceTolerated, "does not pass its HEALTHCHECK, as before the install", later(i.Started, h.unhealthy)}
 	case s.Untested && i.Health == "unhealthy" && !h.passed:
 		return finding{api.DifferenceTolerated, "does not pass its new HEALTHCHECK", h.unhealthy}
-	case i.Health == "unhealthy":
+	case i.Health == "unhealthy" && !m.mayStillStart(i, h):
 		return finding{api.DifferenceUnhealthy, "is unhealthy", h.unhealthy}
-	case i.Health == "starting":
+	case i.Health == "starting", i.Health == "unhealthy":
 		return finding{api.DifferenceStarting, "has not yet passed its HEALTHCHECK", i.Started}
 	}
 	return finding{}

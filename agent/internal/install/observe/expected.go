@@ -9,6 +9,8 @@ type Expected struct {
 	Began time.Time `json:"began,omitzero"`
 	// Ended is when it ended, or zero. Earlier crashes of a unit may be those of the release before.
 	Ended time.Time `json:"ended,omitzero"`
+	// StartTime is how long after Ended a container may need to pass its HEALTHCHECK for the first time.
+	StartTime time.Duration `json:"start_time,omitempty"`
 	// Lenient means that a failed one-shot is tolerated.
 	Lenient bool `json:"lenient,omitempty"`
 

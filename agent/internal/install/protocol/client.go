@@ -94,7 +94,7 @@ func Log(ctx context.Context, conn net.Conn, rollout string) (api.DeployLog, err
 	if a.Error != "" {
 		return api.DeployLog{}, errors.New(a.Error)
 	}
-	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted}, err
+	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted, File: a.LogFile}, err
 }
 
 func ask(ctx context.Context, conn net.Conn, req Call) (a Answer, err error) {

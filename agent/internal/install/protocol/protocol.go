@@ -5,6 +5,7 @@ package protocol
 import (
 	"encoding/json"
 	"slices"
+	"time"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/bundle"
@@ -33,6 +34,7 @@ const (
 	EnvPurpose   = "GOSSIP_DEPLOY_PURPOSE"
 	EnvRollout   = "GOSSIP_DEPLOY_ID"
 	EnvForce     = "GOSSIP_DEPLOY_FORCE"      // "true" or "false"
+	EnvTimeout   = "GOSSIP_DEPLOY_TIMEOUT"    // such as "2m0s"
 	EnvAfterUndo = "GOSSIP_DEPLOY_AFTER_UNDO" // "true", or not set
 )
 
@@ -43,6 +45,8 @@ type Order struct {
 	Rollout string  `json:"rollout,omitempty"` // the ID of the deploy
 	Files   string  `json:"files,omitempty"`   // see bundle.ID
 	Force   bool    `json:"force,omitempty"`   // that of the deploy
+	// Timeout is that of the deploy. A new container has so long to pass its HEALTHCHECK.
+	Timeout time.Duration `json:"timeout,omitempty"`
 	// AfterUndo means that an undo has made the release the stable one.
 	AfterUndo bool `json:"after_undo,omitempty"`
 }
@@ -65,6 +69,7 @@ type Answer struct {
 	Error        string `json:"error"`
 	Log          string `json:"log,omitempty"`
 	Encrypted    bool   `json:"encrypted,omitempty"`     // see api.DeployLog
+	LogFile      string `json:"log_file,omitempty"`      // api.DeployLog.File
 	MissingImage bool   `json:"missing_image,omitempty"` // Error is a MissingImageError
 	Refused      bool   `json:"refused,omitempty"`       // Error is a RefusedError
 }
@@ -82,9 +87,24 @@ type Report struct {
 	Drift   []api.Drift         `json:"drift,omitempty"`
 	// Settling means that a worker has not yet run for 30 s since the install, or since its last crash.
 	Settling bool `json:"settling,omitempty"`
+	// Wait is set only without an Order. It outlasts an install that was stopped.
+	Wait Wait `json:"wait,omitzero"`
 	// Accepts is as in api.DeployHost, also without an Order.
 	Accepts *api.Acceptance `json:"accepts,omitempty"`
 }
+
+// Wait is what an install waits for.
+type Wait struct {
+	Code string `json:"code"`
+	Text string `json:"text"` // a clause
+}
+
+// The values of Wait.Code. They are also those of api.RolloutMember.Code.
+const (
+	WaitMigration = "migration"  // a one-shot runs, and so do the old containers
+	WaitGrace     = "stop-grace" // an old container finishes its work
+	WaitStart     = "starting"   // a new container has not passed its HEALTHCHECK
+)
 
 func encode(message any) []byte {
 	line, _ := json.Marshal(message) // no message has a type that can fail

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
@@ -137,7 +138,7 @@ func (s *step) track() {
 	})
 	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
 	for _, m := range s.Members {
-		if s.out(m) {
+		if s.out(m) && s.Report(m.Name).WaitsCode != protocol.WaitGrace { // the installer limits that wait
 			changing[m.Name] = cmp.Or(d.changing[m.Name], s.Now)
 		}
 	}
@@ -246,6 +247,9 @@ func (s *step) fail(cause text) {
 	case len(repaired) > 0:
 		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that " + s.formerFault(repaired) +
 			" there; to go on, repair the failed member or stop its agent, and resume"))
+		pauses = true
+	case slices.ContainsFunc(s.Members, func(m Member) bool { return m.Up && s.Report(m.Name).Hold == HoldMigration }):
+		cause = cause.then(plain("; a rollback would stop a one-shot that still runs"))
 		pauses = true
 	case s.Plan.Kind().Restores():
 		pauses = p.Proven

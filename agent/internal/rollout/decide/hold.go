@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
@@ -17,6 +18,8 @@ const (
 	holdRequests  = "requests"
 	holdErrors    = "errors"
 	HoldBalancers = "balancers"
+	// HoldMigration is never overridden: a resume waits for the migration again.
+	HoldMigration = protocol.WaitMigration
 	HoldLast      = "last:"   // and the service
 	holdLeft      = "left:"   // and the member
 	holdBroken    = "broken:" // and the member
@@ -52,7 +55,11 @@ func (s *step) holdForApproval() bool {
 
 func (s *step) holdForMembers() {
 	for _, m := range s.Members {
-		if r := s.Report(m.Name); r.Hold != "" && s.reported(r) {
+		switch r := s.Report(m.Name); {
+		case r.Hold == "" || !s.reported(r):
+		case r.Hold == HoldMigration:
+			s.halt("on "+m.Name+", "+r.Error+"; the host keeps its old containers; a resume waits for the one-shot again, and an abort stops it", r.Hold)
+		default:
 			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues anyway, and may lose requests", r.Hold)
 		}
 	}

@@ -219,3 +219,17 @@ func TestCompareParts(t *testing.T) {
 		}
 	}
 }
+
+func TestDriverWaitsForAGracePeriod(t *testing.T) {
+	t.Parallel()
+	for code, want := range map[string]api.RolloutState{"stop-grace": api.RolloutRunning, "": api.RolloutRolledBack} {
+		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "")
+		r.Reports["a"] = Report{ID: "id", Phase: api.PhaseApplying, Touched: true, WaitsCode: code}
+		var d Driver
+		d.Decide(r, cluster)
+		cluster.Now = start.Add(5 * time.Hour)
+		if got := d.Decide(r, cluster); got.Progress.State != want {
+			t.Errorf("%q: got %s", code, got)
+		}
+	}
+}

@@ -232,7 +232,7 @@ type Report struct {
 	Retired  bool `json:"retired,omitempty"`
 	// Stopped means that the host shuts down. When its agent is gone, it counts as a member that has left.
 	Stopped bool `json:"stopped,omitempty"`
-	// Hold means that Error has ended the drain before any change, and is the cause of a pause.
+	// Hold means that Error has ended the drain before the service was changed, and is the cause of a pause.
 	Hold   string `json:"hold,omitempty"`
 	Notice string `json:"notice,omitempty"` // the warnings of its drains and installs
 	// Waits and WaitsCode are as in api.RolloutMember. They only inform operators.

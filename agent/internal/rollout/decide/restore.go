@@ -75,6 +75,8 @@ func (m *member) keepsCandidate() bool {
 	switch {
 	case m.undone():
 		return false
+	case m.Hold == HoldMigration: // its rollback would stop the migration
+		return true
 	case m.plan.Kind().Restores():
 		return m.progress.Proven || m.plan.Kind() == kind.Repair
 	}

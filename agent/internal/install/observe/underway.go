@@ -1,0 +1,69 @@
+package observe
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
+)
+
+// killTime is how long Compose and Docker may need besides the grace periods.
+const killTime = 15 * time.Second
+
+// Underway has the Compose services for which an install that has not ended may wait.
+type Underway struct {
+	Project string    `json:"project"`
+	Began   time.Time `json:"began"`
+	// Migrations are the one-shots that run before the old containers stop.
+	Migrations []string `json:"migrations,omitempty"`
+	// Dependencies must pass their HEALTHCHECK before other services start.
+	Dependencies []string `json:"dependencies,omitempty"`
+	// Graceful have old containers with a stop_grace_period. Grace is the sum of these periods,
+	// because Compose may stop one after the other.
+	Graceful []string      `json:"graceful,omitempty"`
+	Grace    time.Duration `json:"grace,omitempty"`
+}
+
+// Expected returns what a Source must read. Without Services, the install waits for nothing.
+func (u Underway) Expected() Expected {
+	e := Expected{Project: u.Project}
+	for _, name := range slices.Concat(u.Migrations, u.Dependencies, u.Graceful) {
+		e.Services = append(e.Services, Service{Name: name})
+	}
+	return e
+}
+
+// Progress follows one Underway through successive Facts. It reads no clock.
+type Progress struct {
+	Underway
+	stopping time.Time // since when nothing else has kept the old containers from stopping
+}
+
+// Wait returns what the install waits for, or zero.
+func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
+	var old string
+	for _, i := range f.Instances {
+		switch {
+		case i.down():
+		case slices.Contains(p.Migrations, i.Part):
+			p.stopping = time.Time{}
+			if i.Restarts > 0 || i.Phase == Restarting { // it fails, so it has no work to keep
+				return protocol.Wait{}
+			}
+			return protocol.Wait{Code: protocol.WaitMigration, Text: "the one-shot " + i.Part + " still runs"}
+		case i.Created.Before(p.Began):
+			if slices.Contains(p.Graceful, i.Part) {
+				old = i.Part
+			}
+		case slices.Contains(p.Dependencies, i.Part) && i.Health != "healthy":
+			p.stopping = time.Time{}
+			return protocol.Wait{Code: protocol.WaitStart, Text: "the container of " + i.Part + " has not passed its HEALTHCHECK"}
+		}
+	}
+	p.stopping = cmp.Or(p.stopping, now)
+	if old == "" || now.Sub(p.stopping) > p.Grace+killTime {
+		return protocol.Wait{}
+	}
+	return protocol.Wait{Code: protocol.WaitGrace, Text: "the old container of " + old + " has its stop_grace_period to finish"}
+}

@@ -1,0 +1,96 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gossip/gossip/agent/internal/install/protocol"
+	"github.com/gossip/gossip/agent/internal/rollout/decide"
+	"github.com/gossip/gossip/agent/internal/system/life"
+)
+
+// This file applies the timeout of a rollout to handlers, without ending a job or a migration.
+
+// installWait returns what the install of this member waits for, and a channel that is closed when that
+// may have changed.
+func (w *member) installWait() (protocol.Wait, <-chan struct{}) {
+	if !w.observed(w.plan) {
+		return protocol.Wait{}, nil
+	}
+	report, _, changed := w.cfg.Installs.Report(w.plan.Options.Service)
+	return report.Wait, changed
+}
+
+// inGrace reports whether an old container finishes its work. Another install would signal it again,
+// which makes most workers drop their job.
+func (w *member) inGrace() bool {
+	wait, _ := w.installWait()
+	return wait.Code == protocol.WaitGrace
+}
+
+// afterInstallTime is time.AfterFunc for a clock that stands still during a stop_grace_period. It reports
+// the waits of the install meanwhile. stop returns for how long the clock has stood still.
+func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func() time.Duration) {
+	stopped, result := make(chan struct{}), make(chan time.Duration, 1)
+	go func() {
+		var grace time.Duration
+		for start, done := time.Now(), false; !done; {
+			wait, changed := w.installWait()
+			w.news.wait(wait.Code, wait.Text)
+			var due <-chan time.Time
+			if wait.Code != protocol.WaitGrace {
+				due = time.After(time.Until(start.Add(left + grace)))
+			}
+			since := time.Now()
+			select {
+			case <-changed:
+			case <-stopped:
+				done = true
+			case <-due:
+				expire()
+				done = true
+			}
+			if due == nil {
+				grace += time.Since(since)
+			}
+		}
+		result <- grace
+	}()
+	return func() time.Duration {
+		close(stopped)
+		defer w.news.wait("", "")
+		return <-result
+	}
+}
+
+// apply waits for the handlers of the candidate, and stops them when their time has passed.
+func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
+	ctx, cancel := context.WithCancel(phase)
+	defer cancel()
+	stop := w.afterInstallTime(left, cancel)
+	o.err = w.awaitApplied(ctx)
+	o.Waited = stop()
+	if o.err == nil || ctx.Err() == nil || phase.Err() != nil {
+		return o
+	}
+	w.killCandidate(errOverdue)
+	switch wait, _ := w.installWait(); {
+	case wait.Code == protocol.WaitMigration && w.stillMigrates(phase):
+		o.err, o.Hold = errors.New(wait.Text+" after "+w.plan.Timeout().String()), decide.HoldMigration
+	case wait.Text != "":
+		o.err = fmt.Errorf("%w: %s", o.err, wait.Text)
+	}
+	return o
+}
+
+// stillMigrates waits for a report from after the end of the handler. A migration has a container of its
+// own, and outlives the handler. If it has just ended, the install may have stopped the old containers.
+func (w *member) stillMigrates(phase context.Context) bool {
+	if life.Sleep(phase, lookPause) != nil {
+		return false
+	}
+	wait, _ := w.installWait()
+	return wait.Code == protocol.WaitMigration
+}

@@ -1,0 +1,66 @@
+package rollout_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/install/protocol"
+)
+
+// waitIn makes the installs of a host wait for some time.
+func (f *fleet) waitIn(i int, code string, d time.Duration) {
+	f.change(i, func(s *server) { s.slow, s.root.wait = d, protocol.Wait{Code: code, Text: code} })
+}
+
+func TestGracePeriodIsNoPartOfTheTimeout(t *testing.T) {
+	withInstallers(t, 2, func(t *testing.T, f *fleet) {
+		f.waitIn(0, protocol.WaitGrace, 3*time.Minute)
+		f.job(1, "v2").succeeds()
+		if r := f.job(1, "500").fails("web keeps v2"); member(*r.Rollout, 0).Phase != api.PhaseReturned {
+			t.Errorf("got %+v", r.Rollout)
+		}
+		f.ran("v2,500,v2", "v2")
+	})
+}
+
+func TestMigrationBeyondTheTimeoutPauses(t *testing.T) {
+	for action, want := range map[string]string{"repeat": "deploy,deploy", "force": "deploy,rollback,deploy"} {
+		t.Run(action, func(t *testing.T) {
+			withInstallers(t, 2, func(t *testing.T, f *fleet) {
+				f.change(0, func(s *server) {
+					s.root.wait, s.root.hangs = protocol.Wait{Code: protocol.WaitMigration}, 21*time.Second
+				})
+				r := f.job(1, "v2").fails("is paused")
+				time.Sleep(time.Minute)
+				if r.Rollout.Code != "migration" || !web(f.hosts[1].agent, name(0)).Available() {
+					t.Errorf("the host should serve: %+v", r.Rollout)
+				}
+				f.job(1, "v3").fails("may still run a migration")
+				f.change(0, func(s *server) { s.root.wait, s.root.hangs = protocol.Wait{}, 0 })
+				if action == "repeat" {
+					r = f.job(1, "v2").succeeds()
+				} else {
+					r = f.job(1, "v3", forcing).succeeds()
+				}
+				f.endsWith(r.Release)
+				f.ordered(want, "deploy")
+			})
+		})
+	}
+}
+
+func TestStartIsNoAlarm(t *testing.T) {
+	withInstallers(t, 2, func(t *testing.T, f *fleet) {
+		f.key = api.DeployKey("web")
+		if first := f.await(1, func(api.Rollout) bool { return true }); strings.Contains(member(first, 0).Note, "critical") {
+			t.Errorf("the first deploy has %+v", member(first, 0))
+		}
+		j := f.job(1, "500")
+		for _, want := range []string{"it is starting", "500 Internal Server Error"} {
+			f.await(1, func(r api.Rollout) bool { return strings.Contains(member(r, 0).Waits, want) })
+		}
+		j.fails("500 Internal Server Error")
+	})
+}
