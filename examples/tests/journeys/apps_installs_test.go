@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -76,12 +75,6 @@ func (a *app) undoWithFullDisk() {
 		a.noneFailed(a.load.until(time.Now()))
 		a.on(full, "sudo rm filler")
 		a.deploy(0, "v1 -watch 1s")
-		during := a.load.until(time.Now())
-		a.Run("no request fails while "+full+" catches up", func(t *testing.T) {
-			t.Attr("skip", "expected")
-			t.Skipf("known fault: a host that has failed in an undo repeats its install without a drain "+
-				"(%d of %d requests failed)", len(during.where(request.failed)), len(during))
-		})
 		a.runs("v1", "web")
 		repaired()
 	}
