@@ -26,6 +26,7 @@ type sample struct {
 	host      string // "" if no host has a load balancer
 	responses []balancer.Responses
 	problem   string
+	late      bool           // it has counters, which took longer than countPause
 	before    decide.Rollout // at the time of the question
 }
 
@@ -45,8 +46,9 @@ func (d *driver) count(plan *decide.Plan) {
 			}
 			d.run.Go(func() {
 				defer asked.Delete(host)
+				start := time.Now()
 				list, problem := d.cfg.Responses(d.run, host, plan.Options.Service)
-				d.deliver(sample{host, list, problem, before})
+				d.deliver(sample{host, list, problem, len(list) > 0 && time.Since(start) > countPause, before})
 			})
 		}
 		if life.Sleep(d.run, countPause) != nil {

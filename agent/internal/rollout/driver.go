@@ -104,6 +104,9 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 	c := decide.Cluster{Now: time.Now(), Members: members(r, snap), Distrust: snap.Confidence.Distrust()}
 	c.Servers, c.Updating = countNodes(snap, r.Plan.Options, usable), countNodes(snap, r.Plan.Options, update.InProgress)
 	c.Frozen, c.Away, c.Bystanders = d.cfg.Entries.Frozen(), d.awayWarnings(r.Plan), d.others.broken(r, c.Members, snap)
+	for _, s := range d.latest {
+		c.LateCounts = c.LateCounts || s.late
+	}
 	for i, m := range c.Members {
 		if _, silent := d.silent.Load(m.Name); silent {
 			c.Members[i].Up = false

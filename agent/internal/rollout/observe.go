@@ -45,13 +45,28 @@ func (w *member) look(ctx context.Context) (r protocol.Report, changed <-chan st
 	return r, changed, live
 }
 
-// noteParts returns the state of the containers before the drain.
-func (w *member) noteParts() *decide.Parts {
+// noteParts returns the state of the containers before the drain. It waits for Docker, which answers
+// late while containers keep crashing.
+func (w *member) noteParts(ctx context.Context) *decide.Parts {
 	if !w.observed(w.plan) {
 		return nil
 	}
-	report, _, _ := w.cfg.Installs.Report(w.plan.Options.Service)
-	return decide.NoteParts(report.Observed)
+	ctx, cancel := context.WithTimeout(ctx, w.plan.Patience())
+	defer cancel()
+	defer w.news.wait("", "")
+	for {
+		report, _, changed := w.cfg.Installs.Report(w.plan.Options.Service)
+		unknown := report.Observed.Find(api.DifferenceUnknown)
+		if unknown == nil || report.Order.Release == "" {
+			return decide.NoteParts(report.Observed)
+		}
+		w.news.wait(string(unknown.Code), unknown.Text)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // difference returns the text of the first difference with a code, or "".

@@ -64,3 +64,14 @@ func TestStartIsNoAlarm(t *testing.T) {
 		j.fails("500 Internal Server Error")
 	})
 }
+
+func TestSlowDockerHidesNoEarlierCrash(t *testing.T) {
+	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
+		f.change(0, func(s *server) { s.root.always = api.DifferenceUnknown })
+		time.Sleep(time.Second)
+		j := f.job(1, "v2")
+		time.Sleep(5 * time.Second)
+		f.change(0, func(s *server) { s.root.always = api.DifferenceCrashing })
+		j.fails("v2 is the release of web, but is not ready on web0")
+	})
+}

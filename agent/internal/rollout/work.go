@@ -57,12 +57,12 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	if o = w.awaitDownload(phase); o.err != nil {
 		return o
 	}
+	o.Parts = w.noteParts(phase)
 	if o.err = w.open(phase, r); o.err != nil {
 		return o
 	}
 	v, _ := w.update.Judge(gate.Watched)
 	o.Before, o.Down, o.Withheld, o.Idle = w.update.Before(), v.Down != nil, w.withheld(r), !w.reads(w.plan.Key)
-	o.Parts = w.noteParts()
 	o.err = w.update.Drain(phase)
 	if short, ok := errors.AsType[*update.ShortageError](o.err); ok {
 		o.Hold = decide.HoldLast + short.Service

@@ -118,7 +118,7 @@ func (s *step) advance() (watching bool) {
 	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
 		p.Wait(codeWatch, fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()))
 		p.WatchEnds = ends
-	case s.holdForErrors(), s.holdForRequests():
+	case s.holdForLateCounts(), s.holdForErrors(), s.holdForRequests():
 	default:
 		s.endWatch(c)
 	}

@@ -43,6 +43,8 @@ type Cluster struct {
 	Servers, Updating map[string]int
 	// Away has a warning for each selected service whose traffic is in another site.
 	Away []string
+	// LateCounts means that a load balancer needs seconds to read its counters.
+	LateCounts bool
 	// Bystanders have become critical since the change of their members.
 	Bystanders []Bystander
 }

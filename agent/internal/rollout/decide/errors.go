@@ -138,6 +138,22 @@ func (s *step) blame(member, cause string, allFail bool) {
 	}
 }
 
+// holdForLateCounts reports whether the watch goes on, because a slow load balancer has not yet given
+// two values for an updated member.
+func (s *step) holdForLateCounts() bool {
+	if _, limited := s.errorShare(); !limited || !s.LateCounts || s.urgent() {
+		return false
+	}
+	for _, m := range s.Members {
+		_, counted := s.timers.errors.updated[m.Name]
+		if !counted && len(m.Serves) > 0 && s.Phase(m.Name) == api.PhaseUpdated && !s.passed(s.timers.watching, s.Plan.Watch()+s.Plan.Patience()) {
+			s.wait(holdRequests, "waiting for the counters of a load balancer")
+			return true
+		}
+	}
+	return false
+}
+
 // holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong that.
 // A few errors are all that a broken release causes on a quiet site, and a scanner causes as many.
 func (s *step) holdForErrors() bool {

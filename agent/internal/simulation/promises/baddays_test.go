@@ -169,7 +169,7 @@ func TestBadDays(t *testing.T) {
 		"quiet site":                 {badDay{hosts: "..", candidate: "p", rate: 0.25}, "v3,v2 -", "web0 failed"},
 		"the other host was broken":  {badDay{hosts: ".p", candidate: "p"}, "v3,v2 -", "web0 failed"},
 		"all requests still fail":    {badDay{hosts: "..", stable: "p", candidate: "p"}, "v3 v3", `^<nil>.*\(100.0%\), but the others had 100.0%`},
-		"late counters":              {badDay{hosts: "..", candidate: "p", lateCounts: 1500 * time.Millisecond}, "v3,v2 -", "web0 failed"},
+		"late counters":              {badDay{hosts: "..", candidate: "p", lateCounts: 7 * time.Second}, "v3,v2 -", "web0 failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.command, c.rate = cmp.Or(c.command, "deploy"), cmp.Or(c.rate, 10)
