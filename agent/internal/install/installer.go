@@ -151,6 +151,9 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		return err
 	}
 	if err := steps(&done); err != nil {
+		if ctx.Err() != nil { // "docker failed: signal: killed" would read as a killed migration
+			err = public(errors.New("the install was stopped"))
+		}
 		if order.attempts() {
 			in.keepLog(ctx, s)
 		}
