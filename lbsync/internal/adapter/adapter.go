@@ -204,6 +204,8 @@ type Counters struct {
 	Faults int64
 	// Aborts are transfers that the client or the server has broken off. Faults may include them.
 	Aborts int64
+	// Abandoned are the Aborts by clients.
+	Abandoned int64
 	// Unanswered is at most the number of attempts that have ended without a response, a refusal or a
 	// retry. It falls while Open ones have a response, as streams do.
 	Unanswered, Open int64

@@ -392,7 +392,7 @@ func counters(s plan.Server, slot bool) adapter.Counters {
 	return adapter.Counters{
 		ID: s.Name, Shared: slot, Attempts: r.Sessions - int64(s.Open), Retried: max(r.Retries, r.Redispatches), Answered: r.Responses,
 		Failed: r.Status5xx, Refused: r.ConnectErrors, Faults: r.ResponseErrors, Aborts: r.Aborts, Open: int64(s.Open),
-		Assigned: r.Sessions, Interim: r.Informational,
+		Assigned: r.Sessions, Interim: r.Informational, Abandoned: r.ClientAborts,
 		Unanswered: r.Sessions - int64(s.Open) - r.Responses - r.Informational - r.ConnectErrors - r.Retries - r.Redispatches,
 	}
 }

@@ -83,12 +83,13 @@ func TestUnansweredAttempts(t *testing.T) {
 		inUse  bool
 		errors uint64
 	}{
-		{"a client gives up beside a stream", adapter.Counters{Aborts: 1, Open: 1}, true, 0},
-		{"the stream ends", adapter.Counters{Aborts: 1, Unanswered: 1}, true, 0},
-		{"bodies break off", adapter.Counters{Aborts: 9, Unanswered: 1}, true, 0},
-		{"the server drops requests", adapter.Counters{Aborts: 9, Unanswered: 3}, true, 2},
-		{"it is stopped in a drain", adapter.Counters{Aborts: 9, Unanswered: 7}, false, 0},
-		{"it is back", adapter.Counters{Aborts: 9, Unanswered: 7}, true, 0},
+		{"a client gives up beside a stream", adapter.Counters{Aborts: 1, Abandoned: 1, Open: 1}, true, 0},
+		{"the stream ends", adapter.Counters{Aborts: 1, Abandoned: 1, Unanswered: 1}, true, 0},
+		{"bodies break off", adapter.Counters{Aborts: 9, Abandoned: 1, Unanswered: 1}, true, 0},
+		{"the server drops requests", adapter.Counters{Aborts: 9, Abandoned: 1, Unanswered: 3}, true, 2},
+		{"it is stopped in a drain", adapter.Counters{Aborts: 9, Abandoned: 1, Unanswered: 7}, false, 0},
+		{"it is back", adapter.Counters{Aborts: 9, Abandoned: 1, Unanswered: 7}, true, 0},
+		{"dropped requests count as aborts", adapter.Counters{Faults: 3, Aborts: 12, Abandoned: 1, Unanswered: 10}, true, 3},
 	} {
 		if got, _ := last.advance(step.is, step.inUse); got.Errors != step.errors {
 			t.Errorf("%s: %d errors, want %d", step.name, got.Errors, step.errors)

@@ -41,7 +41,7 @@ type sampled struct{ pool, server, id string }
 // reading is the last read of a server.
 type reading struct {
 	adapter.Counters
-	explained int64 // of its unanswered attempts: those that were counted as errors, or were aborted
+	explained int64 // of its unanswered attempts: those that were counted as errors, or were abandoned
 	// waiting is at least the number of requests that await their response. HAProxy only has the open
 	// sessions, which include streams and WebSockets.
 	waiting int64
@@ -59,9 +59,10 @@ func baseline(c adapter.Counters) reading {
 // twice, and also counts clients that give up and bodies that break off. So only faults that no
 // abort explains count, and at most one for each attempt that has ended without another result.
 //
-// If a server closes a reused connection, HAProxy 2.4 to 3.4 close that of the client, and raise no
-// error counter at all. Such a request is an unanswered attempt that nothing else explains. It does
-// not count on a server that is out of traffic, whose sessions may have been ended on purpose.
+// If a server closes a reused connection, HAProxy closes that of the client. 2.6 then raises no error
+// counter. 3.0 counts an abort by the server, as 2.6 does after a reset. So such a request is an
+// unanswered attempt that no client has abandoned. It does not count on a server that is out of
+// traffic, whose sessions may have been ended on purpose.
 func (r *reading) advance(is adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
 	was := *r
 	if is.Assigned < was.Assigned || is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
@@ -71,7 +72,7 @@ func (r *reading) advance(is adapter.Counters, inUse bool) (got api.RequestCount
 	unanswered := is.Attempts - was.Attempts - (is.Retried - was.Retried) - answered - refused
 	aborts := max(0, is.Aborts-was.Aborts)
 	broken := max(0, min(is.Faults-was.Faults-aborts, unanswered))
-	failed, explained := is.Failed-was.Failed, was.explained+broken+aborts
+	failed, explained := is.Failed-was.Failed, was.explained+broken+max(0, is.Abandoned-was.Abandoned)
 	if inUse {
 		broken += max(0, is.Unanswered-explained)
 	}

@@ -40,7 +40,7 @@ func (c keptClient) reset() {
 	_ = c.Close()
 }
 
-// If a server closes a reused connection, HAProxy closes that of the client, and counts no error.
+// If a server closes a reused connection, HAProxy closes that of the client, and sends no 502.
 func TestRequestsWithoutAnAnswerOnKeptConnections(t *testing.T) {
 	t.Parallel()
 	b := lbtest.HAProxyWith(t, func(*lbtest.Balancer) lbtest.HAProxyLines {
@@ -61,6 +61,9 @@ func TestRequestsWithoutAnAnswerOnKeptConnections(t *testing.T) {
 			arrived <- struct{}{}
 			_, _ = io.Copy(io.Discard, r.Body)
 			<-r.Context().Done()
+		case "/reset":
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			keptClient{TCPConn: conn.(*net.TCPConn)}.reset()
 		case "/close":
 			panic(http.ErrAbortHandler)
 		}
@@ -100,15 +103,15 @@ func TestRequestsWithoutAnAnswerOnKeptConnections(t *testing.T) {
 			t.Fatalf("after %s: got %+v, want %d errors", after, got, errors)
 		}
 	}
-	drop := func(n int) {
+	drop := func(path string, n int) {
 		for range n {
 			c := dial()
-			if c.post("/close", empty); c.status() != 0 {
+			if c.post(path, empty); c.status() != 0 {
 				t.Fatal("HAProxy has answered")
 			}
 		}
 	}
-	drop(3)
+	drop("/close", 3)
 	expect("dropped requests", 0, 3)
 
 	stream, tunnel, waiting, upload := dial(), dial(), dial(), dial()
@@ -129,8 +132,8 @@ func TestRequestsWithoutAnAnswerOnKeptConnections(t *testing.T) {
 	stream.reset()
 	_ = tunnel.Close()
 	expect("the end of long requests", 0, 3)
-	drop(2)
-	expect("further dropped requests", 0, 5)
+	drop("/reset", 2)
+	expect("resets by the server", 0, 5)
 
 	src.members(registered("a", web, true))
 	answered(t, loop, api.BalancerQuestion{Node: "a", Instances: []string{"web"}})

@@ -198,6 +198,7 @@ type Requests struct {
 	ResponseErrors        int64 // eresp
 	Retries, Redispatches int64
 	Aborts                int64 // by clients and by the server
+	ClientAborts          int64
 }
 
 func requests(r row) Requests {
@@ -215,6 +216,7 @@ func requests(r row) Requests {
 		HTTP: true, Sessions: sum("stot"), Status5xx: sum("hrsp_5xx"), ConnectErrors: sum("econ"), ResponseErrors: sum("eresp"),
 		Responses:     sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
 		Informational: sum("hrsp_1xx"), Retries: sum("wretr"), Redispatches: sum("wredis"), Aborts: sum("cli_abrt", "srv_abrt"),
+		ClientAborts: sum("cli_abrt"),
 	}
 }
 
