@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/update/balancer"
@@ -23,44 +23,50 @@ const (
 
 // sample has the counters of the load balancers on one host.
 type sample struct {
-	host      string // "" if no host has a load balancer
-	responses []balancer.Responses
-	problem   string
-	late      bool           // it has counters, which took longer than countPause
-	before    decide.Rollout // at the time of the question
+	host            string // "" if no host has a load balancer
+	responses       []balancer.Responses
+	problem         string
+	asked, answered time.Time
+	before          decide.Rollout // at the time of the question
+}
+
+// late reports whether the host has counters, and whether these or the next ones are slow to arrive.
+func (s sample) late(now time.Time) bool {
+	return len(s.responses) > 0 && (s.answered.Sub(s.asked) > countPause || now.Sub(s.answered) > 2*countPause)
 }
 
 // count reads the responses of a service until the driver ends. A host that answers late delays no other.
 func (d *driver) count(plan *decide.Plan) {
-	var asked sync.Map // hosts that have not answered yet
+	service := plan.Options.Service
+	untilHostsChange := peer.Survey{
+		Again:  func(_, _ time.Duration) time.Duration { return countPause },
+		Enough: func(int) bool { return true },
+	}
 	for {
-		records, _ := d.load()
-		before := records.rollout(plan, d.store)
-		hosts := d.cfg.BalancerHosts(plan.Options.Service)
+		hosts := d.cfg.BalancerHosts(service)
 		if len(hosts) == 0 {
-			d.deliver(sample{})
+			d.queueSample(d.run, sample{})
 		}
-		for _, host := range hosts {
-			if _, open := asked.LoadOrStore(host, true); open {
-				continue
+		peer.AskAll(d.run, hosts, untilHostsChange, func(ctx context.Context, _ int, host string) (done bool) {
+			records, _ := d.load()
+			s := sample{host: host, asked: time.Now(), before: records.rollout(plan, d.store)}
+			s.responses, s.problem = d.cfg.Responses(ctx, host, service)
+			s.answered = time.Now()
+			if ctx.Err() == nil {
+				d.queueSample(ctx, s)
 			}
-			d.run.Go(func() {
-				defer asked.Delete(host)
-				start := time.Now()
-				list, problem := d.cfg.Responses(d.run, host, plan.Options.Service)
-				d.deliver(sample{host, list, problem, len(list) > 0 && time.Since(start) > countPause, before})
-			})
-		}
+			return !slices.Equal(hosts, d.cfg.BalancerHosts(service))
+		})
 		if life.Sleep(d.run, countPause) != nil {
 			return
 		}
 	}
 }
 
-func (d *driver) deliver(s sample) {
+func (d *driver) queueSample(ctx context.Context, s sample) {
 	select {
 	case d.samples <- s:
-	case <-d.run.Done():
+	case <-ctx.Done():
 	}
 }
 
@@ -72,10 +78,12 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 			counters[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Responses{Total: c.Total, Errors: c.Errors}
 		}
 	}
+	hosts := d.cfg.BalancerHosts(r.Plan.Options.Service)
 	d.latest[s.host] = s
+	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
 	flows, counted := map[decide.Counter]decide.Flow{}, false
 	var problems []string
-	for _, host := range d.cfg.BalancerHosts(r.Plan.Options.Service) {
+	for _, host := range hosts {
 		if problem := d.latest[host].problem; problem != "" {
 			problems = append(problems, problem)
 		}

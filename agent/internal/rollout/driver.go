@@ -105,7 +105,7 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 	c.Servers, c.Updating = countNodes(snap, r.Plan.Options, usable), countNodes(snap, r.Plan.Options, update.InProgress)
 	c.Frozen, c.Away, c.Bystanders = d.cfg.Entries.Frozen(), d.awayWarnings(r.Plan), d.others.broken(r, c.Members, snap)
 	for _, s := range d.latest {
-		c.LateCounts = c.LateCounts || s.late
+		c.LateCounts = c.LateCounts || s.late(c.Now)
 	}
 	for i, m := range c.Members {
 		if _, silent := d.silent.Load(m.Name); silent {
