@@ -21,7 +21,8 @@ func (a *app) interruptedInstalls() {
 	host := a.hosts[0]
 	a.setUp(webService + "\n    stop_signal: SIGWINCH\n    stop_grace_period: 10s")
 	// First the worst moment: Compose has created the new container, and waits for the old one.
-	a.on(host, begin+"until "+dockerPS(a.name)+" -qf status=created | grep .; do kill -0 $!; sleep 0.2; done\nsudo sed -i s/10s/1s/ compose.yaml")
+	// A newer deploy would let that wait end, so only a kill interrupts it.
+	a.on(host, begin+"until "+dockerPS(a.name)+" -qf status=created | grep .; do kill -0 $!; sleep 0.2; done\n"+kill+"sudo sed -i s/10s/1s/ compose.yaml")
 	a.timedDeploy("v2")
 	length := a.timedDeploy("v1")
 	for i := range moments {

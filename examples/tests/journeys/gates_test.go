@@ -4,6 +4,7 @@ package journeys
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -138,7 +139,7 @@ func (s *shop) migrationWaitsForLock() {
 	s.load.excuse("the only host was replaced")
 }
 
-// longJob has one worker, whose job outlasts the timeout.
+// longJob has one worker, whose job outlasts the timeout, and then an abort. A second signal would end it.
 func (a *app) longJob() {
 	a.write("compose.yaml", `
   worker:
@@ -146,13 +147,25 @@ func (a *app) longJob() {
     restart: unless-stopped
     stop_grace_period: 10m
     volumes: ["./jobs:/jobs"]
-    command: [sh, -c, "trap 'busybox sleep 50; : >/jobs/$$VERSION; exit 0' TERM; while :; do busybox sleep 1; done"]`)
+    command:
+      - sh
+      - -c
+      - |
+        finish() { trap 'exit 1' TERM; [ $$VERSION = v3 ] || busybox sleep 50 & wait; : >/jobs/$$VERSION; exit 0; }
+        trap finish TERM; while :; do busybox sleep 1; done`)
 	a.onAll("sudo gossip service init {name} -worker -compose /srv/{name}/compose.yaml")
 	a.deploy(0, "v1 -watch 1s")
 	a.Log(a.on(web1, `gossip deploy {name} v2 -watch 1s -timeout 30s >~/log 2>&1 </dev/null &
 		until grep -q stop_grace_period ~/log; do kill -0 $!; sleep 1; done
 		until gossip why -service {name} | grep critical; do [ ! -e jobs/v1 ]; sleep 1; done
 		gossip status; wait $! || { cat ~/log; false; }; cat ~/log; ls jobs/v1`))
+	a.runs("v2", "worker")
+
+	a.Log(a.on(web1, `: >~/log; gossip deploy {name} v3 -timeout 30s >~/log 2>&1 </dev/null &
+		until docker events --since 20s --until 0s -f event=kill -f image=app:v2 | grep . && grep -q stop_grace_period ~/log; do
+			kill -0 $!; sleep 1
+		done
+		gossip rollout abort deploy/{name}/release; wait; cat ~/log; ls jobs/v2`))
 	a.runs("v2", "worker")
 }
 
@@ -166,4 +179,46 @@ func (a *app) slowStart() {
 	}
 	a.deploy(1, "v3 -watch 1s -timeout 45s", "keeps v2", "is unhealthy")
 	a.runs("v2", "web")
+}
+
+// In TestGatesBesideVersion6, the first host and the load balancer are upgraded last. With the file
+// "locked", v1 drops each seventh request.
+func TestGatesBesideVersion6(t *testing.T) {
+	const earlier = "0.6.0"
+	runJourney(t, func(c *cluster) {
+		c.needCompose2()
+		a := &app{cluster: c, name: "forum", port: 8080, hosts: []string{web1, web2}}
+		present := packageVersions(c.T, tutorial)[0]
+		c.run(edge, "sudo apt install -y haproxy")
+		c.installVersion(earlier, web1, web2, edge)
+		c.secret = regexp.MustCompile(`gossip1-\w+`).FindString(c.run(web1, c.script(tutorial, "gossip init")))
+		(&journey{cluster: c}).join(web2, edge)
+		c.provideImages(web1, web2)
+		a.setUp(webService + `
+    volumes: ["./state:/state"]
+    command: [sh, -c, "[ $$VERSION != v1 -o ! -e /state/locked ] || export FLAKY=1; exec serve"]`)
+		a.balance("?post")
+		deploy := func(driver, release string) {
+			a.endsOn(driver, 0, "sudo gossip deploy forum "+release, "Deployed")
+			a.runs(release, "web")
+		}
+		deploy(edge, "v2")
+		c.installVersion(present, web2)
+		deploy(edge, "v1")
+		deploy(web2, "v2")
+
+		a.onAll("sudo touch state/locked")
+		second := a.untouched(a.name, web2)
+		a.endsOn(web2, 1, "sudo gossip deploy forum -undo", "keeps v2", "web-1 failed", "-force")
+		second()
+		a.load.excuse("the first host had v1")
+		a.runs("v2", "web")
+
+		c.installVersion(present, edge, web1)
+		a.deploy(0, "-undo -force")
+		a.reports(time.Now(), web1, "warn", a.name, "over a tenth of the requests")
+		a.deploy(0, "v3", "Deployed")
+		a.load.excuse("all hosts had v1")
+		deploy(edge, "v2")
+	}, earlier)
 }
