@@ -40,6 +40,11 @@ type driver struct {
 func (m *Manager) drive(id string) {
 	d := &driver{Manager: m, run: life.New(m.life), others: bystanders{}, answered: make(chan struct{}, 1)}
 	defer func() { _ = d.run.Stop(m.life) }()
+	first, _ := m.load()
+	if plan := first.plans[id]; plan != nil && plan.ErrorLimit() != "" {
+		d.samples, d.latest = make(chan sample), map[string]sample{}
+		d.run.Go(func() { d.count(plan) })
+	}
 	var confirmed *decide.Decision
 	for m.life.Err() == nil {
 		records, changed := m.load()
@@ -51,10 +56,6 @@ func (m *Manager) drive(id string) {
 		r := records.rollout(plan, m.store)
 		if r.Driver() != m.cfg.Self || !r.Current().Ended.IsZero() {
 			return
-		}
-		if plan.ErrorLimit() != "" && d.samples == nil {
-			d.samples, d.latest = make(chan sample), map[string]sample{}
-			d.run.Go(func() { d.count(plan) })
 		}
 		var retry time.Time
 		var waits wait
