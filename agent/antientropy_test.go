@@ -2,6 +2,7 @@ package agent
 
 import (
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,15 +60,20 @@ func TestWriteCostsFewPackets(t *testing.T) {
 	const n = 20
 	withCluster(t, n, nil, func(t *testing.T, b *bubble) {
 		b.write(nthName(0), "key", "first")
-		for size, most := range map[int]uint64{10: 3, 1024: 3, 8192: 8} {
-			time.Sleep(30 * time.Second)
-			value, before := strings.Repeat("x", size), b.Net.Counters().Packets
-			b.write(nthName(1), "key", value)
-			time.Sleep(100 * time.Millisecond)
-			if each := (b.Net.Counters().Packets - before) / n; each > most {
-				t.Errorf("%d bytes: %d packets for each agent, want at most %d", size, each, most)
+		for size, most := range map[int]uint64{10: 2, 1024: 2, 8192: 6} {
+			// These agents all probe at the same moment, which can fall into the time of one write.
+			var costs []uint64
+			for _, letter := range []string{"x", "y"} {
+				time.Sleep(30 * time.Second)
+				value, before := strings.Repeat(letter, size), b.Net.Counters().Packets
+				b.write(nthName(1), "key", value)
+				time.Sleep(100 * time.Millisecond)
+				costs = append(costs, (b.Net.Counters().Packets-before)/n)
+				b.same("key="+value, time.Second)
 			}
-			b.same("key="+value, time.Second)
+			if slices.Min(costs) > most {
+				t.Errorf("%d bytes: %d packets for each agent, want at most %d", size, costs, most)
+			}
 		}
 	})
 }
