@@ -87,6 +87,7 @@ func (c *Comparer) Run(ctx context.Context) {
 	var t Timing
 	t.Gossip, t.PushPull = c.Network.Intervals()
 	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	asked := map[string]bool{}
 	for took := time.Duration(0); ; {
 		select {
 		case <-time.After(schedule.Pause(c.Network.Slowdown())):
@@ -94,21 +95,42 @@ func (c *Comparer) Run(ctx context.Context) {
 				schedule.MassStart(took)
 			}
 			began := time.Now()
-			c.round(ctx, schedule)
+			c.round(ctx, schedule, asked)
 			took = time.Since(began)
 		case <-c.Network.Joined():
 			schedule.Joined()
+			clear(asked)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// round compares digests with a random member, and exchanges state if the schedule requires it.
-func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
+// pick returns a random member to compare with, or nil. asked has those of the quick comparisons since
+// the last join. Each of these goes to another member, so that a small cluster has none left that
+// gossip about the join has missed.
+func pick(snap *view.Snapshot, schedule *Schedule, asked map[string]bool) *view.Member {
+	if !schedule.joining() {
+		clear(asked)
+	}
 	all := schedule.IncludesSerf(time.Now())
-	picked := c.View.Roster().RandomPeers(1, func(m *view.Member) bool { return all || m.RunsGossip() })
+	eligible := func(m *view.Member) bool { return (all || m.RunsGossip()) && !asked[m.Name] }
+	picked := snap.RandomPeers(1, eligible)
 	if len(picked) == 0 {
+		clear(asked)
+		picked = snap.RandomPeers(1, eligible)
+	}
+	if len(picked) == 0 {
+		return nil
+	}
+	asked[picked[0].Name] = true
+	return picked[0]
+}
+
+// round compares digests with a random member, and exchanges state if the schedule requires it.
+func (c *Comparer) round(ctx context.Context, schedule *Schedule, asked map[string]bool) {
+	m := pick(c.View.Roster(), schedule, asked)
+	if m == nil {
 		schedule.Skipped()
 		return
 	}
@@ -122,7 +144,7 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule) {
 	}) {
 		return
 	}
-	m, incarnations := picked[0], c.Network.IncarnationSum()
+	incarnations := c.Network.IncarnationSum()
 	result, answered := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
 	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
 		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
