@@ -62,7 +62,7 @@ func TestDeploys(t *testing.T) {
 	first.put(t, "kv/release/db", "15.2")
 	p := open(t, first.url(), chromedp.EmulateViewport(1180, 800))
 	p.sees("All 4 members are alive")
-	p.until(`!document.body.innerText.includes('Deploys') && !document.querySelector('nav .badge')`)
+	p.until(`!document.querySelector('main').innerText.includes('Deploys') && !document.querySelector('nav .badge')`)
 
 	first.deploy(t, p, "db", 1, "<b>broken</b>")
 	first.deploy(t, p, "web", 3, "v3", "-watch=10m", "-rpc-auth="+token)
@@ -79,7 +79,7 @@ func TestDeploys(t *testing.T) {
 		n.textContent.includes('503') && n.scrollWidth <= n.clientWidth && n.scrollHeight <= n.clientHeight)`)
 	p.shot("deploys-overview")
 	p.fitsPhone("deploys-overview")
-	p.click("Rollouts2")
+	p.click("Deploys2")
 	p.sees("release/web running v1 → v3", "release/db rolled-back 15.2 → <b>broken</b>")
 	p.shot("deploys-list")
 
@@ -123,7 +123,7 @@ func TestRetryAndGoBack(t *testing.T) {
 	serve(t, "web", a)
 	a.put(t, "kv/release/web", "v1")
 	p := open(t, a.url()+"ui/#/rollouts")
-	p.sees("No rollouts")
+	p.sees("No deploys")
 	for _, step := range [][2]string{{"v2", "promoted v1 → v2"}, {"v3", "promoted v2 → v3"}, {"broken", "rolled-back v3 → broken"}} {
 		a.deploy(t, p, "web", 1, step[0])
 		p.sees(step[1])
@@ -171,7 +171,7 @@ func TestButtonForAnOutdatedRollout(t *testing.T) {
 	a := start(t, []string{"web-1"}, "-event-handler=entry:release/=cat")[0]
 	serve(t, "web", a)
 	p := open(t, a.url()+"ui/#/rollouts")
-	p.sees("No rollouts")
+	p.sees("No deploys")
 	a.deploy(t, p, "web", 1, "v1", "-watch=1h")
 	p.click("release/web")
 	p.meanwhile("POST", "gossip/rollouts/pause?key=release/web", "")

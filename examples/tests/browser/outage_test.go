@@ -117,7 +117,7 @@ func TestReleaseWithoutHosts(t *testing.T) {
 	p.sees("web down service web has no host")
 	p.visit("#/")
 	other.command(t, 0, "deploy web -retire")
-	p.until(`document.body.innerText.includes('Needs attention') && !/Asking the|has no host|Deploys/.test(document.body.innerText)`)
+	p.until(`document.body.innerText.includes('Needs attention') && !/Asking the|has no host|Deploys/.test(document.querySelector('main').innerText)`)
 }
 
 func TestHistoryOfDeploys(t *testing.T) {
@@ -129,9 +129,9 @@ func TestHistoryOfDeploys(t *testing.T) {
 	web[1].set(condition{code: "stopped", text: "the container of app is stopped"})
 	p.sees("web on web-2: the container of app is stopped")
 	a.command(t, 0, "deploy web v1"+quickly)
-	p.sees("promoted repair of v1", "all services are available")
+	p.sees("deployed repair of v1", "all services are available")
 	a.command(t, 0, "deploy web -restart"+quickly)
-	p.sees("promoted restart of v1")
+	p.sees("deployed restart of v1")
 
 	web[1].set(condition{unready: "v2"})
 	background(t, nil, "gossip", strings.Fields("deploy web v2 -rpc-addr="+a.host+":7373"+quickly)...)
@@ -141,7 +141,7 @@ func TestHistoryOfDeploys(t *testing.T) {
 	p.row("web-2", "^verifying web-2 .*(check|500)")
 	p.shot("history-waits")
 	web[1].set(condition{})
-	p.sees("v1 → v2 promoted")
+	p.sees("v1 → v2 deployed")
 
 	p.visit("#/rollouts")
 	web[2].set(condition{diskFull: true})
@@ -150,5 +150,8 @@ func TestHistoryOfDeploys(t *testing.T) {
 	a.command(t, 1, "deploy web v3"+quickly)
 	p.sees("rollback failed v1 → v3", "The rollback has failed on web-3.")
 	p.shot("history")
+	// A long name of a deployer is not cut off.
+	p.until(`(n => (n.append(' by token:deploy-with-a-long-name on edge-2.example.com'), n.scrollWidth <= n.clientWidth))(
+		document.querySelector('.rollout .started'))`)
 	p.fitsPhone("history")
 }

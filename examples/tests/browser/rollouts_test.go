@@ -27,7 +27,7 @@ func TestRollouts(t *testing.T) {
 	agents := start(t, []string{"web-1", "web-2", malicious}, "-tag=role=web", "-event-handler=entry:app/=! grep broken")
 	agents[0].put(t, "kv/app/%3Cb%3Econf", stable)
 	p := open(t, agents[1].url()+"ui/#/rollouts")
-	p.sees("No rollouts")
+	p.sees("No deploys")
 
 	agents[0].rollOut(t, key, strings.Replace(stable, "4", "<i>broken</i>", 1), "0s")
 	p.sees(key + " rolled-back (27 bytes) → (39 bytes) ended in wave 1 of 2")
@@ -36,7 +36,7 @@ func TestRollouts(t *testing.T) {
 	p.lacksButtons("Pause", "Resume", "Abort")
 	p.shot("rollout-rolled-back")
 
-	p.click("Rollouts")
+	p.click("Deploys")
 	agents[0].rollOut(t, key, strings.Replace(stable, "4", "8", 1), "1h")
 	p.sees(key+" running (27 bytes) → (27 bytes) wave 1 of 2, 1 of 3 updated", "Watching wave 1") // the last revision
 	p.shot("rollouts")
@@ -180,7 +180,7 @@ func TestApproveAndUndo(t *testing.T) {
 	p.sees("v2 → v1 promoted", "It undoes rollout") // without an approval
 
 	agents[0].rollOut(t, "app/new", "v1", "1h")
-	p.click("Rollouts")
+	p.click("Deploys")
 	p.click("app/new")
 	p.sees("The key did not exist before")
 	p.do(`window.confirm = text => { window.asked = text; return true; }`)

@@ -23,7 +23,7 @@ const views = [
   {path: 'map', title: 'Map', list: map},
   {path: 'events', title: 'Events', list: events},
   {path: 'entries', title: 'Entries', list: entries, item: entry},
-  {path: 'rollouts', title: 'Rollouts', list: rollouts, item: rollout},
+  {path: 'rollouts', title: 'Deploys', list: rollouts, item: rollout},
 ];
 
 const part = id => document.getElementById(id);

@@ -29,11 +29,13 @@ export const ended = r => ['promoted', 'rolled-back', 'superseded'].includes(r.s
 export const running = key => allRollouts().find(r => r.key === key && !ended(r));
 
 /**
- * Returns the state of a rollout, unless that would hide broken members.
+ * Returns the state of a rollout in the words of its command, unless that would hide broken members.
  * @type {(r: Deploy) => string}
  */
 export const outcome = r => r.return_failed ? 'rollback failed'
-  : r.state === 'promoted' && r.code === 'members-failed' ? 'partly failed' : r.state;
+  : r.state !== 'promoted' ? r.state
+  : r.code === 'members-failed' ? 'partly failed'
+  : kind(r.key) === 'Deploy' ? 'deployed' : r.state;
 
 /** @type {(names: string[]) => string} */
 const some = names => names.slice(0, 3).join(', ') + (names.length > 3 ? ` and ${names.length - 3} more` : '');
@@ -58,8 +60,8 @@ export const troubledRollouts = () => allRollouts().filter(r => r.state === 'rol
 
 /** @type {Object<string, string>} */
 const verbs = {
-  'rolled-back': 'was rolled back', promoted: 'was promoted', superseded: 'was ended by a write',
-  'rollback failed': 'could not be rolled back', 'partly failed': 'was promoted with failed members',
+  'rolled-back': 'was rolled back', promoted: 'was promoted', deployed: 'succeeded', superseded: 'was ended by a write',
+  'rollback failed': 'could not be rolled back', 'partly failed': 'ended with failed members',
 };
 
 /**
@@ -105,14 +107,17 @@ export const starter = r => [r.started_by && `by ${r.started_by}`, r.started_on 
  * @param {string} key
  * @returns {string}
  */
-const subject = key => /^deploy\/([^/]+)\/release$/.exec(key)?.[1] ?? key;
+export const subject = key => /^deploy\/([^/]+)\/release$/.exec(key)?.[1] ?? key;
+
+/** @type {(key: string) => 'Deploy' | 'Rollout'} */
+export const kind = key => subject(key) === key ? 'Rollout' : 'Deploy';
 
 /**
  * Names a deploy by its service, and any other rollout by its key.
  * @param {string} key
  * @returns {string}
  */
-export const rolloutTitle = key => subject(key) === key ? `Rollout of ${key}` : `Deploy of ${subject(key)}`;
+export const rolloutTitle = key => `${kind(key)} of ${subject(key)}`;
 
 /**
  * Returns the row of a rollout in a list.
@@ -123,7 +128,7 @@ export const rolloutTitle = key => subject(key) === key ? `Rollout of ${key}` : 
 export const rolloutRow = (r, release = transition(r)) => el('li', null, el('a.row.rollout', {href: link('rollouts', r.id)},
   el('span.name.mono', {title: r.key}, subject(r.key)), el('span', null, statusLabel(outcome(r))),
   el('span.release', {title: release}, release), el('span', null, progress(r)),
-  el('span', null, ago(r.started), el('span.hint', null, ' ', starter(r))),
+  el('span.started', null, ago(r.started), el('span.hint', null, ' ', starter(r))),
   failures(r) && el('span.detail', null, failures(r)), r.reason && el('span.detail.clamp', null, reason(r))));
 
 /** @type {(d: Deployed) => HTMLElement} */

@@ -31,7 +31,7 @@ const tones = {
   died: 'bad', lost: 'bad', missing: 'bad', silent: 'bad', dropped: 'bad', done: 'ok', same: 'ok', other: 'warn', warn: 'warn', fault: 'bad',
   join: 'ok', leave: 'off', update: 'off', reap: 'off',
   suspect: 'warn', 'probe-failed': 'warn', 'declared-failed': 'bad',
-  paused: 'warn', 'rolling-back': 'warn', promoted: 'ok', 'rolled-back': 'bad',
+  paused: 'warn', 'rolling-back': 'warn', promoted: 'ok', deployed: 'ok', 'rolled-back': 'bad',
   'rollback failed': 'bad', 'partly failed': 'bad',
   up: 'ok', stale: 'warn', failover: 'warn',
 };

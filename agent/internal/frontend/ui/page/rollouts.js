@@ -4,7 +4,7 @@ import {ago, el, fill, link, List} from './dom.js';
 import {plural, seconds, tone, words} from './model.js';
 import {get, notify, state} from './state.js';
 import {noStableValue, rolloutControls} from './controls.js';
-import {ended, failures, outcome, progress, reason, rolloutById, rolloutRow, rolloutTitle, starter, transition} from './deploys.js';
+import {ended, failures, kind, outcome, progress, reason, rolloutById, rolloutRow, rolloutTitle, starter, subject, transition} from './deploys.js';
 import {filterField, tableHead} from './members.js';
 import {warnings} from './plan.js';
 
@@ -33,11 +33,11 @@ import {warnings} from './plan.js';
  * @returns {View}
  */
 export function rollouts(params) {
-  const input = filterField('rollouts', params.get('q') ?? '', 'Key, state or release', () => update(true));
+  const input = filterField('rollouts', params.get('q') ?? '', 'Service, key, state or release', () => update(true));
   const notice = el('p.error', {role: 'alert'});
   const list = new List({
     key: r => r.id, row: rolloutRow,
-    empty: 'No rollouts. To change an entry in waves, edit it under Entries, or run: gossip rollout start KEY VALUE -service NAME',
+    empty: 'No deploys. To start one, run: gossip deploy SERVICE RELEASE. To change an entry in waves, edit it under Entries.',
   });
   const update = restart => {
     if (!state.rollouts) return;
@@ -47,9 +47,9 @@ export function rollouts(params) {
     list.update(all.filter(r => filter.every(w => `${r.key} ${r.state} ${outcome(r)} ${transition(r)}`.toLowerCase().includes(w)))
       .sort((a, b) => ended(a) - ended(b)), restart);
   };
-  return {title: 'Rollouts', update, node: el('section', null,
-    el('h1', null, 'Rollouts'), el('div.toolbar', null, input), notice,
-    el('div.card.table', null, tableHead('rollout', ['Key', 'State', 'Change', 'Progress', 'Started']), list.node))};
+  return {title: 'Deploys', update, node: el('section', null,
+    el('h1', null, 'Deploys'), el('div.toolbar', null, input), notice,
+    el('div.card.table', null, tableHead('rollout', ['Service or key', 'State', 'Change', 'Progress', 'Started']), list.node))};
 }
 
 /**
@@ -91,7 +91,7 @@ export function rollout(id) {
   };
 
   const view = {title: 'Rollout', node: el('section', null,
-    el('p.crumbs', null, el('a', {href: link('rollouts')}, 'Rollouts')), head, notice, body), update() {
+    el('p.crumbs', null, el('a', {href: link('rollouts')}, 'Deploys')), head, notice, body), update() {
     if (!state.rollouts) return;
     const listed = rolloutById(id);
     if (listed && listed.revision !== requested && !loading && state.link === 'live') load(listed.revision);
@@ -113,9 +113,9 @@ export function rollout(id) {
 
 /** @type {(r: Deploy) => HTMLElement[]} */
 const heading = r => [
-  el('h1', null, r.key, ' ', r.to?.name && [el('span.release', null, transition(r)), ' '], el('span.pill.' + tone(outcome(r)), null, outcome(r))),
-  el('p.lead', null, `Rollout ${r.id}, started `, ago(r.started), ' ', starter(r), r.ended && [', ended ', ago(r.ended)], '. ',
-    r.undoes && ['It undoes ', el('a', {href: link('rollouts', r.undoes)}, `rollout ${r.undoes}`), '. '],
+  el('h1', null, subject(r.key), ' ', r.to?.name && [el('span.release', null, transition(r)), ' '], el('span.pill.' + tone(outcome(r)), null, outcome(r))),
+  el('p.lead', null, `${kind(r.key)} ${r.id}, started `, ago(r.started), ' ', starter(r), r.ended && [', ended ', ago(r.ended)], '. ',
+    r.undoes && ['It undoes ', el('a', {href: link('rollouts', r.undoes)}, `${kind(r.key).toLowerCase()} ${r.undoes}`), '. '],
     el('a', {href: link('entries', r.key)}, 'Show the entry')),
 ];
 
