@@ -28,6 +28,10 @@ release: ## Build archives and packages into bin/release/ (PLATFORMS=linux/amd64
 	rm -rf bin/release
 	GOTOOLCHAIN=$(RELEASE_GO) GOWORK=off go -C .ci/release run -trimpath . -version '$(or $(VERSION),$(shell .ci/version -release))' -out '$(CURDIR)/bin/release' $(if $(PLATFORMS),-platforms '$(PLATFORMS)')
 
+.PHONY: docs
+docs: ## Write docs/commands.md from the help texts of the programs
+	GOWORK=off go -C .ci/release test -trimpath -run TestCommandsPage . -update
+
 .PHONY: tags
 tags: ## Create the git tags of the releases, for all modules
 	@.ci/tag

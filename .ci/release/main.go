@@ -78,8 +78,13 @@ func newRelease(version, out string) (*release, error) {
 	if r.manual, err = manual(root); err != nil {
 		return nil, err
 	}
-	r.work, err = os.MkdirTemp("", "gossip-release-")
-	return r, err
+	if r.work, err = os.MkdirTemp("", "gossip-release-"); err != nil {
+		return nil, err
+	}
+	if err := r.linkToRepository(); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(r.work))
+	}
+	return r, nil
 }
 
 func (r *release) build(list string) error {

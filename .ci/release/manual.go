@@ -21,8 +21,8 @@ var (
 	fileLink = regexp.MustCompile(`(?m)(?:\]\(|^\[[^\]^]+\]: +|\b(?:src|href)=")([^)"#:\s]+)(?:[)"#\s]|$)`)
 	// usedPath matches the paths that a page names in its text and its commands.
 	usedPath = regexp.MustCompile(manualDir + `(\w[\w./-]*)|\b((?:examples|modules)/\w[\w./-]*)`)
-	// forDevelopers matches Go code, and the files of tests.
-	forDevelopers = regexp.MustCompile(`\.go$|/go\.(mod|sum)$|^examples/(tests|internal)/`)
+	// forDevelopers matches Go code, the files of tests, and the pages about both. No release has them.
+	forDevelopers = regexp.MustCompile(`\.go$|/go\.(mod|sum)$|/(internals?|tests|testdata)/|^\.|/CONTRIBUTING\.md$`)
 )
 
 // source is the files of a repository with their permissions, by path. It has only those that git
@@ -46,8 +46,8 @@ func readSource(dir string) (source, error) {
 	return s, err
 }
 
-// manual returns the pages of the manual, and all files that they link to or use. The files keep
-// their paths, so that the links work.
+// manual returns the pages of the manual, and all files for users that they link to or use. The
+// files keep their paths, so that the links work.
 func manual(repository string) ([]entry, error) {
 	dir, err := filepath.Abs(repository)
 	if err != nil {
@@ -85,14 +85,10 @@ func (s source) neededBy(page string) ([]string, error) {
 	var needed []string
 	for _, m := range fileLink.FindAllStringSubmatch(fencedBlock.ReplaceAllString(string(text), ""), -1) {
 		target := path.Join(path.Dir(page), m[1])
-		files := s.goFiles(target)
-		if len(files) == 0 {
-			files = s.contents(target)
-		}
-		if len(files) == 0 {
+		if len(s.files(target)) == 0 {
 			return nil, fmt.Errorf("%s links to %s, which git does not know; correct the link, or run 'git add'", page, m[1])
 		}
-		needed = append(needed, files...)
+		needed = append(needed, s.contents(target)...)
 	}
 	var used []string
 	for _, m := range usedPath.FindAllStringSubmatch(string(text), -1) {
@@ -102,29 +98,30 @@ func (s source) neededBy(page string) ([]string, error) {
 		used = append(used, path.Dir(page))
 	}
 	for _, name := range used {
-		if len(s.goFiles(name)) == 0 {
-			needed = append(needed, s.contents(name)...)
-		}
+		needed = append(needed, s.contents(name)...)
 	}
 	return needed, nil
 }
 
-// contents returns a file, or the files in and below a folder except those for developers.
-func (s source) contents(name string) (files []string) {
+// files returns a file, or the files in and below a folder.
+func (s source) files(name string) (files []string) {
 	for file := range s.modes {
-		if file == name || strings.HasPrefix(file, name+"/") && !forDevelopers.MatchString(file) {
+		if within(file, name) {
 			files = append(files, file)
 		}
 	}
 	return files
 }
 
-// goFiles returns the code of the Go package in a folder, without its tests and subfolders.
-func (s source) goFiles(dir string) (files []string) {
-	for file := range s.modes {
-		if path.Dir(file) == dir && path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") {
-			files = append(files, file)
+func within(file, name string) bool { return file == name || strings.HasPrefix(file, name+"/") }
+
+// contents returns those of the files that are for users. The folder of a Go package has none.
+func (s source) contents(name string) []string {
+	files := s.files(name)
+	for _, file := range files {
+		if path.Dir(file) == name && path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") {
+			return nil
 		}
 	}
-	return files
+	return slices.DeleteFunc(files, forDevelopers.MatchString)
 }

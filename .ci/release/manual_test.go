@@ -45,11 +45,15 @@ func TestManualIsComplete(t *testing.T) {
 func followPages(t *testing.T, top, host string) {
 	var (
 		link      = regexp.MustCompile(`\]\(([^)#:\s]+)[)#]`)
+		online    = regexp.MustCompile(`https://\S+`)
 		installed = regexp.MustCompile(`/usr/share/(?:doc/)?gossip[\w./*-]*[\w*]`)
 		example   = regexp.MustCompile(`(?:examples|modules)/[\w/-]+\.\w+(?:\.\w+)*`)
 	)
 	links := 0
 	check(t, fs.WalkDir(os.DirFS(top), ".", func(page string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(page) == ".go" || strings.Contains(page, "/internal") {
+			t.Errorf("%s is only for developers", page)
+		}
 		if err != nil || filepath.Ext(page) != ".md" {
 			return err
 		}
@@ -66,7 +70,7 @@ func followPages(t *testing.T, top, host string) {
 		for _, name := range installed.FindAllString(string(text), -1) {
 			need(name, host+name)
 		}
-		for _, name := range example.FindAllString(string(text), -1) {
+		for _, name := range example.FindAllString(online.ReplaceAllString(string(text), ""), -1) {
 			if _, err := os.Stat(filepath.Join(root, name)); err == nil {
 				need(name, filepath.Join(top, name))
 			}
@@ -84,16 +88,16 @@ func TestManualSelectsFiles(t *testing.T) {
 		"README.md":    `<img src="logo.png"> [a](https://example.com/a) [b](#b)`,
 		"CHANGELOG.md": "[notes]: notes/one.txt\n",
 		"LICENSE":      "", "logo.png": "", "notes/one.txt": "",
-		"docs/page.md": "[a](../examples/a/README.md#run), [code](../code) and `examples/b/b.yml`.\n" +
+		"docs/page.md": "[a](../examples/a/README.md#run), [code](../code), [why](internals/a.md) and `examples/b/b.yml`.\n" +
 			"```sh\ncp /usr/share/doc/gossip/samples/* . # [no](link)\n```\n",
 		"examples/a/README.md": "[m](../../modules/m)",
 		"examples/a/run":       "#!/bin/sh\n",
-		"examples/b/b.yml":     "", "samples/s.hcl": "", "modules/m/sub/main.tf": "", "code/code.go": "",
+		"examples/b/b.yml":     "", "samples/s.hcl": "", "modules/m/sub/main.tf": "",
 	}
 	for name, text := range packed {
 		writeFile(t, filepath.Join(dir, name), text)
 	}
-	for _, name := range []string{"Makefile", "examples/a/a_test.go", "examples/a/go.mod", "examples/b/other.yml", "code/code_test.go", "code/sub/data"} {
+	for _, name := range []string{"Makefile", "examples/a/a_test.go", "examples/a/go.mod", "examples/b/other.yml", "code/code.go", "docs/internals/a.md", "code/sub/data"} {
 		writeFile(t, filepath.Join(dir, name), "")
 	}
 	runIn(t, dir, "sh", "-c", "chmod +x examples/a/run && git init && git add . && touch examples/a/terraform.tfstate")
@@ -114,6 +118,19 @@ func TestManualSelectsFiles(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "README.md"), "[state](examples/a/terraform.tfstate)")
 	if _, err := manual(dir); err == nil || !strings.Contains(err.Error(), "README.md links to examples/a/terraform.tfstate") {
 		t.Errorf("got %v, want an error that names the link", err)
+	}
+}
+
+func TestReplaceLinks(t *testing.T) {
+	const kept = "[a](a.md#b) [folder](../examples) [web](https://example.com)\n```\n[no](link)\n```\n"
+	for text, want := range map[string]string{
+		kept: kept,
+		kept + "[a](internals/a.md#b) [b](../b.go)": kept + "[a](URL/docs/internals/a.md#b) [b](URL/b.go)",
+	} {
+		got := replaceLinks("docs/page.md", text, "URL/", []entry{{name: "docs/a.md"}, {name: "examples/a/run"}})
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

@@ -10,29 +10,14 @@ import (
 
 // writeTexts writes what the programs print about themselves: manual pages and scripts for shells.
 func (r *release) writeTexts(host platform) error {
-	gossip := func(args ...string) (string, error) { return output(r.program(host, "gossip"), args...) }
-	var manual strings.Builder
-	var describe func(help string) error
-	describe = func(help string) error {
-		for _, name := range commandsIn(help) {
-			text, err := gossip(append([]string{"help"}, strings.Fields(name)...)...)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(&manual, ".SH %q\n%s", strings.ToUpper("gossip "+name), roff(text))
-			if err := describe(text); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	overview, err := gossip("help")
+	texts, err := r.helpTexts(host, "gossip")
 	if err != nil {
 		return err
 	}
-	manual.WriteString(r.manualHead("gossip", "service discovery without servers") + roff(overview))
-	if err := describe(overview); err != nil {
-		return err
+	var manual strings.Builder
+	manual.WriteString(r.manualHead("gossip", "service discovery without servers") + roff(texts[0].text))
+	for _, help := range texts[1:] {
+		fmt.Fprintf(&manual, ".SH %q\n%s", strings.ToUpper(help.command), roff(help.text))
 	}
 	lbsync, err := output(r.program(host, "gossip-lbsync"), "help")
 	if err != nil {
@@ -62,21 +47,6 @@ func (r *release) writeText(name, text string) error {
 func (r *release) manualHead(name, summary string) string {
 	return fmt.Sprintf(".TH %s 1 %s \"gossip %s\"\n.SH NAME\n%s \\- %s\n.SH DESCRIPTION\n",
 		strings.ToUpper(name), r.time.Format("2006-01-02"), r.version, name, summary)
-}
-
-// commandList matches the subcommands of a command, or the commands of one task in the overview.
-var commandList = regexp.MustCompile(`(?m)^(?:Commands:\n|[A-Z][a-z ]+:)\n((?:  .*(?:\n|\z))+)`)
-
-// commandsIn returns the names of the commands that a help text lists.
-func commandsIn(help string) []string {
-	var names []string
-	for _, list := range commandList.FindAllStringSubmatch(help, -1) {
-		for line := range strings.Lines(list[1]) {
-			name, _, _ := strings.Cut(strings.TrimSpace(line), "  ")
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 // listItem is a line of a list in a help text: an option or a command, and its description.

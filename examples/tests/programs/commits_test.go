@@ -12,7 +12,7 @@ import (
 // TestPagesNameNoCommit requires that the pages for users name releases by number.
 func TestPagesNameNoCommit(t *testing.T) {
 	t.Parallel()
-	list := exec.CommandContext(t.Context(), "git", "-C", "..", "ls-files", "*.md", ":!docs/internals", ":!docs/CONTRIBUTING.md")
+	list := exec.CommandContext(t.Context(), "git", "-C", "..", "ls-files", "*.md", ":!docs/internals", ":!agent/internal", ":!docs/CONTRIBUTING.md")
 	pages := strings.Fields(string(must(list.Output())(t)))
 	if len(pages) < 20 {
 		t.Fatalf("found only the pages %v", pages)

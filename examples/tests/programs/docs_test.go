@@ -63,6 +63,26 @@ func TestDocumentedCommands(t *testing.T) {
 	}
 }
 
+// TestModulesAreDocumented checks that the page of each Terraform module names all its variables
+// and outputs.
+func TestModulesAreDocumented(t *testing.T) {
+	t.Parallel()
+	declaration, found := regexp.MustCompile(`(?m)^(variable|output) "(\w+)"`), 0
+	for _, file := range must(filepath.Glob("../modules/*/*.tf"))(t) {
+		page := filepath.Join(filepath.Dir(file), "README.md")
+		text := string(must(os.ReadFile(page))(t))
+		for _, m := range declaration.FindAllStringSubmatch(string(must(os.ReadFile(file))(t)), -1) {
+			found++
+			if !strings.Contains(text, "`"+m[2]+"`") {
+				t.Errorf("%s lacks the %s %s", page, m[1], m[2])
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("found no variable")
+	}
+}
+
 // shellCommands returns the commands of the blocks marked sh, without comments and with continued lines joined.
 func shellCommands(text string) []string {
 	var commands []string

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const repositoryURL = "https://github.com/gossip/gossip"
+
+// blockOrLink also matches code blocks, so that nothing in them counts as a link.
+var blockOrLink = regexp.MustCompile("(?:" + fencedBlock.String() + ")|" + fileLink.String())
+
+// linkToRepository replaces the pages of the manual by copies. In these, links to files that the
+// release lacks lead to its commit in the repository.
+func (r *release) linkToRepository() error {
+	base := repositoryURL + "/blob/" + strings.TrimSuffix(r.commit, "-dirty") + "/"
+	for i, page := range r.manual {
+		if path.Ext(page.name) != ".md" {
+			continue
+		}
+		text, err := os.ReadFile(page.source)
+		if err != nil {
+			return err
+		}
+		r.manual[i].source = filepath.Join(r.work, "manual", page.name)
+		err = create(r.manual[i].source, func(w io.Writer) error {
+			_, err := io.WriteString(w, replaceLinks(page.name, string(text), base, r.manual))
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replaceLinks makes a URL below base of each link whose target is not packed.
+func replaceLinks(page, text, base string, packed []entry) string {
+	for _, m := range slices.Backward(blockOrLink.FindAllStringSubmatchIndex(text, -1)) {
+		start, end := m[2], m[3]
+		if start < 0 { // a code block
+			continue
+		}
+		target := path.Join(path.Dir(page), text[start:end])
+		if !slices.ContainsFunc(packed, func(e entry) bool { return within(e.name, target) }) {
+			text = text[:start] + base + target + text[end:]
+		}
+	}
+	return text
+}
