@@ -13,11 +13,12 @@ import (
 const (
 	tutorial, application         = "guide/tutorial", "guide/application"
 	recipes, production, problems = "guide/recipes", "guide/production", "guide/problems"
+	daily, assets                 = "guide/daily", "guide/assets"
 )
 
 // guidePages are the guide, and the pages of the reference that have procedures.
 var guidePages = []string{
-	"guide/README", tutorial, "guide/how-it-works", application, recipes, production, problems,
+	"guide/README", tutorial, "guide/how-it-works", application, daily, assets, recipes, production, problems,
 	"install", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
 }
 

@@ -115,7 +115,7 @@ type result struct {
 // no other request. Results are printed in the order of their start.
 //
 // "?slow" makes slow POSTs. With "?close", each request needs a new connection, and so a lookup.
-// "memcache://ADDRESS" is a cache.
+// "memcache://ADDRESS" is a cache. "?page" also loads the scripts of the page.
 func printLoad(interval time.Duration, urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
@@ -136,6 +136,10 @@ func printLoad(interval time.Duration, urls []string) {
 			pending <- done
 			if strings.HasPrefix(target, cacheScheme) {
 				go func() { done <- values.overwrite(target, start) }()
+				continue
+			}
+			if strings.HasSuffix(target, "?page") {
+				go func() { done <- loadPage(client, target, start) }()
 				continue
 			}
 			go func() { done <- send(client, req, start) }()
