@@ -119,7 +119,7 @@ func (f deployFleet) traits() []trait {
 	}
 }
 
-// The handlers follow deploy.md and the README of rolling-deploy. curl stands in for the download
+// The handlers follow rollouts.md and the README of rolling-deploy. curl stands in for the download
 // and for systemctl.
 const (
 	installScript = `curl -sf http://` + managerAddr + `/download/$1 || exit 1
@@ -302,7 +302,7 @@ func (d *drill) offers(word string, command ...string) bool {
 	return strings.Contains(r.Stdout+r.Stderr, word)
 }
 
-// storeRelease takes the first steps of deploy.md, before the fleet gets traffic.
+// storeRelease takes the first steps of rollouts.md, before the fleet gets traffic.
 func (d *drill) storeRelease() {
 	d.operator = d.pick(d.members(d.prod))
 	if d.fleet.way.usesKey() {

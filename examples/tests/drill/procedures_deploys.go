@@ -189,7 +189,7 @@ func (d *drill) revert() {
 }
 
 // deployRestore restores deleted keys from a backup that also has the release, and repeats the first
-// step of deploy.md.
+// step of rollouts.md.
 func deployRestore(d *drill) {
 	backup, current := d.backUp(d.edge).path, d.original
 	args := []string{"kv", "import", backup}

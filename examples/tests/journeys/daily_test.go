@@ -51,6 +51,7 @@ func TestDailyWork(t *testing.T) {
 		d.publishedAssets()
 		d.path()
 		d.uploads()
+		d.reference()
 		d.await(outside, d.login+"gossip deploy shop", "deploy-admin")
 		d.run(edge, "sudo gossip token rm deploy-admin")
 		d.await(edge, "gossip status", "")
@@ -146,6 +147,15 @@ func (d *dailyWork) path() {
 	for path, want := range map[string]string{"api/orders": "from api", "assets/app-v3.js": "v3", "": "app-v2.js"} {
 		d.await(outside, "curl -fsS https://shop.example.com/"+path, want)
 	}
+}
+
+// reference compares the sessions in the reference of deploys and entries with the real output.
+func (d *dailyWork) reference() {
+	d.compare("deploy", "-dry-run", d.run(outside, d.login+d.script("deploy", "-dry-run")))
+	for _, command := range []string{"put -wait", "timeout 50s", "kv rollback", "kv get", "kv protect"} {
+		d.enter("entries", command, edge)
+	}
+	d.compare("entries", "timeout 1s", d.ends(1, d.script("entries", "timeout 1s")))
 }
 
 // uploads uses a local folder in place of the network file system.

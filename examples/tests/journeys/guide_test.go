@@ -20,6 +20,7 @@ const (
 var guidePages = []string{
 	"guide/README", tutorial, "guide/how-it-works", application, daily, assets, recipes, production, problems,
 	"install", "hosts", "operations", "upgrade", "from-serf", "troubleshooting", "SECURITY", "deploy",
+	"files", "rollouts", "entries", "upgrade-older", "corrections",
 }
 
 // example is a code block with commands, one command behind a prompt, or a command in a sentence.

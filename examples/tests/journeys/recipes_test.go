@@ -93,7 +93,7 @@ service {
 }
 
 func (c *cluster) handlers() {
-	const page = "docs/deploy.md"
+	const page = "docs/entries.md"
 	c.restrict(web1)
 	c.install(web1, "/usr/local/bin/purge-cache", "#!/bin/sh\ngrep -qx all")
 	c.install(web1, "/etc/gossip/agent.d/handlers.hcl", c.block(page, "query:release"))
