@@ -39,10 +39,9 @@ output "invitation" {
   sensitive = true
 }`
 
-// workstation serves the packages and two images, of which v43 exits. It also keeps a tunnel open.
+// workstation serves the packages and two images, of which v43 exits.
 const workstation = `sudo systemctl start docker-registry docker
 sudo systemd-run busybox httpd -f -p 8000 -h ~
-sudo systemd-run --uid admin -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 TUNNEL
 dpkg-deb -x gossip_VERSION_amd64.deb package
 sum() { sha256sum $1_VERSION_amd64.deb | cut -c-64; }
 echo "sha256 = { gossip = \"$(sum gossip)\", lbsync = \"$(sum gossip-lbsync)\" }" >terraform.tfvars
@@ -178,8 +177,6 @@ func (c *cluster) prepareTerraform() {
 		"VERSION", version,
 	)
 	recipe := c.adapt(recipes, `resource "gossip_deploy"`)
-	_, tunnel, _ := strings.Cut(recipe, "# ssh ")
-	tunnel, _, _ = strings.Cut(tunnel, "\n")
 	for _, host := range []string{web1, web2, edge, edge2} {
 		c.install(host, "/usr/local/bin/first-boot", firstBoot)
 	}
@@ -192,7 +189,7 @@ func (c *cluster) prepareTerraform() {
 	if _, err := c.try(outside, "sudo systemctl start docker", ""); err != nil {
 		c.Skip("no Docker on this machine: " + err.Error())
 	}
-	c.run(outside, strings.Replace(local.Replace(workstation), "TUNNEL", "ssh -o ServerAliveInterval=3 "+tunnel, 1))
+	c.run(outside, local.Replace(workstation))
 }
 
 // apply runs the command of the manual, which can take longer than one script may.
