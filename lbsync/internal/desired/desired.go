@@ -312,7 +312,14 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 // published returns the instances that the member publishes under the name of the service.
 func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	name := cmp.Or(spec.Published, spec.Name)
-	instances, err := m.Instances()
+	// Each service reads each member, so the instances of other services must not be copied and sorted.
+	var registered []service.Instance
+	for i := range m.Registered {
+		if strings.EqualFold(m.Registered[i].Name, name) {
+			registered = append(registered, m.Registered[i])
+		}
+	}
+	instances, err := service.Instances(m.Tags, registered)
 	// As in DNS, the case of a role does not matter. The exact name has priority, because both
 	// instances would have the name of the member.
 	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
