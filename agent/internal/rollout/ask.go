@@ -57,6 +57,8 @@ type answer struct {
 	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
 	// Files means that it keeps the previous release with files of each service. Releases up to 0.5.0 do not.
 	Files bool `json:"files,omitempty"`
+	// Undos means that it keeps them beyond earlierUndoBytes. Releases up to 0.6.0 do not.
+	Undos bool `json:"undos,omitempty"`
 	// Template means that it has only a template. Releases up to 0.4.0 do not say so.
 	Template bool `json:"template,omitempty"`
 	// Withheld means that an operator has taken one of the instances out of traffic.
@@ -102,7 +104,7 @@ func (m *Manager) answer(q question) answer {
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
-	a.Reads, a.Files = m.reads(q.Key), true
+	a.Reads, a.Files, a.Undos = m.reads(q.Key), true, true
 	a.Template = a.Reads && !m.cfg.Entries.HasHandler(q.Key)
 	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++
@@ -132,6 +134,11 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 // askAll asks members at the same time, until all have answered or are silent, or until enough,
 // which may be nil, accepts the answers.
 func (m *Manager) askAll(ctx context.Context, members []string, q question, enough func(map[string]answer) bool) map[string]answer {
+	return m.askEach(ctx, members, func(string) question { return q }, enough)
+}
+
+// askEach is askAll with a question for each member.
+func (m *Manager) askEach(ctx context.Context, members []string, q func(member string) question, enough func(map[string]answer) bool) map[string]answer {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	list, answers := make([]answer, len(members)), map[string]answer{}
 	survey := peer.Survey{Enough: func(i int) bool {
@@ -139,7 +146,7 @@ func (m *Manager) askAll(ctx context.Context, members []string, q question, enou
 		return enough != nil && enough(answers)
 	}}
 	peer.AskAll(ctx, members, survey, func(ctx context.Context, i int, member string) (ok bool) {
-		list[i], ok = m.ask(ctx, member, q)
+		list[i], ok = m.ask(ctx, member, q(member))
 		return ok
 	})
 	return answers

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,9 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/view"
+	"github.com/gossip/gossip/agent/service"
 )
 
 type responder func(member string, kind uint8, body []byte) (peer.Reply, error)
@@ -89,5 +92,38 @@ func TestAnswerToRelease478(t *testing.T) {
 	var a struct{ Rollouts bool }
 	if err != nil || json.Unmarshal(text, &a) != nil || !a.Rollouts {
 		t.Errorf("got %s, %v", text, err)
+	}
+}
+
+func TestHostsAreAskedAboutTheirOwnServices(t *testing.T) {
+	t.Parallel()
+	want := map[string][]string{"a": {"api", "web"}, "b": {"web"}, "tagged": {"db"}}
+	m := asker(func(member string, _ uint8, body []byte) (peer.Reply, error) {
+		var q question
+		if err := json.Unmarshal(body, &q); err != nil || want[member] == nil || !slices.Equal(q.Deploys, want[member]) || !q.Retry {
+			t.Errorf("%s was asked %s", member, body)
+		}
+		return peer.Reply{Body: []byte(`{"deploys":{"api":{"state":"critical"},"db":{"state":"ready"},"web":{"state":"ready"}}}`)}, nil
+	})
+	host := func(name string, status view.Status, services ...string) *view.Member {
+		member := &view.Member{Name: name, Status: status, DelegateMax: view.GossipVersion}
+		for i, s := range services {
+			member.Registered = append(member.Registered, service.Instance{ID: fmt.Sprint(i), Name: s, Weight: 1, Status: service.Passing})
+		}
+		return member
+	}
+	a, tagged := host("a", view.StatusAlive, "web", "api", "web", "ssh"), host("tagged", view.StatusAlive)
+	a.Registered[1].Status, tagged.Tags = service.Critical, map[string]string{"role": "db"}
+	snap := &view.Snapshot{Members: []*view.Member{
+		a, host("b", view.StatusAlive, "web"), host("failed", view.StatusFailed, "db"), host("left", view.StatusLeft, "web"),
+		host("other", view.StatusAlive, "ssh"), tagged,
+	}}
+	got := m.askHosts(t.Context(), snap, question{Deploys: []string{"api", "db", "none", "web"}, Retry: true})
+	if !reflect.DeepEqual(got, map[string][]api.DeployHost{
+		"api": {{Name: "a", State: api.HostCritical}},
+		"db":  {{Name: "failed", State: api.HostDown}, {Name: "tagged", State: api.HostReady, Serves: true}},
+		"web": {{Name: "a", State: api.HostReady, Serves: true}, {Name: "b", State: api.HostReady, Serves: true}},
+	}) {
+		t.Errorf("got %+v", got)
 	}
 }

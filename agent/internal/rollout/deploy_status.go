@@ -122,21 +122,40 @@ func releaseIn(e *kv.Entry) bundle.ID {
 	return bundle.IDOf(e.Value)
 }
 
-// askHosts returns the hosts of each service in question.Deploys.
+// servicesOn returns the wanted services of which a member has instances, and those of them that serve.
+func servicesOn(m *view.Member, wanted map[string]bool) (names, serving []string) {
+	if m.Status == view.StatusLeft {
+		return nil, nil
+	}
+	own, _ := instances(m, api.RolloutOptions{})
+	own = slices.DeleteFunc(own, func(c service.Candidate) bool { return !wanted[c.Instance.Name] })
+	for _, c := range own {
+		names = append(names, c.Instance.Name)
+	}
+	return slices.Compact(names), serves(own) // instances are sorted by name
+}
+
+// askHosts returns the hosts of each service in question.Deploys. It asks each only about its own.
 func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question) map[string][]api.DeployHost {
-	chosen := map[string][]*view.Member{}
-	var asked []string
+	wanted, offered, serving := map[string]bool{}, map[string][]string{}, map[string][]string{}
 	for _, name := range q.Deploys {
-		chosen[name], _ = choose(snap, api.RolloutOptions{Service: name}) // the error means that there is none
-		for _, member := range chosen[name] {
-			if up(member) {
-				asked = append(asked, member.Name)
-			}
+		wanted[name] = true
+	}
+	var asked []string
+	for _, member := range snap.Members {
+		offered[member.Name], serving[member.Name] = servicesOn(member, wanted)
+		if len(offered[member.Name]) > 0 && up(member) {
+			asked = append(asked, member.Name)
 		}
 	}
-	answers, hosts := m.askAll(ctx, asked, q, nil), map[string][]api.DeployHost{}
-	for name, members := range chosen {
-		for _, member := range members {
+	answers := m.askEach(ctx, asked, func(member string) question {
+		own := q
+		own.Deploys = offered[member]
+		return own
+	}, nil)
+	hosts := map[string][]api.DeployHost{}
+	for _, member := range snap.Members {
+		for _, name := range offered[member.Name] {
 			a, answered := answers[member.Name]
 			h, known := a.Deploys[name]
 			switch {
@@ -147,8 +166,7 @@ func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question)
 			case !known:
 				h.State = api.HostOutdated
 			}
-			own, _ := instances(member, api.RolloutOptions{Service: name})
-			h.Name, h.Serves = member.Name, len(serves(own)) > 0
+			h.Name, h.Serves = member.Name, slices.Contains(serving[member.Name], name)
 			hosts[name] = append(hosts[name], h)
 		}
 	}
