@@ -121,7 +121,8 @@ func (c *Client) DeployRetire(ctx context.Context, service string) error {
 
 // Deploy does what "gossip deploy" does. Except in a dry run, the error is nil only if each host that
 // is up and not in maintenance runs the release, and passes its checks. Of several calls for a service,
-// the last one wins. A rollout continues when ctx ends.
+// the last one wins. A rollout continues when ctx ends. If the cluster is at its limit of rollouts,
+// Deploy waits up to Options.Timeout for its start.
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
 	err := req.Check()
@@ -161,6 +162,7 @@ type deploy struct {
 	own      *api.Rollout     // whose result is that of this deploy
 	repair   bool
 	retries  int
+	queued   time.Time // since when it waits for other rollouts
 	noted    []string
 
 	askedForActions, notedActions bool
@@ -270,7 +272,7 @@ func (d *deploy) announce(ctx context.Context) error {
 	})
 }
 
-func (d *deploy) request(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
+func (d *deploy) requestOnce(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
 	req := api.RolloutStartRequest{Key: d.key, Value: d.value, Options: d.options(), DryRun: dryRun, SudoUser: d.SudoUser}
 	req.Options.Repair = d.repair
 	err = d.with(ctx, func(c *Client) (err error) {
@@ -426,7 +428,7 @@ func (d *deploy) finish(ctx context.Context) error {
 // verify waits until the hosts run the stable release. A rollout is promoted without hosts that were
 // critical before, or that have just joined.
 func (d *deploy) verify(ctx context.Context) error {
-	limit := cmp.Or(time.Duration(d.Options.Timeout), api.DefaultRolloutTimeout)
+	limit := d.timeout()
 	for until := time.Now().Add(limit); ; {
 		err := d.refresh(ctx)
 		if err == nil {

@@ -70,6 +70,7 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 		l.Failover = b.cfg.Sites.Load().Check(func(string) bool { return true })
 		l.Credentials, l.KeyringFile = b.examineCredentials(), b.cfg.Cluster.Keys().CheckFile()
 		l.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule)
+		l.Undos = b.cfg.Rollouts.ExamineUndos(ctx)
 		l.Redirects = examineRedirects(snap)
 		l.Stores = b.compareStores(ctx, tested)
 		for _, m := range snap.Members {

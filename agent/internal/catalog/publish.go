@@ -48,10 +48,23 @@ func (c *Catalog) Admit(instances []service.Instance) error {
 	case growth <= 0:
 	case size(values) > memberLimit:
 		return fmt.Errorf("the services of one agent are limited to %d MiB; shorten their tags and meta", memberLimit>>20)
-	case c.cfg.Store.Stats().ReservedSize+growth > kv.ReservedLimit:
+	case !c.hasRoom(growth):
 		return kv.ErrReservedFull
 	}
 	return nil
+}
+
+// hasRoom reports whether the instances of the cluster may grow. Rollouts do not count up to half of
+// the limit, or the releases that undos need would displace instances. The store accepts twice the limit.
+func (c *Catalog) hasRoom(growth int) bool {
+	excess := c.cfg.Store.Stats().ReservedSize + growth - kv.ReservedLimit
+	if excess > 0 && excess <= kv.ReservedLimit/2 {
+		c.cfg.Store.Each(kv.RolloutPrefix, "", func(e *kv.Entry) bool {
+			excess -= kv.Size(e.Key, e.Value)
+			return excess > 0
+		})
+	}
+	return excess <= 0
 }
 
 // roomFor returns how many bytes an instance may grow by the results of its checks.

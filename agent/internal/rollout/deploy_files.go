@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/kind"
 	"github.com/gossip/gossip/agent/internal/system/phrase"
+	"github.com/gossip/gossip/agent/internal/view"
 )
 
 // This file has the rules for the start of a release with files. They only spare the user a failed
@@ -69,9 +70,9 @@ func checkKeys(o api.RolloutOptions, hosts []api.DeployHost, candidate, stable b
 }
 
 // checkUndoable returns an error if the store could lose the value that an undo of a request needs.
-func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, answers map[string]answer) error {
+func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, members []*view.Member, answers map[string]answer) (warnings []string, _ error) {
 	if req.kind() != kind.Deploy || !bundle.Is(req.Value) {
-		return nil
+		return nil, nil
 	}
 	var old []string
 	for name, a := range answers {
@@ -80,11 +81,16 @@ func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, answ
 		}
 	}
 	if slices.Sort(old); len(old) > 0 { // each start of a rollout there deletes values by its own rule
-		return fmt.Errorf("releases with files require gossip 0.6.0 on all members; upgrade %s", phrase.Some(old))
+		return nil, fmt.Errorf("releases with files require gossip 0.6.0 on all members; upgrade %s", phrase.Some(old))
 	}
-	if r.undoBytes(store, req.Key)+len(stable)+len(req.Value) > maxPastBytes {
-		return fmt.Errorf("there is no room for an undo: the present and previous releases of all services would exceed %d MiB; "+
-			"make their files smaller, or use 'gossip deploy NAME -retire'", maxPastBytes>>20)
+	space := newUndoSpace(r.undoBytes(store, ""), members, answers)
+	need := r.undoBytes(store, req.Key) + len(stable) + len(req.Value)
+	if err := space.admit(need, req.Options.Force); err != nil {
+		return nil, err
 	}
-	return nil
+	space.used = need
+	for _, f := range space.examine() {
+		warnings = append(warnings, f.Text+"; "+f.Remedy)
+	}
+	return warnings, nil
 }

@@ -136,6 +136,9 @@ func (f *fleet) boot(i int) {
 	cfg.Tags, cfg.EventHandlers = map[string]string{"zone": string(rune('a' + i%2))}, []string{"entry:release/,entry:deploy/web/,entry:only/" + name(i) + "=./deploy"}
 	if s.root != nil {
 		cfg.EventHandlers = []string{"entry:deploy/web/release=gossip service install web"}
+		for _, other := range s.root.services {
+			cfg.EventHandlers = append(cfg.EventHandlers, "entry:"+api.DeployKey(other)+"=gossip service install "+other)
+		}
 	}
 	for other := range min(i, 2) {
 		cfg.RetryJoin, cfg.RetryInterval = append(cfg.RetryJoin, addr(other).String()), time.Second

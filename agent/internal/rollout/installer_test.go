@@ -32,6 +32,7 @@ type installer struct {
 	warns     []api.Drift   // until the next install, unless they have a remedy
 	wait      protocol.Wait // during an install
 	hangs     time.Duration // each install is stopped after this time, before any change
+	services  []string      // besides web; deploy one at a time
 }
 
 // withInstallers is withDeploys with the handler of 'service init'.
@@ -56,7 +57,8 @@ func (f *fleet) handle(s *server, env []string, release string) error {
 	}
 	o := protocol.Order{Release: release}
 	if bundle.Is([]byte(release)) {
-		h, _, err := bundle.Open([]byte(release), "web", f.keysOf(s)...)
+		claimed, _ := bundle.ParseHeader([]byte(release)) // Open fails, too
+		h, _, err := bundle.Open([]byte(release), claimed.Service, f.keysOf(s)...)
 		if err != nil {
 			return err
 		}

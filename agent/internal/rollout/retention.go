@@ -10,9 +10,8 @@ import (
 
 // Limits of the rollouts in the store.
 const (
-	maxActive    = 16
 	maxPast      = 20
-	maxPastBytes = 4 << 20 // of the values of past rollouts
+	maxPastBytes = 4 << 20 // of the values of past rollouts, apart from those of records.undos
 	// An undo needs the last rollouts of its key, however many other keys have had one since. So
 	// keptPerKey of them stay beyond maxPast. Their records, and values up to smallValues, have
 	// maxKeptBytes: users must not lose the store to them.
@@ -35,7 +34,7 @@ func (r records) retain(store kv.Reader) map[string]stay {
 	}
 	stays, perKey := map[string]stay{}, map[series]int{}
 	undos := r.undos(store)
-	var promised, first, others []string // that claim maxPastBytes
+	var first, others []string // that claim maxPastBytes
 	keptBytes := 0
 	for i, one := range past {
 		id, recent := one.Plan.ID, i < maxPast-1
@@ -50,9 +49,11 @@ func (r records) retain(store kv.Reader) map[string]stay {
 			keptBytes += all
 		}
 		kept = kept && keptBytes <= maxKeptBytes
-		stays[id] = stay{records: recent || kept, values: kept && small, reports: recent}
+		// After a restart or repair, an undo finds its deploy through that rollout.
+		present := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
+		stays[id] = stay{records: recent || kept || present, values: kept && small, reports: recent}
 		if undos[id] {
-			stays[id], promised = stay{records: true, reports: recent}, append(promised, id)
+			stays[id] = stay{records: true, values: true, reports: recent}
 		} else if kept && !small {
 			first = append(first, id)
 		} else if recent && !kept {
@@ -60,7 +61,7 @@ func (r records) retain(store kv.Reader) map[string]stay {
 		}
 	}
 	bytes := 0
-	for _, id := range slices.Concat(promised, first, others) {
+	for _, id := range slices.Concat(first, others) {
 		_, values := sizes(store, id)
 		bytes += values
 		s := stays[id]
@@ -71,7 +72,7 @@ func (r records) retain(store kv.Reader) map[string]stay {
 }
 
 // undos returns the IDs of the deploys that have brought the present releases with files. Their values
-// come first, because an operator cannot type the previous one again.
+// always stay, because an operator cannot type the previous one again. undoSpace limits them.
 func (r records) undos(store kv.Reader) map[string]bool {
 	byKey, ids := map[string][]decide.Rollout{}, map[string]bool{}
 	for _, one := range r.all(store) {
@@ -85,7 +86,7 @@ func (r records) undos(store kv.Reader) map[string]bool {
 	return ids
 }
 
-// undoBytes returns what the undos of all keys but one need of maxPastBytes, now or after their deploys.
+// undoBytes returns what the undos of all keys but one need, now or after their deploys.
 func (r records) undoBytes(store kv.Reader, except string) (sum int) {
 	undos, most := r.undos(store), map[string]int{}
 	for _, one := range r.all(store) {

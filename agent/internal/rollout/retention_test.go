@@ -14,17 +14,19 @@ import (
 
 func TestRoomForUndos(t *testing.T) {
 	t.Parallel()
-	store, known := kv.New(kv.Config{Writer: "a", Limit: 64 << 20}), records{plans: map[string]*decide.Plan{}}
+	store, known := kv.New(kv.Config{Writer: "a", Limit: 32 << 20}), records{plans: map[string]*decide.Plan{}}
 	value := make([]byte, bundle.MaxValue)
 	copy(value, bundle.Header{Service: "web", Tag: "v1", Content: strings.Repeat("0", 32), Key: strings.Repeat("0", 16)}.String()+"\n")
-	check := func(name string, answers map[string]answer) error {
+	var warnings []string
+	check := func(name string, answers map[string]answer) (err error) {
 		req := api.RolloutStartRequest{Key: api.DeployKey(name), Value: value, Options: api.RolloutOptions{Deploy: true}}
-		return known.checkUndoable(store, Request{RolloutStartRequest: req}, value, answers)
+		warnings, err = known.checkUndoable(store, Request{RolloutStartRequest: req}, value, nil, answers)
+		return err
 	}
-	for i := range 32 {
+	for i := range 256 {
 		id := fmt.Sprint(i)
-		if err := check(id, nil); err != nil {
-			t.Fatal(id, err)
+		if err := check(id, nil); err != nil || (warnings != nil) != (i >= 204) {
+			t.Fatal(id, err, warnings)
 		}
 		written, err := store.Write(time.Now(), kv.Write{Key: api.DeployKey(id), Value: value})
 		if err == nil {
@@ -35,6 +37,15 @@ func TestRoomForUndos(t *testing.T) {
 		}
 		known.plans[id] = &decide.Plan{ID: id, Key: api.DeployKey(id), Version: uint64(written[0].Version), Options: api.RolloutOptions{Deploy: true}}
 	}
+	// The undos leave other keys their space.
+	written, err := store.Write(time.Now(), kv.Write{Key: "config", Value: value[1:]})
+	if err == nil {
+		_, err = store.WriteReserved(time.Now(), kv.Write{Key: partKey("plain", partStable), Value: value[1:]})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	known.plans["plain"] = &decide.Plan{ID: "plain", Key: "config", Version: uint64(written[0].Version)}
 	if lost := known.obsolete(store, time.Now()); len(lost) > 0 || check("0", nil) != nil || check("new", nil) == nil {
 		t.Errorf("when full: %d deletions; a known service: %v; a new one: %v", len(lost), check("0", nil), check("new", nil))
 	}

@@ -92,6 +92,7 @@ type Manager struct {
 
 	stopping atomic.Bool // see PreStop
 	watchMu  sync.Mutex  // held while the checks are started for the end of a watch
+	admitMu  sync.Mutex  // held from the check of the limits until a plan is written
 }
 
 // Start continues the rollouts in the store, and follows new ones until ctx ends. Call it before the

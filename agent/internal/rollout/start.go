@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -18,6 +19,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 	"github.com/gossip/gossip/agent/internal/rollout/decide"
 	"github.com/gossip/gossip/agent/internal/rollout/kind"
+	"github.com/gossip/gossip/agent/internal/rollout/running"
 	"github.com/gossip/gossip/agent/internal/system/life"
 	"github.com/gossip/gossip/agent/internal/view"
 )
@@ -103,6 +105,10 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if name := unknownCheck(chosen, options); name != "" && !options.Force {
 		return api.Rollout{}, fmt.Errorf("no selected member has a check %q to ignore; if the candidate adds it, use force", name)
 	}
+	records, _ := m.loadOwn()
+	if err := records.checkRunning(m.store, req); err != nil { // before the survey, because deploys repeat the request
+		return api.Rollout{}, err
+	}
 	id := ""
 	if !req.DryRun {
 		if id, err = m.claim(req.Key); err != nil {
@@ -136,10 +142,23 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if plan.Kind().Reinstalls() && !sameValue(stable, req.Value) {
 		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", bundle.IDOf(req.Value), options.Service)
 	}
+	status, err := m.admit(req, plan, stable, snap, answers)
+	if err == nil && !req.DryRun {
+		m.save(ctx)
+	}
+	return status, err
+}
+
+// admit publishes a plan if it is within the limits, and the request is no dry run.
+func (m *Manager) admit(req Request, plan *decide.Plan, stable []byte, snap *view.Snapshot, answers map[string]answer) (api.Rollout, error) {
+	m.admitMu.Lock()
+	defer m.admitMu.Unlock()
 	records, _ := m.loadOwn()
-	if err := records.checkUndoable(m.store, req, stable, answers); err != nil {
+	warnings, err := records.checkUndoable(m.store, req, stable, snap.Members, answers)
+	if err = cmp.Or(err, records.checkRunning(m.store, req)); err != nil {
 		return api.Rollout{}, err
 	}
+	plan.Warnings = append(plan.Warnings, warnings...)
 	status := m.status(decide.Rollout{Plan: plan}, snap)
 	if req.If != nil && *req.If != status.StableVersion {
 		return api.Rollout{}, fmt.Errorf("%q has version %d, not %d; nothing was changed", req.Key, status.StableVersion, *req.If)
@@ -148,10 +167,20 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		status.State, status.Wave = api.RolloutPlanned, 0
 		return status, nil
 	}
-	if err := m.publish(ctx, plan, stable, req.Value); err != nil {
+	if err := m.publish(plan, stable, req.Value); err != nil {
 		return api.Rollout{}, err
 	}
 	return m.status(decide.Rollout{Plan: plan}, snap), nil
+}
+
+// checkRunning returns running.ErrLimit if a request must wait for the rollouts of other keys. The undo
+// of a deploy is for emergencies, and never waits.
+func (r records) checkRunning(store kv.Reader, req Request) error {
+	others := slices.DeleteFunc(r.all(store), func(one decide.Rollout) bool { return one.Plan.Key == req.Key || !active(one) })
+	if len(others) >= running.Limit && !req.DryRun && req.kind() != kind.Undo {
+		return running.ErrLimit
+	}
+	return nil
 }
 
 // awayWarnings names the selected services whose requests go to another site.
@@ -175,11 +204,8 @@ func (m *Manager) trustedView() (*view.Snapshot, error) {
 }
 
 // publish writes the entries of a new rollout, and deletes those of the oldest.
-func (m *Manager) publish(ctx context.Context, plan *decide.Plan, stable, value []byte) error {
+func (m *Manager) publish(plan *decide.Plan, stable, value []byte) error {
 	records, _ := m.load()
-	if n := len(slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return !active(r) })); n >= maxActive {
-		return fmt.Errorf("%d rollouts have not ended, which is the limit; see 'gossip rollout ls'", n)
-	}
 	values := []kv.Write{{Key: partKey(plan.ID, partStable), Value: stable}, {Key: partKey(plan.ID, partCandidate), Value: value}}
 	if err := m.cfg.Entries.WriteReserved(append(records.obsolete(m.store, m.cfg.Now()), values...)...); err != nil {
 		return err
@@ -190,7 +216,6 @@ func (m *Manager) publish(ctx context.Context, plan *decide.Plan, stable, value 
 		return fmt.Errorf("cannot store the plan: %w", errors.Join(err, undo))
 	}
 	m.cfg.Log.Info("a rollout has started", "key", plan.Key, "id", plan.ID)
-	m.save(ctx)
 	return nil
 }
 

@@ -27,6 +27,8 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 			l.addBalancer(own)
 		case own.Code == codes.CheckRedirected:
 			l.add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
+		case own.Code == codes.UndoSpace:
+			l.add("the space for undos is nearly used up", "", own)
 		case wait >= 0: // the doctor has the better remedy
 			(*l)[wait].Text, (*l)[wait].Remedy = "this agent is not ready: "+own.Text, own.Remedy
 		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):

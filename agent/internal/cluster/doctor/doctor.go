@@ -182,6 +182,7 @@ type Local struct {
 
 	Redirects []api.Finding // about checks in the cluster
 	Balancers []api.Finding // about the load balancers of the cluster
+	Undos     []api.Finding // about their space in the store
 }
 
 // Examine returns the findings about one member.
@@ -380,7 +381,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
 	}
-	found = slices.Concat(found, l.seeds(), l.Redirects, l.Balancers, l.Host.shortages())
+	found = slices.Concat(found, l.seeds(), l.Redirects, l.Balancers, l.Undos, l.Host.shortages())
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}

@@ -28,6 +28,7 @@ const (
 	InstallFailing     = "install-failing"
 	RolloutPaused      = "rollout-paused"
 	RollingBack        = "rolling-back"
+	UndoSpace          = "undo-space"
 )
 
 // Members and seeds.

@@ -1,0 +1,62 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/running"
+)
+
+// queuePoll is the shortest pause between two starts. Pauses vary, or the jobs of one commit would
+// all take the same free place on different agents.
+const queuePoll = time.Second
+
+// request is requestOnce, but waits while the cluster is at its limit of rollouts, as after a commit
+// that changes many services.
+func (d *deploy) request(ctx context.Context, dryRun bool) (api.Rollout, error) {
+	for stable := d.stable(); ; {
+		r, refusal := d.requestOnce(ctx, dryRun)
+		if !errors.Is(refusal, running.ErrLimit) {
+			return r, refusal
+		}
+		if err := d.awaitTurn(ctx, refusal); err != nil {
+			return r, err
+		}
+		switch err := d.refresh(ctx); {
+		case err != nil:
+			return r, err
+		case d.overtaken():
+			return r, d.overtakenError()
+		case d.status.Unfinished() != nil, d.stable() != stable: // the caller decides again
+			return r, fmt.Errorf("another deploy of %s came first, after a wait: %w", d.Service, refusal)
+		}
+	}
+}
+
+// awaitTurn pauses before the next start, or returns why there is none.
+func (d *deploy) awaitTurn(ctx context.Context, refusal error) error {
+	if d.queued.IsZero() {
+		d.queued = time.Now()
+	}
+	left := d.timeout() - time.Since(d.queued)
+	if left <= 0 {
+		d.retries = deployRetries // they would exceed the timeout
+		return fmt.Errorf("the deploy of %s has not started within %v (repeat it, or raise its timeout): %w", d.id, d.timeout(), refusal)
+	}
+	d.note("waiting up to %v, because %v", d.timeout(), refusal)
+	select {
+	case <-time.After(min(left, queuePoll+rand.N(queuePoll))):
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%w: the deploy of %s has not started: %w", ctx.Err(), d.id, refusal)
+	}
+}
+
+func (d *deploy) timeout() time.Duration {
+	return cmp.Or(time.Duration(d.Options.Timeout), api.DefaultRolloutTimeout)
+}
