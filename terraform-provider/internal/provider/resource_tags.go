@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -293,10 +294,10 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 	if err != nil {
 		addError(diags, "The tags could not be changed", err)
 	}
+	warnRemaining(cmp.Or(node, "The agent"), result.Remaining, diags)
 	if node == "" {
 		return
 	}
-	warnRemaining(node, result.Remaining, diags)
 	for _, key := range result.Restored {
 		warnRestored(fmt.Sprintf("the tag %q of %s", key, node), diags)
 	}

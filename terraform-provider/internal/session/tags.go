@@ -26,14 +26,14 @@ func (e *WrongNodeError) Error() string {
 // must move from one to the other.
 type tagRun struct {
 	mu       sync.Mutex
-	changed  chan struct{}      // closed after the next change
-	planned  map[string]string  // tag to the ID of the resource that will set it
-	read     map[string]string  // tag to the ID of the resource that owns it in the state
-	released map[string]*string // tags that a resource releases, as in [tagowner.Others]
+	changed  chan struct{}               // closed after the next change
+	planned  map[string]string           // tag to the ID of the resource that will set it
+	read     map[string]string           // tag to the ID of the resource that owns it in the state
+	released map[string]tagowner.Release // tags that a resource releases, as in [tagowner.Others]
 }
 
 func newTagRun() *tagRun {
-	return &tagRun{changed: make(chan struct{}), planned: map[string]string{}, read: map[string]string{}, released: map[string]*string{}}
+	return &tagRun{changed: make(chan struct{}), planned: map[string]string{}, read: map[string]string{}, released: map[string]tagowner.Release{}}
 }
 
 // update changes the tables with f, and wakes waiting resources.
@@ -121,7 +121,8 @@ func ownTags(ctx context.Context, c *client.Client) (node string, tags map[strin
 
 // ChangeTags changes tags of the agent and waits until its member list shows them. Unless node is
 // "", the agent must have this name. ChangeTags returns the name of the agent and the result. If an
-// error occurs after the tags may have changed, it returns all three. Otherwise the name is "".
+// error occurs after the tags may have changed, it returns all three. Otherwise the name is "", and
+// the result has only the remaining tags that other resources had left for this change.
 func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Change) (changed string, result tagowner.Result, err error) {
 	if err := a.handOver(ctx, change); err != nil {
 		return "", result, err
@@ -146,8 +147,12 @@ func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Cha
 		}
 		var conflict *tagowner.ConflictError
 		if errors.As(err, &conflict) || (&Error{Err: err}).Refused() {
-			undo, _ := change.Undo(now, others).Plan(now, tagowner.Others{Wanted: func(string) bool { return false }}) // has no conflicts
-			return finalError{errors.Join(err, update(ctx, c, undo))}
+			undo, _ := change.Undo(others).Plan(now, tagowner.Others{Wanted: func(string) bool { return false }}) // has no conflicts
+			undoErr := update(ctx, c, undo)
+			if undoErr == nil {
+				result.Remaining = append(result.Remaining, undo.Remaining...)
+			}
+			return finalError{errors.Join(err, undoErr)}
 		}
 		changed, result = name, next
 		// If the response was lost, the next try finds these tags. They must not count as existing tags.

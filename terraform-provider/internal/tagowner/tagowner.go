@@ -19,7 +19,13 @@ type Tags struct {
 // Others describes the other resources of the same run.
 type Others struct {
 	Wanted   func(key string) bool // whether one of them sets the tag
-	Released map[string]*string    // tags that they released, with the value before them; nil if there was none
+	Released map[string]Release    // tags that they released
+}
+
+// Release describes a tag that a resource gives up.
+type Release struct {
+	Value    string  // the value that the resource set
+	Previous *string // the value before that; nil if there was none
 }
 
 // Change is a change from the owned tags to the wanted tags.
@@ -75,8 +81,8 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 				if exists && current != c.Want[key] && !c.Overwrite {
 					conflicts = append(conflicts, key+"="+current)
 				}
-			} else if existed = released != nil; existed {
-				previous = *released
+			} else if existed = released.Previous != nil; existed {
+				previous = *released.Previous
 			}
 		}
 		if existed && exists { // nothing to restore if the tag was deleted in the meantime
@@ -121,27 +127,28 @@ func (c Change) sincePlan(now map[string]string, others Others) (changed, delete
 	return changed, deleted
 }
 
-// Released returns the tags that the resource gives up, with the value before the resource or nil.
-func (c Change) Released() map[string]*string {
-	released := map[string]*string{}
+// Released returns the tags that the resource gives up.
+func (c Change) Released() map[string]Release {
+	released := map[string]Release{}
 	for _, key := range missing(c.Owned.Set, c.Want) {
-		released[key] = nil
+		release := Release{Value: c.Owned.Set[key]}
 		if previous, ok := c.Owned.Previous[key]; ok {
-			released[key] = &previous
+			release.Previous = &previous
 		}
+		released[key] = release
 	}
 	return released
 }
 
 // Undo returns the change that releases the tags that other resources left on the agent for c. It
 // is for a change that was rejected.
-func (c Change) Undo(now map[string]string, others Others) Change {
+func (c Change) Undo(others Others) Change {
 	left := Tags{Set: map[string]string{}, Previous: map[string]string{}}
 	for _, key := range c.Taken() {
-		if previous, handed := others.Released[key]; handed {
-			left.Set[key] = now[key]
-			if previous != nil {
-				left.Previous[key] = *previous
+		if released, handed := others.Released[key]; handed {
+			left.Set[key] = released.Value
+			if released.Previous != nil {
+				left.Previous[key] = *released.Previous
 			}
 		}
 	}

@@ -53,16 +53,20 @@ func TestPlan(t *testing.T) {
 		"another resource wants it":       {owned: "a=1", now: "a=1", wanted: "a=1", after: "a=1"},
 		"another resource gave it up":     {now: "a=1", want: "a=1", released: "a", after: "a=1"},
 		"and it existed before that":      {now: "a=1", want: "a=2", released: "a=0", after: "a=2", remembers: "a=0"},
+		"refused after a handover":        {now: "a=1 b=0", want: "a=1 b=1", released: "a", conflicts: "b=0", after: "b=0"},
+		"and something else changed it":   {now: "a=5 b=0", want: "a=1 b=1", released: "a=0", conflicts: "b=0", after: "a=5 b=0"},
 		"another resource has deleted it": {want: "a=2", released: "a", after: "a=2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			now, wanted := tags(tt.now), tags(tt.wanted)
-			others := tagowner.Others{Released: map[string]*string{}, Wanted: func(key string) bool { return wanted[key] != "" }}
+			others := tagowner.Others{Released: map[string]tagowner.Release{}, Wanted: func(key string) bool { return wanted[key] != "" }}
 			for key, value := range tags(tt.released) {
-				if others.Released[key] = nil; value != "" {
-					others.Released[key] = &value
+				release := tagowner.Release{Value: "1"}
+				if value != "" {
+					release.Previous = &value
 				}
+				others.Released[key] = release
 			}
 			change := tagowner.Change{Owned: tagowner.Tags{Set: tags(tt.owned), Previous: tags(tt.previous)}, Want: tags(tt.want), Overwrite: tt.overwrite}
 			result, err := change.Plan(now, others)
@@ -71,7 +75,7 @@ func TestPlan(t *testing.T) {
 				t.Fatalf("err %v, want a conflict with %q", err, tt.conflicts)
 			}
 			if conflicts != nil {
-				if result, err = change.Undo(now, others).Plan(now, others); err != nil {
+				if result, err = change.Undo(others).Plan(now, others); err != nil {
 					t.Fatal(err)
 				}
 				if after := applied(now, result); tt.after != "" && !maps.Equal(after, tags(tt.after)) {
