@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -28,6 +29,8 @@ type core struct {
 	warnings strings.Builder
 	// interrupted ends the next apply before some of its changes, as Ctrl-C does.
 	interrupted bool
+	// overlap starts all changes of an apply at once. Their order is then not repeatable.
+	overlap bool
 }
 
 type object struct {
@@ -206,33 +209,52 @@ func (c *core) apply(blocks map[string]block) string {
 		return errs.String()
 	}
 
-	// Apply, with a new provider, and in any order: one by one, or all at once.
-	s = c.configure()
+	// Apply, with a new provider, and in any order.
 	c.rand.Shuffle(len(actions), func(i, j int) { actions[i], actions[j] = actions[j], actions[i] })
 	c.deposed = nil
-	parallel := c.rand.IntN(3) > 0
-	var mu sync.Mutex // for state, errs and warnings
-	var all sync.WaitGroup
+	var started []step
 	for _, a := range actions {
-		if c.interrupted && c.rand.IntN(2) == 0 {
-			if a.name == "" {
-				c.deposed = append(c.deposed, a.old)
-			}
-			mu.Lock()
-			errs.WriteString("interrupted\n")
-			mu.Unlock()
+		if !c.interrupted || c.rand.IntN(2) > 0 {
+			started = append(started, a)
 			continue
 		}
-		run := func() { c.act(s, a, &mu, &errs) }
-		if parallel {
-			all.Go(run)
-		} else {
-			run()
+		if a.name == "" {
+			c.deposed = append(c.deposed, a.old)
+		}
+		errs.WriteString("interrupted\n")
+	}
+	c.interrupted = false
+	c.schedule(c.configure(), started, &errs)
+	return errs.String()
+}
+
+// schedule runs the steps of an apply. Without overlap, c.rand chooses the step that makes the next
+// call to the provider, so a seed always gives the same order.
+func (c *core) schedule(s served, actions []step, errs *strings.Builder) {
+	var mu sync.Mutex // for state, errs and warnings
+	if c.overlap {
+		var all sync.WaitGroup
+		for _, a := range actions {
+			all.Go(func() { c.act(s, a, &mu, errs, func() {}) })
+		}
+		all.Wait()
+		return
+	}
+	var running []func() (struct{}, bool)
+	for _, a := range actions {
+		resume, stop := iter.Pull(func(yield func(struct{}) bool) {
+			c.act(s, a, &mu, errs, func() { yield(struct{}{}) })
+		})
+		defer stop()
+		running = append(running, resume)
+	}
+	parallelism := []int{1, 10, 10}[c.rand.IntN(3)]
+	for len(running) > 0 {
+		i := c.rand.IntN(min(parallelism, len(running)))
+		if _, more := running[i](); !more {
+			running = slices.Delete(running, i, i+1)
 		}
 	}
-	all.Wait()
-	c.interrupted = false
-	return errs.String()
 }
 
 func (c *core) read(s served, old object, errs *strings.Builder) (object, bool) {
@@ -248,11 +270,15 @@ func (c *core) read(s served, old object, errs *strings.Builder) (object, bool) 
 	return object{value: c.decode(s, resp.NewState), private: resp.Private, tainted: old.tainted}, true
 }
 
-func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder) {
+// act runs one step. It calls pause where other steps may come between its calls to the provider.
+func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder, pause func()) {
 	none := tftypes.NewValue(c.block(s), nil)
 	depose := a.create && a.destroy && a.block.before
-	if a.destroy && !depose && !c.change(s, a.name, a.old, object{value: none}, mu, errs) {
-		return
+	if a.destroy && !depose {
+		if !c.change(s, a.name, a.old, object{value: none}, mu, errs) {
+			return
+		}
+		pause()
 	}
 	if !a.destroy || a.create {
 		prior := a.old
@@ -262,6 +288,7 @@ func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder) {
 		mu.Lock()
 		planned, ok := c.plan(s, prior.value, prior.private, a.block, errs)
 		mu.Unlock()
+		pause()
 		if !ok || !c.change(s, a.name, prior, planned, mu, errs) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -272,6 +299,7 @@ func (c *core) act(s served, a step, mu *sync.Mutex, errs *strings.Builder) {
 		}
 	}
 	if depose {
+		pause()
 		c.change(s, "", a.old, object{value: none}, mu, errs)
 	}
 }

@@ -33,6 +33,7 @@ type fakeAgent struct {
 	done     sync.WaitGroup
 
 	members  []api.Member
+	order    *rand.Rand      // of the members in a response
 	dead     map[string]bool // peers that cannot be joined
 	requests fakeRequests
 	calls    map[string]int
@@ -72,6 +73,7 @@ func newFakeAgent(tb testing.TB, name, token string) *fakeAgent {
 	a := &fakeAgent{
 		name:     name,
 		token:    token,
+		order:    rand.New(rand.NewPCG(1, 2)),
 		conns:    map[net.Conn]bool{},
 		dead:     map[string]bool{},
 		calls:    map[string]int{},
@@ -346,7 +348,7 @@ func (a *fakeAgent) answer(command string, dec *codec.Decoder, authed *bool) (st
 	switch command {
 	case api.CommandMembers:
 		members := slices.Clone(a.members)
-		rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+		a.order.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		if text == "" {
 			body = api.MembersResponse{Members: members, Confidence: a.doubt}
 		} else {

@@ -120,7 +120,7 @@ func TestHandoverSequences(t *testing.T) {
 func (k resourceKind) run(t *testing.T, name string, r *rand.Rand) {
 	agents := agenttest.Cluster(t, "node", 2, func(_ int, cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0)) })
 	observer := agenttest.Dial(t, agents[1])
-	c := &core{t: t, kind: name, address: agents[0].RPCAddr(), handover: 200 * time.Millisecond, rand: r, state: map[string]object{}}
+	c := sequenceCore(t, name, agents[0].RPCAddr(), r)
 	for step := range steps + 1 {
 		blocks, arguments := map[string]block{}, make([]map[string]tftypes.Value, k.objects)
 		for object, n := range r.Perm(3)[:k.objects] {
@@ -152,6 +152,38 @@ func (k resourceKind) run(t *testing.T, name string, r *rand.Rand) {
 				t.Fatal("apply complete, but", err)
 			}
 		}
+	}
+}
+
+// If the old and the new resource run at once, each waits for the other, so every order succeeds.
+func TestRenameWithOverlap(t *testing.T) {
+	t.Parallel()
+	for kind, arguments := range map[string]map[string]tftypes.Value{
+		"gossip_entry": {"key": text("k"), "value": text("v")},
+		"gossip_key":   {"key_wo": text(numberedKey(1)), "key_wo_version": text("1")},
+		"gossip_join":  {"on_destroy": text(destroyLeave)},
+		"gossip_tags":  {"tags": tftypes.NewValue(tftypes.Map{ElementType: tftypes.String}, map[string]tftypes.Value{"a": text("1")})},
+	} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			agents := agenttest.Cluster(t, "node", 2, func(_ int, cfg *agent.Config) { cfg.KeyringFile = agenttest.KeyringFile(t, numberedKey(0)) })
+			if kind == "gossip_join" {
+				arguments["peers"] = tftypes.NewValue(tftypes.Set{ElementType: tftypes.String}, []tftypes.Value{text(agents[1].GossipAddr())})
+			}
+			c, b := newCore(t, kind, agents[0].RPCAddr()), block{arguments: arguments}
+			c.succeeds(b)
+			c.overlap, c.handover = true, time.Minute
+			for _, name := range []string{"a", "b", "c"} {
+				if errs := c.apply(map[string]block{name: b}); errs != "" {
+					t.Fatal(errs)
+				}
+				var errs strings.Builder
+				if now, ok := c.read(c.configure(), c.state[name], &errs); !ok || now.value.IsNull() {
+					t.Fatalf("the object is gone after the rename to %s: %s", name, &errs)
+				}
+			}
+			agenttest.WaitMembers(t, agents[0], 2, "alive")
+		})
 	}
 }
 

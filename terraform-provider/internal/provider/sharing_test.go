@@ -85,7 +85,7 @@ func TestRenameWithLateDeletion(t *testing.T) {
 		var errs strings.Builder
 		s := c.configure()
 		for _, next := range steps {
-			c.act(s, next, new(sync.Mutex), &errs)
+			c.act(s, next, new(sync.Mutex), &errs, func() {})
 		}
 		if err := exists(nil); err != nil || len(c.state) != 1 {
 			t.Fatal(err, c.state, &errs)

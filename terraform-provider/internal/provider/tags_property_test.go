@@ -20,11 +20,12 @@ import (
 	"github.com/gossip/gossip/agent/client"
 )
 
-// These environment variables of TestTagsSequences set the number of sequences, and the seed of the
-// first.
+// These environment variables of TestTagsSequences and TestHandoverSequences set the number of
+// sequences, the seed of the first, and with 1 that the changes of an apply overlap.
 const (
 	envSequences     = "GOSSIP_TEST_SEQUENCES"
 	envSeed          = "GOSSIP_TEST_SEED"
+	envOverlap       = "GOSSIP_TEST_OVERLAP"
 	defaultSequences = 8
 	steps            = 6
 )
@@ -42,16 +43,27 @@ func number(t *testing.T, name string, absent uint64) uint64 {
 	return n
 }
 
+// sequenceCore returns a core for random sequences.
+func sequenceCore(t *testing.T, kind, address string, random *rand.Rand) *core {
+	c := newCore(t, kind, address)
+	c.rand = random
+	c.overlap = number(t, envOverlap, 0) == 1
+	if c.overlap { // otherwise, nothing can happen while a resource waits
+		c.handover = 200 * time.Millisecond
+	}
+	return c
+}
+
 // Random sequences of applies against real agents: resources are renamed, get other keys of for_each, are replaced, with
 // create_before_destroy or without, and have null elements; two configurations set the same tags; people change tags, agents
 // restart or are down, and applies are interrupted. None ends with "Apply complete" while the cluster differs.
 func TestTagsSequences(t *testing.T) {
 	t.Parallel()
-	seed := number(t, envSeed, uint64(time.Now().UnixNano())) //nolint:gosec // any number will do
+	seed := number(t, envSeed, 1)
 	for i := range number(t, envSequences, defaultSequences) {
 		t.Run(strconv.FormatUint(seed+i, 10), func(t *testing.T) {
 			t.Parallel()
-			t.Logf("to repeat: %s=%d %s=1", envSeed, seed+i, envSequences)
+			t.Logf("to repeat: %s=%d %s=1 %s=%s", envSeed, seed+i, envSequences, envOverlap, os.Getenv(envOverlap))
 			s := newSequence(t, rand.New(rand.NewPCG(seed+i, 0))) //nolint:gosec // it has to be repeatable
 			for range steps {
 				s.step()
@@ -79,12 +91,10 @@ func newSequence(t *testing.T, random *rand.Rand) *sequence {
 	s.cfg.StartJoin = []string{s.other.GossipAddr()}
 	s.start()
 	for range 2 {
-		s.configs = append(s.configs, &core{t: t, kind: "gossip_tags", address: s.cfg.RPCAddr, handover: 100 * time.Millisecond, rand: random, state: map[string]object{}})
+		s.configs = append(s.configs, sequenceCore(t, "gossip_tags", s.cfg.RPCAddr, random))
 	}
 	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(strings.Join(s.log, "\n"))
-		}
+		t.Log(strings.Join(s.log, "\n"))
 	})
 	return s
 }
@@ -181,9 +191,9 @@ func (s *sequence) blocks(i int) map[string]block {
 	}
 	overwrite := s.rand.IntN(4) > 0
 	blocks := map[string]block{}
-	for name, set := range tags {
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		blocks[name] = block{replace: s.rand.IntN(4) == 0, before: s.rand.IntN(2) == 0, arguments: map[string]tftypes.Value{
-			"tags":      tftypes.NewValue(tftypes.Map{ElementType: tftypes.String}, set),
+			"tags":      tftypes.NewValue(tftypes.Map{ElementType: tftypes.String}, tags[name]),
 			"overwrite": tftypes.NewValue(tftypes.Bool, overwrite),
 		}}
 	}
