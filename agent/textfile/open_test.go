@@ -1,7 +1,6 @@
 package textfile_test
 
 import (
-	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
@@ -12,14 +11,17 @@ import (
 	"github.com/gossip/gossip/agent/textfile"
 )
 
+// token has the form of the results of crypto/rand.Text.
+const token = "AZ234567BCDEFGHIJKLMNOPQRS"
+
 func TestErrorHidesASecretInPlaceOfAPath(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("ab2", 20)
 	for name, secret := range map[string]bool{
-		rand.Text():                                    true,
-		rand.Text() + "\n":                             true,
-		"gossip1-" + long:                              true,
-		"gossip-deploy-key-1:web:" + long:              true,
+		token:                             true,
+		token + "\n":                      true,
+		"gossip1-" + long:                 true,
+		"gossip-deploy-key-1:web:" + long: true,
 		"-----BEGIN EC PRIVATE KEY-----\n" + long:      true,
 		"T9jncgl9mbLus+baTTa7q7nPSUrXwbDi2dhbtqir37s=": true,
 		"0a1b2c3d-0a1b-0a1b-0a1b-0a1b2c3d4e5f":         true,
@@ -40,7 +42,7 @@ func TestErrorHidesASecretInPlaceOfAPath(t *testing.T) {
 
 func TestFileWithTheNameOfASecret(t *testing.T) {
 	t.Parallel()
-	path := filepath.Join(t.TempDir(), rand.Text())
+	path := filepath.Join(t.TempDir(), token)
 	if _, err := textfile.ReadFile(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without the file: got %v", err)
 	}

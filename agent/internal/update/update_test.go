@@ -2,6 +2,7 @@ package update
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -62,8 +63,15 @@ func (synced) Assess([]*view.Member) (a view.Assessment) {
 	return a
 }
 
+// delay returns a time below limit that depends only on the seed, the name and the virtual time.
+// With a shared generator, it would depend on the order of goroutines.
+func delay(seed int, name string, limit time.Duration) time.Duration {
+	source := rand.NewChaCha8(sha256.Sum256(fmt.Appendln(nil, seed, name, time.Now().UnixNano())))
+	return time.Duration(rand.New(source).Int64N(int64(limit)))
+}
+
 // newHosts returns hosts whose requests take up to 5 ms each way. Their view never shows a drain.
-func newHosts(t *testing.T, n int) []*host {
+func newHosts(t *testing.T, n, seed int) []*host {
 	members, hosts := view.NewStore("h0"), make([]*host, n)
 	members.SetAssessor(synced{})
 	byName := map[string]*host{}
@@ -89,8 +97,8 @@ func newHosts(t *testing.T, n int) []*host {
 		must(t, h.registry.Register(web("web"), false))
 		h.Updater = New(Config{Self: name, Registry: h.registry, View: members, Log: log,
 			Call: func(_ context.Context, to string, _ uint8, body []byte, _ peer.Options) (peer.Reply, error) {
-				time.Sleep(rand.N(5 * time.Millisecond))
-				defer time.Sleep(rand.N(5 * time.Millisecond))
+				time.Sleep(delay(seed, name+to, 5*time.Millisecond))
+				defer time.Sleep(delay(seed, to+name, 5*time.Millisecond))
 				answer, err := byName[to].Answer(name, body, 0)
 				return peer.Reply{Body: answer}, err
 			}})
@@ -274,7 +282,7 @@ func TestUpdate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := newHosts(t, 1)[0]
+				h := newHosts(t, 1, 0)[0]
 				c.run(t, h)
 				if got := h.history(); got != c.want {
 					t.Errorf("published %q, want %q", got, c.want)
@@ -298,9 +306,9 @@ func TestSimultaneousUpdatesKeepTheMinimum(t *testing.T) {
 				out += change
 				most, done = max(most, out), done+max(change, 0)
 			}
-			for _, h := range newHosts(t, n) {
+			for i, h := range newHosts(t, n, round) {
 				all.Go(func() {
-					time.Sleep(rand.N(time.Duration(1 + round/20*int(10*time.Millisecond))))
+					time.Sleep(delay(round, fmt.Sprint(i), time.Duration(1+round/20*int(10*time.Millisecond))))
 					if u, err := h.Begin(t.Context(), Request{Service: "web", MinHealthy: minimum, Wait: wait}); err == nil {
 						defer u.Close()
 						count(1)

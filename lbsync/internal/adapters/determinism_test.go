@@ -40,8 +40,9 @@ func TestSameMembersSameBytes(t *testing.T) {
 		{Kind: config.KindNginx, Name: "www", Files: []config.File{{}}, Nginx: &config.Nginx{Upstreams: []config.Upstream{{Name: "web", Service: "web"}}}},
 	} {
 		first := ""
+		random := rand.New(rand.NewPCG(1, 2))
 		for range 1000 {
-			rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+			random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 			statuses, _ := decide.New(services, map[string]decide.Initial{"web": {}}).Step(time.Now(), decide.View{Members: members}, true)
 			a, err := adapters.New(cfg, nowhere{})
 			if err != nil {

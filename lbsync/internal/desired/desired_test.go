@@ -293,8 +293,9 @@ func TestOrderDoesNotMatter(t *testing.T) {
 	members := []api.Member{member("a", "10.0.0.1", "alive", "svc:web=80"), member("b", "10.0.0.1", "alive", "svc:web=80"),
 		member("c", "10.0.0.3", "left", "svc:web=80"), member("d", "10.0.0.4", "alive", "svc:web=80,p=1")}
 	want := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, members)
+	random := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
-		rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
+		random.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 		if got := desired.Evaluate(desired.Spec{Name: "web", Published: "web"}, members); !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %+v, want %+v", got, want)
 		}

@@ -2,8 +2,10 @@ package permit_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -17,16 +19,23 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/reload"
 )
 
+// delay returns a time below limit that depends only on the keys and the virtual time. With a
+// shared generator, it would depend on the order of goroutines.
+func delay(limit time.Duration, keys ...any) time.Duration {
+	source := rand.NewChaCha8(sha256.Sum256(fmt.Appendln(nil, keys, time.Now().UnixNano())))
+	return time.Duration(rand.New(source).Int64N(int64(limit)))
+}
+
 // network delivers queries and answers between processes, with delays.
 type network struct {
 	mu    sync.Mutex
 	nodes map[*node]func([]byte) []byte
-	loss  float64 // of answers
 }
 
 // node is the connection of a process to the others.
 type node struct {
 	net  *network
+	id   int
 	fail error // of Ask
 }
 
@@ -46,19 +55,15 @@ func (n *node) Ask(ctx context.Context, question []byte, within time.Duration) (
 		return nil, n.fail
 	}
 	n.net.mu.Lock()
-	var all []func([]byte) []byte
-	for _, answer := range n.net.nodes {
-		all = append(all, answer)
-	}
-	loss := n.net.loss
+	all := maps.Clone(n.net.nodes)
 	n.net.mu.Unlock()
 	replies := make(chan []byte, len(all))
-	for _, answer := range all {
+	for to, answer := range all {
 		go func() {
-			time.Sleep(rand.N(within / 3))
+			time.Sleep(delay(within/3, n.id, to.id))
 			reply := answer(question)
-			time.Sleep(rand.N(within / 3))
-			if reply != nil && rand.Float64() >= loss {
+			time.Sleep(delay(within/3, n.id, to.id))
+			if reply != nil {
 				replies <- reply
 			}
 		}()
@@ -85,7 +90,7 @@ func TestTurns(t *testing.T) {
 				var running, turns atomic.Int64
 				var serving, wanting sync.WaitGroup
 				for i := range 8 {
-					p := permit.New(&node{net: net}, []string{"edge"}, nil)
+					p := permit.New(&node{net: net, id: i}, []string{"edge"}, nil)
 					serving.Go(func() { p.Run(ctx) })
 					for _, target := range []string{"a", "b"} { // two targets in each process
 						if i > 5 && target == "b" {
@@ -93,12 +98,12 @@ func TestTurns(t *testing.T) {
 						}
 						wanting.Go(func() {
 							for range 3 {
-								time.Sleep(rand.N(5 * time.Second))
+								time.Sleep(delay(5*time.Second, i, target))
 								release := acquire(ctx, t, p, group, target)
 								if n := running.Add(1); n > int64(atOnce) {
 									t.Errorf("%d reload at once", n)
 								}
-								time.Sleep(rand.N(3 * time.Second))
+								time.Sleep(delay(3*time.Second, i, target))
 								running.Add(-1)
 								release()
 								turns.Add(1)

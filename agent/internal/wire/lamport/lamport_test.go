@@ -1,6 +1,7 @@
 package lamport_test
 
 import (
+	"math/rand"
 	"testing"
 	"testing/quick"
 
@@ -69,7 +70,7 @@ func TestLaws(t *testing.T) {
 		}
 		return true
 	}
-	if err := quick.Check(law, nil); err != nil {
+	if err := quick.Check(law, &quick.Config{Rand: rand.New(rand.NewSource(1))}); err != nil {
 		t.Error(err)
 	}
 }
