@@ -2,6 +2,7 @@ package update
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -95,7 +96,7 @@ func (s server) update(t testing.TB, m *dns.Msg) int {
 // read returns the result of a zone transfer.
 func (s server) read(t testing.TB) (ours map[string][]record.Record, foreign map[string]struct{}) {
 	ours, foreign = map[string][]record.Record{}, map[string]struct{}{}
-	for text := range s {
+	for _, text := range slices.Sorted(maps.Keys(s)) {
 		name := strings.Fields(text)[0]
 		if s[markerLabel+name+"\t0\tIN\tTXT\t\""+marker+"\""] {
 			ours[name] = append(ours[name], rec(t, "%s", text))
@@ -133,14 +134,14 @@ func TestReconciler(t *testing.T) {
 			switch rng.IntN(8) {
 			case 0: // a restart with a zone transfer
 				l = newReconciler(marker)
-				for n, r := range want {
-					l.want(n, nil, r)
+				for _, n := range slices.Sorted(maps.Keys(want)) {
+					l.want(n, nil, want[n])
 				}
 				l.load(s.read(t))
 			case 1: // a restart without transfers
 				l = newReconciler(marker)
-				for n, r := range want {
-					l.want(n, nil, r)
+				for _, n := range slices.Sorted(maps.Keys(want)) {
+					l.want(n, nil, want[n])
 				}
 			}
 			doubt := rng.IntN(3) == 0

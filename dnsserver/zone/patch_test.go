@@ -2,6 +2,7 @@ package zone
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -108,8 +109,10 @@ func TestPatchedSetsAreLikeNew(t *testing.T) {
 			continue // leave the sets of this generation unbuilt
 		}
 		all = all[:0]
-		for name, m := range state {
-			all = append(all, Change{name, m})
+		order := slices.Sorted(maps.Keys(state))
+		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		for _, name := range order {
+			all = append(all, Change{name, state[name]})
 		}
 		fresh := empty.Update(all)
 		n, _ := z.names.get([]byte(key("web", serviceLabel)))

@@ -2,6 +2,7 @@ package zone_test
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net/netip"
@@ -162,8 +163,10 @@ func TestUpdateEqualsRebuild(t *testing.T) {
 			checkDiff(t, before.All()[1:][i], r)
 		}
 		var all []zone.Change
-		for name, m := range state {
-			all = append(all, zone.Change{Name: name, Member: m})
+		order := slices.Sorted(maps.Keys(state))
+		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		for _, name := range order {
+			all = append(all, zone.Change{Name: name, Member: state[name]})
 		}
 		if got, fresh := dump(z), dump(empty.Update(all)); !reflect.DeepEqual(got, fresh) {
 			for k := range fresh {
