@@ -45,6 +45,7 @@ A token for the deploys of one service:
 			for _, name := range deployOptions {
 				fs.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
 			}
+			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, and to wait for a start (default 2m)"
 			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, and require HAProxy to count them (default 5% where it does)"
 			req := client.DeployRequest{SudoUser: c.getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "continue where the deploy would refuse or pause to protect traffic")

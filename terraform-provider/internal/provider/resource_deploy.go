@@ -85,8 +85,10 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 				"If not, the next apply deploys again.",
 		},
 	}
+	attributes["timeout"] = optionalDuration("Time for the handlers and checks of one member. "+
+		"If 16 other rollouts are running, the deploy also waits this long for its start. Defaults to `2m`.", time.Millisecond)
 	shared := rolloutAttributes()
-	for _, name := range []string{"waves", "watch", "timeout", "drain", "pause_after"} {
+	for _, name := range []string{"waves", "watch", "drain", "pause_after"} {
 		attributes[name] = shared[name]
 	}
 	resp.Schema = schema.Schema{
