@@ -27,7 +27,7 @@ type tools struct {
 func testTools(measure func(*tools) error) func(*bench) error {
 	return func(b *bench) error {
 		return b.withTools(1000, 100, func(t *tools) error {
-			return untilError(func() error { return t.others.drain(b.ctx) }, func() error { return measure(t) }, t.addLoad)
+			return untilError(t.rest, func() error { return measure(t) }, t.addLoad)
 		})
 	}
 }
@@ -70,6 +70,13 @@ func (t *tools) join() error {
 	return t.complete(a, c.members+1)
 }
 
+// rest waits until the agent has finished the work of its join.
+func (t *tools) rest() error {
+	err := t.others.drain(t.ctx)
+	t.sleep(10 * time.Second)
+	return err
+}
+
 // copyDigest lets the crowd claim to have the entries of the agent.
 func (t *tools) copyDigest() error {
 	stats, err := t.agents[0].rpc.Stats(t.ctx)
@@ -98,9 +105,12 @@ func (t *tools) runStatus() (time.Duration, error) {
 	cmd := exec.CommandContext(t.ctx, t.set.gossip, "status", "-timeout="+limit.String(), "-rpc-addr="+t.agents[0].rpcAddr.String()) //nolint:gosec // the program that the user named
 	out, err := t.output(0, cmd)
 	if err != nil {
-		return 0, fmt.Errorf("gossip status: %w\n%s", err, out)
+		err = fmt.Errorf("gossip status: %w\n%s", err, out)
 	}
-	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), nil
+	if cmd.ProcessState == nil {
+		return 0, err
+	}
+	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), err
 }
 
 func (t *tools) status() error { return t.timeStatus("`gossip status`") }
@@ -117,9 +127,13 @@ func (t *tools) timeStatus(what string) error {
 			command, err = t.runStatus()
 			return err
 		})
-		if err != nil {
+		incomplete := 0.0
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 2 {
+			incomplete = 1
+		} else if err != nil {
 			return err
 		}
+		t.increase(gossip, "runs of `gossip status` that lack answers", atMost(0), incomplete)
 		t.add(what, "s", atMost(3), time.Since(began).Seconds())
 		t.add(what+": processor time of the agent", "s", noTarget, used.Seconds())
 		t.add(what+": processor time of the command", "s", noTarget, command.Seconds())
@@ -184,9 +198,6 @@ func (t *tools) syncHAProxy() error {
 		return err
 	}
 	t.add("`gossip-lbsync` at rest: share of a core", "%", noTarget, 100*idle.Seconds()/t.set.idle.Seconds())
-	if err := t.timeStatus("`gossip status` with HAProxy"); err != nil {
-		return err
-	}
 	for member := range t.set.trials {
 		t.sleep(2 * time.Second)
 		began := time.Now()
@@ -200,8 +211,11 @@ func (t *tools) syncHAProxy() error {
 		t.add("processor time of `gossip-lbsync` until then", "ms", noTarget, ms(used))
 	}
 	memory, err := daemon.agents[0].memory("RssAnon")
+	if err != nil {
+		return err
+	}
 	t.add("memory of `gossip-lbsync`, without mapped files", "MiB", noTarget, memory/(1<<20))
-	return err
+	return t.timeStatus("`gossip status` with HAProxy")
 }
 
 // awaitServers waits until so many servers get requests.
