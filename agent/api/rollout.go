@@ -173,7 +173,7 @@ type Rollout struct {
 	Code string `json:"code,omitempty"`
 	// Blamed is the member whose requests have failed the rollout.
 	Blamed string `json:"blamed,omitempty"`
-	// Repaired has the members that were critical or failed most requests, and work with the candidate.
+	// Repaired has the members that were critical or failed many requests, and work with the candidate.
 	// It is set during a pause, because an abort would break them again.
 	Repaired []string `json:"repaired,omitempty"`
 	// Untested means that too few requests were counted to test the error rate of a wave.

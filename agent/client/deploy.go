@@ -339,7 +339,8 @@ func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
 	}
 	if len(other.Repaired) > 0 && !other.NeedsApproval && !other.NoDriver {
 		return fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+
-			"finish it with 'gossip rollout resume %s', or use -force to abort it", idOf(other), phrase.Some(other.Repaired), other.ID)
+			"to avoid that, repair each failed host or stop its agent, run 'gossip rollout resume %s', and deploy again; "+
+			"or use -force to abort it", idOf(other), phrase.Some(other.Repaired), other.ID)
 	}
 	return d.with(ctx, func(c *Client) error {
 		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: other.ID})

@@ -16,7 +16,7 @@ type class int
 
 const (
 	fine    class = iota
-	better        // it was critical, or most requests failed, and neither is so now
+	better        // it was critical, or many requests failed, and neither is so now
 	asBad         // it had a fault before, and may still have it
 	inDoubt       // its errors are above the limit, but too few for a verdict
 	stillCritical
@@ -109,6 +109,9 @@ const (
 	minDeviations = 5
 )
 
+// degradedShare is the share of failed requests above which 'gossip status' warns.
+const degradedShare = 0.1
+
 // window has the responses of updated members during some time, and those to compare them with.
 type window struct{ own, baseline Responses }
 
@@ -120,6 +123,19 @@ func (w window) exceeds(limit float64) bool {
 		return w.own.share() > limit
 	}
 	return api.RequestCount(w.own).Exceeds(limit, 1, api.RequestCount(w.baseline))
+}
+
+// improves reports whether the candidate ends an outage. If that has hit under half of the requests,
+// the member must be within the limit, with so many requests that several would have failed.
+func (w window) improves(limit float64) bool {
+	before := w.baseline.share()
+	switch {
+	case w.own.Total == 0 || 2*w.own.share() > before:
+		return false
+	case w.baseline.mostlyFail():
+		return true
+	}
+	return before > degradedShare && w.baseline.Errors >= minErrors && w.own.share() <= limit && float64(w.own.Total)*before >= several
 }
 
 // beyondChance is the z-test for two proportions.
@@ -145,7 +161,7 @@ func (e evidence) classify(limit float64) class {
 	own := e.whole.own
 	if !e.whole.exceeds(limit) {
 		switch {
-		case own.Total > 0 && e.whole.baseline.mostlyFail() && 2*own.share() <= e.whole.baseline.share():
+		case e.whole.improves(limit):
 			return better
 		case own.share() > limit:
 			return asBad

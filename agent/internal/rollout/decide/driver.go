@@ -285,7 +285,7 @@ func (s *step) formerFault(repaired []string) string {
 	if s.Report(repaired[0]).Down {
 		return "was critical"
 	}
-	return "failed most requests"
+	return "failed many requests"
 }
 
 func (s *step) failure() text {

@@ -105,7 +105,7 @@ func (s *step) noteRequests(list findings) {
 		case f.subject != f.member:
 		case f.class == better:
 			p.Improved = extend(p.Improved, f.member)
-		case f.own.mostlyFail():
+		case f.class != fine && f.own.Errors >= several && 2*f.own.share() > f.baseline.share():
 			p.Improved = slices.DeleteFunc(slices.Clone(p.Improved), func(name string) bool { return name == f.member })
 		}
 	}

@@ -58,11 +58,26 @@ func (s *step) holdForMembers() {
 		switch r := s.Report(m.Name); {
 		case r.Hold == "" || !s.reported(r):
 		case r.Hold == HoldMigration:
-			s.halt("on "+m.Name+", "+r.Error+"; the host keeps its old containers; a resume waits for the one-shot again, and an abort stops it", r.Hold)
+			s.halt("on "+m.Name+", "+r.Error+"; the host keeps its old containers"+s.lockedOut()+
+				"; a resume waits for the one-shot again; an abort stops its container, but not a statement that it has sent to a database", r.Hold)
 		default:
 			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues anyway, and may lose requests", r.Hold)
 		}
 	}
+}
+
+// lockedOut names the critical members: the lock of a migration also blocks the unchanged ones.
+func (s *step) lockedOut() string {
+	var names []string
+	for _, m := range s.Members {
+		if m.Up && m.Critical {
+			names = append(names, m.Name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return "; the service is critical on " + phrase.Some(names) + ", so look for locks of the one-shot"
 }
 
 func (r Rollout) guards(service string) bool {

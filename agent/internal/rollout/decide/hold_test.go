@@ -233,3 +233,40 @@ func TestDriverWaitsForAGracePeriod(t *testing.T) {
 		}
 	}
 }
+
+func TestPausedMigrationNamesCriticalMembers(t *testing.T) {
+	t.Parallel()
+	r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "b=waiting,critical c=waiting,critical")
+	r.Reports["a"] = Report{ID: "id", Phase: api.PhaseFailed, Touched: true, Error: "it still runs", Hold: HoldMigration}
+	if got := new(Driver).Decide(r, cluster).Progress.Halt; !strings.Contains(got, "critical on b, c") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestWhichRequestsPreventARollback(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		own, later, others Responses
+		pauses             bool
+	}{
+		"all failed before":     {Responses{1, 0}, Responses{}, Responses{5, 5}, true},
+		"30% failed before":     {Responses{17, 0}, Responses{}, Responses{33, 10}, true},
+		"a stray error later":   {Responses{17, 0}, Responses{1, 1}, Responses{33, 10}, true},
+		"a lucky start":         {Responses{17, 0}, Responses{50, 15}, Responses{33, 10}, false},
+		"too few to tell":       {Responses{5, 0}, Responses{}, Responses{33, 10}, false},
+		"still above the limit": {Responses{100, 12}, Responses{}, Responses{100, 30}, false},
+		"usual errors":          {Responses{1000, 0}, Responses{}, Responses{1000, 60}, false},
+	} {
+		r, cluster := situation(Progress{State: api.RolloutRunning, Wave: 1}, "a=updated")
+		r.Plan.Options.Deploy = true
+		var d Driver
+		for _, counts := range [][2]Responses{{}, {c.own, c.others}, {c.own.plus(c.later), c.others}} {
+			d.Count(r, map[Counter]Responses{{"lb", "a"}: counts[0], {"lb", "b"}: counts[1]}, "")
+			r.Progress["a"] = d.Decide(r, cluster).Progress
+		}
+		r.Reports["b"] = Report{ID: "id", Phase: api.PhaseReturned, Touched: true, Error: "the port is in use"}
+		if got := d.Decide(r, cluster); (got.Progress.State == api.RolloutRunning) != c.pauses {
+			t.Errorf("%s: got %s", name, got)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func (p *Plan) NoteRequests(recent map[string]Responses) {
 			working = working.plus(r)
 		}
 	}
-	if working.Total < minErrors || working.share() > 0.1 {
+	if working.Total < minErrors || working.share() > degradedShare {
 		p.Requests = all
 		return
 	}
