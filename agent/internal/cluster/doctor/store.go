@@ -51,7 +51,7 @@ func (s Stores) Examine(name string) []api.Finding {
 	}
 	if name := phrase.Service(m.FailingKey); m.Failing == 1 && name != "" {
 		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+name+" fails",
-			"run `gossip deploy "+phrase.Argument(name, "NAME")+"` for the error; the agent repeats the install until it succeeds")
+			"run `gossip deploy "+phrase.Argument(name, "NAME")+"` for the error; outside a deploy, the agent repeats the install until it succeeds")
 	} else if m.Failing > 0 {
 		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
 		if m.Failing > 1 {
