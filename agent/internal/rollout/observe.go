@@ -69,6 +69,25 @@ func (w *member) noteParts(ctx context.Context) *decide.Parts {
 	}
 }
 
+// compareParts returns the difference that fails this member, or else one that only warns.
+func (w *member) compareParts(r decide.Report, now *api.Observation) (failure, tolerated *api.Difference) {
+	failure, tolerated = r.CompareParts(now)
+	if tolerated != nil {
+		w.news.warn(tolerated.Text + ", and did not run before the change either")
+	}
+	if failure == nil || !decide.MayLackDependency(now) {
+		return failure, tolerated
+	}
+	if records, _ := w.load(); w.rollout(records).AcceptsCrashes(now) {
+		w.news.warn("-force has accepted that " + failure.Text)
+		return nil, failure
+	}
+	if r.Phase == api.PhaseUpdated && !w.plan.Kind().Reinstalls() && w.plan.Created != 0 {
+		w.news.warn("if " + failure.Part + " also crashes after the rollback, as without its queue, repeat the command with -force")
+	}
+	return failure, nil
+}
+
 // difference returns the text of the first difference with a code, or "".
 func difference(r protocol.Report, code api.DifferenceCode) string {
 	switch d := r.Observed.Find(code); {
@@ -110,10 +129,7 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		}
 		unknown, starting := difference(report, api.DifferenceUnknown), difference(report, api.DifferenceStarting)
 		var waits wait
-		failure, asBefore := r.CompareParts(report.Observed)
-		if asBefore != nil {
-			w.news.warn(asBefore.Text + ", and did not run before the change either")
-		}
+		failure, tolerated := w.compareParts(r, report.Observed)
 		switch {
 		case w.withheld(r) && !r.Withheld: // an operator retires the host
 		case failure != nil && restored && time.Since(start) < w.plan.Patience():
@@ -129,11 +145,11 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		default:
 			w.news.warn(starting, difference(report, api.DifferenceTolerated))
 		}
-		// A worker that crashes as before never settles. The other workers still get their time.
-		settling := report.Settling && (asBefore == nil || time.Since(start) < w.plan.Patience())
+		// A worker that keeps crashing never settles. The other workers still get their time.
+		settling := report.Settling && (tolerated == nil || time.Since(start) < w.plan.Patience())
 		sight.saw(watch, waits, settling)
 		var again <-chan time.Time
-		if !live || waits != (wait{}) || settling && asBefore != nil {
+		if !live || waits != (wait{}) || settling && tolerated != nil {
 			again = time.After(lookPause)
 		}
 		select {

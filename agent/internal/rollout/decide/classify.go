@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gossip/gossip/agent/api"
+	"github.com/gossip/gossip/agent/internal/rollout/kind"
 )
 
 // This file answers one question for each kind of rollout: is a host worse than before? Package gate
@@ -73,6 +74,29 @@ func (r Report) CompareParts(now *api.Observation) (failure, asBefore *api.Diffe
 		return asBefore, nil
 	}
 	return nil, asBefore
+}
+
+// MayLackDependency reports whether some containers only crash, while others run. The cause need not be
+// the release: a worker can outlive its queue, but not start without it.
+func MayLackDependency(now *api.Observation) bool {
+	list := failures(now)
+	return len(list) > 0 && anyPartRuns(now) && !slices.ContainsFunc(list, func(d api.Difference) bool { return !crashes(d) })
+}
+
+// AcceptsCrashes reports whether -force lets a member pass that MayLackDependency. A deploy has that
+// option for other reasons, too. So each such container must have been down with the stable release on
+// some member.
+func (r Rollout) AcceptsCrashes(now *api.Observation) bool {
+	if !r.Plan.Options.Force {
+		return false
+	}
+	var down []string
+	for name := range r.Reports {
+		if parts := r.Report(name).Parts; parts != nil {
+			down = extend(down, parts.Down...)
+		}
+	}
+	return r.Plan.Kind() == kind.Undo || !slices.ContainsFunc(failures(now), func(d api.Difference) bool { return !slices.Contains(down, d.Part) })
 }
 
 func crashes(d api.Difference) bool {
