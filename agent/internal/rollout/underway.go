@@ -30,18 +30,23 @@ func (w *member) inGrace() bool {
 	return wait.Code == protocol.WaitGrace
 }
 
-// afterInstallTime is time.AfterFunc for a clock that stands still during a stop_grace_period. It reports
-// the waits of the install meanwhile. stop returns for how long the clock has stood still.
+// afterInstallTime is time.AfterFunc for a clock that stands still during a stop_grace_period. A migration
+// gives its time back when it ends, or the application would have none to start. The waits of the install
+// are reported meanwhile. stop returns the time that has not counted.
 func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func() time.Duration) {
 	stopped, result := make(chan struct{}), make(chan time.Duration, 1)
 	go func() {
-		var grace time.Duration
+		var excused, migrating time.Duration
 		for start, done := time.Now(), false; !done; {
 			wait, changed := w.installWait()
 			w.news.wait(wait.Code, wait.Text)
+			if wait.Code != protocol.WaitMigration {
+				excused += migrating
+				migrating = 0
+			}
 			var due <-chan time.Time
 			if wait.Code != protocol.WaitGrace {
-				due = time.After(time.Until(start.Add(left + grace)))
+				due = time.After(time.Until(start.Add(left + excused)))
 			}
 			since := time.Now()
 			select {
@@ -52,11 +57,14 @@ func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func(
 				expire()
 				done = true
 			}
-			if due == nil {
-				grace += time.Since(since)
+			switch wait.Code {
+			case protocol.WaitGrace:
+				excused += time.Since(since)
+			case protocol.WaitMigration:
+				migrating += time.Since(since)
 			}
 		}
-		result <- grace
+		result <- excused + migrating
 	}()
 	return func() time.Duration {
 		close(stopped)

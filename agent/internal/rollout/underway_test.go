@@ -25,6 +25,19 @@ func TestGracePeriodIsNoPartOfTheTimeout(t *testing.T) {
 	})
 }
 
+// The timeout is 20 s. The migration and the rest of the install each need about 15.
+func TestMigrationLeavesTimeToStart(t *testing.T) {
+	withInstallers(t, 2, func(_ *testing.T, f *fleet) {
+		f.key = api.DeployKey("web")
+		f.waitIn(0, protocol.WaitMigration, 30*time.Second)
+		j := f.job(1, "v2")
+		f.await(0, func(r api.Rollout) bool { return member(r, 0).Phase == api.PhaseApplying })
+		time.Sleep(15 * time.Second)
+		f.waitIn(0, "", 0)
+		j.succeeds()
+	})
+}
+
 func TestMigrationBeyondTheTimeoutPauses(t *testing.T) {
 	for action, want := range map[string]string{"repeat": "deploy,deploy", "force": "deploy,rollback,deploy"} {
 		t.Run(action, func(t *testing.T) {

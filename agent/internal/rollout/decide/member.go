@@ -29,8 +29,8 @@ type Host struct {
 	Parts                        *Parts
 	Down, Broken, Idle, Withheld bool
 	Hold, Notice                 string
-	// Waited is how long the work has waited for handlers that were busy with other keys, or for
-	// the stop_grace_period of a container.
+	// Waited is how long the work has waited for handlers that were busy with other keys, for
+	// the stop_grace_period of a container, or for a migration.
 	Waited time.Duration
 
 	// Failed is since when the member has the phase failed.
