@@ -45,11 +45,15 @@ type ciphertextFilter struct {
 	label           string
 	acceptPlaintext bool
 	dropped         func(from net.Addr)
+	passed          func(plain []byte) // receives the other packets; may be nil
 }
 
 // passes checks a packet without its label.
 func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
 	if plain, ok := f.plaintext(packet); ok && expandsSafely(plain) {
+		if f.passed != nil {
+			f.passed(plain)
+		}
 		return true
 	}
 	f.dropped(from)

@@ -134,6 +134,8 @@ type Gossip struct {
 	pushPull     time.Duration                        // PushPullInterval of the profile
 	suspicion    struct{ confirmed, unconfirmed int } // its multipliers
 	queues       queues
+	memberQueue  *memberlist.TransmitLimitedQueue // memberlist's own; set by Listen
+	rounds       *roundTimer
 	queryExpiry  queryExpiry
 	lazy         lazyQueue
 	peerList     peerList
@@ -219,6 +221,7 @@ func New(cfg Config) (*Gossip, error) {
 		ml: ml, peers: &g.peerList, stop: g.stop,
 		slowed: g.slowProbes, changed: g.stretchSuspicions, paced: g.paceMassStart, probe: g.probeHost, paused: g.reportPause,
 	}
+	g.rounds = g.newRounds()
 
 	ml.Name = cfg.Name
 	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
@@ -263,6 +266,7 @@ func (g *Gossip) Listen() (err error) {
 		g.lastPacket = t.LastPacket
 	}
 	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter, &g.sources)
+	g.filter.ciphertext.passed = g.rounds.received
 	ml.Transport = sameNameFilter{g.filter, g}
 	if g.list, err = memberlist.Create(ml); err != nil {
 		_ = ml.Transport.Shutdown() // the error at hand says more
@@ -270,6 +274,7 @@ func (g *Gossip) Listen() (err error) {
 	}
 	g.wrapAudience()
 	g.listening.Store(true)
+	g.paceTickers(1)
 	g.failures.verifyBy(g.verifyFailure)
 	if g.piggyback.fanout > 0 { // not with Serf's timing
 		g.returns.verifyBy(g.verifyReturn)
@@ -277,6 +282,7 @@ func (g *Gossip) Listen() (err error) {
 	// memberlist answers before it lists this agent. A member that joined then would think it is alone.
 	g.filter.start()
 	g.spawn(g.maintain)
+	g.spawn(func() { g.rounds.run(g.stop) })
 	g.spawn(func() { g.eagerPush.run(g.stop) })
 	g.spawn(func() { g.piggyback.run(g.stop) })
 	return nil
@@ -348,6 +354,7 @@ func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 		return
 	}
 	g.queues.add(q, b, g.eagerPush.fanout > 0)
+	g.rounds.wake()
 }
 
 // QueueDepth returns how many messages wait in a queue.

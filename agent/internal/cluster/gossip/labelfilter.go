@@ -85,7 +85,7 @@ func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilt
 		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
 		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources, hidden: cfg.Hidden,
 	}
-	b.ciphertext = ciphertextFilter{cfg.Keyring, cfg.Cluster, cfg.AcceptPlaintext, b.dropMalformed}
+	b.ciphertext = ciphertextFilter{keyring: cfg.Keyring, label: cfg.Cluster, acceptPlaintext: cfg.AcceptPlaintext, dropped: b.dropMalformed}
 	b.alive, b.end = context.WithCancel(context.Background())
 	return b
 }

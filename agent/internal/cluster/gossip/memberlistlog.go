@@ -16,6 +16,7 @@ type Evidence struct {
 }
 
 func (g *Gossip) observe(e Evidence) {
+	g.rounds.wake() // a suspicion or a refutation may follow
 	switch e.Kind {
 	case history.DeclaredFailed:
 		g.failures.declared(e.Member)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	_ "unsafe" // for go:linkname
 
 	"github.com/hashicorp/memberlist"
 )
@@ -69,11 +70,18 @@ func (g *Gossip) stretchSuspicions(factor int) {
 // wrapAudience applies Gossip.audience to memberlist's queue. Call it before this agent has peers: until
 // then, memberlist sends nothing from the queue.
 func (g *Gossip) wrapAudience() {
-	queue := *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
-	queue.NumNodes = g.audience(queue.NumNodes)
+	g.memberQueue = *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
+	g.memberQueue.NumNodes = g.audience(g.memberQueue.NumNodes)
 }
 
-// paceTickers makes memberlist gossip factor times less often. Above 1, its probes rest; see probeHost.
+// gossipRound sends queued messages to a few members. memberlist calls it only from its ticker, which
+// cannot be resumed in the middle of an interval.
+//
+//go:linkname gossipRound github.com/hashicorp/memberlist.(*Memberlist).gossip
+func gossipRound(*memberlist.Memberlist)
+
+// paceTickers replaces memberlist's ticker for gossip with rounds, in step with its probes. With a factor
+// above 1, the probes rest; see probeHost.
 func (g *Gossip) paceTickers(factor int) {
 	if !g.listening.Load() {
 		return
@@ -86,8 +94,9 @@ func (g *Gossip) paceTickers(factor int) {
 		if probes.Stop(); factor == 1 {
 			probes.Reset(g.ml.ProbeInterval)
 		}
-		rounds.Reset(time.Duration(factor) * g.ml.GossipInterval)
+		rounds.Stop()
 	}
+	g.rounds.restart()
 }
 
 // private returns an unexported field. checkPrivateFields must verify its type.
@@ -179,6 +188,7 @@ type versionWatch struct {
 // for a call of reportVersions.
 func (w versionWatch) NotifyAlive(n *memberlist.Node) error {
 	w.g.incarnations.valid.Store(false)
+	w.g.rounds.wake()
 	if p, ok := w.g.peerList.find(n.Name); ok && p.extended != runsGossip(n) {
 		select {
 		case w.g.versions <- struct{}{}:

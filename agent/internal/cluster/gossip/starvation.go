@@ -42,10 +42,11 @@ type starvation struct {
 	massStart massStart
 	slowTicks atomic.Bool // memberlist runs at massStartPace
 
-	mu     sync.Mutex
-	last   time.Time // of the last call of tick
-	probed time.Time
-	until  time.Time // the end of the measurements; zero if there are none
+	mu      sync.Mutex
+	last    time.Time // of the last call of tick
+	resting bool      // tick is called only in each probe interval
+	probed  time.Time
+	until   time.Time // the end of the measurements; zero if there are none
 }
 
 // note records how late a timer was. Call it with 0 after a join: if that join has begun a mass start,
@@ -75,7 +76,9 @@ func (s *starvation) tick() {
 	defer s.mu.Unlock()
 	now := time.Now()
 	pause, interval := now.Sub(s.last), time.Duration(s.pace())*s.ml.GossipInterval
-	s.last = now
+	if s.last = now; s.resting {
+		interval = max(interval, s.ml.ProbeInterval)
+	}
 	if others, _ := s.peers.size(); others == 0 {
 		return
 	}
@@ -86,6 +89,14 @@ func (s *starvation) tick() {
 	if pause > 2*s.ml.ProbeInterval {
 		s.paused(pause)
 	}
+}
+
+// rest notes that the gossip rounds begin or end a rest.
+func (s *starvation) rest(begins bool) {
+	s.tick()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resting = begins
 }
 
 // watch measures for a while. tick does not notice a busy agent that runs often, but always late.
