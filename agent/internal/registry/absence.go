@@ -68,7 +68,13 @@ func (r *Registry) watchAbsence(ctx context.Context) {
 			expired = now
 			r.Expire(now)
 		}
-		if r.cfg.Path != "" && r.hasChecks() {
+		if changed := r.checks.Next(); !r.hasChecks() { // no result can become outdated, so the agent need not wake
+			select {
+			case <-changed:
+			case <-time.After(expireInterval):
+			case <-ctx.Done():
+			}
+		} else if r.cfg.Path != "" {
 			_ = os.Chtimes(resultsPath(r.cfg.Path), now, now) // after an error, the next start measures again
 		}
 		last = time.Now() // a slow disk is no pause
