@@ -5,6 +5,9 @@
 // member event. But it rejects the digests that agents compare anyway, so an idle agent sends nothing
 // for this. An agent that finds a change sends a hint to all others, which then ask the member
 // themselves whether it knows entries.
+//
+// In a small cluster, each agent also asks each new member. In a large one, these requests would be most
+// of the packets of a start. There, some agent compares digests with the member within seconds.
 package rollback
 
 import (
@@ -19,8 +22,9 @@ import (
 )
 
 const (
-	parallel = 8   // simultaneous requests
-	maxHints = 256 // waiting; later comparisons make up for dropped ones
+	parallel     = 8   // simultaneous requests
+	maxHints     = 256 // waiting; later comparisons make up for dropped ones
+	smallCluster = 32  // members
 )
 
 // Config sets up a Detector.
@@ -90,6 +94,9 @@ func (d *Detector) Run(ctx context.Context) {
 				d.probe(ctx, []string{member})
 			}
 		case member := <-d.findings:
+			if len(snap.Members) > smallCluster {
+				d.inform(ctx, member)
+			}
 			if d.owners[member] && d.probe(ctx, []string{member}) {
 				peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
 				// A member that misses the hint finds the change by its own comparisons.
@@ -101,7 +108,16 @@ func (d *Detector) Run(ctx context.Context) {
 	}
 }
 
-// follow updates the owners, and returns those that are new or have returned.
+// inform sends the known rollbacks to a member, which may have joined after the hints.
+func (d *Detector) inform(ctx context.Context, member string) {
+	for name := range d.rolledBack {
+		if d.rolledBack[member] || d.cfg.Ask(ctx, member, d.cfg.HintKind, []byte(name)) != nil {
+			return
+		}
+	}
+}
+
+// follow updates the owners. Of those that are new or have returned, it returns the ones to ask.
 func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []string) {
 	for was, m := range view.Changes(last, snap.Members) {
 		switch {
@@ -113,7 +129,9 @@ func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []str
 			delete(d.owners, m.Name)
 		case !d.owners[m.Name]:
 			d.owners[m.Name] = true
-			added = append(added, m.Name)
+			if len(snap.Members) <= smallCluster || d.rolledBack[m.Name] {
+				added = append(added, m.Name)
+			}
 		}
 	}
 	return added

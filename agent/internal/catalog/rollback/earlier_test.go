@@ -27,7 +27,7 @@ type cluster struct {
 	requests int
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T, size int) *cluster {
 	c := &cluster{detectors: map[string]*Detector{}}
 	services := map[string][]service.Instance{}
 	for i := range size {
@@ -93,7 +93,7 @@ func (c *cluster) listed(t *testing.T) bool {
 
 func TestRestartWithoutMemberEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newCluster(t, size)
 		for _, step := range []struct {
 			name         string
 			knowsDigests bool
@@ -122,7 +122,7 @@ func TestRestartWithoutMemberEvent(t *testing.T) {
 
 func TestReturningMemberIsAskedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newCluster(t, size)
 		for _, step := range []struct {
 			version uint8
 			answer  error
@@ -133,6 +133,30 @@ func TestReturningMemberIsAskedAtOnce(t *testing.T) {
 			if listed := c.listed(t); listed != (step.answer == nil) {
 				t.Errorf("version %d, answer %v: listed is %v", step.version, step.answer, listed)
 			}
+		}
+	})
+}
+
+func TestLargeClusterAsksOnlyAfterAFinding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, smallCluster+1)
+		if n := c.answers(peer.ErrUnknownKind); n != 0 {
+			t.Errorf("%d requests at the start", n)
+		}
+		late := c.detectors["m09"].cfg.View
+		late.Publish(c.members[1:])
+		synctest.Wait()
+		c.detectors["m07"].Compared(subject, false)
+		synctest.Wait()
+		late.Publish(c.members)
+		synctest.Wait()
+		if c.detectors["m03"].Compared("m09", true); c.listed(t) {
+			t.Error("the service is listed after the rollback")
+		}
+		c.announce(view.StatusFailed, view.GossipVersion)
+		c.answers(nil)
+		if c.announce(view.StatusAlive, view.GossipVersion); !c.listed(t) {
+			t.Error("the service is missing after the upgrade")
 		}
 	})
 }
