@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -57,9 +58,40 @@ const (
 
 // leavesToOthers reports whether this agent waits for a complete store. In a mass start all stores are
 // partial, and each agent would compare with all others. A few are enough: the others ask them in the end.
+// In a new cluster of invited agents, only the store of the founder can become complete in that way.
 func (c *comparisons) leavesToOthers() bool {
-	return c.tries > quickTries && c.sync.cfg.Cluster.InMassStart() &&
-		c.lot*float64(len(c.sync.cfg.View.Roster().Members)) > collectors
+	return c.tries > quickTries && c.sync.cfg.Cluster.InMassStart() && !c.sync.declared.Load() &&
+		(c.sync.unfounded() || c.lot*float64(len(c.sync.cfg.View.Roster().Members)) > collectors)
+}
+
+// founderWidth is the number of comparisons that a founder makes at once in a mass start.
+const founderWidth = 8
+
+// collect lets a founder compare with all untried members but the given one, whose comparison can then
+// complete the store. One at a time, members would join faster than it asks them, and none would become
+// ready. The caller holds identity.changing.
+func (s *Sync) collect(except string) {
+	if !s.declared.Load() || !s.cfg.Cluster.InMassStart() || s.admission.Phase() != kv.Settled {
+		return
+	}
+	snap := s.cfg.View.Roster()
+	s.mu.Lock()
+	asked := s.readiness.missing(snap, len(snap.Members), untried)
+	s.mu.Unlock()
+	asked = slices.DeleteFunc(asked, func(m *view.Member) bool { return m.Name == except })
+	var unusual atomic.Bool // all other results are left to compare
+	peer.AskAll(s.life, asked, peer.Survey{AtOnce: founderWidth}, func(ctx context.Context, _ int, m *view.Member) bool {
+		if unusual.Load() {
+			return false
+		}
+		c, err := s.replicator.CompareAll(ctx, m.Name, s.admission.ID().Name)
+		if err != nil || !c.Partial || s.checkSource(m.Name) != nil {
+			unusual.Store(true)
+			return false
+		}
+		s.record(m.Name, c.Compared, nil)
+		return true
+	})
 }
 
 func (c *comparisons) Pace(changed bool) time.Duration {
@@ -121,6 +153,9 @@ func (c *comparisons) Round() {
 	for first := true; first && c.sync.life.Err() == nil; member, first, _ = c.sync.wanted() {
 		if c.silent {
 			member = cmp.Or(c.sync.firstToAnswer(), member)
+		}
+		if c.tries > quickTries { // a rebuilt founder has met a complete store by then
+			c.sync.collect(member)
 		}
 		if c.compare(member); c.leavesToOthers() || c.sync.clock().behind {
 			return

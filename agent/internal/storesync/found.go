@@ -34,6 +34,7 @@ func (d *Identity) noteComplete() {
 // Declare makes the store complete, because the operator has declared that no member has more. It
 // returns when that is saved.
 func (s *Sync) Declare() error {
+	s.declared.Store(true)
 	s.identity.noteComplete()
 	s.identity.atHome()
 	s.cfg.View.Reassess()

@@ -498,3 +498,26 @@ func TestTwoStoresStayApart(t *testing.T) {
 		}
 	})
 }
+
+// No invited agent of a new cluster is ready before its founder has asked all members.
+func TestFounderCollectsInMassStart(t *testing.T) {
+	t.Parallel()
+	const size = 80
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute)
+		defer cancel()
+		c := &fleet{massStart: true, random: rand.New(rand.NewPCG(1, size))}
+		for range size {
+			c.add(ctx).store.SetID(c.agents[0].sync.admission.ID())
+		}
+		founder := c.agents[0].sync
+		if err := founder.Declare(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(size * 2 * latency) // too short for one comparison after the other
+		if member, _, _ := founder.wanted(); member != "" {
+			t.Errorf("it still waits for member %s", member)
+		}
+	})
+}

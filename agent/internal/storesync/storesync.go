@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -65,6 +66,8 @@ type Sync struct {
 	startedBlank bool
 	// restoring means that the store accepts a backup before the founding. It requires identity.changing.
 	restoring bool
+	// declared means that this agent has founded the cluster in this run.
+	declared atomic.Bool
 
 	mu        sync.Mutex
 	readiness readiness
