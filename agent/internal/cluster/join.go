@@ -213,6 +213,9 @@ func (c *Cluster) probed() {
 	if !s.Met.IsZero() && snap.Confidence.Reason(view.WaitFounding) == "" || !s.Synced || s.Joins > 0 {
 		return
 	}
+	if !s.Met.IsZero() && c.gossip.InMassStart() { // most senders are members that it has not heard of yet
+		return
+	}
 	sources := c.gossip.PacketSources(time.Now().Add(-time.Second))
 	if !s.Met.IsZero() {
 		live := liveAddrs(snap)

@@ -168,6 +168,9 @@ func (c *comparisons) Repair(member string) {
 	if s.clock().ahead[member] { // the difference stays, so both agents would ask each other without a pause
 		return
 	}
+	if s.replicator.Partial() && c.leavesToOthers() { // all stores differ, so each comparison would cause the next
+		return
+	}
 	s.identity.changing.Lock()
 	defer s.identity.changing.Unlock()
 	if !c.begin() {
