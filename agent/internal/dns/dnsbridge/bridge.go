@@ -238,6 +238,10 @@ func (b *Bridge) follow(newer sites.Changes) {
 		case <-newer.Local:
 		case <-newer.Sites:
 		}
+		if snap, changed := b.store.Watch(); b.unsynced.Load() && !snap.Confidence.Synced { // no query is answered from the zone
+			newer = sites.Changes{Local: changed}
+			continue
+		}
 		if b.asked.Swap(false) {
 			used = looked // or later: a query long before this change does not count as recent
 		}
