@@ -31,6 +31,7 @@ func (c *Cluster) startPeers() {
 	}
 	c.detector = detector
 	c.peers.Handle(peer.KindDigest, comparer.Answer)
+	c.peers.Handle(peer.KindMembers, c.gossip.AnswerSummary)
 	c.peers.Handle(peer.KindConnect, detector.Answer)
 	c.peers.Handle(peer.KindEvents, c.eventRepair.answerEvents)
 	c.peers.Handle(peer.KindLosses, c.answerLosses)

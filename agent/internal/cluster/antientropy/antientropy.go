@@ -10,6 +10,8 @@
 //   - if the members differ twice in a row, and gossip brought no change in between;
 //   - rarely without a reason, because a digest does not cover everything.
 //
+// In the second case, agents of a large cluster first try to exchange only the members that they lack.
+//
 // There is one schedule, but repairs are separate. Comparer exchanges the digest and repairs the
 // members. Events and entries each give a Repairer their pace and their way to find a difference.
 // Members keep a pure Schedule of their own, because it must follow Serf's pace, and because the
@@ -41,6 +43,8 @@ type Core interface {
 type Network interface {
 	Exchange(name, addr string)
 	ExchangeAnswered(name, addr string)
+	Summary() []byte
+	MergeDifference(addr string, answer []byte) bool
 	IncarnationSum() uint32
 	Joined() <-chan struct{}
 	Intervals() (gossip, pushPull time.Duration)
@@ -147,6 +151,9 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule, asked map[stri
 	incarnations := c.Network.IncarnationSum()
 	result, answered := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
 	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
+		if answered && result == MembersDiffer && schedule.joining() && c.exchangeDifference(ctx, m, members) {
+			return
+		}
 		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
 		exchange := c.Network.Exchange
 		if answered {
@@ -154,6 +161,29 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule, asked map[stri
 		}
 		exchange(m.Name, m.AddrPort().String())
 	}
+}
+
+const (
+	// largeCluster is the number of members above which a difference costs much less than the whole state.
+	largeCluster = 129
+	// differenceRoom is enough for about 200 members without tags.
+	differenceRoom = 16 << 10
+	// differenceWait is the time limit for the answer, in probe timeouts.
+	differenceWait = 8
+)
+
+// exchangeDifference reports whether it has replaced an exchange of state. A member that is too busy to
+// answer would be so for its whole state, too.
+func (c *Comparer) exchangeDifference(ctx context.Context, m *view.Member, members int) bool {
+	if members <= largeCluster {
+		return false
+	}
+	summary := c.Network.Summary()
+	reply, err := c.Peers.Ask(ctx, m.Name, peer.KindMembers, summary, peer.Options{
+		Tries: 1, Wait: differenceWait * c.Network.ProbeTimeout(), ByStream: true, AnswerByStream: true,
+		Length: len(summary) + differenceRoom, // a token for a longer answer would need two more connections
+	})
+	return errors.Is(err, peer.ErrNoAnswer) || err == nil && c.Network.MergeDifference(m.AddrPort().String(), reply.Body)
 }
 
 // CatchUp exchanges state with a member, unless both have the same live members.

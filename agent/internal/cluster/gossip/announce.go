@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"math/rand/v2"
-	"reflect"
 
 	"github.com/gossip/gossip/agent/internal/wire/msgpack"
 )
@@ -34,24 +33,24 @@ func (g *Gossip) sendToAll(packet []byte) {
 
 // alivePacket returns nil if this agent has left.
 func (g *Gossip) alivePacket() (packet []byte) {
-	self, versions := g.list.LocalNode(), g.ml.BuildVsnArray()
-	g.withNodes(func(nodes reflect.Value) { // the meta must be that of the incarnation
-		liveNodes(nodes, func(name string, number reflect.Value) {
-			if name != g.cfg.Name {
-				return
-			}
-			incarnation := uint32(number.Uint()) //nolint:gosec // its type
-			c := msgpack.OldEncoder([]byte{aliveMessage})
-			c.Object(func(c *msgpack.Codec) {
-				msgpack.Field(c, "Incarnation", &incarnation, msgpack.Number)
-				msgpack.Field(c, "Node", &self.Name, msgpack.Text)
-				msgpack.Field(c, "Addr", &self.Addr, msgpack.Blob)
-				msgpack.Field(c, "Port", &self.Port, msgpack.Number)
-				msgpack.Field(c, "Meta", &self.Meta, msgpack.Blob)
-				msgpack.Field(c, "Vsn", &versions, msgpack.Blob)
-			})
-			packet = g.seal(c.Bytes())
-		})
+	g.eachNode(func(n listedNode) {
+		if n.Name == g.cfg.Name && n.live() {
+			packet = g.seal(n.aliveMessage())
+		}
 	})
 	return packet
+}
+
+func (n listedNode) aliveMessage() []byte {
+	versions := []byte{n.PMin, n.PMax, n.PCur, n.DMin, n.DMax, n.DCur}
+	c := msgpack.OldEncoder([]byte{aliveMessage})
+	c.Object(func(c *msgpack.Codec) {
+		msgpack.Field(c, "Incarnation", &n.incarnation, msgpack.Number)
+		msgpack.Field(c, "Node", &n.Name, msgpack.Text)
+		msgpack.Field(c, "Addr", &n.Addr, msgpack.Blob)
+		msgpack.Field(c, "Port", &n.Port, msgpack.Number)
+		msgpack.Field(c, "Meta", &n.Meta, msgpack.Blob)
+		msgpack.Field(c, "Vsn", &versions, msgpack.Blob)
+	})
+	return c.Bytes()
 }

@@ -27,7 +27,7 @@ func checkPrivateFields(list reflect.Type) error {
 		node := nodes.Type.Elem().Elem()
 		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
 			has(node, "Name", reflect.TypeFor[string]()) && has(node, "Incarnation", reflect.TypeFor[uint32]()) &&
-			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) {
+			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) && has(node, "Node", reflect.TypeFor[memberlist.Node]()) {
 			return nil
 		}
 	}
@@ -131,6 +131,33 @@ func liveNodes(nodes reflect.Value, f func(name string, incarnation reflect.Valu
 			f(node.FieldByIndex(name.Index).String(), node.FieldByIndex(number.Index))
 		}
 	}
+}
+
+// listedNode is an entry of memberlist. It is valid only during eachNode.
+type listedNode struct {
+	*memberlist.Node
+	state       memberlist.NodeStateType
+	incarnation uint32
+}
+
+func (n listedNode) live() bool {
+	return n.state == memberlist.StateAlive || n.state == memberlist.StateSuspect
+}
+
+func (g *Gossip) eachNode(f func(listedNode)) {
+	g.withNodes(func(nodes reflect.Value) {
+		fields := nodes.Type().Elem().Elem()
+		public, _ := fields.FieldByName("Node")
+		state, _ := fields.FieldByName("State")
+		number, _ := fields.FieldByName("Incarnation")
+		for i := range nodes.Len() {
+			n := nodes.Index(i).Elem()
+			f(listedNode{
+				(*memberlist.Node)(n.FieldByIndex(public.Index).Addr().UnsafePointer()),
+				memberlist.NodeStateType(n.FieldByIndex(state.Index).Int()), uint32(n.FieldByIndex(number.Index).Uint()),
+			})
+		}
+	})
 }
 
 // Incarnation returns the incarnation number of a live member, which grows with each refutation.

@@ -9,7 +9,8 @@ type Capability uint8
 // changes the meaning of one, and list the change here.
 //
 //	1: KindGate, KindClaim, KindComparePublic, KindLosses, KindRollout, KindToken; protected keys
-const Current Capability = 1
+//	2: KindMembers
+const Current Capability = 2
 
 // The kinds of requests between gossip agents. Numbers are never reused.
 const (
@@ -28,6 +29,8 @@ const (
 	KindChecks       uint8 = 14 // health checks of the agent: nothing, backend.Checks
 	KindReaders      uint8 = 44 // entry handlers and templates of the agent: nothing, list of api.KVReader
 	KindGate         uint8 = 40 // checks of a service, after a step: api.GateRequest, api.GateMember
+
+	KindMembers uint8 = 60 // which live members either agent lacks: package gossip
 
 	KindRollback  uint8 = 16 // a member has changed its release: package rollback
 	KindOrigin    uint8 = 17 // KindClaim of release 478d30e4

@@ -1,0 +1,140 @@
+package gossip
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/gossip/gossip/agent/internal/wire/msgpack"
+)
+
+// An exchange of state encodes, compresses and decodes all members twice. While a large cluster grows,
+// two agents differ in only a few of them. So one sends a summary, with four bytes for each live member,
+// and then both send memberlist's messages for the members that the other lacks.
+
+const summaryItem = 4 // bytes
+
+var errDifference = errors.New("invalid comparison of members")
+
+// memberHash is FNV-1a of a name, mixed with its incarnation. An exchange of state repairs a collision.
+func memberHash(name string, incarnation uint32) uint32 {
+	const basis, prime, golden = 2166136261, 16777619, 0x9e3779b1
+	h := uint32(basis)
+	for i := range len(name) {
+		h = (h ^ uint32(name[i])) * prime
+	}
+	return h ^ incarnation*golden
+}
+
+// difference is the answer to a summary.
+type difference struct {
+	// whole means that only an exchange of state can help: a member of the summary is gone, or the agents
+	// differ in something else than live members.
+	whole   bool
+	unknown []byte   // the part of the summary that the answering agent lacks
+	alive   [][]byte // the messages for the members that the summary lacks
+}
+
+func (d *difference) fields(c *msgpack.Codec) {
+	msgpack.Field(c, "Whole", &d.whole, msgpack.Flag)
+	msgpack.Field(c, "Unknown", &d.unknown, msgpack.Blob)
+	msgpack.Field(c, "Alive", &d.alive, func(c *msgpack.Codec, list *[][]byte) { msgpack.List(c, list, msgpack.Blob) })
+}
+
+// Bytes that the encoding adds to a difference, and to each of its messages.
+const differenceHead, differenceItem = 40, 3
+
+func (n listedNode) hash() uint32 { return memberHash(n.Name, n.incarnation) }
+
+// Summary returns the question for AnswerSummary.
+func (g *Gossip) Summary() (summary []byte) {
+	g.eachNode(func(n listedNode) {
+		if n.live() {
+			summary = binary.BigEndian.AppendUint32(summary, n.hash())
+		}
+	})
+	return summary
+}
+
+func readSummary(summary []byte) (map[uint32]bool, error) {
+	if len(summary)%summaryItem != 0 {
+		return nil, errDifference
+	}
+	hashes := make(map[uint32]bool, len(summary)/summaryItem)
+	for item := range slices.Chunk(summary, summaryItem) {
+		hashes[binary.BigEndian.Uint32(item)] = true
+	}
+	return hashes, nil
+}
+
+// AnswerSummary returns how this agent differs from a Summary, in at most room bytes.
+func (g *Gossip) AnswerSummary(_ string, summary []byte, room int) ([]byte, error) {
+	theirs, err := readSummary(summary)
+	if err != nil {
+		return nil, err
+	}
+	var d difference
+	room -= differenceHead + len(summary)
+	g.eachNode(func(n listedNode) {
+		switch hash := n.hash(); {
+		case theirs[hash]:
+			delete(theirs, hash)
+			d.whole = d.whole || !n.live()
+		case n.state == memberlist.StateAlive && room >= 0:
+			msg := n.aliveMessage()
+			d.alive, room = append(d.alive, msg), room-len(msg)-differenceItem
+		}
+	})
+	for hash := range theirs {
+		d.unknown = binary.BigEndian.AppendUint32(d.unknown, hash)
+	}
+	if d.whole || room < 0 || len(theirs) > maxUnknown || len(d.alive)+len(theirs) == 0 {
+		d = difference{whole: true}
+	}
+	c := msgpack.OldEncoder(nil)
+	c.Object(d.fields)
+	return c.Bytes(), nil
+}
+
+// maxUnknown limits the burst of packets that follows an answer.
+const maxUnknown = 256
+
+// MergeDifference adds the members in a result of AnswerSummary, and sends those that its sender lacks to
+// addr. It reports false if the agents must exchange their whole state instead.
+func (g *Gossip) MergeDifference(addr string, answer []byte) bool {
+	var d difference
+	c := msgpack.Decoder(answer)
+	c.Object(d.fields)
+	unknown, err := readSummary(d.unknown)
+	if c.Err() != nil || err != nil || d.whole || slices.ContainsFunc(d.alive, func(msg []byte) bool {
+		return len(msg) == 0 || msg[0] != aliveMessage || len(msg) > g.gossipRoom()
+	}) {
+		return false
+	}
+	var lacking [][]byte
+	g.eachNode(func(n listedNode) {
+		if n.state == memberlist.StateAlive && unknown[n.hash()] {
+			lacking = append(lacking, n.aliveMessage())
+		}
+	})
+	for _, group := range pack(lacking, g.gossipRoom()) {
+		_, _ = g.filter.WriteTo(g.seal(compound(group)), addr) // the next comparison repairs a loss
+	}
+	for group := range slices.Chunk(d.alive, maxCompound) {
+		g.deliverOwn(g.encrypt(nil, compound(group)))
+	}
+	return true
+}
+
+const maxCompound = 255
+
+// compound joins up to maxCompound messages, as memberlist does.
+func compound(msgs [][]byte) []byte {
+	packet := []byte{compoundMessage, byte(len(msgs))}
+	for _, msg := range msgs {
+		packet = binary.BigEndian.AppendUint16(packet, uint16(len(msg)))
+	}
+	return append(packet, slices.Concat(msgs...)...)
+}
