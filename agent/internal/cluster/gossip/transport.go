@@ -146,7 +146,9 @@ func (t *transport) WriteTo(packet []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	_, err = t.udp.WriteToUDPAddrPort(packet, netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
+	if to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port()); !writeAtOnce(t.udp, packet, to) {
+		_, err = t.udp.WriteToUDPAddrPort(packet, to)
+	}
 	return time.Now(), err
 }
 
@@ -160,7 +162,7 @@ func (t *transport) receive() {
 	buf := make([]byte, maxPacket)
 	count := receivedCount{last: t.born}
 	for t.alive.Err() == nil {
-		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
+		n, from, err := readPacket(t.udp, buf)
 		now := time.Now()
 		if err != nil {
 			t.failed("Error reading UDP packet", err, minPause)
