@@ -92,6 +92,12 @@ var sections = []section{
 		{outageTest, (*bench).testOutage},
 	}},
 	{"balancers", []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
+	{scaleSection, []test{
+		{"lan", (*bench).testLANBatches},
+		{"wan", (*bench).testWANBatches},
+		{"serf-wan", (*bench).testSerfBatches},
+		{"join", (*bench).testJoinCost},
+	}},
 }
 
 // partOf names the test that includes another measurement.
@@ -140,7 +146,7 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	}
 	var failures []error
 	for _, s := range all {
-		whole := len(names) == 0 || slices.Contains(names, s.name)
+		whole := len(names) == 0 && s.name != scaleSection || slices.Contains(names, s.name)
 		results := &table{}
 		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool { return !whole && !slices.Contains(names, t.name) })
 		failures = append(failures, s.measure(ctx, set, results))
@@ -157,6 +163,9 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 
 // measure runs the tests of the section. It continues after a failed one.
 func (s section) measure(ctx context.Context, set settings, results *table) error {
+	if s.name == scaleSection {
+		set.timeout *= 3
+	}
 	failures, alone := make([]error, len(s.tests)), make(chan struct{})
 	run := func(i int, set settings) {
 		t := s.tests[i]

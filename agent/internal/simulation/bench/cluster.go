@@ -258,12 +258,15 @@ func (c *cluster) clientAddr(i int, port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(c.addr(i), port)
 }
 
+// clusterStride separates the blocks of maxMass addresses of a larger cluster from other clusters.
+const clusterStride = 10
+
 // addr returns an agent's gossip address.
 func (c *cluster) addr(i int) netip.Addr {
 	if c.net != nil {
 		return c.net.Addr(c.first + i)
 	}
-	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(c.id), byte(1 + i)}) //nolint:gosec // few agents
+	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(c.id + i/maxMass*clusterStride), byte(1 + i%maxMass)}) //nolint:gosec // few agents
 }
 
 // newClient opens another RPC connection to the agent.

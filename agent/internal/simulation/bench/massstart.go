@@ -15,7 +15,7 @@ const (
 	massLimit = 100 * time.Second
 	// massAfter is the time in which failures still count after that, until suspicions have ended.
 	massAfter = 15 * time.Second
-	// maxMass is the number of addresses in a cluster.
+	// maxMass is the number of addresses in one block.
 	maxMass = 250
 )
 
@@ -46,13 +46,9 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 	defer c.stop()
 	logs, began := make([]memberLog, n), time.Now()
 	for i := range n {
-		a := &agent{name: agentName(i)}
-		a.cmd = c.command(i, c.massArgs(i))
-		a.cmd.Stdout, a.cmd.Stderr = &logs[i], &logs[i]
-		if err := c.startOn(i, a.cmd); err != nil {
+		if err := c.startLogged(&logs[i]); err != nil {
 			return err
 		}
-		c.agents = append(c.agents, a)
 	}
 	what := fmt.Sprintf("%d %s: ", n, agents)
 	for complete, _ := countLogs(logs); complete < n && c.ctx.Err() == nil; complete, _ = countLogs(logs) {
@@ -74,6 +70,18 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 	c.add(what+"all know all", "s", goal, took.Seconds())
 	c.add(what+fmt.Sprintf("processor time until %v later", massAfter), "s", noTarget, used.Seconds())
 	return nil
+}
+
+// startLogged starts the next agent, with its output in a log.
+func (c *cluster) startLogged(log *memberLog) error {
+	i := len(c.agents)
+	a := &agent{name: agentName(i), cmd: c.command(i, c.massArgs(i))}
+	a.cmd.Stdout, a.cmd.Stderr = log, log
+	err := c.startOn(i, a.cmd)
+	if err == nil {
+		c.agents = append(c.agents, a)
+	}
+	return err
 }
 
 func (c *cluster) massArgs(i int) []string {
