@@ -267,7 +267,8 @@ func (rep *Replicator) compared(gained []*kv.Entry) {
 	}
 	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
 	rep.noteUsers(gained)
-	if len(members) > roundSize || rep.strained() { // this agent has lagged, so the others probably have these entries
+	// This agent has lagged, or is new, so the others probably have these entries.
+	if len(members) > roundSize || rep.strained() || rep.Partial() && rep.inLargeCluster() {
 		return
 	}
 	if rep.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
