@@ -13,7 +13,7 @@ import (
 // Names of columns.
 const gossip, serf = "gossip", "Serf"
 
-const serfVersion = "0.10.2"
+const serfVersion = "0.11.0"
 
 // agentKind is a program and how its agents run.
 type agentKind struct {
