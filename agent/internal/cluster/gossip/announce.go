@@ -24,6 +24,18 @@ func (g *Gossip) announce() {
 	}
 }
 
+// announceOnlyItself empties memberlist's queue after the first join. It would repeat each member of the
+// seed 15 times or more, to a cluster that knows them. That takes a minute with 1,000 members, and delays
+// the other messages of this agent.
+func (g *Gossip) announceOnlyItself() {
+	g.eachNode(func(n listedNode) { // its lock keeps a refutation from coming in between
+		if n.Name == g.cfg.Name && n.live() {
+			g.memberQueue.Reset()
+			g.memberQueue.QueueBroadcast(&broadcast{msg: n.aliveMessage()})
+		}
+	})
+}
+
 func (g *Gossip) sendToAll(packet []byte) {
 	others, _ := g.peerList.size()
 	for _, to := range g.peerList.choose(others, rand.IntN) { //nolint:gosec // picks all peers

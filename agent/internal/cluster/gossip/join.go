@@ -173,10 +173,14 @@ func (g *Gossip) joinResolved(addr string) (int, error) {
 		}
 	}
 	began := time.Now()
+	known, _ := g.peerList.size()
 	n, err := g.list.Join([]string{addr})
 	if n > 0 { // a starved seed counts like a late timer
 		g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
 		g.starvation.note(0)
+	}
+	if others, _ := g.peerList.size(); n > 0 && known == 0 && others > directMembers {
+		g.announceOnlyItself()
 	}
 	return n, err
 }
