@@ -146,9 +146,7 @@ func (t *transport) WriteTo(packet []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	if to = netip.AddrPortFrom(to.Addr().Unmap(), to.Port()); !writeAtOnce(t.udp, packet, to) {
-		_, err = t.udp.WriteToUDPAddrPort(packet, to)
-	}
+	_, err = t.udp.WriteToUDPAddrPort(packet, netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
 	return time.Now(), err
 }
 
@@ -162,7 +160,7 @@ func (t *transport) receive() {
 	buf := make([]byte, maxPacket)
 	count := receivedCount{last: t.born}
 	for t.alive.Err() == nil {
-		n, from, err := readPacket(t.udp, buf)
+		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
 		now := time.Now()
 		if err != nil {
 			t.failed("Error reading UDP packet", err, minPause)
