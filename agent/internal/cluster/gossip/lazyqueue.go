@@ -45,12 +45,6 @@ func (l *lazyQueue) add(msg []byte, wait time.Duration) bool {
 	return true
 }
 
-func (l *lazyQueue) empty() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.events) == 0
-}
-
 // fill appends events to msgs, up to limit bytes in all, each counted with overhead bytes more.
 func (l *lazyQueue) fill(msgs [][]byte, overhead, limit int) [][]byte {
 	for _, msg := range msgs {

@@ -74,8 +74,7 @@ func (g *Gossip) encrypt(dst, packet []byte) []byte {
 
 // fastPath returns transport.direct. It takes user messages that arrive in a packet of their own, as gossip
 // agents send them. memberlist would pass them through three goroutines and a stack that reverses their
-// order, which makes an event cost an eighth more. It also takes most probes (probes.go). memberlist gets
-// all other packets, and reports the invalid ones.
+// order, which makes an event cost an eighth more. It gets all other packets, and reports the invalid ones.
 func (g *Gossip) fastPath() func(from netip.AddrPort, packet []byte) bool {
 	label := []byte(g.cfg.Cluster)
 	var buf []byte
@@ -86,16 +85,10 @@ func (g *Gossip) fastPath() func(from netip.AddrPort, packet []byte) bool {
 				buf = packet
 			}
 		}
-		if !ok || len(packet) < 2 {
+		if !ok || len(packet) < 2 || packet[0] != userMessage || !g.packetFilter.passesFrom(from) {
 			return false
 		}
-		p, probed := decodeProbe(packet)
-		if taken := packet[0] == userMessage || probed && g.answersItself(p); !taken || !g.packetFilter.passesFrom(from) {
-			return false
-		}
-		if g.sources.saw(from, time.Now()); probed {
-			return g.acknowledge(p)
-		}
+		g.sources.saw(from, time.Now())
 		(*delegate)(g).NotifyMsg(packet[1:])
 		return true
 	}
