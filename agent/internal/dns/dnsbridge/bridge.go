@@ -274,6 +274,9 @@ func (b *Bridge) putOff() sites.Changes {
 
 // catchUp makes an update that was put off.
 func (b *Bridge) catchUp() {
+	if b.unsynced.Load() && b.store.Roster().Confidence.Synced { // the agent already reports that it is ready
+		b.update()
+	}
 	if b.behind.Load() {
 		b.update()
 		select {
