@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -38,8 +39,12 @@ var largeAgents = flag.Int("large-agents", 1000, "number of agents in TestLargeC
 // Each of the services has an instance on a twentieth of the hosts. The first one is deployed.
 const largeServices, servicesEach, largeBatch, deployedService = 100, 5, 100, "service-0"
 
+const largeGCPercent, largeMemory = 300, 15 << 30
+
 // TestLargeCluster is in no run of .ci/test, because of its memory; see docs/internals/scale.md.
 func TestLargeCluster(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(largeGCPercent))
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(largeMemory))
 	withFleet(t, func(t *testing.T, f fleet) {
 		key, err := bundle.NewKey(deployedService)
 		f.must(err)
@@ -47,6 +52,7 @@ func TestLargeCluster(t *testing.T) {
 		f.markFounder(l.inv, 0)
 		for i := range n {
 			l.start(i)
+			debug.SetGCPercent(largeGCPercent) // each installer lowers it
 			if time.Sleep(10 * time.Millisecond); (i+1)%largeBatch == 0 || i+1 == len(l.inv.Seeds) || i+1 == n {
 				l.report(fmt.Sprint(i+1, " agents are ready, and know all instances"), l.agree())
 			}
