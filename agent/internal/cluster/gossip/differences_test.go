@@ -104,3 +104,22 @@ func TestInvalidDifferences(t *testing.T) {
 		}
 	})
 }
+
+func FuzzDifferences(f *testing.F) {
+	for _, seed := range []string{"", "abcd", "\x82\xa7Unknown\xa4abcd\xa5Alive\x91\xa9\x04\x81\xa4Node\xa1a"} {
+		f.Add([]byte(seed), 4000)
+	}
+	f.Fuzz(func(t *testing.T, data []byte, room int) {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCluster(t, 1, "lan")
+			defer c.stop()
+			g := c.nodes[0].gossip
+			answer, _ := g.AnswerSummary("", data, room)
+			g.MergeDifference(addr(1).String(), answer)
+			g.MergeDifference(addr(1).String(), data)
+			if synctest.Wait(); g.NumAlive() == 0 {
+				t.Error("the agent has lost itself")
+			}
+		})
+	})
+}
