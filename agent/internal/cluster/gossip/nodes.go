@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	_ "unsafe" // for go:linkname
 
 	"github.com/hashicorp/memberlist"
 )
@@ -26,7 +27,7 @@ func checkPrivateFields(list reflect.Type) error {
 		node := nodes.Type.Elem().Elem()
 		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
 			has(node, "Name", reflect.TypeFor[string]()) && has(node, "Incarnation", reflect.TypeFor[uint32]()) &&
-			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) {
+			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) && has(node, "Node", reflect.TypeFor[memberlist.Node]()) {
 			return nil
 		}
 	}
@@ -69,11 +70,18 @@ func (g *Gossip) stretchSuspicions(factor int) {
 // wrapAudience applies Gossip.audience to memberlist's queue. Call it before this agent has peers: until
 // then, memberlist sends nothing from the queue.
 func (g *Gossip) wrapAudience() {
-	queue := *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
-	queue.NumNodes = g.audience(queue.NumNodes)
+	g.memberQueue = *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
+	g.memberQueue.NumNodes = g.audience(g.memberQueue.NumNodes)
 }
 
-// paceTickers makes memberlist gossip factor times less often. Above 1, its probes rest; see probeHost.
+// gossipRound sends queued messages to a few members. memberlist calls it only from its ticker, which
+// cannot be resumed in the middle of an interval.
+//
+//go:linkname gossipRound github.com/hashicorp/memberlist.(*Memberlist).gossip
+func gossipRound(*memberlist.Memberlist)
+
+// paceTickers replaces memberlist's ticker for gossip with rounds, in step with its probes. With a factor
+// above 1, the probes rest; see probeHost.
 func (g *Gossip) paceTickers(factor int) {
 	if !g.listening.Load() {
 		return
@@ -86,8 +94,9 @@ func (g *Gossip) paceTickers(factor int) {
 		if probes.Stop(); factor == 1 {
 			probes.Reset(g.ml.ProbeInterval)
 		}
-		rounds.Reset(time.Duration(factor) * g.ml.GossipInterval)
+		rounds.Stop()
 	}
+	g.rounds.restart()
 }
 
 // private returns an unexported field. checkPrivateFields must verify its type.
@@ -122,6 +131,33 @@ func liveNodes(nodes reflect.Value, f func(name string, incarnation reflect.Valu
 			f(node.FieldByIndex(name.Index).String(), node.FieldByIndex(number.Index))
 		}
 	}
+}
+
+// listedNode is an entry of memberlist. It is valid only during eachNode.
+type listedNode struct {
+	*memberlist.Node
+	state       memberlist.NodeStateType
+	incarnation uint32
+}
+
+func (n listedNode) live() bool {
+	return n.state == memberlist.StateAlive || n.state == memberlist.StateSuspect
+}
+
+func (g *Gossip) eachNode(f func(listedNode)) {
+	g.withNodes(func(nodes reflect.Value) {
+		fields := nodes.Type().Elem().Elem()
+		public, _ := fields.FieldByName("Node")
+		state, _ := fields.FieldByName("State")
+		number, _ := fields.FieldByName("Incarnation")
+		for i := range nodes.Len() {
+			n := nodes.Index(i).Elem()
+			f(listedNode{
+				(*memberlist.Node)(n.FieldByIndex(public.Index).Addr().UnsafePointer()),
+				memberlist.NodeStateType(n.FieldByIndex(state.Index).Int()), uint32(n.FieldByIndex(number.Index).Uint()),
+			})
+		}
+	})
 }
 
 // Incarnation returns the incarnation number of a live member, which grows with each refutation.
@@ -179,6 +215,7 @@ type versionWatch struct {
 // for a call of reportVersions.
 func (w versionWatch) NotifyAlive(n *memberlist.Node) error {
 	w.g.incarnations.valid.Store(false)
+	w.g.rounds.wake()
 	if p, ok := w.g.peerList.find(n.Name); ok && p.extended != runsGossip(n) {
 		select {
 		case w.g.versions <- struct{}{}:

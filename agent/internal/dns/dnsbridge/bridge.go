@@ -238,6 +238,10 @@ func (b *Bridge) follow(newer sites.Changes) {
 		case <-newer.Local:
 		case <-newer.Sites:
 		}
+		if snap, changed := b.store.Watch(); b.unsynced.Load() && !snap.Confidence.Synced { // no query is answered from the zone
+			newer = sites.Changes{Local: changed}
+			continue
+		}
 		if b.asked.Swap(false) {
 			used = looked // or later: a query long before this change does not count as recent
 		}
@@ -270,6 +274,9 @@ func (b *Bridge) putOff() sites.Changes {
 
 // catchUp makes an update that was put off.
 func (b *Bridge) catchUp() {
+	if b.unsynced.Load() && b.store.Roster().Confidence.Synced { // the agent already reports that it is ready
+		b.update()
+	}
 	if b.behind.Load() {
 		b.update()
 		select {
