@@ -26,6 +26,9 @@ import (
 type section struct {
 	name  string
 	tests []test
+	// A long section needs all memory and processors for most of an hour, so it runs only if it is named.
+	// Its results are only printed, so that the page stays the result of one run.
+	long bool
 }
 
 // test adds rows to the table of its section.
@@ -39,36 +42,36 @@ const outageTest = "outage"
 
 // sections are measured in this order. The page has the order of its template.
 var sections = []section{
-	{"idle", []test{{"cost", (*bench).testIdle}}},
-	{"storm", []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
-	{"power", []test{{"cut", (*bench).testPowerLoss}}},
-	{"events", []test{
+	{name: "idle", tests: []test{{"cost", (*bench).testIdle}}},
+	{name: "storm", tests: []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
+	{name: "power", tests: []test{{"cut", (*bench).testPowerLoss}}},
+	{name: "events", tests: []test{
 		{"few", (*bench).testFewEvents},
 		{"event", (*bench).testEvents},
 		{"rate", (*bench).testRates},
 		{"missed", (*bench).testMissed},
 		{"loss", (*bench).testLoss},
 	}},
-	{"members", []test{
+	{name: "members", tests: []test{
 		{"leave", (*bench).testLeaves},
 		{"kill", (*bench).testKills},
 		{"silent", (*bench).testSilence},
 		{"restart", (*bench).testRestarts},
 		{"overlap", (*bench).testOverlap},
 	}},
-	{"start", []test{{"many", (*bench).testMassStart}, {"most", (*bench).testPowerCut}}},
-	{"dns", []test{
+	{name: "start", tests: []test{{"many", (*bench).testMassStart}, {"most", (*bench).testPowerCut}}},
+	{name: "dns", tests: []test{
 		{"core", testDNS("8 sockets", "A,service,SRV,NXDOMAIN")},
 		{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
 		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
 	}},
-	{"fleet", []test{{"changes", (*bench).testFleet}}},
-	{"waves", []test{{"installs", (*bench).testSlowInstalls}, {"scaling", (*bench).testScaling}}},
-	{"containers", []test{{containersTest, (*bench).testContainers}}},
-	{"files", []test{{"full", (*bench).testFiles}}},
-	{"rpc", []test{{"calls", (*bench).testCalls}}},
-	{"http", []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
-	{"entries", []test{
+	{name: "fleet", tests: []test{{"changes", (*bench).testFleet}}},
+	{name: "waves", tests: []test{{"installs", (*bench).testSlowInstalls}, {"scaling", (*bench).testScaling}}},
+	{name: "containers", tests: []test{{containersTest, (*bench).testContainers}}},
+	{name: "files", tests: []test{{"full", (*bench).testFiles}}},
+	{name: "rpc", tests: []test{{"calls", (*bench).testCalls}}},
+	{name: "http", tests: []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
+	{name: "entries", tests: []test{
 		{"spread", (*bench).testSpread},
 		{"return", (*bench).testReturn},
 		{"new", (*bench).testNew},
@@ -76,23 +79,23 @@ var sections = []section{
 		{"partition", (*bench).testLossAndSplit},
 		{"read", (*bench).testRead},
 	}},
-	{"services", []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
-	{"observing", []test{{"installers", (*bench).testObserving}}},
-	{"growth", []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
-	{"tools", []test{
+	{name: "services", tests: []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
+	{name: "observing", tests: []test{{"installers", (*bench).testObserving}}},
+	{name: "growth", tests: []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
+	{name: "tools", tests: []test{
 		{"status", testTools((*tools).status)},
 		{"browser", testTools((*tools).browser)},
 		{"lbsync", testTools((*tools).syncHAProxy)},
 	}},
-	{"sites", []test{
+	{name: "sites", tests: []test{
 		{"question", (*bench).testRemote},
 		{"failover", (*bench).testFailover},
 		{"gateway", (*bench).testGateways},
 		{"copy", (*bench).testCopyCosts},
 		{outageTest, (*bench).testOutage},
 	}},
-	{"balancers", []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
-	{scaleSection, []test{
+	{name: "balancers", tests: []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
+	{name: "scale", long: true, tests: []test{
 		{"lan", (*bench).testLANBatches},
 		{"wan", (*bench).testWANBatches},
 		{"serf-wan", (*bench).testSerfBatches},
@@ -146,14 +149,14 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	}
 	var failures []error
 	for _, s := range all {
-		whole := len(names) == 0 && s.name != scaleSection || slices.Contains(names, s.name)
+		whole := len(names) == 0 && !s.long || slices.Contains(names, s.name)
 		results := &table{}
 		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool { return !whole && !slices.Contains(names, t.name) })
 		failures = append(failures, s.measure(ctx, set, results))
 		if fmt.Fprint(out, results); ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if whole && set.page != "" && s.name != scaleSection {
+		if whole && set.page != "" && !s.long {
 			results.note("%s", measured)
 			failures = append(failures, publish(set.page, s.name, results.page()))
 		}
@@ -163,7 +166,7 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 
 // measure runs the tests of the section. It continues after a failed one.
 func (s section) measure(ctx context.Context, set settings, results *table) error {
-	if s.name == scaleSection {
+	if s.long {
 		set.timeout *= 3
 	}
 	failures, alone := make([]error, len(s.tests)), make(chan struct{})

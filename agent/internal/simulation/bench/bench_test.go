@@ -109,8 +109,8 @@ func TestPage(t *testing.T) {
 		return nil
 	}
 	all := []section{
-		{"idle", []test{{"broken", func(*bench) error { return io.EOF }}, {"first", count}}},
-		{"dns", []test{{"second", count}}},
+		{name: "idle", tests: []test{{"broken", func(*bench) error { return io.EOF }}, {"first", count}}},
+		{name: "dns", tests: []test{{"second", count}}},
 	}
 	page := filepath.Join(t.TempDir(), "page.md")
 	for _, step := range []struct {
@@ -140,7 +140,7 @@ func TestPageMatchesTemplate(t *testing.T) {
 		t.Errorf("the text of %s differs from page.md.tmpl; edit the template and run 'make bench ARGS=rpc'", defaultPage)
 	}
 	for _, s := range sections {
-		if has := strings.Contains(pageTemplate, "\n{{"+s.name+"}}\n"); has != (s.name != scaleSection) {
+		if has := strings.Contains(pageTemplate, "\n{{"+s.name+"}}\n"); has == s.long {
 			t.Errorf("page.md.tmpl has a line {{%s}}: %t", s.name, has)
 		}
 	}
@@ -158,7 +158,7 @@ func TestGoResults(t *testing.T) {
 func TestOutageRunsBeside(t *testing.T) {
 	t.Parallel()
 	begun, results := make(chan struct{}), &table{}
-	s := section{"sites", []test{
+	s := section{name: "sites", tests: []test{
 		{"first", func(b *bench) error {
 			select {
 			case <-begun:

@@ -13,10 +13,6 @@ import (
 	"time"
 )
 
-// scaleSection needs all memory and processors for most of an hour, so it runs only if it is named.
-// Its results are only printed, so that the page stays the result of one run.
-const scaleSection = "scale"
-
 const (
 	// batchLimit is the time in which all agents must know those of a batch.
 	batchLimit = 4 * time.Minute
