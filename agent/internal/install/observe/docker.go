@@ -15,6 +15,9 @@ import (
 // maxEvents limits the events that are kept for each container.
 const maxEvents = 64
 
+// maxInspections ends a Read although the containers keep changing.
+const maxInspections = 3
+
 // dockerSource is the Source for a Compose project. Each Read asks for the events since the last one,
 // and inspects the containers only if there are any. Unlike a stream of events, that notices a daemon
 // that hangs, and leaves no request open for which a stopping daemon would wait.
@@ -91,9 +94,17 @@ func (s *dockerSource) update(ctx context.Context) error {
 		}
 		s.listed = time.Time{}
 	}
-	if err := s.poll(ctx); err != nil || time.Since(s.listed) < refresh {
-		return err
+	// An event during an inspection calls for another one. Otherwise, "unhealthy" with a later event
+	// "healthy" would look like a relapse.
+	err := s.poll(ctx)
+	for n := 0; err == nil && n < maxInspections && time.Since(s.listed) >= refresh; n++ {
+		err = s.inspect(ctx)
 	}
+	return err
+}
+
+// inspect replaces the instances of the Facts.
+func (s *dockerSource) inspect(ctx context.Context) error {
 	containers, err := s.list(ctx)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -23,6 +24,9 @@ type fakeDocker struct {
 	hangs    bool
 	stopping bool
 	inspects int
+
+	state        string // of the worker, if it does not just run
+	afterInspect func()
 }
 
 const workerLabels = `"com.docker.compose.service":"worker","com.docker.compose.oneoff":"False"`
@@ -53,7 +57,10 @@ func (d *fakeDocker) dial(context.Context) (net.Conn, error) {
 					workerLabels, strings.Replace(workerLabels, "False", "True", 1))
 			case "/v1.52/containers/a/json", "/v1.52/containers/run/json":
 				d.inspects++
-				body = `{"Config":{"Image":"shop:v2","Labels":{` + workerLabels + `}},"State":{"Status":"running"}}`
+				body = `{"Config":{"Image":"shop:v2","Labels":{` + workerLabels + `}},"State":{` + cmp.Or(d.state, `"Status":"running"`) + `}}`
+				if d.afterInspect != nil {
+					d.afterInspect()
+				}
 			default:
 				status = http.StatusNotFound
 			}
@@ -100,6 +107,35 @@ func TestDockerSource(t *testing.T) {
 		d.hangs, d.events = false, ""
 		expect("a new daemon", 1, 3)
 	})
+}
+
+// The old state with the new event would look like a relapse, and fail a good deploy.
+func TestContainerChangesAfterItsInspection(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name, before, event string
+		changes, inspects   int
+	}{
+		{"a slow start ends", `"Status":"running","Health":{"Status":"unhealthy"}`, "health_status: healthy", 1, 2},
+		{"docker restart ends", `"Status":"exited"`, "start", 1, 2},
+		{"the changes never end", "", "start", 100, 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := &fakeDocker{state: c.before}
+			d.afterInspect = func() {
+				if d.inspects <= c.changes {
+					d.state = `"Status":"running","Health":{"Status":"healthy"}`
+					d.event(c.event, fmt.Sprint(d.inspects))
+				}
+			}
+			s := &dockerSource{expected: shop(), client: dockerClient{dial: d.dial}}
+			defer s.Close()
+			f, err := s.Read(t.Context())
+			if err != nil || len(f.Instances) != 1 || f.Instances[0].Phase != Running || f.Instances[0].Health != "healthy" || d.inspects != c.inspects {
+				t.Errorf("%s: %+v, %v, after %d inspections", c.name, f, err, d.inspects)
+			}
+		})
+	}
 }
 
 func TestNoConnectionStartsDocker(t *testing.T) {
