@@ -61,10 +61,17 @@ func (m *model) neighbors(o *member) []*member {
 }
 
 // arrived must follow started. An agent that contacts no member must wait until one finds it.
+// After a partition, it cannot know that a member is back before one of its contacts does.
 func (m *model) arrived(o *member) {
 	others := m.neighbors(o)
-	if len(others) > 0 && !slices.ContainsFunc(others, func(h *member) bool { return m.finds(o, h) }) {
+	contacts := slices.DeleteFunc(slices.Clone(others), func(h *member) bool { return !m.finds(o, h) })
+	if len(others) > 0 && len(contacts) == 0 {
 		m.stray(o)
+		return
+	}
+	for _, h := range others {
+		first := slices.MinFunc(contacts, func(a, b *member) int { return a.links[h.index].settled.Compare(b.links[h.index].settled) })
+		o.links[h.index].settled = latest(o.links[h.index].settled, first.links[h.index].settled)
 	}
 }
 
