@@ -323,7 +323,7 @@ func TestOutputOfFailure(t *testing.T) {
 
 func TestStopLeavesRunningScriptsAlone(t *testing.T) {
 	t.Parallel()
-	r := start(t, nil, "echo $$ > DIR/pid; sleep 1000; true")
+	r := start(t, nil, "echo $$ > DIR/pid; exec sleep 1000")
 	r.events.Append(&event.User{Name: "a"})
 	r.events.Append(&event.User{Name: "b"})
 	r.until("the script runs", func() bool { return r.read("pid") != "" })
