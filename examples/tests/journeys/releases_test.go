@@ -26,20 +26,21 @@ echo 'DOCKER_OPTS="--insecure-registry registry.example.com"' | sudo tee /etc/de
 sudo systemctl enable --now docker
 echo secret >password`
 
+// serveRegistry is the end of a systemd-run command.
+const serveRegistry = `-E REGISTRY_AUTH=htpasswd -E REGISTRY_AUTH_HTPASSWD_REALM=test \
+	-E REGISTRY_AUTH_HTPASSWD_PATH=$PWD/htpasswd docker-registry serve /etc/docker/registry/config.yml`
+
 // startRegistry requires the password of useRegistry. It uses TLS, because Docker does not try port 80
 // with the image store of containerd.
 const startRegistry = `echo 'deploy:$2b$04$fb1bRzMQsPq7V.G8RbDNSuiITEpZh6oM0j3LmpkKeLUDpthiSr1ne' >htpasswd
 openssl req -x509 -newkey ed25519 -nodes -subj /CN=registry.example.com -keyout registry.key -out registry.crt
-sudo systemd-run -u releases -E REGISTRY_HTTP_ADDR=:443 -E REGISTRY_AUTH=htpasswd -E REGISTRY_AUTH_HTPASSWD_REALM=test \
-	-E REGISTRY_HTTP_TLS_CERTIFICATE=$PWD/registry.crt -E REGISTRY_HTTP_TLS_KEY=$PWD/registry.key \
-	-E REGISTRY_AUTH_HTPASSWD_PATH=$PWD/htpasswd docker-registry serve /etc/docker/registry/config.yml
+sudo systemd-run -u releases -E REGISTRY_HTTP_ADDR=:443 \
+	-E REGISTRY_HTTP_TLS_CERTIFICATE=$PWD/registry.crt -E REGISTRY_HTTP_TLS_KEY=$PWD/registry.key ` + serveRegistry + `
 curl -ksS --retry 30 --retry-connrefused --retry-delay 1 https://10.0.0.1/v2/`
 
 // startPlainRegistry serves the same on port 80. After a refusal, Docker tries an insecure registry
 // there, and reports only that last error.
-const startPlainRegistry = `sudo systemd-run -u plain-releases -E REGISTRY_HTTP_ADDR=:80 -E REGISTRY_AUTH=htpasswd \
-	-E REGISTRY_AUTH_HTPASSWD_REALM=test -E REGISTRY_AUTH_HTPASSWD_PATH=$PWD/htpasswd \
-	docker-registry serve /etc/docker/registry/config.yml
+const startPlainRegistry = `sudo systemd-run -u plain-releases -E REGISTRY_HTTP_ADDR=:80 ` + serveRegistry + `
 curl -sS --retry 30 --retry-connrefused --retry-delay 1 http://10.0.0.1/v2/`
 
 // importBase makes the image of the database, on which the releases build.
