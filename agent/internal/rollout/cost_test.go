@@ -42,7 +42,9 @@ func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 			f.start(0, tc.release)
 			f.result(0, tc.state, "")
 			// Comparisons have random intervals, so the packets vary by about 2 %.
-			if p, d := idle(string(tc.state)); p > packets+packets/20 || d > dials+uint64(len(f.hosts)) {
+			// Every 30 s, each agent also exchanges state with a chance of 5 %. That makes one connection a
+			// minute for each agent in less than one of a million runs.
+			if p, d := idle(string(tc.state)); p > packets+packets/20 || d >= 3*uint64(len(f.hosts)) {
 				t.Errorf("%s: %d packets and %d connections, but %d and %d before the first rollout", tc.state, p, d, packets, dials)
 			}
 		}
