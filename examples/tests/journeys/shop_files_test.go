@@ -27,7 +27,7 @@ func (s *shop) changeToFiles() {
 		{"sed -i /^SECRET_KEY/d secrets.env; touch added", "KeyError"},
 		{`sed -i 's/python3 -m django migrate/printenv SECRET_KEY MISSING/' compose.yaml`, s.secretOf("SECRET_KEY")},
 	} {
-		p.ends(1, p.branch(bad[0]).command(tag), web1, "keeps "+tag, bad[1])
+		p.ends(1, p.branch(bad[0]).command(tag), web1, "keeps "+tag, "migrate has exited with 1", bad[1])
 		kept()
 		s.serves()
 	}
