@@ -22,7 +22,7 @@ import (
 // So nothing can fire a timer or send a message.
 func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 	withFleet(t, 3, "v1", func(t *testing.T, f *fleet) {
-		idle := func(when string) (packets, dials uint64) {
+		idle := func(when string) (packets uint64) {
 			time.Sleep(time.Minute)
 			before := f.net.Counters()
 			time.Sleep(3 * time.Minute)
@@ -32,9 +32,14 @@ func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 				t.Errorf("%s: want one waiting goroutine in each agent, got:\n%s", when, strings.Join(found, "\n\n"))
 			}
 			after := f.net.Counters()
-			return after.Packets - before.Packets, after.Dials - before.Dials
+			// An idle agent connects only to exchange state, at random times and about once in ten minutes.
+			// Chance reaches this limit, one connection a minute, in less than one of a million runs.
+			if dials := after.Dials - before.Dials; dials >= 3*uint64(len(f.hosts)) {
+				t.Errorf("%s: %d connections in three minutes", when, dials)
+			}
+			return after.Packets - before.Packets
 		}
-		packets, dials := idle("before a rollout")
+		packets := idle("before a rollout")
 		for _, tc := range []struct {
 			release string
 			state   api.RolloutState
@@ -42,10 +47,8 @@ func TestIdleClusterHasNoTrafficAndNoTimer(t *testing.T) {
 			f.start(0, tc.release)
 			f.result(0, tc.state, "")
 			// Comparisons have random intervals, so the packets vary by about 2 %.
-			// Every 30 s, each agent also exchanges state with a chance of 5 %. That makes one connection a
-			// minute for each agent in less than one of a million runs.
-			if p, d := idle(string(tc.state)); p > packets+packets/20 || d >= 3*uint64(len(f.hosts)) {
-				t.Errorf("%s: %d packets and %d connections, but %d and %d before the first rollout", tc.state, p, d, packets, dials)
+			if p := idle(string(tc.state)); p > packets+packets/20 {
+				t.Errorf("%s: %d packets, but %d before the first rollout", tc.state, p, packets)
 			}
 		}
 	})
