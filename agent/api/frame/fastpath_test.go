@@ -118,6 +118,7 @@ func TestMembersDecodeOtherForms(t *testing.T) {
 func FuzzMembers(f *testing.F) {
 	f.Add([]byte("\x81\xa00"))          // a field without a name
 	f.Add([]byte("\x81\xa1x\xd4\xff0")) // an unknown field with an invalid time
+	f.Add([]byte("\x81\xa7Members\x91\x81\xa00"))
 	f.Add(byReflection(f, api.MembersResponse{Members: testMembers()[:1]}))
 	f.Add(byReflection(f, api.MembersResponse{Members: []api.Member{}}))
 	f.Add(byReflection(f, api.MembersResponse{Members: testMembers()[2:], Confidence: &api.Confidence{Evidence: "x", VisibleShare: 1}}))
@@ -128,7 +129,8 @@ func FuzzMembers(f *testing.F) {
 			return
 		}
 		_, err := decodeValue(in, &want)
-		if err != nil { // the library also parses unknown fields, so give it only the known ones
+		// The library also parses the fields that it skips. If that fails, give it only the known fields.
+		if _, skipping := decodeValue(in, &struct{ Members []struct{} }{}); err != nil && skipping != nil {
 			want = api.MembersResponse{}
 			_, err = decodeValue(appendMembersResponse(nil, &got), &want)
 		}
