@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/terraform-plugin-go v0.31.0
 	github.com/hashicorp/terraform-plugin-log v0.11.0
 	github.com/hashicorp/terraform-plugin-testing v1.16.0
-	github.com/gossip/gossip/agent v0.0.0-20261231233503-b52074a495ef
+	github.com/gossip/gossip/agent v0.0.0-20270101041721-ef0253559ea7
 )
 
 require (
