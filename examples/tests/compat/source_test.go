@@ -212,6 +212,24 @@ func TestDeclaredNames(t *testing.T) {
 	})
 }
 
+// TestDeclaredFields covers fields that an agent or its installer stores only in rare situations,
+// such as a migration that outlives its install. A reader would silently ignore a renamed field.
+func TestDeclaredFields(t *testing.T) {
+	guardLatest(t, "declared-fields", func(t *testing.T, b *build) surface {
+		s := surface{}
+		for _, part := range []string{"catalog", "install", "registry", "rollout", "update"} {
+			names := matches(`json:"(\w+)`, b.code(t, "agent/internal/"+part))
+			if len(names) == 0 {
+				t.Errorf("found no field in %s", part)
+			}
+			for _, name := range names {
+				s[part+" field "+name] = present
+			}
+		}
+		return s
+	})
+}
+
 func TestMakeTargets(t *testing.T) {
 	guard(t, "make", func(t *testing.T, b *build) surface {
 		s := surface{}

@@ -1,0 +1,103 @@
+package compat
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// savedService has the parts of a file service-*.json that version 0.7.0 has added.
+type savedService struct {
+	Roles struct {
+		Primary  struct{ Member string }
+		Standbys map[string]string
+		Former   []struct{ Member string }
+	}
+}
+
+// awaitState waits until the saved state of a service passes a check.
+func (lb *balancer) awaitState(service string, passes func(text string) bool) {
+	lb.t.Helper()
+	eventually(lb.t, func() error {
+		files, err := filepath.Glob(filepath.Join(lb.dir, "state", "service-"+service+"*.json"))
+		must(lb.t, err)
+		if len(files) != 1 {
+			return fmt.Errorf("want one state of %s, got %q", service, files)
+		}
+		if text := read(lb.t, files[0]); !passes(text) {
+			return fmt.Errorf("the state of %s is %s", service, text)
+		}
+		return nil
+	})
+}
+
+func (lb *balancer) awaitRoles(primary, former string) {
+	lb.t.Helper()
+	lb.awaitState("web", func(text string) bool {
+		roles := decode[savedService](lb.t, text).Roles
+		var members []string
+		for _, role := range roles.Former {
+			members = append(members, role.Member)
+		}
+		return roles.Primary.Member == primary && len(roles.Standbys) == 2 && strings.Join(members, " ") == former
+	})
+}
+
+// The primary changes while gossip-lbsync is stopped. Only the saved roles then show which server
+// was replaced, and must lose its sessions.
+func TestLbsyncRoles(t *testing.T) {
+	bothWaysSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1, 1, 1)
+		settings := strings.Replace(read(t, lb.dir, "lbsync.hcl"), "probation = false", "probation = false\nmode = \"tcp\"", 1)
+		write(t, lb.dir, "lbsync.hcl", settings)
+		for _, h := range lb.hosts {
+			h.cli("tags", "-delete=svc:web").ok(t)
+			h.register("web")
+		}
+
+		promote := func(primary *host) {
+			for _, h := range lb.hosts {
+				h.cli("service", "check", "service:web", "critical").ok(t)
+			}
+			primary.cli("service", "check", "service:web", "passing").ok(t)
+			eventually(t, func() error {
+				if r := lb.hosts[0].cli("resolve", "-short", "web.service.gossip"); strings.TrimSpace(r.stdout) != primary.ip {
+					return fmt.Errorf("want only %s from %v", primary.ip, r)
+				}
+				return nil
+			})
+		}
+
+		for i, step := range []struct {
+			build  *build
+			former string
+		}{{writer, ""}, {reader, "n1"}, {writer, "n1 n2"}} {
+			promote(lb.hosts[i])
+			stop := lb.start(step.build)
+			lb.awaitRoles(lb.hosts[i].name, step.former)
+			stop()
+		}
+	})
+}
+
+// A critical Redis keeps its place on the ring, or its keys would move.
+func TestInterruptedCache(t *testing.T) {
+	bothWaysSince(t, "0.7.0", func(t *testing.T, writer, reader *build) {
+		lb := newBalancer(t, writer, 1, 1)
+		h := lb.hosts[0]
+		h.cli("tags", "-delete=svc:store").ok(t)
+		h.register("store")
+		stop := lb.start(writer)
+		before := ring(t, read(t, lb.dir, "pools.yml"))
+
+		interrupted := func(text string) bool { return len(matches(`"interrupted": ?(true)`, text)) == 1 }
+		h.cli("service", "check", "service:store", "critical").ok(t)
+		lb.awaitState("store", interrupted)
+		stop()
+
+		lb.cli(reader, "once").ok(t)
+		lb.awaitState("store", interrupted)
+		same(t, "the ring", before, ring(t, read(t, lb.dir, "pools.yml")))
+	})
+}
