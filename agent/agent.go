@@ -144,9 +144,20 @@ func New(cfg Config, opts Options) (*Agent, error) {
 		return nil, err
 	}
 	a := &Agent{
-		cfg: cfg, settings: cfg, invitation: inv, opts: opts, frontend: new(frontend.Frontend),
-		life: life.New(context.Background()), done: make(chan struct{}), receipts: receipt.NewStore(0),
-		logs: logs.New(logs.Options{Level: level, Format: logs.Format(cfg.LogFormat), Output: opts.LogOutput, Hold: opts.HoldLog}),
+		cfg:        cfg,
+		settings:   cfg,
+		invitation: inv,
+		opts:       opts,
+		frontend:   new(frontend.Frontend),
+		life:       life.New(context.Background()),
+		done:       make(chan struct{}),
+		receipts:   receipt.NewStore(0),
+		logs: logs.New(logs.Options{
+			Level:  level,
+			Format: logs.Format(cfg.LogFormat),
+			Output: opts.LogOutput,
+			Hold:   opts.HoldLog,
+		}),
 	}
 	a.log = a.logs.Logger("agent")
 	for _, w := range warnings {

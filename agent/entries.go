@@ -25,14 +25,26 @@ func (a *Agent) openKV() error {
 	log := a.logs.Logger("kv")
 	var saved []byte
 	a.kv, saved, err = entries.Open(a.life, entries.Config{
-		Self: a.cfg.NodeName, Dir: a.dataDir, Unusable: a.unusable, Limit: a.cfg.KVLimit << 20, WriteRate: a.cfg.KVWriteRate,
-		TombstoneTTL: a.cfg.KVTombstoneTTL, Handlers: specs, HandlerGrace: handlerGrace,
-		HandlerTimeout: a.cfg.HandlerTimeout, Direction: rollout.Direction,
-		Candidates: rollout.Candidates,
+		Self:           a.cfg.NodeName,
+		Dir:            a.dataDir,
+		Unusable:       a.unusable,
+		Limit:          a.cfg.KVLimit << 20,
+		WriteRate:      a.cfg.KVWriteRate,
+		TombstoneTTL:   a.cfg.KVTombstoneTTL,
+		Handlers:       specs,
+		HandlerGrace:   handlerGrace,
+		HandlerTimeout: a.cfg.HandlerTimeout,
+		Direction:      rollout.Direction,
+		Candidates:     rollout.Candidates,
 		Run: func(ctx context.Context, command string, env []string, input []byte) (string, error) {
 			script := handler.Script{
-				Command: command, Event: "entry", Self: a.handlerSelf(), Env: env, Input: input, Timeout: a.cfg.HandlerTimeout,
-				Shell: a.host.Shell,
+				Command: command,
+				Event:   "entry",
+				Self:    a.handlerSelf(),
+				Env:     env,
+				Input:   input,
+				Timeout: a.cfg.HandlerTimeout,
+				Shell:   a.host.Shell,
 			}
 			if rollouts := a.startedRollouts.Load(); rollouts != nil {
 				finish := rollouts.DrainForRetry(ctx, env)
@@ -42,7 +54,12 @@ func (a *Agent) openKV() error {
 			defer a.scripts.Add(-1)
 			return script.Run(ctx, a.life)
 		},
-		View: a.View(), Network: a.cluster.Gossip(), Call: a.cluster.Call, Repairs: a.cluster.EntryRepairs(), Now: a.host.Now, Log: log,
+		View:    a.View(),
+		Network: a.cluster.Gossip(),
+		Call:    a.cluster.Call,
+		Repairs: a.cluster.EntryRepairs(),
+		Now:     a.host.Now,
+		Log:     log,
 	})
 	if err != nil {
 		return err
@@ -53,8 +70,17 @@ func (a *Agent) openKV() error {
 		invited = a.invitation.Store
 	}
 	a.storeSync = storesync.Start(a.life, storesync.Config{
-		Self: a.cfg.NodeName, Store: a.kv, Saved: saved, Repairs: a.cluster.EntryRepairs(), View: a.View(), Cluster: a.cluster,
-		Invited: invited, Adopt: a.cfg.KVConflict == config.ConflictAdopt, Rollouts: rollout.Unfinished, Now: a.host.Now, Log: log,
+		Self:     a.cfg.NodeName,
+		Store:    a.kv,
+		Saved:    saved,
+		Repairs:  a.cluster.EntryRepairs(),
+		View:     a.View(),
+		Cluster:  a.cluster,
+		Invited:  invited,
+		Adopt:    a.cfg.KVConflict == config.ConflictAdopt,
+		Rollouts: rollout.Unfinished,
+		Now:      a.host.Now,
+		Log:      log,
 	})
 	a.life.OnStop("comparisons", a.storeSync.Stop)
 	a.identity = a.storeSync.Identity()
@@ -74,7 +100,11 @@ func (a *Agent) openKV() error {
 	a.cluster.Handle(peer.KindClaim, a.identity.AnswerClaim)
 	a.cluster.Handle(peer.KindOrigin, a.identity.AnswerOrigin)
 	a.catalog = catalog.New(catalog.Config{
-		Self: a.cfg.NodeName, Store: a.kv, View: a.View(), OrphanTimeout: a.cfg.ReconnectTimeout, Log: a.logs.Logger("services"),
+		Self:          a.cfg.NodeName,
+		Store:         a.kv,
+		View:          a.View(),
+		OrphanTimeout: a.cfg.ReconnectTimeout,
+		Log:           a.logs.Logger("services"),
 	})
 	a.externals = catalog.FollowExternals(catalog.Config{Store: a.kv, View: a.View(), Log: a.logs.Logger("services")})
 	a.life.Every(catalog.SweepInterval, func(now time.Time) {
@@ -83,7 +113,10 @@ func (a *Agent) openKV() error {
 	})
 	a.life.Go(func() { a.catalog.Announce(a.life) })
 	a.rollbacks = rollback.New(rollback.Config{
-		View: a.View(), ProbeKind: peer.KindEntry, HintKind: peer.KindRollback, Log: a.logs.Logger("services"),
+		View:      a.View(),
+		ProbeKind: peer.KindEntry,
+		HintKind:  peer.KindRollback,
+		Log:       a.logs.Logger("services"),
 		Ask: func(ctx context.Context, member string, kind uint8, body []byte) error {
 			_, err := a.cluster.Call(ctx, member, kind, body, peer.Options{})
 			return err

@@ -56,7 +56,11 @@ func (a *Agent) openDataDir() error {
 		return a.checkDataDir()
 	}
 	dir, err := nodedir.Open(nodedir.Config{
-		Path: a.cfg.NodeDir(), Node: a.cfg.NodeName, NamedAfterHost: config.NamedAfterHost(a.cfg), Owner: a.owner(), Log: a.log,
+		Path:           a.cfg.NodeDir(),
+		Node:           a.cfg.NodeName,
+		NamedAfterHost: config.NamedAfterHost(a.cfg),
+		Owner:          a.owner(),
+		Log:            a.log,
 	})
 	switch {
 	case errors.Is(err, nodedir.ErrUnusable):
@@ -71,7 +75,8 @@ func (a *Agent) openDataDir() error {
 		return fmt.Errorf("data_dir: %w", err)
 	}
 	a.life.OnStop("lock of data_dir", func(context.Context) error { return dir.Close() })
-	a.dataDir, a.folder = a.cfg.NodeDir(), dir
+	a.dataDir = a.cfg.NodeDir()
+	a.folder = dir
 	return nil
 }
 

@@ -24,7 +24,9 @@ func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await fu
 	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
 	var names []string
 	for _, s := range cfg.Services {
-		deployed := slices.ContainsFunc(specs, func(h handler.EntrySpec) bool { return slices.Contains(h.Prefixes, api.DeployKey(s.Name)) })
+		deployed := slices.ContainsFunc(specs, func(h handler.EntrySpec) bool {
+			return slices.Contains(h.Prefixes, api.DeployKey(s.Name))
+		})
 		if deployed && !slices.ContainsFunc(before, func(i service.Instance) bool { return i.Name == s.Name }) {
 			names = append(names, s.Name)
 		}

@@ -112,7 +112,8 @@ func credentialFiles(cfg Config) access.Files {
 		files.ClientCA = cfg.TLSClientCA
 	}
 	if cfg.DNS.TLSAddr != "" && cfg.DNS.TLSCert != cfg.TLSCert {
-		files.DNSCert, files.DNSKey = cfg.DNS.TLSCert, cfg.DNS.TLSKey
+		files.DNSCert = cfg.DNS.TLSCert
+		files.DNSKey = cfg.DNS.TLSKey
 	}
 	return files
 }

@@ -9,12 +9,23 @@ import (
 // startRollouts lets this agent drive rollouts and take part in them.
 func (a *Agent) startRollouts() {
 	a.rollouts = rollout.Start(a.life, rollout.Config{
-		Self: a.cfg.NodeName, Entries: a.kv, View: a.View(), Updater: a.updates, Installs: a.installs, Balanced: a.balancers.Uses,
-		Templates: a.balancers.AwaitTemplates, HasTemplate: a.balancers.HasTemplate, Responses: a.balancers.Responses,
-		BalancerHosts: a.balancers.Hosts, Requests: a.balancers.Requests,
-		Uncounted: a.balancers.Uncounted, FailoverWarnings: a.balancers.FailoverWarnings,
-		Failovers: func() []api.Failover { return a.sites.Load().Failovers() },
-		Call:      a.cluster.Call, Now: a.host.Now, Log: a.logs.Logger("rollout"),
+		Self:             a.cfg.NodeName,
+		Entries:          a.kv,
+		View:             a.View(),
+		Updater:          a.updates,
+		Installs:         a.installs,
+		Balanced:         a.balancers.Uses,
+		Templates:        a.balancers.AwaitTemplates,
+		HasTemplate:      a.balancers.HasTemplate,
+		Responses:        a.balancers.Responses,
+		BalancerHosts:    a.balancers.Hosts,
+		Requests:         a.balancers.Requests,
+		Uncounted:        a.balancers.Uncounted,
+		FailoverWarnings: a.balancers.FailoverWarnings,
+		Failovers:        func() []api.Failover { return a.sites.Load().Failovers() },
+		Call:             a.cluster.Call,
+		Now:              a.host.Now,
+		Log:              a.logs.Logger("rollout"),
 	})
 	a.startedRollouts.Store(a.rollouts)
 	a.life.OnStop("rollouts", a.rollouts.Stop)

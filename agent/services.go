@@ -27,9 +27,17 @@ func (a *Agent) servicesFile() string {
 // startServices starts the checks of this agent's services and publishes them.
 func (a *Agent) startServices() {
 	cfg := registry.Config{
-		Path: a.servicesFile(), Admit: a.catalog.Admit, Publish: a.publisher(), Before: a.catalog.Own(), Log: a.logs.Logger("services"),
-		FlapHalfLife: a.cfg.FlapHalfLife, Resolve: dnsbridge.Resolver(a.cfg, a.View()), TaggedAddresses: a.addrs.Tagged,
-		Boot: a.host.BootID(), Unusable: a.unusable, Address: a.cluster.Address().String(),
+		Path:            a.servicesFile(),
+		Admit:           a.catalog.Admit,
+		Publish:         a.publisher(),
+		Before:          a.catalog.Own(),
+		Log:             a.logs.Logger("services"),
+		FlapHalfLife:    a.cfg.FlapHalfLife,
+		Resolve:         dnsbridge.Resolver(a.cfg, a.View()),
+		TaggedAddresses: a.addrs.Tagged,
+		Boot:            a.host.BootID(),
+		Unusable:        a.unusable,
+		Address:         a.cluster.Address().String(),
 	}
 	a.services = registry.New(cfg)
 	checks := check.New(check.Config{
@@ -48,7 +56,8 @@ func (a *Agent) startServices() {
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
 	defer a.holdUninstalled(a.cfg, cfg.Before)()
-	if a.awaits = a.cfg.AwaitEntryHandlers; a.awaits {
+	a.awaits = a.cfg.AwaitEntryHandlers
+	if a.awaits {
 		published := len(cfg.Before) > 0
 		a.catchUp = a.kv.NewCatchUp(holds{a.services, a.installs, a.endHoldAfterInstall}, published, !published && a.services.HasServices())
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
@@ -75,7 +84,8 @@ func (a *Agent) checkWorker(ctx context.Context, name string, last service.Statu
 // publisher returns registry.Config.Publish. It logs each new instance that only this host can use,
 // because files and Consul's API have no other way to warn.
 func (a *Agent) publisher() func([]service.Instance) {
-	log, warned := a.logs.Logger("services"), map[string]bool{}
+	log := a.logs.Logger("services")
+	warned := map[string]bool{}
 	return func(instances []service.Instance) {
 		a.catalog.Publish(instances)
 		self, listed := a.View().Roster().Member(a.cfg.NodeName)
@@ -86,7 +96,8 @@ func (a *Agent) publisher() func([]service.Instance) {
 			if !view.HostOnly(self.Addr, i) {
 				continue
 			}
-			if warned[i.ID] = true; !before[i.ID] {
+			warned[i.ID] = true
+			if !before[i.ID] {
 				log.Warn("a service has a loopback address, so clients on other hosts cannot use it", "id", i.ID, "address", i.Address)
 			}
 		}
@@ -103,12 +114,23 @@ func (a *Agent) prelude() [][]byte {
 
 // startUpdates lets clients and rollouts update the services of this agent.
 func (a *Agent) startUpdates() {
-	a.balancers = balancer.New(balancer.Config{Self: a.cfg.NodeName, Store: a.kv, View: a.View(), Instance: a.catalog.Entry, Call: a.cluster.Call})
+	a.balancers = balancer.New(balancer.Config{
+		Self:     a.cfg.NodeName,
+		Store:    a.kv,
+		View:     a.View(),
+		Instance: a.catalog.Entry,
+		Call:     a.cluster.Call,
+	})
 	a.cluster.Handle(peer.KindBalancer, a.balancers.Answer)
 	a.balancers.Watch(a.life)
 	a.updates = update.New(update.Config{
-		Confirm: a.balancers.Confirm, Parts: a.balancers.Parts,
-		Self: a.cfg.NodeName, Registry: a.services, View: a.View(), Call: a.cluster.Call, Log: a.logs.Logger("services"),
+		Confirm:  a.balancers.Confirm,
+		Parts:    a.balancers.Parts,
+		Self:     a.cfg.NodeName,
+		Registry: a.services,
+		View:     a.View(),
+		Call:     a.cluster.Call,
+		Log:      a.logs.Logger("services"),
 	})
 	a.cluster.Handle(peer.KindServing, a.updates.Answer)
 }

@@ -9,10 +9,21 @@ import (
 func (a *Agent) openSites() {
 	log := a.logs.Logger("sites")
 	a.sites = sites.Follow(a.life, sites.Config{
-		Datacenter: a.cfg.Datacenter, Store: a.kv, View: a.View(), Zones: append([]string{a.cfg.DNSZone}, a.cfg.DNS.AltZones...), Now: a.host.Now, Log: log,
+		Datacenter: a.cfg.Datacenter,
+		Store:      a.kv,
+		View:       a.View(),
+		Zones:      append([]string{a.cfg.DNSZone}, a.cfg.DNS.AltZones...),
+		Now:        a.host.Now,
+		Log:        log,
 	})
 	a.life.Go(a.followTakeovers)
 	a.gateway = gateway.New(a.life, gateway.Config{
-		Self: a.cfg.NodeName, Datacenter: a.cfg.Datacenter, Store: a.kv, Directory: a.sites, Dial: a.host.Dial, Now: a.host.Now, Log: log,
+		Self:       a.cfg.NodeName,
+		Datacenter: a.cfg.Datacenter,
+		Store:      a.kv,
+		Directory:  a.sites,
+		Dial:       a.host.Dial,
+		Now:        a.host.Now,
+		Log:        log,
 	})
 }

@@ -118,7 +118,9 @@ func (a *Agent) startEvents() error {
 	}
 	a.events = event.NewLog(eventLog)
 	a.pipeline = event.StartPipeline(event.PipelineConfig{
-		Out: a.events, Coalesce: event.DefaultCoalesceConfig(), Superseded: a.receipts.Superseded,
+		Out:        a.events,
+		Coalesce:   event.DefaultCoalesceConfig(),
+		Superseded: a.receipts.Superseded,
 	})
 	a.handlers = handler.Start(handler.Config{
 		Events:  a.events,
@@ -157,7 +159,8 @@ func (a *Agent) handlerSelf() handler.Self { return handler.Self{Name: a.cfg.Nod
 func (a *Agent) emit(e event.Event) {
 	user, _ := e.(*event.User)
 	if user != nil {
-		if user = user.Unwrapped(); !a.inAudience(user.Audience) {
+		user = user.Unwrapped()
+		if !a.inAudience(user.Audience) {
 			return
 		}
 		e = user
@@ -187,11 +190,18 @@ func (a *Agent) openCluster() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	return a.cluster.Open(
 		cluster.Place{
-			Addrs: a.addrs, Dir: a.dataDir, Unusable: a.unusable, FormerNames: a.formerNames(),
-			Transport: a.host.Transport, DNS: a.host.DNS, DialService: a.host.DialService,
+			Addrs:       a.addrs,
+			Dir:         a.dataDir,
+			Unusable:    a.unusable,
+			FormerNames: a.formerNames(),
+			Transport:   a.host.Transport,
+			DNS:         a.host.DNS,
+			DialService: a.host.DialService,
 		},
 		cluster.Hooks{
-			Emit: a.emit, Quit: a.quit, Renamed: a.folder.ForgetFormerNames,
+			Emit:    a.emit,
+			Quit:    a.quit,
+			Renamed: a.folder.ForgetFormerNames,
 			Sites: func() (failover, ruled func(string) bool, up bool) {
 				state := a.sites.Load()
 				return state.CanFailOver, state.HasRule, state.AnyUp()
@@ -204,11 +214,31 @@ func (a *Agent) openCluster() error {
 
 func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
-		Self: a.cfg.NodeName, ClusterName: a.cfg.Cluster, Version: a.opts.Version, EnableScripts: a.cfg.EnableScriptChecks,
-		Cluster: a.cluster, View: a.View(), Entries: a.kv, Identity: a.identity, Found: a.storeSync.Found, Externals: a.externals, Registry: a.services, CheckRuns: a.checkRuns,
-		Updates: a.updates, Balancers: a.balancers, Reload: reloadHook(a.opts.Reloader),
-		Events: a.events, Handlers: a.handlers, Receipts: a.receipts, Logs: a.logs, Rollouts: a.rollouts,
-		Datacenter: a.cfg.Datacenter, Sites: a.sites, Gateway: a.gateway, Folders: a.folders, Hang: a.watchdog.Err,
+		Self:          a.cfg.NodeName,
+		ClusterName:   a.cfg.Cluster,
+		Version:       a.opts.Version,
+		EnableScripts: a.cfg.EnableScriptChecks,
+		Cluster:       a.cluster,
+		View:          a.View(),
+		Entries:       a.kv,
+		Identity:      a.identity,
+		Found:         a.storeSync.Found,
+		Externals:     a.externals,
+		Registry:      a.services,
+		CheckRuns:     a.checkRuns,
+		Updates:       a.updates,
+		Balancers:     a.balancers,
+		Reload:        reloadHook(a.opts.Reloader),
+		Events:        a.events,
+		Handlers:      a.handlers,
+		Receipts:      a.receipts,
+		Logs:          a.logs,
+		Rollouts:      a.rollouts,
+		Datacenter:    a.cfg.Datacenter,
+		Sites:         a.sites,
+		Gateway:       a.gateway,
+		Folders:       a.folders,
+		Hang:          a.watchdog.Err,
 	})
 	a.backend.SetCredentials(credentialFiles(a.cfg))
 	a.backend.FollowTokens()
@@ -217,8 +247,13 @@ func (a *Agent) openBackend() {
 
 func (a *Agent) openFrontend() error {
 	f, err := frontend.New(a.life, frontend.Config{
-		Settings: a.cfg, Addrs: a.addrs, Sockets: a.host.Sockets, Backend: a.backend, Version: a.opts.Version,
-		Logs: a.logs, Quit: a.quit,
+		Settings: a.cfg,
+		Addrs:    a.addrs,
+		Sockets:  a.host.Sockets,
+		Backend:  a.backend,
+		Version:  a.opts.Version,
+		Logs:     a.logs,
+		Quit:     a.quit,
 	})
 	if err == nil {
 		a.frontend = f
@@ -254,11 +289,17 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Server.Addr, cfg.Server.TLSAddr, cfg.AwaitSync, cfg.Log = a.addrs.DNS, a.addrs.DNSTLS, true, log
+	cfg.Server.Addr = a.addrs.DNS
+	cfg.Server.TLSAddr = a.addrs.DNSTLS
+	cfg.AwaitSync = true
+	cfg.Log = log
 	if s := a.host.Sockets; s != nil {
-		cfg.Server.PacketConn, cfg.Server.Listener = s.ListenPacket(a.addrs.DNS), s.Listen(a.addrs.DNS)
+		cfg.Server.PacketConn = s.ListenPacket(a.addrs.DNS)
+		cfg.Server.Listener = s.Listen(a.addrs.DNS)
 	}
-	cfg.Confidence, cfg.Sites, cfg.Inherited = a.View().Confidence, a.sites, a.host.Inherited
+	cfg.Confidence = a.View().Confidence
+	cfg.Sites = a.sites
+	cfg.Inherited = a.host.Inherited
 	if coordinates := a.cluster.Coordinates(); coordinates != nil {
 		cfg.RTT = coordinates.Distances
 	}

@@ -30,7 +30,8 @@ func (a *Agent) followTakeovers() {
 			}
 			a.services.NoteTakeovers(old, site.Snapshot, next.HasRule)
 		}
-		last, changes = next, newer
+		last = next
+		changes = newer
 		if life.Sleep(a.life, takeoverRest) != nil {
 			return
 		}

@@ -20,8 +20,12 @@ func (a *Agent) startWatchdog(began time.Time) {
 		parts = append(parts, selfcheck.Part{Name: "DNS zone", Pass: a.dns.Pass})
 	}
 	a.watchdog.Start(a.life, selfcheck.Config{
-		Parts: parts, Progress: map[string]func() uint64{"core": a.cluster.Steps},
-		Began: began, Save: a.saveHang, Feed: a.host.Feed, Exit: a.host.Exit,
+		Parts:    parts,
+		Progress: map[string]func() uint64{"core": a.cluster.Steps},
+		Began:    began,
+		Save:     a.saveHang,
+		Feed:     a.host.Feed,
+		Exit:     a.host.Exit,
 	})
 }
 

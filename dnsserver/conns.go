@@ -95,7 +95,8 @@ func (c *conns) drop(s *trackedConn) {
 		return
 	}
 	delete(c.all, s)
-	if c.clients[s.client]--; c.clients[s.client] == 0 {
+	c.clients[s.client]--
+	if c.clients[s.client] == 0 {
 		delete(c.clients, s.client)
 	}
 }

@@ -28,7 +28,8 @@ func (s *Stats) fillDeprecated() {
 	s.Slipped, s.Dropped, s.Lost = c["rate_slipped"], c["rate_dropped"], c["lost"]
 	s.CookiesGood, s.CookiesBad = c["cookies_good"], c["cookies_bad"]
 	s.TCPRefused, s.TCPEvicted, s.TLSFailed = c["tcp_refused"], c["tcp_evicted"], c["tls_failed"]
-	s.Rcodes, s.Types = map[string]uint64{}, map[string]uint64{}
+	s.Rcodes = map[string]uint64{}
+	s.Types = map[string]uint64{}
 	for key, n := range c {
 		switch group, name, _ := strings.Cut(key, "_"); {
 		case group == "replies":

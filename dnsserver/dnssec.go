@@ -67,7 +67,9 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 			rep.answer = []dns.RR{nsec}
 		}
 		sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.answer)
-		if rep.answer, rep.additional = sigs, nil; err != nil {
+		rep.answer = sigs
+		rep.additional = nil
+		if err != nil {
 			return false
 		}
 	default:
@@ -187,7 +189,8 @@ func (s *signedZone) proveNXDomain(rep *reply) []dns.RR {
 	name := rep.req.wireName
 	encloser := name[1+int(name[0]):]
 	for s.zone.Lookup(encloser, zone.TypeSOA).Outcome == zone.NXDomain {
-		name, encloser = encloser, encloser[1+int(encloser[0]):]
+		name = encloser
+		encloser = encloser[1+int(encloser[0]):]
 	}
 	nextCloser, _, err := dns.UnpackDomainName(name, 0)
 	if err != nil {
@@ -207,7 +210,8 @@ func (s *signedZone) proveNXDomain(rep *reply) []dns.RR {
 		if err != nil {
 			return nil
 		}
-		if proof = append(proof, nsec); denied == nextCloser && nextCloser == "*."+parent {
+		proof = append(proof, nsec)
+		if denied == nextCloser && nextCloser == "*."+parent {
 			return append(proof, sigs...)
 		}
 		proof = append(proof, sigs...)

@@ -29,7 +29,13 @@ type edns struct {
 
 // parse reads an OPT record. It returns false if an option exceeds the record.
 func (e *edns) parse(rr wireRecord) bool {
-	*e = edns{present: true, size: rr.class, version: uint8(rr.ttl >> 16), do: rr.ttl&0x8000 != 0, compactOK: rr.ttl&0x4000 != 0}
+	*e = edns{
+		present:   true,
+		size:      rr.class,
+		version:   uint8(rr.ttl >> 16),
+		do:        rr.ttl&0x8000 != 0,
+		compactOK: rr.ttl&0x4000 != 0,
+	}
 	if e.version > 0 {
 		return true // other versions may have another format
 	}
@@ -37,8 +43,10 @@ func (e *edns) parse(rr wireRecord) bool {
 		if len(data) < optionHead {
 			return false
 		}
-		code, size := binary.BigEndian.Uint16(data), int(binary.BigEndian.Uint16(data[2:]))
-		if data = data[optionHead:]; size > len(data) {
+		code := binary.BigEndian.Uint16(data)
+		size := int(binary.BigEndian.Uint16(data[2:]))
+		data = data[optionHead:]
+		if size > len(data) {
 			return false
 		}
 		e.option(code, data[:size:size])
@@ -100,7 +108,10 @@ func (rep *reply) addEDE(code uint16, text string) {
 // addOptions answers the query's NSID, keepalive and padding options.
 func (r *responder) addOptions(req *request, rep *reply, qc queryContext) {
 	if req.edns.nsid && r.settings.NSID != "" {
-		rep.addOption(&dns.EDNS0_NSID{Code: dns.EDNS0NSID, Nsid: hex.EncodeToString([]byte(r.settings.NSID))}, len(r.settings.NSID))
+		rep.addOption(&dns.EDNS0_NSID{
+			Code: dns.EDNS0NSID,
+			Nsid: hex.EncodeToString([]byte(r.settings.NSID)),
+		}, len(r.settings.NSID))
 	}
 	if req.edns.keepalive && qc.tcp { // not valid over UDP, RFC 7828 section 3.2.1
 		units := min(qc.idle/keepaliveUnit, 1<<16-1)

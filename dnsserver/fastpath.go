@@ -20,7 +20,10 @@ const fastReplySize = 2048
 
 func newFastPath(settings *replySettings, stats *counters) *fastPath {
 	cfg := fastpath.Config{
-		Size: advertisedSize, Cookies: settings.cookies != nil, ResolverSize: maxResolverSize, ResolverRecords: maxResolverRecords,
+		Size:            advertisedSize,
+		Cookies:         settings.cookies != nil,
+		ResolverSize:    maxResolverSize,
+		ResolverRecords: maxResolverRecords,
 	}
 	return &fastPath{responder: fastpath.New(cfg), settings: settings, stats: stats}
 }
@@ -33,7 +36,9 @@ func (f *fastPath) respond(out, packet []byte, z *zone.Zone, qc queryContext) (r
 		return nil, false
 	}
 	reply, result := f.responder.Respond(out, packet, z, fastpath.Options{
-		TCP: qc.tcp, UDPLimit: qc.udpLimit, Signed: f.settings.keys.load().dnssec != nil,
+		TCP:      qc.tcp,
+		UDPLimit: qc.udpLimit,
+		Signed:   f.settings.keys.load().dnssec != nil,
 	})
 	if reply == nil {
 		return nil, false
@@ -41,7 +46,8 @@ func (f *fastPath) respond(out, packet []byte, z *zone.Zone, qc queryContext) (r
 	verified := qc.tcp
 	if result.Cookie != nil {
 		good := f.settings.cookies.Check(result.Cookie, qc.client, qc.now) == cookie.Good
-		if verified = verified || good; !verified && f.settings.Cookies == CookiesRequire {
+		verified = verified || good
+		if !verified && f.settings.Cookies == CookiesRequire {
 			return nil, false
 		}
 		f.fillCookie(reply, result.Cookie, good, qc)

@@ -26,7 +26,8 @@ func (s *Server) filterFloods() {
 	defer tick.Stop()
 	stats := s.counters.add()
 	var planner floodfilter.Planner
-	lost, read := s.overflows(), s.counters.packets()
+	lost := s.overflows()
+	read := s.counters.packets()
 	for last := time.Now(); ; {
 		select {
 		case <-s.ctx.Done():
@@ -35,10 +36,17 @@ func (s *Server) filterFloods() {
 		}
 		now := time.Now()
 		limiter := s.settings.limiter
-		sample := floodfilter.Sample{Interval: now.Sub(last), OverLimit: limiter.OverLimit.Take(), Unlimited: limiter.Unlimited.Take()}
-		wasLost, wasRead := lost, read
-		lost, read = s.overflows(), s.counters.packets()
-		sample.Lost, sample.Read = int(lost-wasLost), int(read-wasRead)
+		sample := floodfilter.Sample{
+			Interval:  now.Sub(last),
+			OverLimit: limiter.OverLimit.Take(),
+			Unlimited: limiter.Unlimited.Take(),
+		}
+		wasLost := lost
+		wasRead := read
+		lost = s.overflows()
+		read = s.counters.packets()
+		sample.Lost = int(lost - wasLost)
+		sample.Read = int(read - wasRead)
 		filters, changed := planner.Step(now, sample)
 		last = now
 		if len(sample.OverLimit) == 0 && len(filters) == 0 && sample.Lost == 0 {

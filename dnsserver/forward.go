@@ -47,7 +47,12 @@ func (r *responder) answerOutside(z *zone.Zone, req *request, rep *reply) {
 	case !r.countReply(rep, rrl.Answer):
 		return
 	}
-	q := forward.Question{Name: req.question.Name, Type: req.question.Qtype, DO: req.edns.do, CD: req.packet[3]&flagCD != 0}
+	q := forward.Question{
+		Name: req.question.Name,
+		Type: req.question.Qtype,
+		DO:   req.edns.do,
+		CD:   req.packet[3]&flagCD != 0,
+	}
 	wait, err := r.settings.forwarder.Start(rep.client, q, req.edns.via)
 	switch {
 	case errors.Is(err, forward.ErrLoop):
@@ -86,7 +91,8 @@ func (r *responder) takePending() pendingReply {
 // have invalid labels.
 func hasParentIn(z *zone.Zone, name []byte) bool {
 	for name[0] != 0 {
-		if name = name[1+int(name[0]):]; z.Lookup(name, zone.TypeSOA).Outcome != zone.Refused {
+		name = name[1+int(name[0]):]
+		if z.Lookup(name, zone.TypeSOA).Outcome != zone.Refused {
 			return true
 		}
 	}
@@ -96,7 +102,10 @@ func hasParentIn(z *zone.Zone, name []byte) bool {
 // relay fills the reply with the answer of a recursor.
 func (rep *reply) relay(m *dns.Msg) {
 	flags := rep.req.packet[3]
-	rep.rcode, rep.answer, rep.authority, rep.additional = m.Rcode, m.Answer, m.Ns, m.Extra
+	rep.rcode = m.Rcode
+	rep.answer = m.Answer
+	rep.authority = m.Ns
+	rep.additional = m.Extra
 	rep.checkingDisabled = flags&flagCD != 0
 	rep.authenticated = m.AuthenticatedData && (rep.req.edns.do || flags&flagAD != 0) // RFC 6840 section 5.8
 	if rep.message().Len() > rep.limit {
@@ -104,7 +113,8 @@ func (rep *reply) relay(m *dns.Msg) {
 	}
 	if whole := rep.message(); whole.Len() > rep.limit {
 		whole.Truncate(rep.limit) // pack would remove one record at a time
-		rep.answer, rep.authority = whole.Answer, whole.Ns
+		rep.answer = whole.Answer
+		rep.authority = whole.Ns
 		rep.truncate()
 	}
 }

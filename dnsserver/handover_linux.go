@@ -22,7 +22,8 @@ func (s *Server) Release() (sockets []*os.File) {
 				sockets = append(append(sockets, f), duplicates(b.sockets)...)
 			}
 		}
-		_, _ = e.udp.Close(), e.tcp.Close()
+		_ = e.udp.Close()
+		_ = e.tcp.Close()
 	}
 	s.endpoints = nil
 	s.mu.Unlock()
@@ -79,9 +80,11 @@ func socketsAt(addr string, sockets []*os.File) map[int][]*os.File {
 			name, _ := unix.Getsockname(int(fd))
 			switch a := name.(type) {
 			case *unix.SockaddrInet4:
-				has.IP, has.Port = a.Addr[:], a.Port
+				has.IP = a.Addr[:]
+				has.Port = a.Port
 			case *unix.SockaddrInet6:
-				has.IP, has.Port = a.Addr[:], a.Port
+				has.IP = a.Addr[:]
+				has.Port = a.Port
 			}
 			wildcard := has.IP.IsUnspecified() && (want.IP == nil || want.IP.IsUnspecified())
 			kind, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TYPE)

@@ -41,7 +41,14 @@ type reply struct {
 }
 
 func newReply(req *request, qc queryContext) *reply {
-	rep := &reply{req: req, tcp: qc.tcp, limit: qc.limit(req) - qc.tsigSize(), size: headerSize, client: qc.client, now: qc.now}
+	rep := &reply{
+		req:    req,
+		tcp:    qc.tcp,
+		limit:  qc.limit(req) - qc.tsigSize(),
+		size:   headerSize,
+		client: qc.client,
+		now:    qc.now,
+	}
 	if rep.echoesQuestion() {
 		rep.size += len(req.wireName) + questionTail
 	}
@@ -86,7 +93,9 @@ func (rep *reply) fail(rcode int, code uint16, text string) {
 }
 
 func (rep *reply) clearRecords() {
-	rep.answer, rep.authority, rep.additional = nil, nil, nil
+	rep.answer = nil
+	rep.authority = nil
+	rep.additional = nil
 }
 
 func (rep *reply) header(rrtype uint16, ttl uint32) dns.RR_Header {

@@ -285,7 +285,8 @@ func lookup(z *zone.Zone, name []byte, qtype uint16) zone.Result {
 	}
 	var result zone.Result
 	for _, t := range anyOrder {
-		if result = z.Lookup(name, t); result.Outcome != zone.NoData {
+		result = z.Lookup(name, t)
+		if result.Outcome != zone.NoData {
 			break
 		}
 	}
@@ -318,7 +319,8 @@ func (r *responder) applyRateLimit(rep *reply) bool {
 		r.stats.slipped.Add(1)
 		if r.settings.cookies != nil && rep.req.edns.cookie != nil && rep.rcode != dns.RcodeFormatError {
 			// Clients with cookies retry with the new cookie instead of TCP.
-			rep.rcode, rep.truncated = dns.RcodeBadCookie, false
+			rep.rcode = dns.RcodeBadCookie
+			rep.truncated = false
 		}
 	}
 	return true

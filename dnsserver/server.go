@@ -65,7 +65,11 @@ func New(cfg Config) (*Server, error) {
 	if cfg.PacketConn != nil {
 		s.endpoints = []endpoint{{packetServer{cfg.PacketConn}, cfg.Listener}}
 	}
-	s.settings = replySettings{Config: cfg, started: time.Now(), keys: newServerKeysRef(serverKeys{cfg.Keys, cfg.Signer})}
+	s.settings = replySettings{
+		Config:  cfg,
+		started: time.Now(),
+		keys:    newServerKeysRef(serverKeys{cfg.Keys, cfg.Signer}),
+	}
 	if len(cfg.Recursors) > 0 {
 		s.settings.forwarder = forward.New(cfg.Recursors)
 	}
@@ -145,7 +149,11 @@ func (s *Server) Start() error {
 		s.serve(e)
 	}
 	if s.tls != nil {
-		config := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: s.cert.Certificate, NextProtos: []string{"dot"}}
+		config := &tls.Config{
+			MinVersion:     tls.VersionTLS12,
+			GetCertificate: s.cert.Certificate,
+			NextProtos:     []string{"dot"},
+		}
 		s.wg.Go(func() { s.serveTCP(s.tls, config) })
 	}
 	if s.settings.cookies != nil {
@@ -284,8 +292,11 @@ func (s *Server) overflows() (n uint64) {
 // responder returns a new responder that counts in stats.
 func (s *Server) responder(stats *counters) *responder {
 	return &responder{
-		source: s.cfg.Source, settings: s.settings, stats: stats, fastPath: newFastPath(&s.settings, stats),
-		picker: picker{distances: s.cfg.Distances},
+		source:   s.cfg.Source,
+		settings: s.settings,
+		stats:    stats,
+		fastPath: newFastPath(&s.settings, stats),
+		picker:   picker{distances: s.cfg.Distances},
 	}
 }
 

@@ -156,7 +156,8 @@ func (l *Latency) Quantile(q float64) time.Duration {
 		total += n
 	}
 	for i, n := range l {
-		if sum += n; n > 0 && float64(sum) >= q*float64(total) {
+		sum += n
+		if n > 0 && float64(sum) >= q*float64(total) {
 			return time.Microsecond << i
 		}
 	}

@@ -45,7 +45,14 @@ func (s *Server) startConn(conn net.Conn, config *tls.Config, stats *counters) {
 		return
 	}
 	s.work(func() {
-		s.serveConn(&stream{server: s, tracked: tracked, conn: conn, client: client, tls: config != nil, stats: stats}, config)
+		s.serveConn(&stream{
+			server:  s,
+			tracked: tracked,
+			conn:    conn,
+			client:  client,
+			tls:     config != nil,
+			stats:   stats,
+		}, config)
 		_ = conn.Close()
 		s.conns.remove(tracked)
 	})

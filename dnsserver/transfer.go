@@ -24,7 +24,11 @@ func (r *responder) isTransfer(req *request, qc queryContext) bool {
 func (r *responder) sendTransfer(req *request, qc queryContext) []byte {
 	var last []byte
 	err := r.settings.Transfers.Serve(transfer.Request{
-		Packet: req.packet, From: qc.client, TCP: qc.tcp, Limit: qc.limit(req), Signed: qc.tsig,
+		Packet: req.packet,
+		From:   qc.client,
+		TCP:    qc.tcp,
+		Limit:  qc.limit(req),
+		Signed: qc.tsig,
 	}, func(packet []byte) error {
 		if last != nil {
 			if err := qc.send(last); err != nil {

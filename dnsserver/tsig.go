@@ -17,7 +17,8 @@ func verifyTSIG(req *request, qc *queryContext) *tsig.Error {
 	if errors.As(err, &refused) {
 		return refused
 	}
-	if req.broken = err != nil; !req.broken {
+	req.broken = err != nil
+	if !req.broken {
 		*req = parseRequest(plain)
 		qc.tsig = exchange
 	}

@@ -61,7 +61,8 @@ func (s *Server) serveUDP(conn net.PacketConn) {
 			// On some systems a packet that is too long, or a client that is gone, is an error. One
 			// such packet must not delay the next.
 			stats.errors.Add(1)
-			if failures++; failures > maxFailures && !s.pause() {
+			failures++
+			if failures > maxFailures && !s.pause() {
 				return
 			}
 			continue

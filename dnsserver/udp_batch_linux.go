@@ -72,8 +72,17 @@ type batch struct {
 }
 
 func newBatch(s *Server, socket *os.File) *batch {
-	stats, fd := s.counters.add(), int(socket.Fd())
-	b := &batch{server: s, socket: socket, fd: uintptr(fd), woken: -1, stats: stats, responder: s.responder(stats), wildcard: enablePktinfo(fd)}
+	stats := s.counters.add()
+	fd := int(socket.Fd())
+	b := &batch{
+		server:    s,
+		socket:    socket,
+		fd:        uintptr(fd),
+		woken:     -1,
+		stats:     stats,
+		responder: s.responder(stats),
+		wildcard:  enablePktinfo(fd),
+	}
 	b.responder.fastPath.responder.EnableCache()
 	b.gso = unix.SetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_SEGMENT, 0) == nil
 	hold := unix.NsecToTimeval(blockTimeout.Nanoseconds())
@@ -102,7 +111,8 @@ func (b *batch) serve(closing *atomic.Bool, woken int32) {
 			continue
 		case errno != 0:
 			b.stats.errors.Add(1)
-			if failures++; failures > maxFailures && !b.server.pause() {
+			failures++
+			if failures > maxFailures && !b.server.pause() {
 				return
 			}
 			continue
@@ -269,8 +279,10 @@ func (b *batch) control(i uint8) []byte { return b.controls[i][:b.in[i].Hdr.Cont
 // buildMessage builds one message from replies i to i+replies-1. The kernel splits it into packets
 // after a single route lookup (UDP GSO).
 func (b *batch) buildMessage(message, i, replies int) {
-	in, out := &b.in[b.to[i]].Hdr, &b.out[message].Hdr
-	out.Name, out.Namelen = in.Name, in.Namelen
+	in := &b.in[b.to[i]].Hdr
+	out := &b.out[message].Hdr
+	out.Name = in.Name
+	out.Namelen = in.Namelen
 	out.Iov = &b.outVec[i]
 	out.SetIovlen(replies)
 	control := b.controls[b.to[i]][:0]
@@ -294,7 +306,8 @@ func appendUDPSegment(control []byte, size uint16) []byte {
 	at := len(control)
 	control = control[:at+unix.CmsgSpace(2)]
 	h := (*unix.Cmsghdr)(unsafe.Pointer(&control[at]))
-	h.Level, h.Type = unix.IPPROTO_UDP, unix.UDP_SEGMENT
+	h.Level = unix.IPPROTO_UDP
+	h.Type = unix.UDP_SEGMENT
 	h.SetLen(unix.CmsgLen(2))
 	*(*uint16)(unsafe.Pointer(&control[at+unix.CmsgLen(0)])) = size
 	return control

@@ -37,9 +37,11 @@ func (r *release) archive(p platform) error {
 	for i := range entries {
 		entries[i].name = dir + "/" + entries[i].name
 	}
-	write, suffix := r.tar, ".tar.gz"
+	write := r.tar
+	suffix := ".tar.gz"
 	if p.system == "windows" {
-		write, suffix = r.zip, ".zip"
+		write = r.zip
+		suffix = ".zip"
 	}
 	return create(filepath.Join(r.out, dir+suffix), func(w io.Writer) error { return write(w, entries) })
 }
@@ -83,7 +85,13 @@ func (r *release) tar(w io.Writer, entries []entry) error {
 		if err != nil {
 			return err
 		}
-		header := &tar.Header{Name: e.name, Mode: int64(e.mode), Size: int64(len(data)), ModTime: r.time, Format: tar.FormatUSTAR}
+		header := &tar.Header{
+			Name:    e.name,
+			Mode:    int64(e.mode),
+			Size:    int64(len(data)),
+			ModTime: r.time,
+			Format:  tar.FormatUSTAR,
+		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}

@@ -43,7 +43,9 @@ func (r *release) dependencies(platforms []platform) (map[string][]module, error
 				}
 			}
 		}
-		found[name] = slices.SortedFunc(maps.Keys(modules), func(a, b module) int { return strings.Compare(a.path, b.path) })
+		found[name] = slices.SortedFunc(maps.Keys(modules), func(a, b module) int {
+			return strings.Compare(a.path, b.path)
+		})
 	}
 	return found, nil
 }
@@ -78,7 +80,9 @@ func (r *release) writeLicenses(found map[string][]module) error {
 		if err != nil {
 			return fmt.Errorf("licence of %s: %w", m.path, err)
 		}
-		names = slices.DeleteFunc(names, func(f os.DirEntry) bool { return f.IsDir() || !licenseFile.MatchString(f.Name()) })
+		names = slices.DeleteFunc(names, func(f os.DirEntry) bool {
+			return f.IsDir() || !licenseFile.MatchString(f.Name())
+		})
 		if len(names) == 0 {
 			return fmt.Errorf("%s has no licence file", m.path)
 		}
@@ -147,7 +151,11 @@ func (r *release) writeSPDX(found map[string][]module) error {
 	for _, m := range union(found) {
 		purl := spdxReference{"PACKAGE-MANAGER", "purl", "pkg:golang/" + m.path + "@" + m.version}
 		doc.Packages = append(doc.Packages, spdxPackage{
-			Name: m.path, ID: spdxID(m.path), Version: m.version, Download: "NOASSERTION", License: "NOASSERTION",
+			Name:       m.path,
+			ID:         spdxID(m.path),
+			Version:    m.version,
+			Download:   "NOASSERTION",
+			License:    "NOASSERTION",
 			References: []spdxReference{purl},
 		})
 	}

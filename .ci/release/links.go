@@ -42,7 +42,8 @@ func (r *release) linkToRepository() error {
 // replaceLinks makes a URL below base of each link whose target is not packed.
 func replaceLinks(page, text, base string, packed []entry) string {
 	for _, m := range slices.Backward(blockOrLink.FindAllStringSubmatchIndex(text, -1)) {
-		start, end := m[2], m[3]
+		start := m[2]
+		end := m[3]
 		if start < 0 { // a code block
 			continue
 		}

@@ -150,16 +150,19 @@ var programs = map[string]string{
 // compile builds the programs for a platform. The flags are those of "make build", for one compiler cache.
 func (r *release) compile(p platform) error {
 	fmt.Fprintln(os.Stderr, "release: compiling for", p)
-	arch, arm := p.arch, ""
+	arch := p.arch
+	arm := ""
 	if arch == "armv7" {
-		arch, arm = "arm", "7"
+		arch = "arm"
+		arm = "7"
 	}
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", fmt.Sprintf("-s -w -X main.version=v%s -X main.commit=%s", r.version, r.commit), "-o", r.dir(p)+"/")
 	for _, pkg := range programs {
 		cmd.Args = append(cmd.Args, pkg)
 	}
-	cmd.Dir, cmd.Stderr = root, os.Stderr
+	cmd.Dir = root
+	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=", "GOFLAGS=", "GOOS="+p.system, "GOARCH="+arch, "GOARM="+arm)
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("build for %s: %w", p, err)
@@ -181,7 +184,8 @@ func (r *release) text(name string) string { return filepath.Join(r.work, name) 
 // output runs a program in the top directory and returns what it prints.
 func output(name string, args ...string) (string, error) {
 	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stderr = root, os.Stderr
+	cmd.Dir = root
+	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), "GOWORK=", "GOFLAGS=")
 	out, err := cmd.Output()
 	if err != nil {

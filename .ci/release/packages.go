@@ -49,7 +49,9 @@ func (r *release) pack(p platform, name, format string) error {
 	if name == "gossip" {
 		for _, e := range r.manual {
 			info.Contents = append(info.Contents, &files.Content{
-				Source: e.source, Destination: manualDir + e.name, FileInfo: &files.ContentFileInfo{Mode: e.mode, MTime: r.time},
+				Source:      e.source,
+				Destination: manualDir + e.name,
+				FileInfo:    &files.ContentFileInfo{Mode: e.mode, MTime: r.time},
 			})
 		}
 	}

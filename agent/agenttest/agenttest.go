@@ -28,7 +28,8 @@ func Config(name string) agent.Config {
 	cfg.NodeName = name
 	cfg.Bind = "127.0.0.1:0"
 	cfg.RPCAddr = "127.0.0.1:0"
-	cfg.DNSAddr, cfg.HTTPAddr = "", ""
+	cfg.DNSAddr = ""
+	cfg.HTTPAddr = ""
 	cfg.Profile = "local"
 	cfg.LogLevel = "debug"
 	return cfg
@@ -102,7 +103,9 @@ func Cluster(t testing.TB, prefix string, n int, change func(i int, cfg *agent.C
 	}
 	for _, a := range agents {
 		WaitMembers(t, a, n, api.StatusAlive)
-		Poll(t, "a complete view", func() bool { return a.Confidence().Synced }, func() string { return fmt.Sprintf("%+v", a.Confidence()) })
+		Poll(t, "a complete view", func() bool {
+			return a.Confidence().Synced
+		}, func() string { return fmt.Sprintf("%+v", a.Confidence()) })
 	}
 	return agents
 }

@@ -29,7 +29,8 @@ type Store struct {
 }
 
 func (s Store) String() string {
-	id, noun := s.ID, "entries"
+	id := s.ID
+	noun := "entries"
 	if id == "" {
 		id = "without an ID"
 	}

@@ -81,7 +81,9 @@ func (s DeployStatus) Unfinished() *Deploy {
 
 // Complete returns nil if no deploy is in progress, and each host that is not left out runs the release.
 func (s DeployStatus) Complete() error {
-	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool { return h.State.LeftOut() || h.Runs(s.Release) && h.Files == s.Files })
+	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool {
+		return h.State.LeftOut() || h.Runs(s.Release) && h.Files == s.Files
+	})
 	switch d := s.Unfinished(); {
 	case d != nil:
 		return fmt.Errorf("the deploy of %s is %s", cmp.Or(d.Release, s.Service), d.State)
@@ -92,7 +94,8 @@ func (s DeployStatus) Complete() error {
 	case len(behind) == 0:
 		return nil
 	}
-	h, more := behind[0], ""
+	h := behind[0]
+	more := ""
 	if len(behind) > 1 {
 		more = fmt.Sprintf(" and %d more", len(behind)-1)
 	}

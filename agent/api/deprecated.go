@@ -44,7 +44,8 @@ type Witness struct {
 
 // SetObservers sets Observers, and its deprecated copy Witnesses.
 func (r *WhyResponse) SetObservers(observers []Observer) {
-	r.Observers, r.Witnesses = observers, nil
+	r.Observers = observers
+	r.Witnesses = nil
 	for _, o := range observers {
 		w := Witness{Node: o.Node, Error: o.Error, Flaps: o.Flaps, Skew: time.Duration(o.Skew)}
 		if !o.Began.IsZero() {

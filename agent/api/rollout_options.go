@@ -80,7 +80,8 @@ func (o RolloutOptions) Sizes(total int) (waveEnds []int, maxUnavailable int, er
 		return nil, 0, err
 	}
 	for i, a := range waves {
-		if waveEnds = append(waveEnds, a.of(total, 99)); i > 0 && waveEnds[i] < waveEnds[i-1] {
+		waveEnds = append(waveEnds, a.of(total, 99))
+		if i > 0 && waveEnds[i] < waveEnds[i-1] {
 			return nil, 0, fmt.Errorf("the waves %q do not grow: with %d members, wave %d has %d and wave %d has %d",
 				o.Waves, total, i, waveEnds[i-1], i+1, waveEnds[i])
 		}

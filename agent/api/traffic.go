@@ -4,7 +4,15 @@ import "github.com/gossip/gossip/agent/service"
 
 // Node returns what [service.Classify] needs to know about the member.
 func (m *Member) Node() service.Node {
-	return service.Node{Name: m.Name, Status: m.Status, Tags: m.Tags, Held: m.Held, Down: m.Down, Flapping: m.Damped, External: m.External}
+	return service.Node{
+		Name:     m.Name,
+		Status:   m.Status,
+		Tags:     m.Tags,
+		Held:     m.Held,
+		Down:     m.Down,
+		Flapping: m.Damped,
+		External: m.External,
+	}
 }
 
 // Candidates returns the instances that match, on members of any status, for [service.Select].

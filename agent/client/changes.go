@@ -38,12 +38,14 @@ func (r *replica) record(body []byte) (last bool) {
 	defer r.signal()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.partial = append(r.partial, record); record.More {
+	r.partial = append(r.partial, record)
+	if record.More {
 		return false
 	}
 	for _, part := range r.partial {
 		for _, name := range part.Removed {
-			if r.changed[name] = nil; r.taken(name) == nil {
+			r.changed[name] = nil
+			if r.taken(name) == nil {
 				delete(r.changed, name)
 			}
 		}
@@ -58,7 +60,9 @@ func (r *replica) record(body []byte) (last bool) {
 			r.changed[m.Name] = &m
 		}
 	}
-	r.partial, r.confidence, r.fresh = nil, record.Confidence, true
+	r.partial = nil
+	r.confidence = record.Confidence
+	r.fresh = true
 	return false
 }
 
@@ -90,24 +94,31 @@ func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok b
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.changed) > 0 {
-		next, rest := make([]api.Member, 0, len(r.members)+len(r.changed)), r.members
+		next := make([]api.Member, 0, len(r.members)+len(r.changed))
+		rest := r.members
 		for _, name := range slices.Sorted(maps.Keys(r.changed)) {
 			i, known := findMember(rest, name)
-			if next, rest = append(next, rest[:i]...), rest[i:]; known {
+			next = append(next, rest[:i]...)
+			rest = rest[i:]
+			if known {
 				rest = rest[1:]
 			}
 			if m := r.changed[name]; m != nil {
 				next = append(next, *m)
 			}
 		}
-		r.members, r.changed = slices.Clip(append(next, rest...)), map[string]*api.Member{}
+		r.members = slices.Clip(append(next, rest...))
+		r.changed = map[string]*api.Member{}
 	}
-	ok, r.fresh = r.fresh, false
+	ok = r.fresh
+	r.fresh = false
 	return r.members, r.confidence, ok, r.err
 }
 
 func findMember(sorted []api.Member, name string) (int, bool) {
-	return slices.BinarySearchFunc(sorted, name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
+	return slices.BinarySearchFunc(sorted, name, func(m api.Member, name string) int {
+		return strings.Compare(m.Name, name)
+	})
 }
 
 // mergeInstances applies changes to instances. All lists are sorted by ID. old is not modified.
@@ -118,14 +129,16 @@ func mergeInstances(old, changed []service.Instance, gone []string) []service.In
 	merged := make([]service.Instance, 0, len(old)+len(changed))
 	for _, i := range old {
 		for len(changed) > 0 && changed[0].ID < i.ID {
-			merged, changed = append(merged, changed[0]), changed[1:]
+			merged = append(merged, changed[0])
+			changed = changed[1:]
 		}
 		_, deregistered := slices.BinarySearch(gone, i.ID)
 		if !deregistered && (len(changed) == 0 || changed[0].ID != i.ID) {
 			merged = append(merged, i)
 		}
 	}
-	if merged = append(merged, changed...); len(merged) == 0 {
+	merged = append(merged, changed...)
+	if len(merged) == 0 {
 		return nil
 	}
 	return slices.Clip(merged)

@@ -63,7 +63,8 @@ type Config struct {
 func (cfg Config) Pinned() Config {
 	if cfg.AuthKeyFile != "" {
 		token, _ := textfile.ReadFile(cfg.AuthKeyFile) // AuthKey applies
-		cfg.AuthKey, cfg.AuthKeyFile = cmp.Or(strings.TrimSpace(string(token)), cfg.AuthKey), ""
+		cfg.AuthKey = cmp.Or(strings.TrimSpace(string(token)), cfg.AuthKey)
+		cfg.AuthKeyFile = ""
 	}
 	return cfg
 }

@@ -211,7 +211,11 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 	var risks []api.KeyRisk
 	some := func(n int, reason, text string) {
 		if n > 0 {
-			risks = append(risks, api.KeyRisk{Member: fmt.Sprintf("%d of %d members", n, list.NumNodes), Reason: reason, Text: text})
+			risks = append(risks, api.KeyRisk{
+				Member: fmt.Sprintf("%d of %d members", n, list.NumNodes),
+				Reason: reason,
+				Text:   text,
+			})
 		}
 	}
 	some(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
@@ -225,7 +229,11 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 		case m.Status == api.StatusFailed:
 			risks = append(risks, api.KeyRisk{Member: m.Name, Reason: api.KeyMemberAbsent, Text: "has failed"})
 		case m.Status == api.StatusAlive && command == api.CommandUseKey:
-			risks = append(risks, api.KeyRisk{Member: m.Name, Reason: api.KeyStorageUnknown, Text: "does not report whether it has a keyring file"})
+			risks = append(risks, api.KeyRisk{
+				Member: m.Name,
+				Reason: api.KeyStorageUnknown,
+				Text:   "does not report whether it has a keyring file",
+			})
 		}
 	}
 	sort.Slice(risks, func(i, j int) bool { return risks[i].Member < risks[j].Member })

@@ -94,7 +94,9 @@ func (r DeployRequest) Check() error {
 
 func (r DeployRequest) options() api.RolloutOptions {
 	o := r.Options
-	o.Service, o.Deploy, o.Repair = r.Service, true, false
+	o.Service = r.Service
+	o.Deploy = true
+	o.Repair = false
 	return o
 }
 
@@ -126,7 +128,8 @@ func (c *Client) DeployRetire(ctx context.Context, service string) error {
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
 	err := req.Check()
-	if d.id.Tag = req.Release; err == nil {
+	d.id.Tag = req.Release
+	if err == nil {
 		d.content, err = req.read()
 	}
 	if err == nil {
@@ -233,7 +236,8 @@ func (d *deploy) awaitHosts(ctx context.Context) error {
 		if err == nil || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth) || !time.Now().Before(until) {
 			return err
 		}
-		if d.note("waiting, because %v", err); !pause(ctx) {
+		d.note("waiting, because %v", err)
+		if !pause(ctx) {
 			return err
 		}
 	}
@@ -264,7 +268,12 @@ func (d *deploy) plan(ctx context.Context) error {
 
 func (d *deploy) announce(ctx context.Context) error {
 	return d.with(ctx, func(c *Client) error {
-		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{Service: d.Service, Release: d.id.Tag, Files: d.id.Files, Repairs: true})
+		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{
+			Service: d.Service,
+			Release: d.id.Tag,
+			Files:   d.id.Files,
+			Repairs: true,
+		})
 		if err == nil && !d.status.Protected {
 			_, err = c.KVProtect(ctx, api.KVProtectRequest{Key: d.key})
 		}
@@ -273,7 +282,13 @@ func (d *deploy) announce(ctx context.Context) error {
 }
 
 func (d *deploy) requestOnce(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
-	req := api.RolloutStartRequest{Key: d.key, Value: d.value, Options: d.options(), DryRun: dryRun, SudoUser: d.SudoUser}
+	req := api.RolloutStartRequest{
+		Key:      d.key,
+		Value:    d.value,
+		Options:  d.options(),
+		DryRun:   dryRun,
+		SudoUser: d.SudoUser,
+	}
 	req.Options.Repair = d.repair
 	err = d.with(ctx, func(c *Client) (err error) {
 		r, err = c.RolloutStart(ctx, req)
@@ -288,7 +303,8 @@ func (d *deploy) start(ctx context.Context) error {
 		return err
 	}
 	// A newer deploy that came during the start may have found nothing to abort, and nothing to do.
-	if d.own = &r; d.refresh(ctx) == nil && d.overtaken() {
+	d.own = &r
+	if d.refresh(ctx) == nil && d.overtaken() {
 		_ = d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutAbort}) // finish reports the result
 	}
 	return nil
@@ -299,7 +315,13 @@ func (d *deploy) undo(ctx context.Context) error {
 		return fmt.Errorf("no deploy of %s is known, so there is nothing to undo", d.Service)
 	}
 	err := d.with(ctx, func(c *Client) error {
-		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{Key: d.key, ID: d.UndoID, Force: d.Options.Force, DryRun: d.DryRun, SudoUser: d.SudoUser})
+		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{
+			Key:      d.key,
+			ID:       d.UndoID,
+			Force:    d.Options.Force,
+			DryRun:   d.DryRun,
+			SudoUser: d.SudoUser,
+		})
 		if err != nil {
 			return err
 		}
@@ -376,7 +398,8 @@ func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 
 // adopt makes the rollout of an earlier call the own one. If that is paused, the cause may have ended.
 func (d *deploy) adopt(ctx context.Context, other api.Deploy) {
-	d.id, d.own = idOf(other), &other.Rollout
+	d.id = idOf(other)
+	d.own = &other.Rollout
 	d.note("the deploy of %s has not ended; following it", d.id)
 	if other.State != api.RolloutPaused || other.NeedsApproval {
 		return
@@ -405,7 +428,8 @@ func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
 func (d *deploy) finish(ctx context.Context) error {
 	for {
 		r, err := d.follow(ctx, api.Deploy{Rollout: *d.own, Release: d.id.Tag, Files: d.id.Files})
-		switch d.own = &r; {
+		d.own = &r
+		switch {
 		case err != nil:
 			return err
 		case r.State == api.RolloutPromoted && len(failedHosts(r)) == 0:
@@ -415,7 +439,8 @@ func (d *deploy) finish(ctx context.Context) error {
 				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w", d.id, r.Driver, err)
 			}
 		case r.NeedsApproval && d.AwaitApproval:
-			if d.note("%v", d.failure(r)); !pause(ctx) {
+			d.note("%v", d.failure(r))
+			if !pause(ctx) {
 				return fmt.Errorf("%w: %w", ctx.Err(), d.failure(r))
 			}
 		case d.refresh(ctx) == nil && d.overtaken():
@@ -436,7 +461,8 @@ func (d *deploy) verify(ctx context.Context) error {
 			if other := d.status.Unfinished(); d.overtaken() || d.stable() != d.id || other != nil && idOf(*other) != d.id {
 				return d.overtakenError()
 			}
-			if err = d.status.Complete(); err == nil && d.own == nil && time.Now().Before(until) {
+			err = d.status.Complete()
+			if err == nil && d.own == nil && time.Now().Before(until) {
 				err = d.starting()
 			}
 			if err == nil && !d.repairable() { // a host with drift is ready, too
@@ -447,7 +473,9 @@ func (d *deploy) verify(ctx context.Context) error {
 				return crashing
 			}
 			// A host that installs may yet fail, and then belongs to the repair.
-			installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.State == api.HostInstalling })
+			installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool {
+				return h.State == api.HostInstalling
+			})
 			if d.repairable() && (!installing || !time.Now().Before(until)) {
 				if err = d.startRepair(ctx); err == nil {
 					return d.finish(ctx)
@@ -459,7 +487,8 @@ func (d *deploy) verify(ctx context.Context) error {
 		if errors.Is(err, ErrAuth) || !time.Now().Before(until) {
 			return err
 		}
-		if d.note("waiting up to %v, because %v", limit, err); !pause(ctx) {
+		d.note("waiting up to %v, because %v", limit, err)
+		if !pause(ctx) {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}
@@ -494,7 +523,8 @@ func (d *deploy) control(ctx context.Context, req api.RolloutControlRequest) err
 // follow returns the last known state, also with an error.
 func (d *deploy) follow(ctx context.Context, one api.Deploy) (api.Rollout, error) {
 	_, err := FollowRollout(ctx, d.cfg, one.ID, func(r api.Rollout) {
-		if one.Rollout = r; d.Progress != nil {
+		one.Rollout = r
+		if d.Progress != nil {
 			d.Progress(one)
 		}
 		d.noteFirstHost(ctx, r)

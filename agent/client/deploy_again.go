@@ -14,7 +14,8 @@ func (d *deploy) restart(ctx context.Context) error {
 	if other := d.status.Unfinished(); other != nil {
 		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'", idOf(*other), other.ID)
 	}
-	if d.id, d.value = d.stable(), []byte(d.status.Release); d.id.Tag == "" {
+	d.id, d.value = d.stable(), []byte(d.status.Release)
+	if d.id.Tag == "" {
 		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
 	}
 	if err := d.compareFiles(ctx); err != nil {
@@ -24,7 +25,8 @@ func (d *deploy) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.own = &r; d.DryRun {
+	d.own = &r
+	if d.DryRun {
 		return nil
 	}
 	return d.finish(ctx)

@@ -32,14 +32,17 @@ func (r DeployRequest) FilesID() (string, error) {
 }
 
 func (r DeployRequest) read() (c content, err error) {
-	if c.id.Tag, c.value = r.Release, []byte(r.Release); r.Key == nil && r.FilesDir == "" {
+	c.id.Tag = r.Release
+	c.value = []byte(r.Release)
+	if r.Key == nil && r.FilesDir == "" {
 		return c, nil
 	}
 	key, err := bundle.ReadDeployKey(bytes.NewReader(r.Key), r.Service)
 	if err != nil {
 		return c, fmt.Errorf("cannot use the key file: %w", err)
 	}
-	if c.reader = new(key.Host()); r.FilesDir == "" {
+	c.reader = new(key.Host())
+	if r.FilesDir == "" {
 		return c, nil
 	}
 	if c.files, err = bundle.ReadFolder(r.FilesDir); err != nil {
@@ -49,7 +52,8 @@ func (r DeployRequest) read() (c content, err error) {
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", r.FilesDir, err)
 	}
-	c.id, c.value = header.ID(), value
+	c.id = header.ID()
+	c.value = value
 	return c, nil
 }
 
@@ -81,12 +85,14 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 	id := bundle.IDOf(stable.Value)
 	if d.files == nil {
 		if id.Files != "" && id.Tag == d.id.Tag {
-			d.id, d.value = id, stable.Value
+			d.id = id
+			d.value = stable.Value
 		}
 		return nil
 	}
 	_, old, err := bundle.Open(stable.Value, d.Service, *d.reader)
-	if d.forged = err != nil && id == d.id; d.forged || err != nil && id.Files != "" && d.DryRun {
+	d.forged = err != nil && id == d.id
+	if d.forged || err != nil && id.Files != "" && d.DryRun {
 		d.note("the files of the present release %s cannot be compared: %v", id, err)
 	} else if err == nil || id.Files == "" {
 		d.changes = compare(old, d.files)

@@ -86,7 +86,8 @@ func (c *Client) KVListStable(ctx context.Context, prefix string) ([]api.Entry, 
 func (c *Client) kvList(ctx context.Context, req api.KVListRequest) ([]api.Entry, error) {
 	var entries []api.Entry
 	for page, err := range c.kvPages(ctx, req) {
-		if entries = append(entries, page...); err != nil {
+		entries = append(entries, page...)
+		if err != nil {
 			return entries, err
 		}
 	}
@@ -146,7 +147,8 @@ func (c *Client) KVWatch(ctx context.Context, prefix string, f func(entries []ap
 		if err != nil {
 			return err
 		}
-		req.Agent, req.Position = resp.Agent, resp.Position
+		req.Agent = resp.Agent
+		req.Position = resp.Position
 		if resp.Resync {
 			if resp.Changes, err = c.KVList(ctx, prefix, true); err != nil {
 				return err
@@ -208,7 +210,9 @@ func followEntries(ctx context.Context, cfg Config, prefix string, f func([]api.
 func merge(list, changes []api.Entry) []api.Entry {
 	list = slices.Clone(list)
 	for _, e := range changes {
-		i, found := slices.BinarySearchFunc(list, e.Key, func(e api.Entry, key string) int { return strings.Compare(e.Key, key) })
+		i, found := slices.BinarySearchFunc(list, e.Key, func(e api.Entry, key string) int {
+			return strings.Compare(e.Key, key)
+		})
 		switch {
 		case e.Deleted && found:
 			list = slices.Delete(list, i, i+1)

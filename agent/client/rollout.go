@@ -63,7 +63,8 @@ func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollou
 	answered := time.Now()
 	for backoff := DefaultMinBackoff; ; backoff = min(2*backoff, time.Second) {
 		err = followRollout(ctx, cfg, id, func(r api.Rollout) {
-			if answered = time.Now(); f != nil && r.Revision != last.Revision {
+			answered = time.Now()
+			if f != nil && r.Revision != last.Revision {
 				f(r)
 			}
 			last = r
@@ -94,7 +95,8 @@ func followRollout(ctx context.Context, cfg Config, id string, f func(api.Rollou
 		if err != nil {
 			return err
 		}
-		if f(r); !r.NoDriver {
+		f(r)
+		if !r.NoDriver {
 			driven = time.Now()
 		}
 		if r.State.Ended() || r.State == api.RolloutPaused && (!r.NoDriver || time.Since(driven) > rolloutPatience) {

@@ -96,9 +96,19 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 		}
 		seen[m.Name] = true
 		list = append(list, api.Member{
-			Name: m.Name, Addr: addr.Addr().AsSlice(), Port: addr.Port(), Tags: m.Tags, Status: m.Status,
-			DelegateMin: m.Protocol.Min, DelegateMax: m.Protocol.Max, DelegateCur: m.Protocol.Version,
-			Damped: m.Damped, Held: m.Held, Down: m.Down, Note: m.Note, Registered: m.Services,
+			Name:        m.Name,
+			Addr:        addr.Addr().AsSlice(),
+			Port:        addr.Port(),
+			Tags:        m.Tags,
+			Status:      m.Status,
+			DelegateMin: m.Protocol.Min,
+			DelegateMax: m.Protocol.Max,
+			DelegateCur: m.Protocol.Version,
+			Damped:      m.Damped,
+			Held:        m.Held,
+			Down:        m.Down,
+			Note:        m.Note,
+			Registered:  m.Services,
 		})
 	}
 	return list, nil

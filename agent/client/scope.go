@@ -48,7 +48,12 @@ func explainScope(err error, names []string) error {
 // keys that begin with it. KVList, KVWatch and FollowEntries fail only if the token may read no key with
 // the prefix, and otherwise leave out the keys outside its scope.
 func (c *Client) CheckEntries(ctx context.Context, key string, prefix bool) error {
-	_, err := call[api.KVListResponse](ctx, c, api.CommandKVList, api.KVListRequest{Key: key, Whole: prefix, NoData: true, Stale: true})
+	_, err := call[api.KVListResponse](ctx, c, api.CommandKVList, api.KVListRequest{
+		Key:    key,
+		Whole:  prefix,
+		NoData: true,
+		Stale:  true,
+	})
 	switch {
 	case !errors.Is(err, ErrAuth):
 		return err

@@ -94,7 +94,11 @@ func (c *Client) WatchExports(ctx context.Context, receive func(api.WatchRecord,
 	if err := c.requireSites(ctx); err != nil {
 		return err
 	}
-	_, err := c.subscribe(ctx, api.CommandWatch, api.WatchRequest{AllServices: true, External: true, Export: true}, recordSink(receive))
+	_, err := c.subscribe(ctx, api.CommandWatch, api.WatchRequest{
+		AllServices: true,
+		External:    true,
+		Export:      true,
+	}, recordSink(receive))
 	return err
 }
 

@@ -80,7 +80,8 @@ func dialSSH(ctx context.Context, cfg Config) (*Client, error) {
 	}
 	logins, limit := 1, max(cfg.Timeout, sshPromptTime) // prompts share one terminal
 	if cfg.SSHBatchMode {
-		logins, limit = sshBatchLogins, cfg.Timeout
+		logins = sshBatchLogins
+		limit = cfg.Timeout
 	}
 	stored, _ := sshLogins.LoadOrStore(strings.Join(args, " "), make(chan struct{}, logins))
 	select {
@@ -124,7 +125,9 @@ func startSSH(args []string) (*sshConn, error) {
 	near, far := net.Pipe()
 	c := &sshConn{Conn: near, stop: stop}
 	cmd := exec.CommandContext(ctx, "ssh", args...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = far, &c.messages, sshStopTime
+	cmd.Stdout = far
+	cmd.Stderr = &c.messages
+	cmd.WaitDelay = sshStopTime
 	cmd.Cancel = func() error {
 		if cmd.Process.Signal(syscall.SIGTERM) == nil { // at a prompt, ssh then restores the terminal
 			return nil

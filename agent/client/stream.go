@@ -84,7 +84,8 @@ func (s *Stream[T]) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.ended {
-		s.ended, s.err = true, err
+		s.ended = true
+		s.err = err
 		close(s.c)
 	}
 }

@@ -40,7 +40,8 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the CA certificates: %w", err)
 		}
-		if cfg.RootCAs = x509.NewCertPool(); !cfg.RootCAs.AppendCertsFromPEM(text) {
+		cfg.RootCAs = x509.NewCertPool()
+		if !cfg.RootCAs.AppendCertsFromPEM(text) {
 			return nil, fmt.Errorf("%s has no certificate in PEM format", f.CA)
 		}
 	}

@@ -39,7 +39,8 @@ func (c *Client) TokenImport(ctx context.Context, req api.TokenImportRequest) (a
 		for size := 0; n < len(rest) && size < importPart; n++ {
 			size += len(rest[n])
 		}
-		req.Records, rest = rest[:n], rest[n:]
+		req.Records = rest[:n]
+		rest = rest[n:]
 		resp, err := call[api.TokenImportResponse](ctx, c, api.CommandTokenImport, req)
 		if err != nil {
 			return all, err

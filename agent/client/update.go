@@ -123,7 +123,8 @@ func (c *Client) AnswerBalancer(ctx context.Context, req api.BalancerRequest, an
 				return cmp.Or(questions.Err(), ErrClosed)
 			}
 			a := answer(q)
-			a.Name, a.ID = req.Name, q.ID
+			a.Name = req.Name
+			a.ID = q.ID
 			if _, err := call[api.Done](ctx, c, api.CommandBalancerAnswer, a); err != nil {
 				return err
 			}

@@ -129,7 +129,8 @@ func NewWatcher(cfg WatcherConfig) *Watcher {
 	}
 	cfg.MaxBackoff = max(cfg.MaxBackoff, cfg.MinBackoff)
 	cfg.Services, cfg.Failover = slices.Clone(cfg.Services), slices.Clone(cfg.Failover)
-	cfg.Require, cfg.Rest = slices.Clone(cfg.Require), max(cfg.Rest, 1)
+	cfg.Require = slices.Clone(cfg.Require)
+	cfg.Rest = max(cfg.Rest, 1)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -199,11 +200,16 @@ type origin struct{ node, datacenter string }
 
 // followChanges is follow for an agent with api.CommandWatch.
 func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (listed bool, err error) {
-	state, since := newReplica(), time.Now()
+	state := newReplica()
+	since := time.Now()
 	heartbeat := max(w.cfg.Resync, api.MinHeartbeat)
 	req := api.WatchRequest{
-		Services: w.cfg.Services, AllServices: w.cfg.Services == nil, External: w.cfg.External, Heartbeat: heartbeat,
-		Failover: w.cfg.Failover, AllSites: w.cfg.AllSites,
+		Services:    w.cfg.Services,
+		AllServices: w.cfg.Services == nil,
+		External:    w.cfg.External,
+		Heartbeat:   heartbeat,
+		Failover:    w.cfg.Failover,
+		AllSites:    w.cfg.AllSites,
 	}
 	if err := c.CheckServices(ctx, w.cfg.Require...); err != nil {
 		return false, err
@@ -222,7 +228,8 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 		start := time.Now()
 		members, confidence, ok, err := state.take()
 		if ok {
-			listed, limit = true, heartbeat+c.timeout
+			listed = true
+			limit = heartbeat + c.timeout
 			w.publish(members, confidence, from, since)
 		}
 		if err != nil {
@@ -326,8 +333,14 @@ func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := View{
-		Members: members, Connected: true, Since: since, Updated: time.Now(), Confidence: confidence,
-		Node: from.node, Datacenter: from.datacenter, Rev: w.view.Rev,
+		Members:    members,
+		Connected:  true,
+		Since:      since,
+		Updated:    time.Now(),
+		Confidence: confidence,
+		Node:       from.node,
+		Datacenter: from.datacenter,
+		Rev:        w.view.Rev,
 	}
 	if w.view.Connected && w.view.Node == from.node && sameConfidence(w.view.Confidence, confidence) && slices.EqualFunc(w.view.Members, members, sameMember) {
 		next.Members = w.view.Members // readers may compare pointers
@@ -353,7 +366,8 @@ func (w *Watcher) disconnected(err error) (news bool) {
 	if next.Connected {
 		next.Since = time.Now()
 	}
-	next.Connected, next.Err = false, err
+	next.Connected = false
+	next.Err = err
 	if !w.view.Connected && w.view.Err != nil && w.view.Err.Error() == err.Error() {
 		w.view = next
 		return false

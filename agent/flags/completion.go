@@ -64,7 +64,8 @@ func Completion(program string, args []string, complete func(words []string) []s
 // Complete parses all words but the last with fs, and returns what the last can be: a flag, a result of
 // value, or a result of argument, which gets the earlier arguments.
 func Complete(fs *flag.FlagSet, words []string, argument func(before []string) []string, value func(*flag.Flag) []string) (found []string) {
-	before, last := words[:len(words)-1], words[len(words)-1]
+	before := words[:len(words)-1]
+	last := words[len(words)-1]
 	args, err := Parse(fs, before)
 	if err != nil {
 		if name, ok := strings.CutPrefix(err.Error(), "flag needs an argument: -"); ok {
@@ -129,11 +130,13 @@ func completeLine(complete func([]string) []string, line, tail string) []string 
 // open, or 0. It expands nothing. After a space, the last word is empty.
 func splitLine(line string) (words []string, quote rune) {
 	var word strings.Builder
-	inWord, escaped := false, false
+	inWord := false
+	escaped := false
 	for _, r := range line {
 		switch {
 		case escaped:
-			if escaped = false; quote != 0 && !strings.ContainsRune("\"\\$`", r) {
+			escaped = false
+			if quote != 0 && !strings.ContainsRune("\"\\$`", r) {
 				word.WriteByte('\\')
 			}
 			word.WriteRune(r)
@@ -147,7 +150,8 @@ func splitLine(line string) (words []string, quote rune) {
 			quote = r
 		default:
 			if inWord {
-				words, inWord = append(words, word.String()), false
+				words = append(words, word.String())
+				inWord = false
 				word.Reset()
 			}
 			continue

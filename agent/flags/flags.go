@@ -16,7 +16,8 @@ func Parse(fs *flag.FlagSet, args []string) (words []string, err error) {
 		}
 		n := length(fs, args)
 		if n == 0 {
-			words, args = append(words, args[0]), args[1:]
+			words = append(words, args[0])
+			args = args[1:]
 			continue
 		}
 		if err := fs.Parse(args[:n]); err != nil {

@@ -29,7 +29,8 @@ func Suggest(word string, names []string) string {
 		}
 		switch d := distance(typed, lower); {
 		case d < best:
-			best, similar = d, []string{strconv.Quote(name)}
+			best = d
+			similar = []string{strconv.Quote(name)}
 		case d == best:
 			similar = append(similar, strconv.Quote(name))
 		}
@@ -45,7 +46,9 @@ func Suggest(word string, names []string) string {
 
 // distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into b.
 func distance(a, b []rune) int {
-	before, above, row := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
+	before := make([]int, len(b)+1)
+	above := make([]int, len(b)+1)
+	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}

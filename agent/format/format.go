@@ -23,7 +23,8 @@ func (e *NewerError) Error() string {
 
 // Check returns a *NewerError if found is above supported. Pass 0 for data without a version.
 func Check(name string, found, supported int) error {
-	if found = max(found, 1); found > supported {
+	found = max(found, 1)
+	if found > supported {
 		return &NewerError{Name: name, Found: found, Supported: supported}
 	}
 	return nil

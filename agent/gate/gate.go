@@ -183,7 +183,9 @@ func (v Verdict) Critical() *CheckError {
 // of one of the same service that is gone or has become worse. Other new instances and checks must pass.
 // An instance that an operator has taken out of traffic since may be stopped, while another one remains.
 func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
-	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool { return slices.ContainsFunc(b.Instances, i.is) })
+	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool {
+		return slices.ContainsFunc(b.Instances, i.is)
+	})
 	var verdicts []Verdict
 	var node Verdict
 	remains := slices.ContainsFunc(now, func(i Instance) bool { return i.Service != "" && !i.Withheld })
@@ -193,14 +195,16 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 		v := n.gone()
 		retired := func(i Instance) bool { return v.Err() != nil && i.Withheld && !n.Withheld && remains }
 		if at >= 0 {
-			if v = b.judge(n, now[at], s); retired(now[at]) {
+			v = b.judge(n, now[at], s)
+			if retired(now[at]) {
 				continue
 			}
 		}
 		if next := slices.IndexFunc(added, func(i Instance) bool { return i.Service == n.Service }); next >= 0 && (at < 0 || v.Err() != nil) {
 			successor := added[next]
 			v, all.Replaced = b.judge(n, successor, s), append(all.Replaced, n.ID)
-			if added = slices.Delete(added, next, next+1); retired(successor) {
+			added = slices.Delete(added, next, next+1)
+			if retired(successor) {
 				continue
 			}
 		} else if at < 0 {
@@ -223,7 +227,8 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	for _, v := range append(verdicts, node) {
 		all.add(v)
 	}
-	if all.Down = node.Critical(); !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Critical() == nil }) {
+	all.Down = node.Critical()
+	if !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Critical() == nil }) {
 		all.Down = all.Critical()
 	}
 	return all
@@ -264,7 +269,8 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 		fault := func(status service.Status, output string) *CheckError {
 			return &CheckError{i.ID, cmp.Or(c.Name, c.ID), status, output}
 		}
-		last, before := c.last(s, i), cmp.Or(n.Bad[key(i, c)], b.Any, service.Passing)
+		last := c.last(s, i)
+		before := cmp.Or(n.Bad[key(i, c)], b.Any, service.Passing)
 		ignored := c.Is(b.Ignore)
 		if !ignored {
 			missing--
@@ -287,7 +293,11 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 		}
 	}
 	if missing > 0 && n.gone().Worse != nil {
-		v.Worse = cmp.Or(v.Worse, &CheckError{Instance: i.ID, Check: "registration", Output: "one of its checks was removed"})
+		v.Worse = cmp.Or(v.Worse, &CheckError{
+			Instance: i.ID,
+			Check:    "registration",
+			Output:   "one of its checks was removed",
+		})
 	}
 	return v
 }

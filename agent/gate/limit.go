@@ -17,7 +17,8 @@ func (b *Baseline) Limit(earlier *Baseline) (removed bool) {
 				delete(n.Bad, check)
 				removed = true
 			} else if status.Worse(was) {
-				n.Bad[check], removed = was, true
+				n.Bad[check] = was
+				removed = true
 			}
 		}
 	}

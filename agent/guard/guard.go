@@ -105,7 +105,8 @@ func Decide(r Request) Decision {
 	if !r.Known && r.Distrust != "" {
 		return Decision{Wait: true, Reason: "nothing is known from earlier, and " + r.Distrust}
 	}
-	current, wanted := sorted(r.Current), sorted(r.Wanted)
+	current := sorted(r.Current)
+	wanted := sorted(r.Wanted)
 	d := Decision{Added: minus(wanted, current)}
 
 	var failed, left []string // removals that are still allowed

@@ -60,8 +60,10 @@ func New(cluster string, seeds []string) (Invitation, error) {
 	random := make([]byte, 32+8)
 	_, _ = rand.Read(random)
 	inv := Invitation{
-		Cluster: cluster, Key: random[:32:32], Seeds: slices.Clone(seeds),
-		Store: fmt.Sprintf("%011x-%x", max(0, time.Now().UnixMilli()), random[32:]),
+		Cluster: cluster,
+		Key:     random[:32:32],
+		Seeds:   slices.Clone(seeds),
+		Store:   fmt.Sprintf("%011x-%x", max(0, time.Now().UnixMilli()), random[32:]),
 	}
 	return inv, inv.check()
 }
@@ -152,12 +154,18 @@ func Parse(text string) (Invitation, error) {
 		if n <= 0 || size > uint64(len(data[n:])) {
 			return Invitation{}, errMistyped
 		}
-		fields, data = append(fields, string(data[n:][:size])), data[n:][size:]
+		fields = append(fields, string(data[n:][:size]))
+		data = data[n:][size:]
 	}
 	if len(fields) < 3 {
 		return Invitation{}, errMistyped
 	}
-	inv := Invitation{Cluster: fields[0], Key: []byte(fields[1]), Store: fields[2], Seeds: append([]string(nil), fields[3:]...)}
+	inv := Invitation{
+		Cluster: fields[0],
+		Key:     []byte(fields[1]),
+		Store:   fields[2],
+		Seeds:   append([]string(nil), fields[3:]...),
+	}
 	if err := inv.check(); err != nil {
 		return Invitation{}, err
 	}

@@ -82,13 +82,16 @@ func (q *Queue[T]) run() {
 				text += ": " + reason.Error()
 			}
 			if err := q.write(q.note(text)); err != nil {
-				lost, reason = lost+1, err
+				lost = lost + 1
+				reason = err
 				continue
 			}
-			lost, reason = 0, nil
+			lost = 0
+			reason = nil
 		}
 		if err := q.write(line); err != nil {
-			lost, reason = 1, err
+			lost = 1
+			reason = err
 		}
 	}
 }

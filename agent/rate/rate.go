@@ -39,7 +39,8 @@ func (b *Bucket) Drain(now time.Time, n float64) {
 // Reserve takes n tokens, and returns how long to wait until they are available. If that is longer than most, it takes none and
 // returns false. Reservations are served in their order.
 func (b *Bucket) Reserve(now time.Time, n float64, most time.Duration) (wait time.Duration, ok bool) {
-	if wait = b.Wait(now, n); wait > most {
+	wait = b.Wait(now, n)
+	if wait > most {
 		return wait, false
 	}
 	b.missing += n

@@ -18,9 +18,11 @@ func RemoveLeftovers(path string) {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	dir, name := filepath.Dir(path), filepath.Base(path)
+	dir := filepath.Dir(path)
+	name := filepath.Base(path)
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		dir, name = path, ""
+		dir = path
+		name = ""
 	}
 	files, _ := os.ReadDir(dir) // they only take space
 	for _, f := range files {

@@ -46,10 +46,12 @@ func Create(path string, data []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	if err = os.Link(s.temp, path); err != nil && !errors.Is(err, fs.ErrExist) {
+	err = os.Link(s.temp, path)
+	if err != nil && !errors.Is(err, fs.ErrExist) {
 		err = s.Rename() // the file system has no hard links
 	}
-	if s.Discard(); err != nil {
+	s.Discard()
+	if err != nil {
 		return err
 	}
 	return SyncDir(path)
@@ -110,7 +112,8 @@ func fill(f *os.File, data []byte, opts Options, old fs.FileInfo) (err error) {
 		mode = 0o600
 	}
 	if old != nil {
-		mode, err = old.Mode().Perm(), keepOwner(f, old)
+		mode = old.Mode().Perm()
+		err = keepOwner(f, old)
 	}
 	if err == nil && opts.Chown != nil {
 		err = opts.Chown(f)

@@ -68,7 +68,8 @@ func (i Instance) EachCheck(yield func(Check, Result) bool) {
 		if i.Results != nil && n < len(i.Results.Checks) {
 			result = i.Results.Checks[n]
 		} else if output, named := strings.CutPrefix(i.Output, c.Name+": "); named && unexplained {
-			result, unexplained = Result{i.Status, output}, false
+			result = Result{i.Status, output}
+			unexplained = false
 		}
 		if !yield(c, result) {
 			return

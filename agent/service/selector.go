@@ -79,7 +79,8 @@ func (s Selector) equal(a, b string) bool { return a == b || s.FoldCase && strin
 func firstDifference(want, got map[string]string) (first string, found bool) {
 	for key, value := range want {
 		if has, ok := got[key]; (!ok || has != value) && (!found || key < first) {
-			first, found = key, true
+			first = key
+			found = true
 		}
 	}
 	return first, found

@@ -96,11 +96,13 @@ func decide(pool []*Decision) {
 		case !d.State.Usable():
 			continue
 		}
-		d.Traffic, best = TrafficActive, min(best, d.Instance.Priority)
+		d.Traffic = TrafficActive
+		best = min(best, d.Instance.Priority)
 	}
 	for _, d := range pool {
 		if d.Traffic == TrafficActive && d.Instance.Priority > best {
-			d.Traffic, d.Reason = TrafficBackup, "it is a backup, and a better priority serves"
+			d.Traffic = TrafficBackup
+			d.Reason = "it is a backup, and a better priority serves"
 		}
 	}
 }

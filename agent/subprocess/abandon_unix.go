@@ -28,6 +28,7 @@ func (p *Process) abandon() {
 	_ = p.out.Close()
 	_ = syscall.SetNonblock(int(out.Fd()), false) // cat fails if a read would block
 	cat := exec.Command("cat")
-	cat.Stdin, cat.SysProcAttr = out, &syscall.SysProcAttr{Setpgid: true}
+	cat.Stdin = out
+	cat.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	_ = cat.Start()
 }

@@ -31,9 +31,12 @@ const (
 func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stdout, stderr := &head{limit: limit, exceeded: cancel}, &tail{keep: captureErrors}
+	stdout := &head{limit: limit, exceeded: cancel}
+	stderr := &tail{keep: captureErrors}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, captureGrace
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
+	cmd.WaitDelay = captureGrace
 	cmd.Env = withoutSupervisor(cmd.Environ())
 	g, err := startGroup(ctx, cmd)
 	if err != nil {

@@ -27,7 +27,11 @@ type Process struct {
 // output and standard error together are kept for Output. The command does not get the variables
 // with which this process reports to systemd.
 func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Process, error) {
-	p := &Process{cmd: exec.CommandContext(ctx, argv[0], argv[1:]...), ended: make(chan struct{}), output: tail{keep: keep}}
+	p := &Process{
+		cmd:    exec.CommandContext(ctx, argv[0], argv[1:]...),
+		ended:  make(chan struct{}),
+		output: tail{keep: keep},
+	}
 	stdin, in, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("create a pipe: %w", err)
@@ -39,10 +43,14 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
 	defer func() { _ = stdout.Close() }()
-	p.in, p.out = in, out
+	p.in = in
+	p.out = out
 	// With files in place of readers and writers, Wait returns as soon as the command exits, and the pipes stay
 	// open for programs that it leaves behind.
-	p.cmd.Env, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = env, stdin, stdout, stdout
+	p.cmd.Env = env
+	p.cmd.Stdin = stdin
+	p.cmd.Stdout = stdout
+	p.cmd.Stderr = stdout
 	p.cmd.Env = withoutSupervisor(p.cmd.Environ())
 	if p.group, err = startGroup(ctx, p.cmd); err != nil {
 		p.close()
@@ -147,6 +155,7 @@ func (t *tail) take() (end []byte, total int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	end = t.end()
-	t.keep, t.buf = 0, nil
+	t.keep = 0
+	t.buf = nil
 	return end, t.total
 }

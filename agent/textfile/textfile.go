@@ -46,7 +46,8 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 	text = toLF(bytes.TrimPrefix(text, []byte("\uFEFF")))
 	// A crash can leave zeros at the end of a file. Some parsers can use the text before them.
 	if i := bytes.IndexByte(bytes.TrimRight(text, "\x00"), 0); err == nil && i >= 0 {
-		text, err = text[:i], errZero
+		text = text[:i]
+		err = errZero
 	}
 	if err != nil {
 		return nil, fmt.Errorf("line %d: %w", 1+bytes.Count(text, []byte("\n")), err)
@@ -77,14 +78,16 @@ func readAll(r io.Reader, limit int) ([]byte, error) {
 	}
 	var parts [][]byte
 	for size := 0; ; next = min(2*size, 1<<20) {
-		part, n := make([]byte, next), 0
+		part := make([]byte, next)
+		n := 0
 		var err error
 		for n < len(part) && err == nil {
 			var more int
 			more, err = r.Read(part[n:])
 			n += more
 		}
-		parts, size = append(parts, part[:n]), size+n
+		parts = append(parts, part[:n])
+		size = size + n
 		switch {
 		case size > limit:
 			return nil, tooLarge
@@ -119,10 +122,12 @@ func toUTF8(data []byte) ([]byte, error) {
 	for ; len(data) >= 2; data = data[2:] {
 		r := rune(order.Uint16(data))
 		if utf16.IsSurrogate(r) {
-			if data = data[2:]; len(data) < 2 {
+			data = data[2:]
+			if len(data) < 2 {
 				return text, errUTF16
 			}
-			if r = utf16.DecodeRune(r, rune(order.Uint16(data))); r == utf8.RuneError {
+			r = utf16.DecodeRune(r, rune(order.Uint16(data)))
+			if r == utf8.RuneError {
 				return text, errUTF16
 			}
 		}
@@ -139,9 +144,11 @@ func toLF(text []byte) []byte {
 	out := text[:0]
 	for {
 		line, rest, found := bytes.Cut(text, []byte("\r"))
-		if out = append(out, line...); !found {
+		out = append(out, line...)
+		if !found {
 			return out
 		}
-		out, text = append(out, '\n'), bytes.TrimPrefix(rest, []byte("\n"))
+		out = append(out, '\n')
+		text = bytes.TrimPrefix(rest, []byte("\n"))
 	}
 }

@@ -56,7 +56,9 @@ func (p *Pair) Prepare(certFile, keyFile string) (commit func(), err error) {
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.files, p.cert, p.failure = files, cert, ""
+		p.files = files
+		p.cert = cert
+		p.failure = ""
 	}, nil
 }
 
@@ -67,7 +69,8 @@ func (p *Pair) Certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if now := time.Now(); now.Sub(p.checked) >= checkInterval {
 		p.checked = now
 		if cert, err := p.load(p.files); err == nil {
-			p.cert, p.failure = cert, ""
+			p.cert = cert
+			p.failure = ""
 		} else if err.Error() != p.failure {
 			p.failure = err.Error()
 			p.report(err)

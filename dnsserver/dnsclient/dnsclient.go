@@ -73,7 +73,8 @@ func Ask(ctx context.Context, q Question) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	query.RecursionDesired, query.CheckingDisabled = q.Recursive, q.Unchecked
+	query.RecursionDesired = q.Recursive
+	query.CheckingDisabled = q.Unchecked
 	var reply *dns.Msg
 	proto := "tcp"
 	switch {
@@ -138,7 +139,8 @@ func exchange(ctx context.Context, server string, query *dns.Msg) (*dns.Msg, str
 
 func exchangeUDP(ctx context.Context, server string, query *dns.Msg) (reply *dns.Msg, err error) {
 	for range udpTries {
-		if reply, err = send(ctx, "udp", server, query); err == nil || ctx.Err() != nil || !isTimeout(err) {
+		reply, err = send(ctx, "udp", server, query)
+		if err == nil || ctx.Err() != nil || !isTimeout(err) {
 			break
 		}
 	}
@@ -173,7 +175,8 @@ func matchesQuestion(reply, query *dns.Msg) bool {
 	if len(reply.Question) == 0 {
 		return reply.Rcode != dns.RcodeSuccess
 	}
-	got, want := reply.Question[0], query.Question[0]
+	got := reply.Question[0]
+	want := query.Question[0]
 	return strings.EqualFold(got.Name, want.Name) && got.Qtype == want.Qtype && got.Qclass == want.Qclass
 }
 

@@ -37,7 +37,8 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
 	}
 	size := int(buf[0])
-	label, parent := buf[1:1+size], buf[1+size:n]
+	label := buf[1 : 1+size]
+	parent := buf[1+size : n]
 	if size == 0 || label[size-1] <= ' ' || n+2 > maxName {
 		return nil, fmt.Errorf("cannot deny %s with minimally covering records", name)
 	}
@@ -45,7 +46,8 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 	// of maximum length has no room for that, so a name below it is used, which sorts after all
 	// host names there.
 	before := slices.Clone(label)
-	if before[size-1]--; before[size-1] == 'Z' { // upper case sorts as lower case
+	before[size-1]--
+	if before[size-1] == 'Z' { // upper case sorts as lower case
 		before[size-1] = '@'
 	}
 	const maxLabel = 63

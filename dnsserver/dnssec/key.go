@@ -55,8 +55,15 @@ func Generate(zone string, a Algorithm) (*Key, error) {
 		return nil, fmt.Errorf("%q is not the name of a zone", zone)
 	}
 	k := &dns.DNSKEY{
-		Hdr:   dns.RR_Header{Name: dns.CanonicalName(zone), Rrtype: dns.TypeDNSKEY, Class: dns.ClassINET, Ttl: keyTTL},
-		Flags: flags, Protocol: protocol, Algorithm: uint8(a),
+		Hdr: dns.RR_Header{
+			Name:   dns.CanonicalName(zone),
+			Rrtype: dns.TypeDNSKEY,
+			Class:  dns.ClassINET,
+			Ttl:    keyTTL,
+		},
+		Flags:     flags,
+		Protocol:  protocol,
+		Algorithm: uint8(a),
 	}
 	private, err := k.Generate(256)
 	if err != nil {
@@ -160,7 +167,8 @@ func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error)
 	}
 	var fields strings.Builder // the library accepts no spaces around a line
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			fields.WriteString(line + "\n")
 		}
 	}
@@ -227,7 +235,8 @@ func parsePublic(text string) (*Key, error) {
 	default:
 		return nil, fmt.Errorf("algorithm %d is not supported; create a key with 'gossip dns keygen'", k.Algorithm)
 	}
-	if k.Hdr.Name = dns.CanonicalName(k.Hdr.Name); k.Hdr.Name == "." {
+	k.Hdr.Name = dns.CanonicalName(k.Hdr.Name)
+	if k.Hdr.Name == "." {
 		return nil, errors.New("the key is for the root")
 	}
 	k.Hdr.Ttl = keyTTL

@@ -139,7 +139,8 @@ func (s *Signer) sign(now time.Time, zone string, set []dns.RR) ([]*dns.RRSIG, e
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("zone %s has no key", zone)
 	}
-	from, until := now.Add(-inceptionOffset), now.Add(validity-rand.N(jitter))
+	from := now.Add(-inceptionOffset)
+	until := now.Add(validity - rand.N(jitter))
 	sigs := make([]*dns.RRSIG, 0, len(keys))
 	for _, k := range keys {
 		sig := &dns.RRSIG{

@@ -50,7 +50,8 @@ func New(maxChanges, maxBytes int) *Journal {
 // Add records a change. After a gap, or a serial that does not grow, earlier changes are dropped.
 func (j *Journal) Add(d Delta) {
 	if n := len(j.deltas); n > 0 && j.deltas[n-1].ToSerial != d.FromSerial || !Newer(d.ToSerial, d.FromSerial) {
-		j.deltas, j.bytes = nil, 0
+		j.deltas = nil
+		j.bytes = 0
 	}
 	if !Newer(d.ToSerial, d.FromSerial) {
 		return
@@ -93,7 +94,8 @@ func (j *Journal) Since(serial uint32) (Delta, bool) {
 	if len(deltas) == 1 {
 		return deltas[0], true
 	}
-	first, last := &deltas[0], &deltas[len(deltas)-1]
+	first := &deltas[0]
+	last := &deltas[len(deltas)-1]
 	out := Delta{From: first.From, FromSerial: first.FromSerial, To: last.To, ToSerial: last.ToSerial}
 	var removed, added recordSet
 	for i := range deltas {
@@ -108,7 +110,8 @@ func (j *Journal) Since(serial uint32) (Delta, bool) {
 			}
 		}
 	}
-	out.Removed, out.Added = removed.list(), added.list()
+	out.Removed = removed.list()
+	out.Added = added.list()
 	return out, true
 }
 

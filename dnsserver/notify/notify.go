@@ -108,7 +108,9 @@ func Start(cfg Config) *Notifier {
 		if cfg.Local.IsValid() && !cfg.Local.IsUnspecified() {
 			dialer.LocalAddr = net.UDPAddrFromAddrPort(netip.AddrPortFrom(cfg.Local, 0))
 		}
-		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dialer.DialContext(ctx, "udp", addr) }
+		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return dialer.DialContext(ctx, "udp", addr)
+		}
 	}
 	if cfg.Log == nil {
 		cfg.Log = noLog{}
@@ -244,7 +246,8 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, which in
 		began := time.Now()
 		var current uint32
 		var known bool
-		if current, known, err = n.querySerial(ctx, secondary, z.Origin(), timeout); err == nil && known && zone.Newer(current, serial) {
+		current, known, err = n.querySerial(ctx, secondary, z.Origin(), timeout)
+		if err == nil && known && zone.Newer(current, serial) {
 			n.cfg.Advance(z.Origin(), current)
 			err = fmt.Errorf("it has the later serial %d", current)
 			continue // retry with the advanced version

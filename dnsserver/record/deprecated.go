@@ -57,7 +57,8 @@ func Patch(list, gone, added []Record) []Record {
 		if !removed[r] {
 			out = append(out, r)
 		} else if len(added) > 0 {
-			out, added = append(out, added[0]), added[1:]
+			out = append(out, added[0])
+			added = added[1:]
 		}
 	}
 	return append(out, added...)

@@ -52,8 +52,14 @@ func New(owner string, set *zone.RRset, i int) dns.RR {
 	default:
 		s := set.SOA
 		return &dns.SOA{
-			Hdr: h, Ns: s.Primary, Mbox: s.Mailbox, Serial: s.Serial,
-			Refresh: s.Refresh, Retry: s.Retry, Expire: s.Expire, Minttl: s.Minimum,
+			Hdr:     h,
+			Ns:      s.Primary,
+			Mbox:    s.Mailbox,
+			Serial:  s.Serial,
+			Refresh: s.Refresh,
+			Retry:   s.Retry,
+			Expire:  s.Expire,
+			Minttl:  s.Minimum,
 		}
 	}
 }

@@ -97,9 +97,12 @@ func ixfrRecords(old, now *zone.Zone) []dns.RR {
 			added = append(added, record.Of(change.Owner, after)...)
 		}
 	}
-	was, is := delegations(old), delegations(now)
-	removed, added = append(removed, without(was, is)...), append(added, without(is, was)...)
-	from, to := record.Of(old.Origin(), old.SOA()), record.Of(now.Origin(), now.SOA())
+	was := delegations(old)
+	is := delegations(now)
+	removed = append(removed, without(was, is)...)
+	added = append(added, without(is, was)...)
+	from := record.Of(old.Origin(), old.SOA())
+	to := record.Of(now.Origin(), now.SOA())
 	return slices.Concat(to, from, removed, to, added, to)
 }
 

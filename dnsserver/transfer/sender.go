@@ -119,7 +119,8 @@ func (o *sender) add(rrs ...dns.RR) error {
 func (o *sender) flush() error {
 	m := o.message(o.batch)
 	o.records += len(o.batch)
-	o.batch, o.size = o.batch[:0], 0
+	o.batch = o.batch[:0]
+	o.size = 0
 	return o.send(m)
 }
 
@@ -127,7 +128,9 @@ func (o *sender) flush() error {
 // 2.2.1).
 func (o *sender) message(answer []dns.RR) *dns.Msg {
 	m := new(dns.Msg).SetReply(o.query)
-	m.Authoritative, m.Compress, m.Answer = true, true, answer
+	m.Authoritative = true
+	m.Compress = true
+	m.Answer = answer
 	if o.messages > 0 {
 		m.Question = nil
 	} else {

@@ -124,7 +124,8 @@ func (s *Server) history(origin string) *history {
 
 // Admits reports whether a client may transfer the zone. Check it before Serve.
 func (s *Server) Admits(from netip.Addr, signed *tsig.Exchange) bool {
-	c, rules := newClient(from, signed), *s.rules.Load()
+	c := newClient(from, signed)
+	rules := *s.rules.Load()
 	for _, rule := range rules {
 		if rule.admits(c.addr, c.key) {
 			return true

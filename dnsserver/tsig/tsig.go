@@ -96,7 +96,11 @@ func (r *Keyring) VerifyRequest(packet []byte, now time.Time) ([]byte, *Exchange
 // Sign appends a signature to the next message to send: the request, or a message of the answer.
 func (x *Exchange) Sign(msg []byte, now time.Time) []byte {
 	rec := record{
-		name: x.key.wire, algorithm: x.key.algorithm.wire, time: unix(now), fudge: fudge, originalID: binary.BigEndian.Uint16(msg),
+		name:       x.key.wire,
+		algorithm:  x.key.algorithm.wire,
+		time:       unix(now),
+		fudge:      fudge,
+		originalID: binary.BigEndian.Uint16(msg),
 	}
 	mac := x.key.mac()
 	writePriorMAC(mac, x.priorMAC)
@@ -132,7 +136,11 @@ func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 		x.pending++
 		return packet, nil
 	case !bytes.Equal(rec.name, x.key.wire) || !bytes.Equal(rec.algorithm, x.key.algorithm.wire):
-		return nil, &Error{Code: BadKey, Key: rec.keyName(), text: "the answer is not signed with the key of the request"}
+		return nil, &Error{
+			Code: BadKey,
+			Key:  rec.keyName(),
+			text: "the answer is not signed with the key of the request",
+		}
 	case len(rec.mac) == 0 && rec.code != 0:
 		return nil, rec.refusal()
 	}
@@ -156,7 +164,10 @@ func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 	if rec.code != 0 {
 		return nil, rec.refusal()
 	}
-	x.priorMAC, x.afterFirst, x.unsignedMAC, x.pending = rec.mac, true, nil, 0
+	x.priorMAC = rec.mac
+	x.afterFirst = true
+	x.unsignedMAC = nil
+	x.pending = 0
 	return rec.unsigned(), nil
 }
 
@@ -171,7 +182,12 @@ func (r *Keyring) SignError(msg, request []byte, err *Error, now time.Time) []by
 		return msg
 	}
 	out := record{
-		name: rec.name, algorithm: rec.algorithm, time: rec.time, fudge: fudge, originalID: rec.originalID, code: uint16(err.Code),
+		name:       rec.name,
+		algorithm:  rec.algorithm,
+		time:       rec.time,
+		fudge:      fudge,
+		originalID: rec.originalID,
+		code:       uint16(err.Code),
 	}
 	if key, ok := r.find(rec); ok && err.Code == BadTime {
 		// The client learns the server's time in a signed answer (section 5.2.3).
@@ -190,11 +206,19 @@ func (r *Keyring) SignError(msg, request []byte, err *Error, now time.Time) []by
 func (k *Key) check(rec *record, want []byte, now time.Time) error {
 	if !hmac.Equal(rec.mac, want) {
 		// Truncated MACs are not accepted; section 5.2.2.1 allows that.
-		return &Error{Code: BadSig, Key: k.Name, text: "the signature does not match; check that both sides have the same secret"}
+		return &Error{
+			Code: BadSig,
+			Key:  k.Name,
+			text: "the signature does not match; check that both sides have the same secret",
+		}
 	}
 	if t := unix(now); max(t, rec.time)-min(t, rec.time) > uint64(rec.fudge) {
-		return &Error{Code: BadTime, Key: k.Name, text: fmt.Sprintf("signed at %s, and it is %s here; set the clocks",
-			time.Unix(int64(rec.time), 0).UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))}
+		return &Error{
+			Code: BadTime,
+			Key:  k.Name,
+			text: fmt.Sprintf("signed at %s, and it is %s here; set the clocks",
+				time.Unix(int64(rec.time), 0).UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)),
+		}
 	}
 	return nil
 }

@@ -51,7 +51,8 @@ func (n *nameState) clear(p presence, records []record.Record) {
 		if p == wanted && n.records[r]&wanted != 0 {
 			n.wanted--
 		}
-		if n.records[r] &^= p; n.records[r] == 0 {
+		n.records[r] &^= p
+		if n.records[r] == 0 {
 			delete(n.records, r)
 		}
 	}
@@ -144,7 +145,8 @@ func (r *reconciler) countNodes(suffix string) (removed []string, of int) {
 		if !ok || !n.marked {
 			continue
 		}
-		if of++; n.wanted == 0 {
+		of++
+		if n.wanted == 0 {
 			removed = append(removed, node)
 		}
 	}
@@ -166,7 +168,8 @@ func (r *reconciler) load(marked map[string][]record.Record, unmarked map[string
 	}
 	for owner, records := range marked {
 		n := r.name(owner)
-		n.marked, n.occupied = true, false
+		n.marked = true
+		n.occupied = false
 		n.setKnown(records)
 		r.dirty[owner] = struct{}{}
 	}
@@ -247,7 +250,8 @@ func (r *reconciler) setName(owner string, owned bool, have []record.Record) {
 // change or are retried.
 func (r *reconciler) reject(owner string) {
 	n := r.name(owner)
-	n.rejected, n.retrying = true, false
+	n.rejected = true
+	n.retrying = false
 }
 
 // isObsolete reports whether a change cannot be sent any more because an earlier part of it failed.
@@ -266,7 +270,8 @@ func (r *reconciler) retry(limit int) {
 			return
 		}
 		if n.rejected {
-			n.rejected, n.retrying = false, true
+			n.rejected = false
+			n.retrying = true
 			r.dirty[owner] = struct{}{}
 			limit--
 		}
@@ -363,14 +368,16 @@ func batches(all []change) [][]change {
 		changes = append(changes, split(c)...)
 	}
 	var out [][]change
-	total, start := 0, 0
+	total := 0
+	start := 0
 	for i, c := range changes {
 		n := size(c)
 		// Parts of the same name need separate messages, as prerequisites are checked before any
 		// change of a message.
 		if i > start && (total+n > maxBatchOctets || i-start == maxBatchNames || c.name == changes[i-1].name) {
 			out = append(out, changes[start:i])
-			total, start = 0, i
+			total = 0
+			start = i
 		}
 		total += n
 	}

@@ -55,7 +55,8 @@ func (s *session) step(ctx context.Context) error {
 	changes, held := s.rec.plan(reason != "")
 	s.held = held
 	s.logHeld(reason)
-	s.accepted, s.refusals = false, 0
+	s.accepted = false
+	s.refusals = 0
 	if s.refusalErr != nil {
 		if len(changes) == 0 {
 			return s.refusalErr
@@ -268,7 +269,8 @@ func (s *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.conn, c.newer = c, &s.newer
+	s.conn = c
+	c.newer = &s.newer
 	// Close does not wait for the primary.
 	c.stop = context.AfterFunc(ctx, func() { _ = c.Close() })
 	return nil

@@ -147,7 +147,12 @@ func New(cfg Config) (*Updater, error) {
 		cfg.Log = noLog{}
 	}
 	cfg.applyDeprecated()
-	u := &Updater{cfg: cfg, marker: record.Escape("owner=" + cfg.Owner), wake: make(chan struct{}, 1), keyChanged: make(chan struct{}, 1)}
+	u := &Updater{
+		cfg:        cfg,
+		marker:     record.Escape("owner=" + cfg.Owner),
+		wake:       make(chan struct{}, 1),
+		keyChanged: make(chan struct{}, 1),
+	}
 	u.key.Store(cfg.Key)
 	return u, nil
 }
@@ -166,7 +171,8 @@ func (u *Updater) SetKey(key *tsig.Key) {
 // Start starts the updater. It must be called at most once.
 func (u *Updater) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	u.cancel, u.started = cancel, time.Now()
+	u.cancel = cancel
+	u.started = time.Now()
 	u.wg.Go(func() { u.run(ctx) })
 }
 
@@ -197,7 +203,8 @@ func (u *Updater) Stats() Stats {
 func (u *Updater) run(ctx context.Context) {
 	s := &session{Updater: u, rec: newReconciler(u.marker)}
 	defer s.disconnect()
-	backoff, failing := minBackoff, false
+	backoff := minBackoff
+	failing := false
 	for {
 		wait := checkInterval
 		err := s.step(ctx)
@@ -219,7 +226,8 @@ func (u *Updater) run(ctx context.Context) {
 			if failing {
 				u.cfg.Log.Info("updates of another DNS server work again", "server", u.cfg.Server, "zone", u.cfg.Zone)
 			}
-			backoff, failing = minBackoff, false
+			backoff = minBackoff
+			failing = false
 		}
 		if !u.pause(ctx, wait, err != nil) {
 			return

@@ -15,7 +15,8 @@ func (z *Zone) follow(r Result, t Type, aliases *int) Result {
 	result := Result{NoData, r.Zone, nil}
 	for _, name := range r.Answer.Names {
 		wire, err := ParseName(name)
-		if *aliases++; err != nil || *aliases > maxAliases {
+		*aliases++
+		if err != nil || *aliases > maxAliases {
 			break
 		}
 		switch next := z.lookup(wire, t, aliases); next.Outcome {
@@ -37,7 +38,14 @@ func (s *RRset) through(alias *RRset) *RRset {
 		return s
 	}
 	return &RRset{
-		Type: s.Type, TTL: min(s.TTL, alias.TTL), Stale: s.Stale || alias.Stale, Order: s.Order, Answers: s.Answers,
-		Addrs: s.Addrs, Names: s.Names, Weights: s.Weights, Members: s.Members,
+		Type:    s.Type,
+		TTL:     min(s.TTL, alias.TTL),
+		Stale:   s.Stale || alias.Stale,
+		Order:   s.Order,
+		Answers: s.Answers,
+		Addrs:   s.Addrs,
+		Names:   s.Names,
+		Weights: s.Weights,
+		Members: s.Members,
 	}
 }

@@ -173,7 +173,9 @@ func (g *group) altSRV(set *RRset, main, alt *origin) *RRset {
 			}
 			hosts[rr.Target] = h
 		}
-		rr.Priority, rr.Weight, rr.Target = max(rr.Priority, rr.Priority+1), rr.Weight/divisor, h
+		rr.Priority = max(rr.Priority, rr.Priority+1)
+		rr.Weight = rr.Weight / divisor
+		rr.Target = h
 		next.SRV = append(next.SRV, rr)
 	}
 	g.alt.Store(&altSRV{alt, next})

@@ -44,7 +44,8 @@ func (z *Zone) primary() *Host {
 func (z *Zone) hosts() []*Host {
 	var hosts []*Host
 	for _, h := range z.servers.all() {
-		if hosts = append(hosts, h); len(hosts) == maxNS {
+		hosts = append(hosts, h)
+		if len(hosts) == maxNS {
 			break
 		}
 	}
@@ -59,14 +60,18 @@ func (z *Zone) setApex(hosts []*Host, primary *Host) {
 	if z.ns == nil || !slices.Equal(z.ns.NS, hosts) {
 		z.ns = &RRset{Type: TypeNS, TTL: z.cfg.nodeTTL, NS: hosts}
 	}
-	z.soa = &RRset{Type: TypeSOA, TTL: z.cfg.negativeTTL, SOA: &SOA{
-		Primary: primary.Name,
-		Mailbox: "hostmaster." + z.cfg.origin.text,
-		Serial:  z.serial,
-		Refresh: soaRefresh,
-		Retry:   soaRetry,
-		Expire:  soaExpire,
-		Minimum: z.cfg.negativeTTL,
-	}}
+	z.soa = &RRset{
+		Type: TypeSOA,
+		TTL:  z.cfg.negativeTTL,
+		SOA: &SOA{
+			Primary: primary.Name,
+			Mailbox: "hostmaster." + z.cfg.origin.text,
+			Serial:  z.serial,
+			Refresh: soaRefresh,
+			Retry:   soaRetry,
+			Expire:  soaExpire,
+			Minimum: z.cfg.negativeTTL,
+		},
+	}
 	z.names, _ = z.names.with([]item[Name]{{"", Name{shapeApex, &apexSets{z.soa, z.ns, z.ptr}}}})
 }

@@ -104,7 +104,11 @@ func New(cfg Config) (*Zone, error) {
 	if len(wire) > maxOrigin {
 		return nil, fmt.Errorf("zone %q: the name has %d octets; at most %d leave room for names below it", cfg.Origin, len(wire), maxOrigin)
 	}
-	s := &settings{self: cfg.Self, datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")), services: map[string]*policy{}}
+	s := &settings{
+		self:       cfg.Self,
+		datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
+		services:   map[string]*policy{},
+	}
 	if s.origin, err = newOrigin(cfg.Origin); err != nil {
 		return nil, fmt.Errorf("zone: %w", err)
 	}

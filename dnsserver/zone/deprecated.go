@@ -105,11 +105,13 @@ func Unlabel(label string) string {
 	for label != "" {
 		if len(label) >= 4 && label[:2] == "_x" {
 			if b, err := hex.DecodeString(label[2:4]); err == nil {
-				name, label = append(name, b...), label[4:]
+				name = append(name, b...)
+				label = label[4:]
 				continue
 			}
 		}
-		name, label = append(name, label[0]), label[1:]
+		name = append(name, label[0])
+		label = label[1:]
 	}
 	return string(name)
 }

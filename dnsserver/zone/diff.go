@@ -76,7 +76,8 @@ func diffRRset(old, now *RRset) (removed, added *RRset) {
 		return old, now
 	}
 	// Most records are at the same position in both. The others are stored with their index.
-	onlyOld, onlyNow := map[recordKey]int{}, map[recordKey]int{}
+	onlyOld := map[recordKey]int{}
+	onlyNow := map[recordKey]int{}
 	for i := range max(old.Len(), now.Len()) {
 		if i < old.Len() && i < now.Len() && old.key(i) == now.key(i) {
 			continue

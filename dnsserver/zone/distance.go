@@ -50,7 +50,8 @@ func (s *RRset) Rank(distances *Distances) *Ranking {
 		return 0
 	})
 	for start := 0; start < n; {
-		first, end := r.Order[start], start+1
+		first := r.Order[start]
+		end := start + 1
 		for end < n {
 			next := r.Order[end]
 			if s.priority(next) != s.priority(first) || known[next] != known[first] || rtt[next]-rtt[first] > distances.Band {

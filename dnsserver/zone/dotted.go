@@ -47,7 +47,8 @@ func (u *update) setNode(label string, n Name) {
 // means the tag eu.dc only if no member of the service has dc=eu.
 func (u *update) setDottedTag(k string, n Name) {
 	start := strings.LastIndexByte(k[:len(k)-1], 0) + 1
-	parent, parts := k[:start], splitDots(k[start:len(k)-1])
+	parent := k[:start]
+	parts := splitDots(k[start : len(k)-1])
 	switch depth := strings.Count(parent, "\x00"); {
 	case parts == nil, depth < 2: // the name of a service has no second form
 	case depth == 2 && strings.HasPrefix(parent, string(serviceKey)):

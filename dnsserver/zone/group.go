@@ -53,7 +53,9 @@ func (g *group) set(t Type) *RRset {
 	case TypeAAAA:
 		return g.aaaa.get(func() *RRset { return g.addrSet(t) })
 	case TypeSRV:
-		return g.srv.get(func() *RRset { return srvSet(g.policy, g.active.withBackups(), g.selected(g.active.withBackups())) })
+		return g.srv.get(func() *RRset {
+			return srvSet(g.policy, g.active.withBackups(), g.selected(g.active.withBackups()))
+		})
 	case TypePTR:
 		return g.ptr.get(func() *RRset { return g.ptrSet() })
 	}
@@ -80,7 +82,8 @@ func newSet(t Type, p *policy) *RRset {
 // markStale marks the set as stale if the member is.
 func (s *RRset) markStale(p *entry) {
 	if p.host.A.Stale {
-		s.Stale, s.TTL = true, min(s.TTL, MaxStaleTTL)
+		s.Stale = true
+		s.TTL = min(s.TTL, MaxStaleTTL)
 	}
 }
 
@@ -139,7 +142,8 @@ func fitWeights(weights []uint64) []uint16 {
 	if len(weights) == 0 {
 		return nil
 	}
-	top, fitted := max(slices.Max(weights), 0xffff), make([]uint16, len(weights))
+	top := max(slices.Max(weights), 0xffff)
+	fitted := make([]uint16, len(weights))
 	for i, w := range weights {
 		fitted[i] = uint16(max(w*0xffff/top, 1))
 	}
@@ -172,7 +176,8 @@ func (g *group) cnameSet() *RRset {
 const srvWeightScale = 256
 
 func scaledWeight(w, top uint32) uint16 {
-	w, top = max(w, 1), max(top, 1)
+	w = max(w, 1)
+	top = max(top, 1)
 	if top <= 0xffff/srvWeightScale {
 		return uint16(w * srvWeightScale)
 	}
@@ -195,14 +200,21 @@ func srvSet(policy *policy, sel selection, parts iter.Seq[*entry]) *RRset {
 	}
 	set.SRV = make([]SRV, 0, n)
 	n = 0
-	shared, seen := map[string]*Host{}, map[SRV]struct{}{}
+	shared := map[string]*Host{}
+	seen := map[SRV]struct{}{}
 	for p := range parts {
 		for _, i := range p.instances {
 			if i.port == 0 || !sel.has(i) || i.host.Name == "" {
 				continue
 			}
 			n++
-			rr := SRV{Priority: i.priority, Weight: scaledWeight(i.weight, top), Port: i.port, Target: i.host, member: p.member}
+			rr := SRV{
+				Priority: i.priority,
+				Weight:   scaledWeight(i.weight, top),
+				Port:     i.port,
+				Target:   i.host,
+				member:   p.member,
+			}
 			if i.host != p.host { // other members may publish the same address or host name
 				if h := shared[i.host.Name]; h != nil {
 					rr.Target = h

@@ -24,11 +24,14 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	if s.Drain {
 		return i
 	}
-	if i.host = n.target(cfg, s, old); i.host == nil {
+	i.host = n.target(cfg, s, old)
+	if i.host == nil {
 		i.host = n.host
 		return i
 	}
-	i.port, i.weight, i.priority = s.Port, cmp.Or(s.Share, uint32(s.Weight)), s.Priority
+	i.port = s.Port
+	i.weight = cmp.Or(s.Share, uint32(s.Weight))
+	i.priority = s.Priority
 	switch {
 	case s.Critical && s.KeepCritical:
 		i.rank = rankKept
@@ -90,7 +93,11 @@ func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 // newTarget returns the host for an IP address, or if that is not valid, for a host name.
 func (n *node) newTarget(name string, addr netip.Addr, resolved []netip.Addr) *Host {
 	ttl := n.host.A.TTL
-	h := &Host{Name: name, A: &RRset{Type: TypeA, TTL: ttl, Stale: n.stale}, AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale}}
+	h := &Host{
+		Name: name,
+		A:    &RRset{Type: TypeA, TTL: ttl, Stale: n.stale},
+		AAAA: &RRset{Type: TypeAAAA, TTL: ttl, Stale: n.stale},
+	}
 	switch {
 	case !addr.IsValid():
 		a, aaaa := normalAddrs(&Member{Addrs: resolved})
@@ -163,7 +170,9 @@ func (n *node) newEntry(instances []instance, old *entry) *entry {
 func (p *entry) hosts(sel selection) iter.Seq[*Host] {
 	return func(yield func(*Host) bool) {
 		for i, s := range p.instances {
-			seen := slices.ContainsFunc(p.instances[:i], func(o instance) bool { return o.host == s.host && sel.has(o) })
+			seen := slices.ContainsFunc(p.instances[:i], func(o instance) bool {
+				return o.host == s.host && sel.has(o)
+			})
 			if !seen && sel.has(s) && !yield(s.host) {
 				return
 			}

@@ -135,7 +135,10 @@ func fixedNames(cfg *settings) map[string]Name {
 	}
 	for _, l := range browseDomains {
 		names[key(l, "_dns-sd", udpLabel)] = Name{shapePointers, &singleSet{&RRset{
-			Type: TypePTR, TTL: cfg.nodeTTL, Order: OrderStable, Names: []string{cfg.origin.text},
+			Type:  TypePTR,
+			TTL:   cfg.nodeTTL,
+			Order: OrderStable,
+			Names: []string{cfg.origin.text},
 		}}}
 	}
 	names[serviceListKey] = Name{shapePointers, newServiceList(cfg)}

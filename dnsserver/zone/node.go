@@ -71,7 +71,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	}
 	a, aaaa := normalAddrs(m)
 	if h := old.host; h != nil && old.label == label && old.stale == n.stale && slices.Equal(h.A.Addrs, a) && slices.Equal(h.AAAA.Addrs, aaaa) {
-		n.host, n.nsHost = h, old.nsHost
+		n.host = h
+		n.nsHost = old.nsHost
 	} else {
 		n.host = &Host{
 			A:    &RRset{Type: TypeA, TTL: ttl, Stale: n.stale, Addrs: a},
@@ -86,7 +87,8 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		}
 	}
 	if old.txt != nil && old.down == n.down && old.stale == n.stale && maps.Equal(old.tags, m.Tags) {
-		n.txt, n.tagLabels = old.txt, old.tagLabels
+		n.txt = old.txt
+		n.tagLabels = old.tagLabels
 	} else {
 		if !m.Down {
 			n.txt.TXT = tagTexts(m.Tags)
@@ -131,7 +133,8 @@ func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 		o := offer{label: l, entry: n.newEntry(instances, was.entry)}
 		o.tagged = n.newTagged(group, o.entry, was.tagged)
 		if o.entry.connectable(upTo(rankKept)) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
-			if o.browse = was.browse; was.entry != o.entry || old.txt != n.txt {
+			o.browse = was.browse
+			if was.entry != o.entry || old.txt != n.txt {
 				o.browse = &instanceSets{policy: cfg.policyFor(l), entry: o.entry, tags: n.txt}
 			}
 		}
@@ -162,7 +165,9 @@ func byLabel(services []labelled) iter.Seq2[string, []labelled] {
 }
 
 func (n *node) findOffer(label string) (int, bool) {
-	return slices.BinarySearchFunc(n.offers, label, func(o offer, label string) int { return cmp.Compare(o.label, label) })
+	return slices.BinarySearchFunc(n.offers, label, func(o offer, label string) int {
+		return cmp.Compare(o.label, label)
+	})
 }
 
 // matches reports whether newNode would return an equal node for the member.
@@ -230,7 +235,8 @@ func normalAddrs(m *Member) (a, aaaa []netip.Addr) {
 		return nil, nil
 	}
 	for _, addr := range m.Addrs {
-		switch addr = addr.Unmap().WithZone(""); {
+		addr = addr.Unmap().WithZone("")
+		switch {
 		case addr.Is4():
 			a = append(a, addr)
 		case addr.Is6():

@@ -33,7 +33,8 @@ func ParseName(text string) ([]byte, error) {
 		}
 		wire = append(append(wire, byte(len(label))), label...)
 	}
-	if wire = append(wire, 0); len(wire) > maxName {
+	wire = append(wire, 0)
+	if len(wire) > maxName {
 		return nil, fmt.Errorf("%q is not a domain name: it has more than %d octets", text, maxName)
 	}
 	return wire, nil
@@ -88,7 +89,8 @@ func parseKey(wire []byte, buf *[maxName]byte) (key []byte, ok bool) {
 		}
 		end -= size + 1
 		for j, c := range wire[i+1 : i+1+size] {
-			if c = lowerByte(c); c == 0 {
+			c = lowerByte(c)
+			if c == 0 {
 				c = 1 // not in the zone either, and no separator
 			}
 			buf[end+j] = c

@@ -54,7 +54,8 @@ func (b *patchBase) patched() *RRset {
 	}
 	old := b.set
 	set := &RRset{Type: old.Type, TTL: old.TTL, patchable: true}
-	ok, sel := true, b.active
+	ok := true
+	sel := b.active
 	if set.Type == TypeSRV {
 		sel = sel.withBackups()
 		set.SRV = append(make([]SRV, 0, len(old.SRV)+len(b.edits)), old.SRV...)

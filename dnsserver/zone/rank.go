@@ -45,7 +45,8 @@ func (r *ranks) add(p *entry, n int32) {
 			}
 			c := r.backups[i.priority]
 			c[i.rank] += n
-			if r.backups[i.priority] = c; c == (counts{}) {
+			r.backups[i.priority] = c
+			if c == (counts{}) {
 				delete(r.backups, i.priority)
 			}
 		}
@@ -54,11 +55,13 @@ func (r *ranks) add(p *entry, n int32) {
 
 // selection returns which instances get traffic.
 func (r *ranks) selection() selection {
-	usable, kept := upTo(rankSteady), upTo(rankKept)
+	usable := upTo(rankSteady)
+	kept := upTo(rankKept)
 	anyUsable := false
 	visit := func(priority uint16, c counts) {
 		if c[rankSteady]+c[rankFlapping] > 0 {
-			anyUsable, usable.priority = true, min(usable.priority, priority)
+			anyUsable = true
+			usable.priority = min(usable.priority, priority)
 		}
 		if c[rankFlapping] > c[rankSteady] {
 			usable.undamped = append(usable.undamped, priority)

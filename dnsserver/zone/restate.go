@@ -28,7 +28,8 @@ func (u *update) restate(old *node, m *Member) bool {
 		if was := old.offers[at]; was.entry == o.entry && slices.Equal(was.tagged, o.tagged) {
 			continue
 		}
-		n.offers[at], changed = o, true
+		n.offers[at] = o
+		changed = true
 		u.offerGroups(&n, o, func(k string, p *entry) bool {
 			changesOf(u.groups, k).set(n.name, p)
 			return true
@@ -61,7 +62,8 @@ func restatedLabels(old []*Service, now []Service) (labels map[string]bool, ok b
 	}
 	labels = map[string]bool{}
 	for i := range now {
-		a, b := old[i], &now[i]
+		a := old[i]
+		b := &now[i]
 		if a.equal(b) {
 			continue
 		}

@@ -153,7 +153,8 @@ func tagTexts(tags map[string]string) [][]string {
 		var parts []string
 		text := k + "=" + tags[k]
 		for len(text) > maxString {
-			parts, text = append(parts, text[:maxString]), text[maxString:]
+			parts = append(parts, text[:maxString])
+			text = text[maxString:]
 		}
 		records = append(records, append(parts, text))
 	}

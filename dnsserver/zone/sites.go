@@ -39,7 +39,11 @@ type Route struct {
 
 // NewSite returns an empty zone for the members of another site, below the zone of cfg.
 func NewSite(cfg Config, name string) (*Zone, error) {
-	cfg.Origin, cfg.Datacenter, cfg.Self, cfg.Reverse, cfg.Alt = name+"."+cfg.Origin, name, "", nil, nil
+	cfg.Origin = name + "." + cfg.Origin
+	cfg.Datacenter = name
+	cfg.Self = ""
+	cfg.Reverse = nil
+	cfg.Alt = nil
 	z, err := New(cfg)
 	if err != nil {
 		return nil, err
@@ -188,7 +192,8 @@ func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
 		r.Outcome = Unsure
 	case string(label) == serviceLabel, string(label) == nodeLabel, string(label) == addrLabel, string(label) == tagLabel:
 		r = site.lookupStored(site, rel, t)
-		if r.Answer = z.fromSite(site, r.Answer); r.Outcome == NXDomain && z.withheld(site, rel) {
+		r.Answer = z.fromSite(site, r.Answer)
+		if r.Outcome == NXDomain && z.withheld(site, rel) {
 			r = Result{Outcome: Unsure}
 		}
 	default:
@@ -218,7 +223,15 @@ func (z *Zone) fromSite(site *Zone, set *RRset) *RRset {
 		return set
 	}
 	return &RRset{
-		Type: set.Type, TTL: min(set.TTL, MaxStaleTTL), Stale: true, Order: set.Order, Answers: set.Answers,
-		Addrs: set.Addrs, SRV: set.SRV, TXT: set.TXT, Names: set.Names, Weights: set.Weights,
+		Type:    set.Type,
+		TTL:     min(set.TTL, MaxStaleTTL),
+		Stale:   true,
+		Order:   set.Order,
+		Answers: set.Answers,
+		Addrs:   set.Addrs,
+		SRV:     set.SRV,
+		TXT:     set.TXT,
+		Names:   set.Names,
+		Weights: set.Weights,
 	}
 }

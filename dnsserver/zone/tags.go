@@ -40,7 +40,8 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 		if !ok || !is || n.shape != shapeService {
 			return NXDomain, nil
 		}
-		if policy = g.policy; !slices.Contains(groups, g) {
+		policy = g.policy
+		if !slices.Contains(groups, g) {
 			groups = append(groups, g)
 		}
 		rest = rest[size:]

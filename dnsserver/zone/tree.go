@@ -41,7 +41,8 @@ func findLeaf[V comparable](leaves [][]item[V], key []byte) int {
 
 // findItem returns the index of the first item that is not before the key.
 func findItem[V comparable](leaf []item[V], key []byte) int {
-	lo, hi := 0, len(leaf)
+	lo := 0
+	hi := len(leaf)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if leaf[mid].key < string(key) {
@@ -67,7 +68,9 @@ func (t tree[V]) find(key []byte) (value V, ok, prefix bool) {
 	i := findLeaf(t.leaves, key)
 	at := findItem(t.leaves[i], key)
 	if at == len(t.leaves[i]) {
-		if i, at = i+1, 0; i == len(t.leaves) {
+		i = i + 1
+		at = 0
+		if i == len(t.leaves) {
 			return value, false, false
 		}
 	}
@@ -117,11 +120,13 @@ func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
 	rest := t.leaves
 	for len(changes) > 0 {
 		i := findLeaf(rest, []byte(changes[0].key))
-		leaves, rest = append(leaves, rest[:i]...), rest[i:]
+		leaves = append(leaves, rest[:i]...)
+		rest = rest[i:]
 		var leaf []item[V]
 		n := len(changes)
 		if len(rest) > 0 {
-			leaf, rest = rest[0], rest[1:]
+			leaf = rest[0]
+			rest = rest[1:]
 		}
 		if len(rest) > 0 {
 			n = findItem(changes, []byte(rest[0][0].key))
@@ -150,7 +155,8 @@ func mergeLeaf[V comparable](leaf, changes []item[V]) []item[V] {
 	for _, c := range changes {
 		i := findItem(leaf, []byte(c.key))
 		out = append(out, leaf[:i]...)
-		if leaf = leaf[i:]; len(leaf) > 0 && leaf[0].key == c.key {
+		leaf = leaf[i:]
+		if len(leaf) > 0 && leaf[0].key == c.key {
 			leaf = leaf[1:]
 		}
 		if c.value != zero {
@@ -164,7 +170,8 @@ func mergeLeaf[V comparable](leaf, changes []item[V]) []item[V] {
 // leaves cost one comparison each.
 func diff[V comparable](old, now tree[V]) iter.Seq2[string, [2]V] {
 	return func(yield func(string, [2]V) bool) {
-		a, b := cursor[V]{leaves: old.leaves}, cursor[V]{leaves: now.leaves}
+		a := cursor[V]{leaves: old.leaves}
+		b := cursor[V]{leaves: now.leaves}
 		for {
 			if a.at == 0 && b.at == 0 && len(a.leaves) > 0 && len(b.leaves) > 0 && &a.leaves[0][0] == &b.leaves[0][0] {
 				a.leaves, b.leaves = a.leaves[1:], b.leaves[1:]
@@ -178,13 +185,16 @@ func diff[V comparable](old, now tree[V]) iter.Seq2[string, [2]V] {
 			case !okX && !okY:
 				return
 			case !okY || okX && x.key < y.key:
-				key, pair[0] = x.key, x.value
+				key = x.key
+				pair[0] = x.value
 				a.next()
 			case !okX || y.key < x.key:
-				key, pair[1] = y.key, y.value
+				key = y.key
+				pair[1] = y.value
 				b.next()
 			default:
-				key, pair = x.key, [2]V{x.value, y.value}
+				key = x.key
+				pair = [2]V{x.value, y.value}
 				a.next()
 				b.next()
 			}
@@ -209,8 +219,10 @@ func (c *cursor[V]) peek() (item[V], bool) {
 }
 
 func (c *cursor[V]) next() {
-	if c.at++; c.at == len(c.leaves[0]) {
-		c.leaves, c.at = c.leaves[1:], 0
+	c.at++
+	if c.at == len(c.leaves[0]) {
+		c.leaves = c.leaves[1:]
+		c.at = 0
 	}
 }
 
@@ -218,13 +230,16 @@ func (c *cursor[V]) next() {
 // exists.
 func (c *cursor[V]) seek(key string) (value V, ok bool) {
 	if i := findLeaf(c.leaves, []byte(key)); i > 0 {
-		c.leaves, c.at = c.leaves[i:], 0
+		c.leaves = c.leaves[i:]
+		c.at = 0
 	}
 	if len(c.leaves) == 0 {
 		return value, false
 	}
-	if c.at += findItem(c.leaves[0][c.at:], []byte(key)); c.at == len(c.leaves[0]) {
-		c.leaves, c.at = c.leaves[1:], 0
+	c.at += findItem(c.leaves[0][c.at:], []byte(key))
+	if c.at == len(c.leaves[0]) {
+		c.leaves = c.leaves[1:]
+		c.at = 0
 		return value, false
 	}
 	it := c.leaves[0][c.at]

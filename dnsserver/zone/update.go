@@ -49,7 +49,8 @@ func (z *Zone) Update(changes []Change) *Zone {
 	next.dottedTags, _ = u.dottedTags.done()
 	next.dottedValues, _ = u.dottedValues.done()
 	next.servers, _ = u.servers.done()
-	hosts, primary := next.hosts(), next.primary()
+	hosts := next.hosts()
+	primary := next.primary()
 	next.setApex(hosts, primary)
 	next.reverse = u.finishReverse(hosts, primary)
 	next.alt = withApex(z.alt, next.serial, hosts, primary)
@@ -79,7 +80,8 @@ func (u *update) change(c Change) {
 	if c.Member == nil && old == nil || c.Member != nil && old != nil && (u.restate(old, c.Member) || old.matches(c.Member)) {
 		return
 	}
-	u.changed, u.renamed = true, true
+	u.changed = true
+	u.renamed = true
 	label, ok := Label(c.Name)
 	if !ok {
 		u.replace(old, u.make(c, "", old))
@@ -126,7 +128,8 @@ func compareClaimants(a, b *node) int { return compareSpellings(a.name, b.name) 
 
 // compareSpellings orders names that differ only in case: all lower case first, then by bytes.
 func compareSpellings(a, b string) int {
-	aLower, bLower := a == strings.ToLower(a), b == strings.ToLower(b)
+	aLower := a == strings.ToLower(a)
+	bLower := b == strings.ToLower(b)
 	if aLower != bLower {
 		if aLower {
 			return -1
@@ -157,7 +160,8 @@ func (u *update) share(services []Service, old *node) []*Service {
 			shared[i] = old.services[i]
 			continue
 		}
-		if shared[i] = u.services[s.Name]; shared[i] == nil || !shared[i].equal(s) {
+		shared[i] = u.services[s.Name]
+		if shared[i] == nil || !shared[i].equal(s) {
 			shared[i] = new(*s)
 			u.services[s.Name] = shared[i]
 		}
@@ -181,7 +185,8 @@ func (u *update) setLabelConflicts(label string, claimants []*node) {
 	}
 	if !u.ownLabelConflicts {
 		u.ownLabelConflicts = true
-		if u.labelConflicts = maps.Clone(u.labelConflicts); u.labelConflicts == nil {
+		u.labelConflicts = maps.Clone(u.labelConflicts)
+		if u.labelConflicts == nil {
 			u.labelConflicts = make(map[string][]*node)
 		}
 	}
@@ -362,7 +367,10 @@ func (u *update) finishGroups() {
 			continue
 		}
 		label, tag, _ := strings.Cut(rest, "\x00")
-		g := &group{policy: u.cfg.policyFor(label), instanceSuffix: "._" + label + "." + tcpLabel + "." + u.cfg.origin.text}
+		g := &group{
+			policy:         u.cfg.policyFor(label),
+			instanceSuffix: "._" + label + "." + tcpLabel + "." + u.cfg.origin.text,
+		}
 		if !g.edit(before, changes.final()) {
 			continue
 		}

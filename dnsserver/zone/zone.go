@@ -184,7 +184,8 @@ func Newer(a, b uint32) bool {
 // nextSerial increments a serial (RFC 1982) and skips 0, which some secondaries treat as "no
 // serial".
 func nextSerial(s uint32) uint32 {
-	if s++; s == 0 {
+	s++
+	if s == 0 {
 		s = 1
 	}
 	return s

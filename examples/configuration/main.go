@@ -94,9 +94,14 @@ func (e *example) configure(h *host) error {
 }
 
 func (e *example) startAgent(ctx context.Context, h *host) (err error) {
-	h.agent, err = e.StartAgent(ctx, harness.AgentConfig{Name: h.name, Gossip: h.gossip, RPC: h.rpc, Args: []string{
-		"-retry-join=" + e.hosts[0].gossip, "-event-handler=entry:web/=sh " + h.dir + "/verify",
-	}})
+	h.agent, err = e.StartAgent(ctx, harness.AgentConfig{
+		Name:   h.name,
+		Gossip: h.gossip,
+		RPC:    h.rpc,
+		Args: []string{
+			"-retry-join=" + e.hosts[0].gossip, "-event-handler=entry:web/=sh " + h.dir + "/verify",
+		},
+	})
 	return err
 }
 

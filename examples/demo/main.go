@@ -105,7 +105,8 @@ func (d *demo) line(program string, args ...string) string {
 			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}
 		if column+len(arg) > width {
-			line, column = line+" \\\n   ", 0
+			line = line + " \\\n   "
+			column = 0
 		}
 		line += " " + arg
 		column += 1 + len(arg)

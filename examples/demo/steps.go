@@ -142,7 +142,8 @@ func (d *demo) dns(ctx context.Context) error {
 
 // resolve resolves a name with dig, or with gossip resolve if dig is missing.
 func (d *demo) resolve(ctx context.Context, show bool, dns, name, kind string) (string, error) {
-	program, args := "gossip", []string{"resolve", "-dns-addr=" + dns, name, kind}
+	program := "gossip"
+	args := []string{"resolve", "-dns-addr=" + dns, name, kind}
 	if dig, err := exec.LookPath("dig"); err == nil {
 		program = dig
 		args = []string{"@" + harness.Host(dns), "-p", fmt.Sprint(harness.Port(dns)), "+noall", "+answer", name, kind}
@@ -260,7 +261,8 @@ func (d *demo) handled(ctx context.Context, payload string, members ...string) e
 // terraform joins the third agent and fires an event.
 func (d *demo) terraform(ctx context.Context) error {
 	d.title("Terraform joins db-1 and announces a release")
-	db, web := d.Agents["db-1"], d.Agents["web-1"]
+	db := d.Agents["db-1"]
+	web := d.Agents["web-1"]
 	tf, err := d.Terraform(terraformConfig)
 	if errors.Is(err, harness.ErrNoTerraform) {
 		d.skip(err.Error() + "; joining with gossip join")
@@ -303,7 +305,8 @@ func (d *demo) apply(ctx context.Context, tf *harness.Terraform) error {
 		out = out[i:]
 	}
 	for line := range strings.Lines(out) {
-		if line = strings.TrimRight(line, " \n"); line != "" {
+		line = strings.TrimRight(line, " \n")
+		if line != "" {
 			d.Say("%s", line)
 		}
 	}

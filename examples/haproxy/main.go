@@ -135,7 +135,8 @@ func (e *example) drain(ctx context.Context) error {
 func (e *example) leave(ctx context.Context) error {
 	const requests = 9
 	var wg sync.WaitGroup
-	bodies, errs := make([]string, requests), make([]error, requests)
+	bodies := make([]string, requests)
+	errs := make([]error, requests)
 	for i := range requests {
 		wg.Go(func() { bodies[i], errs[i] = harness.GetPath(ctx, e.addr, "/slow") })
 	}

@@ -73,7 +73,8 @@ func (e *example) start(ctx context.Context) (err error) {
 	start("us-1", "-config-file=us.hcl")
 	register("us-1", "web", webInUS)
 	register("us-1", "db", "198.51.100.20")
-	if start("eu-1", "-config-file=eu.hcl", "-config-file=gateway.hcl"); err != nil {
+	start("eu-1", "-config-file=eu.hcl", "-config-file=gateway.hcl")
+	if err != nil {
 		return err
 	}
 	start("eu-2", "-config-file=eu.hcl", "-join="+e.Agents["eu-1"].Gossip)

@@ -118,14 +118,17 @@ func (e *example) web(ctx context.Context, name, release string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	server := &http.Server{ReadHeaderTimeout: 5 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		text, err := os.ReadFile(release)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusInternalServerError)
-			return
-		}
-		fmt.Fprintf(w, "%s runs %s\n", name, text)
-	})}
+	server := &http.Server{
+		ReadHeaderTimeout: 5 * time.Second,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			text, err := os.ReadFile(release)
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusInternalServerError)
+				return
+			}
+			fmt.Fprintf(w, "%s runs %s\n", name, text)
+		}),
+	}
 	go func() { _ = server.Serve(l) }() // until closed
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	return harness.Port(l.Addr().String()), nil

@@ -23,7 +23,8 @@ func ask(addr string, command func(key string) string, want string, last ...stri
 	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		return 0, err
 	}
-	lines, matches := bufio.NewScanner(conn), 0
+	lines := bufio.NewScanner(conn)
+	matches := 0
 	for i := range keys {
 		if _, err := io.WriteString(conn, command(fmt.Sprintf("key-%d", i))); err != nil {
 			return 0, err
@@ -45,7 +46,9 @@ func ask(addr string, command func(key string) string, want string, last ...stri
 
 // fillCache stores all keys in memcached.
 func fillCache(addr string) error {
-	n, err := ask(addr, func(key string) string { return "set " + key + " 0 0 1\r\nx\r\n" }, "STORED", "STORED", "SERVER_ERROR")
+	n, err := ask(addr, func(key string) string {
+		return "set " + key + " 0 0 1\r\nx\r\n"
+	}, "STORED", "STORED", "SERVER_ERROR")
 	if err == nil && n != keys {
 		err = fmt.Errorf("%d of %d keys were stored in memcached", n, keys)
 	}

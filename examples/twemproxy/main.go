@@ -22,7 +22,12 @@ var files embed.FS
 
 func main() {
 	harness.Main("twemproxy", []string{"nutcracker", "memcached", "redis-server"}, func(ctx context.Context, shared *harness.Example) error {
-		e := &example{Example: shared, servers: map[string]*harness.Process{}, addrs: map[string]string{}, held: map[string]int{}}
+		e := &example{
+			Example: shared,
+			servers: map[string]*harness.Process{},
+			addrs:   map[string]string{},
+			held:    map[string]int{},
+		}
 		defer e.stop()
 		return harness.Steps(ctx, e.StartLB, e.start, e.move, e.die, e.leave)
 	})
@@ -65,7 +70,8 @@ func (e *example) start(ctx context.Context) error {
 			return err
 		}
 	}
-	e.cache, e.store = addrs[0], addrs[1]
+	e.cache = addrs[0]
+	e.store = addrs[1]
 	if err := e.Unpack(files, map[string]string{"127.0.0.1:22121": e.cache, "127.0.0.1:22122": e.store, "127.0.0.1:22222": addrs[2],
 		"-s 22222": fmt.Sprintf("-s %d", harness.Port(addrs[2])), "127.0.0.1:7373": e.LB.RPC}); err != nil {
 		return err

@@ -28,19 +28,27 @@ func Files(t testing.TB) (cert, key string, client *tls.Config) {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	check(err)
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "test"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().AddDate(1, 0, 0),
+		Subject:     pkix.Name{CommonName: "test"},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotAfter:    time.Now().AddDate(1, 0, 0),
 	}
 	certDER, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	check(err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
 	check(err)
 	dir := t.TempDir()
-	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
+	cert = filepath.Join(dir, "cert.pem")
+	key = filepath.Join(dir, "key.pem")
 	check(os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o600))
 	check(os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	check(err)
-	client = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: "127.0.0.1", RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
+	client = &tls.Config{
+		MinVersion:   tls.VersionTLS12,
+		ServerName:   "127.0.0.1",
+		RootCAs:      x509.NewCertPool(),
+		Certificates: []tls.Certificate{pair},
+	}
 	client.RootCAs.AddCert(pair.Leaf)
 	return cert, key, client
 }

@@ -68,7 +68,9 @@ func record(t *testing.T, d *disk, base string) {
 	name := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	cmd := exec.Command(program, "-test.run="+name, "-test.timeout=2m")
 	cmd.Env = append(os.Environ(), dirVariable+"="+d.root)
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = output, output, []*os.File{output}
+	cmd.Stdout = output
+	cmd.Stderr = output
+	cmd.ExtraFiles = []*os.File{output}
 	switch traced, err := trace(cmd, d); {
 	case !traced:
 		t.Skip("cannot trace a process:", err)

@@ -32,7 +32,8 @@ func trace(cmd *exec.Cmd, d *disk) (traced bool, err error) {
 		return !errors.Is(err, os.ErrPermission), err
 	}
 	defer func() { _ = cmd.Process.Release() }()
-	pid, t := cmd.Process.Pid, tracer{disk: d}
+	pid := cmd.Process.Pid
+	t := tracer{disk: d}
 	var failed error
 	for first := true; ; first = false {
 		var status unix.WaitStatus
@@ -99,7 +100,8 @@ func (t *tracer) begin(thread int) error {
 	if err != nil || s.name == "" {
 		return err
 	}
-	if t.active = thread; s.name == confirmStep {
+	t.active = thread
+	if s.name == confirmStep {
 		t.disk.confirmed++
 	}
 	if err := t.disk.crash(s.name); err != nil || s.synced == "" {

@@ -72,7 +72,8 @@ func build(name string, rows ...row) Situation {
 		w := Want{Node: m.Name, ID: i.ID, State: r.state, Traffic: r.traffic, Share: max(r.share, 1)}
 		ip := cmp.Or(i.Address, m.Addr.String())
 		if len(i.Resolved) > 0 {
-			w.Host, ip = i.Address, i.Resolved[0]
+			w.Host = i.Address
+			ip = i.Resolved[0]
 		}
 		w.Addr = netip.AddrPortFrom(netip.MustParseAddr(ip), i.Port)
 		if r.state != "" {
@@ -84,15 +85,22 @@ func build(name string, rows ...row) Situation {
 
 func (r row) newMember() api.Member {
 	m := r.member
-	m.Name, m.Addr, m.Port = fmt.Sprintf("n%d", r.node), []byte{10, 0, 0, r.node}, 7946
-	m.Status, m.Tags = cmp.Or(m.Status, api.StatusAlive), map[string]string{}
-	m.DelegateMin, m.DelegateCur, m.DelegateMax = 2, 5, 6
+	m.Name = fmt.Sprintf("n%d", r.node)
+	m.Addr = []byte{10, 0, 0, r.node}
+	m.Port = 7946
+	m.Status = cmp.Or(m.Status, api.StatusAlive)
+	m.Tags = map[string]string{}
+	m.DelegateMin = 2
+	m.DelegateCur = 5
+	m.DelegateMax = 6
 	return m
 }
 
 func (r row) newInstance() service.Instance {
 	i := r.instance
-	i.Name, i.ID, i.Port = Service, cmp.Or(i.ID, Service), cmp.Or(i.Port, port)
+	i.Name = Service
+	i.ID = cmp.Or(i.ID, Service)
+	i.Port = cmp.Or(i.Port, port)
 	i.Status = cmp.Or(i.Status, service.Passing)
 	if i.Weights == nil {
 		i.Weight = service.DefaultWeight
@@ -101,7 +109,12 @@ func (r row) newInstance() service.Instance {
 }
 
 func (s Situation) isolated() Situation {
-	s.Confidence = api.Confidence{Synced: true, Isolated: true, Evidence: "3 members vanished within a minute", VisibleShare: 0.4}
+	s.Confidence = api.Confidence{
+		Synced:       true,
+		Isolated:     true,
+		Evidence:     "3 members vanished within a minute",
+		VisibleShare: 0.4,
+	}
 	return s
 }
 

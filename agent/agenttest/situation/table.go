@@ -29,7 +29,11 @@ var (
 )
 
 func weighted(status service.Status, weight, passing, warning uint16) service.Instance {
-	return service.Instance{Status: status, Weight: weight, Weights: &service.Weights{Passing: passing, Warning: warning}}
+	return service.Instance{
+		Status:  status,
+		Weight:  weight,
+		Weights: &service.Weights{Passing: passing, Warning: warning},
+	}
 }
 
 func checks() []Situation {
@@ -57,7 +61,12 @@ func checks() []Situation {
 		),
 		build("warning",
 			row{node: 1, state: service.StateServing, traffic: active},
-			row{node: 2, instance: service.Instance{Status: service.Warning}, state: service.StateWarning, traffic: active},
+			row{
+				node:     2,
+				instance: service.Instance{Status: service.Warning},
+				state:    service.StateWarning,
+				traffic:  active,
+			},
 		),
 		build("unknown status",
 			row{node: 1, state: service.StateServing, traffic: active},
@@ -67,7 +76,12 @@ func checks() []Situation {
 			row{node: 1, state: service.StateServing, traffic: active},
 			row{node: 2, instance: service.Instance{Drain: true}, state: service.StateDraining, traffic: none},
 			row{node: 3, tag: "8080,drain", state: service.StateDraining, traffic: none},
-			row{node: 4, instance: service.Instance{Status: service.Maintenance}, state: service.StateMaintenance, traffic: none},
+			row{
+				node:     4,
+				instance: service.Instance{Status: service.Maintenance},
+				state:    service.StateMaintenance,
+				traffic:  none,
+			},
 		),
 		build("all time out",
 			row{node: 1, instance: hanging, state: service.StateCritical, traffic: active},
@@ -119,11 +133,28 @@ func shares() []Situation {
 			row{node: 3, instance: weighted(service.Warning, 0, 1, 0), state: service.StateDraining, traffic: none},
 		),
 		build("large weights",
-			row{node: 1, instance: weighted(service.Passing, 65535, 9000, 1), state: service.StateServing, traffic: active, share: 9},
-			row{node: 2, instance: weighted(service.Passing, 65535, 1000, 1), state: service.StateServing, traffic: active},
+			row{
+				node:     1,
+				instance: weighted(service.Passing, 65535, 9000, 1),
+				state:    service.StateServing,
+				traffic:  active,
+				share:    9,
+			},
+			row{
+				node:     2,
+				instance: weighted(service.Passing, 65535, 1000, 1),
+				state:    service.StateServing,
+				traffic:  active,
+			},
 		),
 		build("warning weight",
-			row{node: 1, instance: weighted(service.Passing, 400, 4, 1), state: service.StateServing, traffic: active, share: 4},
+			row{
+				node:     1,
+				instance: weighted(service.Passing, 400, 4, 1),
+				state:    service.StateServing,
+				traffic:  active,
+				share:    4,
+			},
 			row{node: 2, instance: weighted(service.Warning, 100, 4, 1), state: service.StateWarning, traffic: active},
 		),
 		build("weights of tags",
@@ -155,12 +186,28 @@ func damping() []Situation {
 		build("damping applies within a priority",
 			row{node: 1, instance: flapping, state: service.StateFlapping, traffic: active},
 			row{node: 2, tag: "8080,p=1", state: service.StateServing, traffic: backup},
-			row{node: 3, member: api.Member{Damped: true}, tag: "8080,p=1", state: service.StateFlapping, traffic: none},
+			row{
+				node:    3,
+				member:  api.Member{Damped: true},
+				tag:     "8080,p=1",
+				state:   service.StateFlapping,
+				traffic: none,
+			},
 		),
 		build("a tag selects before damping",
 			row{node: 1},
-			row{node: 2, instance: service.Instance{Tags: []string{"v2"}, Flapping: true}, state: service.StateFlapping, traffic: active},
-			row{node: 3, instance: service.Instance{Tags: []string{"v2"}, Status: service.Critical}, state: service.StateCritical, traffic: none},
+			row{
+				node:     2,
+				instance: service.Instance{Tags: []string{"v2"}, Flapping: true},
+				state:    service.StateFlapping,
+				traffic:  active,
+			},
+			row{
+				node:     3,
+				instance: service.Instance{Tags: []string{"v2"}, Status: service.Critical},
+				state:    service.StateCritical,
+				traffic:  none,
+			},
 		).askedByTag("v2"),
 	}
 }
@@ -194,16 +241,31 @@ func members() []Situation {
 func addresses() []Situation {
 	return []Situation{
 		build("two instances on a member",
-			row{node: 1, instance: service.Instance{ID: "a", Status: service.Critical}, state: service.StateCritical, traffic: none},
+			row{
+				node:     1,
+				instance: service.Instance{ID: "a", Status: service.Critical},
+				state:    service.StateCritical,
+				traffic:  none,
+			},
 			row{node: 1, instance: service.Instance{ID: "b", Port: 8081}, state: service.StateServing, traffic: active},
 		),
 		build("one address, critical and passing",
-			row{node: 1, instance: service.Instance{Address: "10.0.1.1", Status: service.Critical}, state: service.StateCritical, traffic: none},
+			row{
+				node:     1,
+				instance: service.Instance{Address: "10.0.1.1", Status: service.Critical},
+				state:    service.StateCritical,
+				traffic:  none,
+			},
 			row{node: 2, instance: service.Instance{Address: "10.0.1.1"}, state: service.StateServing, traffic: active},
 		),
 		build("host name",
 			row{node: 1, state: service.StateServing, traffic: active},
-			row{node: 2, instance: service.Instance{Address: "web.invalid", Resolved: []string{"10.0.1.2"}}, state: service.StateServing, traffic: active},
+			row{
+				node:     2,
+				instance: service.Instance{Address: "web.invalid", Resolved: []string{"10.0.1.2"}},
+				state:    service.StateServing,
+				traffic:  active,
+			},
 		),
 	}
 }

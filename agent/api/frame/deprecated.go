@@ -131,15 +131,28 @@ func fromOldReceipts(v oldReceipts) api.EventReceiptsResponse {
 		return api.HandlerRun{Command: h.Command, State: h.State, Error: h.Error, Exit: h.Exit, Took: h.Took}
 	}
 	receipts := each(v.Receipts, func(r oldReceipt) api.EventReceipt {
-		return api.EventReceipt{Node: r.Node, Status: r.Status, Took: r.Took, Handlers: each(r.Handlers, run), More: r.More}
+		return api.EventReceipt{
+			Node:     r.Node,
+			Status:   r.Status,
+			Took:     r.Took,
+			Handlers: each(r.Handlers, run),
+			More:     r.More,
+		}
 	})
 	return api.EventReceiptsResponse{LTime: v.LTime, OK: v.OK, Took: v.Took, Receipts: receipts}
 }
 
 func toOldWhy(v api.WhyResponse) oldWhy {
 	return oldWhy{
-		Known: v.Known, Damped: v.Damped, Serf: v.Serf, Addr: v.Addr, Status: v.Status, Note: v.Note,
-		Since: toNanos(v.Since), Until: toNanos(v.Until), Dropped: v.Dropped,
+		Known:   v.Known,
+		Damped:  v.Damped,
+		Serf:    v.Serf,
+		Addr:    v.Addr,
+		Status:  v.Status,
+		Note:    v.Note,
+		Since:   toNanos(v.Since),
+		Until:   toNanos(v.Until),
+		Dropped: v.Dropped,
 		Witnesses: each(v.Observers, func(o api.Observer) oldObserver {
 			return oldObserver{o.Node, o.Error, toNanos(o.Began), o.Flaps, o.Skew}
 		}),
@@ -151,15 +164,27 @@ func toOldWhy(v api.WhyResponse) oldWhy {
 
 func fromOldWhy(v oldWhy) api.WhyResponse {
 	return api.WhyResponse{
-		Known: v.Known, Damped: v.Damped, Serf: v.Serf, Addr: v.Addr, Status: v.Status, Note: v.Note,
-		Since: fromNanos(v.Since), Until: fromNanos(v.Until), Dropped: v.Dropped,
+		Known:   v.Known,
+		Damped:  v.Damped,
+		Serf:    v.Serf,
+		Addr:    v.Addr,
+		Status:  v.Status,
+		Note:    v.Note,
+		Since:   fromNanos(v.Since),
+		Until:   fromNanos(v.Until),
+		Dropped: v.Dropped,
 		Observers: each(v.Witnesses, func(o oldObserver) api.Observer {
 			return api.Observer{Node: o.Node, Error: o.Error, Began: fromNanos(o.Began), Flaps: o.Flaps, Skew: o.Skew}
 		}),
 		Entries: each(v.Entries, func(e oldEntry) api.WhyEntry {
 			return api.WhyEntry{
-				Time: fromNanos(e.Time), Last: fromNanos(e.Last),
-				By: e.By, Kind: e.Kind, Text: e.Text, LTime: e.LTime, Count: e.Count,
+				Time:  fromNanos(e.Time),
+				Last:  fromNanos(e.Last),
+				By:    e.By,
+				Kind:  e.Kind,
+				Text:  e.Text,
+				LTime: e.LTime,
+				Count: e.Count,
 			}
 		}),
 	}
@@ -188,9 +213,21 @@ func fromOldDoctor(v oldDoctor) api.DoctorResponse {
 		return api.Finding{Check: f.Check, Level: f.Level, Text: f.Text, Remedy: f.Remedy}
 	}
 	members := each(v.Members, func(m oldDiagnosis) api.Diagnosis {
-		return api.Diagnosis{Node: m.Node, Addr: m.Addr, Status: m.Status, Serf: m.Serf, Findings: each(m.Findings, finding)}
+		return api.Diagnosis{
+			Node:     m.Node,
+			Addr:     m.Addr,
+			Status:   m.Status,
+			Serf:     m.Serf,
+			Findings: each(m.Findings, finding),
+		}
 	})
-	return api.DoctorResponse{Healthy: v.Healthy, Verdict: v.Verdict, Local: each(v.Local, finding), Members: members, Took: v.Took}
+	return api.DoctorResponse{
+		Healthy: v.Healthy,
+		Verdict: v.Verdict,
+		Local:   each(v.Local, finding),
+		Members: members,
+		Took:    v.Took,
+	}
 }
 
 // each converts a list. The result is never nil, which JSON would show as null.

@@ -147,7 +147,9 @@ func member(c *msgpack.Codec, m *api.Member) {
 			msgpack.Field(c, "Site", &m.Site, msgpack.SharedText)
 		}
 		msgpack.Field(c, "Status", &m.Status, msgpack.SharedText)
-		msgpack.Field(c, "Tags", &m.Tags, func(c *msgpack.Codec, tags *map[string]string) { msgpack.Table(c, tags, msgpack.SharedText) })
+		msgpack.Field(c, "Tags", &m.Tags, func(c *msgpack.Codec, tags *map[string]string) {
+			msgpack.Table(c, tags, msgpack.SharedText)
+		})
 		if decoding || m.Until != 0 {
 			msgpack.Field(c, "Until", &m.Until, msgpack.Number)
 		}

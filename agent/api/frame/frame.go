@@ -67,7 +67,8 @@ func (r *Reader) Next(buf []byte, limit int) ([]byte, error) {
 		if n > limit-len(s.buf) { // each value takes a byte at least
 			return s.buf, tooLarge(limit)
 		}
-		if depth++; depth == maxDepth {
+		depth++
+		if depth == maxDepth {
 			return s.buf, ErrTooDeep
 		}
 		left[depth] = n
@@ -99,7 +100,8 @@ func (s *scan) value() (children int, err error) {
 	}
 	n := 0
 	if h.Width > 0 {
-		if n, err = s.length(h.Width); err != nil || h.Each > 0 {
+		n, err = s.length(h.Width)
+		if err != nil || h.Each > 0 {
 			return n * h.Each, err
 		}
 	}

@@ -129,13 +129,15 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 		if err != nil {
 			p.complain("service manager: %w", err)
 		}
-		machine.Inherited, machine.Store = sockets, fdstore.Put
+		machine.Inherited = sockets
+		machine.Store = fdstore.Put
 	}
 	if c.supervised() {
 		p.notifier, _ = fdstore.OpenNotifier() // if this fails, so does the report of readiness
 	}
 	if p.notifier != nil {
-		machine.Feed, machine.Exit = p.feedWatchdog, p.exitHung
+		machine.Feed = p.feedWatchdog
+		machine.Exit = p.exitHung
 	}
 	ctx = host.With(ctx, machine)
 
@@ -172,11 +174,21 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if !check {
 		p.say("Starting gossip agent...")
 	}
-	p.agent, err = agent.New(cfg, agent.Options{LogOutput: p.logOutput(), HoldLog: true, Version: productVersion(), Reloader: p.reloads})
+	p.agent, err = agent.New(cfg, agent.Options{
+		LogOutput: p.logOutput(),
+		HoldLog:   true,
+		Version:   productVersion(),
+		Reloader:  p.reloads,
+	})
 	if err != nil {
 		return fatal("Failed to setup the gossip agent: ", err)
 	}
-	measure := telemetry.Config{StatsiteAddr: cfg.StatsiteAddr, StatsdAddr: cfg.StatsdAddr, Dump: p.stderr, Log: p.agent.Logger("metrics")}
+	measure := telemetry.Config{
+		StatsiteAddr: cfg.StatsiteAddr,
+		StatsdAddr:   cfg.StatsdAddr,
+		Dump:         p.stderr,
+		Log:          p.agent.Logger("metrics"),
+	}
 	if check {
 		if err := (config.Errors{measure.Validate(), p.agent.Check(ctx)}); cmp.Or(err...) != nil {
 			return p.refuse(err)

@@ -52,7 +52,9 @@ earlier values, and a freeze.`,
 					f, agent, err := c.takeBackup(ctx, cl, *stale, *wait)
 					if err == nil {
 						err = c.saveBackup(args[0], f, func(last *backup.File) error {
-							return f.CheckReplace(last, agent, func(e api.Entry) bool { return hasHistory(ctx, cl, e.Key) })
+							return f.CheckReplace(last, agent, func(e api.Entry) bool {
+								return hasHistory(ctx, cl, e.Key)
+							})
 						})
 					}
 					if err != nil {
@@ -86,8 +88,12 @@ func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wai
 		return nil, agent, err
 	}
 	f := &backup.File{
-		Time: time.Now().UTC().Truncate(time.Second), Node: agent.Node, Stale: stale,
-		Cluster: agent.Cluster, Keys: agent.Keys, FileTokens: agent.FileTokens,
+		Time:       time.Now().UTC().Truncate(time.Second),
+		Node:       agent.Node,
+		Stale:      stale,
+		Cluster:    agent.Cluster,
+		Keys:       agent.Keys,
+		FileTokens: agent.FileTokens,
 	}
 	if !stale {
 		err = c.awaitMembers(ctx, cl, wait)

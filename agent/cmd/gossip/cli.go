@@ -102,7 +102,8 @@ func (c *cli) choose(args []string) (cmd *command, name string, rest []string, h
 		return versionCommand(), "version", nil, false
 	}
 	name, rest = c.pick(args, commands())
-	if cmd = find(commands(), name); cmd == nil {
+	cmd = find(commands(), name)
+	if cmd == nil {
 		return nil, name, rest, help
 	}
 	if len(cmd.subs) > 0 {
@@ -111,7 +112,8 @@ func (c *cli) choose(args []string) (cmd *command, name string, rest []string, h
 			below = impliedSubcommand(cmd, others)
 		}
 		if sub := find(cmd.subs, below); sub != nil {
-			cmd, rest = sub, others
+			cmd = sub
+			rest = others
 		}
 	}
 	return cmd, cmd.name, rest, help
@@ -231,8 +233,10 @@ func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
 		if i < 0 {
 			return warnings
 		}
-		before, word := rest[:i], rest[i]
-		if rest = rest[i+1:]; i == 0 || flags.First(fs, append(slices.Clone(before[:i-1]), "word")) != i-1 {
+		before := rest[:i]
+		word := rest[i]
+		rest = rest[i+1:]
+		if i == 0 || flags.First(fs, append(slices.Clone(before[:i-1]), "word")) != i-1 {
 			continue // no flag precedes it, but an argument or the value of a flag
 		}
 		f := fs.Lookup(strings.TrimLeft(before[i-1], "-"))

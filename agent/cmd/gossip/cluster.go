@@ -39,7 +39,8 @@ func clusterAdoptCommand() *command {
 Entry handlers on this host run for the differences. Nothing changes on other hosts. 'gossip kv
 import' reads the file.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, req := c.requestFlags(fs), clusterFlags(fs)
+			r := c.requestFlags(fs)
+			req := clusterFlags(fs)
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error adopting the store", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.ClusterAdopt(ctx, *req)
@@ -90,7 +91,8 @@ func clusterMergeCommand() *command {
 newer write or deletion of each key wins, and entry handlers run. A merge cannot be undone: save
 both sides with 'gossip kv export -stale' first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, req := c.requestFlags(fs), clusterFlags(fs)
+			r := c.requestFlags(fs)
+			req := clusterFlags(fs)
 			fs.BoolVar(&req.Force, "force", false, "merge even if a store is frozen or has an unfinished rollout, or a protected key would change")
 			yes := fs.Bool("yes", false, "merge without asking")
 			return func(ctx context.Context, _ []string) error {
@@ -117,7 +119,11 @@ func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.Cluste
 	if !c.confirm(ctx, mergeText(plan)+"Merge? [y/N] ") {
 		return nil, "", errors.New("nothing was merged; answer y, or use -yes")
 	}
-	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: plan.Other.Member, Store: plan.Other.ID, Force: req.Force})
+	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{
+		Node:  plan.Other.Member,
+		Store: plan.Other.ID,
+		Force: req.Force,
+	})
 	return resp, clean(resp.String()) + "\n", err
 }
 

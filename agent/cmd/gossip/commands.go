@@ -47,7 +47,9 @@ func (cmd *command) lastName() string { return cmd.name[strings.LastIndex(cmd.na
 
 // spellings returns the words that select the command. The help lists the first.
 func (cmd *command) spellings() []string {
-	return slices.DeleteFunc([]string{cmd.lastName(), longNames[cmd.lastName()], cmd.was}, func(word string) bool { return word == "" })
+	return slices.DeleteFunc([]string{cmd.lastName(), longNames[cmd.lastName()], cmd.was}, func(word string) bool {
+		return word == ""
+	})
 }
 
 // spelled returns the full name with another last word.
@@ -92,6 +94,8 @@ func noCommand(parent string, list []*command, word string) string {
 // asList returns the subcommand ls for a command that lists by itself.
 func asList(cmd *command, synopsis string) *command {
 	list := *cmd
-	list.name, list.synopsis, list.subs = cmd.name+" ls", synopsis, nil
+	list.name = cmd.name + " ls"
+	list.synopsis = synopsis
+	list.subs = nil
 	return &list
 }

@@ -24,7 +24,9 @@ from the agent. To enable it:
     fish    gossip completion fish | source`,
 		setup: func(c *cli, _ *flag.FlagSet) action {
 			return func(ctx context.Context, args []string) error {
-				text, err := flags.Completion("gossip", args, func(words []string) []string { return c.complete(ctx, words) })
+				text, err := flags.Completion("gossip", args, func(words []string) []string {
+					return c.complete(ctx, words)
+				})
 				if err != nil {
 					return usagef("%v", err)
 				}
@@ -40,40 +42,72 @@ type source func(ctx context.Context, cl *client.Client, prefix string) []string
 // argumentSources has the names that the first argument of a command can be. If its usage ends with
 // "...", they apply to all arguments.
 var argumentSources = map[string][]source{
-	"members": {nodeNames}, "members ls": {nodeNames}, "members rm": {nodeNames}, "force-leave": {nodeNames},
-	"doctor": {nodeNames}, "rtt": {nodeNames}, "why": {nodeNames, anyServiceNames},
+	"members":     {nodeNames},
+	"members ls":  {nodeNames},
+	"members rm":  {nodeNames},
+	"force-leave": {nodeNames},
+	"doctor":      {nodeNames},
+	"rtt":         {nodeNames},
+	"why":         {nodeNames, anyServiceNames},
 
-	"deploy": {anyServiceNames}, "service ls": {anyServiceNames}, "failover set": {anyServiceNames}, "failover rm": {anyServiceNames},
-	"service show": {ownInstanceIDs}, "service rm": {ownInstanceIDs}, "service update": {ownInstanceIDs},
-	"service drain": {ownInstanceIDs}, "service maintenance": {ownInstanceIDs},
+	"deploy":              {anyServiceNames},
+	"service ls":          {anyServiceNames},
+	"failover set":        {anyServiceNames},
+	"failover rm":         {anyServiceNames},
+	"service show":        {ownInstanceIDs},
+	"service rm":          {ownInstanceIDs},
+	"service update":      {ownInstanceIDs},
+	"service drain":       {ownInstanceIDs},
+	"service maintenance": {ownInstanceIDs},
 
-	"kv get": {keyNames}, "kv put": {keyNames}, "kv rm": {keyNames}, "kv ls": {keyNames}, "kv watch": {keyNames},
-	"kv history": {keyNames}, "kv diff": {keyNames}, "kv rollback": {keyNames}, "kv status": {keyNames},
-	"kv protect": {keyNames}, "kv unprotect": {keyNames}, "kv export": {keyNames}, "rollout start": {keyNames},
+	"kv get":        {keyNames},
+	"kv put":        {keyNames},
+	"kv rm":         {keyNames},
+	"kv ls":         {keyNames},
+	"kv watch":      {keyNames},
+	"kv history":    {keyNames},
+	"kv diff":       {keyNames},
+	"kv rollback":   {keyNames},
+	"kv status":     {keyNames},
+	"kv protect":    {keyNames},
+	"kv unprotect":  {keyNames},
+	"kv export":     {keyNames},
+	"rollout start": {keyNames},
 
-	"rollout ls": {rolloutKeys}, "rollout status": {rolloutKeys}, "rollout undo": {rolloutKeys}, "rollout abort": {rolloutKeys},
-	"rollout pause": {rolloutKeys}, "rollout resume": {rolloutKeys}, "rollout promote": {rolloutKeys}, "rollout skip-watch": {rolloutKeys},
+	"rollout ls":         {rolloutKeys},
+	"rollout status":     {rolloutKeys},
+	"rollout undo":       {rolloutKeys},
+	"rollout abort":      {rolloutKeys},
+	"rollout pause":      {rolloutKeys},
+	"rollout resume":     {rolloutKeys},
+	"rollout promote":    {rolloutKeys},
+	"rollout skip-watch": {rolloutKeys},
 
 	"tags rm": {tagNames},
 }
 
 // flagSources has the names that the value of a flag can be, by the flag and its placeholder.
 var flagSources = map[string][]source{
-	"node NAME": {nodeNames}, "node NAME,...": {nodeNames}, "service NAME": {anyServiceNames},
-	"key KEY": {keyNames}, "key-prefix PREFIX": {keyNames},
+	"node NAME":         {nodeNames},
+	"node NAME,...":     {nodeNames},
+	"service NAME":      {anyServiceNames},
+	"key KEY":           {keyNames},
+	"key-prefix PREFIX": {keyNames},
 }
 
 // complete returns what the last word of a command line can be, as far as it is known. Without a
 // result, shells complete the names of files.
 func (c *cli) complete(ctx context.Context, words []string) []string {
 	cmd := &command{subs: commands()}
-	last, name := words[len(words)-1], ""
+	last := words[len(words)-1]
+	name := ""
 	for len(words) > 1 {
 		next := find(cmd.subs, words[0])
 		if next == nil {
 			break
 		}
-		if cmd, name, words = next, listedName(cmd.subs, words[0]), words[1:]; name == "help" {
+		cmd, name, words = next, listedName(cmd.subs, words[0]), words[1:]
+		if name == "help" {
 			cmd.subs = commands()
 		}
 	}

@@ -40,7 +40,8 @@ A token for the deploys of one service:
 
   gossip token new -level write -key deploy/web/release ci-web`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, all := c.requestFlags(fs), flag.NewFlagSet("", flag.ContinueOnError)
+			r := c.requestFlags(fs)
+			all := flag.NewFlagSet("", flag.ContinueOnError)
 			options := rolloutFlags(all)
 			for _, name := range deployOptions {
 				fs.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
@@ -60,7 +61,8 @@ A token for the deploys of one service:
 				if err := checkDeployLine(fs, args, req.Undo, options.Restart, *retire); err != nil {
 					return err
 				}
-				if req.Service, req.Options = args[0], *options; len(args) == 2 {
+				req.Service, req.Options = args[0], *options
+				if len(args) == 2 {
 					req.Release = args[1]
 				} else if *retire {
 					return r.retire(ctx, req.Service)
@@ -145,7 +147,8 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	}
 	if *r.format == formatText {
 		display := &deployDisplay{cli: r.cli, service: req.Service, release: req.Release}
-		req.Note, req.Progress = display.note, display.show
+		req.Note = display.note
+		req.Progress = display.show
 		req.Compared = func(changes []client.FileChange) { display.changes = changes }
 	}
 	result, err := client.Deploy(ctx, cfg, req)
@@ -162,7 +165,8 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 		err = fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME'; agents before 0.7.0 also require -service %s)",
 			err, hint, phrase.Argument(api.DeployKey(req.Service), "KEY"), name)
 	}
-	report, text := deployReport{OK: err == nil, DeployResult: result}, ""
+	report := deployReport{OK: err == nil, DeployResult: result}
+	text := ""
 	if err == nil {
 		text = deployResultText(result, req.DryRun)
 	} else {

@@ -101,7 +101,8 @@ func fileChangesText(changes []client.FileChange) string {
 
 // deployResultText is the end of a deploy that has succeeded.
 func deployResultText(r client.DeployResult, dryRun bool) string {
-	service, release := clean(r.Service), shortRelease(r.Release, r.Files)
+	service := clean(r.Service)
+	release := shortRelease(r.Release, r.Files)
 	switch {
 	case dryRun && r.Rollout == nil:
 		return fmt.Sprintf("Dry run: %s is already the release of %s, so the deploy would only check its hosts.\n", release, service)
@@ -142,9 +143,11 @@ func deployLogText(log api.DeployLog) string {
 
 // hostRow shows the release that is seen, in place of the one that was installed.
 func hostRow(h api.DeployHost) []string {
-	release, detail := h.Release, h.Detail
+	release := h.Release
+	detail := h.Detail
 	if o := h.Observed; o != nil {
-		if release = o.Release; o.Find(api.DifferenceUnknown) != nil {
+		release = o.Release
+		if o.Find(api.DifferenceUnknown) != nil {
 			release = "not known"
 		}
 		if len(o.Differences) > 0 {

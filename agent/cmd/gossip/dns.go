@@ -135,12 +135,19 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 	lines := logs.New(logs.Options{Level: level, Format: format, Output: out})
 	log := lines.Logger("dns")
 
-	m := mirror.New(mirror.Config{Local: src.node, StaleLimit: cfg.DNSStaleLimit, FlapHalfLife: cfg.FlapHalfLife, Log: log})
+	m := mirror.New(mirror.Config{
+		Local:        src.node,
+		StaleLimit:   cfg.DNSStaleLimit,
+		FlapHalfLife: cfg.FlapHalfLife,
+		Log:          log,
+	})
 	settings, err := dnsbridge.Settings(cfg, productVersion())
 	if err != nil {
 		return err
 	}
-	settings.Ready, settings.Server.NotReady, settings.Log = m.Ready, notReady, log
+	settings.Ready = m.Ready
+	settings.Server.NotReady = notReady
+	settings.Log = log
 	if settings.Server.Addr, settings.Server.TLSAddr, err = cfg.DNSListen(); err != nil {
 		return err
 	}
@@ -160,7 +167,12 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 		}
 		follow = func(ctx context.Context) { m.FollowFile(ctx, file) }
 	} else {
-		watcher := client.NewWatcher(client.WatcherConfig{Client: agent, External: true, Require: []string{access.All}, MaxBackoff: maxPause})
+		watcher := client.NewWatcher(client.WatcherConfig{
+			Client:     agent,
+			External:   true,
+			Require:    []string{access.All},
+			MaxBackoff: maxPause,
+		})
 		follow = func(ctx context.Context) {
 			var running sync.WaitGroup
 			running.Go(func() { _ = watcher.Run(ctx) }) // its error is ctx's

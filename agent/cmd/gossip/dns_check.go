@@ -44,8 +44,11 @@ Exit codes:
 					return err
 				}
 				cfg := dnspath.Config{
-					Server: server, Zone: strings.TrimSuffix(zone, ".") + ".", Ask: dnsclient.Ask, Lookup: dnspath.Lookup,
-					OS: runtime.GOOS,
+					Server: server,
+					Zone:   strings.TrimSuffix(zone, ".") + ".",
+					Ask:    dnsclient.Ask,
+					Lookup: dnspath.Lookup,
+					OS:     runtime.GOOS,
 				}
 				if *host != "" {
 					cfg.Host = qualify(*host, zone)
@@ -57,7 +60,12 @@ Exit codes:
 				defer cancel()
 				cfg.Global = dnspath.GlobalServers(ctx)
 				findings, code := dnspath.Check(ctx, cfg)
-				value := map[string]any{"healthy": code == dnspath.CodeOK, "code": code, "findings": findings, "hops": hopsJSON(findings)}
+				value := map[string]any{
+					"healthy":  code == dnspath.CodeOK,
+					"code":     code,
+					"findings": findings,
+					"hops":     hopsJSON(findings),
+				}
 				if err := c.print(*form, value, findingsText(findings)); err != nil {
 					return err
 				}

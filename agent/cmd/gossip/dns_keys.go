@@ -43,7 +43,11 @@ agents and servers of the zone need the same key.`,
 				}
 				if *form == formatJSON {
 					return c.printJSON(map[string]any{
-						"file": base, "zone": key.Zone(), "tag": key.Tag(), "algorithm": key.Algorithm().String(), "ds": key.DS(),
+						"file":      base,
+						"zone":      key.Zone(),
+						"tag":       key.Tag(),
+						"algorithm": key.Algorithm().String(),
+						"ds":        key.DS(),
 					})
 				}
 				return c.printf("%s\n", base)
@@ -75,7 +79,11 @@ The zone 'gossip.' has no parent zone. To make resolvers trust its key, use 'gos
 					}
 					f := strings.Fields(key.Anchor())
 					list = append(list, map[string]any{
-						"zone": key.Zone(), "tag": key.Tag(), "algorithm": key.Algorithm().String(), "digest": f[3], "ds": key.DS(),
+						"zone":      key.Zone(),
+						"tag":       key.Tag(),
+						"algorithm": key.Algorithm().String(),
+						"digest":    f[3],
+						"ds":        key.DS(),
 					})
 				}
 				if *form == formatJSON {

@@ -94,14 +94,16 @@ const askTimeout = 3 * time.Second
 // find returns the address and the zone: those of the flags, of the agent, or else the defaults,
 // with a note.
 func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
-	addr, zone = cmp.Or(w.addr, w.cli.getenv("GOSSIP_DNS_ADDR")), w.zone
+	addr = cmp.Or(w.addr, w.cli.getenv("GOSSIP_DNS_ADDR"))
+	zone = w.zone
 	if addr == "" || zone == "" {
 		askedAddr, askedZone, err := w.ask(ctx)
 		if err != nil {
 			w.cli.notef("taking %s and %s, since the agent does not say: %s",
 				cmp.Or(addr, config.DefaultDNSAddr), cmp.Or(zone, config.DefaultDNSZone), oneLine(err))
 		}
-		addr, zone = cmp.Or(addr, askedAddr, config.DefaultDNSAddr), cmp.Or(zone, askedZone, config.DefaultDNSZone)
+		addr = cmp.Or(addr, askedAddr, config.DefaultDNSAddr)
+		zone = cmp.Or(zone, askedZone, config.DefaultDNSZone)
 	}
 	server, err := config.Reachable(addr)
 	if err != nil {

@@ -66,7 +66,8 @@ type doctorReport struct {
 
 // examine tests one member. For "", it tests all, and adds the problems of the cluster.
 func examine(ctx context.Context, r request, cl *client.Client, node string) (report doctorReport, err error) {
-	if report.DoctorResponse, err = cl.Doctor(ctx, api.DoctorRequest{Node: node}); err != nil || node != "" {
+	report.DoctorResponse, err = cl.Doctor(ctx, api.DoctorRequest{Node: node})
+	if err != nil || node != "" {
 		return report, err
 	}
 	cfg, err := r.config()

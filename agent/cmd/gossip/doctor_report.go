@@ -75,19 +75,28 @@ func (b *bugReport) status(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	r, attention := facts.report(), []string{}
+	r := facts.report()
+	attention := []string{}
 	for _, p := range r.Attention {
 		attention = append(attention, string(p.Level)+" "+p.Code)
 	}
 	text, err := json.MarshalIndent(map[string]any{
-		"level": r.Level, "cluster": r.Cluster, "members": r.Members, "versions": r.Versions, "services": r.Services,
-		"attention": attention, "unread": slices.Sorted(maps.Keys(r.Unread)), "runtime": facts.stats["runtime"], "serf": facts.stats["serf"],
+		"level":     r.Level,
+		"cluster":   r.Cluster,
+		"members":   r.Members,
+		"versions":  r.Versions,
+		"services":  r.Services,
+		"attention": attention,
+		"unread":    slices.Sorted(maps.Keys(r.Unread)),
+		"runtime":   facts.stats["runtime"],
+		"serf":      facts.stats["serf"],
 	}, "", "  ")
 	return string(text) + "\n", err
 }
 
 func (b *bugReport) load() (config.Config, error) {
-	cfg, dir := config.Default(), cmp.Or(b.configDir, "/etc/gossip/agent.d")
+	cfg := config.Default()
+	dir := cmp.Or(b.configDir, "/etc/gossip/agent.d")
 	if config.Load(&cfg, dir) != nil { // its error may quote a secret
 		return cfg, fmt.Errorf("%s is missing, unreadable or invalid; use sudo or -config-dir, or run 'gossip agent -check'", dir)
 	}

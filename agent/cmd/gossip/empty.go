@@ -14,14 +14,17 @@ type emptyRule struct {
 }
 
 var emptyRules = map[string]emptyRule{
-	"cluster adopt":       {selects: []string{"node", "rpc-addr"}},
-	"cluster merge":       {selects: []string{"node", "rpc-addr"}},
-	"deploy":              {argument: true, selects: []string{"id", "files", "key-file"}, optional: []string{"waves", "max-errors"}},
-	"doctor":              {selects: []string{"report"}},
-	"keys init":           {optional: []string{"key"}},
-	"leave":               {selects: []string{"rpc-addr"}},
-	"restore":             {selects: []string{"rpc-addr"}},
-	"rollout start":       {selects: []string{"service", "service-tag"}, optional: []string{"by", "waves", "max-unavailable", "max-errors", "on-failure"}},
+	"cluster adopt": {selects: []string{"node", "rpc-addr"}},
+	"cluster merge": {selects: []string{"node", "rpc-addr"}},
+	"deploy":        {argument: true, selects: []string{"id", "files", "key-file"}, optional: []string{"waves", "max-errors"}},
+	"doctor":        {selects: []string{"report"}},
+	"keys init":     {optional: []string{"key"}},
+	"leave":         {selects: []string{"rpc-addr"}},
+	"restore":       {selects: []string{"rpc-addr"}},
+	"rollout start": {
+		selects:  []string{"service", "service-tag"},
+		optional: []string{"by", "waves", "max-unavailable", "max-errors", "on-failure"},
+	},
 	"rollout undo":        {selects: []string{"id"}},
 	"service drain":       {argument: true, optional: []string{"rpc-addr"}},
 	"service init":        {selects: []string{"check", "compose", "run", "unit", "dir", "key-file", "remove-key", "config-dir", "unit-dir"}},

@@ -42,7 +42,12 @@ results. They are listed as unknown.`,
 					if *wait == 0 {
 						return map[string]any{"event": name, "coalesce": *coalesce}, sent, cl.UserEvent(ctx, name, payload, *coalesce)
 					}
-					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{Name: name, Payload: payload, Coalesce: *coalesce, Wait: *wait})
+					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{
+						Name:     name,
+						Payload:  payload,
+						Coalesce: *coalesce,
+						Wait:     *wait,
+					})
 					resp.OK = handled(resp)
 					if resp.NoHandler() {
 						c.warnf("no live member has a handler for the event %q", name)
@@ -128,7 +133,9 @@ var receiptWords = map[string]string{
 
 func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 	var rows [][]string
-	got, told, unknown := 0, 0, 0
+	got := 0
+	told := 0
+	unknown := 0
 	for _, r := range resp.Receipts {
 		rows = append(rows, []string{clean(r.Node), clean(r.Status), shortDuration(r.Took), receiptDetail(r)})
 		switch r.Status {

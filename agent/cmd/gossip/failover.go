@@ -61,7 +61,12 @@ the one with the most. Sites that are not up are skipped.
 				if err != nil {
 					return err
 				}
-				rule := api.FailoverRule{Service: args[0], Sites: sites, MinHealthy: *minimum, ReturnAfter: api.Duration(*after)}
+				rule := api.FailoverRule{
+					Service:     args[0],
+					Sites:       sites,
+					MinHealthy:  *minimum,
+					ReturnAfter: api.Duration(*after),
+				}
 				return r.run(ctx, "Error setting the rule", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.FailoverSet(ctx, rule)
 					if err == nil && resp.Check != nil {

@@ -72,7 +72,8 @@ func heapBytes(metric string) uint64 {
 func followHeap(ctx context.Context) {
 	var peak, beforeGrowth uint64
 	for percent, busy := gcPercent, false; ; {
-		began, collected := time.Now(), make(chan struct{})
+		began := time.Now()
+		collected := make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
 		var grown <-chan time.Time
 		if peak > beforeGrowth+largeRoom {
@@ -94,8 +95,10 @@ func followHeap(ctx context.Context) {
 			percent = next
 			debug.SetGCPercent(percent)
 		}
-		if peak = max(peak, live); peak-live > shrinkage && time.Since(began) >= busyGC {
-			peak, beforeGrowth = live, live
+		peak = max(peak, live)
+		if peak-live > shrinkage && time.Since(began) >= busyGC {
+			peak = live
+			beforeGrowth = live
 			debug.FreeOSMemory()
 		}
 	}

@@ -81,7 +81,14 @@ If a member reports an error or does not answer, the exit code is 1.`,
 					if *list {
 						return c.listKeys(ctx, cl, *r.format)
 					}
-					change := keyChange{cli: c, cl: cl, form: *r.format, op: keyOperations[chosen[0]], key: keys[chosen[0]], force: *force}
+					change := keyChange{
+						cli:   c,
+						cl:    cl,
+						form:  *r.format,
+						op:    keyOperations[chosen[0]],
+						key:   keys[chosen[0]],
+						force: *force,
+					}
 					return change.run(ctx)
 				})
 			}
@@ -93,8 +100,10 @@ const forceKeysUsage = "change keys even if members lose contact with the cluste
 
 func keysListCommand() *command {
 	return &command{
-		name: "keys ls", args: onlyOptions, synopsis: "List the keys and how many members have each",
-		help: "List the keys and how many members have each. If a member does not answer, the exit code is 1.",
+		name:     "keys ls",
+		args:     onlyOptions,
+		synopsis: "List the keys and how many members have each",
+		help:     "List the keys and how many members have each. If a member does not answer, the exit code is 1.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -106,10 +115,13 @@ func keysListCommand() *command {
 
 func keysChangeCommand(name string, op keyOperation, synopsis string) *command {
 	return &command{
-		name: "keys " + name, args: "[options] KEY", synopsis: synopsis,
-		help: synopsis + ".\n'gossip help keys' describes how to replace a key, and when a change is refused.",
+		name:     "keys " + name,
+		args:     "[options] KEY",
+		synopsis: synopsis,
+		help:     synopsis + ".\n'gossip help keys' describes how to replace a key, and when a change is refused.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, force := c.requestFlags(fs), fs.Bool("force", false, forceKeysUsage)
+			r := c.requestFlags(fs)
+			force := fs.Bool("force", false, forceKeysUsage)
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
 					return usagef("give one key")
@@ -136,7 +148,15 @@ type keysJSON struct {
 }
 
 func newKeysJSON(resp api.KeyResponse, risks []api.KeyRisk, err error) keysJSON {
-	out := keysJSON{Nodes: resp.NumNodes, Responses: resp.NumResp, Errors: resp.NumErr, Messages: resp.Messages, Keys: resp.Keys, Primary: resp.PrimaryKeys, Problems: risks}
+	out := keysJSON{
+		Nodes:     resp.NumNodes,
+		Responses: resp.NumResp,
+		Errors:    resp.NumErr,
+		Messages:  resp.Messages,
+		Keys:      resp.Keys,
+		Primary:   resp.PrimaryKeys,
+		Problems:  risks,
+	}
 	if out.Messages == nil {
 		out.Messages = map[string]string{}
 	}
@@ -185,7 +205,8 @@ func (c *cli) keyResult(form format, fault string, resp api.KeyResponse, risks [
 				rows = append(rows, []string{"failed:", clean(r.Member), clean(r.Text)})
 			}
 		}
-		if text = ""; len(rows) > 0 {
+		text = ""
+		if len(rows) > 0 {
 			text = columns(rows) + "\n"
 		}
 	}

@@ -80,10 +80,14 @@ var kvStatusWords = map[string]string{
 
 func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	var rows [][]string
-	same, other, failed, unfinished := 0, 0, 0, 0
+	same := 0
+	other := 0
+	failed := 0
+	unfinished := 0
 	for _, m := range resp.Members {
 		if m.Candidate { // its status and handlers are about the stable value
-			other, rows = other+1, append(rows, []string{clean(m.Name), "candidate", "has the candidate of the rollout"})
+			other = other + 1
+			rows = append(rows, []string{clean(m.Name), "candidate", "has the candidate of the rollout"})
 			continue
 		}
 		detail := kvStatusWords[m.Status]

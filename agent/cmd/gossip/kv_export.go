@@ -45,7 +45,9 @@ to an empty file, only its owner can read it afterwards. For a backup, use 'goss
 				if len(args) > 1 {
 					return usagef("give one prefix, or none to export all entries")
 				}
-				return rpc.with(ctx, func(cl *client.Client) error { return c.kvExport(ctx, cl, strings.Join(args, ""), *stale) })
+				return rpc.with(ctx, func(cl *client.Client) error {
+					return c.kvExport(ctx, cl, strings.Join(args, ""), *stale)
+				})
 			}
 		},
 	}

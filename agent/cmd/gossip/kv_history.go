@@ -157,7 +157,12 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 					if err != nil {
 						return nil, "", err
 					}
-					write := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, If: cmp.Or(*o.version, &present.Version)}
+					write := api.KVWrite{
+						Key:   e.Key,
+						Value: e.Value,
+						Flags: e.Flags,
+						If:    cmp.Or(*o.version, &present.Version),
+					}
 					value, text, err := c.kvWrite(ctx, cl, write, o)
 					if errors.Is(err, api.ErrProtected) {
 						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out", err, phrase.Argument(e.Key, "KEY"))
@@ -221,7 +226,8 @@ func (c *cli) kvDiff(ctx context.Context, cl *client.Client, key, input string, 
 	}
 	name := key + ", " + versionText(to)
 	if err == nil && input != "" {
-		to, name = api.Entry{}, input
+		to = api.Entry{}
+		name = input
 		to.Value, err = c.readValue(input)
 	}
 	text := diff.Text(key+", "+versionText(from), from.Value, name, to.Value)

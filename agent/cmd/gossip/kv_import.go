@@ -121,14 +121,16 @@ func parseInput[T any](c *cli, arg string, parse func([]byte) (T, error)) (resul
 // batches splits entries into parts that fit into a request.
 func batches(entries []api.Entry) iter.Seq[[]api.Entry] {
 	return func(yield func([]api.Entry) bool) {
-		start, size := 0, 0
+		start := 0
+		size := 0
 		for i, e := range entries {
 			need := batchOverhead + len(e.Key) + len(e.Value) + len(e.Writer)
 			if i-start == batchCount || size+need > batchBytes {
 				if !yield(entries[start:i]) {
 					return
 				}
-				start, size = i, 0
+				start = i
+				size = 0
 			}
 			size += need
 		}
@@ -174,7 +176,8 @@ func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o 
 		what = "marked"
 	case change.Protected || len(readers) > 0 || o.keepRollouts && change.Rollout != "":
 		p.readers = append(p.readers, readers...)
-		if p.protected = append(p.protected, e.Key); *o.skipProtected {
+		p.protected = append(p.protected, e.Key)
+		if *o.skipProtected {
 			what = "skipped"
 		}
 	}
@@ -207,7 +210,13 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 		req := api.KVRoomRequest{Force: *o.force, Sizes: make([]api.KVSize, len(batch))}
 		for i, e := range batch {
 			sum := sha256.Sum256(e.Value)
-			req.Sizes[i] = api.KVSize{Key: e.Key, Size: len(e.Value), Sum: hex.EncodeToString(sum[:]), Flags: e.Flags, Protect: e.Protected && !e.Deleted}
+			req.Sizes[i] = api.KVSize{
+				Key:     e.Key,
+				Size:    len(e.Value),
+				Sum:     hex.EncodeToString(sum[:]),
+				Flags:   e.Flags,
+				Protect: e.Protected && !e.Deleted,
+			}
 		}
 		resp, err := cl.KVRoom(ctx, req)
 		if err == nil && len(resp.Growth) != len(batch) {
@@ -223,9 +232,11 @@ func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.E
 			case onlyMark(e):
 				plan.writes = append(plan.writes, e)
 			case growth > 0:
-				growing, need = append(growing, e), need+int64(growth)
+				growing = append(growing, e)
+				need = need + int64(growth)
 			default:
-				plan.writes, need = append(plan.writes, e), need+int64(growth)
+				plan.writes = append(plan.writes, e)
+				need = need + int64(growth)
 			}
 		}
 	}
@@ -335,7 +346,8 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, 
 
 // writePlan carries out a plan. unsaved is as in api.KVWriteResponse.
 func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan, o importOptions) (unsaved string, err error) {
-	progress, done := progressLog{out: c.stderr}, 0
+	progress := progressLog{out: c.stderr}
+	done := 0
 	var warnings []string
 	defer func() { c.warnAbout(slices.Compact(slices.Sorted(slices.Values(warnings)))) }()
 	for batch := range batches(plan.writes) {
@@ -348,7 +360,8 @@ func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan,
 		}
 		c.warnSuperseded(resp.Superseded)
 		unsaved = resp.Unsaved // a save includes all earlier changes
-		if done += len(batch); done < len(plan.writes) {
+		done += len(batch)
+		if done < len(plan.writes) {
 			progress.printf("Wrote %d of %d entries\n", done, len(plan.writes))
 		}
 	}

@@ -7,6 +7,12 @@ package main
 import "os"
 
 func main() {
-	c := &cli{style: style{terminal: isTerminal(os.Stdout)}, stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
+	c := &cli{
+		style:  style{terminal: isTerminal(os.Stdout)},
+		stdin:  os.Stdin,
+		stdout: os.Stdout,
+		stderr: os.Stderr,
+		getenv: os.Getenv,
+	}
 	os.Exit(c.main(os.Args[1:]))
 }

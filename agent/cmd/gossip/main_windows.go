@@ -62,7 +62,10 @@ func (s windowsService) Execute(_ []string, requests <-chan svc.ChangeRequest, s
 		}
 		select {
 		case signals = <-ready:
-			status <- svc.Status{State: svc.Running, Accepts: svc.AcceptStop | svc.AcceptShutdown | svc.AcceptParamChange}
+			status <- svc.Status{
+				State:   svc.Running,
+				Accepts: svc.AcceptStop | svc.AcceptShutdown | svc.AcceptParamChange,
+			}
 		case deliver <- next:
 			pending = pending[1:]
 		case r := <-requests:
@@ -90,7 +93,8 @@ type eventWriter struct {
 func (w eventWriter) Write(p []byte) (int, error) {
 	for line := range strings.Lines(string(p)) {
 		report := w.log.Info
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case line == "":
 			continue
 		case w.stderr || strings.Contains(line, "[ERR]"):

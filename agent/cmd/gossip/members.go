@@ -56,7 +56,8 @@ var memberStatuses = []string{api.StatusAlive, api.StatusLeaving, api.StatusLeft
 
 // showMembers prints the members that match a request, and that have one of the names if there are any.
 func (r request) showMembers(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest, names []string) error {
-	c, detailed := r.cli, !req.NoServices
+	c := r.cli
+	detailed := !req.NoServices
 	members, err := cl.MembersFiltered(ctx, req)
 	if err != nil {
 		return failed("Error retrieving members", err)
@@ -100,7 +101,12 @@ func (c *cli) noteNoMatch(ctx context.Context, cl *client.Client, req api.Member
 // matchesInPart reports whether a member would match if parts of its name and tags were enough.
 func matchesInPart(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest) bool {
 	anywhere := func(expr string) string { return ".*(?:" + expr + ").*" }
-	wide := api.MembersFilteredRequest{Name: anywhere(req.Name), Status: req.Status, Tags: map[string]string{}, NoServices: true}
+	wide := api.MembersFilteredRequest{
+		Name:       anywhere(req.Name),
+		Status:     req.Status,
+		Tags:       map[string]string{},
+		NoServices: true,
+	}
 	for key, expr := range req.Tags {
 		wide.Tags[key] = anywhere(expr)
 	}
@@ -206,7 +212,8 @@ func (st style) detailsText(members []api.Member, versions map[string]string, no
 		} else {
 			row = append(row, fmt.Sprintf("Protocol Version: %d", m.DelegateCur),
 				fmt.Sprintf("Available Protocol Range: [%d, %d]", m.DelegateMin, m.DelegateMax))
-			if row = append(row, details...); version != "" {
+			row = append(row, details...)
+			if version != "" {
 				row = append(row, "Agent: "+version)
 			}
 		}
@@ -235,7 +242,8 @@ func reason(m api.Member, now time.Time) string {
 // roughly formats a duration with its two largest units. If the clocks differ, it may be negative,
 // which counts as zero.
 func roughly(d time.Duration) string {
-	switch d = max(d, 0).Round(time.Second); {
+	d = max(d, 0).Round(time.Second)
+	switch {
 	case d >= 48*time.Hour:
 		return fmt.Sprintf("%dd", d/(24*time.Hour))
 	case d >= time.Hour:
@@ -260,10 +268,18 @@ func membersJSON(members []api.Member, detailed bool, versions map[string]string
 		if j.Tags == nil {
 			j.Tags = map[string]string{}
 		}
-		j.Protocol.Max, j.Protocol.Min, j.Protocol.Version = m.DelegateMax, m.DelegateMin, m.DelegateCur
+		j.Protocol.Max = m.DelegateMax
+		j.Protocol.Min = m.DelegateMin
+		j.Protocol.Version = m.DelegateCur
 		if detailed {
-			j.Damped, j.Note, j.Since, j.Until = m.Damped, m.Note, utc(m.Since), utc(m.Until)
-			j.Services, j.Held, j.Down, j.Version = m.Registered, m.Held, m.Down, versions[m.Name]
+			j.Damped = m.Damped
+			j.Note = m.Note
+			j.Since = utc(m.Since)
+			j.Until = utc(m.Until)
+			j.Services = m.Registered
+			j.Held = m.Held
+			j.Down = m.Down
+			j.Version = versions[m.Name]
 		}
 		list = append(list, j)
 	}

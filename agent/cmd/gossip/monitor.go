@@ -153,8 +153,16 @@ func memberValues(m api.Member) map[string]any {
 		tags = map[string]string{}
 	}
 	return map[string]any{
-		"Name": m.Name, "Addr": m.Addr.String(), "Port": m.Port, "Tags": tags, "Status": m.Status,
-		"ProtocolMin": m.ProtocolMin, "ProtocolMax": m.ProtocolMax, "ProtocolCur": m.ProtocolCur,
-		"DelegateMin": m.DelegateMin, "DelegateMax": m.DelegateMax, "DelegateCur": m.DelegateCur,
+		"Name":        m.Name,
+		"Addr":        m.Addr.String(),
+		"Port":        m.Port,
+		"Tags":        tags,
+		"Status":      m.Status,
+		"ProtocolMin": m.ProtocolMin,
+		"ProtocolMax": m.ProtocolMax,
+		"ProtocolCur": m.ProtocolCur,
+		"DelegateMin": m.DelegateMin,
+		"DelegateMax": m.DelegateMax,
+		"DelegateCur": m.DelegateCur,
 	}
 }

@@ -65,7 +65,9 @@ func clean(text string) string {
 
 // harmless escapes what could control a terminal. Tabs and line ends stay.
 func harmless(text string) string {
-	return escape(text, func(rest string) bool { return rest[0] == '\t' || rest[0] == '\n' || strings.HasPrefix(rest, "\r\n") })
+	return escape(text, func(rest string) bool {
+		return rest[0] == '\t' || rest[0] == '\n' || strings.HasPrefix(rest, "\r\n")
+	})
 }
 
 // escape writes control characters and bytes that are not UTF-8 as in Go, unless keep accepts the
@@ -137,7 +139,8 @@ const (
 func formatFlag(fs *flag.FlagSet) *format {
 	f := formatText
 	fs.Func("format", "`text|json`: output format (default text)", func(v string) error {
-		switch f = format(v); f {
+		f = format(v)
+		switch f {
 		case formatText, formatJSON:
 			return nil
 		}

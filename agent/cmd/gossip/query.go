@@ -61,8 +61,14 @@ For the whole value, write 'role=^web$'.`,
 					}
 				}
 				req := api.QueryRequest{
-					FilterNodes: nodes, FilterTags: tags, RequestAck: !*noAck, RelayFactor: relay,
-					Timeout: *timeout, Name: name, Payload: payload, Reasons: true,
+					FilterNodes: nodes,
+					FilterTags:  tags,
+					RequestAck:  !*noAck,
+					RelayFactor: relay,
+					Timeout:     *timeout,
+					Name:        name,
+					Payload:     payload,
+					Reasons:     true,
 				}
 				return r.with(ctx, func(cl *client.Client) error { return c.query(ctx, cl, req, *r.format) })
 			}

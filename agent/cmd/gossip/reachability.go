@@ -38,7 +38,9 @@ func reachabilityCommand() *command {
 			r := c.requestFlags(fs)
 			verbose := fs.Bool("verbose", false, "show each answer and the time it took")
 			return func(ctx context.Context, _ []string) error {
-				return r.with(ctx, func(cl *client.Client) error { return c.reachability(ctx, cl, *r.format, *verbose) })
+				return r.with(ctx, func(cl *client.Client) error {
+					return c.reachability(ctx, cl, *r.format, *verbose)
+				})
 			}
 		},
 	}
@@ -70,7 +72,14 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 		}
 	}
 	// Empty lists, so that JSON shows [] and not null.
-	r := reach{Members: len(members), Live: len(live), Acks: []string{}, Missing: []string{}, Unexpected: []string{}, Duplicates: []string{}}
+	r := reach{
+		Members:    len(members),
+		Live:       len(live),
+		Acks:       []string{},
+		Missing:    []string{},
+		Unexpected: []string{},
+		Duplicates: []string{},
+	}
 	text := form == formatText
 	if text {
 		if err := c.printf("Total members: %d, live members: %d\nStarting reachability test...\n", r.Members, r.Live); err != nil {

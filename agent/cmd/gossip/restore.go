@@ -61,7 +61,8 @@ To test a backup, run 'gossip init test' on a spare host, and then this command 
 				if len(args) != 1 {
 					return usagef("name one file")
 				}
-				if r.input = args[0]; r.input == "-" && !r.yes && !*r.check {
+				r.input = args[0]
+				if r.input == "-" && !r.yes && !*r.check {
 					return usagef("standard input has the backup, so it cannot have the answer; add -check or -yes")
 				}
 				if r.file, err = parseInput(c, r.input, backup.Parse); err == nil {
@@ -94,7 +95,8 @@ func (r *restore) flags(fs *flag.FlagSet) {
 	fs.DurationVar(&r.wait, "wait", time.Minute, "`TIME`: maximum time to wait for the other members (default 1m)")
 	limit := func(name string, list *[]string, usage string) {
 		fs.Func(name, usage+"; may be repeated", func(text string) error {
-			if *list = append(*list, text); text == "" { // an unset variable of a script would select everything
+			*list = append(*list, text)
+			if text == "" { // an unset variable of a script would select everything
 				return errors.New("it is empty")
 			}
 			return nil
@@ -130,7 +132,8 @@ func (r *restore) run(ctx context.Context, cl *client.Client) error {
 
 // printCounts keeps the plural for 1 in a pipe, where scripts match it.
 func (r *restore) printCounts(line string) error {
-	if line = " " + line; r.terminal {
+	line = " " + line
+	if r.terminal {
 		line = strings.NewReplacer(" 1 entries", " 1 entry", " 1 are equal, and stay", " 1 is equal, and stays").Replace(line)
 	}
 	return r.printf("%s\n", line[1:])
@@ -170,7 +173,9 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 		if err := r.writeVersions(ctx, cl, plan); err != nil {
 			return err
 		}
-		plan.writes = slices.DeleteFunc(slices.Clone(plan.writes), func(e api.Entry) bool { return !e.Deleted || e.Protected })
+		plan.writes = slices.DeleteFunc(slices.Clone(plan.writes), func(e api.Entry) bool {
+			return !e.Deleted || e.Protected
+		})
 	} else if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
 		return failed("Error restoring the tokens", err)
 	}
@@ -205,7 +210,8 @@ func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan res
 	if err != nil {
 		return failed("Error restoring the tokens", err)
 	}
-	progress, done := progressLog{out: r.stderr}, 0
+	progress := progressLog{out: r.stderr}
+	done := 0
 	var newer []string
 	for batch := range batches(entries) {
 		resp, err := cl.KVRestore(ctx, api.KVRestoreRequest{Entries: batch, Complete: r.file.Complete()})
@@ -213,7 +219,8 @@ func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan res
 			return failed(fmt.Sprintf("Error after %d of %d records", done, len(entries)), err)
 		}
 		newer = append(newer, resp.Newer...)
-		if done += len(batch); done < len(entries) {
+		done += len(batch)
+		if done < len(entries) {
 			progress.printf("Wrote %d of %d records\n", done, len(entries))
 		}
 	}

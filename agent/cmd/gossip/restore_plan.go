@@ -52,7 +52,8 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	if p.agent, err = describeAgent(ctx, cl); err != nil {
 		return p, err
 	}
-	if p.options = r.importOptions; p.agent.Waiting {
+	p.options = r.importOptions
+	if p.agent.Waiting {
 		if err := r.checkFounding(); err != nil {
 			return p, err
 		}
@@ -63,7 +64,8 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	if err != nil {
 		return p, fmt.Errorf("the agent may lack data: %w", err)
 	}
-	entries, others := r.selection.Of(r.file.Entries), r.file.Lacks(present)
+	entries := r.selection.Of(r.file.Entries)
+	others := r.file.Lacks(present)
 	for _, e := range r.selection.Of(others) {
 		if r.remove {
 			entries = append(entries, api.Entry{Key: e.Key, Deleted: true})
@@ -96,7 +98,8 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 		return p, nil
 	}
 	readers, err := cl.KVReaders(ctx, api.KVReadersRequest{})
-	p.handlers, p.unknown = handlerRows(readers.Readers, p.changed), readers.Unknown
+	p.handlers = handlerRows(readers.Readers, p.changed)
+	p.unknown = readers.Unknown
 	return p, err
 }
 
@@ -134,11 +137,14 @@ func (r *restore) checkFounding() error {
 
 // handlerRows has a row for each handler that runs for some of the keys, with its members.
 func handlerRows(readers []api.KVReader, keys []string) (rows [][]string) {
-	members, matched := map[[2]string][]string{}, map[string]string{}
+	members := map[[2]string][]string{}
+	matched := map[string]string{}
 	for _, reader := range readers {
 		id := fmt.Sprintf("%q", reader.Prefixes)
 		if _, known := matched[id]; !known { // most members have the same handlers
-			matched[id] = phrase.Some(slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !kvhandler.RunsFor(reader.Prefixes, key) }))
+			matched[id] = phrase.Some(slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+				return !kvhandler.RunsFor(reader.Prefixes, key)
+			}))
 		}
 		if matched[id] == "" {
 			continue

@@ -35,7 +35,8 @@ func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 		return err
 	}
 	run := func(cl *client.Client) error { return r.run(ctx, cl) }
-	named, ownDirs := rpc.namedAddr() != "", r.host.ConfigDir+r.host.DataDir != ""
+	named := rpc.namedAddr() != ""
+	ownDirs := r.host.ConfigDir+r.host.DataDir != ""
 	if !ownDirs && (named || agentListens(ctx, cfg)) {
 		return withAgent(ctx, cfg, run)
 	}
@@ -46,7 +47,8 @@ func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 	case !occupied:
 		return r.rebuild(ctx)
 	case !named:
-		cfg.Addr, cfg.AuthKey = agent.Addr, cmp.Or(cfg.AuthKey, agent.AuthKey)
+		cfg.Addr = agent.Addr
+		cfg.AuthKey = cmp.Or(cfg.AuthKey, agent.AuthKey)
 	}
 	if !agentListens(ctx, cfg) {
 		return failed(nothingRestored, fmt.Errorf("this host has an agent, but it does not answer at %s; start it, and run the command again", cfg.Addr))
@@ -67,7 +69,8 @@ var errOnlyChecked = errors.New("only checked")
 
 // rebuild sets this host up with the identity in the backup, and restores into its new agent.
 func (r *restore) rebuild(ctx context.Context) error {
-	f, opts := r.file, *r.host
+	f := r.file
+	opts := *r.host
 	if err := completeSetup(&opts, &rpcOptions{cli: r.cli}); err != nil {
 		return err
 	}
@@ -85,7 +88,8 @@ func (r *restore) rebuild(ctx context.Context) error {
 	}
 	lost := setup.Lost{
 		Invitation: invitation.Invitation{Cluster: f.Cluster, Key: f.Keys[0], Store: f.Store, Seeds: f.Seeds},
-		MoreKeys:   f.Keys[1:], Force: *r.force,
+		MoreKeys:   f.Keys[1:],
+		Force:      *r.force,
 	}
 	opts.NoStart = opts.NoStart || *r.check
 	result, err := setup.Rebuild(ctx, lost, opts, func() error {
@@ -112,7 +116,9 @@ func (r *restore) rebuild(ctx context.Context) error {
 			break
 		}
 	}
-	r.yes, r.found, r.rebuilt = true, true, true
+	r.yes = true
+	r.found = true
+	r.rebuilt = true
 	switch err := withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) }); {
 	case errors.Is(err, errClusterRuns):
 		return fmt.Errorf("%w; to remove this host, run 'gossip leave'", err)

@@ -41,20 +41,24 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 		return p, err
 	}
 	missing := without(r.file.FileTokens, agent.FileTokens, present)
-	if p.records = r.file.Tokens; r.fileTokens || isNew(agent) && agent.TokensFile == "" {
+	p.records = r.file.Tokens
+	if r.fileTokens || isNew(agent) && agent.TokensFile == "" {
 		p.records = slices.Concat(p.records, missing)
 	}
 	resp, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: p.records, DryRun: true})
 	if err != nil {
 		return p, err
 	}
-	converted, added := access.RecordNames(without(p.records, r.file.Tokens)), false
+	converted := access.RecordNames(without(p.records, r.file.Tokens))
+	added := false
 	for _, c := range resp.Changes {
 		detail, unchanged := tokenDetails[c.Change]
 		if c.Change == api.TokenAdded && slices.Contains(converted, c.Name) {
 			detail = "from tokens_file; as a token of the cluster, it is valid on all hosts"
 		}
-		if p.rows, added = append(p.rows, []string{c.Change, clean(c.Name), detail}), added || c.Change == api.TokenAdded; !unchanged {
+		p.rows = append(p.rows, []string{c.Change, clean(c.Name), detail})
+		added = added || c.Change == api.TokenAdded
+		if !unchanged {
 			p.changes++
 		}
 	}

@@ -91,16 +91,23 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	fs.BoolVar(&o.NoDrain, "no-drain", false, "keep members in traffic, for changes without a restart")
 	fs.Var((*stringList)(&o.IgnoreChecks), "ignore-check", ignoreCheckUsage)
 	fs.Func("pause-after", "`N`: wait for 'gossip rollout resume' after wave N; the exit code is then 2", func(text string) (err error) {
-		if o.PauseAfter, err = strconv.Atoi(text); err != nil || o.PauseAfter < 1 {
+		o.PauseAfter, err = strconv.Atoi(text)
+		if err != nil || o.PauseAfter < 1 {
 			return errors.New("want the number of a wave, from 1")
 		}
 		return nil
 	})
 	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of errors for updated members")
 	fs.BoolVar(&o.Force, "force", false, forceRolloutUsage)
-	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) { o.Watch = &d })
-	duration("drain", "minimum time of each drain, for clients of DNS and HTTP (default 1s)", func(d api.Duration) { o.Drain = &d })
-	duration("timeout", "maximum time for the handlers and checks of one member (default 2m)", func(d api.Duration) { o.Timeout = d })
+	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) {
+		o.Watch = &d
+	})
+	duration("drain", "minimum time of each drain, for clients of DNS and HTTP (default 1s)", func(d api.Duration) {
+		o.Drain = &d
+	})
+	duration("timeout", "maximum time for the handlers and checks of one member (default 2m)", func(d api.Duration) {
+		o.Timeout = d
+	})
 	return o
 }
 
@@ -120,7 +127,9 @@ after that promotion. The agent drives the rollout, so it continues if this comm
   gossip rollout start release/web v42 -service web -waves 1,25%,100% -watch 30s
   gossip rollout start app/nginx.conf @nginx.conf -service proxy -no-drain`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, options, detach := c.requestFlags(fs), rolloutFlags(fs), detachFlag(fs)
+			r := c.requestFlags(fs)
+			options := rolloutFlags(fs)
+			detach := detachFlag(fs)
 			dryRun := fs.Bool("dry-run", false, "print the plan and change nothing")
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 2 {
@@ -139,10 +148,19 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 				default: // an unset variable, or a failed command in a pipe
 					return usagef("the value is empty; if that is intended, give @%s", os.DevNull)
 				}
-				req := api.RolloutStartRequest{Key: args[0], Value: value, Options: *options, DryRun: *dryRun, SudoUser: c.getenv("SUDO_USER")}
+				req := api.RolloutStartRequest{
+					Key:      args[0],
+					Value:    value,
+					Options:  *options,
+					DryRun:   *dryRun,
+					SudoUser: c.getenv("SUDO_USER"),
+				}
 				return r.rollout(ctx, rolloutCall{
-					fault: "Error starting the rollout", follow: !*detach && !*dryRun, goal: api.RolloutPromoted, intro: planText,
-					send: func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
+					fault:  "Error starting the rollout",
+					follow: !*detach && !*dryRun,
+					goal:   api.RolloutPromoted,
+					intro:  planText,
+					send:   func(cl *client.Client) (api.Rollout, error) { return cl.RolloutStart(ctx, req) },
 				})
 			}
 		},
@@ -157,7 +175,8 @@ func rolloutUndoCommand() *command {
 		help: `Roll out the value that a key had before its latest promotion, with the options of that rollout
 except -pause-after and -max-errors. To end a rollout that still runs, use 'gossip rollout abort'.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, detach := c.requestFlags(fs), detachFlag(fs)
+			r := c.requestFlags(fs)
+			detach := detachFlag(fs)
 			req := api.RolloutUndoRequest{SudoUser: c.getenv("SUDO_USER")}
 			fs.StringVar(&req.ID, "id", "", "`ID`: the rollout to undo; required after a rollback or another undo")
 			fs.BoolVar(&req.Force, "force", false, forceRolloutUsage)
@@ -167,7 +186,10 @@ except -pause-after and -max-errors. To end a rollout that still runs, use 'goss
 					return usagef("name one key, or the ID of a rollout")
 				}
 				return r.rollout(ctx, rolloutCall{
-					fault: "Error starting the rollout", follow: !*detach && !req.DryRun, goal: api.RolloutPromoted, intro: planText,
+					fault:  "Error starting the rollout",
+					follow: !*detach && !req.DryRun,
+					goal:   api.RolloutPromoted,
+					intro:  planText,
 					send: func(cl *client.Client) (api.Rollout, error) {
 						var err error
 						if req.Key, req.ID, err = nameRollout(ctx, cl, args[0], req.ID); err != nil {
@@ -183,9 +205,14 @@ except -pause-after and -max-errors. To end a rollout that still runs, use 'goss
 
 func rolloutControlCommand(name, synopsis, help string) *command {
 	return &command{
-		name: "rollout " + name, args: "[options] key|id", synopsis: synopsis, help: help,
+		name:     "rollout " + name,
+		args:     "[options] key|id",
+		synopsis: synopsis,
+		help:     help,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, detach, goal := c.requestFlags(fs), new(true), api.RolloutPromoted
+			r := c.requestFlags(fs)
+			detach := new(true)
+			goal := api.RolloutPromoted
 			if name != api.RolloutPause {
 				detach = detachFlag(fs)
 			}
@@ -201,7 +228,9 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 					return usagef("name the key or the ID of the rollout")
 				}
 				return r.rollout(ctx, rolloutCall{
-					fault: "Error changing the rollout", follow: !*detach, goal: goal,
+					fault:  "Error changing the rollout",
+					follow: !*detach,
+					goal:   goal,
 					send: func(cl *client.Client) (api.Rollout, error) {
 						key, id, err := nameRollout(ctx, cl, args[0], "")
 						if err != nil {
@@ -257,8 +286,10 @@ With -follow, the exit code is 0 only after the promotion.`,
 					return usagef("name one key or ID; 'gossip rollout ls' lists all rollouts")
 				}
 				return r.rollout(ctx, rolloutCall{
-					fault: "Error reading the rollout", follow: *follow, goal: api.RolloutPromoted,
-					send: func(cl *client.Client) (api.Rollout, error) { return findRollout(ctx, cl, name, *id) },
+					fault:  "Error reading the rollout",
+					follow: *follow,
+					goal:   api.RolloutPromoted,
+					send:   func(cl *client.Client) (api.Rollout, error) { return findRollout(ctx, cl, name, *id) },
 				})
 			}
 		},
@@ -303,7 +334,8 @@ func (r request) rollout(ctx context.Context, call rolloutCall) error {
 	}
 	var first api.Rollout
 	err := r.run(ctx, call.fault, func(cl *client.Client) (_ any, text string, err error) {
-		switch first, err = call.send(cl); {
+		first, err = call.send(cl)
+		switch {
 		case err != nil || quiet:
 		case call.intro != nil:
 			text = call.intro(first)

@@ -75,7 +75,9 @@ func (p *progress) show(r api.Rollout) {
 		}
 		old, known := p.phases[m.Name]
 		news := m.Waits != "" && m.Waits != p.waits[m.Name]
-		switch p.phases[m.Name], p.waits[m.Name] = m.Phase, m.Waits; {
+		p.phases[m.Name] = m.Phase
+		p.waits[m.Name] = m.Waits
+		switch {
 		case p.terminal && inProgress(m.Phase) && !over:
 			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
 		case m.Phase == old && !news, m.Phase == api.PhaseWaiting, m.Phase == api.PhaseSkipped && (!known || over):
@@ -90,17 +92,20 @@ func (p *progress) show(r api.Rollout) {
 		}
 	}
 	// A new wave or a rollback explains the changes of members, and a wait follows from them.
-	headline, waits := stepText(r), r.State == api.RolloutRunning && r.Reason != ""
+	headline := stepText(r)
+	waits := r.State == api.RolloutRunning && r.Reason != ""
 	if waits {
 		b.WriteString(changes.String())
 	}
 	if headline != p.headline && !over && (!waits || !p.terminal) {
 		b.WriteString(clock + headline + "\n")
 	}
-	if p.headline = headline; !waits {
+	p.headline = headline
+	if !waits {
 		b.WriteString(changes.String())
 	}
-	if p.drawn = 0; p.terminal && !over {
+	p.drawn = 0
+	if p.terminal && !over {
 		p.draw(&b, r, live)
 	}
 	_, _ = io.WriteString(p.out, b.String()) // the result counts, and it is printed separately
@@ -152,7 +157,9 @@ func (p *progress) draw(b *strings.Builder, r api.Rollout, live []string) {
 
 // fitLine shortens a line to a number of columns, and keeps its colors. 0 means no limit.
 func fitLine(line string, width int) string {
-	cut, used, escape := 0, 0, false
+	cut := 0
+	used := 0
+	escape := false
 	for i, r := range line {
 		if escape || r == '\x1b' {
 			escape = r != 'm'
@@ -161,7 +168,8 @@ func fitLine(line string, width int) string {
 		if used <= width-len(ellipsis) {
 			cut = i
 		}
-		if used++; unicode.In(r, unicode.Han, unicode.Hangul, unicode.Hiragana, unicode.Katakana) {
+		used++
+		if unicode.In(r, unicode.Han, unicode.Hangul, unicode.Hiragana, unicode.Katakana) {
 			used++
 		}
 	}

@@ -42,7 +42,8 @@ func planText(r api.Rollout) string {
 	for i, names := range waves[1:] {
 		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))
 	}
-	o, drain := r.Options, "no drain"
+	o := r.Options
+	drain := "no drain"
 	if o.Drain != nil && !o.NoDrain {
 		drain = "drain " + time.Duration(*o.Drain).String()
 	}

@@ -73,7 +73,8 @@ func (o *rpcOptions) config() (client.Config, error) {
 	}
 	if path := cmp.Or(o.tokenFile, env("GOSSIP_TOKEN_FILE")); path != "" && o.auth == "" {
 		token, err := textfile.ReadFile(path)
-		if cfg.AuthKey = strings.TrimSpace(string(token)); cfg.AuthKey == "" {
+		cfg.AuthKey = strings.TrimSpace(string(token))
+		if cfg.AuthKey == "" {
 			return cfg, fmt.Errorf("cannot read the token: %w", cmp.Or(err, fmt.Errorf("%s is empty", path)))
 		}
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
@@ -83,7 +84,11 @@ func (o *rpcOptions) config() (client.Config, error) {
 		}
 	}
 	if strings.HasPrefix(cfg.Addr, "tls://") {
-		cfg.TLS = client.TLSFiles{CA: env("GOSSIP_CA_FILE"), Cert: env("GOSSIP_CLIENT_CERT_FILE"), Key: env("GOSSIP_CLIENT_KEY_FILE")}
+		cfg.TLS = client.TLSFiles{
+			CA:   env("GOSSIP_CA_FILE"),
+			Cert: env("GOSSIP_CLIENT_CERT_FILE"),
+			Key:  env("GOSSIP_CLIENT_KEY_FILE"),
+		}
 	}
 	if overSSH(cfg.Addr) {
 		_, _, _, err := client.ParseSSHAddr(cfg.Addr)

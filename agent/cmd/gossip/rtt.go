@@ -58,7 +58,9 @@ func estimate(ctx context.Context, cl *client.Client, from, to string) (time.Dur
 			return 0, fmt.Errorf("the coordinate of node %q has %d dimensions and not %d: it cannot be compared", node, len(got.Vec), len(c.Vec))
 		}
 		copy(c.Vec[:], got.Vec)
-		c.Error, c.Adjustment, c.Height = got.Error, got.Adjustment, got.Height
+		c.Error = got.Error
+		c.Adjustment = got.Adjustment
+		c.Height = got.Height
 	}
 	return coords[0].DistanceTo(coords[1]), nil
 }

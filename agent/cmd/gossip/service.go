@@ -102,7 +102,8 @@ Use it for a managed database, for example. It needs an address, and has no chec
 					if fields["name"] == nil {
 						return usagef("give a file, or at least -name")
 					}
-					if fields["port"] = *port; len(tags) > 0 {
+					fields["port"] = *port
+					if len(tags) > 0 {
 						fields["tags"] = tags
 					}
 					var checks []any
@@ -122,11 +123,17 @@ Use it for a managed database, for example. It needs an address, and has no chec
 				}
 				return r.run(ctx, failure, func(cl *client.Client) (any, string, error) {
 					if *external != "" {
-						resp, err := cl.ExternalRegister(ctx, api.ExternalRegisterRequest{Node: *external, Definition: definition})
+						resp, err := cl.ExternalRegister(ctx, api.ExternalRegisterRequest{
+							Node:       *external,
+							Definition: definition,
+						})
 						c.warnRegistered(resp, err)
 						return resp, fmt.Sprintf("Registered %s on the external node %s\n", clean(resp.ID), clean(*external)), err
 					}
-					resp, err := cl.ServiceRegister(ctx, api.ServiceRegisterRequest{Definition: definition, ReplaceChecks: true})
+					resp, err := cl.ServiceRegister(ctx, api.ServiceRegisterRequest{
+						Definition:    definition,
+						ReplaceChecks: true,
+					})
 					c.warnRegistered(resp, err)
 					return resp, fmt.Sprintf("Registered %s\n", clean(resp.ID)), err
 				})
@@ -187,7 +194,10 @@ With -external, delete an external service, or without an ID the node with all i
 			return func(ctx context.Context, args []string) error {
 				if *external != "" && len(args) <= 1 {
 					return r.run(ctx, "Error deregistering service", func(cl *client.Client) (any, string, error) {
-						return deregisterExternal(ctx, cl, api.ExternalDeregisterRequest{Node: *external, ID: strings.Join(args, "")})
+						return deregisterExternal(ctx, cl, api.ExternalDeregisterRequest{
+							Node: *external,
+							ID:   strings.Join(args, ""),
+						})
 					})
 				}
 				if len(args) != 1 {
@@ -225,10 +235,16 @@ it again (off). If 'on -wait' fails, the service is not drained.`, "draining", "
 // serviceSwitch returns the command maintenance or drain.
 func serviceSwitch(name, synopsis, help, on, off string) *command {
 	return &command{
-		name: "service " + name, args: "[options] [id] on|off", synopsis: synopsis, help: help, words: []string{"on", "off"},
+		name:     "service " + name,
+		args:     "[options] [id] on|off",
+		synopsis: synopsis,
+		help:     help,
+		words:    []string{"on", "off"},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			reason, wait, force := "", false, false
+			reason := ""
+			wait := false
+			force := false
 			var waiting api.ServiceUpdateRequest
 			if name == "maintenance" {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
@@ -241,8 +257,14 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if n := len(args); n == 0 || n > 2 || args[n-1] != "on" && args[n-1] != "off" {
 					return usagef("write on or off, behind the ID of a service or alone")
 				}
-				req := api.ServiceMaintenanceRequest{On: args[len(args)-1] == "on", Drain: name == "drain", Reason: reason, Force: force}
-				what, state := "All services of the node are", off
+				req := api.ServiceMaintenanceRequest{
+					On:     args[len(args)-1] == "on",
+					Drain:  name == "drain",
+					Reason: reason,
+					Force:  force,
+				}
+				what := "All services of the node are"
+				state := off
 				if len(args) == 2 {
 					req.ID = args[0]
 					what = clean(args[0]) + " is"
@@ -323,7 +345,8 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 			all := fs.Bool("all", false, "list the services of all members")
 			var datacenter string
 			fs.Func("datacenter", "`NAME`: list the services of this site; implies -all", func(name string) error {
-				if datacenter = strings.ToLower(name); name == "" {
+				datacenter = strings.ToLower(name)
+				if name == "" {
 					return errors.New("name a site")
 				}
 				return nil
@@ -385,7 +408,8 @@ func noInstanceText(ctx context.Context, cl *client.Client, name string, list []
 	if all {
 		return fmt.Sprintf("there is no service %q%s", name, flags.Suggest(name, names))
 	}
-	if names = append(names, anyServiceNames(ctx, cl, "")...); slices.Contains(names, name) {
+	names = append(names, anyServiceNames(ctx, cl, "")...)
+	if slices.Contains(names, name) {
 		return fmt.Sprintf("%q runs only on other hosts; see 'gossip service ls -all %s'", name, phrase.Argument(name, "NAME"))
 	}
 	return fmt.Sprintf("there is no service %q on this agent%s", name, flags.Suggest(name, names))

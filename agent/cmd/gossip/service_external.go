@@ -12,7 +12,8 @@ import (
 func externalFlag(fs *flag.FlagSet) *string {
 	node := new(string)
 	fs.Func("external", "`NODE`: the service belongs to no member, but to the external node of this name", func(name string) error {
-		if *node = name; name == "" { // else a variable that is not set would select a service of the agent
+		*node = name
+		if name == "" { // else a variable that is not set would select a service of the agent
 			return errors.New("name the node")
 		}
 		return nil

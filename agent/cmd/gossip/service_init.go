@@ -45,7 +45,8 @@ that, and hosts take turns. Running the command again changes nothing.
 
 To give the service tags or further checks, define it in a file, and use only -compose or -run.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			o, form := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}, formatFlag(fs)
+			o := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}
+			form := formatFlag(fs)
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health, or https://NAME/health (default: only connect to the port)")
 			fs.BoolVar(&o.Worker, "worker", false, "set up a service without a port; its check is that its containers or its unit run")
@@ -68,7 +69,8 @@ To give the service tags or further checks, define it in a file, and use only -c
 			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
 			return func(ctx context.Context, args []string) error {
 				if len(files) > 0 {
-					o.Compose, o.Overrides = files[0], files[1:]
+					o.Compose = files[0]
+					o.Overrides = files[1:]
 				}
 				fs.Visit(func(f *flag.Flag) {
 					if f.Name == "min-healthy" {
@@ -103,7 +105,9 @@ To give the service tags or further checks, define it in a file, and use only -c
 				if err != nil {
 					return err
 				}
-				o.Name, o.Port, o.Token = args[0], uint16(*port), cfg.AuthKey
+				o.Name = args[0]
+				o.Port = uint16(*port)
+				o.Token = cfg.AuthKey
 				if o.Key, err = c.readHostKey(*keyFile, o.Name); err != nil {
 					return err
 				}
@@ -112,8 +116,12 @@ To give the service tags or further checks, define it in a file, and use only -c
 					return failed("Error setting up the service", err)
 				}
 				return c.print(*form, map[string]any{
-					"service": o.Name, "changed": len(result.Files) > 0 || result.Installs || result.Renames || result.KeysChanged, "files": result.Files,
-					"release": result.Release, "installs": result.Installs, "keys": result.Keys,
+					"service":  o.Name,
+					"changed":  len(result.Files) > 0 || result.Installs || result.Renames || result.KeysChanged,
+					"files":    result.Files,
+					"release":  result.Release,
+					"installs": result.Installs,
+					"keys":     result.Keys,
 				}, hostKeysText(o, result)+serviceInitText(o, result))
 			}
 		},
@@ -204,7 +212,9 @@ answers one request on that socket, as root.`,
 				if len(args) != 1 || *port > math.MaxUint16 || spec.Compose != "" && spec.Program != "" {
 					return usagef("name one service, and at most one of -compose and -run")
 				}
-				if spec.Service, spec.Port = args[0], uint16(*port); spec.Source() != "" {
+				spec.Service = args[0]
+				spec.Port = uint16(*port)
+				if spec.Source() != "" {
 					var err error
 					if spec.Project, err = install.New(spec).SavedProject(); err != nil {
 						return err
@@ -224,7 +234,10 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 	if key == "" {
 		return usagef("only the agent runs this command; use 'gossip deploy'")
 	}
-	order := protocol.Order{Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)), Rollout: c.getenv(protocol.EnvRollout)}
+	order := protocol.Order{
+		Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)),
+		Rollout: c.getenv(protocol.EnvRollout),
+	}
 	order.Force = c.getenv(protocol.EnvForce) == "true"
 	order.AfterUndo = c.getenv(protocol.EnvAfterUndo) == "true"
 	order.Timeout, _ = time.ParseDuration(c.getenv(protocol.EnvTimeout)) // it is not set outside a deploy

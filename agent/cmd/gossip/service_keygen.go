@@ -30,12 +30,18 @@ of the service. The host key can only verify and read them. Give it to 'gossip s
 					return usagef("name one service, such as web")
 				}
 				name := args[0]
-				deploy, host := name+".deploy-key", name+".host-key"
+				deploy := name + ".deploy-key"
+				host := name + ".host-key"
 				id, err := createKeys(name, deploy, host)
 				if err != nil {
 					return failed("Error creating the keys", err)
 				}
-				return c.print(*form, map[string]string{"service": name, "key": id, "deploy_key_file": deploy, "host_key_file": host},
+				return c.print(*form, map[string]string{
+					"service":         name,
+					"key":             id,
+					"deploy_key_file": deploy,
+					"host_key_file":   host,
+				},
 					fmt.Sprintf("Created the key %s. Keep both files secret.\n%s is for 'gossip deploy -key-file'.\n%s is for 'gossip service init -key-file' on each host.\n", id, deploy, host))
 			}
 		},

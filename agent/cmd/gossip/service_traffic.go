@@ -127,7 +127,8 @@ func (s memberService) status() string {
 // explanation returns the reason with the output of the checks.
 func (s memberService) explanation() string {
 	d := service.Decision{State: s.State, Reason: s.Reason}
-	d.Instance, d.Node.External = s.Instance, s.External
+	d.Instance = s.Instance
+	d.Node.External = s.External
 	return clean(problems.Explain(d))
 }
 
@@ -193,11 +194,13 @@ func (r serviceReport) text(st style) string {
 	if len(r.Instances) == 0 {
 		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s", clean(r.Service), note)
 	}
-	active, rows := 0, make([][]string, len(r.Instances))
+	active := 0
+	rows := make([][]string, len(r.Instances))
 	for i, s := range r.Instances {
 		traffic := "no traffic"
 		if s.Traffic == service.TrafficActive {
-			active, traffic = active+1, "gets traffic"
+			active = active + 1
+			traffic = "gets traffic"
 		}
 		rows[i] = []string{s.host(), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
 	}

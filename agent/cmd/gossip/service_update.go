@@ -54,7 +54,9 @@ func (c *cli) order(ctx context.Context, cl *client.Client, order api.ServiceMai
 	if !wait {
 		return cl.ServiceMaintenance(ctx, order)
 	}
-	if req.Service, req.Action = order.ID, api.UpdateResume; order.On {
+	req.Service = order.ID
+	req.Action = api.UpdateResume
+	if order.On {
 		req.Action = api.UpdateDrain
 	}
 	_, err := c.updateService(ctx, cl, req, nil)
@@ -70,7 +72,8 @@ type updateResult struct {
 
 // updateService carries out a request, and prints its progress to standard error.
 func (c *cli) updateService(ctx context.Context, cl *client.Client, req api.ServiceUpdateRequest, change func(context.Context) error) (updateResult, error) {
-	result, start := updateResult{Service: req.Service, Warnings: []string{}}, time.Now()
+	result := updateResult{Service: req.Service, Warnings: []string{}}
+	start := time.Now()
 	err := cl.ServiceUpdate(ctx, req, change, func(r api.ServiceUpdateRecord) {
 		if r.Step == api.UpdateWarning {
 			result.Warnings = append(result.Warnings, r.Text)
@@ -124,7 +127,9 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 					return failed(fault, fmt.Errorf("%w; nothing was changed", err))
 				}
 				return r.run(ctx, fault, func(cl *client.Client) (any, string, error) {
-					result, err := c.updateService(ctx, cl, req, func(ctx context.Context) error { return c.runChange(ctx, args[1:], *r.format) })
+					result, err := c.updateService(ctx, cl, req, func(ctx context.Context) error {
+						return c.runChange(ctx, args[1:], *r.format)
+					})
 					return result, fmt.Sprintf("%s is updated and serves (%v)\n", clean(req.Service), time.Duration(result.Took)), err
 				})
 			}
@@ -136,7 +141,10 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 // ends the drain.
 func (c *cli) runChange(ctx context.Context, argv []string, f format) error {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the user's command
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.stdin, c.stdout, c.stderr, api.UpdateGrace/2
+	cmd.Stdin = c.stdin
+	cmd.Stdout = c.stdout
+	cmd.Stderr = c.stderr
+	cmd.WaitDelay = api.UpdateGrace / 2
 	if f == formatJSON {
 		cmd.Stdout = c.stderr
 	}

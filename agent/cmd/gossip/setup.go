@@ -65,7 +65,8 @@ That command contains the key, so keep it secret. Run init on one host only.
 
 ` + setupHelp,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			opts, form := c.setupFlags(fs), formatFlag(fs)
+			opts := c.setupFlags(fs)
+			form := formatFlag(fs)
 			return func(ctx context.Context, args []string) error {
 				switch {
 				case invitation.Is(strings.Join(args, "")):
@@ -87,7 +88,8 @@ That command contains the key, so keep it secret. Run init on one host only.
 }
 
 func (c *cli) printFounded(form format, result setup.Result, opts setup.Options) error {
-	value, name := setupJSON(result), clean(result.Invitation.Cluster)
+	value := setupJSON(result)
+	name := clean(result.Invitation.Cluster)
 	text := fmt.Sprintf("The cluster %s runs on this host. ", name)
 	if opts.NoStart {
 		text = startHint(result, "the cluster "+name)
@@ -131,7 +133,9 @@ func startHint(result setup.Result, cluster string) string {
 
 // namesInvitation reports whether the arguments of join are no addresses.
 func namesInvitation(args []string) bool {
-	return slices.ContainsFunc(args, func(arg string) bool { return arg == "-" || strings.HasPrefix(arg, "@") || invitation.Is(arg) })
+	return slices.ContainsFunc(args, func(arg string) bool {
+		return arg == "-" || strings.HasPrefix(arg, "@") || invitation.Is(arg)
+	})
 }
 
 // readInvitation accepts several arguments, because a terminal may have broken the line.

@@ -53,7 +53,10 @@ func (st style) sitesText(resp api.SitesResponse) string {
 	var rows [][]string
 	var problems strings.Builder
 	for _, site := range resp.Sites {
-		age, roundTrip, gateways, explained := "-", "-", []string{}, false
+		age := "-"
+		roundTrip := "-"
+		gateways := []string{}
+		explained := false
 		if site.Age != nil {
 			age = time.Duration(*site.Age).Round(time.Second).String()
 		}

@@ -126,7 +126,9 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 		})
 	})
 	asking.Go(func() {
-		f.versions = ask(ctx, cfg, func(cl *client.Client) (api.VersionsResponse, error) { return cl.Versions(ctx, api.VersionsRequest{}) })
+		f.versions = ask(ctx, cfg, func(cl *client.Client) (api.VersionsResponse, error) {
+			return cl.Versions(ctx, api.VersionsRequest{})
+		})
 	})
 	asking.Go(func() {
 		self := api.DoctorRequest{Node: f.stats["agent"]["name"]}
@@ -145,7 +147,9 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	})
 	asking.Go(func() {
 		f.sites = ask(ctx, cfg, func(cl *client.Client) (api.SitesResponse, error) { return cl.Sites(ctx) })
-		f.failover = ask(ctx, cfg, func(cl *client.Client) (api.FailoverListResponse, error) { return cl.FailoverList(ctx) })
+		f.failover = ask(ctx, cfg, func(cl *client.Client) (api.FailoverListResponse, error) {
+			return cl.FailoverList(ctx)
+		})
 	})
 	asking.Go(func() {
 		f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
@@ -162,7 +166,9 @@ func readUncounted(ctx context.Context, cfg *statusConfig, services []api.Deploy
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
 	const atOnce = 8 // connections
-	names, asking, places := make([]string, len(services)), requestGroup{serial: cfg.shared != nil}, make(chan struct{}, atOnce)
+	names := make([]string, len(services))
+	asking := requestGroup{serial: cfg.shared != nil}
+	places := make(chan struct{}, atOnce)
 	for i, s := range services {
 		if !s.Balanced {
 			continue
@@ -188,7 +194,11 @@ func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error)
 	for i := 0; i < len(list) && err == nil; i++ {
 		r := list[i]
 		if !r.State.Ended() || r.State == api.RolloutRolledBack && !listed[r.Key] {
-			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{Key: r.Key, ID: r.ID, Values: !r.State.Ended()})
+			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{
+				Key:    r.Key,
+				ID:     r.ID,
+				Values: !r.State.Ended(),
+			})
 		}
 		listed[r.Key] = true
 	}
@@ -200,7 +210,9 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 	if rollouts.err != nil {
 		return answer[[]api.Entry]{err: rollouts.err}
 	}
-	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) { return cl.KVProtected(ctx, api.KVProtectedRequest{}) })
+	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) {
+		return cl.KVProtected(ctx, api.KVProtectedRequest{})
+	})
 	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // release 478d30e4 has only rollouts
 		return answer[[]api.Entry]{err: protected.err}
 	}
@@ -215,7 +227,8 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 			if err != nil {
 				return nil, err
 			}
-			e.Key, e.Deleted = key, !ok
+			e.Key = key
+			e.Deleted = !ok
 			list = append(list, e)
 		}
 		return list, nil

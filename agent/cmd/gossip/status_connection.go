@@ -27,7 +27,8 @@ func (s *statusConfig) with(ctx context.Context, f func(*client.Client) error) (
 	if s.shared != nil {
 		s.shared = cl
 	}
-	if err = f(cl); s.shared == nil || errors.Is(err, client.ErrUnsupported) {
+	err = f(cl)
+	if s.shared == nil || errors.Is(err, client.ErrUnsupported) {
 		_ = cl.Close()
 	}
 	return err
@@ -40,7 +41,8 @@ type requestGroup struct {
 }
 
 func (g *requestGroup) Go(f func()) {
-	if g.WaitGroup.Go(f); g.serial {
+	g.WaitGroup.Go(f)
+	if g.serial {
 		g.Wait()
 	}
 }

@@ -108,8 +108,14 @@ func (f statusFacts) report() statusReport {
 
 func (f statusFacts) problems() []problems.Problem {
 	return problems.Find(problems.Facts{
-		Stats: f.stats, Nodes: f.nodes.value, Own: f.doctor.value.Local, Stores: f.stores.value, Rollouts: f.rollouts.value,
-		Deploys: f.deploys.value, Sites: f.sites.value.Sites, Failover: f.failover.value,
+		Stats:    f.stats,
+		Nodes:    f.nodes.value,
+		Own:      f.doctor.value.Local,
+		Stores:   f.stores.value,
+		Rollouts: f.rollouts.value,
+		Deploys:  f.deploys.value,
+		Sites:    f.sites.value.Sites,
+		Failover: f.failover.value,
 	})
 }
 
@@ -140,9 +146,12 @@ func (r *statusReport) noteScope(part string, f statusFacts, kind string) {
 func (r *statusReport) addCluster(f statusFacts) {
 	own := f.stats["gossip"]
 	r.Cluster = clusterStatus{
-		Name: own["cluster"], Datacenter: own[api.StatSites], Encrypted: f.stats["serf"]["encrypted"] == "true",
-		Agent: f.stats["agent"]["name"], Version: cmp.Or(own["version"], api.VersionSerf),
-		Ready: problems.Ready(f.stats),
+		Name:       own["cluster"],
+		Datacenter: own[api.StatSites],
+		Encrypted:  f.stats["serf"]["encrypted"] == "true",
+		Agent:      f.stats["agent"]["name"],
+		Version:    cmp.Or(own["version"], api.VersionSerf),
+		Ready:      problems.Ready(f.stats),
 	}
 }
 
@@ -175,7 +184,8 @@ func (r *statusReport) addServices(f statusFacts) {
 		return
 	}
 	if c := f.nodes.value.Confidence; c.Distrust() != "" {
-		if r.Unread[partServices] = c.Distrust(); !c.Synced {
+		r.Unread[partServices] = c.Distrust()
+		if !c.Synced {
 			return
 		}
 	}
@@ -195,7 +205,8 @@ func (r *statusReport) addServices(f statusFacts) {
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		s := serviceStatus{Name: name, Instances: len(instances[name]), States: map[service.State]int{}}
 		for _, d := range instances[name] {
-			if s.States[d.State]++; problems.Available(d) {
+			s.States[d.State]++
+			if problems.Available(d) {
 				s.Available++
 			}
 		}
@@ -222,7 +233,8 @@ func (r *statusReport) addRollouts(f statusFacts) {
 		}
 		running := runningRollout{Rollout: listed}
 		if listed.Values != nil {
-			running.Candidate, running.Values = rollout.ReleaseName(listed.Values.Candidate), nil
+			running.Candidate = rollout.ReleaseName(listed.Values.Candidate)
+			running.Values = nil
 		}
 		r.Rollouts = append(r.Rollouts, running)
 	}
@@ -238,7 +250,13 @@ func (r *statusReport) addDeployed(f statusFacts) {
 	r.noteScope(partDeployed, f, "keys")
 	r.Deployed = []deployedValue{}
 	for _, e := range f.deployed.value {
-		d := deployedValue{Key: e.Key, Value: rollout.ReleaseName(e.Value), Version: e.Version, Time: e.Time, Protected: e.Protected}
+		d := deployedValue{
+			Key:       e.Key,
+			Value:     rollout.ReleaseName(e.Value),
+			Version:   e.Version,
+			Time:      e.Time,
+			Protected: e.Protected,
+		}
 		if !e.Deleted {
 			d.Size = new(len(e.Value))
 		}

@@ -115,7 +115,9 @@ func listSection[T any](s *screen, label, part string, items []T, most int, comm
 
 // counts lists the largest numbers first. The format gets the name and its number.
 func (s *screen) counts(numbers map[string]int, format string) string {
-	names := slices.SortedFunc(maps.Keys(numbers), func(a, b string) int { return cmp.Or(numbers[b]-numbers[a], strings.Compare(a, b)) })
+	names := slices.SortedFunc(maps.Keys(numbers), func(a, b string) int {
+		return cmp.Or(numbers[b]-numbers[a], strings.Compare(a, b))
+	})
 	for i, name := range names {
 		names[i] = fmt.Sprintf(format, s.name(name), numbers[name])
 	}
@@ -135,7 +137,8 @@ func (s *screen) cluster(c clusterStatus) string {
 	if c.Datacenter != "" {
 		text += ", site " + s.name(c.Datacenter)
 	}
-	switch text += "; the agent " + s.name(c.Agent); {
+	text += "; the agent " + s.name(c.Agent)
+	switch {
 	case c.Ready == nil:
 		return text + " runs Serf"
 	case *c.Ready:
@@ -186,7 +189,8 @@ func deployedText(d deployedValue, now time.Time) string {
 		parts = append(parts, "differs on "+phrase.Some(d.Differs))
 	}
 	if d.Later != nil {
-		later, result := "later rollout: ", string(d.Later.State)
+		later := "later rollout: "
+		result := string(d.Later.State)
 		if phrase.Service(d.Key) != "" && d.Size == nil {
 			later = "first deploy: "
 		} else if phrase.Service(d.Key) != "" {

@@ -23,7 +23,8 @@ func tagsCommand() *command {
 		subs: []*command{tagsListCommand(), tagsRemoveCommand(), tagsSetCommand()},
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			set, del := tagMap{}, stringList{}
+			set := tagMap{}
+			del := stringList{}
 			fs.Var(set, "set", "`KEY=VALUE`: tag to create or change; may be repeated")
 			fs.Var(&del, "delete", "`KEY`: tag to delete; may be repeated")
 			return func(ctx context.Context, _ []string) error {
@@ -38,8 +39,10 @@ func tagsCommand() *command {
 
 func tagsListCommand() *command {
 	return &command{
-		name: "tags ls", args: onlyOptions, synopsis: "List the tags of the agent",
-		help: "List the tags of the agent as KEY=VALUE. 'gossip members' shows those of all members.",
+		name:     "tags ls",
+		args:     onlyOptions,
+		synopsis: "List the tags of the agent",
+		help:     "List the tags of the agent as KEY=VALUE. 'gossip members' shows those of all members.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -58,8 +61,10 @@ func tagsListCommand() *command {
 
 func tagsSetCommand() *command {
 	return &command{
-		name: "tags set", args: "[options] KEY=VALUE ...", synopsis: "Create or change tags",
-		help: "Create or change tags of the agent. Its other tags stay.",
+		name:     "tags set",
+		args:     "[options] KEY=VALUE ...",
+		synopsis: "Create or change tags",
+		help:     "Create or change tags of the agent. Its other tags stay.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -80,8 +85,10 @@ func tagsSetCommand() *command {
 
 func tagsRemoveCommand() *command {
 	return &command{
-		name: "tags rm", args: "[options] KEY ...", synopsis: "Delete tags",
-		help: "Delete tags of the agent. If one of them does not exist, nothing changes, and the exit code is 1.",
+		name:     "tags rm",
+		args:     "[options] KEY ...",
+		synopsis: "Delete tags",
+		help:     "Delete tags of the agent. If one of them does not exist, nothing changes, and the exit code is 1.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {

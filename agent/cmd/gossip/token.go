@@ -29,7 +29,9 @@ With -tokens-file, they change that file instead, and need no agent.`,
 
 func tokenListCommand() *command {
 	return &command{
-		name: "token ls", args: onlyOptions, synopsis: "List tokens with their levels and limits",
+		name:     "token ls",
+		args:     onlyOptions,
+		synopsis: "List tokens with their levels and limits",
 		help: `List the tokens of the cluster, and those in the tokens_file of the agent, with their levels, expiry
 and scope. On a terminal and in JSON, also show when a token of the cluster was created, and on which
 member.`,
@@ -38,7 +40,10 @@ member.`,
 			return func(ctx context.Context, _ []string) error {
 				return o.run(ctx, "Error listing tokens", func(file string) (any, string, error) {
 					tokens, err := access.ReadFile(file)
-					return api.TokenListResponse{Cluster: []api.Token{}, File: access.Describe(tokens)}, c.fileTokensText(tokens), err
+					return api.TokenListResponse{
+						Cluster: []api.Token{},
+						File:    access.Describe(tokens),
+					}, c.fileTokensText(tokens), err
 				}, func(cl *client.Client) (any, string, error) {
 					resp, err := cl.TokenList(ctx)
 					c.warnAbout(resp.Warnings)
@@ -105,12 +110,14 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		at, err = time.Parse(time.DateOnly, text)
 	}
 	if d, notDuration := time.ParseDuration(text); notDuration == nil {
-		at, err = now.Add(d), nil
+		at = now.Add(d)
+		err = nil
 	}
 	if err != nil {
 		return at, errors.New("use a duration such as 720h, a date such as 2030-01-31, or a time such as 2030-01-31T12:00:00Z")
 	}
-	if at = at.Truncate(time.Second); !at.After(now) {
+	at = at.Truncate(time.Second)
+	if !at.After(now) {
 		return at, errors.New("that time is not in the future")
 	}
 	return at, nil
@@ -118,7 +125,9 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 
 func tokenNewCommand() *command {
 	return &command{
-		name: "token new", args: "[options] NAME", synopsis: "Create a token and print it",
+		name:     "token new",
+		args:     "[options] NAME",
+		synopsis: "Create a token and print it",
 		help: `Create a token and print it. It cannot be shown again: save it now. NAME is a label for the client
 that will use the token. If a live member has not confirmed the token, or no member accepts it, the
 command prints it, too, and exits with 1.
@@ -158,7 +167,8 @@ list the members. An agent of an earlier release rejects a token with a limit th
 				case err != nil || level == access.None:
 					return usagef("-level is %q, but must be read, write or operate", *name)
 				}
-				token.Name, token.Level = args[0], level
+				token.Name = args[0]
+				token.Level = level
 				return o.run(ctx, "Error creating the token", func(file string) (any, string, error) {
 					secret, err := access.AddToken(file, token)
 					return api.TokenResponse{Secret: secret}, secret + "\n", err
@@ -173,7 +183,9 @@ list the members. An agent of an earlier release rejects a token with a limit th
 
 func tokenRemoveCommand() *command {
 	return &command{
-		name: "token rm", args: "[options] NAME", synopsis: "Revoke a token",
+		name:     "token rm",
+		args:     "[options] NAME",
+		synopsis: "Revoke a token",
 		help: `Revoke a token. Agents reject it within a second, and close its connections. If a live member has not
 confirmed that, the exit code is 1. Run the command again to repeat the check.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
@@ -230,7 +242,8 @@ func (o *tokenOptions) run(
 	case o.file != nil && o.addr != "":
 		return usagef("-tokens-file is a file on this host; use it without -rpc-addr")
 	case o.file != nil:
-		if path = cmp.Or(*o.file, path); path == "" { // an empty variable of a script must not change the cluster
+		path = cmp.Or(*o.file, path)
+		if path == "" { // an empty variable of a script must not change the cluster
 			return usagef("name the file with -tokens-file")
 		}
 	case path == "" || o.addr != "":

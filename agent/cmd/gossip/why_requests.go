@@ -17,7 +17,8 @@ type requestsReport struct {
 
 // explainRequests is explainService with the requests. An earlier agent then closes the connection.
 func explainRequests(ctx context.Context, cl *client.Client, name string) (r requestsReport, err error) {
-	if r.serviceReport, err = explainService(ctx, cl, name); err != nil || len(r.Instances) == 0 {
+	r.serviceReport, err = explainService(ctx, cl, name)
+	if err != nil || len(r.Instances) == 0 {
 		return r, err
 	}
 	resp, err := cl.Requests(ctx, api.RequestsRequest{Service: name})

@@ -80,8 +80,17 @@ const (
 // rules has what each level adds to those below. Operate allows everything.
 var rules = map[Action]map[Kind]Level{
 	See: {
-		Members: Read, Services: Read, Checks: Read, Entries: Read, Events: Read, Diagnoses: Read, Records: Read, Externals: Read,
-		Handlers: Write, Deleted: Write, RolloutRecords: Write,
+		Members:        Read,
+		Services:       Read,
+		Checks:         Read,
+		Entries:        Read,
+		Events:         Read,
+		Diagnoses:      Read,
+		Records:        Read,
+		Externals:      Read,
+		Handlers:       Write,
+		Deleted:        Write,
+		RolloutRecords: Write,
 	},
 	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write, ExternalServices: Write, Failover: Write},
 }

@@ -44,7 +44,8 @@ func ReadRecords(records map[string]string) *ClusterTokens {
 				c.revoked[hash] = name
 			}
 		} else if hash, ok := parseHash(value); ok {
-			c.revoked[hash], c.named[name] = name, Token{Name: name, hash: hash}
+			c.revoked[hash] = name
+			c.named[name] = Token{Name: name, hash: hash}
 		} else if t, err := parseLine(value); err == nil && t.Name == name {
 			c.named[name] = t
 		} else {
@@ -149,7 +150,8 @@ func (c *ClusterTokens) Export() ([]string, error) {
 
 // Import returns the records that add the lines of an export, and what these change.
 func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.TokenChange, _ error) {
-	revoked, named := maps.Clone(c.revoked), maps.Clone(c.named)
+	revoked := maps.Clone(c.revoked)
+	named := maps.Clone(c.named)
 	report := func(t Token, change string) { changes = append(changes, api.TokenChange{Name: t.Name, Change: change}) }
 	for i, line := range lines {
 		t, revocation, err := parseExported(line)
@@ -169,9 +171,11 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 				records = append(records, both[0])
 				report(t, api.TokenRevoked)
 			}
-			records, revoked[t.hash] = append(records, both[1]), t.Name
+			records = append(records, both[1])
+			revoked[t.hash] = t.Name
 		case !exists || free:
-			records, named[t.Name] = append(records, Record{t.Name, t.line()}), t
+			records = append(records, Record{t.Name, t.line()})
+			named[t.Name] = t
 			report(t, api.TokenAdded)
 		case present.hash != t.hash:
 			report(t, api.TokenNameTaken)
@@ -182,7 +186,8 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 
 func parseExported(line string) (t Token, revocation bool, err error) {
 	if fields := strings.Fields(line); len(fields) == 3 && fields[1] == revokedLevel {
-		line, revocation = fields[0]+" "+None.String()+" "+fields[2], true
+		line = fields[0] + " " + None.String() + " " + fields[2]
+		revocation = true
 	}
 	if t, err = parseLine(line); err != nil {
 		return t, false, err

@@ -111,7 +111,11 @@ func readAuthorities(path string, now time.Time) (list []Credential, _ error) {
 	text, err := textfile.ReadFile(path)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil { // as the listeners, which skip other blocks
-			list = append(list, Credential{Name: fmt.Sprintf("the authority %.64q in tls_client_ca", cert.Subject.CommonName), Issued: cert.NotBefore, Expires: cert.NotAfter})
+			list = append(list, Credential{
+				Name:    fmt.Sprintf("the authority %.64q in tls_client_ca", cert.Subject.CommonName),
+				Issued:  cert.NotBefore,
+				Expires: cert.NotAfter,
+			})
 		}
 	}
 	if len(list) == 0 {
@@ -130,7 +134,12 @@ func readExpiring(path string, now time.Time) ([]Credential, error) {
 func Expiring(tokens []Token, now time.Time) (list []Credential) {
 	for _, t := range tokens {
 		if !t.Expires.IsZero() && !t.Expired(now) {
-			list = append(list, Credential{Name: fmt.Sprintf("the token %q", t.Name), Issued: t.Created, Expires: t.Expires, Token: true})
+			list = append(list, Credential{
+				Name:    fmt.Sprintf("the token %q", t.Name),
+				Issued:  t.Created,
+				Expires: t.Expires,
+				Token:   true,
+			})
 		}
 	}
 	return list

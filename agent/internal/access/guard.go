@@ -46,7 +46,8 @@ func New(cfg Config) (*Guard, error) {
 
 // Prepare reads the tokens file, and returns a function that applies cfg, also to open connections.
 func (g *Guard) Prepare(cfg Config) (commit func(), err error) {
-	next, read := &policy{Config: cfg}, time.Now()
+	next := &policy{Config: cfg}
+	read := time.Now()
 	if cfg.TokensFile != "" {
 		if next.file, err = ReadFile(cfg.TokensFile); err != nil {
 			return nil, err
@@ -55,7 +56,8 @@ func (g *Guard) Prepare(cfg Config) (commit func(), err error) {
 	return func() {
 		g.mu.Lock()
 		g.policy.Store(next)
-		g.read, g.failure = read, ""
+		g.read = read
+		g.failure = ""
 		g.mu.Unlock()
 		g.Check()
 	}, nil
@@ -103,7 +105,8 @@ func (g *Guard) Watch(client Client, caller Caller, changed func()) (stop func()
 	g.mu.Lock()
 	g.watches[w] = struct{}{}
 	if client.Token != "" {
-		if g.withToken++; g.timer == nil {
+		g.withToken++
+		if g.timer == nil {
 			g.timer = time.AfterFunc(checkInterval, g.tick)
 		} else if g.withToken == 1 {
 			g.timer.Reset(checkInterval)
@@ -123,8 +126,10 @@ func (g *Guard) remove(w *watch) bool {
 	if _, active := g.watches[w]; !active {
 		return false
 	}
-	if delete(g.watches, w); w.client.Token != "" {
-		if g.withToken--; g.withToken == 0 {
+	delete(g.watches, w)
+	if w.client.Token != "" {
+		g.withToken--
+		if g.withToken == 0 {
 			g.timer.Stop()
 		}
 	}
@@ -143,7 +148,8 @@ func (g *Guard) Check() {
 
 // check identifies the client without the lock, because finding its user is slow.
 func (g *Guard) check(w *watch) {
-	now, was := g.policy.Load().caller(w.client), w.caller
+	now := g.policy.Load().caller(w.client)
+	was := w.caller
 	if now.Level == was.Level && now.Unprivileged == was.Unprivileged && (now.Scope == was.Scope || now.Scope.Key() == was.Scope.Key()) {
 		return
 	}

@@ -34,7 +34,8 @@ func (t Token) encode() (label string, level Level, err error) {
 	if !t.Expires.IsZero() {
 		limits.Set("expires", t.Expires.UTC().Format(time.RFC3339))
 	}
-	if label = t.Name + "?" + limits.Encode(); len(label) > maxLabel {
+	label = t.Name + "?" + limits.Encode()
+	if len(label) > maxLabel {
 		return "", None, fmt.Errorf("the scope is too large: the limit is %d bytes; use prefixes", maxLabel)
 	}
 	return label, None, nil
@@ -48,7 +49,9 @@ func decode(label string, level Level) Token {
 	if !limited || level != None {
 		return plain
 	}
-	unusable, t, scope := Token{Name: name}, Token{Name: name}, &Scope{}
+	unusable := Token{Name: name}
+	t := Token{Name: name}
+	scope := &Scope{}
 	limits, err := url.ParseQuery(query)
 	if err != nil || len(limits["level"]) != 1 || len(limits["expires"]) > 1 {
 		return unusable
@@ -57,7 +60,8 @@ func decode(label string, level Level) Token {
 		return unusable
 	}
 	if limits.Has("expires") {
-		if t.Expires, err = time.Parse(time.RFC3339, limits.Get("expires")); err != nil || t.Expires.IsZero() {
+		t.Expires, err = time.Parse(time.RFC3339, limits.Get("expires"))
+		if err != nil || t.Expires.IsZero() {
 			return unusable
 		}
 	}
@@ -65,7 +69,8 @@ func decode(label string, level Level) Token {
 	limits.Del("expires")
 	for _, list := range scope.lists() {
 		if limits.Has(list.option) {
-			*list.names, t.Scope = limits[list.option], scope
+			*list.names = limits[list.option]
+			t.Scope = scope
 			limits.Del(list.option)
 		}
 	}

@@ -25,7 +25,10 @@ func lockFile(path string) (unlock func(), err error) {
 		}
 		held, _ := lock.Stat()
 		if named, err := os.Stat(name); err == nil && os.SameFile(held, named) { // else the last owner has removed it
-			return func() { _, _ = os.Remove(name), lock.Release() }, nil
+			return func() {
+				_ = os.Remove(name)
+				_ = lock.Release()
+			}, nil
 		}
 		_ = lock.Release()
 	}

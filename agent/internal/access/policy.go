@@ -90,14 +90,16 @@ func (p *policy) localCaller(peer *Peer) Caller {
 	peer.mu.Lock()
 	defer peer.mu.Unlock()
 	if !peer.known || peer.group != p.AdminGroup {
-		peer.known, peer.group = true, p.AdminGroup
+		peer.known = true
+		peer.group = p.AdminGroup
 		peer.user, peer.admin = p.Admins(peer.Conn)
 	}
 	if peer.user != "" {
 		caller.Name = "user:" + peer.user
 	}
 	if peer.admin {
-		caller.Level, caller.Unprivileged = Operate, false
+		caller.Level = Operate
+		caller.Unprivileged = false
 	}
 	return caller
 }
@@ -111,7 +113,8 @@ func (p *policy) certificateCaller(state *tls.ConnectionState) (caller Caller, f
 	for name, l := range p.Names {
 		if name == cert.Subject.CommonName || slices.Contains(cert.DNSNames, name) {
 			if !found || l > caller.Level {
-				caller, found = Caller{Name: name, Level: l}, true
+				caller = Caller{Name: name, Level: l}
+				found = true
 			}
 		}
 	}
@@ -127,13 +130,15 @@ func (p *policy) tokenCaller(token string) Caller {
 	if p.Secret != "" && (secret == hash || secret == sha256.Sum256([]byte(token))) {
 		return Caller{Name: "rpc_auth", Level: Operate}
 	}
-	caller, inFile := Caller{Name: Anonymous}, false
+	caller := Caller{Name: Anonymous}
+	inFile := false
 	for _, t := range p.file {
 		if t.hash != hash {
 			continue
 		}
 		if found := t.caller(); found.Level >= caller.Level {
-			caller, inFile = found, true
+			caller = found
+			inFile = true
 		}
 	}
 	if p.Cluster == nil {

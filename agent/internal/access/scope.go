@@ -138,7 +138,9 @@ func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
 		return slices.ContainsFunc(s.Keys, func(prefix string) bool { return e.inside(strings.TrimSuffix(prefix, All), true, name) }) ||
 			slices.ContainsFunc(s.ExactKeys, func(key string) bool { return e.inside(key, false, name) })
 	case Services, Checks, ExternalServices, Failover:
-		return slices.ContainsFunc(s.Services, func(pattern string) bool { return e.matches(strings.ToLower(pattern), strings.ToLower(name)) })
+		return slices.ContainsFunc(s.Services, func(pattern string) bool {
+			return e.matches(strings.ToLower(pattern), strings.ToLower(name))
+		})
 	case Events:
 		return slices.ContainsFunc(s.Events, func(pattern string) bool { return e.matches(pattern, name) })
 	default:

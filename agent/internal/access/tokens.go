@@ -57,12 +57,14 @@ func version(data []byte) int {
 // parse reads a tokens file.
 func parse(data []byte) ([]Token, error) {
 	var tokens []Token
-	n, previous := 0, ""
+	n := 0
+	previous := ""
 	for line := range strings.Lines(string(data)) {
 		n++
 		created, dated := strings.CutPrefix(previous, createdPrefix)
 		line = strings.TrimSpace(line)
-		if previous = line; line == "" || line[0] == '#' {
+		previous = line
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		t, err := parseLine(line)
@@ -95,7 +97,9 @@ func parseLine(line string) (Token, error) {
 		return Token{}, err
 	}
 	t := decode(fields[0], level)
-	t.label, t.stored, t.hash = fields[0], level, hash
+	t.label = fields[0]
+	t.stored = level
+	t.hash = hash
 	return t, nil
 }
 

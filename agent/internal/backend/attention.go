@@ -43,7 +43,8 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 	if s.sees(access.Entries, "") {
 		before := s.b.cfg.Entries.Changes()
 		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
-		if errStores = err; err == nil {
+		errStores = err
+		if err == nil {
 			f.Stores = problems.Stores{KVStatusResponse: resp, Busy: s.b.cfg.Entries.Changes() != before}
 			f.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
 		}
@@ -55,10 +56,12 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 		f.Nodes.Members = append(f.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
 	}
 	f.Rollouts, errRollouts = s.visibleRollouts("")
-	if errSites = s.b.cfg.Entries.Synced(); errSites == nil {
+	errSites = s.b.cfg.Entries.Synced()
+	if errSites == nil {
 		f.Sites = s.describeSites()
 	}
-	if errFailover = s.b.cfg.Entries.Ready(); errFailover == nil {
+	errFailover = s.b.cfg.Entries.Ready()
+	if errFailover == nil {
 		state := s.b.cfg.Sites.Load()
 		f.Failover = api.FailoverListResponse{Active: s.visibleFailovers(state), Checks: s.checkRules(state)}
 	}

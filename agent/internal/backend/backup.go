@@ -21,14 +21,22 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	store := cfg.Entries.Admission().Entries()
 	persistent, _ := cfg.Entries.Saved()
 	resp := api.BackupResponse{
-		Node: cfg.Self, Cluster: cfg.ClusterName, Keys: cfg.Cluster.Keys().Own(), Blank: store.Blank(), Volatile: !persistent,
-		ClusterTokens: files.ClusterTokens, TokensFile: files.Tokens, Waiting: cfg.Entries.Unfounded(), KeepsVersions: true,
+		Node:          cfg.Self,
+		Cluster:       cfg.ClusterName,
+		Keys:          cfg.Cluster.Keys().Own(),
+		Blank:         store.Blank(),
+		Volatile:      !persistent,
+		ClusterTokens: files.ClusterTokens,
+		TokensFile:    files.Tokens,
+		Waiting:       cfg.Entries.Unfounded(),
+		KeepsVersions: true,
 	}
 	for _, id := range store.IDs() {
 		resp.Stores = append(resp.Stores, id.Name)
 	}
 	tokens, err := s.b.fileTokens()
-	if resp.FileTokens = access.FileRecords(tokens); err != nil {
+	resp.FileTokens = access.FileRecords(tokens)
+	if err != nil {
 		resp.TokensFileError = err.Error()
 	}
 	return resp, s.changed("secrets-read", nil)
@@ -44,9 +52,11 @@ func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp 
 	if len(req.Entries) == 0 {
 		return resp, nil
 	}
-	keys, writes := make([]string, len(req.Entries)), make([]api.KVWrite, len(req.Entries))
+	keys := make([]string, len(req.Entries))
+	writes := make([]api.KVWrite, len(req.Entries))
 	for i, e := range req.Entries {
-		keys[i], writes[i] = e.Key, api.KVWrite{Key: e.Key, Value: e.Value}
+		keys[i] = e.Key
+		writes[i] = api.KVWrite{Key: e.Key, Value: e.Value}
 		if err := s.askOwners(writes[i]); err != nil {
 			return resp, err
 		}

@@ -34,11 +34,15 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 	has := func(names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, service) })
 	}
-	list := slices.DeleteFunc(s.b.cfg.Balancers.States(s.b.hasFailoverRule), func(b balancer.State) bool { return !has(b.Services) })
+	list := slices.DeleteFunc(s.b.cfg.Balancers.States(s.b.hasFailoverRule), func(b balancer.State) bool {
+		return !has(b.Services)
+	})
 	for i := range list {
 		b := &list[i]
 		b.Services = slices.DeleteFunc(b.Services, func(name string) bool { return !s.seesService(name) })
-		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool { return len(p.Services) > 0 && !has(p.Services) })
+		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool {
+			return len(p.Services) > 0 && !has(p.Services)
+		})
 		for j, p := range b.Problems {
 			if !s.sees(access.Diagnoses, "") {
 				b.Problems[j] = api.BalancerProblem{Level: p.Level, Code: p.Code, Text: hiddenDetails}

@@ -24,7 +24,8 @@ type keptBaseline struct {
 func (s *baselines) note(name string, now []gate.Instance, ignore []string) *gate.Baseline {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	all, noted := gate.Note(now, nil), gate.Note(now, ignore)
+	all := gate.Note(now, nil)
+	noted := gate.Note(now, ignore)
 	earlier, ok := s.byService[name]
 	if ok && !earlier.accepted {
 		all.Limit(earlier.Baseline)

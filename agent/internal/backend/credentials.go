@@ -50,7 +50,10 @@ func (s Session) collectCredentials(p *monitoring.Page) {
 	faults := len(errs)
 	for _, setting := range slices.Sorted(maps.Keys(found)) {
 		first := slices.MinFunc(found[setting], access.ByExpiry)
-		expiry = append(expiry, monitoring.Sample{Value: float64(first.Expires.Unix()), Labels: []string{"setting", setting}})
+		expiry = append(expiry, monitoring.Sample{
+			Value:  float64(first.Expires.Unix()),
+			Labels: []string{"setting", setting},
+		})
 		for _, c := range found[setting] {
 			if c.Due(now) {
 				faults++

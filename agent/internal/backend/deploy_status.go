@@ -25,8 +25,10 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 	list, err := s.b.cfg.Rollouts.Deploys(ctx, names, s.rolloutViewer())
 	for _, status := range list {
 		for i, d := range status.Deploys {
-			if status.Deploys[i].Rollout = s.visibleRollout(d.Rollout); !s.seesValues(d.Rollout) {
-				status.Deploys[i].Release, status.Deploys[i].Files = "", ""
+			status.Deploys[i].Rollout = s.visibleRollout(d.Rollout)
+			if !s.seesValues(d.Rollout) {
+				status.Deploys[i].Release = ""
+				status.Deploys[i].Files = ""
 			}
 		}
 		for i, h := range status.Hosts {
@@ -59,12 +61,16 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.Done{}, err
 	}
-	key, err := api.DeployKey(req.Service), s.b.cfg.Rollouts.MayRetire(req.Service)
+	key := api.DeployKey(req.Service)
+	err := s.b.cfg.Rollouts.MayRetire(req.Service)
 	if err == nil {
 		_, err = s.b.cfg.Entries.Protect(ctx, api.KVProtectRequest{Key: key, Remove: true})
 	}
 	if err == nil {
-		_, err = s.KVWrite(ctx, api.KVWriteRequest{Writes: []api.KVWrite{{Key: key, Delete: true}}, Warned: []string{key}})
+		_, err = s.KVWrite(ctx, api.KVWriteRequest{
+			Writes: []api.KVWrite{{Key: key, Delete: true}},
+			Warned: []string{key},
+		})
 	}
 	return api.Done{}, s.changed("deploy-retire", err, req.Service)
 }

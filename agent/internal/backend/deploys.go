@@ -98,10 +98,13 @@ func (s Session) deploys() (Deploys, error) {
 		}
 		deploy := Deploy{Rollout: r, ReturnFailed: failures[r.ID]}
 		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil && s.seesValues(r) {
-			if deploy.To = release(values.Candidate); r.StableVersion != 0 {
+			deploy.To = release(values.Candidate)
+			if r.StableVersion != 0 {
 				deploy.From = release(values.Stable)
 			}
-			idle := !slices.ContainsFunc(list, func(other api.Rollout) bool { return other.Key == r.Key && !other.State.Ended() })
+			idle := !slices.ContainsFunc(list, func(other api.Rollout) bool {
+				return other.Key == r.Key && !other.State.Ended()
+			})
 			deploy.CanRepeat = idle && (d.Release == nil || !bytes.Equal(values.Candidate, stable))
 			if idle && d.Promoted == r.ID {
 				_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
@@ -175,14 +178,20 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 			phases[m.Name] = m.Phase
 		}
 	}
-	resp, snap := Releases{Members: []MemberRelease{}}, s.view().Load()
+	resp := Releases{Members: []MemberRelease{}}
+	snap := s.view().Load()
 	for _, m := range status.Members {
 		has := MemberRelease{Name: m.Name, Role: roleOther, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
 		switch {
 		case m.Status == api.KVSilent || m.Status == api.KVUnknown:
 			has = MemberRelease{Name: m.Name, Role: roleUnknown}
 		case m.Candidate:
-			has = MemberRelease{Name: m.Name, Role: roleCandidate, Release: candidate, Handlers: candidateHandlers[phases[m.Name]]}
+			has = MemberRelease{
+				Name:     m.Name,
+				Role:     roleCandidate,
+				Release:  candidate,
+				Handlers: candidateHandlers[phases[m.Name]],
+			}
 		case m.Status == api.KVMissing, m.Status == api.KVSame && (status.Entry == nil || status.Entry.Deleted):
 			has.Role = roleNone
 		case m.Status == api.KVSame:
@@ -198,7 +207,9 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 
 // candidateHandlers replaces the results of handlers, which members report only for the stable value.
 var candidateHandlers = map[api.RolloutPhase]kvhandler.State{
-	api.PhaseApplying: kvhandler.Running, api.PhaseVerifying: kvhandler.Running, api.PhaseFailed: kvhandler.Failed,
+	api.PhaseApplying:  kvhandler.Running,
+	api.PhaseVerifying: kvhandler.Running,
+	api.PhaseFailed:    kvhandler.Failed,
 }
 
 // unfinished returns the worst state of handlers that have not succeeded, or "".

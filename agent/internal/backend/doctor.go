@@ -34,8 +34,13 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 	snap := b.cfg.View.Load()
 	status := b.cfg.Cluster.Status()
 	h := doctor.Health{
-		Now: time.Now().UnixNano(), Queues: queueDepths(status), Score: status.Score, Alive: snap.Count(view.StatusAlive),
-		Distrust: snap.Confidence.Distrust(), Waiting: b.cfg.Handlers.Stats().Waiting, Datacenter: b.cfg.Datacenter,
+		Now:        time.Now().UnixNano(),
+		Queues:     queueDepths(status),
+		Score:      status.Score,
+		Alive:      snap.Count(view.StatusAlive),
+		Distrust:   snap.Confidence.Distrust(),
+		Waiting:    b.cfg.Handlers.Stats().Waiting,
+		Datacenter: b.cfg.Datacenter,
 		ExportsWAN: true,
 	}
 	b.cfg.Cluster.Tester().Describe(&h, from)
@@ -48,11 +53,15 @@ func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, 
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
 	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
 		return api.DoctorResponse{Local: []api.Finding{{ //nolint:nilerr // the hang is the diagnosis
-			Check: "ready", Level: api.LevelFault, Code: codes.WaitsFor + view.WaitHang, Text: err.Error(),
+			Check:  "ready",
+			Level:  api.LevelFault,
+			Code:   codes.WaitsFor + view.WaitHang,
+			Text:   err.Error(),
 			Remedy: "run `sudo gossip doctor -report FILE`, and restart the agent unless systemd does",
 		}}}, nil
 	}
-	snap, node := b.cfg.View.Load(), req.Node
+	snap := b.cfg.View.Load()
+	node := req.Node
 	var tested []*view.Member
 	for _, m := range snap.Members {
 		if m.Name != b.cfg.Self && (m.Name == node || node == "" && m.Status == view.StatusAlive) {
@@ -104,7 +113,8 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 	stores := doctor.Stores{Members: map[string]api.KVMember{}, Own: b.cfg.Entries.Own()}
 	var differing []string
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{}, names) {
-		if stores.Members[m.Name] = m; m.Status == api.KVOther && m.OtherStore == nil && m.Conflict == "" {
+		stores.Members[m.Name] = m
+		if m.Status == api.KVOther && m.OtherStore == nil && m.Conflict == "" {
 			differing = append(differing, m.Name)
 			b.cfg.Entries.Differs(m.Name) // so that only a difference that lasts is reported
 		}
@@ -113,7 +123,8 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{Wait: doctorStores}, differing) {
 		stores.Members[m.Name] = m
 	}
-	stores.Busy, stores.Frozen = b.cfg.Entries.Changes() != before, b.cfg.Entries.Frozen()
+	stores.Busy = b.cfg.Entries.Changes() != before
+	stores.Frozen = b.cfg.Entries.Frozen()
 	stores.Plain = b.plainKeys(maps.Values(stores.Members))
 	return stores
 }
@@ -121,12 +132,24 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.Local {
 	handled := b.cfg.Handlers.Stats()
 	status := b.cfg.Cluster.Status()
-	rpc, dns := b.rpc.Load(), b.dns.Load()
+	rpc := b.rpc.Load()
+	dns := b.dns.Load()
 	l := doctor.Local{
-		Name: b.cfg.Self, Addr: status.Addr, RPCAddr: rpc.addr, RPCAuth: rpc.RPCRestricted, Queues: queueDepths(status),
-		Score: status.Score, Alive: snap.Count(view.StatusAlive), Failed: snap.Count(view.StatusFailed),
-		Isolated: snap.Confidence.Isolated, Distrust: snap.Confidence.Distrust(), Shared: doctor.SameAddress(snap, b.cfg.Self, status.Addr),
-		Dropped: handled.Dropped + handled.Lost, Waiting: handled.Waiting, OpenToUsers: rpc.Users >= access.Write && !rpc.AdminGroup, Unready: snap.Confidence.Unready(),
+		Name:        b.cfg.Self,
+		Addr:        status.Addr,
+		RPCAddr:     rpc.addr,
+		RPCAuth:     rpc.RPCRestricted,
+		Queues:      queueDepths(status),
+		Score:       status.Score,
+		Alive:       snap.Count(view.StatusAlive),
+		Failed:      snap.Count(view.StatusFailed),
+		Isolated:    snap.Confidence.Isolated,
+		Distrust:    snap.Confidence.Distrust(),
+		Shared:      doctor.SameAddress(snap, b.cfg.Self, status.Addr),
+		Dropped:     handled.Dropped + handled.Lost,
+		Waiting:     handled.Waiting,
+		OpenToUsers: rpc.Users >= access.Write && !rpc.AdminGroup,
+		Unready:     snap.Confidence.Unready(),
 	}
 	if snap.Confidence.Reason(view.WaitEntries) == "" { // otherwise the member that it is asking may have them
 		l.Unfounded = snap.Confidence.Reason(view.WaitFounding)
@@ -149,13 +172,16 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		return l
 	}
 	addrs := dns.Addrs()
-	l.DNSAddr, l.DNSWaiting, l.Recursors = strings.Join(addrs, ", "), dns.Waiting(), dns.RecursorProblems()
+	l.DNSAddr = strings.Join(addrs, ", ")
+	l.DNSWaiting = dns.Waiting()
+	l.Recursors = dns.RecursorProblems()
 	l.DNSRefused = dns.RefusedNetworks()
 	ctx, cancel := context.WithTimeout(ctx, doctorDNS)
 	defer cancel()
 	for _, addr := range addrs {
 		if err := dns.Check(ctx, addr); err != nil && !errors.Is(err, dnsbridge.ErrNotReady) { // that is in the view's finding
-			l.DNSAddr, l.DNSError = addr, err.Error()
+			l.DNSAddr = addr
+			l.DNSError = err.Error()
 			break
 		}
 	}

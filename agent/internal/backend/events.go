@@ -29,5 +29,7 @@ func (s Session) UserEvents() ([]*event.User, error) {
 	if err := s.allowSome(access.See, access.Events, ""); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(s.b.cfg.Events.Users()), func(e *event.User) bool { return !s.sees(access.Events, e.Name) }), nil
+	return slices.DeleteFunc(slices.Clone(s.b.cfg.Events.Users()), func(e *event.User) bool {
+		return !s.sees(access.Events, e.Name)
+	}), nil
 }

@@ -29,7 +29,11 @@ func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterR
 
 // ExternalDeregister removes an external service or node.
 func (s Session) ExternalDeregister(ctx context.Context, req api.ExternalDeregisterRequest) (api.Done, error) {
-	return api.Done{}, s.ChangeExternal(ctx, external.Deregistration{Name: req.Node, ServiceID: req.ID, MustExist: req.MustExist})
+	return api.Done{}, s.ChangeExternal(ctx, external.Deregistration{
+		Name:      req.Node,
+		ServiceID: req.ID,
+		MustExist: req.MustExist,
+	})
 }
 
 // ChangeExternal changes an external node. The caller must be allowed to change each service that this

@@ -35,7 +35,8 @@ func (s Session) Gate(ctx context.Context, req api.GateRequest) (api.GateRespons
 	defer cancel()
 	defer context.AfterFunc(s.b.life, cancel)()
 
-	resp, known := api.GateResponse{Members: map[string]api.GateMember{}}, s.b.cfg.View.Load()
+	resp := api.GateResponse{Members: map[string]api.GateMember{}}
+	known := s.b.cfg.View.Load()
 	var names []string
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Nodes))) {
 		if _, ok := known.Member(name); ok {
@@ -63,7 +64,8 @@ func checkGate(req api.GateRequest) error {
 // awaitGates makes members carry out the step, and reads their checks until they have results.
 func (b *Backend) awaitGates(ctx context.Context, names []string, step api.GateRequest, until time.Time) []*api.GateMember {
 	step.Nodes = nil
-	read, members := step, make([]*api.GateMember, len(names))
+	read := step
+	members := make([]*api.GateMember, len(names))
 	read.Step = api.GateRead
 	peer.AskAll(ctx, names, peer.Survey{Again: backOff}, func(ctx context.Context, i int, name string) bool {
 		if members[i] == nil {

@@ -80,7 +80,9 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 			return b.askEntry(ctx, req, m) || over()
 		})
 		own := b.cfg.Entries.Holding(req.Key)
-		open = slices.DeleteFunc(open, func(m *replica) bool { return req.Once || m.Status != api.KVSame || own.Equals(m.has) })
+		open = slices.DeleteFunc(open, func(m *replica) bool {
+			return req.Once || m.Status != api.KVSame || own.Equals(m.has)
+		})
 		if len(open) == 0 || over() || life.Sleep(ctx, pause) != nil {
 			break
 		}
@@ -113,12 +115,20 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 		return true
 	}
 	m.has, m.ignoresMarks = theirs.Holding(req.Key), ignoresMarks(reply)
-	m.Failing, m.FailingKey, m.Unsaved, m.Problems = theirs.Failing, theirs.FailingKey, theirs.Unsaved, theirs.Problems
+	m.Failing = theirs.Failing
+	m.FailingKey = theirs.FailingKey
+	m.Unsaved = theirs.Unsaved
+	m.Problems = theirs.Problems
 	m.Conflict = theirs.Conflict
 	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
 	handled := true
 	for _, h := range theirs.Handlers {
-		m.Handlers = append(m.Handlers, api.KVHandler{Command: h.Command, State: string(h.State), Output: h.Output, Took: api.Duration(h.Took)})
+		m.Handlers = append(m.Handlers, api.KVHandler{
+			Command: h.Command,
+			State:   string(h.State),
+			Output:  h.Output,
+			Took:    api.Duration(h.Took),
+		})
 		handled = handled && h.State == kvhandler.Done
 	}
 	switch {

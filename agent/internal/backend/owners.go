@@ -23,7 +23,9 @@ type owner struct {
 }
 
 var owners = []owner{
-	{kv.ExternalPrefix, "external services", access.Services, external.Validate, func(c *Config) { c.Externals.CatchUp() }},
+	{kv.ExternalPrefix, "external services", access.Services, external.Validate, func(c *Config) {
+		c.Externals.CatchUp()
+	}},
 	{kv.FailoverPrefix, "failover rules", access.Failover, failover.Validate, func(c *Config) { c.Sites.CatchUp() }},
 }
 

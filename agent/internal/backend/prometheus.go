@@ -123,13 +123,19 @@ func collectMembers(p *monitoring.Page, snap *view.Snapshot, released []string) 
 	}
 	var samples []monitoring.Sample
 	for _, status := range []view.Status{view.StatusAlive, view.StatusLeaving, view.StatusLeft, view.StatusFailed} {
-		samples = append(samples, monitoring.Sample{Value: float64(members[status]), Labels: []string{"status", status.String()}})
+		samples = append(samples, monitoring.Sample{
+			Value:  float64(members[status]),
+			Labels: []string{"status", status.String()},
+		})
 	}
 	p.Gauge("gossip_members", "Members by status.", samples...)
 	p.Gauge("gossip_members_flapping", "Members that are alive, but fail too often.", monitoring.Value(len(snap.Marks.Suppressed())))
 	samples = nil
 	for _, key := range slices.SortedFunc(maps.Keys(services), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
-		samples = append(samples, monitoring.Sample{Value: float64(services[key]), Labels: []string{"service", key[0], "status", key[1]}})
+		samples = append(samples, monitoring.Sample{
+			Value:  float64(services[key]),
+			Labels: []string{"service", key[0], "status", key[1]},
+		})
 	}
 	p.Gauge("gossip_service_instances", "Instances on members that are alive.", samples...)
 }

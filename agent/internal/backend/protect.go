@@ -42,7 +42,9 @@ func (s Session) KVProtected(_ context.Context, req api.KVProtectedRequest) (api
 		return api.KVProtectedResponse{}, err
 	}
 	keys, err := s.b.cfg.Entries.ProtectedKeys(req)
-	return api.KVProtectedResponse{Keys: slices.DeleteFunc(keys, func(key string) bool { return !s.sees(access.Entries, key) })}, err
+	return api.KVProtectedResponse{Keys: slices.DeleteFunc(keys, func(key string) bool {
+		return !s.sees(access.Entries, key)
+	})}, err
 }
 
 // markWait is how long the members may take to learn of a mark.
@@ -90,15 +92,18 @@ func (b *Backend) describeKeys(list []api.Entry) {
 	}
 	rollouts := b.cfg.Rollouts.Keys()
 	for i, e := range list {
-		list[i].Protected, list[i].Rollout = b.cfg.Entries.Protected(e.Key), rollouts[e.Key]
+		list[i].Protected = b.cfg.Entries.Protected(e.Key)
+		list[i].Rollout = rollouts[e.Key]
 	}
 }
 
 // addRollout completes the status of a key. While members may have different values, it is not OK.
 func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusResponse) error {
 	id := s.b.cfg.Rollouts.Keys()[key]
-	if resp.Protected = s.b.cfg.Entries.Protected(key); resp.Entry != nil {
-		resp.Entry.Protected, resp.Entry.Rollout = resp.Protected, id
+	resp.Protected = s.b.cfg.Entries.Protected(key)
+	if resp.Entry != nil {
+		resp.Entry.Protected = resp.Protected
+		resp.Entry.Rollout = id
 	}
 	if id == "" {
 		return nil
@@ -118,7 +123,8 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 // plainKeys returns those of the members' failing keys that exist, and are neither protected nor
 // rolled out. An agent may have shortened a key.
 func (b *Backend) plainKeys(members iter.Seq[api.KVMember]) map[string]bool {
-	rollouts, plain := b.cfg.Rollouts.Keys(), map[string]bool{}
+	rollouts := b.cfg.Rollouts.Keys()
+	plain := map[string]bool{}
 	for m := range members {
 		_, rolledOut := rollouts[m.FailingKey]
 		plain[m.FailingKey] = !rolledOut && !b.cfg.Entries.Protected(m.FailingKey) && b.cfg.Entries.Stored(m.FailingKey) != nil

@@ -43,7 +43,8 @@ func (b *Backend) followEvent(
 	}
 	start := time.Now()
 	e, err := b.cfg.Cluster.UserEvent(request, req.Name, req.Payload, req.Coalesce) // however short the wait is
-	if sent(err); err != nil {
+	sent(err)
+	if err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
 	resp := api.EventReceiptsResponse{LTime: uint64(e.LTime), OK: true, Receipts: []api.EventReceipt{}}
@@ -52,10 +53,15 @@ func (b *Backend) followEvent(
 		case view.StatusFailed:
 			resp.Down = append(resp.Down, m.Name)
 		case view.StatusAlive:
-			resp.Receipts = append(resp.Receipts, api.EventReceipt{Node: m.Name, Status: api.ReceiptSilent, Handlers: []api.HandlerRun{}})
+			resp.Receipts = append(resp.Receipts, api.EventReceipt{
+				Node:     m.Name,
+				Status:   api.ReceiptSilent,
+				Handlers: []api.HandlerRun{},
+			})
 		}
 	}
-	id, receipts := receipt.IDOf(e), pointers(resp.Receipts)
+	id := receipt.IDOf(e)
+	receipts := pointers(resp.Receipts)
 	finish := func(r *api.EventReceipt) {
 		r.Took = api.Duration(time.Since(start))
 		report(*r)

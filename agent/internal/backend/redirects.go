@@ -23,9 +23,12 @@ func examineRedirects(snap *view.Snapshot) (found []api.Finding) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
 		found = append(found, api.Finding{
-			Check: "services", Level: api.LevelWarn, Code: codes.CheckRedirected, Subject: name,
-			Text:   fmt.Sprintf("the check of %s on %s gets a redirect to another host, and does not follow it", name, phrase.Some(slices.Compact(hosts[name]))),
-			Remedy: "run 'gossip service init' there with -check https://NAME/PATH, or check a path that does not redirect",
+			Check:   "services",
+			Level:   api.LevelWarn,
+			Code:    codes.CheckRedirected,
+			Subject: name,
+			Text:    fmt.Sprintf("the check of %s on %s gets a redirect to another host, and does not follow it", name, phrase.Some(slices.Compact(hosts[name]))),
+			Remedy:  "run 'gossip service init' there with -check https://NAME/PATH, or check a path that does not redirect",
 		})
 	}
 	return found

@@ -161,7 +161,8 @@ func (s Session) collectRollouts(p *monitoring.Page) {
 	if err != nil {
 		return
 	}
-	counts, seen := map[api.RolloutState]int{}, map[string]bool{}
+	counts := map[api.RolloutState]int{}
+	seen := map[string]bool{}
 	rolledBack := int64(0)
 	for _, r := range list {
 		if !seen[r.Key] || !r.State.Ended() {
@@ -176,7 +177,10 @@ func (s Session) collectRollouts(p *monitoring.Page) {
 	for _, state := range []api.RolloutState{
 		api.RolloutRunning, api.RolloutPaused, api.RolloutRollingBack, api.RolloutPromoted, api.RolloutRolledBack, api.RolloutSuperseded,
 	} {
-		samples = append(samples, monitoring.Sample{Value: float64(counts[state]), Labels: []string{"state", string(state)}})
+		samples = append(samples, monitoring.Sample{
+			Value:  float64(counts[state]),
+			Labels: []string{"state", string(state)},
+		})
 	}
 	p.Gauge("gossip_rollouts", "Keys by the state of their latest rollout.", samples...)
 	p.Gauge("gossip_rollout_rolled_back_timestamp_seconds", "When the latest rollout of a key was last rolled back; 0 if none was.",

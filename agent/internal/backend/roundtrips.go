@@ -15,7 +15,9 @@ func (s Session) RoundTrips(from string) (func(to string) (time.Duration, bool),
 	}
 	locate := func(member string) (c coordinate.Coordinate, ok bool) {
 		known := s.b.coordinate(member)
-		c.Error, c.Adjustment, c.Height = known.Coord.Error, known.Coord.Adjustment, known.Coord.Height
+		c.Error = known.Coord.Error
+		c.Adjustment = known.Coord.Adjustment
+		c.Height = known.Coord.Height
 		copy(c.Vec[:], known.Coord.Vec)
 		return c, known.Ok
 	}

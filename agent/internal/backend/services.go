@@ -48,8 +48,15 @@ func describeServices(local []LocalService) api.ServicesResponse {
 		one.KeepCriticalFor = api.Duration(s.KeepCritical)
 		for _, c := range s.Checks {
 			one.Checks = append(one.Checks, api.CheckResult{
-				ID: c.ID, Name: c.Name, Type: c.Type, Target: target(c.Check), Node: c.ServiceID == "", Interval: api.Duration(c.Interval),
-				Status: c.Result.Status, Since: c.Since, Output: c.Output,
+				ID:       c.ID,
+				Name:     c.Name,
+				Type:     c.Type,
+				Target:   target(c.Check),
+				Node:     c.ServiceID == "",
+				Interval: api.Duration(c.Interval),
+				Status:   c.Result.Status,
+				Since:    c.Since,
+				Output:   c.Output,
 			})
 		}
 		resp.Services = append(resp.Services, one)

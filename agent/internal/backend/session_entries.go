@@ -55,7 +55,8 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 	var unmarked []string
 	for i, c := range resp.Changes {
 		running, known := rollouts[c.Key]
-		resp.Changes[i].Rollout, resp.Changes[i].RolledOut = running, known && running == ""
+		resp.Changes[i].Rollout = running
+		resp.Changes[i].RolledOut = known && running == ""
 		if req.Sizes[i].Protect && c.Change != "" && !c.Protected {
 			unmarked = append(unmarked, c.Key)
 		}
@@ -85,7 +86,8 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 	resp, err := s.b.cfg.Entries.List(ctx, req)
 	for index := resp.Index; err == nil && len(resp.Entries) > 0; resp.Index = index {
 		req.After = resp.Entries[len(resp.Entries)-1].Key
-		if resp.Entries = s.visibleEntries(resp.Entries); len(resp.Entries) > 0 || !resp.More {
+		resp.Entries = s.visibleEntries(resp.Entries)
+		if len(resp.Entries) > 0 || !resp.More {
 			break
 		}
 		resp, err = s.b.cfg.Entries.List(ctx, req) // clients continue at the last key of a page
@@ -119,7 +121,9 @@ func (s Session) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.K
 		return api.KVHistoryResponse{}, err
 	}
 	resp, err := s.b.cfg.Entries.History(ctx, req)
-	resp.Entries = slices.DeleteFunc(resp.Entries, func(e api.Entry) bool { return !e.Deleted && !s.seesVersion(e.Key, e.Version) })
+	resp.Entries = slices.DeleteFunc(resp.Entries, func(e api.Entry) bool {
+		return !e.Deleted && !s.seesVersion(e.Key, e.Version)
+	})
 	s.b.describeKeys(resp.Entries[:min(len(resp.Entries), 1)])
 	return resp, err
 }
@@ -148,7 +152,8 @@ func (s Session) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVS
 	if !s.sees(access.Handlers, req.Key) {
 		for _, m := range resp.Members {
 			for i := range m.Handlers {
-				m.Handlers[i].Command, m.Handlers[i].Output = hidden, ""
+				m.Handlers[i].Command = hidden
+				m.Handlers[i].Output = ""
 			}
 		}
 	}

@@ -75,7 +75,9 @@ func (s Session) LocalServices() ([]LocalService, error) {
 	if err := s.allowSome(access.See, access.Services, ""); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool { return !s.seesService(l.Name) }), nil
+	return slices.DeleteFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool {
+		return !s.seesService(l.Name)
+	}), nil
 }
 
 // LocalChecks returns the checks of this agent. Those of the node are part of every service.

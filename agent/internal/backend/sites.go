@@ -117,9 +117,17 @@ func (s Session) SiteAge(name string) (age time.Duration, _ error) {
 func (s Session) describeSites() []api.Site {
 	list := []api.Site{}
 	for _, site := range s.b.cfg.Sites.Load().Sites {
-		one := api.Site{Name: site.Name, State: site.State, Problem: site.Problem, RoundTrip: api.Duration(site.RoundTrip), Gateways: site.Gateways}
+		one := api.Site{
+			Name:      site.Name,
+			State:     site.State,
+			Problem:   site.Problem,
+			RoundTrip: api.Duration(site.RoundTrip),
+			Gateways:  site.Gateways,
+		}
 		one.Tokenless = site.Tokenless
-		one.Refused = slices.DeleteFunc(slices.Clone(site.Refused), func(r api.RefusedInstances) bool { return !s.seesService(r.Service) })
+		one.Refused = slices.DeleteFunc(slices.Clone(site.Refused), func(r api.RefusedInstances) bool {
+			return !s.seesService(r.Service)
+		})
 		if age, copied := site.Age(time.Now()); copied {
 			one.Age = new(api.Duration(age))
 		}
@@ -183,7 +191,11 @@ func (s Session) FailoverList(context.Context, api.FailoverListRequest) (api.Fai
 		return api.FailoverListResponse{}, err
 	}
 	state := s.b.cfg.Sites.Load()
-	resp := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: s.visibleFailovers(state), Checks: s.checkRules(state)}
+	resp := api.FailoverListResponse{
+		Rules:  []api.FailoverRule{},
+		Active: s.visibleFailovers(state),
+		Checks: s.checkRules(state),
+	}
 	for _, name := range slices.Sorted(maps.Keys(state.Rules)) {
 		if name == api.AnyService || s.seesService(name) {
 			resp.Rules = append(resp.Rules, state.Rules[name])

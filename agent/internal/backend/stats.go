@@ -46,7 +46,8 @@ func (b *Backend) stats() api.Stats {
 	if err := b.cfg.Hang(); err != nil { // no error: watchers would take this agent for an earlier version
 		waits = append(waits, view.Waiting{Name: view.WaitHang, Reason: err.Error()})
 	}
-	if stats["view"][api.StatReady] = strconv.FormatBool(len(waits) == 0); len(waits) > 0 {
+	stats["view"][api.StatReady] = strconv.FormatBool(len(waits) == 0)
+	if len(waits) > 0 {
 		stats[api.StatsWaits] = map[string]string{}
 	}
 	for _, w := range waits {

@@ -35,7 +35,8 @@ const tokensLimit = 16 << 20
 
 // FollowTokens reads the tokens of the cluster from now on. Call it before the cluster listens.
 func (b *Backend) FollowTokens() {
-	t, records := &b.tokens, map[string]string{}
+	t := &b.tokens
+	records := map[string]string{}
 	t.catchUp = b.cfg.Entries.Follow(kv.TokenPrefix, func(changes []*kv.Entry, all bool) {
 		if all {
 			clear(records)
@@ -107,10 +108,12 @@ func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.Toke
 	if err != nil {
 		resp.Warnings = append(resp.Warnings, err.Error())
 	}
-	resp.Cluster, resp.File = access.Describe(s.b.tokens.latest().List()), access.Describe(file)
+	resp.Cluster = access.Describe(s.b.tokens.latest().List())
+	resp.File = access.Describe(file)
 	for i, t := range resp.Cluster {
 		if e := s.b.cfg.Entries.Get(kv.TokenPrefix + t.Name); e != nil { // only a revocation replaces it
-			resp.Cluster[i].Created, resp.Cluster[i].CreatedBy = e.Version.Time().Truncate(time.Second), e.Writer
+			resp.Cluster[i].Created = e.Version.Time().Truncate(time.Second)
+			resp.Cluster[i].CreatedBy = e.Writer
 		}
 	}
 	if len(resp.Cluster) > 0 && !s.b.credentials.Load().ClusterTokens {
@@ -191,8 +194,10 @@ func (b *Backend) revokeToken(name string) (hash string, err error) {
 	}
 	b.tokens.writing.Lock()
 	defer b.tokens.writing.Unlock()
-	incomplete, tokens := b.cfg.Entries.Complete(), b.tokens.latest()
-	switch hash = tokens.Last(name); {
+	incomplete := b.cfg.Entries.Complete()
+	tokens := b.tokens.latest()
+	hash = tokens.Last(name)
+	switch {
 	case hash == "" && incomplete != nil:
 		return "", fmt.Errorf("cannot tell whether the token exists: %w", incomplete)
 	case hash == "" && b.hasFileToken(name):
@@ -204,7 +209,8 @@ func (b *Backend) revokeToken(name string) (hash string, err error) {
 		return hash, nil
 	}
 	records := access.Revocation(name, hash)
-	if err = b.writeTokens(records...); errors.Is(err, kv.ErrReservedFull) {
+	err = b.writeTokens(records...)
+	if errors.Is(err, kv.ErrReservedFull) {
 		err = b.writeTokens(records[0])
 	}
 	return hash, err
@@ -233,7 +239,8 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 	s.b.tokens.writing.Lock()
 	defer s.b.tokens.writing.Unlock()
 	records, changes, err := s.b.tokens.latest().Import(req.Records)
-	if resp.Changes = append([]api.TokenChange{}, changes...); err != nil || req.DryRun || len(records) == 0 {
+	resp.Changes = append([]api.TokenChange{}, changes...)
+	if err != nil || req.DryRun || len(records) == 0 {
 		return resp, err
 	}
 	if err = s.b.writeTokens(records...); err == nil {
@@ -259,8 +266,10 @@ type tokenAnswer struct {
 
 func (b *Backend) tokenAnswer(name, hash string) tokenAnswer {
 	return tokenAnswer{
-		Accepts: b.credentials.Load().ClusterTokens, Ready: b.cfg.Entries.Usable() == nil,
-		State: b.tokens.latest().State(hash), InFile: b.hasFileToken(name),
+		Accepts: b.credentials.Load().ClusterTokens,
+		Ready:   b.cfg.Entries.Usable() == nil,
+		State:   b.tokens.latest().State(hash),
+		InFile:  b.hasFileToken(name),
 	}
 }
 
@@ -301,7 +310,8 @@ func (b *Backend) askToken(ctx context.Context, m *tokenHolder, name, hash strin
 	reply, err := b.cfg.Cluster.Call(ctx, m.name, peer.KindToken, []byte(name+" "+hash), peer.Options{Tries: 1, Wait: answerWait})
 	m.answered = peer.Unsupported(err) || err == nil && json.Unmarshal(reply.Body, &m.tokenAnswer) == nil
 	const lostPush = 4 // answers in about 70 ms
-	if m.asked++; m.asked == lostPush && m.answered && m.Accepts && m.State != want {
+	m.asked++
+	if m.asked == lostPush && m.answered && m.Accepts && m.State != want {
 		b.cfg.Entries.Differs(m.name)
 	}
 	return m.confirms(want)

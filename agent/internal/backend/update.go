@@ -62,8 +62,14 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	limited, cancel := context.WithTimeoutCause(ctx, timeout, late)
 	defer cancel()
 	r := update.Request{
-		Service: req.Service, MinHealthy: req.MinHealthy, Wait: req.Wait, Drain: req.Drain, NoDrain: req.NoDrain,
-		BalancerTimeout: req.BalancerTimeout, Force: req.Force, IgnoreChecks: req.IgnoreChecks.All(),
+		Service:         req.Service,
+		MinHealthy:      req.MinHealthy,
+		Wait:            req.Wait,
+		Drain:           req.Drain,
+		NoDrain:         req.NoDrain,
+		BalancerTimeout: req.BalancerTimeout,
+		Force:           req.Force,
+		IgnoreChecks:    req.IgnoreChecks.All(),
 		Progress: func(text string, warning bool) {
 			if warning {
 				send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text})
@@ -104,7 +110,8 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	if !u.HasChecks() {
 		r.Progress(req.Service+" has no check, so it gets traffic as soon as the change has ended", true)
 	}
-	id, changed := rand.Uint64(), make(chan struct{})
+	id := rand.Uint64()
+	changed := make(chan struct{})
 	b.changing.Store(id, changed)
 	defer b.changing.Delete(id)
 	send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
@@ -120,7 +127,8 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	checking, cancel := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
 	defer cancel()
 	verdict, err := u.Verify(checking)
-	if b.baselines.accept(req.Service, err == nil); err != nil {
+	b.baselines.accept(req.Service, err == nil)
+	if err != nil {
 		return err
 	}
 	for _, fault := range verdict.Excused {

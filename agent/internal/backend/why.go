@@ -26,8 +26,14 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 	if m, ok := snap.Member(req.Node); ok {
 		mark := snap.Marks.Of(m.Name)
 		resp = api.WhyResponse{
-			Known: true, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since.UTC(),
-			Note: mark.Reason, Damped: mark.Suppressed, Until: mark.Until.UTC(), Serf: !m.RunsGossip() && !m.Restored(),
+			Known:    true,
+			Addr:     m.AddrPort().String(),
+			Status:   m.Status.String(),
+			Since:    mark.Since.UTC(),
+			Note:     mark.Reason,
+			Damped:   mark.Suppressed,
+			Until:    mark.Until.UTC(),
+			Serf:     !m.RunsGossip() && !m.Restored(),
 			Services: m.Registered,
 		}
 	}
@@ -56,7 +62,8 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 	resp.SetObservers(asked)
 	sort.SliceStable(resp.Entries, func(i, j int) bool { return resp.Entries[i].Time.Before(resp.Entries[j].Time) })
 	if n := len(resp.Entries) - maxStory; n > 0 {
-		resp.Entries, resp.Dropped = resp.Entries[n:], n
+		resp.Entries = resp.Entries[n:]
+		resp.Dropped = n
 	}
 	return resp, nil
 }
@@ -98,9 +105,13 @@ func (b *Backend) askWhy(ctx context.Context, observer, node string) memberHisto
 	if observer != b.cfg.Self {
 		skew = r.Now.Sub(reply.Middle())
 	}
-	h.Began, h.Flaps, h.Skew = r.Began.Add(-skew), r.Flaps, api.Duration(skew)
+	h.Began = r.Began.Add(-skew)
+	h.Flaps = r.Flaps
+	h.Skew = api.Duration(skew)
 	for _, e := range r.Entries[:min(len(r.Entries), history.PerMember)] {
-		e.By, e.Time, e.Last = observer, e.Time.Add(-skew), e.Last.Add(-skew)
+		e.By = observer
+		e.Time = e.Time.Add(-skew)
+		e.Last = e.Last.Add(-skew)
 		h.entries = append(h.entries, e)
 	}
 	return h

@@ -16,9 +16,11 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 	if len(req.Writes) == 0 {
 		return api.KVWriteResponse{Entries: []api.Entry{}}, s.allowSome(access.Change, access.Entries, "")
 	}
-	keys, operation := make([]string, len(req.Writes)), writeName(req.Writes[0])
+	keys := make([]string, len(req.Writes))
+	operation := writeName(req.Writes[0])
 	for i, w := range req.Writes {
-		if keys[i] = w.Key; writeName(w) != operation {
+		keys[i] = w.Key
+		if writeName(w) != operation {
 			operation = "kv-write"
 		}
 	}
@@ -61,10 +63,13 @@ func (s Session) allowWrite(keys []string, force bool) error {
 // writeEntries is a plain write, which wins over rollouts. The response names the keys of rollouts
 // that it has changed.
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
-	rollouts, unmarked, marked := b.cfg.Rollouts.Keys(), map[string]bool{}, ""
+	rollouts := b.cfg.Rollouts.Keys()
+	unmarked := map[string]bool{}
+	marked := ""
 	for _, w := range req.Writes {
 		if w.Protect {
-			unmarked[w.Key], marked = !b.cfg.Entries.Protected(w.Key), w.Key
+			unmarked[w.Key] = !b.cfg.Entries.Protected(w.Key)
+			marked = w.Key
 		}
 	}
 	resp, err := b.cfg.Entries.Write(ctx, req)

@@ -49,7 +49,8 @@ func checkFiles(files []File) error {
 	if len(files) == 0 {
 		return errors.New("there is no file")
 	}
-	size, seen := 0, map[string]bool{}
+	size := 0
+	seen := map[string]bool{}
 	for i, f := range files {
 		if err := checkName(f.Name); err != nil {
 			return err
@@ -59,7 +60,9 @@ func checkFiles(files []File) error {
 				return fmt.Errorf("the name %s is used twice", name)
 			}
 		}
-		switch size, seen[f.Name] = size+len(f.Data), true; {
+		size = size + len(f.Data)
+		seen[f.Name] = true
+		switch {
 		case i == MaxFiles:
 			return errTooMany
 		case size > MaxUnpacked:
@@ -109,12 +112,14 @@ func unpack(compressed []byte) (files []File, err error) {
 			return nil
 		}
 		end := 4 + int(binary.BigEndian.Uint32(rest))
-		field, rest = rest[4:end:end], rest[end:]
+		field = rest[4:end:end]
+		rest = rest[end:]
 		return field
 	}
 	for err == nil && len(rest) > 0 && len(files) <= MaxFiles {
 		mode := rest[0]
-		if rest = rest[1:]; mode > 1 {
+		rest = rest[1:]
+		if mode > 1 {
 			return nil, errMalformed
 		}
 		files = append(files, File{string(next()), mode == 1, next()})

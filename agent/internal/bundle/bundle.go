@@ -113,7 +113,8 @@ func Open(value []byte, service string, keys ...HostKey) (Header, []File, error)
 	if err != nil {
 		return Header{}, nil, err
 	}
-	start, end := len(h.String())+1, len(value)-ed25519.SignatureSize
+	start := len(h.String()) + 1
+	end := len(value) - ed25519.SignatureSize
 	at := slices.IndexFunc(keys, func(k HostKey) bool { return k.ID() == h.Key })
 	switch {
 	case h.Service != service:

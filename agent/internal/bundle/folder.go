@@ -24,7 +24,8 @@ func ReadFolder(dir string) ([]File, error) {
 	}
 	defer root.Close()
 	r := reader{root: root}
-	if err = r.readDir("."); err == nil && len(r.files) == 0 {
+	err = r.readDir(".")
+	if err == nil && len(r.files) == 0 {
 		err = errors.New("the folder has no file")
 	}
 	if err != nil {
@@ -83,7 +84,8 @@ func (r *reader) read(name string, kind fs.FileMode) error {
 		return err
 	}
 	data, err := io.ReadAll(io.LimitReader(f, int64(MaxUnpacked-r.size+1)))
-	if r.size += len(data); r.size > MaxUnpacked {
+	r.size += len(data)
+	if r.size > MaxUnpacked {
 		return fmt.Errorf("%s: %w", name, errTooLarge)
 	}
 	r.files = append(r.files, File{name, info.Mode()&0o100 != 0, data})

@@ -68,8 +68,11 @@ type Catalog struct {
 // every SweepInterval.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
-		cfg: cfg, members: map[string][]service.Instance{},
-		disputed: map[string]time.Time{}, orphans: map[string]time.Time{}, unknown: map[string]time.Time{},
+		cfg:      cfg,
+		members:  map[string][]service.Instance{},
+		disputed: map[string]time.Time{},
+		orphans:  map[string]time.Time{},
+		unknown:  map[string]time.Time{},
 	}
 	c.catchUp = cfg.Store.Follow(Prefix, c.apply)
 	return c
@@ -79,7 +82,8 @@ func New(cfg Config) *Catalog {
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	changed, corrected := c.edit(), false
+	changed := c.edit()
+	corrected := false
 	if all {
 		c.verified = false
 		c.dropExpired(changed)
@@ -134,7 +138,8 @@ func (e *edits) flush() {
 		return
 	}
 	list := edited(e.members[e.node], e.pending)
-	if e.lists[e.node], e.members[e.node], e.pending = list, list, e.pending[:0]; len(list) == 0 {
+	e.lists[e.node], e.members[e.node], e.pending = list, list, e.pending[:0]
+	if len(list) == 0 {
 		delete(e.members, e.node)
 	}
 }
@@ -206,7 +211,9 @@ func edited(list, changes []service.Instance) []service.Instance {
 	next := make([]service.Instance, 0, size)
 	for i, change := range changes {
 		at, found := search(list, change.ID)
-		if next, list = append(next, list[:at]...), list[at:]; found {
+		next = append(next, list[:at]...)
+		list = list[at:]
+		if found {
 			list = list[1:]
 		}
 		if last := i+1 == len(changes) || changes[i+1].ID != change.ID; last && change.Name != "" {

@@ -80,7 +80,8 @@ func put(key string, value []byte) kv.Write {
 // time for a change.
 func stateIndex(value []byte) int {
 	for end := len(value); ; {
-		if end = bytes.LastIndexByte(value[:end], ','); end < 0 || bytes.HasPrefix(value[end:], []byte(stateStart)) {
+		end = bytes.LastIndexByte(value[:end], ',')
+		if end < 0 || bytes.HasPrefix(value[end:], []byte(stateStart)) {
 			return end
 		}
 	}
@@ -104,14 +105,24 @@ func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
 		return parseInstance(id, value)
 	}
 	i := *state
-	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = defined.ID, defined.Name, defined.Address, defined.Port, defined.Tags, defined.Meta
+	i.ID = defined.ID
+	i.Name = defined.Name
+	i.Address = defined.Address
+	i.Port = defined.Port
+	i.Tags = defined.Tags
+	i.Meta = defined.Meta
 	i.Detail = defined.Detail
 	return i, nil
 }
 
 // stateOf returns an instance without its definition.
 func stateOf(i service.Instance) service.Instance {
-	i.ID, i.Name, i.Address, i.Port, i.Tags, i.Meta = "", "", "", 0, nil, nil
+	i.ID = ""
+	i.Name = ""
+	i.Address = ""
+	i.Port = 0
+	i.Tags = nil
+	i.Meta = nil
 	i.Detail = nil
 	return i
 }
@@ -127,8 +138,10 @@ func (h *halves) get(text []byte, decode func() (service.Instance, bool)) *servi
 	}
 	const overhead = 256
 	size := 2*len(text) + overhead
-	if h.bytes += size; h.known == nil || h.bytes > maxHalves {
-		h.known, h.bytes = map[string]*service.Instance{}, size
+	h.bytes += size
+	if h.known == nil || h.bytes > maxHalves {
+		h.known = map[string]*service.Instance{}
+		h.bytes = size
 	}
 	h.known[string(text)] = &i
 	return &i
@@ -143,7 +156,13 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 	}
 	i.ID = id
 	return i, definition.Service{
-		ID: cmp.Or(i.ID, "node"), Name: i.Name, Address: i.Address, Port: i.Port, Tags: i.Tags, Meta: i.Meta, Weights: definition.Weights{Passing: 1},
+		ID:      cmp.Or(i.ID, "node"),
+		Name:    i.Name,
+		Address: i.Address,
+		Port:    i.Port,
+		Tags:    i.Tags,
+		Meta:    i.Meta,
+		Weights: definition.Weights{Passing: 1},
 	}.Validate()
 }
 
@@ -157,7 +176,9 @@ func decode(value []byte) (service.Instance, error) {
 		return r.Instance, err
 	}
 	i := r.Instance
-	if i.Detail, i.Results = r.Detail, r.Results; r.Results != nil {
+	i.Detail = r.Detail
+	i.Results = r.Results
+	if r.Results != nil {
 		for n, result := range r.Results.Checks {
 			if result.Status != service.Passing && result.Status != service.Warning {
 				result.Status = service.Critical

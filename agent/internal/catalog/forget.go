@@ -47,7 +47,11 @@ func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
 
 // unknownNode stands for the buried entry of a node. The tags of a member arrive before its entries, so
 // their services would otherwise get traffic although the member is still in maintenance.
-var unknownNode = service.Instance{Name: "node", Status: service.Critical, Output: "the member was forgotten, and has not reported its state since"}
+var unknownNode = service.Instance{
+	Name:   "node",
+	Status: service.Critical,
+	Output: "the member was forgotten, and has not reported its state since",
+}
 
 // setUnknown notes whether the entry of a node is buried.
 func (c *Catalog) setUnknown(changed *edits, node string, buried bool) {

@@ -115,7 +115,9 @@ func (c *Catalog) Publish(instances []service.Instance) {
 	if err != nil {
 		c.cfg.Log.Error("cannot publish a service", "err", err)
 	}
-	c.own, c.published, c.verified = values, instances, err == nil
+	c.own = values
+	c.published = instances
+	c.verified = err == nil
 	c.writeOwn()
 }
 
@@ -220,7 +222,8 @@ func (c *Catalog) writeOwn() {
 	}
 	for _, w := range writes { // one instance that does not fit must not hold back the others
 		if err := c.cfg.Store.WriteReserved(w); err != nil {
-			if c.unsent = true; !logged {
+			c.unsent = true
+			if !logged {
 				c.cfg.Log.Error("cannot publish a service; the agent keeps trying", "key", w.Key, "err", err)
 			}
 		}

@@ -132,29 +132,53 @@ type Cluster struct {
 // New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.
 func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log *logs.Log) (*Cluster, error) {
 	c := &Cluster{
-		cfg: cfg, logs: log, log: log.Logger("agent"), life: life.New(ctx),
-		view: view.NewStore(cfg.NodeName), history: history.New(cfg.NodeName, time.Now()),
-		refusals:    crash.NewRefusals(),
-		entryRepair: antientropy.NewRepairer[string](), entryMessage: func([]byte) {},
-		replanned: make(chan struct{}, 1),
-		plan:      contact.Plan{RetryInterval: cfg.RetryInterval, HealInterval: cfg.HealInterval, Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))},
+		cfg:          cfg,
+		logs:         log,
+		log:          log.Logger("agent"),
+		life:         life.New(ctx),
+		view:         view.NewStore(cfg.NodeName),
+		history:      history.New(cfg.NodeName, time.Now()),
+		refusals:     crash.NewRefusals(),
+		entryRepair:  antientropy.NewRepairer[string](),
+		entryMessage: func([]byte) {},
+		replanned:    make(chan struct{}, 1),
+		plan: contact.Plan{
+			RetryInterval: cfg.RetryInterval,
+			HealInterval:  cfg.HealInterval,
+			Rand:          rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		},
 	}
 	c.lostAddress.Store(new(netip.Addr))
 	c.seeds = newSeeds(cfg)
-	c.search.Seeded, c.search.Synced = len(c.seeds.all) == 0, len(c.seeds.all) == 0
-	c.seeds.place, c.seeds.view, c.seeds.life, c.seeds.log = &c.place, c.view, c.life, c.log
+	c.search.Seeded = len(c.seeds.all) == 0
+	c.search.Synced = len(c.seeds.all) == 0
+	c.seeds.place = &c.place
+	c.seeds.view = c.view
+	c.seeds.life = c.life
+	c.seeds.log = c.log
 	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
 	if !cfg.DisableCoordinates {
 		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	}
-	c.peers = peer.New(peer.Config{Self: cfg.NodeName, Find: c.findPeer, Slowdown: func() int { return c.gossip.Slowdown() }, Log: log.Logger("peer")})
+	c.peers = peer.New(peer.Config{
+		Self:     cfg.NodeName,
+		Find:     c.findPeer,
+		Slowdown: func() int { return c.gossip.Slowdown() },
+		Log:      log.Logger("peer"),
+	})
 	c.trustTracker = newTrustTracker(cfg, c.synced)
 	c.view.SetAssessor(c.trustTracker)
 	if err := c.openKeyring(inv); err != nil {
 		return nil, err
 	}
 	var err error
-	c.tags, err = tags.New(tags.Config{Tags: cfg.Tags, File: cfg.TagsFile, Protocol: uint8(cfg.Protocol), Announce: c.announceTags, Log: c.log})
+	c.tags, err = tags.New(tags.Config{
+		Tags:     cfg.Tags,
+		File:     cfg.TagsFile,
+		Protocol: uint8(cfg.Protocol),
+		Announce: c.announceTags,
+		Log:      c.log,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,8 @@ func (c *Cluster) probe(addr netip.AddrPort) {
 func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
 	result := state.Probed{Addr: addr}
 	for try := 0; try < probeTries && c.life.Err() == nil; try++ {
-		if result.Alive = result.Alive || c.gossip.Ping(c.cfg.NodeName, addr); !result.Alive {
+		result.Alive = result.Alive || c.gossip.Ping(c.cfg.NodeName, addr)
+		if !result.Alive {
 			continue
 		}
 		var err error

@@ -49,7 +49,12 @@ func (c *Cluster) Coordinate(node string) (api.Coordinate, bool) {
 	if !ok {
 		return api.Coordinate{}, false
 	}
-	return api.Coordinate{Vec: coord.Vec[:], Error: coord.Error, Adjustment: coord.Adjustment, Height: coord.Height}, true
+	return api.Coordinate{
+		Vec:        coord.Vec[:],
+		Error:      coord.Error,
+		Adjustment: coord.Adjustment,
+		Height:     coord.Height,
+	}, true
 }
 
 // forget deletes the coordinate and other data of a member that was forgotten.

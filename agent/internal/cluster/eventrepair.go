@@ -74,7 +74,8 @@ type eventRounds struct {
 
 func (r *eventRounds) Pace(changed bool) time.Duration {
 	if changed && r.next.To <= r.checked {
-		r.newest, r.silent = 0, ""
+		r.newest = 0
+		r.silent = ""
 		r.plan()
 	}
 	if r.next.To <= r.checked {
@@ -142,7 +143,11 @@ func (e *eventRepair) fetchEvents(member string, r repair.Range) (clock lamport.
 	clock, err = repair.Fetch(e.eventSlots, r, func(question []byte) ([]byte, error) {
 		// A request is padded to the length of its answer, and most answers contain no events.
 		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
-		reply, err := e.peers.Call(e.life, member, peer.KindEvents, question, peer.Options{Wait: repairWait, Tries: 3, Length: short})
+		reply, err := e.peers.Call(e.life, member, peer.KindEvents, question, peer.Options{
+			Wait:   repairWait,
+			Tries:  3,
+			Length: short,
+		})
 		return reply.Body, err
 	}, func(raw [][]byte) {
 		if had < 0 {

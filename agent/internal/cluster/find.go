@@ -35,7 +35,8 @@ func (c *Cluster) find(withheld bool) {
 		_, changed := c.view.WatchRoster()
 		withheld = withheld && c.withholds()
 		if !withheld && !planned {
-			turn, planned = c.planSaved(), true
+			turn = c.planSaved()
+			planned = true
 		}
 		facts := c.contactFacts()
 		c.mu.Lock()
@@ -80,8 +81,9 @@ func (c *Cluster) contactFacts() contact.Facts {
 	snap := c.view.Roster()
 	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(snap) })
 	return contact.Facts{
-		Members: snap, MassStart: c.gossip.InMassStart(),
-		Seed: func(text string) contact.SeedState { return c.seeds.state(text, live(), config.Invited(c.cfg)) },
+		Members:   snap,
+		MassStart: c.gossip.InMassStart(),
+		Seed:      func(text string) contact.SeedState { return c.seeds.state(text, live(), config.Invited(c.cfg)) },
 	}
 }
 
@@ -102,7 +104,9 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 	if c.life.Err() != nil {
 		return
 	}
-	news, failures, facts := false, 0, c.contactFacts()
+	news := false
+	failures := 0
+	facts := c.contactFacts()
 	c.replan(func(p *contact.Plan) {
 		news = p.Done(time.Now(), row, err == nil, errors.Is(err, gossip.ErrRefused), facts)
 		failures = row.Failures

@@ -58,7 +58,8 @@ func (c *Cluster) Contacts() Contacts {
 		}
 	}
 	for _, m := range snap.Members {
-		if delete(addrs, m.AddrPort()); m.Status == view.StatusFailed {
+		delete(addrs, m.AddrPort())
+		if m.Status == view.StatusFailed {
 			lost = append(lost, m.Name)
 		}
 	}

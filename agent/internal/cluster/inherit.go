@@ -32,7 +32,8 @@ func (c *Cluster) answerLosses(string, []byte, int) ([]byte, error) {
 			names = t.Lost()
 		}
 	})
-	snap, list := c.view.Roster(), []loss{}
+	snap := c.view.Roster()
+	list := []loss{}
 	for _, name := range names {
 		if m, ok := snap.Member(name); ok && m.Status == view.StatusFailed && len(list) < maxInherited {
 			list = append(list, loss{name, m.AddrPort(), time.Since(snap.Marks.Of(name).Since), m.Tags})
@@ -54,7 +55,8 @@ func (c *Cluster) inheritLosses(ctx context.Context, member string) error {
 	if err != nil {
 		return err
 	}
-	now, snap := time.Now(), c.view.Roster()
+	now := time.Now()
+	snap := c.view.Roster()
 	var lost savedMembers
 	for _, l := range list[:min(len(list), maxInherited)] {
 		if _, listed := snap.Member(l.Name); !listed && l.Name != "" && l.Addr.IsValid() && l.Age >= 0 && l.Age < c.cfg.ReconnectTimeout {

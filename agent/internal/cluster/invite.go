@@ -40,7 +40,8 @@ func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, e
 // first those of seeds, then that of this agent. Commands are left out, because other hosts may lack them.
 func (s *seeds) present() (list []string) {
 	snap := s.view.Roster()
-	live, configured := liveAddrs(snap), map[string]bool{}
+	live := liveAddrs(snap)
+	configured := map[string]bool{}
 	for _, text := range s.all {
 		parsed, _ := config.ParseSeed(text, 0)
 		for _, addr := range s.lastAddrs(text) {
@@ -54,7 +55,9 @@ func (s *seeds) present() (list []string) {
 	rank := func(m *view.Member) int {
 		return slices.Index([]bool{configured[m.AddrPort().String()], m.Name == snap.Local, true}, true)
 	}
-	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool { return m.Status != view.StatusAlive || !m.RunsGossip() })
+	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
+		return m.Status != view.StatusAlive || !m.RunsGossip()
+	})
 	slices.SortStableFunc(members, func(a, b *view.Member) int { return rank(a) - rank(b) })
 	for _, m := range members[:min(len(members), invitedSeeds)] {
 		list = append(list, m.AddrPort().String())

@@ -75,7 +75,8 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 	n, err := c.gossip.Join(ctx, addrs, !replay)
 	listed, unlisted := c.seeds.listed(addrs)
 	if n > 0 && unlisted != nil && c.gossip.NumAlive() <= 1 {
-		n, err = 0, unlisted
+		n = 0
+		err = unlisted
 	}
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
@@ -88,7 +89,8 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured b
 			return n, err
 		}
 		c.advance(func(s *ready.Search) {
-			if s.Seeded = s.Seeded || !alone || listed; !alone {
+			s.Seeded = s.Seeded || !alone || listed
+			if !alone {
 				noteMet(s)
 			}
 		})
@@ -209,7 +211,8 @@ func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
 // be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
 // An agent that waits for its founding may have met only new hosts, so it still contacts non-members.
 func (c *Cluster) probed() {
-	s, snap := c.Search(), c.view.Roster()
+	s := c.Search()
+	snap := c.view.Roster()
 	if !s.Met.IsZero() && snap.Confidence.Reason(view.WaitFounding) == "" || !s.Synced || s.Joins > 0 {
 		return
 	}
@@ -240,5 +243,7 @@ func (c *Cluster) probed() {
 
 // seesOthers reports whether any other member is alive.
 func seesOthers(snap *view.Snapshot) bool {
-	return slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return m.Status == view.StatusAlive && m.Name != snap.Local })
+	return slices.ContainsFunc(snap.Members, func(m *view.Member) bool {
+		return m.Status == view.StatusAlive && m.Name != snap.Local
+	})
 }

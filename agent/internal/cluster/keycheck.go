@@ -102,8 +102,13 @@ func keyReports(members *view.Snapshot, answers map[string]*wire.KeyResponse) []
 			absent[m.Name] = "does not answer"
 		default:
 			reports = append(reports, keycheck.Report{
-				Member: m.Name, Keys: r.Keys, Truncated: r.Result && r.Message != "", Primary: r.PrimaryKey,
-				InFile: r.Storage == wire.StorageFile, InMemory: r.Storage == wire.StorageMemory, StartKey: r.StartKey,
+				Member:    m.Name,
+				Keys:      r.Keys,
+				Truncated: r.Result && r.Message != "",
+				Primary:   r.PrimaryKey,
+				InFile:    r.Storage == wire.StorageFile,
+				InMemory:  r.Storage == wire.StorageMemory,
+				StartKey:  r.StartKey,
 			})
 		}
 	}

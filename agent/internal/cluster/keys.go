@@ -146,7 +146,8 @@ func (k *Keys) Command(ctx context.Context, command, key string) (api.KeyRespons
 	defer q.Cancel()
 	sum.NumNodes = k.gossip.NumAlive()
 	if command == api.CommandListKeys {
-		sum.Keys, sum.PrimaryKeys = map[string]int{}, map[string]int{}
+		sum.Keys = map[string]int{}
+		sum.PrimaryKeys = map[string]int{}
 	}
 	for sum.NumResp < sum.NumNodes {
 		select {

@@ -42,8 +42,10 @@ func (c *Cluster) pollMembers() {
 		began := time.Now()
 		c.view.Reassess() // waits for the snapshot with the failure
 		snap := c.view.Roster()
-		doubt, outcome := j.doubt(), trust.Undecided
-		if pause = doubtPause * c.gossip.ProbeInterval(); doubt.Lost == 0 && !doubt.Unheard {
+		doubt := j.doubt()
+		outcome := trust.Undecided
+		pause = doubtPause * c.gossip.ProbeInterval()
+		if doubt.Lost == 0 && !doubt.Unheard {
 			pause = 0
 			continue
 		}
@@ -56,7 +58,8 @@ func (c *Cluster) pollMembers() {
 			poll := reach.Poll(c.life, snap, doubt.Lost, &running, c.answers)
 			j.with(func(t *trust.Tracker) { t.Polled(began, poll) })
 			c.view.Reassess()
-			doubt, outcome = j.doubt(), poll.Outcome()
+			doubt = j.doubt()
+			outcome = poll.Outcome()
 		}
 		if outcome == trust.Majority {
 			continue
@@ -94,7 +97,8 @@ func (c *Cluster) judgeLosses() {
 	defer ports.Wait()
 	hosts := reach.Hosts{Connect: c.gossip.Connect, Changed: ports.Changed}
 	defer hosts.Wait()
-	questions, answers := make(chan survey, 1), make(chan survey, 1)
+	questions := make(chan survey, 1)
+	answers := make(chan survey, 1)
 	c.life.Go(func() { c.askServers(questions, answers) })
 	var last trust.Last
 	if config.StoppedLimit(c.cfg) > 0 {
@@ -116,15 +120,24 @@ func (c *Cluster) judgeLosses() {
 		began := time.Now()
 		failover, ruled, siteUp := c.hooks.Sites()
 		evidence := trust.Evidence{
-			View: c.view.Load(), Lost: lost, Port: ports.Result, Host: hosts.Result,
-			Failover: failover, Ruled: ruled, Alone: doubt.Unheard && !siteUp,
+			View:     c.view.Load(),
+			Lost:     lost,
+			Port:     ports.Result,
+			Host:     hosts.Result,
+			Failover: failover,
+			Ruled:    ruled,
+			Alone:    doubt.Unheard && !siteUp,
 		}
 		verdicts, ask := last.Judge(began, recent, evidence)
 		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
 		rest := min(lastRest*time.Since(began), judgePause)
 		if doubt.Sudden {
-			c.listUnseen(func(name string) bool { _, ok := slices.BinarySearch(lost, name); return ok })
-			verdicts, rest = trust.Judge(evidence), judgePause
+			c.listUnseen(func(name string) bool {
+				_, ok := slices.BinarySearch(lost, name)
+				return ok
+			})
+			verdicts = trust.Judge(evidence)
+			rest = judgePause
 			j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
 		}
 		c.view.Reassess()
@@ -133,7 +146,8 @@ func (c *Cluster) judgeLosses() {
 		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
 			questions <- survey{began, ask}
 		}
-		if pause = 0; len(recent) > 0 || doubt.Sudden { // the round after the last verdict forgets the ports
+		pause = 0
+		if len(recent) > 0 || doubt.Sudden { // the round after the last verdict forgets the ports
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {
@@ -157,7 +171,9 @@ func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
 		case <-c.life.Done():
 			return
 		}
-		silent := peer.AskAll(c.life, s.members, peer.Survey{}, func(_ context.Context, _ int, m *view.Member) bool { return c.answers(m) })
+		silent := peer.AskAll(c.life, s.members, peer.Survey{}, func(_ context.Context, _ int, m *view.Member) bool {
+			return c.answers(m)
+		})
 		for _, i := range slices.Backward(silent) {
 			s.members = slices.Delete(s.members, i, i+1)
 		}

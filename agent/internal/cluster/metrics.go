@@ -31,7 +31,8 @@ func (n *metricNames) pass(name string, now time.Time) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if now.Sub(n.since) >= metricPeriod {
-		n.since, n.names = now, map[string]bool{}
+		n.since = now
+		n.names = map[string]bool{}
 	}
 	if !n.names[name] && len(n.names) >= maxMetricNames {
 		return "", false
@@ -56,7 +57,8 @@ func (n *metricNames) record(m state.Metric) {
 	if m.Detail != "" {
 		name, ok := n.pass(m.Detail, time.Now())
 		if !ok {
-			key, name = []string{"gossip", "telemetry"}, "dropped"
+			key = []string{"gossip", "telemetry"}
+			name = "dropped"
 		}
 		key = append(key, name)
 	}

@@ -44,14 +44,16 @@ func (c *Cluster) hasNewSeeds(store SavedStore) bool {
 // withholds reports whether the store may still have a conflict with the seeds. Once it has none, or none
 // of them answers, the saved members count again, unless Moved was called.
 func (c *Cluster) withholds() bool {
-	store, contacts := c.store(), c.Contacts()
+	store := c.store()
+	contacts := c.Contacts()
 	decided := !store.Conflict && (store.Decided || !contacts.Pending && len(contacts.Seeds) == 0)
 	if decided {
 		c.recall()
 	}
 	if (decided || store.Conflict) && c.Search().Withheld { // in a conflict, the agent answers with the members of its seeds
 		c.advance(func(s *ready.Search) {
-			if s.Withheld = false; !s.Met.IsZero() {
+			s.Withheld = false
+			if !s.Met.IsZero() {
 				s.Met = time.Now() // the saved members get their ready.RejoinGrace
 			}
 		})
@@ -78,7 +80,12 @@ func (c *Cluster) Moved() {
 	for _, m := range last {
 		if listed, ok := snap.Member(m.name); !ok || listed.Restored() {
 			names = append(names, m.name)
-			former = append(former, &view.Member{Name: m.name, Addr: m.addr.Addr(), Port: m.addr.Port(), Status: view.StatusLeft})
+			former = append(former, &view.Member{
+				Name:   m.name,
+				Addr:   m.addr.Addr(),
+				Port:   m.addr.Port(),
+				Status: view.StatusLeft,
+			})
 		}
 	}
 	c.log.Info("this host has moved to another cluster; forgetting the members of its last run", "members", len(names))

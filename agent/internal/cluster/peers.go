@@ -11,7 +11,11 @@ import (
 
 func (c *Cluster) comparer() *antientropy.Comparer {
 	return &antientropy.Comparer{
-		View: c.view, Core: c.core, Network: c.gossip, Peers: c.peers, Kind: peer.KindDigest,
+		View:          c.view,
+		Core:          c.core,
+		Network:       c.gossip,
+		Peers:         c.peers,
+		Kind:          peer.KindDigest,
 		Entries:       func() uint64 { return c.store().Digest },
 		EntriesDiffer: c.entryRepair.Differs,
 		EventsDiffer:  c.eventRepair.eventsDiffer,
@@ -23,8 +27,13 @@ func (c *Cluster) comparer() *antientropy.Comparer {
 func (c *Cluster) startPeers() {
 	comparer := c.comparer()
 	detector := &crash.Detector{
-		View: c.view, Network: c.gossip, Refusals: c.refusals, Peers: c.peers, Kind: peer.KindConnect,
-		Dialed: c.trustTracker.dialed, Closed: c.trustTracker.closed,
+		View:     c.view,
+		Network:  c.gossip,
+		Refusals: c.refusals,
+		Peers:    c.peers,
+		Kind:     peer.KindConnect,
+		Dialed:   c.trustTracker.dialed,
+		Closed:   c.trustTracker.closed,
 	}
 	if !gossip.HasSerfTiming(c.cfg.Profile) {
 		detector.Grace = c.cfg.RestartGrace
@@ -53,7 +62,8 @@ func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 
 // HandleEntries registers gossip.Config.Entry and DirectEntry, which must not block. Call it before Listen.
 func (c *Cluster) HandleEntries(receive func(raw []byte), direct func(raw []byte) bool) {
-	c.entryMessage, c.directEntry = receive, direct
+	c.entryMessage = receive
+	c.directEntry = direct
 }
 
 // Gossip returns the layer that pushes entries to other members. It exists after Open.

@@ -92,7 +92,8 @@ func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort
 		if len(members) == 0 { // the predecessor is restarting, or isolated
 			members = c.predecessor.members
 		}
-		watched, s.Predecessor = c.predecessor.watched, owner
+		watched = c.predecessor.watched
+		s.Predecessor = owner
 		c.predecessor = predecessor{time.Now(), members, true}
 	})
 	if !watched {
@@ -111,7 +112,8 @@ func (c *Cluster) watchPredecessor() {
 				s.Predecessor = netip.AddrPort{}
 				c.predecessor.watched = s.Met.IsZero() && len(c.predecessor.members) > 0
 			}
-			last, owner = c.predecessor, s.Predecessor
+			last = c.predecessor
+			owner = s.Predecessor
 		})
 		if !last.watched {
 			return

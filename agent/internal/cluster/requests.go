@@ -58,8 +58,13 @@ func (c *Cluster) ForceLeave(ctx context.Context, node string, prune bool) error
 // query ends with ctx. sent has its Lamport time and ID.
 func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.Query, _ <-chan api.QueryRecord, _ error) {
 	q, err := c.core.Query(ctx, state.Query{
-		Name: req.Name, Payload: req.Payload, FilterNodes: req.FilterNodes, FilterTags: req.FilterTags,
-		WantAck: req.RequestAck, RelayFactor: req.RelayFactor, Timeout: req.Timeout,
+		Name:        req.Name,
+		Payload:     req.Payload,
+		FilterNodes: req.FilterNodes,
+		FilterTags:  req.FilterTags,
+		WantAck:     req.RequestAck,
+		RelayFactor: req.RelayFactor,
+		Timeout:     req.Timeout,
 	})
 	if err != nil {
 		return nil, nil, err

@@ -71,7 +71,8 @@ func (c *Cluster) anonymous() bool {
 // storeDiffers reports whether this agent and a peer have entries of operators, and no common ID. With
 // a name or a key, that does not matter for members.
 func (c *Cluster) storeDiffers(peer state.Contact) bool {
-	mine, theirs := c.store().IDs, peer.State.Stores
+	mine := c.store().IDs
+	theirs := peer.State.Stores
 	return c.anonymous() && len(mine) > 0 && len(theirs) > 0 &&
 		!slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) })
 }
@@ -109,7 +110,8 @@ func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
 			case errors.Is(err, gossip.ErrRefused):
 				s.Refusal = err.Error()
 			case apart:
-				s.Apart, s.OtherStore = true, errors.Is(err, errOtherStore)
+				s.Apart = true
+				s.OtherStore = errors.Is(err, errOtherStore)
 			}
 			found <- s
 		})

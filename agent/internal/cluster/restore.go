@@ -77,7 +77,8 @@ func (c *Cluster) openSnapshot(path string) error {
 		return nil
 	})
 	now := time.Now()
-	c.last, c.isolatedSince = newSavedMembers(last, c.cfg.NodeName, now), last.Isolated
+	c.last = newSavedMembers(last, c.cfg.NodeName, now)
+	c.isolatedSince = last.Isolated
 	for _, m := range c.last { // see rename.go
 		if slices.Contains(c.place.FormerNames, m.name) {
 			c.formerSelves = append(c.formerSelves, m)
@@ -86,13 +87,19 @@ func (c *Cluster) openSnapshot(path string) error {
 	c.last = slices.DeleteFunc(c.last, func(m savedMember) bool { return slices.Contains(c.place.FormerNames, m.name) })
 	c.restarted = len(c.last) > 0
 	c.core.Post(state.Restore{
-		Member: last.Clock, Event: last.EventClock, Query: last.QueryClock, Members: c.last.addrs(),
-		Joined: last.Joined, Left: last.Left || last.IgnoredLeave, EventBeforeLeave: last.EventClockBeforeLeave,
-		Private: c.cfg.SnapshotPath == "",
+		Member:           last.Clock,
+		Event:            last.EventClock,
+		Query:            last.QueryClock,
+		Members:          c.last.addrs(),
+		Joined:           last.Joined,
+		Left:             last.Left || last.IgnoredLeave,
+		EventBeforeLeave: last.EventClockBeforeLeave,
+		Private:          c.cfg.SnapshotPath == "",
 	})
 	survived := c.last.survived(c.isolatedSince)
 	if wait := c.last.wait(now, survived); wait > 0 || survived {
-		c.search.WaitUntil, c.search.Synced = now.Add(wait), false
+		c.search.WaitUntil = now.Add(wait)
+		c.search.Synced = false
 		c.reassessAfter(wait)
 	}
 	return nil

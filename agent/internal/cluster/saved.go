@@ -119,7 +119,12 @@ func (l savedMembers) known(now, isolated time.Time, timeout time.Duration) []tr
 			failed := m.status == view.StatusFailed
 			isolating := !isolated.IsZero() && !m.lost.Before(isolated)
 			known = append(known, trust.Known{
-				Name: m.name, Addr: m.addr, Lost: m.lost, Until: m.lost.Add(timeout), Isolating: isolating, Settled: failed && !isolating,
+				Name:      m.name,
+				Addr:      m.addr,
+				Lost:      m.lost,
+				Until:     m.lost.Add(timeout),
+				Isolating: isolating,
+				Settled:   failed && !isolating,
 			})
 		}
 	}
@@ -129,7 +134,8 @@ func (l savedMembers) known(now, isolated time.Time, timeout time.Duration) []tr
 // addrs returns the addresses of the members that did not leave. As in a run, old failures count
 // only for an agent that was alone.
 func (l savedMembers) addrs() map[string]netip.AddrPort {
-	addrs, alone := make(map[string]netip.AddrPort, len(l)), !l.has(view.StatusAlive)
+	addrs := make(map[string]netip.AddrPort, len(l))
+	alone := !l.has(view.StatusAlive)
 	for _, m := range l {
 		if m.status != view.StatusLeft && (alone || time.Since(m.lost) <= state.AbsentAge) {
 			addrs[m.name] = m.addr
@@ -142,10 +148,13 @@ func (l savedMembers) addrs() map[string]netip.AddrPort {
 func (c *Cluster) recall() {
 	c.moving.Lock()
 	defer c.moving.Unlock()
-	now, last := time.Now(), c.saved()
+	now := time.Now()
+	last := c.saved()
 	c.trustTracker.restore(now, last.known(now, c.isolatedSince, c.cfg.ReconnectTimeout))
 	c.core.Post(state.Recall{Members: last.addrs()})
-	c.listFailed(slices.DeleteFunc(slices.Clone(last), func(m savedMember) bool { return m.status != view.StatusFailed }))
+	c.listFailed(slices.DeleteFunc(slices.Clone(last), func(m savedMember) bool {
+		return m.status != view.StatusFailed
+	}))
 }
 
 // planSaved begins the contacts with the members of the last run. If they are enough for a mass start,
@@ -178,7 +187,9 @@ func (c *Cluster) planSaved() (turn chan struct{}) {
 // each restart would wait again for hosts that no longer exist.
 func (c *Cluster) failUnseen() {
 	snap := c.view.Roster()
-	unseen := slices.DeleteFunc(slices.Clone(c.saved()), func(m savedMember) bool { return m.status != view.StatusAlive || m.seenIn(snap) })
+	unseen := slices.DeleteFunc(slices.Clone(c.saved()), func(m savedMember) bool {
+		return m.status != view.StatusAlive || m.seenIn(snap)
+	})
 	c.listFailed(unseen)
 	c.recordFailed(unseen)
 }
@@ -198,7 +209,11 @@ func (c *Cluster) recordFailed(members savedMembers) {
 	failed := &event.Member{Kind: event.TypeMemberFailed}
 	for _, m := range members {
 		failed.Members = append(failed.Members, &view.Member{
-			Name: m.name, Addr: m.addr.Addr(), Port: m.addr.Port(), Tags: m.tags, Status: view.StatusFailed,
+			Name:   m.name,
+			Addr:   m.addr.Addr(),
+			Port:   m.addr.Port(),
+			Tags:   m.tags,
+			Status: view.StatusFailed,
 		})
 	}
 	c.snapshot.Record(failed)
@@ -221,7 +236,8 @@ func (c *Cluster) depart(name string, addr netip.AddrPort) {
 	c.replan(func(p *contact.Plan) {
 		if i := slices.IndexFunc(c.last, func(m savedMember) bool { return m.name == name }); i >= 0 {
 			c.last = slices.Clone(c.last)
-			c.last[i].status, c.last[i].lost = view.StatusLeft, time.Time{}
+			c.last[i].status = view.StatusLeft
+			c.last[i].lost = time.Time{}
 		}
 		p.Forget(name)
 	})

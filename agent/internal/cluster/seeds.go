@@ -59,7 +59,8 @@ const maxResults = 4096
 func newSeeds(cfg config.Config) *seeds {
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.StartJoin, cfg.RetryJoin))))
 	s := &seeds{all: all, silent: slices.Clone(all), unlisted: map[string]error{}, addrs: map[string][]netip.AddrPort{}}
-	s.results, s.started = map[netip.AddrPort]seedResult{}, time.Now()
+	s.results = map[netip.AddrPort]seedResult{}
+	s.started = time.Now()
 	for _, text := range all {
 		if config.IsSeedList(text) {
 			s.unlisted[text] = nil
@@ -153,7 +154,11 @@ func (s *seeds) resolve(ctx context.Context, text string) ([]netip.AddrPort, err
 
 // stream is resolve, and also passes the addresses to found as they arrive.
 func (s *seeds) stream(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
-	err = seed.Resolver{DNS: s.place.DNS, Port: s.port(), Configured: s.all}.Each(ctx, text, func(more []netip.AddrPort) {
+	err = seed.Resolver{
+		DNS:        s.place.DNS,
+		Port:       s.port(),
+		Configured: s.all,
+	}.Each(ctx, text, func(more []netip.AddrPort) {
 		addrs = append(addrs, more...)
 		s.remember(text, more, false) // before the join, whose result is about them
 		found(more)
@@ -171,7 +176,8 @@ func (s *seeds) remember(text string, addrs []netip.AddrPort, all bool) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if addrs = slices.Clone(addrs); !all {
+	addrs = slices.Clone(addrs)
+	if !all {
 		addrs = append(addrs, s.addrs[text]...)
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
@@ -197,7 +203,8 @@ func (s *seeds) each(yield func(netip.AddrPort) bool) {
 	wanted := true
 	found := func(addrs []netip.AddrPort) {
 		for _, addr := range addrs {
-			if wanted = wanted && yield(addr); !wanted {
+			wanted = wanted && yield(addr)
+			if !wanted {
 				cancel()
 			}
 		}
@@ -245,7 +252,8 @@ func (s *seeds) resolveForJoin(ctx context.Context, text string, join func(addrs
 	if list && slices.Contains(s.all, text) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.unlisted[text] = err; err == nil {
+		s.unlisted[text] = err
+		if err == nil {
 			delete(s.unlisted, text)
 		} else if ctx.Err() == nil {
 			s.log.Warn("cannot list the seeds", "err", err)

@@ -33,7 +33,8 @@ func (c *Cluster) Check() error {
 
 // Open reads what the last run has saved, and constructs the rest. Nothing listens yet.
 func (c *Cluster) Open(place Place, hooks Hooks) error {
-	c.place, c.hooks = place, hooks
+	c.place = place
+	c.hooks = hooks
 	c.life.OnStop("tags", func(context.Context) error {
 		c.tags.Close()
 		return nil
@@ -76,10 +77,16 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	if err := c.newGossip(); err != nil {
 		return err
 	}
-	c.keys.core, c.keys.gossip = c.core, c.gossip
+	c.keys.core = c.core
+	c.keys.gossip = c.gossip
 	c.eventRepair = &eventRepair{
-		schedule: antientropy.NewRepairer[hint](), cfg: &c.cfg, core: c.core, peers: c.peers,
-		view: c.view, life: c.life, log: c.log,
+		schedule: antientropy.NewRepairer[hint](),
+		cfg:      &c.cfg,
+		core:     c.core,
+		peers:    c.peers,
+		view:     c.view,
+		life:     c.life,
+		log:      c.log,
 	}
 	return nil
 }
@@ -160,7 +167,11 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	}
 	if !withheld && c.saved().survived(c.isolatedSince) {
 		last := c.saved().lastLost()
-		c.advance(func(s *ready.Search) { s.Resumed, s.LastLost, s.LostAt = time.Now(), last.name, last.lost })
+		c.advance(func(s *ready.Search) {
+			s.Resumed = time.Now()
+			s.LastLost = last.name
+			s.LostAt = last.lost
+		})
 		c.reassessAfter(ready.SurvivorWait)
 	}
 	c.life.OnStop("gossip", func(context.Context) error {
@@ -235,7 +246,8 @@ func (c *Cluster) stateConfig() (state.Config, error) {
 	cfg.ResolveConflicts = !c.cfg.DisableNameResolution
 	cfg.ProbeConflicts = true
 	cfg.Quarantine = quarantine
-	cfg.SkipOldEvents, cfg.StampEvents = true, true
+	cfg.SkipOldEvents = true
+	cfg.StampEvents = true
 	cfg.HasSeeds = len(c.cfg.StartJoin)+len(c.cfg.RetryJoin) > 0
 	cfg.FormerNames = c.place.FormerNames
 	return cfg, cfg.Validate()

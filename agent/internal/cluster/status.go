@@ -29,8 +29,15 @@ type Status struct {
 func (c *Cluster) Status() Status {
 	g := c.gossip
 	return Status{
-		Addr: g.Addr(), Lost: *c.lostAddress.Load(), BindPort: g.BindPort(), LastPacket: g.LastPacket(), Score: g.HealthScore(), Malformed: g.Malformed(),
-		Intents: g.QueueDepth(state.QueueIntent), Queries: g.QueueDepth(state.QueueQuery), Events: g.QueueDepth(state.QueueEvent),
+		Addr:       g.Addr(),
+		Lost:       *c.lostAddress.Load(),
+		BindPort:   g.BindPort(),
+		LastPacket: g.LastPacket(),
+		Score:      g.HealthScore(),
+		Malformed:  g.Malformed(),
+		Intents:    g.QueueDepth(state.QueueIntent),
+		Queries:    g.QueueDepth(state.QueueQuery),
+		Events:     g.QueueDepth(state.QueueEvent),
 	}
 }
 
@@ -62,7 +69,11 @@ func (c *Cluster) SerfStats() map[string]string {
 // Tester returns the tool that measures the network to other members.
 func (c *Cluster) Tester() *doctor.Tester {
 	return &doctor.Tester{
-		Self: c.cfg.NodeName, Network: c.gossip, View: c.view.Load, SendTest: c.peers.SendTest, Query: c.testQuery,
+		Self:     c.cfg.NodeName,
+		Network:  c.gossip,
+		View:     c.view.Load,
+		SendTest: c.peers.SendTest,
+		Query:    c.testQuery,
 		Ask: func(ctx context.Context, name string, body []byte, o peer.Options) (peer.Reply, error) {
 			return c.peers.Ask(ctx, name, peer.KindHealth, body, o)
 		},
@@ -75,7 +86,11 @@ func (c *Cluster) testQuery(ctx context.Context, name string) doctor.Answer {
 		return doctor.Unknown
 	}
 	q, err := c.core.Query(ctx, state.Query{
-		Name: wire.InternalPrefix + "ping", Internal: true, FilterNodes: []string{name}, WantAck: true, Timeout: doctorQuery,
+		Name:        wire.InternalPrefix + "ping",
+		Internal:    true,
+		FilterNodes: []string{name},
+		WantAck:     true,
+		Timeout:     doctorQuery,
 	})
 	if err != nil {
 		return doctor.Unknown

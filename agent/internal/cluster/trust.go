@@ -46,9 +46,14 @@ func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
 	damping := trust.DefaultDamping()
 	damping.HalfLife = cfg.FlapHalfLife
 	return &trustTracker{
-		synced: synced, poll: make(chan struct{}, 1), judge: make(chan struct{}, 1),
+		synced: synced,
+		poll:   make(chan struct{}, 1),
+		judge:  make(chan struct{}, 1),
 		tracker: trust.New(trust.Config{
-			Damping: damping, Measured: true, HoldLimit: cfg.DNSStaleLimit, StoppedLimit: config.StoppedLimit(cfg),
+			Damping:      damping,
+			Measured:     true,
+			HoldLimit:    cfg.DNSStaleLimit,
+			StoppedLimit: config.StoppedLimit(cfg),
 		}, cfg.NodeName),
 	}
 }
@@ -180,7 +185,8 @@ func (c *Cluster) watchTrust() {
 	c.trustTracker.mu.Unlock()
 	tick := time.NewTicker(quiet / ticksPerQuiet)
 	defer tick.Stop()
-	isolated, saved := false, c.isolatedSince
+	isolated := false
+	saved := c.isolatedSince
 	for {
 		select {
 		case <-tick.C:

@@ -61,12 +61,14 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 	if a.Tagged, err = c.taggedAddresses(); err != nil {
 		return Addresses{}, err
 	}
-	if a.RPC = c.RPCAddr; !strings.HasPrefix(a.RPC, "unix://") {
+	a.RPC = c.RPCAddr
+	if !strings.HasPrefix(a.RPC, "unix://") {
 		if a.RPC, err = listenAddr("RPC", c.RPCAddr); err != nil {
 			return Addresses{}, err
 		}
 	}
-	if a.HTTP = c.HTTPAddr; a.HTTP != "" && !strings.HasPrefix(a.HTTP, "unix://") {
+	a.HTTP = c.HTTPAddr
+	if a.HTTP != "" && !strings.HasPrefix(a.HTTP, "unix://") {
 		if a.HTTP, err = listenAddr("HTTP", c.HTTPAddr); err != nil {
 			return Addresses{}, err
 		}

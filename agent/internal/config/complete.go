@@ -52,7 +52,8 @@ func (c *Config) Complete() (warnings []string, err error) {
 
 func (c *Config) complete() (warnings []string, errs Errors) {
 	var err error
-	warnings, c.warnings = c.warnings, nil
+	warnings = c.warnings
+	c.warnings = nil
 	c.applyOutward()
 	if c.NodeName == "" {
 		if c.NodeName, err = os.Hostname(); err != nil {
@@ -110,7 +111,8 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 		c.DNSZone += "."
 	}
 	if c.DNS.TLSAddr != "" && c.DNS.TLSCert == "" && c.DNS.TLSKey == "" {
-		c.DNS.TLSCert, c.DNS.TLSKey = c.TLSCert, c.TLSKey
+		c.DNS.TLSCert = c.TLSCert
+		c.DNS.TLSKey = c.TLSKey
 	}
 	c.validate(&errs)
 	return warnings, errs
@@ -245,8 +247,11 @@ func CheckNodeName(name string) error {
 // settings require a restart.
 func (c Config) Reload(next Config) Config {
 	next = next.Clone()
-	c.Services, c.Checks, c.Sites = next.Services, next.Checks, next.Sites
-	c.Outward, c.appliedOutward = next.Outward, next.appliedOutward
+	c.Services = next.Services
+	c.Checks = next.Checks
+	c.Sites = next.Sites
+	c.Outward = next.Outward
+	c.appliedOutward = next.appliedOutward
 	for _, s := range settings {
 		if s.reload {
 			reflect.ValueOf(s.field(&c)).Elem().Set(reflect.ValueOf(s.field(&next)).Elem())

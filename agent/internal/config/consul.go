@@ -71,7 +71,12 @@ func (f *consulFiles) take(file string, e entry, errs *Errors) bool {
 		case rule == nil:
 			errs.add(&entryError{line, fmt.Errorf("invalid keys: %s (no such setting)", name)})
 		default:
-			f.values = append(f.values, &consulValue{entry: entry{key: name, line: line, value: value}, file: file, rule: rule, rank: rank})
+			f.values = append(f.values, &consulValue{
+				entry: entry{key: name, line: line, value: value},
+				file:  file,
+				rule:  rule,
+				rank:  rank,
+			})
 		}
 	}
 	walk("", e.value, nil)
@@ -160,12 +165,14 @@ func (l *loader) applyConsul() {
 
 func (l *loader) note(format string, args ...any) {
 	text := "Warning: " + fmt.Sprintf(format, args...)
-	l.cfg.warnings, l.consul.notes = append(l.cfg.warnings, text), append(l.consul.notes, text)
+	l.cfg.warnings = append(l.cfg.warnings, text)
+	l.consul.notes = append(l.consul.notes, text)
 }
 
 // translate gives a value to the setting of its rule.
 func (l *loader) translate(v *consulValue) {
-	value, ok := v.value, true
+	value := v.value
+	ok := true
 	if v.rule.adapt != nil {
 		value, ok = v.rule.adapt(value)
 	}
@@ -232,7 +239,8 @@ func (l *loader) consulListeners() {
 		name string
 		port float64 // Consul's default; not positive means off
 	}{{"http", 8500}, {"https", -1}, {"dns", 8600}} {
-		hosts, port := []string{"127.0.0.1"}, listener.port
+		hosts := []string{"127.0.0.1"}
+		port := listener.port
 		var from []*consulValue
 		if v := l.consul.last("ports." + listener.name); v != nil {
 			var ok bool
@@ -244,7 +252,9 @@ func (l *loader) consulListeners() {
 		}
 		if v := cmp.Or(l.consul.last("addresses."+listener.name), l.consul.last("client_addr")); v != nil && port > 0 {
 			text, _ := v.value.(string)
-			hosts = slices.DeleteFunc(splitOutsideTemplates(text, " \t\r\n"), func(host string) bool { return host == "" })
+			hosts = slices.DeleteFunc(splitOutsideTemplates(text, " \t\r\n"), func(host string) bool {
+				return host == ""
+			})
 			if len(hosts) == 0 || len(hosts) > 1 && listener.name != "dns" {
 				v.fail("must be one address; for loopback and the network, use 0.0.0.0")
 				continue

@@ -116,7 +116,8 @@ func withoutNull(value any) (clean any, found bool) {
 	case map[string]any:
 		for key, item := range v {
 			if item == nil {
-				v[key], found = "", true
+				v[key] = ""
+				found = true
 			}
 		}
 	}

@@ -74,7 +74,9 @@ func ServiceObject(src []byte) (object map[string]any, err error) {
 		return nil, err
 	}
 	entries, err := parseJSON(src)
-	isService := func(e entry) bool { return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services") }
+	isService := func(e entry) bool {
+		return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services")
+	}
 	if err == nil && slices.ContainsFunc(entries, isService) {
 		value := entries[0].value
 		if list, ok := value.([]any); ok && len(list) == 1 {

@@ -18,13 +18,17 @@ func SplitDNSAddr(text string) []string {
 
 // splitOutsideTemplates splits a text at each of some characters, and trims the parts.
 func splitOutsideTemplates(text, separators string) (parts []string) {
-	masked := templateAction.ReplaceAllStringFunc(text, func(action string) string { return strings.Repeat("x", len(action)) })
+	masked := templateAction.ReplaceAllStringFunc(text, func(action string) string {
+		return strings.Repeat("x", len(action))
+	})
 	for {
 		i := strings.IndexAny(masked, separators)
 		if i < 0 {
 			return append(parts, strings.TrimSpace(text))
 		}
-		parts, text, masked = append(parts, strings.TrimSpace(text[:i])), text[i+1:], masked[i+1:]
+		parts = append(parts, strings.TrimSpace(text[:i]))
+		text = text[i+1:]
+		masked = masked[i+1:]
 	}
 }
 

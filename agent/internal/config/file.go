@@ -76,7 +76,8 @@ func (l *loader) load(paths []string) {
 func (l *loader) loadFile(file string, src []byte) (errs Errors) {
 	parse, serf := parseJSON, true // Serf reads JSON only
 	if IsHCL(file) {
-		parse, serf = parseHCL, false
+		parse = parseHCL
+		serf = false
 	}
 	entries, err := parse(src)
 	if err != nil {
@@ -177,7 +178,8 @@ func parseJSON(src []byte) ([]entry, error) {
 	at, seen := 1, 0 // at includes the line feeds before this offset
 	line := func() int {
 		end := int(dec.InputOffset())
-		at, seen = at+bytes.Count(src[seen:end], []byte("\n")), end
+		at = at + bytes.Count(src[seen:end], []byte("\n"))
+		seen = end
 		return at
 	}
 	fault := func(err error) error {

@@ -37,7 +37,9 @@ func parseHCL(src []byte) ([]entry, error) {
 func countHCL(src []byte) error {
 	scan := scanner.New(src)
 	scan.Error = func(token.Pos, string) {}
-	values, depth, quoted := 0, 0, false
+	values := 0
+	depth := 0
+	quoted := false
 	for tok := scan.Scan(); tok.Type != token.EOF && scan.ErrorCount == 0 && depth <= textfile.MaxDepth; tok = scan.Scan() {
 		if tok.Type == token.COMMENT {
 			continue
@@ -48,7 +50,8 @@ func countHCL(src []byte) error {
 		quoted = tok.Type == token.STRING
 		switch tok.Type {
 		case token.LBRACE, token.LBRACK:
-			values, depth = values+1, depth+1
+			values = values + 1
+			depth = depth + 1
 		case token.RBRACE, token.RBRACK:
 			depth--
 		case token.BOOL, token.NUMBER, token.FLOAT, token.HEREDOC:
@@ -72,7 +75,8 @@ func readHCL(src []byte) (entries []entry, err error) {
 	p.next()
 	for p.tok.Type != token.EOF && err == nil {
 		var e entry
-		p.path, p.lines = "", map[string]int{}
+		p.path = ""
+		p.lines = map[string]int{}
 		if e, _, err = p.item(0, nil); err == nil {
 			e.lines = p.lines
 			entries = append(entries, e)
@@ -255,7 +259,8 @@ func heredoc(source string) string {
 	first, body, _ := strings.Cut(source, "\n")
 	body = strings.TrimRight(body, "\r\n")
 	end := strings.LastIndexByte(body, '\n') + 1
-	text, last := body[:end], body[end:]
+	text := body[:end]
+	last := body[end:]
 	indent := last[:len(last)-len(strings.TrimLeft(last, " \t"))]
 	if !strings.HasPrefix(first, "<<-") || indent == "" {
 		return text

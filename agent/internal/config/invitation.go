@@ -48,13 +48,15 @@ func Accept(c Config) (Config, *invitation.Invitation, error) {
 }
 
 func readInvitation(c Config) (invitation.Invitation, error) {
-	text, source := string(c.Invitation), InvitationVariable
+	text := string(c.Invitation)
+	source := InvitationVariable
 	if c.InvitationFile != "" {
 		data, err := textfile.ReadFile(c.InvitationFile)
 		if err != nil {
 			return invitation.Invitation{}, fmt.Errorf("invitation_file: %w", err)
 		}
-		text, source = string(data), "invitation_file "+c.InvitationFile
+		text = string(data)
+		source = "invitation_file " + c.InvitationFile
 	}
 	inv, err := invitation.Parse(text)
 	if err == nil {

@@ -36,7 +36,8 @@ func ParseSeed(text string, defaultPort uint16) (Seed, error) {
 	}
 	var s Seed
 	if node, rest, ok := strings.Cut(text, "/"); ok {
-		s.Node, text = node, rest
+		s.Node = node
+		text = rest
 	}
 	var err error
 	s.Host, s.Port, err = SplitHostPort(text, defaultPort)

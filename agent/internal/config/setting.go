@@ -92,9 +92,15 @@ func (s *setting) validate(c *Config) error {
 			return fmt.Errorf("%s is %q, but must be one of %s", s.key, v, strings.Join(s.values, ", "))
 		}
 	case int:
-		n, number, low, high = int64(v), v, s.min, s.max
+		n = int64(v)
+		number = v
+		low = s.min
+		high = s.max
 	case time.Duration:
-		n, number, low, high = int64(v), v, time.Duration(s.min), time.Duration(s.max)
+		n = int64(v)
+		number = v
+		low = time.Duration(s.min)
+		high = time.Duration(s.max)
 	}
 	switch {
 	case number != nil && n < s.min:
@@ -184,7 +190,8 @@ func (s *setting) convert(e entry) (any, error) {
 		if !ok {
 			return nil, wrong("a whole number")
 		}
-		if v = math.Trunc(v); math.Abs(v) > math.MaxInt32 {
+		v = math.Trunc(v)
+		if math.Abs(v) > math.MaxInt32 {
 			return nil, fmt.Errorf("'%s' is too large: %v", e.key, v)
 		}
 		return int(v), nil

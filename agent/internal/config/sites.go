@@ -44,7 +44,10 @@ func (s *Site) settings() []setting {
 	}
 	ranged := func(key string, field, initial any, low, high int64) setting {
 		r := row(key, field)
-		r.initial, r.min, r.max, r.zero = initial, low, high, true
+		r.initial = initial
+		r.min = low
+		r.max = high
+		r.zero = true
 		return r
 	}
 	return []setting{
@@ -64,7 +67,8 @@ func (c *Config) defineSites(e entry, errs *Errors) {
 		return
 	}
 	for _, name := range sortedKeys(sites) {
-		site, path := Site{Name: name}, keyPath("", name)
+		site := Site{Name: name}
+		path := keyPath("", name)
 		block, ok := sites[name].(map[string]any)
 		if !ok {
 			errs.add(&entryError{e.lineOf(path), errors.New(`a site needs a name: write site "NAME" { ... }, or in JSON "site": {"NAME": {...}}`)})
@@ -150,7 +154,8 @@ func (c *Config) completeSites(errs *Errors) {
 	for i := range c.Sites {
 		s := &c.Sites[i]
 		errs.add(s.complete())
-		if size += s.MaxSize; s.Name == c.Datacenter {
+		size += s.MaxSize
+		if s.Name == c.Datacenter {
 			errs.add(fmt.Errorf("site %q has the name of this agent's datacenter; each site needs its own", s.Name))
 		} else if slices.ContainsFunc(c.Sites[:i], func(other Site) bool { return other.Name == s.Name }) {
 			errs.add(fmt.Errorf("there are two sites with the name %q", s.Name))

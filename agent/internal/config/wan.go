@@ -33,7 +33,12 @@ func (c Config) taggedAddresses() (map[string]service.TaggedAddress, error) {
 		}
 		tagged["wan"] = service.TaggedAddress{Address: text}
 	}
-	like := definition.Service{ID: "node", Name: "node", TaggedAddresses: tagged, Weights: definition.Weights{Passing: 1}}
+	like := definition.Service{
+		ID:              "node",
+		Name:            "node",
+		TaggedAddresses: tagged,
+		Weights:         definition.Weights{Passing: 1},
+	}
 	return tagged, like.Validate()
 }
 
@@ -44,7 +49,8 @@ func wanAddress(key, value string) (string, error) {
 		return "", fmt.Errorf("invalid %s: %w", key, err)
 	}
 	ip, err := netip.ParseAddr(strings.Trim(text, "[]"))
-	switch ip = ip.Unmap(); {
+	ip = ip.Unmap()
+	switch {
 	case err != nil:
 		return "", fmt.Errorf("invalid %s: %q must be one IP address without a port, or a template such as '{{ GetPublicIP }}'", key, text)
 	case !ip.IsGlobalUnicast() && !ip.IsLoopback(), ip.Zone() != "":

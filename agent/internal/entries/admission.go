@@ -145,7 +145,10 @@ func (a *Admission) setPhase(phase kv.Phase, other api.Store, conflict error) (w
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	was = a.phase
-	a.phase, a.other, a.conflict, a.doubt = phase, other, conflict, nil
+	a.phase = phase
+	a.other = other
+	a.conflict = conflict
+	a.doubt = nil
 	if was == kv.Starting {
 		close(a.decided)
 	}
@@ -170,7 +173,8 @@ func (a *Admission) Suspend(other api.Store) (was kv.Phase) {
 	defer a.idLock.Unlock()
 	conflict := fmt.Errorf("%w: this agent has the store %v, but %s has %v; %s",
 		api.ErrStoreConflict, s.Own(), other.Member, other, api.StoreRemedy)
-	if was = a.setPhase(kv.InConflict, other, conflict); was == kv.Starting {
+	was = a.setPhase(kv.InConflict, other, conflict)
+	if was == kv.Starting {
 		s.kv.ForgetOthers()
 	}
 	return was

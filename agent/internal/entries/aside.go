@@ -39,7 +39,8 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 	err := export.Write(&data, func(yield func(api.Entry) bool) {
 		for _, e := range entries {
 			out := ToAPI(e, true)
-			if out.Protected = s.kv.Protected(e.Key); !yield(out) {
+			out.Protected = s.kv.Protected(e.Key)
+			if !yield(out) {
 				return
 			}
 		}

@@ -70,7 +70,8 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 		if info, err := os.Stat(c.path); err == nil {
 			content, _ := os.ReadFile(c.path)
 			oldest, _ := strconv.ParseUint(string(content), 10, 64) // if it is damaged, all entries count
-			c.behind, c.oldest = info.Size() > 0, kv.Version(oldest)
+			c.behind = info.Size() > 0
+			c.oldest = kv.Version(oldest)
 			restarted = !c.behind && !withdrawn && time.Since(info.ModTime()).Abs() <= restartTime
 		}
 	}
@@ -168,7 +169,8 @@ func awaitChange(ctx context.Context, members, results <-chan struct{}) bool {
 
 // awaited returns the entries that keep the host out of traffic.
 func (c *CatchUp) awaited() (list []kvhandler.Open) {
-	behind, oldest := c.behind, c.oldest
+	behind := c.behind
+	oldest := c.oldest
 	for _, o := range c.store.handlers.Open() {
 		stamp := c.store.Get(o.Key).Stamp()
 		missed := !stamp.Matches(c.had[o.Key]) || behind && stamp.Version >= oldest
@@ -176,7 +178,8 @@ func (c *CatchUp) awaited() (list []kvhandler.Open) {
 			continue
 		}
 		if missed && (!c.behind || stamp.Version < c.oldest) {
-			c.behind, c.oldest = true, stamp.Version
+			c.behind = true
+			c.oldest = stamp.Version
 		}
 		if missed || !o.Failed && time.Now().Before(c.patience) {
 			list = append(list, o)

@@ -91,8 +91,12 @@ func (c *collector) count(changes int) float64 {
 func (c *collector) send(self string, entries []*kv.Entry, weight int) (kept, start bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if start = c.count(weight*len(entries)) > busyRate && !c.busy; start {
-		c.busy, c.received, c.unsent, c.own = true, batch{}, batch{}, batch{}
+	start = c.count(weight*len(entries)) > busyRate && !c.busy
+	if start {
+		c.busy = true
+		c.received = batch{}
+		c.unsent = batch{}
+		c.own = batch{}
 	}
 	if c.busy {
 		for _, e := range entries {
@@ -133,7 +137,8 @@ func (c *collector) receive(e *kv.Entry) (kept bool) {
 func (c *collector) receiveDirect(e *kv.Entry) (kept bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if kept = c.busy && len(c.direct) < maxCollected; kept {
+	kept = c.busy && len(c.direct) < maxCollected
+	if kept {
 		c.direct = append(c.direct, e)
 	}
 	return kept
@@ -142,7 +147,8 @@ func (c *collector) receiveDirect(e *kv.Entry) (kept bool) {
 func (c *collector) takeDirect() (taken []*kv.Entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	taken, c.direct = c.direct, nil
+	taken = c.direct
+	c.direct = nil
 	return taken
 }
 
@@ -150,7 +156,8 @@ func (c *collector) takeDirect() (taken []*kv.Entry) {
 func (c *collector) countDirect(changes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.count(changes); changes > 0 {
+	c.count(changes)
+	if changes > 0 {
 		c.othersChange = c.measured
 	}
 }
@@ -166,7 +173,11 @@ func (c *collector) end() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.count(0) <= calmRate && len(c.received)+len(c.direct)+len(c.unsent)+len(c.own) == 0 {
-		c.busy, c.received, c.unsent, c.own, c.ended = false, nil, nil, nil, time.Now()
+		c.busy = false
+		c.received = nil
+		c.unsent = nil
+		c.own = nil
+		c.ended = time.Now()
 	}
 	return !c.busy
 }
@@ -176,7 +187,8 @@ func (c *collector) end() bool {
 func (c *collector) ownPause(peers, slowdown int) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, period := time.Now(), min(time.Duration(1+peers/peersPerRound)*roundPause, maxOwnPause)
+	now := time.Now()
+	period := min(time.Duration(1+peers/peersPerRound)*roundPause, maxOwnPause)
 	if period == roundPause || now.Sub(c.othersChange) > 2*period*time.Duration(slowdown) {
 		return 0
 	}
@@ -273,7 +285,9 @@ func (rep *Replicator) compared(gained []*kv.Entry) {
 	}
 	if rep.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
 		now := rep.cfg.Now()
-		members = slices.DeleteFunc(members, func(e *kv.Entry) bool { return now.Sub(e.Version.Time()).Abs() < maxOwnPause+roundPause })
+		members = slices.DeleteFunc(members, func(e *kv.Entry) bool {
+			return now.Sub(e.Version.Time()).Abs() < maxOwnPause+roundPause
+		})
 	}
 	rep.pushTogether(members, false)
 }

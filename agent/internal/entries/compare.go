@@ -28,7 +28,8 @@ type Compared struct {
 // both stores. Its error is ErrOtherStore if the member lacks the ID.
 func (rep *Replicator) CompareAll(ctx context.Context, member, id string) (Compared, error) {
 	c := rep.connect(ctx, member)
-	ask, first := c.askIn(id), true
+	ask := c.askIn(id)
+	first := true
 	return rep.compare(c, kv.AllEntries, func(question []byte) ([]byte, error) {
 		answer, err := ask(question)
 		if err == nil {
@@ -88,10 +89,12 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	if !rep.patient.Load() {
 		ask = untilSlow(ask)
 	}
-	blank, questions := rep.kv.Blank(), 0
+	blank := rep.kv.Blank()
+	questions := 0
 	synced := func() bool { return rep.cfg.View.Load().Confidence.Synced }
 	result, err := rep.kv.Compare(rep.cfg.Now(), scope, func(question []byte) ([]byte, error) {
-		if questions++; questions >= longComparison && !synced() {
+		questions++
+		if questions >= longComparison && !synced() {
 			rep.followers.loading.Store(true)
 		}
 		return ask(question)
@@ -101,7 +104,9 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	gained := rep.merged(c.member, result.Merged)
 	rep.compared(gained)
 	if blank && !rep.kv.Blank() && synced() { // a blank store drops pushed entries of operators, so it has not forwarded them
-		rep.Spread(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return kv.Public(e.Key) || kv.IsID(e.Key) })...)
+		rep.Spread(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool {
+			return kv.Public(e.Key) || kv.IsID(e.Key)
+		})...)
 	}
 	rep.followers.catchUp()
 	return Compared{result, c.noUDP}, err
@@ -110,7 +115,8 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 // Peek fetches the store of a member into memory. It changes neither store. Only a member of release
 // 384c772 answers without an ID.
 func (rep *Replicator) Peek(ctx context.Context, member, id string) (*kv.Store, kv.Compared, error) {
-	c, scratch := rep.connect(ctx, member), rep.kv.Scratch(rep.cfg.Now())
+	c := rep.connect(ctx, member)
+	scratch := rep.kv.Scratch(rep.cfg.Now())
 	ask := c.ask(peer.KindCompare)
 	if id != "" {
 		ask = c.askIn(id)
@@ -132,9 +138,13 @@ type connection struct {
 }
 
 func (rep *Replicator) connect(ctx context.Context, member string) *connection {
-	return &connection{rep: rep, member: member, call: func(kind uint8, body []byte) (peer.Reply, error) {
-		return rep.cfg.Call(ctx, member, kind, body, peer.Options{Wait: AskWait})
-	}}
+	return &connection{
+		rep:    rep,
+		member: member,
+		call: func(kind uint8, body []byte) (peer.Reply, error) {
+			return rep.cfg.Call(ctx, member, kind, body, peer.Options{Wait: AskWait})
+		},
+	}
 }
 
 func (c *connection) ask(kind uint8) kv.Ask {

@@ -106,16 +106,27 @@ const writeBurst = 5
 func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 	limit := float64(cfg.WriteRate)
 	s := &Store{
-		cfg: cfg, log: cfg.Log, life: life.New(ctx), run: rand.Uint64(),
+		cfg:    cfg,
+		log:    cfg.Log,
+		life:   life.New(ctx),
+		run:    rand.Uint64(),
 		writes: rate.Bucket{PerSecond: limit, Burst: limit * writeBurst},
 	}
 	s.admission = &Admission{store: s, opened: time.Now(), decided: make(chan struct{})}
 	s.replicator = &Replicator{
-		cfg: &s.cfg, log: s.log, life: s.life, admission: s.admission, followers: &s.followers,
-		inbox: inbox{wake: make(chan struct{}, 1)}, fetching: map[string]kv.Version{},
+		cfg:       &s.cfg,
+		log:       s.log,
+		life:      s.life,
+		admission: s.admission,
+		followers: &s.followers,
+		inbox:     inbox{wake: make(chan struct{}, 1)},
+		fetching:  map[string]kv.Version{},
 	}
 	s.kv = kv.New(kv.Config{
-		Writer: cfg.Self, Limit: cfg.Limit, TombstoneTTL: cfg.TombstoneTTL, Partial: s.replicator.Partial,
+		Writer:       cfg.Self,
+		Limit:        cfg.Limit,
+		TombstoneTTL: cfg.TombstoneTTL,
+		Partial:      s.replicator.Partial,
 		Preserve: func(dropped []*kv.Entry) error {
 			_, err := s.setAside(longAbsence, dropped)
 			return err
@@ -127,7 +138,10 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 		return s, nil, nil
 	}
 	s.file, err = kvfile.Open(kvfile.Config{
-		Path: filepath.Join(cfg.Dir, "kv.db"), Store: s.kv, Origin: func() []byte { return s.record() }, Log: s.log,
+		Path:    filepath.Join(cfg.Dir, "kv.db"),
+		Store:   s.kv,
+		Origin:  func() []byte { return s.record() },
+		Log:     s.log,
 		Loading: s.followers.loading.Load,
 	})
 	if err != nil {
@@ -151,8 +165,17 @@ type Start struct {
 // handle what has changed while the agent was down.
 func (s *Store) Start(start Start) {
 	cfg := s.cfg
-	s.record, s.admission.shared, s.admission.doubt = start.Record, start.Shared, start.Doubt
-	handlers := kvhandler.Config{Store: s.Reader, Ready: s.whole, Run: cfg.Run, Dir: cfg.Dir, Timeout: cfg.HandlerTimeout, Log: cfg.Log}
+	s.record = start.Record
+	s.admission.shared = start.Shared
+	s.admission.doubt = start.Doubt
+	handlers := kvhandler.Config{
+		Store:   s.Reader,
+		Ready:   s.whole,
+		Run:     cfg.Run,
+		Dir:     cfg.Dir,
+		Timeout: cfg.HandlerTimeout,
+		Log:     cfg.Log,
+	}
 	if cfg.Direction != nil {
 		handlers.Direction = func(e *kv.Entry) []string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
@@ -222,7 +245,9 @@ func (s *Store) save() {
 
 // Info returns the section of `gossip info`.
 func (s *Store) Info() map[string]string {
-	store, id, conflict := s.Stats(), s.admission.ID(), s.Conflict()
+	store := s.Stats()
+	id := s.admission.ID()
+	conflict := s.Conflict()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := map[string]string{

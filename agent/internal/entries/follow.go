@@ -32,7 +32,8 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 		}
 		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
 		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
-			if w.Continue(s.Changes()); !s.followers.loading.Load() {
+			w.Continue(s.Changes())
+			if !s.followers.loading.Load() {
 				catchUp()
 			}
 		}

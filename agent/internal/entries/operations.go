@@ -45,7 +45,14 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 			return resp, err
 		}
 		if !w.Prefix {
-			writes = append(writes, kv.Write{Key: w.Key, Value: w.Value, Flags: w.Flags, Delete: w.Delete, If: (*kv.Version)(w.If), Protect: w.Protect})
+			writes = append(writes, kv.Write{
+				Key:     w.Key,
+				Value:   w.Value,
+				Flags:   w.Flags,
+				Delete:  w.Delete,
+				If:      (*kv.Version)(w.If),
+				Protect: w.Protect,
+			})
 			continue
 		}
 		if !w.Delete || w.If != nil {
@@ -94,15 +101,18 @@ func (s *Store) deletions(prefix string, earlier []kv.Write) (writes []kv.Write)
 // results describes the entries that writes have made, and the present ones of those that were left out
 // as equal, in the order of the writes.
 func (s *Store) results(writes []kv.Write, entries []*kv.Entry) api.KVWriteResponse {
-	resp, written := api.KVWriteResponse{Entries: make([]api.Entry, 0, len(writes))}, map[string]bool{}
+	resp := api.KVWriteResponse{Entries: make([]api.Entry, 0, len(writes))}
+	written := map[string]bool{}
 	for _, e := range entries {
 		written[e.Key] = true
 	}
 	for _, w := range writes {
 		if len(entries) > 0 && entries[0].Key == w.Key {
-			resp.Entries, entries = append(resp.Entries, ToAPI(entries[0], false)), entries[1:]
+			resp.Entries = append(resp.Entries, ToAPI(entries[0], false))
+			entries = entries[1:]
 		} else if e := s.Stored(w.Key); e != nil && !w.Delete && !written[w.Key] {
-			resp.Entries, resp.Unchanged = append(resp.Entries, *e), append(resp.Unchanged, w.Key)
+			resp.Entries = append(resp.Entries, *e)
+			resp.Unchanged = append(resp.Unchanged, w.Key)
 		}
 	}
 	return resp
@@ -154,12 +164,17 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 	if len(req.Sizes) == 0 {
 		resp.Free = int64(s.kv.Free(now))
 	}
-	resp.Growth, resp.Changes = make([]int, len(req.Sizes)), make([]api.KeyChange, len(req.Sizes))
+	resp.Growth = make([]int, len(req.Sizes))
+	resp.Changes = make([]api.KeyChange, len(req.Sizes))
 	for i, w := range req.Sizes {
 		if resp.Growth[i], err = s.kv.Growth(now, w.Key, w.Size); err != nil {
 			return api.KVRoomResponse{}, err
 		}
-		resp.Changes[i] = api.KeyChange{Key: w.Key, Change: changeBy(w, s.kv.Get(w.Key)), Protected: s.kv.Protected(w.Key)}
+		resp.Changes[i] = api.KeyChange{
+			Key:       w.Key,
+			Change:    changeBy(w, s.kv.Get(w.Key)),
+			Protected: s.kv.Protected(w.Key),
+		}
 	}
 	return resp, nil
 }
@@ -255,11 +270,19 @@ func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 // ToAPI converts an entry for RPC.
 func ToAPI(e *kv.Entry, data bool) api.Entry {
 	out := api.Entry{
-		Key: e.Key, Size: len(e.Value), Version: uint64(e.Version), Created: uint64(e.Created), Time: e.Version.Time(),
-		Previous: uint64(e.Previous), Writer: e.Writer, Flags: e.Flags, Deleted: e.Deleted,
+		Key:      e.Key,
+		Size:     len(e.Value),
+		Version:  uint64(e.Version),
+		Created:  uint64(e.Created),
+		Time:     e.Version.Time(),
+		Previous: uint64(e.Previous),
+		Writer:   e.Writer,
+		Flags:    e.Flags,
+		Deleted:  e.Deleted,
 	}
 	if data {
-		if out.Value = e.Value; e.Value == nil && !e.Deleted {
+		out.Value = e.Value
+		if e.Value == nil && !e.Deleted {
 			out.Value = []byte{} // nil is null in JSON
 		}
 	}
@@ -313,10 +336,12 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 		if e.Deleted || kv.Hidden(req.Key, e.Key) && (!req.Export || kv.Reserved(e.Key)) {
 			return true
 		}
-		if size += len(e.Key) + 100; !req.NoData {
+		size += len(e.Key) + 100
+		if !req.NoData {
 			size += len(e.Value)
 		}
-		if resp.More = size > listPart && len(resp.Entries) > 0; resp.More {
+		resp.More = size > listPart && len(resp.Entries) > 0
+		if resp.More {
 			return false
 		}
 		resp.Entries = append(resp.Entries, ToAPI(e, !req.NoData))
@@ -353,7 +378,8 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 	w.Continue(req.Position)
 	for len(resp.Changes) == 0 {
 		changes, all, over := w.Next(ctx)
-		resp.Position, resp.Resync = w.Position(), all
+		resp.Position = w.Position()
+		resp.Resync = all
 		if all || over != nil {
 			break
 		}

@@ -21,7 +21,9 @@ func (s *Store) Protect(ctx context.Context, req api.KVProtectRequest) (changed 
 	if err := s.awaitTurn(ctx, []kv.Write{{Key: req.Key}}); err != nil {
 		return false, err
 	}
-	entries, err := s.admission.change(func() ([]*kv.Entry, error) { return s.kv.Protect(s.cfg.Now(), req.Key, !req.Remove) })
+	entries, err := s.admission.change(func() ([]*kv.Entry, error) {
+		return s.kv.Protect(s.cfg.Now(), req.Key, !req.Remove)
+	})
 	if err != nil {
 		return false, err
 	}

@@ -41,7 +41,8 @@ func (b *inbox) put(r received) bool {
 func (b *inbox) take() (waiting []received) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	waiting, b.waiting = b.waiting, nil
+	waiting = b.waiting
+	b.waiting = nil
 	return waiting
 }
 
@@ -92,7 +93,8 @@ func (rep *Replicator) merge(entries ...*kv.Entry) []*kv.Entry {
 // mergeBound merges the first entry, which has a tag, if it is of this store. Batched entries that follow it
 // are merged with it, so that the readers of the store wake once. It returns how many it has taken.
 func (rep *Replicator) mergeBound(list []received) int {
-	r, entries := list[0], []*kv.Entry{list[0].Entry}
+	r := list[0]
+	entries := []*kv.Entry{list[0].Entry}
 	for _, next := range list[1:min(len(list), maxPushes)] {
 		if next.tag != r.tag || !batched(next.Entry) {
 			break
@@ -123,7 +125,8 @@ func (rep *Replicator) mergeReceived() {
 			return
 		}
 		for list := rep.inbox.take(); len(list) > 0; {
-			r, taken := list[0], 1
+			r := list[0]
+			taken := 1
 			switch e := r.Entry; {
 			case r.tag != 0:
 				taken = rep.mergeBound(list)

@@ -32,7 +32,8 @@ type relay struct {
 func (r *relay) add(entries []*kv.Entry) (start bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if start = r.waiting == nil; start {
+	start = r.waiting == nil
+	if start {
 		r.waiting = batch{}
 	}
 	for _, e := range entries {

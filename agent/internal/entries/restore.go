@@ -15,8 +15,13 @@ func (s *Store) Restore(ctx context.Context, req api.KVRestoreRequest) (resp api
 	saved := make([]kv.Entry, len(req.Entries))
 	for i, e := range req.Entries {
 		saved[i] = kv.Entry{
-			Key: e.Key, Value: e.Value, Flags: e.Flags, Writer: e.Writer,
-			Version: kv.Version(e.Version), Created: kv.Version(e.Created), Previous: kv.Version(e.Previous),
+			Key:      e.Key,
+			Value:    e.Value,
+			Flags:    e.Flags,
+			Writer:   e.Writer,
+			Version:  kv.Version(e.Version),
+			Created:  kv.Version(e.Created),
+			Previous: kv.Version(e.Previous),
 		}
 	}
 	added, err := s.admission.change(func() (added []*kv.Entry, err error) {

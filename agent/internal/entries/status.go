@@ -60,13 +60,16 @@ func (s *Store) Status(key string) Status {
 	}
 	e := s.kv.Get(key)
 	stamp := e.Stamp()
-	status.Version, status.Sum, status.Deleted = stamp.Version, stamp.Sum, e != nil && e.Deleted
+	status.Version = stamp.Version
+	status.Sum = stamp.Sum
+	status.Deleted = e != nil && e.Deleted
 	for _, r := range s.handlers.Status(key) {
 		switch {
 		case r.Blocked != "":
 			r.Output = r.Blocked
 		case !r.Stamp.Matches(stamp):
-			r.State, r.Output = kvhandler.Waiting, ""
+			r.State = kvhandler.Waiting
+			r.Output = ""
 		case r.Again:
 			r.State = kvhandler.Failed
 		}
@@ -95,7 +98,8 @@ func shorten(text string, limit int) string {
 func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	status := s.Status(string(key))
 	body, err := json.Marshal(status)
-	if room = max(room, peer.MaxPacket-wire.PeerOverhead-len(s.cfg.Self)); err != nil || len(body) <= room {
+	room = max(room, peer.MaxPacket-wire.PeerOverhead-len(s.cfg.Self))
+	if err != nil || len(body) <= room {
 		return body, err
 	}
 	for i := range status.Handlers {
@@ -103,7 +107,8 @@ func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	}
 	status.FailingKey = shorten(status.FailingKey, maxHandlerCommand)
 	if status.Conflict != "" {
-		status.Conflict, status.Problems = shorten(status.Conflict, 2*maxHandlerOutput), nil
+		status.Conflict = shorten(status.Conflict, 2*maxHandlerOutput)
+		status.Problems = nil
 	}
 	if len(status.Problems) > 0 {
 		status.Problems = []string{shorten(status.Problems[0], 2*maxHandlerOutput)}

@@ -21,7 +21,8 @@ func (rep *Replicator) Load() Load {
 
 // noteLateness measures the strain by a round that was due at a time.
 func (rep *Replicator) noteLateness(due time.Time) {
-	if rep.strain.Note(time.Now(), time.Since(due)); rep.strained() {
+	rep.strain.Note(time.Now(), time.Since(due))
+	if rep.strained() {
 		rep.cfg.Network.Overloaded()
 	}
 }

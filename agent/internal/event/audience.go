@@ -37,7 +37,9 @@ func (a Audience) compile() (node, name, tag *regexp.Regexp, err error) {
 		}
 		return re
 	}
-	node, name, tag = compile("node", a.Node), compile("service", a.Service), compile("tag", a.Tag)
+	node = compile("node", a.Node)
+	name = compile("service", a.Service)
+	tag = compile("tag", a.Tag)
 	return node, name, tag, err
 }
 
@@ -76,7 +78,9 @@ func (e *User) Unwrapped() *User {
 	if !ok || json.Unmarshal(line, &inner.Audience) != nil || inner.Audience == (Audience{}) {
 		return e
 	}
-	if inner.Name, inner.Payload = name, payload; len(payload) == 0 {
+	inner.Name = name
+	inner.Payload = payload
+	if len(payload) == 0 {
 		inner.Payload = nil
 	}
 	return &inner

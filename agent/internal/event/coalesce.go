@@ -96,7 +96,8 @@ func (c *Coalescer) Preceding(e Event) (out []Event) {
 
 // Deadline returns when to call Flush. It returns false if no event is held.
 func (c *Coalescer) Deadline() (time.Time, bool) {
-	m, u := c.member.deadline, c.user.deadline
+	m := c.member.deadline
+	u := c.user.deadline
 	switch {
 	case m.IsZero():
 		return u, !u.IsZero()
@@ -141,7 +142,10 @@ func (t *timer) touch(now time.Time) {
 
 func (t *timer) due(now time.Time) bool { return !t.deadline.IsZero() && !now.Before(t.deadline) }
 
-func (t *timer) stop() { t.quantum, t.deadline = time.Time{}, time.Time{} }
+func (t *timer) stop() {
+	t.quantum = time.Time{}
+	t.deadline = time.Time{}
+}
 
 type heldMember struct {
 	seq    int // order of arrival
@@ -275,7 +279,8 @@ func (h *userHold) flush(out []Event) []Event {
 	held := slices.Collect(maps.Values(h.latest))
 	sort.Slice(held, func(i, j int) bool { return held[i].seq < held[j].seq })
 	clear(h.latest)
-	h.held, h.seq = 0, 0
+	h.held = 0
+	h.seq = 0
 	for _, name := range held {
 		for _, e := range name.events {
 			out = append(out, e)

@@ -167,7 +167,8 @@ func (c *Cursor) read() (Event, <-chan struct{}, error) {
 		if e == nil || c.Filter == nil {
 			return e, wake, err
 		}
-		if e = c.Filter(e); e != nil {
+		e = c.Filter(e)
+		if e != nil {
 			return e, nil, nil
 		}
 	}

@@ -57,7 +57,9 @@ func (o *order) remember(e *User, old newestUser) {
 		o.newest = map[string]newestUser{}
 	}
 	if len(o.newest) >= o.pruneAt { // older events are rejected before they arrive here
-		maps.DeleteFunc(o.newest, func(_ string, n newestUser) bool { return n.ltime < e.LTime && e.LTime-n.ltime > Times })
+		maps.DeleteFunc(o.newest, func(_ string, n newestUser) bool {
+			return n.ltime < e.LTime && e.LTime-n.ltime > Times
+		})
 		o.pruneAt = max(Times, 2*len(o.newest))
 	}
 	if e.Sent != 0 || e.LTime != old.ltime {

@@ -48,7 +48,8 @@ func Compile[T any](expression string) (*Filter, error) {
 
 // depth returns the deepest level of parentheses outside of quoted values.
 func depth(expression string) (deepest int) {
-	level, quote := 0, rune(0)
+	level := 0
+	quote := rune(0)
 	for _, r := range expression {
 		switch {
 		case r == quote:

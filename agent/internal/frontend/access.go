@@ -70,8 +70,11 @@ func explainTokensFile(err error) error {
 // accessConfig translates settings.
 func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) {
 	cfg = access.Config{
-		TokensFile: s.TokensFile, Secret: string(s.RPCAuth), Names: map[string]access.Level{}, AdminGroup: s.AdminGroup,
-		OpenRPC: !hasTokens(s) && len(s.TLSClientLevels) == 0 && s.DefaultLevel == "" && s.AdminGroup == "",
+		TokensFile: s.TokensFile,
+		Secret:     string(s.RPCAuth),
+		Names:      map[string]access.Level{},
+		AdminGroup: s.AdminGroup,
+		OpenRPC:    !hasTokens(s) && len(s.TLSClientLevels) == 0 && s.DefaultLevel == "" && s.AdminGroup == "",
 		Failed: func(err error) {
 			if errors.Is(err, fs.ErrNotExist) {
 				f.log.Error("the tokens file is missing; its tokens are rejected", "err", err)

@@ -44,7 +44,8 @@ func (f *Frontend) listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = os.Chmod(private, mode); err == nil && group >= 0 {
+	err = os.Chmod(private, mode)
+	if err == nil && group >= 0 {
 		if err = os.Chown(private, -1, group); err != nil {
 			err = fmt.Errorf("the user of the agent must be a member of socket_group %q: %w", f.cfg.Settings.SocketGroup, err)
 		}
@@ -61,7 +62,8 @@ func (f *Frontend) listen(addr string) (net.Listener, error) {
 
 // socketAccess returns the mode of Unix sockets, and the ID of their group or -1.
 func (f *Frontend) socketAccess() (mode fs.FileMode, group int, err error) {
-	mode, group = 0o600, -1
+	mode = 0o600
+	group = -1
 	if id := f.cfg.Settings.SocketGroup; id != "" {
 		if group, err = localuser.GroupID(id); err != nil {
 			return 0, 0, fmt.Errorf("socket_group %w", err)

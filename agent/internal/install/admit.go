@@ -71,7 +71,8 @@ func (s *state) beginSigned(order protocol.Order) {
 
 // succeed notes the end of any install.
 func (s *signed) succeed(order protocol.Order) {
-	if s.Active = order.Files != ""; s.Active {
+	s.Active = order.Files != ""
+	if s.Active {
 		name := order.Release + " " + order.Files
 		s.First = cmp.Or(s.First, name)
 		s.Closed = s.Closed || s.First != name
@@ -83,7 +84,8 @@ func (in Installer) accepts() *api.Acceptance {
 	keys, keysErr := in.Keys()
 	var s state
 	var err error
-	if s.signed, err = in.loadSigned(); err == nil && s.signed.began() {
+	s.signed, err = in.loadSigned()
+	if err == nil && s.signed.began() {
 		s.record, err = readRecord(in.path(recordFile))
 	}
 	switch {
@@ -110,14 +112,16 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 		err = errors.New("this host has no folder for files; run 'sudo gossip service init' with -dir")
 	case len(value) > 0:
 		h, files, err := bundle.Open(value, in.Service, keys...)
-		order.Release, order.Files = h.Tag, h.ID().Files
+		order.Release = h.Tag
+		order.Files = h.ID().Files
 		return newJob(order, files), err
 	case order.Withdraws():
 		if s.signed.Active && s.changedBy(order.Rollout) && (s.signed.Closed || s.signed.Rollout != order.Rollout) {
 			err = errors.New("this host accepts only signed releases, so it keeps the present one; deploy another with -files and -key-file")
 		}
 	default:
-		if err = api.CheckRelease(order.Release); err == nil && s.signed.began() && order.Release != s.lastTag() {
+		err = api.CheckRelease(order.Release)
+		if err == nil && s.signed.began() && order.Release != s.lastTag() {
 			err = errors.New("the release has no signature, and this host accepts only signed releases; deploy with -files and -key-file")
 		}
 	}

@@ -58,7 +58,9 @@ func (p project) fileWarnings(ctx context.Context) (list []string) {
 			list = append(list, fmt.Sprintf("a deploy can run images of other repositories as %s; write its image like 'registry.example.com/%s:${RELEASE}'", s.Name, p.Service))
 		}
 	}
-	lasting := where(p.all.Released(), func(s compose.Service) bool { return !p.all.Await(s.Name, compose.WhenCompleted) })
+	lasting := where(p.all.Released(), func(s compose.Service) bool {
+		return !p.all.Await(s.Name, compose.WhenCompleted)
+	})
 	if len(lasting) > 0 && !slices.ContainsFunc(lasting, func(s compose.Service) bool { return !s.Ends }) {
 		list = append(list, fmt.Sprintf("%s stays down after a reboot; add 'restart: unless-stopped' to it in %s", lasting[0].Name, p.Compose))
 	}

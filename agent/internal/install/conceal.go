@@ -76,7 +76,8 @@ func (in Installer) sealedLog(ctx context.Context, rollout string) (api.DeployLo
 	}
 	id := cmp.Or(s.Attempt.Key, s.signed.Key)
 	if kept, _ := readState[concealed](in.path(failureFile)); rollout != "" && kept.Rollout == rollout {
-		text, id = text+kept.Output, kept.Key
+		text = text + kept.Output
+		id = kept.Key
 	} else if text == "" || id == "" && !s.signed.began() && !in.HasFiles() {
 		return api.DeployLog{Text: text}, nil
 	}

@@ -26,7 +26,9 @@ func (in Installer) listContainers(ctx context.Context, label, value string) (li
 			return nil, err
 		}
 		if err = in.inspect(ctx, &list, "container", strings.Fields(ids)...); err == nil {
-			slices.SortStableFunc(list, func(a, b compose.Container) int { return cmp.Compare(a.Service(), b.Service()) })
+			slices.SortStableFunc(list, func(a, b compose.Container) int {
+				return cmp.Compare(a.Service(), b.Service())
+			})
 			return list, nil
 		}
 		last = ids

@@ -113,11 +113,13 @@ func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []
 func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage) (incomplete error) {
 	for _, i := range wanted {
 		_, err := r.System.Output(ctx, i.pull())
-		switch r.download.Pulls[i.name] = err == nil; {
+		r.download.Pulls[i.name] = err == nil
+		switch {
 		case ctx.Err() != nil: // the next download may have begun
 			return errDeferred
 		case err != nil && i.missing:
-			if err = i.failure(err); r.mayHaveSecrets(r.order, *r.state) {
+			err = i.failure(err)
+			if r.mayHaveSecrets(r.order, *r.state) {
 				err = r.conceal(err, r.order.Rollout, cmp.Or(r.order.ID().Key(), r.state.signed.Key))
 			}
 			return protocol.MissingImageError(err.Error())

@@ -43,7 +43,12 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 	}
 	installed := plan.Decide(plan.Input{Wanted: list})
 	e := &observe.Expected{Release: release, Project: p.Project}
-	e.Services, e.Others = installed.Expected(plan.Outcome{Release: release, Port: in.Port, Containers: now, WasHealthy: now.Verdicts()})
+	e.Services, e.Others = installed.Expected(plan.Outcome{
+		Release:    release,
+		Port:       in.Port,
+		Containers: now,
+		WasHealthy: now.Verdicts(),
+	})
 	return e, ctx.Err()
 }
 
@@ -62,7 +67,8 @@ func servicesOfContainers(now compose.Containers, inFiles compose.Services, rele
 		if len(own) == 0 {
 			continue
 		}
-		c, s := own[0], compose.Service{Name: name}
+		c := own[0]
+		s := compose.Service{Name: name}
 		if found := inFiles.Named(name); len(found) > 0 {
 			s = found[0]
 		} else if !c.Runs() {
@@ -76,7 +82,8 @@ func servicesOfContainers(now compose.Containers, inFiles compose.Services, rele
 		default:
 			continue
 		}
-		s.Replicas, s.Needs = len(own), nil
+		s.Replicas = len(own)
+		s.Needs = nil
 		list = append(list, s)
 	}
 	return list

@@ -72,7 +72,8 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	if err := in.CheckFolder(); err != nil && j.Files != "" {
 		return nil, err
 	}
-	files, to := slices.Clone(j.files), in.destination()
+	files := slices.Clone(j.files)
+	to := in.destination()
 	for i, f := range files {
 		if f.Name == ".env" && in.Compose != "" {
 			files[i].Data = []byte(compose.WithRelease(string(f.Data), j.Release))
@@ -125,7 +126,8 @@ func (in Installer) withdraw(ctx context.Context, j job, s *state) (err error) {
 	case !s.changedBy(j.Rollout):
 		return nil
 	default:
-		if j.Release = s.signed.Tag; in.Compose != "" {
+		j.Release = s.signed.Tag
+		if in.Compose != "" {
 			j.Release = cmp.Or(s.signed.Ran, j.Release)
 		}
 		err = in.install(ctx, j, s)
@@ -138,7 +140,8 @@ func (in Installer) withdraw(ctx context.Context, j job, s *state) (err error) {
 
 // prepareProgram is prepare without Compose.
 func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*installed) error, err error) {
-	args, cause := []string{"systemctl", "restart", in.Unit}, "the unit "+in.Unit+" does not start"
+	args := []string{"systemctl", "restart", in.Unit}
+	cause := "the unit " + in.Unit + " does not start"
 	if in.Program != "" {
 		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
 	}

@@ -108,7 +108,8 @@ func (r *replacement) pull(ctx context.Context) error {
 		fresh, tried := r.download.Pulls[i.name]
 		if i.due && (i.missing || !tried) {
 			err := r.System.Run(ctx, i.pull())
-			if fresh = err == nil; !fresh && i.missing {
+			fresh = err == nil
+			if !fresh && i.missing {
 				return i.failure(err)
 			}
 		}
@@ -124,7 +125,9 @@ func (r *replacement) pull(ctx context.Context) error {
 		}
 	}
 	failed := r.order.RollsBack && len(s.Images) > 0 && s.Images[0].Release != own.Release
-	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == own.Release }), 0, own)
+	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool {
+		return i.Release == own.Release
+	}), 0, own)
 	if failed && len(s.Images) > 2 { // the next release displaces the failed one, not the one for an undo
 		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]
 	}

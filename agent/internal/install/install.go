@@ -119,7 +119,8 @@ func ParseServer(text string) (s Spec, ok bool) {
 		return s, false
 	}
 	port, err := strconv.ParseUint(m[2], 10, 16)
-	s.Service, s.Port = m[1], uint16(port)
+	s.Service = m[1]
+	s.Port = uint16(port)
 	for _, o := range regexp.MustCompile(option).FindAllStringSubmatch(m[3], -1) {
 		switch o[1] {
 		case "run":

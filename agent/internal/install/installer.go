@@ -128,9 +128,17 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 	if err = cmp.Or(public(ctx.Err()), err); err != nil {
 		return err
 	}
-	done := installed{ID: rand.Text(), Order: order.Order, Expected: observe.Expected{
-		Release: order.Release, Began: time.Now(), Lenient: order.Lenient, Unit: in.Unit, StartTime: order.Timeout,
-	}}
+	done := installed{
+		ID:    rand.Text(),
+		Order: order.Order,
+		Expected: observe.Expected{
+			Release:   order.Release,
+			Began:     time.Now(),
+			Lenient:   order.Lenient,
+			Unit:      in.Unit,
+			StartTime: order.Timeout,
+		},
+	}
 	if order.Files != "" {
 		s.beginSigned(order.Order)
 	}
@@ -138,7 +146,9 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		if order.change == nil || !s.changedBy(order.Rollout) { // a rollback removes the containers of all tries
 			s.Attempt.Began = done.Expected.Began
 		}
-		s.Attempt.Rollout, s.Attempt.Key, s.Attempt.Log = order.Rollout, s.signed.Key, nil
+		s.Attempt.Rollout = order.Rollout
+		s.Attempt.Key = s.signed.Key
+		s.Attempt.Log = nil
 		s.Attempt.Replaces = s.Install
 	}
 	s.signed.Tag = s.lastTag()
@@ -171,8 +181,15 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		s.History = s.History.OfResources() // the user manages the containers
 	}
 	s.signed.succeed(order.Order)
-	s.Last, s.Underway = done, nil
-	s.record = record{Release: order.Release, Files: order.Files, Source: in.Source(), Install: done.ID, Images: s.Images}
+	s.Last = done
+	s.Underway = nil
+	s.record = record{
+		Release: order.Release,
+		Files:   order.Files,
+		Source:  in.Source(),
+		Install: done.ID,
+		Images:  s.Images,
+	}
 	return in.save(*s)
 }
 

@@ -85,7 +85,9 @@ func (in Installer) logOfProject(ctx context.Context, s state) (excerpt, whole s
 		return unreadable(err), ""
 	}
 	all = all.Where(func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
-	suspects := slices.CompactFunc(in.suspects(all, s), func(a, b compose.Container) bool { return a.Service() == b.Service() })
+	suspects := slices.CompactFunc(in.suspects(all, s), func(a, b compose.Container) bool {
+		return a.Service() == b.Service()
+	})
 	suspects = suspects[:min(len(suspects), logContainers)]
 	others := all.Where(func(c compose.Container) bool { return !slices.Contains(suspects.IDs(), c.ID) })
 	for i, c := range slices.Concat(suspects, others) {
@@ -107,7 +109,9 @@ func (in Installer) suspects(all compose.Containers, s state) compose.Containers
 	if anew := failed.Of(without(failed.Services(), s.Attempt.Crashed)...); len(anew) > 0 {
 		return anew
 	}
-	behindPort := s.Last.Services.WithDependencies(func(service compose.Service) bool { return in.Port != 0 && service.Publishes(in.Port) })
+	behindPort := s.Last.Services.WithDependencies(func(service compose.Service) bool {
+		return in.Port != 0 && service.Publishes(in.Port)
+	})
 	serving := all.Of(behindPort.Names()...).Where(compose.Container.Runs)
 	if len(serving) == 0 && len(failed) == 0 {
 		return all.Of(s.Released...)
@@ -148,7 +152,8 @@ func endOfLog(log, prefix string, shares int) (text string) {
 		lines = shortenTraces(lines)
 	}
 	for _, line := range slices.Backward(lines[max(0, len(lines)-logLines/shares):]) {
-		if line = prefix + shorten(line) + "\n"; len(line)+len(text) > logBytes/shares {
+		line = prefix + shorten(line) + "\n"
+		if len(line)+len(text) > logBytes/shares {
 			break
 		}
 		text = line + text
@@ -167,7 +172,8 @@ func shortenTraces(lines []string) (kept []string) {
 			n = len(lines)
 		}
 		run := lines[:max(n, 1)]
-		if lines = lines[len(run):]; n > first+last+1 {
+		lines = lines[len(run):]
+		if n > first+last+1 {
 			run = slices.Concat(run[:first], []string{fmt.Sprintf("\t... %d lines ...", n-first-last)}, run[n-last:])
 		}
 		kept = append(kept, run...)

@@ -59,7 +59,8 @@ func (in Installer) addFiles(list compose.Services, contents map[string][]byte) 
 // deleted, and an edited file that is replaced.
 func (r *replacement) losesMount(c compose.Container, edited []string) bool {
 	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
-		name, change := r.nameInFolder(m.Origin()), r.order.change
+		name := r.nameInFolder(m.Origin())
+		change := r.order.change
 		return slices.Contains(edited, name) && slices.Contains(change.Differing, name) || r.emptiesFolder(name)
 	})
 }
@@ -77,7 +78,9 @@ func (r *replacement) keepMountedFiles() error {
 		return nil
 	}
 	const remedy = "add it to the release, remove the mount"
-	removed, last, findings := r.order.change.Removed(), r.state.Last.Checksums, r.order.findings
+	removed := r.order.change.Removed()
+	last := r.state.Last.Checksums
+	findings := r.order.findings
 	for _, s := range r.all {
 		for _, target := range slices.Sorted(maps.Keys(s.Mounts)) {
 			name := r.nameInFolder(s.Mounts[target].Source)
@@ -90,7 +93,8 @@ func (r *replacement) keepMountedFiles() error {
 			}
 			findings.Object(last == nil || last[name] != "", problem, remedy)
 			findings.Drift = append(findings.Drift, api.Drift{
-				Part: s.Name, Text: problem + ", so the host has kept the earlier file",
+				Part:   s.Name,
+				Text:   problem + ", so the host has kept the earlier file",
 				Remedy: "add the file to the release, or remove the mount",
 			})
 			if err := r.order.change.Keep(name); err != nil {

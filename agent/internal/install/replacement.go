@@ -85,7 +85,8 @@ func (r *replacement) selectFiles(ctx context.Context, in Installer) (err error)
 }
 
 func (r *replacement) readFiles(ctx context.Context, in Installer) (err error) {
-	if r.project, err = in.readProject(ctx); err != nil || r.download.AllActive {
+	r.project, err = in.readProject(ctx)
+	if err != nil || r.download.AllActive {
 		return err
 	}
 	if list, err := r.compose.OfAllProfiles(ctx); err == nil { // an inactive profile may be broken
@@ -96,7 +97,8 @@ func (r *replacement) readFiles(ctx context.Context, in Installer) (err error) {
 
 // noteWhatRuns keeps what the rest of a deploy must know about the time before it.
 func (r *replacement) noteWhatRuns() {
-	s, verdicts := r.state, map[string]bool{}
+	s := r.state
+	verdicts := map[string]bool{}
 	for _, name := range r.all.Names() {
 		if verdict, ok := s.Healthy[name]; ok {
 			verdicts[name] = verdict
@@ -145,7 +147,10 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 	done.Services, done.Actions = r.all, r.plan.Summary()
 	done.Expected.Project = r.Project
 	done.Expected.Services, done.Expected.Others = r.plan.Expected(plan.Outcome{
-		Release: r.order.Release, Port: r.Port, Containers: now, WasHealthy: r.state.Healthy,
+		Release:    r.order.Release,
+		Port:       r.Port,
+		Containers: now,
+		WasHealthy: r.state.Healthy,
 	})
 	for _, s := range done.Expected.Services {
 		if done.Saved != nil && !s.OneShot {

@@ -33,7 +33,8 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 	case req.Log:
 		var log api.DeployLog
 		log, err = in.sealedLog(ctx, req.Rollout)
-		a.Log, a.Encrypted = log.Text, log.Encrypted
+		a.Log = log.Text
+		a.Encrypted = log.Encrypted
 		a.LogFile = in.logFileOf(req.Rollout)
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)

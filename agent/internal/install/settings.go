@@ -57,7 +57,8 @@ func (last installed) stillRuns(now compose.Containers) bool {
 
 // openSettings returns the project of some settings. The caller must call removeSaved.
 func (in Installer) openSettings(ctx context.Context, release string, from settings) (project, error) {
-	config, env := in.path(savedConfigFile), in.path(savedEnvFile)
+	config := in.path(savedConfigFile)
+	env := in.path(savedEnvFile)
 	if err := errors.Join(os.WriteFile(config, []byte(from.Config), 0o600), os.WriteFile(env, from.Env, 0o600)); err != nil {
 		return project{}, err
 	}
@@ -120,5 +121,7 @@ func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings
 }
 
 func (p project) mountsFiles(name string) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(p.compose.Mounts(name))), func(m compose.Mount) bool { return filepath.IsAbs(m.Source) })
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.compose.Mounts(name))), func(m compose.Mount) bool {
+		return filepath.IsAbs(m.Source)
+	})
 }

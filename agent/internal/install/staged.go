@@ -84,7 +84,9 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 		return public(err)
 	}
 	staged := in
-	staged.System, staged.Compose, staged.Overrides = system, system.place+in.Compose, nil
+	staged.System = system
+	staged.Compose = system.place + in.Compose
+	staged.Overrides = nil
 	for _, file := range in.Overrides {
 		staged.Overrides = append(staged.Overrides, system.place+file)
 	}
@@ -137,7 +139,9 @@ func (r *replacement) runningTag(present compose.Services) string {
 
 // createdBy returns the containers that may have the secrets of a deploy.
 func createdBy(list compose.Containers, rollout string, s state) compose.Containers {
-	return where(list, func(c compose.Container) bool { return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began) })
+	return where(list, func(c compose.Container) bool {
+		return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began)
+	})
 }
 
 // removeContainers keeps their volumes.

@@ -73,7 +73,8 @@ func (r *replacement) removeLeftovers(ctx context.Context) (removed bool, err er
 func (r *replacement) awaitNone(ctx context.Context, list compose.Services, busy func(compose.Container) bool) (compose.Containers, error) {
 	for {
 		now, err := r.list(ctx)
-		if now = now.Of(list.Names()...); err != nil || !slices.ContainsFunc(now, busy) {
+		now = now.Of(list.Names()...)
+		if err != nil || !slices.ContainsFunc(now, busy) {
 			return now, err
 		}
 		if err := life.Sleep(ctx, 2*pollPause); err != nil {
@@ -181,7 +182,9 @@ func (r *replacement) passesInTime(ctx context.Context, c compose.Container) boo
 	now, _ := r.awaitNone(ctx, r.all.Named(c.Service()), func(other compose.Container) bool { // after an error, none has passed
 		return other.ID == c.ID && other.Is(compose.Unhealthy) && time.Since(c.State.StartedAt) < r.order.Timeout
 	})
-	return slices.ContainsFunc(now, func(other compose.Container) bool { return other.ID == c.ID && other.Is(compose.Healthy) })
+	return slices.ContainsFunc(now, func(other compose.Container) bool {
+		return other.ID == c.ID && other.Is(compose.Healthy)
+	})
 }
 
 // explain prefers the cause in a container to the last words of Compose.
@@ -202,7 +205,8 @@ func (r *replacement) watchStart(ctx context.Context) error {
 	exits := map[string][]observe.Event{} // the last one of each container; a restart resets its exit code
 	for end := time.Now().Add(startWatch); len(released) > 1 || !r.System.Listens(ctx, r.Port); {
 		now, err := r.list(ctx)
-		if now = now.Of(released...); err != nil || len(now) == 0 {
+		now = now.Of(released...)
+		if err != nil || len(now) == 0 {
 			return err
 		}
 		failed := now.Where(func(c compose.Container) bool {

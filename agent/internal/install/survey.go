@@ -24,10 +24,19 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 	r.resolveMounts()
 	s := r.state
 	in := plan.Input{
-		Policy: r.order.Policy, WithFiles: r.order.change != nil, NewTag: r.newTag(), FromSnapshot: r.saved != nil,
-		Previous: s.Last.Services, PreviousEnded: s.Last.Expected.Ended, Wanted: r.all,
-		Containers: r.before, Attempted: createdBy(r.before, r.order.Rollout, *s),
-		Declared: r.inFiles, ComposeFiles: r.composeFiles(), Released: s.Released, ReleaseImages: r.knownImages(),
+		Policy:        r.order.Policy,
+		WithFiles:     r.order.change != nil,
+		NewTag:        r.newTag(),
+		FromSnapshot:  r.saved != nil,
+		Previous:      s.Last.Services,
+		PreviousEnded: s.Last.Expected.Ended,
+		Wanted:        r.all,
+		Containers:    r.before,
+		Attempted:     createdBy(r.before, r.order.Rollout, *s),
+		Declared:      r.inFiles,
+		ComposeFiles:  r.composeFiles(),
+		Released:      s.Released,
+		ReleaseImages: r.knownImages(),
 	}
 	if in.WithFiles {
 		if err := r.surveyFiles(ctx, &in); err != nil {

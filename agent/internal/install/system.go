@@ -82,11 +82,15 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	cmd := exec.CommandContext(ctx, lookPath(c.Args[0]), c.Args[1:]...) //nolint:gosec // Docker or Compose
 	var out, errs bytes.Buffer
 	cmd.Stdin = strings.NewReader(c.Stdin)
-	cmd.Dir, cmd.Env = c.Dir, []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
+	cmd.Dir = c.Dir
+	cmd.Env = []string{"PATH=" + path, "HOME=/root", "LANG=C.UTF-8", "RELEASE=" + c.Release}
 	if c.Inherit {
 		cmd.Env = append(os.Environ(), cmd.Env...)
 	}
-	if cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &errs, time.Second; c.Stderr {
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
+	cmd.WaitDelay = time.Second
+	if c.Stderr {
 		cmd.Stderr = &out
 	}
 	if err := cmd.Run(); err != nil {
@@ -125,7 +129,8 @@ const maxTail = 200
 // tail returns the last lines of an output as one. Programs that fail usually print the cause last.
 func tail(output string) (text string) {
 	for _, line := range slices.Backward(strings.FieldsFunc(output, func(r rune) bool { return r == '\n' || r == '\r' })) {
-		switch line = strings.Join(strings.Fields(strings.ToValidUTF8(line, "?")), " "); {
+		line = strings.Join(strings.Fields(strings.ToValidUTF8(line, "?")), " ")
+		switch {
 		case line == "" || strings.Contains(text, line): // each restart of a container repeats its log
 		case text == "":
 			text = line

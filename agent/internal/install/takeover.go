@@ -71,7 +71,8 @@ func samePath(a, b string) bool {
 }
 
 func (p project) changedVariables(c compose.Container, base image) []string {
-	have, want := parseVariables(c.Config.Env), parseVariables(base.Config.Env)
+	have := parseVariables(c.Config.Env)
+	want := parseVariables(base.Config.Env)
 	for name, value := range p.compose.Environment(c.Service()) {
 		if _, set := have[name]; value != nil {
 			want[name] = *value
@@ -99,12 +100,16 @@ func hasSource(m compose.Mount, source string) bool {
 }
 
 func (p project) changedMounts(c compose.Container, base image) []string {
-	have, want := map[string]compose.Mount{}, p.compose.Mounts(c.Service())
+	have := map[string]compose.Mount{}
+	want := p.compose.Mounts(c.Service())
 	inherits := p.all.Named(c.Service())[0].InheritsVolumes
 	for _, m := range c.Mounts {
-		target, source := m.Target(), m.Origin()
+		target := m.Target()
+		source := m.Origin()
 		_, declared := want[target]
-		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool { return filepath.Clean(v) == target })
+		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool {
+			return filepath.Clean(v) == target
+		})
 		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {
 			have[target] = compose.Mount{Source: source, ReadOnly: !m.RW}
 		}

@@ -26,7 +26,8 @@ func Trust(file, name string) error {
 	switch u, err := user.Lookup(name); {
 	case err == nil:
 		groups, _ := u.GroupIds() // the primary one is known
-		a.uid, a.groups = u.Uid, append(groups, u.Gid)
+		a.uid = u.Uid
+		a.groups = append(groups, u.Gid)
 	case !errors.Is(err, user.UnknownUserError(name)): // an image may get the user later
 		return err
 	}

@@ -72,11 +72,14 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 	if stamp := w.in.recordStamp(); w.read.IsZero() || stamp != w.stamp || w.err != nil && time.Since(w.read) >= retryPause {
 		before := w.last.Expected
 		w.last, w.err = w.in.Last(ctx)
-		w.stamp, w.read = stamp, time.Now()
+		w.stamp = stamp
+		w.read = time.Now()
 		w.edits = w.in.edits(w.last.details)
 		if e := w.last.Expected; !reflect.DeepEqual(e, before) {
-			if w.close(); e != nil {
-				w.source, w.comparison = w.in.System.Observe(*e), observe.Comparison{Expected: *e}
+			w.close()
+			if e != nil {
+				w.source = w.in.System.Observe(*e)
+				w.comparison = observe.Comparison{Expected: *e}
 			}
 		}
 		w.underway.load(w.in)
@@ -111,8 +114,9 @@ func (w *watcher) driftOfInstall() (list []api.Drift) {
 	if names := w.edits.Find(); len(names) > 0 {
 		w.editedSince = cmp.Or(w.editedSince, time.Now())
 		list = append(list, api.Drift{
-			Part: names[0], Text: "files of the release were edited or deleted: " + phrase.Some(names),
-			Age: api.Duration(time.Since(w.editedSince)),
+			Part: names[0],
+			Text: "files of the release were edited or deleted: " + phrase.Some(names),
+			Age:  api.Duration(time.Since(w.editedSince)),
 		})
 	} else {
 		w.editedSince = time.Time{}
@@ -129,7 +133,8 @@ func (w *watcher) close() {
 	if w.source != nil {
 		w.source.Close()
 	}
-	w.source, w.comparison = nil, observe.Comparison{}
+	w.source = nil
+	w.comparison = observe.Comparison{}
 }
 
 // recordStamp changes when an install begins or ends. It is zero without a record.

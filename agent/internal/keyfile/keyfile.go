@@ -46,7 +46,8 @@ func Salvage(path string) (keys [][]byte, cut bool, err error) {
 	}
 	var texts []string
 	if err := jsontext.Unmarshal(data, &texts); err != nil {
-		if texts, cut = atomicfile.Salvage(data, '['); !cut {
+		texts, cut = atomicfile.Salvage(data, '[')
+		if !cut {
 			return nil, false, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, err)
 		}
 		if len(texts) == 0 {

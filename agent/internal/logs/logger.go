@@ -99,7 +99,8 @@ func (w lineWriter) Write(p []byte) (int, error) {
 			e.level = w.force
 		}
 		if m := component.FindStringSubmatch(e.msg); m != nil && w.name == "" {
-			e.name, e.msg = m[1], e.msg[len(m[0]):]
+			e.name = m[1]
+			e.msg = e.msg[len(m[0]):]
 		}
 		w.log.write(e)
 	}

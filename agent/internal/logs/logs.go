@@ -133,8 +133,12 @@ func (l *Log) Release() {
 	held := l.held
 	l.held = nil
 	if l.dropped > 0 {
-		e := entry{time: time.Now(), level: hclog.Warn, name: "agent",
-			msg: fmt.Sprintf("%d log lines were dropped before the log was shown", l.dropped)}
+		e := entry{
+			time:  time.Now(),
+			level: hclog.Warn,
+			name:  "agent",
+			msg:   fmt.Sprintf("%d log lines were dropped before the log was shown", l.dropped),
+		}
 		held = append(held, e.format(l.format))
 	}
 	for _, line := range held {

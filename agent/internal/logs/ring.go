@@ -89,7 +89,8 @@ func (r *Ring) add(level hclog.Level, text string) {
 	r.lines[r.next] = ringLine{level: level, text: text}
 	r.next++
 	if r.next == len(r.lines) {
-		r.next, r.full = 0, true
+		r.next = 0
+		r.full = true
 	}
 	for s := range r.subs {
 		if !passes(level, s.level) {

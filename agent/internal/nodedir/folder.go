@@ -32,7 +32,8 @@ type folder struct {
 func inspect(path string) (folder, bool) {
 	node, err := url.PathUnescape(filepath.Base(path))
 	f := folder{path: path, node: node}
-	if f.data = slices.ContainsFunc(dataFiles, f.has); err != nil || !f.data && !f.has(recordFile) {
+	f.data = slices.ContainsFunc(dataFiles, f.has)
+	if err != nil || !f.data && !f.has(recordFile) {
 		return folder{}, false
 	}
 	if info, err := os.Stat(filepath.Join(path, lockFile)); err == nil && info.Size() > 0 {

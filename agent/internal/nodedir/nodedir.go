@@ -112,7 +112,8 @@ func (d *Dir) takeOver() error {
 		var release func()
 		switch err := patiently(func() (err error) { release, err = f.lock(); return err }); {
 		case err == nil:
-			found, unlock = append(found, f), append(unlock, release)
+			found = append(found, f)
+			unlock = append(unlock, release)
 		case !isHeld(err):
 			return fmt.Errorf("cannot find out whether %s has the data of this host: %w; %s", f.path, err, d.remedy())
 		}

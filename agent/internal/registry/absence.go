@@ -123,7 +123,8 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 		case c.Type == definition.TypeAlias:
 			aliases = append(aliases, c.ID)
 		default:
-			if direct = append(direct, c.ID); healthy(c.Result.Status) {
+			direct = append(direct, c.ID)
+			if healthy(c.Result.Status) {
 				expected = max(expected, min(2*c.Took, c.Timeout))
 			}
 		}
@@ -132,7 +133,8 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 		for _, id := range ids {
 			r.checks.Remeasure(id)
 		}
-		if r.awaitResults(ctx, ids, expected+resultWait); ctx.Err() != nil {
+		r.awaitResults(ctx, ids, expected+resultWait)
+		if ctx.Err() != nil {
 			return
 		}
 		for _, id := range ids {

@@ -20,7 +20,8 @@ type flaps struct {
 
 // observe records the present state of a service.
 func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
-	failing, pending := false, false
+	failing := false
+	pending := false
 	for _, c := range s.Checks {
 		// The status of ttl and alias checks is set on purpose.
 		if c.Type != definition.TypeTTL && c.Type != definition.TypeAlias {
@@ -35,7 +36,9 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 		if f.failing && f.passed && !f.planned {
 			f.penalty.Add(now, d)
 		}
-		f.passed, f.failing, f.planned = true, false, false
+		f.passed = true
+		f.failing = false
+		f.planned = false
 	}
 }
 
@@ -62,7 +65,8 @@ func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 			r.cfg.Log.Warn("a service is flapping; steady instances are preferred", "service", s.ID, "until", until.Format(time.TimeOnly))
 			metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
 		}
-		if s.Instance.Flapping = flapping; flapping {
+		s.Instance.Flapping = flapping
+		if flapping {
 			earliest(until)
 		}
 		if s.Instance.KeepCritical {

@@ -15,14 +15,23 @@ const maxOutputs = 4
 // describe adds the instance's own checks, and the rest of its definition. last is the instance as
 // it was published.
 func describe(i *service.Instance, s definition.Service, checks []Check, last service.Instance, nodeMaintenance bool) {
-	detail := service.Detail{SocketPath: s.SocketPath, EnableTagOverride: s.EnableTagOverride, TaggedAddresses: s.TaggedAddresses}
+	detail := service.Detail{
+		SocketPath:        s.SocketPath,
+		EnableTagOverride: s.EnableTagOverride,
+		TaggedAddresses:   s.TaggedAddresses,
+	}
 	defaults := service.DefaultCheck(s.ID, s.Name)
 	var own []Check
 	for _, c := range checks {
 		if c.ServiceID != s.ID {
 			continue
 		}
-		one := service.Check{ID: c.ID, Name: check.Shorten(c.Name, maxOutput), Notes: check.Shorten(c.Notes, maxOutput), Type: c.Type}
+		one := service.Check{
+			ID:    c.ID,
+			Name:  check.Shorten(c.Name, maxOutput),
+			Notes: check.Shorten(c.Notes, maxOutput),
+			Type:  c.Type,
+		}
 		if one.ID == defaults.ID {
 			one.ID = ""
 		}
@@ -31,7 +40,8 @@ func describe(i *service.Instance, s definition.Service, checks []Check, last se
 		}
 		detail.PortChecked = detail.PortChecked || s.Port != 0 && c.TCPPort() == strconv.Itoa(int(s.Port))
 		detail.Redirected = detail.Redirected || c.Redirected
-		own, detail.Checks = append(own, c), append(detail.Checks, one)
+		own = append(own, c)
+		detail.Checks = append(detail.Checks, one)
 	}
 	if detail.Equal(last.Detail) {
 		i.Detail = last.Detail
@@ -58,7 +68,8 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 	for c, result := range last.EachCheck {
 		before[c.ID] = result
 	}
-	results, outputs := slices.Clone(told), 0
+	results := slices.Clone(told)
+	outputs := 0
 	for n, c := range checks {
 		status := c.Result.Status
 		if status.Worse(i.Status) { // it has no result since the restart
@@ -67,10 +78,12 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 		if status == told[n].Status {
 			continue
 		}
-		if results[n] = (service.Result{Status: status}); status == service.Passing || outputs == maxOutputs {
+		results[n] = (service.Result{Status: status})
+		if status == service.Passing || outputs == maxOutputs {
 			continue
 		}
-		if outputs++; before[c.ID].Status == status && before[c.ID].Output != "" && before[c.ID].Output != noResult {
+		outputs++
+		if before[c.ID].Status == status && before[c.ID].Output != "" && before[c.ID].Output != noResult {
 			results[n] = before[c.ID]
 		} else {
 			results[n].Output = check.Shorten(c.Output, maxOutput)
@@ -94,6 +107,10 @@ func (r *Registry) nodeRecord(all []Check) (service.Instance, bool) {
 	if len(checks)+len(r.cfg.TaggedAddresses) == 0 && !r.states[""].Maintenance && !r.states[""].Drain && !r.hold.Maintenance {
 		return service.Instance{}, false
 	}
-	node := definition.Service{Name: "node", TaggedAddresses: r.cfg.TaggedAddresses, Weights: definition.Weights{Passing: 1, Warning: 1}}
+	node := definition.Service{
+		Name:            "node",
+		TaggedAddresses: r.cfg.TaggedAddresses,
+		Weights:         definition.Weights{Passing: 1, Warning: 1},
+	}
 	return r.instance(node, checks), true
 }

@@ -134,7 +134,8 @@ func (r *Registry) publishedStates() map[string]state {
 		s := state{Drain: i.Drain && !i.Updating && (id == "" || !r.last[""].Drain)}
 		// NodeMaintenance marks one that is inherited: from the node, or on the node from a Hold.
 		if i.Status == service.Maintenance && (i.Results == nil || !i.Results.NodeMaintenance) {
-			s.Maintenance, s.Reason = true, i.Output
+			s.Maintenance = true
+			s.Reason = i.Output
 		}
 		if s.withholds() {
 			states[id] = s
@@ -166,7 +167,8 @@ func (r *Registry) journalReports(checks []Check) bool {
 // save writes both files, and empties the journal. The caller holds files.mu.
 func (r *Registry) save() error {
 	r.mu.Lock()
-	now, checks := r.clone(), r.results()
+	now := r.clone()
+	checks := r.results()
 	r.mu.Unlock()
 	if r.cfg.Path == "" && len(now.registered)+len(now.runtimeChecks)+len(now.states) == 0 {
 		return nil // a restart loses nothing that a client has set
@@ -176,7 +178,8 @@ func (r *Registry) save() error {
 		if c.Type != definition.TypeTTL || c.Since.IsZero() {
 			continue
 		}
-		if reports[c.ID] = r.files.reports[c.ID]; reports[c.ID].Status != c.Result.Status {
+		reports[c.ID] = r.files.reports[c.ID]
+		if reports[c.ID].Status != c.Result.Status {
 			reports[c.ID] = report{c.Result.Status, c.Output}
 		}
 	}

@@ -30,7 +30,8 @@ func (r *Registry) trackHosts(services []Service) {
 			continue
 		}
 		addrs, known := r.hosts[s.Address]
-		if hosts[s.Address] = addrs; !known {
+		hosts[s.Address] = addrs
+		if !known {
 			select {
 			case r.newHost <- struct{}{}:
 			default:
@@ -46,9 +47,11 @@ func (r *Registry) resolveHosts(ctx context.Context) {
 		var again <-chan time.Time
 		switch hosts, failed := r.resolveAll(ctx, retry == resolveRetry); {
 		case failed:
-			again, retry = time.After(retry), min(2*retry, resolveInterval)
+			again = time.After(retry)
+			retry = min(2*retry, resolveInterval)
 		case hosts > 0:
-			again, retry = time.After(resolveInterval), resolveRetry
+			again = time.After(resolveInterval)
+			retry = resolveRetry
 		}
 		select {
 		case <-again:

@@ -107,7 +107,8 @@ type reported struct {
 // Changed is check.Config.Changed. It publishes a single result at once.
 func (r *Registry) Changed(id string, result check.Result) {
 	r.publishing.Lock()
-	known, pause := r.reported[id] == reported{result.Status, result.Output, result.Since, result.TimedOut()}, time.Until(r.pauseEnd)
+	known := r.reported[id] == reported{result.Status, result.Output, result.Since, result.TimedOut()}
+	pause := time.Until(r.pauseEnd)
 	r.publishing.Unlock()
 	if !known {
 		time.Sleep(pause)
@@ -141,7 +142,8 @@ func (r *Registry) refresh() {
 	r.refreshAt(r.damp(time.Now(), services))
 	r.trackHosts(services)
 	if hasNode {
-		instances, last[""] = append(instances, node), node
+		instances = append(instances, node)
+		last[""] = node
 	}
 	r.mu.Lock()
 	for _, s := range services {
@@ -153,7 +155,8 @@ func (r *Registry) refresh() {
 	if r.closed || r.started && slices.EqualFunc(instances, r.published, service.Instance.Equal) {
 		return
 	}
-	r.published, r.started = instances, true
+	r.published = instances
+	r.started = true
 	r.cfg.Publish(instances)
 }
 
@@ -210,26 +213,37 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	last, known := r.last[s.ID]
 	known = known && last.Name == s.Name
 	i := service.Instance{
-		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
+		ID:       s.ID,
+		Name:     s.Name,
+		Address:  s.Address,
+		Port:     s.Port,
+		Tags:     s.Tags,
+		Meta:     s.Meta,
+		Status:   service.Passing,
 		Drain:    r.states[s.ID].Drain || r.states[""].Drain || r.leases[s.ID].drain(),
-		Flapping: last.Flapping, Resolved: r.hosts[s.Address],
+		Flapping: last.Flapping,
+		Resolved: r.hosts[s.Address],
 	}
 	for _, c := range checks {
-		status, output := c.Result.Status, c.Name+": "+check.Shorten(c.Output, maxOutput)
+		status := c.Result.Status
+		output := c.Name + ": " + check.Shorten(c.Output, maxOutput)
 		if c.Since.IsZero() {
 			output = c.Name + ": " + noResult
 			if known && status.Worse(last.Status) && r.resumed[c.ID] {
-				status, output = last.Status, last.Output
+				status = last.Status
+				output = last.Output
 			}
 		} else {
 			delete(r.resumed, c.ID)
 		}
 		if status.Worse(i.Status) {
-			i.Status, i.Output = status, output
+			i.Status = status
+			i.Output = output
 		}
 	}
 	if r.leases[s.ID].evict() && i.Status != service.Critical {
-		i.Status, i.Output = service.Critical, "the candidate of a rollout has failed"
+		i.Status = service.Critical
+		i.Output = "the candidate of a rollout has failed"
 	}
 	maintain := func(order state, code service.MaintenanceCode) {
 		if order.Maintenance {
@@ -242,7 +256,8 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	}
 	maintain(r.states[""], service.ByOperator)
 	maintain(r.states[s.ID], service.ByOperator)
-	if i.Since = last.Since; !known || last.Status != i.Status {
+	i.Since = last.Since
+	if !known || last.Status != i.Status {
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
 	i.KeepCritical = known && keepCritical(s, last, i) && !r.unmeasured(checks)

@@ -60,7 +60,8 @@ func (j *journal) add(c Check, durable bool) bool {
 
 // next closes the journal, and returns the ID for a save.
 func (j *journal) next(needed bool) string {
-	if j.open = false; !needed {
+	j.open = false
+	if !needed {
 		j.id = ""
 	} else if j.size > 0 || j.id == "" {
 		j.id = rand.Text()[:12]
@@ -75,5 +76,6 @@ func (j *journal) restart() {
 			return
 		}
 	}
-	j.size, j.open = 0, j.id != ""
+	j.size = 0
+	j.open = j.id != ""
 }

@@ -49,7 +49,8 @@ func (r *Registry) Lease(ids []string) (*Lease, error) {
 func (r *Registry) DrainUntilExit(ids []string) {
 	r.mu.Lock()
 	l := r.addLease(ids)
-	l.shared, l.ordered = true, true
+	l.shared = true
+	l.ordered = true
 	r.mu.Unlock()
 	l.Drain(true)
 }
@@ -59,7 +60,9 @@ func (r *Registry) addLease(ids []string) *Lease {
 	l := &Lease{r: r}
 	for _, id := range ids {
 		s, _ := r.service(id)
-		l.ids, l.names, r.leases[id] = append(l.ids, id), append(l.names, s.Name), append(r.leases[id], l)
+		l.ids = append(l.ids, id)
+		l.names = append(l.names, s.Name)
+		r.leases[id] = append(r.leases[id], l)
 	}
 	return l
 }
@@ -78,7 +81,8 @@ func (r *Registry) extendLeases(before settings) {
 		_, registered := before.registered[id]
 		for _, l := range all {
 			if !configured && !registered && slices.Contains(l.names, s.Name) && !slices.Contains(l.ids, id) {
-				l.ids, r.leases[id] = append(l.ids, id), append(r.leases[id], l)
+				l.ids = append(l.ids, id)
+				r.leases[id] = append(r.leases[id], l)
 			}
 		}
 	}
@@ -115,7 +119,8 @@ func (l *Lease) ForOperator() {
 // Drain starts or ends the drain of the lease, and publishes the result.
 func (l *Lease) Drain(on bool) {
 	l.r.mu.Lock()
-	l.drain, l.evicted = on, l.evicted && on
+	l.drain = on
+	l.evicted = l.evicted && on
 	l.r.mu.Unlock()
 	l.r.Refresh()
 }
@@ -123,7 +128,8 @@ func (l *Lease) Drain(on bool) {
 // Evict starts a drain during which the services are critical, whatever their checks say.
 func (l *Lease) Evict() {
 	l.r.mu.Lock()
-	l.drain, l.evicted = true, true
+	l.drain = true
+	l.evicted = true
 	l.r.mu.Unlock()
 	l.r.Refresh()
 }
@@ -133,7 +139,8 @@ func (l *Lease) Release() {
 	l.r.Refresh() // damping must see the present failures while they are planned
 	l.r.mu.Lock()
 	for _, id := range l.ids {
-		if l.r.leases[id] = slices.DeleteFunc(l.r.leases[id], func(other *Lease) bool { return other == l }); len(l.r.leases[id]) == 0 {
+		l.r.leases[id] = slices.DeleteFunc(l.r.leases[id], func(other *Lease) bool { return other == l })
+		if len(l.r.leases[id]) == 0 {
 			delete(l.r.leases, id)
 		}
 	}

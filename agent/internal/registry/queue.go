@@ -70,9 +70,13 @@ func (q *queue) take() (b *batch) {
 	defer q.mu.Unlock()
 	now := time.Now()
 	if took := now.Sub(q.began); took >= slowSave {
-		q.slow, q.slowEnd = took, now
+		q.slow = took
+		q.slowEnd = now
 	}
-	if b, q.next, q.began = q.next, nil, now; b == nil {
+	b = q.next
+	q.next = nil
+	q.began = now
+	if b == nil {
 		q.began = time.Time{}
 	}
 	return b
@@ -103,7 +107,8 @@ func (r *Registry) saveBatch(b *batch) {
 		if !found || !c.IsTTL() {
 			continue
 		}
-		if reported = append(reported, c); r.files.reports[id].Status != c.Result.Status {
+		reported = append(reported, c)
+		if r.files.reports[id].Status != c.Result.Status {
 			changed = append(changed, id)
 		}
 	}

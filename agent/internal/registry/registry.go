@@ -134,14 +134,20 @@ func New(cfg Config) *Registry {
 	r := &Registry{
 		cfg: cfg,
 		settings: settings{
-			registered: map[string]definition.Service{}, runtimeChecks: map[string]definition.Check{},
-			states: map[string]state{},
+			registered:    map[string]definition.Service{},
+			runtimeChecks: map[string]definition.Check{},
+			states:        map[string]state{},
 		},
-		last: map[string]service.Instance{}, leases: map[string]leases{}, held: map[string]state{},
-		hosts: map[string][]string{}, newHost: make(chan struct{}, 1), due: time.NewTimer(0),
+		last:    map[string]service.Instance{},
+		leases:  map[string]leases{},
+		held:    map[string]state{},
+		hosts:   map[string][]string{},
+		newHost: make(chan struct{}, 1),
+		due:     time.NewTimer(0),
 	}
 	for _, i := range cfg.Before {
-		r.last[i.ID], r.hosts[i.Address] = i, i.Resolved
+		r.last[i.ID] = i
+		r.hosts[i.Address] = i.Resolved
 	}
 	r.load()
 	return r
@@ -276,8 +282,10 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 				return err
 			}
 		}
-		before, given := r.all(), s.Checks
-		if s.Checks = slices.Clone(given); !replaceChecks {
+		before := r.all()
+		given := s.Checks
+		s.Checks = slices.Clone(given)
+		if !replaceChecks {
 			for _, c := range r.registered[s.ID].Checks {
 				if !slices.ContainsFunc(s.Checks, func(n definition.Check) bool { return n.ID == c.ID }) {
 					s.Checks = append(s.Checks, c)
@@ -310,7 +318,10 @@ func (r *Registry) Deregister(id string, applied ...Applied) error {
 
 // Maintenance takes a service out of traffic, or back. An empty ID stands for all services of the node.
 func (r *Registry) Maintenance(id string, on bool, reason string, applied ...Applied) error {
-	return r.order(id, applied, func(s *state) { s.Maintenance, s.Reason = on, reason })
+	return r.order(id, applied, func(s *state) {
+		s.Maintenance = on
+		s.Reason = reason
+	})
 }
 
 // Drain lets a service finish present requests without new ones, or ends that.
@@ -325,7 +336,8 @@ func (r *Registry) order(id string, applied []Applied, change func(*state)) erro
 		}
 		s := r.states[id]
 		change(&s)
-		if r.states[id] = s; s == (state{}) {
+		r.states[id] = s
+		if s == (state{}) {
 			delete(r.states, id)
 		}
 		return nil
@@ -340,9 +352,11 @@ func (r *Registry) UpdateCheck(id string, status service.Status, output string, 
 	if err != nil || r.cfg.Path == "" {
 		return err
 	}
-	wait, late := min(saveWait, c.TTL/4), errSlowDisk
+	wait := min(saveWait, c.TTL/4)
+	late := errSlowDisk
 	if status == before { // a deadline that is not saved only ends earlier
-		wait, late = min(wait, deadlineWait), nil
+		wait = min(wait, deadlineWait)
+		late = nil
 	}
 	b := r.enqueue(id)
 	if !b.await(applied, wait) {

@@ -84,7 +84,8 @@ func (r *Registry) keepResults(ctx context.Context) {
 			due = r.files.due
 			continue
 		case <-due:
-			due, paused = nil, time.After(savePause)
+			due = nil
+			paused = time.After(savePause)
 		case <-tick.C:
 		}
 		r.enqueue("") // a failure is logged and repeated
@@ -95,7 +96,8 @@ func (r *Registry) keepResults(ctx context.Context) {
 func (r *Registry) restoreResults() {
 	previous := r.files.previous
 	r.resumed = map[string]bool{}
-	if r.files.previous = nil; previous == nil {
+	r.files.previous = nil
+	if previous == nil {
 		// Earlier releases did not save results. An upgrade must not interrupt services.
 		for _, c := range r.allChecks() {
 			r.resumed[c.ID] = c.Type != definition.TypeTTL
@@ -115,7 +117,8 @@ func (r *Registry) restoreResults() {
 			r.checks.Discard(c.ID)
 		}
 		if !recent { // what was published is as old
-			if delete(r.last, c.ServiceID); c.ServiceID == "" {
+			delete(r.last, c.ServiceID)
+			if c.ServiceID == "" {
 				clear(r.last)
 			}
 		}
@@ -137,8 +140,12 @@ func (r *Registry) restoreResults() {
 		}
 		r.resumed[c.ID] = !ttl
 		r.checks.Restore(c.ID, check.Result{
-			Status: last.Status, Output: last.Output, Since: last.Since, Expires: last.Expires,
-			Successes: last.Successes, Failures: last.Failures,
+			Status:    last.Status,
+			Output:    last.Output,
+			Since:     last.Since,
+			Expires:   last.Expires,
+			Successes: last.Successes,
+			Failures:  last.Failures,
 		})
 	}
 }
@@ -148,7 +155,9 @@ func (r *Registry) restoreResults() {
 func (r *Registry) noteFailure(id string, since time.Time) {
 	for _, i := range r.last {
 		if (id == "" || i.ID == id) && (i.Status == service.Passing || i.Status == service.Warning) {
-			i.Status, i.Since, i.KeepCritical = service.Critical, since.UTC().Truncate(time.Second), true
+			i.Status = service.Critical
+			i.Since = since.UTC().Truncate(time.Second)
+			i.KeepCritical = true
 			r.last[i.ID] = i
 		}
 	}

@@ -89,7 +89,8 @@ func (m *Manager) answer(q question) answer {
 		if plan := records.plans[q.ID]; plan != nil {
 			r := records.rollout(plan, m.store)
 			report := r.Report(m.cfg.Self)
-			a.Order, a.Phase = r.Order.Seq, report.Phase
+			a.Order = r.Order.Seq
+			a.Phase = report.Phase
 			if q.Log && plan.Key == q.Key {
 				a.Log = m.answerLog(r)
 			} else if report.Phase == api.PhaseUpdated {
@@ -104,7 +105,9 @@ func (m *Manager) answer(q question) answer {
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
-	a.Reads, a.Files, a.Undos = m.reads(q.Key), true, true
+	a.Reads = m.reads(q.Key)
+	a.Files = true
+	a.Undos = true
 	a.Template = a.Reads && !m.cfg.Entries.HasHandler(q.Key)
 	for _, s := range m.cfg.Updater.Services(update.Select(q.Service, nil)) {
 		a.Instances++
@@ -127,7 +130,8 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 	if err != nil || json.Unmarshal(reply.Body, &a) != nil {
 		return answer{}, false
 	}
-	a.Supported, a.Gate = true, true
+	a.Supported = true
+	a.Gate = true
 	return a, true
 }
 
@@ -140,7 +144,8 @@ func (m *Manager) askAll(ctx context.Context, members []string, q question, enou
 // askEach is askAll with a question for each member.
 func (m *Manager) askEach(ctx context.Context, members []string, q func(member string) question, enough func(map[string]answer) bool) map[string]answer {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
-	list, answers := make([]answer, len(members)), map[string]answer{}
+	list := make([]answer, len(members))
+	answers := map[string]answer{}
 	survey := peer.Survey{Enough: func(i int) bool {
 		answers[members[i]] = list[i]
 		return enough != nil && enough(answers)

@@ -57,7 +57,9 @@ func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	s := r.Status(members(r, snap), lost)
 	// These fields never change, and 0.3.0 lacks them. So an upgrade alone changes no revision.
 	hashed := s
-	hashed.StartedOn, hashed.StartedBy, hashed.Services = "", "", nil
+	hashed.StartedOn = ""
+	hashed.StartedBy = ""
+	hashed.Services = nil
 	hashed.Code, hashed.Blamed, hashed.Untested = "", "", false // 0.5.0 lacks these, which change with Reason or Warnings
 	hashed.Repaired = nil                                       // 0.6.0 lacks it
 	sum := fnv.New64a()
@@ -77,7 +79,8 @@ func (m *Manager) statusFor(v Viewer, r decide.Rollout, snap *view.Snapshot) api
 	s := m.status(r, snap)
 	if v.Handlers == nil || !v.Handlers(r.Plan.Key) {
 		public := r.WithoutHandlers().Status(members(r, snap), m.lost(r, snap))
-		s.Reason, s.Members = public.Reason, public.Members
+		s.Reason = public.Reason
+		s.Members = public.Members
 	}
 	if other := r.Awaited(); other != "" && s.Reason == r.Current().Waits && (v.Key == nil || !v.Key(other)) {
 		s.Reason = "waiting for the rollout of another key"
@@ -126,7 +129,8 @@ func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest, v Vi
 
 // Values returns the values of a rollout, or nil if they are not kept. The caller must not modify them.
 func (m *Manager) Values(id string) *api.RolloutValues {
-	stable, candidate := m.store.Get(partKey(id, partStable)), m.store.Get(partKey(id, partCandidate))
+	stable := m.store.Get(partKey(id, partStable))
+	candidate := m.store.Get(partKey(id, partCandidate))
 	if stable == nil || candidate == nil || stable.Deleted || candidate.Deleted {
 		return nil
 	}
@@ -157,7 +161,8 @@ func (m *Manager) listWithMembers(key string, v Viewer) ([]api.Rollout, error) {
 		return nil, err
 	}
 	records, _ := m.load()
-	list, snap := []api.Rollout{}, m.cfg.View.Load()
+	list := []api.Rollout{}
+	snap := m.cfg.View.Load()
 	for _, r := range records.all(m.store) {
 		if key == "" || r.Plan.Key == key {
 			list = append(list, m.statusFor(v, r, snap))
@@ -183,7 +188,8 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 		return api.Rollout{}, err
 	}
 	req.ID = r.Plan.ID
-	driver, voters := r.Driver(), newQuorum(snap, sampleSize)
+	driver := r.Driver()
+	voters := newQuorum(snap, sampleSize)
 	asked := voters.live
 	if m.lost(r, snap) == "" {
 		asked = append(asked, driver)
@@ -220,7 +226,8 @@ func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout,
 	if r, err = m.find(records, req.Key, req.ID); err != nil {
 		return r, nil, err
 	}
-	if err = r.Allows(req.Action); err == nil && req.Revision != "" && req.Revision != m.status(r, snap).Revision {
+	err = r.Allows(req.Action)
+	if err == nil && req.Revision != "" && req.Revision != m.status(r, snap).Revision {
 		err = fmt.Errorf("the rollout of %q %w", r.Plan.Key, ErrChanged)
 	}
 	return r, snap, err

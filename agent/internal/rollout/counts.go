@@ -81,7 +81,8 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 	hosts := d.cfg.BalancerHosts(r.Plan.Options.Service)
 	d.latest[s.host] = s
 	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
-	flows, counted := map[decide.Counter]decide.Flow{}, false
+	flows := map[decide.Counter]decide.Flow{}
+	counted := false
 	var problems []string
 	for _, host := range hosts {
 		if problem := d.latest[host].problem; problem != "" {
@@ -90,7 +91,12 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 		for _, c := range d.latest[host].responses {
 			counted = true
 			if c.Tracked {
-				flows[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Flow{Sent: c.Sent, Total: c.Total, Errors: c.Errors, Waiting: c.Waiting}
+				flows[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Flow{
+					Sent:    c.Sent,
+					Total:   c.Total,
+					Errors:  c.Errors,
+					Waiting: c.Waiting,
+				}
 			}
 		}
 	}
@@ -105,7 +111,8 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 func (m *Manager) recentResponses(ctx context.Context, plan *decide.Plan) map[string]decide.Responses {
 	recent := map[string]decide.Responses{}
 	for _, i := range m.cfg.Requests(ctx, plan.Options.Service).Instances {
-		sum, requests := recent[i.Node], i.PerSecond*recentTime.Seconds()
+		sum := recent[i.Node]
+		requests := i.PerSecond * recentTime.Seconds()
 		sum.Total += uint64(math.Round(requests))
 		sum.Errors += uint64(math.Round(requests * i.FailedShare))
 		recent[i.Node] = sum

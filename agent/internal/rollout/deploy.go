@@ -30,7 +30,8 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(req.kind(), hosts)); err != nil && !emergency {
 		return nil, err
 	}
-	next, stable := bundle.IDOf(req.Value), releaseIn(m.store.Get(req.Key))
+	next := bundle.IDOf(req.Value)
+	stable := releaseIn(m.store.Get(req.Key))
 	if err := checkKeys(o, hosts, next, stable); err != nil {
 		return nil, err
 	}
@@ -40,13 +41,15 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 			selected[i].Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == noteCritical })
 		}
 		if slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.State == api.HostMaintenance }) {
-			selected[i].Skip, selected[i].Down = "is in maintenance", true
+			selected[i].Skip = "is in maintenance"
+			selected[i].Down = true
 		} else if s.Skip == "" {
 			included++
 		}
 	}
 	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
-		o.NoDrain, o.Drain = true, nil
+		o.NoDrain = true
+		o.Drain = nil
 	}
 	if req.kind() == kind.Repair {
 		o = forRepair(o, selected, hosts)
@@ -73,7 +76,8 @@ func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Se
 // an undo that has the options of a time with one host.
 func (req *Request) forDeploy() {
 	if req.kind().Deploys() {
-		req.Options.NoDrain, req.drainStated = false, req.Options.Drain != nil
+		req.Options.NoDrain = false
+		req.drainStated = req.Options.Drain != nil
 	}
 }
 

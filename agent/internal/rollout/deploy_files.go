@@ -80,7 +80,8 @@ func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, memb
 			old = append(old, name)
 		}
 	}
-	if slices.Sort(old); len(old) > 0 { // each start of a rollout there deletes values by its own rule
+	slices.Sort(old)
+	if len(old) > 0 { // each start of a rollout there deletes values by its own rule
 		return nil, fmt.Errorf("releases with files require gossip 0.6.0 on all members; upgrade %s", phrase.Some(old))
 	}
 	space := newUndoSpace(r.undoBytes(store, ""), members, answers)

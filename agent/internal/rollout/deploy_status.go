@@ -62,7 +62,8 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return nil, err
 	}
-	snap, list := m.cfg.View.Load(), []api.DeployStatus{}
+	snap := m.cfg.View.Load()
+	list := []api.DeployStatus{}
 	hosts := m.askHosts(ctx, snap, question{Deploys: names})
 	for _, name := range names {
 		key := api.DeployKey(name)
@@ -72,9 +73,14 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 		}
 		stable := releaseIn(m.store.Get(key))
 		s := api.DeployStatus{
-			Service: name, Release: stable.Tag, Files: stable.Files,
-			Protected: m.cfg.Entries.Protected(key), Refusal: snap.Confidence.Distrust(), Balanced: m.cfg.Balanced(name),
-			Hosts: append([]api.DeployHost{}, hosts[name]...), Deploys: []api.Deploy{},
+			Service:   name,
+			Release:   stable.Tag,
+			Files:     stable.Files,
+			Protected: m.cfg.Entries.Protected(key),
+			Refusal:   snap.Confidence.Distrust(),
+			Balanced:  m.cfg.Balanced(name),
+			Hosts:     append([]api.DeployHost{}, hosts[name]...),
+			Deploys:   []api.Deploy{},
 		}
 		s.Requested, s.RequestedFiles, _ = strings.Cut(releaseIn(m.store.Get(requestKey(name))).Tag, " ")
 		if err := refusal(name, s.Hosts); err != nil && s.Refusal == "" {
@@ -137,7 +143,9 @@ func servicesOn(m *view.Member, wanted map[string]bool) (names, serving []string
 
 // askHosts returns the hosts of each service in question.Deploys. It asks each only about its own.
 func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question) map[string][]api.DeployHost {
-	wanted, offered, serving := map[string]bool{}, map[string][]string{}, map[string][]string{}
+	wanted := map[string]bool{}
+	offered := map[string][]string{}
+	serving := map[string][]string{}
 	for _, name := range q.Deploys {
 		wanted[name] = true
 	}
@@ -162,7 +170,8 @@ func (m *Manager) askHosts(ctx context.Context, snap *view.Snapshot, q question)
 			case member.Status != view.StatusAlive:
 				h.State = api.HostDown
 			case !answered && member.RunsGossip():
-				h.State, h.Detail = api.HostDown, "it does not answer"
+				h.State = api.HostDown
+				h.Detail = "it does not answer"
 			case !known:
 				h.State = api.HostOutdated
 			}
@@ -193,14 +202,17 @@ func (m *Manager) answerDeploys(q question) answer {
 // withObservation corrects the state that the handlers and checks give.
 func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost {
 	r, followed, _ := m.cfg.Installs.Report(name)
-	h.Installer, h.Observed, h.Accepts = followed, r.Observed, r.Accepts
+	h.Installer = followed
+	h.Observed = r.Observed
+	h.Accepts = r.Accepts
 	if len(r.Actions)+len(r.Drift) > 0 {
 		h.Install = &api.InstallStatus{Rollout: r.Order.Rollout, Actions: r.Actions, Drift: r.Drift}
 	}
 	switch d := h.Observed.Failure(); {
 	case d == nil:
 	case h.State == api.HostReady:
-		h.State, h.Detail = api.HostDiffers, d.Text
+		h.State = api.HostDiffers
+		h.Detail = d.Text
 	case h.State == api.HostCritical && !strings.Contains(h.Detail, d.Text):
 		h.Detail = d.Text + "; " + h.Detail
 	}
@@ -208,7 +220,8 @@ func (m *Manager) withObservation(name string, h api.DeployHost) api.DeployHost 
 }
 
 func (m *Manager) ownState(name, release string) api.DeployHost {
-	key, all := api.DeployKey(name), m.cfg.Updater.Services(update.Select(name, nil))
+	key := api.DeployKey(name)
+	all := m.cfg.Updater.Services(update.Select(name, nil))
 	list := slices.DeleteFunc(slices.Clone(all), func(s registry.Service) bool { return inMaintenance(s.Instance) })
 	switch failure := m.cfg.Entries.HandlerFailure(key); {
 	case len(all) > 0 && len(list) == 0:

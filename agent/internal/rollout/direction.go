@@ -56,7 +56,9 @@ func afterUndo(store kv.Reader, e *kv.Entry) bool {
 		}
 		return true
 	})
-	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool { return r.Plan.Key != e.Key })
+	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool {
+		return r.Plan.Key != e.Key
+	})
 	plan := broughtBy(store, all, uint64(e.Version))
 	return plan != nil && plan.Kind() == kind.Undo
 }

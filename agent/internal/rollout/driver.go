@@ -42,7 +42,8 @@ func (m *Manager) drive(id string) {
 	defer func() { _ = d.run.Stop(m.life) }()
 	first, _ := m.load()
 	if plan := first.plans[id]; plan != nil && plan.ErrorLimit() != "" {
-		d.samples, d.latest = make(chan sample), map[string]sample{}
+		d.samples = make(chan sample)
+		d.latest = map[string]sample{}
 		d.run.Go(func() { d.count(plan) })
 	}
 	var confirmed *decide.Decision
@@ -62,22 +63,26 @@ func (m *Manager) drive(id string) {
 		cluster := d.cluster(r, records, snap)
 		decision := d.timers.Decide(r, cluster)
 		if len(decision.Confirm) > 0 && !covers(confirmed, decision) {
-			if waits = d.confirm(r, snap, decision); waits == (wait{}) {
+			waits = d.confirm(r, snap, decision)
+			if waits == (wait{}) {
 				confirmed = &decision
 				continue // the answers took time, so decide again
 			}
 			decision = decide.Decision{Progress: r.Current(), Wake: decision.Wake}
 			decision.Progress.Wait(waits.Code, waits.Text)
 		}
-		if confirmed = nil; decision.Promote {
+		confirmed = nil
+		if decision.Promote {
 			last := r.Current()
 			// A client stops reading when it sees the promoted entry.
-			last.Warnings, last.Untested = decision.Progress.Warnings, decision.Progress.Untested
+			last.Warnings = decision.Progress.Warnings
+			last.Untested = decision.Progress.Untested
 			_ = d.record(r, last) // it is repeated below
 			decision.Progress = d.promote(r, cluster, decision.Progress)
 		}
 		if d.record(r, decision.Progress) != nil || waits != (wait{}) {
-			retry, changed = time.Now().Add(retryPause), nil
+			retry = time.Now().Add(retryPause)
+			changed = nil
 		}
 		if pause := decisionPause(decision.Progress); pause > 0 && life.Sleep(m.life, pause) != nil {
 			return
@@ -103,7 +108,8 @@ func covers(confirmed *decide.Decision, next decide.Decision) bool {
 
 func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot) decide.Cluster {
 	c := decide.Cluster{Now: time.Now(), Members: members(r, snap), Distrust: snap.Confidence.Distrust()}
-	c.Servers, c.Updating = countNodes(snap, r.Plan.Options, usable), countNodes(snap, r.Plan.Options, update.InProgress)
+	c.Servers = countNodes(snap, r.Plan.Options, usable)
+	c.Updating = countNodes(snap, r.Plan.Options, update.InProgress)
 	c.Frozen, c.Away, c.Bystanders = d.cfg.Entries.Frozen(), d.awayWarnings(r.Plan), d.others.broken(r, c.Members, snap)
 	for _, s := range d.latest {
 		c.LateCounts = c.LateCounts || s.late(c.Now)
@@ -119,11 +125,13 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 		case other.Plan.Key == r.Plan.Key && earlier && other.Current().State == api.RolloutRunning:
 			c.Rival = other.Plan.ID
 		case other.Plan.Key == r.Plan.Key:
-			c.Blocked, c.BlockedBy = "waiting for the rollback of rollout "+other.Plan.ID+" of the same key", ""
+			c.Blocked = "waiting for the rollback of rollout " + other.Plan.ID + " of the same key"
+			c.BlockedBy = ""
 		case other.Paused(d.lost(other, snap)) != "" && (!other.Begun() || r.Plan.Options.Force):
 		case other.Precedes(r, earlier):
 			// Agents up to 0.4.0 find the key by this wording.
-			c.Blocked, c.BlockedBy = "waiting for the rollout of "+other.Plan.Key+", which changes the same members", other.Plan.Key
+			c.Blocked = "waiting for the rollout of " + other.Plan.Key + ", which changes the same members"
+			c.BlockedBy = other.Plan.Key
 		}
 	}
 	return c
@@ -131,7 +139,8 @@ func (d *driver) cluster(r decide.Rollout, records records, snap *view.Snapshot)
 
 // confirm asks the members of a decision and a quorum, and returns what the rollout waits for.
 func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.Decision) (waits wait) {
-	voters, q := newQuorum(snap, sampleSize), question{Key: r.Plan.Key, ID: r.Plan.ID, Watch: decision.Watch}
+	voters := newQuorum(snap, sampleSize)
+	q := question{Key: r.Plan.Key, ID: r.Plan.ID, Watch: decision.Watch}
 	answers := d.askAll(d.run, slices.Concat(voters.live, decision.Confirm), q, func(answers map[string]answer) bool {
 		return len(answers) >= len(decision.Confirm) && voters.check(answers) == nil &&
 			!slices.ContainsFunc(decision.Confirm, func(name string) bool { return !answers[name].Supported })
@@ -171,7 +180,9 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 // awaitChecks repeats a question for a short time to the members whose checks are still running.
 func (d *driver) awaitChecks(answers map[string]answer, q question) {
 	for pause, until := time.Millisecond, time.Now().Add(checkWait); time.Now().Before(until); pause *= 2 {
-		open := slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Failing || answers[name].Waits != wait{} })
+		open := slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool {
+			return !answers[name].Failing || answers[name].Waits != wait{}
+		})
 		if len(open) == 0 || life.Sleep(d.run, pause) != nil {
 			return
 		}
@@ -239,7 +250,8 @@ func (d *driver) promote(r decide.Rollout, c decide.Cluster, p decide.Progress) 
 		err = d.cfg.Entries.Promote(e)
 	}
 	if err != nil {
-		p.HaltCode, p.Halt = "cannot-promote", "cannot promote: "+err.Error()
+		p.HaltCode = "cannot-promote"
+		p.Halt = "cannot promote: " + err.Error()
 		return p
 	}
 	d.save(d.run)

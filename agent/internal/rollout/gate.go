@@ -52,7 +52,8 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outc
 			clear(worse)
 		case v.Worse != nil && grace == nil && !(r.Retired && withheld):
 			check := [2]string{v.Worse.Instance, v.Worse.Check}
-			if worse[check]++; !w.cfg.Updater.Repeat(v.Worse, worse[check]) {
+			worse[check]++
+			if !w.cfg.Updater.Repeat(v.Worse, worse[check]) {
 				return outcome{err: v.Worse, Host: decide.Host{Withheld: withheld}}
 			}
 		}
@@ -97,7 +98,8 @@ func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64, 
 	}
 	m.watchMu.Unlock()
 	v, _ := m.judge(plan, r)
-	if a.Failing = v.Err() != nil; watch != 0 && m.observed(plan) {
+	a.Failing = v.Err() != nil
+	if watch != 0 && m.observed(plan) {
 		sight.answer(a)
 	}
 }

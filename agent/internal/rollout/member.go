@@ -45,14 +45,21 @@ type member struct {
 
 // takePart returns when this member neither has the candidate nor is admitted.
 func (m *Manager) takePart(r decide.Rollout, restored bool) {
-	w := &member{Manager: m, plan: r.Plan, report: r.Report(m.cfg.Self), failed: m.cfg.Now(), news: &news{changed: make(chan struct{}, 1)}}
+	w := &member{
+		Manager: m,
+		plan:    r.Plan,
+		report:  r.Report(m.cfg.Self),
+		failed:  m.cfg.Now(),
+		news:    &news{changed: make(chan struct{}, 1)},
+	}
 	defer m.forgetSight(r.Plan.Key)
 	defer w.closeUpdate()
 	defer w.stopWork()
 	w.resume(r, restored)
 	for ended := (decide.Host{}); m.life.Err() == nil; {
 		records, changed := m.loadOwn()
-		if r = w.rollout(records); r.TakesTurns() || w.report.Phase == api.PhaseFailed || ended.Error != "" {
+		r = w.rollout(records)
+		if r.TakesTurns() || w.report.Phase == api.PhaseFailed || ended.Error != "" {
 			records, changed = m.load()
 			r = w.rollout(records)
 		}
@@ -65,17 +72,20 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			snap, next = m.cfg.View.Watch()
 		}
 		report, wake := decide.Next(w.report, r, w.host(r, snap, ended))
-		if ended = (decide.Host{}); report != w.report {
+		ended = (decide.Host{})
+		if report != w.report {
 			w.enter(report, r)
 			continue
 		}
-		if w.show(r); w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort && !w.inGrace() {
+		w.show(r)
+		if w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort && !w.inGrace() {
 			w.killCandidate(errAborted)
 		}
 		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
 			w.unsent = m.cfg.Now().Add(resendPause) // a clone of this host has written it
 		}
-		if w.tell(); !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
+		w.tell()
+		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
 			w.send()
 		}
 		recovering := w.result != nil && !w.outdated(r, records)
@@ -84,7 +94,8 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 		}
 		select {
 		case o := <-w.result:
-			ended, w.result = w.ended(o), nil
+			ended = w.ended(o)
+			w.result = nil
 		case <-changed:
 		case <-next:
 		case <-w.news.changed:
@@ -123,7 +134,8 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 // ended returns the outcome of the work for package decide.
 func (w *member) ended(o outcome) decide.Host {
 	h := o.Host
-	if h.Done = true; o.err != nil {
+	h.Done = true
+	if o.err != nil {
 		h.Error = shorten(o.err.Error())
 	}
 	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
@@ -161,7 +173,9 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 	h.Servers = func() map[string][]string {
 		others := map[string][]string{}
 		for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, w.report)) {
-			others[s.Name] = slices.DeleteFunc(servers(w.cfg.View.Load(), s.Name, w.plan.Options), func(name string) bool { return name == w.cfg.Self })
+			others[s.Name] = slices.DeleteFunc(servers(w.cfg.View.Load(), s.Name, w.plan.Options), func(name string) bool {
+				return name == w.cfg.Self
+			})
 		}
 		return others
 	}
@@ -186,7 +200,8 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	w.stopWork()
 	old := w.report
 	w.news.wait("", "")
-	w.report, w.told = w.news.withWarnings(next), 0
+	w.report = w.news.withWarnings(next)
+	w.told = 0
 	// A member that has failed keeps its drain until it has returned.
 	held := old.Phase == api.PhaseFailed && (next.Phase == api.PhaseReturnDraining || next.Phase == api.PhaseFailed && next.Drain)
 	if !held && (!next.Changing() || next.Phase == api.PhaseReturnDraining || old.Phase == api.PhaseFailed) {
@@ -219,7 +234,8 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 }
 
 func (w *member) send() {
-	w.report, w.unsent = w.news.withWait(w.report), time.Time{}
+	w.report = w.news.withWait(w.report)
+	w.unsent = time.Time{}
 	if err := w.write(reportKey(w.plan.Key, w.cfg.Self), w.report); err != nil {
 		w.cfg.Log.Error("cannot store the state of this member in a rollout", "key", w.plan.Key, "err", err)
 		w.unsent = w.cfg.Now().Add(resendPause)
@@ -245,8 +261,10 @@ func (w *member) startWork(restored bool) {
 		return
 	}
 	ctx, cancel := context.WithCancel(w.life)
-	result, report := make(chan outcome, 1), w.report
-	w.cancel, w.result = cancel, result
+	result := make(chan outcome, 1)
+	report := w.report
+	w.cancel = cancel
+	w.result = result
 	go func() {
 		defer cancel()
 		result <- w.work(ctx, report, restored)

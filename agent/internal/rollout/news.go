@@ -54,7 +54,8 @@ func (n *news) warn(texts ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, text := range texts {
-		if text = shorten(text); text != "" && !slices.Contains(n.warnings, text) {
+		text = shorten(text)
+		if text != "" && !slices.Contains(n.warnings, text) {
 			n.warnings = append(n.warnings, text)
 			signal(n.changed)
 		}
@@ -75,7 +76,8 @@ func (n *news) withWarnings(r decide.Report) decide.Report {
 func (n *news) withWait(r decide.Report) decide.Report {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	r.WaitsCode, r.Waits = n.waits.Code, n.waits.Text
+	r.WaitsCode = n.waits.Code
+	r.Waits = n.waits.Text
 	return r
 }
 
@@ -84,7 +86,8 @@ func (n *news) withWait(r decide.Report) decide.Report {
 func (w *member) tell() {
 	now := w.cfg.Now()
 	if next := w.news.withWarnings(w.report); next != w.report {
-		w.report, w.unsent = next, now
+		w.report = next
+		w.unsent = now
 	}
 	switch {
 	case w.news.withWait(w.report) == w.report:
@@ -92,6 +95,8 @@ func (w *member) tell() {
 	case w.untold.IsZero():
 		w.untold = now.Add(reportDelay(w.plan) << w.told)
 	case !now.Before(w.untold):
-		w.unsent, w.untold, w.told = now, time.Time{}, w.told+1
+		w.unsent = now
+		w.untold = time.Time{}
+		w.told = w.told + 1
 	}
 }

@@ -34,8 +34,10 @@ func (w *member) look(ctx context.Context) (r protocol.Report, changed <-chan st
 	name := w.plan.Options.Service
 	lasting, _, changed := w.cfg.Installs.Report(name)
 	r = w.cfg.Installs.Look(ctx, name)
-	if live = r.Order == lasting.Order && r.Order.Release != ""; live {
-		if r.Settling = lasting.Settling; r.Observed.Failure() == nil && lasting.Observed.Failure() != nil {
+	live = r.Order == lasting.Order && r.Order.Release != ""
+	if live {
+		r.Settling = lasting.Settling
+		if r.Observed.Failure() == nil && lasting.Observed.Failure() != nil {
 			r.Observed = lasting.Observed
 		}
 	}
@@ -112,7 +114,8 @@ func (w *member) whileRunning(phase context.Context, r decide.Report, restored b
 	cancel(nil)
 	looking.Wait()
 	if err, differs := errors.AsType[differsError](context.Cause(ctx)); differs {
-		o.err, o.Differs = err, true
+		o.err = err
+		o.Differs = true
 	}
 	return o
 }
@@ -120,14 +123,16 @@ func (w *member) whileRunning(phase context.Context, r decide.Report, restored b
 // observe returns why the member fails, or the error of ctx. After a restart of the agent, which may
 // have been a boot, the containers have time to start.
 func (w *member) observe(ctx context.Context, r decide.Report, restored bool) error {
-	sight, start := w.sightOf(w.plan.Key), time.Now()
+	sight := w.sightOf(w.plan.Key)
+	start := time.Now()
 	for known := start; ; {
 		watch := sight.wanted()
 		report, changed, live := w.look(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		unknown, starting := difference(report, api.DifferenceUnknown), difference(report, api.DifferenceStarting)
+		unknown := difference(report, api.DifferenceUnknown)
+		starting := difference(report, api.DifferenceStarting)
 		var waits wait
 		failure, tolerated := w.compareParts(r, report.Observed)
 		switch {
@@ -221,13 +226,16 @@ func (s *sight) wanted() int64 {
 func (s *sight) saw(watch int64, waits wait, settling bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.seen, s.waits, s.settling = watch, waits, settling
+	s.seen = watch
+	s.waits = waits
+	s.settling = settling
 }
 
 // answer adds the last look to the answer about the end of a watch.
 func (s *sight) answer(a *answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	a.Waits, a.Settling = s.waits, s.settling
+	a.Waits = s.waits
+	a.Settling = s.settling
 	a.Failing = a.Failing || s.seen != s.watch || s.waits != wait{}
 }

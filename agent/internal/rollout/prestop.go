@@ -13,7 +13,8 @@ func (m *Manager) PreStop(ctx context.Context) {
 	m.stopping.Store(true)
 	close(m.changed)
 	close(m.ordered)
-	m.changed, m.ordered = make(chan struct{}), make(chan struct{})
+	m.changed = make(chan struct{})
+	m.ordered = make(chan struct{})
 	m.mu.Unlock()
 	records, _ := m.load()
 	for _, r := range records.all(m.store) {

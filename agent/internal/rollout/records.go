@@ -108,17 +108,25 @@ func set[V any](m map[string]V, name string, e *kv.Entry) bool {
 
 func setNested[V any](m map[string]map[string]V, group, name string, e *kv.Entry, copied map[string]bool) {
 	if !copied[group] || m[group] == nil {
-		m[group], copied[group] = clone(m[group]), true
+		m[group] = clone(m[group])
+		copied[group] = true
 	}
-	if set(m[group], name, e); len(m[group]) == 0 {
+	set(m[group], name, e)
+	if len(m[group]) == 0 {
 		delete(m, group)
 	}
 }
 
 func (r records) rollout(plan *decide.Plan, store kv.Reader) decide.Rollout {
-	out := decide.Rollout{Plan: plan, Order: r.orders[plan.ID], Progress: r.progress[plan.ID], Reports: r.reports[slot(plan.Key)]}
+	out := decide.Rollout{
+		Plan:     plan,
+		Order:    r.orders[plan.ID],
+		Progress: r.progress[plan.ID],
+		Reports:  r.reports[slot(plan.Key)],
+	}
 	if e := store.Get(plan.Key); e != nil {
-		out.Stable, out.Writer = uint64(e.Version), e.Writer
+		out.Stable = uint64(e.Version)
+		out.Writer = e.Writer
 	}
 	return out
 }
@@ -147,8 +155,13 @@ func candidate(plan *decide.Plan, store kv.Reader) *kv.Entry {
 		return nil
 	}
 	return &kv.Entry{
-		Key: plan.Key, Value: value.Value, Flags: plan.Flags, Writer: plan.Starter,
-		Version: kv.Version(plan.Version), Previous: kv.Version(plan.Base), Created: kv.Version(cmp.Or(plan.Created, plan.Version)),
+		Key:      plan.Key,
+		Value:    value.Value,
+		Flags:    plan.Flags,
+		Writer:   plan.Starter,
+		Version:  kv.Version(plan.Version),
+		Previous: kv.Version(plan.Base),
+		Created:  kv.Version(cmp.Or(plan.Created, plan.Version)),
 	}
 }
 

@@ -53,10 +53,13 @@ func Instances(list []api.Rollout, m *view.Member) (ids []string) {
 // version of a key without a value is 0.
 func Origin(list []api.Rollout, key string, version uint64) (promoted, later *api.Rollout) {
 	for _, r := range slices.Backward(list) {
-		switch r.Members, r.Values = nil, nil; {
+		r.Members = nil
+		r.Values = nil
+		switch {
 		case r.Key != key:
 		case r.State == api.RolloutPromoted && r.Version == version:
-			promoted, later = &r, nil
+			promoted = &r
+			later = nil
 		case r.StableVersion == version:
 			later = &r
 		}

@@ -32,16 +32,19 @@ func (r records) retain(store kv.Reader) map[string]stay {
 		key        string
 		reinstalls bool
 	}
-	stays, perKey := map[string]stay{}, map[series]int{}
+	stays := map[string]stay{}
+	perKey := map[series]int{}
 	undos := r.undos(store)
 	var first, others []string // that claim maxPastBytes
 	keptBytes := 0
 	for i, one := range past {
-		id, recent := one.Plan.ID, i < maxPast-1
+		id := one.Plan.ID
+		recent := i < maxPast-1
 		kind := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
 		perKey[kind]++
 		all, values := sizes(store, id)
-		kept, small := needed(one, perKey[kind], store), values <= smallValues
+		kept := needed(one, perKey[kind], store)
+		small := values <= smallValues
 		if kept && !small {
 			all -= values
 		}
@@ -74,7 +77,8 @@ func (r records) retain(store kv.Reader) map[string]stay {
 // undos returns the IDs of the deploys that have brought the present releases with files. Their values
 // always stay, because an operator cannot type the previous one again. undoSpace limits them.
 func (r records) undos(store kv.Reader) map[string]bool {
-	byKey, ids := map[string][]decide.Rollout{}, map[string]bool{}
+	byKey := map[string][]decide.Rollout{}
+	ids := map[string]bool{}
 	for _, one := range r.all(store) {
 		byKey[one.Plan.Key] = append(byKey[one.Plan.Key], one)
 	}
@@ -88,7 +92,8 @@ func (r records) undos(store kv.Reader) map[string]bool {
 
 // undoBytes returns what the undos of all keys but one need, now or after their deploys.
 func (r records) undoBytes(store kv.Reader, except string) (sum int) {
-	undos, most := r.undos(store), map[string]int{}
+	undos := r.undos(store)
+	most := map[string]int{}
 	for _, one := range r.all(store) {
 		if p := one.Plan; p.Key != except && (undos[p.ID] || active(one) && p.Kind().Deploys()) {
 			_, values := sizes(store, p.ID)

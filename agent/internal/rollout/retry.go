@@ -23,8 +23,12 @@ func (m *Manager) DrainForRetry(ctx context.Context, env []string) (finish func(
 	}
 	o := plan.Options
 	req := update.Request{
-		Service: o.Service, Select: update.Select(o.Service, o.ServiceTags), IgnoreChecks: o.IgnoreChecks, Patience: plan.Patience(),
-		MinHealthy: max(plan.Servers[o.Service]-plan.Limit, 1), Unconfirmed: true,
+		Service:      o.Service,
+		Select:       update.Select(o.Service, o.ServiceTags),
+		IgnoreChecks: o.IgnoreChecks,
+		Patience:     plan.Patience(),
+		MinHealthy:   max(plan.Servers[o.Service]-plan.Limit, 1),
+		Unconfirmed:  true,
 	}
 	if o.Drain != nil {
 		req.Drain = time.Duration(*o.Drain)

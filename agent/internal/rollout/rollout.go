@@ -100,10 +100,18 @@ type Manager struct {
 func Start(ctx context.Context, cfg Config) *Manager {
 	store := cfg.Entries.Stable()
 	m := &Manager{
-		cfg: cfg, life: life.New(ctx), store: store, watcher: store.Watch(""),
-		unread: map[string]*kv.Entry{}, changed: make(chan struct{}), ordered: make(chan struct{}),
-		driving: map[string]bool{}, taking: map[string]bool{}, claims: map[string]string{},
-		sights: map[string]*sight{}, logs: map[string]logAnswer{},
+		cfg:     cfg,
+		life:    life.New(ctx),
+		store:   store,
+		watcher: store.Watch(""),
+		unread:  map[string]*kv.Entry{},
+		changed: make(chan struct{}),
+		ordered: make(chan struct{}),
+		driving: map[string]bool{},
+		taking:  map[string]bool{},
+		claims:  map[string]string{},
+		sights:  map[string]*sight{},
+		logs:    map[string]logAnswer{},
 	}
 	m.watcher.Skip = func(key string) bool {
 		return kv.Reserved(key) && !strings.HasPrefix(key, prefix) && key != kv.FreezeKey
@@ -128,7 +136,8 @@ func (m *Manager) Stop(ctx context.Context) error { return m.life.Stop(ctx) }
 func (m *Manager) load() (records, <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.catchUp(); len(m.unread) > 0 {
+	m.catchUp()
+	if len(m.unread) > 0 {
 		m.records = m.records.with(slices.Collect(maps.Values(m.unread)))
 		clear(m.unread)
 	}
@@ -201,13 +210,19 @@ func (m *Manager) dispatch(restored bool) {
 	for _, r := range all {
 		id, key, p := r.Plan.ID, r.Plan.Key, r.Current()
 		if r.Driver() == m.cfg.Self && p.Ended.IsZero() && !m.driving[id] {
-			m.driving[id] = m.life.Go(func() { m.drive(id); m.release(m.driving, id) })
+			m.driving[id] = m.life.Go(func() {
+				m.drive(id)
+				m.release(m.driving, id)
+			})
 		}
 		// A member finishes with one rollout of a key before it takes part in the next.
 		last := r.Reports[m.cfg.Self]
 		occupied := last.ID != id && last.Busy() && m.records.plans[last.ID] != nil
 		if !m.taking[key] && !occupied && m.involved(r, r.Report(m.cfg.Self)) {
-			m.taking[key] = m.life.Go(func() { m.takePart(r, restored); m.release(m.taking, key) })
+			m.taking[key] = m.life.Go(func() {
+				m.takePart(r, restored)
+				m.release(m.taking, key)
+			})
 		}
 	}
 }
@@ -237,7 +252,8 @@ func (m *Manager) write(key string, record any) error {
 
 // after returns a channel that receives after the earliest of the times that are not zero, or never.
 func after(now time.Time, times ...time.Time) <-chan time.Time {
-	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) == 0 {
+	times = slices.DeleteFunc(times, time.Time.IsZero)
+	if len(times) == 0 {
 		return nil
 	}
 	return time.After(slices.MinFunc(times, time.Time.Compare).Sub(now))

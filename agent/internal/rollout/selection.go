@@ -16,7 +16,8 @@ import (
 
 // instances returns the instances of a member that a rollout concerns, and whether it selects the member.
 func instances(m *view.Member, o api.RolloutOptions) (list []service.Candidate, selected bool) {
-	selector, node := service.Selector{Name: o.Service, Tags: o.ServiceTags, MemberTags: o.Tags}, m.Node(view.Mark{})
+	selector := service.Selector{Name: o.Service, Tags: o.ServiceTags, MemberTags: o.Tags}
+	node := m.Node(view.Mark{})
 	list = selector.Append(nil, node, m.Registered)
 	selected = len(list) > 0 || o.Service == "" && selector.Matches(node, service.Instance{})
 	return list, selected && (len(o.Members) == 0 || slices.Contains(o.Members, m.Name))
@@ -69,10 +70,12 @@ func countIntended(snap *view.Snapshot, o api.RolloutOptions, answers map[string
 
 // countNodes counts the nodes with a matching instance, for all services that a rollout may concern.
 func countNodes(snap *view.Snapshot, o api.RolloutOptions, matches func(service.Candidate) bool) map[string]int {
-	counts, last := map[string]int{}, map[string]string{}
+	counts := map[string]int{}
+	last := map[string]string{}
 	for _, c := range snap.Candidates(service.Selector{Name: o.Service, Tags: o.ServiceTags}) {
 		if name := c.Instance.Name; matches(c) && last[name] != c.Node.Name {
-			counts[name], last[name] = counts[name]+1, c.Node.Name
+			counts[name] = counts[name] + 1
+			last[name] = c.Node.Name
 		}
 	}
 	return counts
@@ -180,11 +183,13 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 		}
 		switch a, answered := answers[m.Name]; {
 		case m.Status != view.StatusAlive:
-			s.Skip, s.Down = "is down", true
+			s.Skip = "is down"
+			s.Down = true
 		case !m.RunsGossip():
 			s.Skip = "runs Serf, which has no entries"
 		case !answered:
-			s.Skip, s.Down = "does not answer", true
+			s.Skip = "does not answer"
+			s.Down = true
 		case !a.Supported:
 			s.Skip = "runs an earlier build of gossip: it gets the value at the promotion, without a drain"
 		case a.Instances == 0 && len(own) > 0 && !o.NoDrain:
@@ -259,7 +264,8 @@ func ignored(m *view.Member, i service.Instance, o api.RolloutOptions) (found bo
 		if result.Status != service.Critical {
 			continue
 		}
-		if found = slices.Contains(o.IgnoreChecks, c.ID) || slices.Contains(o.IgnoreChecks, c.Name); !found {
+		found = slices.Contains(o.IgnoreChecks, c.ID) || slices.Contains(o.IgnoreChecks, c.Name)
+		if !found {
 			return false
 		}
 	}

@@ -77,7 +77,8 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil || req.kind() == kind.Restart {
 		return api.Rollout{}, false
 	}
-	e, s := candidate(r.Plan, m.store), m.statusFor(req.Viewer, r, m.cfg.View.Load())
+	e := candidate(r.Plan, m.store)
+	s := m.statusFor(req.Viewer, r, m.cfg.View.Load())
 	if e == nil || !sameValue(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
 		return api.Rollout{}, false
 	}
@@ -116,7 +117,11 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		}
 		defer m.unclaim(req.Key)
 	}
-	answers, err := m.survey(ctx, id, question{Key: req.Key, Service: options.Service, replaces: req.kind().Deploys() && req.DryRun})
+	answers, err := m.survey(ctx, id, question{
+		Key:      req.Key,
+		Service:  options.Service,
+		replaces: req.kind().Deploys() && req.DryRun,
+	})
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -125,18 +130,28 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	plan.ID, plan.Key, plan.Flags, plan.Starter, plan.Alone = id, req.Key, req.Flags, m.cfg.Self, len(answers) == 1
-	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool { return !answers[name].Reads }))
+	plan.ID = id
+	plan.Key = req.Key
+	plan.Flags = req.Flags
+	plan.Starter = m.cfg.Self
+	plan.Alone = len(answers) == 1
+	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool {
+		return !answers[name].Reads
+	}))
 	plan.Undoes, plan.Caller, plan.Servers = req.Undoes, req.Caller, selectedServers(chosen, options, intended)
 	away := m.awayWarnings(plan)
-	plan.Warnings, plan.Away = append(plan.Warnings, away...), len(away) > 0
+	plan.Warnings = append(plan.Warnings, away...)
+	plan.Away = len(away) > 0
 	if err := m.checkTraffic(ctx, plan, snap, answers); err != nil {
 		return api.Rollout{}, err
 	}
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {
-		if plan.Base = uint64(e.Version); !e.Deleted {
-			plan.Created, plan.StableFlags, stable = uint64(e.Created), e.Flags, e.Value
+		plan.Base = uint64(e.Version)
+		if !e.Deleted {
+			plan.Created = uint64(e.Created)
+			plan.StableFlags = e.Flags
+			stable = e.Value
 		}
 	}
 	if plan.Kind().Reinstalls() && !sameValue(stable, req.Value) {
@@ -164,7 +179,8 @@ func (m *Manager) admit(req Request, plan *decide.Plan, stable []byte, snap *vie
 		return api.Rollout{}, fmt.Errorf("%q has version %d, not %d; nothing was changed", req.Key, status.StableVersion, *req.If)
 	}
 	if req.DryRun {
-		status.State, status.Wave = api.RolloutPlanned, 0
+		status.State = api.RolloutPlanned
+		status.Wave = 0
 		return status, nil
 	}
 	if err := m.publish(plan, stable, req.Value); err != nil {
@@ -176,7 +192,9 @@ func (m *Manager) admit(req Request, plan *decide.Plan, stable []byte, snap *vie
 // checkRunning returns running.ErrLimit if a request must wait for the rollouts of other keys. The undo
 // of a deploy is for emergencies, and never waits.
 func (r records) checkRunning(store kv.Reader, req Request) error {
-	others := slices.DeleteFunc(r.all(store), func(one decide.Rollout) bool { return one.Plan.Key == req.Key || !active(one) })
+	others := slices.DeleteFunc(r.all(store), func(one decide.Rollout) bool {
+		return one.Plan.Key == req.Key || !active(one)
+	})
 	if len(others) >= running.Limit && !req.DryRun && req.kind() != kind.Undo {
 		return running.ErrLimit
 	}

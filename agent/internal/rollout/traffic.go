@@ -29,9 +29,11 @@ func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *vie
 		case plan.RequiresCounts():
 			return fmt.Errorf("max-errors cannot judge the release: %s; it requires HAProxy with gossip-lbsync, so set that up or omit max-errors", why)
 		case plan.Kind().Deploys():
-			plan.Warnings, plan.Uncounted = append(plan.Warnings, "the error rate will not be tested: "+why), true
+			plan.Warnings = append(plan.Warnings, "the error rate will not be tested: "+why)
+			plan.Uncounted = true
 		default:
-			plan.Warnings, plan.Uncounted = append(plan.Warnings, "max-errors cannot judge the release: "+why), true
+			plan.Warnings = append(plan.Warnings, "max-errors cannot judge the release: "+why)
+			plan.Uncounted = true
 		}
 	}
 	if !o.NoDrain {

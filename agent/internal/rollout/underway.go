@@ -34,7 +34,8 @@ func (w *member) inGrace() bool {
 // gives its time back when it ends, or the application would have none to start. The waits of the install
 // are reported meanwhile. stop returns the time that has not counted.
 func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func() time.Duration) {
-	stopped, result := make(chan struct{}), make(chan time.Duration, 1)
+	stopped := make(chan struct{})
+	result := make(chan time.Duration, 1)
 	go func() {
 		var excused, migrating time.Duration
 		for start, done := time.Now(), false; !done; {
@@ -86,7 +87,8 @@ func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
 	w.killCandidate(errOverdue)
 	switch wait, _ := w.installWait(); {
 	case wait.Code == protocol.WaitMigration && w.stillMigrates(phase):
-		o.err, o.Hold = errors.New(wait.Text+" after "+w.plan.Timeout().String()), decide.HoldMigration
+		o.err = errors.New(wait.Text + " after " + w.plan.Timeout().String())
+		o.Hold = decide.HoldMigration
 	case wait.Text != "":
 		o.err = fmt.Errorf("%w: %s", o.err, wait.Text)
 	}

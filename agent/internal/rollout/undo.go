@@ -39,13 +39,20 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	if err := undoable(last, promoted, req.ID); err != nil {
 		return Request{}, err
 	}
-	u := Request{RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable}, Undoes: promoted.ID}
+	u := Request{
+		RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable},
+		Undoes:              promoted.ID,
+	}
 	u.Options = m.withoutLostMembers(promoted.Options)
 	// An undo is for emergencies: it waits for no approval, and requires no counted requests.
-	u.Options.Force, u.Options.PauseAfter, u.Options.MaxErrors = req.Force, 0, ""
+	u.Options.Force = req.Force
+	u.Options.PauseAfter = 0
+	u.Options.MaxErrors = ""
 	if u.kind() == kind.Undo {
 		// OnFailure is for agents up to 0.5.0, which would otherwise bring the bad release back.
-		u.Options.Members, u.Options.Tags, u.Options.OnFailure = nil, nil, api.OnFailurePause
+		u.Options.Members = nil
+		u.Options.Tags = nil
+		u.Options.OnFailure = api.OnFailurePause
 	}
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
 	return u, err
@@ -105,7 +112,8 @@ func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) erro
 // undoable returns why the rollout that has brought the present value, which may be nil, cannot be
 // undone. A job that is repeated, or that undoes after any failure, must not bring another value.
 func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
-	key, repeated := last.Plan.Key, promoted != nil && last.Plan.Undoes == promoted.ID
+	key := last.Plan.Key
+	repeated := promoted != nil && last.Plan.Undoes == promoted.ID
 	switch {
 	case active(last) && !repeated:
 		return fmt.Errorf("rollout %s of %q has not ended; 'gossip rollout abort' undoes it", last.Plan.ID, key)
@@ -161,8 +169,16 @@ func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	case e == nil:
 		return Request{}, fmt.Errorf("the values of rollout %s are no longer kept; %s", r.Plan.ID, undoRemedy)
 	}
-	req := api.RolloutStartRequest{Key: e.Key, Value: e.Value, Flags: e.Flags, If: version, Options: m.withoutLostMembers(r.Plan.Options)}
-	req.Options.Force, req.Options.Repair, req.Options.Restart = false, false, false
+	req := api.RolloutStartRequest{
+		Key:     e.Key,
+		Value:   e.Value,
+		Flags:   e.Flags,
+		If:      version,
+		Options: m.withoutLostMembers(r.Plan.Options),
+	}
+	req.Options.Force = false
+	req.Options.Repair = false
+	req.Options.Restart = false
 	if r.Plan.Kind() == kind.Undo {
 		req.Options.OnFailure = "" // Undoing has set it
 	}

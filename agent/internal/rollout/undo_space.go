@@ -76,9 +76,12 @@ func nearly(used, limit int) bool { return 100*int64(used) >= undoWarnPercent*in
 
 // examine returns a warning if the undos approach the limit that is in force.
 func (s undoSpace) examine() []api.Finding {
-	limit, remedy, result := maxUndoBytes, shrinkUndos, "above that, deploys with files are refused"
+	limit := maxUndoBytes
+	remedy := shrinkUndos
+	result := "above that, deploys with files are refused"
 	if len(s.earlier) > 0 {
-		limit, remedy = earlierUndoBytes, s.upgrade()
+		limit = earlierUndoBytes
+		remedy = s.upgrade()
 		if s.used > limit {
 			result = "a rollout that starts on an earlier version of gossip deletes the oldest"
 		}
@@ -87,8 +90,11 @@ func (s undoSpace) examine() []api.Finding {
 		return nil
 	}
 	return []api.Finding{{
-		Check: "undos", Level: api.LevelWarn, Code: codes.UndoSpace, Remedy: remedy,
-		Text: fmt.Sprintf("the releases that undos need take %.1f of %d MiB in the cluster; %s", float64(s.used)/(1<<20), limit>>20, result),
+		Check:  "undos",
+		Level:  api.LevelWarn,
+		Code:   codes.UndoSpace,
+		Remedy: remedy,
+		Text:   fmt.Sprintf("the releases that undos need take %.1f of %d MiB in the cluster; %s", float64(s.used)/(1<<20), limit>>20, result),
 	}}
 }
 
@@ -98,7 +104,8 @@ func (m *Manager) ExamineUndos(ctx context.Context) []api.Finding {
 		return nil
 	}
 	records, _ := m.loadOwn()
-	used, snap := records.undoBytes(m.store, ""), m.cfg.View.Load()
+	used := records.undoBytes(m.store, "")
+	snap := m.cfg.View.Load()
 	if !nearly(used, earlierUndoBytes) {
 		return nil
 	}

@@ -36,7 +36,9 @@ type outcome struct {
 func (w *member) work(phase context.Context, r decide.Report, restored bool) outcome {
 	switch r.Phase {
 	case api.PhaseUpdated:
-		return w.whileRunning(phase, r, restored, func(ctx context.Context) outcome { return w.watch(ctx, r, restored) })
+		return w.whileRunning(phase, r, restored, func(ctx context.Context) outcome {
+			return w.watch(ctx, r, restored)
+		})
 	case api.PhaseFailed:
 		return w.watchFailed(phase, r)
 	case api.PhaseReturnFailed:
@@ -50,19 +52,25 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) out
 
 // drain notes the checks, and takes the member out of traffic. Each of its steps has its own limit.
 func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
-	if o.err = w.awaitCandidate(phase); o.err != nil {
+	o.err = w.awaitCandidate(phase)
+	if o.err != nil {
 		return o
 	}
 	w.awaitIdle(phase)
-	if o = w.awaitDownload(phase); o.err != nil {
+	o = w.awaitDownload(phase)
+	if o.err != nil {
 		return o
 	}
 	o.Parts = w.noteParts(phase)
-	if o.err = w.open(phase, r); o.err != nil {
+	o.err = w.open(phase, r)
+	if o.err != nil {
 		return o
 	}
 	v, _ := w.update.Judge(gate.Watched)
-	o.Before, o.Down, o.Withheld, o.Idle = w.update.Before(), v.Down != nil, w.withheld(r), !w.reads(w.plan.Key)
+	o.Before = w.update.Before()
+	o.Down = v.Down != nil
+	o.Withheld = w.withheld(r)
+	o.Idle = !w.reads(w.plan.Key)
 	o.err = w.update.Drain(phase)
 	if short, ok := errors.AsType[*update.ShortageError](o.err); ok {
 		o.Hold = decide.HoldLast + short.Service
@@ -75,7 +83,8 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 // change is the work of the phases that follow a drain.
 func (w *member) change(phase context.Context, r decide.Report, restored bool) (o outcome) {
 	if w.update == nil || r.Phase == api.PhaseReturnDraining {
-		if o.err = w.open(phase, r); o.err == nil {
+		o.err = w.open(phase, r)
+		if o.err == nil {
 			if r.Broken && r.Drain {
 				w.update.Evict()
 			}
@@ -183,9 +192,16 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	o := w.plan.Options
 	records, _ := w.loadOwn()
 	req := update.Request{
-		Service: o.Service, Select: update.Select(o.Service, o.ServiceTags), IgnoreChecks: o.IgnoreChecks, Patience: w.plan.Patience(),
-		NoDrain: !r.Drain, TakeTurns: w.rollout(records).Queued(r), Wait: w.plan.Timeout(), BalancerTimeout: w.plan.BalancerWait(),
-		Force: r.Phase != api.PhaseDraining, Unconfirmed: w.rollout(records).AcceptsUnconfirmed(),
+		Service:         o.Service,
+		Select:          update.Select(o.Service, o.ServiceTags),
+		IgnoreChecks:    o.IgnoreChecks,
+		Patience:        w.plan.Patience(),
+		NoDrain:         !r.Drain,
+		TakeTurns:       w.rollout(records).Queued(r),
+		Wait:            w.plan.Timeout(),
+		BalancerTimeout: w.plan.BalancerWait(),
+		Force:           r.Phase != api.PhaseDraining,
+		Unconfirmed:     w.rollout(records).AcceptsUnconfirmed(),
 		Progress: func(text string, warning bool) {
 			if warning {
 				w.news.warn(text)
@@ -229,7 +245,8 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 	defer cancel()
 	for {
 		records, _ := w.loadOwn()
-		snap, q := w.cfg.View.Load(), question{Key: w.plan.Key, ID: w.plan.ID}
+		snap := w.cfg.View.Load()
+		q := question{Key: w.plan.Key, ID: w.plan.ID}
 		others := peers(snap, 3)
 		switch {
 		case snap.Confidence.Distrust() != "":

@@ -52,7 +52,8 @@ func askAgent(ctx context.Context, cfg client.Config) (s status, err error) {
 		}
 	}
 	waits := stats[api.StatsWaits]
-	s.ready, s.unfounded = stats["view"][api.StatReady] != "false", waits["founding"] != ""
+	s.ready = stats["view"][api.StatReady] != "false"
+	s.unfounded = waits["founding"] != ""
 	if !s.ready {
 		return s, fmt.Errorf("it is not ready: %s", strings.Join(slices.Compact(slices.Sorted(maps.Values(waits))), "; "))
 	}
@@ -77,7 +78,10 @@ func contact(ctx context.Context, cfg client.Config, seeds []string) (stop func(
 			}
 		})
 	}
-	return func() { cancel(); running.Wait() }
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // invite returns what 'gossip invite' prints, with further seeds before those that the agent chooses.
@@ -89,6 +93,8 @@ func invite(ctx context.Context, cfg client.Config, seeds []string) (inv invitat
 		}
 		return err
 	})
-	inv.Seeds = slices.Concat(seeds, slices.DeleteFunc(inv.Seeds, func(seed string) bool { return slices.Contains(seeds, seed) }))
+	inv.Seeds = slices.Concat(seeds, slices.DeleteFunc(inv.Seeds, func(seed string) bool {
+		return slices.Contains(seeds, seed)
+	}))
 	return inv, err
 }

@@ -63,7 +63,8 @@ func lockService(dir, name string) (unlock func(), err error) {
 		locked, _ := lock.Stat()
 		if present, _ := os.Stat(path); os.SameFile(locked, present) {
 			return func() {
-				_, _ = os.Remove(path), lock.Release()
+				_ = os.Remove(path)
+				_ = lock.Release()
 				unlockDir()
 			}, nil
 		}

@@ -143,7 +143,8 @@ func (h *host) findPaths(opts Options) error {
 	case !opts.NoStart:
 		dataDir = cmp.Or(dataDir, packageDataDir)
 	}
-	if dataDir = cmp.Or(dataDir, config.DefaultDataDir()); dataDir == "" {
+	dataDir = cmp.Or(dataDir, config.DefaultDataDir())
+	if dataDir == "" {
 		return errors.New("this user has no home directory; name the data directory with -data-dir")
 	}
 	if abs, _ := filepath.Abs(dataDir); opts.DataDir != "" && abs != opts.DataDir {
@@ -203,12 +204,14 @@ func readOptional(path string) (string, error) {
 
 func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 	cfg := h.cfg
-	cfg.Bind, cfg.Advertise = cmp.Or(opts.Bind, cfg.Bind), cmp.Or(opts.Advertise, cfg.Advertise)
+	cfg.Bind = cmp.Or(opts.Bind, cfg.Bind)
+	cfg.Advertise = cmp.Or(opts.Advertise, cfg.Advertise)
 	addrs, err := cfg.Addresses(ctx)
 	if err != nil {
 		return err
 	}
-	h.bind, h.advertise = addrs.Bind, addrs.Advertise
+	h.bind = addrs.Bind
+	h.advertise = addrs.Advertise
 	if !h.advertise.IsValid() && !h.bind.Addr().IsUnspecified() {
 		h.advertise = h.bind
 	}
@@ -218,7 +221,8 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 			return err
 		}
 	}
-	if h.node = cmp.Or(opts.Node, cfg.NodeName); h.node == "" {
+	h.node = cmp.Or(opts.Node, cfg.NodeName)
+	if h.node == "" {
 		if h.node, err = os.Hostname(); err != nil {
 			return fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
 		}

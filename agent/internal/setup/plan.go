@@ -66,7 +66,8 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 			d.invitation.Seeds = h.stored.Seeds // a founder may have added itself
 		}
 	}
-	if d.seeds = h.cfg.RetryJoin; len(d.seeds) == 0 {
+	d.seeds = h.cfg.RetryJoin
+	if len(d.seeds) == 0 {
 		d.seeds = d.invitation.Seeds
 	}
 	return d, nil
@@ -138,7 +139,12 @@ type file struct {
 // makePlan lists the files that differ. The invitation follows the mark and the keyring, because a
 // second Init takes it as the sign that the cluster is founded.
 func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
-	p := plan{leave: d.move, alone: d.role == joiner && found.onlySelf, invitation: d.invitation, notes: respected(h, d, opts)}
+	p := plan{
+		leave:      d.move,
+		alone:      d.role == joiner && found.onlySelf,
+		invitation: d.invitation,
+		notes:      respected(h, d, opts),
+	}
 	settings := h.options(opts)
 	if d.role == founder || d.role == joiner && !opts.NoStart { // an image may run on another host
 		if err := h.checkCopiedAddress(opts); err != nil {

@@ -23,7 +23,9 @@ type Lost struct {
 // Occupied reports whether an agent has run on the host. Settings alone may be from a backup. agent
 // connects to it. This needs neither root nor systemd, but access to the files.
 func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Config, err error) {
-	opts.NoStart, opts.DNS, opts.Note = true, false, func(string) {}
+	opts.NoStart = true
+	opts.DNS = false
+	opts.Note = func(string) {}
 	if err := opts.locate(); err != nil {
 		return false, agent, err
 	}

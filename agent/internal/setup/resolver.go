@@ -71,7 +71,8 @@ func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err e
 	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 	defer cancel()
 	var log undoLog
-	if changed, err = h.installDNS(steps, &log); err == nil && !opts.NoWait {
+	changed, err = h.installDNS(steps, &log)
+	if err == nil && !opts.NoWait {
 		err = h.awaitDNS(ctx)
 	}
 	if err != nil {
@@ -123,8 +124,11 @@ func (h host) awaitDNS(ctx context.Context) (last error) {
 	defer cancel()
 	for {
 		findings, code := dnspath.Check(ctx, dnspath.Config{
-			Server: addr.String(), Zone: strings.TrimSuffix(h.cfg.DNSZone, ".") + ".", Resolvers: []string{resolvedStub},
-			Ask: dnsclient.Ask, Lookup: dnspath.Lookup,
+			Server:    addr.String(),
+			Zone:      strings.TrimSuffix(h.cfg.DNSZone, ".") + ".",
+			Resolvers: []string{resolvedStub},
+			Ask:       dnsclient.Ask,
+			Lookup:    dnspath.Lookup,
 		})
 		if code == dnspath.CodeOK {
 			return nil

@@ -51,7 +51,8 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 		addr, listing, refusals := askSeeds(limited, others, d)
 		other, listed := listing.Members[h.node]
 		taken := listed && !h.is(other)
-		if found.site = listing.Site; opts.NoWait {
+		found.site = listing.Site
+		if opts.NoWait {
 			if taken {
 				opts.Note(fmt.Sprintf("The live member at %s has the name %q. This host joins when that member has stopped.", other, h.node))
 			}
@@ -128,7 +129,10 @@ func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted
 				failures[i] = fmt.Errorf("%s: %w", addr, err)
 				return
 			}
-			first.Do(func() { accepted, listing = addr, list })
+			first.Do(func() {
+				accepted = addr
+				listing = list
+			})
 			cancel()
 		})
 	}

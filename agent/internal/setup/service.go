@@ -75,17 +75,24 @@ func (r ServiceResult) ID() bundle.ID { return bundle.ID{Tag: r.Release, Files: 
 
 func (r *ServiceResult) setRelease(value string) {
 	id := bundle.IDOf([]byte(value))
-	r.Release, r.ReleaseFiles = id.Tag, id.Files
+	r.Release = id.Tag
+	r.ReleaseFiles = id.Files
 }
 
 // Service sets up a service with its check and its handler, or removes it. After an error, the files
 // are as they were, except for keys.
 func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
-	opts := Options{ConfigDir: o.ConfigDir, NoStart: o.NoStart || o.DryRun && (!hasSystemd() || os.Geteuid() != 0), Token: o.Token, Note: o.Note}
+	opts := Options{
+		ConfigDir: o.ConfigDir,
+		NoStart:   o.NoStart || o.DryRun && (!hasSystemd() || os.Geteuid() != 0),
+		Token:     o.Token,
+		Note:      o.Note,
+	}
 	if err := cmp.Or(o.complete(), opts.locate()); err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
-	o.ConfigDir, o.NoStart = opts.ConfigDir, opts.NoStart
+	o.ConfigDir = opts.ConfigDir
+	o.NoStart = opts.NoStart
 	unlock, err := lockService(o.ConfigDir, o.Name)
 	if err != nil {
 		return ServiceResult{}, unchanged(err)
@@ -186,12 +193,17 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 		return err
 	}
 	s.settings, s.units = s.plan.changes(s.host.present, s.paths())
-	s.result = ServiceResult{Files: map[string]string{}, Deploys: s.plan.spec != nil, Worker: s.plan.own != nil && s.plan.own.IsWorker()}
+	s.result = ServiceResult{
+		Files:   map[string]string{},
+		Deploys: s.plan.spec != nil,
+		Worker:  s.plan.own != nil && s.plan.own.IsWorker(),
+	}
 	s.result.Renames = s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project
 	for _, f := range slices.Concat(s.settings, s.units) {
 		s.result.Files[f.path] = string(f.data)
 	}
-	s.result.Keys, s.result.KeysChanged = s.keys.keys.IDs(), s.keys.adds || s.keys.removes
+	s.result.Keys = s.keys.keys.IDs()
+	s.result.KeysChanged = s.keys.adds || s.keys.removes
 	if err := s.checkKeys(); err != nil {
 		return err
 	}
@@ -258,7 +270,8 @@ func (s *serviceRun) carryOut(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	if !s.result.Installs || !s.agent.serves() {
-		if err = s.change(ctx); err == nil && !s.Remove && !s.NoWait {
+		err = s.change(ctx)
+		if err == nil && !s.Remove && !s.NoWait {
 			s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
 		}
 		return err
@@ -269,7 +282,11 @@ func (s *serviceRun) carryOut(ctx context.Context) (err error) {
 	}
 	began := false
 	err = s.agent.ServiceUpdate(ctx, api.ServiceUpdateRequest{
-		Service: s.Name, MinHealthy: minimum, Wait: s.Timeout, Drain: api.DefaultRolloutDrain, Timeout: s.Timeout,
+		Service:    s.Name,
+		MinHealthy: minimum,
+		Wait:       s.Timeout,
+		Drain:      api.DefaultRolloutDrain,
+		Timeout:    s.Timeout,
 	}, func(ctx context.Context) error {
 		began = true
 		return s.change(ctx)
@@ -346,7 +363,9 @@ func (s *serviceRun) changeSettings(ctx context.Context) error {
 
 // changeUnits writes or removes the units, and starts or stops the socket.
 func (s *serviceRun) changeUnits(ctx context.Context) error {
-	socket, had, wanted := install.SocketUnit(s.Name), s.host.present.socket != "", s.plan.spec != nil
+	socket := install.SocketUnit(s.Name)
+	had := s.host.present.socket != ""
+	wanted := s.plan.spec != nil
 	if !had && !wanted {
 		return s.write(s.units)
 	}

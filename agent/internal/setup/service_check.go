@@ -46,10 +46,12 @@ func defineCheck(o ServiceOptions, before *definition.Service) (map[string]any, 
 	if target.path == "" {
 		kind = "tcp"
 	}
-	fields, names := map[string]any{kind: cmp.Or(target.path, strconv.Itoa(int(o.Port))), "interval": checkInterval}, []string{kind, "interval"}
+	fields := map[string]any{kind: cmp.Or(target.path, strconv.Itoa(int(o.Port))), "interval": checkInterval}
+	names := []string{kind, "interval"}
 	strict := before == nil || slices.ContainsFunc(before.Checks, func(c definition.Check) bool { return c.Redirects != "" })
 	if target.path != "" && strict {
-		fields["redirects"], names = definition.RedirectsLocal, append(names, "redirects")
+		fields["redirects"] = definition.RedirectsLocal
+		names = append(names, "redirects")
 	}
 	var b strings.Builder
 	for _, name := range names {

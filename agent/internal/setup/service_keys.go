@@ -32,7 +32,9 @@ func planKeys(present install.Keys, unread error, o ServiceOptions) (p keyPlan, 
 		return p, errors.New("-key-file and -remove-key name the same key")
 	}
 	remove := o.Remove && !o.forOtherHost()
-	p.keys = slices.DeleteFunc(slices.Clone(present), func(k bundle.HostKey) bool { return remove || k.ID() == o.RemoveKey })
+	p.keys = slices.DeleteFunc(slices.Clone(present), func(k bundle.HostKey) bool {
+		return remove || k.ID() == o.RemoveKey
+	})
 	p.removes = len(p.keys) < len(present) || damaged && remove
 	if o.Key != nil && (damaged || !slices.Contains(p.keys, *o.Key)) {
 		p.keys = append(slices.DeleteFunc(p.keys, func(k bundle.HostKey) bool { return k.ID() == o.Key.ID() }), *o.Key)
@@ -51,7 +53,8 @@ func withFiles(resolve resolver, present install.Spec) resolver {
 	return func(s install.Spec) (install.Spec, error) {
 		switch known := s.Compose == present.Compose && present.Project != ""; {
 		case known && (s.AwaitsFiles() || install.New(s).HasFiles()):
-			if s.Project = present.Project; len(s.Overrides) == 0 {
+			s.Project = present.Project
+			if len(s.Overrides) == 0 {
 				s.Overrides = present.Overrides
 			}
 		case s.AwaitsFiles():

@@ -65,12 +65,15 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	if o.Remove {
 		return p, nil
 	}
-	defined := slices.DeleteFunc(slices.Clone(h.cfg.Services), func(s definition.Service) bool { return s.Name != o.Name && s.ID != o.Name })
+	defined := slices.DeleteFunc(slices.Clone(h.cfg.Services), func(s definition.Service) bool {
+		return s.Name != o.Name && s.ID != o.Name
+	})
 	own := slices.IndexFunc(defined, func(s definition.Service) bool {
 		return s.ID == o.Name && strings.Contains(h.present.settings, "\nservice {")
 	})
 	if !o.describes() && h.present.settings != "" {
-		if p.texts = h.present; own >= 0 {
+		p.texts = h.present
+		if own >= 0 {
 			p.own = &defined[own]
 		}
 		if h.spec.Source() != "" {
@@ -107,9 +110,18 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	if o.Compose+o.Program+o.Dir == "" {
 		return p, nil
 	}
-	p.spec = &install.Spec{Service: o.Name, Compose: o.Compose, Overrides: o.Overrides, Program: o.Program, Unit: o.Unit, Port: defined[0].Port}
-	p.spec.Dir, p.spec.FileMode = o.Dir, o.FileMode
-	if err = p.spec.Validate(); err == nil && o.Compose != "" {
+	p.spec = &install.Spec{
+		Service:   o.Name,
+		Compose:   o.Compose,
+		Overrides: o.Overrides,
+		Program:   o.Program,
+		Unit:      o.Unit,
+		Port:      defined[0].Port,
+	}
+	p.spec.Dir = o.Dir
+	p.spec.FileMode = o.FileMode
+	err = p.spec.Validate()
+	if err == nil && o.Compose != "" {
 		err = p.planProject(h, o.Force)
 	}
 	if err != nil {
@@ -128,7 +140,10 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 // defineService returns the service of the options, and its block.
 func defineService(o ServiceOptions, before *definition.Service) (*definition.Service, string, error) {
 	if o.Worker {
-		s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "meta": map[string]any{definition.WorkerMeta: "true"}}, true)
+		s, err := definition.ServiceFromObject(map[string]any{
+			"name": o.Name,
+			"meta": map[string]any{definition.WorkerMeta: "true"},
+		}, true)
 		return &s, fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta), err
 	}
 	check, lines, invalid := defineCheck(o, before)

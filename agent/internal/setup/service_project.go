@@ -26,7 +26,8 @@ func readSpec(server string) (spec install.Spec, err error) {
 	if !ok {
 		return install.Spec{}, nil
 	}
-	if spec.Project, err = install.New(spec).SavedProject(); errors.Is(err, fs.ErrPermission) {
+	spec.Project, err = install.New(spec).SavedProject()
+	if errors.Is(err, fs.ErrPermission) {
 		err = nil // a dry run needs no sudo
 	}
 	return spec, err
@@ -34,8 +35,10 @@ func readSpec(server string) (spec install.Spec, err error) {
 
 // changeProject records the name of the Compose project, unless the units are for another host.
 func (s *serviceRun) changeProject() error {
-	before, after := s.host.spec, install.Spec{Service: s.Name}
-	if before.Service = s.Name; s.plan.spec != nil {
+	before := s.host.spec
+	after := install.Spec{Service: s.Name}
+	before.Service = s.Name
+	if s.plan.spec != nil {
 		after = *s.plan.spec
 	}
 	if !s.plan.newProject && before.Project == after.Project || s.forOtherHost() {
@@ -80,7 +83,8 @@ func checkProject(s install.Spec, others []install.Spec, resolve resolver) error
 		}
 		if other.Project == "" {
 			resolved, err := resolve(other)
-			if other.Project = resolved.Project; err != nil { // its broken file must not block this service
+			other.Project = resolved.Project
+			if err != nil { // its broken file must not block this service
 				other.Project = strings.ToLower(filepath.Base(dir))
 			}
 		}
@@ -118,7 +122,8 @@ func (s *serviceRun) checkInstaller(ctx context.Context) error {
 	if s.onlyKeys() && !s.plan.newProject { // the deploy that repairs the files may need the key
 		return nil
 	}
-	check, awaits := s.installer().Check, len(s.keys.keys) > 0 && s.plan.spec.AwaitsFiles()
+	check := s.installer().Check
+	awaits := len(s.keys.keys) > 0 && s.plan.spec.AwaitsFiles()
 	if awaits {
 		check = s.installer().CheckAwaiting
 	}

@@ -118,7 +118,8 @@ func run(ctx context.Context, opts Options, choose func(host) (inv invitation.In
 		return result, unchanged(err)
 	}
 	result.Changed = result.Changed || !h.service.active || !h.service.enabled
-	if result.Members, err = h.start(ctx, p, opts); err != nil || !opts.DNS {
+	result.Members, err = h.start(ctx, p, opts)
+	if err != nil || !opts.DNS {
 		return result, err
 	}
 	changed, err := h.forwardDNS(ctx, opts)

@@ -41,7 +41,8 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 		if err != nil {
 			return fail(err)
 		}
-		if log = append(log, written...); !h.used { // otherwise a new folder may be a renamed one
+		log = append(log, written...)
+		if !h.used { // otherwise a new folder may be a renamed one
 			log = append(log, removeNew(h.paths.dataDir))
 		}
 	}

@@ -51,7 +51,10 @@ func showUnit(ctx context.Context, unit string) (properties, error) {
 }
 
 func (p properties) service() service {
-	return service{active: p["ActiveState"] == "active" || p["ActiveState"] == "reloading", enabled: p["UnitFileState"] == "enabled"}
+	return service{
+		active:  p["ActiveState"] == "active" || p["ActiveState"] == "reloading",
+		enabled: p["UnitFileState"] == "enabled",
+	}
 }
 
 func readService(ctx context.Context, configDir, dataDir string) (service, error) {

@@ -88,7 +88,8 @@ func (a aliases) subtract(counted tally, snap *view.Snapshot) (_ tally, dangling
 	if len(a.byNode) == 0 {
 		return counted, nil
 	}
-	counts, open := maps.Clone(counted), slices.Concat(slices.Collect(maps.Values(a.byNode))...)
+	counts := maps.Clone(counted)
+	open := slices.Concat(slices.Collect(maps.Values(a.byNode))...)
 	add := func(service string, n int) {
 		c := counts[service]
 		c.usable += n

@@ -63,7 +63,8 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 			}
 		}
 		next := d.loadNodes(name, old, slices.Sorted(maps.Keys(nodes)))
-		next.links, d.loaded[name] = links, next
+		next.links = links
+		d.loaded[name] = next
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -91,7 +92,8 @@ func (d *Directory) loadLinks(site string, old []link) (links []link, caughtUp b
 			l = d.parseLink(k.Gateway, e)
 		}
 		if want := l.CatchUp; !l.arrived && record.CountWrites(d.cfg.Store, site, want.After).Count >= want.Count {
-			l.arrived, caughtUp = true, true
+			l.arrived = true
+			caughtUp = true
 		}
 		links = append(links, l)
 	}
@@ -117,10 +119,14 @@ func (d *Directory) loadNodes(site string, old *content, names []string) *conten
 	if len(names) == 0 {
 		return &content{nodes: old.nodes, marks: old.marks}
 	}
-	nodes, rest, changed := make([]*view.Member, 0, len(old.nodes)+len(names)), old.nodes, false
+	nodes := make([]*view.Member, 0, len(old.nodes)+len(names))
+	rest := old.nodes
+	changed := false
 	marks := map[string]view.Mark{}
 	for _, name := range names {
-		at, known := slices.BinarySearchFunc(rest, name, func(m *view.Member, name string) int { return strings.Compare(m.Name, name) })
+		at, known := slices.BinarySearchFunc(rest, name, func(m *view.Member, name string) int {
+			return strings.Compare(m.Name, name)
+		})
 		m, mark := d.loadNode(site, name)
 		if mark != old.marks.Of(name) {
 			marks[name] = mark
@@ -130,7 +136,9 @@ func (d *Directory) loadNodes(site string, old *content, names []string) *conten
 		} else {
 			changed = changed || known || m != nil
 		}
-		if nodes, rest = append(nodes, rest[:at]...), rest[at:]; known {
+		nodes = append(nodes, rest[:at]...)
+		rest = rest[at:]
+		if known {
 			rest = rest[1:]
 		}
 		if m != nil {
@@ -179,7 +187,8 @@ func (d *Directory) loadNode(site, name string) (*view.Member, view.Mark) {
 		m.Registered = append(m.Registered, i)
 	}
 	if x := m.External; x != nil {
-		if x.Meta = m.Tags; m.Addr.IsValid() {
+		x.Meta = m.Tags
+		if m.Addr.IsValid() {
 			x.Address = m.Addr.String()
 		} else if len(m.Registered) > 0 {
 			x.Address = m.Registered[0].Address

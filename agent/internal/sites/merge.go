@@ -52,7 +52,12 @@ type remoteNode struct {
 
 // Merge returns a view for some services. Call Refresh before the first use.
 func (d *Directory) Merge(services []string, allSites bool) *Merged {
-	m := &Merged{View: view.NewStore(d.cfg.View.Load().Local), directory: d, allSites: allSites, remote: map[string]remoteNode{}}
+	m := &Merged{
+		View:      view.NewStore(d.cfg.View.Load().Local),
+		directory: d,
+		allSites:  allSites,
+		remote:    map[string]remoteNode{},
+	}
 	for _, name := range services {
 		m.services = append(m.services, strings.ToLower(name))
 	}
@@ -73,7 +78,9 @@ func (m *Merged) Refresh() Changes {
 	if !maps.EqualFunc(next, m.plan, maps.Equal) {
 		known = nil
 	}
-	m.state, m.plan, m.derived = state, next, make(map[*view.Member]*view.Member, len(known))
+	m.state = state
+	m.plan = next
+	m.derived = make(map[*view.Member]*view.Member, len(known))
 	derive := func(site string, node *view.Member) *view.Member {
 		out, ok := known[node]
 		if !ok {
@@ -102,14 +109,16 @@ func (m *Merged) Refresh() Changes {
 
 // updateRemote updates the nodes of other sites, and returns their marks.
 func (m *Merged) updateRemote(derive func(site string, node *view.Member) *view.Member) map[string]view.Mark {
-	marks, present := map[string]view.Mark{}, map[string]bool{}
+	marks := map[string]view.Mark{}
+	present := map[string]bool{}
 	for _, site := range m.state.Sites {
 		if len(m.plan[site.Name]) == 0 {
 			continue
 		}
 		for _, node := range site.Snapshot.Nodes() {
 			if out := derive(site.Name, node); out != nil {
-				m.remote[out.Name], present[out.Name] = remoteNode{member: out}, true
+				m.remote[out.Name] = remoteNode{member: out}
+				present[out.Name] = true
 				marks[out.Name] = site.Snapshot.Marks.Of(node.Name)
 			}
 		}
@@ -140,8 +149,11 @@ func (m *Merged) drop(r remoteNode, now time.Time) remoteNode {
 		return r
 	}
 	left := view.Deregistered(r.member.Name)
-	if left.Site = r.member.Site; source != nil {
-		left.Registered = source.Only(func(name string) bool { return slices.Contains(m.services, strings.ToLower(name)) }).Registered
+	left.Site = r.member.Site
+	if source != nil {
+		left.Registered = source.Only(func(name string) bool {
+			return slices.Contains(m.services, strings.ToLower(name))
+		}).Registered
 	}
 	return remoteNode{member: left, left: r.left, source: source}
 }
@@ -164,7 +176,8 @@ func (s *State) plan(services []string, allSites bool) plan {
 			add(chosen, name, 0)
 			add("", name, localBackup)
 		}
-		sites, before := s.candidates(name), []string{chosen}
+		sites := s.candidates(name)
+		before := []string{chosen}
 		for _, offset := range backupOffsets(allSites) {
 			backup := failover.Backup(rule, sites, before...)
 			if backup == "" {
@@ -202,13 +215,19 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 	}
 	out := *node
 	if site == "" {
-		out.Registered = slices.DeleteFunc(slices.Clone(node.Registered), func(i service.Instance) bool { return planned(i.Name) })
+		out.Registered = slices.DeleteFunc(slices.Clone(node.Registered), func(i service.Instance) bool {
+			return planned(i.Name)
+		})
 	} else {
-		out.Name, out.Site, out.External = node.Name+"@"+site, site, &view.External{}
-		out.Tags, out.Registered = view.OnlyTags(node.Tags, planned), nil
+		out.Name = node.Name + "@" + site
+		out.Site = site
+		out.External = &view.External{}
+		out.Tags = view.OnlyTags(node.Tags, planned)
+		out.Registered = nil
 	}
 	for _, i := range instances {
-		offset, room := offsets[strings.ToLower(i.Name)], uint16(localBackup)
+		offset := offsets[strings.ToLower(i.Name)]
+		room := uint16(localBackup)
 		if offset >= laterBackup {
 			room = laterStep
 		}

@@ -46,6 +46,9 @@ func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
 	if len(writer.Sample) > 0 {
 		latest = writer
 	}
-	o.Sample, o.Store, o.Exports, o.Partial = latest.Sample, latest.Store, latest.Exports, writer.Isolated
+	o.Sample = latest.Sample
+	o.Store = latest.Store
+	o.Exports = latest.Exports
+	o.Partial = writer.Isolated
 	return o
 }

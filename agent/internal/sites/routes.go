@@ -44,7 +44,8 @@ func (t tally) update(old, next *view.Snapshot) (before tally) {
 			continue
 		}
 		was := t[name]
-		before[name], t[name] = was, count{was.usable + d.usable, was.updating + d.updating, was.all + d.all}
+		before[name] = was
+		t[name] = count{was.usable + d.usable, was.updating + d.updating, was.all + d.all}
 		if t[name] == (count{}) {
 			delete(t, name)
 		}
@@ -96,7 +97,8 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 	// traffic would return at once (TestReturnWaitsAcrossUnreadiness).
 	if len(r.rules) == 0 || !next.Local.Confidence.Synced {
 		if r.counted.Rev > 0 {
-			r.counted, r.local = &view.Snapshot{}, tally{}
+			r.counted = &view.Snapshot{}
+			r.local = tally{}
 		}
 		return len(last.Routes) > 0, due
 	}
@@ -107,11 +109,13 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 	for name := range r.affected(now, next, last, before, all) {
 		changed = r.track(now, next, name, before[name].healthy() > 0) || changed
 	}
-	if next.Routes = last.Routes; changed {
+	next.Routes = last.Routes
+	if changed {
 		next.Routes = make(map[string]failover.Route, len(r.trackers))
 	}
 	for name, t := range r.trackers {
-		if due = earliest(due, t.Return); changed {
+		due = earliest(due, t.Return)
+		if changed {
 			next.Routes[name] = t.Route
 		}
 	}
@@ -168,7 +172,8 @@ func (r *router) track(now time.Time, state *State, name string, hadLocal bool) 
 	if ruled {
 		next = was.Next(now, rule, state.candidates(name), local)
 	}
-	if r.trackers[name] = next; next == (failover.Tracker{}) {
+	r.trackers[name] = next
+	if next == (failover.Tracker{}) {
 		delete(r.trackers, name)
 	}
 	// The rule for all services also applies to those that only other sites run.
@@ -202,10 +207,17 @@ func (s *State) candidates(name string) []failover.Site {
 	list := make([]failover.Site, 0, len(s.Sites))
 	for _, site := range s.Sites {
 		next := failover.Site{
-			Name: site.Name, Reachable: site.State == api.SiteUp, Unknown: site.State == api.SiteDown, RoundTrip: site.RoundTrip, Healthy: site.Healthy(name),
-			Unfollowed: site.State == api.SiteStale && !site.Followed, Partial: site.Partial, Withholds: site.Withholds(name),
-			Instances: site.healthy[name].all, Dangling: site.dangling[name],
-			LinkFault: slices.ContainsFunc(site.Gateways, func(g api.SiteGateway) bool { return len(g.Faults) > 0 }),
+			Name:       site.Name,
+			Reachable:  site.State == api.SiteUp,
+			Unknown:    site.State == api.SiteDown,
+			RoundTrip:  site.RoundTrip,
+			Healthy:    site.Healthy(name),
+			Unfollowed: site.State == api.SiteStale && !site.Followed,
+			Partial:    site.Partial,
+			Withholds:  site.Withholds(name),
+			Instances:  site.healthy[name].all,
+			Dangling:   site.dangling[name],
+			LinkFault:  slices.ContainsFunc(site.Gateways, func(g api.SiteGateway) bool { return len(g.Faults) > 0 }),
 		}
 		for _, refused := range site.Refused {
 			if strings.EqualFold(refused.Service, name) {
@@ -234,7 +246,8 @@ func (s *State) Missing(rule api.FailoverRule) (missing []string) {
 // Check returns what each rule would do if the local instances failed now, sorted. It considers only the
 // services that sees accepts.
 func (s *State) Check(sees func(service string) bool) []api.FailoverCheck {
-	checks, local := []api.FailoverCheck{}, tally{}
+	checks := []api.FailoverCheck{}
+	local := tally{}
 	if len(s.Rules) > 0 {
 		local.update(&view.Snapshot{}, s.Local)
 	}
@@ -277,13 +290,19 @@ func (s *State) withoutRule(local tally) []string {
 
 // Failovers returns the services that are in another site, sorted.
 func (s *State) Failovers() []api.Failover {
-	list, local := []api.Failover{}, tally{}
+	list := []api.Failover{}
+	local := tally{}
 	if len(s.Routes) > 0 {
 		local.update(&view.Snapshot{}, s.Local)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Routes)) {
 		if site := s.Site(s.Routes[name].Site); site != nil {
-			list = append(list, api.Failover{Service: name, Site: site.Name, Healthy: site.Healthy(name), LocalHealthy: local[name].healthy()})
+			list = append(list, api.Failover{
+				Service:      name,
+				Site:         site.Name,
+				Healthy:      site.Healthy(name),
+				LocalHealthy: local[name].healthy(),
+			})
 		}
 	}
 	return list

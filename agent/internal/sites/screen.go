@@ -76,19 +76,23 @@ func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*v
 		return nodes
 	}
 	changed := s.follow(local.Nodes())
-	if s.on = true; changed {
-		s.in, s.verdicts = nil, map[string]verdict{}
+	s.on = true
+	if changed {
+		s.in = nil
+		s.verdicts = map[string]verdict{}
 	}
 	for was, is := range view.Changes(s.in, nodes) {
 		changed = true
-		if delete(s.verdicts, cmp.Or(is, was).Name); is == nil {
+		delete(s.verdicts, cmp.Or(is, was).Name)
+		if is == nil {
 			continue
 		}
 		if v := s.judge(is); v.node != is {
 			s.verdicts[is.Name] = v
 		}
 	}
-	if s.in = nodes; changed {
+	s.in = nodes
+	if changed {
 		s.collect()
 	}
 	return s.out
@@ -100,7 +104,8 @@ func (s *screen) follow(nodes []*view.Member) bool {
 	for was, is := range view.Changes(s.local, nodes) {
 		changed = changed || !slices.Equal(ownersOf(was), ownersOf(is))
 	}
-	if s.local = nodes; !changed {
+	s.local = nodes
+	if !changed {
 		return false
 	}
 	s.owners = make(map[netip.Addr][]owner, len(nodes))
@@ -122,7 +127,9 @@ func (s *screen) shares(node *view.Member, ip netip.Addr) bool {
 
 // collect builds out and refused.
 func (s *screen) collect() {
-	if s.out, s.refused = s.in, nil; len(s.verdicts) == 0 {
+	s.out = s.in
+	s.refused = nil
+	if len(s.verdicts) == 0 {
 		return
 	}
 	s.out = make([]*view.Member, 0, len(s.in))

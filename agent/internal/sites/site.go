@@ -78,7 +78,13 @@ type tracked struct {
 }
 
 func newTracked(name string, zones []string, log hclog.Logger) *tracked {
-	t := &tracked{name: name, log: log, view: view.NewStore(""), published: &content{}, aliases: newAliases(name, zones)}
+	t := &tracked{
+		name:      name,
+		log:       log,
+		view:      view.NewStore(""),
+		published: &content{},
+		aliases:   newAliases(name, zones),
+	}
 	t.last = &Site{Snapshot: t.view.Load()}
 	t.view.SetAssessor(t)
 	return t
@@ -91,17 +97,24 @@ func (t *tracked) Assess([]*view.Member) view.Assessment { return t.assessment }
 func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due time.Time) {
 	status, due := t.judge(now, local)
 	confidence := view.Confidence{Confidence: api.Confidence{
-		Site: t.name, Synced: status.State != api.SiteDown, Isolated: status.State == api.SiteStale, Evidence: status.Problem, VisibleShare: 1,
+		Site:         t.name,
+		Synced:       status.State != api.SiteDown,
+		Isolated:     status.State == api.SiteStale,
+		Evidence:     status.Problem,
+		VisibleShare: 1,
 	}}
 	if status.Partial && status.State == api.SiteUp { // its readers must not deny an instance
-		confidence.Isolated, confidence.Evidence = true, "its exporting agents are isolated, so instances may be missing"
+		confidence.Isolated = true
+		confidence.Evidence = "its exporting agents are isolated, so instances may be missing"
 	}
-	c, next := new(*t.content), *t.last
+	c := new(*t.content)
+	next := *t.last
 	// A gateway that has lost its data does not know where the last copy is from.
 	c.nodes = t.screen.apply(c.nodes, local, status.Screen || t.screen.on && status.State != api.SiteUp)
 	sameNodes := len(c.nodes) == len(t.published.nodes) && (len(c.nodes) == 0 || &c.nodes[0] == &t.published.nodes[0])
 	if !sameNodes || confidence != t.assessment.Confidence || !c.marks.Equal(t.assessment.Marks) {
-		t.published, t.assessment = c, view.Assessment{Confidence: confidence, Marks: c.marks}
+		t.published = c
+		t.assessment = view.Assessment{Confidence: confidence, Marks: c.marks}
 		next.Snapshot = t.view.PublishNodes(c.nodes)
 		counted := tally{}
 		maps.Copy(counted, t.counted)
@@ -150,13 +163,15 @@ func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time
 	var limit time.Duration
 	for _, l := range links {
 		pending := l.Complete && writer.Complete && !writer.arrived // it reports a copy that this agent lacks
-		if limit = max(limit, l.StaleLimit); !pending && len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
+		limit = max(limit, l.StaleLimit)
+		if !pending && len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
 			latest = l
 		}
 	}
 	s.Confirmed, s.Problem = cmp.Or(t.lost, latest.confirmed), cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
 	if end := s.Confirmed.Add(limit); local.Confidence.Synced && now.Before(end) {
-		s.State, due = api.SiteStale, earliest(due, end)
+		s.State = api.SiteStale
+		due = earliest(due, end)
 	}
 	return s, due
 }
@@ -171,7 +186,9 @@ func survey(now time.Time, local *view.Snapshot, links []link) (s Status, writer
 		if why := absence(now, local, l); why != "" {
 			g = api.SiteGateway{Node: l.gateway, Problems: []string{why}}
 		} else {
-			s.Followed, g.Connected, due = true, l.Since != 0, earliest(due, l.seen.Add(record.Lease))
+			s.Followed = true
+			g.Connected = l.Since != 0
+			due = earliest(due, l.seen.Add(record.Lease))
 		}
 		if _, listed := local.Member(l.gateway); !listed && now.Sub(l.seen) >= record.Lease {
 			s.Gone = append(s.Gone, l.gateway)

@@ -86,10 +86,16 @@ type Changes struct{ Local, Sites <-chan struct{} }
 // Follow returns a Directory that runs until the group ends.
 func Follow(group *life.Group, cfg Config) *Directory {
 	d := &Directory{
-		cfg: cfg, life: group, loaded: map[string]*content{}, sites: map[string]*tracked{},
-		routes: newRouter(cfg.Log), state: &State{}, changed: make(chan struct{}),
+		cfg:     cfg,
+		life:    group,
+		loaded:  map[string]*content{},
+		sites:   map[string]*tracked{},
+		routes:  newRouter(cfg.Log),
+		state:   &State{},
+		changed: make(chan struct{}),
 	}
-	copies, rules := cfg.Store.Follow(kv.SitePrefix, d.load), cfg.Store.Follow(kv.FailoverPrefix, d.loadRules)
+	copies := cfg.Store.Follow(kv.SitePrefix, d.load)
+	rules := cfg.Store.Follow(kv.FailoverPrefix, d.loadRules)
 	d.CatchUp = func() {
 		copies()
 		rules()
@@ -116,12 +122,20 @@ func (d *Directory) Watch() (*State, Changes) {
 
 // refresh replaces the State. The caller holds mu.
 func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
-	now, last := time.Now(), d.state
-	next := &State{Local: local, Rules: d.routes.rules, Rev: last.Rev, datacenter: d.cfg.Datacenter, invalid: d.routes.invalid}
+	now := time.Now()
+	last := d.state
+	next := &State{
+		Local:      local,
+		Rules:      d.routes.rules,
+		Rev:        last.Rev,
+		datacenter: d.cfg.Datacenter,
+		invalid:    d.routes.invalid,
+	}
 	d.due = time.Time{}
 	for _, name := range slices.Sorted(maps.Keys(d.sites)) {
 		site, due := d.sites[name].refresh(now, local)
-		if d.due = earliest(d.due, due); site != nil {
+		d.due = earliest(d.due, due)
+		if site != nil {
 			next.Sites = append(next.Sites, site)
 		}
 	}
@@ -154,7 +168,8 @@ func (d *Directory) run() {
 	for {
 		_, changes := d.Watch()
 		d.mu.Lock()
-		due, running := d.due, len(d.state.Sites) > 0
+		due := d.due
+		running := len(d.state.Sites) > 0
 		d.running = running
 		d.mu.Unlock()
 		if !running {
@@ -175,7 +190,8 @@ func (d *Directory) run() {
 
 // loadRules reads all rules after a change of one.
 func (d *Directory) loadRules([]*kv.Entry, bool) {
-	rules, invalid := failover.Rules{}, map[string]error{}
+	rules := failover.Rules{}
+	invalid := map[string]error{}
 	for _, e := range record.Live(d.cfg.Store, kv.FailoverPrefix) {
 		if rule, err := failover.Parse(e.Key, e.Value); err == nil {
 			rules[rule.Service] = rule
@@ -186,6 +202,7 @@ func (d *Directory) loadRules([]*kv.Entry, bool) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.routes.rules, d.routes.invalid = rules, invalid
+	d.routes.rules = rules
+	d.routes.invalid = invalid
 	d.refresh(d.cfg.View.Load(), true)
 }

@@ -26,12 +26,14 @@ func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compa
 		}
 		return
 	}
-	peers, ahead := 0, map[string]bool{}
+	peers := 0
+	ahead := map[string]bool{}
 	for _, m := range members {
 		if !r.isPeer(m) {
 			continue
 		}
-		if peers++; m.Name == member || r.clock.ahead[m.Name] {
+		peers++
+		if m.Name == member || r.clock.ahead[m.Name] {
 			ahead[m.Name] = true
 		}
 	}

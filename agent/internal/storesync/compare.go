@@ -96,7 +96,8 @@ func (s *Sync) collect(except string) {
 
 func (c *comparisons) Pace(changed bool) time.Duration {
 	if changed {
-		c.equal, c.futile = 0, 0
+		c.equal = 0
+		c.futile = 0
 	}
 	_, first, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
@@ -157,7 +158,8 @@ func (c *comparisons) Round() {
 		if c.tries > quickTries { // a rebuilt founder has met a complete store by then
 			c.sync.collect(member)
 		}
-		if c.compare(member); c.leavesToOthers() || c.sync.clock().behind {
+		c.compare(member)
+		if c.leavesToOthers() || c.sync.clock().behind {
 			return
 		}
 	}
@@ -192,7 +194,8 @@ func (c *comparisons) compare(member string) {
 	case result.Rejected > 0:
 		c.futile = futileRounds // there is no space for the difference
 	case result.Gained() || result.NoUDP || id != c.sync.admission.ID(): // without UDP, only comparisons bring changes
-		c.equal, c.futile = 0, 0
+		c.equal = 0
+		c.futile = 0
 	case result.Equal:
 		c.equal++
 	default:
@@ -268,7 +271,9 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	stats := s.cfg.Store.Stats()
 	s.mu.Lock()
 	r := &s.readiness
-	complete, lack, was := r.complete(), r.lack(), r.stall != ""
+	complete := r.complete()
+	lack := r.lack()
+	was := r.stall != ""
 	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, s.identity.unproven.Load(), err)
 	s.publishProgress()
 	stalled, unchanged := r.stall != "", complete && errors.Is(lack, r.lack())
@@ -305,10 +310,13 @@ func (s *Sync) firstToAnswer() (member string) {
 	s.mu.Lock()
 	asked := s.readiness.missing(s.cfg.View.Roster(), searchWidth, untried)
 	s.mu.Unlock()
-	survey := peer.Survey{Timeout: 3 * entries.AskWait, Enough: func(i int) bool {
-		member = asked[i].Name
-		return true
-	}}
+	survey := peer.Survey{
+		Timeout: 3 * entries.AskWait,
+		Enough: func(i int) bool {
+			member = asked[i].Name
+			return true
+		},
+	}
 	peer.AskAll(s.life, asked, survey, func(ctx context.Context, _ int, m *view.Member) bool {
 		_, err := s.cfg.Cluster.Call(ctx, m.Name, peer.KindVersion, nil, peer.Options{Wait: entries.AskWait})
 		return err == nil || peer.Unsupported(err)

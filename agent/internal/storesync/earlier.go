@@ -69,7 +69,10 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 	case unnamed:
 		store, _, err := d.peek(ctx, encounter{member: member, theirs: c})
 		c = describe(store)
-		c.Earlier, c.Phase, c.Shared, c.Ready = true, kv.Settled, true, true
+		c.Earlier = true
+		c.Phase = kv.Settled
+		c.Shared = true
+		c.Ready = true
 		return c, err
 	case err != nil:
 		return c, err
@@ -78,7 +81,11 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 	if json.Unmarshal(reply.Body, &old) != nil || slices.ContainsFunc(old.IDs, func(id string) bool { return kv.CheckKey(kv.ClusterKey(id)) != nil }) {
 		return c, kv.ErrDamaged
 	}
-	c.IDs, c.Blank, c.Shared, c.Renamed, c.Seeks = old.IDs, len(old.IDs) == 0, old.Shared, old.Doubt > 1, true
+	c.IDs = old.IDs
+	c.Blank = len(old.IDs) == 0
+	c.Shared = old.Shared
+	c.Renamed = old.Doubt > 1
+	c.Seeks = true
 	return c, nil
 }
 

@@ -50,7 +50,8 @@ func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api
 		s.cfg.View.Await(ctx, func(*view.Snapshot) bool { return !s.awaitsSeeds() })
 		cancel()
 	}
-	if resp.Founded, err = s.found(req); err != nil || req.Restoring {
+	resp.Founded, err = s.found(req)
+	if err != nil || req.Restoring {
 		return resp, err
 	}
 	if s.cfg.View.Await(ctx, func(*view.Snapshot) bool { err = s.cfg.Store.Ready(); return err == nil }) {

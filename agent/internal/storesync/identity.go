@@ -106,21 +106,27 @@ func (d *Identity) currentRecord() origin.Record {
 	d.mu.Unlock()
 	lack := d.replicator.Lack()
 	record.Incomplete = d.unproven.Load()
-	record.Shared, record.Full, record.PartialSource = d.admission.Shared(), errors.Is(lack, entries.ErrNoSpace), errors.Is(lack, errPartialSource)
+	record.Shared = d.admission.Shared()
+	record.Full = errors.Is(lack, entries.ErrNoSpace)
+	record.PartialSource = errors.Is(lack, errPartialSource)
 	return record
 }
 
 // claim describes the store.
 func (d *Identity) claim() origin.Claim {
-	c, record := describe(d.kv), d.currentRecord()
+	c := describe(d.kv)
+	record := d.currentRecord()
 	var births []string
 	for _, id := range d.kv.IDs() {
 		births = append(births, id.Birth)
 	}
-	c.Origins, c.Seeks = d.present().Origins(births), d.emptied || d.cfg.Cluster.Contacts().Seeks
+	c.Origins = d.present().Origins(births)
+	c.Seeks = d.emptied || d.cfg.Cluster.Contacts().Seeks
 	c.Lacking = d.replicator.Lack() != nil
 	c.Ready = d.store.Synced() == nil && !c.Lacking
-	c.Phase, c.Shared, c.Renamed = d.admission.Phase(), record.Shared, record.Renamed(d.settings)
+	c.Phase = d.admission.Phase()
+	c.Shared = record.Shared
+	c.Renamed = record.Renamed(d.settings)
 	if c.Phase != kv.Settled && (record.Left != nil || d.cfg.Adopt) {
 		c.Origins = nil // the operator moves the host, and equal settings can lead to another cluster
 	}
@@ -142,9 +148,15 @@ func (d *Identity) newID(birth string) kv.ID {
 
 // describe returns the part of a claim that the entries tell.
 func describe(store *kv.Store) origin.Claim {
-	c := origin.Claim{Blank: store.Blank(), Frozen: store.Frozen() != nil, Entries: store.Stats().Entries, LastWrite: uint64(store.LastWrite())}
+	c := origin.Claim{
+		Blank:     store.Blank(),
+		Frozen:    store.Frozen() != nil,
+		Entries:   store.Stats().Entries,
+		LastWrite: uint64(store.LastWrite()),
+	}
 	if ids := store.IDs(); len(ids) > 0 {
-		c.IDs, c.Birth = firstIDs(ids), ids[0].Birth
+		c.IDs = firstIDs(ids)
+		c.Birth = ids[0].Birth
 		c.Inherited = slices.ContainsFunc(ids, func(id kv.ID) bool { return id.Birth == origin.InheritedBirth })
 	}
 	return c
@@ -182,7 +194,8 @@ func (d *Identity) atHome() {
 	if d.record.Renamed(d.settings) {
 		d.admission.SaveSoon()
 	}
-	d.record, d.moved = d.record.Home(d.settings), false
+	d.record = d.record.Home(d.settings)
+	d.moved = false
 }
 
 // adopts is origin.Facts.Adopt.
@@ -198,7 +211,8 @@ var errUndecided = errors.New("the agent has not joined its cluster yet: its nam
 func (d *Identity) Leaving() error {
 	settings := d.present()
 	d.mu.Lock()
-	d.record.Left, d.record.Returned = &settings.Credentials, false
+	d.record.Left = &settings.Credentials
+	d.record.Returned = false
 	d.mu.Unlock()
 	if d.admission.Phase() == kv.InConflict {
 		d.changing.Lock() // no adoption may be half done
@@ -213,13 +227,21 @@ func (d *Identity) Leaving() error {
 // Saved describes the store at the start, for the cluster.
 func (d *Identity) Saved() cluster.SavedStore {
 	record := d.currentRecord()
-	return cluster.SavedStore{IDs: d.writtenIDs(), Renamed: record.Renamed(d.settings), Reseeded: record.Reseeded(d.settings)}
+	return cluster.SavedStore{
+		IDs:      d.writtenIDs(),
+		Renamed:  record.Renamed(d.settings),
+		Reseeded: record.Reseeded(d.settings),
+	}
 }
 
 // State is the signal for the cluster.
 func (d *Identity) State() cluster.StoreState {
 	phase := d.admission.Phase()
-	state := cluster.StoreState{Digest: uint64(d.kv.Digest()), Decided: phase != kv.Starting, Conflict: phase == kv.InConflict}
+	state := cluster.StoreState{
+		Digest:   uint64(d.kv.Digest()),
+		Decided:  phase != kv.Starting,
+		Conflict: phase == kv.InConflict,
+	}
 	if d.admission.Usable() != nil { // matches no other store while the agent does not know its cluster
 		state.IDs = []string{d.admission.Other().ID}
 	} else {

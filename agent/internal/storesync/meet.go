@@ -84,15 +84,19 @@ func (d *Identity) AnswerClaim(from string, question []byte, _ int) ([]byte, err
 // inquireAll asks members, and returns the answers. It waits for no more after one that enough accepts.
 // silent means that a member has not answered, although it may have a store.
 func (d *Identity) inquireAll(members []string, enough func(encounter) bool) (answers []encounter, silent bool) {
-	results, errs := make([]encounter, len(members)), make([]error, len(members))
-	survey := peer.Survey{AtOnce: maxAsked, Enough: func(i int) bool {
-		if errs[i] != nil {
-			silent = silent || !peer.Unsupported(errs[i])
-			return false
-		}
-		answers = append(answers, results[i])
-		return enough(results[i])
-	}}
+	results := make([]encounter, len(members))
+	errs := make([]error, len(members))
+	survey := peer.Survey{
+		AtOnce: maxAsked,
+		Enough: func(i int) bool {
+			if errs[i] != nil {
+				silent = silent || !peer.Unsupported(errs[i])
+				return false
+			}
+			answers = append(answers, results[i])
+			return enough(results[i])
+		},
+	}
 	peer.AskAll(d.life, members, survey, func(ctx context.Context, i int, member string) bool {
 		results[i], errs[i] = d.inquire(ctx, member)
 		return true
@@ -140,7 +144,8 @@ func (d *Identity) poll(members []string, adopt bool) poll {
 	for _, e := range answers {
 		p.settled = p.settled || e.theirs.Phase == kv.Settled
 		p.starting = p.starting || e.theirs.Phase == kv.Starting && !e.theirs.Blank
-		e.facts.Seed, e.facts.Adopt = true, adopt
+		e.facts.Seed = true
+		e.facts.Adopt = adopt
 		if v := origin.Decide(mine, e.theirs, e.facts); e.counts() && v < p.verdict {
 			p.encounter, p.verdict = e, v
 		}
@@ -151,7 +156,8 @@ func (d *Identity) poll(members []string, adopt bool) poll {
 // askSeeds ends the start of the store, or its conflict, if the seeds allow that. It returns a seed
 // whose entries to fetch, or "". The caller holds changing.
 func (d *Identity) askSeeds() (source string) {
-	contacts, phase := d.cfg.Cluster.Contacts(), d.admission.Phase()
+	contacts := d.cfg.Cluster.Contacts()
+	phase := d.admission.Phase()
 	if phase == kv.Starting && len(d.peers()) == 0 {
 		return "" // Review settles an agent that stays alone
 	}
@@ -312,7 +318,8 @@ func (d *Identity) kinship(ctx context.Context, e encounter) (f origin.Facts, er
 		return f, err
 	}
 	f.CommonVersion = d.kv.SharesVersion(theirs)
-	f.MineAddsNothing, f.TheirsAddsNothing = len(theirs.Gains(d.kv)) == 0, len(d.kv.Gains(theirs)) == 0
+	f.MineAddsNothing = len(theirs.Gains(d.kv)) == 0
+	f.TheirsAddsNothing = len(d.kv.Gains(theirs)) == 0
 	if f == (origin.Facts{}) && !c.Partial {
 		k.mu.Lock()
 		defer k.mu.Unlock()

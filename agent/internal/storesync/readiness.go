@@ -64,8 +64,10 @@ func (r *readiness) isPeer(m *view.Member) bool {
 
 // enter is the only writer of the stage.
 func (r *readiness) enter(stage ready.Stage) {
-	if r.stage = stage; r.complete() {
-		r.sources, r.seen = nil, nil
+	r.stage = stage
+	if r.complete() {
+		r.sources = nil
+		r.seen = nil
 	}
 }
 
@@ -121,7 +123,8 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		reason = ready.Slow
 		r.outdated = r.outdated || r.complete() && slices.ContainsFunc(c.New, func(e *kv.Entry) bool { return kv.Public(e.Key) && e.Writer != member })
 	}
-	if r.stall = ""; r.manyFail(members) && (r.outdated || now.Sub(r.since) >= stallTime) {
+	r.stall = ""
+	if r.manyFail(members) && (r.outdated || now.Sub(r.since) >= stallTime) {
 		r.stall = reason
 	}
 }
@@ -132,12 +135,14 @@ func (r *readiness) manyFail(members []*view.Member) bool {
 	if len(r.failed) == 0 {
 		return false
 	}
-	peers, failed := 0, map[string]bool{}
+	peers := 0
+	failed := map[string]bool{}
 	for _, m := range members {
 		if !r.isPeer(m) {
 			continue
 		}
-		if peers++; r.failed[m.Name] {
+		peers++
+		if r.failed[m.Name] {
 			failed[m.Name] = true
 		}
 	}
@@ -173,7 +178,8 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 	if r.complete() || r.clock.behind {
 		return st
 	}
-	stores, others := false, false
+	stores := false
+	others := false
 	for _, m := range members {
 		others = others || m.Name != r.self && m.Status == view.StatusAlive
 		if r.isPeer(m) {

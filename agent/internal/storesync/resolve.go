@@ -60,7 +60,8 @@ func (d *Identity) choose(req api.ClusterRequest) (encounter, error) {
 		}
 		others = append(others, e)
 	} else {
-		if others = d.others(d.cfg.Cluster.Contacts().Seeds); !slices.ContainsFunc(others, encounter.counts) {
+		others = d.others(d.cfg.Cluster.Contacts().Seeds)
+		if !slices.ContainsFunc(others, encounter.counts) {
 			others = d.others(d.peers())
 		}
 	}
@@ -104,7 +105,8 @@ func (d *Identity) Adopt(_ context.Context, req api.ClusterRequest) (resp api.Cl
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	e, err := d.choose(req)
-	resp.Own, resp.Other = d.store.Own(), toStore(e.member, e.theirs)
+	resp.Own = d.store.Own()
+	resp.Other = toStore(e.member, e.theirs)
 	switch {
 	case err != nil:
 	case e.theirs.Phase != kv.Settled && req.Node == "":
@@ -173,8 +175,10 @@ func (d *Identity) merge(e encounter, req api.ClusterRequest) (resp api.ClusterM
 	}
 	incoming := d.kv.Gains(theirs)
 	resp = api.ClusterMergeResponse{
-		Own: d.store.Own(), Other: toStore(e.member, e.theirs),
-		There: keyChanges(theirs, theirs.Gains(d.kv)), Here: keyChanges(d.kv, incoming),
+		Own:   d.store.Own(),
+		Other: toStore(e.member, e.theirs),
+		There: keyChanges(theirs, theirs.Gains(d.kv)),
+		Here:  keyChanges(d.kv, incoming),
 	}
 	for _, changes := range [][]api.KeyChange{resp.There, resp.Here} {
 		for i, c := range changes {
@@ -218,7 +222,8 @@ func (d *Identity) obstacles(store *kv.Store, owner string) (texts []string) {
 
 func growth(store *kv.Store, entries []*kv.Entry) (bytes int) {
 	for _, e := range entries {
-		if bytes += kv.Size(e.Key, e.Value); store.Get(e.Key) != nil {
+		bytes += kv.Size(e.Key, e.Value)
+		if store.Get(e.Key) != nil {
 			bytes -= kv.Size(e.Key, store.Get(e.Key).Value)
 		}
 	}
@@ -256,9 +261,12 @@ func (d *Identity) Joined(members []string, hadPeers, theyHadPeers bool) (notice
 		return ""
 	}
 	for _, e := range d.others(sample(members)) {
-		e.facts.Seed, e.facts.Joined, e.facts.Adopt = true, hadPeers && theyHadPeers, moved && !hadPeers
+		e.facts.Seed = true
+		e.facts.Joined = hadPeers && theyHadPeers
+		e.facts.Adopt = moved && !hadPeers
 		e.theirs.Seeks = true // the operator has named it
-		if notice = d.joined(e); notice != "" {
+		notice = d.joined(e)
+		if notice != "" {
 			break
 		}
 	}

@@ -80,14 +80,25 @@ const homeInterval = 10 * time.Second
 // view until ctx ends. Call Stop before that of the store.
 func Start(ctx context.Context, cfg Config) *Sync {
 	s := &Sync{
-		cfg: cfg, log: cfg.Log, life: life.New(ctx), readiness: newReadiness(cfg.Self),
-		admission: cfg.Store.Admission(), replicator: cfg.Store.Replicator(),
+		cfg:        cfg,
+		log:        cfg.Log,
+		life:       life.New(ctx),
+		readiness:  newReadiness(cfg.Self),
+		admission:  cfg.Store.Admission(),
+		replicator: cfg.Store.Replicator(),
 	}
 	s.identity = &Identity{
-		cfg: &s.cfg, log: s.log, life: s.life, changing: make(turn, 1),
-		store: cfg.Store, kv: s.admission.Entries(), admission: s.admission, replicator: s.replicator,
+		cfg:        &s.cfg,
+		log:        s.log,
+		life:       s.life,
+		changing:   make(turn, 1),
+		store:      cfg.Store,
+		kv:         s.admission.Entries(),
+		admission:  s.admission,
+		replicator: s.replicator,
 	}
-	start, stats := s.identity.open(cfg.Saved), cfg.Store.Stats()
+	start := s.identity.open(cfg.Saved)
+	stats := cfg.Store.Stats()
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
 	s.readiness.partialSource, s.startedBlank = s.identity.record.PartialSource, s.identity.kv.Blank()
 	if s.unfounded() {
@@ -109,10 +120,13 @@ func (s *Sync) Identity() *Identity { return s.identity }
 
 // review adds all that the agent waits for to the confidence in a list of members.
 func (s *Sync) review(members []*view.Member, c *view.Confidence) {
-	search, conflict, now := s.cfg.Cluster.Search(), s.admission.Conflict(), time.Now()
+	search := s.cfg.Cluster.Search()
+	conflict := s.admission.Conflict()
+	now := time.Now()
 	s.mu.Lock()
 	store := s.readiness.observe(now, members, conflict)
-	store.Unfounded, store.Behind = s.unfounded(), s.replicator.Behind()
+	store.Unfounded = s.unfounded()
+	store.Behind = s.replicator.Behind()
 	s.readiness.enter(ready.Waits(now, members, search, store, c))
 	s.publishProgress()
 	s.mu.Unlock()

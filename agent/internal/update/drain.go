@@ -73,7 +73,8 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	if u.updater.cfg.Confirm == nil || serving && u.updater.cfg.Registry.Closed() { // see Serving
 		return nil
 	}
-	instances, state := map[string][]string{}, "gets no traffic"
+	instances := map[string][]string{}
+	state := "gets no traffic"
 	for _, s := range u.services() {
 		if !serving || usable(s) {
 			instances[s.Name] = append(instances[s.Name], s.ID)
@@ -85,12 +86,20 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	lenient := u.req.Force || u.req.Unconfirmed
 	names := slices.Sorted(maps.Keys(instances))
 	results, errs := u.ask(ctx, names, func(name string) balancer.Change {
-		return balancer.Change{Service: name, Instances: instances[name], Serving: serving, Temporary: !serving && !u.lasting, SkipGone: lenient}
+		return balancer.Change{
+			Service:   name,
+			Instances: instances[name],
+			Serving:   serving,
+			Temporary: !serving && !u.lasting,
+			SkipGone:  lenient,
+		}
 	})
 	for i, name := range names {
-		result, err := results[i], errs[i]
+		result := results[i]
+		err := errs[i]
 		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient {
-			err, result.Unconfirmed = errors.New(strings.Join(result.Unconfirmed, "; ")), nil
+			err = errors.New(strings.Join(result.Unconfirmed, "; "))
+			result.Unconfirmed = nil
 		}
 		for _, text := range slices.Concat(result.Warnings, result.Unconfirmed) {
 			u.warn(text)
@@ -113,7 +122,8 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 func (u *Update) ask(ctx context.Context, names []string, change func(name string) balancer.Change) ([]balancer.Result, []error) {
 	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
 	defer cancel()
-	results, errs := make([]balancer.Result, len(names)), make([]error, len(names))
+	results := make([]balancer.Result, len(names))
+	errs := make([]error, len(names))
 	var asking sync.WaitGroup
 	waiting := make(chan string)
 	for i, name := range names {

@@ -45,7 +45,11 @@ func (up *Updater) observe(selected Selection, own int) (list []gate.Instance, n
 	for _, s := range all {
 		if selected(s) {
 			list = append(list, gate.Instance{
-				Service: s.Name, ID: s.ID, Checks: gateChecks(s.Checks, s.ID), Updating: s.Leases > own, Withheld: s.Withheld,
+				Service:  s.Name,
+				ID:       s.ID,
+				Checks:   gateChecks(s.Checks, s.ID),
+				Updating: s.Leases > own,
+				Withheld: s.Withheld,
 			})
 		}
 	}
@@ -59,7 +63,12 @@ func gateChecks(checks []registry.Check, serviceID string) (list []gate.Check) {
 	for _, c := range checks {
 		if c.ServiceID == serviceID {
 			list = append(list, gate.Check{
-				ID: c.ID, Name: c.Name, TTL: c.IsTTL(), Status: c.Result.Status, Last: c.Raw, Output: check.Shorten(c.Output, maxOutput),
+				ID:     c.ID,
+				Name:   c.Name,
+				TTL:    c.IsTTL(),
+				Status: c.Result.Status,
+				Last:   c.Raw,
+				Output: check.Shorten(c.Output, maxOutput),
 			})
 		}
 	}

@@ -33,7 +33,8 @@ func (up *Updater) PreStop(ctx context.Context, progress func(text string, warni
 	if err != nil {
 		return err
 	}
-	if u.ids = u.drainReplaceable(limited); len(u.ids) == 0 {
+	u.ids = u.drainReplaceable(limited)
+	if len(u.ids) == 0 {
 		return ctx.Err()
 	}
 	until := time.Now().Add(preStopDrain)
@@ -49,7 +50,8 @@ func (up *Updater) PreStop(ctx context.Context, progress func(text string, warni
 func (u *Update) drainReplaceable(ctx context.Context) (drained []string) {
 	ctx, cancel := context.WithTimeout(ctx, preStopWait)
 	defer cancel()
-	ticket, open := u.updater.claim(u.ids), u.services()
+	ticket := u.updater.claim(u.ids)
+	open := u.services()
 	for start := time.Now(); ; {
 		var ids []string
 		var pending []registry.Service
@@ -67,7 +69,9 @@ func (u *Update) drainReplaceable(ctx context.Context) (drained []string) {
 		if len(ids) > 0 {
 			u.updater.cfg.Registry.DrainUntilExit(ids)
 		}
-		if drained, open = append(drained, ids...), pending; len(open) == 0 {
+		drained = append(drained, ids...)
+		open = pending
+		if len(open) == 0 {
 			return drained
 		}
 		_ = life.Sleep(ctx, max(pause(start), turnPause)) // after the limit, the next round is the last
@@ -77,7 +81,8 @@ func (u *Update) drainReplaceable(ctx context.Context) (drained []string) {
 // replacements counts the other instances of a service, or of a backend in which none serves. So a
 // primary with a backend of its own keeps its traffic as long as it runs.
 func (u *Update) replacements(ctx context.Context, s registry.Service, ticket uint64) others {
-	cfg, q := u.updater.cfg, servingQuestion{Service: s.Name, Ticket: ticket}
+	cfg := u.updater.cfg
+	q := servingQuestion{Service: s.Name, Ticket: ticket}
 	n := u.countOthers(ctx, q, nil, 1)
 	self, listed := cfg.View.Load().Member(cfg.Self)
 	if cfg.Parts == nil || !listed {

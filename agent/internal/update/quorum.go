@@ -144,7 +144,8 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (until time.Time, err error) {
 	isolated := u.updater.cfg.View.Load().Confidence.Distrust() != ""
 	for _, s := range u.services() {
-		required, turns := u.minimum(s.Name), slices.Contains(u.req.TakeTurns, s.Name) && !isolated
+		required := u.minimum(s.Name)
+		turns := slices.Contains(u.req.TakeTurns, s.Name) && !isolated
 		if !usable(s) || required == 0 && !turns {
 			continue
 		}
@@ -226,10 +227,13 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 	}
 	members := slices.Collect(maps.Keys(listed)) // the random order spreads the load
 	confirmed := make([]int, len(members))
-	survey := peer.Survey{AtOnce: askAtOnce, Enough: func(i int) bool {
-		n.serving, n.pending = n.serving+confirmed[i], n.pending-confirmed[i]
-		return n.serving >= wanted
-	}}
+	survey := peer.Survey{
+		AtOnce: askAtOnce,
+		Enough: func(i int) bool {
+			n.serving, n.pending = n.serving+confirmed[i], n.pending-confirmed[i]
+			return n.serving >= wanted
+		},
+	}
 	peer.AskAll(ctx, members, survey, func(ctx context.Context, i int, member string) bool {
 		q := q
 		if part != nil {

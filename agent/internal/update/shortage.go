@@ -84,12 +84,14 @@ func (u *Update) whileEnough(ctx context.Context, least map[string]int, wait fun
 		}
 		select {
 		case err := <-result:
-			if result = nil; err != nil {
+			result = nil
+			if err != nil {
 				return err
 			}
 		case <-next:
 		case <-lasted:
-			if cancel(); result != nil {
+			cancel()
+			if result != nil {
 				<-result //nolint:errcheck // the wait was cancelled
 			}
 			return short

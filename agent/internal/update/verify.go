@@ -30,7 +30,8 @@ func (u *Update) Observe() ([]gate.Instance, <-chan struct{}) {
 // note records the checks before the change. Those that do not pass run again first, because an old
 // or missing result would excuse the change.
 func (u *Update) note(ctx context.Context) error {
-	if u.before = u.req.Before; u.before != nil {
+	u.before = u.req.Before
+	if u.before != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
@@ -96,7 +97,8 @@ func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.V
 		err := unmet(v, patience)
 		hopes := v.Down != nil && time.Since(start) < patience
 		if ended := ctx.Err() != nil; ended || err == nil && !hopes {
-			u.verified, u.replaced = err == nil, v.Replaced
+			u.verified = err == nil
+			u.replaced = v.Replaced
 			return v, err
 		}
 		if failed := cmp.Or(v.Worse, v.Critical()); failed != nil {

@@ -17,11 +17,26 @@ func ToAPI(m *Member, mark Mark) api.Member {
 		down = m.ids(func(id string) bool { return slices.Contains(mark.Down.List(), id) })
 	}
 	return api.Member{
-		Name: m.Name, Addr: m.Addr.AsSlice(), Port: m.Port, Tags: m.Tags, Status: m.Status.String(), Registered: m.Registered,
-		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
-		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
-		Damped: mark.Suppressed, Held: mark.Held, Note: mark.Reason, Since: toUnix(mark.Since), Until: toUnix(mark.Until),
-		External: m.External != nil, Site: m.Site, Down: down,
+		Name:        m.Name,
+		Addr:        m.Addr.AsSlice(),
+		Port:        m.Port,
+		Tags:        m.Tags,
+		Status:      m.Status.String(),
+		Registered:  m.Registered,
+		ProtocolMin: m.ProtocolMin,
+		ProtocolMax: m.ProtocolMax,
+		ProtocolCur: m.ProtocolCur,
+		DelegateMin: m.DelegateMin,
+		DelegateMax: m.DelegateMax,
+		DelegateCur: m.DelegateCur,
+		Damped:      mark.Suppressed,
+		Held:        mark.Held,
+		Note:        mark.Reason,
+		Since:       toUnix(mark.Since),
+		Until:       toUnix(mark.Until),
+		External:    m.External != nil,
+		Site:        m.Site,
+		Down:        down,
 	}
 }
 
@@ -29,9 +44,18 @@ func ToAPI(m *Member, mark Mark) api.Member {
 func FromAPI(m *api.Member) (*Member, Mark) {
 	addr, _ := netip.AddrFromSlice(m.Addr) // without one, the zero address
 	out := &Member{
-		Name: m.Name, Addr: addr, Port: m.Port, Tags: m.Tags, Registered: m.Registered, Site: m.Site,
-		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
-		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
+		Name:        m.Name,
+		Addr:        addr,
+		Port:        m.Port,
+		Tags:        m.Tags,
+		Registered:  m.Registered,
+		Site:        m.Site,
+		ProtocolMin: m.ProtocolMin,
+		ProtocolMax: m.ProtocolMax,
+		ProtocolCur: m.ProtocolCur,
+		DelegateMin: m.DelegateMin,
+		DelegateMax: m.DelegateMax,
+		DelegateCur: m.DelegateCur,
 	}
 	if m.External {
 		out.External = &External{}
@@ -45,7 +69,12 @@ func FromAPI(m *api.Member) (*Member, Mark) {
 		}
 	}
 	return out, Mark{
-		Since: fromUnix(m.Since), Reason: m.Note, Suppressed: m.Damped, Held: m.Held, Down: NewIDs(m.Down), Until: fromUnix(m.Until),
+		Since:      fromUnix(m.Since),
+		Reason:     m.Note,
+		Suppressed: m.Damped,
+		Held:       m.Held,
+		Down:       NewIDs(m.Down),
+		Until:      fromUnix(m.Until),
 	}
 }
 

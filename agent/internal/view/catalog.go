@@ -29,7 +29,8 @@ func (st *Store) SetUnmaintained(member string, unmaintained bool) {
 	if c.unmaintained == nil {
 		c.unmaintained = map[string]bool{}
 	}
-	if c.unmaintained[member] = true; !unmaintained {
+	c.unmaintained[member] = true
+	if !unmaintained {
 		delete(c.unmaintained, member)
 	}
 	if len(c.services[member]) > 0 {
@@ -47,10 +48,12 @@ func (c *catalog) maintained(m *Member) bool {
 // register stores services. It reports whether there is anything to join.
 func (c *catalog) register(services map[string][]service.Instance) bool {
 	if c.services == nil {
-		c.services, c.changed = map[string][]service.Instance{}, map[string]bool{}
+		c.services = map[string][]service.Instance{}
+		c.changed = map[string]bool{}
 	}
 	for name, list := range services {
-		if c.changed[name] = true; len(list) == 0 {
+		c.changed[name] = true
+		if len(list) == 0 {
 			delete(c.services, name)
 		} else {
 			c.services[name] = list
@@ -105,8 +108,10 @@ func (c *catalog) withServices(m *Member) *Member {
 		return m
 	}
 	with := *m
-	if with.Registered = c.services[m.Name]; with.Registered[0].ID == "" {
-		with.Own, with.Registered = &with.Registered[0], with.Registered[1:]
+	with.Registered = c.services[m.Name]
+	if with.Registered[0].ID == "" {
+		with.Own = &with.Registered[0]
+		with.Registered = with.Registered[1:]
 		if !with.Own.Available() {
 			with.Registered = withStoppedTags(with.Registered, m.Tags, with.Own)
 		}
@@ -129,7 +134,8 @@ func withStoppedTags(registered []service.Instance, tags map[string]string, node
 		}
 		i.Status, i.Since, i.Output, i.Drain = node.Status, node.Since, node.Output, i.Drain || node.Drain
 		if i.Status == service.Maintenance {
-			i.MaintenanceCode, i.Results = node.MaintenanceCode, &service.Results{NodeMaintenance: true}
+			i.MaintenanceCode = node.MaintenanceCode
+			i.Results = &service.Results{NodeMaintenance: true}
 		}
 		all = append(all, i)
 	}

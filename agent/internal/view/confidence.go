@@ -62,7 +62,8 @@ func (ids IDs) List() []string {
 // that is held without evidence.
 func (mark Mark) Exported(m *Member) Mark {
 	if mark.Reached == "" {
-		mark.Held, mark.Down = false, ""
+		mark.Held = false
+		mark.Down = ""
 		return mark
 	}
 	mark.Down = NewIDs(m.ids(func(id string) bool { return !slices.Contains(mark.Reached.List(), id) }))

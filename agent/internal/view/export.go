@@ -56,9 +56,12 @@ func (m *Member) Exported() *Member {
 			*i = published
 		}
 		if own := wanAddressOf(i); own.Address != "" {
-			i.Address, i.Resolved, i.Port = own.Address, nil, cmp.Or(own.Port, i.Port)
+			i.Address = own.Address
+			i.Resolved = nil
+			i.Port = cmp.Or(own.Port, i.Port)
 		} else if wan != "" && m.needsWANAddress(i) {
-			i.Address, i.Resolved = wan, nil
+			i.Address = wan
+			i.Resolved = nil
 		}
 	}
 	return &out

@@ -94,7 +94,8 @@ func membersOf(nodes []*Member, old *Snapshot) []*Member {
 	isExternal := func(m *Member) bool { return m != nil && m.External != nil }
 	var members, external bool // have changed
 	for was, is := range Changes(old.Nodes(), nodes) {
-		members, external = members || isMember(was) || isMember(is), external || isExternal(was) || isExternal(is)
+		members = members || isMember(was) || isMember(is)
+		external = external || isExternal(was) || isExternal(is)
 	}
 	switch {
 	case !members:
@@ -130,7 +131,9 @@ func merge(members, external []*Member) []*Member {
 	nodes := make([]*Member, 0, len(members)+len(external))
 	for _, x := range external {
 		i, hidden := search(members, x.Name)
-		if nodes, members = append(nodes, members[:i]...), members[i:]; !hidden {
+		nodes = append(nodes, members[:i]...)
+		members = members[i:]
+		if !hidden {
 			nodes = append(nodes, x)
 		}
 	}

@@ -28,24 +28,33 @@ func (f *filter) load() *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.source.load()
-	source, last := p.snapshot(), f.last.snapshot()
+	source := p.snapshot()
+	last := f.last.snapshot()
 	if source == f.from {
 		return f.last
 	}
 	members := f.apply(source.Members, f.from.Members, last.Members)
 	// Fields are named one by one, so that a new one stays hidden until it is filtered here.
-	snap := &Snapshot{Rev: source.Rev, Local: source.Local, Members: members, Confidence: source.Confidence, Marks: source.Marks}
+	snap := &Snapshot{
+		Rev:        source.Rev,
+		Local:      source.Local,
+		Members:    members,
+		Confidence: source.Confidence,
+		Marks:      source.Marks,
+	}
 	if source.nodes != nil {
 		snap.nodes = f.apply(source.nodes, f.from.Nodes(), last.Nodes())
 	}
-	f.from, f.last = source, &published{superseded: p.superseded}
+	f.from = source
+	f.last = &published{superseded: p.superseded}
 	f.last.built.Store(snap)
 	return f.last
 }
 
 // apply filters a list. The list before it was filtered to last.
 func (f *filter) apply(list, before, last []*Member) []*Member {
-	filtered, old := make([]*Member, len(list)), 0
+	filtered := make([]*Member, len(list))
+	old := 0
 	for i, m := range list {
 		for old < len(before) && before[old].Name < m.Name {
 			old++
@@ -62,9 +71,12 @@ func (f *filter) apply(list, before, last []*Member) []*Member {
 // Only returns a copy of the member without other services, and without the tags that publish them.
 func (m *Member) Only(keep func(service string) bool) *Member {
 	only := *m
-	only.Tags, only.Registered = OnlyTags(m.Tags, keep), nil
+	only.Tags = OnlyTags(m.Tags, keep)
+	only.Registered = nil
 	if slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return keep(i.Name) }) {
-		only.Registered = slices.DeleteFunc(slices.Clone(m.Registered), func(i service.Instance) bool { return !keep(i.Name) })
+		only.Registered = slices.DeleteFunc(slices.Clone(m.Registered), func(i service.Instance) bool {
+			return !keep(i.Name)
+		})
 	}
 	return &only
 }

@@ -56,7 +56,10 @@ func (m *Member) withoutHostOnly(self netip.Addr) {
 			results.Checks = append(results.Checks, result)
 		}
 		i := &m.Registered[n]
-		i.Status, i.Results, i.KeepCritical, i.Updating = service.Critical, results, false, false
+		i.Status = service.Critical
+		i.Results = results
+		i.KeepCritical = false
+		i.Updating = false
 		i.TimedOut = false
 		i.Output = fmt.Sprintf("%s is a loopback address, which only clients on its own host can use", i.Address)
 	}

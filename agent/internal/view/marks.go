@@ -22,7 +22,9 @@ type marked struct {
 func NewMarks(marks map[string]Mark) Marks { return Marks{}.With(marks) }
 
 func (m Marks) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(m.sorted, name, func(m *marked, name string) int { return strings.Compare(m.name, name) })
+	return slices.BinarySearchFunc(m.sorted, name, func(m *marked, name string) int {
+		return strings.Compare(m.name, name)
+	})
 }
 
 // Of returns the mark of a member, or the zero Mark.
@@ -86,11 +88,14 @@ func (m Marks) Changed(old Marks) (names []string) {
 	for a, b := old.sorted, m.sorted; len(a)+len(b) > 0; {
 		switch {
 		case len(a) > 0 && len(b) > 0 && (a[0] == b[0] || *a[0] == *b[0]):
-			a, b = a[1:], b[1:]
+			a = a[1:]
+			b = b[1:]
 		case len(b) == 0 || len(a) > 0 && a[0].name <= b[0].name:
-			names, a = append(names, a[0].name), a[1:]
+			names = append(names, a[0].name)
+			a = a[1:]
 		default:
-			names, b = append(names, b[0].name), b[1:]
+			names = append(names, b[0].name)
+			b = b[1:]
 		}
 	}
 	return slices.Compact(names)

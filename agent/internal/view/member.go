@@ -103,17 +103,23 @@ func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 		}
 		for {
 			same := commonPrefix(old, next)
-			old, next = old[same:], next[same:]
+			old = old[same:]
+			next = next[same:]
 			var was, is *Member
 			switch {
 			case len(old) == 0 && len(next) == 0:
 				return
 			case len(next) == 0 || len(old) > 0 && old[0].Name < next[0].Name:
-				was, old = old[0], old[1:]
+				was = old[0]
+				old = old[1:]
 			case len(old) > 0 && old[0].Name == next[0].Name:
-				was, old, is, next = old[0], old[1:], next[0], next[1:]
+				was = old[0]
+				old = old[1:]
+				is = next[0]
+				next = next[1:]
 			default:
-				is, next = next[0], next[1:]
+				is = next[0]
+				next = next[1:]
 			}
 			if !yield(was, is) {
 				return

@@ -36,9 +36,13 @@ func publishedAs(snap *Snapshot) *published {
 func (p *published) with(replaced []replacement, external []*Member) *published {
 	next := &published{superseded: make(chan struct{}), external: external}
 	if snap := p.built.Load(); snap != nil {
-		next.rev, next.base, next.replaced = snap.Rev+1, snap, replaced
+		next.rev = snap.Rev + 1
+		next.base = snap
+		next.replaced = replaced
 	} else {
-		next.rev, next.base, next.replaced = p.rev+1, p.base, append(p.replaced, replaced...)
+		next.rev = p.rev + 1
+		next.base = p.base
+		next.replaced = append(p.replaced, replaced...)
 	}
 	return next
 }

@@ -37,7 +37,9 @@ func (s *Snapshot) Member(name string) (*Member, bool) {
 }
 
 func search(members []*Member, name string) (int, bool) {
-	return slices.BinarySearchFunc(members, name, func(m *Member, name string) int { return strings.Compare(m.Name, name) })
+	return slices.BinarySearchFunc(members, name, func(m *Member, name string) int {
+		return strings.Compare(m.Name, name)
+	})
 }
 
 // maxDrawn is the number of peers above which RandomPeers always reads all members.
@@ -46,7 +48,8 @@ const maxDrawn = 32
 // RandomPeers returns up to n random members that are alive and that ok accepts, but not this agent.
 func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
 	eligible := func(m *Member) bool { return m.Status == StatusAlive && m.Name != s.Local && ok(m) }
-	picked, seen := make([]*Member, 0, n), 0
+	picked := make([]*Member, 0, n)
+	seen := 0
 	if draws := 16 * n; n <= maxDrawn && draws < len(s.Members) { // usually most members are eligible
 		for ; draws > 0 && len(picked) < n; draws-- {
 			if m := s.Members[rand.IntN(len(s.Members))]; eligible(m) && !slices.Contains(picked, m) {
@@ -62,7 +65,8 @@ func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
 		if !eligible(m) {
 			continue
 		}
-		if seen++; seen <= n {
+		seen++
+		if seen <= n {
 			picked = append(picked, m)
 		} else if at := rand.IntN(seen); at < n { // reservoir sampling
 			picked[at] = m

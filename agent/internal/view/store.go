@@ -121,7 +121,8 @@ const maxDeferred = 512
 
 // rejoin publishes the members with new services. The caller holds mu.
 func (st *Store) rejoin() {
-	roster, old := st.Roster(), st.cur.Load()
+	roster := st.Roster()
+	old := st.cur.Load()
 	if len(roster.Members) == 0 {
 		return
 	}
@@ -154,7 +155,9 @@ func (st *Store) Reassess() bool {
 		return false
 	}
 	next := *st.Load()
-	next.Rev, next.Confidence, next.Marks = next.Rev+1, v.Confidence, v.Marks
+	next.Rev = next.Rev + 1
+	next.Confidence = v.Confidence
+	next.Marks = v.Marks
 	st.install(&next)
 	return true
 }
@@ -173,8 +176,12 @@ func (st *Store) assess(members []*Member) Assessment {
 func (st *Store) publish(members []*Member, v Assessment) *Snapshot {
 	old := st.Load()
 	snap := &Snapshot{
-		Rev: old.Rev + 1, Local: old.Local, Members: members, Confidence: v.Confidence, Marks: v.Marks,
-		nodes: merge(members, st.external),
+		Rev:        old.Rev + 1,
+		Local:      old.Local,
+		Members:    members,
+		Confidence: v.Confidence,
+		Marks:      v.Marks,
+		nodes:      merge(members, st.external),
 	}
 	st.install(snap)
 	return snap
@@ -182,7 +189,8 @@ func (st *Store) publish(members []*Member, v Assessment) *Snapshot {
 
 // install publishes a revision for all readers. Those that it wakes find it in both places.
 func (st *Store) install(snap *Snapshot) {
-	oldRoster, old := st.roster.Swap(publishedAs(snap)), st.cur.Swap(publishedAs(snap))
+	oldRoster := st.roster.Swap(publishedAs(snap))
+	old := st.cur.Swap(publishedAs(snap))
 	st.deferred = 0
 	close(old.superseded)
 	close(oldRoster.superseded)

@@ -5,8 +5,13 @@ import "github.com/gossip/gossip/agent/service"
 // Node returns what package service needs to know about a member with its mark.
 func (m *Member) Node(mark Mark) service.Node {
 	return service.Node{
-		Name: m.Name, Status: m.Status.String(), Tags: m.Tags,
-		Held: mark.Held, Down: mark.Down.List(), Flapping: mark.Suppressed, External: m.External != nil,
+		Name:     m.Name,
+		Status:   m.Status.String(),
+		Tags:     m.Tags,
+		Held:     mark.Held,
+		Down:     mark.Down.List(),
+		Flapping: mark.Suppressed,
+		External: m.External != nil,
 	}
 }
 

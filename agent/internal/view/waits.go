@@ -54,9 +54,12 @@ func (c *Confidence) Await(w Wait, reason string) {
 	c.waits[w] = cmp.Or(c.waits[w], reason)
 	switch effect := waitTable[w].effect; {
 	case effect == unsynced:
-		c.Synced, c.Evidence = false, cmp.Or(c.Evidence, reason)
+		c.Synced = false
+		c.Evidence = cmp.Or(c.Evidence, reason)
 	case effect == isolated && (!c.Isolated || c.Remaining):
-		c.Isolated, c.Remaining, c.Evidence = true, false, reason
+		c.Isolated = true
+		c.Remaining = false
+		c.Evidence = reason
 	}
 }
 

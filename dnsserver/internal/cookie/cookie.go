@@ -67,7 +67,8 @@ func RandomSecret() (s Secret) {
 func ParseSecrets(text string) ([]Secret, error) {
 	var secrets []Secret
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		raw, err := hex.DecodeString(line)
@@ -159,7 +160,8 @@ func (j *Authenticator) Check(option []byte, addr netip.Addr, now time.Time) Sta
 func (k key) sum(head []byte, addr netip.Addr) uint64 {
 	var buf [16 + 16]byte
 	n := copy(buf[:], head)
-	if addr = addr.Unmap(); addr.Is4() {
+	addr = addr.Unmap()
+	if addr.Is4() {
 		ip := addr.As4()
 		n += copy(buf[n:], ip[:])
 	} else {

@@ -47,14 +47,16 @@ func (r *Responder) EnableCache() { r.cache.enabled = true }
 func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outcome zone.Outcome, ok bool) {
 	m := &r.cache
 	if m.entries == nil || len(name) > maxCachedName {
-		if m.queries++; m.queries >= minQueries && m.enabled && m.entries == nil {
+		m.queries++
+		if m.queries >= minQueries && m.enabled && m.entries == nil {
 			m.entries = make([]cacheEntry, cacheEntries)
 		}
 		return lookupUncached(name, qtype, z)
 	}
 	if m.zone != z {
 		m.zone = z
-		if m.generation++; m.generation == 0 {
+		m.generation++
+		if m.generation == 0 {
 			clear(m.entries)
 			m.generation = 1
 		}
@@ -70,7 +72,10 @@ func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSe
 	}
 	set, outcome, ok = lookupUncached(name, qtype, z)
 	if ok && outcome != zone.NXDomain && (set == nil || len(set.rrs)+len(set.additional) <= maxCachedSet) {
-		s.set, s.generation, s.qtype, s.size = set, m.generation, qtype, uint8(len(name))
+		s.set = set
+		s.generation = m.generation
+		s.qtype = qtype
+		s.size = uint8(len(name))
 		copy(s.name[:], lowered[:len(name)])
 	}
 	return set, outcome, ok
@@ -102,7 +107,8 @@ func lower(to *[maxCachedName + 7]byte, name []byte) {
 		x := binary.LittleEndian.Uint64(name[i:])
 		low := x & (0x7f * ones)
 		// The top bit of each octet is the result.
-		fromA, pastZ := low+(0x80-'A')*ones, low+(0x7f-'Z')*ones
+		fromA := low + (0x80-'A')*ones
+		pastZ := low + (0x7f-'Z')*ones
 		x |= (fromA &^ pastZ &^ x & (0x80 * ones)) >> 2
 		binary.LittleEndian.PutUint64(to[i:], x)
 	}

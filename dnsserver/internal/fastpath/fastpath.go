@@ -70,7 +70,8 @@ const badCookie = 23
 func (r *Result) Slip(reply []byte) []byte {
 	end := r.end + copy(reply[r.end:], reply[len(reply)-r.opt:])
 	clear(reply[6:headerSize])
-	r.Rcode, r.Truncated = 0, r.Cookie == nil
+	r.Rcode = 0
+	r.Truncated = r.Cookie == nil
 	reply[2] &^= flagTC
 	if r.Truncated {
 		reply[2] |= flagTC
@@ -112,12 +113,20 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, path Options) ([]b
 	if !r.cfg.Cookies {
 		q.cookie = nil
 	}
-	limit, opt := q.limit(path), q.replyOPTSize()
+	limit := q.limit(path)
+	opt := q.replyOPTSize()
 	room := min(limit, cap(out), maxReply)
 	if room < q.end+opt {
 		return nil, Result{}
 	}
-	m := message{responder: r, out: append(out[:0], packet[:q.end]...), start: q.end, room: room, roomIsLimit: room == limit, tcp: path.TCP}
+	m := message{
+		responder:   r,
+		out:         append(out[:0], packet[:q.end]...),
+		start:       q.end,
+		room:        room,
+		roomIsLimit: room == limit,
+		tcp:         path.TCP,
+	}
 	m.room -= opt
 	result := Result{Type: q.qtype, Outcome: outcome, Cookie: q.cookie, end: q.end, opt: opt}
 	if outcome == zone.Success {
@@ -196,7 +205,8 @@ func (m *message) finish(q *question, rcode uint8, size int) []byte {
 	if m.truncated {
 		flags |= flagTC
 	}
-	out[2], out[3] = flags, rcode
+	out[2] = flags
+	out[3] = rcode
 	binary.BigEndian.PutUint16(out[6:], uint16(m.answers))
 	binary.BigEndian.PutUint16(out[8:], uint16(m.authority))
 	binary.BigEndian.PutUint16(out[10:], uint16(m.additional))

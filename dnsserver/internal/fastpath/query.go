@@ -76,7 +76,10 @@ func (q *question) parse(packet []byte) bool {
 		return false
 	}
 	q.end = off + questionTail
-	q.opt, q.do, q.size, q.cookie = false, false, minUDP, nil
+	q.opt = false
+	q.do = false
+	q.size = minUDP
+	q.cookie = nil
 	if counts&1 == 0 {
 		return len(packet) == q.end
 	}

@@ -118,7 +118,8 @@ func (p *wireSet) addSRV(s *zone.RRset) bool {
 		p.rrs = append(p.rrs, target...)
 		h := targetAddrs{start: uint32(len(p.additional))}
 		if !dup { // its addresses must appear only once
-			h.v4, h.v6 = uint8(rr.Target.A.Len()), uint8(rr.Target.AAAA.Len())
+			h.v4 = uint8(rr.Target.A.Len())
+			h.v6 = uint8(rr.Target.AAAA.Len())
 			if int(h.v4) != rr.Target.A.Len() || int(h.v6) != rr.Target.AAAA.Len() {
 				return false
 			}

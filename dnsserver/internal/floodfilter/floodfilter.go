@@ -73,9 +73,11 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 	}
 	rate := func(n int) float64 { return float64(n) / sample.Interval.Seconds() }
 	for network, f := range p.filters {
-		arriving, limit := rate(sample.OverLimit[network]), float64(minFloodRate)
+		arriving := rate(sample.OverLimit[network])
+		limit := float64(minFloodRate)
 		if f.allowed > 0 {
-			arriving, limit = rate(sample.Unlimited[network]), f.allowed
+			arriving = rate(sample.Unlimited[network])
+			limit = f.allowed
 		}
 		switch {
 		case arriving*PassAll/float64(f.pass) >= limit:
@@ -128,7 +130,11 @@ func (p *Planner) shareCapacity(now time.Time, sample Sample) (changed bool) {
 			continue
 		}
 		if len(p.filters) < maxNetworks {
-			p.filters[c.network] = &filter{pass: max(1, int(PassAll*allowed/c.rate)), allowed: max(1, allowed), until: now.Add(filterTime)}
+			p.filters[c.network] = &filter{
+				pass:    max(1, int(PassAll*allowed/c.rate)),
+				allowed: max(1, allowed),
+				until:   now.Add(filterTime),
+			}
 			changed = true
 		}
 		free -= allowed
@@ -148,7 +154,8 @@ const (
 func Program(filters []Filter) ([]bpf.RawInstruction, error) {
 	var v4, v6 []bpf.Instruction
 	for _, f := range filters {
-		n, drop := f.Network, dropInstructions(f.Pass)
+		n := f.Network
+		drop := dropInstructions(f.Pass)
 		if n.Addr().Is4() {
 			a := n.Addr().As4()
 			v4 = append(v4,

@@ -34,11 +34,14 @@ func readSections(m *dns.Msg, packet []byte) error {
 	off := headerSize
 	for n := count(0); n > 0 && off < len(packet); n-- {
 		name, end, err := dns.UnpackDomainName(packet, off)
-		if off = end + questionTail; err != nil || off > len(packet) {
+		off = end + questionTail
+		if err != nil || off > len(packet) {
 			return errMalformed
 		}
 		m.Question = append(m.Question, dns.Question{
-			Name: name, Qtype: binary.BigEndian.Uint16(packet[end:]), Qclass: binary.BigEndian.Uint16(packet[end+2:]),
+			Name:   name,
+			Qtype:  binary.BigEndian.Uint16(packet[end:]),
+			Qclass: binary.BigEndian.Uint16(packet[end+2:]),
 		})
 	}
 	for i, section := range []*[]dns.RR{&m.Answer, &m.Ns, &m.Extra} {
@@ -47,7 +50,8 @@ func readSections(m *dns.Msg, packet []byte) error {
 			if err != nil {
 				return errMalformed
 			}
-			switch off = end; rr.Header().Rrtype {
+			off = end
+			switch rr.Header().Rrtype {
 			case dns.TypeOPT:
 				m.Rcode |= int(rr.Header().Ttl>>24) << 4 // RFC 6891 section 6.1.3
 			case dns.TypeTSIG:
@@ -67,11 +71,15 @@ func readRecord(packet []byte, off int) (rr dns.RR, end int, err error) {
 		return nil, 0, errMalformed
 	}
 	h := dns.RR_Header{
-		Name: name, Rrtype: binary.BigEndian.Uint16(packet[off:]), Class: binary.BigEndian.Uint16(packet[off+2:]),
-		Ttl: binary.BigEndian.Uint32(packet[off+4:]), Rdlength: binary.BigEndian.Uint16(packet[off+8:]),
+		Name:     name,
+		Rrtype:   binary.BigEndian.Uint16(packet[off:]),
+		Class:    binary.BigEndian.Uint16(packet[off+2:]),
+		Ttl:      binary.BigEndian.Uint32(packet[off+4:]),
+		Rdlength: binary.BigEndian.Uint16(packet[off+8:]),
 	}
 	off += recordHead
-	if end = off + int(h.Rdlength); end > len(packet) {
+	end = off + int(h.Rdlength)
+	if end > len(packet) {
 		return nil, 0, errMalformed
 	}
 	switch h.Rrtype {

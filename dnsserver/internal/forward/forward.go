@@ -85,8 +85,10 @@ type problem struct {
 // New returns a Forwarder that asks the recursors in this order.
 func New(recursors []netip.AddrPort) *Forwarder {
 	return &Forwarder{
-		recursors: slices.Clone(recursors), flights: map[Question]*flight{}, clients: map[netip.Addr]int{},
-		problems: map[netip.AddrPort]problem{},
+		recursors: slices.Clone(recursors),
+		flights:   map[Question]*flight{},
+		clients:   map[netip.Addr]int{},
+		problems:  map[netip.AddrPort]problem{},
 	}
 }
 
@@ -123,7 +125,8 @@ func (f *Forwarder) Start(client netip.Addr, q Question, via []byte) (wait func(
 			close(fl.done)
 		}
 		f.waiting--
-		if f.clients[client]--; f.clients[client] == 0 {
+		f.clients[client]--
+		if f.clients[client] == 0 {
 			delete(f.clients, client)
 		}
 		return fl.answer
@@ -167,7 +170,8 @@ func (f *Forwarder) resolve(ctx context.Context, q Question, via []byte) *dns.Ms
 				}
 				return r.answer
 			}
-			if waiting = slices.Delete(waiting, at, at+1); r.index == next-1 {
+			waiting = slices.Delete(waiting, at, at+1)
+			if r.index == next-1 {
 				due = nil
 			}
 		}
@@ -207,7 +211,8 @@ func ask(ctx context.Context, addr netip.AddrPort, q Question, via []byte) (*dns
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	query := new(dns.Msg).SetQuestion(q.Name, q.Type).SetEdns0(udpSize, q.DO)
-	query.CheckingDisabled, query.AuthenticatedData = q.CD, true
+	query.CheckingDisabled = q.CD
+	query.AuthenticatedData = true
 	query.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: ViaOption, Data: via}}
 	m, err := send(ctx, "udp", addr, query)
 	if err == nil && m.Rcode == dns.RcodeFormatError { // RFC 6891 section 7
@@ -244,7 +249,8 @@ func send(ctx context.Context, network string, addr netip.AddrPort, query *dns.M
 	}
 	defer socket.Close()
 	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
-	conn, udp := &dns.Conn{Conn: socket, UDPSize: maxUDP}, network == "udp"
+	conn := &dns.Conn{Conn: socket, UDPSize: maxUDP}
+	udp := network == "udp"
 	for pause := repeatAfter; ; pause *= 2 {
 		if udp {
 			_ = conn.SetReadDeadline(time.Now().Add(pause))

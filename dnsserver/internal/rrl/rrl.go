@@ -150,7 +150,8 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 		return Send
 	}
 	var network uint64
-	if addr = addr.Unmap(); addr.Is4() {
+	addr = addr.Unmap()
+	if addr.Is4() {
 		a := ipv4Number(addr)
 		for _, p := range l.exempt4 {
 			if a&p.mask == p.addr {

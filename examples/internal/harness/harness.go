@@ -106,11 +106,19 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 	}
 	defer log.Close() // the child has its own descriptor
 	cmd := s.Cmd(context.Background(), nil, program, args...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
-	p := &Process{Name: name, Args: cmd.Args, cmd: cmd, log: log.Name(), grace: cmp.Or(s.Grace, StopGrace), done: make(chan struct{})}
+	p := &Process{
+		Name:  name,
+		Args:  cmd.Args,
+		cmd:   cmd,
+		log:   log.Name(),
+		grace: cmp.Or(s.Grace, StopGrace),
+		done:  make(chan struct{}),
+	}
 	go func() {
 		p.err = cmd.Wait()
 		close(p.done)
@@ -128,7 +136,10 @@ func (s *Stage) Cmd(ctx context.Context, env []string, program string, args ...s
 	cmd.Dir, cmd.Env = s.Dir, append(s.environ(), env...)
 	cmd.SysProcAttr = ownGroup()
 	endWithTest(cmd.SysProcAttr)
-	cmd.Cancel = func() error { killGroup(cmd.Process.Pid); return nil }
+	cmd.Cancel = func() error {
+		killGroup(cmd.Process.Pid)
+		return nil
+	}
 	cmd.WaitDelay = 10 * time.Second // in case a grandchild keeps the pipes open
 	return cmd
 }
@@ -231,7 +242,8 @@ type Result struct {
 func (s *Stage) Run(ctx context.Context, env []string, program string, args ...string) (Result, error) {
 	cmd := s.Cmd(ctx, env, program, args...)
 	var stdout, stderr strings.Builder
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	err := cmd.Run()
 	result := Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
 	if ctx.Err() != nil {

@@ -26,7 +26,11 @@ func NewService(name string, handler http.Handler) (*Service, error) {
 	if handler == nil {
 		handler = Web(name)
 	}
-	return &Service{Name: name, Addr: addr, http: &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second}}, err
+	return &Service{
+		Name: name,
+		Addr: addr,
+		http: &http.Server{Handler: handler, ReadHeaderTimeout: 5 * time.Second},
+	}, err
 }
 
 // Open starts the server.

@@ -52,7 +52,8 @@ func Answers(ctx context.Context, addr string, want ...string) error {
 			got = append(got, body)
 		}
 		slices.Sort(got)
-		if got = slices.Compact(got); !slices.Equal(got, want) {
+		got = slices.Compact(got)
+		if !slices.Equal(got, want) {
 			return fmt.Errorf("answers are %q, not yet %q", got, want)
 		}
 		return nil
@@ -62,7 +63,8 @@ func Answers(ctx context.Context, addr string, want ...string) error {
 // StartLoad requests http://addr/ with several clients. Each pauses between two requests.
 func StartLoad(addr string, clients int, pause time.Duration) *load.Load {
 	ctx := context.Background()
-	l, page := load.New(ctx), load.Request{URL: "http://" + addr + "/"}
+	l := load.New(ctx)
+	page := load.Request{URL: "http://" + addr + "/"}
 	for range clients {
 		l.Every(pause, pause, func() { l.Record("GET to "+addr, page.Send(ctx, client)) })
 	}

@@ -60,7 +60,8 @@ func (l *Load) Every(delay, interval time.Duration, send func()) {
 // maxOpen calls run at a time. If the client falls behind, it catches up.
 func (l *Load) AtRate(perSecond, maxOpen int, send func(n int)) {
 	l.running.Go(func() {
-		open, start := make(chan struct{}, maxOpen), time.Now()
+		open := make(chan struct{}, maxOpen)
+		start := time.Now()
 		for n := 0; l.ctx.Err() == nil; n++ {
 			time.Sleep(time.Until(start.Add(time.Duration(n) * time.Second / time.Duration(perSecond))))
 			open <- struct{}{}

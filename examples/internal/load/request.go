@@ -50,7 +50,9 @@ func (r Request) send(ctx context.Context, client *http.Client, result *Result) 
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	result.Status, result.Header, result.Body = resp.StatusCode, resp.Header, strings.TrimSpace(string(body))
+	result.Status = resp.StatusCode
+	result.Header = resp.Header
+	result.Body = strings.TrimSpace(string(body))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		return StatusError(resp.StatusCode)
 	}

@@ -42,7 +42,8 @@ func (d *drill) configureAccess(h *host, config map[string]any) {
 	_, err := os.Stat(d.path(h, "agent.json"))
 	isNew := err != nil
 	if d.fleet.tokens {
-		config["tokens_file"], config["default_level"] = d.path(h, tokensFile), "read"
+		config["tokens_file"] = d.path(h, tokensFile)
+		config["default_level"] = "read"
 		if isNew {
 			d.installTokens(h)
 		}
@@ -116,13 +117,19 @@ type certificate struct {
 
 func (d *drill) newAuthority() *certificate {
 	return d.sign(nil, &x509.Certificate{
-		Subject: pkix.Name{CommonName: rand.Text()}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject:               pkix.Name{CommonName: rand.Text()},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageCertSign,
 	})
 }
 
 // issue writes the files NAME.pem and NAME.key.
 func (d *drill) issue(authority *certificate, name string) {
-	d.save(d.sign(authority, &x509.Certificate{Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}), name)
+	d.save(d.sign(authority, &x509.Certificate{
+		Subject:     pkix.Name{CommonName: name},
+		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+	}), name)
 }
 
 func (d *drill) save(c *certificate, name string) {

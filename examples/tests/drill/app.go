@@ -242,7 +242,8 @@ func (d *drill) startApp(a *app, r *release) {
 
 // accepts reports whether a request of a user succeeds. The caller holds d.apps.
 func (d *drill) accepts(a *app) bool {
-	if a.requests++; a.flaw == breaksInUse {
+	a.requests++
+	if a.flaw == breaksInUse {
 		d.breakApp(a)
 	}
 	return !a.broken && (a.flaw != failsHalf || a.requests%2 == 0)

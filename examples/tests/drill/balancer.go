@@ -97,11 +97,18 @@ type balancer struct {
 // installBalancer sets up the load balancer from nothing, and starts it with its users.
 func (d *drill) installBalancer() {
 	h := d.edge
-	kind, config, site, target := "haproxy", haproxyConfig, haproxySite, haproxyTarget
+	kind := "haproxy"
+	config := haproxyConfig
+	site := haproxySite
+	target := haproxyTarget
 	if d.fleet.nginx {
-		kind, config, site, target = "nginx", nginxConfig, nginxSite, nginxTarget
+		kind = "nginx"
+		config = nginxConfig
+		site = nginxSite
+		target = nginxTarget
 	}
-	lines, service := "", ""
+	lines := ""
+	service := ""
 	if d.fleet.sticky {
 		lines = `"cookie SRV insert indirect nocache"`
 	}
@@ -113,7 +120,8 @@ func (d *drill) installBalancer() {
 	}
 	byHand := fmt.Sprintf("service \"web\" {%s}\n%s", service, target)
 	if d.fleet.usesInit() {
-		site, byHand = "", ""
+		site = ""
+		byHand = ""
 	}
 	d.must(os.RemoveAll(d.path(h, "conf.d")))
 	d.must(os.Mkdir(d.path(h, "conf.d"), 0o755))
@@ -168,7 +176,8 @@ func (d *drill) startProxy() { d.balancer.proxy = d.spawnProxy(d.fleet.nginx, d.
 func (d *drill) spawnProxy(nginx bool, dir string) (proxy *harness.Process) {
 	h := d.edge
 	d.step(h, "start the load balancer")
-	config, pidFile := dir+"/balancer.conf", dir+"/balancer.pid"
+	config := dir + "/balancer.conf"
+	pidFile := dir + "/balancer.pid"
 	d.must(os.RemoveAll(pidFile))
 	if nginx {
 		proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", dir, "-c", config)

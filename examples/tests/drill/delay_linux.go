@@ -42,7 +42,8 @@ func newDelayLine(ns *namespace, addr string, late func(time.Duration)) (*delayL
 	if err != nil {
 		return nil, fmt.Errorf("create a delay line: %w", err)
 	}
-	l, queue := new(delayLine), make(chan delayedPacket, 10000)
+	l := new(delayLine)
+	queue := make(chan delayedPacket, 10000)
 	go l.receive(os.NewFile(uintptr(tun), "tun"), queue)
 	go func() {
 		for p := range queue {

@@ -103,7 +103,9 @@ func (d *drill) deploy(r *release) bool {
 			continue
 		}
 		p := d.background(h, append(d.updateArgs(), d.stage.Path("install-web"), r.name)...)
-		if report.Succeeded, report.Output = d.wait(p) == 0, p.Log(); !report.Succeeded {
+		report.Succeeded = d.wait(p) == 0
+		report.Output = p.Log()
+		if !report.Succeeded {
 			break
 		}
 	}
@@ -168,7 +170,8 @@ func (d *drill) withStatus(r oracle.Report) oracle.Report {
 	case s.State == "promoted" && r.Succeeded:
 		r.Updated = s.inPhase("updated")
 	case s.State == "rolled-back":
-		r.RolledBack, r.Returned = true, s.inPhase("returned")
+		r.RolledBack = true
+		r.Returned = s.inPhase("returned")
 	}
 	return r
 }

@@ -59,10 +59,20 @@ type deployFleet struct {
 func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f.deployFleet = deployFleet{
-		way: pick(r, ways...), protected: chance(2), api: chance(3), standby: chance(3), green: chance(5),
-		newID: chance(6), nodeWarns: chance(3), checkWarns: chance(3),
+		way:         pick(r, ways...),
+		protected:   chance(2),
+		api:         chance(3),
+		standby:     chance(3),
+		green:       chance(5),
+		newID:       chance(6),
+		nodeWarns:   chance(3),
+		checkWarns:  chance(3),
 		interval:    pick(r, 5*time.Second, 5*time.Second, time.Minute),
-		slowHandler: chance(4), noHandler: chance(6), sudo: chance(4), nested: chance(8), sticky: chance(10),
+		slowHandler: chance(4),
+		noHandler:   chance(6),
+		sudo:        chance(4),
+		nested:      chance(8),
+		sticky:      chance(10),
 		longRequest: pick(r, 0, 0, 0, 0, 4*time.Second, 4*time.Second, 20*time.Second),
 	}
 	if seed-1 < uint64(len(ways)) {
@@ -77,14 +87,20 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 	if f.sticky || f.longRequest > 10*time.Second {
 		f.webs = 2 // each drain takes long
 	}
-	f.tokens, f.tls, f.bootWrites = false, false, false
+	f.tokens = false
+	f.tls = false
+	f.bootWrites = false
 }
 
 // reconcile removes traits that contradict others.
 func (f *fleet) reconcile() {
 	if f.way == byDeploy { // as gossip service init leaves a host
 		invited(f)
-		f.autoscaling, f.noHandler, f.nested, f.green, f.newID = true, false, false, false, false
+		f.autoscaling = true
+		f.noHandler = false
+		f.nested = false
+		f.green = false
+		f.newID = false
 	}
 	f.nginx = f.nginx && !f.sticky && !f.busy
 	f.green = f.green && !f.newID
@@ -204,7 +220,8 @@ func (d *drill) updateArgs() []string {
 
 // writeHandler writes the handler of a host, and returns its path.
 func (d *drill) writeHandler(h *host) string {
-	command, script := []string{d.stage.Path("install-web")}, entryScript
+	command := []string{d.stage.Path("install-web")}
+	script := entryScript
 	if d.fleet.sudo {
 		command = append([]string{"sudo"}, command...)
 	}
@@ -241,7 +258,10 @@ func (d *drill) webService(h *host) map[string]any {
 		health["args"] = []string{"sh", "-c", "curl -sf http://" + webAddr + "/health || exit 1"}
 	}
 	return map[string]any{
-		"id": d.instanceID(h), "name": "web", "port": 8080, "tags": []string{"blue"},
+		"id":     d.instanceID(h),
+		"name":   "web",
+		"port":   8080,
+		"tags":   []string{"blue"},
 		"checks": []any{health, d.httpCheck("queue", webAddr+"/queue")},
 	}
 }
@@ -272,7 +292,12 @@ func (d *drill) configureDeploys(h *host, config map[string]any) {
 		{f.green, "web-green", "web", "green", 8081, "127.0.0.1:8081/health"},
 	} {
 		if s.set {
-			services = append(services, map[string]any{"id": s.id, "name": s.name, "port": s.port, "check": d.httpCheck(s.check, s.url)})
+			services = append(services, map[string]any{
+				"id":    s.id,
+				"name":  s.name,
+				"port":  s.port,
+				"check": d.httpCheck(s.check, s.url),
+			})
 		}
 	}
 	tags := map[string]string{"role": "web", "wave": d.waveOf(h)}
@@ -342,7 +367,8 @@ func (d *drill) goLive() {
 // wait for longer than a drill lasts, so a value that does not raise the index is missed.
 func (d *drill) followRelease(h *host) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	client, index := h.ns.client(), ""
+	client := h.ns.client()
+	index := ""
 	client.Timeout = 0
 	stopAsking := every(requestInterval, func() {
 		url := "http://" + httpAddr + "/v1/kv/" + d.fleet.key() + "?raw&wait=10m&index=" + cmp.Or(index, "0")
@@ -356,7 +382,10 @@ func (d *drill) followRelease(h *host) (stop func()) {
 			}
 		}
 	})
-	return func() { cancel(); stopAsking() }
+	return func() {
+		cancel()
+		stopAsking()
+	}
 }
 
 // checkStored shows the oracle the key of the release on all hosts.

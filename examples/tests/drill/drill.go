@@ -62,7 +62,15 @@ func runInside(stage *harness.Stage, o options, s spec) {
 		return
 	}
 	p, _ := findProcedure(s.procedure)
-	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed, modules: o.modules, earlierBin: o.earlier}
+	d := &drill{
+		stage:      stage,
+		oracle:     oracle.New("prod"),
+		began:      time.Now(),
+		random:     newRandom(s),
+		seed:       s.seed,
+		modules:    o.modules,
+		earlierBin: o.earlier,
+	}
 	d.long = s.watch >= longWatch
 	d.fleet = chooseFleet(d.random, p, s.seed)
 	d.fleet.invited = d.fleet.invited && d.offers("invite")

@@ -60,11 +60,21 @@ type trait struct {
 func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f := fleet{
-		webs: 2 + r.IntN(3), named: chance(2), keyed: chance(2), keyInSettings: chance(3),
-		seeds: pick(r, byAddress, byAddress, byName, bySRV, byCommand), leaveOnTerminate: chance(2),
-		storage: pick(r, persistent, persistent, persistent, mixed, emptyDir, noDataDir),
-		nginx:   chance(2), tokens: chance(8), tls: chance(8), bootWrites: chance(4),
-		writes: pick(r, 0, 2, 3), newHosts: r.IntN(2), careless: chance(2), pace: pick(r, 0, 5*time.Second),
+		webs:             2 + r.IntN(3),
+		named:            chance(2),
+		keyed:            chance(2),
+		keyInSettings:    chance(3),
+		seeds:            pick(r, byAddress, byAddress, byName, bySRV, byCommand),
+		leaveOnTerminate: chance(2),
+		storage:          pick(r, persistent, persistent, persistent, mixed, emptyDir, noDataDir),
+		nginx:            chance(2),
+		tokens:           chance(8),
+		tls:              chance(8),
+		bootWrites:       chance(4),
+		writes:           pick(r, 0, 2, 3),
+		newHosts:         r.IntN(2),
+		careless:         chance(2),
+		pace:             pick(r, 0, 5*time.Second),
 	}
 	if p.ways != nil {
 		chooseDeployFleet(r, &f, p.ways, seed)
@@ -182,7 +192,8 @@ func (d *drill) publishSeeds(c *cluster, seeds ...*host) {
 	var addrs, names []string
 	zone := c.seedList + ".test"
 	for _, h := range seeds {
-		addrs, names = append(addrs, h.addr), append(names, h.name+"."+zone)
+		addrs = append(addrs, h.addr)
+		names = append(names, h.name+"."+zone)
 		d.network.setRecords(h.name+"."+zone, h.addr)
 	}
 	list := addrs

@@ -156,7 +156,9 @@ func (d *drill) configure(h *host, s settings) {
 		d.configureDeploys(h, config)
 	} else if h.web {
 		config["service"] = map[string]any{
-			"name": "web", "port": 8080, "check": map[string]string{"http": "http://localhost:8080/health", "interval": "5s"},
+			"name":  "web",
+			"port":  8080,
+			"check": map[string]string{"http": "http://localhost:8080/health", "interval": "5s"},
 		}
 	}
 	d.configureLosses(h, config)
@@ -210,7 +212,10 @@ func (d *drill) powerOn(h *host) {
 	} else if h.web {
 		config := d.write(h.id+"/web.conf", strings.ReplaceAll(fmt.Sprintf(webConfig, h.id), "DIR", d.path(h, "")))
 		h.server = d.spawn(h, "web", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
-		d.must(d.eventually(func() error { _, _, err := h.ns.get(webAddr, "/"); return err }))
+		d.must(d.eventually(func() error {
+			_, _, err := h.ns.get(webAddr, "/")
+			return err
+		}))
 	}
 }
 

@@ -20,7 +20,10 @@ const (
 
 // invited makes a fleet one that gossip init and gossip join set up. They need a data directory.
 func invited(f *fleet) {
-	f.invited, f.named, f.keyed, f.keyInSettings = true, true, true, false
+	f.invited = true
+	f.named = true
+	f.keyed = true
+	f.keyInSettings = false
 	if f.losses {
 		f.storage = persistent
 	} else if f.storage == noDataDir {
@@ -96,7 +99,8 @@ func (d *drill) copySetup(source, clone *host) {
 func (n *namespace) lookUpKey(key string) oracle.Lookup {
 	l := oracle.Lookup{Asked: time.Now(), What: "the key " + key}
 	status, _, _ := n.get(httpAddr, "/v1/kv/"+key) // an error neither finds nor denies
-	l.Found, l.Denied = status == http.StatusOK, status == http.StatusNotFound
+	l.Found = status == http.StatusOK
+	l.Denied = status == http.StatusNotFound
 	return l
 }
 
@@ -104,10 +108,12 @@ func (n *namespace) lookUpKey(key string) oracle.Lookup {
 func (n *namespace) lookUpService(name string) []oracle.Lookup {
 	byDNS := oracle.Lookup{Asked: time.Now(), What: name + ".service in DNS"}
 	addrs, denied := n.resolve(name + ".service")
-	byDNS.Found, byDNS.Denied = len(addrs) > 0, denied
+	byDNS.Found = len(addrs) > 0
+	byDNS.Denied = denied
 	byHTTP := oracle.Lookup{Asked: time.Now(), What: "the service " + name}
 	var instances []json.RawMessage
 	err := n.getJSON("/v1/health/service/"+name, &instances)
-	byHTTP.Found, byHTTP.Denied = len(instances) > 0, err == nil && len(instances) == 0
+	byHTTP.Found = len(instances) > 0
+	byHTTP.Denied = err == nil && len(instances) == 0
 	return []oracle.Lookup{byDNS, byHTTP}
 }

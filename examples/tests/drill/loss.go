@@ -41,9 +41,12 @@ func chooseLossFleet(r *rand.Rand, f *fleet, seed uint64) {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f.lossFleet = lossFleet{losses: true, absent: chance(3), second: chance(2), restarts: chance(3), patient: chance(2)}
 	f.webs = pick(r, 4, 4, 6)
-	f.tokens, f.tls, f.newHosts = false, false, 0
+	f.tokens = false
+	f.tls = false
+	f.newHosts = 0
 	if seed == 1 { // the fixed drill takes the hardest case, on few hosts
-		f.webs, f.careless = 4, true
+		f.webs = 4
+		f.careless = true
 	}
 }
 
@@ -65,7 +68,8 @@ func (d *drill) configureLosses(h *host, config map[string]any) {
 	if d.fleet.primary && h.web {
 		check := map[string]any{"http": "http://" + managerAddr + "/role", "interval": "2s"}
 		if d.fleet.patient {
-			check["interval"], check["failures_before_critical"] = "10s", 3
+			check["interval"] = "10s"
+			check["failures_before_critical"] = 3
 		}
 		services = append(services, map[string]any{"name": "db", "port": 9000, "check": check})
 	}
@@ -317,7 +321,11 @@ func (d *drill) plan(h *host) bool {
 func (d *drill) refuseChanges(h *host) {
 	d.refuseRollout(h)
 	if d.plan(h) {
-		d.judge(&oracle.Finding{Kind: oracle.SplitCluster, Host: h.id, Text: "gives Terraform a list without most members"})
+		d.judge(&oracle.Finding{
+			Kind: oracle.SplitCluster,
+			Host: h.id,
+			Text: "gives Terraform a list without most members",
+		})
 	}
 }
 

@@ -282,7 +282,9 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules, "-earlier", earlier,
 		"-procedure", s.procedure, "-seed", fmt.Sprint(s.seed), "-watch", s.watch.String())
 	var steps, verdict strings.Builder
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &steps, &verdict, attributes
+	cmd.Stdout = &steps
+	cmd.Stderr = &verdict
+	cmd.SysProcAttr = attributes
 	// The programs get no proxy or token of the caller. As on a host with one processor, they spend no
 	// time on waking idle threads.
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}

@@ -135,12 +135,15 @@ func (n *network) answer(query []byte) []byte {
 	end := header
 	for end < len(query) && query[end] != 0 {
 		next := min(end+1+int(query[end]), len(query))
-		labels, end = append(labels, string(query[end+1:next])), next
+		labels = append(labels, string(query[end+1:next]))
+		end = next
 	}
-	if end += 5; end > len(query) {
+	end += 5
+	if end > len(query) {
 		return nil
 	}
-	name, kind := strings.ToLower(strings.Join(labels, ".")), query[end-3]
+	name := strings.ToLower(strings.Join(labels, "."))
+	kind := query[end-3]
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	values := n.records[name]

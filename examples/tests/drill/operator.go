@@ -163,7 +163,11 @@ func (d *drill) checkConflict(h *host) {
 		}
 	}
 	if len(h.ns.lookUpWeb()) == 0 {
-		d.judge(&oracle.Finding{Kind: oracle.FailedRequest, Host: h.id, Text: "has no address for web in DNS during a conflict"})
+		d.judge(&oracle.Finding{
+			Kind: oracle.FailedRequest,
+			Host: h.id,
+			Text: "has no address for web in DNS during a conflict",
+		})
 	}
 }
 
@@ -247,7 +251,8 @@ func (d *drill) forget(h *host, name string) {
 func (d *drill) awaitLoss(h *host, name string) (status string) {
 	if err := d.eventually(func() error {
 		fields := strings.Fields(d.run(h, nil, "gossip", "members", "-name", regexp.QuoteMeta(name)).Stdout)
-		if status = ""; len(fields) > 2 {
+		status = ""
+		if len(fields) > 2 {
 			status = fields[2]
 		}
 		if status == "alive" {

@@ -42,10 +42,15 @@ var procedures = []procedure{
 	{"part", "part two clusters that were merged", forParting, partClusters, nil},
 
 	{"name", "give a running cluster a name", func(f *fleet) { f.named = false }, nameCluster, nil},
-	{"encrypt", "encrypt a running cluster", func(f *fleet) { f.keyed, f.keyInSettings = false, false }, encryptCluster, nil},
+	{"encrypt", "encrypt a running cluster", func(f *fleet) {
+		f.keyed = false
+		f.keyInSettings = false
+	}, encryptCluster, nil},
 	{"rotate-key", "replace the key", forRotation, rotateKey, nil},
 	{"rotate-tokens", "replace the tokens", func(f *fleet) { f.tokens = true }, rotateTokens, nil},
-	{"rotate-certificates", "replace all certificates and their authority", func(f *fleet) { f.tls = true }, rotateCertificates, nil},
+	{"rotate-certificates", "replace all certificates and their authority", func(f *fleet) {
+		f.tls = true
+	}, rotateCertificates, nil},
 
 	{"invited-new", "start new hosts that reach only each other", both(small, forCuts), startApart, nil},
 	{"invited-seeds", "rebuild all seeds, which then reach only each other", both(large, forCuts), rebuildApart, nil},
@@ -142,4 +147,9 @@ func withDisks(f *fleet) {
 	}
 }
 
-func both(a, b func(*fleet)) func(*fleet) { return func(f *fleet) { a(f); b(f) } }
+func both(a, b func(*fleet)) func(*fleet) {
+	return func(f *fleet) {
+		a(f)
+		b(f)
+	}
+}

@@ -13,7 +13,10 @@ import (
 // forTokens gives a fleet tokens of the cluster instead of a file.
 func forTokens(f *fleet) {
 	invited(f)
-	f.webs, f.tokens, f.storage, f.newHosts = 2, false, persistent, 0
+	f.webs = 2
+	f.tokens = false
+	f.storage = persistent
+	f.newHosts = 0
 }
 
 // clusterToken creates a token that may write the keys below app/.
@@ -51,7 +54,8 @@ func revokeToken(d *drill) {
 	d.boot(d.newHosts(d.prod, 1)...)
 	d.settle()
 	hosts := d.shuffled(d.members(d.prod))
-	token, other := d.clusterToken(hosts[0], "old"), d.clusterToken(hosts[1], "new")
+	token := d.clusterToken(hosts[0], "old")
+	other := d.clusterToken(hosts[1], "new")
 	d.requireToken(token)
 	absent := d.pick(d.webs())
 	d.stop(absent)
@@ -64,7 +68,11 @@ func revokeToken(d *drill) {
 		first time.Time
 		stops []func()
 	)
-	revoked := func() time.Time { mu.Lock(); defer mu.Unlock(); return first }
+	revoked := func() time.Time {
+		mu.Lock()
+		defer mu.Unlock()
+		return first
+	}
 	revoke := func() {
 		mu.Lock()
 		defer mu.Unlock()
@@ -104,13 +112,21 @@ func (d *drill) checkRestored(h *host, before []string, valid, revoked string) {
 	for i, now := range d.listStored(h) {
 		if now != before[i] {
 			d.step(h, "# gossip %s has printed\n%s\nand now prints\n%s", strings.Join(stored[i], " "), before[i], now)
-			d.judge(&oracle.Finding{Kind: oracle.LostEntry, Host: h.id, Text: "lacks a part of the backup: " + strings.Join(stored[i], " ")})
+			d.judge(&oracle.Finding{
+				Kind: oracle.LostEntry,
+				Host: h.id,
+				Text: "lacks a part of the backup: " + strings.Join(stored[i], " "),
+			})
 		}
 	}
 	d.requireToken(valid)
 	for _, m := range d.members(d.prod) {
 		if m.ns.accepts(revoked) {
-			d.judge(&oracle.Finding{Kind: oracle.RevokedToken, Host: m.id, Text: "accepts a token that was revoked before the backup"})
+			d.judge(&oracle.Finding{
+				Kind: oracle.RevokedToken,
+				Host: m.id,
+				Text: "accepts a token that was revoked before the backup",
+			})
 		}
 	}
 	if d.try(h, "kv", "put", "release", "v2").Code == 0 {
@@ -121,7 +137,8 @@ func (d *drill) checkRestored(h *host, before []string, valid, revoked string) {
 func restoreAll(d *drill) {
 	hosts := d.shuffled(d.members(d.prod))
 	h := hosts[0]
-	valid, revoked := d.clusterToken(h, "deploy"), d.clusterToken(h, "former")
+	valid := d.clusterToken(h, "deploy")
+	revoked := d.clusterToken(h, "former")
 	d.gossip(h, "token", "rm", "former")
 	d.gossip(h, "failover", "set", "cache", "-to", "us")
 	d.gossip(h, "service", "register", "-external=managed", "-name=db", "-address=10.9.0.1", "-port=5432")

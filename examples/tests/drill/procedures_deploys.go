@@ -9,16 +9,30 @@ import (
 )
 
 // quickDrains is for procedures that need many drains, or a certain number of hosts.
-func quickDrains(f *fleet) { f.sticky, f.longRequest = false, min(f.longRequest, 4*time.Second) }
+func quickDrains(f *fleet) {
+	f.sticky = false
+	f.longRequest = min(f.longRequest, 4*time.Second)
+}
 
 // allHandlers is for procedures that count on the waves of the plan.
 func allHandlers(f *fleet) { f.noHandler = false }
 
-func threeWebs(f *fleet) { quickDrains(f); allHandlers(f); f.webs = 3 }
+func threeWebs(f *fleet) {
+	quickDrains(f)
+	allHandlers(f)
+	f.webs = 3
+}
 
-func twoWebs(f *fleet) { quickDrains(f); allHandlers(f); f.webs = 2 }
+func twoWebs(f *fleet) {
+	quickDrains(f)
+	allHandlers(f)
+	f.webs = 2
+}
 
-func sticky(f *fleet) { f.sticky, f.webs = true, 2 }
+func sticky(f *fleet) {
+	f.sticky = true
+	f.webs = 2
+}
 
 func withStaging(f *fleet) { f.staging = true }
 
@@ -78,7 +92,9 @@ func deployErrors(d *drill) {
 
 func forTimeout(f *fleet) {
 	twoWebs(f)
-	f.sudo, f.stubborn, f.slowHandler = true, f.careless, false
+	f.sudo = true
+	f.stubborn = f.careless
+	f.slowHandler = false
 }
 
 func deployTimeout(d *drill) {
@@ -90,7 +106,10 @@ func deployTimeout(d *drill) {
 	d.deploy(r)
 }
 
-func withFailover(f *fleet) { twoWebs(f); f.failover = true }
+func withFailover(f *fleet) {
+	twoWebs(f)
+	f.failover = true
+}
 
 func deployFailover(d *drill) {
 	if d.fleet.way == byUpdate || d.sometimes(2) {
@@ -101,7 +120,11 @@ func deployFailover(d *drill) {
 	d.repair()
 }
 
-func forFix(f *fleet) { withFailover(f); f.interval, f.checkWarns = 5*time.Second, false }
+func forFix(f *fleet) {
+	withFailover(f)
+	f.interval = 5 * time.Second
+	f.checkWarns = false
+}
 
 // deployFix repairs a service that is broken on all hosts, while the other site has its traffic.
 func deployFix(d *drill) {
@@ -191,7 +214,8 @@ func (d *drill) revert() {
 // deployRestore restores deleted keys from a backup that also has the release, and repeats the first
 // step of rollouts.md.
 func deployRestore(d *drill) {
-	backup, current := d.backUp(d.edge).path, d.original
+	backup := d.backUp(d.edge).path
+	current := d.original
 	args := []string{"kv", "import", backup}
 	if d.fleet.protected && d.chance(2) {
 		current = d.newRelease(sound)

@@ -79,7 +79,9 @@ func replaceHosts(d *drill) {
 	if d.chance(2) {
 		hosts = hosts[:1]
 	}
-	leave, sameName, sameAddress := d.chance(2), d.chance(2), d.chance(2)
+	leave := d.chance(2)
+	sameName := d.chance(2)
+	sameAddress := d.chance(2)
 	for _, old := range hosts[:min(3, len(hosts))] {
 		d.retire(leave, old)
 		if !leave && !d.fleet.careless {
@@ -171,7 +173,8 @@ func rebuildSeeds(d *drill) {
 
 func replaceSeeds(d *drill) {
 	c, old := d.prod, d.someSeeds()
-	rest, hosts := d.shuffled(d.members(c)), d.newHosts(c, len(old))
+	rest := d.shuffled(d.members(c))
+	hosts := d.newHosts(c, len(old))
 	seeds := append(without(c.seeds, old...), hosts...)
 	c.seedList = "new-" + c.id
 	// New hosts that list only each other found a cluster. If no host has a disk, a roll to them cannot

@@ -137,7 +137,8 @@ func (d *drill) move(to *cluster, hosts ...*host) {
 	}
 	s.adopt = d.chance(4)
 	for _, h := range hosts {
-		h.cluster, h.arriving = to, true
+		h.cluster = to
+		h.arriving = true
 		d.configure(h, s)
 		if s.adopt && d.try(h, append(d.agentCommand(h), "-check")...).Code != 0 {
 			d.configure(h, to.settings) // an earlier release does not have the setting
@@ -163,7 +164,8 @@ func partClusters(d *drill) {
 	hosts := d.newHosts(staging, 3)
 	d.found(staging, hosts...)
 	d.settle()
-	prodBackup, stagingBackup := d.backUp(d.edge), d.backUp(hosts[0])
+	prodBackup := d.backUp(d.edge)
+	stagingBackup := d.backUp(hosts[0])
 
 	d.step(nil, "# the accident")
 	d.oracle.Joined(d.prod.id, staging.id)
@@ -178,7 +180,12 @@ func partClusters(d *drill) {
 			d.leave(h)
 		}
 	}
-	restored := &cluster{id: "restored-staging", settings: staging.settings, seeds: staging.seeds, seedList: staging.seedList}
+	restored := &cluster{
+		id:       "restored-staging",
+		settings: staging.settings,
+		seeds:    staging.seeds,
+		seedList: staging.seedList,
+	}
 	restored.settings.keys = d.newKeyring()
 	for _, h := range hosts {
 		d.step(h, "empty the data directory")

@@ -10,12 +10,15 @@ import (
 
 func forCuts(f *fleet) {
 	invited(f)
-	f.firewall, f.newHosts = true, 0
+	f.firewall = true
+	f.newHosts = 0
 }
 
 func forFounder(f *fleet) {
 	forCuts(f)
-	f.webs, f.oneSeed, f.seeds = 3, true, byAddress
+	f.webs = 3
+	f.oneSeed = true
+	f.seeds = byAddress
 }
 
 // startApart starts two new hosts, of which the second has joined the first by its address.
@@ -61,7 +64,11 @@ func (d *drill) bootApart(hosts []*host, verdict string, meet func()) {
 	value := d.newValue(d.prod)
 	d.oracle.Write(d.prod.id, "app/db", value, time.Now())(oracle.Refused)
 	if d.try(hosts[0], "kv", "put", "app/db", value).Code == 0 {
-		d.judge(&oracle.Finding{Kind: oracle.SplitCluster, Host: hosts[0].id, Text: "accepts a write before it has reached its cluster"})
+		d.judge(&oracle.Finding{
+			Kind: oracle.SplitCluster,
+			Host: hosts[0].id,
+			Text: "accepts a write before it has reached its cluster",
+		})
 	}
 	heal()
 	for _, h := range hosts {
@@ -85,7 +92,12 @@ func (d *drill) awaitAnswers(h *host) {
 }
 
 func forUpgrade(f *fleet) {
-	f.webs, f.keyed, f.earlier, f.invited, f.bootWrites, f.newHosts = 2, true, true, false, false, 0
+	f.webs = 2
+	f.keyed = true
+	f.earlier = true
+	f.invited = false
+	f.bootWrites = false
+	f.newHosts = 0
 }
 
 func upgradeAndInvite(d *drill) {

@@ -24,7 +24,8 @@ func loseGradually(d *drill) {
 // loseSuddenly cuts the power of a rack. Later the power returns, or the operator removes its hosts.
 func loseSuddenly(d *drill) {
 	hosts := d.most()
-	began, due := time.Now(), d.lose(hosts...)
+	began := time.Now()
+	due := d.lose(hosts...)
 	d.pause(oracle.Failover)
 	d.refuseRollout(d.pick(d.members(d.prod)))
 	d.meanwhile(d.members(d.prod))
@@ -38,7 +39,11 @@ func loseSuddenly(d *drill) {
 
 func withFirewall(f *fleet) { f.firewall = true }
 
-func keepingServers(f *fleet) { f.firewall, f.keeps, f.nginx = true, true, false }
+func keepingServers(f *fleet) {
+	f.firewall = true
+	f.keeps = true
+	f.nginx = false
+}
 
 // closePort closes the gossip port between most hosts and a minority with the load balancer.
 func closePort(verdicts ...string) func(*drill) {
@@ -47,7 +52,8 @@ func closePort(verdicts ...string) func(*drill) {
 		if d.sometimes(4) {
 			least = 1
 		}
-		side, began := d.minority(true, least), time.Now()
+		side := d.minority(true, least)
+		began := time.Now()
 		_, heal := d.cut(side, pick(d.random, verdicts...), true)
 		d.pause(oracle.Failover)
 		d.meanwhile(side)
@@ -57,11 +63,17 @@ func closePort(verdicts ...string) func(*drill) {
 	}
 }
 
-func forPartition(f *fleet) { f.firewall, f.plans = true, true }
+func forPartition(f *fleet) {
+	f.firewall = true
+	f.plans = true
+}
 
 // forLostNetwork sets advertise if an agent restarts: without an interface that is up, it finds no
 // address, exits, and names that setting.
-func forLostNetwork(f *fleet) { f.plans, f.advertises = true, f.restarts }
+func forLostNetwork(f *fleet) {
+	f.plans = true
+	f.advertises = f.restarts
+}
 
 // isolate cuts hosts off, and tries to make changes on one of them.
 func (d *drill) isolate(side []*host, cut func() (due time.Time, heal func())) {
@@ -101,16 +113,26 @@ func loseNetwork(d *drill) {
 	})
 }
 
-func withPrimary(f *fleet) { f.webs, f.primary, f.storage, f.restarts = 3, true, persistent, false }
+func withPrimary(f *fleet) {
+	f.webs = 3
+	f.primary = true
+	f.storage = persistent
+	f.restarts = false
+}
 
 // losePrimary lets a replica take over after a power cut, and then starts the former primary again.
 func losePrimary(d *drill) {
-	old, next := d.hosts[0], d.hosts[1]
+	old := d.hosts[0]
+	next := d.hosts[1]
 	awaitPrimary := func(h *host) {
 		for _, on := range d.members(d.prod) {
 			d.judge(within(time.Until(d.oracle.Due()), func() *oracle.Finding {
 				if addrs := on.ns.lookUp("db.service"); !slices.Equal(addrs, []string{h.addr}) {
-					return &oracle.Finding{Kind: oracle.Stuck, Host: on.id, Text: "lists as the primary: " + toJSON(addrs)}
+					return &oracle.Finding{
+						Kind: oracle.Stuck,
+						Host: on.id,
+						Text: "lists as the primary: " + toJSON(addrs),
+					}
 				}
 				return nil
 			}))
@@ -126,7 +148,9 @@ func losePrimary(d *drill) {
 	d.oracle.Demoted(old.id)
 	// An old result may show only for the moment in which the member returns.
 	poll := func(h *host) (stop func()) {
-		return every(20*time.Millisecond, func() { d.judge(d.oracle.Primaries(h.id, time.Now(), h.ns.lookUp("db.service"))) })
+		return every(20*time.Millisecond, func() {
+			d.judge(d.oracle.Primaries(h.id, time.Now(), h.ns.lookUp("db.service")))
+		})
 	}
 	defer poll(d.edge)()
 	d.revive(old)
@@ -136,7 +160,11 @@ func losePrimary(d *drill) {
 	awaitPrimary(next)
 }
 
-func welcoming(f *fleet) { f.webs, f.welcomes, f.restarts = 3, true, false }
+func welcoming(f *fleet) {
+	f.webs = 3
+	f.welcomes = true
+	f.restarts = false
+}
 
 // joinWithTag starts a new or a failed host, which changes a tag at once, as in ExecStartPost.
 func joinWithTag(d *drill) {

@@ -10,7 +10,9 @@ import (
 // forOutliving has hosts with disks. No host comes later, because the invitation then has no live seed.
 func forOutliving(f *fleet) {
 	invited(f)
-	f.webs, f.storage, f.newHosts = 2, persistent, 0
+	f.webs = 2
+	f.storage = persistent
+	f.newHosts = 0
 	f.oneSeed = f.seeds == byAddress // the invitation that init prints
 }
 
@@ -23,7 +25,8 @@ func outliveSeeds(d *drill) {
 	d.settle()
 	leave := d.chance(2)
 	for _, seed := range d.shuffled(d.prod.seeds) {
-		if d.retire(leave, seed); !leave {
+		d.retire(leave, seed)
+		if !leave {
 			d.forget(d.edge, seed.name)
 		}
 	}
@@ -87,6 +90,10 @@ func (d *drill) comeBack(h *host, others []*host) {
 	case <-found:
 	case <-time.After(oracle.Rejoin):
 		d.showDoctor(h)
-		d.judge(&oracle.Finding{Kind: oracle.SplitCluster, Host: h.id, Text: "lacks the services of the hosts that run"})
+		d.judge(&oracle.Finding{
+			Kind: oracle.SplitCluster,
+			Host: h.id,
+			Text: "lacks the services of the hosts that run",
+		})
 	}
 }

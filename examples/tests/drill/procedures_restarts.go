@@ -42,7 +42,10 @@ func restartAtOnce(d *drill) {
 // restartAll stops all agents at the same time, and starts each when it has ended. In an upgrade, they
 // return one by one, and gossip-lbsync restarts after its agent.
 func (d *drill) restartAll(upgrade, lateEdge bool) {
-	d.step(nil, "# all hosts %s", map[bool]string{false: "restart their agents", true: "upgrade their packages"}[upgrade])
+	d.step(nil, "# all hosts %s", map[bool]string{
+		false: "restart their agents",
+		true:  "upgrade their packages",
+	}[upgrade])
 	for _, h := range d.members(d.prod) {
 		h.stopWatching() // a look in progress must not delay a stop
 	}
@@ -53,7 +56,8 @@ func (d *drill) restartAll(upgrade, lateEdge bool) {
 			down = time.Duration(d.random.Int64N(int64(upgradeSpread)))
 		}
 		if upgrade && lateEdge && h == d.edge {
-			before, down = upgradeSpread, 0
+			before = upgradeSpread
+			down = 0
 		}
 		done.Go(func() {
 			time.Sleep(before)

@@ -15,7 +15,8 @@ func nameCluster(d *drill) {
 // switchTo gives prod a name or key that its running agents reject.
 func (d *drill) switchTo(s settings) {
 	c := d.prod
-	hosts, old := d.shuffled(d.members(c)), c.settings
+	hosts := d.shuffled(d.members(c))
+	old := c.settings
 	c.settings = s
 	if d.chance(2) || !d.fleet.keepsData() {
 		d.mistake("the change is rolled out like any other", func() {
@@ -44,7 +45,9 @@ func encryptCluster(d *drill) {
 	c := d.prod
 	c.settings.keys = d.newKeyring()
 	modes := []string{"accept", "send", "require"}
-	faultyRound, victim, wrongKey := pick(d.random, modes...), d.pick(d.members(c)), d.chance(2)
+	faultyRound := pick(d.random, modes...)
+	victim := d.pick(d.members(c))
+	wrongKey := d.chance(2)
 	wrong := d.newKeyring()
 	for _, mode := range modes {
 		c.settings.encryptMode = mode
@@ -70,7 +73,8 @@ func encryptCluster(d *drill) {
 
 // forRotation gives invited hosts disks: without one, a restart brings the key of the invitation back.
 func forRotation(f *fleet) {
-	if f.keyed = true; f.invited {
+	f.keyed = true
+	if f.invited {
 		f.storage = persistent
 	}
 }
@@ -85,8 +89,10 @@ func rotateKey(d *drill) {
 	}
 	var old []string
 	d.must(json.Unmarshal([]byte(c.settings.keys), &old))
-	hosts, key := d.shuffled(d.members(c)), d.newKey()
-	h, absent := hosts[0], hosts[1]
+	hosts := d.shuffled(d.members(c))
+	key := d.newKey()
+	h := hosts[0]
+	absent := hosts[1]
 	if d.fleet.careless {
 		d.stop(absent)
 		if d.fleet.leaveOnTerminate {
@@ -119,7 +125,8 @@ func rotateKey(d *drill) {
 		}
 		for _, m := range d.members(c) {
 			if m.agent != nil {
-				m.settings.keys, m.settings.invitation = c.settings.keys, c.settings.invitation
+				m.settings.keys = c.settings.keys
+				m.settings.invitation = c.settings.invitation
 			}
 		}
 		d.worstMoment(h)
@@ -137,7 +144,8 @@ func rotateTokens(d *drill) {
 			d.installTokens(h)
 		}
 	}
-	operator, balancer := d.newToken("operator-2", "operate"), d.newToken("balancer-2", "write")
+	operator := d.newToken("operator-2", "operate")
+	balancer := d.newToken("balancer-2", "write")
 	if d.fleet.careless {
 		d.mistake(forgotten.id+" does not get the new tokens file", func() { distribute(nil) })
 		distribute(forgotten)

@@ -7,11 +7,22 @@ import (
 )
 
 // withSite gives a fleet HAProxy, for which the time of a failover is stated.
-func withSite(f *fleet) { f.failover, f.nginx = true, false }
+func withSite(f *fleet) {
+	f.failover = true
+	f.nginx = false
+}
 
-func smallSite(f *fleet) { withSite(f); small(f); f.restarts = false }
+func smallSite(f *fleet) {
+	withSite(f)
+	small(f)
+	f.restarts = false
+}
 
-func overlapping(f *fleet) { smallSite(f); f.overlap, f.seeds = true, byAddress }
+func overlapping(f *fleet) {
+	smallSite(f)
+	f.overlap = true
+	f.seeds = byAddress
+}
 
 // useSite starts the other site, links it, and sets a rule.
 func (d *drill) useSite(hosts, minimum int) {
@@ -43,7 +54,11 @@ func (d *drill) checkSites() {
 	if d.correct != nil {
 		for due := time.Now().Add(oracle.Change); passes(); time.Sleep(2 * time.Second) {
 			if time.Now().After(due) {
-				d.judge(&oracle.Finding{Kind: oracle.FalseReport, Host: d.edge.id, Text: "finds no fault, although its failover rule cannot work"})
+				d.judge(&oracle.Finding{
+					Kind: oracle.FalseReport,
+					Host: d.edge.id,
+					Text: "finds no fault, although its failover rule cannot work",
+				})
 			}
 		}
 		d.correctMistake()
@@ -77,14 +92,20 @@ func (d *drill) failOverFrom(hosts []*host) {
 	d.giveUp(hosts...)
 }
 
-func allOrMost(f *fleet) { withSite(f); f.webs /= 2 }
+func allOrMost(f *fleet) {
+	withSite(f)
+	f.webs /= 2
+}
 
 func loseAllInstances(d *drill) {
 	d.useSite(2, 1)
 	d.failOverFrom(d.shuffled(d.webs()))
 }
 
-func fourWebs(f *fleet) { withSite(f); large(f) }
+func fourWebs(f *fleet) {
+	withSite(f)
+	large(f)
+}
 
 func loseBelowMinimum(d *drill) {
 	d.useSite(2, 2)
@@ -109,7 +130,11 @@ func loseInOtherSite(d *drill) {
 func linkSites(d *drill) {
 	d.foundSite(2)
 	if d.fleet.careless {
-		d.mistake("the token is for the service wbe", func() { d.link("web"); d.awaitCopy(); d.setRule(1) })
+		d.mistake("the token is for the service wbe", func() {
+			d.link("web")
+			d.awaitCopy()
+			d.setRule(1)
+		})
 		d.link("wbe")
 		d.pause(margin)
 	} else {
@@ -160,7 +185,11 @@ func removeSite(d *drill) {
 	for _, h := range d.members(d.prod) {
 		d.judge(within(oracle.Change, func() *oracle.Finding {
 			if addrs := h.ns.lookUp("web.service." + otherSite); len(addrs) > 0 {
-				return &oracle.Finding{Kind: oracle.MixedClusters, Host: h.id, Text: "still has the removed site: " + toJSON(addrs)}
+				return &oracle.Finding{
+					Kind: oracle.MixedClusters,
+					Host: h.id,
+					Text: "still has the removed site: " + toJSON(addrs),
+				}
 			}
 			return nil
 		}))

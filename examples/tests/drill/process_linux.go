@@ -74,7 +74,8 @@ func setClock(p *harness.Process, offset time.Duration) error {
 		[]byte{0x48, 0x81, 0x06}, number(int64(offset.Seconds())), // add to the seconds
 		[]byte{0xc3}, // return
 	)
-	entry, padding := start+int64(symbols[i].Value), end-int64(len(code))
+	entry := start + int64(symbols[i].Value)
+	padding := end - int64(len(code))
 	if _, err := memory.WriteAt(code, padding); err != nil {
 		return err
 	}

@@ -48,8 +48,9 @@ func (d *drill) configureSite(h *host, config map[string]any) {
 		blocks := map[string]any{}
 		for _, name := range d.followed {
 			blocks[name] = map[string]any{
-				"addresses": []string{"tls://" + d.gateway.outside() + ":7374"},
-				"ca_file":   d.stage.Path(caFile), "token_file": d.stage.Path(siteToken),
+				"addresses":  []string{"tls://" + d.gateway.outside() + ":7374"},
+				"ca_file":    d.stage.Path(caFile),
+				"token_file": d.stage.Path(siteToken),
 			}
 		}
 		config["site"] = blocks
@@ -63,7 +64,9 @@ func (d *drill) foundSite(n int) {
 	hosts := d.newHosts(c, n)
 	for i := 0; d.fleet.overlap && i < n; i++ {
 		h := hosts[i]
-		h.addr, h.lan, h.wan = d.hosts[i].addr, otherSite, fmt.Sprint("10.1.0.", 11+i)
+		h.addr = d.hosts[i].addr
+		h.lan = otherSite
+		h.wan = fmt.Sprint("10.1.0.", 11+i)
 		d.oracle.Exposed(h.id, h.wan)
 	}
 	d.gateway = hosts[0]

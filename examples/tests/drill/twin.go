@@ -90,7 +90,8 @@ func (t *twin) inject(faults []fault) {
 	var actions []action
 	t.episodes = make([]static.Episode, len(faults))
 	for i, f := range faults {
-		m, at := t.machines[0], time.Duration(0)
+		m := t.machines[0]
+		at := time.Duration(0)
 		if i > 0 {
 			m = pick(t.random, t.machines[:2]...)
 			at = time.Duration(t.random.Int64N(int64(faults[0].duration() * 2 / 3)))
@@ -186,7 +187,8 @@ func (t *twin) conclude(c twinCase) {
 	for _, r := range t.routes {
 		result := static.Compare(r.row, t.pairsSince(r, t.episodes[0].Began-calmTime), t.episodes)
 		if c.hasRequirement() {
-			result.Worse, result.Exceptions = "", nil
+			result.Worse = ""
+			result.Exceptions = nil
 		}
 		cells[slices.Index(static.Rows, r.row)] = result.String()
 		if result.Worse != "" {

@@ -26,7 +26,15 @@ var advantages = []fault{
 	{name: "cache-leaves", on: oneHost, begin: retireCache(leaveCluster), rows: ringRows},
 	{name: "cache-drains", on: oneHost, begin: retireCache(drainServices), rows: ringRows},
 	{name: "two-hang", on: allServers, begin: hangTwo, rows: webRows},
-	{name: "site-hangs", on: allServers, begin: hangSite, rows: webRows[:1], prepare: func(t *twin) { t.fleet.failover = true }},
+	{
+		name:  "site-hangs",
+		on:    allServers,
+		begin: hangSite,
+		rows:  webRows[:1],
+		prepare: func(t *twin) {
+			t.fleet.failover = true
+		},
+	},
 	{name: "primary-check-hangs", on: oneHost, begin: replacePrimary(hangCheck), rows: webRows},
 	{name: "primary-agent-hangs", on: oneHost, begin: replacePrimary(cause(agentFrozen)), rows: webRows},
 }
@@ -38,7 +46,11 @@ func (t *twin) expect(bound time.Duration, what string, condition func() bool) {
 		if condition() {
 			return nil
 		}
-		return &oracle.Finding{Kind: oracle.Stuck, Host: t.edge.id, Text: "has waited " + bound.String() + " in vain until " + what}
+		return &oracle.Finding{
+			Kind: oracle.Stuck,
+			Host: t.edge.id,
+			Text: "has waited " + bound.String() + " in vain until " + what,
+		}
 	}))
 	t.step(nil, "# after %.1f s, %s", time.Since(start).Seconds(), what)
 }
@@ -101,7 +113,8 @@ func leaveCluster(t *twin, m *machine) { t.gossip(m.host, "leave") }
 // one. The check of the role is one that service init writes, because a timeout of these holds an instance.
 func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
-		old, next := t.machines[0], t.machines[1]
+		old := t.machines[0]
+		next := t.machines[1]
 		for _, m := range t.machines[1:] {
 			m.setWorkers(func(w *worker) { w.replica = true })
 		}
@@ -123,7 +136,9 @@ func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 		m := on[0]
 		retire(t, m)
 		t.expect(ringBound, "no ring has "+m.id, func() bool {
-			return !slices.ContainsFunc(t.routes, func(r *route) bool { return strings.Contains(t.read(t.ringFile(r)), m.addr) })
+			return !slices.ContainsFunc(t.routes, func(r *route) bool {
+				return strings.Contains(t.read(t.ringFile(r)), m.addr)
+			})
 		})
 		t.pause(margin)
 		stopped := t.now()

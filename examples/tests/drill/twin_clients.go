@@ -22,7 +22,8 @@ func (t *twin) sendPair(r *route) {
 	var n int
 	var work time.Duration
 	t.update(func() {
-		n, work = len(r.pairs), t.work
+		n = len(r.pairs)
+		work = t.work
 		r.pairs = append(r.pairs, static.Pair{{Start: t.now()}, {Start: t.now()}})
 	})
 	var sides sync.WaitGroup
@@ -37,7 +38,9 @@ func (t *twin) sendPair(r *route) {
 			}
 			t.update(func() {
 				q := &r.pairs[n][side]
-				q.End, q.Server, q.Err = t.now(), server, err
+				q.End = t.now()
+				q.Server = server
+				q.Err = err
 			})
 		})
 	}
@@ -51,7 +54,8 @@ func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (stri
 	port := r.port
 	switch {
 	case r.listen != 0:
-		addrs, port = []string{"127.0.0.1"}, r.listen
+		addrs = []string{"127.0.0.1"}
+		port = r.listen
 	case side == static.Gossip:
 		addrs = t.edge.ns.lookUp(r.service + ".service")
 		slices.Sort(addrs)
@@ -81,7 +85,8 @@ func keyOf(n int) string { return fmt.Sprintf("%d-key-%d-of-a-twin", n, n) }
 
 // writeKey adds the name of a side to a new key. So both sides write to the same place in a ring.
 func (t *twin) writeKey(r *route, side static.Side, n int) error {
-	command, want := redisCommand("SADD", keyOf(n), side.String()), ":1\r\n"
+	command := redisCommand("SADD", keyOf(n), side.String())
+	want := ":1\r\n"
 	if r.row == static.Memcached {
 		command = fmt.Sprintf("add %s 0 0 1 noreply\r\n-\r\nappend %[1]s 0 0 %d\r\n%s\r\n", keyOf(n), len(side.String()), side)
 		want = "STORED\r\n"
@@ -110,13 +115,18 @@ func (t *twin) readBack(r *route) {
 }
 
 func (t *twin) findKey(p *pool, r *route, side static.Side, n int) bool {
-	ns, port := t.edge.ns, r.listen+int(side)
-	command, isLast, want := redisCommand("SISMEMBER", keyOf(n), side.String()), oneLine, ":1\r\n"
+	ns := t.edge.ns
+	port := r.listen + int(side)
+	command := redisCommand("SISMEMBER", keyOf(n), side.String())
+	isLast := oneLine
+	want := ":1\r\n"
 	switch r.row {
 	case static.Primary:
-		ns, port = t.primary.ns, r.port
+		ns = t.primary.ns
+		port = r.port
 	case static.Memcached:
-		command, want = "get "+keyOf(n)+"\r\n", side.String()
+		command = "get " + keyOf(n) + "\r\n"
+		want = side.String()
 		isLast = func(line string) bool { return line == "END\r\n" || strings.Contains(line, "ERROR") }
 	}
 	reply, err := p.exchange(ns, port, command, isLast)

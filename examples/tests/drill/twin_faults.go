@@ -96,8 +96,23 @@ var longFaults = []fault{
 	{name: "lbsync-freeze-long", effect: static.NoSync, on: theEdge, begin: cause(syncFrozen), lasts: beyondHold},
 	{name: "port-edge-long", effect: static.PortClosed | static.NoProof, on: theEdge, begin: closeGossipPort, lasts: beyondHold},
 	{name: "crash-one-long", effect: static.Down, on: oneHost, begin: cause(serversDown), lasts: 3 * time.Minute},
-	{name: "agent-forgotten", effect: static.NoAgent | static.Forgotten, on: oneHost, begin: cause(agentStopped), lasts: 3 * time.Minute, prepare: forgetEarly},
-	{name: "overload-150", effect: static.Overload, on: allServers, begin: overload, lasts: 100 * time.Second, rows: webRows, prepare: fourInstances},
+	{
+		name:    "agent-forgotten",
+		effect:  static.NoAgent | static.Forgotten,
+		on:      oneHost,
+		begin:   cause(agentStopped),
+		lasts:   3 * time.Minute,
+		prepare: forgetEarly,
+	},
+	{
+		name:    "overload-150",
+		effect:  static.Overload,
+		on:      allServers,
+		begin:   overload,
+		lasts:   100 * time.Second,
+		rows:    webRows,
+		prepare: fourInstances,
+	},
 	{name: "update-long-post", on: oneHost, begin: updateDuringPosts, rows: []static.Row{static.HAProxy, static.Nginx}},
 }
 

@@ -117,7 +117,8 @@ func (t *twin) addServers(m *machine, r *route) {
 func (t *twin) applyToServers(m *machine) {
 	restart := m.hung && !m.has(serversHung)
 	m.hung = m.has(serversHung)
-	down, paused := m.has(serversDown), m.has(serversPaused, serversHung)
+	down := m.has(serversDown)
+	paused := m.has(serversPaused, serversHung)
 	for _, w := range m.workers {
 		if down || restart {
 			w.stop()
@@ -142,10 +143,12 @@ func (t *twin) applyToServers(m *machine) {
 func (t *twin) startStore(m *machine, s *store) {
 	r := s.route
 	port, dir := fmt.Sprint(r.port), t.path(m.host, r.service)
-	program, args := "memcached", []string{"-u", "root", "-t", "1", "-c", "100", "-o", "no_lru_maintainer,no_lru_crawler", "-p", port}
+	program := "memcached"
+	args := []string{"-u", "root", "-t", "1", "-c", "100", "-o", "no_lru_maintainer,no_lru_crawler", "-p", port}
 	if r.row != static.Memcached {
 		t.must(os.MkdirAll(dir, 0o755))
-		program, args = "redis-server", []string{
+		program = "redis-server"
+		args = []string{
 			"--port", port, "--dir", dir, "--protected-mode", "no", "--hz", "2", "--save", "",
 			"--appendonly", "yes", "--appendfsync", "no", "--repl-diskless-sync-delay", "0",
 		}

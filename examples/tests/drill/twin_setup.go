@@ -96,7 +96,8 @@ func (t *twin) build(c twinCase) {
 	t.prod = t.newCluster("prod")
 	t.machines = []*machine{t.addMachine("web-1"), t.addMachine("web-2"), t.addMachine("web-3")}
 	t.front = t.addMachine(static.Edge)
-	t.edge, t.primary = t.front.host, t.machines[0]
+	t.edge = t.front.host
+	t.primary = t.machines[0]
 	for _, f := range c.faults {
 		if f.prepare != nil {
 			f.prepare(t)
@@ -215,7 +216,8 @@ func (t *twin) startProxies() {
 
 // startOwnProxy starts HAProxy or nginx with Debian's timeouts, in a directory of its own.
 func (t *twin) startOwnProxy(kind, name, site string) {
-	dir, config := t.path(t.edge, name), haproxyConfig
+	dir := t.path(t.edge, name)
+	config := haproxyConfig
 	if kind == "nginx" {
 		config = nginxConfig
 	}

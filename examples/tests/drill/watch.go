@@ -39,7 +39,11 @@ func (n *namespace) get(addr, path string) (status int, body string, err error) 
 }
 
 func (n *namespace) send(method, addr, path, content string) (status int, body string, err error) {
-	r := load.Request{Method: method, URL: "http://" + addr + path, Body: content}.Send(context.Background(), n.client())
+	r := load.Request{
+		Method: method,
+		URL:    "http://" + addr + path,
+		Body:   content,
+	}.Send(context.Background(), n.client())
 	if errors.Is(r.Err, load.StatusError(r.Status)) {
 		r.Err = nil // the caller judges the status
 	}
@@ -71,9 +75,12 @@ func (n *namespace) lookUp(name string) []string {
 func (n *namespace) resolve(name string) (addrs []string, denied bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
 	defer cancel()
-	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return n.dial(ctx, network, dnsAddr)
-	}}
+	resolver := net.Resolver{
+		PreferGo: true,
+		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return n.dial(ctx, network, dnsAddr)
+		},
+	}
 	ips, err := resolver.LookupIP(ctx, "ip4", name+".gossip.")
 	for _, ip := range ips {
 		addrs = append(addrs, ip.String())
@@ -161,7 +168,10 @@ func (d *drill) watch(h *host) {
 	h.stopWatching = stopLooking
 	if d.fleet.way.usesKey() {
 		stopFollowing := d.followRelease(h)
-		h.stopWatching = func() { stopLooking(); stopFollowing() }
+		h.stopWatching = func() {
+			stopLooking()
+			stopFollowing()
+		}
 	}
 	if !d.fleet.losses {
 		return
@@ -171,7 +181,10 @@ func (d *drill) watch(h *host) {
 		interval = requestInterval
 	}
 	stopAsking := every(interval, func() { d.ask(h) })
-	h.stopWatching = func() { stopLooking(); stopAsking() }
+	h.stopWatching = func() {
+		stopLooking()
+		stopAsking()
+	}
 }
 
 // survey looks at all agents, and returns what is not yet as the operator means it to be.

@@ -111,7 +111,8 @@ func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writ
 	}
 	services, targets := configuredNames(cfg)
 	if opt.target != "" {
-		if cfg.Targets = slices.DeleteFunc(cfg.Targets, func(t config.Target) bool { return t.ID() != opt.target }); len(cfg.Targets) == 0 {
+		cfg.Targets = slices.DeleteFunc(cfg.Targets, func(t config.Target) bool { return t.ID() != opt.target })
+		if len(cfg.Targets) == 0 {
 			return exitError, fmt.Errorf("unknown target %q%s", opt.target, flags.Suggest(opt.target, targets))
 		}
 	}
@@ -149,7 +150,10 @@ func allFlags(opt *options) *flag.FlagSet {
 	fs := flag.NewFlagSet("gossip-lbsync", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
-	fs.Func("config", "", func(path string) error { opt.config = append(opt.config, path); return nil })
+	fs.Func("config", "", func(path string) error {
+		opt.config = append(opt.config, path)
+		return nil
+	})
 	fs.StringVar(&opt.logLevel, "log-level", "info", "")
 	fs.StringVar(&opt.logFormat, "log-format", "text", "")
 	fs.StringVar(&opt.format, "format", "text", "")

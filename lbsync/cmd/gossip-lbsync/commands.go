@@ -22,9 +22,14 @@ type verb struct {
 // verbs returns all commands in the order of the help.
 func verbs() []verb {
 	return []verb{{
-		name: "init", args: "haproxy|nginx", min: 1, max: 1, standalone: true, run: initBalancer,
-		flags:    strings.Fields("config service listen host cert cert-key trusted-proxy mode remove name restart take-over unit pid-file dir dry-run timeout"),
-		synopsis: "put the load balancer of this host in front of a service",
+		name:       "init",
+		args:       "haproxy|nginx",
+		min:        1,
+		max:        1,
+		standalone: true,
+		run:        initBalancer,
+		flags:      strings.Fields("config service listen host cert cert-key trusted-proxy mode remove name restart take-over unit pid-file dir dry-run timeout"),
+		synopsis:   "put the load balancer of this host in front of a service",
 		help: `It needs -service, and -host or -listen. It writes the configuration of both programs, and keeps
 the load balancer in sync from then on. -timeout applies to each step.
 
@@ -32,70 +37,121 @@ the load balancer in sync from then on. -timeout applies to each step.
   gossip-lbsync init haproxy -service shop -host shop.example.com -cert /etc/ssl/shop.pem
   gossip-lbsync init haproxy -service redis -listen 10.0.0.5:6379 -mode tcp`,
 	}, {
-		name: "status", flags: strings.Fields("config format check"), run: status,
+		name:     "status",
+		flags:    strings.Fields("config format check"),
+		run:      status,
 		synopsis: "show services, servers and load balancers",
 		help: `If gossip-lbsync does not run, it shows the last recorded servers. For -check, these are faults:
 gossip-lbsync does not run or has no agent; a load balancer is down, rejects its file, or has no
 working server although an instance should get traffic.`,
 	}, {
-		name: "why", args: "SERVICE MEMBER", min: 2, max: 2, flags: strings.Fields("config format timeout"), run: why,
+		name:     "why",
+		args:     "SERVICE MEMBER",
+		min:      2,
+		max:      2,
+		flags:    strings.Fields("config format timeout"),
+		run:      why,
 		synopsis: "explain why a member gets requests for a service or not",
 		help:     "If gossip-lbsync does not run, the command asks the agent.",
 	}, {
-		name: "run", flags: strings.Fields("config log-level log-format dry-run"), run: run,
+		name:     "run",
+		flags:    strings.Fields("config log-level log-format dry-run"),
+		run:      run,
 		synopsis: "update the load balancers until SIGTERM or SIGINT",
 		help:     "-dry-run only logs what would change. It is deprecated here; use diff.\n\n" + signalsHelp,
 	}, {
-		name: "once", flags: strings.Fields("config timeout no-reload target format"), run: once,
+		name:     "once",
+		flags:    strings.Fields("config timeout no-reload target format"),
+		run:      once,
 		synopsis: "update the load balancers once and exit",
 		help: `The exit code is 1 also if no server of a service can take requests, 3 if some changes are held for
 safety, and 4 if another gossip-lbsync uses the state directory or a file.`,
 	}, {
-		name: "diff", flags: strings.Fields("config timeout format target from"), run: diff,
+		name:     "diff",
+		flags:    strings.Fields("config timeout format target from"),
+		run:      diff,
 		synopsis: "show what would change, and change nothing",
 		help:     "If there are changes, the exit code is 2.",
 	}, {
-		name: "check", flags: strings.Fields("config live timeout target format"), run: check,
+		name:     "check",
+		flags:    strings.Fields("config live timeout target format"),
+		run:      check,
 		synopsis: "check the configuration and the generated files",
 		help:     "It needs no agent, unless -live is given.",
 	}, {
-		name: "reload", flags: []string{"config"}, run: reloadDaemon,
+		name:     "reload",
+		flags:    []string{"config"},
+		run:      reloadDaemon,
 		synopsis: "make the running gossip-lbsync read its configuration and templates again",
 		help:     "If it does not run, or rejects the configuration, the exit code is 1.",
 	}, {
-		name: "render", args: "TARGET", min: 1, max: 1, flags: strings.Fields("config timeout from"), run: renderTarget,
+		name:     "render",
+		args:     "TARGET",
+		min:      1,
+		max:      1,
+		flags:    strings.Fields("config timeout from"),
+		run:      renderTarget,
 		synopsis: "print the generated files of a target",
 		help:     "It changes nothing.",
 	}, {
-		name: "drain", args: "SERVICE MEMBER", min: 2, max: 2, flags: strings.Fields("config for ahead"), run: drain,
+		name:     "drain",
+		args:     "SERVICE MEMBER",
+		min:      2,
+		max:      2,
+		flags:    strings.Fields("config for ahead"),
+		run:      drain,
 		synopsis: "send no new connections to a member",
 		help:     "This applies only to the load balancers of this gossip-lbsync. For all of them, run\n'gossip service drain' on the member. " + orderHelp,
 	}, {
-		name: "hold", args: "SERVICE|TARGET", min: 1, max: 1, flags: strings.Fields("config for"), run: hold,
+		name:     "hold",
+		args:     "SERVICE|TARGET",
+		min:      1,
+		max:      1,
+		flags:    strings.Fields("config for"),
+		run:      hold,
 		synopsis: "keep all servers of a service, or stop all changes of a load balancer",
 		help:     orderHelp,
 	}, {
-		name: "ack", args: "SERVICE", min: 1, max: 1, flags: strings.Fields("config set for"), run: ack,
+		name:     "ack",
+		args:     "SERVICE",
+		min:      1,
+		max:      1,
+		flags:    strings.Fields("config set for"),
+		run:      ack,
 		synopsis: "allow the removals that status shows as held",
 		help:     "Without -set, it prints the held removals and their hash, and allows nothing.\n" + orderHelp,
 	}, {
-		name: "resume", args: "SERVICE|TARGET [MEMBER]", min: 1, max: 2, flags: []string{"config"}, run: resume,
+		name:     "resume",
+		args:     "SERVICE|TARGET [MEMBER]",
+		min:      1,
+		max:      2,
+		flags:    []string{"config"},
+		run:      resume,
 		synopsis: "end ack, hold and drain",
 		help:     "With a member, it ends only the drain of that member.",
 	}, {
-		name: "completion", args: "bash|zsh|fish", max: maxWords, standalone: true, run: completion,
-		synopsis: "print a script for shell completion",
+		name:       "completion",
+		args:       "bash|zsh|fish",
+		max:        maxWords,
+		standalone: true,
+		run:        completion,
+		synopsis:   "print a script for shell completion",
 		help: `It completes commands, flags, services, targets and members. To enable it:
 
   bash    source <(gossip-lbsync completion bash)
   zsh     source <(gossip-lbsync completion zsh)
   fish    gossip-lbsync completion fish | source`,
 	}, {
-		name: "version", standalone: true, run: printVersion,
-		synopsis: "print the version",
+		name:       "version",
+		standalone: true,
+		run:        printVersion,
+		synopsis:   "print the version",
 	}, {
-		name: "help", args: "[COMMAND]", standalone: true, run: help,
-		synopsis: "describe all commands, or one",
+		name:       "help",
+		args:       "[COMMAND]",
+		standalone: true,
+		run:        help,
+		synopsis:   "describe all commands, or one",
 	}}
 }
 

@@ -19,7 +19,9 @@ const maxWords = math.MaxInt
 
 // completion implements "gossip-lbsync completion".
 func completion(ctx context.Context, in invocation) (int, error) {
-	text, err := flags.Completion("gossip-lbsync", in.opt.args, func(words []string) []string { return complete(ctx, words) })
+	text, err := flags.Completion("gossip-lbsync", in.opt.args, func(words []string) []string {
+		return complete(ctx, words)
+	})
 	if err != nil {
 		return exitError, usageError{err}
 	}
@@ -31,7 +33,8 @@ func completion(ctx context.Context, in invocation) (int, error) {
 func complete(ctx context.Context, words []string) []string {
 	var opt options
 	all := allFlags(&opt)
-	fs, cmd := all, verb{}
+	fs := all
+	cmd := verb{}
 	if i := flags.First(all, words[:len(words)-1]); i >= 0 {
 		cmd, _ = find(words[i])
 		fs = flag.NewFlagSet("", flag.ContinueOnError)

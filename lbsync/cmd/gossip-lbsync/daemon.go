@@ -98,8 +98,16 @@ func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile
 		t.CheckUnchanged()
 	}
 	return newLoop(reconcile.Options{
-		Config: cfg, Source: d.watch.watcher, Permits: d.watch.permits, Store: d.store, Log: d.log, Metrics: d.counts,
-		DryRun: d.opt.dryRun, Unused: setup.Unused, Certified: setup.Certified, HostNames: setup.HostNames,
+		Config:    cfg,
+		Source:    d.watch.watcher,
+		Permits:   d.watch.permits,
+		Store:     d.store,
+		Log:       d.log,
+		Metrics:   d.counts,
+		DryRun:    d.opt.dryRun,
+		Unused:    setup.Unused,
+		Certified: setup.Certified,
+		HostNames: setup.HostNames,
 	}, targets)
 }
 
@@ -123,7 +131,8 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 			return nil
 		}
 		err := d.take(ctx, cfg)
-		if result <- err; err != nil {
+		result <- err
+		if err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
 			if loop, err = d.build(d.cfg, d.targets); err != nil {
 				return err
@@ -203,7 +212,8 @@ func (d *daemon) tryTemplates(cfg *config.Config) error {
 		current, complete := d.loop.Load().Input(t)
 		sample := samples(cfg)
 		sample.Entries = current.Entries
-		sampleErr, currentErr := t.Try(sample), t.Try(current)
+		sampleErr := t.Try(sample)
+		currentErr := t.Try(current)
 		switch {
 		case errors.As(sampleErr, new(render.NameError)):
 			return sampleErr
@@ -258,7 +268,8 @@ func (d *daemon) take(ctx context.Context, cfg *config.Config) error {
 			d.counts.Forget("target", old.ID())
 		}
 	}
-	d.cfg, d.targets = cfg, targets
+	d.cfg = cfg
+	d.targets = targets
 	d.store.Keep(dests(cfg.Targets)...)
 	d.loop.Store(loop)
 	d.log.Info("configuration reloaded", "services", len(cfg.Services), "targets", len(cfg.Targets))

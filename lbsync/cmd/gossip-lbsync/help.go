@@ -91,14 +91,16 @@ func overview() string {
 }
 
 func (cmd verb) helpText() string {
-	usage, options := []string{"Usage: gossip-lbsync", cmd.name}, ""
+	usage := []string{"Usage: gossip-lbsync", cmd.name}
+	options := ""
 	for _, f := range flagHelp {
 		if slices.Contains(cmd.flags, f.name) {
 			options += helpItem("-"+f.name+" "+f.value, f.text)
 		}
 	}
 	if options != "" {
-		usage, options = append(usage, "[flags]"), "\nFlags:\n"+options
+		usage = append(usage, "[flags]")
+		options = "\nFlags:\n" + options
 	}
 	text := strings.ToUpper(cmd.synopsis[:1]) + cmd.synopsis[1:] + ".\n" + cmd.help
 	if strings.Contains(cmd.args+options, "TARGET") {
@@ -110,7 +112,8 @@ func (cmd verb) helpText() string {
 // helpItem returns the lines of a command or a flag in a list.
 func helpItem(name, text string) string {
 	const width = 21
-	if name = strings.TrimSpace(name); len(name) > width {
+	name = strings.TrimSpace(name)
+	if len(name) > width {
 		return "  " + name + "\n" + helpItem("", text)
 	}
 	return fmt.Sprintf("  %-*s  %s\n", width, name, strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", width+4)))

@@ -13,10 +13,16 @@ import (
 func initFlags(fs *flag.FlagSet, r *setup.Request) {
 	fs.StringVar(&r.Service, "service", "", "")
 	fs.StringVar(&r.Listen, "listen", "", "")
-	fs.Func("host", "", func(name string) error { r.Hosts = append(r.Hosts, name); return nil })
+	fs.Func("host", "", func(name string) error {
+		r.Hosts = append(r.Hosts, name)
+		return nil
+	})
 	fs.StringVar(&r.Cert, "cert", "", "")
 	fs.StringVar(&r.CertKey, "cert-key", "", "")
-	fs.Func("trusted-proxy", "", func(network string) error { r.TrustedProxies = append(r.TrustedProxies, network); return nil })
+	fs.Func("trusted-proxy", "", func(network string) error {
+		r.TrustedProxies = append(r.TrustedProxies, network)
+		return nil
+	})
 	fs.StringVar(&r.Mode, "mode", "", "")
 	fs.BoolVar(&r.Remove, "remove", false, "")
 	fs.StringVar(&r.Name, "name", "", "")
@@ -30,7 +36,10 @@ func initFlags(fs *flag.FlagSet, r *setup.Request) {
 // initBalancer implements "gossip-lbsync init".
 func initBalancer(ctx context.Context, in invocation) (int, error) {
 	r := in.opt.setup
-	r.Kind, r.Config, r.DryRun, r.Timeout = in.opt.args[0], packageConfig, in.opt.dryRun, in.opt.timeout
+	r.Kind = in.opt.args[0]
+	r.Config = packageConfig
+	r.DryRun = in.opt.dryRun
+	r.Timeout = in.opt.timeout
 	if len(in.opt.config) > 1 {
 		return exitError, usagef("init edits one file, but -config is repeated")
 	}

@@ -84,7 +84,12 @@ func recorded(in invocation) (reconcile.Status, error) {
 	}
 	out := loop.Status()
 	out.Agent.Distrust = ""
-	out.Problems = []api.BalancerProblem{{Level: api.LevelFault, Code: "lbsync-down", Text: "gossip-lbsync does not run", Remedy: "start gossip-lbsync"}}
+	out.Problems = []api.BalancerProblem{{
+		Level:  api.LevelFault,
+		Code:   "lbsync-down",
+		Text:   "gossip-lbsync does not run",
+		Remedy: "start gossip-lbsync",
+	}}
 	for i := range out.Services {
 		if s := &out.Services[i]; len(s.Servers) > 0 {
 			s.Waiting = ""
@@ -97,7 +102,11 @@ func recorded(in invocation) (reconcile.Status, error) {
 		if err != nil {
 			return out, err
 		}
-		out.Targets = append(out.Targets, reconcile.TargetStatus{Target: cfg.ID(), State: reconcile.Unknown, Hash: rec.Loaded})
+		out.Targets = append(out.Targets, reconcile.TargetStatus{
+			Target: cfg.ID(),
+			State:  reconcile.Unknown,
+			Hash:   rec.Loaded,
+		})
 	}
 	return out, nil
 }
@@ -108,7 +117,10 @@ func statusText(s reconcile.Status, running bool, now time.Time) string {
 	if !running {
 		b.WriteString("gossip-lbsync does not run; these are the last recorded servers, and the state of the load balancers is unknown\n")
 	} else {
-		fmt.Fprintf(&b, "agent %s  %s", s.Agent.Address, map[bool]string{true: "connected", false: "not connected"}[s.Agent.Connected])
+		fmt.Fprintf(&b, "agent %s  %s", s.Agent.Address, map[bool]string{
+			true:  "connected",
+			false: "not connected",
+		}[s.Agent.Connected])
 		for _, status := range slices.Sorted(maps.Keys(s.Agent.Members)) {
 			fmt.Fprintf(&b, ", %d %s", s.Agent.Members[status], status)
 		}
@@ -193,7 +205,8 @@ func ago(now, since time.Time) string {
 
 // why asks the running gossip-lbsync. If none runs, it connects to the agent itself, as diff does.
 func why(ctx context.Context, in invocation) (int, error) {
-	service, member := in.opt.args[0], in.opt.args[1]
+	service := in.opt.args[0]
+	member := in.opt.args[1]
 	w, offline, err := ask[decide.Why](ctx, in, control.Why, control.Subject{Service: service, Member: member})
 	if offline {
 		var loop *reconcile.Loop
@@ -270,7 +283,12 @@ func hold(ctx context.Context, in invocation) (int, error) {
 }
 
 func drain(ctx context.Context, in invocation) (int, error) {
-	return order(ctx, in, decide.Override{Kind: decide.Drain, Service: in.opt.args[0], Member: in.opt.args[1], Ahead: in.opt.ahead})
+	return order(ctx, in, decide.Override{
+		Kind:    decide.Drain,
+		Service: in.opt.args[0],
+		Member:  in.opt.args[1],
+		Ahead:   in.opt.ahead,
+	})
 }
 
 // order sends an order to the running gossip-lbsync, or stores it for the next start.
@@ -296,7 +314,10 @@ func resume(ctx context.Context, in invocation) (int, error) {
 	}
 	n, offline, err := ask[int](ctx, in, control.Resume, s)
 	if offline {
-		err = withoutDaemon(in, func(l *reconcile.Loop) (err error) { n, err = l.Resume(s.Service, s.Member, s.Target); return err })
+		err = withoutDaemon(in, func(l *reconcile.Loop) (err error) {
+			n, err = l.Resume(s.Service, s.Member, s.Target)
+			return err
+		})
 	}
 	if err != nil {
 		return exitError, err

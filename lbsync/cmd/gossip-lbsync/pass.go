@@ -126,7 +126,8 @@ func pass(ctx context.Context, in invocation, store *record.Store, mode reconcil
 	} else {
 		f := follow(ctx, in.cfg, nil)
 		defer f.stop()
-		o.Source, o.Permits = f.watcher, f.permits
+		o.Source = f.watcher
+		o.Permits = f.permits
 	}
 	loop, err := newLoop(o, targets)
 	if err != nil {
@@ -209,10 +210,12 @@ func check(ctx context.Context, in invocation) (int, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	var errs []error
 	advice := list(in.cfg.Deprecations())
-	pools, entries := samples(in.cfg), false
+	pools := samples(in.cfg)
+	entries := false
 	if in.opt.live {
 		loop, _, err := pass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
-		if errs = append(errs, err); err == nil {
+		errs = append(errs, err)
+		if err == nil {
 			pools.Entries, entries = loop.Entries()
 		}
 	}
@@ -244,7 +247,13 @@ func check(ctx context.Context, in invocation) (int, error) {
 	}
 	failed := errors.Join(errs...)
 	if in.opt.format == "json" {
-		err = writeJSON(in.stdout, checked{Good: failed == nil, Services: len(in.cfg.Services), Targets: len(targets), Advice: advice, Errors: lines(failed)})
+		err = writeJSON(in.stdout, checked{
+			Good:     failed == nil,
+			Services: len(in.cfg.Services),
+			Targets:  len(targets),
+			Advice:   advice,
+			Errors:   lines(failed),
+		})
 		if failed != nil || err != nil {
 			return exitError, err
 		}

@@ -156,15 +156,31 @@ type (
 func asJSON(r reconcile.Report) jsonReport {
 	out := jsonReport{Services: []jsonService{}, Targets: []jsonTarget{}}
 	for _, st := range r.Services {
-		s := jsonService{Name: st.Service.Name, Waiting: st.Waiting, Servers: list(st.Service.Servers), Added: list(st.Added),
-			Updated: list(st.Updated), Removed: list(st.Removed), Held: []desired.Reason{}, Refused: list(st.Refused), Failover: st.Failover}
+		s := jsonService{
+			Name:     st.Service.Name,
+			Waiting:  st.Waiting,
+			Servers:  list(st.Service.Servers),
+			Added:    list(st.Added),
+			Updated:  list(st.Updated),
+			Removed:  list(st.Removed),
+			Held:     []desired.Reason{},
+			Refused:  list(st.Refused),
+			Failover: st.Failover,
+		}
 		for _, x := range st.Held {
 			s.Held = append(s.Held, desired.Reason{Member: x.Name, Reason: x.Reason})
 		}
 		out.Services = append(out.Services, s)
 	}
 	for _, o := range r.Targets {
-		t := jsonTarget{Target: o.ID, Write: o.Wrote, Reload: o.Reason, Skipped: o.Skipped, Unseen: o.Unseen, Commands: []string{}}
+		t := jsonTarget{
+			Target:   o.ID,
+			Write:    o.Wrote,
+			Reload:   o.Reason,
+			Skipped:  o.Skipped,
+			Unseen:   o.Unseen,
+			Commands: []string{},
+		}
 		for _, f := range o.Files {
 			t.Files = append(t.Files, f.Dest)
 		}

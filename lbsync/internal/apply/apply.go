@@ -211,12 +211,15 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 	}
 	p.res.Hash = hashAll(p.rendered.Files)
 	p.write = missing(p.old) || hashAll(p.old) != p.res.Hash
-	p.res.Old, p.res.New = p.old, p.rendered.Files
-	if p.look(ctx); p.readErr != nil {
+	p.res.Old = p.old
+	p.res.New = p.rendered.Files
+	p.look(ctx)
+	if p.readErr != nil {
 		p.res.Unseen = p.readErr.Error()
 	}
 	p.loaded = p.known()
-	if t.running = p.loaded.structure; p.foreign() {
+	t.running = p.loaded.structure
+	if p.foreign() {
 		t.running = ""
 	}
 	return p, nil
@@ -331,8 +334,10 @@ func (p *pass) converge(ctx context.Context, permission Permission) error {
 				p.unsaved = true
 			}
 		case !need.Due():
-			if need = planned(plan); need.Due() && p.res.Wrote {
-				trouble, p.unsaved = p.keepFallback(), true
+			need = planned(plan)
+			if need.Due() && p.res.Wrote {
+				trouble = p.keepFallback()
+				p.unsaved = true
 			}
 		}
 	}
@@ -340,7 +345,8 @@ func (p *pass) converge(ctx context.Context, permission Permission) error {
 		if err := p.reload(ctx, permission, need); err != nil {
 			var deferred *reload.WaitError
 			if errors.As(err, &deferred) {
-				p.res.Waits, p.res.Again = deferred.Why, deferred.Again
+				p.res.Waits = deferred.Why
+				p.res.Again = deferred.Again
 				return trouble
 			}
 			return errors.Join(trouble, err)
@@ -366,7 +372,8 @@ const maxPlans = 10
 // more. It returns the last plan.
 func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
 	var err error
-	last, repeated := "", 0
+	last := ""
+	repeated := 0
 	for range maxPlans {
 		plan := p.t.adapter.Plan(p.pools, p.actual)
 		p.remains(plan)
@@ -374,14 +381,16 @@ func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
 			return plan, nil
 		}
 		if text := texts(plan.Commands); text != last {
-			last, repeated = text, 0
+			last = text
+			repeated = 0
 		} else if repeated++; repeated > 1 {
 			break
 		}
 		err = p.t.adapter.Apply(ctx, plan.Commands, func(c adapter.Command, err error) {
 			p.res.Commands = append(p.res.Commands, Done{c, err})
 		})
-		if p.look(ctx); p.readErr != nil {
+		p.look(ctx)
+		if p.readErr != nil {
 			return adapter.Plan{}, p.readErr
 		}
 	}
@@ -400,7 +409,8 @@ func texts(commands []adapter.Command) string {
 }
 
 func (p *pass) remains(plan adapter.Plan) {
-	p.res.Remains, p.res.Again = plan.Remains, time.Time{}
+	p.res.Remains = plan.Remains
+	p.res.Again = time.Time{}
 	if plan.Again > 0 {
 		p.res.Again = p.t.now().Add(plan.Again)
 	}
@@ -413,7 +423,8 @@ func (p *pass) verified() error {
 	want.Fallback, p.t.restored, p.t.running = false, false, p.structure()
 	want.Services = p.t.cfg.Services
 	if p.readErr == nil {
-		want.Instance, want.SeenAfterWrite = p.actual.Instance, p.actual.Instance != ""
+		want.Instance = p.actual.Instance
+		want.SeenAfterWrite = p.actual.Instance != ""
 	}
 	if len(want.Written) != 1 || want.Written[0] != p.res.Hash { // written by a process that was killed
 		want.Written, want.Structure, want.WroteAt = []string{p.res.Hash}, p.structure(), p.t.now()

@@ -28,7 +28,8 @@ func (p *pass) onDisk(op func() error) error {
 	if p.t.slowDisk == nil {
 		return op()
 	}
-	start, done := time.Now(), make(chan error, 1)
+	start := time.Now()
+	done := make(chan error, 1)
 	go func() { done <- op() }()
 	for pause := diskPatience - p.waited; ; pause = 0 {
 		select {
@@ -52,11 +53,13 @@ func (p *pass) aheadOfFile(ctx context.Context, pools adapter.Pools) (Result, er
 		return Result{}, err
 	}
 	ahead := &pass{t: t, pools: pools}
-	if ahead.look(ctx); ahead.readErr != nil {
+	ahead.look(ctx)
+	if ahead.readErr != nil {
 		return Result{}, ahead.readErr
 	}
 	_, err := ahead.applyPlans(ctx)
-	p.pools, p.res.Commands = pools, append(p.res.Commands, ahead.res.Commands...)
+	p.pools = pools
+	p.res.Commands = append(p.res.Commands, ahead.res.Commands...)
 	if ahead.readErr == nil && ahead.actual.Instance == p.actual.Instance {
 		p.actual, p.res.Actual = ahead.actual, ahead.actual
 	}

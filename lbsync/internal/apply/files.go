@@ -83,7 +83,8 @@ func (p *pass) checkUnchanged(ctx context.Context) error {
 	if err == nil {
 		err = p.t.adapter.CheckInstalled(ctx, p.cause(Need{}))
 	}
-	if p.t.accepted = err == nil; err != nil {
+	p.t.accepted = err == nil
+	if err != nil {
 		return p.t.fail(StageCheck, err)
 	}
 	return nil
@@ -180,9 +181,11 @@ func (p *pass) recordInstance(ctx context.Context) {
 	}
 	if p.actual.Instance != before { // the new process may have loaded the old files
 		p.loaded = loaded{}
-		p.rec.Loaded, p.rec.LoadedStructure = "", ""
+		p.rec.Loaded = ""
+		p.rec.LoadedStructure = ""
 	}
-	p.rec.Instance, p.rec.SeenAfterWrite = p.actual.Instance, p.actual.Instance != "" || p.readErr != nil
+	p.rec.Instance = p.actual.Instance
+	p.rec.SeenAfterWrite = p.actual.Instance != "" || p.readErr != nil
 }
 
 func options(f config.File) atomicfile.Options {
@@ -197,11 +200,14 @@ func (p *pass) beforeRename() error {
 			return err
 		}
 	}
-	p.rec.Loaded, p.rec.LoadedStructure = p.loaded.bytes, p.loaded.structure
+	p.rec.Loaded = p.loaded.bytes
+	p.rec.LoadedStructure = p.loaded.structure
 	if p.readErr == nil {
 		p.rec.Instance = p.actual.Instance
 	}
-	p.rec.Written, p.rec.WroteAt, p.rec.SeenAfterWrite = []string{hashAll(p.old), p.res.Hash}, time.Time{}, false
+	p.rec.Written = []string{hashAll(p.old), p.res.Hash}
+	p.rec.WroteAt = time.Time{}
+	p.rec.SeenAfterWrite = false
 	return p.save()
 }
 

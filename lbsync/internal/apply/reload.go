@@ -23,7 +23,8 @@ func (p *pass) reload(ctx context.Context, permission Permission, need Need) err
 		return err
 	}
 	done(nil)
-	p.res.Reloaded, p.res.Reason = true, need.Text
+	p.res.Reloaded = true
+	p.res.Reason = need.Text
 	p.loaded = loaded{p.res.Hash, p.structure()}
 	p.look(ctx)
 	p.rec.Instance = p.actual.Instance
@@ -48,7 +49,8 @@ func (p *pass) reload(ctx context.Context, permission Permission, need Need) err
 
 // ask asks for permission to load the new files.
 func (p *pass) ask(ctx context.Context, permission Permission, need Need) (done func(error), err error) {
-	if need.Content = p.res.Hash; p.t.adapter.Traits().Runtime {
+	need.Content = p.res.Hash
+	if p.t.adapter.Traits().Runtime {
 		need.Content = p.structure()
 	}
 	return permission(ctx, need)
@@ -85,7 +87,10 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 		return failure // keep the files for the next start
 	}
 	// The reload may still succeed later, so the loaded files are unknown.
-	p.rec.Loaded, p.rec.LoadedStructure, p.rec.Instance, p.rec.SeenAfterWrite = "", "", "", false
+	p.rec.Loaded = ""
+	p.rec.LoadedStructure = ""
+	p.rec.Instance = ""
+	p.rec.SeenAfterWrite = false
 	p.t.running = ""
 	if p.rec.Fallback {
 		files, err := p.t.store.Fallback(p.t.ID())
@@ -95,9 +100,12 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 		if err != nil {
 			failure = errors.Join(failure, p.t.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
 		} else {
-			p.rec.Fallback, p.rec.WroteAt = false, time.Time{}
+			p.rec.Fallback = false
+			p.rec.WroteAt = time.Time{}
 			p.rec.Written = []string{hashAll(files), p.res.Hash}
-			p.res.Wrote, p.res.RolledBack, p.t.restored = false, true, true
+			p.res.Wrote = false
+			p.res.RolledBack = true
+			p.t.restored = true
 		}
 	}
 	failure = errors.Join(failure, p.save())
@@ -120,8 +128,11 @@ func (p *pass) startAgain(ctx context.Context) error {
 		err := p.t.adapter.Reload(ctx, adapter.Cause{Hash: hash, Reason: "the restart with a newer file failed"})
 		p.look(ctx)
 		if err == nil {
-			p.rec.Written, p.rec.WroteAt = []string{hash}, time.Time{}
-			p.rec.Loaded, p.rec.Instance, p.rec.SeenAfterWrite = hash, p.actual.Instance, p.actual.Instance != ""
+			p.rec.Written = []string{hash}
+			p.rec.WroteAt = time.Time{}
+			p.rec.Loaded = hash
+			p.rec.Instance = p.actual.Instance
+			p.rec.SeenAfterWrite = p.actual.Instance != ""
 			return p.save()
 		}
 		failure = p.t.fail(StageReload, fmt.Errorf("cannot start it with the old file: %w", err))

@@ -69,7 +69,9 @@ func locate(mounts []mount, path string) (device, inside string) {
 		if err != nil || strings.HasPrefix(rel, "..") || len(m.point) < longest {
 			continue
 		}
-		longest, device, inside = len(m.point), m.device, filepath.Join(m.root, rel)
+		longest = len(m.point)
+		device = m.device
+		inside = filepath.Join(m.root, rel)
 	}
 	return device, inside
 }

@@ -46,7 +46,10 @@ const minSecret = 6
 // hide replaces secrets, because HAProxy quotes the words that it rejects.
 func (e Environment) hide(out string) string {
 	var pairs []string
-	value := func(s string) string { _, value, _ := strings.Cut(s, "="); return value }
+	value := func(s string) string {
+		_, value, _ := strings.Cut(s, "=")
+		return value
+	}
 	longestFirst := func(a, b string) int { return len(value(b)) - len(value(a)) }
 	for _, s := range slices.SortedStableFunc(slices.Values(e.Secrets), longestFirst) {
 		if key, value, _ := strings.Cut(s, "="); len(value) >= minSecret {

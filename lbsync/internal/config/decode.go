@@ -140,7 +140,11 @@ func (b block) set(f field) {
 }
 
 func (d *decoder) fault(at hcl.Range, format string, args ...any) {
-	d.diags = append(d.diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: fmt.Sprintf(format, args...), Subject: &at})
+	d.diags = append(d.diags, &hcl.Diagnostic{
+		Severity: hcl.DiagError,
+		Summary:  fmt.Sprintf(format, args...),
+		Subject:  &at,
+	})
 }
 
 // where returns the place of an attribute, or of the block if the attribute is missing.
@@ -297,7 +301,8 @@ func (b block) socket(name, s string) (string, bool) {
 	tcp := err == nil && isPort(port)
 	switch {
 	case !ok:
-		if host, port, err = net.SplitHostPort(s); err != nil || !isPort(port) || strings.Contains(s, "/") {
+		host, port, err = net.SplitHostPort(s)
+		if err != nil || !isPort(port) || strings.Contains(s, "/") {
 			return b.absolute(name, s), true
 		}
 	case family == "unix" && rest != "":

@@ -27,17 +27,28 @@ var heredocPattern = regexp.MustCompile(`^<<-?([\pL_][\pL\pN_-]*)\n`)
 // have no limit. Its lexer cannot do this, because it needs 100 bytes for each bracket. Other
 // mistakes are left to the parser.
 func checkNesting(t text) error {
-	src, json := t.src, isJSON(t.path)
-	open, depth, tokens := []level{{}}, 0, 0
-	push := func(l level) { open, depth = append(open, l), depth+1 }
+	src := t.src
+	json := isJSON(t.path)
+	open := []level{{}}
+	depth := 0
+	tokens := 0
+	push := func(l level) {
+		open = append(open, l)
+		depth = depth + 1
+	}
 	pop := func() {
 		if n := len(open) - 1; n > 0 {
 			open, depth = open[:n], depth-1-open[n].operators
 		}
 	}
-	operator := func() { open[len(open)-1].operators, depth = open[len(open)-1].operators+1, depth+1 }
+	operator := func() {
+		open[len(open)-1].operators = open[len(open)-1].operators + 1
+		depth = depth + 1
+	}
 	for i := 0; i < len(src); i++ {
-		top, c, rest := &open[len(open)-1], src[i], src[i:]
+		top := &open[len(open)-1]
+		c := src[i]
+		rest := src[i:]
 		at := func(s string) bool { return len(rest) >= len(s) && string(rest[:len(s)]) == s }
 		skipTo := func(end string) {
 			before, _, _ := bytes.Cut(rest[1:], []byte(end))
@@ -53,7 +64,8 @@ func checkNesting(t text) error {
 		case top.text && !json && (at("$${") || at("%%{")):
 			i += 2
 		case top.text && !json && (at("${") || at("%{")):
-			if i++; c == '%' {
+			i++
+			if c == '%' {
 				operator()
 			}
 			push(level{})
@@ -87,7 +99,8 @@ func checkNesting(t text) error {
 			i++
 			operator()
 		case c == ',' || c == '=':
-			depth, top.operators = depth-top.operators, 0
+			depth = depth - top.operators
+			top.operators = 0
 		case c == '-' && i > 0 && src[i-1]|0x20 >= 'a' && src[i-1]|0x20 <= 'z': // in a name
 		case strings.IndexByte("!-+*/%?<>&|", c) >= 0:
 			operator()
@@ -111,7 +124,8 @@ func (t text) errorAt(offset int, format string, limit int) error {
 func checkEncoding(t text) error {
 	n := 0
 	for line := range bytes.Lines(t.src) {
-		if n++; isJSON(t.path) && !utf8.Valid(line) {
+		n++
+		if isJSON(t.path) && !utf8.Valid(line) {
 			return fmt.Errorf("%s:%d: a character is not in UTF-8; save the file as UTF-8", t.path, n)
 		}
 	}

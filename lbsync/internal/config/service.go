@@ -68,7 +68,8 @@ func (d *decoder) service(blk *hcl.Block) Service {
 	if sel, ok := b.single("select"); ok {
 		d.selection(sel, &s.Spec)
 	}
-	if s.Spec.Failover = own.Failover; own.Failover && s.Spec.Published == "" {
+	s.Spec.Failover = own.Failover
+	if own.Failover && s.Spec.Published == "" {
 		b.fault("failover", "failover requires the name of a service, because sites share only services; set service in the select block")
 	}
 	b.nested("endpoint", &s.Spec)
@@ -129,7 +130,8 @@ func (cfg *Config) setGraces() {
 				s.Spec.Ring = true
 				grace, drain = max(grace, 10*time.Minute), 2*time.Minute // a host can reboot without a restart of twemproxy
 				if p.Redis {
-					s.Redis, grace = true, Forever
+					s.Redis = true
+					grace = Forever
 				}
 			}
 		}
@@ -148,7 +150,9 @@ func (cfg *Config) setGraces() {
 
 func (t Target) passesTCP(service string) bool {
 	if t.HAProxy != nil {
-		return slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool { return b.Service == service && b.Mode == "tcp" })
+		return slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool {
+			return b.Service == service && b.Mode == "tcp"
+		})
 	}
 	return t.Nginx != nil && t.Nginx.Section == SectionStream && slices.Contains(t.Services, service)
 }

@@ -108,11 +108,13 @@ func (t *targetDecoder) reload() {
 	if !ok {
 		return
 	}
-	signal, ways := "HUP", "command or pid_file"
+	signal := "HUP"
+	ways := "command or pid_file"
 	r := Reload{Timeout: 30 * time.Second, MinInterval: time.Second, Burst: 1, Group: defaultGroup}
 	switch t.Kind {
 	case KindHAProxy:
-		signal, ways = "USR2", "master, command or pid_file"
+		signal = "USR2"
+		ways = "master, command or pid_file"
 	case KindNginx:
 		r.Timeout = 5 * time.Second // it starts new workers at once, or tries for 2.5 s to listen
 	}
@@ -159,11 +161,20 @@ func (t *targetDecoder) haproxy() {
 	}
 	servers := ServersFileOnly
 	if _, ok := t.single("runtime"); ok {
-		servers, h.Runtime.Timeout = ServersNamed, 2*time.Second
+		servers = ServersNamed
+		h.Runtime.Timeout = 2 * time.Second
 		t.nested("runtime", &h.Runtime).checkKeepManual(h.Runtime.KeepManual)
 	}
 	t.each("backend", func(blk *hcl.Block) string {
-		be := Backend{Name: blk.Labels[0], Mode: "http", Balance: "roundrobin", Options: "check", Servers: servers, Slots: 10, Probation: true}
+		be := Backend{
+			Name:      blk.Labels[0],
+			Mode:      "http",
+			Balance:   "roundrobin",
+			Options:   "check",
+			Servers:   servers,
+			Slots:     10,
+			Probation: true,
+		}
 		b := t.read(blk.Body, blk.DefRange, nil, &be)
 		for _, line := range be.Lines {
 			if word, _, _ := strings.Cut(strings.TrimSpace(line), " "); conf.IsSection(word) {
@@ -177,7 +188,8 @@ func (t *targetDecoder) haproxy() {
 			b.fault("servers", "servers = %q needs the Runtime API; add: runtime { socket = \"...\" }", be.Servers)
 		}
 		if be.Servers != ServersSlots {
-			if be.Slots = 0; b.has("slots") {
+			be.Slots = 0
+			if b.has("slots") {
 				b.fault("slots", "slots has no effect without servers = %q", ServersSlots)
 			}
 		}
@@ -210,13 +222,23 @@ func (t *targetDecoder) restart() {
 		Timeout     time.Duration `hcl:"timeout" range:"100ms 1h"`
 		MinInterval time.Duration `hcl:"min_interval" range:"0s 24h"`
 		Group       Group
-	}{Timeout: 30 * time.Second, MinInterval: 5 * time.Minute, Group: defaultGroup}
+	}{
+		Timeout:     30 * time.Second,
+		MinInterval: 5 * time.Minute,
+		Group:       defaultGroup,
+	}
 	b := t.read(blk.Body, blk.DefRange, nil, &r)
 	if len(r.Command) == 0 {
 		t.decoder.fault(blk.DefRange, "restart needs command, such as [\"systemctl\", \"restart\", \"nutcracker\"]")
 	}
 	t.Twemproxy.Stats = r.Stats
-	t.Reload = Reload{Command: r.Command, Timeout: r.Timeout, MinInterval: r.MinInterval, Burst: 1, Group: t.group(b, r.Group)}
+	t.Reload = Reload{
+		Command:     r.Command,
+		Timeout:     r.Timeout,
+		MinInterval: r.MinInterval,
+		Burst:       1,
+		Group:       t.group(b, r.Group),
+	}
 }
 
 func (t *targetDecoder) twemproxy() {

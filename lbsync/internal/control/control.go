@@ -44,7 +44,10 @@ type Server struct {
 }
 
 func serve(listener net.Listener, handler http.Handler) *Server {
-	s := &Server{addr: listener.Addr().String(), http: &http.Server{Handler: handler, ReadTimeout: timeout, WriteTimeout: timeout, MaxHeaderBytes: 16 << 10}}
+	s := &Server{
+		addr: listener.Addr().String(),
+		http: &http.Server{Handler: handler, ReadTimeout: timeout, WriteTimeout: timeout, MaxHeaderBytes: 16 << 10},
+	}
 	s.wg.Go(func() { _ = s.http.Serve(listener) })
 	return s
 }
@@ -155,14 +158,19 @@ func fail(w http.ResponseWriter, code int, err error) { http.Error(w, err.Error(
 // Ask sends a request to the gossip-lbsync that uses the state directory, and returns its answer. The
 // error wraps ErrNotRunning if there is none.
 func Ask[T any](ctx context.Context, stateDir, request string, argument any) (answer T, err error) {
-	client := http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path(stateDir))
-			if err != nil && !errors.Is(err, os.ErrPermission) && ctx.Err() == nil {
-				err = fmt.Errorf("%w: %w", ErrNotRunning, err)
-			}
-			return conn, err
-		}}}
+	client := http.Client{
+		Timeout: timeout,
+		Transport: &http.Transport{
+			DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path(stateDir))
+				if err != nil && !errors.Is(err, os.ErrPermission) && ctx.Err() == nil {
+					err = fmt.Errorf("%w: %w", ErrNotRunning, err)
+				}
+				return conn, err
+			},
+		},
+	}
 	body, err := json.Marshal(argument)
 	if err != nil {
 		return answer, err

@@ -41,7 +41,8 @@ func (d *debounce) due(now time.Time, wait config.Wait, pending [changeKinds]str
 			d.first = now
 		}
 		if text != d.pending[k] {
-			d.pending[k], d.last[k] = text, now
+			d.pending[k] = text
+			d.last[k] = now
 		}
 		due = Earlier(due, d.last[k].Add(waits[k]))
 	}
@@ -60,7 +61,8 @@ const urgentWait = 20 * time.Millisecond
 // shorten returns the waits for a service whose server is being updated.
 func shorten(wait config.Wait, urgent bool) config.Wait {
 	if urgent {
-		wait.Add, wait.Leave = min(wait.Add, urgentWait), min(wait.Leave, urgentWait)
+		wait.Add = min(wait.Add, urgentWait)
+		wait.Leave = min(wait.Leave, urgentWait)
 	}
 	return wait
 }

@@ -19,7 +19,8 @@ func (s *service) failover(view View, want desired.Result) *Failover {
 		return nil
 	}
 	f := &Failover{Remote: want.Remote()}
-	switch f.Site, _ = want.Site(); {
+	f.Site, _ = want.Site()
+	switch {
 	case view.NoSites:
 		f.Warning = "the agent runs Serf or a release without sites, so only local servers are used; upgrade it"
 	case f.Remote == 0 && !view.Unnamed: // init sets failover also in a cluster without sites
@@ -56,7 +57,8 @@ func (r route) standby(srv pool.Server) bool { return srv.Site != "" && r.bypass
 // up a third level, with which HAProxy would use only one backup until the server is gone.
 func (r route) demote(srv pool.Server, kept bool) pool.Server {
 	if r.bypasses(srv) && (kept || srv.Backup) {
-		srv.Backup, srv.Level = true, 1
+		srv.Backup = true
+		srv.Level = 1
 	}
 	return srv
 }

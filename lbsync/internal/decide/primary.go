@@ -64,7 +64,9 @@ func (r Roles) fences(server string) bool {
 
 // next returns the roles after an observation. It does not change the maps and slices of r.
 func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.Duration) Roles {
-	serving := slices.DeleteFunc(slices.Clone(want.Servers), func(s desired.Server) bool { return !s.Healthy() || s.Backup })
+	serving := slices.DeleteFunc(slices.Clone(want.Servers), func(s desired.Server) bool {
+		return !s.Healthy() || s.Backup
+	})
 	primary, _ := want.Server(r.Primary.Name)
 	switch {
 	case len(serving) == 0:
@@ -78,10 +80,12 @@ func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.
 	default:
 		if r.Standbys[serving[0].Name] != "" && !primary.Healthy() {
 			old := r.Primary
-			old.Overlap, old.DrainEnd = time.Time{}, at.Add(drain)
+			old.Overlap = time.Time{}
+			old.DrainEnd = at.Add(drain)
 			r.Former = append(slices.Clone(r.Former), old)
 		}
-		r.Primary, r.Standbys = Role{}, nil
+		r.Primary = Role{}
+		r.Standbys = nil
 		if !r.holdsOthers(want) {
 			r.Primary = roleOf(serving[0])
 		}
@@ -134,7 +138,8 @@ func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 		case !f.Overlap.IsZero() && !srv.Declines():
 			continue
 		case f.lost(want) || !at.Before(f.DrainEnd):
-			f.Overlap, f.DrainEnd = time.Time{}, time.Time{}
+			f.Overlap = time.Time{}
+			f.DrainEnd = time.Time{}
 		}
 		list = append(list, f)
 	}

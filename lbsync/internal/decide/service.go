@@ -48,11 +48,25 @@ func newService(cfg config.Service, in Initial) *service {
 	in.Last = in.Last.migrate(cfg)
 	cfg.Spec.HighWeights = cmp.Or(cfg.Spec.HighWeights, in.Last.HighWeights)
 	g := cfg.Guard
-	s := &service{cfg: cfg, known: in.Known, unsure: in.Unsure, gen: 1, instances: map[string]*tracked{},
-		rules:  instance.Rules{FailedGrace: g.FailedGrace, DrainTimeout: cfg.Drain.Timeout, Interrupted: cfg.Drain.Interrupted, Flap: instance.Flap(g.Flap)},
-		window: guard.Window{Length: g.Window, Ratio: g.MaxRemoval}, heldSince: map[string]time.Time{}, released: map[string]bool{},
-		status: Status{Waiting: "no members received yet"}}
-	s.selection, s.proven = cfg.Spec.Selection(), in.Last.Selection
+	s := &service{
+		cfg:       cfg,
+		known:     in.Known,
+		unsure:    in.Unsure,
+		gen:       1,
+		instances: map[string]*tracked{},
+		rules: instance.Rules{
+			FailedGrace:  g.FailedGrace,
+			DrainTimeout: cfg.Drain.Timeout,
+			Interrupted:  cfg.Drain.Interrupted,
+			Flap:         instance.Flap(g.Flap),
+		},
+		window:    guard.Window{Length: g.Window, Ratio: g.MaxRemoval},
+		heldSince: map[string]time.Time{},
+		released:  map[string]bool{},
+		status:    Status{Waiting: "no members received yet"},
+	}
+	s.selection = cfg.Spec.Selection()
+	s.proven = in.Last.Selection
 	if cfg.TCP {
 		s.roles = in.Last.Roles
 	}
@@ -75,8 +89,16 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		view.Distrust = cmp.Or(s.forgotten(want), s.unmatched(want))
 	}
 	want = s.followPrimary(at, view, want)
-	over, facts := view.Overrides[s.cfg.Name], view.Facts[s.cfg.Name]
-	st := Status{Service: s.set, Gen: s.gen, Before: s.set, Known: s.known, Refused: want.Rejected, Failover: s.failover(view, want)}
+	over := view.Overrides[s.cfg.Name]
+	facts := view.Facts[s.cfg.Name]
+	st := Status{
+		Service:  s.set,
+		Gen:      s.gen,
+		Before:   s.set,
+		Known:    s.known,
+		Refused:  want.Rejected,
+		Failover: s.failover(view, want),
+	}
 	if !s.known && len(want.Servers) == 0 && view.Distrust == "" && s.unsure != "" {
 		st.Waiting = "no member offers it, and " + s.unsure
 		return st, time.Time{}
@@ -90,7 +112,8 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		return st, view.Until
 	}
 	if len(want.Servers) > 0 && s.proven != s.selection {
-		s.proven, s.unsaved = s.selection, true
+		s.proven = s.selection
+		s.unsaved = true
 	}
 	st.Held = decision.Held
 	if decision.releasable() {
@@ -106,10 +129,14 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 	if gathers && s.known && !now && at.Before(due) && !s.switchesSite(route) {
 		next.setPending(at)
 		next = next.internal() // changes without effect on load balancers
-		st.Added, st.Updated, st.Removed = nil, nil, nil
-		st.Pending, st.Due = true, due
+		st.Added = nil
+		st.Updated = nil
+		st.Removed = nil
+		st.Pending = true
+		st.Due = due
 	} else if gathers || !s.known {
-		if st.Caused = s.changes.first; st.Caused.IsZero() {
+		st.Caused = s.changes.first
+		if st.Caused.IsZero() {
 			st.Caused = at
 		}
 		s.changes.reset()
@@ -124,7 +151,9 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 // forgotten returns why servers that the agent does not know must not be removed, as a clause.
 // An agent that restarted without a snapshot knows no other members until it joins again.
 func (s *service) forgotten(want desired.Result) string {
-	alive, lost, all := want.Alive, 0, 0
+	alive := want.Alive
+	lost := 0
+	all := 0
 	for _, i := range s.instances {
 		if !i.Traffic() || i.Server.Site != "" { // a new connection lists only the sites in use
 			continue
@@ -216,8 +245,12 @@ func (v decision) releasable() bool {
 // applyGuard asks package guard which servers may have traffic. Those of working stay in any case.
 func (s *service) applyGuard(at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts) decision {
 	working := s.working(view, want, facts)
-	r := guard.Request{Known: s.known, Distrust: view.Distrust, Left: map[string]bool{},
-		Policy: guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty}}
+	r := guard.Request{
+		Known:    s.known,
+		Distrust: view.Distrust,
+		Left:     map[string]bool{},
+		Policy:   guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty},
+	}
 	var unguarded, standby []string
 	size := 0
 	for name, i := range s.instances {
@@ -278,7 +311,8 @@ func (s *service) applyGuard(at time.Time, view View, want desired.Result, route
 		return v
 	}
 	for _, name := range release {
-		r.Left[name], s.released[name] = true, true
+		r.Left[name] = true
+		s.released[name] = true
 	}
 	r.Min, r.AllowEmpty = 1, s.cfg.Guard.AllowEmpty && !slices.ContainsFunc(release, func(name string) bool { return !s.instances[name].Ask.Announced() })
 	v.Decision = decide(release)
@@ -328,7 +362,8 @@ func (v decision) hold(why string) decision {
 	if len(v.Held) > 0 {
 		v.Reason = why
 	}
-	v.Removed, v.Failed = nil, 0
+	v.Removed = nil
+	v.Failed = 0
 	return v
 }
 
@@ -356,7 +391,8 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, route rout
 		i := s.instances[name]
 		m := move{tracked: i, server: i.Server, to: i.Next(at, keep[name], facts.of(name, i.gen), s.rules)}
 		if srv, ok := want.Server(name); ok && srv.Selected() {
-			if m.server = srv.Server; keepWeights && i.State.In() {
+			m.server = srv.Server
+			if keepWeights && i.State.In() {
 				m.server.Weight = i.Server.Weight
 			}
 		} else if i.Traffic() {
@@ -366,13 +402,17 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, route rout
 		traffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect
 		switch {
 		case !traffic && i.Traffic() && i.Ask.Unfit(), m.server.Critical && !i.Server.Critical:
-			m.notice, m.kind = true, changeUnfit
+			m.notice = true
+			m.kind = changeUnfit
 		case traffic && !i.Traffic(), traffic && !m.server.Equal(i.Server):
-			m.notice, m.kind = true, changeAdd
+			m.notice = true
+			m.kind = changeAdd
 		case !traffic && i.Traffic() && i.Ask.Announced(), i.State == pool.Draining && m.to != pool.Draining:
-			m.notice, m.kind = true, changeLeave
+			m.notice = true
+			m.kind = changeLeave
 		case !traffic && i.Traffic():
-			m.notice, m.kind = true, changeFail
+			m.notice = true
+			m.kind = changeFail
 		}
 		if !traffic && i.Traffic() {
 			m.why = string(i.Ask)
@@ -445,14 +485,17 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	}
 	st.Moved = len(next) > 0 || !s.known
 	st.Changed = st.Changed || !s.known
-	st.SaveNow, s.unsaved = s.unsaved, false
+	st.SaveNow = s.unsaved
+	s.unsaved = false
 	st.Lost = s.forget(at)
 	s.known = true
 	if st.Moved || s.set.HoldReason != holdReason || !slices.Equal(s.set.Fenced, s.fencedAddresses()) {
 		s.gen++
 		s.set = s.build(holdReason)
 	}
-	st.Service, st.Gen, st.Known = s.set, s.gen, true
+	st.Service = s.set
+	st.Gen = s.gen
+	st.Known = true
 	for _, srv := range s.set.Servers {
 		if s.instances[srv.Name].Interrupted {
 			st.Interrupted = append(st.Interrupted, srv.Name)
@@ -480,7 +523,12 @@ func (s *service) forget(at time.Time) (lost bool) {
 
 // build returns the servers for the load balancers.
 func (s *service) build(holdReason string) pool.Service {
-	set := pool.Service{Name: s.cfg.Name, Force: s.cfg.Drain.Force, DrainTimeout: s.cfg.Drain.Timeout, HoldReason: holdReason}
+	set := pool.Service{
+		Name:         s.cfg.Name,
+		Force:        s.cfg.Drain.Force,
+		DrainTimeout: s.cfg.Drain.Timeout,
+		HoldReason:   holdReason,
+	}
 	for _, i := range s.list() {
 		if i.State.In() {
 			srv := i.Server

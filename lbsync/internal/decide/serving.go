@@ -40,7 +40,8 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 	if !facts.Checked || d.Wait {
 		return d
 	}
-	up, soon := 0, 0
+	up := 0
+	soon := 0
 	for _, name := range d.Apply {
 		switch i := s.instances[name]; {
 		case facts.serves(name, i.State):
@@ -59,7 +60,8 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 		return cmp.Compare(down(facts, s.instances[a]), down(facts, s.instances[b]))
 	})
 	for _, name := range candidates {
-		i, need := s.instances[name], enough
+		i := s.instances[name]
+		need := enough
 		serves := down(facts, i) == 0
 		switch {
 		case i.Ask.Dead() && serves:
@@ -108,9 +110,14 @@ func (s *service) holdStarting(at time.Time, d guard.Decision, want desired.Resu
 		return d
 	}
 	d.Removed = slices.DeleteFunc(d.Removed, func(name string) bool { return slices.Contains(starting, name) })
-	d.Apply, d.Reason = append(d.Apply, starting...), cmp.Or(d.Reason, "removals wait until other servers are up")
+	d.Apply = append(d.Apply, starting...)
+	d.Reason = cmp.Or(d.Reason, "removals wait until other servers are up")
 	for _, name := range starting {
-		d.Held = append(d.Held, guard.Held{Name: name, Reason: "most agents of the service have just started", Rule: RuleServing})
+		d.Held = append(d.Held, guard.Held{
+			Name:   name,
+			Reason: "most agents of the service have just started",
+			Rule:   RuleServing,
+		})
 	}
 	slices.Sort(d.Apply)
 	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
@@ -125,7 +132,8 @@ func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.
 		return d
 	}
 	d.Held = slices.DeleteFunc(d.Held, func(h guard.Held) bool {
-		ask, fact := s.instances[h.Name].Ask, facts.Servers[h.Name]
+		ask := s.instances[h.Name].Ask
+		fact := facts.Servers[h.Name]
 		gone := ask.Dead() || ask == instance.Left || ask == instance.Withdrew
 		if h.Rule != guard.RuleBudget && h.Rule != guard.RuleFloor || !gone || !fact.Down || fact.Up {
 			return false
@@ -134,7 +142,8 @@ func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.
 		d.Removed = append(d.Removed, h.Name)
 		return true
 	})
-	if slices.Sort(d.Removed); len(d.Held) == 0 && !d.Wait {
+	slices.Sort(d.Removed)
+	if len(d.Held) == 0 && !d.Wait {
 		d.Reason = ""
 	}
 	return d

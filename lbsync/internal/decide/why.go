@@ -45,13 +45,16 @@ func (s *service) observed(w Why, facts Facts) Why {
 	better := func(o pool.Server) bool { return o.Level < srv.Level && facts.serves(o.Name, o.State) }
 	switch fact := facts.Servers[w.Member]; {
 	case fact.Disabled:
-		w.In, w.Rule = false, "the load balancer has it in maintenance or drains it, although "+w.Rule
+		w.In = false
+		w.Rule = "the load balancer has it in maintenance or drains it, although " + w.Rule
 	case fact.Down && !fact.Up:
-		w.In, w.Rule = false, "it fails the health check of the load balancer, although "+w.Rule
+		w.In = false
+		w.Rule = "it fails the health check of the load balancer, although " + w.Rule
 	case srv.Backup && s.cfg.Spec.Ring:
 		w.Rule += ", but twemproxy has no backups"
 	case slices.ContainsFunc(s.set.Ready(), better):
-		if w.In = false; s.status.Failover != nil && s.status.Failover.Site != srv.Site {
+		w.In = false
+		if s.status.Failover != nil && s.status.Failover.Site != srv.Site {
 			w.Rule += "; " + siteName(s.status.Failover.Site) + " has the traffic"
 		}
 	case srv.Backup:
@@ -65,14 +68,18 @@ func (s *service) observed(w Why, facts Facts) Why {
 func (s *service) why(member string, view View, st Status) Why {
 	w := Why{Service: s.cfg.Name, Member: member, State: "out"}
 	if names := s.serversOf(member, view); len(names) == 1 {
-		member, w.Member = names[0], names[0]
+		member = names[0]
+		w.Member = names[0]
 	} else if len(names) > 1 {
 		w.Rule = "it has several servers; name one of them: " + strings.Join(names, ", ")
 		return w
 	}
 	i := s.instances[member]
 	if i != nil {
-		w.In, w.Since, w.Ask, w.AskSince = i.Traffic(), i.Since, i.Ask, i.AskSince
+		w.In = i.Traffic()
+		w.Since = i.Since
+		w.Ask = i.Ask
+		w.AskSince = i.AskSince
 		w.FlapPoints = i.Points
 		if i.State != instance.Out {
 			w.State, w.Address = i.State, i.Server.HostPort()

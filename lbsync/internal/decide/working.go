@@ -29,7 +29,11 @@ func (s *service) working(view View, want desired.Result, facts Facts) (held []g
 		case byAgent(name) && (i.Traffic() || !s.released[name]):
 			held = append(held, guard.Held{Name: name, Reason: "the agent holds it", Rule: guard.RuleView})
 		case s.cfg.Guard.KeepWhileUp && i.Traffic() && i.Server.Site == "" && mayBeUp(facts.Servers[name]) && !replaced(want, i):
-			held = append(held, guard.Held{Name: name, Reason: "it has not failed the health check of the load balancer", Rule: RuleWhileUp})
+			held = append(held, guard.Held{
+				Name:   name,
+				Reason: "it has not failed the health check of the load balancer",
+				Rule:   RuleWhileUp,
+			})
 		}
 	}
 	return held
@@ -56,7 +60,8 @@ func decideWith(r guard.Request, working []guard.Held, released []string) guard.
 	r.Wanted = slices.Clip(r.Wanted)
 	for _, h := range working {
 		if !inGrace[h.Name] && !slices.Contains(released, h.Name) {
-			held, r.Wanted = append(held, h), append(r.Wanted, h.Name)
+			held = append(held, h)
+			r.Wanted = append(r.Wanted, h.Name)
 		}
 	}
 	d := guard.Decide(r)

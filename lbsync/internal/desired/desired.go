@@ -84,8 +84,13 @@ func (spec Spec) Selection() string {
 
 // Part returns the selection for the agents, and whether it can leave out instances of the service.
 func (spec Spec) Part(published string) (part api.BalancerPart, partial bool) {
-	part = api.BalancerPart{Service: published, Tags: spec.Filter.Tags, Meta: spec.Filter.Meta,
-		MemberTags: map[string]string{}, MemberPatterns: map[string]string{}}
+	part = api.BalancerPart{
+		Service:        published,
+		Tags:           spec.Filter.Tags,
+		Meta:           spec.Filter.Meta,
+		MemberTags:     map[string]string{},
+		MemberPatterns: map[string]string{},
+	}
 	for _, m := range spec.Tags {
 		if m.Pattern != nil {
 			part.MemberPatterns[m.Key] = m.Pattern.String()
@@ -153,7 +158,9 @@ type Result struct {
 
 // Server finds a server by name.
 func (r Result) Server(name string) (Server, bool) {
-	i, ok := slices.BinarySearchFunc(r.Servers, name, func(s Server, name string) int { return strings.Compare(s.Name, name) })
+	i, ok := slices.BinarySearchFunc(r.Servers, name, func(s Server, name string) int {
+		return strings.Compare(s.Name, name)
+	})
 	if !ok {
 		return Server{}, false
 	}
@@ -169,7 +176,9 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		slices.SortFunc(members, byName)
 	}
 	res := Result{Members: make(map[string]instance.Ask, len(members)), Unfit: map[string]instance.Ask{}}
-	rivals, names, taken := spellings(members), map[string]bool{}, takenAddresses(spec, members)
+	rivals := spellings(members)
+	names := map[string]bool{}
+	taken := takenAddresses(spec, members)
 	for _, m := range members {
 		res.Members[m.Name] = absence(m)
 		if m.Status == api.StatusAlive && !m.External {
@@ -186,7 +195,8 @@ func Evaluate(spec Spec, members []api.Member) Result {
 		for _, i := range offered {
 			name := serverName(m, i)
 			if slices.Contains(spec.Fenced, name) {
-				i.Status, i.KeepCritical = service.Critical, false
+				i.Status = service.Critical
+				i.KeepCritical = false
 			}
 			if ask := unfit(i); ask != "" {
 				res.Unfit[name] = ask
@@ -306,7 +316,9 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 	if len(instances) == 0 && spec.Published == "" && !m.External { // the tags of the member are enough
 		instances = []service.Instance{{Weight: service.DefaultWeight, Status: service.Passing}}
 	}
-	return slices.DeleteFunc(instances, func(i service.Instance) bool { return !spec.Filter.selector().Matches(m.Node(), i) }), err
+	return slices.DeleteFunc(instances, func(i service.Instance) bool {
+		return !spec.Filter.selector().Matches(m.Node(), i)
+	}), err
 }
 
 // published returns the instances that the member publishes under the name of the service.
@@ -359,7 +371,8 @@ func serverName(m api.Member, i service.Instance) string {
 	if i.ID != i.Name {
 		id = "-" + i.ID
 	}
-	name, site := nodeName(m)+id, siteSuffix(m)
+	name := nodeName(m) + id
+	site := siteSuffix(m)
 	safe := nodeName(m) + strings.Map(func(r rune) rune {
 		if r < utf8.RuneSelf && nameByte(byte(r)) { //nolint:gosec // ASCII
 			return r

@@ -33,7 +33,8 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 		}
 		s.Port = uint16(port)
 	}
-	if s.Port = cmp.Or(s.Port, spec.Port); s.Port == 0 {
+	s.Port = cmp.Or(s.Port, spec.Port)
+	if s.Port == 0 {
 		return s, fmt.Errorf("it publishes no port for %s, and endpoint.port is not set", spec.Name)
 	}
 
@@ -47,11 +48,13 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 	i.Drain = i.Drain || spec.Drains(s.Server)
 	for key, value := range spec.DrainTags {
 		if got, ok := m.Tags[key]; ok && got == value {
-			i.Drain, i.Updating = true, false
+			i.Drain = true
+			i.Updating = false
 		}
 	}
 	s.decision.Candidate = service.Candidate{Node: m.Node(), Instance: i}
-	s.Tags, s.Meta = safeTags(m.Tags), safeTags(i.Meta)
+	s.Tags = safeTags(m.Tags)
+	s.Meta = safeTags(i.Meta)
 	s.ServiceTags = slices.DeleteFunc(slices.Clone(i.Tags), func(tag string) bool { return !safeText(tag) })
 	return s, nil
 }

@@ -21,14 +21,16 @@ func (r *Result) selectTraffic(spec Spec) {
 	}
 	for i, d := range service.Select(candidates) {
 		s := &r.Servers[i]
-		switch s.decision = d; {
+		s.decision = d
+		switch {
 		case s.Selected() && d.Node.Status == api.StatusAlive:
 			s.Ask = instance.Wants
 		case s.Selected(): // held by the agent; package decide holds it, too, until an operator decides
 			s.Ask = instance.Failed
 		case d.State == service.StateFlapping:
 			r.Damped++
-			if s.Ask = instance.Flaps; spec.Ring {
+			s.Ask = instance.Flaps
+			if spec.Ring {
 				s.Ask = instance.Failed // it keeps its keys for failed_grace
 			}
 		default:

@@ -114,7 +114,9 @@ func (a *Adapter) assign(pools adapter.Pools) adapter.Pools {
 			names = append(names, s.Name)
 		}
 		m := a.slots.of(be.Name)
-		m.assign(names, be.Slots, func(slot int) bool { return a.busy[cli.Ref{Backend: be.Name, Server: slotName(slot)}] })
+		m.assign(names, be.Slots, func(slot int) bool {
+			return a.busy[cli.Ref{Backend: be.Name, Server: slotName(slot)}]
+		})
 		if a.Templated() {
 			set.Servers = slices.Clone(set.Servers)
 			for i := range set.Servers {
@@ -130,7 +132,10 @@ func (a *Adapter) assign(pools adapter.Pools) adapter.Pools {
 func (a *Adapter) parse(text []byte) parsed {
 	managed := map[string]conf.Managed{}
 	for _, be := range a.cfg.HAProxy.Backends {
-		keep := map[string]conf.Keep{config.ServersNamed: conf.KeepOptions, config.ServersSlots: conf.KeepNames}[be.Servers]
+		keep := map[string]conf.Keep{
+			config.ServersNamed: conf.KeepOptions,
+			config.ServersSlots: conf.KeepNames,
+		}[be.Servers]
 		managed[be.Name] = conf.Managed{Keep: keep, Options: strings.Fields(be.Options)}
 	}
 	sections := conf.Parse(string(text))
@@ -154,9 +159,18 @@ func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, use func(co
 				grace = pools.Services[be.Service].DrainTimeout
 			}
 			all = append(all, plan.Backend{
-				Name: be.Name, Fixed: be.Servers == config.ServersSlots, Static: !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
-				Probation: be.Probation, Force: pools.Services[be.Service].Force, Grace: grace, Manual: a.manual, Fenced: fenced(be, pools),
-				Ordered: !s.Has("option", "allbackups"), External: s.Has("option", "external-check"), DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"), Servers: conf.Servers(s),
+				Name:          be.Name,
+				Fixed:         be.Servers == config.ServersSlots,
+				Static:        !plan.Dynamic(s.Directive("balance"), s.Directive("hash-type")),
+				Probation:     be.Probation,
+				Force:         pools.Services[be.Service].Force,
+				Grace:         grace,
+				Manual:        a.manual,
+				Fenced:        fenced(be, pools),
+				Ordered:       !s.Has("option", "allbackups"),
+				External:      s.Has("option", "external-check"),
+				DynamicCookie: slices.Contains(s.Directive("cookie"), "dynamic"),
+				Servers:       conf.Servers(s),
 			})
 		}
 	}
@@ -228,7 +242,11 @@ func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan 
 			texts = append(texts, c.String())
 		}
 		out.Commands = append(out.Commands, adapter.Command{
-			Verb: string(s.Kind), Pool: s.Backend, Server: s.Server, Text: strings.Join(texts, "; "), Detail: s,
+			Verb:   string(s.Kind),
+			Pool:   s.Backend,
+			Server: s.Server,
+			Text:   strings.Join(texts, "; "),
+			Detail: s,
 		})
 	}
 	a.planOldSessions(&out, seen.at)

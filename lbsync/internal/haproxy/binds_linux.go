@@ -11,9 +11,11 @@ const soReusePort = 0xf
 // bind binds a socket to the address as HAProxy does, without listening, and closes it. The error is
 // EADDRINUSE if another program listens there.
 func bind(at netip.AddrPort) error {
-	family, addr := syscall.AF_INET6, syscall.Sockaddr(&syscall.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()})
+	family := syscall.AF_INET6
+	addr := syscall.Sockaddr(&syscall.SockaddrInet6{Port: int(at.Port()), Addr: at.Addr().As16()})
 	if at.Addr().Is4() {
-		family, addr = syscall.AF_INET, &syscall.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
+		family = syscall.AF_INET
+		addr = &syscall.SockaddrInet4{Port: int(at.Port()), Addr: at.Addr().As4()}
 	}
 	fd, err := syscall.Socket(family, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -32,14 +32,17 @@ func serversIn(sections []conf.Section) map[cli.Ref]conf.Server {
 func (a *Adapter) resetManual(have plan.Actual) {
 	keep := a.cfg.HAProxy.Runtime.KeepManual
 	a.manual = plan.Manual{
-		KeepWeight: slices.Contains(keep, config.KeepWeight), KeepState: slices.Contains(keep, config.KeepState),
-		Weights: map[cli.Ref]int{}, Parked: map[cli.Ref]bool{},
+		KeepWeight: slices.Contains(keep, config.KeepWeight),
+		KeepState:  slices.Contains(keep, config.KeepState),
+		Weights:    map[cli.Ref]int{},
+		Parked:     map[cli.Ref]bool{},
 	}
 	if len(keep) == 0 {
 		return
 	}
 	text, _ := os.ReadFile(a.cfg.Files[0].Dest) // package apply reports errors
-	installed, first := serversIn(conf.Parse(string(text))), a.learned.instance == ""
+	installed := serversIn(conf.Parse(string(text)))
+	first := a.learned.instance == ""
 	for backend, servers := range have {
 		for name, got := range servers {
 			ref := cli.Ref{Backend: backend, Server: name}
@@ -89,7 +92,9 @@ func (a *Adapter) saveGlobalState(ctx context.Context) error {
 			continue
 		}
 		s := states[0]
-		managed := slices.ContainsFunc(a.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Name == s.Backend })
+		managed := slices.ContainsFunc(a.cfg.HAProxy.Backends, func(b config.Backend) bool {
+			return b.Name == s.Backend
+		})
 		if !managed || wanted[cli.Ref{Backend: s.Backend, Server: s.Name}].Addr == s.Addr {
 			kept.WriteString(row + "\n")
 		}

@@ -52,7 +52,9 @@ func (l *linter) lines(kind string, words ...string) []conf.Line {
 // socket checks the stats socket for the Runtime API.
 func (l *linter) socket() {
 	at := l.cfg.HAProxy.Runtime.Socket
-	sockets := slices.DeleteFunc(l.lines("global", "stats", "socket"), func(s conf.Line) bool { return len(s.Words) < 3 || !sameSocket(s.Words[2], at) })
+	sockets := slices.DeleteFunc(l.lines("global", "stats", "socket"), func(s conf.Line) bool {
+		return len(s.Words) < 3 || !sameSocket(s.Words[2], at)
+	})
 	switch {
 	case len(sockets) == 0:
 		l.add("the global section has no `stats socket %s level admin`, which runtime.socket names", at)
@@ -89,7 +91,9 @@ func (l *linter) reloads() {
 	if !idleClose && slices.ContainsFunc(l.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Mode == "http" }) {
 		l.add("there is no `option idle-close-on-response` in defaults: a reload cuts clients that keep their connection")
 	}
-	exposed := slices.ContainsFunc(l.lines("global", "stats", "socket"), func(s conf.Line) bool { return hasPair(s.Words, "expose-fd", "listeners") })
+	exposed := slices.ContainsFunc(l.lines("global", "stats", "socket"), func(s conf.Line) bool {
+		return hasPair(s.Words, "expose-fd", "listeners")
+	})
 	if l.cfg.Reload.Master == "" && !exposed && len(l.lines("global", "master-worker")) == 0 {
 		l.add("no `stats socket` has `expose-fd listeners`: unless HAProxy runs in master-worker mode, a reload refuses connections for a moment")
 	}

@@ -68,7 +68,8 @@ func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 			}
 			if at < 0 || o.err == nil && o.count > 0 || o.err != nil && time.Now().After(o.pause) {
 				ids, err := a.sessionsOf(ctx, o.oldServer)
-				o.count, o.err = len(ids), err
+				o.count = len(ids)
+				o.err = err
 				if err != nil {
 					o.pause = time.Now().Add(silentPause)
 				}
@@ -124,10 +125,15 @@ func (a *Adapter) planOldSessions(p *adapter.Plan, now time.Time) {
 			what += ": " + o.err.Error()
 		} else if now.After(o.pause) {
 			p.Commands = append(p.Commands, adapter.Command{
-				Verb: string(plan.Kill), Pool: o.Backend, Server: o.Addr.String(), Text: "close the " + what, Detail: o.oldServer,
+				Verb:   string(plan.Kill),
+				Pool:   o.Backend,
+				Server: o.Addr.String(),
+				Text:   "close the " + what,
+				Detail: o.oldServer,
 			})
 		}
-		p.Remains, p.Again = append(p.Remains, what), again
+		p.Remains = append(p.Remains, what)
+		p.Again = again
 	}
 }
 

@@ -93,7 +93,8 @@ func (a *Adapter) awaitWorker(ctx context.Context, before snapshot) error {
 	for {
 		info, servers, err := a.readServers(ctx)
 		if err == nil && info.Instance != before.instance {
-			a.replaced, a.loaded = before.instance, info.Instance
+			a.replaced = before.instance
+			a.loaded = info.Instance
 			a.markDown(ctx, before.servers, servers)
 			return nil
 		}

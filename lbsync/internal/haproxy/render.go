@@ -62,7 +62,11 @@ func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 				fmt.Fprintf(&b, " # %s\n", s.Name)
 				continue
 			}
-			writeServer(&b, be, cookies, slotName(i+1), id, pool.Server{Addr: placeholder.Addr(), Port: placeholder.Port(), Weight: slotWeight})
+			writeServer(&b, be, cookies, slotName(i+1), id, pool.Server{
+				Addr:   placeholder.Addr(),
+				Port:   placeholder.Port(),
+				Weight: slotWeight,
+			})
 			b.WriteString(" disabled\n")
 		}
 	}

@@ -65,9 +65,15 @@ func (l *learned) update(info cli.Info) {
 		refused = map[string]bool{}
 	}
 	*l = learned{
-		instance: info.Instance, version: info.Version, refused: refused, closed: map[string]bool{}, pinned: map[cli.Ref]bool{},
-		busy: map[cli.Ref]time.Time{}, failed: map[plan.Attempt]int{}, added: map[cli.Ref]bool{},
-		proven: map[plan.Endpoint]plan.Proof{},
+		instance: info.Instance,
+		version:  info.Version,
+		refused:  refused,
+		closed:   map[string]bool{},
+		pinned:   map[cli.Ref]bool{},
+		busy:     map[cli.Ref]time.Time{},
+		failed:   map[plan.Attempt]int{},
+		added:    map[cli.Ref]bool{},
+		proven:   map[plan.Endpoint]plan.Proof{},
 	}
 }
 
@@ -95,8 +101,14 @@ func (l *learned) noteOutage(backend string) {
 // known returns a copy for a plan.
 func (l *learned) known(now time.Time) plan.Known {
 	k := plan.Known{
-		Version: l.version, Refused: maps.Clone(l.refused), Closed: maps.Clone(l.closed), Pinned: maps.Clone(l.pinned),
-		Busy: map[cli.Ref]bool{}, Failed: map[plan.Attempt]bool{}, Added: maps.Clone(l.added), Proven: maps.Clone(l.proven),
+		Version: l.version,
+		Refused: maps.Clone(l.refused),
+		Closed:  maps.Clone(l.closed),
+		Pinned:  maps.Clone(l.pinned),
+		Busy:    map[cli.Ref]bool{},
+		Failed:  map[plan.Attempt]bool{},
+		Added:   maps.Clone(l.added),
+		Proven:  maps.Clone(l.proven),
 	}
 	for ref, since := range l.busy {
 		if now.Sub(since) < calm {
@@ -125,11 +137,13 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	}
 	if err == nil && a.cfg.Reload.Master != "" {
 		var p cli.Processes
-		if p, a.masterErr = processes(ctx, a.cfg.Reload.Master); a.masterErr == nil { // the master may be busy
+		p, a.masterErr = processes(ctx, a.cfg.Reload.Master)
+		if a.masterErr == nil { // the master may be busy
 			if a.Traits().Runtime {
 				a.readOldSessions(ctx, p.Old)
 			}
-			if out.OldWorkers = len(p.Old); !slices.ContainsFunc(p.Old, foreign) {
+			out.OldWorkers = len(p.Old)
+			if !slices.ContainsFunc(p.Old, foreign) {
 				out.OldPIDs = p.Old
 			}
 		}
@@ -148,7 +162,8 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 		}
 		info, err := cli.ParseInfo(reply)
 		if errors.Is(err, cli.ErrFormat) { // the worker does not answer
-			info, err = cli.Info{}, nil
+			info = cli.Info{}
+			err = nil
 		}
 		return adapter.Actual{Instance: info.Instance, Started: info.Started, Version: info.Version.Text}, err
 	}
@@ -167,8 +182,11 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	known := a.learned.known(time.Now())
 	return adapter.Actual{
 		Unread:   a.unread(ctx, servers),
-		Instance: info.Instance, Started: info.Started, Version: info.Version.Text,
-		Servers: a.describe(servers), Detail: reading{servers, known, a.main.defaults, time.Now()},
+		Instance: info.Instance,
+		Started:  info.Started,
+		Version:  info.Version.Text,
+		Servers:  a.describe(servers),
+		Detail:   reading{servers, known, a.main.defaults, time.Now()},
 	}, nil
 }
 
@@ -181,7 +199,8 @@ func (a *Adapter) unread(ctx context.Context, servers plan.Actual) string {
 	if err != nil {
 		return ""
 	}
-	files, dest := cli.ParseFiles(replies[0]), a.cfg.Files[0].Dest
+	files := cli.ParseFiles(replies[0])
+	dest := a.cfg.Files[0].Dest
 	same := func(path string) bool { return filepath.Base(path) == filepath.Base(dest) } // the directory may differ in a container
 	if len(files) == 0 || slices.ContainsFunc(files, same) {
 		return ""
@@ -240,7 +259,9 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 	if len(some) == 0 {
 		return info, all, nil
 	}
-	same, replies, err := a.ask(ctx, some, func(name string) []cli.Command { return []cli.Command{cli.ShowStat(ids[name])} })
+	same, replies, err := a.ask(ctx, some, func(name string) []cli.Command {
+		return []cli.Command{cli.ShowStat(ids[name])}
+	})
 	if err != nil {
 		return info, nil, err
 	}
@@ -327,8 +348,13 @@ func addStat(servers map[string]plan.Server, reply string) error {
 	}
 	for _, st := range stats {
 		if s, ok := servers[st.Ref.Server]; ok {
-			s.Used, s.Backup, s.Cookie = max(s.Used, st.Sessions+st.Queued), st.Backup, st.Cookie
-			s.Found, s.Since, s.Requests, s.Open = st.Check, st.Since, st.Requests, st.Sessions
+			s.Used = max(s.Used, st.Sessions+st.Queued)
+			s.Backup = st.Backup
+			s.Cookie = st.Cookie
+			s.Found = st.Check
+			s.Since = st.Since
+			s.Requests = st.Requests
+			s.Open = st.Sessions
 			s.Took = st.Took
 			servers[st.Ref.Server] = s
 		}
@@ -362,10 +388,22 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 				sessions = -1
 			}
 			out = append(out, adapter.ActualServer{
-				Pool: be.Name, Service: be.Service, Name: name, Addr: s.Addr.Addr(), Port: s.Addr.Port(), Weight: s.Weight,
-				Health: health(s), Draining: s.Weight == 0 || s.ServerState.Draining(), Out: s.InMaint(), Sessions: sessions, InFlight: s.Used,
-				Found: explain(s.Found), For: s.Since, Failing: health(s) == adapter.Down && failed(s.Found),
-				Counters: counters(s, members != nil), Slow: a.slow(be, s),
+				Pool:     be.Name,
+				Service:  be.Service,
+				Name:     name,
+				Addr:     s.Addr.Addr(),
+				Port:     s.Addr.Port(),
+				Weight:   s.Weight,
+				Health:   health(s),
+				Draining: s.Weight == 0 || s.ServerState.Draining(),
+				Out:      s.InMaint(),
+				Sessions: sessions,
+				InFlight: s.Used,
+				Found:    explain(s.Found),
+				For:      s.Since,
+				Failing:  health(s) == adapter.Down && failed(s.Found),
+				Counters: counters(s, members != nil),
+				Slow:     a.slow(be, s),
 			})
 		}
 	}
@@ -390,9 +428,19 @@ func counters(s plan.Server, slot bool) adapter.Counters {
 		return adapter.Counters{}
 	}
 	return adapter.Counters{
-		ID: s.Name, Shared: slot, Attempts: r.Sessions - int64(s.Open), Retried: max(r.Retries, r.Redispatches), Answered: r.Responses,
-		Failed: r.Status5xx, Refused: r.ConnectErrors, Faults: r.ResponseErrors, Aborts: r.Aborts, Open: int64(s.Open),
-		Assigned: r.Sessions, Interim: r.Informational, Abandoned: r.ClientAborts,
+		ID:         s.Name,
+		Shared:     slot,
+		Attempts:   r.Sessions - int64(s.Open),
+		Retried:    max(r.Retries, r.Redispatches),
+		Answered:   r.Responses,
+		Failed:     r.Status5xx,
+		Refused:    r.ConnectErrors,
+		Faults:     r.ResponseErrors,
+		Aborts:     r.Aborts,
+		Open:       int64(s.Open),
+		Assigned:   r.Sessions,
+		Interim:    r.Informational,
+		Abandoned:  r.ClientAborts,
 		Unanswered: r.Sessions - int64(s.Open) - r.Responses - r.Informational - r.ConnectErrors - r.Retries - r.Redispatches,
 	}
 }
@@ -411,7 +459,9 @@ func explain(found string) string {
 // failed reports whether the result of a check is a failure.
 func failed(found string) bool {
 	status := plan.CheckStatus(found)
-	return slices.ContainsFunc([]string{"ERR", "TOUT", "CON", "RSP", "STS"}, func(end string) bool { return strings.HasSuffix(status, end) })
+	return slices.ContainsFunc([]string{"ERR", "TOUT", "CON", "RSP", "STS"}, func(end string) bool {
+		return strings.HasSuffix(status, end)
+	})
 }
 
 // sticky reports whether clients of the backend return to the server that they had before.

@@ -34,7 +34,8 @@ func EmptyState(dest string) (path string, data []byte) { return statePath(dest)
 func startsDown(have map[string]plan.Server, name string, addr netip.AddrPort) bool {
 	got, known := have[name]
 	up := func(s plan.Server) bool { return s.Up() && !s.InMaint() }
-	if known = known && got.Addr == addr; known && (got.HealthKnown() || up(got)) {
+	known = known && got.Addr == addr
+	if known && (got.HealthKnown() || up(got)) {
 		return !up(got)
 	}
 	for _, s := range have {
@@ -62,7 +63,10 @@ func stateOf(backends []plan.Backend, have plan.Actual) []byte {
 			if want.Disabled || want.Opaque || !want.Checked() || !be.Probation && !known {
 				continue // the configuration decides
 			}
-			op, result, admin, weight := opRunning, 0, 0, want.Weight
+			op := opRunning
+			result := 0
+			admin := 0
+			weight := want.Weight
 			if startsDown(have[be.Name], want.Name, want.Addr) {
 				op = 0
 			}
@@ -73,7 +77,8 @@ func stateOf(backends []plan.Backend, have plan.Actual) []byte {
 				}
 			}
 			if want.Agent() && got.AgentChecked() && want.Weight > 0 && got.Initial == want.Weight { // keep the state set by the agent
-				admin, weight = got.Admin&(cli.AdminMaint|cli.AdminDrain), got.Weight
+				admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
+				weight = got.Weight
 			}
 			if known && be.KeepsWeight(want, got) {
 				weight = got.Weight
@@ -99,7 +104,8 @@ func (a *Adapter) saveState(data []byte) error {
 	if a.Templated() || a.socket == nil {
 		return nil
 	}
-	if a.main.read(); a.main.strict {
+	a.main.read()
+	if a.main.strict {
 		data = []byte(noState)
 	}
 	path := statePath(a.cfg.Files[0].Dest)

@@ -42,7 +42,8 @@ func (i *Instance) CountFlap(at time.Time, ask Ask, trusted bool, f Flap) {
 	case i.Points < f.Reuse:
 		i.Suppressed = time.Time{}
 	case !at.Before(i.Suppressed.Add(f.Max)):
-		i.Points, i.Suppressed = 0, time.Time{}
+		i.Points = 0
+		i.Suppressed = time.Time{}
 	}
 }
 

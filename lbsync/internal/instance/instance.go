@@ -190,7 +190,8 @@ func (i *Instance) outside() pool.State {
 // Enter sets the state.
 func (i *Instance) Enter(at time.Time, state pool.State) {
 	if state != i.State {
-		i.State, i.Since = state, at
+		i.State = state
+		i.Since = at
 	}
 }
 

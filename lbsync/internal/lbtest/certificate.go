@@ -23,7 +23,12 @@ func Certificate(t testing.TB, key crypto.Signer, expiry time.Time, names ...str
 			t.Fatal(err)
 		}
 	}
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: names[0]}, DNSNames: names, NotBefore: expiry.Add(-24 * time.Hour), NotAfter: expiry}
+	template := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: names[0]},
+		DNSNames:  names,
+		NotBefore: expiry.Add(-24 * time.Hour),
+		NotAfter:  expiry,
+	}
 	der, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
 	if err := errors.Join(certErr, keyErr); err != nil {

@@ -64,7 +64,8 @@ func Start(t testing.TB, argv ...string) *Process {
 	t.Helper()
 	cmd := exec.Command(argv[0], argv[1:]...)
 	p := &Process{done: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = p, p
+	cmd.Stdout = p
+	cmd.Stderr = p
 	cmd.WaitDelay = time.Second // a child that outlives it keeps the output open
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -234,8 +235,13 @@ http {
 func newBalancer(t testing.TB, main, dest string) *Balancer {
 	t.Helper()
 	dir := t.TempDir()
-	return &Balancer{Addr: FreeAddr(t, "127.0.0.1"), Dir: dir, Main: filepath.Join(dir, main),
-		Dest: filepath.Join(dir, dest), PIDFile: filepath.Join(dir, "pid")}
+	return &Balancer{
+		Addr:    FreeAddr(t, "127.0.0.1"),
+		Dir:     dir,
+		Main:    filepath.Join(dir, main),
+		Dest:    filepath.Join(dir, dest),
+		PIDFile: filepath.Join(dir, "pid"),
+	}
 }
 
 func (b *Balancer) up(t testing.TB) {
@@ -321,7 +327,11 @@ func StartLoad(t testing.TB, addr string) *Load {
 	l := &Load{stop: cancel}
 	for i := range 6 {
 		jar, _ := cookiejar.New(nil)
-		client := &http.Client{Transport: &http.Transport{DisableKeepAlives: i%2 == 0}, Timeout: 10 * time.Second, Jar: jar}
+		client := &http.Client{
+			Transport: &http.Transport{DisableKeepAlives: i%2 == 0},
+			Timeout:   10 * time.Second,
+			Jar:       jar,
+		}
 		l.wg.Go(func() {
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {

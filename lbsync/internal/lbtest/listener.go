@@ -44,7 +44,8 @@ func (c *proxiedConn) Read(b []byte) (int, error) {
 	c.once.Do(func() {
 		c.in = bufio.NewReader(c.Conn)
 		line, err := c.in.ReadString('\n')
-		if c.err = err; err == nil && !strings.HasPrefix(line, "PROXY ") {
+		c.err = err
+		if err == nil && !strings.HasPrefix(line, "PROXY ") {
 			c.err = fmt.Errorf("no PROXY line but %q", line)
 		}
 	})

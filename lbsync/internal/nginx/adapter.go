@@ -41,7 +41,8 @@ func New(cfg config.Target) (*Adapter, error) {
 // file mounted over the old one if possible, or else only the new file. The result of a template
 // can only be checked as part of the whole configuration.
 func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause) error {
-	f, n := a.cfg.Files[0], a.cfg.Nginx
+	f := a.cfg.Files[0]
+	n := a.cfg.Nginx
 	if f.Check != nil {
 		return a.Adapter.Check(ctx, paths, cause)
 	}
@@ -136,7 +137,8 @@ var errorLogPattern = regexp.MustCompile(`(?m)^\s*error_log\s+"?([^\s;"]+)`)
 // errorLog returns the path of nginx's error log; empty if it is not a file.
 func (a *Adapter) errorLog(ctx context.Context) string {
 	b := built(ctx)
-	main, path := a.cfg.Nginx.Main, b.errorLog
+	main := a.cfg.Nginx.Main
+	path := b.errorLog
 	if main == "" {
 		main = b.main
 	}

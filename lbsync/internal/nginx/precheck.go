@@ -164,7 +164,8 @@ func parseBuild(text string) build {
 	for _, m := range optionPattern.FindAllStringSubmatch(text, -1) {
 		options[m[1]] = m[2]
 	}
-	b.main, b.errorLog = options["conf-path"], options["error-log-path"]
+	b.main = options["conf-path"]
+	b.errorLog = options["error-log-path"]
 	if options["with-stream"] == "dynamic" {
 		path := filepath.Join(options["modules-path"], "ngx_stream_module.so")
 		if _, err := os.Stat(path); err == nil {

@@ -219,7 +219,8 @@ func (g *group) listen(answered map[string]bool) (silent int) {
 		if answered[id] {
 			continue
 		}
-		if g.heard[id]++; g.heard[id] > misses {
+		g.heard[id]++
+		if g.heard[id] > misses {
 			delete(g.heard, id)
 			continue
 		}

@@ -137,7 +137,8 @@ func (s Service) Ready() []Server {
 
 // Serving returns the ready servers of the best level, for formats without backups.
 func (s Service) Serving() []Server {
-	ready, best := s.Ready(), s.Levels()
+	ready := s.Ready()
+	best := s.Levels()
 	for _, srv := range ready {
 		best = min(best, srv.Level)
 	}
@@ -155,7 +156,9 @@ func (s Service) Levels() int {
 
 // Server finds a server by name.
 func (s Service) Server(name string) (Server, bool) {
-	i, ok := slices.BinarySearchFunc(s.Servers, name, func(s Server, name string) int { return strings.Compare(s.Name, name) })
+	i, ok := slices.BinarySearchFunc(s.Servers, name, func(s Server, name string) int {
+		return strings.Compare(s.Name, name)
+	})
 	if !ok {
 		return Server{}, false
 	}

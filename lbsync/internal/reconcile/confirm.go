@@ -43,7 +43,8 @@ type verdict struct {
 }
 
 func (v *verdict) add(other verdict) {
-	v.waits, v.warning = cmp.Or(v.waits, other.waits), cmp.Or(v.warning, other.warning)
+	v.waits = cmp.Or(v.waits, other.waits)
+	v.warning = cmp.Or(v.warning, other.warning)
 }
 
 // announcement returns the services and keys of the targets. The state directory identifies the process.
@@ -70,13 +71,19 @@ func (l *Loop) announcement() api.BalancerRequest {
 func (w *worker) canFailOver() bool { return w.Config().HAProxy != nil || w.Config().Nginx != nil }
 
 func (l *Loop) workersOf(service string) []*worker {
-	return slices.DeleteFunc(slices.Clone(l.workers), func(w *worker) bool { return !slices.Contains(w.Config().Services, service) })
+	return slices.DeleteFunc(slices.Clone(l.workers), func(w *worker) bool {
+		return !slices.Contains(w.Config().Services, service)
+	})
 }
 
 // Answer answers a question of the agent.
 func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 	if q.Report {
-		return api.BalancerAnswer{Done: true, Problems: api.ListOf(l.Problems()...), Hosts: api.ListOf(l.seenHostNames()...)}
+		return api.BalancerAnswer{
+			Done:     true,
+			Problems: api.ListOf(l.Problems()...),
+			Hosts:    api.ListOf(l.seenHostNames()...),
+		}
 	}
 	if !q.Count {
 		a.Done, a.Text = l.Confirm(q)
@@ -95,8 +102,13 @@ func (l *Loop) question(id uint64, now time.Time) *question {
 	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
 	open := l.questions[id]
 	if open == nil {
-		open = &question{first: now, gens: map[string]uint64{}, removed: map[string]uint64{}, closed: map[[2]string]time.Time{},
-			dials: map[[2]string]*dial{}}
+		open = &question{
+			first:   now,
+			gens:    map[string]uint64{},
+			removed: map[string]uint64{},
+			closed:  map[[2]string]time.Time{},
+			dials:   map[[2]string]*dial{},
+		}
 		l.questions[id] = open
 	}
 	open.last = now
@@ -142,7 +154,8 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	for _, name := range desired.ServerNames(s.Spec, l.view.Members[at], q.Instances) {
 		srv, listed := st.Service.Server(name)
 		used := listed && (!srv.Draining() || s.Spec.Ring && !q.Serving && !keepsKeys) // a draining server stays on a ring
-		if srv.Name = name; used == q.Serving || keepsKeys && onlyRings {
+		srv.Name = name
+		if used == q.Serving || keepsKeys && onlyRings {
 			servers = append(servers, srv)
 		} else {
 			v.add(l.undecided(s, name, q.Serving && damped(s.Spec, l.view.Members[at], name)))
@@ -374,6 +387,7 @@ func (b *sharedState) updateActual(id string, actual adapter.Actual) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	found := b.targets[id]
-	found.actual, found.stale = actual, false
+	found.actual = actual
+	found.stale = false
 	b.targets[id] = found
 }

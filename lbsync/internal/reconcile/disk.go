@@ -63,7 +63,8 @@ func (s *saver) retry() {
 // enqueue requires mu.
 func (s *saver) enqueue(name string, v any) *saving {
 	r := &saving{name: name, value: v, done: make(chan struct{})}
-	if s.queue = append(s.queue, r); len(s.queue) == 1 {
+	s.queue = append(s.queue, r)
+	if len(s.queue) == 1 {
 		s.startFirst()
 	}
 	return r
@@ -82,7 +83,8 @@ func (s *saver) startFirst() {
 			s.failed = append(s.failed, r)
 		}
 		close(r.done)
-		if s.queue = slices.Delete(s.queue, 0, 1); len(s.queue) > 0 {
+		s.queue = slices.Delete(s.queue, 0, 1)
+		if len(s.queue) > 0 {
 			s.startFirst()
 		}
 	}()
@@ -173,7 +175,9 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 			return
 		}
 		res, err := update(ctx, o.pools())
-		if gens, updated = o.gens(), time.Now(); res.Seen {
+		gens = o.gens()
+		updated = time.Now()
+		if res.Seen {
 			w.shareActual(res.Actual)
 		}
 		if err == nil && len(res.Commands) > 0 { // the pass reports errors that last

@@ -35,7 +35,8 @@ func (l *Loop) updateEntries(distrust string) {
 	case now.Unknown != "":
 		l.common.waits = now.Unknown
 	case distrust == "":
-		l.common.entries, l.common.waits = now.Entries, ""
+		l.common.entries = now.Entries
+		l.common.waits = ""
 	case l.common.waits != "":
 		l.common.waits = "the entries of the agent may be incomplete: " + distrust
 	default:

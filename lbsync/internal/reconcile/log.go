@@ -26,12 +26,16 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 		log.Info("servers changed", "ready", len(st.Service.Ready()), "added", words(st.Added), "updated", words(st.Updated), "removed", words(removed))
 	}
 	if st.Waiting != "" {
-		t.log(st.Service.Name+" waiting", st.Waiting, func() { log.Info("waiting before the first update", "reason", st.Waiting) })
+		t.log(st.Service.Name+" waiting", st.Waiting, func() {
+			log.Info("waiting before the first update", "reason", st.Waiting)
+		})
 	} else {
 		t.log(st.Service.Name+" waiting", "", nil)
 	}
 	if f := st.Failover; f != nil {
-		t.log(st.Service.Name+" site", f.Site, func() { log.Warn("the traffic moves to another site", "site", cmp.Or(f.Site, "(local)")) })
+		t.log(st.Service.Name+" site", f.Site, func() {
+			log.Warn("the traffic moves to another site", "site", cmp.Or(f.Site, "(local)"))
+		})
 		t.log(st.Service.Name+" failover", f.Warning, func() {
 			if f.Warning != "" {
 				log.Warn("failover is not possible", "reason", f.Warning)

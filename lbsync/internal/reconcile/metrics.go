@@ -72,7 +72,11 @@ func (m *Metrics) counter(name, help string, labels ...string) *prometheus.Count
 
 func (m *Metrics) seconds(name, help string, labels ...string) *prometheus.HistogramVec {
 	buckets := []float64{0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30}
-	v := promauto.With(m.Registry).NewHistogramVec(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets}, labels)
+	v := promauto.With(m.Registry).NewHistogramVec(prometheus.HistogramOpts{
+		Name:    name,
+		Help:    help,
+		Buckets: buckets,
+	}, labels)
 	m.vecs = append(m.vecs, v)
 	return v
 }

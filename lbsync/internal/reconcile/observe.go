@@ -64,7 +64,8 @@ func (w *worker) readRoutes(ctx context.Context) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.unused, w.seen.hostNames = unused, names
+	w.seen.unused = unused
+	w.seen.hostNames = names
 }
 
 // seenHostNames returns the host names of all targets.
@@ -93,7 +94,8 @@ func (w *worker) readCertificates(ctx context.Context, c *certificateWatch, proc
 	} else if time.Since(c.read) < certificateInterval {
 		return
 	}
-	c.last, c.read = c.last.Read(ctx, c.endpoints), time.Now()
+	c.last = c.last.Read(ctx, c.endpoints)
+	c.read = time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen.expiring = c.last.Due(c.read)
@@ -109,7 +111,8 @@ func (w *worker) processes() string {
 
 func (w *worker) testServers(ctx context.Context) {
 	o, _ := w.loop.shared.watch(w.Updater)
-	unreachable, failing := map[string]string{}, map[string]string{}
+	unreachable := map[string]string{}
+	failing := map[string]string{}
 	for name, e := range o.sets {
 		servers := e.set.Ready()
 		switch errs := connectToEach(ctx, servers); len(errs) {
@@ -122,7 +125,8 @@ func (w *worker) testServers(ctx context.Context) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen.unreachable, w.seen.failing = unreachable, failing
+	w.seen.unreachable = unreachable
+	w.seen.failing = failing
 }
 
 // connectToEach returns an error for each server that accepts no connection.

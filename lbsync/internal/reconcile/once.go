@@ -83,9 +83,11 @@ type Outcome struct {
 
 // String summarizes the changes.
 func (o Outcome) String() string {
-	write, reload := "wrote", "reloaded"
+	write := "wrote"
+	reload := "reloaded"
 	if o.Planned {
-		write, reload = "write", "reload"
+		write = "write"
+		reload = "reload"
 	}
 	var words []string
 	if o.Wrote {
@@ -173,7 +175,9 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 	defer l.saver.flush()
 	for _, st := range statuses {
-		mayBeEmpty := slices.ContainsFunc(l.cfg.Services, func(s config.Service) bool { return s.Name == st.Service.Name && s.Guard.AllowEmpty })
+		mayBeEmpty := slices.ContainsFunc(l.cfg.Services, func(s config.Service) bool {
+			return s.Name == st.Service.Name && s.Guard.AllowEmpty
+		})
 		if st.Known && len(st.Service.Servers) == 0 && !mayBeEmpty {
 			progress(noServers(st.Service.Name))
 		}
@@ -183,7 +187,8 @@ func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 		l.save(st)
 		if st.AckSpent {
 			saved := l.setOverrides(l.overrides.Spent(st.Service.Name))
-			if <-saved.done; saved.err != nil {
+			<-saved.done
+			if saved.err != nil {
 				return saved.err
 			}
 		}
@@ -202,14 +207,16 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 	if o.Skipped != "" {
 		return o
 	}
-	if o.Result, o.Err = w.Plan(ctx, pools); o.Err != nil || mode == Preview {
+	o.Result, o.Err = w.Plan(ctx, pools)
+	if o.Err != nil || mode == Preview {
 		return o
 	}
 	var permission apply.Permission
 	if mode == Apply {
 		permission = w.permission(ctx)
 	} else {
-		o.Commands, o.Reloaded = nil, false
+		o.Commands = nil
+		o.Reloaded = false
 	}
 	if !o.Idle() {
 		progress("target " + o.ID + ": " + o.String())
@@ -230,7 +237,8 @@ func (l *Loop) applyAll(ctx context.Context, w *worker, pools adapter.Pools, per
 		res, err := w.Apply(ctx, pools, permission)
 		res.Wrote = res.Wrote || total.Wrote
 		res.Commands = append(total.Commands, res.Commands...)
-		if total = res; err != nil || res.Waits == "" {
+		total = res
+		if err != nil || res.Waits == "" {
 			return total, err
 		}
 		if res.Waits != said {

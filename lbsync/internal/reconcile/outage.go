@@ -30,10 +30,18 @@ type serverHealth struct {
 }
 
 func healthOf(servers []adapter.ActualServer) serverHealth {
-	t := serverHealth{up: map[string]int{}, unserved: map[string]string{}, failing: map[string]string{}, slow: map[string]api.Level{}}
+	t := serverHealth{
+		up:       map[string]int{},
+		unserved: map[string]string{},
+		failing:  map[string]string{},
+		slow:     map[string]api.Level{},
+	}
 	var outages, long []string
 	for len(servers) > 0 {
-		name, service, up, down := servers[0].Pool, servers[0].Service, 0, []string{}
+		name := servers[0].Pool
+		service := servers[0].Service
+		up := 0
+		down := []string{}
 		slow := 0
 		for ; len(servers) > 0 && servers[0].Pool == name; servers = servers[1:] {
 			s := servers[0]
@@ -45,7 +53,8 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 				if s.Found != "" {
 					text += ": " + s.Found
 				}
-				if down = append(down, text); s.Failing {
+				down = append(down, text)
+				if s.Failing {
 					t.failing[service] = cmp.Or(t.failing[service], text)
 				}
 				if s.For >= minDownLogged {
@@ -70,7 +79,8 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 			t.unserved[service] = append(down, "all servers of backend "+name+" are disabled")[0]
 		}
 	}
-	t.outage, t.long = strings.Join(outages, "; "), strings.Join(long, " ")
+	t.outage = strings.Join(outages, "; ")
+	t.long = strings.Join(long, " ")
 	return t
 }
 
@@ -140,7 +150,8 @@ func (w *worker) updateOutage(actual adapter.Actual) {
 	})
 	w.set(func(s *TargetStatus) {
 		s.Unchecked = unchecked
-		if s.Down = t.down; s.State == InSync && t.outage != "" {
+		s.Down = t.down
+		if s.State == InSync && t.outage != "" {
 			s.enter(Outage)
 		} else if s.State == Outage && t.outage == "" {
 			s.enter(InSync)

@@ -68,8 +68,11 @@ func (w *worker) noteRead(actual adapter.Actual, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	health := healthOf(actual.Servers)
-	w.seen.down, w.seen.unserved, w.seen.instance = down, health.unserved, actual.Instance
-	w.seen.slow, w.seen.exposed = health.slow, actual.Exposed
+	w.seen.down = down
+	w.seen.unserved = health.unserved
+	w.seen.instance = actual.Instance
+	w.seen.slow = health.slow
+	w.seen.exposed = actual.Exposed
 	if w.Config().Nginx == nil {
 		w.seen.failing = health.failing
 	}
@@ -112,17 +115,28 @@ func (l *Loop) Problems() []api.BalancerProblem {
 func (l *Loop) problems() []api.BalancerProblem {
 	list := []api.BalancerProblem{}
 	if !l.view.Connected {
-		list = append(list, api.BalancerProblem{Level: api.LevelFault, Code: codeNoMembers, Remedy: "start the agent, or correct the source block of gossip-lbsync",
-			Text: fmt.Sprint("gossip-lbsync gets no members from its agent: ", cmp.Or(l.view.Err, errors.New("not connected yet")))})
+		list = append(list, api.BalancerProblem{
+			Level:  api.LevelFault,
+			Code:   codeNoMembers,
+			Remedy: "start the agent, or correct the source block of gossip-lbsync",
+			Text:   fmt.Sprint("gossip-lbsync gets no members from its agent: ", cmp.Or(l.view.Err, errors.New("not connected yet"))),
+		})
 	}
 	for _, w := range l.workers {
 		w.mu.Lock()
-		t := targetFacts{status: w.status, symptoms: w.seen, balancer: isBalancer(w.Config()), ring: w.Config().Twemproxy != nil}
+		t := targetFacts{
+			status:   w.status,
+			symptoms: w.seen,
+			balancer: isBalancer(w.Config()),
+			ring:     w.Config().Twemproxy != nil,
+		}
 		w.mu.Unlock()
 		t.unsaved = l.saver.fault()
 		for _, s := range l.cfg.Services {
 			if slices.Contains(w.Config().Services, s.Name) {
-				t.services = append(t.services, serviceFacts{s, l.decider.Status(s.Name), func() bool { return offered(l.view.Members, source.Published(s)) }})
+				t.services = append(t.services, serviceFacts{s, l.decider.Status(s.Name), func() bool {
+					return offered(l.view.Members, source.Published(s))
+				}})
 			}
 		}
 		list = append(list, t.problems()...)
@@ -144,7 +158,8 @@ func (t targetFacts) problems() (list []api.BalancerProblem) {
 		if p.Text == "" {
 			continue
 		}
-		p.Target, p.Text = t.status.Target, t.status.Target+" "+p.Text
+		p.Target = t.status.Target
+		p.Text = t.status.Target + " " + p.Text
 		if len(p.Services) == 0 {
 			for _, s := range t.services {
 				p.Services = append(p.Services, source.Published(s.Service))
@@ -163,28 +178,43 @@ const (
 // fault returns the worst fault, with a predicate as its text, or nothing.
 func (t targetFacts) fault() api.BalancerProblem {
 	const retry = "correct the cause, and run `gossip-lbsync reload`"
-	p, s := api.BalancerProblem{Level: api.LevelFault}, t.status
+	p := api.BalancerProblem{Level: api.LevelFault}
+	s := t.status
 	unserved, why := t.outage()
 	other := t.serviceFault()
 	s.Error = strings.TrimPrefix(s.Error, "target "+s.Target+": ")
 	switch {
 	case t.down != "":
-		p.Code, p.Text, p.Remedy = codeDown, t.down, "start or restart the load balancer, and read its log if that fails"
+		p.Code = codeDown
+		p.Text = t.down
+		p.Remedy = "start or restart the load balancer, and read its log if that fails"
 	case s.State == Down:
-		p.Code, p.Text, p.Remedy = codeDown, notRunning(s.Error), "start or restart the load balancer, and read its log if that fails"
+		p.Code = codeDown
+		p.Text = notRunning(s.Error)
+		p.Remedy = "start or restart the load balancer, and read its log if that fails"
 	case s.State == Rejected:
-		p.Code, p.Text, p.Remedy = codeRejected, "rejects its file: "+s.Error, retry
+		p.Code = codeRejected
+		p.Text = "rejects its file: " + s.Error
+		p.Remedy = retry
 	case s.State == BadTmpl:
-		p.Code, p.Text, p.Remedy = codeTemplate, "follows no changes, because its template fails: "+s.Error, retry
+		p.Code = codeTemplate
+		p.Text = "follows no changes, because its template fails: " + s.Error
+		p.Remedy = retry
 	case s.State == IOErr:
-		p.Code, p.Text, p.Remedy = codeUnwritable, "follows no changes, because a file cannot be written: "+s.Error, retry
+		p.Code = codeUnwritable
+		p.Text = "follows no changes, because a file cannot be written: " + s.Error
+		p.Remedy = retry
 	case len(unserved) > 0:
-		p.Code, p.Text, p.Services = codeNoServer, fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why), unserved
+		p.Code = codeNoServer
+		p.Text = fmt.Sprintf("has no working server for %s: %s", strings.Join(unserved, ", "), why)
+		p.Services = unserved
 		p.Remedy = seeStatus + ", and test whether that host can connect to the instances"
 	case other.Text != "":
 		return other
 	case t.expiring != "":
-		p.Code, p.Text, p.Remedy = codeExpires, "serves "+t.expiring, "renew the certificate, and reload the load balancer"
+		p.Code = codeExpires
+		p.Text = "serves " + t.expiring
+		p.Remedy = "renew the certificate, and reload the load balancer"
 	}
 	return p
 }
@@ -196,14 +226,16 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 		p := api.BalancerProblem{Level: api.LevelFault, Services: []string{name}}
 		switch {
 		case t.slow[s.Name] == api.LevelFault:
-			p.Code, p.Remedy = codeSlow, raiseTimeout
+			p.Code = codeSlow
+			p.Remedy = raiseTimeout
 			p.Text = "needs longer than connect_timeout to connect to each server of " + name + ", although their checks pass"
 		case t.ring && s.Redis && len(s.Interrupted) > 0:
 			p.Code = codeShardDown
 			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s", name, strings.Join(s.Interrupted, ", "))
 			p.Remedy = fmt.Sprintf("change nothing, but start Redis and the agent of %[2]s; to give up its keys, run `gossip-lbsync drain %[1]s %[2]s` on each proxy", s.Name, s.Interrupted[0])
 		case t.balancer && s.Lost && !s.Guard.AllowEmpty:
-			p.Code, p.Text = codeNoServer, "has no working server for "+name+": its last members have failed"
+			p.Code = codeNoServer
+			p.Text = "has no working server for " + name + ": its last members have failed"
 			p.Remedy = "start an instance, or remove the service from gossip-lbsync"
 		default:
 			continue
@@ -229,7 +261,8 @@ func (t targetFacts) outage() (services []string, why string) {
 			causes[source.Published(s.Service)] = noServers(s.Name)
 		}
 	}
-	if services = slices.Sorted(maps.Keys(causes)); len(services) > 0 {
+	services = slices.Sorted(maps.Keys(causes))
+	if len(services) > 0 {
 		why = causes[services[0]]
 	}
 	return services, why
@@ -237,7 +270,8 @@ func (t targetFacts) outage() (services []string, why string) {
 
 // remark returns a warning or a note, with a predicate as its text, or nothing.
 func (t targetFacts) remark() api.BalancerProblem {
-	p, s := api.BalancerProblem{Level: api.LevelWarn, Code: codeOutOfSync, Remedy: seeStatus}, t.status
+	p := api.BalancerProblem{Level: api.LevelWarn, Code: codeOutOfSync, Remedy: seeStatus}
+	s := t.status
 	switch {
 	case s.State == OnHold:
 		return api.BalancerProblem{Level: api.LevelOK, Code: codeOnHold, Text: "is on hold " + s.Waits}
@@ -248,30 +282,41 @@ func (t targetFacts) remark() api.BalancerProblem {
 	case s.State == Waiting:
 		p.Text = "is out of sync: " + cmp.Or(s.Waits, "its first update has not ended")
 	case len(t.unused) > 0: // no fault: the operator may have prepared it for later
-		p.Code, p.Text = codeUnused, "passes no requests to "+strings.Join(t.unused, ", ")+", because no frontend or site uses it"
+		p.Code = codeUnused
+		p.Text = "passes no requests to " + strings.Join(t.unused, ", ") + ", because no frontend or site uses it"
 		p.Remedy = "restore that frontend or site, or repeat your `gossip-lbsync init` command"
 	case t.unsaved != nil:
-		p.Code, p.Text = codeUnsaved, "cannot save its state: "+t.unsaved.Error()
+		p.Code = codeUnsaved
+		p.Text = "cannot save its state: " + t.unsaved.Error()
 	}
 	code := t.fault().Code
 	explained := code != "" && code != codeExpires
 	for _, svc := range t.services {
-		at := slices.IndexFunc(svc.Held, func(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor })
+		at := slices.IndexFunc(svc.Held, func(h guard.Held) bool {
+			return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor
+		})
 		if p.Text == "" && at >= 0 {
-			p.Code, p.Text = codeHeld, fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
+			p.Code = codeHeld
+			p.Text = fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
 			p.Services = []string{source.Published(svc.Service)}
 		}
 		if cause := t.failing[svc.Name]; p.Text == "" && cause != "" && !explained {
-			p.Code, p.Text, p.Services = codeUnusable, "cannot use a server that passes its own checks: "+cause, []string{source.Published(svc.Service)}
+			p.Code = codeUnusable
+			p.Text = "cannot use a server that passes its own checks: " + cause
+			p.Services = []string{source.Published(svc.Service)}
 			p.Remedy = "test whether that host can connect to the instance"
 		}
 		if name := source.Published(svc.Service); p.Text == "" && t.slow[svc.Name] == api.LevelWarn {
-			p.Code, p.Services, p.Remedy = codeSlow, []string{name}, raiseTimeout
+			p.Code = codeSlow
+			p.Services = []string{name}
+			p.Remedy = raiseTimeout
 			p.Text = "needs longer than connect_timeout to connect to some servers of " + name + ", although their checks pass"
 		}
 	}
 	if p.Text == "" && t.exposed != "" {
-		p.Code, p.Text, p.Remedy = codeExposed, t.exposed, "run `chgrp nutcracker` and `chmod 640` on that file; gossip-lbsync keeps both"
+		p.Code = codeExposed
+		p.Text = t.exposed
+		p.Remedy = "run `chgrp nutcracker` and `chmod 640` on that file; gossip-lbsync keeps both"
 	}
 	return p
 }

@@ -31,7 +31,9 @@ type dial struct {
 // unchecked returns the servers for which the load balancer has no health check.
 func (t targetState) unchecked(service string, servers []pool.Server) []pool.Server {
 	return slices.DeleteFunc(slices.Clone(servers), func(s pool.Server) bool {
-		return slices.ContainsFunc(t.actualOf(service, []pool.Server{s}), func(a adapter.ActualServer) bool { return a.Health != adapter.HealthUnknown })
+		return slices.ContainsFunc(t.actualOf(service, []pool.Server{s}), func(a adapter.ActualServer) bool {
+			return a.Health != adapter.HealthUnknown
+		})
 	})
 }
 
@@ -70,7 +72,8 @@ func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
 		conn, err := net.DialTimeout("tcp", addr, dialTimeout)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if *d = (dial{ended: time.Now(), err: err}); err == nil {
+		*d = (dial{ended: time.Now(), err: err})
+		if err == nil {
 			_ = conn.Close()
 			l.accepted[key] = d.ended
 		}

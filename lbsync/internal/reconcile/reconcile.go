@@ -112,10 +112,25 @@ type Loop struct {
 
 // New returns a loop that starts with the saved servers.
 func New(o Options) (*Loop, error) {
-	l := &Loop{cfg: o.Config, source: o.Source, store: o.Store, log: o.Log, metrics: o.Metrics, permits: o.Permits, dryRun: o.DryRun,
-		unused: o.Unused, certified: o.Certified, hostNames: o.HostNames,
-		shared: newSharedState(), woken: make(chan struct{}, 1), turned: time.Now(), unsaved: map[string]bool{},
-		questions: map[uint64]*question{}, responses: map[string]map[string]totals{}, accepted: map[[2]string]time.Time{}}
+	l := &Loop{
+		cfg:       o.Config,
+		source:    o.Source,
+		store:     o.Store,
+		log:       o.Log,
+		metrics:   o.Metrics,
+		permits:   o.Permits,
+		dryRun:    o.DryRun,
+		unused:    o.Unused,
+		certified: o.Certified,
+		hostNames: o.HostNames,
+		shared:    newSharedState(),
+		woken:     make(chan struct{}, 1),
+		turned:    time.Now(),
+		unsaved:   map[string]bool{},
+		questions: map[uint64]*question{},
+		responses: map[string]map[string]totals{},
+		accepted:  map[[2]string]time.Time{},
+	}
 	l.saver.write = l.write
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -274,8 +289,15 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	}
 	overrides, ends := l.overrides.Services(now)
 	statuses, again := l.decider.Step(now, decide.View{
-		Members: l.hosts.Complete(view.Members), Distrust: distrust, Until: until, Overrides: overrides, Facts: l.shared.facts(l.cfg),
-		Urgent: l.shared.urgentServices(), NoSites: source.NoSites(view), Unnamed: source.Unnamed(view), Measured: source.Measured(view),
+		Members:   l.hosts.Complete(view.Members),
+		Distrust:  distrust,
+		Until:     until,
+		Overrides: overrides,
+		Facts:     l.shared.facts(l.cfg),
+		Urgent:    l.shared.urgentServices(),
+		NoSites:   source.NoSites(view),
+		Unnamed:   source.Unnamed(view),
+		Measured:  source.Measured(view),
 	}, immediately)
 	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
 }
@@ -284,7 +306,8 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 // or by flush. If that fails, the load balancers are updated all the same. The caller holds mu.
 func (l *Loop) save(st decide.Status) {
 	name := st.Service.Name
-	if l.unsaved[name] = l.unsaved[name] || st.Moved; !st.Changed && !st.SaveNow {
+	l.unsaved[name] = l.unsaved[name] || st.Moved
+	if !st.Changed && !st.SaveNow {
 		return
 	}
 	l.unsaved[name] = false
@@ -325,7 +348,10 @@ func (l *Loop) permit(ctx context.Context, t Updater) (func(), error) {
 		if errors.As(err, &wait) {
 			until = wait.Again
 		}
-		return nil, &reload.WaitError{Why: "other load balancers of group " + group.Name + ": " + err.Error(), Again: until}
+		return nil, &reload.WaitError{
+			Why:   "other load balancers of group " + group.Name + ": " + err.Error(),
+			Again: until,
+		}
 	}
 	return release, nil
 }

@@ -32,7 +32,8 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 	p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; `gossip why -service %[1]s` shows each instance", name)
 	outage, servers := r.Judge(time.Now())
 	if outage {
-		p.Level, p.Code = api.LevelFault, api.CodeRequestsFail
+		p.Level = api.LevelFault
+		p.Code = api.CodeRequestsFail
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over half of the requests to %s", w.ID(), name)
 		if r.unconnected {
 			p.Remedy = "connections fail although checks pass: if the network is slow, " + raiseTimeout
@@ -40,13 +41,16 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 		return append(list, p)
 	}
 	if r.Degraded(time.Now(), servers) {
-		p.Level, p.Code = api.LevelWarn, api.CodeManyRequestsFail
+		p.Level = api.LevelWarn
+		p.Code = api.CodeManyRequestsFail
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over a tenth of the requests to %s", w.ID(), name)
 		list = append(list, p)
 	}
 	for _, server := range servers {
 		if srv, listed := l.decider.Status(s.Name).Service.Server(server); listed && !srv.Draining() {
-			p.Level, p.Code, p.Node = api.LevelWarn, api.CodeInstanceRequestsFail, srv.Member
+			p.Level = api.LevelWarn
+			p.Code = api.CodeInstanceRequestsFail
+			p.Node = srv.Member
 			p.Text = fmt.Sprintf("%s gets 5xx or no answer for over 5%% of the requests to %s on %s", w.ID(), name, srv.Member)
 			p.Remedy = fmt.Sprintf("read the log of %s on %s; `gossip why -service %[1]s` shows each instance", name, srv.Member)
 			list = append(list, p)
@@ -71,7 +75,12 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 				// An instance that is not in the backend gets no requests.
 				if _, counted := r.last[server]; counted || w.sample.missing[s.Name] == "" {
 					perSecond, failed := r.Rate(now, server)
-					list = append(list, api.InstanceRequests{Node: m.Name, ID: id, PerSecond: perSecond, FailedShare: failed})
+					list = append(list, api.InstanceRequests{
+						Node:        m.Name,
+						ID:          id,
+						PerSecond:   perSecond,
+						FailedShare: failed,
+					})
 				}
 			}
 		}

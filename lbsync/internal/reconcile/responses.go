@@ -68,11 +68,13 @@ func (r *reading) advance(is adapter.Counters, inUse bool) (got api.RequestCount
 	if is.Assigned < was.Assigned || is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
 		was = reading{} // the server was added again
 	}
-	answered, refused := is.Answered-was.Answered, is.Refused-was.Refused
+	answered := is.Answered - was.Answered
+	refused := is.Refused - was.Refused
 	unanswered := is.Attempts - was.Attempts - (is.Retried - was.Retried) - answered - refused
 	aborts := max(0, is.Aborts-was.Aborts)
 	broken := max(0, min(is.Faults-was.Faults-aborts, unanswered))
-	failed, explained := is.Failed-was.Failed, was.explained+broken+max(0, is.Abandoned-was.Abandoned)
+	failed := is.Failed - was.Failed
+	explained := was.explained + broken + max(0, is.Abandoned-was.Abandoned)
 	if inUse {
 		broken += max(0, is.Unanswered-explained)
 	}
@@ -113,11 +115,17 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 	}
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
-	if w.sample.err = err; err != nil {
+	w.sample.err = err
+	if err != nil {
 		return
 	}
 	before := w.sample
-	w.sample = sample{instance: actual.Instance, servers: map[sampled]reading{}, missing: map[string]string{}, waiting: map[[2]string]uint64{}}
+	w.sample = sample{
+		instance: actual.Instance,
+		servers:  map[sampled]reading{},
+		missing:  map[string]string{},
+		waiting:  map[[2]string]uint64{},
+	}
 	servers := map[string][]adapter.ActualServer{}
 	for _, srv := range actual.Servers {
 		if srv.Counters.ID == "" {
@@ -135,7 +143,10 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 
 // countService is noteCounters for the servers of one service. The caller holds mu.
 func (w *worker) countService(s config.Service, servers []adapter.ActualServer, before sample) {
-	l, now, counts, members := w.loop, time.Now(), requests.Counts{}, map[string]string{}
+	l := w.loop
+	now := time.Now()
+	counts := requests.Counts{}
+	members := map[string]string{}
 	for _, i := range l.decider.Kept(s.Name).Instances {
 		members[i.Server.Name] = i.Server.Member
 	}
@@ -160,7 +171,11 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		w.sample.servers[key], counts[srv.Name] = last, counts[srv.Name].Add(got)
 		if member := members[srv.Name]; member != "" {
 			t := sums[member]
-			t.Node, t.Total, t.Errors, t.Sent, t.seen = member, t.Total+got.Total, t.Errors+got.Errors, t.Sent+sent, now
+			t.Node = member
+			t.Total = t.Total + got.Total
+			t.Errors = t.Errors + got.Errors
+			t.Sent = t.Sent + sent
+			t.seen = now
 			sums[member] = t
 			w.sample.waiting[[2]string{s.Name, member}] += uint64(last.waiting)
 		}
@@ -172,7 +187,8 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		r.unconnected = 2*unconnected > failed
 	}
 	l.metrics.count(w.ID(), s.Name, counts)
-	r.last, w.recent[s.Name] = counts, r
+	r.last = counts
+	w.recent[s.Name] = r
 }
 
 // targetsOf returns each service with a published name, with each of its targets.
@@ -229,7 +245,8 @@ func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer
 		r := l.responses[service][member].BalancerResponses
 		r.Tracked = true
 		for s, w := range l.targetsOf(service) {
-			r.Tracked, r.Waiting = r.Tracked && w.sample.err == nil, r.Waiting+w.sample.waiting[[2]string{s.Name, member}]
+			r.Tracked = r.Tracked && w.sample.err == nil
+			r.Waiting = r.Waiting + w.sample.waiting[[2]string{s.Name, member}]
 		}
 		list = append(list, r)
 	}

@@ -41,8 +41,13 @@ type observed struct {
 }
 
 func newSharedState() *sharedState {
-	return &sharedState{sets: map[string]desiredSet{}, changed: make(chan struct{}), targets: map[string]observed{}, observedChange: make(chan struct{}, 1),
-		urgent: map[string]time.Time{}}
+	return &sharedState{
+		sets:           map[string]desiredSet{},
+		changed:        make(chan struct{}),
+		targets:        map[string]observed{},
+		observedChange: make(chan struct{}, 1),
+		urgent:         map[string]time.Time{},
+	}
 }
 
 func (b *sharedState) setServers(name string, e desiredSet) {

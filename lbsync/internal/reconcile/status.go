@@ -81,13 +81,15 @@ type TargetStatus struct {
 
 func (s *TargetStatus) enter(state TargetState) {
 	if s.State != state {
-		s.State, s.Since = state, time.Now()
+		s.State = state
+		s.Since = time.Now()
 	}
 }
 
 // take updates the status with the result of a pass.
 func (s *TargetStatus) take(res apply.Result, err error) {
-	s.Waits, s.Remains = res.Waits, res.Remains
+	s.Waits = res.Waits
+	s.Remains = res.Remains
 	if s.State != Rejected || res.Waits == "" {
 		s.Error = "" // otherwise it is why the next attempt waits
 	}
@@ -95,7 +97,9 @@ func (s *TargetStatus) take(res apply.Result, err error) {
 		s.Hash = res.Hash
 	}
 	if res.Seen {
-		s.Instance, s.Version, s.OldWorkers = res.Actual.Instance, res.Actual.Version, res.Actual.OldWorkers
+		s.Instance = res.Actual.Instance
+		s.Version = res.Actual.Version
+		s.OldWorkers = res.Actual.OldWorkers
 	}
 	if res.Reloaded {
 		s.LastReload = time.Now()
@@ -109,7 +113,8 @@ func (s *TargetStatus) take(res apply.Result, err error) {
 			s.enter(Due)
 		}
 	default:
-		if s.LastSuccess = time.Now(); s.State != Outage { // updateOutage ends an outage
+		s.LastSuccess = time.Now()
+		if s.State != Outage { // updateOutage ends an outage
 			s.enter(InSync)
 		}
 	}
@@ -141,8 +146,18 @@ func (l *Loop) Status() Status {
 	defer l.mu.Unlock()
 	view := l.view
 	distrust, _ := source.Trust(view, l.failures, l.cfg.Source.Settle, time.Now())
-	out := Status{Overrides: l.overrides.Live(time.Now()), Services: []ServiceStatus{}, Targets: []TargetStatus{},
-		Agent: AgentStatus{Address: l.cfg.Source.Address, Connected: view.Connected, Since: view.Since, Members: map[string]int{}, Distrust: distrust}}
+	out := Status{
+		Overrides: l.overrides.Live(time.Now()),
+		Services:  []ServiceStatus{},
+		Targets:   []TargetStatus{},
+		Agent: AgentStatus{
+			Address:   l.cfg.Source.Address,
+			Connected: view.Connected,
+			Since:     view.Since,
+			Members:   map[string]int{},
+			Distrust:  distrust,
+		},
+	}
 	out.Problems = l.problems()
 	out.Agent.Isolated = source.Isolation(view)
 	if view.Err != nil && !view.Connected {
@@ -160,10 +175,13 @@ func (l *Loop) Status() Status {
 	for _, w := range l.workers {
 		t := w.snapshot()
 		if t.State == InSync && unsaved != nil {
-			t.State, t.Since, t.Error = IOErr, time.Time{}, unsaved.Error()
+			t.State = IOErr
+			t.Since = time.Time{}
+			t.Error = unsaved.Error()
 		}
 		if t.State == InSync && out.Agent.Isolated != "" {
-			t.State, t.Since = Isolated, time.Time{}
+			t.State = Isolated
+			t.Since = time.Time{}
 		}
 		out.Targets = append(out.Targets, t)
 	}
@@ -178,7 +196,10 @@ func (l *Loop) serviceStatus(name string) ServiceStatus {
 		}
 	}
 	st := l.decider.Status(name)
-	out.Waiting, out.HeldSet, out.Due, out.Failover = st.Waiting, st.HeldSet, st.Due, st.Failover
+	out.Waiting = st.Waiting
+	out.HeldSet = st.HeldSet
+	out.Due = st.Due
+	out.Failover = st.Failover
 	for _, h := range st.Held {
 		out.Held = append(out.Held, desired.Reason{Member: h.Name, Reason: h.Reason})
 	}

@@ -108,7 +108,8 @@ type failedReload struct {
 
 // main identifies the version of the main configuration file; empty if unknown.
 func (w *worker) main() string {
-	cfg, path := w.Config(), ""
+	cfg := w.Config()
+	path := ""
 	switch {
 	case cfg.HAProxy != nil:
 		path = cfg.HAProxy.Main
@@ -124,9 +125,15 @@ func (w *worker) main() string {
 
 func (l *Loop) newWorker(t Updater) *worker {
 	cfg := t.Config()
-	return &worker{Updater: t, loop: l, log: l.log.With("target", t.ID()), status: TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
-		count: make(chan struct{}, 1), recent: map[string]*recent{},
-		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))}}
+	return &worker{
+		Updater: t,
+		loop:    l,
+		log:     l.log.With("target", t.ID()),
+		status:  TargetStatus{Target: t.ID(), State: Waiting, Since: time.Now()},
+		count:   make(chan struct{}, 1),
+		recent:  map[string]*recent{},
+		reloads: rate.Bucket{PerSecond: 1 / cfg.Reload.MinInterval.Seconds(), Burst: float64(max(cfg.Reload.Burst, 1))},
+	}
 }
 
 // follow keeps the target in sync until ctx ends.
@@ -141,7 +148,8 @@ func (w *worker) follow(ctx context.Context) {
 		if until := w.loop.heldUntil(w.ID()); !until.IsZero() {
 			w.set(func(s *TargetStatus) {
 				s.enter(OnHold)
-				s.Error, s.Waits = "", "until "+until.UTC().Format(time.RFC3339)
+				s.Error = ""
+				s.Waits = "until " + until.UTC().Format(time.RFC3339)
 			})
 			next = until
 		} else if order.waits != "" {
@@ -149,7 +157,8 @@ func (w *worker) follow(ctx context.Context) {
 		} else if w.loop.dryRun {
 			w.preview(ctx, order)
 		} else {
-			if next = w.pass(ctx, order, next); next.IsZero() {
+			next = w.pass(ctx, order, next)
+			if next.IsZero() {
 				return
 			}
 		}
@@ -179,7 +188,8 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 		case <-urgent:
 			start := time.Now()
 			actual, err := w.Read(ctx)
-			if took = time.Since(start); err == nil {
+			took = time.Since(start)
+			if err == nil {
 				if actual.Instance != w.instance {
 					return true
 				}
@@ -256,7 +266,9 @@ func (w *worker) pass(ctx context.Context, o desiredState, next time.Time) time.
 	}
 	w.logResult(res)
 	if res.Waits == "" { // a postponed reload may be the failed one: keep its pauses
-		w.retry, w.lastErr, w.failed = 0, "", failedReload{}
+		w.retry = 0
+		w.lastErr = ""
+		w.failed = failedReload{}
 	}
 	if w.Traits().Runtime && o.inTransition() {
 		next = decide.Earlier(next, time.Now().Add(min(minWatch<<min(w.watched, 10), maxWatch)))
@@ -337,7 +349,8 @@ func (w *worker) report(o desiredState, res apply.Result, err error) {
 	w.loop.shared.report(w.ID(), found)
 	w.set(func(s *TargetStatus) {
 		w.tried = o.gens()
-		if s.take(res, err); err != nil && (s.State == BadTmpl || s.State == Rejected) {
+		s.take(res, err)
+		if err != nil && (s.State == BadTmpl || s.State == Rejected) {
 			w.refused = refusal{o.commonGen, s.Error}
 		}
 	})
@@ -371,7 +384,8 @@ func (w *worker) lastPass() (TargetStatus, refusal) {
 
 // logResult logs a successful pass.
 func (w *worker) logResult(res apply.Result) {
-	what, changed := "in sync", res.Wrote || res.Reloaded || len(res.Commands) > 0
+	what := "in sync"
+	changed := res.Wrote || res.Reloaded || len(res.Commands) > 0
 	if res.Waits != "" {
 		what = "in sync, except for a postponed reload"
 	} else if w.retry != 0 {

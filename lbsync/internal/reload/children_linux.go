@@ -66,7 +66,8 @@ func handles(pid int, signal string) bool {
 			if err != nil {
 				return true
 			}
-			masks, found = masks|mask, true
+			masks = masks | mask
+			found = true
 		}
 	}
 	return !found || masks&(1<<(signals[signal]-1)) != 0

@@ -72,7 +72,9 @@ var servers = template.FuncMap{
 	},
 	// withTag TAG SERVERS: the servers whose instance has the tag.
 	"withTag": func(tag string, list []pool.Server) []pool.Server {
-		return slices.DeleteFunc(slices.Clone(list), func(s pool.Server) bool { return !slices.Contains(s.ServiceTags, tag) })
+		return slices.DeleteFunc(slices.Clone(list), func(s pool.Server) bool {
+			return !slices.Contains(s.ServiceTags, tag)
+		})
 	},
 	// groupBy KEY SERVERS: groups by name, addr, state, family or tag, sorted by it, each with .Key and .Servers.
 	"groupBy": groupBy,
@@ -199,7 +201,8 @@ var words = template.FuncMap{
 			if strings.TrimSpace(line) != "" {
 				b.WriteString(strings.Repeat(" ", max(0, min(n, 100))))
 			}
-			if b.WriteString(line); b.Len() > MaxSize {
+			b.WriteString(line)
+			if b.Len() > MaxSize {
 				break
 			}
 		}

@@ -48,13 +48,15 @@ func printf(format string, args ...any) (string, error) {
 			widest = max(widest, min(int64(n), MaxSize), min(-int64(n), MaxSize))
 		}
 	}
-	inVerb, number := false, int64(0)
+	inVerb := false
+	number := int64(0)
 	for _, c := range []byte(format) {
 		if inVerb && c >= '0' && c <= '9' {
 			number = min(10*number+int64(c-'0'), MaxSize)
 			continue
 		}
-		size, number = size+number, 0
+		size = size + number
+		number = 0
 		switch {
 		case inVerb && c == '[':
 			size += longest
@@ -105,7 +107,8 @@ func checkNesting(name, text string) error {
 			}
 			depth++
 		case len(outer) > 0:
-			depth, outer = outer[len(outer)-1], outer[:len(outer)-1]
+			depth = outer[len(outer)-1]
+			outer = outer[:len(outer)-1]
 		}
 		if depth > maxNesting {
 			return fmt.Errorf("template: %s:%d: actions are nested more than %d deep", name, 1+strings.Count(text[:at], "\n"), maxNesting)
@@ -133,7 +136,8 @@ func addCheckpoints(t *template.Template) map[*byte]checkpoint {
 		if tmpl.Tree == nil {
 			continue
 		}
-		depth, deepest := 0, 0
+		depth := 0
+		deepest := 0
 		var steps func(*parse.ListNode) int
 		steps = func(list *parse.ListNode) (n int) {
 			if list == nil {
@@ -159,7 +163,8 @@ func addCheckpoints(t *template.Template) map[*byte]checkpoint {
 		}
 		root := tmpl.Root
 		cost := 1 + steps(root)
-		first, last := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, cost, deepest}, checkpoint{depth: -deepest}
+		first := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, cost, deepest}
+		last := checkpoint{depth: -deepest}
 		root.Nodes = slices.Concat([]parse.Node{mark(first)}, root.Nodes, []parse.Node{mark(last)})
 	}
 	return all
@@ -186,7 +191,12 @@ func (t *Template) newOutput(data Data) *output {
 		items += int64(1 + len(s.Servers))
 	}
 	t.budget.begin(items, data.entries)
-	return &output{name: t.tmpl.Name(), checkpoints: t.checkpoints, limit: int(min(baseSteps+itemSteps*items, 1<<30)), budget: &t.budget}
+	return &output{
+		name:        t.tmpl.Name(),
+		checkpoints: t.checkpoints,
+		limit:       int(min(baseSteps+itemSteps*items, 1<<30)),
+		budget:      &t.budget,
+	}
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -202,7 +212,8 @@ func (o *output) Write(p []byte) (int, error) {
 }
 
 func (o *output) pass(c checkpoint) error {
-	o.steps, o.depth = o.steps+c.steps, o.depth+c.depth
+	o.steps = o.steps + c.steps
+	o.depth = o.depth + c.depth
 	var cause string
 	switch {
 	case c.depth < 0:
@@ -212,7 +223,8 @@ func (o *output) pass(c checkpoint) error {
 	case o.steps > o.limit:
 		cause = fmt.Sprintf("it takes more than %d steps", o.limit)
 	default:
-		if cause = o.budget.lateness(); cause == "" {
+		cause = o.budget.lateness()
+		if cause == "" {
 			return nil
 		}
 	}

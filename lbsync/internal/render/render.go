@@ -36,7 +36,13 @@ type Backend struct{ Name, Service, Options string }
 
 // NewData returns the data for the templates of a target.
 func NewData(cfg config.Target, pools adapter.Pools) Data {
-	d := Data{Target: struct{ Kind, Name string }{cfg.Kind, cfg.Name}, Node: pools.Node, Services: pools.Services, Vars: cfg.Vars, entries: pools.Entries}
+	d := Data{
+		Target:   struct{ Kind, Name string }{cfg.Kind, cfg.Name},
+		Node:     pools.Node,
+		Services: pools.Services,
+		Vars:     cfg.Vars,
+		entries:  pools.Entries,
+	}
 	switch cfg.Kind {
 	case config.KindHAProxy:
 		for _, b := range cfg.HAProxy.Backends {

@@ -63,7 +63,8 @@ func (w *Window) Rate(now time.Time, server string) (perSecond, failed float64) 
 	var span time.Duration
 	for _, s := range w.samples {
 		if now.Sub(s.to) < recentTime {
-			sum, span = sum.Add(s.servers[server]), span+s.to.Sub(s.from)
+			sum = sum.Add(s.servers[server])
+			span = span + s.to.Sub(s.from)
 		}
 	}
 	return float64(sum.Total) / max(span, minSample).Seconds(), sum.Share()
@@ -106,12 +107,16 @@ func (w *Window) Degraded(now time.Time, except []string) bool {
 func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.RequestCount) bool {
 	var minute, recent struct{ own, others api.RequestCount }
 	for _, s := range slices.Backward(w.samples) {
-		age, own := now.Sub(s.to), part(s)
+		age := now.Sub(s.to)
+		own := part(s)
 		if age >= length {
 			break
 		}
 		minute.own = minute.own.Add(own)
-		minute.others = minute.others.Add(api.RequestCount{Total: s.all.Total - own.Total, Errors: s.all.Errors - own.Errors})
+		minute.others = minute.others.Add(api.RequestCount{
+			Total:  s.all.Total - own.Total,
+			Errors: s.all.Errors - own.Errors,
+		})
 		if age < recentTime || recent.own.Total < recentRequests {
 			recent = minute
 		}

@@ -70,7 +70,8 @@ func (c Certificates) Due(now time.Time) string {
 	first := slices.MinFunc(due, func(a, b Endpoint) int {
 		return cmp.Or(c[a].NotAfter.Compare(c[b].NotAfter), cmp.Compare(a.Host, b.Host))
 	})
-	verb, end := "expires", c[first].NotAfter
+	verb := "expires"
+	end := c[first].NotAfter
 	if now.After(end) {
 		verb = "has expired"
 	}

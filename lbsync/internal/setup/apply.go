@@ -213,7 +213,8 @@ func (r *run) rollBack(cause error) error {
 	var errs []error
 	for _, undo := range slices.Backward(r.undo) {
 		err := undo()
-		if errs = append(errs, err); errors.Is(err, errRestore) {
+		errs = append(errs, err)
+		if errors.Is(err, errRestore) {
 			return fmt.Errorf("%w\nnot all changes are undone: %w", cause, errors.Join(errs...))
 		}
 	}

@@ -77,7 +77,8 @@ func (f facts) readPEM(path, kind string) (blocks []*pem.Block, err error) {
 	}
 	unread := bytes.Count(text, []byte("-----BEGIN "))
 	for block, rest := pem.Decode(bytes.TrimPrefix(text, []byte("\ufeff"))); block != nil; block, rest = pem.Decode(rest) {
-		if unread--; strings.HasSuffix(block.Type, kind) {
+		unread--
+		if strings.HasSuffix(block.Type, kind) {
 			blocks = append(blocks, block)
 		}
 	}
@@ -103,7 +104,10 @@ func (p *plan) noteRenewal(f facts) {
 		return
 	}
 	file, _ := edit(f.files, filepath.Join(dir, "renewal", filepath.Base(filepath.Dir(f.cert.chain))+".conf"))
-	has := func(line string) bool { _, ok := file.find(line); return ok }
+	has := func(line string) bool {
+		_, ok := file.find(line)
+		return ok
+	}
 	port := fmt.Sprint("http01_port = ", f.certbotPort)
 	if has("authenticator = webroot") || has("authenticator = standalone") && !has(port) {
 		p.note("Renewals may fail, because %s passes challenges to port %d. In [renewalparams] of %s, set:\n"+
@@ -120,7 +124,8 @@ func (f facts) renewalHook(cert keyPair) (change, error) {
 	}
 	c, err := edit(f.files, filepath.Join(dir, "renewal-hooks/deploy", "gossip-lbsync-"+f.Unit))
 	if c.old == nil {
-		c.next, c.mode = f.reloadScript(), 0o755
+		c.next = f.reloadScript()
+		c.mode = 0o755
 	}
 	return c, err
 }
@@ -140,7 +145,8 @@ func (p *plan) dropHooks(f facts, routes []route) {
 	seen := map[string]bool{}
 	for _, r := range routes {
 		if c, err := f.renewalHook(r.cert); err == nil && !seen[c.path] && bytes.Equal(c.old, f.reloadScript()) {
-			c.next, seen[c.path] = nil, true
+			c.next = nil
+			seen[c.path] = true
 			p.obsolete = append(p.obsolete, c)
 		}
 	}

@@ -146,7 +146,8 @@ func (r *run) writeFile(c change) error {
 	}
 	saved := stem + ".bak"
 	for n := 2; ; n++ {
-		if err = safefile.Create(saved, c.old, info.Mode().Perm()&^0o111); !errors.Is(err, fs.ErrExist) {
+		err = safefile.Create(saved, c.old, info.Mode().Perm()&^0o111)
+		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
 		saved = fmt.Sprintf("%s-%d.bak", stem, n)

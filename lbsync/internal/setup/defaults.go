@@ -90,7 +90,9 @@ var proxyProtocol = []string{"send-proxy", "send-proxy-v2", "send-proxy-v2-ssl",
 
 // inherits reports whether default-server has an option.
 func inherits(defaults conf.Section, option string) bool {
-	return slices.ContainsFunc(defaults.Lines, func(l conf.Line) bool { return l.Is("default-server") && slices.Contains(l.Words, option) })
+	return slices.ContainsFunc(defaults.Lines, func(l conf.Line) bool {
+		return l.Is("default-server") && slices.Contains(l.Words, option)
+	})
 }
 
 // cancelInherited returns no-OPTION for each of the options that is inherited.

@@ -117,7 +117,8 @@ func union(list, more []string) []string {
 // withPort returns the addresses with another port.
 func withPort(list []netip.AddrPort, port uint16) (all []netip.AddrPort) {
 	for _, at := range list {
-		if at = netip.AddrPortFrom(at.Addr(), port); !slices.Contains(all, at) {
+		at = netip.AddrPortFrom(at.Addr(), port)
+		if !slices.Contains(all, at) {
 			all = append(all, at)
 		}
 	}

@@ -152,14 +152,20 @@ func (f facts) frontends(main change) (all []frontend) {
 }
 
 func (f facts) readFrontend(s conf.Section) frontend {
-	fe := frontend{name: s.Name, named: s.Has("http-request", setHost), tcp: s.Has("mode", modeTCP), tcplog: s.Has("option", "tcplog")}
+	fe := frontend{
+		name:   s.Name,
+		named:  s.Has("http-request", setHost),
+		tcp:    s.Has("mode", modeTCP),
+		tcplog: s.Has("option", "tcplog"),
+	}
 	fe.idleClose = s.Has("option", idleClose)
 	for _, l := range s.Lines {
 		at := conf.Binds([]conf.Section{{Lines: []conf.Line{l}}})
 		switch w := l.Words; {
 		case len(w) < 2 || w[1] == fe.localBackend():
 		case l.Is("bind") && isOwnList(option(w, "crt-list")):
-			fe.tls, fe.crtList = append(fe.tls, at...), option(w, "crt-list")
+			fe.tls = append(fe.tls, at...)
+			fe.crtList = option(w, "crt-list")
 		case l.Is("bind") && !slices.Contains(w, "ssl"):
 			fe.plain = append(fe.plain, at...)
 		case l.Is("acl", "trusted_proxy", "src"):

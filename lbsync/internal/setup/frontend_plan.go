@@ -26,7 +26,8 @@ func (h *haproxyPlanner) addFrontend() error {
 	if slices.ContainsFunc(sections, func(s conf.Section) bool { return s.IsBackend(h.Name) }) {
 		return fmt.Errorf("haproxy has a backend %s already; choose another name with -name", h.Name)
 	}
-	if h.listens = h.onlyPort() && slices.ContainsFunc(sections, h.wanted); h.listens {
+	h.listens = h.onlyPort() && slices.ContainsFunc(sections, h.wanted)
+	if h.listens {
 		return nil
 	}
 	old, err := h.frontendOfPort(sections)
@@ -38,7 +39,8 @@ func (h *haproxyPlanner) addFrontend() error {
 		return err
 	}
 	if next.secure() && len(next.tls) == 0 {
-		next.tls, next.crtList = withPort(next.plain, h.tlsPort), filepath.Join(filepath.Dir(h.main.path), certDir, next.name+".list")
+		next.tls = withPort(next.plain, h.tlsPort)
+		next.crtList = filepath.Join(filepath.Dir(h.main.path), certDir, next.name+".list")
 		if !cli.Word(next.crtList) {
 			return fmt.Errorf("the path %q cannot be used in a crt-list; move the configuration of haproxy", next.crtList)
 		}
@@ -47,7 +49,9 @@ func (h *haproxyPlanner) addFrontend() error {
 		}
 		h.opens = next.tls
 	}
-	if h.front, h.tls = next.front, next.tls; next.equal(old.front) {
+	h.front = next.front
+	h.tls = next.tls
+	if next.equal(old.front) {
 		return nil
 	}
 	next.passing = (old.passing || !h.listens) && next.onlyPort() && !next.tcp
@@ -57,7 +61,8 @@ func (h *haproxyPlanner) addFrontend() error {
 	if old.earlier || !h.listens {
 		next.idleClose = h.knowsOption(idleClose)
 	}
-	next.earlier, next.named = false, old.named || len(next.routes) > 0
+	next.earlier = false
+	next.named = old.named || len(next.routes) > 0
 	if !h.listens {
 		h.main.add(next.text())
 	} else if err := h.main.merge(old.span, old.text(), next.text()); err != nil {
@@ -77,7 +82,8 @@ func (h *haproxyPlanner) mainDefaults() conf.Section {
 // frontendOfPort returns the frontend that init has written for the address, or an empty one.
 func (h *haproxyPlanner) frontendOfPort(sections []conf.Section) (frontend, error) {
 	for _, fe := range h.frontends(h.main) {
-		if h.listens = slices.Contains(fe.plain, h.at) && !fe.tcp && !h.tcp; h.listens {
+		h.listens = slices.Contains(fe.plain, h.at) && !fe.tcp && !h.tcp
+		if h.listens {
 			return fe, nil
 		}
 	}
@@ -117,7 +123,8 @@ func (h *haproxyPlanner) removeRoutes() error {
 		if !h.selects(old.plain) {
 			continue
 		}
-		lines, next := h.main.lines()[old.span.from:old.span.to], old
+		lines := h.main.lines()[old.span.from:old.span.to]
+		next := old
 		edits := h.main.edits(old.span, old.text())
 		next.front = old.without(h.Request, func(host string) bool {
 			return !slices.ContainsFunc(lines, func(line string) bool { return sameLine(line, old.rule(host)) }) || !old.named && len(edits) > 0
@@ -131,7 +138,8 @@ func (h *haproxyPlanner) removeRoutes() error {
 		if !next.secure() {
 			next.tls = nil
 		}
-		if next.named = len(next.routes)+len(edits) > 0; !next.named { // edited lines may use the rules for names
+		next.named = len(next.routes)+len(edits) > 0
+		if !next.named { // edited lines may use the rules for names
 			locals = append(locals, old.localText(h.certbotPort, h.mainDefaults()))
 		}
 		if next.empty() && len(edits) == 0 {

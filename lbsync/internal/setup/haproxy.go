@@ -94,7 +94,10 @@ func haproxyKnows(ctx context.Context, limit time.Duration, option string) bool 
 	if err != nil {
 		return false
 	}
-	defer func() { _ = file.Close(); _ = os.Remove(file.Name()) }()
+	defer func() {
+		_ = file.Close()
+		_ = os.Remove(file.Name())
+	}()
 	fmt.Fprintf(file, "frontend test\n mode http\n bind 127.0.0.1:8080\n option %s\n", option)
 	_, err = command.Run(ctx, limit, []string{"haproxy", "-c", "-f", file.Name()})
 	return err == nil
@@ -245,7 +248,8 @@ func (h *haproxyPlanner) inherited(dest string) conf.Section {
 func (h *haproxyPlanner) renewBackend() error {
 	reset, _ := resetChecks(h.Request, h.inherited(h.generated.path))
 	s, ok := h.own.find(earlierBackendBlock(h.Request, reset))
-	if h.renewsBackend = ok && len(h.Hosts) > 0; !h.renewsBackend {
+	h.renewsBackend = ok && len(h.Hosts) > 0
+	if !h.renewsBackend {
 		return nil
 	}
 	h.own.replace(s, linesOf(renewedBackendBlock(h.Request, reset)))
@@ -256,7 +260,8 @@ func (h *haproxyPlanner) renewBackend() error {
 func (h *haproxyPlanner) checkMode() error {
 	backends := h.target.HAProxy.Backends
 	mode := backends[slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })].Mode
-	if h.tcp = mode == modeTCP; cmp.Or(h.Mode, mode) != mode || h.tcp && !h.onlyPort() {
+	h.tcp = mode == modeTCP
+	if cmp.Or(h.Mode, mode) != mode || h.tcp && !h.onlyPort() {
 		return fmt.Errorf("backend %s has the mode %s; first run init with -remove, or choose another name with -name", h.Name, mode)
 	}
 	return nil
@@ -371,7 +376,8 @@ func (h *haproxyPlanner) addFile() error {
 		if err := h.env.addOptions("-f " + dest); err != nil {
 			return err
 		}
-		if h.argv = h.env.argv(); !reads(h.argv, dest) {
+		h.argv = h.env.argv()
+		if !reads(h.argv, dest) {
 			return fmt.Errorf("cannot add `-f %s` to the command line of %s; add it by hand, and run the command again", dest, h.unit.name)
 		}
 	}

@@ -28,7 +28,8 @@ func align(a, b []string) []int {
 	for i := range slices.Backward(a) {
 		common[i] = make([]int, len(b)+1)
 		for j := range slices.Backward(b) {
-			if common[i][j] = max(common[i+1][j], common[i][j+1]); sameLine(a[i], b[j]) {
+			common[i][j] = max(common[i+1][j], common[i][j+1])
+			if sameLine(a[i], b[j]) {
 				common[i][j] = common[i+1][j+1] + 1
 			}
 		}
@@ -38,7 +39,8 @@ func align(a, b []string) []int {
 		switch {
 		case sameLine(a[i], b[j]):
 			at[i] = j
-			i, j = i+1, j+1
+			i = i + 1
+			j = j + 1
 		case common[i+1][j] >= common[i][j+1]:
 			i++
 		default:
@@ -61,14 +63,19 @@ func (c change) edits(s span, written string) (edited []string) {
 
 // merge applies the difference between two texts of init to a span, and keeps the edits of the user.
 func (c *change) merge(s span, written, wanted string) error {
-	have, old, next := c.lines()[s.from:s.to], linesOf(written), linesOf(wanted)
-	inHave, inNext := append(align(old, have), len(have)), append(align(old, next), len(next))
+	have := c.lines()[s.from:s.to]
+	old := linesOf(written)
+	next := linesOf(wanted)
+	inHave := append(align(old, have), len(have))
+	inNext := append(align(old, next), len(next))
 	var result []string
 	var missing string // a line that must go, and that the user has changed
-	h, n := 0, 0
+	h := 0
+	n := 0
 	for i := range inHave {
 		if inHave[i] >= 0 {
-			result, h = append(result, have[h:inHave[i]]...), inHave[i]+1
+			result = append(result, have[h:inHave[i]]...)
+			h = inHave[i] + 1
 		}
 		if inNext[i] < 0 {
 			if inHave[i] < 0 {
@@ -80,7 +87,9 @@ func (c *change) merge(s span, written, wanted string) error {
 		if missing != "" && len(added) > 0 {
 			return fmt.Errorf("init must replace `%s` in %s, but that line was edited; restore it, or make the change by hand", missing, c.path)
 		}
-		result, n, missing = append(result, added...), inNext[i]+1, ""
+		result = append(result, added...)
+		n = inNext[i] + 1
+		missing = ""
 		if i < len(old) && inHave[i] >= 0 {
 			result = append(result, have[inHave[i]])
 		}
@@ -103,7 +112,8 @@ func (c *change) replace(s span, lines []string) {
 
 // find returns where the file has the lines of a text.
 func (c change) find(text string) (span, bool) {
-	have, want := c.lines(), linesOf(text)
+	have := c.lines()
+	want := linesOf(text)
 	for i := 0; len(want) > 0 && i+len(want) <= len(have); i++ {
 		if slices.EqualFunc(have[i:i+len(want)], want, sameLine) {
 			return span{i, i + len(want)}, true

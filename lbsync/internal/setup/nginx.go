@@ -27,7 +27,10 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = out.Close(); _ = os.Remove(out.Name()) }()
+	defer func() {
+		_ = out.Close()
+		_ = os.Remove(out.Name())
+	}()
 	argv := []string{"sh", "-c", `exec "$@" >"$0"`, out.Name(), "nginx", "-T", "-q"}
 	if main != "" {
 		argv = append(argv, "-c", main)
@@ -67,7 +70,10 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		return nil, fmt.Errorf("the PID file of nginx is unknown; set `pid` to an absolute path in %s", files[0])
 	}
 	dir := cmp.Or(f.Dir, filepath.Join(filepath.Dir(files[0]), "conf.d"))
-	p := &plan{names: func(text []byte) []string { all, _ := parseNginx(string(text)); return arguments(all, "upstream") }}
+	p := &plan{names: func(text []byte) []string {
+		all, _ := parseNginx(string(text))
+		return arguments(all, "upstream")
+	}}
 	target := newTarget{
 		is: func(t config.Target) bool {
 			return t.Nginx != nil && t.Nginx.Section == config.SectionHTTP && (t.Nginx.Main == main || t.Nginx.Main == files[0])
@@ -154,7 +160,9 @@ func passes(all []directive) (found []directive) {
 
 // proxiesTo reports whether a directive passes requests to an upstream or host of that name.
 func proxiesTo(list []directive, name string) bool {
-	return slices.ContainsFunc(arguments(list, "proxy_pass"), func(url string) bool { return strings.EqualFold(hostOf(url), name) })
+	return slices.ContainsFunc(arguments(list, "proxy_pass"), func(url string) bool {
+		return strings.EqualFold(hostOf(url), name)
+	})
 }
 
 // hostOf returns the upstream or host in the argument of a directive such as proxy_pass, up to its

@@ -22,7 +22,8 @@ var (
 
 // parseNginx reads a valid configuration, or the output of "nginx -T". It also returns the files in that.
 func parseNginx(text string) (all []directive, files []string) {
-	tokens, file := nginxToken.FindAllString(text, -1), ""
+	tokens := nginxToken.FindAllString(text, -1)
+	file := ""
 	var block func() []directive
 	block = func() (all []directive) {
 		var words []string

@@ -83,7 +83,9 @@ type plan struct {
 }
 
 func (p *plan) changes() []change {
-	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer, p.obsolete), func(c change) bool { return !c.due() })
+	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer, p.obsolete), func(c change) bool {
+		return !c.due()
+	})
 }
 
 func (p *plan) note(format string, args ...any) {
@@ -168,7 +170,9 @@ func (p *plan) parse(f facts, name string) (err error) {
 	if p.cfg, err = config.Parse(f.Config, p.own.next); err != nil {
 		return err
 	}
-	p.target = p.cfg.Targets[slices.IndexFunc(p.cfg.Targets, func(o config.Target) bool { return o.Kind == f.Kind && o.Name == name })]
+	p.target = p.cfg.Targets[slices.IndexFunc(p.cfg.Targets, func(o config.Target) bool {
+		return o.Kind == f.Kind && o.Name == name
+	})]
 	if p.generated, err = edit(f.files, p.target.Files[0].Dest); err != nil {
 		return err
 	}

@@ -120,7 +120,8 @@ func (r *run) remove(ctx context.Context) error {
 	if r.stopsDaemon() && r.service.found {
 		steps = append(steps, "stop and disable "+ownUnit)
 	}
-	if r.show(steps); r.DryRun || !r.load {
+	r.show(steps)
+	if r.DryRun || !r.load {
 		return nil
 	}
 	if err := r.uninstall(ctx); err != nil {
@@ -165,7 +166,8 @@ func (r *run) uninstall(ctx context.Context) error {
 	if err := r.check(ctx, nil); err != nil {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
-	if loaded = r.running != nil; loaded {
+	loaded = r.running != nil
+	if loaded {
 		if err := r.activate(ctx); err != nil {
 			return err
 		}

@@ -68,7 +68,8 @@ func (r *Request) Check() error {
 	case r.PIDFile != "" && (r.Unit != "" || r.Restart):
 		return errors.New("-unit and -restart require systemd, which is not used with -pid-file")
 	}
-	r.Name, r.Unit = cmp.Or(r.Name, r.Service), cmp.Or(r.Unit, r.Kind)
+	r.Name = cmp.Or(r.Name, r.Service)
+	r.Unit = cmp.Or(r.Unit, r.Kind)
 	for _, flag := range [][2]string{{"service", r.Service}, {"name", r.Name}} {
 		if err := config.CheckLabel(flag[1]); err != nil {
 			return fmt.Errorf("-%s %w", flag[0], err)
@@ -79,7 +80,8 @@ func (r *Request) Check() error {
 		text = "0.0.0.0" + text
 	}
 	var err error
-	if r.at, err = netip.ParseAddrPort(text); err != nil || r.at.Port() == 0 || r.at.Addr().Zone() != "" || r.at.Addr().Is4In6() {
+	r.at, err = netip.ParseAddrPort(text)
+	if err != nil || r.at.Port() == 0 || r.at.Addr().Zone() != "" || r.at.Addr().Is4In6() {
 		return fmt.Errorf("-listen is %q; want :PORT or IP:PORT, such as :80", r.Listen)
 	}
 	for _, path := range []*string{&r.Config, &r.PIDFile, &r.Dir, &r.Cert, &r.CertKey} {
@@ -131,7 +133,8 @@ func (r *Request) checkNames() error {
 		}
 		networks = append(networks, network.Masked().String())
 	}
-	r.Hosts, r.TrustedProxies = union(nil, hosts), networks
+	r.Hosts = union(nil, hosts)
+	r.TrustedProxies = networks
 	for _, path := range []string{r.Cert, r.CertKey} {
 		if strings.ContainsAny(path, ` "'\$`) || strings.ContainsFunc(path, unicode.IsControl) {
 			return fmt.Errorf("the path %q has a space, quote, backslash, $ or control character; rename it", path)

@@ -39,7 +39,8 @@ func Variables(t config.Target) func(context.Context) command.Environment {
 // serviceFacts returns the unit of an HAProxy target, and its running process.
 func serviceFacts(ctx context.Context, t config.Target) facts {
 	r := run{Host: Host{Systemctl: Systemctl}}
-	r.files, r.Timeout = os.DirFS("/"), 5*time.Second
+	r.files = os.DirFS("/")
+	r.Timeout = 5 * time.Second
 	r.unit, _ = r.lookUp(ctx, cmp.Or(t.HAProxy.Unit, config.KindHAProxy))
 	r.running, _ = commandLine(ctx, r.unit.pid)
 	return r.facts
@@ -70,9 +71,12 @@ func (f facts) omissions(targets []config.Target) (found []Omission) {
 		}
 		dest := filepath.Clean(t.Files[0].Dest)
 		if inUse := reads(f.running, dest); !reads(next, dest) && (inUse || reads(next, t.HAProxy.Main)) {
-			found = append(found, Omission{InUse: inUse, Text: fmt.Sprintf(
-				"target %s: the next start of the service %s would not read %s; repeat your `gossip-lbsync init` command, or add `-f %[3]s` to %s",
-				t.ID(), f.unit.name, dest, where)})
+			found = append(found, Omission{
+				InUse: inUse,
+				Text: fmt.Sprintf(
+					"target %s: the next start of the service %s would not read %s; repeat your `gossip-lbsync init` command, or add `-f %[3]s` to %s",
+					t.ID(), f.unit.name, dest, where),
+			})
 		}
 	}
 	return found

@@ -58,7 +58,9 @@ func (r *run) render(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		st := report.Services[slices.IndexFunc(report.Services, func(s decide.Status) bool { return s.Service.Name == r.Service })]
+		st := report.Services[slices.IndexFunc(report.Services, func(s decide.Status) bool {
+			return s.Service.Name == r.Service
+		})]
 		o := report.Targets[0]
 		switch {
 		case len(st.Service.Ready()) == 0:

@@ -54,12 +54,16 @@ func (r *run) awaitServing(ctx context.Context) error {
 
 // url returns what clients use for a name, and where this host reaches it.
 func (r *run) url(host string) (string, netip.AddrPort) {
-	scheme, at, usual := "http", local(r.at), ":80"
+	scheme := "http"
+	at := local(r.at)
+	usual := ":80"
 	if host == "" {
 		return "http://" + at.String(), at
 	}
 	if r.front.route(host).secure() {
-		scheme, at, usual = "https", local(r.tls[0]), ":443"
+		scheme = "https"
+		at = local(r.tls[0])
+		usual = ":443"
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s:%d", scheme, host, at.Port()), usual), at
 }
@@ -135,7 +139,8 @@ func (r *run) speaksHTTP(ctx context.Context, s pool.Service) (err error) {
 		if len(r.Hosts) > 0 {
 			host = r.Hosts[0]
 		}
-		if _, err = head(ctx, "http://"+host, server.HostPort()); err == nil || errors.Is(err, context.DeadlineExceeded) {
+		_, err = head(ctx, "http://"+host, server.HostPort())
+		if err == nil || errors.Is(err, context.DeadlineExceeded) {
 			return nil
 		}
 	}

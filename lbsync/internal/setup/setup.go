@@ -69,9 +69,11 @@ type run struct {
 // Run executes a request that has passed its Check.
 func Run(ctx context.Context, req Request, host Host) error {
 	r := &run{facts: facts{Request: req, files: os.DirFS("/"), ipv6: hasIPv6()}, Host: host}
-	r.tlsPort, r.certbotPort = cmp.Or(host.TLSPort, httpsPort), cmp.Or(host.CertbotPort, certbotPort)
+	r.tlsPort = cmp.Or(host.TLSPort, httpsPort)
+	r.certbotPort = cmp.Or(host.CertbotPort, certbotPort)
 	if r.RunDir == "" {
-		if r.RunDir = "/run"; r.PIDFile != "" {
+		r.RunDir = "/run"
+		if r.PIDFile != "" {
 			r.RunDir = filepath.Dir(r.PIDFile)
 		}
 	}
@@ -180,14 +182,17 @@ func (r *run) prepare(ctx context.Context) error {
 
 func (r *run) findDaemon(ctx context.Context) error {
 	status, err := r.status(ctx)
-	switch r.daemon = err == nil; {
+	r.daemon = err == nil
+	switch {
 	case r.daemon || r.DryRun:
 	case !errors.Is(err, control.ErrNotRunning):
 		return err
 	case record.Owned(r.cfg.StateDir):
 		return fmt.Errorf("state directory %s: %w, which does not answer", r.cfg.StateDir, record.ErrLocked)
 	}
-	r.follows = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool { return t.Target == r.target.ID() })
+	r.follows = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool {
+		return t.Target == r.target.ID()
+	})
 	return nil
 }
 

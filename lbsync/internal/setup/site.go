@@ -175,7 +175,8 @@ func (f facts) readSite(file change, server directive) site {
 	first := func(list []directive, name string) string { return append(arguments(list, name), "")[0] }
 	s := site{file: file, certbot: f.certbotPort, passing: sameLine(file.lines()[0], passingMark)}
 	s.earlier = !sameLine(file.lines()[0], markOf(s.passing))
-	s.host, s.cert = first(server.block, "server_name"), keyPair{first(server.block, "ssl_certificate"), first(server.block, "ssl_certificate_key")}
+	s.host = first(server.block, "server_name")
+	s.cert = keyPair{first(server.block, "ssl_certificate"), first(server.block, "ssl_certificate_key")}
 	for _, d := range server.block {
 		switch at := addresses(directive{block: []directive{d}}); {
 		case slices.Equal(d.words, []string{"location", "/"}):

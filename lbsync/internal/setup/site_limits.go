@@ -108,7 +108,8 @@ func (p *plan) dropLongNames(f facts, all []directive) {
 	}
 	for _, d := range findAll(all, bucketSetting) {
 		if c, err := edit(f.files, filepath.Clean(d.file)); err == nil && string(c.old) == longNamesText {
-			c.next, c.hideCopy = nil, true
+			c.next = nil
+			c.hideCopy = true
 			p.obsolete = append(p.obsolete, c)
 		}
 	}

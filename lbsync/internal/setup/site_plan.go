@@ -25,7 +25,14 @@ type sitePlanner struct {
 }
 
 func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
-	n := &sitePlanner{facts: f, plan: p, inherited: inheritedFrom(all), buffering: bufferingFor(all), dir: dir, others: servers(all)}
+	n := &sitePlanner{
+		facts:     f,
+		plan:      p,
+		inherited: inheritedFrom(all),
+		buffering: bufferingFor(all),
+		dir:       dir,
+		others:    servers(all),
+	}
 	for _, s := range f.sites(all) {
 		onlyTLS := len(s.plain) == 0 && s.backend == "" && slices.Contains(s.tls, netip.AddrPortFrom(f.at.Addr(), f.tlsPort))
 		if !slices.Contains(s.plain, f.at) && (!onlyTLS || !strings.HasPrefix(filepath.Base(s.file.path), n.stem(route{}))) {
@@ -58,7 +65,9 @@ func (n *sitePlanner) stem(r route) string {
 func (n *sitePlanner) sharing(list ...netip.AddrPort) []directive {
 	return slices.DeleteFunc(slices.Clone(n.others), func(s directive) bool {
 		return !slices.ContainsFunc(addresses(s), func(o netip.AddrPort) bool {
-			return slices.ContainsFunc(list, func(at netip.AddrPort) bool { return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at) })
+			return slices.ContainsFunc(list, func(at netip.AddrPort) bool {
+				return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at)
+			})
 		})
 	})
 }
@@ -78,9 +87,10 @@ func (n *sitePlanner) usable(list []netip.AddrPort) []netip.AddrPort {
 
 // add plans the sites that the request lacks.
 func (n *sitePlanner) add() (err error) {
-	if n.listens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
+	n.listens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
 		return slices.Contains(addresses(s), n.at) && proxiesTo(s.block, n.Name)
-	}); n.listens {
+	})
+	if n.listens {
 		return nil
 	}
 	n.listens = n.address != nil || len(n.sharing(n.at)) > 0
@@ -181,8 +191,10 @@ func (n *sitePlanner) wantedSites(next front) (all []site) {
 	for _, r := range slices.SortedFunc(slices.Values(next.routes), byName) {
 		s := site{route: r, plain: n.address}
 		if r.secure() {
-			if s.tls = n.tls; !rest.secure() && n.alone(n.tls) {
-				rest.tls, rest.cert = n.tls, r.cert
+			s.tls = n.tls
+			if !rest.secure() && n.alone(n.tls) {
+				rest.tls = n.tls
+				rest.cert = r.cert
 			}
 		}
 		all = append(all, s)
@@ -215,7 +227,8 @@ func (n *sitePlanner) write(next front) error {
 	for _, s := range left {
 		switch edits := s.edits(); {
 		case len(edits) == 0:
-			s.file.next, s.file.hideCopy = nil, true
+			s.file.next = nil
+			s.file.hideCopy = true
 			n.balancer = append(n.balancer, s.file)
 		case n.Remove:
 			n.noteEdits(s.file.path, edits)
@@ -248,7 +261,8 @@ func (n *sitePlanner) create(s site) error {
 
 // update plans the change of an existing site.
 func (n *sitePlanner) update(old, s site, next front) error {
-	s.file, s.plain = old.file, old.plain
+	s.file = old.file
+	s.plain = old.plain
 	if !old.earlier {
 		s.buffering = old.buffering
 	}
@@ -261,7 +275,8 @@ func (n *sitePlanner) update(old, s site, next front) error {
 		s.cert = old.cert
 	}
 	if s.secure() && old.secure() {
-		s.tls, s.http2 = old.tls, old.http2
+		s.tls = old.tls
+		s.http2 = old.http2
 	}
 	if !old.secure() && old.http2 == http2Directive { // a line of the user
 		s.http2 = old.http2
@@ -292,7 +307,9 @@ func (p *plan) removeSites(f facts, all []directive) (users []string, err error)
 			continue
 		}
 		port := f
-		port.at, p.tls, done = s.plain[0], nil, append(done, s.plain...)
+		port.at = s.plain[0]
+		p.tls = nil
+		done = append(done, s.plain...)
 		n := p.sitesAt(port, all, filepath.Dir(s.file.path))
 		next := n.old.without(f.Request, func(host string) bool {
 			own := n.own[slices.IndexFunc(n.own, func(o site) bool { return o.host == host && o.backend == f.Name })]
@@ -321,7 +338,9 @@ func (p *plan) removeSites(f facts, all []directive) (users []string, err error)
 
 // deletes reports whether the plan deletes a file of the load balancer.
 func (p *plan) deletes(path string) bool {
-	return slices.ContainsFunc(p.balancer, func(c change) bool { return c.path == filepath.Clean(path) && c.next == nil })
+	return slices.ContainsFunc(p.balancer, func(c change) bool {
+		return c.path == filepath.Clean(path) && c.next == nil
+	})
 }
 
 // mayShare returns an error unless the new site may use the port of another one.

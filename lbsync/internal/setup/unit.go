@@ -120,10 +120,12 @@ func readEnvironment(files fs.FS, u unit) (environment, error) {
 
 // lookup returns a variable, and the index of the file that sets it last, or -1.
 func (e environment) lookup(name string) (value string, file int) {
-	value, file = e.unit.env[name], -1
+	value = e.unit.env[name]
+	file = -1
 	for i, c := range e.files {
 		if v, ok := assignments(c.next)[name]; ok {
-			value, file = v, i
+			value = v
+			file = i
 		}
 	}
 	return value, file
@@ -147,7 +149,10 @@ func (e environment) variables() (env command.Environment) {
 		maps.Copy(all, assignments(c.next))
 	}
 	public := map[string]bool{}
-	os.Expand(strings.Join(e.unit.start, " "), func(name string) string { public[name] = true; return "" })
+	os.Expand(strings.Join(e.unit.start, " "), func(name string) string {
+		public[name] = true
+		return ""
+	})
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if public[name] {
 			env.Variables = append(env.Variables, name+"="+all[name])
@@ -160,7 +165,10 @@ func (e environment) variables() (env command.Environment) {
 
 // argv returns the command line of the next start.
 func (e environment) argv() []string {
-	get := func(name string) string { value, _ := e.lookup(name); return value }
+	get := func(name string) string {
+		value, _ := e.lookup(name)
+		return value
+	}
 	var all []string
 	for _, word := range e.unit.start {
 		if name, ok := strings.CutPrefix(word, "$"); ok && !strings.HasPrefix(name, "{") {

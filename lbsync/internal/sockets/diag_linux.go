@@ -43,12 +43,14 @@ func eachSocket(pid int, yield func(inode string, s socket)) error {
 }
 
 func dump(fd int, family, protocol byte, yield func(string, socket)) error {
-	native, request := binary.NativeEndian, make([]byte, requestSize)
+	native := binary.NativeEndian
+	request := make([]byte, requestSize)
 	native.PutUint32(request, requestSize)
 	native.PutUint16(request[4:], diagByFamily)
 	native.PutUint16(request[6:], syscall.NLM_F_REQUEST|syscall.NLM_F_DUMP)
 	body := request[syscall.NLMSG_HDRLEN:]
-	body[0], body[1] = family, protocol
+	body[0] = family
+	body[1] = protocol
 	native.PutUint32(body[4:], ^uint32(1<<timeWait))
 	if _, err := syscall.Write(fd, request); err != nil {
 		return err

@@ -38,7 +38,8 @@ func (f *Finder) Peers(pids []int) (map[netip.AddrPort]bool, error) {
 			return nil, err
 		}
 	}
-	peers, unserved := map[netip.AddrPort]bool{}, map[int]int{}
+	peers := map[netip.AddrPort]bool{}
+	unserved := map[int]int{}
 	for inode, pid := range owners {
 		if _, ok := f.known[inode]; !ok {
 			if err := f.readTables(pid, owners); err != nil {

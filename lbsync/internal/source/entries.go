@@ -39,7 +39,12 @@ type EntryList struct {
 // NewEntries returns Entries for the keys that begin with one of the prefixes. They stay unknown
 // unless the token allows all reads, because a template would use its default for a hidden key.
 func NewEntries(prefixes []string, reads ...adapter.Read) *Entries {
-	e := &Entries{reads: reads, lists: map[string][]api.Entry{}, connected: map[string]bool{}, changed: make(chan struct{})}
+	e := &Entries{
+		reads:     reads,
+		lists:     map[string][]api.Entry{},
+		connected: map[string]bool{},
+		changed:   make(chan struct{}),
+	}
 	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		if n := len(e.prefixes); n == 0 || !strings.HasPrefix(p, e.prefixes[n-1]) {
 			e.prefixes = append(e.prefixes, p)
@@ -101,7 +106,8 @@ func (e *Entries) Set(prefix string, list []api.Entry) {
 	if !e.connected[prefix] {
 		e.connections++
 	}
-	e.lists[prefix], e.connected[prefix] = list, true
+	e.lists[prefix] = list
+	e.connected[prefix] = true
 	e.update()
 }
 

@@ -52,7 +52,8 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 				members = slices.Clone(members)
 			}
 			addrs, known := h.addrs[i.Address]
-			if used[i.Address] = addrs; !known && len(h.added) == 0 {
+			used[i.Address] = addrs
+			if !known && len(h.added) == 0 {
 				h.added <- struct{}{} // mu excludes other senders
 			}
 			members[n].Registered = slices.Clone(members[n].Registered)

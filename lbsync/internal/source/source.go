@@ -13,8 +13,11 @@ import (
 
 func clientConfig(cfg config.Source) client.Config {
 	return client.Config{
-		Addr: cfg.Address, AuthKey: cfg.Key, AuthKeyFile: cfg.KeyFile, Timeout: cfg.Timeout,
-		TLS: client.TLSFiles{CA: cfg.CA, Cert: cfg.ClientCert, Key: cfg.ClientKey},
+		Addr:        cfg.Address,
+		AuthKey:     cfg.Key,
+		AuthKeyFile: cfg.KeyFile,
+		Timeout:     cfg.Timeout,
+		TLS:         client.TLSFiles{CA: cfg.CA, Cert: cfg.ClientCert, Key: cfg.ClientKey},
 	}
 }
 

@@ -17,12 +17,14 @@ const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 // ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
 // ends.
 func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger) {
-	pause, logged := minAnnounce, false
+	pause := minAnnounce
+	logged := false
 	for len(req.Services)+len(req.Entries) > 0 && ctx.Err() == nil {
 		start := time.Now()
 		c, err := client.Dial(ctx, clientConfig(cfg))
 		if err == nil {
-			if err = c.AnswerBalancer(ctx, req, answer); errors.Is(err, client.ErrUnsupported) {
+			err = c.AnswerBalancer(ctx, req, answer)
+			if errors.Is(err, client.ErrUnsupported) {
 				log.Info("the agent runs Serf or an earlier release, so updates of services do not wait for this load balancer")
 				_ = c.Close()
 				awaitRestart(ctx, cfg)
@@ -30,7 +32,8 @@ func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerReques
 			_ = c.Close()
 		}
 		if time.Since(start) > maxAnnounce {
-			pause, logged = minAnnounce, false
+			pause = minAnnounce
+			logged = false
 		}
 		// After a reload, the agent may still have the connection of the old configuration for a moment.
 		if _, refused := errors.AsType[*client.RemoteError](err); refused && pause == maxAnnounce && !logged {

@@ -47,7 +47,8 @@ func Required(cfg *config.Config) []string {
 	for _, s := range cfg.Services {
 		filter := map[string]string{}
 		for _, m := range s.Spec.Tags {
-			if filter[m.Key] = regexp.QuoteMeta(m.Exact); m.Pattern != nil {
+			filter[m.Key] = regexp.QuoteMeta(m.Exact)
+			if m.Pattern != nil {
 				filter[m.Key] = m.Pattern.String()
 			}
 		}
@@ -125,6 +126,7 @@ func (w *Watcher) attempted(ctx context.Context) client.View {
 func (w *Watcher) Continue(ctx context.Context, old *Watcher) {
 	view := w.attempted(ctx)
 	if before, _ := old.Watch(); view.Connected && before.Connected && before.Since.Before(view.Since) {
-		w.opened, w.since = view.Since, before.Since
+		w.opened = view.Since
+		w.since = before.Since
 	}
 }

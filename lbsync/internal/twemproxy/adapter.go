@@ -90,7 +90,9 @@ func (a *Adapter) Replace(files, rendered [][]byte) error {
 	}
 	for _, o := range old.Pools {
 		i := slices.IndexFunc(next.Pools, func(n Pool) bool { return n.Name == o.Name || n.Listen == o.Listen })
-		c := slices.IndexFunc(a.cfg.Twemproxy.Pools, func(c config.Pool) bool { return i >= 0 && c.Name == next.Pools[i].Name })
+		c := slices.IndexFunc(a.cfg.Twemproxy.Pools, func(c config.Pool) bool {
+			return i >= 0 && c.Name == next.Pools[i].Name
+		})
 		if i < 0 || c >= 0 && a.cfg.Twemproxy.Pools[c].MoveKeys {
 			continue
 		}

@@ -120,7 +120,8 @@ func parseServer(text string) (Server, error) {
 	addr, weight, _ := cutLast(endpoint, ":")
 	s := Server{Name: name, Addr: addr}
 	var err error
-	if s.Weight, err = strconv.Atoi(weight); err != nil || s.Weight < 1 || addr == "" {
+	s.Weight, err = strconv.Atoi(weight)
+	if err != nil || s.Weight < 1 || addr == "" {
 		return s, errors.New("want host:port:weight name, with a weight above 0")
 	}
 	if !strings.HasPrefix(addr, "/") {

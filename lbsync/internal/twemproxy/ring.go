@@ -99,7 +99,9 @@ func placer(p Pool) func(hash uint32) int {
 	case "ketama":
 		points := ring(p.Servers)
 		return func(hash uint32) int {
-			i, _ := slices.BinarySearchFunc(points, hash, func(p point, hash uint32) int { return int(int64(p.value) - int64(hash)) })
+			i, _ := slices.BinarySearchFunc(points, hash, func(p point, hash uint32) int {
+				return int(int64(p.value) - int64(hash))
+			})
 			return points[i%len(points)].server
 		}
 	}
@@ -122,7 +124,8 @@ func sameServer(a, b Server) bool {
 
 // moved returns the share of keys that have another server in the new pool than in the old one.
 func moved(old, next Pool) float64 {
-	before, after := placer(old), placer(next)
+	before := placer(old)
+	after := placer(next)
 	if before == nil || after == nil {
 		return 0 // random
 	}

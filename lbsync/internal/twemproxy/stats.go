@@ -61,7 +61,12 @@ func ParseStats(text []byte) (Stats, error) {
 	if err := json.Unmarshal(text, &head); err != nil || head.Service != "nutcracker" || head.Uptime == nil || head.Timestamp == nil {
 		return Stats{}, fmt.Errorf("these are not the statistics of nutcracker")
 	}
-	s := Stats{Version: head.Version, Started: *head.Timestamp - *head.Uptime, Uptime: *head.Uptime, Pools: map[string][]string{}}
+	s := Stats{
+		Version: head.Version,
+		Started: *head.Timestamp - *head.Uptime,
+		Uptime:  *head.Uptime,
+		Pools:   map[string][]string{},
+	}
 	for name, raw := range all {
 		var pool map[string]json.RawMessage
 		if json.Unmarshal(raw, &pool) != nil || pool == nil {

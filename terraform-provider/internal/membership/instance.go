@@ -23,14 +23,16 @@ func (f InstanceFilter) instances(members []Member) []Member {
 	for _, m := range members {
 		for _, i := range m.Services {
 			if f.Matches(m.Node, i) {
-				candidates, owners = append(candidates, service.Candidate{Node: m.Node, Instance: i}), append(owners, m)
+				candidates = append(candidates, service.Candidate{Node: m.Node, Instance: i})
+				owners = append(owners, m)
 			}
 		}
 	}
 	selected := []Member{}
 	for n, d := range service.SelectEach(candidates) {
 		if f.lists(d) {
-			owners[n].Instance, owners[n].Traffic = &d.Instance, d.Traffic
+			owners[n].Instance = &d.Instance
+			owners[n].Traffic = d.Traffic
 			selected = append(selected, owners[n])
 		}
 	}
@@ -81,8 +83,15 @@ type instanceMeaning struct {
 func newInstanceMeaning(m Member) instanceMeaning {
 	i := m.Instance
 	meaning := instanceMeaning{
-		Node: m.Name, Endpoint: m.InstanceEndpoint(), Weight: i.Share(), Priority: i.Priority, Draining: i.Drain, Tags: m.Tags,
-		ServiceTags: i.Tags, Meta: i.Meta, Site: m.Site,
+		Node:        m.Name,
+		Endpoint:    m.InstanceEndpoint(),
+		Weight:      i.Share(),
+		Priority:    i.Priority,
+		Draining:    i.Drain,
+		Tags:        m.Tags,
+		ServiceTags: i.Tags,
+		Meta:        i.Meta,
+		Site:        m.Site,
 	}
 	if i.ID != i.Name {
 		meaning.ID = i.ID

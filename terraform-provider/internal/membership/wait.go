@@ -98,7 +98,8 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 			return false, err
 		}
 		if d := Digest(last.Selected); d != digest {
-			digest, since = d, time.Now()
+			digest = d
+			since = time.Now()
 		}
 		return time.Since(since) >= w.StableFor, nil
 	})
@@ -107,7 +108,9 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 	case err == nil:
 		return met, last.Selected, nil
 	case errors.As(err, &end):
-		last.Elapsed, last.LastError, last.Cause = end.Elapsed, end.Last, end.Cause
+		last.Elapsed = end.Elapsed
+		last.LastError = end.Last
+		last.Cause = end.Cause
 		return View{}, nil, &last
 	default:
 		return View{}, nil, err

@@ -41,7 +41,10 @@ func (a *agentAction[M]) Metadata(_ context.Context, req action.MetadataRequest,
 }
 
 func (a *agentAction[M]) Schema(_ context.Context, _ action.SchemaRequest, resp *action.SchemaResponse) {
-	resp.Schema = actionschema.Schema{MarkdownDescription: a.description, Attributes: converted[actionschema.Attribute](a.attributes)}
+	resp.Schema = actionschema.Schema{
+		MarkdownDescription: a.description,
+		Attributes:          converted[actionschema.Attribute](a.attributes),
+	}
 	resp.Schema.Attributes["preflight"] = optionalBool("Whether the plan fails if the agent cannot be " +
 		"reached or rejects requests. Skipped if the address is known only after apply. Defaults " +
 		"to `false`.")

@@ -50,7 +50,9 @@ func optionalBool(description string) schema.BoolAttribute {
 // optionalCount returns an optional number that must not be less than least.
 func optionalCount(description string, least int64) schema.Int64Attribute {
 	return schema.Int64Attribute{
-		Optional: true, MarkdownDescription: description, Validators: []validator.Int64{int64validator.AtLeast(least)},
+		Optional:            true,
+		MarkdownDescription: description,
+		Validators:          []validator.Int64{int64validator.AtLeast(least)},
 	}
 }
 
@@ -64,7 +66,10 @@ func optionalDuration(description string, least time.Duration) schema.StringAttr
 // optionalMap returns an optional map of strings.
 func optionalMap(description string, validators ...validator.Map) schema.MapAttribute {
 	return schema.MapAttribute{
-		ElementType: types.StringType, Optional: true, MarkdownDescription: description, Validators: validators,
+		ElementType:         types.StringType,
+		Optional:            true,
+		MarkdownDescription: description,
+		Validators:          validators,
 	}
 }
 
@@ -101,44 +106,53 @@ func replaceOnChange(attributes map[string]schema.Attribute, names ...string) ma
 
 func computedString(description string) schema.StringAttribute {
 	return schema.StringAttribute{
-		Computed: true, MarkdownDescription: description,
-		PlanModifiers: []planmodifier.String{stringplanmodifier.UseStateForUnknown()},
+		Computed:            true,
+		MarkdownDescription: description,
+		PlanModifiers:       []planmodifier.String{stringplanmodifier.UseStateForUnknown()},
 	}
 }
 
 func computedInt64(description string) schema.Int64Attribute {
 	return schema.Int64Attribute{
-		Computed: true, MarkdownDescription: description,
-		PlanModifiers: []planmodifier.Int64{int64planmodifier.UseStateForUnknown()},
+		Computed:            true,
+		MarkdownDescription: description,
+		PlanModifiers:       []planmodifier.Int64{int64planmodifier.UseStateForUnknown()},
 	}
 }
 
 func computedBool(description string) schema.BoolAttribute {
 	return schema.BoolAttribute{
-		Computed: true, MarkdownDescription: description,
-		PlanModifiers: []planmodifier.Bool{boolplanmodifier.UseStateForUnknown()},
+		Computed:            true,
+		MarkdownDescription: description,
+		PlanModifiers:       []planmodifier.Bool{boolplanmodifier.UseStateForUnknown()},
 	}
 }
 
 // computedStrings returns a computed list of strings.
 func computedStrings(description string) schema.ListAttribute {
 	return schema.ListAttribute{
-		Computed: true, ElementType: types.StringType, MarkdownDescription: description,
-		PlanModifiers: []planmodifier.List{listplanmodifier.UseStateForUnknown()},
+		Computed:            true,
+		ElementType:         types.StringType,
+		MarkdownDescription: description,
+		PlanModifiers:       []planmodifier.List{listplanmodifier.UseStateForUnknown()},
 	}
 }
 
 func computedMap(element attr.Type, description string) schema.MapAttribute {
 	return schema.MapAttribute{
-		Computed: true, ElementType: element, MarkdownDescription: description,
-		PlanModifiers: []planmodifier.Map{mapplanmodifier.UseStateForUnknown()},
+		Computed:            true,
+		ElementType:         element,
+		MarkdownDescription: description,
+		PlanModifiers:       []planmodifier.Map{mapplanmodifier.UseStateForUnknown()},
 	}
 }
 
 // computedObjects returns a computed list of objects with these attributes.
 func computedObjects(description string, attributes map[string]schema.Attribute) schema.ListNestedAttribute {
 	return schema.ListNestedAttribute{
-		Computed: true, MarkdownDescription: description, NestedObject: schema.NestedAttributeObject{Attributes: attributes},
+		Computed:            true,
+		MarkdownDescription: description,
+		NestedObject:        schema.NestedAttributeObject{Attributes: attributes},
 	}
 }
 

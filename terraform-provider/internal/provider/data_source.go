@@ -41,7 +41,10 @@ func (d *dataSource[M]) Metadata(_ context.Context, req datasource.MetadataReque
 }
 
 func (d *dataSource[M]) Schema(_ context.Context, _ datasource.SchemaRequest, resp *datasource.SchemaResponse) {
-	resp.Schema = dsschema.Schema{MarkdownDescription: d.description, Attributes: converted[dsschema.Attribute](d.attributes)}
+	resp.Schema = dsschema.Schema{
+		MarkdownDescription: d.description,
+		Attributes:          converted[dsschema.Attribute](d.attributes),
+	}
 	resp.Schema.Attributes["timeouts"] = timeoutsAttribute(map[string]string{
 		"read": "Timeout for reading and waiting. Defaults to 30s.",
 	})

@@ -87,7 +87,8 @@ func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnost
 		return
 	}
 	warnOfScope(diags, view)
-	if m.setResults(stats, view, self); len(m.Features) == 0 {
+	m.setResults(stats, view, self)
+	if len(m.Features) == 0 {
 		return
 	}
 	if ok, err := sh.agent.HasRollouts(ctx); err != nil {
@@ -116,7 +117,8 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	if _, isGossip := stats["gossip"]; isGossip { // all gossip agents have these
 		m.Features = []string{"confidence", "entries", "primary_keys", "receipts"}
 	}
-	if m.Datacenter = types.StringValue(view.Datacenter); view.Datacenter != "" {
+	m.Datacenter = types.StringValue(view.Datacenter)
+	if view.Datacenter != "" {
 		m.Features = append(m.Features, "sites")
 	}
 	m.Counts = view.Counts()

@@ -88,7 +88,8 @@ func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Di
 		return
 	}
 	m.Observer = types.StringValue(self)
-	m.RTTms, m.Unknown = map[string]float64{}, []string{}
+	m.RTTms = map[string]float64{}
+	m.Unknown = []string{}
 	for _, node := range nodes {
 		if coordinate, ok := found[node]; !ok {
 			m.Unknown = append(m.Unknown, node)

@@ -57,7 +57,9 @@ func (m *entriesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 		return
 	}
 	m.Keys = make([]string, 0, len(entries))
-	m.Values, m.ValuesBase64, m.Versions = map[string]string{}, map[string]string{}, map[string]int64{}
+	m.Values = map[string]string{}
+	m.ValuesBase64 = map[string]string{}
+	m.Versions = map[string]int64{}
 	for _, e := range entries {
 		m.Keys = append(m.Keys, e.Key)
 		m.Versions[e.Key] = int64(e.Version) //nolint:gosec // below 2^53

@@ -61,7 +61,8 @@ func newMemberDataSource() datasource.DataSource {
 }
 
 func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
-	name, status := m.Name.ValueString(), membership.Alive
+	name := m.Name.ValueString()
+	status := membership.Alive
 	if known(m.Status) {
 		status = m.Status.ValueString()
 	}

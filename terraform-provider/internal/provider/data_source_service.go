@@ -105,7 +105,8 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 		}
 		m.Instances = append(m.Instances, shown)
 		if other, ok := first[one.Name]; !ok || replaces(one, other) {
-			m.ByNode[one.Name], first[one.Name] = shown.instanceModel, one
+			m.ByNode[one.Name] = shown.instanceModel
+			first[one.Name] = one
 		}
 	}
 	m.Total = types.Int64Value(int64(len(selected)))

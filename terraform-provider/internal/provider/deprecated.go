@@ -64,7 +64,11 @@ func deprecatedFunctions() (all []func() function.Function) {
 		return function.StringParameter{Name: name, MarkdownDescription: description}
 	}
 	port := function.Int64Parameter{Name: "port", MarkdownDescription: "Port, 1 to 65535."}
-	tags := []function.Parameter{function.MapParameter{Name: "tags", ElementType: types.StringType, MarkdownDescription: "Tags."}}
+	tags := []function.Parameter{function.MapParameter{
+		Name:                "tags",
+		ElementType:         types.StringType,
+		MarkdownDescription: "Tags.",
+	}}
 	for _, f := range []deprecatedFunction{
 		{"parse_address", "Host and port of an address.", "Use the attributes address and port of data sources.",
 			[]function.Parameter{text("address", "`host`, `host:port` or `[IPv6]:port`.")},
@@ -95,15 +99,19 @@ func (f deprecatedFunction) Metadata(_ context.Context, _ function.MetadataReque
 
 func (f deprecatedFunction) Definition(_ context.Context, _ function.DefinitionRequest, resp *function.DefinitionResponse) {
 	resp.Definition = function.Definition{
-		Summary: f.summary, MarkdownDescription: f.summary + " Deprecated. " + f.instead, DeprecationMessage: f.instead,
-		Parameters: f.parameters, Return: f.result,
+		Summary:             f.summary,
+		MarkdownDescription: f.summary + " Deprecated. " + f.instead,
+		DeprecationMessage:  f.instead,
+		Parameters:          f.parameters,
+		Return:              f.result,
 	}
 }
 
 func (f deprecatedFunction) Run(ctx context.Context, req function.RunRequest, resp *function.RunResponse) {
 	args := make(arguments, len(f.parameters))
 	for i := range args {
-		if resp.Error = req.Arguments.GetArgument(ctx, i, &args[i]); resp.Error != nil {
+		resp.Error = req.Arguments.GetArgument(ctx, i, &args[i])
+		if resp.Error != nil {
 			return
 		}
 	}
@@ -135,18 +143,22 @@ func checkHost(host string) error {
 }
 
 func splitAddress(text string) (attr.Value, error) {
-	host, port := text, types.Int64Null()
+	host := text
+	port := types.Int64Null()
 	if h, p, err := net.SplitHostPort(text); err == nil {
 		n, err := strconv.ParseUint(p, 10, 16)
 		if err != nil || n == 0 {
 			return nil, fmt.Errorf("port %q is not a number from 1 to 65535", p)
 		}
-		host, port = h, types.Int64Value(int64(n))
+		host = h
+		port = types.Int64Value(int64(n))
 	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 		host = text[1 : len(text)-1]
 	}
 	return types.ObjectValueMust(addressType, map[string]attr.Value{
-		"host": types.StringValue(host), "port": port, "is_ipv6": types.BoolValue(strings.Contains(host, ":")),
+		"host":    types.StringValue(host),
+		"port":    port,
+		"is_ipv6": types.BoolValue(strings.Contains(host, ":")),
 	}), checkHost(host)
 }
 

@@ -28,7 +28,8 @@ type entrySeen struct {
 
 func loadEntrySeen(ctx context.Context, private privateState, diags *diag.Diagnostics) (seen entrySeen) {
 	data, d := private.GetKey(ctx, entrySeenKey)
-	if diags.Append(d...); json.Unmarshal(data, &seen) != nil {
+	diags.Append(d...)
+	if json.Unmarshal(data, &seen) != nil {
 		return entrySeen{}
 	}
 	return seen
@@ -52,7 +53,8 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, sec
 	}
 	// Other keys do not justify a request to each member in each refresh.
 	rejected := slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted })
-	if list = slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() }); len(list) == 0 {
+	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() })
+	if len(list) == 0 {
 		if rejected {
 			r.warnFailedHandlers(ctx, entry, secret, diags)
 		}
@@ -107,7 +109,9 @@ func (c *entryChange) warnFailures(ctx context.Context) {
 	if err != nil {
 		return // the entry is written, and only wait requires a result
 	}
-	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool { return m.Status == api.KVOther || m.Status == api.KVMissing })
+	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool {
+		return m.Status == api.KVOther || m.Status == api.KVMissing
+	})
 	if lines := handlerLines(status, true, func(h api.KVHandler) bool { return h.State == "failed" }); lines != "" {
 		c.diags.AddWarning(fmt.Sprintf("Handlers of the entry %q have failed", c.write.Key), "The entry was written, and the agents "+
 			"repeat these handlers:"+lines+"\n\nTo make this an error, set `wait`. For details, run `gossip kv status "+c.write.Key+"`.")
@@ -245,7 +249,9 @@ func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool 
 		concealRollout(&rollout)
 	}
 	notes := rolloutMembers(rollout)
-	unhealthy := slices.ContainsFunc(rollout.Members, func(m api.RolloutMember) bool { return m.Phase == api.PhaseReturnFailed })
+	unhealthy := slices.ContainsFunc(rollout.Members, func(m api.RolloutMember) bool {
+		return m.Phase == api.PhaseReturnFailed
+	})
 	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
 	switch {
 	case err != nil:

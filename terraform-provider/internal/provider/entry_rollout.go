@@ -50,11 +50,14 @@ type rolloutModel struct {
 // rolloutBlock is a block, because Terraform drops unknown names inside an attribute without an
 // error. A misspelt names or watch would then deploy to more members, or faster.
 func rolloutBlock() schema.Block {
-	return schema.SingleNestedBlock{MarkdownDescription: "Changes the value in waves. Each selected member is drained, runs its handlers, and " +
-		"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
-		"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
-		"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
-		"at once, unless it is protected.", Attributes: rolloutAttributes()}
+	return schema.SingleNestedBlock{
+		MarkdownDescription: "Changes the value in waves. Each selected member is drained, runs its handlers, and " +
+			"must pass its checks. Otherwise all members return to the stable value, the apply fails, and the state " +
+			"keeps that value. Set at least one of `service`, `tags` and `names`; a member must match all of them. " +
+			"Changing only this block starts no rollout. Destroying the resource deletes the entry on all members " +
+			"at once, unless it is protected.",
+		Attributes: rolloutAttributes(),
+	}
 }
 
 // rolloutAttributes returns those of the block. gossip_deploy has some of them, too.
@@ -62,8 +65,10 @@ func rolloutAttributes() map[string]schema.Attribute {
 	// An empty set is an error: it would select all members, not none.
 	set := func(description string) schema.Attribute {
 		return schema.SetAttribute{
-			ElementType: types.StringType, Optional: true, MarkdownDescription: description,
-			Validators: []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
+			ElementType:         types.StringType,
+			Optional:            true,
+			MarkdownDescription: description,
+			Validators:          []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
 		}
 	}
 	return map[string]schema.Attribute{
@@ -73,8 +78,9 @@ func rolloutAttributes() map[string]schema.Attribute {
 		"tags":         optionalMap("Selects the members with these tags and exact values.", mapvalidator.NoNullValues()),
 		"names":        set("Selects members by node name."),
 		"waves": schema.ListAttribute{
-			ElementType: types.StringType, Optional: true,
-			Validators: []validator.List{validate.NotEmpty(), listvalidator.NoNullValues()},
+			ElementType: types.StringType,
+			Optional:    true,
+			Validators:  []validator.List{validate.NotEmpty(), listvalidator.NoNullValues()},
 			MarkdownDescription: "Cumulative numbers or percentages of the members. The remaining members form a " +
 				"last wave. Defaults to `[1, \"25%\", \"100%\"]`.",
 		},
@@ -89,7 +95,9 @@ func rolloutAttributes() map[string]schema.Attribute {
 		"on_failure": optionalString("What follows a failure: `rollback`, or `pause`, which leaves the new value on " +
 			"the failed member for inspection. Both fail the apply. Defaults to `rollback`."),
 		"ignore_checks": schema.SetAttribute{
-			ElementType: types.StringType, Optional: true, Validators: []validator.Set{setvalidator.NoNullValues()},
+			ElementType:         types.StringType,
+			Optional:            true,
+			Validators:          []validator.Set{setvalidator.NoNullValues()},
 			MarkdownDescription: "IDs or names of checks that are expected to change, such as a check of the role.",
 		},
 		"pause_after": optionalCount("Number of the wave after which the rollout waits for approval. The apply waits, up to "+
@@ -112,11 +120,22 @@ func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOpti
 	var m rolloutModel
 	diags := argument.As(ctx, &m, objectOptions)
 	return api.RolloutOptions{
-		Service: m.Service.ValueString(), ServiceTags: m.ServiceTags, Tags: m.Tags, Members: m.Names,
-		Waves: strings.Join(m.Waves, ","), MaxUnavailable: m.MaxUnavailable.ValueString(), By: m.By.ValueString(),
-		Watch: optionalTime(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)), Drain: optionalTime(m.Drain),
-		NoDrain: m.NoDrain.ValueBool(), OnFailure: m.OnFailure.ValueString(),
-		IgnoreChecks: m.IgnoreChecks, PauseAfter: int(m.PauseAfter.ValueInt64()), MaxErrors: m.MaxErrors.ValueString(), Force: m.Force.ValueBool(),
+		Service:        m.Service.ValueString(),
+		ServiceTags:    m.ServiceTags,
+		Tags:           m.Tags,
+		Members:        m.Names,
+		Waves:          strings.Join(m.Waves, ","),
+		MaxUnavailable: m.MaxUnavailable.ValueString(),
+		By:             m.By.ValueString(),
+		Watch:          optionalTime(m.Watch),
+		Timeout:        api.Duration(duration(m.Timeout, 0)),
+		Drain:          optionalTime(m.Drain),
+		NoDrain:        m.NoDrain.ValueBool(),
+		OnFailure:      m.OnFailure.ValueString(),
+		IgnoreChecks:   m.IgnoreChecks,
+		PauseAfter:     int(m.PauseAfter.ValueInt64()),
+		MaxErrors:      m.MaxErrors.ValueString(),
+		Force:          m.Force.ValueBool(),
 	}, diags
 }
 
@@ -124,10 +143,12 @@ func rolloutOptions(ctx context.Context, argument types.Object) (api.RolloutOpti
 // set; Terraform validates again when they are known.
 func (r *entryResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	var argument types.Object
-	if resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("rollout"), &argument)...); !known(argument) {
+	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("rollout"), &argument)...)
+	if !known(argument) {
 		return
 	}
-	values, mayBeSelected := argument.Attributes(), false
+	values := argument.Attributes()
+	mayBeSelected := false
 	for name, v := range values {
 		raw, err := v.ToTerraformValue(ctx)
 		if err == nil && !raw.IsFullyKnown() {
@@ -153,9 +174,11 @@ func (r *entryResource) ValidateConfig(ctx context.Context, req resource.Validat
 
 // rollOut changes the entry by a rollout, and returns its last state.
 func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
-	write, diags := c.write, c.diags
+	write := c.write
+	diags := c.diags
 	options, problems := rolloutOptions(ctx, c.plan.Rollout)
-	if diags.Append(problems...); diags.HasError() {
+	diags.Append(problems...)
+	if diags.HasError() {
 		return api.Rollout{}
 	}
 	starting, cancel := operation(ctx, c.timeout)

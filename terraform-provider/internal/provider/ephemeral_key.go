@@ -74,6 +74,7 @@ func (e *keyEphemeral) Open(ctx context.Context, req ephemeral.OpenRequest, resp
 		resp.Diagnostics.AddError("The key could not be generated", sentence(err.Error()))
 		return
 	}
-	model.Key, model.KeyID = types.StringValue(key), types.StringValue(id)
+	model.Key = types.StringValue(key)
+	model.KeyID = types.StringValue(id)
 	resp.Diagnostics.Append(resp.Result.Set(ctx, &model)...)
 }

@@ -56,7 +56,9 @@ type eventArguments struct {
 // event returns the event to fire.
 func (a eventArguments) event() (api.EventReceiptsRequest, error) {
 	event := api.EventReceiptsRequest{
-		Name: a.Name.ValueString(), Payload: []byte(a.Payload.ValueString()), Coalesce: a.Coalesce.ValueBool(),
+		Name:     a.Name.ValueString(),
+		Payload:  []byte(a.Payload.ValueString()),
+		Coalesce: a.Coalesce.ValueBool(),
 	}
 	if known(a.PayloadBase64) {
 		payload, err := base64.StdEncoding.DecodeString(a.PayloadBase64.ValueString())
@@ -194,7 +196,8 @@ func (e *receiptsError) Error() string {
 
 // addFireError reports an error of fire. next says what happens next, and may be empty.
 func addFireError(diags *diag.Diagnostics, event, next string, err error) {
-	summary, detail := fmt.Sprintf("The event %q could not be fired", event), explain(err)
+	summary := fmt.Sprintf("The event %q could not be fired", event)
+	detail := explain(err)
 	var (
 		receipts *receiptsError
 		failure  *session.Error

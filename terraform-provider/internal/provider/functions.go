@@ -46,7 +46,8 @@ func (keyIDFunction) Definition(_ context.Context, _ function.DefinitionRequest,
 
 func (keyIDFunction) Run(ctx context.Context, req function.RunRequest, resp *function.RunResponse) {
 	var key string
-	if resp.Error = req.Arguments.Get(ctx, &key); resp.Error != nil {
+	resp.Error = req.Arguments.Get(ctx, &key)
+	if resp.Error != nil {
 		return
 	}
 	id, err := keyid.Of(key)
@@ -78,7 +79,8 @@ func (pickFunction) Definition(_ context.Context, _ function.DefinitionRequest, 
 				MarkdownDescription: "Key to place, such as the name of a shard.",
 			},
 			function.SetParameter{
-				Name: "names", ElementType: types.StringType,
+				Name:                "names",
+				ElementType:         types.StringType,
 				MarkdownDescription: "Names to choose from, such as node names.",
 			},
 			function.Int64Parameter{Name: "n", MarkdownDescription: "Number of names to return."},
@@ -93,7 +95,8 @@ func (pickFunction) Run(ctx context.Context, req function.RunRequest, resp *func
 		names types.Set
 		n     int64
 	)
-	if resp.Error = req.Arguments.Get(ctx, &key, &names, &n); resp.Error != nil {
+	resp.Error = req.Arguments.Get(ctx, &key, &names, &n)
+	if resp.Error != nil {
 		return
 	}
 	if n < 0 {

@@ -68,12 +68,14 @@ func gateAttribute() schema.Attribute {
 			"no worse than before the event, in a run after the handlers, and all its instances can take requests. Without `query`, the gate applies to the members that offer the service.", stringvalidator.LengthAtLeast(1)),
 		"healthy_for": healthyFor,
 		"ignore_checks": schema.SetAttribute{
-			ElementType: types.StringType, Optional: true,
+			ElementType:         types.StringType,
+			Optional:            true,
 			MarkdownDescription: "IDs or names of checks that may be or become bad, such as a check of the role. Requires `service`.",
 			Validators:          []validator.Set{setvalidator.NoNullValues(), setvalidator.AlsoRequires(sibling("service"))},
 		},
 		"earlier": schema.ListAttribute{
-			ElementType: types.StringType, Optional: true,
+			ElementType: types.StringType,
+			Optional:    true,
 			MarkdownDescription: "For a deployment in waves: the attribute `baseline` of the earlier waves. Their members must be " +
 				"healthy before the event is fired, and until this gate passes. Without `service`, they are not watched.",
 		},
@@ -122,12 +124,19 @@ func (m *gateModel) rule() (gateRule, error) {
 	}
 	expression, err := membership.CompileName(expect)
 	return gateRule{
-		expect: expression, minCount: int(m.MinResponses.ValueInt64()), minPercent: m.MinPercent.ValueFloat64(),
+		expect:     expression,
+		minCount:   int(m.MinResponses.ValueInt64()),
+		minPercent: m.MinPercent.ValueFloat64(),
 	}, err
 }
 
 func (m *gateModel) query() api.QueryRequest {
-	return queryArguments{Name: m.Query, Payload: m.Payload, FilterTags: m.FilterTags, QueryTimeout: m.QueryTimeout}.query()
+	return queryArguments{
+		Name:         m.Query,
+		Payload:      m.Payload,
+		FilterTags:   m.FilterTags,
+		QueryTimeout: m.QueryTimeout,
+	}.query()
 }
 
 // evaluate checks all conditions once.

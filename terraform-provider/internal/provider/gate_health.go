@@ -40,7 +40,9 @@ func (m *gateModel) services() []string {
 }
 
 func (m *gateModel) offeredBy(member membership.Member) bool {
-	return slices.ContainsFunc(member.Services, func(i service.Instance) bool { return i.Name == m.Service.ValueString() })
+	return slices.ContainsFunc(member.Services, func(i service.Instance) bool {
+		return i.Name == m.Service.ValueString()
+	})
 }
 
 // warnUncovered names the members that are in no wave, if this is the first one; m may be nil.
@@ -50,7 +52,10 @@ func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.D
 	}
 	covered, _ := mapElements(m.CoveredTags)
 	others := m.query().FilterTags
-	maps.DeleteFunc(others, func(tag, _ string) bool { _, ok := covered[tag]; return ok })
+	maps.DeleteFunc(others, func(tag, _ string) bool {
+		_, ok := covered[tag]
+		return ok
+	})
 	wanted, err1 := aliveWithTags(others)
 	inWave, err2 := aliveWithTags(covered)
 	ctx, cancel := operation(ctx, defaultRequestTimeout)
@@ -103,7 +108,10 @@ func (m *gateModel) warnUnselected(ctx context.Context, sh *shared, receipts api
 		return
 	}
 	tags := m.query().FilterTags
-	maps.DeleteFunc(tags, func(tag, _ string) bool { _, ok := m.CoveredTags.Elements()[tag]; return !ok })
+	maps.DeleteFunc(tags, func(tag, _ string) bool {
+		_, ok := m.CoveredTags.Elements()[tag]
+		return !ok
+	})
 	inWave, err1 := aliveWithTags(tags)
 	selected, err2 := aliveWithTags(m.query().FilterTags)
 	ctx, cancel := context.WithTimeout(ctx, defaultRequestTimeout)
@@ -192,7 +200,11 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 		}
 	}
 	if rule, _ := m.rule(); err == nil && len(failed) > 0 && len(members)-len(failed) < rule.required(len(members)) {
-		err = &receiptsError{members: len(members), accepted: int64(max(len(members)-rule.required(len(members)), 0)), failed: faultLines(failed)}
+		err = &receiptsError{
+			members:  len(members),
+			accepted: int64(max(len(members)-rule.required(len(members)), 0)),
+			failed:   faultLines(failed),
+		}
 	}
 	return node, receipts, handlers, err
 }

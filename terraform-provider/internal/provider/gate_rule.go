@@ -46,7 +46,12 @@ func (r gateRule) evaluate(queried []string, responses map[string][]byte) gateRe
 
 // admit returns the result of a gate without a query, before other conditions apply.
 func (r gateRule) admit(members []string) gateResult {
-	return gateResult{required: r.required(len(members)), queried: len(members), expected: slices.Sorted(slices.Values(members)), noQuery: true}
+	return gateResult{
+		required: r.required(len(members)),
+		queried:  len(members),
+		expected: slices.Sorted(slices.Values(members)),
+		noQuery:  true,
+	}
 }
 
 // reject takes members out of a result, each with its reason. They count as members of the gate,
@@ -115,7 +120,8 @@ func (r gateResult) String() string {
 		for node := range r.unexpected {
 			hidden[node] = "responded differently; " + concealed
 		}
-		r.rejected, r.unexpected = hidden, nil
+		r.rejected = hidden
+		r.unexpected = nil
 	}
 	for i, line := range faultLines(r.rejected) {
 		if i == maxMembers {

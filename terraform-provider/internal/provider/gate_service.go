@@ -36,7 +36,11 @@ func (m *gateModel) prepare(ctx context.Context, sh *shared, timeout time.Durati
 	if m == nil || !known(m.Service) {
 		return nil, nil
 	}
-	g := &serviceGate{gateModel: m, sh: sh, own: &wave{Service: m.Service.ValueString(), Members: map[string]*watched{}}}
+	g := &serviceGate{
+		gateModel: m,
+		sh:        sh,
+		own:       &wave{Service: m.Service.ValueString(), Members: map[string]*watched{}},
+	}
 	for _, text := range elements(m.Earlier) {
 		w, err := parseWave(text)
 		if err != nil {
@@ -56,7 +60,8 @@ func parseWave(text string) (*wave, error) {
 	w := &wave{}
 	valid := json.Unmarshal([]byte(text), w) == nil && w.Service != ""
 	for _, m := range w.Members {
-		if valid = valid && m != nil && m.Baseline != nil; valid {
+		valid = valid && m != nil && m.Baseline != nil
+		if valid {
 			m.phase = watching
 		}
 	}
@@ -122,7 +127,8 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 		if w.Required <= 0 {
 			continue
 		}
-		rule, faults := gateRule{minCount: w.Required}, map[string]string{}
+		rule := gateRule{minCount: w.Required}
+		faults := map[string]string{}
 		for _, name := range w.names(func(m *watched) bool { return m.fault != "" }) {
 			faults[name] = w.Members[name].fault
 		}
@@ -148,7 +154,13 @@ func (g *serviceGate) note(ctx context.Context) error {
 		return err
 	}
 	ignore := elements(g.IgnoreChecks)
-	req := api.GateRequest{Nodes: memberNames(members), Service: g.own.Service, Step: api.GateRetry, Ignore: ignore, Wait: noteWait}
+	req := api.GateRequest{
+		Nodes:   memberNames(members),
+		Service: g.own.Service,
+		Step:    api.GateRetry,
+		Ignore:  ignore,
+		Wait:    noteWait,
+	}
 	answers, err := g.sh.agent.Gate(ctx, req)
 	if err != nil {
 		return err
@@ -156,14 +168,18 @@ func (g *serviceGate) note(ctx context.Context) error {
 	if err := g.checkIgnored(ctx, view, answers); err != nil {
 		return err
 	}
-	req.Step, req.Wait = api.GateNote, 0
+	req.Step = api.GateNote
+	req.Wait = 0
 	if answers, err = g.sh.agent.Gate(ctx, req); err != nil {
 		return err
 	}
 	for _, member := range members {
 		switch answer := answers[member.Name]; {
 		case answer.Unsupported:
-			g.own.Members[member.Name] = &watched{Baseline: gate.Note(statusChecks(member, g.own.Service), ignore), StatusOnly: true}
+			g.own.Members[member.Name] = &watched{
+				Baseline:   gate.Note(statusChecks(member, g.own.Service), ignore),
+				StatusOnly: true,
+			}
 		case answer.Baseline != nil:
 			g.own.Members[member.Name] = &watched{Baseline: answer.Baseline}
 		default:
@@ -194,14 +210,16 @@ func (g *serviceGate) checkIgnored(ctx context.Context, view membership.View, an
 			}
 		}
 	}
-	if drop(answers); len(unknown) == 0 {
+	drop(answers)
+	if len(unknown) == 0 {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(view.Members), func(m membership.Member) bool {
 		return m.Status != membership.Alive || !g.offeredBy(m)
 	})
 	answers, err := g.sh.agent.Gate(ctx, api.GateRequest{Nodes: memberNames(others), Service: g.own.Service})
-	if drop(answers); err != nil || len(unknown) == 0 || len(others) == 0 {
+	drop(answers)
+	if err != nil || len(unknown) == 0 || len(others) == 0 {
 		return err
 	}
 	return fmt.Errorf("no member with the service %q has the check %q of `ignore_checks`", g.own.Service, unknown[0])
@@ -301,7 +319,9 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 	warn("Members did not get the result of the gate", "the next gate may compare the checks of these members with another baseline: %s", silent)
 	warn("The gate cannot see single checks", "these members, or the agent of the provider, run Serf or an earlier release: %s. "+
 		"The gate knows only the last status of their instances, so set `healthy_for` above the interval of the checks. "+
-		"In `ignore_checks`, only \""+statusCheck+"\" applies to them", g.own.names(func(m *watched) bool { return m.StatusOnly }))
+		"In `ignore_checks`, only \""+statusCheck+"\" applies to them", g.own.names(func(m *watched) bool {
+		return m.StatusOnly
+	}))
 	warn("Members of earlier waves were not watched", "these members have left the cluster: %s", slices.Sorted(slices.Values(g.left)))
 
 	var excused []string

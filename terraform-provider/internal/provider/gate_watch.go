@@ -77,7 +77,8 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 		return
 	}
 	if answer.Unsupported && !w.StatusOnly {
-		w.StatusOnly, w.Baseline = true, &gate.Baseline{Ignore: w.Baseline.Ignore}
+		w.StatusOnly = true
+		w.Baseline = &gate.Baseline{Ignore: w.Baseline.Ignore}
 	}
 	if w.StatusOnly {
 		answer.Instances = statusChecks(member, name)
@@ -93,10 +94,13 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 		stage = gate.Changed
 	}
 	verdict := w.Baseline.Judge(answer.Instances, stage)
-	w.fault, w.excused = "", verdict.Excused
+	w.fault = ""
+	w.excused = verdict.Excused
 	w.again, w.repeated = false, (w.again || w.repeated) && verdict.Err() != nil
 	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
-		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return c.Is(w.Baseline.Ignore) && c.Status == service.Critical })
+		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool {
+			return c.Is(w.Baseline.Ignore) && c.Status == service.Critical
+		})
 	})
 	switch {
 	case verdict.Err() != nil:
@@ -104,7 +108,8 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 	case verdict.Critical() != nil: // nothing shows that the release works there
 		w.fault = verdict.Critical().Error() + "; it was critical before, too (see ignore_checks)"
 	case w.phase == verifying:
-		w.phase, w.since = watching, now
+		w.phase = watching
+		w.since = now
 	}
 	switch {
 	case verdict.Worse == nil, w.phase == verifying:
@@ -113,7 +118,8 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 	case !w.repeated && canRun(answer.Instances, verdict.Worse):
 		w.again = true
 	default:
-		w.phase, w.fault = broken, "became worse during the watch: "+w.fault
+		w.phase = broken
+		w.fault = "became worse during the watch: " + w.fault
 	}
 }
 
@@ -132,9 +138,13 @@ func statusChecks(member membership.Member, name string) (list []gate.Instance) 
 			if status == service.Maintenance { // hides the checks; outOfTraffic reports it
 				status = service.Passing
 			}
-			list = append(list, gate.Instance{Service: name, ID: i.ID, Checks: []gate.Check{
-				{ID: statusCheck, Status: status, Last: status, Output: i.Output},
-			}})
+			list = append(list, gate.Instance{
+				Service: name,
+				ID:      i.ID,
+				Checks: []gate.Check{
+					{ID: statusCheck, Status: status, Last: status, Output: i.Output},
+				},
+			})
 		}
 	}
 	return list
@@ -182,7 +192,13 @@ func (w *wave) ask(ctx context.Context, agent *session.Agent, view membership.Vi
 	}
 	for step, nodes := range steps {
 		ignore := w.Members[nodes[0]].Baseline.Ignore // the same for the whole wave
-		answers, err := agent.Gate(ctx, api.GateRequest{Nodes: nodes, Service: w.Service, Step: step, Ignore: ignore, Wait: resultWait})
+		answers, err := agent.Gate(ctx, api.GateRequest{
+			Nodes:   nodes,
+			Service: w.Service,
+			Step:    step,
+			Ignore:  ignore,
+			Wait:    resultWait,
+		})
 		if err != nil {
 			return err
 		}
@@ -223,7 +239,9 @@ func (w *wave) faults(now time.Time, view membership.View, names []string, watch
 
 // names returns the sorted names of the members that meet a condition.
 func (w *wave) names(is func(*watched) bool) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.Members)), func(name string) bool { return !is(w.Members[name]) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.Members)), func(name string) bool {
+		return !is(w.Members[name])
+	})
 }
 
 func anyMember(*watched) bool  { return true }

@@ -56,7 +56,10 @@ func instanceArgumentAttributes() map[string]schema.Attribute {
 
 // filter returns a filter for instances of all services.
 func (a *instanceArguments) filter() membership.Filter {
-	instance := &membership.InstanceFilter{Draining: a.IncludeDraining.ValueBool(), Selector: service.Selector{Tags: elements(a.ServiceTags)}}
+	instance := &membership.InstanceFilter{
+		Draining: a.IncludeDraining.ValueBool(),
+		Selector: service.Selector{Tags: elements(a.ServiceTags)},
+	}
 	for _, status := range elements(a.Status) {
 		instance.Statuses = append(instance.Statuses, service.Status(status))
 	}
@@ -122,9 +125,18 @@ func instanceAttributes() map[string]schema.Attribute {
 func newInstanceModel(m membership.Member) instanceModel {
 	i := m.Instance
 	shown := instanceModel{
-		Node: m.Name, Service: i.Name, ID: i.ID, Address: m.InstanceAddress(), Port: int64(i.Port), Status: string(i.Status),
-		Draining: i.Drain || i.Weight == 0, Weight: int64(i.Share()), Priority: int64(i.Priority),
-		ServiceTags: append([]string{}, i.Tags...), Meta: i.Meta, Tags: m.Tags,
+		Node:        m.Name,
+		Service:     i.Name,
+		ID:          i.ID,
+		Address:     m.InstanceAddress(),
+		Port:        int64(i.Port),
+		Status:      string(i.Status),
+		Draining:    i.Drain || i.Weight == 0,
+		Weight:      int64(i.Share()),
+		Priority:    int64(i.Priority),
+		ServiceTags: append([]string{}, i.Tags...),
+		Meta:        i.Meta,
+		Tags:        m.Tags,
 	}
 	if shown.Meta == nil {
 		shown.Meta = map[string]string{}

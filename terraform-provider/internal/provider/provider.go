@@ -222,7 +222,10 @@ func (p *gossipProvider) Configure(ctx context.Context, req provider.ConfigureRe
 		cfg.Handover = p.handover
 		sh.agent = session.New(cfg)
 	}
-	resp.DataSourceData, resp.ResourceData, resp.ActionData, resp.ListResourceData = sh, sh, sh, sh
+	resp.DataSourceData = sh
+	resp.ResourceData = sh
+	resp.ActionData = sh
+	resp.ListResourceData = sh
 }
 
 // session returns the configuration of the connection. Environment variables replace omitted

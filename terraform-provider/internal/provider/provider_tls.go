@@ -80,7 +80,8 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 		return text, from
 	}
 	cfg := &tls.Config{
-		MinVersion: tls.VersionTLS12, ServerName: m.ServerName.ValueString(),
+		MinVersion:         tls.VersionTLS12,
+		ServerName:         m.ServerName.ValueString(),
 		InsecureSkipVerify: m.Insecure.ValueBool(), //nolint:gosec // with a warning
 	}
 	if cfg.InsecureSkipVerify {

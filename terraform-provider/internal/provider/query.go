@@ -65,8 +65,10 @@ type queryArguments struct {
 // query returns the query to send.
 func (a queryArguments) query() api.QueryRequest {
 	query := api.QueryRequest{
-		Name: a.Name.ValueString(), Payload: []byte(a.Payload.ValueString()),
-		FilterNodes: elements(a.FilterNodes), Timeout: duration(a.QueryTimeout, defaultQueryResponse),
+		Name:        a.Name.ValueString(),
+		Payload:     []byte(a.Payload.ValueString()),
+		FilterNodes: elements(a.FilterNodes),
+		Timeout:     duration(a.QueryTimeout, defaultQueryResponse),
 	}
 	slices.Sort(query.FilterNodes)
 	query.FilterTags, _ = mapElements(a.FilterTags)

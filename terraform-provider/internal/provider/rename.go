@@ -86,7 +86,8 @@ func (r *renames) stored(a asset) {
 func (r *renames) destroyed(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.add(a, isDestroyed); (r.roles[a]|r.roles[asset{kind: a.kind}])&isCreated != 0 {
+	r.add(a, isDestroyed)
+	if (r.roles[a]|r.roles[asset{kind: a.kind}])&isCreated != 0 {
 		a.report(diags)
 	}
 }
@@ -94,7 +95,8 @@ func (r *renames) destroyed(a asset, diags *diag.Diagnostics) {
 func (r *renames) created(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.add(a, isCreated); r.roles[a]&(isStored|isDestroyed) != 0 && a.name != "" {
+	r.add(a, isCreated)
+	if r.roles[a]&(isStored|isDestroyed) != 0 && a.name != "" {
 		a.report(diags)
 	}
 	if a.name != "" {

@@ -96,17 +96,21 @@ func (r *clusterResource) ModifyPlan(ctx context.Context, req resource.ModifyPla
 	if r.planDestroy(ctx, req, resp, &state) {
 		return
 	}
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); req.State.Raw.IsNull() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if req.State.Raw.IsNull() {
 		r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
 		return
 	}
-	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	r.checkKey(ctx, &plan, &resp.Diagnostics)
 	// States of 0.5.0 have no key_id. A planned change would make the results of dependent data sources unknown.
-	planned, saved := plan.Invitation.Attributes(), state.Invitation.Attributes()
-	if planned["key_id"] = saved["key_id"]; maps.EqualFunc(planned, saved, attr.Value.Equal) {
+	planned := plan.Invitation.Attributes()
+	saved := state.Invitation.Attributes()
+	planned["key_id"] = saved["key_id"]
+	if maps.EqualFunc(planned, saved, attr.Value.Equal) {
 		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("invitation"), state.Invitation)...)
 	}
 }
@@ -139,7 +143,8 @@ func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diag
 
 func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan clusterModel
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultClusterTimeout))

@@ -54,19 +54,22 @@ type deployModel struct {
 func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	attributes := map[string]schema.Attribute{
 		"service": schema.StringAttribute{
-			Required: true, MarkdownDescription: "Name of the service. Prepare its hosts with `gossip service init`.",
-			Validators:    []validator.String{stringvalidator.LengthAtLeast(1)},
-			PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()},
+			Required:            true,
+			MarkdownDescription: "Name of the service. Prepare its hosts with `gossip service init`.",
+			Validators:          []validator.String{stringvalidator.LengthAtLeast(1)},
+			PlanModifiers:       []planmodifier.String{stringplanmodifier.RequiresReplace()},
 		},
 		"release": schema.StringAttribute{
-			Required: true, MarkdownDescription: "A name, a tag or `TAG@sha256:DIGEST`, but not `latest`.",
+			Required:            true,
+			MarkdownDescription: "A name, a tag or `TAG@sha256:DIGEST`, but not `latest`.",
 		},
 		"files_dir": optionalString("Path of a folder whose files are part of the release. Requires `key_file`. "+
 			"The plan and the apply must find the same files.", stringvalidator.LengthAtLeast(1)),
 		"key_file": optionalString("Path of the deploy key that `gossip service keygen` has written. Requires `files_dir`.",
 			stringvalidator.LengthAtLeast(1)),
 		"files_id": schema.StringAttribute{
-			Computed: true, MarkdownDescription: "ID of the files and their key, or null without files. It is no secret.",
+			Computed:            true,
+			MarkdownDescription: "ID of the files and their key, or null without files. It is no secret.",
 		},
 		"max_errors": optionalString("Share of failed requests, such as `2%`, above which an updated host fails. If set, " +
 			"HAProxy must count them. Defaults to `5%` where it does."),
@@ -80,7 +83,8 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 			"update": "Timeout for each later deploy. Defaults to 1h.",
 		}),
 		"complete": schema.BoolAttribute{
-			Computed: true, Default: booldefault.StaticBool(true),
+			Computed: true,
+			Default:  booldefault.StaticBool(true),
 			MarkdownDescription: "Whether the hosts run the release and pass their checks, and no deploy is in progress. " +
 				"If not, the next apply deploys again.",
 		},
@@ -110,20 +114,27 @@ func (m deployModel) request() session.DeployRequest {
 		}
 	}
 	return session.DeployRequest{
-		Service: m.Service.ValueString(), Release: m.Release.ValueString(),
+		Service: m.Service.ValueString(),
+		Release: m.Release.ValueString(),
 		Options: api.RolloutOptions{
-			Waves: strings.Join(waves, ","), Watch: optionalTime(m.Watch), Timeout: api.Duration(duration(m.Timeout, 0)),
-			Drain: optionalTime(m.Drain), PauseAfter: int(m.PauseAfter.ValueInt64()), MaxErrors: m.MaxErrors.ValueString(),
-			Force: m.Force.ValueBool(),
+			Waves:      strings.Join(waves, ","),
+			Watch:      optionalTime(m.Watch),
+			Timeout:    api.Duration(duration(m.Timeout, 0)),
+			Drain:      optionalTime(m.Drain),
+			PauseAfter: int(m.PauseAfter.ValueInt64()),
+			MaxErrors:  m.MaxErrors.ValueString(),
+			Force:      m.Force.ValueBool(),
 		},
-		AwaitHosts: duration(m.WaitForHosts, defaultHostsWait), AwaitApproval: true,
+		AwaitHosts:    duration(m.WaitForHosts, defaultHostsWait),
+		AwaitApproval: true,
 	}
 }
 
 // ValidateConfig applies the rules of the command. Terraform validates again when all values are known.
 func (r *deployResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	var config deployModel
-	if resp.Diagnostics.Append(req.Config.Get(ctx, &config)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	for _, v := range []*types.String{&config.Service, &config.Release} {
@@ -138,7 +149,8 @@ func (r *deployResource) ValidateConfig(ctx context.Context, req resource.Valida
 
 func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan deployModel
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	request := plan.request()
@@ -201,8 +213,10 @@ func (r *deployResource) deploy(
 	ctx, cancel := operation(run, timeout)
 	defer cancel()
 	expected := expectation{
-		object: fmt.Sprintf("the release of %q", req.Service), create: action == "create",
-		values: append([]string{plan.releaseName()}, shown...), diags: diags,
+		object: fmt.Sprintf("the release of %q", req.Service),
+		create: action == "create",
+		values: append([]string{plan.releaseName()}, shown...),
+		diags:  diags,
 	}
 	result, err := r.agent.Deploy(ctx, req, plan.FilesID.ValueString(), func(status api.DeployStatus) error {
 		found := pendingReleases(status)
@@ -240,7 +254,8 @@ func (r *deployResource) deploy(
 
 func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state deployModel
-	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	status, err := r.agent.DeployStatus(ctx, state.Service.ValueString())
@@ -258,8 +273,10 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 			resp.Diagnostics.AddWarning(fmt.Sprintf("The deploy of %q is not complete", status.Service), explain(incomplete)+
 				"\n\nThe apply deploys the release of the configuration, and aborts a deploy of another one.")
 		}
-		state.Release, state.Complete = types.StringValue(status.Release), types.BoolValue(incomplete == nil)
-		if state.FilesID = types.StringNull(); status.Files != "" {
+		state.Release = types.StringValue(status.Release)
+		state.Complete = types.BoolValue(incomplete == nil)
+		state.FilesID = types.StringNull()
+		if status.Files != "" {
 			state.FilesID = types.StringValue(status.Files)
 		}
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)

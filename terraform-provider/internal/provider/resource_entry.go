@@ -133,12 +133,14 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	}
 	state.stays = state.staysBehind(seen.Protected)
 	if req.Plan.Raw.IsNull() {
-		if r.planRemoval(ctx, resp, &state); known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
+		r.planRemoval(ctx, resp, &state)
+		if known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
 			state.asset().report(&resp.Diagnostics)
 		}
 		return
 	}
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	plan.stays = state.stays && plan.Key.Equal(state.Key)
@@ -207,9 +209,15 @@ func (r *entryResource) apply(
 	}
 	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + limit
 	change := entryChange{
-		entryResource: r, plan: &plan, state: &state, write: plan.write(&state), private: private, diags: diags,
-		secret:  plan.writeOnly() || state.writeOnly(),
-		timeout: timeout, rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
+		entryResource:  r,
+		plan:           &plan,
+		state:          &state,
+		write:          plan.write(&state),
+		private:        private,
+		diags:          diags,
+		secret:         plan.writeOnly() || state.writeOnly(),
+		timeout:        timeout,
+		rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
 	}
 	var err error
 	if change.write.Value, err = config.bytes(); err != nil {
@@ -230,7 +238,8 @@ func (r *entryResource) apply(
 		if err == nil {
 			err = checkEntryStatus(status, version)
 		}
-		if plan.Complete = types.BoolValue(err == nil); err != nil {
+		plan.Complete = types.BoolValue(err == nil)
+		if err != nil {
 			diags.AddAttributeError(path.Root("wait"), "The entry was written, but not all members have applied it",
 				explain(err)+"\n\nThe entry remains, and members that return get it. For details, run `gossip kv status "+
 					plan.Key.ValueString()+"`.")
@@ -293,7 +302,9 @@ func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
 		return fmt.Errorf("the agent may not reach all members: %s", status.Isolated)
 	}
 	reasons := map[string]string{
-		api.KVOther: "has another version", api.KVMissing: "does not have the entry", api.KVSilent: "did not respond",
+		api.KVOther:   "has another version",
+		api.KVMissing: "does not have the entry",
+		api.KVSilent:  "did not respond",
 	}
 	var lines []string
 	for _, m := range status.Members {
@@ -372,7 +383,9 @@ func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	}
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEntryTimeout))
 	defer cancel()
-	key, deleted, err := state.Key.ValueString(), api.KVWriteResponse{}, error(api.ErrProtected)
+	key := state.Key.ValueString()
+	deleted := api.KVWriteResponse{}
+	err := error(api.ErrProtected)
 	if state.staysBehind(false) { // also if the agent does not know the mark
 		r.agent.LeaveEntry(state.write(&state))
 	} else {

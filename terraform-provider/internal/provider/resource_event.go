@@ -220,7 +220,8 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if gate != nil && err == nil {
 		passed, err := gate.wait(ctx, r.shared, health, handlers)
 		approved = append(approved, passed...)
-		if plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics); err != nil {
+		plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics)
+		if err != nil {
 			resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was fired, but the gate failed", event.Name),
 				explain(err)+"\n\nThe next apply fires the event and repeats the query.")
 		}
@@ -246,8 +247,12 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 		return
 	}
 	event := firing{
-		EventReceiptsRequest: api.EventReceiptsRequest{Name: last.Name.ValueString(), Payload: []byte(last.Payload.ValueString())},
-		secret:               !state.PayloadWOVersion.IsNull(), diags: &resp.Diagnostics,
+		EventReceiptsRequest: api.EventReceiptsRequest{
+			Name:    last.Name.ValueString(),
+			Payload: []byte(last.Payload.ValueString()),
+		},
+		secret: !state.PayloadWOVersion.IsNull(),
+		diags:  &resp.Diagnostics,
 	}
 	if _, err := r.fireAndWarn(ctx, objectDuration(state.Timeouts, "delete", defaultEventTimeout), event); err != nil {
 		resp.Diagnostics.AddError(fmt.Sprintf("The event %q of on_destroy could not be fired", last.Name.ValueString()), explain(err)+

@@ -54,10 +54,18 @@ type externalServiceModel struct {
 
 func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	required := func(description string) schema.Attribute {
-		return schema.StringAttribute{Required: true, MarkdownDescription: description, Validators: []validator.String{stringvalidator.LengthAtLeast(1)}}
+		return schema.StringAttribute{
+			Required:            true,
+			MarkdownDescription: description,
+			Validators:          []validator.String{stringvalidator.LengthAtLeast(1)},
+		}
 	}
 	number := func(description string) schema.Attribute {
-		return schema.Int64Attribute{Optional: true, MarkdownDescription: description, Validators: []validator.Int64{int64validator.Between(1, math.MaxUint16)}}
+		return schema.Int64Attribute{
+			Optional:            true,
+			MarkdownDescription: description,
+			Validators:          []validator.Int64{int64validator.Between(1, math.MaxUint16)},
+		}
 	}
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Registers a service that runs on no member, such as a managed database. DNS, load " +
@@ -65,14 +73,18 @@ func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaReq
 			"external service with the same node and ID, with a warning. Destroying the resource deregisters it. " +
 			"If the service changes after the plan, an update or a destroy fails.",
 		Attributes: replaceOnChange(map[string]schema.Attribute{
-			"node":         required("Name for the host of the service. Must not be the name of a member."),
-			"name":         required("Name of the service, such as `db`."),
-			"instance_id":  optionalString("ID of the instance, unique on the node. Defaults to `name`.", stringvalidator.LengthAtLeast(1)),
-			"address":      required("IP address or host name."),
-			"port":         number("Port of the service."),
-			"service_tags": schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Tags of the instance."},
-			"meta":         optionalMap("Metadata of the instance."),
-			"weight":       number("Share of the traffic, as in the definition of a service. Defaults to `1`, which data sources show as 100."),
+			"node":        required("Name for the host of the service. Must not be the name of a member."),
+			"name":        required("Name of the service, such as `db`."),
+			"instance_id": optionalString("ID of the instance, unique on the node. Defaults to `name`.", stringvalidator.LengthAtLeast(1)),
+			"address":     required("IP address or host name."),
+			"port":        number("Port of the service."),
+			"service_tags": schema.ListAttribute{
+				ElementType:         types.StringType,
+				Optional:            true,
+				MarkdownDescription: "Tags of the instance.",
+			},
+			"meta":   optionalMap("Metadata of the instance."),
+			"weight": number("Share of the traffic, as in the definition of a service. Defaults to `1`, which data sources show as 100."),
 			"timeouts": timeoutsAttribute(map[string]string{
 				"create": "Timeout for registering the service. Defaults to 30s.",
 				"update": "Timeout for changing the service. Defaults to 30s.",
@@ -121,7 +133,8 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	}
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
@@ -149,19 +162,26 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 	if !saved.Raw.IsNull() {
 		diags.Append(saved.Get(ctx, &state)...)
 	}
-	if diags.Append(planned.Get(ctx, &plan)...); diags.HasError() {
+	diags.Append(planned.Get(ctx, &plan)...)
+	if diags.HasError() {
 		return
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
 	meta, _ := mapElements(plan.Meta)
 	definition, err := json.Marshal(map[string]any{
-		"id": plan.id(), "name": plan.Name.ValueString(), "address": plan.Address.ValueString(), "port": plan.Port.ValueInt64(),
-		"tags": elements(plan.Tags), "meta": meta, "weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
+		"id":      plan.id(),
+		"name":    plan.Name.ValueString(),
+		"address": plan.Address.ValueString(),
+		"port":    plan.Port.ValueInt64(),
+		"tags":    elements(plan.Tags),
+		"meta":    meta,
+		"weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
 	})
 	var warnings diag.Diagnostics
 	expected := plan.expectation(&warnings)
-	if expected.create = saved.Raw.IsNull(); !expected.create {
+	expected.create = saved.Raw.IsNull()
+	if !expected.create {
 		expected.values = append(expected.values, state.definition())
 	}
 	if err == nil {
@@ -190,7 +210,8 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 
 func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state externalServiceModel
-	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	defer state.object(r.agent).Reading()()
@@ -233,7 +254,11 @@ func (m *externalServiceModel) definition() string {
 }
 
 func (m *externalServiceModel) expectation(diags *diag.Diagnostics) expectation {
-	return expectation{object: fmt.Sprintf("the external service %q", m.asset().name), values: []string{m.definition()}, diags: diags}
+	return expectation{
+		object: fmt.Sprintf("the external service %q", m.asset().name),
+		values: []string{m.definition()},
+		diags:  diags,
+	}
 }
 
 // refresh updates the state with the selected instance of a node. Equal values keep their form.

@@ -47,7 +47,8 @@ func (m *invitationModel) asset() asset { return asset{invitationKind, m.Cluster
 func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	key := computedString("Encryption key in standard base64. Defaults to a random key, which then stays. " +
 		"To rotate the key, set a new one, and pass this attribute to `gossip_key`.")
-	key.Optional, key.Sensitive = true, true
+	key.Optional = true
+	key.Sensitive = true
 	key.Validators = append(key.Validators, validate.Key())
 	text := computedString("Text of the invitation, for `invitation_file` or `GOSSIP_INVITATION` of the agents.")
 	text.Sensitive = true
@@ -62,8 +63,9 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 					"cluster without a name, set it to `\"\"`.",
 			},
 			"seeds": schema.ListAttribute{
-				ElementType: types.StringType, Optional: true,
-				Validators: []validator.List{listvalidator.ValueStringsAre(validate.Seed())},
+				ElementType: types.StringType,
+				Optional:    true,
+				Validators:  []validator.List{listvalidator.ValueStringsAre(validate.Seed())},
 				MarkdownDescription: "Seeds in any form of `retry_join`. They must not depend on hosts that need the " +
 					"invitation, so use DNS names, fixed addresses, `srv=` or `exec=`. Without seeds, set " +
 					"`retry_join` on the hosts. A change keeps the key and the store ID.",
@@ -81,7 +83,8 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 // ValidateConfig checks the name and the known seeds by the rules of the agent.
 func (r *invitationResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	var config invitationModel
-	if resp.Diagnostics.Append(req.Config.Get(ctx, &config)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	if _, err := invitation.New(config.Cluster.ValueString(), elements(config.Seeds)); err != nil {
@@ -97,14 +100,16 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 				"runs, you can import the output of `gossip invite`.")
 		return
 	}
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	if req.State.Raw.IsNull() {
 		r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
 		return
 	}
-	if resp.Diagnostics.Append(req.State.Get(ctx, &state)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	if known(plan.Cluster) && !plan.Cluster.Equal(state.Cluster) {
@@ -126,7 +131,8 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 // update sets the results from the arguments and the store ID, as far as they are known. With the
 // arguments of the state, the text stays as it is: a change of user data can replace machines.
 func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics) {
-	m.Invitation, m.KeyID = types.StringUnknown(), types.StringUnknown()
+	m.Invitation = types.StringUnknown()
+	m.KeyID = types.StringUnknown()
 	if m.Key.IsUnknown() {
 		return
 	}
@@ -145,7 +151,10 @@ func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics
 	}
 	key, _ := base64.StdEncoding.DecodeString(m.Key.ValueString()) // keyid has checked it
 	text, err := invitation.Invitation{
-		Cluster: state.Cluster.ValueString(), Key: key, Store: m.StoreID.ValueString(), Seeds: elements(m.Seeds),
+		Cluster: state.Cluster.ValueString(),
+		Key:     key,
+		Store:   m.StoreID.ValueString(),
+		Seeds:   elements(m.Seeds),
 	}.Encode()
 	if err != nil {
 		addError(diags, "The invitation is not valid", err)
@@ -155,7 +164,8 @@ func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics
 
 func (r *invitationResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan invitationModel
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...); resp.Diagnostics.HasError() {
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	made, err := invitation.New(plan.Cluster.ValueString(), elements(plan.Seeds))
@@ -166,8 +176,10 @@ func (r *invitationResource) Create(ctx context.Context, req resource.CreateRequ
 	if !known(plan.Key) {
 		plan.Key = types.StringValue(base64.StdEncoding.EncodeToString(made.Key))
 	}
-	plan.StoreID, plan.Imported = types.StringValue(made.Store), types.BoolValue(false)
-	if plan.update(&invitationModel{Cluster: plan.Cluster}, &resp.Diagnostics); resp.Diagnostics.HasError() {
+	plan.StoreID = types.StringValue(made.Store)
+	plan.Imported = types.BoolValue(false)
+	plan.update(&invitationModel{Cluster: plan.Cluster}, &resp.Diagnostics)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	r.renames.applied(plan.asset())
@@ -184,8 +196,12 @@ func (r *invitationResource) ImportState(ctx context.Context, req resource.Impor
 	seeds, diags := types.ListValueFrom(ctx, types.StringType, read.Seeds)
 	resp.Diagnostics.Append(diags...)
 	state := invitationModel{
-		Cluster: types.StringValue(read.Cluster), Seeds: seeds, Key: types.StringValue(base64.StdEncoding.EncodeToString(read.Key)),
-		Invitation: types.StringValue(text), StoreID: types.StringValue(read.Store), Imported: types.BoolValue(true),
+		Cluster:    types.StringValue(read.Cluster),
+		Seeds:      seeds,
+		Key:        types.StringValue(base64.StdEncoding.EncodeToString(read.Key)),
+		Invitation: types.StringValue(text),
+		StoreID:    types.StringValue(read.Store),
+		Imported:   types.BoolValue(true),
 	}
 	imported := state
 	imported.update(&state, &resp.Diagnostics)

@@ -173,7 +173,8 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		}
 	}
 	plan.Joined = types.BoolValue(true)
-	plan.Node, plan.Contacted = types.StringUnknown(), types.Int64Unknown()
+	plan.Node = types.StringUnknown()
+	plan.Contacted = types.Int64Unknown()
 	if !req.State.Raw.IsNull() {
 		var state joinModel
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -236,7 +237,10 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, joinIdentity{state.Node})...)
 	view, err := r.agent.View(ctx)
 	if err == nil && view.Observer != state.Node.ValueString() {
-		err = &session.Error{Op: "read the members of " + state.Node.ValueString(), Err: &session.WrongNodeError{Want: state.Node.ValueString(), Got: view.Observer}}
+		err = &session.Error{
+			Op:  "read the members of " + state.Node.ValueString(),
+			Err: &session.WrongNodeError{Want: state.Node.ValueString(), Got: view.Observer},
+		}
 	}
 	var (
 		failure *session.Error
@@ -282,7 +286,9 @@ func (m *joinModel) imported(view membership.View) {
 	}
 	m.Peers = types.SetValueMust(types.StringType, peers)
 	m.Contacted = types.Int64Value(int64(len(peers)))
-	m.MinContacted, m.ReplayEvents, m.OnDestroy = types.Int64Value(1), types.BoolValue(false), types.StringValue(destroyNone)
+	m.MinContacted = types.Int64Value(1)
+	m.ReplayEvents = types.BoolValue(false)
+	m.OnDestroy = types.StringValue(destroyNone)
 }
 
 func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {

@@ -200,8 +200,10 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	}
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
-	plan.KeyID, plan.Complete = types.StringValue(id), types.BoolValue(true)
-	remains, adopted := false, false
+	plan.KeyID = types.StringValue(id)
+	plan.Complete = types.BoolValue(true)
+	remains := false
+	adopted := false
 	r.agent.KeyObject(id).Take(func() bool {
 		var before membership.View
 		existed, primary, err := r.agent.HasKey(ctx, id)

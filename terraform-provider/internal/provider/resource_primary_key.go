@@ -93,7 +93,10 @@ func (r *primaryKeyResource) use(ctx context.Context, operationName string, plan
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultKeyTimeout))
 	defer cancel()
 	expected := expectation{
-		object: "the primary key", create: operationName == "create", values: append([]string{plan.KeyID.ValueString()}, shown...), diags: diags,
+		object: "the primary key",
+		create: operationName == "create",
+		values: append([]string{plan.KeyID.ValueString()}, shown...),
+		diags:  diags,
 	}
 	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), known(plan.RequireAll) && !plan.RequireAll.ValueBool(), expected.check)
 	warnRisks(risks, diags)

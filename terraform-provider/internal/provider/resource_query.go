@@ -89,7 +89,8 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 // setResults sets the computed attributes.
 func (m *queryModel) setResults(ctx context.Context, responses map[string][]byte, diags *diag.Diagnostics) {
-	text, raw := map[string]string{}, map[string]string{}
+	text := map[string]string{}
+	raw := map[string]string{}
 	for node, payload := range responses {
 		raw[node] = base64.StdEncoding.EncodeToString(payload)
 		if utf8.Valid(payload) {

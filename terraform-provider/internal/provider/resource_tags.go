@@ -217,7 +217,10 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	}
 	node, tags, err := r.agent.Tags(ctx)
 	if err == nil && node != state.Node.ValueString() {
-		err = &session.Error{Op: "read the tags of " + state.Node.ValueString(), Err: &session.WrongNodeError{Want: state.Node.ValueString(), Got: node}}
+		err = &session.Error{
+			Op:  "read the tags of " + state.Node.ValueString(),
+			Err: &session.WrongNodeError{Want: state.Node.ValueString(), Got: node},
+		}
 	}
 	if r.nodeGone(ctx, err) {
 		resp.State.RemoveResource(ctx)
@@ -238,7 +241,8 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	gone := len(o.Set) > 0
 	for key := range o.Set {
 		if value, ok := tags[key]; ok {
-			gone, present[key] = false, types.StringValue(value)
+			gone = false
+			present[key] = types.StringValue(value)
 		}
 	}
 	if gone {

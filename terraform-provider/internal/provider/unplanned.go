@@ -23,7 +23,9 @@ type expectation struct {
 // check gets the values that the cluster has just before a change, and returns an error if the change
 // must not be made. A creation only warns, because configurations take over running clusters that way.
 func (e expectation) check(found ...string) error {
-	others := slices.DeleteFunc(slices.Clone(found), func(value string) bool { return slices.Contains(e.values, value) })
+	others := slices.DeleteFunc(slices.Clone(found), func(value string) bool {
+		return slices.Contains(e.values, value)
+	})
 	list := strings.Join(sortedUnique(others), " and ")
 	switch {
 	case len(found) == 0 && !e.create:

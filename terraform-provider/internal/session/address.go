@@ -12,13 +12,15 @@ import (
 // ParseAddress parses the RPC address of an agent: host:port, tcp://host:port, tls://host:port,
 // ssh://[user@]host[:port] or unix:///path. It returns the address without tcp://.
 func ParseAddress(text string) (string, error) {
-	addr, prefix := text, ""
+	addr := text
+	prefix := ""
 	if scheme, rest, ok := strings.Cut(text, "://"); ok {
 		switch scheme {
 		case "tcp":
 			addr = strings.TrimSuffix(rest, "/")
 		case "tls":
-			addr, prefix = strings.TrimSuffix(rest, "/"), tlsScheme
+			addr = strings.TrimSuffix(rest, "/")
+			prefix = tlsScheme
 		case "ssh":
 			if _, _, _, err := client.ParseSSHAddr(text); err != nil {
 				return "", err

@@ -23,7 +23,8 @@ func (a *Agent) Coordinates(ctx context.Context, nodes []string) (self string, f
 		if err != nil {
 			return err
 		}
-		self, found = stats["agent"]["name"], map[string]api.Coordinate{}
+		self = stats["agent"]["name"]
+		found = map[string]api.Coordinate{}
 		for _, node := range append([]string{self}, nodes...) {
 			coordinate, ok, err := c.Coordinate(ctx, node)
 			if err != nil {

@@ -66,7 +66,8 @@ func (a *Agent) Deploy(ctx context.Context, req DeployRequest, planned string, c
 // has passed. An earlier status would miss the deploys of others during that wait.
 func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.DeployStatus, error) {
 	const pause = 500 * time.Millisecond
-	until, noted := time.Now().Add(req.AwaitHosts), ""
+	until := time.Now().Add(req.AwaitHosts)
+	noted := ""
 	for {
 		status, err := a.DeployStatus(ctx, req.Service)
 		hosts := slices.DeleteFunc(slices.Clone(status.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })

@@ -67,14 +67,16 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 // the write gets the condition that this leaves. A protected entry with the same value is no conflict:
 // destroying a resource leaves it behind.
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) (err error) {
-	o, occupied := a.EntryObject(write.Key), false
+	o := a.EntryObject(write.Key)
+	occupied := false
 	if write.If != nil && *write.If == 0 {
 		var entry api.Entry
 		if entry, occupied, err = a.Entry(ctx, write.Key); err != nil {
 			return err
 		}
 		if occupied && entry.Protected && bytes.Equal(entry.Value, write.Value) {
-			write.If, occupied = &entry.Version, false
+			write.If = &entry.Version
+			occupied = false
 		}
 	}
 	if occupied {
@@ -106,7 +108,8 @@ func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtecte
 			return fmt.Errorf("the entry %q stays, because another resource of this apply could not create it while "+
 				"it existed; apply again to complete the rename", write.Key)
 		}
-		if resp, err = a.changeEntry(ctx, write); !evenProtected || !errors.Is(err, api.ErrProtected) {
+		resp, err = a.changeEntry(ctx, write)
+		if !evenProtected || !errors.Is(err, api.ErrProtected) {
 			return err
 		}
 		if _, err = a.ProtectEntry(ctx, write.Key, false); err != nil {
@@ -142,7 +145,8 @@ func (a *Agent) CanProtect(ctx context.Context, key string) error {
 func (a *Agent) ProtectEntry(ctx context.Context, key string, on bool) (warnings []string, err error) {
 	err = a.read(ctx, fmt.Sprintf("change the protection of the entry %q", key), func(ctx context.Context, c *client.Client) error {
 		resp, err := c.KVProtect(ctx, api.KVProtectRequest{Key: key, Remove: !on})
-		if warnings = resp.Warnings; !on && errors.Is(err, ErrUnsupported) {
+		warnings = resp.Warnings
+		if !on && errors.Is(err, ErrUnsupported) {
 			return nil
 		}
 		return err

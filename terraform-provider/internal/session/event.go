@@ -98,7 +98,8 @@ func (a *Agent) Query(ctx context.Context, q api.QueryRequest, expected []string
 					if onResponse != nil {
 						onResponse(record.From, record.Payload)
 					}
-					if delete(missing, record.From); len(missing) == 0 && len(expected) > 0 {
+					delete(missing, record.From)
+					if len(missing) == 0 && len(expected) > 0 {
 						return nil
 					}
 				}

@@ -21,7 +21,8 @@ func (a *Agent) Gate(ctx context.Context, req api.GateRequest) (map[string]api.G
 		return err
 	})
 	if errors.Is(err, ErrUnsupported) {
-		resp.Members, err = map[string]api.GateMember{}, nil
+		resp.Members = map[string]api.GateMember{}
+		err = nil
 		for _, node := range req.Nodes {
 			resp.Members[node] = api.GateMember{Unsupported: true}
 		}

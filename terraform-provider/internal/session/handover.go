@@ -60,7 +60,13 @@ func (a *Agent) object(name string) *Object {
 		a.objects = map[string]*Object{}
 	}
 	if a.objects[name] == nil {
-		a.objects[name] = &Object{handover: a.cfg.Handover, planned: newSignal(), held: newSignal(), wanted: newSignal(), released: newSignal()}
+		a.objects[name] = &Object{
+			handover: a.cfg.Handover,
+			planned:  newSignal(),
+			held:     newSignal(),
+			wanted:   newSignal(),
+			released: newSignal(),
+		}
 	}
 	return a.objects[name]
 }
@@ -112,7 +118,8 @@ func (o *Object) Reading() (done func()) {
 
 // Plan registers a resource of the configuration. held means that its state has the object, too.
 func (o *Object) Plan(held bool) {
-	if o.planned.set(); held {
+	o.planned.set()
+	if held {
 		o.held.set()
 	}
 }

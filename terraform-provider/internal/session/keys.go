@@ -140,7 +140,8 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 func (a *Agent) HasKey(ctx context.Context, id string) (found, primary bool, err error) {
 	err = a.read(ctx, "list the keys", func(ctx context.Context, c *client.Client) error {
 		ring, err := listKeys(ctx, c)
-		found, primary = ring.Keys[id] > 0, ring.Primary[id] > 0
+		found = ring.Keys[id] > 0
+		primary = ring.Primary[id] > 0
 		if len(ring.Keys) > 0 {
 			return nil
 		}
@@ -154,7 +155,8 @@ func (a *Agent) HasKey(ctx context.Context, id string) (found, primary bool, err
 func (a *Agent) PrimaryKeys(ctx context.Context, cluster string) (nodes map[string]int, err error) {
 	err = a.tryIn(ctx, "list the keys", cluster, func(ctx context.Context, c *client.Client) error {
 		ring, err := listKeys(ctx, c)
-		if nodes = ring.Primary; len(nodes) > 0 {
+		nodes = ring.Primary
+		if len(nodes) > 0 {
 			return nil
 		}
 		return err
@@ -165,13 +167,19 @@ func (a *Agent) PrimaryKeys(ctx context.Context, cluster string) (nodes map[stri
 // listKeys returns the keys of the nodes that have responded, also with an error.
 func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 	resp, err := c.ListKeys(ctx)
-	ring := Keyring{Nodes: resp.NumNodes, Keys: map[string]int{}, Primary: map[string]int{}, secrets: map[string]string{}}
+	ring := Keyring{
+		Nodes:   resp.NumNodes,
+		Keys:    map[string]int{},
+		Primary: map[string]int{},
+		secrets: map[string]string{},
+	}
 	for key, nodes := range resp.Keys {
 		id, err := keyid.Of(key)
 		if err != nil {
 			continue // agents do not install invalid keys
 		}
-		ring.Keys[id], ring.secrets[id] = nodes, key
+		ring.Keys[id] = nodes
+		ring.secrets[id] = key
 	}
 	for key, nodes := range resp.PrimaryKeys {
 		if id, err := keyid.Of(key); err == nil {
@@ -203,14 +211,18 @@ func keyError(resp api.KeyResponse, err error) error {
 // InstallKey installs a key, in standard base64, on all nodes. After a [*NodesError] or
 // [*KeyRisksError], some nodes have it.
 func (a *Agent) InstallKey(ctx context.Context, key string) error {
-	return a.changeKeys(ctx, "install the key", func(ctx context.Context, c *client.Client) error { return installKey(ctx, c, key) })
+	return a.changeKeys(ctx, "install the key", func(ctx context.Context, c *client.Client) error {
+		return installKey(ctx, c, key)
+	})
 }
 
 // UndoInstallKey removes a key that no node encrypts with. Unlike [Agent.RemoveKey], it reaches the
 // nodes that respond even if others do not. before has the members before the installation. If one
 // of them has failed since, it may keep the key, which is an error.
 func (a *Agent) UndoInstallKey(ctx context.Context, key string, before membership.View) error {
-	err := a.changeKeys(ctx, "remove the key", func(ctx context.Context, c *client.Client) error { return keyError(c.RemoveKey(ctx, key)) })
+	err := a.changeKeys(ctx, "remove the key", func(ctx context.Context, c *client.Client) error {
+		return keyError(c.RemoveKey(ctx, key))
+	})
 	if err != nil {
 		return err
 	}

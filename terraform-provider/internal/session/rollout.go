@@ -53,7 +53,12 @@ func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, opti
 	case same && !slices.ContainsFunc(list, unfinished):
 		return api.Rollout{Key: write.Key, State: api.RolloutPromoted, Version: stable.Version}, nil
 	}
-	return c.RolloutStart(ctx, api.RolloutStartRequest{Key: write.Key, Value: write.Value, Options: options, If: write.If})
+	return c.RolloutStart(ctx, api.RolloutStartRequest{
+		Key:     write.Key,
+		Value:   write.Value,
+		Options: options,
+		If:      write.If,
+	})
 }
 
 func unfinished(r api.Rollout) bool { return !r.State.Ended() }
@@ -87,7 +92,13 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 // logRollout omits the reason, in which a handler can quote a secret.
 func logRollout(ctx context.Context, r api.Rollout) {
 	tflog.Info(ctx, "rollout", map[string]any{
-		"key": r.Key, "id": r.ID, "state": r.State, "code": r.Code, "wave": r.Wave, "updated": r.Updated, "total": r.Total,
+		"key":     r.Key,
+		"id":      r.ID,
+		"state":   r.State,
+		"code":    r.Code,
+		"wave":    r.Wave,
+		"updated": r.Updated,
+		"total":   r.Total,
 	})
 }
 
@@ -121,7 +132,8 @@ func (a *Agent) UnfinishedRollouts(ctx context.Context, key string) ([]api.Rollo
 // Rollouts returns the running and past rollouts of a key, without their members.
 func (a *Agent) Rollouts(ctx context.Context, key string) (list []api.Rollout, err error) {
 	err = a.read(ctx, fmt.Sprintf("list the rollouts of the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
-		if list, err = c.RolloutList(ctx, key); errors.Is(err, ErrUnsupported) {
+		list, err = c.RolloutList(ctx, key)
+		if errors.Is(err, ErrUnsupported) {
 			return nil
 		}
 		return err

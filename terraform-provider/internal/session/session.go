@@ -86,7 +86,9 @@ func (a *Agent) Require(ctx context.Context, view membership.View, services ...s
 	if len(services) == 0 || view.Datacenter == "" { // agents without sites have no scopes either
 		return nil
 	}
-	return a.read(ctx, "read the services", func(ctx context.Context, c *client.Client) error { return c.CheckServices(ctx, services...) })
+	return a.read(ctx, "read the services", func(ctx context.Context, c *client.Client) error {
+		return c.CheckServices(ctx, services...)
+	})
 }
 
 // Stats returns the statistics and the member list of the agent.
@@ -119,7 +121,8 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 		return nil, membership.View{}, err
 	}
 	view := membership.NewView(stats["agent"]["name"], members)
-	view.Distrust, view.Datacenter = confidence.Distrust(), stats["gossip"][api.StatSites]
+	view.Distrust = confidence.Distrust()
+	view.Datacenter = stats["gossip"][api.StatSites]
 	view.Scope = stats[api.StatsScope]["services"]
 	view.SinceContact, _ = time.ParseDuration(strings.TrimSuffix(stats["view"]["last_contact"], " ago")) // 0 if unknown
 	return stats, view, nil
@@ -239,7 +242,8 @@ func (a *Agent) run(ctx context.Context, op string, fn func(context.Context, *cl
 		)
 		switch {
 		case errors.As(err, &nodes):
-			useful, more = failure, more || time.Since(begin) < a.cfg.Timeout
+			useful = failure
+			more = more || time.Since(begin) < a.cfg.Timeout
 		case errors.As(err, &risks):
 			useful = failure
 		case errors.As(err, &unreachable) && ctx.Err() == nil:
@@ -299,7 +303,13 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 
 func (a *Agent) clientConfig(addr string) client.Config {
 	endpoint, dialer := a.cfg.endpoint(addr)
-	return client.Config{Addr: endpoint, AuthKey: a.cfg.Token, Timeout: a.cfg.Timeout, Dialer: dialer, SSHBatchMode: true}
+	return client.Config{
+		Addr:         endpoint,
+		AuthKey:      a.cfg.Token,
+		Timeout:      a.cfg.Timeout,
+		Dialer:       dialer,
+		SSHBatchMode: true,
+	}
 }
 
 // checkCluster checks the expected cluster name before the first request.

@@ -52,7 +52,8 @@ func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (mem
 			return err
 		}
 		*view = view.WithNodes("", nodes)
-		if view.Distrust = cmp.Or(view.Distrust, confidence.Distrust()); filter.Serves(*view) {
+		view.Distrust = cmp.Or(view.Distrust, confidence.Distrust())
+		if filter.Serves(*view) {
 			return nil
 		}
 		after, err := skippedSites(ctx, c, name)

@@ -33,7 +33,12 @@ type tagRun struct {
 }
 
 func newTagRun() *tagRun {
-	return &tagRun{changed: make(chan struct{}), planned: map[string]string{}, read: map[string]string{}, released: map[string]tagowner.Release{}}
+	return &tagRun{
+		changed:  make(chan struct{}),
+		planned:  map[string]string{},
+		read:     map[string]string{},
+		released: map[string]tagowner.Release{},
+	}
 }
 
 // update changes the tables with f, and wakes waiting resources.
@@ -154,7 +159,8 @@ func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Cha
 			}
 			return finalError{errors.Join(err, undoErr)}
 		}
-		changed, result = name, next
+		changed = name
+		result = next
 		// If the response was lost, the next try finds these tags. They must not count as existing tags.
 		maps.Copy(others.Released, tagowner.Change{Owned: next.Owned}.Released())
 		return err
@@ -193,14 +199,18 @@ func update(ctx context.Context, c *client.Client, change tagowner.Result) error
 // handOver registers the released tags and waits briefly for other resources of the run: until they
 // release existing tags that this change takes, and until they plan the tags that it releases.
 func (a *Agent) handOver(ctx context.Context, change tagowner.Change) error {
-	released, taken := change.Released(), change.Taken()
+	released := change.Released()
+	taken := change.Taken()
 	a.tags.update(func() { maps.Copy(a.tags.released, released) })
 	if len(taken) > 0 {
 		_, now, err := a.Tags(ctx)
 		if err != nil {
 			return err
 		}
-		taken = slices.DeleteFunc(taken, func(key string) bool { _, exists := now[key]; return !exists })
+		taken = slices.DeleteFunc(taken, func(key string) bool {
+			_, exists := now[key]
+			return !exists
+		})
 		a.tags.await(ctx, a.cfg.Handover, taken, in(a.tags, a.tags.released))
 	}
 	a.tags.await(ctx, a.cfg.Handover/4, slices.Collect(maps.Keys(released)), in(a.tags, a.tags.planned))

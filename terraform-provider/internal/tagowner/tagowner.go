@@ -77,7 +77,8 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		previous, existed := c.Owned.Previous[key]
 		if _, owned := c.Owned.Set[key]; !owned {
 			if released, handed := others.Released[key]; !handed {
-				previous, existed = current, exists
+				previous = current
+				existed = exists
 				if exists && current != c.Want[key] && !c.Overwrite {
 					conflicts = append(conflicts, key+"="+current)
 				}
@@ -173,5 +174,8 @@ func (r Result) Shown(tags map[string]string) bool {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(r.Delete, func(key string) bool { _, ok := tags[key]; return ok })
+	return !slices.ContainsFunc(r.Delete, func(key string) bool {
+		_, ok := tags[key]
+		return ok
+	})
 }

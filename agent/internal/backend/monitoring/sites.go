@@ -14,7 +14,8 @@ func (p *Page) Sites(sites []api.Site, failovers []api.Failover) {
 			s.Labels = append([]string{"site", site.Name}, labels...)
 			return s
 		}
-		up, instances = append(up, sample(Bool(site.State == api.SiteUp))), append(instances, sample(Value(site.Instances)))
+		up = append(up, sample(Bool(site.State == api.SiteUp)))
+		instances = append(instances, sample(Value(site.Instances)))
 		if site.Age != nil {
 			age = append(age, sample(Value(time.Duration(*site.Age).Seconds())))
 		}
@@ -50,7 +51,10 @@ func (p *Page) FailoverChecks(checks []api.FailoverCheck) {
 	for _, c := range checks {
 		works = append(works, Sample{Value: Bool(c.Level != api.LevelFault).Value, Labels: []string{"rule", c.Rule}})
 		for _, f := range c.Services {
-			standby = append(standby, Sample{Value: float64(f.Healthy), Labels: []string{"rule", c.Rule, "service", f.Service}})
+			standby = append(standby, Sample{
+				Value:  float64(f.Healthy),
+				Labels: []string{"rule", c.Rule, "service", f.Service},
+			})
 		}
 	}
 	p.Gauge("gossip_failover_rule_works", "1 if the rule can work; see 'gossip failover check'.", works...)

@@ -12,7 +12,8 @@ import (
 // A service in released has a series also without instances. It is not that of active ones, because
 // alerts test whether that is absent.
 func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
-	counts, listed := map[[3]string]int{}, map[string]bool{}
+	counts := map[[3]string]int{}
+	listed := map[string]bool{}
 	for _, d := range service.SelectEach(snap.Candidates(service.Selector{})) {
 		counts[[3]string{d.Instance.Name, string(d.State), string(d.Traffic)}]++
 		listed[d.Instance.Name] = true
@@ -24,7 +25,10 @@ func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
 	}
 	samples := make([]Sample, 0, len(counts))
 	for _, key := range slices.SortedFunc(maps.Keys(counts), func(a, b [3]string) int { return slices.Compare(a[:], b[:]) }) {
-		samples = append(samples, Sample{Value: float64(counts[key]), Labels: []string{"service", key[0], "state", key[1], "traffic", key[2]}})
+		samples = append(samples, Sample{
+			Value:  float64(counts[key]),
+			Labels: []string{"service", key[0], "state", key[1], "traffic", key[2]},
+		})
 	}
 	p.Gauge("gossip_service_traffic", "Instances by state, and by whether they get traffic.", samples...)
 }

@@ -53,15 +53,19 @@ func (l *list) addDifferences(s api.DeployStatus) {
 		title, where := "has a problem with "+g.first.Part, phrase.Some(g.hosts)
 		switch g.code {
 		case codes.WrongImage:
-			title, f.Level, f.Remedy = "runs another release", api.LevelFault, repair
+			title = "runs another release"
+			f.Level = api.LevelFault
+			f.Remedy = repair
 		case codes.NotKnown:
-			title, f.Text = "cannot be observed", "it is not known what runs for "+f.Text
+			title = "cannot be observed"
+			f.Text = "it is not known what runs for " + f.Text
 			f.Remedy = "on " + g.hosts[0] + ", run `systemctl status docker 'gossip-install-*'`"
 		case codes.Tolerated: // a deploy leaves such a host alone
 			f.Remedy = readLog
 		case codes.PartDown:
 			if !slices.ContainsFunc(included, func(h api.DeployHost) bool { return mayHave(h, g.first.Part) && !slices.Contains(g.hosts, h.Name) }) {
-				where, f.Level = "all hosts", api.LevelFault
+				where = "all hosts"
+				f.Level = api.LevelFault
 			}
 		}
 		l.add("service "+s.Service+" "+title+" on "+where, s.Service, f)
@@ -94,12 +98,16 @@ func lastingDifferences(hosts []api.DeployHost) (groups []lasting) {
 				continue
 			}
 			code := cmp.Or(differenceCodes[d.Code], codes.PartDown)
-			i := slices.IndexFunc(groups, func(g lasting) bool { return g.code == code && (g.first.Part == d.Part || code == codes.WrongImage) })
+			i := slices.IndexFunc(groups, func(g lasting) bool {
+				return g.code == code && (g.first.Part == d.Part || code == codes.WrongImage)
+			})
 			if i < 0 {
-				i, groups = len(groups), append(groups, lasting{code: code, first: d})
+				i = len(groups)
+				groups = append(groups, lasting{code: code, first: d})
 			}
 			if g := &groups[i]; !slices.Contains(g.hosts, h.Name) {
-				if g.hosts = append(g.hosts, h.Name); d.Text == g.first.Text {
+				g.hosts = append(g.hosts, h.Name)
+				if d.Text == g.first.Text {
 					g.alike = append(g.alike, h.Name)
 				}
 			}

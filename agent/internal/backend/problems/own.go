@@ -30,7 +30,8 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 		case own.Code == codes.UndoSpace:
 			l.add("the space for undos is nearly used up", "", own)
 		case wait >= 0: // the doctor has the better remedy
-			(*l)[wait].Text, (*l)[wait].Remedy = "this agent is not ready: "+own.Text, own.Remedy
+			(*l)[wait].Text = "this agent is not ready: " + own.Text
+			(*l)[wait].Remedy = own.Remedy
 		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):
 			own.Text = f.Stats["agent"]["name"] + ": " + own.Text
 			l.addLocal("this agent: "+own.Check, own)

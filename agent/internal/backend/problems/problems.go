@@ -142,7 +142,8 @@ func (l *list) addWaits(f Facts) {
 	if ready == nil {
 		return
 	}
-	distrust, waits := f.Nodes.Confidence.Distrust(), f.Stats[api.StatsWaits]
+	distrust := f.Nodes.Confidence.Distrust()
+	waits := f.Stats[api.StatsWaits]
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
 		l.addLocal(title, finding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy, "%s, and waits for %s: %s", title, name, waits[name]))
 	}
@@ -163,15 +164,18 @@ func (l *list) addMembers(members []api.Member) {
 				held = append(held, m.Name)
 			}
 		case m.Status == api.StatusAlive:
-			if alive++; m.Damped {
+			alive++
+			if m.Damped {
 				flapping = append(flapping, m.Name)
 			}
 		}
 	}
-	if slices.Sort(failed); len(failed) > 0 {
+	slices.Sort(failed)
+	if len(failed) > 0 {
 		l.addAbout(failed, "has failed", "have failed", doctor.FailedMembers(failed, held, alive))
 	}
-	if slices.Sort(flapping); len(flapping) > 0 {
+	slices.Sort(flapping)
+	if len(flapping) > 0 {
 		l.addAbout(flapping, "is flapping", "are flapping",
 			finding(api.LevelWarn, codes.MembersFlapping, checkMembers, runAdvice("why", flapping[0], "NAME"), "flapping: %s", phrase.Some(flapping)))
 	}
@@ -192,7 +196,8 @@ func Instances(members []api.Member) map[string][]service.Decision {
 
 // Explain returns why an instance has its state. The text is not safe for a terminal.
 func Explain(d service.Decision) string {
-	text, i := d.Reason, d.Instance
+	text := d.Reason
+	i := d.Instance
 	if i.Output != "" && d.State != service.StateDown {
 		text += ": " + strings.TrimSpace(i.Output)
 	}
@@ -236,9 +241,11 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 		if r.State.Ended() || r.State == api.RolloutRunning {
 			continue
 		}
-		title, remedy := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State), runAdvice("rollout status", r.Key, "KEY")
+		title := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State)
+		remedy := runAdvice("rollout status", r.Key, "KEY")
 		if r.Options.Deploy {
-			title, remedy = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State), runAdvice("deploy", r.Options.Service, "NAME")
+			title = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State)
+			remedy = runAdvice("deploy", r.Options.Service, "NAME")
 		}
 		code := codes.RollingBack
 		if r.State == api.RolloutPaused {
@@ -330,7 +337,8 @@ func byImportance(problems []Problem) []Problem {
 				continue
 			}
 			turn := count[p.Check]
-			if count[p.Check]++; turn == len(turns) {
+			count[p.Check]++
+			if turn == len(turns) {
 				turns = append(turns, nil)
 			}
 			turns[turn] = append(turns[turn], p)

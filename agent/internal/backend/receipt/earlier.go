@@ -49,9 +49,11 @@ func toOld(r api.EventReceipt) oldReceipt {
 func (o *oldReceipt) shrink() bool {
 	switch n := len(o.Runs); {
 	case n > 1:
-		o.Runs, o.Omitted = o.Runs[:n-1], o.Omitted+1
+		o.Runs = o.Runs[:n-1]
+		o.Omitted = o.Omitted + 1
 	case n == 1 && o.Runs[0].Command+o.Runs[0].Error != "":
-		o.Runs[0].Command, o.Runs[0].Error = "", ""
+		o.Runs[0].Command = ""
+		o.Runs[0].Error = ""
 	default:
 		return false
 	}
@@ -63,7 +65,11 @@ func (o *oldReceipt) current() api.EventReceipt {
 	r := api.EventReceipt{More: o.Omitted}
 	for _, h := range o.Runs {
 		r.Handlers = append(r.Handlers, api.HandlerRun{
-			Command: h.Command, State: h.State, Exit: h.Exit, Error: h.Error, Took: api.Duration(h.Took),
+			Command: h.Command,
+			State:   h.State,
+			Exit:    h.Exit,
+			Error:   h.Error,
+			Took:    api.Duration(h.Took),
 		})
 	}
 	switch *o.Phase {

@@ -36,7 +36,8 @@ func (t *queries) handed(q *event.Query, commands []string) {
 	for _, command := range commands {
 		runs = append(runs, api.HandlerRun{Command: command, State: api.HandlerQueued})
 	}
-	if t.runs[id] = runs; !known {
+	t.runs[id] = runs
+	if !known {
 		t.order = append(t.order, id)
 	}
 	if len(t.order) > maxQueries {

@@ -59,7 +59,8 @@ func newPlanner(store kv.Reader, name string) *planner {
 	store.Each(Prefix+p.Node+"/", "", func(e *kv.Entry) bool {
 		if !e.Deleted {
 			_ = p.records.Apply(e) // the catalog logs it
-			p.keys, p.Exists = append(p.keys, e.Key), true
+			p.keys = append(p.keys, e.Key)
+			p.Exists = true
 		}
 		return true
 	})

@@ -88,12 +88,23 @@ func (rs Records) Member(name string) *view.Member {
 // instance returns a service with the worst status of its own checks and of those of its node.
 func instance(s *definition.Service, own, ofNode []*Check) service.Instance {
 	i := service.Instance{
-		ID: s.ID, Name: s.Name, Address: s.Address, Port: s.Port, Tags: s.Tags, Meta: s.Meta, Status: service.Passing,
-		Detail:  &service.Detail{TaggedAddresses: s.TaggedAddresses, SocketPath: s.SocketPath, EnableTagOverride: s.EnableTagOverride},
+		ID:      s.ID,
+		Name:    s.Name,
+		Address: s.Address,
+		Port:    s.Port,
+		Tags:    s.Tags,
+		Meta:    s.Meta,
+		Status:  service.Passing,
+		Detail: &service.Detail{
+			TaggedAddresses:   s.TaggedAddresses,
+			SocketPath:        s.SocketPath,
+			EnableTagOverride: s.EnableTagOverride,
+		},
 		Results: &service.Results{},
 	}
 	for _, c := range own {
-		i.Detail.Checks, i.Results.Checks = append(i.Detail.Checks, c.Check), append(i.Results.Checks, c.Result)
+		i.Detail.Checks = append(i.Detail.Checks, c.Check)
+		i.Results.Checks = append(i.Results.Checks, c.Result)
 	}
 	for _, c := range slices.Concat(own, ofNode) {
 		if c.Status.Worse(i.Status) {

@@ -75,8 +75,10 @@ func NodeOf(key string) string {
 }
 
 var (
-	nodeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$`) })
-	uuid     = sync.OnceValue(func() *regexp.Regexp {
+	nodeName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$`)
+	})
+	uuid = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 	})
 )
@@ -136,7 +138,12 @@ func (n *Node) validate() error {
 	case n.ID != "" && !uuid().MatchString(n.ID):
 		return fmt.Errorf("the node ID %.64q is not a UUID", n.ID)
 	}
-	like := definition.Service{Name: kindNode, Address: n.Address, Meta: n.Meta, TaggedAddresses: map[string]definition.Address{}}
+	like := definition.Service{
+		Name:            kindNode,
+		Address:         n.Address,
+		Meta:            n.Meta,
+		TaggedAddresses: map[string]definition.Address{},
+	}
 	for name, address := range n.TaggedAddresses {
 		like.TaggedAddresses[name] = definition.Address{Address: address}
 	}

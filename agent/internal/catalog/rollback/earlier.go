@@ -53,8 +53,11 @@ type Detector struct {
 // New returns a Detector. Call Run.
 func New(cfg Config) *Detector {
 	return &Detector{
-		cfg: cfg, hints: make(chan string, maxHints), findings: make(chan string, 1),
-		owners: map[string]bool{}, rolledBack: map[string]bool{},
+		cfg:        cfg,
+		hints:      make(chan string, maxHints),
+		findings:   make(chan string, 1),
+		owners:     map[string]bool{},
+		rolledBack: map[string]bool{},
 	}
 }
 

@@ -63,7 +63,10 @@ func (h host) choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 		return Choice{Addr: byBridge, Reason: "the seeds are behind this bridge"}, nil
 	}
 	if i := slices.IndexFunc(h.others, netip.Addr.IsPrivate); i >= 0 {
-		return Choice{Addr: h.others[i], Reason: "it is the first private address that is not of a bridge for containers"}, nil
+		return Choice{
+			Addr:   h.others[i],
+			Reason: "it is the first private address that is not of a bridge for containers",
+		}, nil
 	}
 	const remedy = "name the address that peers can reach with -advertise"
 	switch {

@@ -69,7 +69,8 @@ func template(name string, addrs []net.Addr) (own netip.Addr, text string) {
 			continue
 		}
 		if !prefix.IsSingleIP() {
-			own, filter = prefix.Addr(), " | exclude `size` `32`"
+			own = prefix.Addr()
+			filter = " | exclude `size` `32`"
 			break
 		}
 		own = cmp.Or(own, prefix.Addr())

@@ -50,12 +50,15 @@ func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (ne
 		}
 	}
 	if !maps.Equal(fresh, l.fresh) {
-		l.fresh, l.seen = fresh, 0
+		l.fresh = fresh
+		l.seen = 0
 	}
-	if l.seen++; len(fresh) == 0 || l.seen > lastTry {
+	l.seen++
+	if len(fresh) == 0 || l.seen > lastTry {
 		l.settled = joined // the address works, so a network that comes later must not stop the agent
 	} else if bits.OnesCount(l.seen) == 1 { // ever more rarely, because a choice can run commands
-		if next = choose(); fresh[next] != "" && l.leadsToCluster(next) {
+		next = choose()
+		if fresh[next] != "" && l.leadsToCluster(next) {
 			return next, true
 		}
 	}

@@ -72,11 +72,13 @@ func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Add
 	if has {
 		w.had = now
 	}
-	if w.gone = !has && w.had != nil; w.gone {
+	w.gone = !has && w.had != nil
+	if w.gone {
 		next = w.replacement(now, choose)
 	}
 	if next != w.next {
-		w.next, w.seen = next, 0
+		w.next = next
+		w.seen = 0
 	}
 	w.seen++
 	return next, next.IsValid() && w.seen >= confirmations
@@ -86,7 +88,8 @@ func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Add
 // another network, which the host had before. After a change, the same interface has another address,
 // or the chosen address is new.
 func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr {
-	renumbered, fresh := false, Addresses{}
+	renumbered := false
+	fresh := Addresses{}
 	for addr, name := range now {
 		if !addr.IsGlobalUnicast() || addr.Is4() != w.addr.Is4() {
 			continue

@@ -180,8 +180,11 @@ func (c *Comparer) exchangeDifference(ctx context.Context, m *view.Member, membe
 	}
 	summary := c.Network.Summary()
 	reply, err := c.Peers.Ask(ctx, m.Name, peer.KindMembers, summary, peer.Options{
-		Tries: 1, Wait: differenceWait * c.Network.ProbeTimeout(), ByStream: true, AnswerByStream: true,
-		Length: len(summary) + differenceRoom, // a token for a longer answer would need two more connections
+		Tries:          1,
+		Wait:           differenceWait * c.Network.ProbeTimeout(),
+		ByStream:       true,
+		AnswerByStream: true,
+		Length:         len(summary) + differenceRoom, // a token for a longer answer would need two more connections
 	})
 	return errors.Is(err, peer.ErrNoAnswer) || err == nil && c.Network.MergeDifference(m.AddrPort().String(), reply.Body)
 }
@@ -217,7 +220,8 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 	}
 	body := wire.EncodeDigest(request)
 	reply, err := ask(ctx, member, c.Kind, body, peer.Options{
-		Tries: 1, Wait: c.Network.ProbeTimeout(),
+		Tries:  1,
+		Wait:   c.Network.ProbeTimeout(),
 		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
 	})
 	if err == nil || lacksDigests(reply, err) {

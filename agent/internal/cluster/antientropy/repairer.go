@@ -60,7 +60,8 @@ func (r *Repairer[H]) Run(ctx context.Context, data Data[H]) {
 		// A stream of changes must not postpone a round. The jitter keeps apart the members, which all
 		// receive a change at the same time.
 		if next := data.Pace(changed); next > 0 && (due == nil || next < pace) {
-			pace, due = next, time.After(next/2+rand.N(next))
+			pace = next
+			due = time.After(next/2 + rand.N(next))
 		}
 		changed = false
 		wake := r.changed

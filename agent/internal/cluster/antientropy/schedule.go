@@ -60,8 +60,11 @@ type Schedule struct {
 // NewSchedule returns the schedule of an agent that knows the given number of live members.
 func NewSchedule(now time.Time, t Timing, members int, r *rand.Rand) *Schedule {
 	return &Schedule{
-		timing: t, rand: r, pause: idlePause, budget: rate.Bucket{Burst: burst},
-		due: now.Add(time.Duration(r.Int64N(int64(t.Interval(members))))),
+		timing: t,
+		rand:   r,
+		pause:  idlePause,
+		budget: rate.Bucket{Burst: burst},
+		due:    now.Add(time.Duration(r.Int64N(int64(t.Interval(members))))),
 	}
 }
 
@@ -72,7 +75,8 @@ func (s *Schedule) Joined() { s.pause = min(s.timing.Gossip/2, idlePause) }
 // MassStart renews the budget, because exchanges replace the gossip of joins. The pauses limit them, and
 // grow with the time that the last round took.
 func (s *Schedule) MassStart(took time.Duration) {
-	s.pause, s.budget = min(s.timing.Gossip+took, idlePause/2), rate.Bucket{Burst: burst}
+	s.pause = min(s.timing.Gossip+took, idlePause/2)
+	s.budget = rate.Bucket{Burst: burst}
 }
 
 func (s *Schedule) joining() bool { return s.pause < idlePause }
@@ -93,7 +97,10 @@ func (s *Schedule) Pause(slowdown int) time.Duration {
 func (s *Schedule) IncludesSerf(now time.Time) bool { return s.joining() || !now.Before(s.due) }
 
 // Skipped records that there is no member to compare with.
-func (s *Schedule) Skipped() { s.pause, s.differ = min(2*s.pause, idlePause), false }
+func (s *Schedule) Skipped() {
+	s.pause = min(2*s.pause, idlePause)
+	s.differ = false
+}
 
 // Compared records a result, and reports whether to exchange state with that peer now. members is
 // the number of live members that this agent knows, and hash their hash.
@@ -120,6 +127,7 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 	if exchange {
 		s.budget.Drain(now, 1)
 	}
-	s.hash, s.differ = hash, r == MembersDiffer && allowed && !exchange
+	s.hash = hash
+	s.differ = r == MembersDiffer && allowed && !exchange
 	return exchange
 }

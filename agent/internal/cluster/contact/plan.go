@@ -159,7 +159,8 @@ func (p *Plan) Rejoining() bool {
 
 // Search adds a member that was last alive at a time. It is contacted for limit from then.
 func (p *Plan) Search(name string, addr netip.AddrPort, seen time.Time, limit time.Duration) {
-	if p.Forget(name); p.HealInterval == 0 {
+	p.Forget(name)
+	if p.HealInterval == 0 {
 		return
 	}
 	p.rows = append(p.rows, &Row{Source: Lost, Names: []string{name}, Addr: addr, since: seen, until: seen.Add(limit)})
@@ -196,14 +197,16 @@ func (p *Plan) Due(now time.Time, f Facts) (due []*Row, next time.Time) {
 		switch {
 		case r.Source == Seed:
 			contact, at := p.seedTurn(now, r, f, alive)
-			if next = earliest(next, at); contact {
+			next = earliest(next, at)
+			if contact {
 				due = append(due, r)
 			}
 		case r.Source != Retry || busy(r):
 		case now.Before(r.until):
 			next = earliest(next, r.until)
 		default:
-			due, r.since = append(due, r), now
+			due = append(due, r)
+			r.since = now
 		}
 	}
 	saved := p.of(Saved)
@@ -224,12 +227,15 @@ func (p *Plan) Due(now time.Time, f Facts) (due []*Row, next time.Time) {
 func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool, next time.Time) {
 	ready := f.Members.Confidence.Synced
 	if state := f.Seed(r.Names[0]); state != r.state {
-		r.state, r.attempts, r.since = state, 0, now
+		r.state = state
+		r.attempts = 0
+		r.since = now
 	}
 	if r.state == SeedPresent {
 		return false, time.Time{}
 	}
-	pause, share := func() time.Duration { return p.HealInterval }, 1
+	pause := func() time.Duration { return p.HealInterval }
+	share := 1
 	if r.state != SeedListed {
 		share = seedShare
 		pause = func() time.Duration {
@@ -237,7 +243,8 @@ func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool
 		}
 	}
 	if now.Sub(r.since) >= pause() {
-		r.attempts, r.since = r.attempts+1, now
+		r.attempts = r.attempts + 1
+		r.since = now
 		contact = r.state != SeedListed && !ready || p.Rand.IntN(max(alive, 1)) < share
 	}
 	return contact && r.running < 2, r.since.Add(pause()) // a command can take longer than a pause
@@ -257,7 +264,8 @@ func seedPause(attempts int, limit time.Duration, ready bool) time.Duration {
 // lostTurn returns the lost members to contact now, and plans the next turn once these contacts have ended.
 func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row {
 	p.drop(Lost, func(r *Row) bool { return now.After(r.until) })
-	lost, turn := p.of(Lost), min(maxTurn, p.HealInterval)
+	lost := p.of(Lost)
+	turn := min(maxTurn, p.HealInterval)
 	if alive > 1 {
 		p.alone = 0
 	}
@@ -267,14 +275,16 @@ func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row
 	}
 	var due []*Row
 	if !p.turn.IsZero() && !now.Before(p.turn) {
-		p.turn, p.turns = time.Time{}, p.turns+1
+		p.turn = time.Time{}
+		p.turns = p.turns + 1
 		// The state machine contacts failed members, but those of the last run may be starting, too.
 		lost = slices.DeleteFunc(lost, func(r *Row) bool {
 			m, listed := members.Member(r.Names[0])
 			return listed && (!m.Restored() || m.Status != view.StatusFailed)
 		})
 		if alive <= 1 {
-			due, p.alone = p.batch(lost), p.alone+1
+			due = p.batch(lost)
+			p.alone = p.alone + 1
 		} else {
 			due = p.share(now, lost, turn, alive)
 		}
@@ -293,7 +303,9 @@ func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row
 
 // batch returns the members whose last attempt is longest ago. Those that refuse get one in refusedGap.
 func (p *Plan) batch(lost []*Row) []*Row {
-	lost = slices.DeleteFunc(lost, func(r *Row) bool { return r.refused && p.Rand.Float64() >= float64(maxAlone)/float64(refusedGap) })
+	lost = slices.DeleteFunc(lost, func(r *Row) bool {
+		return r.refused && p.Rand.Float64() >= float64(maxAlone)/float64(refusedGap)
+	})
 	p.Rand.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
 	slices.SortStableFunc(lost, func(a, b *Row) int { return cmp.Compare(a.attempts, b.attempts) })
 	return lost[:min(len(lost), Batch)]
@@ -301,7 +313,8 @@ func (p *Plan) batch(lost []*Row) []*Row {
 
 // share returns at most one member, so that all live members together contact each once in its interval.
 func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) []*Row {
-	rates, sum := make([]float64, len(lost)), 0.0
+	rates := make([]float64, len(lost))
+	sum := 0.0
 	for i, r := range lost {
 		gap := min(max(now.Sub(r.since)/absenceShare, turn), maxGap)
 		if r.refused {
@@ -312,7 +325,8 @@ func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) 
 	}
 	x := p.Rand.Float64() * max(sum, float64(alive))
 	for i := range lost {
-		if x -= rates[i]; x < 0 {
+		x -= rates[i]
+		if x < 0 {
 			return lost[i : i+1]
 		}
 	}
@@ -322,7 +336,8 @@ func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) 
 // Done records the end of a contact. refused means that the peer has another cluster name or key. It
 // reports whether a failure is news: the first refusal of a lost member, or one more of Row.Failures.
 func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (news bool) {
-	news, r.refused = refused && !r.refused, refused
+	news = refused && !r.refused
+	r.refused = refused
 	r.running--
 	switch {
 	case r.Source == Saved:
@@ -331,8 +346,10 @@ func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (new
 		p.drop(Retry, func(*Row) bool { return true })
 		p.Keep(r.Names)
 	case r.Source == Retry:
-		if news = r.since.Sub(p.counted) >= p.RetryInterval; news {
-			r.Failures, p.counted = r.Failures+1, now
+		news = r.since.Sub(p.counted) >= p.RetryInterval
+		if news {
+			r.Failures = r.Failures + 1
+			p.counted = now
 		}
 		r.until = earliest(r.since.Add(seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)), p.counted.Add(p.RetryInterval))
 		if rest := now.Add(now.Sub(r.since)); f.MassStart && rest.After(r.until) {

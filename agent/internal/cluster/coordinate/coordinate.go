@@ -63,7 +63,8 @@ func (c Coordinate) DistanceTo(o Coordinate) time.Duration {
 	if adjusted := d + c.Adjustment + o.Adjustment; adjusted > 0 {
 		d = adjusted
 	}
-	if d *= float64(time.Second); d >= math.MaxInt64 {
+	d *= float64(time.Second)
+	if d >= math.MaxInt64 {
 		// Larger values cannot be converted.
 		return math.MaxInt64
 	}

@@ -70,12 +70,15 @@ func (b *inbox) put(items ...item) bool {
 func (b *inbox) take() (items []item, dropped uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	items, dropped = b.items, b.dropped
+	items = b.items
+	dropped = b.dropped
 	clear(b.spare)
 	if cap(b.spare) > keepSpare {
 		b.spare = nil
 	}
-	b.items, b.spare, b.dropped = b.spare[:0], items, 0
+	b.items = b.spare[:0]
+	b.spare = items
+	b.dropped = 0
 	return items, dropped
 }
 

@@ -19,7 +19,9 @@ type Addresses struct {
 func (l *Local) serviceAddresses() (found []api.Finding) {
 	if len(l.Addresses.Loopback) > 0 {
 		found = append(found, api.Finding{
-			Check: "services", Level: api.LevelWarn, Code: codes.LoopbackInstances,
+			Check:  "services",
+			Level:  api.LevelWarn,
+			Code:   codes.LoopbackInstances,
 			Text:   "clients on other hosts cannot use instances with a loopback address: " + phrase.Some(l.Addresses.Loopback),
 			Remedy: "register them with an address that other hosts can reach; without one, they have that of their member",
 		})
@@ -32,15 +34,19 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 			}
 			first := site.Refused[0]
 			found = append(found, api.Finding{
-				Check: checkSites, Level: api.LevelFault, Code: codes.SiteAddresses,
-				Text: fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s", site.Name, phrase.Some(names), first.Node, first.Reason),
+				Check: checkSites,
+				Level: api.LevelFault,
+				Code:  codes.SiteAddresses,
+				Text:  fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s", site.Name, phrase.Some(names), first.Node, first.Reason),
 				Remedy: "set advertise_addr_wan on those hosts, or tagged_addresses.wan in those services; " +
 					"if both sites share a service, register it as an external one in both",
 			})
 		}
 		if len(site.Tokenless) > 0 {
 			found = append(found, api.Finding{
-				Check: checkSites, Level: api.LevelWarn, Code: codes.SiteTokenless,
+				Check:  checkSites,
+				Level:  api.LevelWarn,
+				Code:   codes.SiteTokenless,
 				Text:   fmt.Sprintf("all services of %s are copied, because the link has no token on %s", site.Name, phrase.Some(site.Tokenless)),
 				Remedy: "create a token with `gossip token new -service NAME` in that site, and set token_file in the block",
 			})
@@ -55,7 +61,10 @@ func (m *Member) ignoresWAN(self Local) []api.Finding {
 		return nil
 	}
 	return []api.Finding{{
-		Check: checkSites, Level: api.LevelWarn, Code: codes.WANIgnored, Text: "its release ignores the WAN addresses of members, so a site that follows it gets their local addresses",
+		Check:  checkSites,
+		Level:  api.LevelWarn,
+		Code:   codes.WANIgnored,
+		Text:   "its release ignores the WAN addresses of members, so a site that follows it gets their local addresses",
 		Remedy: "upgrade it",
 	}}
 }

@@ -16,16 +16,24 @@ const checkCredentials = "expiry"
 func ExamineCredentials(now time.Time, list []access.Credential, errs []error) (found []api.Finding) {
 	for _, err := range errs {
 		found = append(found, api.Finding{
-			Check: "access", Level: api.LevelFault, Code: codes.CredentialFile, Text: err.Error(), Remedy: "repair the file; the agent would not start with it",
+			Check:  "access",
+			Level:  api.LevelFault,
+			Code:   codes.CredentialFile,
+			Text:   err.Error(),
+			Remedy: "repair the file; the agent would not start with it",
 		})
 	}
 	for i, c := range slices.SortedFunc(slices.Values(list), access.ByExpiry) {
 		f := api.Finding{Check: checkCredentials, Level: api.LevelOK, Text: c.Describe(now)}
 		switch {
 		case c.Due(now):
-			f.Level, f.Code, f.Remedy = api.LevelFault, codes.CredentialExpires, "renew it; remove a token or authority from its file when no client needs it"
+			f.Level = api.LevelFault
+			f.Code = codes.CredentialExpires
+			f.Remedy = "renew it; remove a token or authority from its file when no client needs it"
 		case !c.Token && c.Expires.Sub(now) < access.ExpiryNotice:
-			f.Level, f.Code, f.Remedy = api.LevelWarn, codes.CredentialExpires, "it is short-lived; make sure that a program renews it"
+			f.Level = api.LevelWarn
+			f.Code = codes.CredentialExpires
+			f.Remedy = "it is short-lived; make sure that a program renews it"
 		case i > 0:
 			continue
 		}

@@ -109,7 +109,8 @@ func (m *Member) Deduce(t Trials) {
 	}
 	for _, trial := range trials {
 		if trial.answered {
-			*trial.out, *trial.in = Yes, Yes
+			*trial.out = Yes
+			*trial.in = Yes
 		}
 	}
 	for _, trial := range trials {
@@ -124,7 +125,8 @@ func (m *Member) Deduce(t Trials) {
 	switch {
 	case m.TCPOut == Yes:
 	case t.ConnectError != "":
-		m.TCPOut, m.TCPError = No, t.ConnectError
+		m.TCPOut = No
+		m.TCPError = t.ConnectError
 	case m.TCPOut == Unknown:
 		m.TCPOut = Yes // at least it was sent
 	}
@@ -216,7 +218,13 @@ func (m *Member) query() api.Finding {
 	case Yes:
 		return api.Finding{Check: "query", Level: api.LevelOK, Text: "answers a query by gossip"}
 	case No:
-		return api.Finding{Check: "query", Level: api.LevelFault, Code: codes.QueryUnanswered, Text: "does not answer a query by gossip", Remedy: "look into its log, and whether UDP passes both ways"}
+		return api.Finding{
+			Check:  "query",
+			Level:  api.LevelFault,
+			Code:   codes.QueryUnanswered,
+			Text:   "does not answer a query by gossip",
+			Remedy: "look into its log, and whether UDP passes both ways",
+		}
 	default:
 		return api.Finding{Check: "query", Level: api.LevelUnknown, Text: "was not tried"}
 	}
@@ -251,7 +259,8 @@ func (m *Member) size() api.Finding {
 		worst = min(worst, m.SizeIn)
 	}
 	if worst < PacketNeeded {
-		f.Level, f.Code = api.LevelFault, codes.PathMTU
+		f.Level = api.LevelFault
+		f.Code = codes.PathMTU
 		f.Remedy = "the path MTU is smaller than the MTU of the interfaces, as with tunnels and VPNs: allow ICMP \"fragmentation needed\" " +
 			"and fragments, or lower the MTU of the interfaces"
 	}
@@ -259,13 +268,19 @@ func (m *Member) size() api.Finding {
 }
 
 func (m *Member) clock() api.Finding {
-	f := api.Finding{Check: "clock", Level: api.LevelOK, Text: fmt.Sprintf("differs by less than %v", (m.Skew.Abs() + m.Blur).Round(100*time.Microsecond))}
+	f := api.Finding{
+		Check: "clock",
+		Level: api.LevelOK,
+		Text:  fmt.Sprintf("differs by less than %v", (m.Skew.Abs() + m.Blur).Round(100*time.Microsecond)),
+	}
 	if certain := m.Skew.Abs() - m.Blur; certain > skewWarn {
 		direction := "ahead of"
 		if m.Skew < 0 {
 			direction = "behind"
 		}
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.ClockSkew, fmt.Sprintf("is %v %s the clock of this host", m.Skew.Abs().Round(time.Millisecond), direction)
+		f.Level = api.LevelWarn
+		f.Code = codes.ClockSkew
+		f.Text = fmt.Sprintf("is %v %s the clock of this host", m.Skew.Abs().Round(time.Millisecond), direction)
 		f.Remedy = "synchronize the clocks of all hosts with NTP or chrony"
 		if certain > skewFault {
 			f.Level = api.LevelFault
@@ -280,16 +295,22 @@ func (m *Member) address(self Local) api.Finding {
 	h := m.Health
 	switch {
 	case h.Addr != self.Addr.String():
-		f.Level, f.Code, f.Text = api.LevelFault, codes.AddressMismatch, fmt.Sprintf("it knows this agent as %s, but this agent announces %s", h.Addr, self.Addr)
+		f.Level = api.LevelFault
+		f.Code = codes.AddressMismatch
+		f.Text = fmt.Sprintf("it knows this agent as %s, but this agent announces %s", h.Addr, self.Addr)
 		f.Remedy = "if the address has just changed, wait a moment; if not, look for another agent with the name " + self.Name
 	case m.UDPOut == Yes && h.Heard != nil && stale(time.Duration(*h.Heard)*time.Millisecond):
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.AddressTranslated, fmt.Sprintf("packets from this agent arrive, but not from %s, which it announces", self.Addr)
+		f.Level = api.LevelWarn
+		f.Code = codes.AddressTranslated
+		f.Text = fmt.Sprintf("packets from this agent arrive, but not from %s, which it announces", self.Addr)
 		if len(h.Strangers) > 0 {
 			f.Text += "; perhaps from " + strings.Join(h.Strangers, " or ")
 		}
 		f.Remedy = "addresses are translated on the way, or this host has several: bind to one address, or announce with -advertise what others see"
 	case m.UDPIn == Yes && m.Heard != nil && stale(*m.Heard):
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.AddressTranslated, fmt.Sprintf("packets from it arrive, but not from %s, which it announces", m.Addr)
+		f.Level = api.LevelWarn
+		f.Code = codes.AddressTranslated
+		f.Text = fmt.Sprintf("packets from it arrive, but not from %s, which it announces", m.Addr)
 		f.Remedy = "addresses are translated on the way, or its host has several: bind to one address there, or announce with -advertise what others see"
 	default:
 		f.Text = fmt.Sprintf("each sees the other at the announced address; this agent is %s", self.Addr)
@@ -305,19 +326,23 @@ func stale(age time.Duration) bool { return age < 0 || age > echoFresh }
 func load(check string, queues [3]int, score, waiting int) api.Finding {
 	f := api.Finding{Check: check, Level: api.LevelOK}
 	if longest := slices.Max(queues[:]); longest > queueWarn {
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.Overloaded, fmt.Sprintf("%d intents, %d queries and %d events wait to be gossiped", queues[0], queues[1], queues[2])
+		f.Level = api.LevelWarn
+		f.Code = codes.Overloaded
+		f.Text = fmt.Sprintf("%d intents, %d queries and %d events wait to be gossiped", queues[0], queues[1], queues[2])
 		f.Remedy = "send fewer events and queries, or wait; many at once spread slowly"
 		if longest > queueFault {
 			f.Level = api.LevelFault
 		}
 	}
 	if waiting > queueWarn {
-		f.Level, f.Code = max2(f.Level, api.LevelWarn), codes.Overloaded
+		f.Level = max2(f.Level, api.LevelWarn)
+		f.Code = codes.Overloaded
 		f.Text += fmt.Sprintf("; %d events wait for event handlers", waiting)
 		f.Remedy = strings.TrimPrefix(f.Remedy+"; ", "; ") + "make the scripts faster, or let them select fewer events"
 	}
 	if score > 0 {
-		f.Level, f.Code = max2(f.Level, api.LevelWarn), codes.Overloaded
+		f.Level = max2(f.Level, api.LevelWarn)
+		f.Code = codes.Overloaded
 		f.Text += fmt.Sprintf("; probes fail or are late (health score %d)", score)
 		f.Remedy = strings.TrimPrefix(f.Remedy+"; ", "; ") + "check that host for high CPU load and packet loss"
 	}
@@ -337,12 +362,27 @@ func max2(a, b api.Level) api.Level {
 func (m *Member) view(self Local) api.Finding {
 	switch h := m.Health; {
 	case h.Distrust != "":
-		return api.Finding{Check: "view", Level: api.LevelWarn, Code: codes.ViewUnreliable, Text: "it does not trust its own view: " + h.Distrust, Remedy: "run `gossip doctor` there"}
+		return api.Finding{
+			Check:  "view",
+			Level:  api.LevelWarn,
+			Code:   codes.ViewUnreliable,
+			Text:   "it does not trust its own view: " + h.Distrust,
+			Remedy: "run `gossip doctor` there",
+		}
 	case h.Alive != self.Alive:
-		return api.Finding{Check: "view", Level: api.LevelWarn, Code: codes.ViewDiffers, Text: fmt.Sprintf("it sees %d members alive, this agent sees %d", h.Alive, self.Alive),
-			Remedy: "if that lasts for more than a minute, compare `gossip members` of both, and run `gossip why -all` for the missing member"}
+		return api.Finding{
+			Check:  "view",
+			Level:  api.LevelWarn,
+			Code:   codes.ViewDiffers,
+			Text:   fmt.Sprintf("it sees %d members alive, this agent sees %d", h.Alive, self.Alive),
+			Remedy: "if that lasts for more than a minute, compare `gossip members` of both, and run `gossip why -all` for the missing member",
+		}
 	default:
-		return api.Finding{Check: "view", Level: api.LevelOK, Text: fmt.Sprintf("it sees %d members alive, as this agent does", h.Alive)}
+		return api.Finding{
+			Check: "view",
+			Level: api.LevelOK,
+			Text:  fmt.Sprintf("it sees %d members alive, as this agent does", h.Alive),
+		}
 	}
 }
 
@@ -350,34 +390,57 @@ func (m *Member) view(self Local) api.Finding {
 func (l *Local) Examine(others []Member) []api.Finding {
 	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
 	if l.Unready != "" {
-		found = append(found, api.Finding{Check: "ready", Level: api.LevelWarn, Code: codes.NotReady, Text: l.Unready, Remedy: `see "Not ready" in docs/troubleshooting.md`})
+		found = append(found, api.Finding{
+			Check:  "ready",
+			Level:  api.LevelWarn,
+			Code:   codes.NotReady,
+			Text:   l.Unready,
+			Remedy: `see "Not ready" in docs/troubleshooting.md`,
+		})
 	}
 	if l.Unfounded != "" {
 		cause, remedy, _ := strings.Cut(l.Unfounded, "; ")
-		found = append(found, api.Finding{Check: "entries", Level: api.LevelFault, Code: codes.Unfounded, Text: cause, Remedy: remedy})
+		found = append(found, api.Finding{
+			Check:  "entries",
+			Level:  api.LevelFault,
+			Code:   codes.Unfounded,
+			Text:   cause,
+			Remedy: remedy,
+		})
 	}
 	if l.KeyringFile != nil {
 		found = append(found, api.Finding{
-			Check: "keys", Level: api.LevelFault, Code: codes.KeyringFile, Text: "a restart can lock this agent out: " + l.KeyringFile.Error(),
+			Check:  "keys",
+			Level:  api.LevelFault,
+			Code:   codes.KeyringFile,
+			Text:   "a restart can lock this agent out: " + l.KeyringFile.Error(),
 			Remedy: "copy the keyring file of another member; if you have changed the file to move this host, restart the agent",
 		})
 	}
 	if len(l.Pending) > 0 {
 		found = append(found, api.Finding{
-			Check: "settings", Level: api.LevelWarn, Code: codes.RestartNeeded, Text: "these settings have changed, and are not in use yet: " + strings.Join(l.Pending, ", "),
+			Check:  "settings",
+			Level:  api.LevelWarn,
+			Code:   codes.RestartNeeded,
+			Text:   "these settings have changed, and are not in use yet: " + strings.Join(l.Pending, ", "),
 			Remedy: "restart the agent",
 		})
 	}
 	if l.UsersPublish {
 		found = append(found, api.Finding{
-			Check: "access", Level: api.LevelWarn, Code: codes.OpenAccess,
+			Check:  "access",
+			Level:  api.LevelWarn,
+			Code:   codes.OpenAccess,
 			Text:   "every user of this host can read all entries, publish any service, and put this host into maintenance, without a token",
 			Remedy: "set default_level to read or none, reload the agent, and give tokens to the programs that register services",
 		})
 	}
 	if l.OpenToUsers {
 		found = append(found, api.Finding{
-			Check: "access", Level: api.LevelWarn, Code: codes.OpenAccess, Text: "every user of this host can start handlers on all members",
+			Check:  "access",
+			Level:  api.LevelWarn,
+			Code:   codes.OpenAccess,
+			Text:   "every user of this host can start handlers on all members",
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
 	}
@@ -389,8 +452,13 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		found = append(found, l.families())
 	}
 	if l.Dropped > 0 {
-		found = append(found, api.Finding{Check: "events", Level: api.LevelWarn, Code: codes.EventsDropped, Text: fmt.Sprintf("%d events were dropped since the start", l.Dropped),
-			Remedy: "look into the log for why: too many events, or event handlers that are too slow"})
+		found = append(found, api.Finding{
+			Check:  "events",
+			Level:  api.LevelWarn,
+			Code:   codes.EventsDropped,
+			Text:   fmt.Sprintf("%d events were dropped since the start", l.Dropped),
+			Remedy: "look into the log for why: too many events, or event handlers that are too slow",
+		})
 	}
 	if len(l.FailedNames) > 0 {
 		found = append(found, FailedMembers(l.FailedNames, l.HeldNames, l.Alive))
@@ -405,7 +473,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 
 // families is only a warning, because hosts with both families reach each other.
 func (l *Local) families() api.Finding {
-	own, other, verb := "IPv4", "IPv6", "announce"
+	own := "IPv4"
+	other := "IPv6"
+	verb := "announce"
 	if !l.Addr.Addr().Unmap().Is4() {
 		own, other = other, own
 	}
@@ -413,7 +483,9 @@ func (l *Local) families() api.Finding {
 		verb = "announces"
 	}
 	return api.Finding{
-		Check: checkFamilies, Level: api.LevelWarn, Code: codes.AddressFamilies,
+		Check:  checkFamilies,
+		Level:  api.LevelWarn,
+		Code:   codes.AddressFamilies,
 		Text:   fmt.Sprintf("announces an %s address, but %s %s %s", own, phrase.Some(l.OtherFamily), verb, other),
 		Remedy: "a host with one family cannot reach members of the other; set -advertise on all agents to addresses of one family",
 	}
@@ -424,10 +496,16 @@ const checkMembers = "members"
 // FailedMembers is a fault from half of the cluster on. A large cluster always has a few. held are
 // those of them whose instances a removal would take out of traffic.
 func FailedMembers(names, held []string, alive int) api.Finding {
-	f := api.Finding{Check: checkMembers, Level: api.LevelWarn, Code: codes.MembersFailed, Remedy: "start them, or remove them with `gossip force-leave NAME`"}
+	f := api.Finding{
+		Check:  checkMembers,
+		Level:  api.LevelWarn,
+		Code:   codes.MembersFailed,
+		Remedy: "start them, or remove them with `gossip force-leave NAME`",
+	}
 	verb := "have"
 	if len(names) == 1 {
-		verb, f.Remedy = "has", "start its agent, or remove it with `gossip force-leave "+phrase.Argument(names[0], "NAME")+"`"
+		verb = "has"
+		f.Remedy = "start its agent, or remove it with `gossip force-leave " + phrase.Argument(names[0], "NAME") + "`"
 	}
 	if len(held) > 0 {
 		f.Remedy = "start the agent on " + phrase.Some(held) + ", or repair the network; services there may still get traffic"
@@ -446,13 +524,19 @@ func (l *Local) ownAddress(others []Member) api.Finding {
 	case l.Host.LostAddress.IsValid():
 		return l.Host.lostAddress()
 	case ip.IsUnspecified():
-		f.Level, f.Code, f.Remedy = api.LevelFault, codes.AddressUnreachable, "name the address that others can reach with -advertise"
+		f.Level = api.LevelFault
+		f.Code = codes.AddressUnreachable
+		f.Remedy = "name the address that others can reach with -advertise"
 		f.Text += ", which is not an address of a host"
 	case len(l.Shared) > 0:
-		f.Level, f.Code, f.Remedy = api.LevelFault, codes.AddressShared, "set -advertise of each agent to an address or port of its own; behind NAT, forward a port of its own to each host"
+		f.Level = api.LevelFault
+		f.Code = codes.AddressShared
+		f.Remedy = "set -advertise of each agent to an address or port of its own; behind NAT, forward a port of its own to each host"
 		f.Text += ", and so does " + strings.Join(l.Shared, ", ")
 	case ip.IsLoopback() && remote:
-		f.Level, f.Code, f.Remedy = api.LevelFault, codes.AddressUnreachable, "name the address that others can reach with -bind or -advertise"
+		f.Level = api.LevelFault
+		f.Code = codes.AddressUnreachable
+		f.Remedy = "name the address that others can reach with -bind or -advertise"
 		f.Text += ", which other hosts cannot reach"
 	}
 	return f
@@ -461,7 +545,8 @@ func (l *Local) ownAddress(others []Member) api.Finding {
 func (l *Local) ownView() api.Finding {
 	f := api.Finding{Check: "view", Level: api.LevelOK, Text: fmt.Sprintf("%d alive", l.Alive)}
 	if l.Failed > 0 {
-		f.Level, f.Code = api.LevelWarn, codes.MembersFailed
+		f.Level = api.LevelWarn
+		f.Code = codes.MembersFailed
 		f.Text += fmt.Sprintf(", %d failed", l.Failed)
 		f.Remedy = "run `gossip doctor NAME` and `gossip why NAME` for a failed member"
 	}
@@ -488,18 +573,39 @@ func (l *Local) rpc() api.Finding {
 func (l *Local) dns() api.Finding {
 	switch {
 	case len(l.DNSWaiting) > 0:
-		return api.Finding{Check: "dns", Level: api.LevelFault, Code: codes.DNSWaiting, Text: "waits for " + strings.Join(l.DNSWaiting, ", "),
-			Remedy: "start the program that creates the address, such as Docker, or correct dns_addr"}
+		return api.Finding{
+			Check:  "dns",
+			Level:  api.LevelFault,
+			Code:   codes.DNSWaiting,
+			Text:   "waits for " + strings.Join(l.DNSWaiting, ", "),
+			Remedy: "start the program that creates the address, such as Docker, or correct dns_addr",
+		}
 	case l.DNSAddr == "":
 		return api.Finding{Check: "dns", Level: api.LevelOK, Text: "is off"}
 	case l.DNSError != "":
-		return api.Finding{Check: "dns", Level: api.LevelFault, Code: codes.DNSDown, Text: "does not answer at " + l.DNSAddr + ": " + l.DNSError, Remedy: "look into the agent's log for lines with \"dns:\""}
+		return api.Finding{
+			Check:  "dns",
+			Level:  api.LevelFault,
+			Code:   codes.DNSDown,
+			Text:   "does not answer at " + l.DNSAddr + ": " + l.DNSError,
+			Remedy: "look into the agent's log for lines with \"dns:\"",
+		}
 	case len(l.DNSRefused) > 0:
-		return api.Finding{Check: "dns", Level: api.LevelWarn, Code: codes.DNSRefusesClients, Text: "refuses outside names to local clients in " + strings.Join(l.DNSRefused, ", "),
-			Remedy: "add these networks to dns_recursor_clients, and restart the agent"}
+		return api.Finding{
+			Check:  "dns",
+			Level:  api.LevelWarn,
+			Code:   codes.DNSRefusesClients,
+			Text:   "refuses outside names to local clients in " + strings.Join(l.DNSRefused, ", "),
+			Remedy: "add these networks to dns_recursor_clients, and restart the agent",
+		}
 	case len(l.Recursors) > 0:
-		return api.Finding{Check: "dns", Level: api.LevelWarn, Code: codes.RecursorsFailing, Text: "answers at " + l.DNSAddr + ", but recursors fail: " + strings.Join(l.Recursors, "; "),
-			Remedy: "list only resolvers in recursors that answer this host, and that do not forward all names to an agent"}
+		return api.Finding{
+			Check:  "dns",
+			Level:  api.LevelWarn,
+			Code:   codes.RecursorsFailing,
+			Text:   "answers at " + l.DNSAddr + ", but recursors fail: " + strings.Join(l.Recursors, "; "),
+			Remedy: "list only resolvers in recursors that answer this host, and that do not forward all names to an agent",
+		}
 	default:
 		return api.Finding{Check: "dns", Level: api.LevelOK, Text: "answers at " + l.DNSAddr}
 	}

@@ -32,21 +32,27 @@ type Host struct {
 func (h Host) shortages() (found []api.Finding) {
 	if h.SkippedChecks > 0 {
 		found = append(found, api.Finding{
-			Check: "checks", Level: api.LevelFault, Code: codes.ChecksSkipped,
+			Check:  "checks",
+			Level:  api.LevelFault,
+			Code:   codes.ChecksSkipped,
 			Text:   fmt.Sprintf("the agent lacks descriptors, processes or memory for %d of its health checks, which keep their last status", h.SkippedChecks),
 			Remedy: "look into the log for the reason; raise the agent's limit (LimitNOFILE, TasksMax, MemoryMax), or end what uses it up",
 		})
 	}
 	if h.SlowSave > 0 {
 		found = append(found, api.Finding{
-			Check: "disk", Level: api.LevelWarn, Code: codes.DiskSlow,
+			Check:  "disk",
+			Level:  api.LevelWarn,
+			Code:   codes.DiskSlow,
 			Text:   fmt.Sprintf("the disk is slow: saving the services has taken %v", h.SlowSave.Round(time.Second)),
 			Remedy: "reduce the load on the disk of data_dir, or move data_dir to a faster one",
 		})
 	}
 	if !h.Crashed.IsZero() {
 		found = append(found, api.Finding{
-			Check: "crash", Level: api.LevelWarn, Code: codes.AgentCrashed,
+			Check:  "crash",
+			Level:  api.LevelWarn,
+			Code:   codes.AgentCrashed,
 			Text:   "the agent crashed or hung at " + h.Crashed.Format("2006-01-02 15:04 MST"),
 			Remedy: "run `sudo gossip doctor -report FILE` for a bug report; then delete " + filepath.Join(h.Folder, selfcheck.StacksFile),
 		})
@@ -54,7 +60,10 @@ func (h Host) shortages() (found []api.Finding) {
 	for _, name := range h.Damaged {
 		if lost, ok := irreplaceable[name]; ok {
 			found = append(found, api.Finding{
-				Check: checkData, Level: api.LevelFault, Code: codes.FileDamaged, Text: name + " was damaged, so " + lost.text,
+				Check:  checkData,
+				Level:  api.LevelFault,
+				Code:   codes.FileDamaged,
+				Text:   name + " was damaged, so " + lost.text,
 				Remedy: lost.remedy + "; then delete " + filepath.Join(h.Folder, name+atomicfile.DamagedSuffix),
 			})
 		}
@@ -73,7 +82,10 @@ var irreplaceable = map[string]struct{ text, remedy string }{
 
 func (h Host) lostAddress() api.Finding {
 	return api.Finding{
-		Check: "address", Level: api.LevelFault, Code: codes.AddressLost, Text: "this host no longer has the address " + h.LostAddress.String(),
+		Check:  "address",
+		Level:  api.LevelFault,
+		Code:   codes.AddressLost,
+		Text:   "this host no longer has the address " + h.LostAddress.String(),
 		Remedy: "restore the address, or restart the agent; if bind or advertise names the address, change that first",
 	}
 }
@@ -81,7 +93,9 @@ func (h Host) lostAddress() api.Finding {
 // unusedFolders is only a warning, because another agent of this host may just be stopped.
 func (h Host) unusedFolders() api.Finding {
 	return api.Finding{
-		Check: checkData, Level: api.LevelWarn, Code: codes.DataUnused,
+		Check: checkData,
+		Level: api.LevelWarn,
+		Code:  codes.DataUnused,
 		Text: "no agent uses the data in " + phrase.Some(h.UnusedFolders) +
 			"; if this agent had that node name, it lacks the entries, services, maintenance and tags from that time",
 		Remedy: fmt.Sprintf("to use such a folder, stop the agent and move it to the place of %s; "+

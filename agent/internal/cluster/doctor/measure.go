@@ -70,7 +70,11 @@ func (t *Tester) Report(ctx context.Context, members []*view.Member, examineSelf
 		cases[i] = Case{Member: m, Findings: m.Examine(local)}
 		resp.Healthy = resp.Healthy && !Faulty(cases[i].Findings)
 		resp.Members = append(resp.Members, api.Diagnosis{
-			Node: m.Name, Addr: m.Addr.String(), Status: members[i].Status.String(), Serf: m.Serf, Findings: cases[i].Findings,
+			Node:     m.Name,
+			Addr:     m.Addr.String(),
+			Status:   members[i].Status.String(),
+			Serf:     m.Serf,
+			Findings: cases[i].Findings,
 		})
 	}
 	resp.Verdict = Verdict(own, cases)
@@ -80,7 +84,8 @@ func (t *Tester) Report(ctx context.Context, members []*view.Member, examineSelf
 
 // Describe adds to a Health what this agent sees of another one.
 func (t *Tester) Describe(h *Health, name string) {
-	now, snap := time.Now(), t.View()
+	now := time.Now()
+	snap := t.View()
 	m, ok := snap.Member(name)
 	if !ok {
 		return
@@ -120,10 +125,18 @@ func (t *Tester) strangers(now time.Time, snap *view.Snapshot) []string {
 
 // test runs all tests for one member.
 func (t *Tester) test(ctx context.Context, m *view.Member) Member {
-	e := &memberTest{t: t, to: m, began: time.Now(), Member: Member{
-		Name: m.Name, Addr: m.AddrPort(), Serf: !m.RunsGossip(), Alive: m.Status == view.StatusAlive,
-		Shared: SameAddress(t.View(), m.Name, m.AddrPort()),
-	}}
+	e := &memberTest{
+		t:     t,
+		to:    m,
+		began: time.Now(),
+		Member: Member{
+			Name:   m.Name,
+			Addr:   m.AddrPort(),
+			Serf:   !m.RunsGossip(),
+			Alive:  m.Status == view.StatusAlive,
+			Shared: SameAddress(t.View(), m.Name, m.AddrPort()),
+		},
+	}
 	if e.Serf {
 		e.testSerf(ctx)
 	} else {
@@ -170,7 +183,9 @@ func (e *memberTest) testSerf(ctx context.Context) {
 		for range 3 {
 			e.Sent++
 			if e.t.Network.Ping(e.Name, e.Addr) {
-				e.UDPOut, e.UDPIn, e.RTT = Yes, Yes, time.Since(start)
+				e.UDPOut = Yes
+				e.UDPIn = Yes
+				e.RTT = time.Since(start)
 				return
 			}
 			start = time.Now()
@@ -180,7 +195,8 @@ func (e *memberTest) testSerf(ctx context.Context) {
 	tests.Go(func() { e.Query = e.t.Query(ctx, e.Name) })
 	tests.Wait()
 	if e.UDPOut == Unknown && e.heardSince(e.began) {
-		e.UDPOut, e.UDPIn = No, Yes
+		e.UDPOut = No
+		e.UDPIn = Yes
 	}
 }
 
@@ -196,12 +212,14 @@ func (e *memberTest) testGossip(ctx context.Context) {
 	try(0, peer.Options{})
 	try(1, peer.Options{ByStream: true, AnswerByStream: true})
 	tests.Wait()
-	t.UDPUDP, t.TCPTCP = errs[0] == nil, errs[1] == nil
+	t.UDPUDP = errs[0] == nil
+	t.TCPTCP = errs[1] == nil
 	if !t.UDPUDP || !t.TCPTCP { // using UDP in only one direction shows which one fails
 		try(2, peer.Options{AnswerByStream: true})
 		try(3, peer.Options{ByStream: true})
 		tests.Wait()
-		t.UDPTCP, t.TCPUDP = errs[2] == nil, errs[3] == nil
+		t.UDPTCP = errs[2] == nil
+		t.TCPUDP = errs[3] == nil
 	}
 	for _, err := range errs {
 		if wrong := (*peer.WrongMemberError)(nil); errors.As(err, &wrong) {
@@ -209,7 +227,8 @@ func (e *memberTest) testGossip(ctx context.Context) {
 			return
 		}
 	}
-	t.ConnectError, e.TCPRefused = connectError(errs[1]), errors.Is(errs[1], errno.ConnRefused)
+	t.ConnectError = connectError(errs[1])
+	e.TCPRefused = errors.Is(errs[1], errno.ConnRefused)
 	e.Deduce(t)
 	if !t.UDPUDP && !t.TCPTCP && !t.UDPTCP && !t.TCPUDP {
 		e.oneWay(ctx)
@@ -245,7 +264,12 @@ func (e *memberTest) oneWay(ctx context.Context) {
 		helpers++
 		e.t.SendTest(e.Name)
 		asked := time.Now()
-		r, err := e.t.Ask(ctx, e.Name, []byte(e.t.Self), peer.Options{Via: m.Name, Tries: 2, Wait: helperWait, Length: peer.MaxPacket})
+		r, err := e.t.Ask(ctx, e.Name, []byte(e.t.Self), peer.Options{
+			Via:    m.Name,
+			Tries:  2,
+			Wait:   helperWait,
+			Length: peer.MaxPacket,
+		})
 		var h Health
 		if err != nil || json.Unmarshal(r.Body, &h) != nil {
 			continue
@@ -253,7 +277,9 @@ func (e *memberTest) oneWay(ctx context.Context) {
 		if h.Addr == m.AddrPort().String() {
 			break // release 28bc16d describes the relaying member instead of this agent
 		}
-		e.Via, e.UDPOut, e.UDPIn = m.Name, No, No
+		e.Via = m.Name
+		e.UDPOut = No
+		e.UDPIn = No
 		if h.Heard != nil && *h.Heard >= 0 && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
 			e.UDPOut = Yes
 		}
@@ -267,7 +293,8 @@ func (e *memberTest) oneWay(ctx context.Context) {
 		return
 	}
 	if e.heardSince(e.began) {
-		e.UDPOut, e.UDPIn = No, Yes
+		e.UDPOut = No
+		e.UDPIn = Yes
 	}
 }
 
@@ -296,7 +323,8 @@ func (e *memberTest) ask(ctx context.Context, o peer.Options) (peer.Reply, error
 		ctx, cancel = context.WithTimeout(ctx, streamWait+time.Second)
 		defer cancel()
 		if o.ByStream && o.Wait == 0 {
-			o.Tries, o.Wait = 1, streamWait
+			o.Tries = 1
+			o.Wait = streamWait
 		}
 	}
 	return e.t.Ask(ctx, e.Name, nil, o)
@@ -347,7 +375,8 @@ func same(o peer.Options) peer.Options {
 
 // sizes finds the longest packets that pass, first in both directions, then in each.
 func (e *memberTest) sizes(ctx context.Context) {
-	out, in := e.UDPOut == Yes, e.UDPIn == Yes
+	out := e.UDPOut == Yes
+	in := e.UDPIn == Yes
 	stream := e.TCPOut == Yes
 	if !out && !(in && stream) {
 		return
@@ -357,7 +386,8 @@ func (e *memberTest) sizes(ctx context.Context) {
 		o := peer.Options{Length: size - e.t.Network.PacketOverhead(), Tries: 2, Wait: sizeWait}
 		if out && in && e.SizeOut == 0 && e.SizeIn == 0 {
 			if _, err := e.ask(ctx, same(o)); err == nil {
-				e.SizeOut, e.SizeIn = size, size
+				e.SizeOut = size
+				e.SizeIn = size
 				return
 			}
 		}

@@ -19,7 +19,8 @@ func MeasureNeighbours(self netip.Addr, members []*view.Member) Neighbours {
 }
 
 func measureNeighbours(sysctl fs.FS, subnets func() []netip.Prefix, self netip.Addr, members []*view.Member) Neighbours {
-	n, is4 := Neighbours{Family: "ipv6", Members: len(members)}, self.Unmap().Is4()
+	n := Neighbours{Family: "ipv6", Members: len(members)}
+	is4 := self.Unmap().Is4()
 	if is4 {
 		n.Family = "ipv4"
 	}
@@ -29,7 +30,9 @@ func measureNeighbours(sysctl fs.FS, subnets func() []netip.Prefix, self netip.A
 	if !n.nearlyFull() { // not even with all members; a host with containers has hundreds of interfaces
 		return Neighbours{}
 	}
-	n.Members = countNeighbours(members, slices.DeleteFunc(subnets(), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 }))
+	n.Members = countNeighbours(members, slices.DeleteFunc(subnets(), func(p netip.Prefix) bool {
+		return p.Addr().Is4() != is4
+	}))
 	return n
 }
 

@@ -48,7 +48,9 @@ func (n Neighbours) examine() []api.Finding {
 		size *= 2
 	}
 	return []api.Finding{{
-		Check: "arp", Level: api.LevelWarn, Code: codes.ARPTable,
+		Check: "arp",
+		Level: api.LevelWarn,
+		Code:  codes.ARPTable,
 		Text: fmt.Sprintf("%d members are in a subnet of this host, and its neighbour (ARP) table holds %d addresses; "+
 			"a full table drops packets of all programs", n.Members, n.Size),
 		Remedy: fmt.Sprintf("on each host, run `sudo sysctl net.%s.neigh.default.gc_thresh2=%d net.%[1]s.neigh.default.gc_thresh3=%[3]d`, "+

@@ -47,12 +47,16 @@ func (m *Member) udp(self Local) api.Finding {
 		if m.Sent > 0 {
 			share = float64(m.Lost) / float64(m.Sent)
 		}
-		f.Level, f.Code, f.Text = api.LevelOK, "", fmt.Sprintf("passes both ways in %v", m.RTT.Round(10*time.Microsecond))
+		f.Level = api.LevelOK
+		f.Code = ""
+		f.Text = fmt.Sprintf("passes both ways in %v", m.RTT.Round(10*time.Microsecond))
 		if m.Lost > 0 {
 			f.Text += fmt.Sprintf(", %d of %d packets lost", m.Lost, m.Sent)
 		}
 		if share > forgiven {
-			f.Level, f.Code, f.Remedy = api.LevelWarn, codes.PacketLoss, "look for overload and for faulty links between the hosts"
+			f.Level = api.LevelWarn
+			f.Code = codes.PacketLoss
+			f.Remedy = "look for overload and for faulty links between the hosts"
 		}
 		if share >= lossFault {
 			f.Level = api.LevelFault
@@ -70,7 +74,8 @@ func (m *Member) udp(self Local) api.Finding {
 		f.Text = "no answer to a ping: packets are lost in one direction or both"
 		f.Remedy = fmt.Sprintf("allow %s between both hosts, in both directions", port)
 	default:
-		f.Text, f.Remedy = "no answer", "see tcp"
+		f.Text = "no answer"
+		f.Remedy = "see tcp"
 	}
 	return f
 }
@@ -80,7 +85,9 @@ func (m *Member) tcp(self Local) api.Finding {
 	port := fmt.Sprintf("TCP port %d", m.Addr.Port())
 	switch {
 	case m.TCPOut == Yes && (m.TCPIn == Yes || m.Serf):
-		f.Level, f.Code, f.Text = api.LevelOK, "", "connects both ways"
+		f.Level = api.LevelOK
+		f.Code = ""
+		f.Text = "connects both ways"
 		if m.Serf {
 			f.Text = "connects from here; a Serf agent cannot be asked to connect back"
 		}
@@ -102,7 +109,9 @@ func (m *Member) tcp(self Local) api.Finding {
 		f.Text = "the connection is accepted, but no answer arrives"
 		f.Remedy = "check whether the agent there hangs, and read its log; it may use another gossip key"
 	default:
-		f.Level, f.Code, f.Text = api.LevelUnknown, "", "could not be tried"
+		f.Level = api.LevelUnknown
+		f.Code = ""
+		f.Text = "could not be tried"
 	}
 	return f
 }

@@ -41,7 +41,9 @@ func (l *Local) seeds() (found []api.Finding) {
 			last = "; if this is the last host, run `gossip cluster found -force`"
 		}
 		found = append(found, api.Finding{
-			Check: checkSeeds, Level: lost, Code: codes.SeedsSilent,
+			Check: checkSeeds,
+			Level: lost,
+			Code:  codes.SeedsSilent,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
 			Remedy: l.remedy("check those hosts and the firewall; if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
@@ -49,7 +51,10 @@ func (l *Local) seeds() (found []api.Finding) {
 		})
 	case l.SeedsGone:
 		found = append(found, api.Finding{
-			Check: checkSeeds, Level: lost, Code: codes.SeedsGone, Text: "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
+			Check:  checkSeeds,
+			Level:  lost,
+			Code:   codes.SeedsGone,
+			Text:   "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
 			Remedy: "run `gossip invite`, and use the new invitation for new hosts" + l.remedy("", "; on this host, list live members in retry_join"),
 		})
 	}
@@ -60,7 +65,8 @@ func (s Seed) finding(l *Local) api.Finding {
 	f := api.Finding{Check: checkSeeds, Level: api.LevelFault, Code: codes.SeedApart}
 	switch {
 	case s.Refusal != "":
-		f.Code, f.Text = codes.SeedRefuses, fmt.Sprintf("the seed %s refuses this agent: %s", s.Addr, s.Refusal)
+		f.Code = codes.SeedRefuses
+		f.Text = fmt.Sprintf("the seed %s refuses this agent: %s", s.Addr, s.Refusal)
 		f.Remedy = l.remedy(inviteAgain+"; if the seed belongs to another cluster, "+otherSeeds,
 			"give both agents the same cluster name and key, and restart the one that you have changed; "+
 				"if the seed belongs to another cluster, remove it from -join and -retry-join")
@@ -77,7 +83,9 @@ func (s Seed) finding(l *Local) api.Finding {
 
 func (l *Local) refusedPeer() api.Finding {
 	return api.Finding{
-		Check: checkSeeds, Level: api.LevelWarn, Code: codes.PeerRefused,
+		Check:  checkSeeds,
+		Level:  api.LevelWarn,
+		Code:   codes.PeerRefused,
 		Text:   fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ", l.RefusedPeer),
 		Remedy: l.remedy(inviteAgain, "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed"),
 	}

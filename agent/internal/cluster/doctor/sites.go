@@ -16,18 +16,25 @@ const checkSites, checkFailover = "sites", "failover"
 func ExamineSite(site api.Site) (found []api.Finding) {
 	if site.State != api.SiteUp {
 		return []api.Finding{{
-			Check: checkSites, Level: api.LevelFault, Code: codes.SiteDown, Text: fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
+			Check:  checkSites,
+			Level:  api.LevelFault,
+			Code:   codes.SiteDown,
+			Text:   fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
 			Remedy: "`gossip sites` shows each gateway; if the site is no longer needed, remove its block, or run `gossip sites forget`",
 		}}
 	}
 	for _, g := range site.Gateways {
 		for _, problem := range g.Problems {
 			f := api.Finding{
-				Check: checkSites, Level: api.LevelWarn, Code: codes.GatewayProblem, Text: fmt.Sprintf("%s is up, but gateway %s: %s", site.Name, g.Node, problem),
+				Check:  checkSites,
+				Level:  api.LevelWarn,
+				Code:   codes.GatewayProblem,
+				Text:   fmt.Sprintf("%s is up, but gateway %s: %s", site.Name, g.Node, problem),
 				Remedy: "repair it before the other gateways or addresses fail",
 			}
 			if slices.Contains(g.Faults, problem) {
-				f.Level, f.Remedy = api.LevelFault, "repair it before an agent of the link restarts, and run `gossip reload` on the gateway"
+				f.Level = api.LevelFault
+				f.Remedy = "repair it before an agent of the link restarts, and run `gossip reload` on the gateway"
 			}
 			found = append(found, f)
 		}
@@ -35,8 +42,12 @@ func ExamineSite(site api.Site) (found []api.Finding) {
 	if len(found) > 0 {
 		return found
 	}
-	return []api.Finding{{Check: checkSites, Level: api.LevelOK, Text: fmt.Sprintf("%s is up: %d instances, round trip %v",
-		site.Name, site.Instances, time.Duration(site.RoundTrip).Round(100*time.Microsecond))}}
+	return []api.Finding{{
+		Check: checkSites,
+		Level: api.LevelOK,
+		Text: fmt.Sprintf("%s is up: %d instances, round trip %v",
+			site.Name, site.Instances, time.Duration(site.RoundTrip).Round(100*time.Microsecond)),
+	}}
 }
 
 // ExamineRules returns a finding for each problem of a failover rule, or one for all rules.
@@ -44,7 +55,10 @@ func ExamineRules(checks []api.FailoverCheck) (found []api.Finding) {
 	for _, c := range checks {
 		for _, text := range c.Warnings() {
 			found = append(found, api.Finding{
-				Check: checkFailover, Level: c.Level, Code: codes.FailoverRule, Text: text,
+				Check:  checkFailover,
+				Level:  c.Level,
+				Code:   codes.FailoverRule,
+				Text:   text,
 				Remedy: "repair the link or the other site, or change the rule; then run `gossip failover check`",
 			})
 		}
@@ -61,7 +75,10 @@ func (m *Member) datacenter(self Local) []api.Finding {
 		return nil
 	}
 	return []api.Finding{{
-		Check: checkSites, Level: api.LevelFault, Code: codes.DatacenterDiffers, Text: fmt.Sprintf("it has the datacenter %.64q, and this agent %q", m.Health.Datacenter, self.Datacenter),
+		Check:  checkSites,
+		Level:  api.LevelFault,
+		Code:   codes.DatacenterDiffers,
+		Text:   fmt.Sprintf("it has the datacenter %.64q, and this agent %q", m.Health.Datacenter, self.Datacenter),
 		Remedy: "set the same datacenter on all agents of the cluster, and restart those that differ",
 	}}
 }

@@ -69,7 +69,13 @@ func (s Stores) Examine(name string) []api.Finding {
 func (s Stores) examineOwn(name string) []api.Finding {
 	found := s.Examine(name)
 	if s.Frozen {
-		found = append(found, api.Finding{Check: checkEntries, Level: api.LevelWarn, Code: codes.StoreFrozen, Text: "the store is frozen", Remedy: "run `gossip kv thaw` to allow writes"})
+		found = append(found, api.Finding{
+			Check:  checkEntries,
+			Level:  api.LevelWarn,
+			Code:   codes.StoreFrozen,
+			Text:   "the store is frozen",
+			Remedy: "run `gossip kv thaw` to allow writes",
+		})
 	}
 	return found
 }

@@ -130,7 +130,8 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 	if c.checked == nil {
 		var start bytes.Buffer
 		c.checked = io.MultiReader(&start, c.Conn)
-		if c.err = c.filter.checkStream(io.TeeReader(c.Conn, &start)); errors.Is(c.err, errMalformed) {
+		c.err = c.filter.checkStream(io.TeeReader(c.Conn, &start))
+		if errors.Is(c.err, errMalformed) {
 			c.filter.dropped(c.RemoteAddr())
 		}
 	}

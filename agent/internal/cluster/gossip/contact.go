@@ -35,7 +35,8 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 	}
 	// In a mass start, gaps between packets come from the load, and the list of members is incomplete.
 	massStart := g.InMassStart()
-	c.Expected, c.Recent = name, g.packetFilter.isRecent(addr) || massStart && g.peerList.addrs()[unmapped(addr).String()]
+	c.Expected = name
+	c.Recent = g.packetFilter.isRecent(addr) || massStart && g.peerList.addrs()[unmapped(addr).String()]
 	if g.cfg.Recognize(c) {
 		g.packetFilter.accept(addr, c.Nodes)
 		return nil
@@ -80,11 +81,20 @@ func (g *Gossip) ReadState(addr netip.AddrPort, dialTimeout time.Duration) (stat
 func (g *Gossip) newReader(r *stateReader, name string, dialTimeout time.Duration) (*memberlist.Memberlist, error) {
 	r.dial = func(to string) (net.Conn, error) { return g.filter.DialTimeout(to, dialTimeout) }
 	return memberlist.Create(&memberlist.Config{
-		Name: name, BindPort: g.ml.BindPort, Transport: r, Delegate: r, Merge: r, Alive: r,
-		Label: g.ml.Label, Keyring: g.ml.Keyring,
-		GossipVerifyIncoming: g.ml.GossipVerifyIncoming, GossipVerifyOutgoing: g.ml.GossipVerifyOutgoing,
-		ProtocolVersion: g.ml.ProtocolVersion, TCPTimeout: g.ml.TCPTimeout,
-		QueueCheckInterval: g.ml.QueueCheckInterval, Logger: log.New(io.Discard, "", 0),
+		Name:                 name,
+		BindPort:             g.ml.BindPort,
+		Transport:            r,
+		Delegate:             r,
+		Merge:                r,
+		Alive:                r,
+		Label:                g.ml.Label,
+		Keyring:              g.ml.Keyring,
+		GossipVerifyIncoming: g.ml.GossipVerifyIncoming,
+		GossipVerifyOutgoing: g.ml.GossipVerifyOutgoing,
+		ProtocolVersion:      g.ml.ProtocolVersion,
+		TCPTimeout:           g.ml.TCPTimeout,
+		QueueCheckInterval:   g.ml.QueueCheckInterval,
+		Logger:               log.New(io.Discard, "", 0),
 	})
 }
 

@@ -157,7 +157,8 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 // AckPayload returns the payload of an acknowledgement. It is sent as often as by Serf, not with
 // each of the more frequent probes, where it would be half of the bytes.
 func (d *delegate) AckPayload() []byte {
-	now, last := time.Now().UnixNano(), d.payload.Load()
+	now := time.Now().UnixNano()
+	last := d.payload.Load()
 	if now-last < int64(d.payloadPause) || !d.payload.CompareAndSwap(last, now) {
 		return nil
 	}
@@ -176,7 +177,11 @@ func node(n *memberlist.Node) state.Node {
 		Addr:        addr,
 		Port:        n.Port,
 		Meta:        bytes.Clone(n.Meta),
-		ProtocolMin: n.PMin, ProtocolMax: n.PMax, ProtocolCur: n.PCur,
-		DelegateMin: n.DMin, DelegateMax: n.DMax, DelegateCur: n.DCur,
+		ProtocolMin: n.PMin,
+		ProtocolMax: n.PMax,
+		ProtocolCur: n.PCur,
+		DelegateMin: n.DMin,
+		DelegateMax: n.DMax,
+		DelegateCur: n.DCur,
 	}
 }

@@ -84,7 +84,8 @@ func (g *Gossip) AnswerSummary(_ string, summary []byte, room int) ([]byte, erro
 			d.whole = d.whole || !n.live()
 		case n.state == memberlist.StateAlive && room >= 0:
 			msg := n.aliveMessage()
-			d.alive, room = append(d.alive, msg), room-len(msg)-differenceItem
+			d.alive = append(d.alive, msg)
+			room = room - len(msg) - differenceItem
 		}
 	})
 	for hash := range theirs {

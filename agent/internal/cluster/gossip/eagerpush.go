@@ -70,14 +70,17 @@ type eagerPush struct {
 
 func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eagerPush {
 	return &eagerPush{
-		peerList: r, fanout: fanout, limit: limit, send: send,
-		metric: func(name string, n int) { metrics.IncrCounter([]string{"gossip", "push", name}, float32(n)) },
-		intn:   rand.IntN, //nolint:gosec // picks peers, protects nothing
-		all:    rate.Bucket{PerSecond: pushRate, Burst: pushBurst},
-		stock:  rate.Bucket{PerSecond: stockRate, Burst: stockBurst},
-		direct: rate.Bucket{PerSecond: directRate, Burst: directRate},
-		wake:   make(chan struct{}, 1),
-		copies: time.NewTimer(0),
+		peerList: r,
+		fanout:   fanout,
+		limit:    limit,
+		send:     send,
+		metric:   func(name string, n int) { metrics.IncrCounter([]string{"gossip", "push", name}, float32(n)) },
+		intn:     rand.IntN, //nolint:gosec // picks peers, protects nothing
+		all:      rate.Bucket{PerSecond: pushRate, Burst: pushBurst},
+		stock:    rate.Bucket{PerSecond: stockRate, Burst: stockBurst},
+		direct:   rate.Bucket{PerSecond: directRate, Burst: directRate},
+		wake:     make(chan struct{}, 1),
+		copies:   time.NewTimer(0),
 	}
 }
 
@@ -110,7 +113,8 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 		p.dropped++
 	}
 	first := empty || p.waiting
-	if p.waiting = first && by == routeDirect; p.waiting {
+	p.waiting = first && by == routeDirect
+	if p.waiting {
 		if empty {
 			others, _ := p.peerList.size()
 			p.copies.Reset(time.Duration(others) * copyDelay)
@@ -160,15 +164,20 @@ func (p *eagerPush) sendPending() (pause time.Duration) {
 		return 0
 	}
 	now := time.Now()
-	if pause = p.due.Sub(now); pause > 0 {
+	pause = p.due.Sub(now)
+	if pause > 0 {
 		return pause
 	}
-	msgs, dropped := p.pending, p.dropped
-	p.pending, p.dropped, p.busy = nil, 0, true
+	msgs := p.pending
+	dropped := p.dropped
+	p.pending = nil
+	p.dropped = 0
+	p.busy = true
 	p.mu.Unlock()
 	p.flush(now, msgs, dropped)
 	p.mu.Lock()
-	p.busy, p.due = false, time.Now().Add(pushPause)
+	p.busy = false
+	p.due = time.Now().Add(pushPause)
 	if len(p.pending) > 0 {
 		p.notify()
 	}
@@ -290,12 +299,14 @@ func fanout(most, others int) int {
 // of its own.
 func pack(msgs [][]byte, limit int) [][][]byte {
 	var groups [][][]byte
-	start, size := 0, 1
+	start := 0
+	size := 1
 	for i, msg := range msgs {
 		n := len(msg) + wire.BatchItemOverhead
 		if i > start && size+n > limit {
 			groups = append(groups, msgs[start:i])
-			start, size = i, 1
+			start = i
+			size = 1
 		}
 		size += n
 	}

@@ -39,7 +39,8 @@ func expandsSafely(msg []byte) bool {
 		r := lzwReaders.Get().(*lzw.Reader)
 		defer lzwReaders.Put(r)
 		r.Reset(bytes.NewReader(compressed.Buf), lzw.LSB, 8)
-		if msg, err = io.ReadAll(io.LimitReader(r, maxExpanded+1)); err != nil || len(msg) > maxExpanded {
+		msg, err = io.ReadAll(io.LimitReader(r, maxExpanded+1))
+		if err != nil || len(msg) > maxExpanded {
 			return false
 		}
 	}
@@ -57,7 +58,8 @@ func partsLeft(msg []byte, left int) int {
 	n := int(msg[1])
 	for i, start := 0, compoundHead+2*n; i < n && start <= len(msg) && left >= 0; i++ {
 		end := start + int(binary.BigEndian.Uint16(msg[compoundHead+2*i:]))
-		left, start = partsLeft(msg[start:min(end, len(msg))], left-1), end
+		left = partsLeft(msg[start:min(end, len(msg))], left-1)
+		start = end
 	}
 	return left
 }

@@ -198,36 +198,52 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	ml := timing.ml
 	// labelFilter checks labels before memberlist sees a packet.
-	ml.Label, ml.SkipInboundLabelCheck = cfg.Cluster, true
+	ml.Label = cfg.Cluster
+	ml.SkipInboundLabelCheck = true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
 	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
 	if g.labelHead, err = memberlist.AddLabelHeaderToPacket(nil, cfg.Cluster); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	g.joining, g.joined, g.versions = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
-	g.pushPull, ml.PushPullInterval = ml.PushPullInterval, 0
-	g.suspicion.confirmed, g.suspicion.unconfirmed = ml.SuspicionMult, ml.SuspicionMaxTimeoutMult
+	g.joining = make(chan struct{}, 1)
+	g.joined = make(chan struct{}, 1)
+	g.versions = make(chan struct{}, 1)
+	g.pushPull = ml.PushPullInterval
+	ml.PushPullInterval = 0
+	g.suspicion.confirmed = ml.SuspicionMult
+	g.suspicion.unconfirmed = ml.SuspicionMaxTimeoutMult
 	g.meta.Store(&cfg.Meta)
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
 	g.queues[state.QueueIntent].NumNodes = g.audience(cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.packetFilter = g.newPacketFilter()
-	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) { g.spawn(func() { g.Exchange(name, addr) }) })
+	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) {
+		g.spawn(func() { g.Exchange(name, addr) })
+	})
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
 	g.returns = newReturnFilter(cfg.Inbox.Post)
 	g.failures = newFailureFilter(g.returns.post, g.reportRefuted)
 	g.starvation = starvation{
-		ml: ml, peers: &g.peerList, stop: g.stop,
-		slowed: g.slowProbes, changed: g.stretchSuspicions, paced: g.paceMassStart, probe: g.probeHost, paused: g.reportPause,
+		ml:      ml,
+		peers:   &g.peerList,
+		stop:    g.stop,
+		slowed:  g.slowProbes,
+		changed: g.stretchSuspicions,
+		paced:   g.paceMassStart,
+		probe:   g.probeHost,
+		paused:  g.reportPause,
 	}
 	g.rounds = g.newRounds()
 
 	ml.Name = cfg.Name
-	ml.BindAddr, ml.BindPort = cfg.BindAddr, cfg.BindPort
-	ml.AdvertiseAddr, ml.AdvertisePort = cfg.AdvertiseAddr, cfg.AdvertisePort
+	ml.BindAddr = cfg.BindAddr
+	ml.BindPort = cfg.BindPort
+	ml.AdvertiseAddr = cfg.AdvertiseAddr
+	ml.AdvertisePort = cfg.AdvertisePort
 	ml.ProtocolVersion = memberlistProtocol
-	ml.DelegateProtocolMin, ml.DelegateProtocolMax = delegateMin, delegateMax
+	ml.DelegateProtocolMin = delegateMin
+	ml.DelegateProtocolMax = delegateMax
 	ml.DelegateProtocolVersion = cfg.Protocol
 	ml.EnableCompression = false // see compression.go
 	ml.LogOutput = nil
@@ -235,10 +251,13 @@ func New(cfg Config) (*Gossip, error) {
 	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected, noteRefusal}, "", 0)
 	if cfg.Keyring != nil {
 		ml.Keyring = cfg.Keyring.ring
-		ml.GossipVerifyOutgoing, ml.GossipVerifyIncoming = !cfg.SendPlaintext, !cfg.AcceptPlaintext
+		ml.GossipVerifyOutgoing = !cfg.SendPlaintext
+		ml.GossipVerifyIncoming = !cfg.AcceptPlaintext
 	}
 	d := (*delegate)(g)
-	ml.Delegate, ml.Events, ml.Conflict = d, d, d
+	ml.Delegate = d
+	ml.Events = d
+	ml.Conflict = d
 	if cfg.Ping != nil {
 		ml.Ping = d
 	}
@@ -248,8 +267,10 @@ func New(cfg Config) (*Gossip, error) {
 
 // Listen binds the gossip address and begins to listen. It contacts no member: see Join.
 func (g *Gossip) Listen() (err error) {
-	cfg, ml := g.cfg, g.ml
-	if ml.Transport = cfg.Transport; ml.Transport == nil {
+	cfg := g.cfg
+	ml := g.ml
+	ml.Transport = cfg.Transport
+	if ml.Transport == nil {
 		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, g.fastPath())
 		if err != nil {
 			return err

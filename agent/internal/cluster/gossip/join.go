@@ -92,7 +92,8 @@ const joinStagger, minStagger, joinSpread = 100 * time.Millisecond, 5 * time.Mil
 // staggered calls try for 0 to n-1, and returns the sum of the results and all errors.
 func staggered(n int, try func(i int) (int, error)) (int, error) {
 	var running sync.WaitGroup
-	counts, failures := make([]int, n), make([]error, n)
+	counts := make([]int, n)
+	failures := make([]error, n)
 	for i := range n {
 		done := make(chan struct{})
 		running.Go(func() {
@@ -150,7 +151,8 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 			})
 			mu.Lock()
 			defer mu.Unlock()
-			sum, failures = sum+n, append(failures, err)
+			sum = sum + n
+			failures = append(failures, err)
 		})
 	}
 	var unresolved error
@@ -281,11 +283,14 @@ func explain(err error, encrypted, invited bool, cluster string) error {
 			hint = "the peer hung up without an answer; it may want an encryption key, or not be an agent"
 		}
 	case strings.Contains(text, errno.ConnRefused.Error()):
-		hint, hard = "nothing listens there; is the agent running?", false
+		hint = "nothing listens there; is the agent running?"
+		hard = false
 	case strings.Contains(text, "strconv.Parse"), strings.Contains(text, "lookup : "):
-		hint, hard = "write HOST or HOST:PORT, with a port up to 65535", false
+		hint = "write HOST or HOST:PORT, with a port up to 65535"
+		hard = false
 	case strings.Contains(text, "i/o timeout"), strings.Contains(text, "deadline exceeded"):
-		hint, hard = "no answer; check the address and the firewall", false
+		hint = "no answer; check the address and the firewall"
+		hard = false
 	default:
 		return err
 	}

@@ -56,7 +56,8 @@ type dropCount struct {
 // add counts a message. If a line is due, it returns the number since the last one, and otherwise 0.
 func (c *dropCount) add() int64 {
 	n := c.total.Add(1)
-	now, due := time.Now().Unix(), c.nextLine.Load()
+	now := time.Now().Unix()
+	due := c.nextLine.Load()
 	if now < due || !c.nextLine.CompareAndSwap(due, now+lineInterval) {
 		return 0
 	}
@@ -82,10 +83,24 @@ const mismatch = "cluster mismatch: "
 // newLabelFilter returns a filter. It also compresses exchanges of state if the settings ask for that.
 func newLabelFilter(t memberlist.Transport, cfg Config, packetFilter *packetFilter, sources *sources) *labelFilter {
 	b := &labelFilter{
-		Transport: t, cluster: cfg.Cluster, compressStreams: cfg.Compression, keyring: cfg.Keyring, dialed: cfg.Dialed, log: cfg.Log,
-		packets: make(chan *memberlist.Packet), streams: make(chan net.Conn), packetFilter: packetFilter, sources: sources, hidden: cfg.Hidden,
+		Transport:       t,
+		cluster:         cfg.Cluster,
+		compressStreams: cfg.Compression,
+		keyring:         cfg.Keyring,
+		dialed:          cfg.Dialed,
+		log:             cfg.Log,
+		packets:         make(chan *memberlist.Packet),
+		streams:         make(chan net.Conn),
+		packetFilter:    packetFilter,
+		sources:         sources,
+		hidden:          cfg.Hidden,
 	}
-	b.ciphertext = ciphertextFilter{keyring: cfg.Keyring, label: cfg.Cluster, acceptPlaintext: cfg.AcceptPlaintext, dropped: b.dropMalformed}
+	b.ciphertext = ciphertextFilter{
+		keyring:         cfg.Keyring,
+		label:           cfg.Cluster,
+		acceptPlaintext: cfg.AcceptPlaintext,
+		dropped:         b.dropMalformed,
+	}
 	b.alive, b.end = context.WithCancel(context.Background())
 	return b
 }
@@ -129,7 +144,8 @@ func (b *labelFilter) checkPackets() {
 				b.reject(p.From, cluster)
 				continue
 			}
-			if p.Buf = buf; b.ciphertext.passes(buf, p.From) && b.packetFilter.receive(p) {
+			p.Buf = buf
+			if b.ciphertext.passes(buf, p.From) && b.packetFilter.receive(p) {
 				b.deliver(p)
 			}
 		case <-b.alive.Done():

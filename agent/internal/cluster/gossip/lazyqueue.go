@@ -56,7 +56,8 @@ func (l *lazyQueue) fill(msgs [][]byte, overhead, limit int) [][]byte {
 	now := time.Now()
 	for i, e := range l.events {
 		if size := len(e.msg) + overhead; size <= limit && !now.Before(e.due) {
-			msgs, limit = append(msgs, e.msg), limit-size
+			msgs = append(msgs, e.msg)
+			limit = limit - size
 			l.events[i].sent++
 		}
 	}

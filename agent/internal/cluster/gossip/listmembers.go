@@ -43,13 +43,26 @@ func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key [
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		return ciphertextFilter{keyring: keyring, label: cluster, dropped: func(net.Addr) {}}.guard(newDialedConn(conn)), nil
+		return ciphertextFilter{
+			keyring: keyring,
+			label:   cluster,
+			dropped: func(net.Addr) {},
+		}.guard(newDialedConn(conn)), nil
 	}}
 	list, err := memberlist.Create(&memberlist.Config{
-		Name: "reader", Transport: r, Delegate: r, Merge: r, Alive: r,
-		Label: cluster, Keyring: keyring.ring, GossipVerifyIncoming: true, GossipVerifyOutgoing: true,
-		ProtocolVersion: memberlistProtocol, TCPTimeout: timeout,
-		QueueCheckInterval: time.Hour, Logger: log.New(io.Discard, "", 0),
+		Name:                 "reader",
+		Transport:            r,
+		Delegate:             r,
+		Merge:                r,
+		Alive:                r,
+		Label:                cluster,
+		Keyring:              keyring.ring,
+		GossipVerifyIncoming: true,
+		GossipVerifyOutgoing: true,
+		ProtocolVersion:      memberlistProtocol,
+		TCPTimeout:           timeout,
+		QueueCheckInterval:   time.Hour,
+		Logger:               log.New(io.Discard, "", 0),
 	})
 	if err != nil {
 		return Listing{}, err

@@ -53,7 +53,8 @@ func (m *massStart) noteJoins(now time.Time, n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	gap := now.Sub(m.counted)
-	m.joins, m.counted = m.joins*math.Exp(-float64(gap)/float64(burstMemory))+float64(n), now
+	m.joins = m.joins*math.Exp(-float64(gap)/float64(burstMemory)) + float64(n)
+	m.counted = now
 	if m.joins > burstJoins {
 		m.burst = now
 	} else if max(gap, now.Sub(m.late)) > burstGap {
@@ -105,7 +106,8 @@ func (m *massStart) sendsOnce(now time.Time) bool {
 // ExpectJoins counts the members of the last run as joins, because they may be starting, too. It reports
 // whether they are enough for a mass start.
 func (g *Gossip) ExpectJoins(n int) (many bool) {
-	if many = n > burstJoins; many {
+	many = n > burstJoins
+	if many {
 		g.starvation.massStart.noteJoins(time.Now(), n)
 		g.starvation.watch()
 	}
@@ -117,7 +119,8 @@ func (g *Gossip) InMassStart() bool { return g.starvation.massStart.active(time.
 
 // paceMassStart is called when a mass start begins, and with the factor 1 when it ends.
 func (g *Gossip) paceMassStart(factor int) {
-	if g.paceTickers(factor); factor > 1 {
+	g.paceTickers(factor)
+	if factor > 1 {
 		g.cfg.Log.Info("mass start: many members join while this agent is late; silent members are detected later")
 	} else {
 		g.cfg.Log.Info("the mass start has ended")
@@ -133,7 +136,11 @@ func (g *Gossip) probeHost() {
 			if err != nil || !alive || g.ConnectAndReport(addr, strain.MaxSlowdown*g.ml.ProbeInterval) == nil || g.Ping(p.name, addr) {
 				return
 			}
-			g.observe(Evidence{Member: p.name, Kind: history.Suspect, Text: "its host accepts no connection; marked as suspect"})
+			g.observe(Evidence{
+				Member: p.name,
+				Kind:   history.Suspect,
+				Text:   "its host accepts no connection; marked as suspect",
+			})
 			g.starvation.massStart.noteChange(time.Now())
 			g.deliverOwn(g.accusation(suspectMessage, p.name, incarnation))
 		})

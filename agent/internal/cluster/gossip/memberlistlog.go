@@ -62,10 +62,16 @@ var logMessages = []logMessage{
 		return "the member did not refute the suspicion; confirmed by other members: " + n
 	}},
 	{suspectRefuted, ")", history.Refuted, func(by, _ string) string { return "suspected by " + by }},
-	{"Refuting a dead message (from: ", ")", history.Refuted, func(by, _ string) string { return "declared failed by " + by }},
+	{"Refuting a dead message (from: ", ")", history.Refuted, func(by, _ string) string {
+		return "declared failed by " + by
+	}},
 	{"Refuting an alive message for '", "'", history.Refuted, fixed("another agent sent a different state for this agent, perhaps with the same name")},
-	{"Updating address for left or failed node ", " from ", history.Address, func(_, more string) string { return "from " + more }},
-	{"Conflicting address for ", ". Mine: ", history.Conflict, func(_, more string) string { return "known at " + more }},
+	{"Updating address for left or failed node ", " from ", history.Address, func(_, more string) string {
+		return "from " + more
+	}},
+	{"Conflicting address for ", ". Mine: ", history.Conflict, func(_, more string) string {
+		return "known at " + more
+	}},
 }
 
 func fixed(text string) func(string, string) string {

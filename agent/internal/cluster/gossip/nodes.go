@@ -90,8 +90,10 @@ func (g *Gossip) paceTickers(factor int) {
 	mu.Lock()
 	defer mu.Unlock()
 	if tickers := *private[[]*time.Ticker](g.list, "tickers"); len(tickers) == 2 { // none after Stop
-		probes, rounds := tickers[0], tickers[1]
-		if probes.Stop(); factor == 1 {
+		probes := tickers[0]
+		rounds := tickers[1]
+		probes.Stop()
+		if factor == 1 {
 			probes.Reset(g.ml.ProbeInterval)
 		}
 		rounds.Stop()
@@ -164,7 +166,8 @@ func (g *Gossip) eachNode(f func(listedNode)) {
 func (g *Gossip) Incarnation(member string) (incarnation uint32, ok bool) {
 	g.eachNode(func(n listedNode) {
 		if n.Name == member && n.live() {
-			incarnation, ok = n.incarnation, true
+			incarnation = n.incarnation
+			ok = true
 		}
 	})
 	return incarnation, ok

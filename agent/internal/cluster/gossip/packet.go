@@ -81,7 +81,8 @@ func (g *Gossip) fastPath() func(from netip.AddrPort, packet []byte) bool {
 	return func(from netip.AddrPort, packet []byte) bool {
 		packet, ok := bytes.CutPrefix(packet, g.labelHead)
 		if ok && g.cfg.Keyring != nil {
-			if packet, ok = g.cfg.Keyring.decrypt(buf[:0], packet, label); ok {
+			packet, ok = g.cfg.Keyring.decrypt(buf[:0], packet, label)
+			if ok {
 				buf = packet
 			}
 		}

@@ -74,10 +74,16 @@ func (g *Gossip) newPacketFilter() *packetFilter {
 		return nil
 	}
 	return &packetFilter{
-		ml: g.ml, spawn: g.spawn, verify: g.verify, slowdown: g.Slowdown, pace: g.starvation.pace, turn: make(chan struct{}, 1),
-		deliver: func(p *memberlist.Packet) { g.filter.deliver(p) },
-		write:   func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
-		addrs:   map[netip.AddrPort]*address{}, held: map[netip.AddrPort]*held{},
+		ml:       g.ml,
+		spawn:    g.spawn,
+		verify:   g.verify,
+		slowdown: g.Slowdown,
+		pace:     g.starvation.pace,
+		turn:     make(chan struct{}, 1),
+		deliver:  func(p *memberlist.Packet) { g.filter.deliver(p) },
+		write:    func(p []byte, to netip.AddrPort) { _, _ = g.filter.Transport.WriteTo(p, to.String()) },
+		addrs:    map[netip.AddrPort]*address{},
+		held:     map[netip.AddrPort]*held{},
 	}
 }
 
@@ -124,13 +130,17 @@ func (t *packetFilter) join(n state.Node) {
 	defer t.mu.Unlock()
 	if now := time.Now(); t.members == 0 {
 		t.checkSilence(now)
-		t.heard, t.silent = now, false
+		t.heard = now
+		t.silent = false
 	}
 	a := t.entry(nodeAddr(n))
 	if a.member == "" {
 		t.members++
 	}
-	a.member, a.former, a.rejected, a.tried = n.Name, n.Name, time.Time{}, time.Time{}
+	a.member = n.Name
+	a.former = n.Name
+	a.rejected = time.Time{}
+	a.tried = time.Time{}
 	if a.stale.IsZero() {
 		t.release(nodeAddr(n))
 	}
@@ -145,7 +155,8 @@ func (t *packetFilter) leave(n state.Node) {
 	defer t.mu.Unlock()
 	if a := t.addrs[nodeAddr(n)]; a != nil && a.member == n.Name {
 		t.members--
-		if a.member = ""; a.stale.IsZero() {
+		a.member = ""
+		if a.stale.IsZero() {
 			a.stale = time.Now().Add(t.staleAfter())
 		}
 	}
@@ -162,7 +173,8 @@ func (t *packetFilter) accept(addr netip.AddrPort, alive []state.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.entry(unmapped(addr))
-	a.stale, a.rejected = time.Time{}, time.Time{}
+	a.stale = time.Time{}
+	a.rejected = time.Time{}
 	t.release(unmapped(addr))
 	for _, n := range alive {
 		if a := t.addrs[nodeAddr(n)]; a == nil || a.member == n.Name && a.rejected.IsZero() {
@@ -178,7 +190,8 @@ func (t *packetFilter) release(addr netip.AddrPort) {
 	if h == nil || h.bytes == 0 {
 		return
 	}
-	in, out := h.in, h.out
+	in := h.in
+	out := h.out
 	*h = held{}
 	t.spawn(func() {
 		for _, p := range out {
@@ -240,7 +253,8 @@ func (t *packetFilter) open(from netip.AddrPort, now time.Time) bool {
 		return false
 	}
 	t.checkSilence(now)
-	t.heard, t.silent = now, false
+	t.heard = now
+	t.silent = false
 	// Only this cluster sends unasked. The first packets after a pause may be old.
 	if !a.stale.IsZero() && now.Sub(a.stale) > t.ml.ProbeTimeout {
 		a.stale = time.Time{}
@@ -255,7 +269,8 @@ func (t *packetFilter) receive(p *memberlist.Packet) bool {
 	if t == nil || !ok {
 		return true
 	}
-	from, now := unmapped(udp.AddrPort()), time.Now()
+	from := unmapped(udp.AddrPort())
+	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open(from, now) {
@@ -270,7 +285,8 @@ func (t *packetFilter) receive(p *memberlist.Packet) bool {
 		return a == nil // many members join at once
 	}
 	if h.bytes < maxHeldBytes {
-		h.in, h.bytes = append(h.in, p), h.bytes+len(p.Buf)+1
+		h.in = append(h.in, p)
+		h.bytes = h.bytes + len(p.Buf) + 1
 	}
 	return false
 }
@@ -314,7 +330,8 @@ func (t *packetFilter) send(packet []byte, addr string) bool {
 	if t == nil || err != nil {
 		return true
 	}
-	to, now := unmapped(to), time.Now()
+	to = unmapped(to)
+	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.checkSilence(now)
@@ -322,14 +339,17 @@ func (t *packetFilter) send(packet []byte, addr string) bool {
 	if a == nil || a.stale.IsZero() || now.Before(a.stale) {
 		return true
 	}
-	h, name := t.held[to], a.former
+	h := t.held[to]
+	name := a.former
 	if h == nil && now.Sub(a.tried) >= t.ml.ProbeInterval && now.Sub(a.rejected) >= strangerPeriod {
-		if h = t.hold(to, func() { _ = t.check(name, to, t.ml.ProbeInterval) }); h != nil {
+		h = t.hold(to, func() { _ = t.check(name, to, t.ml.ProbeInterval) })
+		if h != nil {
 			a.tried = now
 		}
 	}
 	if h != nil && h.bytes < maxHeldBytes {
-		h.out, h.bytes = append(h.out, bytes.Clone(packet)), h.bytes+len(packet)
+		h.out = append(h.out, bytes.Clone(packet))
+		h.bytes = h.bytes + len(packet)
 	}
 	return false
 }

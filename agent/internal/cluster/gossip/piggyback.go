@@ -36,7 +36,13 @@ type piggyback struct {
 }
 
 func newPiggyback(r *peerList, fanout int, ping func(peer)) *piggyback {
-	return &piggyback{peerList: r, fanout: fanout, ping: ping, news: make(chan struct{}, 1), suspecting: make(chan string, piggybackBurst)}
+	return &piggyback{
+		peerList:   r,
+		fanout:     fanout,
+		ping:       ping,
+		news:       make(chan struct{}, 1),
+		suspecting: make(chan string, piggybackBurst),
+	}
 }
 
 // heard reports that memberlist has queued messages. It never blocks.

@@ -49,7 +49,8 @@ func profile(name string) (timing, error) {
 	if stock {
 		return t, nil
 	}
-	t.fanout, t.retransmit = 3, 2
+	t.fanout = 3
+	t.retransmit = 2
 	t.payload = ml.ProbeInterval
 	ml.HandoffQueueDepth = 8192
 	// docs/internals/timing.md explains the values. ProbeTimeout is below half of ProbeInterval, so that
@@ -57,11 +58,16 @@ func profile(name string) (timing, error) {
 	// that to detect its own slowness.
 	switch base {
 	case "lan":
-		ml.ProbeInterval, ml.ProbeTimeout, ml.SuspicionMult = 630*time.Millisecond, 250*time.Millisecond, 3
+		ml.ProbeInterval = 630 * time.Millisecond
+		ml.ProbeTimeout = 250 * time.Millisecond
+		ml.SuspicionMult = 3
 	case "wan":
-		ml.ProbeInterval, ml.ProbeTimeout, ml.SuspicionMult = 3*time.Second, 1200*time.Millisecond, 4
+		ml.ProbeInterval = 3 * time.Second
+		ml.ProbeTimeout = 1200 * time.Millisecond
+		ml.SuspicionMult = 4
 	case "local":
-		ml.ProbeInterval, ml.ProbeTimeout = 500*time.Millisecond, 200*time.Millisecond
+		ml.ProbeInterval = 500 * time.Millisecond
+		ml.ProbeTimeout = 200 * time.Millisecond
 	}
 	// One more than in Serf's lan profile, since a refutation has less time to arrive. With the 2
 	// of Serf's local profile, clusters of thirty lose messages.

@@ -53,10 +53,12 @@ type starvation struct {
 // probes must wait longer at once, and not only after the next measurement.
 func (s *starvation) note(late time.Duration) {
 	now := time.Now()
-	if s.massStart.noteLateness(now, late); s.massStart.active(now) { // so that the slowdown ends gradually
+	s.massStart.noteLateness(now, late)
+	if s.massStart.active(now) { // so that the slowdown ends gradually
 		late = max(late, strain.MaxSlowdown*strain.Step)
 	}
-	if s.meter.Note(now, late); late >= strain.Step {
+	s.meter.Note(now, late)
+	if late >= strain.Step {
 		s.slowed(s.meter.Slowdown(now))
 	}
 }
@@ -76,13 +78,15 @@ func (s *starvation) tick() {
 	defer s.mu.Unlock()
 	now := time.Now()
 	pause, interval := now.Sub(s.last), time.Duration(s.pace())*s.ml.GossipInterval
-	if s.last = now; s.resting {
+	s.last = now
+	if s.resting {
 		interval = max(interval, s.ml.ProbeInterval)
 	}
 	if others, _ := s.peers.size(); others == 0 {
 		return
 	}
-	if s.massStart.noteLateness(now, pause-interval); pause <= interval+s.ml.ProbeTimeout {
+	s.massStart.noteLateness(now, pause-interval)
+	if pause <= interval+s.ml.ProbeTimeout {
 		return
 	}
 	s.note(pause - interval)

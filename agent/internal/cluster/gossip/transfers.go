@@ -63,7 +63,8 @@ func (c *transfer) Read(p []byte) (int, error) {
 func (c *transfer) Write(p []byte) (written int, _ error) {
 	for part := range slices.Chunk(p, writeSize) {
 		n, err := c.Conn.Write(part)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 		if n == writeSize { // the kernel takes less also for a peer that is gone
@@ -76,7 +77,8 @@ func (c *transfer) Write(p []byte) (written int, _ error) {
 func (c *transfer) carried(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.bytes += n; c.bytes < progressSize || c.deadline.IsZero() || c.alive.Err() != nil {
+	c.bytes += n
+	if c.bytes < progressSize || c.deadline.IsZero() || c.alive.Err() != nil {
 		return
 	}
 	c.bytes = 0

@@ -130,7 +130,8 @@ func (t *transport) FinalAdvertiseAddr(host string, port int) (net.IP, int, erro
 		}
 	}
 	if host != "" {
-		if ip = net.ParseIP(host); ip == nil {
+		ip = net.ParseIP(host)
+		if ip == nil {
 			return nil, 0, fmt.Errorf("the advertise address %q is not an IP address", host)
 		}
 	}
@@ -196,7 +197,8 @@ func (c *receivedCount) add(bytes int, now time.Time) {
 	c.bytes += bytes
 	if now.Sub(c.last) >= countPause {
 		metrics.IncrCounter([]string{"memberlist", "udp", "received"}, float32(c.bytes))
-		c.bytes, c.last = 0, now
+		c.bytes = 0
+		c.last = now
 	}
 }
 

@@ -69,7 +69,8 @@ func (w *watchers) hold(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	w.mu.Lock()
-	if w.conns = append(w.conns, conn); len(w.conns) > maxWatchers {
+	w.conns = append(w.conns, conn)
+	if len(w.conns) > maxWatchers {
 		_ = w.conns[0].Close()
 		w.conns = w.conns[1:]
 	}

@@ -78,11 +78,17 @@ func FetchPages(name string, ask func(request []byte) ([]byte, error)) (Record, 
 		if json.Unmarshal(b, &p) != nil || p.Now == 0 {
 			return Record{}, ErrFormat
 		}
-		r.Now, r.Began, r.Flaps = time.Unix(0, p.Now).UTC(), time.Unix(0, p.Began).UTC(), p.Flaps
+		r.Now = time.Unix(0, p.Now).UTC()
+		r.Began = time.Unix(0, p.Began).UTC()
+		r.Flaps = p.Flaps
 		for _, e := range p.Entries {
 			r.Entries = append(r.Entries, api.WhyEntry{
-				Time: time.Unix(0, e.Time).UTC(), Kind: e.Kind, Text: e.Text, LTime: e.LTime,
-				Count: max(e.Count, 1), Last: time.Unix(0, cmp.Or(e.Last, e.Time)).UTC(),
+				Time:  time.Unix(0, e.Time).UTC(),
+				Kind:  e.Kind,
+				Text:  e.Text,
+				LTime: e.LTime,
+				Count: max(e.Count, 1),
+				Last:  time.Unix(0, cmp.Or(e.Last, e.Time)).UTC(),
 			})
 		}
 		if p.Next <= cursor {

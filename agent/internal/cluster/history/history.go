@@ -130,7 +130,8 @@ func (h *History) evictOldest() {
 	last := make(map[string]time.Time, len(h.members))
 	for name, m := range h.members {
 		if name != h.self {
-			names, last[name] = append(names, name), m.last()
+			names = append(names, name)
+			last[name] = m.last()
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int { return last[a].Compare(last[b]) })
@@ -159,7 +160,8 @@ func (m *member) add(e api.WhyEntry) {
 	if len(e.Text) > maxText {
 		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "…"
 	}
-	e.Count, e.Last = 1, e.Time
+	e.Count = 1
+	e.Last = e.Time
 	for i := len(m.entries) - 1; i >= max(0, len(m.entries)-maxCycle); i-- {
 		last := &m.entries[i]
 		if last.Kind == e.Kind && last.Text == e.Text && last.LTime == e.LTime {
@@ -208,11 +210,13 @@ func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
 		if d := diff(m.seen, v); d != "" {
 			parts = append(parts, d)
 		}
-		e.Kind, e.Text = Join, strings.Join(parts, "; ")
+		e.Kind = Join
+		e.Text = strings.Join(parts, "; ")
 	case event.TypeMemberLeave:
 		e.Kind = Leave
 	case event.TypeMemberFailed:
-		e.Kind, e.Text = Failed, "other members declared it failed"
+		e.Kind = Failed
+		e.Text = "other members declared it failed"
 		for i := len(m.entries) - 1; i >= 0 && now.Sub(m.entries[i].Last) < confirmWindow; i-- {
 			if m.entries[i].Kind == DeclaredFailed {
 				e.Text = "this agent declared it failed"
@@ -220,14 +224,17 @@ func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
 			}
 		}
 	case event.TypeMemberUpdate:
-		e.Kind, e.Text = Update, diff(m.seen, v)
+		e.Kind = Update
+		e.Text = diff(m.seen, v)
 	case event.TypeMemberReap:
-		e.Kind, e.Text = Reap, "forgotten by this agent"
+		e.Kind = Reap
+		e.Text = "forgotten by this agent"
 	default:
 		return
 	}
 	if e.Kind == Join || e.Kind == Leave || e.Kind == Failed {
-		m.status, m.since = e.Kind, now
+		m.status = e.Kind
+		m.since = now
 	}
 	m.seen = v
 	m.add(e)
@@ -243,7 +250,10 @@ func diff(old, v *view.Member) string {
 		parts = append(parts, fmt.Sprintf("address %s, was %s", v.AddrPort(), old.AddrPort()))
 	}
 	if old.RunsGossip() != v.RunsGossip() {
-		parts = append(parts, map[bool]string{true: "runs gossip, ran Serf", false: "runs Serf, ran gossip"}[v.RunsGossip()])
+		parts = append(parts, map[bool]string{
+			true:  "runs gossip, ran Serf",
+			false: "runs Serf, ran gossip",
+		}[v.RunsGossip()])
 	}
 	keys := maps.Clone(v.Tags)
 	if keys == nil {
@@ -286,7 +296,9 @@ func (h *History) Changes(since time.Time, limit int) []Change {
 			}
 		}
 	}
-	slices.SortFunc(changes, func(a, b Change) int { return cmp.Or(a.Last.Compare(b.Last), strings.Compare(a.Node, b.Node)) })
+	slices.SortFunc(changes, func(a, b Change) int {
+		return cmp.Or(a.Last.Compare(b.Last), strings.Compare(a.Node, b.Node))
+	})
 	return changes[max(0, len(changes)-limit):]
 }
 

@@ -40,8 +40,12 @@ func newQuestion(cfg Config) (*question, error) {
 		var packet []byte
 		if packet, err = q.Pack(); err == nil {
 			return &question{
-				service: service, packet: packet, ifi: cfg.Interface,
-				ipv4: !cfg.DisableIPv4, ipv6: !cfg.DisableIPv6, log: cfg.Log,
+				service: service,
+				packet:  packet,
+				ifi:     cfg.Interface,
+				ipv4:    !cfg.DisableIPv4,
+				ipv6:    !cfg.DisableIPv6,
+				log:     cfg.Log,
 			}, nil
 		}
 	}

@@ -41,7 +41,8 @@ func AskAll[M any](ctx context.Context, members []M, s Survey, ask func(ctx cont
 		ctx, stop = context.WithTimeout(ctx, s.Timeout)
 		defer stop()
 	}
-	start, done := time.Now(), make([]bool, len(members))
+	start := time.Now()
+	done := make([]bool, len(members))
 	slots := make(chan struct{}, cmp.Or(s.AtOnce, inFlight))
 	var counting sync.Mutex
 	// A member has no slot during its pauses, or slow members would keep the others from being asked.

@@ -18,6 +18,10 @@ func Predates(r Reply, err error) bool {
 // askWithoutToken is AskLarge for release 28bc16d, which has no tokens, and no long answers.
 func (p *Peer) askWithoutToken(ctx context.Context, name string, kind uint8, body []byte) (Reply, error) {
 	return p.Ask(ctx, name, kind, body, Options{
-		Length: MaxPacket, Tries: 1, Wait: largeWait, ByStream: true, AnswerByStream: true,
+		Length:         MaxPacket,
+		Tries:          1,
+		Wait:           largeWait,
+		ByStream:       true,
+		AnswerByStream: true,
 	})
 }

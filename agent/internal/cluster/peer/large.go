@@ -53,7 +53,12 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 		ctx, cancel := p.whileReceiving(ctx, p.stretched(largeWait)+time.Duration(len(body))*time.Second/slowestLink)
 		defer cancel()
 		r, err := p.Ask(ctx, name, kind, body, Options{
-			Length: defaultLength, Tries: 1, Wait: longestWait, ByStream: true, AnswerByStream: true, token: token,
+			Length:         defaultLength,
+			Tries:          1,
+			Wait:           longestWait,
+			ByStream:       true,
+			AnswerByStream: true,
+			token:          token,
 		})
 		if err != nil && errors.Is(context.Cause(ctx), ErrNoAnswer) {
 			p.count("unanswered")
@@ -123,6 +128,7 @@ func (p *Peer) admitLarge(req *request) bool {
 	if len(req.Body) < tokenSize || !hmac.Equal(req.Body[:tokenSize], p.token(req.From)) {
 		return false
 	}
-	req.Body, req.length = req.Body[tokenSize:], MaxLarge
+	req.Body = req.Body[tokenSize:]
+	req.length = MaxLarge
 	return true
 }

@@ -482,7 +482,8 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 		p.mu.Unlock()
 	}()
 
-	wait, tries := o.Wait, o.Tries
+	wait := o.Wait
+	tries := o.Tries
 	if wait <= 0 {
 		wait = defaultWait
 	}
@@ -504,7 +505,13 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 			if a.From != name && a.From != to {
 				return wire.Answer{}, Reply{}, &WrongMemberError{Asked: name, Answered: a.From}
 			}
-			return a.Answer, Reply{Body: a.Body, Sent: sent, Received: a.at, Size: a.size, Capability: Capability(a.Capability)}, nil
+			return a.Answer, Reply{
+				Body:       a.Body,
+				Sent:       sent,
+				Received:   a.at,
+				Size:       a.size,
+				Capability: Capability(a.Capability),
+			}, nil
 		case <-timer.C:
 		case <-ctx.Done():
 			return wire.Answer{}, Reply{}, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())

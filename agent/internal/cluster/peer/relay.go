@@ -51,7 +51,8 @@ func (p *Peer) relay(req request) {
 		p.count("refused")
 		return
 	}
-	inner.ID, inner.From = newID(), p.cfg.Self
+	inner.ID = newID()
+	inner.From = p.cfg.Self
 	// The answer must not be longer than the original request, so its length limits this one too.
 	msg := inner.Encode(req.length)
 	if len(msg) > req.length || !p.expect(inner.ID, relayed{req.From, req.ID, time.Now().Add(relayWait)}) {

@@ -78,7 +78,8 @@ func (p *Ports) Probe(ctx context.Context) {
 		one.needed = false
 	}
 	slices.SortFunc(due, func(a, b netip.AddrPort) int { return p.ports[a].tested.Compare(p.ports[b].tested) })
-	p.budget.PerSecond, p.budget.Burst = perSecond, perSecond
+	p.budget.PerSecond = perSecond
+	p.budget.Burst = perSecond
 	for _, addr := range due {
 		if !p.budget.Take(now, 1) {
 			return
@@ -106,7 +107,8 @@ func (p *Ports) connect(ctx context.Context, addr netip.AddrPort) trust.Port {
 func (p *Ports) record(one *port, result trust.Port) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if one.failures++; result == trust.Accepts {
+	one.failures++
+	if result == trust.Accepts {
 		one.failures = 0
 	}
 	if result != one.result {

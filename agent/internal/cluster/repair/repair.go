@@ -74,7 +74,8 @@ func decodeQuestion(b []byte) (q question, err error) {
 		if n <= 0 {
 			return q, errDamaged
 		}
-		head[i], b = v, b[n:]
+		head[i] = v
+		b = b[n:]
 	}
 	q.Range = Range{lamport.Time(head[0]), lamport.Time(head[0] + head[1])}
 	if q.Empty() || head[1] > 1<<32 || head[2] > 1<<16 {
@@ -128,7 +129,8 @@ func Answer(log Log, clock lamport.Time, body []byte, room int) (answer []byte, 
 func appendEvents(answer []byte, log Log, q question, bits uint32, room int) []byte {
 	const placeSize = 2 * binary.MaxVarintLen32
 	var events []byte
-	offset, skip := uint64(q.To-q.From), 0
+	offset := uint64(q.To - q.From)
+	skip := 0
 collect:
 	for _, slot := range log(q.Range) {
 		at := slot.LTime - q.From
@@ -139,9 +141,16 @@ collect:
 			if at == 0 && i < q.skip {
 				continue
 			}
-			raw := wire.Encode(&wire.UserEvent{LTime: slot.LTime, Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce, Sent: e.Sent})
+			raw := wire.Encode(&wire.UserEvent{
+				LTime:    slot.LTime,
+				Name:     e.Name,
+				Payload:  e.Payload,
+				Coalesce: e.Coalesce,
+				Sent:     e.Sent,
+			})
 			if len(events) > 0 && len(answer)+placeSize+len(events)+binary.MaxVarintLen32+len(raw) > room {
-				offset, skip = uint64(at), i
+				offset = uint64(at)
+				skip = i
 				break collect
 			}
 			events = binary.AppendUvarint(events, uint64(len(raw)))
@@ -178,7 +187,8 @@ type fetcher struct {
 
 func (f *fetcher) fetch(r Range) error {
 	for skip := 0; !r.Empty(); {
-		if f.left--; f.left < 0 {
+		f.left--
+		if f.left < 0 {
 			return errors.New("too many user events differ for one comparison")
 		}
 		answer, err := f.ask(question{r, skip, f.log.digests(r)}.encode())
@@ -193,7 +203,8 @@ func (f *fetcher) fetch(r Range) error {
 			return errDamaged
 		}
 		f.clock = max(f.clock, lamport.Time(clock))
-		bits, rest := binary.BigEndian.Uint32(answer), answer[4+n:]
+		bits := binary.BigEndian.Uint32(answer)
+		rest := answer[4+n:]
 		if r.width() > 1 {
 			for i := range parts {
 				if bits&(1<<i) == 0 {
@@ -212,7 +223,8 @@ func (f *fetcher) fetch(r Range) error {
 		if len(raw) > 0 {
 			f.take(raw)
 		}
-		r.From, skip = next, nextSkip
+		r.From = next
+		skip = nextSkip
 	}
 	return nil
 }
@@ -224,7 +236,8 @@ func decodeEvents(b []byte, r Range) (next lamport.Time, skip int, raw [][]byte,
 		if n <= 0 {
 			return 0, 0, nil, errDamaged
 		}
-		place[i], b = v, b[n:]
+		place[i] = v
+		b = b[n:]
 	}
 	if place[0] > uint64(r.To-r.From) || place[1] > 1<<16 {
 		return 0, 0, nil, errDamaged
@@ -234,7 +247,8 @@ func decodeEvents(b []byte, r Range) (next lamport.Time, skip int, raw [][]byte,
 		if n <= 0 || size == 0 || size > uint64(len(b)-n) {
 			return 0, 0, nil, errDamaged
 		}
-		raw, b = append(raw, b[n:n+int(size)]), b[n+int(size):]
+		raw = append(raw, b[n:n+int(size)])
+		b = b[n+int(size):]
 	}
 	return r.From + lamport.Time(place[0]), int(place[1]), raw, nil
 }

@@ -178,7 +178,8 @@ func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed, found func
 			failures[a.index] = a.err
 			for _, ip := range a.ips {
 				if addr := netip.AddrPortFrom(ip.Unmap(), hosts[a.index].Port); !seen[addr] {
-					seen[addr], addrs = true, append(addrs, addr)
+					seen[addr] = true
+					addrs = append(addrs, addr)
 				}
 			}
 		}

@@ -36,7 +36,8 @@ func (s *state) replayIsolation(line string) bool {
 	if !ok || err != nil {
 		return false
 	}
-	if s.isolated = (time.Time{}); seconds > 0 {
+	s.isolated = (time.Time{})
+	if seconds > 0 {
 		s.isolated = time.Unix(seconds, 0)
 	}
 	return true

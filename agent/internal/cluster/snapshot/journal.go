@@ -92,9 +92,11 @@ func (j *journal) recordSkipped(now time.Time, upTo lamport.Time) {
 // recordAfterLeave records a user event that arrives during the leave: its handler still runs. It
 // never compacts the file, which would drop the leave.
 func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
-	key, clock := afterLeaveKey, &j.state.eventClockBeforeLeave
+	key := afterLeaveKey
+	clock := &j.state.eventClockBeforeLeave
 	if j.rejoin {
-		key, clock = "event-clock", &j.state.eventClock
+		key = "event-clock"
+		clock = &j.state.eventClock
 	}
 	if t <= *clock || j.broken {
 		return
@@ -122,7 +124,8 @@ func (j *journal) recordMembers(now time.Time, e *event.Member) {
 		case event.TypeMemberLeave, event.TypeMemberFailed:
 			g := Gone{
 				Node: Node{Name: m.Name, Addr: m.AddrPort().String()},
-				Time: now.Truncate(time.Second), Left: e.Kind == event.TypeMemberLeave,
+				Time: now.Truncate(time.Second),
+				Left: e.Kind == event.TypeMemberLeave,
 			}
 			j.state.markGone(g)
 			j.append(now, notAliveLine(m.Name)+goneLine(g))
@@ -242,7 +245,8 @@ func (j *journal) fail(now time.Time, err error) {
 	j.log.Error("Failed to update snapshot: " + err.Error())
 	if j.file != nil {
 		_ = j.file.Close()
-		j.file, j.buf = nil, nil
+		j.file = nil
+		j.buf = nil
 	}
 	j.broken = true
 	j.recover(now)
@@ -276,7 +280,9 @@ func (j *journal) compact() error {
 	}
 	if j.file != nil { // Windows cannot replace an open file
 		_ = j.file.Close()
-		j.file, j.buf, j.broken = nil, nil, true
+		j.file = nil
+		j.buf = nil
+		j.broken = true
 	}
 	if err := j.files.Rename(temp, j.path); err != nil {
 		return fmt.Errorf("replace snapshot by its compacted form: %w", err)
@@ -284,7 +290,8 @@ func (j *journal) compact() error {
 	if err := j.open(size); err != nil {
 		return err
 	}
-	j.broken, j.least = false, size
+	j.broken = false
+	j.least = size
 	j.observe("compact", time.Since(start))
 	return nil
 }
@@ -324,6 +331,9 @@ func (j *journal) restore(prev Previous) {
 	}
 	maps.Copy(j.state.tags, prev.Tags)
 	j.state.isolated = prev.Isolated
-	j.state.joined, j.state.eventClockBeforeLeave = prev.Joined, prev.EventClockBeforeLeave
-	j.state.clock, j.state.eventClock, j.state.queryClock = prev.Clock, prev.EventClock, prev.QueryClock
+	j.state.joined = prev.Joined
+	j.state.eventClockBeforeLeave = prev.EventClockBeforeLeave
+	j.state.clock = prev.Clock
+	j.state.eventClock = prev.EventClock
+	j.state.queryClock = prev.QueryClock
 }

@@ -136,12 +136,14 @@ func (lr *lineReader) next() (line, error) {
 		}
 		if i := bytes.LastIndexByte(part, 0) + 1; i > 0 {
 			l.damaged = l.size + int64(i)
-			l.tooLong, lr.buf = false, lr.buf[:0]
+			l.tooLong = false
+			lr.buf = lr.buf[:0]
 			part = part[i:]
 			l.size += int64(i)
 		}
 		l.size += int64(len(part))
-		if l.tooLong = l.tooLong || len(lr.buf)+len(part) > maxLine; l.tooLong {
+		l.tooLong = l.tooLong || len(lr.buf)+len(part) > maxLine
+		if l.tooLong {
 			lr.buf = lr.buf[:0]
 		} else {
 			lr.buf = append(lr.buf, part...)
@@ -312,7 +314,10 @@ func (s *state) forget() {
 	if s.eventClock > 0 {
 		s.eventClockBeforeLeave = s.eventClock
 	}
-	s.clock, s.eventClock, s.queryClock, s.joined = 0, 0, 0, false
+	s.clock = 0
+	s.eventClock = 0
+	s.queryClock = 0
+	s.joined = false
 }
 
 func (s *state) swapMembers(o *state) {
@@ -323,9 +328,17 @@ func (s *state) swapMembers(o *state) {
 }
 
 func (s *state) previous() Previous {
-	p := Previous{Clock: s.clock, EventClock: s.eventClock, QueryClock: s.queryClock,
-		Joined: s.joined, EventClockBeforeLeave: s.eventClockBeforeLeave,
-		Isolated: s.isolated, Left: s.left, Unrecognized: s.unrecognized, IgnoredLeave: s.ignoredLeave}
+	p := Previous{
+		Clock:                 s.clock,
+		EventClock:            s.eventClock,
+		QueryClock:            s.queryClock,
+		Joined:                s.joined,
+		EventClockBeforeLeave: s.eventClockBeforeLeave,
+		Isolated:              s.isolated,
+		Left:                  s.left,
+		Unrecognized:          s.unrecognized,
+		IgnoredLeave:          s.ignoredLeave,
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.alive)) {
 		p.Alive = append(p.Alive, Node{Name: name, Addr: s.alive[name]})
 	}

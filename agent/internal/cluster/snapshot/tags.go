@@ -25,7 +25,8 @@ func (p Previous) TagsOf(name string) (tags map[string]string) {
 func tagsLine(name, tags string) string { return tagsPrefix + tags + "\t" + name + "\n" }
 
 func (s *state) setTags(name, tags string) {
-	if s.tags[name] = tags; tags == "" {
+	s.tags[name] = tags
+	if tags == "" {
 		delete(s.tags, name)
 	}
 }

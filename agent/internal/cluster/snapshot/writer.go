@@ -198,7 +198,8 @@ func (w *Writer) run() {
 			now := time.Now()
 			w.journal.recordClock(now, w.clock())
 			w.journal.flush(now)
-			if idle = !w.journal.broken; idle {
+			idle = !w.journal.broken
+			if idle {
 				tick.Reset(idleInterval)
 			} else {
 				tick.Reset(tickInterval)

@@ -43,9 +43,13 @@ func (s *State) queryResponse(m *wire.QueryResponse) {
 	if !s.now.Before(q.deadline) {
 		return
 	}
-	seen, counter, duplicates := q.responses, "serf.query_responses", "serf.query_duplicate_responses"
+	seen := q.responses
+	counter := "serf.query_responses"
+	duplicates := "serf.query_duplicate_responses"
 	if m.IsAck() {
-		seen, counter, duplicates = q.acks, "serf.query_acks", "serf.query_duplicate_acks"
+		seen = q.acks
+		counter = "serf.query_acks"
+		duplicates = "serf.query_duplicate_acks"
 	}
 	if seen[m.From] {
 		s.count(duplicates, "")

@@ -43,7 +43,8 @@ func (s *State) nameConflict(existing, other Node) {
 // address. A vote before that would be lost.
 func (s *State) probed(in Probed) {
 	lost := s.lostVote
-	s.probing, s.lostVote = false, ""
+	s.probing = false
+	s.lostVote = ""
 	if s.vote != nil || s.phase != PhaseAlive {
 		return
 	}
@@ -84,9 +85,17 @@ func (s *State) answerConflict(q *openQuery, name string) {
 	if m, known := s.members.byName[name]; known {
 		p := m.pub
 		record = &wire.Member{
-			Name: p.Name, Addr: p.Addr, Port: p.Port, Tags: p.Tags, Status: int64(p.Status),
-			ProtocolMin: p.ProtocolMin, ProtocolMax: p.ProtocolMax, ProtocolCur: p.ProtocolCur,
-			DelegateMin: p.DelegateMin, DelegateMax: p.DelegateMax, DelegateCur: p.DelegateCur,
+			Name:        p.Name,
+			Addr:        p.Addr,
+			Port:        p.Port,
+			Tags:        p.Tags,
+			Status:      int64(p.Status),
+			ProtocolMin: p.ProtocolMin,
+			ProtocolMax: p.ProtocolMax,
+			ProtocolCur: p.ProtocolCur,
+			DelegateMin: p.DelegateMin,
+			DelegateMax: p.DelegateMax,
+			DelegateCur: p.DelegateCur,
 		}
 	}
 	m, err := s.response(q.key, wire.Encode(record))
@@ -128,6 +137,7 @@ func (s *State) endVote(v *vote) {
 		return
 	}
 	// If the winner has stopped during the vote, no agent with this name would remain.
-	s.probing, s.lostVote = true, text
+	s.probing = true
+	s.lostVote = text
 	s.emit(Probe{Addr: v.rival})
 }

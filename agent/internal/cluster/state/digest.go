@@ -75,7 +75,8 @@ func (s *State) DigestRequest() wire.DigestRequest {
 			continue
 		}
 		at := seen
-		if seen++; at >= len(r.Failed) {
+		seen++
+		if at >= len(r.Failed) {
 			at = s.rand.IntN(seen) // reservoir sampling
 		}
 		if at < len(r.Failed) {
@@ -91,10 +92,13 @@ func (s *State) Digest(r wire.DigestRequest) wire.Digest {
 	from := max(r.EventsFrom, s.sharedEventsFrom())
 	failed := func(name string) bool { return slices.Contains(r.Failed[:], nameHash(name)) }
 	return wire.Digest{
-		Members: s.members.hash,
-		LTime:   c.Member, EventLTime: c.Event, QueryLTime: c.Query,
-		EventsFrom: from, Events: s.eventsHash(from, c.Event),
-		Left: r.Failed[0] != 0 && slices.ContainsFunc(s.leftMembers(), failed),
+		Members:    s.members.hash,
+		LTime:      c.Member,
+		EventLTime: c.Event,
+		QueryLTime: c.Query,
+		EventsFrom: from,
+		Events:     s.eventsHash(from, c.Event),
+		Left:       r.Failed[0] != 0 && slices.ContainsFunc(s.leftMembers(), failed),
 	}
 }
 

@@ -37,7 +37,8 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	if first && !s.first.replay {
 		// With new seeds, the first peer may have moved here together with this host.
 		moved := s.withheld && len(pp.Stores) > 0 && !slices.ContainsFunc(pp.Stores, func(id string) bool { return slices.Contains(s.first.stores, id) })
-		if requested = requested || moved || !s.resumes(pp); requested && pp.EventLTime <= 1 || moved {
+		requested = requested || moved || !s.resumes(pp)
+		if requested && pp.EventLTime <= 1 || moved {
 			s.blankSince = s.now
 		}
 		// The peer may lack events that this agent handled before it left.
@@ -78,7 +79,8 @@ func (s *State) resumes(pp *wire.PushPull) bool {
 	if last.Private && !last.Left && pp.StatusLTimes[s.name] > last.Member {
 		return false
 	}
-	remembered, common := 0, 0
+	remembered := 0
+	common := 0
 	for name, addr := range last.Members {
 		if _, listed := pp.StatusLTimes[name]; listed || slices.Contains(pp.Absent, name) {
 			common++

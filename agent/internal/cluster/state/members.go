@@ -166,9 +166,16 @@ func (s *State) othersAlive() bool {
 // meta is the same.
 func (s *State) describe(n Node, status view.Status, old *member) *view.Member {
 	pub := &view.Member{
-		Name: n.Name, Addr: n.Addr, Port: n.Port, Status: status,
-		ProtocolMin: n.ProtocolMin, ProtocolMax: n.ProtocolMax, ProtocolCur: n.ProtocolCur,
-		DelegateMin: n.DelegateMin, DelegateMax: n.DelegateMax, DelegateCur: n.DelegateCur,
+		Name:        n.Name,
+		Addr:        n.Addr,
+		Port:        n.Port,
+		Status:      status,
+		ProtocolMin: n.ProtocolMin,
+		ProtocolMax: n.ProtocolMax,
+		ProtocolCur: n.ProtocolCur,
+		DelegateMin: n.DelegateMin,
+		DelegateMax: n.DelegateMax,
+		DelegateCur: n.DelegateCur,
 	}
 	if old != nil && bytes.Equal(old.meta, n.Meta) {
 		pub.Tags = old.pub.Tags
@@ -272,7 +279,8 @@ func (s *State) nodeLeave(n Node) {
 	}
 	switch m.pub.Status {
 	case view.StatusLeaving:
-		m.leaveTime, m.rejoined = s.now, false
+		m.leaveTime = s.now
+		m.rejoined = false
 		s.members.setStatus(m, view.StatusLeft)
 		s.count("serf.member.left", "")
 		s.logf(hclog.Info, "EventMemberLeave: %s %s", n.Name, m.pub.Addr.Unmap())

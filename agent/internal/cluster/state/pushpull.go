@@ -95,7 +95,13 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	slices.SortStableFunc(slots, func(a, b *wire.EventSlot) int { return cmp.Compare(a.LTime, b.LTime) })
 	for _, slot := range slots {
 		for _, e := range slot.Events {
-			s.userEvent(&wire.UserEvent{LTime: slot.LTime, Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce, Sent: e.Sent}, true)
+			s.userEvent(&wire.UserEvent{
+				LTime:    slot.LTime,
+				Name:     e.Name,
+				Payload:  e.Payload,
+				Coalesce: e.Coalesce,
+				Sent:     e.Sent,
+			}, true)
 		}
 	}
 	if now := s.clocks.event.Time(); !s.clocks.synced && s.events.min == 0 && now > sharedTimes {

@@ -49,7 +49,9 @@ func (s *State) addTombstone(m *member) {
 		return
 	}
 	s.tombstones[m.pub.Name] = tombstone{
-		statusTime: m.statusTime, since: s.now, pruned: s.now.Sub(m.leaveTime) < s.cfg.TombstoneTimeout,
+		statusTime: m.statusTime,
+		since:      s.now,
+		pruned:     s.now.Sub(m.leaveTime) < s.cfg.TombstoneTimeout,
 	}
 	if len(s.tombstones) <= maxTombstones {
 		return

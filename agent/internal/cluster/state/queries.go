@@ -47,7 +47,8 @@ func (r *queryRing) add(k queryKey) bool {
 	case slot.time > k.time:
 		return false
 	case slot.time < k.time:
-		slot.time, slot.ids = k.time, slot.ids[:0]
+		slot.time = k.time
+		slot.ids = slot.ids[:0]
 	case slices.Contains(slot.ids, k.id), len(slot.ids) >= maxPerTime:
 		return false
 	}
@@ -218,7 +219,12 @@ func (s *State) deliver(key queryKey, m *wire.Query) {
 		}
 		s.keepOpen(q)
 		s.emitEvent(&event.Query{
-			LTime: key.time, ID: key.id, Name: m.Name, Payload: m.Payload, From: m.SourceNode, Deadline: q.until,
+			LTime:    key.time,
+			ID:       key.id,
+			Name:     m.Name,
+			Payload:  m.Payload,
+			From:     m.SourceNode,
+			Deadline: q.until,
 		})
 	}
 }

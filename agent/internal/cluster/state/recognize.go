@@ -125,8 +125,12 @@ func (s *State) rememberAbsent(m *view.Member) {
 	if m.Status != view.StatusFailed {
 		return
 	}
-	s.removed = slices.DeleteFunc(s.removed, func(name string) bool { _, absent := s.absent[name]; return !absent || name == m.Name })
-	s.absent[m.Name], s.removed = m.AddrPort(), append(s.removed, m.Name)
+	s.removed = slices.DeleteFunc(s.removed, func(name string) bool {
+		_, absent := s.absent[name]
+		return !absent || name == m.Name
+	})
+	s.absent[m.Name] = m.AddrPort()
+	s.removed = append(s.removed, m.Name)
 	delete(s.absentAt, m.Name)
 	if len(s.removed) > maxAbsent {
 		delete(s.absent, s.removed[0])
@@ -136,7 +140,10 @@ func (s *State) rememberAbsent(m *view.Member) {
 
 // expireAbsent forgets old names. An agent that is alone keeps them: it needs them to recognise its cluster.
 func (s *State) expireAbsent() {
-	maps.DeleteFunc(s.absentAt, func(name string, _ time.Time) bool { _, absent := s.absent[name]; return !absent })
+	maps.DeleteFunc(s.absentAt, func(name string, _ time.Time) bool {
+		_, absent := s.absent[name]
+		return !absent
+	})
 	for name := range s.absent {
 		if since, seen := s.absentAt[name]; !seen {
 			s.absentAt[name] = s.now
@@ -147,13 +154,16 @@ func (s *State) expireAbsent() {
 }
 
 func (s *State) withhold(in Withhold) {
-	s.withheld, s.former, s.first.stores = true, in.Members, in.Stores
+	s.withheld = true
+	s.former = in.Members
+	s.first.stores = in.Stores
 	clear(s.absent)
 }
 
 func (s *State) recall(in Recall) {
 	if s.withheld {
-		s.withheld, s.former = false, nil
+		s.withheld = false
+		s.former = nil
 	}
 	for name, addr := range in.Members {
 		_, member := s.members.byName[name]
@@ -164,7 +174,8 @@ func (s *State) recall(in Recall) {
 }
 
 func (s *State) disown(in Disown) {
-	s.withheld, s.former = false, in.Members
+	s.withheld = false
+	s.former = in.Members
 	for _, name := range in.Names {
 		delete(s.absent, name)
 		if m, ok := s.members.byName[name]; ok && m.pub.Restored() {

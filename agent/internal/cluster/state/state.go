@@ -108,7 +108,8 @@ func New(cfg Config, local Node) *State {
 // Step applies one input at the given time and returns the effects, in order. With an error there
 // are no effects and nothing changed.
 func (s *State) Step(now time.Time, in Input) ([]Effect, error) {
-	s.now, s.out = now, nil
+	s.now = now
+	s.out = nil
 	if s.nextReap.IsZero() {
 		s.nextReap = now.Add(s.cfg.ReapInterval)
 		s.nextReconnect = now.Add(s.cfg.ReconnectInterval)

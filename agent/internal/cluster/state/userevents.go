@@ -52,7 +52,12 @@ func (r *EventRing) Add(m *wire.UserEvent) bool {
 			next.Events = slot.Events
 		}
 	}
-	next.Events = append(next.Events, wire.SlotEvent{Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce, Sent: m.Sent})
+	next.Events = append(next.Events, wire.SlotEvent{
+		Name:     m.Name,
+		Payload:  m.Payload,
+		Coalesce: m.Coalesce,
+		Sent:     m.Sent,
+	})
 	*place = next
 	return true
 }
@@ -120,7 +125,14 @@ func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	s.blankSince = time.Time{}
 	s.count("serf.events", "")
 	s.count("serf.events", m.Name)
-	s.emitEvent(&event.User{LTime: m.LTime, Name: m.Name, Payload: m.Payload, Coalesce: m.Coalesce, Sent: m.Sent, Replayed: replayed})
+	s.emitEvent(&event.User{
+		LTime:    m.LTime,
+		Name:     m.Name,
+		Payload:  m.Payload,
+		Coalesce: m.Coalesce,
+		Sent:     m.Sent,
+		Replayed: replayed,
+	})
 	return true
 }
 

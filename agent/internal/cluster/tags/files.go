@@ -35,7 +35,8 @@ func (s *Set) Restore(dir string, unusable error) error {
 	if s.cfg.File != "" {
 		return nil
 	}
-	if s.file.Unusable = unusable; dir == "" {
+	s.file.Unusable = unusable
+	if dir == "" {
 		return nil
 	}
 	path := filepath.Join(dir, fileName)
@@ -43,7 +44,8 @@ func (s *Set) Restore(dir string, unusable error) error {
 	if err := cmp.Or(err, format.CheckJSON(path, data, formatVersion)); err != nil {
 		return err
 	}
-	s.file.Path, s.file.Log = path, s.cfg.Log
+	s.file.Path = path
+	s.file.Log = s.cfg.Log
 	var last saved
 	if err := json.Unmarshal(data, &last); err != nil && data != nil {
 		s.file.SetAside(err, "set its tags again with 'gossip tags'")

@@ -70,7 +70,8 @@ func combine(configured map[string]string, changes map[string]change) map[string
 	tags := map[string]string{}
 	maps.Copy(tags, configured)
 	for key, c := range changes {
-		if delete(tags, key); c.Value != nil {
+		delete(tags, key)
+		if c.Value != nil {
 			tags[key] = *c.Value
 		}
 	}
@@ -137,7 +138,8 @@ func (s *Set) adopt(configured map[string]string, changes map[string]change) ([]
 	if err := s.writeTagsFile(tags); err != nil {
 		return nil, err
 	}
-	s.configured, s.changes = configured, changes
+	s.configured = configured
+	s.changes = changes
 	s.now.Store(&tags)
 	return meta, nil
 }

@@ -96,7 +96,8 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	// The serial starts with the time, so that it is higher after a restart. If the zone has
 	// changed more than once a second for long, secondaries have a higher serial. Then advance
 	// increases that of the zone.
-	cfg.Zone.Self, cfg.Zone.Serial = store.Load().Local, uint32(time.Now().Unix())
+	cfg.Zone.Self = store.Load().Local
+	cfg.Zone.Serial = uint32(time.Now().Unix())
 	empty, err := zone.New(cfg.Zone)
 	if err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
@@ -124,8 +125,11 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
 	b.signer.Store(server.Signer)
-	server.Source, server.Status, server.Distances = b.source, b.status, b.distances.Load
-	server.Keys, server.Transfers = b.replication.keys.Load(), b.replication.transfers
+	server.Source = b.source
+	server.Status = b.status
+	server.Distances = b.distances.Load
+	server.Keys = b.replication.keys.Load()
+	server.Transfers = b.replication.transfers
 	b.refusals = refusals{log: b.log, local: advertise.LocalNetworks, last: map[netip.Prefix]time.Time{}}
 	server.RecursionRefused = func(client netip.Addr) { b.refusals.add(client, time.Now()) }
 	server.Report = func(err error) {
@@ -349,7 +353,8 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 		b.lapsed.Store(true) // before a secondary can get this zone
 	}
 	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
-		if z = b.follower.update(z, snap, touched); others != nil {
+		z = b.follower.update(z, snap, touched)
+		if others != nil {
 			z = z.WithSites(*others)
 		}
 		return z.WithTrust(trust)
@@ -372,7 +377,9 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 
 // Build returns the zone of the newest view, without serving it.
 func Build(cfg Config, store *view.Store) (*zone.Zone, error) {
-	cfg.Server, cfg.SigningKeys, cfg.Replication = dnsserver.Config{Addr: "127.0.0.1:0"}, nil, config.Replication{}
+	cfg.Server = dnsserver.Config{Addr: "127.0.0.1:0"}
+	cfg.SigningKeys = nil
+	cfg.Replication = config.Replication{}
 	b, err := New(cfg, store)
 	if err != nil {
 		return nil, err

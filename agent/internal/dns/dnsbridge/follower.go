@@ -59,9 +59,16 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 func convertInstance(n service.Node, i service.Instance) zone.Service {
 	state, _ := service.Classify(n, i)
 	s := zone.Service{
-		Name: i.Name, Address: i.Address, Port: i.Port, Share: i.Share(), Priority: i.Priority, Tags: i.Tags,
-		Critical: state == service.StateCritical, KeepCritical: i.KeepCritical, Flapping: state == service.StateFlapping,
-		Drain: !state.Usable() && state != service.StateCritical,
+		Name:         i.Name,
+		Address:      i.Address,
+		Port:         i.Port,
+		Share:        i.Share(),
+		Priority:     i.Priority,
+		Tags:         i.Tags,
+		Critical:     state == service.StateCritical,
+		KeepCritical: i.KeepCritical,
+		Flapping:     state == service.StateFlapping,
+		Drain:        !state.Usable() && state != service.StateCritical,
 	}
 	for _, text := range i.Resolved {
 		if addr, err := netip.ParseAddr(text); err == nil {

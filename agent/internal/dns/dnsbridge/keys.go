@@ -52,7 +52,11 @@ func (b *Bridge) Prepare(next Config) (commit func(), err error) {
 		signer = old // keeps its cached signatures
 	}
 	serve, err := b.server.Prepare(dnsserver.Credentials{
-		TLSCert: next.Server.TLSCert, TLSKey: next.Server.TLSKey, CookieFile: next.Server.CookieFile, Keys: peers.keys, Signer: signer,
+		TLSCert:    next.Server.TLSCert,
+		TLSKey:     next.Server.TLSKey,
+		CookieFile: next.Server.CookieFile,
+		Keys:       peers.keys,
+		Signer:     signer,
 	})
 	if err != nil {
 		return nil, err

@@ -124,7 +124,8 @@ func (b *Bridge) followAddrs() {
 			if was.err == nil && !was.hasMoved() {
 				continue
 			}
-			switch addrs[i] = b.open(was.text); {
+			addrs[i] = b.open(was.text)
+			switch {
 			case addrs[i].err == nil && was.err == nil && addrs[i].bound == was.bound:
 			case addrs[i].err == nil:
 				b.logAddr(addrs[i].bound)

@@ -32,7 +32,8 @@ func (r *refusals) add(client netip.Addr, now time.Time) {
 	}
 	defer r.mu.Unlock()
 	if now.Sub(r.read) >= listenInterval { // not for each query of a flood
-		r.networks, r.read = r.local(), now
+		r.networks = r.local()
+		r.read = now
 		maps.DeleteFunc(r.last, func(_ netip.Prefix, at time.Time) bool { return now.Sub(at) >= refusalTime })
 	}
 	i := slices.IndexFunc(r.networks, func(p netip.Prefix) bool { return p.Contains(client) })

@@ -27,7 +27,9 @@ type removals struct {
 
 func newRemovals(limit time.Duration, members func() []*view.Member) *removals {
 	return &removals{
-		holds: guard.Holds{Limit: limit}, window: guard.Window{Length: removalWindow, Ratio: removalRatio}, members: members,
+		holds:   guard.Holds{Limit: limit},
+		window:  guard.Window{Length: removalWindow, Ratio: removalRatio},
+		members: members,
 	}
 }
 
@@ -38,7 +40,11 @@ func (r *removals) Hold(gone []string, of int) string {
 	}
 	now := time.Now()
 	d := r.holds.Decide(now, guard.Request{
-		Known: true, Current: gone, Left: r.left(gone), Budget: r.window.Budget(now, of), Policy: guard.Policy{NoFloor: true},
+		Known:   true,
+		Current: gone,
+		Left:    r.left(gone),
+		Budget:  r.window.Budget(now, of),
+		Policy:  guard.Policy{NoFloor: true},
 	})
 	if len(d.Held) == 0 {
 		return ""

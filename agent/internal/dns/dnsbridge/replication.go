@@ -52,9 +52,14 @@ func newReplication(b *Bridge) (*replication, error) {
 			return nil, fmt.Errorf("dns_update_server: %w", err)
 		}
 		r.updater, err = update.New(update.Config{
-			Server: server, Zone: cfg.UpdateZone, Name: cmp.Or(cfg.UpdateName, cfg.UpdateZone), Owner: cfg.UpdateOwner,
-			Source: b.settled, Distrust: r.distrust, Log: b.log,
-			Guard: newRemovals(b.cfg.StaleLimit, func() []*view.Member { return b.store.Load().Nodes() }),
+			Server:   server,
+			Zone:     cfg.UpdateZone,
+			Name:     cmp.Or(cfg.UpdateName, cfg.UpdateZone),
+			Owner:    cfg.UpdateOwner,
+			Source:   b.settled,
+			Distrust: r.distrust,
+			Log:      b.log,
+			Guard:    newRemovals(b.cfg.StaleLimit, func() []*view.Member { return b.store.Load().Nodes() }),
 		})
 		if err != nil {
 			return nil, fmt.Errorf("dns_update_server: %w", err)
@@ -65,7 +70,8 @@ func newReplication(b *Bridge) (*replication, error) {
 }
 
 func newPeers(cfg config.Replication) (p peers, err error) {
-	if p.file = cfg.Keys; p.file != "" {
+	p.file = cfg.Keys
+	if p.file != "" {
 		if p.keys, err = tsig.LoadWith(textfile.ReadFile, cfg.Keys); err != nil {
 			return p, err
 		}
@@ -101,7 +107,8 @@ func (p *peers) secondary(text string) (s notify.Secondary, err error) {
 	if len(words) == 0 || len(words) > 2 {
 		return s, errors.New("write HOST[:PORT], or HOST[:PORT] key=NAME")
 	}
-	if s.Addr, err = hostPort(words[0]); err != nil || len(words) == 1 {
+	s.Addr, err = hostPort(words[0])
+	if err != nil || len(words) == 1 {
 		return s, err
 	}
 	name, ok := strings.CutPrefix(words[1], "key=")
@@ -152,7 +159,13 @@ func (r *replication) setPeers(p peers) {
 
 // start starts notifications and updates. addr is where the zone is served.
 func (r *replication) start(source netip.Addr) {
-	cfg := notify.Config{Source: r.bridge.copied, Advance: r.bridge.advance, Secondaries: *r.secondaries.Load(), Local: source, Log: r.bridge.log}
+	cfg := notify.Config{
+		Source:      r.bridge.copied,
+		Advance:     r.bridge.advance,
+		Secondaries: *r.secondaries.Load(),
+		Local:       source,
+		Log:         r.bridge.log,
+	}
 	r.notifier.Store(notify.Start(cfg))
 	if r.updater != nil {
 		r.updater.Start()
@@ -195,16 +208,23 @@ func (r *replication) counts() map[string]uint64 {
 	m := map[string]uint64{}
 	if r.offered.Load() {
 		s := r.transfers.Stats()
-		m["transfers_full"], m["transfers_incremental"], m["transfers_fallback"] = s.Full, s.Incremental, s.Fallback
-		m["transfers_refused"], m["transfers_failed"] = s.Refused+s.Busy, s.Failed
+		m["transfers_full"] = s.Full
+		m["transfers_incremental"] = s.Incremental
+		m["transfers_fallback"] = s.Fallback
+		m["transfers_refused"] = s.Refused + s.Busy
+		m["transfers_failed"] = s.Failed
 	}
 	if n := r.notifier.Load(); n != nil && len(*r.secondaries.Load()) > 0 {
 		s := n.Stats()
-		m["notifies_sent"], m["notifies_answered"], m["notifies_failed"] = s.Sent, s.Answered, s.Failed
+		m["notifies_sent"] = s.Sent
+		m["notifies_answered"] = s.Answered
+		m["notifies_failed"] = s.Failed
 	}
 	if r.updater != nil {
 		s := r.updater.Stats()
-		m["updates"], m["update_records"], m["update_failures"] = s.Updates, s.Records, s.Failures
+		m["updates"] = s.Updates
+		m["update_records"] = s.Records
+		m["update_failures"] = s.Failures
 	}
 	return m
 }
@@ -217,8 +237,11 @@ func (r *replication) gauges() map[string]int {
 	}
 	if r.updater != nil {
 		s := r.updater.Stats()
-		m["update_names"], m["update_pending"], m["update_held"] = s.Names, s.Pending, s.Held
-		m["update_foreign"], m["update_rejected"] = s.Foreign, s.Rejected
+		m["update_names"] = s.Names
+		m["update_pending"] = s.Pending
+		m["update_held"] = s.Held
+		m["update_foreign"] = s.Foreign
+		m["update_rejected"] = s.Rejected
 	}
 	return m
 }

@@ -26,20 +26,26 @@ type siteZone struct {
 	applied  *view.Snapshot
 }
 
-var siteTrust = map[api.SiteState]zone.Trust{api.SiteUp: zone.Trusted, api.SiteStale: zone.Doubtful, api.SiteDown: zone.NotReady}
+var siteTrust = map[api.SiteState]zone.Trust{
+	api.SiteUp:    zone.Trusted,
+	api.SiteStale: zone.Doubtful,
+	api.SiteDown:  zone.NotReady,
+}
 
 // update returns the sites of a state, or nil if they are those of the last call.
 func (s *siteZones) update(state *sites.State) *zone.Sites {
 	if s.zones != nil && s.rev == state.Rev {
 		return nil
 	}
-	out, kept := &zone.Sites{Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}, map[string]*siteZone{}
+	out := &zone.Sites{Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}
+	kept := map[string]*siteZone{}
 	for _, site := range state.Sites {
 		z := s.zones[site.Name]
 		if z == nil {
 			z = s.add(site.Name)
 		}
-		if kept[site.Name] = z; z.zone == nil {
+		kept[site.Name] = z
+		if z.zone == nil {
 			continue
 		}
 		if z.applied != site.Snapshot {
@@ -60,7 +66,8 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		site := state.Site(name)
 		return site != nil && site.Withholds(service)
 	}
-	s.rev, s.zones = state.Rev, kept
+	s.rev = state.Rev
+	s.zones = kept
 	return out
 }
 

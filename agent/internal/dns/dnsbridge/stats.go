@@ -46,7 +46,8 @@ func (b *Bridge) Stats() map[string]string {
 	}
 	latency := &r.server.Latency
 	if p99 := latency.Quantile(0.99); p99 > 0 {
-		stats["latency_p50"], stats["latency_p99"] = "under "+latency.Quantile(0.5).String(), "under "+p99.String()
+		stats["latency_p50"] = "under " + latency.Quantile(0.5).String()
+		stats["latency_p99"] = "under " + p99.String()
 		stats["latency"] = latencyText(latency)
 	}
 	if signed := b.signer.Load().Zones(); len(signed) > 0 {

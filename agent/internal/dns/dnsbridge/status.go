@@ -13,7 +13,8 @@ const maxProblems = 5
 // status returns the TXT records of the name status, as key=value: reliability and age of the
 // answers, numbers of members, and names that cannot be published.
 func (b *Bridge) status() []string {
-	snap, z := b.store.Load(), b.source()
+	snap := b.store.Load()
+	z := b.source()
 	c := snap.Confidence
 	if b.cfg.Confidence != nil {
 		c = b.cfg.Confidence()

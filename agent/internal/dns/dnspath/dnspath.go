@@ -52,7 +52,8 @@ const (
 // Check runs the checks in order. It stops when further checks cannot succeed.
 func Check(ctx context.Context, cfg Config) (findings []api.Finding, code int) {
 	c := &check{cfg: cfg}
-	if code = c.agent(ctx); code != CodeOK {
+	code = c.agent(ctx)
+	if code != CodeOK {
 		return c.findings, code
 	}
 	c.resolvers(ctx)
@@ -79,7 +80,13 @@ type check struct {
 }
 
 func (c *check) add(name string, level api.Level, code, remedy, format string, args ...any) {
-	c.findings = append(c.findings, api.Finding{Check: name, Level: level, Code: code, Text: fmt.Sprintf(format, args...), Remedy: remedy})
+	c.findings = append(c.findings, api.Finding{
+		Check:  name,
+		Level:  level,
+		Code:   code,
+		Text:   fmt.Sprintf(format, args...),
+		Remedy: remedy,
+	})
 }
 
 // agent asks the agent's DNS over UDP and TCP.
@@ -112,7 +119,8 @@ func (c *check) agent(ctx context.Context) (code int) {
 		c.add(agentCheck, api.LevelOK, "", "", "%s answers for %s over UDP and TCP", c.cfg.Server, c.cfg.Zone)
 	}
 	c.refusedClients(ctx)
-	if code = c.pickHost(ctx); code == CodeOK {
+	code = c.pickHost(ctx)
+	if code == CodeOK {
 		c.pickService(ctx)
 	}
 	return code
@@ -131,7 +139,8 @@ func (c *check) refusedClients(ctx context.Context) {
 
 // pickHost selects a name whose addresses the agent knows.
 func (c *check) pickHost(ctx context.Context) (code int) {
-	if c.host = c.cfg.Host; c.host == "" {
+	c.host = c.cfg.Host
+	if c.host == "" {
 		c.host, _, _ = strings.Cut(c.soa, " ")
 	}
 	for _, t := range []string{"A", "AAAA"} {
@@ -174,7 +183,12 @@ func isStub(server string) bool { return server == "127.0.0.53:53" || server == 
 func (c *check) mixed(ctx context.Context, stub string) bool {
 	var agents, others []string
 	for _, server := range c.cfg.Global {
-		a, err := c.cfg.Ask(ctx, dnsclient.Question{Server: server, Name: c.cfg.Zone, Type: "SOA", Recursive: server != c.cfg.Server})
+		a, err := c.cfg.Ask(ctx, dnsclient.Question{
+			Server:    server,
+			Name:      c.cfg.Zone,
+			Type:      "SOA",
+			Recursive: server != c.cfg.Server,
+		})
 		if err == nil && soaOf(a) == c.soa {
 			agents = append(agents, server)
 		} else {
@@ -251,7 +265,9 @@ func (c *check) system(ctx context.Context) {
 	host := strings.TrimSuffix(c.host, ".")
 	found, err := c.cfg.Lookup(ctx, host)
 	good := slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(c.addrs, a.Unmap()) })
-	broken := slices.ContainsFunc(c.findings, func(f api.Finding) bool { return f.Check == resolverCheck && f.Level == api.LevelFault })
+	broken := slices.ContainsFunc(c.findings, func(f api.Finding) bool {
+		return f.Check == resolverCheck && f.Level == api.LevelFault
+	})
 	remedy := c.systemRemedy()
 	if broken {
 		remedy = "repair the resolver first"

@@ -80,7 +80,8 @@ func parseGlobal(out []byte) []string {
 			server, _, _ = strings.Cut(server, "%")
 			addr, err := netip.ParseAddrPort(server)
 			if host, hostErr := netip.ParseAddr(server); hostErr == nil {
-				addr, err = netip.AddrPortFrom(host, 53), nil
+				addr = netip.AddrPortFrom(host, 53)
+				err = nil
 			}
 			switch {
 			case err != nil:

@@ -28,7 +28,11 @@ const (
 // pickService finds the largest service, and tests whether its answer arrives over UDP: HAProxy
 // uses TCP only if configured.
 func (c *check) pickService(ctx context.Context) {
-	list, err := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: "_services._dns-sd._udp." + c.cfg.Zone, Type: "PTR"})
+	list, err := c.cfg.Ask(ctx, dnsclient.Question{
+		Server: c.cfg.Server,
+		Name:   "_services._dns-sd._udp." + c.cfg.Zone,
+		Type:   "PTR",
+	})
 	if err != nil {
 		return // the agent answered just now
 	}
@@ -37,7 +41,8 @@ func (c *check) pickService(ctx context.Context) {
 		if a, err := c.cfg.Ask(ctx, q); err != nil || !a.Truncated {
 			continue
 		}
-		q.UDPSize, q.TCP = 0, true
+		q.UDPSize = 0
+		q.TCP = true
 		if a, err := c.cfg.Ask(ctx, q); err == nil && len(a.Records) > c.largest.members {
 			label, _, _ := strings.Cut(r.Data, ".")
 			c.largest = service{strings.TrimPrefix(label, "_"), r.Data, len(a.Records)}
@@ -47,7 +52,12 @@ func (c *check) pickService(ctx context.Context) {
 		return
 	}
 	const overTCP = "let HAProxy use TCP: 'nameserver agent1 tcp@ADDRESS:PORT' and 'accepted_payload_size 65535'"
-	a, err := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: c.largest.query, Type: "SRV", UDPSize: longSize})
+	a, err := c.cfg.Ask(ctx, dnsclient.Question{
+		Server:  c.cfg.Server,
+		Name:    c.largest.query,
+		Type:    "SRV",
+		UDPSize: longSize,
+	})
 	switch {
 	case err != nil:
 		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge, overTCP+", or set dns_udp_size = 1232 on the agents",

@@ -54,7 +54,10 @@ func Render(kind string, p Params) (string, error) {
 		}
 	}
 	return writers[kind](values{
-		Params: p, name: zone, id: strings.ReplaceAll(zone, ".", "-"), addrs: append([]netip.AddrPort{p.Addr}, p.Others...),
+		Params: p,
+		name:   zone,
+		id:     strings.ReplaceAll(zone, ".", "-"),
+		addrs:  append([]netip.AddrPort{p.Addr}, p.Others...),
 	}), nil
 }
 

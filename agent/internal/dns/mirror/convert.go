@@ -25,7 +25,9 @@ func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
 			list = slices.CompactFunc(slices.Clone(list), sameName)
 		}
 	}
-	members, marks, old := make([]*view.Member, len(list)), map[string]view.Mark{}, 0
+	members := make([]*view.Member, len(list))
+	marks := map[string]view.Mark{}
+	old := 0
 	for i := range list {
 		m := &list[i]
 		for old < len(c.list) && c.list[old].Name < m.Name {

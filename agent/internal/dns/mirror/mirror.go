@@ -112,7 +112,8 @@ func (m *Mirror) apply(now time.Time, v client.View) time.Time {
 // update is apply without regard to the end of holds.
 func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	was := m.source
-	m.now, m.source = now, v
+	m.now = now
+	m.source = v
 	switch {
 	case v.Updated.IsZero():
 		if v.Err != nil && (was.Err == nil || was.Err.Error() != v.Err.Error()) {
@@ -148,15 +149,19 @@ func (m *Mirror) withMissing(list []api.Member) []api.Member {
 	if !m.settling() && m.source.Confidence.Distrust() == "" {
 		return list
 	}
-	last, all := m.store.Load(), slices.Clone(list)
+	last := m.store.Load()
+	all := slices.Clone(list)
 	for _, old := range last.Nodes() {
-		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int { return strings.Compare(m.Name, name) })
+		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int {
+			return strings.Compare(m.Name, name)
+		})
 		if !listed && (old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held) {
 			missing := view.ToAPI(old, view.Mark{})
 			if !missing.External { // these never fail
 				missing.Status = api.StatusFailed
 			}
-			all, m.complete = append(all, missing), false
+			all = append(all, missing)
+			m.complete = false
 		}
 	}
 	sortMembers(all)
@@ -215,7 +220,8 @@ func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
 	own := a
 	// An agent that measures has decided about the members that it lists.
 	own.Confidence.Isolated = a.Confidence.Isolated && (!a.Confidence.Measured || !j.m.complete)
-	if own, j.m.holdEnds = j.m.hold.Apply(j.m.now, members, own); own.Confidence.Isolated {
+	own, j.m.holdEnds = j.m.hold.Apply(j.m.now, members, own)
+	if own.Confidence.Isolated {
 		return own
 	}
 	return a
@@ -231,7 +237,8 @@ func (m *Mirror) assess(members []*view.Member) view.Assessment {
 	v := m.agentAssessment(members)
 	switch {
 	case !v.Confidence.Synced:
-		v.Confidence.Isolated, v.Confidence.Evidence = true, "it has not joined its cluster yet"
+		v.Confidence.Isolated = true
+		v.Confidence.Evidence = "it has not joined its cluster yet"
 	case m.settling() && !v.Confidence.Isolated:
 		v.Confidence.Isolated = true
 		v.Confidence.Evidence = fmt.Sprintf("it was reached again at %s, and may not know everyone yet", m.source.Since.Format(time.TimeOnly))

@@ -51,7 +51,9 @@ const (
 	lastLine  = `"sha256": "%s"}`
 )
 
-var versionLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\{"type": "gossip backup", "format": (\d{1,9})\b`) })
+var versionLine = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\{"type": "gossip backup", "format": (\d{1,9})\b`)
+})
 
 func checksum(lines []byte) string { return fmt.Sprintf("%x", sha256.Sum256(lines)) }
 

@@ -15,7 +15,8 @@ import (
 // Text returns a unified diff, one sentence for binary values, or "" if the values are equal. The
 // result is safe for a terminal: control characters other than tabs are escaped.
 func Text(oldName string, old []byte, newName string, next []byte) string {
-	oldName, newName = escape(oldName), escape(newName)
+	oldName = escape(oldName)
+	newName = escape(newName)
 	switch {
 	case bytes.Equal(old, next):
 		return ""

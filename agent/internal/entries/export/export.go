@@ -19,7 +19,8 @@ import (
 // programs would import the protected key with an empty value.
 func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 	out := bufio.NewWriterSize(w, 64<<10)
-	before, end := "[", "[]\n"
+	before := "["
+	end := "[]\n"
 	for e := range entries {
 		mark := ""
 		switch {
@@ -38,7 +39,8 @@ func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 			before, key, mark, e.Flags, base64.StdEncoding.EncodeToString(e.Value)); err != nil {
 			return err
 		}
-		before, end = ",", "\n]\n"
+		before = ","
+		end = "\n]\n"
 	}
 	if _, err := out.WriteString(end); err != nil {
 		return err

@@ -51,7 +51,8 @@ func Parse(text []byte) ([]api.Entry, error) {
 		}
 		err = fmt.Errorf("invalid JSON: %w", err)
 	} else if syntax || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		p.at, err = len(bytes.TrimRight(text, space)), errors.New("the export is incomplete: it ends before its closing ]")
+		p.at = len(bytes.TrimRight(text, space))
+		err = errors.New("the export is incomplete: it ends before its closing ]")
 	}
 	return nil, &Error{Line: lineAt(text, p.at), Key: p.key, Err: err}
 }
@@ -96,7 +97,8 @@ func (p *parser) list() ([]api.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		entries, p.key = append(entries, e), ""
+		entries = append(entries, e)
+		p.key = ""
 	}
 	if _, err := p.token(); err != nil {
 		return nil, err
@@ -154,10 +156,12 @@ func (p *parser) entry() (e api.Entry, err error) {
 	if err != nil {
 		return e, err
 	}
-	start, has := p.at, map[string]bool{}
+	start := p.at
+	has := map[string]bool{}
 	for _, f := range fields {
 		name := strings.ToLower(f.name)
-		if p.at = f.at; has[name] {
+		p.at = f.at
+		if has[name] {
 			return e, fmt.Errorf("the field %q appears twice", f.name)
 		}
 		has[name] = true
@@ -190,7 +194,8 @@ func (p *parser) set(e *api.Entry, name string, f field) (err error) {
 	case "value":
 		e.Value, err = decodeValue(f.value)
 	case "flags":
-		if e.Flags, err = strconv.ParseUint(string(f.value), 10, 64); err != nil && string(f.value) != "null" {
+		e.Flags, err = strconv.ParseUint(string(f.value), 10, 64)
+		if err != nil && string(f.value) != "null" {
 			return fmt.Errorf("the flags must be a whole number from 0 to 2^64-1, not %.40q", f.value)
 		}
 		return nil
@@ -255,7 +260,8 @@ func hasLoneSurrogate(quoted []byte) bool {
 	for i := 0; i < len(quoted); i++ {
 		var unit uint64
 		if quoted[i] == '\\' {
-			if i++; quoted[i] == 'u' {
+			i++
+			if quoted[i] == 'u' {
 				unit, _ = strconv.ParseUint(string(quoted[i+1:i+5]), 16, 16)
 				i += 4
 			}

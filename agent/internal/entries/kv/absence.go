@@ -67,7 +67,8 @@ func (s *Store) appendPresence(b []byte, now time.Time) []byte {
 func (d *decoder) peerPresence(now time.Time, expired Version) peerPresence {
 	w := peerPresence{Presence: Presence{Expired: expired}, at: now, earlier: len(d.rest) == 0}
 	if w.earlier {
-		w.Current, w.Forgot = now, expired
+		w.Current = now
+		w.Forgot = expired
 	} else {
 		if age := min(d.number(), math.MaxInt32); age > 0 {
 			w.Current = now.Add(-time.Duration(age-1) * time.Second)
@@ -116,7 +117,8 @@ func (s *Store) withheld(now, itsSince time.Time) func(*Entry) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	w := s.peerPresence
-	if w.Since = itsSince; now.Sub(w.at) > peerPresenceTime {
+	w.Since = itsSince
+	if now.Sub(w.at) > peerPresenceTime {
 		return nil
 	}
 	return s.missed(now, w)

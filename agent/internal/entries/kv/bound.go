@@ -20,7 +20,8 @@ func (id ID) Tag() Tag { return Tag(mix(hash64(offset64, id.Name))) }
 func (e *Entry) AppendBound(b []byte, id ID, from string, limit int) []byte {
 	start := len(b)
 	if len(e.Value) <= maxBound {
-		if b = e.appendBound(b, id); len(b)-start <= limit {
+		b = e.appendBound(b, id)
+		if len(b)-start <= limit {
 			return b
 		}
 	}
@@ -33,7 +34,8 @@ func (e *Entry) BoundPair(id ID, limit int) [][]byte {
 	if len(e.Value) <= maxBound || len(e.Value) > limit {
 		return nil
 	}
-	whole, announced := e.appendBound(nil, id), appendBytes(e.appendAnnouncement(nil), e.Writer)
+	whole := e.appendBound(nil, id)
+	announced := appendBytes(e.appendAnnouncement(nil), e.Writer)
 	if len(whole)+len(announced) > limit {
 		return nil
 	}
@@ -51,8 +53,10 @@ func Unbind(msg []byte, announced *Entry, from string) (e *Entry, tag Tag, err e
 	if msg[0]&(flagAnnounced|flagBound|flagTail) != flagAnnounced|flagBound {
 		return nil, 0, nil
 	}
-	d, whole := decoder{rest: []byte(announced.Writer)}, *announced
-	tag, whole.Writer = Tag(d.uint64()), from
+	d := decoder{rest: []byte(announced.Writer)}
+	whole := *announced
+	tag = Tag(d.uint64())
+	whole.Writer = from
 	if len(d.rest) > 0 {
 		whole.Value = d.rest
 	}

@@ -51,7 +51,8 @@ func (u *usage) add(e *Entry, n int) {
 		u.live += n
 		return
 	}
-	if u.tombsSize += n * e.size(); n > 0 {
+	u.tombsSize += n * e.size()
+	if n > 0 {
 		u.tombs.ReplaceOrInsert(e)
 	} else {
 		u.tombs.Delete(e)
@@ -90,7 +91,8 @@ func (s *Store) fullError(now time.Time, need int) *FullError {
 	err := &FullError{Need: need, Free: s.room(now, need), Deleted: s.used[ofUsers].tombsSize - old}
 	lacking := need + s.used[ofUsers].size - s.cfg.Limit
 	s.used[ofUsers].tombs.Ascend(func(e *Entry) bool {
-		if lacking -= e.size(); lacking <= 0 {
+		lacking -= e.size()
+		if lacking <= 0 {
 			err.Until = e.Version.Time().Add(s.cfg.TombstoneTTL + time.Second)
 		}
 		return lacking > 0

@@ -147,7 +147,8 @@ func (s *Store) selected(accept func(key string) bool) (entries []*Entry) {
 // Replace forgets all entries that are not public, their history and the presence, and takes those of
 // another store. id applies if that has none. Watchers get all entries again.
 func (s *Store) Replace(other *Store, id ID) {
-	entries, presence := other.Private(), other.Presence()
+	entries := other.Private()
+	presence := other.Presence()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.removeIf("", func(e *Entry) bool { return !Public(e.Key) })
@@ -157,7 +158,9 @@ func (s *Store) Replace(other *Store, id ID) {
 	}
 	s.keepID()
 	presence.Expired = max(presence.Expired, s.presence.Expired) // public entries stay
-	s.presence, s.peerPresence, s.old = presence, peerPresence{}, superseded{}
+	s.presence = presence
+	s.peerPresence = peerPresence{}
+	s.old = superseded{}
 	s.unsaved.reset()
 	s.changes.skip()
 }

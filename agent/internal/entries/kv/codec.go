@@ -66,7 +66,10 @@ type decoder struct {
 	bad  bool
 }
 
-func (d *decoder) fail() { d.bad, d.rest = true, nil }
+func (d *decoder) fail() {
+	d.bad = true
+	d.rest = nil
+}
 
 func (d *decoder) number() uint64 {
 	v, n := binary.Uvarint(d.rest)
@@ -130,7 +133,8 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 		e.Writer = sharedName(d.bytes(maxWriter), e.Key)
 	}
 	e.Flags = d.number()
-	if announced = head[0]&flagAnnounced != 0; announced {
+	announced = head[0]&flagAnnounced != 0
+	if announced {
 		e.sum = d.uint64()
 	} else if value := d.bytes(MaxValue); len(value) > 0 {
 		e.Value = append([]byte(nil), value...)
@@ -161,11 +165,13 @@ func sharedName(name []byte, key string) string {
 func (e *Entry) AppendMessage(b []byte, from string, limit int) []byte {
 	start := len(b)
 	if e.omitted > 0 {
-		if b = e.appendTail(b); len(b)-start <= limit {
+		b = e.appendTail(b)
+		if len(b)-start <= limit {
 			return b
 		}
 	} else if e.size() < limit {
-		if b = e.Append(b); len(b)-start <= limit {
+		b = e.Append(b)
+		if len(b)-start <= limit {
 			return b
 		}
 	}
@@ -177,7 +183,8 @@ func DecodeMessage(b []byte) (e *Entry, from string, err error) {
 	d := decoder{rest: b}
 	e, announced := d.entry()
 	if announced {
-		if from = sharedName(d.bytes(maxWriter), e.Key); e.partial {
+		from = sharedName(d.bytes(maxWriter), e.Key)
+		if e.partial {
 			e.Writer = from
 		}
 	}

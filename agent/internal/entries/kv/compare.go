@@ -133,7 +133,8 @@ func (s *Store) answerDigest(now time.Time, scope Scope, d *decoder) (answer []b
 // values returns entries by hash and key, up to about limit bytes. One that has changed is empty.
 func (s *Store) values(scope Scope, d *decoder, limit int) (answer []byte, err error) {
 	for len(d.rest) > 0 && len(answer) <= limit {
-		sum, key := d.uint64(), string(d.bytes(MaxKey))
+		sum := d.uint64()
+		key := string(d.bytes(MaxKey))
 		if d.bad {
 			return nil, ErrDamaged
 		}
@@ -273,7 +274,8 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	d := decoder{rest: answer}
 	c, since, expired := d.digestAnswer()
 	w := d.peerPresence(now, expired)
-	if w.Since = since; d.bad {
+	w.Since = since
+	if d.bad {
 		return c, ErrDamaged
 	}
 	c.OwnFuture = s.Stats().Newest > latest(now)
@@ -297,7 +299,9 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 
 // digestAnswer reads the start of the answer to askDigest.
 func (d *decoder) digestAnswer() (c Compared, since time.Time, expired Version) {
-	equal, since, expired := d.take(1), d.time(), Version(d.uint64())
+	equal := d.take(1)
+	since = d.time()
+	expired = Version(d.uint64())
 	c.Equal, c.Partial = !d.bad && equal[0] == 1, len(d.rest) > 0 && d.take(1)[0]&1 != 0
 	return c, since, expired
 }
@@ -349,7 +353,9 @@ func (s *Store) fetch(now time.Time, scope Scope, w peerPresence, ask Ask, c *Co
 			return ErrDamaged
 		}
 		if missed != nil && !c.Partial && c.Rejected == 0 {
-			lacking = append(lacking, slices.DeleteFunc(mine, func(e *Entry) bool { return !unknown[e.sum] || !missed(e) })...)
+			lacking = append(lacking, slices.DeleteFunc(mine, func(e *Entry) bool {
+				return !unknown[e.sum] || !missed(e)
+			})...)
 		}
 		buckets = buckets[done:]
 	}

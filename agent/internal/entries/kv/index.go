@@ -35,7 +35,8 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 	defer s.mu.RUnlock()
 	selected := func(key string) bool { return key == w.prefix || prefix && !Hidden(w.prefix, key) }
 	w.next, w.behind = i.next, i.value == 0
-	lost, changed := w.lost(), false
+	lost := w.lost()
+	changed := false
 	if !lost {
 		w.read(func(e *Entry) bool {
 			changed = selected(e.Key)
@@ -43,10 +44,13 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 		})
 	}
 	if lost || changed {
-		newest, sum, content := Version(1), uint64(0), uint64(0)
+		newest := Version(1)
+		sum := uint64(0)
+		content := uint64(0)
 		count := func(e *Entry) bool {
 			if selected(e.Key) {
-				if newest = max(newest, e.Version); !e.Deleted {
+				newest = max(newest, e.Version)
+				if !e.Deleted {
 					sum += uint64(e.Version)
 					content += mix(uint64(e.content) | uint64(len(e.Value)+1)<<32)
 				}
@@ -66,10 +70,12 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 			newest = max(newest, s.presence.Expired, s.presence.Forgot)
 		}
 		if content != i.content || i.short == 0 {
-			i.short, i.content = max(i.short+1, newest.Short()), content
+			i.short = max(i.short+1, newest.Short())
+			i.content = content
 		}
 	}
-	if i.next = s.changes.next; prefix { // a forgotten tombstone may have been below the prefix
+	i.next = s.changes.next
+	if prefix { // a forgotten tombstone may have been below the prefix
 		i.value = max(i.value, s.presence.Expired, s.presence.Forgot)
 	}
 	return i.value

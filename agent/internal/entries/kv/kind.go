@@ -112,4 +112,7 @@ func Marked(mark string) (key string, ok bool) {
 }
 
 // Imported reports whether an export may contain a key.
-func Imported(key string) bool { k := KindOf(key); return !k.Reserved || k.mark }
+func Imported(key string) bool {
+	k := KindOf(key)
+	return !k.Reserved || k.mark
+}

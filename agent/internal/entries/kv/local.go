@@ -12,10 +12,12 @@ func (s *Store) Override(key string, e *Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.visible(key)
-	if delete(s.overrides, key); e != nil {
+	delete(s.overrides, key)
+	if e != nil {
 		s.overrides[key] = e.sealed()
 	}
-	switch e = s.visible(key); {
+	e = s.visible(key)
+	switch {
 	case e == nil && before != nil:
 		s.changes.add(absent(key))
 	case e != nil && (before == nil || before.Version != e.Version):
@@ -47,7 +49,8 @@ func (l local) Index(i *Index, key string, prefix bool) Version { return l.Watch
 
 func (l local) Watch(prefix string) *Watcher {
 	w := l.Store.Watch(prefix)
-	w.get, w.each = l.visible, l.eachVisible
+	w.get = l.visible
+	w.each = l.eachVisible
 	return w
 }
 

@@ -97,7 +97,8 @@ func (s *Store) newMarks(keys []string) (marks []Write, err error) {
 // change nothing, adds new marks, and without force refuses all changes.
 func (s *Store) guard(writes []Write, force bool) ([]Write, error) {
 	var refused, marking []string
-	allowed, changed := make([]Write, 0, len(writes)), map[string]bool{}
+	allowed := make([]Write, 0, len(writes))
+	changed := map[string]bool{}
 	for _, w := range writes {
 		protected := s.protected(w.Key)
 		if w.Protect {
@@ -115,7 +116,8 @@ func (s *Store) guard(writes []Write, force bool) ([]Write, error) {
 		if protected && !force && !changed[w.Key] {
 			refused = append(refused, w.Key)
 		}
-		allowed, changed[w.Key] = append(allowed, w), true
+		allowed = append(allowed, w)
+		changed[w.Key] = true
 	}
 	if len(refused) > 0 {
 		return nil, &ProtectedError{refused}

@@ -22,7 +22,9 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 	for i, e := range saved {
 		if e.Version == 0 {
 			e.Version = max(versionAt(complete), 2) // IDs have the version 1
-			e.Created, e.Previous, e.Writer = e.Version, 0, backupWriter
+			e.Created = e.Version
+			e.Previous = 0
+			e.Writer = backupWriter
 		}
 		if err := checkRestored(now, &e); err != nil {
 			return nil, nil, err

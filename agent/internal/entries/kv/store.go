@@ -67,9 +67,13 @@ type Reader interface {
 // New returns an empty store.
 func New(cfg Config) *Store {
 	return &Store{
-		cfg: cfg, used: newUsages(), overrides: map[string]*Entry{},
-		tree:  btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key }),
-		parts: btree.NewG(32, func(a, b *Entry) bool { return a.bucket < b.bucket || a.bucket == b.bucket && a.Key < b.Key }),
+		cfg:       cfg,
+		used:      newUsages(),
+		overrides: map[string]*Entry{},
+		tree:      btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key }),
+		parts: btree.NewG(32, func(a, b *Entry) bool {
+			return a.bucket < b.bucket || a.bucket == b.bucket && a.Key < b.Key
+		}),
 	}
 }
 
@@ -172,7 +176,8 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 		return nil, 0, errClock
 	}
 	entries = make([]*Entry, 0, len(writes))
-	last, own := s.last, s.lastWriter == s.cfg.Writer
+	last := s.last
+	own := s.lastWriter == s.cfg.Writer
 	earlier := map[string]*Entry{} // of this call
 	for _, w := range writes {
 		if len(w.Value) > MaxValue {
@@ -182,10 +187,12 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 		if err := w.check(old); err != nil {
 			return nil, 0, err
 		}
-		if old = cmp.Or(earlier[w.Key], old); w.Delete && (old == nil || old.Deleted && !old.Buried()) {
+		old = cmp.Or(earlier[w.Key], old)
+		if w.Delete && (old == nil || old.Deleted && !old.Buried()) {
 			continue
 		}
-		last, own = next(last, own, now, s.cfg.Writer), true
+		last = next(last, own, now, s.cfg.Writer)
+		own = true
 		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
 			e.Value, e.Flags, e.omitted = w.Value, w.Flags, s.omitted(now, old, w)
@@ -201,7 +208,8 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 				e.Created = old.Created
 			}
 		}
-		if entries = append(entries, e.seal()); len(writes) > 1 {
+		entries = append(entries, e.seal())
+		if len(writes) > 1 {
 			earlier[e.Key] = e
 		}
 	}
@@ -215,7 +223,8 @@ func (w Write) check(old *Entry) error {
 	var have Version
 	var writer string
 	if old != nil && !old.Deleted {
-		have, writer = old.Version, old.Writer
+		have = old.Version
+		writer = old.Writer
 	}
 	if have != *w.If {
 		return &VersionError{Key: w.Key, Want: *w.If, Have: have, Writer: writer}
@@ -242,7 +251,8 @@ func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 	defer s.mu.Unlock()
 	defer func() { s.lost += uint64(len(m.Lost)) }()
 	for _, e := range entries {
-		if e = e.sealed(); e.Version > latest(now) {
+		e = e.sealed()
+		if e.Version > latest(now) {
 			m.Future = append(m.Future, e)
 			continue
 		}
@@ -292,7 +302,8 @@ func (s *Store) Load(entries ...*Entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range entries {
-		if e = e.sealed(); e.newer(s.get(e.Key)) {
+		e = e.sealed()
+		if e.newer(s.get(e.Key)) {
 			s.replace(e)
 		}
 	}
@@ -317,7 +328,8 @@ func (s *Store) replace(e *Entry) *Entry {
 	s.parts.ReplaceOrInsert(e)
 	s.count(e, 1)
 	if e.Version > s.last {
-		s.last, s.lastWriter = e.Version, e.Writer
+		s.last = e.Version
+		s.lastWriter = e.Writer
 	}
 	return old
 }
@@ -388,8 +400,15 @@ func (s *Store) Stats() Stats {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return Stats{
-		Entries: s.used[ofUsers].live, Tombstones: s.used[ofUsers].tombs.Len(), Size: s.used[ofUsers].size, Limit: s.cfg.Limit,
-		TombstonesSize: s.used[ofUsers].tombsSize, ReservedSize: s.used[ofAgents].size, CopiesSize: s.used[ofCopies].size,
-		Digest: s.digest(AllEntries), Newest: s.last, Conflicts: s.lost,
+		Entries:        s.used[ofUsers].live,
+		Tombstones:     s.used[ofUsers].tombs.Len(),
+		Size:           s.used[ofUsers].size,
+		Limit:          s.cfg.Limit,
+		TombstonesSize: s.used[ofUsers].tombsSize,
+		ReservedSize:   s.used[ofAgents].size,
+		CopiesSize:     s.used[ofCopies].size,
+		Digest:         s.digest(AllEntries),
+		Newest:         s.last,
+		Conflicts:      s.lost,
 	}
 }

@@ -39,7 +39,8 @@ func (s *Store) omitted(now time.Time, old *Entry, w Write) uint32 {
 // Whole returns the entry for a message that leaves nothing out, if that has at most limit bytes.
 func (e *Entry) Whole(limit int) *Entry {
 	whole := *e
-	if whole.omitted = 0; whole.size() >= limit {
+	whole.omitted = 0
+	if whole.size() >= limit {
 		return e
 	}
 	return &whole

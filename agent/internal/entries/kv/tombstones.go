@@ -135,6 +135,13 @@ func (s *Store) Bury(now time.Time, prefix string) {
 
 // burial returns the tombstone that all agents create for an entry, so that their stores stay equal.
 func (e *Entry) burial() *Entry {
-	tomb := &Entry{Key: e.Key, Version: e.Version + 1, Previous: e.Version, Created: e.Created, Writer: e.Writer, Deleted: true}
+	tomb := &Entry{
+		Key:      e.Key,
+		Version:  e.Version + 1,
+		Previous: e.Version,
+		Created:  e.Created,
+		Writer:   e.Writer,
+		Deleted:  true,
+	}
 	return tomb.seal()
 }

@@ -55,7 +55,8 @@ func (u *Unsaved) keep(e *Entry, limit int) {
 		return
 	}
 	list := append(u.Keys[e.Key], e)
-	if u.bytes += e.size(); len(list) > KeptVersions {
+	u.bytes += e.size()
+	if len(list) > KeptVersions {
 		u.bytes -= list[0].size()
 		list = slices.Delete(list, 0, 1)
 	}
@@ -66,7 +67,8 @@ func (u *Unsaved) reset() {
 	for key := range maps.Keys(u.Keys) {
 		u.Keys[key] = nil
 	}
-	u.Reset, u.bytes = true, 0
+	u.Reset = true
+	u.bytes = 0
 }
 
 // TakeUnsaved returns the changes since its last call. The first call begins to collect them.
@@ -84,7 +86,8 @@ func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	newer := s.unsaved
-	if s.unsaved = u; newer.Reset {
+	s.unsaved = u
+	if newer.Reset {
 		s.unsaved.reset()
 	}
 	for key, earlier := range newer.Keys {

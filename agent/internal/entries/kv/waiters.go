@@ -32,14 +32,16 @@ func (ws waiters) leave(prefix string, w *waiter) (woken bool) {
 	if ws[len(prefix)][prefix] != w {
 		return true
 	}
-	if w.watchers--; w.watchers == 0 {
+	w.watchers--
+	if w.watchers == 0 {
 		ws.remove(prefix)
 	}
 	return false
 }
 
 func (ws waiters) remove(prefix string) {
-	if delete(ws[len(prefix)], prefix); len(ws[len(prefix)]) == 0 {
+	delete(ws[len(prefix)], prefix)
+	if len(ws[len(prefix)]) == 0 {
 		delete(ws, len(prefix))
 	}
 }

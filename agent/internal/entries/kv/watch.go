@@ -77,7 +77,10 @@ func (s *Store) Changes() uint64 {
 func (w *Watcher) Position() uint64 { return w.next }
 
 // Continue lets Next return the changes after a position.
-func (w *Watcher) Continue(position uint64) { w.next, w.behind = position, false }
+func (w *Watcher) Continue(position uint64) {
+	w.next = position
+	w.behind = false
+}
 
 // Next waits for changes and returns them, tombstones included, the newest version of each key once. If all is true, the
 // changes are all entries, and keys that are not among them do not exist: at the start, and when the watcher was too
@@ -111,7 +114,8 @@ func (w *Watcher) Wait(ctx context.Context) error {
 	log := &w.store.changes
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
-	if w.next = log.next; log.waiters.leave(w.prefix, waiter) {
+	w.next = log.next
+	if log.waiters.leave(w.prefix, waiter) {
 		w.next = waiter.position
 	}
 	return ctx.Err()
@@ -139,7 +143,8 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if w.lost() {
-		w.behind, w.next = false, s.changes.next
+		w.behind = false
+		w.next = s.changes.next
 		w.each(w.prefix, "", func(e *Entry) bool {
 			changes = append(changes, e)
 			return true
@@ -148,7 +153,8 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	}
 	size := 0
 	w.read(func(e *Entry) bool {
-		if size += e.size(); w.MaxBytes > 0 && size > w.MaxBytes && len(changes) > 0 {
+		size += e.size()
+		if w.MaxBytes > 0 && size > w.MaxBytes && len(changes) > 0 {
 			return false
 		}
 		changes = append(changes, e)

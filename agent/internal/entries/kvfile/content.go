@@ -44,8 +44,10 @@ func load(db *bbolt.DB, store *kv.Store) (origin []byte, current bool, err error
 			return err
 		}
 		origin, current = loadMeta(meta, uint64(tx.ID()), store) //nolint:gosec // not negative
-		entries, sums := tx.Bucket(entriesBucket), bucketOf(tx, sumsBucket)
-		if broken = checkStructure(tx, current); entries == nil {
+		entries := tx.Bucket(entriesBucket)
+		sums := bucketOf(tx, sumsBucket)
+		broken = checkStructure(tx, current)
+		if entries == nil {
 			return nil
 		}
 		return entries.ForEach(func(key, value []byte) error {
@@ -84,7 +86,10 @@ func checkStructure(tx *bbolt.Tx, current bool) error {
 
 func count(b *bbolt.Bucket) (n int) {
 	if b != nil {
-		_ = b.ForEach(func(_, _ []byte) error { n++; return nil })
+		_ = b.ForEach(func(_, _ []byte) error {
+			n++
+			return nil
+		})
 	}
 	return n
 }
@@ -105,9 +110,11 @@ const (
 // save writes changes and removes them from u. The checksums are complete after the last transaction.
 // The IDs are in the first one, so that a kill leaves no entry under those of another store.
 func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
-	keys, ids := make([]string, 0, len(u.Keys)), 0
+	keys := make([]string, 0, len(u.Keys))
+	ids := 0
 	for key := range u.Keys {
-		if keys = append(keys, key); kv.IsID(key) {
+		keys = append(keys, key)
+		if kv.IsID(key) {
 			keys[ids], keys[len(keys)-1] = key, keys[ids]
 			ids++
 		}
@@ -136,7 +143,8 @@ func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 		for _, key := range keys[:n] {
 			delete(u.Keys, key)
 		}
-		keys, u.Reset = keys[n:], false
+		keys = keys[n:]
+		u.Reset = false
 	}
 	f.complete.Store(true)
 	return nil

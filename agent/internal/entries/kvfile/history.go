@@ -38,7 +38,8 @@ func clearHistory(tx *bbolt.Tx) error {
 
 // eachOf calls f for the earlier values of a key, oldest first.
 func (h history) eachOf(key string, f func(id, record []byte)) {
-	prefix, c := []byte(key+"\x00"), h.values.Cursor()
+	prefix := []byte(key + "\x00")
+	c := h.values.Cursor()
 	for id, record := c.Seek(prefix); bytes.HasPrefix(id, prefix); id, record = c.Next() {
 		f(id, record)
 	}
@@ -77,7 +78,8 @@ func (h history) trim(limit int) error {
 	excess := int64(h.values.Sequence()) - int64(limit) //nolint:gosec // a size
 	c := h.order.Cursor()
 	for number, id := c.First(); excess > 0 && number != nil; number, id = c.Next() {
-		numbers, ids = append(numbers, bytes.Clone(number)), append(ids, bytes.Clone(id))
+		numbers = append(numbers, bytes.Clone(number))
+		ids = append(ids, bytes.Clone(id))
 		excess -= int64(size(id, h.values.Get(id))) //nolint:gosec // a size
 	}
 	for i, id := range ids {

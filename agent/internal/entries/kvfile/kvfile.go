@@ -100,7 +100,11 @@ type File struct {
 // Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
 	f := &File{
-		cfg: cfg, watcher: cfg.Store.Watch(""), unsavedMarks: markChanges{}, written: make(chan struct{}), hurry: make(chan struct{}, 1),
+		cfg:          cfg,
+		watcher:      cfg.Store.Watch(""),
+		unsavedMarks: markChanges{},
+		written:      make(chan struct{}),
+		hurry:        make(chan struct{}, 1),
 	}
 	f.complete.Store(true)
 	_ = os.Remove(f.nextPath()) // of a rewrite that was interrupted
@@ -135,7 +139,8 @@ func Open(cfg Config) (*File, error) {
 	if !isDamage(err) {
 		return nil, err
 	}
-	if err = f.setAside(nil, err); !errors.Is(err, errSetAside) {
+	err = f.setAside(nil, err)
+	if !errors.Is(err, errSetAside) {
 		return nil, err
 	}
 	return f, nil
@@ -229,7 +234,10 @@ func (f *File) setAside(damaged *bbolt.DB, damage error) error {
 	if f.handle != nil { // Windows renames no open file, and after a panic, db.Close can wait forever
 		_ = f.handle.Close()
 	}
-	if f.db, f.handle, f.lost = nil, nil, true; f.renamed {
+	f.db = nil
+	f.handle = nil
+	f.lost = true
+	if f.renamed {
 		f.broken = fmt.Errorf("the new file of entries has failed, too (%w); check the disk, and restart the agent", damage)
 		return f.broken
 	}
@@ -290,7 +298,8 @@ func (f *File) collect(ctx context.Context) {
 		}
 		switch changes := f.cfg.Store.Changes() - before; {
 		case storm && changes >= stormKeys && pauses < maxPauses && f.cfg.Store.OnlyInstancesUnsaved():
-			pauseEnd, pauses = time.Now().Add(stormPause), pauses+1
+			pauseEnd = time.Now().Add(stormPause)
+			pauses = pauses + 1
 		case changes >= floodChanges && delays < maxDelays, f.cfg.Loading != nil && f.cfg.Loading():
 			delays++
 		default:
@@ -303,13 +312,16 @@ func (f *File) collect(ctx context.Context) {
 func (f *File) pace(now time.Time, u *kv.Unsaved) {
 	users := !u.OnlyReserved()
 	if users || now.Sub(f.countStart) > stormPause {
-		f.counted, f.countStart = 0, now
+		f.counted = 0
+		f.countStart = now
 	}
 	if users {
 		return
 	}
-	if f.counted += len(u.Keys); f.counted >= stormKeys {
-		f.counted, f.pauseEnd = 0, now.Add(stormPause)
+	f.counted += len(u.Keys)
+	if f.counted >= stormKeys {
+		f.counted = 0
+		f.pauseEnd = now.Add(stormPause)
 	}
 }
 
@@ -334,7 +346,8 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 		m.origin = f.cfg.Origin() // before the entries, so that these are never older
 	}
 	f.mu.Lock()
-	lost, failed := f.lost, f.err != nil
+	lost := f.lost
+	failed := f.err != nil
 	f.lost = false
 	f.mu.Unlock()
 	if lost {
@@ -354,7 +367,8 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 		store.ReturnUnsaved(u, false)
 		return 0, err
 	}
-	f.meta, f.whole = m, false
+	f.meta = m
+	f.whole = false
 	return u.Position, nil
 }
 
@@ -397,7 +411,8 @@ func (f *File) write(final bool) (position uint64, err error) {
 	case err == nil && f.err != nil:
 		f.cfg.Log.Info("all entries are saved again")
 	}
-	if f.err = err; err == nil && !f.held {
+	f.err = err
+	if err == nil && !f.held {
 		f.saved = position
 	}
 	close(f.written)
@@ -438,7 +453,9 @@ func (f *File) Flush(ctx context.Context) error {
 	wanted := f.cfg.Store.Changes()
 	for {
 		f.mu.Lock()
-		saved, err, written := f.saved, f.err, f.written
+		saved := f.saved
+		err := f.err
+		written := f.written
 		f.mu.Unlock()
 		if saved >= wanted || err != nil {
 			return err

@@ -60,8 +60,10 @@ func loadMeta(b getter, tx uint64, store *kv.Store) (origin []byte, current bool
 	case len(p) != 16:
 	case len(a) == 16 && current:
 		store.SetPresence(kv.Presence{
-			Since: decodeTime(p), Synced: decodeTime(p[8:]),
-			Current: decodeTime(a), Forgot: kv.Version(binary.BigEndian.Uint64(a[8:])),
+			Since:   decodeTime(p),
+			Synced:  decodeTime(p[8:]),
+			Current: decodeTime(a),
+			Forgot:  kv.Version(binary.BigEndian.Uint64(a[8:])),
 		})
 	default:
 		store.AdoptPresence(decodeTime(p), decodeTime(p[8:]))

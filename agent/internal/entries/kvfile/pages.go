@@ -35,7 +35,12 @@ func readHeader(file io.ReaderAt, at int64) (header, bool) {
 	_, err := file.ReadAt(b[:], at+pageHeaderSize)
 	sum := fnv.New64a()
 	_, _ = sum.Write(b[:boltHeaderSize])
-	h := header{root: native.Uint64(b[16:]), free: native.Uint64(b[32:]), pages: native.Uint64(b[40:]), tx: native.Uint64(b[48:])}
+	h := header{
+		root:  native.Uint64(b[16:]),
+		free:  native.Uint64(b[32:]),
+		pages: native.Uint64(b[40:]),
+		tx:    native.Uint64(b[48:]),
+	}
 	return h, err == nil && sum.Sum64() == native.Uint64(b[boltHeaderSize:])
 }
 
@@ -74,7 +79,8 @@ func walkPages(file io.ReaderAt, size int64, pageSize int, visit func(bucket str
 	if present < newest.pages {
 		w.fail("the file is cut off")
 	}
-	w.used, w.pending = make([]bool, min(present, newest.pages)), []place{{page: newest.root}}
+	w.used = make([]bool, min(present, newest.pages))
+	w.pending = []place{{page: newest.root}}
 	for len(w.pending) > 0 {
 		last := len(w.pending) - 1
 		at := w.pending[last]
@@ -136,7 +142,8 @@ func (w *walk) read(page uint64) []byte {
 
 // elements reads a branch or a leaf. A page within a value is a leaf without buckets.
 func (w *walk) elements(page []byte, at place, inline bool) {
-	kind, count := native.Uint16(page[8:]), int(native.Uint16(page[10:]))
+	kind := native.Uint16(page[8:])
+	count := int(native.Uint16(page[10:]))
 	if pageHeaderSize+count*elementSize > len(page) || kind != leafPage && (kind != branchPage || count == 0 || inline) {
 		w.fail("page %d has an invalid header", at.page)
 		return
@@ -144,15 +151,22 @@ func (w *walk) elements(page []byte, at place, inline bool) {
 	for i := range count {
 		e := page[pageHeaderSize+i*elementSize:]
 		field := func(n int) uint64 { return uint64(native.Uint32(e[4*n:])) }
-		flags, start, keySize, valueSize := field(0), field(1), field(2), field(3)
+		flags := field(0)
+		start := field(1)
+		keySize := field(2)
+		valueSize := field(3)
 		if kind == branchPage {
-			flags, start, keySize, valueSize = 0, field(0), field(1), 0
+			flags = 0
+			start = field(0)
+			keySize = field(1)
+			valueSize = 0
 		}
 		if keySize == 0 || start+keySize+valueSize > uint64(len(e)) || flags > bucketElement || flags != 0 && inline {
 			w.fail("page %d has an invalid element", at.page)
 			continue
 		}
-		key, value := e[start:][:keySize], e[start+keySize:][:valueSize]
+		key := e[start:][:keySize]
+		value := e[start+keySize:][:valueSize]
 		switch {
 		case kind == branchPage:
 			w.pending = append(w.pending, place{native.Uint64(e[8:]), at.bucket, at.depth})
@@ -180,9 +194,11 @@ func (w *walk) freeList(number uint64) {
 	if page == nil {
 		return
 	}
-	count, list := uint64(native.Uint16(page[10:])), page[pageHeaderSize:]
+	count := uint64(native.Uint16(page[10:]))
+	list := page[pageHeaderSize:]
 	if count == longFreeList {
-		count, list = native.Uint64(list), list[8:]
+		count = native.Uint64(list)
+		list = list[8:]
 	}
 	if native.Uint16(page[8:]) != freePage || count > uint64(len(list))/8 {
 		w.fail("the list of free pages is invalid")

@@ -32,7 +32,9 @@ func (f *File) Retain(now time.Time, handlers []string) error {
 
 // countUnused returns the records of unusedBucket that change, and nil for those to remove.
 func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]byte, error) {
-	changes, handled, unused := map[string][]byte{}, tx.Bucket(handledBucket), bucketOf(tx, unusedBucket)
+	changes := map[string][]byte{}
+	handled := tx.Bucket(handledBucket)
+	unused := bucketOf(tx, unusedBucket)
 	if handled == nil {
 		return changes, nil
 	}

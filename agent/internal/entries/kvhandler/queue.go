@@ -12,19 +12,22 @@ type queue []*task
 func (q *queue) Len() int { return len(*q) }
 
 func (q *queue) Less(i, j int) bool {
-	a, b := (*q)[i], (*q)[j]
+	a := (*q)[i]
+	b := (*q)[j]
 	return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.place, b.place), cmp.Compare(a.key, b.key)) < 0
 }
 
 func (q *queue) Swap(i, j int) {
 	s := *q
 	s[i], s[j] = s[j], s[i]
-	s[i].index, s[j].index = i, j
+	s[i].index = i
+	s[j].index = j
 }
 
 func (q *queue) Push(x any) {
 	if t, ok := x.(*task); ok {
-		t.queue, t.index = q, len(*q)
+		t.queue = q
+		t.index = len(*q)
 		*q = append(*q, t)
 	}
 }
@@ -32,7 +35,8 @@ func (q *queue) Push(x any) {
 func (q *queue) Pop() any {
 	last := len(*q) - 1
 	t := (*q)[last]
-	(*q)[last], t.queue = nil, nil
+	(*q)[last] = nil
+	t.queue = nil
 	*q = (*q)[:last]
 	return t
 }

@@ -142,7 +142,9 @@ func (r *Runner) Replace(specs []Spec) {
 		}
 		w := newWorker(r.cfg, s)
 		r.running[s.Text] = w
-		before := slices.DeleteFunc(slices.Clone(r.removed), func(old *worker) bool { return old.spec.Command != s.Command })
+		before := slices.DeleteFunc(slices.Clone(r.removed), func(old *worker) bool {
+			return old.spec.Command != s.Command
+		})
 		r.workers.Go(func() {
 			defer w.end()
 			for _, old := range before {
@@ -227,7 +229,8 @@ func (r *Runner) workersOf(key string) []*worker {
 func (r *Runner) Failing() (count int, key string) {
 	for _, w := range r.all() {
 		if n, k := w.failing(); n > 0 {
-			count, key = count+n, max(key, k)
+			count = count + n
+			key = max(key, k)
 		}
 	}
 	return count, key

@@ -77,7 +77,8 @@ func (w *worker) outlast(key string) {
 	for wait := dyingTime; tree.Stopped(); wait = survivorPoll {
 		ctx, cancel := context.WithTimeout(w.life, wait)
 		ended := tree.Await(ctx)
-		if cancel(); ended {
+		cancel()
+		if ended {
 			break
 		}
 		if w.life.Err() != nil {
@@ -88,7 +89,8 @@ func (w *worker) outlast(key string) {
 			pids = append(pids, strconv.Itoa(pid))
 		}
 		text := "its script was stopped, but these processes still run: " + phrase.Some(pids)
-		if w.block(text, true); wait == dyingTime {
+		w.block(text, true)
+		if wait == dyingTime {
 			w.cfg.Log.Error("the handler of an entry waits; "+text, "key", key, "script", w.spec.Command)
 		}
 	}
@@ -99,7 +101,8 @@ func (w *worker) outlast(key string) {
 // block sets why the worker starts no script, and whether that is a fault.
 func (w *worker) block(why string, stuck bool) {
 	w.mu.Lock()
-	w.blocked, w.stuck = why, stuck
+	w.blocked = why
+	w.stuck = stuck
 	w.mu.Unlock()
 	w.cfg.changes.notify()
 }
@@ -120,7 +123,9 @@ func (w *worker) adopt() {
 	}
 	t := &task{key: file.Key, seen: true, Result: Result{Stamp: file.Stamp, State: Running}}
 	w.mu.Lock()
-	w.tasks[t.key], w.running, w.kill = t, t, kill
+	w.tasks[t.key] = t
+	w.running = t
+	w.kill = kill
 	w.begun++
 	w.mu.Unlock()
 	w.block(fmt.Sprintf("its script from before the restart of the agent still runs, as process %d", file.Tree.Leader.PID), false)

@@ -25,7 +25,8 @@ func (r *Runner) AwaitTurn(ctx context.Context, key string, changed bool) error 
 	}
 	for {
 		next := r.Changed()
-		if turns = slices.DeleteFunc(turns, (*turn).come); len(turns) == 0 {
+		turns = slices.DeleteFunc(turns, (*turn).come)
+		if len(turns) == 0 {
 			return nil
 		}
 		select {

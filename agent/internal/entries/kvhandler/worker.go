@@ -188,7 +188,8 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	due := t.due
 	if t.State != Waiting {
-		due, t.queued = time.Time{}, time.Now()
+		due = time.Time{}
+		t.queued = time.Now()
 		if w.spec.Splay > 0 {
 			due = time.Now().Add(rand.N(w.spec.Splay)) //nolint:gosec // spreads load
 		}
@@ -196,7 +197,11 @@ func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	if time.Since(t.queued) < keepPlace {
 		t.place = stamp.Version
 	}
-	t.Stamp, t.deleted, t.State, t.Output, t.failures = stamp, deleted, Waiting, "", 0
+	t.Stamp = stamp
+	t.deleted = deleted
+	t.State = Waiting
+	t.Output = ""
+	t.failures = 0
 	w.fresh.put(t, due)
 }
 
@@ -213,7 +218,8 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 	for ready && len(w.absent) > 0 {
 		w.fresh.put(w.absent[0], w.absent[0].due)
 	}
-	fresh, retry := w.fresh.wait(now), w.retries.wait(now)
+	fresh := w.fresh.wait(now)
+	retry := w.retries.wait(now)
 	w.retried = retry <= 0 && (fresh > 0 || !w.retried && (retry < -lastRetry || w.retries[0].due.Before(w.fresh[0].queued)))
 	switch {
 	case w.retried && w.cfg.OnTrial != nil && w.cfg.OnTrial(w.retries[0].key):
@@ -293,7 +299,9 @@ func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []stri
 // starve sets why the script of the running task cannot start.
 func (w *worker) starve(why string) {
 	w.mu.Lock()
-	w.blocked, w.starved, w.since = why, why != "", time.Now()
+	w.blocked = why
+	w.starved = why != ""
+	w.since = time.Now()
 	w.mu.Unlock()
 	w.cfg.changes.notify()
 }
@@ -304,10 +312,14 @@ func (w *worker) paused() bool { return w.cfg.Paused != nil && w.cfg.Paused() }
 func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCauseFunc) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if t.dequeue(); !t.Stamp.Matches(e.Stamp()) {
-		t.Output, t.failures, t.saved = "", 0, false
+	t.dequeue()
+	if !t.Stamp.Matches(e.Stamp()) {
+		t.Output = ""
+		t.failures = 0
+		t.saved = false
 	}
-	t.Stamp, t.deleted = e.Stamp(), e == nil || e.Deleted
+	t.Stamp = e.Stamp()
+	t.deleted = e == nil || e.Deleted
 	switch {
 	case t.deleted && !t.seen:
 		delete(w.tasks, t.key)
@@ -317,7 +329,10 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 		w.absent.put(t, t.due)
 		return false
 	}
-	t.State, t.seen, w.running, w.kill = Running, true, t, kill
+	t.State = Running
+	t.seen = true
+	w.running = t
+	w.kill = kill
 	w.since = time.Now()
 	t.starts++
 	w.begun++
@@ -350,8 +365,12 @@ func (w *worker) unmark(keys ...string) {
 func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if t.Took, w.running = took, nil; err == nil {
-		if t.State, t.Output = Done, ""; t.deleted {
+	t.Took = took
+	w.running = nil
+	if err == nil {
+		t.State = Done
+		t.Output = ""
+		if t.deleted {
 			delete(w.tasks, t.key)
 		}
 		return
@@ -379,7 +398,9 @@ func (w *worker) status(key string) Result {
 		r = Result{Stamp: e.Stamp(), State: Done}
 	}
 	if w.blocked != "" && (r.State != Done || !r.Stamp.Matches(w.cfg.Store.Get(key).Stamp())) {
-		r.State, r.Blocked, r.Stuck = Running, w.blocked, w.stuck
+		r.State = Running
+		r.Blocked = w.blocked
+		r.Stuck = w.stuck
 	}
 	r.Command = w.spec.Command
 	return r
@@ -390,10 +411,12 @@ func (w *worker) failing() (count int, key string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.retries) > 0 {
-		count, key = len(w.retries), w.retries[0].key
+		count = len(w.retries)
+		key = w.retries[0].key
 	}
 	if t := w.running; t != nil && (t.failures > 0 || w.stuck) {
-		count, key = count+1, t.key
+		count = count + 1
+		key = t.key
 	}
 	return count, key
 }

@@ -42,7 +42,8 @@ func SplitEntries(texts []string) (specs []EntrySpec, others []string, err error
 			if !ok {
 				return nil, nil, invalidEntrySpec(text, fmt.Sprintf("%q cannot be combined with entries", element))
 			}
-			if s.Splay, err = time.ParseDuration(splay); err != nil || s.Splay < 0 {
+			s.Splay, err = time.ParseDuration(splay)
+			if err != nil || s.Splay < 0 {
 				return nil, nil, invalidEntrySpec(text, fmt.Sprintf("%q is not a duration", splay))
 			}
 		}

@@ -43,7 +43,8 @@ func (e *SpecError) Error() string {
 func Parse(text string) (Spec, error) {
 	filter, command, ok := strings.Cut(text, "=")
 	if !ok {
-		filter, command = "", text
+		filter = ""
+		command = text
 	}
 	if strings.TrimSpace(command) == "" {
 		return Spec{}, &SpecError{Event: filter, Script: command}

@@ -28,7 +28,8 @@ func (q *queue) push(j job, limit int) (oldest job, full bool) {
 	if _, ok := j.event.(*event.Member); ok {
 		list = &q.members
 	}
-	if full = len(*list) >= limit; full {
+	full = len(*list) >= limit
+	if full {
 		oldest = shift(list)
 	}
 	*list = append(*list, j)
@@ -56,7 +57,8 @@ func shift(list *[]job) job {
 
 // each calls f for all jobs, in the order of their events.
 func (q *queue) each(f func(*job)) {
-	members, others := q.members, q.others
+	members := q.members
+	others := q.others
 	for len(members)+len(others) > 0 {
 		if len(others) == 0 || len(members) > 0 && members[0].number < others[0].number {
 			f(&members[0])
@@ -160,7 +162,8 @@ func (w *worker) loop() {
 				release()
 				break
 			}
-			w.running, w.rest.commands = command, j.commands[i+1:]
+			w.running = command
+			w.rest.commands = j.commands[i+1:]
 			r.mu.Unlock()
 
 			report := w.reportSlow(command)

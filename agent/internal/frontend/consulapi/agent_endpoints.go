@@ -52,7 +52,8 @@ func (s *Server) self(q *query) (answer, error) {
 	if !ok {
 		return answer{}, errors.New("the agent is starting")
 	}
-	port, addrs := -1, []string{}
+	port := -1
+	addrs := []string{}
 	if host, text, err := net.SplitHostPort(s.cfg.DNSAddr); err == nil {
 		port, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
 		addrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
@@ -69,14 +70,26 @@ func (s *Server) self(q *query) (answer, error) {
 	coord.Vec = notNil(coord.Vec)
 	return answer{body: map[string]any{
 		"Config": map[string]any{
-			"Datacenter": q.datacenter, "PrimaryDatacenter": q.datacenter, "NodeName": m.Name, "NodeID": nodeID(m.Name),
-			"Revision": "", "Server": false, "Version": consulVersion, "BuildDate": "2024-01-01T00:00:00Z",
+			"Datacenter":        q.datacenter,
+			"PrimaryDatacenter": q.datacenter,
+			"NodeName":          m.Name,
+			"NodeID":            nodeID(m.Name),
+			"Revision":          "",
+			"Server":            false,
+			"Version":           consulVersion,
+			"BuildDate":         "2024-01-01T00:00:00Z",
 		},
 		"DebugConfig": map[string]any{
-			"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, "DNSPort": port, "DNSAddrs": addrs,
+			"ConnectEnabled": false,
+			"GRPCPort":       -1,
+			"GRPCTLSPort":    -1,
+			"DNSPort":        port,
+			"DNSAddrs":       addrs,
 		},
-		"Coord": coord, "Member": newMember(m), "Stats": stats,
-		"Meta": map[string]string{"implementation": "gossip " + s.cfg.Version},
+		"Coord":  coord,
+		"Member": newMember(m),
+		"Stats":  stats,
+		"Meta":   map[string]string{"implementation": "gossip " + s.cfg.Version},
 	}}, nil
 }
 
@@ -93,9 +106,17 @@ func (s *Server) members(q *query) (answer, error) {
 func (q *query) localService(r backend.LocalService) serviceShape {
 	ip, _ := netip.ParseAddr(r.Address) // a host name is no address
 	s := serviceShape{
-		ID: r.ID, Service: r.Name, Tags: notNil(r.Tags), Address: r.Address, TaggedAddresses: taggedAddresses(ip, r.Port, r.TaggedAddresses),
-		Meta: notNilMap(r.Meta), Port: int(r.Port), Weights: weightsShape(r.Weights), EnableTagOverride: r.EnableTagOverride, Datacenter: q.datacenter,
-		SocketPath: r.SocketPath,
+		ID:                r.ID,
+		Service:           r.Name,
+		Tags:              notNil(r.Tags),
+		Address:           r.Address,
+		TaggedAddresses:   taggedAddresses(ip, r.Port, r.TaggedAddresses),
+		Meta:              notNilMap(r.Meta),
+		Port:              int(r.Port),
+		Weights:           weightsShape(r.Weights),
+		EnableTagOverride: r.EnableTagOverride,
+		Datacenter:        q.datacenter,
+		SocketPath:        r.SocketPath,
 	}
 	s.ContentHash = contentHash(s)
 	return s
@@ -104,8 +125,16 @@ func (q *query) localService(r backend.LocalService) serviceShape {
 // localCheck returns a check of this agent.
 func (q *query) localCheck(c backend.LocalCheck, of *backend.LocalService) checkShape {
 	shape := checkShape{
-		Node: q.view.Load().Local, CheckID: c.ID, Name: c.Name, Status: c.Result.Status, Notes: c.Notes, Output: c.Output,
-		Type: c.Type, Interval: duration(c.Interval), Timeout: duration(c.Timeout), ServiceTags: []string{},
+		Node:        q.view.Load().Local,
+		CheckID:     c.ID,
+		Name:        c.Name,
+		Status:      c.Result.Status,
+		Notes:       c.Notes,
+		Output:      c.Output,
+		Type:        c.Type,
+		Interval:    duration(c.Interval),
+		Timeout:     duration(c.Timeout),
+		ServiceTags: []string{},
 	}
 	if of != nil && c.ServiceID != "" {
 		shape.ServiceID, shape.ServiceName, shape.ServiceTags = of.ID, of.Name, notNil(of.Tags)
@@ -251,7 +280,8 @@ func (s *Server) healthByName(q *query) (answer, error) {
 	if err := q.backend.SeeServices(q.arg); err != nil {
 		return answer{}, err
 	}
-	list, worst := []localHealth{}, service.Passing
+	list := []localHealth{}
+	worst := service.Passing
 	local, err := q.backend.LocalServices()
 	if err != nil {
 		return answer{}, err
@@ -266,10 +296,12 @@ func (s *Server) healthByName(q *query) (answer, error) {
 	}
 	a := answer{body: list, code: healthCode(worst)}
 	if len(list) == 0 {
-		a.code, worst = http.StatusNotFound, service.Critical
+		a.code = http.StatusNotFound
+		worst = service.Critical
 	}
 	if q.wantsText() {
-		a.body, a.plain = []byte(worst), true
+		a.body = []byte(worst)
+		a.plain = true
 	}
 	return a, nil
 }
@@ -339,7 +371,11 @@ func (s *Server) maintenance(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest(fmt.Sprintf("Invalid value for enable: %q", text))
 	}
-	_, err = q.backend.ServiceMaintenance(q.Context(), api.ServiceMaintenanceRequest{ID: q.arg, On: on, Reason: q.values.Get("reason")})
+	_, err = q.backend.ServiceMaintenance(q.Context(), api.ServiceMaintenanceRequest{
+		ID:     q.arg,
+		On:     on,
+		Reason: q.values.Get("reason"),
+	})
 	return done("service", q.arg, err)
 }
 

@@ -93,8 +93,14 @@ type instance struct {
 func newCatalog() *catalog {
 	now := newIndex(0)
 	return &catalog{
-		index: now, removed: now, hosts: now, defined: now,
-		snap: &view.Snapshot{}, followed: map[string]bool{}, nodes: map[string]*node{}, services: map[string]serviceNodes{},
+		index:    now,
+		removed:  now,
+		hosts:    now,
+		defined:  now,
+		snap:     &view.Snapshot{},
+		followed: map[string]bool{},
+		nodes:    map[string]*node{},
+		services: map[string]serviceNodes{},
 	}
 }
 
@@ -180,7 +186,8 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 		return
 	}
 	if old == nil || next == nil || next.shape.ModifyIndex != old.shape.ModifyIndex {
-		c.hosts, c.defined = index, index
+		c.hosts = index
+		c.defined = index
 	}
 	changed := old == nil || next == nil || next.host != old.host
 	for _, pair := range [][2]*node{{old, next}, {next, old}} {
@@ -190,7 +197,8 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 		for _, i := range pair[0].instances {
 			other := pair[1].find(i.Name, i.ID)
 			if other != i {
-				services[strings.ToLower(i.Name)], changed = true, true
+				services[strings.ToLower(i.Name)] = true
+				changed = true
 			}
 			if other == nil || other.modify != i.modify {
 				c.defined = index
@@ -198,7 +206,8 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 		}
 	}
 	if next != nil {
-		if next.index = index; !changed {
+		next.index = index
+		if !changed {
 			next.index = old.index
 		}
 		c.nodes[name] = next
@@ -207,7 +216,8 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 		c.removed = index
 	}
 	if changed {
-		nodes[name], c.index = true, index
+		nodes[name] = true
+		c.index = index
 	}
 }
 
@@ -223,7 +233,9 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 		}
 	}
 	for name := range services {
-		list := slices.DeleteFunc(slices.Clone(c.services[name].list), func(i *instance) bool { return nodes[i.node.shape.Node] })
+		list := slices.DeleteFunc(slices.Clone(c.services[name].list), func(i *instance) bool {
+			return nodes[i.node.shape.Node]
+		})
 		list = append(list, added[name]...)
 		if len(list) == 0 {
 			delete(c.services, name)
@@ -258,13 +270,22 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 		}
 		i := old.find(s.Name, s.ID)
 		if i == nil || n.host != was || !i.Equal(s) {
-			create, modify := index, index
+			create := index
+			modify := index
 			if i != nil {
-				if create = i.create; sameDefinition(i.Instance, s) {
+				create = i.create
+				if sameDefinition(i.Instance, s) {
 					modify = i.modify
 				}
 			}
-			i = &instance{Instance: s, node: n.host, index: index, create: create, modify: modify, standing: standing{unit: service.DefaultWeight}}
+			i = &instance{
+				Instance: s,
+				node:     n.host,
+				index:    index,
+				create:   create,
+				modify:   modify,
+				standing: standing{unit: service.DefaultWeight},
+			}
 			i.state, i.reason = service.Classify(n.member, s)
 		}
 		n.instances = append(n.instances, i)
@@ -278,8 +299,16 @@ func sameDefinition(a, b service.Instance) bool {
 		if i.Weights != nil {
 			i.Weight = 0 // follows the status
 		}
-		i.Status, i.Since, i.Output, i.Results, i.Drain, i.Flapping, i.KeepCritical = "", time.Time{}, "", nil, false, false, false
-		i.Updating, i.TimedOut, i.MaintenanceCode = false, false, ""
+		i.Status = ""
+		i.Since = time.Time{}
+		i.Output = ""
+		i.Results = nil
+		i.Drain = false
+		i.Flapping = false
+		i.KeepCritical = false
+		i.Updating = false
+		i.TimedOut = false
+		i.MaintenanceCode = ""
 	}
 	return a.Equal(b)
 }
@@ -289,16 +318,22 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 	if m.External != nil {
 		return c.externalHost(m, old, index)
 	}
-	status, output := service.Passing, "Agent alive and reachable"
+	status := service.Passing
+	output := "Agent alive and reachable"
 	switch {
 	case mark.Held:
 		output = "not reachable, but held because its services may still work"
 	case m.Status == view.StatusFailed:
-		status, output = service.Critical, "Agent not live or unreachable"
+		status = service.Critical
+		output = "Agent not live or unreachable"
 	case m.Status == view.StatusLeaving:
-		status, output = service.Critical, "the agent is leaving the cluster"
+		status = service.Critical
+		output = "the agent is leaving the cluster"
 	}
-	member, addr, create, modify := m.Node(mark), m.Addr.Unmap(), index, index
+	member := m.Node(mark)
+	addr := m.Addr.Unmap()
+	create := index
+	modify := index
 	var own *service.Instance
 	if m.Own != nil {
 		own = new(*m.Own) // m.Own would keep old versions of the member's instances
@@ -317,15 +352,28 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 		create = old.shape.CreateIndex
 	}
 	return &host{
-		member: member, addr: addr, own: own,
+		member: member,
+		addr:   addr,
+		own:    own,
 		shape: nodeShape{
-			ID: nodeID(m.Name), Node: m.Name, Address: addr.String(), Datacenter: c.datacenter,
+			ID:              nodeID(m.Name),
+			Node:            m.Name,
+			Address:         addr.String(),
+			Datacenter:      c.datacenter,
 			TaggedAddresses: tagged,
-			Meta:            m.Tags, CreateIndex: create, ModifyIndex: modify,
+			Meta:            m.Tags,
+			CreateIndex:     create,
+			ModifyIndex:     modify,
 		},
 		check: checkShape{
-			Node: m.Name, CheckID: "serfHealth", Name: "Serf Health Status", Status: status, Output: output,
-			ServiceTags: []string{}, CreateIndex: create, ModifyIndex: index,
+			Node:        m.Name,
+			CheckID:     "serfHealth",
+			Name:        "Serf Health Status",
+			Status:      status,
+			Output:      output,
+			ServiceTags: []string{},
+			CreateIndex: create,
+			ModifyIndex: index,
 		},
 	}
 }
@@ -447,18 +495,41 @@ func (i *instance) shape() serviceShape {
 		d = *i.Detail
 	}
 	return serviceShape{
-		ID: i.ID, Service: i.Name, Tags: notNil(i.Tags), Address: i.Address, TaggedAddresses: taggedAddresses(i.ip(), i.Port, d.TaggedAddresses),
-		Meta: notNilMap(i.Meta), Port: int(i.Port), Weights: i.weights(), CreateIndex: i.create, ModifyIndex: i.modify,
-		SocketPath: d.SocketPath, EnableTagOverride: d.EnableTagOverride,
+		ID:                i.ID,
+		Service:           i.Name,
+		Tags:              notNil(i.Tags),
+		Address:           i.Address,
+		TaggedAddresses:   taggedAddresses(i.ip(), i.Port, d.TaggedAddresses),
+		Meta:              notNilMap(i.Meta),
+		Port:              int(i.Port),
+		Weights:           i.weights(),
+		CreateIndex:       i.create,
+		ModifyIndex:       i.modify,
+		SocketPath:        d.SocketPath,
+		EnableTagOverride: d.EnableTagOverride,
 	}
 }
 
 func (i *instance) catalogShape() catalogShape {
 	n, s := i.node.shape, i.shape()
 	return catalogShape{
-		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter, TaggedAddresses: n.TaggedAddresses, NodeMeta: n.Meta,
-		ServiceID: s.ID, ServiceName: s.Service, ServiceTags: s.Tags, ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
-		ServiceWeights: s.Weights, ServiceMeta: s.Meta, ServicePort: s.Port, CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
-		ServiceSocketPath: s.SocketPath, ServiceEnableTagOverride: s.EnableTagOverride,
+		ID:                       n.ID,
+		Node:                     n.Node,
+		Address:                  n.Address,
+		Datacenter:               n.Datacenter,
+		TaggedAddresses:          n.TaggedAddresses,
+		NodeMeta:                 n.Meta,
+		ServiceID:                s.ID,
+		ServiceName:              s.Service,
+		ServiceTags:              s.Tags,
+		ServiceAddress:           s.Address,
+		ServiceTaggedAddresses:   s.TaggedAddresses,
+		ServiceWeights:           s.Weights,
+		ServiceMeta:              s.Meta,
+		ServicePort:              s.Port,
+		CreateIndex:              s.CreateIndex,
+		ModifyIndex:              s.ModifyIndex,
+		ServiceSocketPath:        s.SocketPath,
+		ServiceEnableTagOverride: s.EnableTagOverride,
 	}
 }

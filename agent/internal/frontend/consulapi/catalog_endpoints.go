@@ -16,8 +16,10 @@ import (
 )
 
 var catalogEndpoints = map[string]endpoint{
-	"GET status/leader":          func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
-	"GET status/peers":           func(_ *Server, q *query) (answer, error) { return answer{body: []string{q.address()}}, nil },
+	"GET status/leader": func(_ *Server, q *query) (answer, error) { return answer{body: q.address()}, nil },
+	"GET status/peers": func(_ *Server, q *query) (answer, error) {
+		return answer{body: []string{q.address()}}, nil
+	},
 	"GET catalog/nodes":          (*Server).nodes,
 	"GET catalog/services":       (*Server).services,
 	"GET catalog/service/":       (*Server).catalogService,
@@ -119,7 +121,9 @@ func (s *Server) instances(q *query) ([]*instance, uint64, error) {
 	tags := q.values["tag"]
 	if len(tags) > 0 || q.has("node-meta") {
 		selector := service.Selector{Tags: tags, FoldCase: true}
-		list = subset(list, func(i *instance) bool { return selector.Matches(i.node.member, i.Instance) && q.allows(i.node) })
+		list = subset(list, func(i *instance) bool {
+			return selector.Matches(i.node.member, i.Instance) && q.allows(i.node)
+		})
 	}
 	if err == nil && len(list) == 0 {
 		err = q.mayDeny()
@@ -189,7 +193,8 @@ var parts = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 // send writes the list as JSON.
 func (l healthList) send(w io.Writer) error {
-	part, separator := parts.Get().(*bytes.Buffer), ""
+	part := parts.Get().(*bytes.Buffer)
+	separator := ""
 	defer parts.Put(part)
 	part.Reset()
 	part.WriteByte('[')
@@ -228,7 +233,10 @@ func (i *instance) healthText() []byte {
 }
 
 func (s *Server) catalogNode(q *query) (answer, error) {
-	index, err := s.view(q, "", func() uint64 { _, index := s.catalog.nodeOrID(q.arg); return index })
+	index, err := s.view(q, "", func() uint64 {
+		_, index := s.catalog.nodeOrID(q.arg)
+		return index
+	})
 	n, _ := s.catalog.nodeOrID(q.arg)
 	if n == nil {
 		return answer{body: json.RawMessage("null"), index: index}, err
@@ -249,7 +257,8 @@ func (s *Server) nodeServices(q *query) (answer, error) {
 		Services []serviceShape
 	}{}
 	if n, found := a.body.(nodeWithServices); found {
-		list.Node, list.Services = &n.Node, []serviceShape{}
+		list.Node = &n.Node
+		list.Services = []serviceShape{}
 		for _, id := range slices.Sorted(maps.Keys(n.Services)) {
 			list.Services = append(list.Services, n.Services[id])
 		}
@@ -270,7 +279,9 @@ func (s *Server) healthChecks(q *query) (answer, error) {
 		checks := i.checks()
 		// Terraform's consul_service compares this list with what it has registered.
 		if q.site == "" && i.node.external != nil && i.lacksChecks() {
-			checks = slices.DeleteFunc(checks, func(c checkShape) bool { return c.CheckID == service.DefaultCheck(i.ID, i.Name).ID })
+			checks = slices.DeleteFunc(checks, func(c checkShape) bool {
+				return c.CheckID == service.DefaultCheck(i.ID, i.Name).ID
+			})
 		}
 		list = append(list, checks...)
 	}
@@ -278,7 +289,10 @@ func (s *Server) healthChecks(q *query) (answer, error) {
 }
 
 func (s *Server) healthNode(q *query) (answer, error) {
-	index, err := s.view(q, "", func() uint64 { _, index := s.catalog.node(q.arg); return index })
+	index, err := s.view(q, "", func() uint64 {
+		_, index := s.catalog.node(q.arg)
+		return index
+	})
 	n, _ := s.catalog.node(q.arg)
 	return answer{body: n.checks(), index: index}, err
 }

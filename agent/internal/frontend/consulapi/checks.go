@@ -30,10 +30,15 @@ func appendMaintenance(list []checkShape, c checkShape, i *service.Instance) []c
 		return list
 	}
 	what := "service"
-	if c.CheckID, c.Name = maintenanceID+i.ID, "Service Maintenance Mode"; i.ID == "" {
-		what, c.CheckID, c.Name = "node", nodeMaintenanceID, "Node Maintenance Mode"
+	c.CheckID = maintenanceID + i.ID
+	c.Name = "Service Maintenance Mode"
+	if i.ID == "" {
+		what = "node"
+		c.CheckID = nodeMaintenanceID
+		c.Name = "Node Maintenance Mode"
 	}
-	c.Status, c.Type = service.Critical, "maintenance"
+	c.Status = service.Critical
+	c.Type = "maintenance"
 	c.Notes = cmp.Or(i.Output, "Maintenance mode is enabled for this "+what+", but no reason was provided. This is a default message.")
 	return append(list, c)
 }
@@ -43,7 +48,12 @@ func (h *host) publishedChecks(blank checkShape, i *service.Instance) []checkSha
 	list := appendMaintenance(nil, blank, i)
 	for check, result := range i.EachCheck {
 		c := blank
-		c.CheckID, c.Name, c.Notes, c.Type, c.Status, c.Output = check.ID, check.Name, check.Notes, check.Type, result.Status, result.Output
+		c.CheckID = check.ID
+		c.Name = check.Name
+		c.Notes = check.Notes
+		c.Type = check.Type
+		c.Status = result.Status
+		c.Output = result.Output
 		if h.external != nil {
 			c.Definition = definitionShape(h.external.Definitions[check.ID])
 		}
@@ -62,7 +72,8 @@ func (h *host) ownChecks() []checkShape {
 		return list
 	}
 	blank := blankCheck(h.shape.Node, h.own)
-	blank.CreateIndex, blank.ModifyIndex = h.check.CreateIndex, h.check.ModifyIndex
+	blank.CreateIndex = h.check.CreateIndex
+	blank.ModifyIndex = h.check.ModifyIndex
 	list = append(list, h.publishedChecks(blank, h.own)...)
 	slices.SortFunc(list, func(a, b checkShape) int { return strings.Compare(a.CheckID, b.CheckID) })
 	return list
@@ -89,7 +100,8 @@ func (i *instance) lacksChecks() bool { return i.Detail == nil || len(i.Detail.C
 // checks returns the checks of the instance, without those of its node.
 func (i *instance) checks() []checkShape {
 	blank := blankCheck(i.node.shape.Node, &i.Instance)
-	blank.CreateIndex, blank.ModifyIndex = i.create, i.index
+	blank.CreateIndex = i.create
+	blank.ModifyIndex = i.index
 	list := i.node.publishedChecks(blank, &i.Instance)
 	status := i.checkStatus()
 	explained := status == service.Passing || i.node.own != nil && !i.Status.Worse(i.node.own.Status) ||
@@ -101,16 +113,24 @@ func (i *instance) checks() []checkShape {
 	outOfTraffic := service.Result{Status: service.Critical, Output: reason}
 	if i.lacksChecks() {
 		// Fabio and others ignore an instance without a check. Earlier releases publish only the status.
-		c, defaults := blank, service.DefaultCheck(i.ID, i.Name)
-		if c.CheckID, c.Name, c.Status = defaults.ID, defaults.Name, service.Passing; !explained {
-			c.Status, c.Output = status, i.Output
+		c := blank
+		defaults := service.DefaultCheck(i.ID, i.Name)
+		c.CheckID = defaults.ID
+		c.Name = defaults.Name
+		c.Status = service.Passing
+		if !explained {
+			c.Status = status
+			c.Output = i.Output
 		}
 		list = append(list, c)
 	} else if !explained && reason == "" { // the checks of the node have not arrived yet
 		outOfTraffic = service.Result{Status: status, Output: cmp.Or(i.Output, string(i.Status))}
 	}
 	if c := blank; outOfTraffic.Output != "" {
-		c.CheckID, c.Name, c.Status, c.Output = trafficID+i.ID, "Out of traffic", outOfTraffic.Status, outOfTraffic.Output
+		c.CheckID = trafficID + i.ID
+		c.Name = "Out of traffic"
+		c.Status = outOfTraffic.Status
+		c.Output = outOfTraffic.Output
 		list = append(list, c)
 	}
 	return list

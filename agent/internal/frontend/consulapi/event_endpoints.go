@@ -41,8 +41,13 @@ func eventID(e *event.User) []byte {
 func newEvent(e *event.User) eventShape {
 	id := eventID(e)
 	shape := eventShape{
-		ID: fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), Name: e.Name,
-		NodeFilter: e.Audience.Node, ServiceFilter: e.Audience.Service, TagFilter: e.Audience.Tag, Version: 1, LTime: uint64(e.LTime),
+		ID:            fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]),
+		Name:          e.Name,
+		NodeFilter:    e.Audience.Node,
+		ServiceFilter: e.Audience.Service,
+		TagFilter:     e.Audience.Tag,
+		Version:       1,
+		LTime:         uint64(e.LTime),
 	}
 	if len(e.Payload) > 0 {
 		shape.Payload = e.Payload
@@ -83,11 +88,13 @@ func (s *Server) events(q *query) (answer, error) {
 		if err != nil {
 			return answer{}, err
 		}
-		list, index := []eventShape{}, uint64(1)
+		list := []eventShape{}
+		index := uint64(1)
 		for _, e := range all {
 			if name == "" || e.Name == name {
 				id := eventID(e)
-				list, index = append(list, newEvent(e)), binary.BigEndian.Uint64(id)^binary.BigEndian.Uint64(id[8:])
+				list = append(list, newEvent(e))
+				index = binary.BigEndian.Uint64(id) ^ binary.BigEndian.Uint64(id[8:])
 			}
 		}
 		if index != q.index || ctx.Err() != nil {

@@ -41,8 +41,14 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 		return answer{}, err
 	}
 	r := external.Registration{
-		Name: body.Node, KeepNode: body.SkipNodeUpdate,
-		Node: &external.Node{ID: body.ID, Address: body.Address, TaggedAddresses: body.TaggedAddresses, Meta: body.NodeMeta},
+		Name:     body.Node,
+		KeepNode: body.SkipNodeUpdate,
+		Node: &external.Node{
+			ID:              body.ID,
+			Address:         body.Address,
+			TaggedAddresses: body.TaggedAddresses,
+			Meta:            body.NodeMeta,
+		},
 	}
 	if body.Service != nil {
 		d, err := catalogDefinition(body.Service)
@@ -60,8 +66,10 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 			return answer{}, badRequest(err.Error())
 		}
 		r.Checks = append(r.Checks, external.Check{
-			Check:  service.Check{ID: c.CheckID, Name: c.Name, Notes: c.Notes, Type: c.Type},
-			Result: service.Result{Status: c.Status, Output: c.Output}, ServiceID: c.ServiceID, Definition: d,
+			Check:      service.Check{ID: c.CheckID, Name: c.Name, Notes: c.Notes, Type: c.Type},
+			Result:     service.Result{Status: c.Status, Output: c.Output},
+			ServiceID:  c.ServiceID,
+			Definition: d,
 		})
 	}
 	return q.changeExternal(r)
@@ -119,21 +127,34 @@ func (q *query) changeExternal(req external.Request) (answer, error) {
 // externalHost is newHost for an external node, which has no serfHealth.
 func (c *catalog) externalHost(m *view.Member, old *host, index uint64) *host {
 	x := m.External
-	h := &host{member: m.Node(view.Mark{}), addr: m.Addr.Unmap(), own: m.Own, external: x, shape: nodeShape{
-		ID: x.ID, Node: m.Name, Address: x.Address, Datacenter: c.datacenter, Meta: notNilMap(x.Meta),
-		CreateIndex: index, ModifyIndex: index,
-	}}
+	h := &host{
+		member:   m.Node(view.Mark{}),
+		addr:     m.Addr.Unmap(),
+		own:      m.Own,
+		external: x,
+		shape: nodeShape{
+			ID:          x.ID,
+			Node:        m.Name,
+			Address:     x.Address,
+			Datacenter:  c.datacenter,
+			Meta:        notNilMap(x.Meta),
+			CreateIndex: index,
+			ModifyIndex: index,
+		},
+	}
 	if len(x.TaggedAddresses) > 0 {
 		h.shape.TaggedAddresses = x.TaggedAddresses
 	}
 	if old != nil {
-		if h.shape.CreateIndex = old.shape.CreateIndex; x.Equal(old.external) {
+		h.shape.CreateIndex = old.shape.CreateIndex
+		if x.Equal(old.external) {
 			if h.own == old.own || h.own != nil && old.own != nil && h.own.Equal(*old.own) {
 				return old
 			}
 			h.shape.ModifyIndex = old.shape.ModifyIndex
 		}
 	}
-	h.check.CreateIndex, h.check.ModifyIndex = h.shape.CreateIndex, index
+	h.check.CreateIndex = h.shape.CreateIndex
+	h.check.ModifyIndex = index
 	return h
 }

@@ -24,7 +24,8 @@ var kvEndpoints = map[string]endpoint{
 
 // kvGet returns entries. The index also counts for entries that do not exist, so that clients can wait for them.
 func (s *Server) kvGet(q *query) (answer, error) {
-	recurse, keys := q.has("recurse"), q.has("keys")
+	recurse := q.has("recurse")
+	keys := q.has("keys")
 	if q.arg == "" && !recurse && !keys {
 		return answer{}, badRequest("Missing key name")
 	}
@@ -67,7 +68,13 @@ func toKVShape(e api.Entry, index uint64, inList bool) kvShape {
 	if len(e.Value) == 0 {
 		e.Value = nil
 	}
-	return kvShape{Key: e.Key, Flags: e.Flags, Value: e.Value, CreateIndex: min(index, backend.ShortVersion(e.Created)), ModifyIndex: index}
+	return kvShape{
+		Key:         e.Key,
+		Flags:       e.Flags,
+		Value:       e.Value,
+		CreateIndex: min(index, backend.ShortVersion(e.Created)),
+		ModifyIndex: index,
+	}
 }
 
 // entries continues a list after its first part. An error ends it.
@@ -75,7 +82,8 @@ func (q *query) entries(req api.KVListRequest, part api.KVListResponse) iter.Seq
 	return func(yield func(api.Entry, error) bool) {
 		for {
 			for _, e := range part.Entries {
-				if req.After = e.Key; !yield(e, nil) {
+				req.After = e.Key
+				if !yield(e, nil) {
 					return
 				}
 			}

@@ -28,7 +28,8 @@ func nearest[T any](q *query, list []T, node func(T) string) ([]T, error) {
 			continue
 		}
 		t, known := rtt(name)
-		if times[name] = t; !known {
+		times[name] = t
+		if !known {
 			times[name] = math.MaxInt64
 		}
 	}

@@ -91,7 +91,8 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 		}
 	}
 	if text := values.Get("wait"); text != "" {
-		if q.wait, err = time.ParseDuration(text); err != nil || q.wait < 0 {
+		q.wait, err = time.ParseDuration(text)
+		if err != nil || q.wait < 0 {
 			return nil, badRequest("Invalid wait time")
 		}
 	}
@@ -100,7 +101,8 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 			return nil, badRequest("Invalid max_stale value")
 		}
 	}
-	if q.wait = min(q.wait, maxWait); q.wait == 0 {
+	q.wait = min(q.wait, maxWait)
+	if q.wait == 0 {
 		q.wait = defaultWait
 	}
 	return q, nil

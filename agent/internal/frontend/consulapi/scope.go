@@ -27,7 +27,8 @@ func (s *Server) forCaller(scope *access.Scope, site string) *Server {
 			servers.byScope = map[[2]string]*Server{}
 		}
 		other := New(s.cfg)
-		if other.root = s; site != "" {
+		other.root = s
+		if site != "" {
 			other.catalog.datacenter = site
 		}
 		servers.byScope[key] = other

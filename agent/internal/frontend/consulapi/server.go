@@ -83,7 +83,8 @@ type Server struct {
 // New returns a Server.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, catalog: newCatalog(), encoders: make(chan struct{}, runtime.GOMAXPROCS(0))}
-	s.root, s.catalog.datacenter = s, cfg.Datacenter
+	s.root = s
+	s.catalog.datacenter = cfg.Datacenter
 	return s
 }
 
@@ -132,11 +133,13 @@ func Routes() (routes []string) {
 
 // find returns the endpoint of a path below Prefix, with its argument.
 func find(path string) (methods map[string]endpoint, arg string) {
-	if methods = endpoints[path]; methods != nil && !strings.HasSuffix(path, "/") {
+	methods = endpoints[path]
+	if methods != nil && !strings.HasSuffix(path, "/") {
 		return methods, ""
 	}
 	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
-		if methods = endpoints[path[:end+1]]; methods != nil {
+		methods = endpoints[path[:end+1]]
+		if methods != nil {
 			return methods, path[end+1:]
 		}
 	}
@@ -221,7 +224,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case []byte:
 		body = b
 	case kvStream:
-		if header["Content-Type"] = jsonType; b.send(w) != nil {
+		header["Content-Type"] = jsonType
+		if b.send(w) != nil {
 			panic(http.ErrAbortHandler) // closes the connection, so that the client takes no part for the whole
 		}
 		return
@@ -278,7 +282,8 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 		return answer{}, err
 	}
 	caller := access.CallerOf(r.Context())
-	q.backend, q.scope = s.cfg.Open(caller), caller.Scope
+	q.backend = s.cfg.Open(caller)
+	q.scope = caller.Scope
 	if q.view, err = q.backend.View(); err != nil {
 		return answer{}, err
 	}

@@ -144,9 +144,17 @@ type memberShape struct {
 
 func newMember(m *view.Member) memberShape {
 	return memberShape{
-		Name: m.Name, Addr: m.Addr.Unmap().String(), Port: m.Port, Tags: m.Tags, Status: int(m.Status),
-		ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
-		DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
+		Name:        m.Name,
+		Addr:        m.Addr.Unmap().String(),
+		Port:        m.Port,
+		Tags:        m.Tags,
+		Status:      int(m.Status),
+		ProtocolMin: m.ProtocolMin,
+		ProtocolMax: m.ProtocolMax,
+		ProtocolCur: m.ProtocolCur,
+		DelegateMin: m.DelegateMin,
+		DelegateMax: m.DelegateMax,
+		DelegateCur: m.DelegateCur,
 	}
 }
 

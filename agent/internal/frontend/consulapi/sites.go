@@ -44,7 +44,8 @@ func (q *query) selectSite(path string) error {
 	}):
 		return badRequest("sites share only their services, and only for reading; send this request to an agent in " + name)
 	}
-	q.view, q.site = site, name
+	q.view = site
+	q.site = name
 	return nil
 }
 
@@ -132,7 +133,9 @@ func (s *Server) execute(q *query) (answer, error) {
 	if err := cmp.Or(err, now.err, q.canAnswer(name)); err != nil {
 		return answer{}, err
 	}
-	list := slices.DeleteFunc(slices.Clone(now.instances.list), func(i *instance) bool { return !i.state.Usable() || i.standby != "" })
+	list := slices.DeleteFunc(slices.Clone(now.instances.list), func(i *instance) bool {
+		return !i.state.Usable() || i.standby != ""
+	})
 	if len(list) == 0 && now.route.Unsure {
 		return answer{}, &statusError{http.StatusInternalServerError, "only sites that are unreachable, or do not export it, may have instances of " + name}
 	} else if len(list) == 0 && !slices.ContainsFunc(now.instances.list, func(i *instance) bool { return i.state != service.StateDown }) {
@@ -144,7 +147,12 @@ func (s *Server) execute(q *query) (answer, error) {
 	if limit > 0 {
 		list = list[:min(len(list), int(limit))]
 	}
-	body := executed{Service: name, Nodes: healthList{instances: list}, Datacenter: cmp.Or(now.route.Site, q.site, q.datacenter), Failovers: now.route.Attempts}
+	body := executed{
+		Service:    name,
+		Nodes:      healthList{instances: list},
+		Datacenter: cmp.Or(now.route.Site, q.site, q.datacenter),
+		Failovers:  now.route.Attempts,
+	}
 	if err != nil {
 		return answer{}, err
 	}
@@ -155,7 +163,9 @@ func (s *Server) execute(q *query) (answer, error) {
 func (s *Server) resolve(q *query, name string) routed {
 	for {
 		route, changes, err := q.backend.Route(name)
-		r, source, store := routed{route: route, err: err}, s, q.view
+		r := routed{route: route, err: err}
+		source := s
+		store := q.view
 		if q.site != "" {
 			r.route = failover.Route{}
 		} else if route.Site != "" && err == nil {

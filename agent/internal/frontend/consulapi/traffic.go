@@ -21,7 +21,16 @@ type standing struct {
 
 // with returns a copy of the instance with another standing.
 func (i *instance) with(s standing) *instance {
-	return &instance{Instance: i.Instance, node: i.node, state: i.state, reason: i.reason, index: i.index, create: i.create, modify: i.modify, standing: s}
+	return &instance{
+		Instance: i.Instance,
+		node:     i.node,
+		state:    i.state,
+		reason:   i.reason,
+		index:    i.index,
+		create:   i.create,
+		modify:   i.modify,
+		standing: s,
+	}
 }
 
 // ranked reports whether other instances can take the traffic of this one.
@@ -65,7 +74,8 @@ func weightUnit(list []*instance) uint32 {
 func (c *catalog) updateStandings(list []*instance) {
 	unit := weightUnit(list)
 	for at, standby := range standbys(list) {
-		old, now := list[at], standing{standby, unit}
+		old := list[at]
+		now := standing{standby, unit}
 		if old.standing == now {
 			continue
 		}

@@ -103,7 +103,8 @@ func (s *conns) add(c *conn) (evicted *conn) {
 		return nil
 	}
 	evicted = oldest.Value.(*conn)
-	if s.remove(evicted); evicted.idle {
+	s.remove(evicted)
+	if evicted.idle {
 		return evicted
 	}
 	return s.refuse(evicted, reason)
@@ -113,9 +114,11 @@ func (s *conns) add(c *conn) (evicted *conn) {
 // caller holds mu.
 func (s *conns) refuse(c *conn, reason string) (evicted *conn) {
 	c.refusal = reason
-	if s.unlogged++; time.Since(s.logged) >= refusalLogPause {
+	s.unlogged++
+	if time.Since(s.logged) >= refusalLogPause {
 		s.log.Printf("[WARN] http: %s; refused %d since the last such message", reason, s.unlogged)
-		s.logged, s.unlogged = time.Now(), 0
+		s.logged = time.Now()
+		s.unlogged = 0
 	}
 	s.places[c.nc], c.expiry = s.refused.PushBack(c), time.AfterFunc(refusalTime, c.close)
 	if s.refused.Len() <= s.refusedLimit {
@@ -172,7 +175,8 @@ func (s *conns) changed(nc net.Conn, state http.ConnState) {
 func (s *conns) remove(c *conn) {
 	s.unlist(c)
 	delete(s.open, c.nc)
-	if s.count[c.addr]--; s.count[c.addr] == 0 {
+	s.count[c.addr]--
+	if s.count[c.addr] == 0 {
 		delete(s.count, c.addr)
 	}
 }

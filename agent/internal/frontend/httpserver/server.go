@@ -78,11 +78,18 @@ type Server struct {
 // New returns a Server. Serve starts it.
 func New(cfg Config) *Server {
 	s := &Server{
-		cfg: cfg, hosts: map[string]bool{"localhost": true}, cross: http.NewCrossOriginProtection(),
+		cfg:   cfg,
+		hosts: map[string]bool{"localhost": true},
+		cross: http.NewCrossOriginProtection(),
 		conns: conns{
-			limit: descriptors.HTTP.Cap(cfg.MaxConns), configured: cfg.MaxConns, clientLimit: cfg.MaxClientConns,
-			refusedLimit: descriptors.HTTPRefused.Cap(maxRefused), log: cfg.Log,
-			open: map[net.Conn]*conn{}, count: map[netip.Addr]int{}, places: map[net.Conn]*list.Element{},
+			limit:        descriptors.HTTP.Cap(cfg.MaxConns),
+			configured:   cfg.MaxConns,
+			clientLimit:  cfg.MaxClientConns,
+			refusedLimit: descriptors.HTTPRefused.Cap(maxRefused),
+			log:          cfg.Log,
+			open:         map[net.Conn]*conn{},
+			count:        map[netip.Addr]int{},
+			places:       map[net.Conn]*list.Element{},
 		},
 	}
 	if name, err := os.Hostname(); err == nil {
@@ -91,10 +98,15 @@ func New(cfg Config) *Server {
 	var life context.Context
 	life, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
-		BaseContext: func(net.Listener) context.Context { return life },
-		Handler:     http.HandlerFunc(s.serve), ErrorLog: log.New(&quietLog{out: cfg.Log}, "", 0), MaxHeaderBytes: maxHeader,
-		ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		ConnContext: s.conns.accept, ConnState: s.conns.changed,
+		BaseContext:    func(net.Listener) context.Context { return life },
+		Handler:        http.HandlerFunc(s.serve),
+		ErrorLog:       log.New(&quietLog{out: cfg.Log}, "", 0),
+		MaxHeaderBytes: maxHeader,
+		ReadTimeout:    readTimeout,
+		WriteTimeout:   writeTimeout,
+		IdleTimeout:    idleTimeout,
+		ConnContext:    s.conns.accept,
+		ConnState:      s.conns.changed,
 	}
 	return s
 }
@@ -148,9 +160,13 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	needs, foreign := h.Level(r), s.cross.Check(r) != nil
+	needs := h.Level(r)
+	foreign := s.cross.Check(r) != nil
 	if foreign && (needs == access.None || !proxiedPage(r)) || embedded(r) {
-		s.cfg.Audit.Refused(access.Caller{Name: access.Anonymous, Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, "comes from another web site")
+		s.cfg.Audit.Refused(access.Caller{
+			Name: access.Anonymous,
+			Addr: r.RemoteAddr,
+		}, r.Method+" "+r.URL.Path, "comes from another web site")
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
@@ -162,7 +178,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
-	client, reason := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}, ""
+	client := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}
+	reason := ""
 	check := r.Header[access.CheckHeader] != nil
 	switch {
 	case foreign:
@@ -241,7 +258,8 @@ func (s *Server) handler(path string) Handler {
 	longest := -1
 	for prefix, h := range s.cfg.Handlers {
 		if strings.HasPrefix(path, prefix) && len(prefix) > longest {
-			found, longest = h, len(prefix)
+			found = h
+			longest = len(prefix)
 		}
 	}
 	return found

@@ -22,7 +22,8 @@ func (w sharingWriter) Write(p []byte) (sent int, err error) {
 	if len(p) < sharedSize {
 		return w.ResponseWriter.Write(p)
 	}
-	shared, part := unique.Make(string(p)), make([]byte, sharedPart)
+	shared := unique.Make(string(p))
+	part := make([]byte, sharedPart)
 	for text := shared.Value(); sent < len(text) && err == nil; {
 		var n int
 		n, err = w.ResponseWriter.Write(part[:copy(part, text[sent:])])

@@ -63,7 +63,8 @@ func (c *conn) become(client access.Client, caller access.Caller) {
 func (c *conn) revoke() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cancel(); !c.answering {
+	c.cancel()
+	if !c.answering {
 		c.abort()
 	}
 }
@@ -94,7 +95,10 @@ func (c *conn) permit(command string) api.ProtocolError {
 
 // refused logs a command of a caller without a level.
 func (c *conn) refused(caller, command string) {
-	c.srv.cfg.Audit.Refused(access.Caller{Name: cmp.Or(caller, access.Anonymous), Addr: c.name}, "RPC "+command, "needs a valid token")
+	c.srv.cfg.Audit.Refused(access.Caller{
+		Name: cmp.Or(caller, access.Anonymous),
+		Addr: c.name,
+	}, "RPC "+command, "needs a valid token")
 }
 
 // run carries out a command. A client that may not use it gets Serf's error, because other errors are

@@ -218,13 +218,16 @@ func result[Resp any](resp Resp, err error) answer { return answer{err: err, bod
 
 // with returns a command whose body is a Req.
 func with[Req any](run func(c *conn, seq uint64, req Req) answer) command {
-	return command{body: true, run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
-		var req Req
-		if err := frame.Decode(body, &req); err != nil {
-			return answer{}, err
-		}
-		return run(c, h.Seq, req), nil
-	}}
+	return command{
+		body: true,
+		run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
+			var req Req
+			if err := frame.Decode(body, &req); err != nil {
+				return answer{}, err
+			}
+			return run(c, h.Seq, req), nil
+		},
+	}
 }
 
 // plain returns a command without a body.

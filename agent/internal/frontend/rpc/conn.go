@@ -57,7 +57,14 @@ type conn struct {
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{srv: s, nc: nc, name: nc.RemoteAddr().String(), client: clientOf(nc), idle: time.Now(), in: frame.NewReader(nc)}
+	c := &conn{
+		srv:    s,
+		nc:     nc,
+		name:   nc.RemoteAddr().String(),
+		client: clientOf(nc),
+		idle:   time.Now(),
+		in:     frame.NewReader(nc),
+	}
 	if nc.LocalAddr().Network() == "unix" { // its clients have no address
 		c.name = "Unix socket"
 	}

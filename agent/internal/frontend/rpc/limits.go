@@ -41,14 +41,17 @@ func (s *Server) admit(c *conn) bool {
 // waits returns a command that occupies its connection for as long as the client likes, and so may not
 // use the reserve. empty is the body that follows its errors, or nil.
 func waits(cmd command, empty any) command {
-	return command{body: cmd.body, run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
-		if !c.srv.admitWaiting(c) {
-			c.srv.logRefusal(c)
-			return answer{err: c.srv.limitError(), body: empty}, nil
-		}
-		defer c.setWaiting(false)
-		return cmd.run(c, h, body)
-	}}
+	return command{
+		body: cmd.body,
+		run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
+			if !c.srv.admitWaiting(c) {
+				c.srv.logRefusal(c)
+				return answer{err: c.srv.limitError(), body: empty}, nil
+			}
+			defer c.setWaiting(false)
+			return cmd.run(c, h, body)
+		},
+	}
 }
 
 // admitWaiting marks a connection as waiting, unless the others that wait have reached a limit.
@@ -56,12 +59,14 @@ func (s *Server) admitWaiting(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.conns) > s.cfg.MaxPerClient && !c.isWaiting() {
-		all, own := 0, 0
+		all := 0
+		own := 0
 		for other := range s.conns {
 			if !other.isWaiting() {
 				continue
 			}
-			if all++; other.client == c.client {
+			all++
+			if other.client == c.client {
 				own++
 			}
 		}
@@ -139,7 +144,8 @@ func (s *Server) closeIdle(count map[string]int) bool {
 			continue
 		}
 		if victim == nil || count[c.client] > count[victim.client] || count[c.client] == count[victim.client] && idle.Before(since) {
-			victim, since = c, idle
+			victim = c
+			since = idle
 		}
 	}
 	if victim == nil || !victim.closeIfIdle() {
@@ -150,7 +156,8 @@ func (s *Server) closeIdle(count map[string]int) bool {
 	if now := time.Now(); now.Sub(s.evictionLogged) >= evictionLogPause {
 		s.cfg.Logger.Warn("Closed the longest idle client to make room: "+victim.name, "idle", now.Sub(since).Round(time.Millisecond),
 			"connections", len(s.conns)+1, "closed", s.evicted)
-		s.evictionLogged, s.evicted = now, 0
+		s.evictionLogged = now
+		s.evicted = 0
 	}
 	return true
 }

@@ -31,7 +31,8 @@ func (m *memberCache) answer(snap *view.Snapshot) answer {
 		if err != nil {
 			return answer{err: err, body: api.MembersResponse{}}
 		}
-		m.snap, m.body = snap, body
+		m.snap = snap
+		m.body = body
 	}
 	return answer{body: m.body}
 }

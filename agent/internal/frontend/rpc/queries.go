@@ -71,7 +71,8 @@ func (c *conn) addQuery(q *event.Query) uint64 {
 	defer c.mu.Unlock()
 	p := &c.queries
 	if p.byID == nil {
-		p.byID, p.first = make(map[uint64]*event.Query), 1
+		p.byID = make(map[uint64]*event.Query)
+		p.first = 1
 	}
 	now := time.Now()
 	for ; p.first <= p.last; p.first++ { // most deadlines are in this order

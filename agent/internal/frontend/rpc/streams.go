@@ -232,11 +232,19 @@ func (c *conn) eventRecord(e event.Event) any {
 		return api.MemberEventRecord{Event: string(e.Kind), Members: convert(e.Members, view.Marks{})}
 	case *event.User:
 		return api.UserEventRecord{
-			Event: string(event.TypeUser), LTime: uint64(e.LTime), Name: e.Name, Payload: e.Payload, Coalesce: e.Coalesce,
+			Event:    string(event.TypeUser),
+			LTime:    uint64(e.LTime),
+			Name:     e.Name,
+			Payload:  e.Payload,
+			Coalesce: e.Coalesce,
 		}
 	case *event.Query:
 		return api.QueryEventRecord{
-			Event: string(event.TypeQuery), ID: c.addQuery(e), LTime: uint64(e.LTime), Name: e.Name, Payload: e.Payload,
+			Event:   string(event.TypeQuery),
+			ID:      c.addQuery(e),
+			LTime:   uint64(e.LTime),
+			Name:    e.Name,
+			Payload: e.Payload,
 		}
 	default:
 		return nil

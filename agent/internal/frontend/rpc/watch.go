@@ -38,7 +38,8 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 
 // streamChanges has no queue: it compares the snapshot that the client has with the newest one.
 func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req api.WatchRequest) {
-	wanted, sent := newSelection(req), &view.Snapshot{}
+	wanted := newSelection(req)
+	sent := &view.Snapshot{}
 	var heartbeat <-chan time.Time
 	for due := true; ctx.Err() == nil; {
 		snap, changed := members()
@@ -50,7 +51,8 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req 
 				heartbeat = time.After(max(req.Heartbeat, api.MinHeartbeat))
 			}
 		}
-		sent, due = snap, false
+		sent = snap
+		due = false
 		select {
 		case <-changed.Local:
 		case <-changed.Sites:
@@ -86,16 +88,21 @@ func (s selection) has(i *service.Instance) bool {
 // only with always.
 func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, always bool) iter.Seq[api.WatchRecord] {
 	return func(yield func(api.WatchRecord) bool) {
-		record, items := api.WatchRecord{Revision: next.Rev}, 0
+		record := api.WatchRecord{Revision: next.Rev}
+		items := 0
 		for was, is := range changedMembers(old, next, req) {
 			if items >= recordItems {
-				if record.More = true; !yield(record) {
+				record.More = true
+				if !yield(record) {
 					return
 				}
-				record, items, always = api.WatchRecord{Revision: next.Rev}, 0, true
+				record = api.WatchRecord{Revision: next.Rev}
+				items = 0
+				always = true
 			}
 			if is == nil {
-				record.Removed, items = append(record.Removed, was.Name), items+1
+				record.Removed = append(record.Removed, was.Name)
+				items = items + 1
 				continue
 			}
 			var before api.Member
@@ -104,7 +111,8 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 			}
 			m := toWatched(is, next, req)
 			changed, gone := s.diff(before.Registered, m.Registered)
-			before.Registered, m.Registered = nil, changed
+			before.Registered = nil
+			m.Registered = changed
 			if len(gone) > 0 {
 				if record.Deregistered == nil {
 					record.Deregistered = map[string][]string{}
@@ -113,7 +121,8 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 			} else if m.Equal(&before) && (!req.Export || was.SameChecks(is)) {
 				continue
 			}
-			record.Members, items = append(record.Members, m), items+1+len(changed)+len(gone)
+			record.Members = append(record.Members, m)
+			items = items + 1 + len(changed) + len(gone)
 			if req.Export {
 				addDetails(&record, m, is.Own)
 			}
@@ -136,13 +145,20 @@ func toWatched(m *view.Member, snap *view.Snapshot, req api.WatchRequest) api.Me
 
 func addDetails(record *api.WatchRecord, m api.Member, own *service.Instance) {
 	if record.Details == nil {
-		record.Details, record.NodeChecks = map[string][]api.InstanceDetail{}, map[string]api.NodeChecks{}
+		record.Details = map[string][]api.InstanceDetail{}
+		record.NodeChecks = map[string]api.NodeChecks{}
 	}
 	if own != nil {
-		record.NodeChecks[m.Name] = api.NodeChecks{Instance: *own, Details: api.InstanceDetail{Detail: own.Detail, Results: own.Results}}
+		record.NodeChecks[m.Name] = api.NodeChecks{
+			Instance: *own,
+			Details:  api.InstanceDetail{Detail: own.Detail, Results: own.Results},
+		}
 	}
 	for _, i := range m.Registered {
-		record.Details[m.Name] = append(record.Details[m.Name], api.InstanceDetail{Detail: i.Detail, Results: i.Results})
+		record.Details[m.Name] = append(record.Details[m.Name], api.InstanceDetail{
+			Detail:  i.Detail,
+			Results: i.Results,
+		})
 	}
 }
 
@@ -159,7 +175,9 @@ func changedMembers(old, next *view.Snapshot, req api.WatchRequest) iter.Seq2[*v
 	}
 	return func(yield func(was, is *view.Member) bool) {
 		for was, is := range view.NodeChanges(old, next) {
-			if was, is = selected(was), selected(is); (was != nil || is != nil) && !yield(was, is) {
+			was = selected(was)
+			is = selected(is)
+			if (was != nil || is != nil) && !yield(was, is) {
 				return
 			}
 		}
@@ -175,14 +193,17 @@ func (s selection) diff(old, next []service.Instance) (changed []service.Instanc
 		case len(next) > 0 && !s.has(&next[0]):
 			next = next[1:]
 		case len(next) == 0 || len(old) > 0 && old[0].ID < next[0].ID:
-			gone, old = append(gone, old[0].ID), old[1:]
+			gone = append(gone, old[0].ID)
+			old = old[1:]
 		case len(old) == 0 || next[0].ID < old[0].ID:
-			changed, next = append(changed, next[0]), next[1:]
+			changed = append(changed, next[0])
+			next = next[1:]
 		default:
 			if !old[0].Equal(next[0]) {
 				changed = append(changed, next[0])
 			}
-			old, next = old[1:], next[1:]
+			old = old[1:]
+			next = next[1:]
 		}
 	}
 	return changed, gone

@@ -23,7 +23,10 @@ func (s *session) listRollouts(r *http.Request) (any, error) {
 
 func (s *session) rolloutStatus(r *http.Request) (any, error) {
 	req := api.RolloutStatusRequest{
-		Key: r.FormValue("key"), ID: r.FormValue("id"), After: r.FormValue("after"), Values: r.URL.Query().Has("values"),
+		Key:    r.FormValue("key"),
+		ID:     r.FormValue("id"),
+		After:  r.FormValue("after"),
+		Values: r.URL.Query().Has("values"),
 	}
 	if text := r.FormValue("wait"); text != "" {
 		seconds, err := strconv.ParseUint(text, 10, 16)
@@ -37,7 +40,11 @@ func (s *session) rolloutStatus(r *http.Request) (any, error) {
 
 // rolloutDiff returns the change as a unified diff, or null if the values are no longer kept.
 func (s *session) rolloutDiff(r *http.Request) (any, error) {
-	found, err := s.backend.RolloutStatus(r.Context(), api.RolloutStatusRequest{Key: r.FormValue("key"), ID: r.FormValue("id"), Values: true})
+	found, err := s.backend.RolloutStatus(r.Context(), api.RolloutStatusRequest{
+		Key:    r.FormValue("key"),
+		ID:     r.FormValue("id"),
+		Values: true,
+	})
 	var text *string
 	if v := found.Values; v != nil {
 		text = new(diff.Text("stable", v.Stable, "candidate", v.Candidate))
@@ -66,7 +73,8 @@ func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 	var shown *rolloutList
 	err := s.backend.FollowDeploys(ctx, func(deploys ops.Deploys, err error) bool {
 		if next := newRolloutList(deploys, err); !reflect.DeepEqual(next, shown) {
-			if shown = next; !send(message{kind: "rollouts", data: next}) {
+			shown = next
+			if !send(message{kind: "rollouts", data: next}) {
 				return false
 			}
 		}
@@ -99,7 +107,10 @@ func (s *session) startRollout(r *http.Request) (any, error) {
 func (s *session) undoRollout(r *http.Request) (any, error) {
 	query := r.URL.Query()
 	return s.backend.RolloutUndo(r.Context(), api.RolloutUndoRequest{
-		Key: r.FormValue("key"), ID: r.FormValue("id"), Force: query.Has("force"), DryRun: query.Has("dry_run"),
+		Key:    r.FormValue("key"),
+		ID:     r.FormValue("id"),
+		Force:  query.Has("force"),
+		DryRun: query.Has("dry_run"),
 	})
 }
 
@@ -118,7 +129,10 @@ func (s *session) repeatRollout(r *http.Request) (any, error) {
 func controlRollout(action string) func(*session, *http.Request) (any, error) {
 	return func(s *session, r *http.Request) (any, error) {
 		return s.backend.RolloutControl(r.Context(), api.RolloutControlRequest{
-			Key: r.FormValue("key"), ID: r.FormValue("id"), Action: action, Revision: r.FormValue("revision"),
+			Key:      r.FormValue("key"),
+			ID:       r.FormValue("id"),
+			Action:   action,
+			Revision: r.FormValue("revision"),
 		})
 	}
 }

@@ -32,7 +32,9 @@ func (s *session) listFailover(r *http.Request) (any, error) {
 	own := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}
 	if rule, found := rules.For(name); found {
 		own.Rules = append(own.Rules, rule)
-		own.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool { return c.Rule != rule.Service })
+		own.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool {
+			return c.Rule != rule.Service
+		})
 	}
 	other := func(f api.Failover) bool { return !strings.EqualFold(f.Service, name) }
 	for i, check := range own.Checks {
@@ -75,18 +77,24 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 			return
 		}
 		// Before the agent has joined, the lists come with an error that is also the problem of each site.
-		next := siteList{FailoverListResponse: api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}}
-		if next.SitesResponse, err = s.backend.Sites(ctx, api.SitesRequest{}); access.Denied(err) {
+		next := siteList{FailoverListResponse: api.FailoverListResponse{
+			Rules:  []api.FailoverRule{},
+			Active: []api.Failover{},
+		}}
+		next.SitesResponse, err = s.backend.Sites(ctx, api.SitesRequest{})
+		if access.Denied(err) {
 			return
 		}
 		if seesRules { // each refusal is logged
 			rules, err := s.backend.FailoverList(ctx, api.FailoverListRequest{})
-			if seesRules = !access.Denied(err); seesRules {
+			seesRules = !access.Denied(err)
+			if seesRules {
 				next.FailoverListResponse = rules
 			}
 		}
 		if ageless := next.ageless(); !reflect.DeepEqual(ageless, shown) {
-			if shown = ageless; !send(message{kind: "sites", data: next}) {
+			shown = ageless
+			if !send(message{kind: "sites", data: next}) {
 				return
 			}
 		}

@@ -93,17 +93,29 @@ func (d decided) view() View { return change(decided{Snapshot: &view.Snapshot{}}
 func (d decided) member(m *view.Member) Member {
 	if m.External != nil {
 		return Member{
-			Name: m.Name, Addr: m.External.Address, Status: m.Status.String(), Tags: m.Tags,
+			Name:     m.Name,
+			Addr:     m.External.Address,
+			Status:   m.Status.String(),
+			Tags:     m.Tags,
 			Services: append([]Instance{}, d.instances[m.Name]...),
 		}
 	}
-	mark, version := d.Marks.Of(m.Name), ""
+	mark := d.Marks.Of(m.Name)
+	version := ""
 	if m.Status == view.StatusAlive {
 		version = d.versions[m.Name]
 	}
 	return Member{
-		Name: m.Name, Addr: m.AddrPort().String(), Status: m.Status.String(), Since: mark.Since, Note: mark.Reason,
-		Flapping: mark.Suppressed, Tags: m.Tags, Serf: !m.RunsGossip(), Protocol: m.DelegateCur, Version: version,
+		Name:     m.Name,
+		Addr:     m.AddrPort().String(),
+		Status:   m.Status.String(),
+		Since:    mark.Since,
+		Note:     mark.Reason,
+		Flapping: mark.Suppressed,
+		Tags:     m.Tags,
+		Serf:     !m.RunsGossip(),
+		Protocol: m.DelegateCur,
+		Version:  version,
 		Services: append([]Instance{}, d.instances[m.Name]...),
 	}
 }
@@ -119,10 +131,17 @@ func present(m *view.Member) *view.Member {
 // change returns what differs between two snapshots. A change of one member can change the traffic
 // of others.
 func change(old, next decided) View {
-	v := View{Node: next.Local, Revision: next.Rev, Distrust: next.Confidence.Distrust(), Waits: next.Confidence.Waits(), Members: []Member{}}
+	v := View{
+		Node:     next.Local,
+		Revision: next.Rev,
+		Distrust: next.Confidence.Distrust(),
+		Waits:    next.Confidence.Waits(),
+		Members:  []Member{},
+	}
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
-		was, m = present(was), present(m)
+		was = present(was)
+		m = present(m)
 		switch {
 		case was == nil, m != nil && (was.External == nil) == (m.External == nil):
 		case was.External == nil:
@@ -198,7 +217,8 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 	idle := time.NewTicker(keepAlive)
 	defer idle.Stop()
 	for {
-		text, last := []byte(": idle\n\n"), false
+		text := []byte(": idle\n\n")
+		last := false
 		select {
 		case m := <-messages:
 			data, err := json.Marshal(m.data)
@@ -209,7 +229,8 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 			if m.id != 0 {
 				text = fmt.Appendf(text, "id: %d\n", m.id)
 			}
-			text, last = fmt.Appendf(text, "data: %s\n\n", data), m.last
+			text = fmt.Appendf(text, "data: %s\n\n", data)
+			last = m.last
 		case <-idle.C:
 		case <-ctx.Done():
 			return
@@ -253,7 +274,8 @@ func (s *session) entries(ctx context.Context, send func(message) bool) {
 	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
 	for !access.Denied(err) && ctx.Err() == nil {             // other errors end, as a conflict of two stores does
 		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
-		changes, all := last.Changes, last.Resync
+		changes := last.Changes
+		all := last.Resync
 		if len(changes) == 0 && !all {
 			select { // the store of an agent that stops returns at once
 			case <-time.After(minInterval):

@@ -44,8 +44,10 @@ func (s *session) targets(r *http.Request) (any, error) {
 				host = m.Addr.Unmap().String()
 			}
 			labels := map[string]string{
-				"__meta_gossip_node": m.Name, "__meta_gossip_service": i.Name, "__meta_gossip_service_id": i.ID,
-				"__meta_gossip_tags": "," + strings.Join(i.Tags, ",") + ",",
+				"__meta_gossip_node":       m.Name,
+				"__meta_gossip_service":    i.Name,
+				"__meta_gossip_service_id": i.ID,
+				"__meta_gossip_tags":       "," + strings.Join(i.Tags, ",") + ",",
 			}
 			for key, value := range m.Tags {
 				labels["__meta_gossip_member_"+labelName(key)] = value

@@ -63,7 +63,8 @@ func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 				joined = append(joined, m.Name)
 			}
 		}
-		if last = snap.Members; len(joined) > 0 {
+		last = snap.Members
+		if len(joined) > 0 {
 			known := map[string]string{}
 			maps.Copy(known, s.versions.load())
 			for _, name := range joined {

@@ -100,7 +100,10 @@ var endpoints = map[string]endpoint{
 	}},
 	"why": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		_, node := route(r)
-		return s.backend.Why(r.Context(), api.WhyRequest{Node: cmp.Or(node, r.FormValue("node")), All: r.URL.Query().Has("all")})
+		return s.backend.Why(r.Context(), api.WhyRequest{
+			Node: cmp.Or(node, r.FormValue("node")),
+			All:  r.URL.Query().Has("all"),
+		})
 	}},
 	"checks": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		return s.backend.MemberChecks(r.Context(), r.FormValue("node"))
@@ -108,8 +111,12 @@ var endpoints = map[string]endpoint{
 	"doctor": {http.MethodPost, func(s *session, r *http.Request) (any, error) { // sends packets to all members
 		return s.backend.Doctor(r.Context(), api.DoctorRequest{Node: r.FormValue("node")})
 	}},
-	"attention": {http.MethodGet, func(s *session, r *http.Request) (any, error) { return s.backend.Attention(r.Context()) }},
-	"balancers": {http.MethodGet, ofService(func(_ context.Context, b Backend, name string) (any, error) { return b.Balancers(name) })},
+	"attention": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
+		return s.backend.Attention(r.Context())
+	}},
+	"balancers": {http.MethodGet, ofService(func(_ context.Context, b Backend, name string) (any, error) {
+		return b.Balancers(name)
+	})},
 	"requests": {http.MethodGet, ofService(func(ctx context.Context, b Backend, name string) (any, error) {
 		return b.Requests(ctx, api.RequestsRequest{Service: name})
 	})},
@@ -117,7 +124,12 @@ var endpoints = map[string]endpoint{
 		return b.DeployStatus(ctx, api.DeployStatusRequest{Service: name})
 	})},
 	"entries": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
-		return s.backend.KVList(r.Context(), api.KVListRequest{Key: r.FormValue("prefix"), Prefix: true, After: r.FormValue("after"), NoData: true})
+		return s.backend.KVList(r.Context(), api.KVListRequest{
+			Key:    r.FormValue("prefix"),
+			Prefix: true,
+			After:  r.FormValue("after"),
+			NoData: true,
+		})
 	}},
 	"history": {http.MethodGet, func(s *session, r *http.Request) (any, error) {
 		return s.backend.KVHistory(r.Context(), api.KVHistoryRequest{Key: r.FormValue("key")})
@@ -280,7 +292,9 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 func eventRequest(r *http.Request) api.EventReceiptsRequest {
 	wait, _ := strconv.Atoi(r.FormValue("wait")) // 0 is the default
 	return api.EventReceiptsRequest{
-		Name: r.FormValue("name"), Payload: []byte(r.FormValue("payload")), Wait: time.Duration(wait) * time.Second,
+		Name:    r.FormValue("name"),
+		Payload: []byte(r.FormValue("payload")),
+		Wait:    time.Duration(wait) * time.Second,
 	}
 }
 
@@ -293,7 +307,9 @@ func (s *session) sendEvent(r *http.Request) (any, error) {
 func (s *session) followEvent(r *http.Request) source {
 	req := eventRequest(r)
 	return func(ctx context.Context, send func(message) bool) {
-		resp, err := s.backend.FollowEvent(ctx, req, func(r api.EventReceipt) { send(message{kind: "receipt", data: r}) })
+		resp, err := s.backend.FollowEvent(ctx, req, func(r api.EventReceipt) {
+			send(message{kind: "receipt", data: r})
+		})
 		if err != nil {
 			send(message{kind: "error", data: err.Error(), last: true})
 			return

@@ -32,14 +32,17 @@ func (f Files) StoreRelease(release string) (string, error) {
 // WithRelease returns the content of an .env file in which RELEASE has a value. All other bytes stay.
 func WithRelease(env, release string) string {
 	var b strings.Builder
-	mark, done := "", false
+	mark := ""
+	done := false
 	if rest, ok := strings.CutPrefix(env, "\uFEFF"); ok {
-		mark, env = "\uFEFF", rest
+		mark = "\uFEFF"
+		env = rest
 	}
 	for line := range strings.Lines(env) {
 		name, _, assigns := strings.Cut(line, "=")
 		if assigns && strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(name), "export ")) == "RELEASE" {
-			line, done = name+"="+release+line[len(strings.TrimRight(line, "\r\n")):], true
+			line = name + "=" + release + line[len(strings.TrimRight(line, "\r\n")):]
+			done = true
 		}
 		b.WriteString(line)
 	}

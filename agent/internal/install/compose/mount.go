@@ -23,7 +23,8 @@ func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
 	if slices.Contains(heirs, serviceName) {
 		return nil
 	}
-	def, all := at(p.config, "services", serviceName), map[string]Mount{}
+	def := at(p.config, "services", serviceName)
+	all := map[string]Mount{}
 	for _, from := range listAt(def, "volumes_from") {
 		name, mode, _ := strings.Cut(strings.TrimPrefix(textAt(from), "service:"), ":")
 		for target, m := range p.mounts(name, append(heirs, serviceName)) {
@@ -31,7 +32,8 @@ func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
 		}
 	}
 	for _, v := range listAt(def, "volumes") {
-		target, m := cmp.Or(textAt(v), textAt(v, "target")), Mount{textAt(v, "source"), textAt(v, "read_only") == "true"}
+		target := cmp.Or(textAt(v), textAt(v, "target"))
+		m := Mount{textAt(v, "source"), textAt(v, "read_only") == "true"}
 		if parts := strings.Split(textAt(v), ":"); len(parts) > 1 {
 			target, m = parts[1], Mount{parts[0], slices.Contains(strings.Split(parts[len(parts)-1], ","), "ro")}
 		}

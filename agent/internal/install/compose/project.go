@@ -98,7 +98,8 @@ func Read(ctx context.Context, runner Runner, files Files) (Project, error) {
 // open first tries Compose 2, which alone prints a name. Each start of Compose prolongs the drain.
 func open(ctx context.Context, runner Runner, files Files, release string, selection []string) (p Project, err error) {
 	p = Project{Files: files, runner: runner, tool: []string{"docker", "compose"}, selection: selection}
-	if p.config, err = p.readConfig(ctx, p.command(release, "config")); err == nil && textAt(p.config, "name") != "" {
+	p.config, err = p.readConfig(ctx, p.command(release, "config"))
+	if err == nil && textAt(p.config, "name") != "" {
 		return p, nil
 	}
 	if p, err = Find(ctx, runner, files); err != nil {
@@ -170,7 +171,8 @@ func (p Project) CheckVersions(ctx context.Context) error {
 	ask := Command{Args: []string{"docker", "version", "--format", "{{.Server.Version}}"}, Dir: "/"}
 	version, _ := p.runner.Output(ctx, ask) // Docker need not run yet
 	var major int
-	if _, _ = fmt.Sscanf(version, "%d", &major); major >= 26 {
+	_, _ = fmt.Sscanf(version, "%d", &major)
+	if major >= 26 {
 		return fmt.Errorf("docker-compose 1 cannot replace containers of Docker %d; install Compose 2 (docker-compose-v2 or docker-compose-plugin)", major)
 	}
 	return nil

@@ -65,7 +65,8 @@ func (list *referenceList) read(file, dir string) {
 func (list *referenceList) include(item any, dir string) {
 	base := textAt(item, "project_directory")
 	for _, path := range append(listAt(item), listAt(item, "path")...) {
-		if base = absolute(dir, cmp.Or(base, filepath.Dir(textAt(path)))); list.add(dir, textAt(path), true) {
+		base = absolute(dir, cmp.Or(base, filepath.Dir(textAt(path))))
+		if list.add(dir, textAt(path), true) {
 			list.add(base, ".env", true)
 			list.read(absolute(dir, textAt(path)), base)
 		}

@@ -33,7 +33,8 @@ func (e *Edits) Find() (names []string) {
 		e.seen = map[string]verdict{}
 	}
 	for name, want := range e.Want {
-		path, last := filepath.Join(e.Dir, name), e.seen[name]
+		path := filepath.Join(e.Dir, name)
+		last := e.seen[name]
 		info, err := os.Lstat(path)
 		if err != nil || !os.SameFile(info, last.info) || info.Size() != last.info.Size() || !info.ModTime().Equal(last.info.ModTime()) {
 			now, _ := readFile(path) // a folder or a link has no content

@@ -58,7 +58,8 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 	if info, err := os.Stat(f.Dir); err == nil && len(e.Originals) == 0 && f.NewMode == 0 {
 		e.Mode = info.Mode() & modeBits
 	}
-	e.Open, e.Wanted = true, map[string]*file{}
+	e.Open = true
+	e.Wanted = map[string]*file{}
 	for _, wanted := range files {
 		if err := c.add(wanted); err != nil {
 			return nil, err
@@ -67,7 +68,8 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 	for _, name := range c.Names() {
 		now, _ := readFile(f.path(name)) // a folder or a link has no content
 		if !sameContent(now, e.target(name)) {
-			if c.Differing = append(c.Differing, name); e.Wanted[name] == nil && e.Originals[name] != nil {
+			c.Differing = append(c.Differing, name)
+			if e.Wanted[name] == nil && e.Originals[name] != nil {
 				c.Restored = append(c.Restored, name)
 			}
 		}
@@ -81,7 +83,8 @@ func (c *Change) Names() []string { return c.next.names() }
 func (f Folder) path(name string) string { return filepath.Join(f.Dir, name) }
 
 func (c *Change) add(wanted bundle.File) error {
-	e, name := &c.next, filepath.FromSlash(wanted.Name)
+	e := &c.next
+	name := filepath.FromSlash(wanted.Name)
 	if err := c.addFolders(name); err != nil {
 		return err
 	}
@@ -108,11 +111,15 @@ func (c *Change) add(wanted bundle.File) error {
 	case next.Mode == 0:
 		next.Mode = 0o644
 	case now != nil:
-		if next.Mode, next.UID, next.GID = now.Mode, now.UID, now.GID; e.Originals[name] != nil {
+		next.Mode = now.Mode
+		next.UID = now.UID
+		next.GID = now.GID
+		if e.Originals[name] != nil {
 			return nil
 		}
 	}
-	if next.Mode &^= 0o111; wanted.Executable {
+	next.Mode &^= 0o111
+	if wanted.Executable {
 		next.Mode |= next.Mode & 0o444 >> 2
 	}
 	return nil

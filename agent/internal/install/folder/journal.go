@@ -64,7 +64,8 @@ func (f Folder) save(e entry) error {
 	if err != nil {
 		return err
 	}
-	if j.Folders[f.Dir] = e; len(e.Originals) == 0 {
+	j.Folders[f.Dir] = e
+	if len(e.Originals) == 0 {
 		delete(j.Folders, f.Dir)
 	}
 	data, err := json.Marshal(j)
@@ -100,6 +101,7 @@ func (f Folder) Finish() error {
 		return err
 	}
 	maps.DeleteFunc(e.Originals, func(name string, _ *file) bool { return e.Wanted[name] == nil })
-	e.Open, e.Wanted = false, nil
+	e.Open = false
+	e.Wanted = nil
 	return f.save(e)
 }

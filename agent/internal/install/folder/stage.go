@@ -8,7 +8,8 @@ import (
 // Stage shows the host after the Change below an empty place: the folder is at place + Dir. All other
 // files are links, also those of its parents, so that a path such as ../shared.env works.
 func (c *Change) Stage(place string) error {
-	owned, folders := map[string]bool{}, map[string]bool{}
+	owned := map[string]bool{}
+	folders := map[string]bool{}
 	addParents := func(path string) {
 		for dir := filepath.Dir(path); !folders[dir]; dir = filepath.Dir(dir) {
 			folders[dir] = true

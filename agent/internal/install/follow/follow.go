@@ -72,7 +72,13 @@ func (in *Installers) Follow(services []string) {
 	for _, name := range services {
 		if in.services[name] == nil {
 			ctx, stop := context.WithCancel(in.life)
-			f := &followed{stop: stop, wake: make(chan struct{}, 1), report: unknown(errNoReport), at: time.Now(), lost: true}
+			f := &followed{
+				stop:   stop,
+				wake:   make(chan struct{}, 1),
+				report: unknown(errNoReport),
+				at:     time.Now(),
+				lost:   true,
+			}
 			in.services[name] = f
 			in.life.Go(func() { in.run(ctx, name, f) })
 		}
@@ -86,7 +92,8 @@ func (in *Installers) run(ctx context.Context, name string, f *followed) {
 		err := in.watch(ctx, name, func(r protocol.Report) bool {
 			in.set(f, r, false)
 			before := keys
-			if keys = nil; r.Accepts != nil {
+			keys = nil
+			if r.Accepts != nil {
 				keys = r.Accepts.Keys
 			}
 			if in.OnKeys != nil && !slices.Equal(before, keys) {
@@ -122,7 +129,8 @@ func (in *Installers) set(f *followed, r protocol.Report, lost bool) {
 	if !lost || !f.lost {
 		f.at = time.Now()
 	}
-	f.report, f.lost = r, lost
+	f.report = r
+	f.lost = lost
 	in.notify()
 }
 
@@ -183,7 +191,8 @@ func (in *Installers) catchUp(service string, r protocol.Report, start time.Time
 		default:
 		}
 	case r.Order.Release != "" && r.Order != f.report.Order && !f.at.After(start):
-		f.report, f.at = r, time.Now()
+		f.report = r
+		f.at = time.Now()
 		in.notify()
 	}
 }

@@ -45,7 +45,9 @@ func (c *Comparison) Unknown(cause string, now time.Time) api.Observation {
 // Compare returns at most one difference for each part. settling means that a worker has not yet run
 // for 30 s since the install, or since its last crash.
 func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settling bool) {
-	e, since, finished := c.Expected, map[string]time.Time{}, map[string]bool{}
+	e := c.Expected
+	since := map[string]time.Time{}
+	finished := map[string]bool{}
 	m := moment{e, f, now}
 	var otherRelease string
 	for _, s := range e.parts() {
@@ -81,13 +83,19 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 			d := slices.MinFunc(found, func(a, b finding) int { return compareCodes(a.code, b.code) })
 			since[s.Name] = cmp.Or(c.since[s.Name], later(cmp.Or(d.since, now), later(c.compared, e.Began)))
 			o.Differences = append(o.Differences, api.Difference{
-				Code: d.code, Part: s.Name, Text: e.subject(s) + " " + d.text, Age: api.Duration(max(0, now.Sub(since[s.Name]))),
+				Code: d.code,
+				Part: s.Name,
+				Text: e.subject(s) + " " + d.text,
+				Age:  api.Duration(max(0, now.Sub(since[s.Name]))),
 			})
 		}
 	}
 	o.Release = cmp.Or(otherRelease, o.Release)
 	slices.SortStableFunc(o.Differences, func(a, b api.Difference) int { return compareCodes(a.Code, b.Code) })
-	c.compared, c.since, c.finished, c.unknown = now, since, finished, time.Time{}
+	c.compared = now
+	c.since = since
+	c.finished = finished
+	c.unknown = time.Time{}
 	return o, settling
 }
 
@@ -118,7 +126,8 @@ func (f Facts) of(s Service) (list []Instance) {
 	up := 0
 	for _, i := range f.Instances {
 		if i.Part == s.Name {
-			if list = append(list, i); !i.down() {
+			list = append(list, i)
+			if !i.down() {
 				up++
 			}
 		}

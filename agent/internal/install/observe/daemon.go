@@ -67,7 +67,8 @@ func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
 	if unitPhase(service) != Running {
 		return errStopped
 	}
-	if d.service.expire(); hasJob(service) { // the beginning of a stop leaves no sign
+	d.service.expire()
+	if hasJob(service) { // the beginning of a stop leaves no sign
 		return errStopped
 	}
 	return nil
@@ -95,7 +96,8 @@ func dialCommand() net.Conn {
 	ctx, kill := context.WithCancel(context.Background())
 	near, far := net.Pipe()
 	cmd := exec.CommandContext(ctx, "docker", "system", "dial-stdio")
-	cmd.Stdin, cmd.Stdout = far, far
+	cmd.Stdin = far
+	cmd.Stdout = far
 	go func() {
 		_ = cmd.Run()
 		far.Close()

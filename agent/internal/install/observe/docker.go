@@ -73,7 +73,8 @@ func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 	if err == nil {
 		return s.facts, nil
 	}
-	if s.Close(); !errors.Is(err, errStopped) {
+	s.Close()
+	if !errors.Is(err, errStopped) {
 		err = ErrSilent
 	}
 	return Facts{}, err
@@ -81,7 +82,8 @@ func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 
 func (s *dockerSource) update(ctx context.Context) error {
 	if s.events == nil {
-		s.events, s.facts.Removed = map[string][]Event{}, map[string]time.Time{}
+		s.events = map[string][]Event{}
+		s.facts.Removed = map[string]time.Time{}
 	}
 	// A stopping daemon stops its containers, and still answers on open connections.
 	if s.sawStop {
@@ -110,7 +112,8 @@ func (s *dockerSource) inspect(ctx context.Context) error {
 		return err
 	}
 	maps.DeleteFunc(s.events, func(id string, _ []Event) bool { return containers[id] == nil })
-	s.listed, s.facts.Instances = time.Now(), nil
+	s.listed = time.Now()
+	s.facts.Instances = nil
 	err = s.poll(ctx) // a state can be judged only with the events that have led to it
 	for _, id := range slices.Sorted(maps.Keys(containers)) {
 		s.facts.Instances = append(s.facts.Instances, containers[id].instance(s.events[id]))
@@ -152,7 +155,8 @@ func (s *dockerSource) poll(ctx context.Context) error {
 			s.facts.Removed[e.Actor.Attributes.Service] = at
 		}
 	}
-	s.polled, s.answer = now, answer
+	s.polled = now
+	s.answer = answer
 	return nil
 }
 
@@ -203,10 +207,19 @@ func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, e
 
 func (c *dockerContainer) instance(events []Event) Instance {
 	return Instance{
-		Part: c.Config.Labels.Service, Image: c.Config.Image, State: c.State.Status, Health: c.State.Health.Status,
-		Phase: PhaseOf(c.State.Status), Policy: PolicyOf(c.HostConfig.RestartPolicy.Name),
-		Failed: c.State.ExitCode != 0, Restarts: c.RestartCount, Temporary: temporaryName.MatchString(c.Name),
-		Created: c.Created, Started: c.State.StartedAt, Finished: c.State.FinishedAt, Events: events,
+		Part:      c.Config.Labels.Service,
+		Image:     c.Config.Image,
+		State:     c.State.Status,
+		Health:    c.State.Health.Status,
+		Phase:     PhaseOf(c.State.Status),
+		Policy:    PolicyOf(c.HostConfig.RestartPolicy.Name),
+		Failed:    c.State.ExitCode != 0,
+		Restarts:  c.RestartCount,
+		Temporary: temporaryName.MatchString(c.Name),
+		Created:   c.Created,
+		Started:   c.State.StartedAt,
+		Finished:  c.State.FinishedAt,
+		Events:    events,
 	}
 }
 

@@ -39,7 +39,8 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 
 // drift returns a value without a text if the instance has none.
 func (m moment) drift(s Service, i Instance) api.Drift {
-	d, since := api.Drift{Part: s.Name}, m.installed()
+	d := api.Drift{Part: s.Name}
+	since := m.installed()
 	switch {
 	case m.completed(s, i, m.history(i)) && m.shouldContinue(s, i):
 		d.Text = m.subject(s) + " has exited with 0, and is not restarted"

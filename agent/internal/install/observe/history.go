@@ -48,19 +48,24 @@ func Crashed(i Instance) bool {
 func historyOf(i Instance, since time.Time) (h history) {
 	var started, exited time.Time
 	crashed := func(start, end time.Time) {
-		h.crashes, h.resumed = append(h.crashes, crash{end, min(end.Sub(start), maxRecovery)}), time.Time{}
+		h.crashes = append(h.crashes, crash{end, min(end.Sub(start), maxRecovery)})
+		h.resumed = time.Time{}
 	}
 	for _, e := range i.Events {
 		switch e.Kind {
 		case Start:
-			started, h.stopped, h.resumed = e.At, false, cmp.Or(h.resumed, e.At)
+			started = e.At
+			h.stopped = false
+			h.resumed = cmp.Or(h.resumed, e.At)
 		case StopRequest:
 			h.stopped = true
 		case CleanExit, FailedExit:
-			if exited = e.At; e.Kind == FailedExit && !h.stopped {
+			exited = e.At
+			if e.Kind == FailedExit && !h.stopped {
 				crashed(started, e.At)
 			}
-			if h.brief++; e.Kind == FailedExit || h.stopped || e.At.Sub(started) >= minRecovery {
+			h.brief++
+			if e.Kind == FailedExit || h.stopped || e.At.Sub(started) >= minRecovery {
 				h.brief = 0
 			}
 		case Healthy:

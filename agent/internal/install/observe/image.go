@@ -16,7 +16,8 @@ func parseReference(image string) (r reference) {
 	for _, prefix := range []string{"index.docker.io/", "docker.io/", "library/"} {
 		image = strings.TrimPrefix(image, prefix)
 	}
-	if r.repository = image; r.digest == "" {
+	r.repository = image
+	if r.digest == "" {
 		r.tag = cmp.Or(r.tag, "latest")
 	}
 	return r

@@ -35,7 +35,9 @@ func (u *unit) show(ctx context.Context) (map[string]string, error) {
 	if err != nil {
 		return nil, errors.New("systemd does not answer")
 	}
-	u.properties, u.read, u.invocation = map[string]string{}, time.Now(), invocation
+	u.properties = map[string]string{}
+	u.read = time.Now()
+	u.invocation = invocation
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(line, "=")
 		u.properties[name] = strings.TrimSpace(u.properties[name] + " " + value) // Listen may repeat
@@ -79,7 +81,8 @@ func (s *unitSource) Read(ctx context.Context) (Facts, error) {
 	}
 	if changed := !maps.Equal(before, p); changed || s.reread {
 		events, err := s.journal(ctx, p["Id"])
-		if s.reread = changed || err != nil; err != nil {
+		s.reread = changed || err != nil
+		if err != nil {
 			return Facts{}, errors.New("the journal of systemd cannot be read")
 		}
 		s.events = events
@@ -89,8 +92,13 @@ func (s *unitSource) Read(ctx context.Context) (Facts, error) {
 		return t
 	}
 	i := Instance{
-		Part: s.name, State: p["ActiveState"], Phase: unitPhase(p), Failed: p["Result"] != "success",
-		Started: at("ExecMainStart"), Finished: at("StateChange"), Events: s.events,
+		Part:     s.name,
+		State:    p["ActiveState"],
+		Phase:    unitPhase(p),
+		Failed:   p["Result"] != "success",
+		Started:  at("ExecMainStart"),
+		Finished: at("StateChange"),
+		Events:   s.events,
 	}
 	if i.Phase == Restarting {
 		i.State = p["SubState"]

@@ -58,12 +58,18 @@ func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
 			}
 		case slices.Contains(p.Dependencies, i.Part) && i.Health != "healthy":
 			p.stopping = time.Time{}
-			return protocol.Wait{Code: protocol.WaitStart, Text: "the container of " + i.Part + " has not passed its HEALTHCHECK"}
+			return protocol.Wait{
+				Code: protocol.WaitStart,
+				Text: "the container of " + i.Part + " has not passed its HEALTHCHECK",
+			}
 		}
 	}
 	p.stopping = cmp.Or(p.stopping, now)
 	if old == "" || now.Sub(p.stopping) > p.Grace+killTime {
 		return protocol.Wait{}
 	}
-	return protocol.Wait{Code: protocol.WaitGrace, Text: "the old container of " + old + " has its stop_grace_period to finish"}
+	return protocol.Wait{
+		Code: protocol.WaitGrace,
+		Text: "the old container of " + old + " has its stop_grace_period to finish",
+	}
 }

@@ -42,7 +42,12 @@ func (p *Plan) decideAbsent(name string) Step {
 		return step(Stop, lacking)
 	}
 	p.Warn("the release lacks %s, but its container has data, and was kept", name)
-	return Step{Service: name, Action: Keep, Reason: "the release lacks it, but it has data", Deviation: observe.Obsolete}
+	return Step{
+		Service:   name,
+		Action:    Keep,
+		Reason:    "the release lacks it, but it has data",
+		Deviation: observe.Obsolete,
+	}
 }
 
 // mayRun includes a container that Docker starts at the next boot.

@@ -61,8 +61,13 @@ func (p *Plan) skipBlocked() {
 			continue
 		}
 		holder := outdated[at].Service()
-		p.Steps[i] = Step{Service: s.Name, Action: Skip, Reason: "the outdated container of " + holder + " has its port, volume or name"}
-		problem, remedy := s.Name+" cannot start, because "+p.Steps[i].Reason, "replace the container of "+holder
+		p.Steps[i] = Step{
+			Service: s.Name,
+			Action:  Skip,
+			Reason:  "the outdated container of " + holder + " has its port, volume or name",
+		}
+		problem := s.Name + " cannot start, because " + p.Steps[i].Reason
+		remedy := "replace the container of " + holder
 		p.Object(p.in.brings(s), problem, remedy)
 		p.Drift = append(p.Drift, api.Drift{Part: s.Name, Text: problem, Remedy: remedy + ", and deploy with -restart"})
 	}

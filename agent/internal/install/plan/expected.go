@@ -29,8 +29,13 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 		step := p.Step(s.Name)
 		passed, tested := o.WasHealthy[s.Name]
 		e := observe.Service{
-			Name: s.Name, Replicas: s.Replicas, OneShot: oneShot(s), WasUnhealthy: tested && !passed, Untested: !tested,
-			Deviation: step.Deviation, Daemon: p.isDaemon(s),
+			Name:         s.Name,
+			Replicas:     s.Replicas,
+			OneShot:      oneShot(s),
+			WasUnhealthy: tested && !passed,
+			Untested:     !tested,
+			Deviation:    step.Deviation,
+			Daemon:       p.isDaemon(s),
 		}
 		if s.Released() {
 			checked := o.Port != 0 && (s.Publishes(o.Port) || len(lasting) == 1)
@@ -81,9 +86,16 @@ func (p *Plan) isDaemon(s compose.Service) bool {
 // Instance returns a container as the observer sees it, without its events.
 func Instance(c compose.Container) observe.Instance {
 	return observe.Instance{
-		Part: c.Service(), Image: c.Config.Image, State: c.State.Status, Health: c.State.Health.Status,
-		Phase: observe.PhaseOf(c.State.Status), Policy: observe.PolicyOf(c.HostConfig.RestartPolicy.Name),
-		Failed: c.Failed(), Restarts: c.RestartCount,
-		Created: c.Created, Started: c.State.StartedAt, Finished: c.State.FinishedAt,
+		Part:     c.Service(),
+		Image:    c.Config.Image,
+		State:    c.State.Status,
+		Health:   c.State.Health.Status,
+		Phase:    observe.PhaseOf(c.State.Status),
+		Policy:   observe.PolicyOf(c.HostConfig.RestartPolicy.Name),
+		Failed:   c.Failed(),
+		Restarts: c.RestartCount,
+		Created:  c.Created,
+		Started:  c.State.StartedAt,
+		Finished: c.State.FinishedAt,
 	}
 }

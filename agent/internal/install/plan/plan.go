@@ -151,7 +151,9 @@ func (p *Plan) Step(name string) Step {
 
 // Containers returns the present containers of the services with some actions.
 func (p *Plan) Containers(actions ...Action) compose.Containers {
-	return p.in.Containers.Where(func(c compose.Container) bool { return slices.Contains(actions, p.Step(c.Service()).Action) })
+	return p.in.Containers.Where(func(c compose.Container) bool {
+		return slices.Contains(actions, p.Step(c.Service()).Action)
+	})
 }
 
 // Summary returns the steps as a deploy prints them.

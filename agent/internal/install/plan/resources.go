@@ -34,7 +34,8 @@ func (h History) Reconcile(r compose.Resource, identity string, f *Findings) (di
 	problem := "the release changes the " + r.String() + ", but Docker cannot change an existing " + r.Kind
 	f.Object(known.Latest != r.Digest, problem, "keep its definition, give it another name")
 	f.Drift = append(f.Drift, api.Drift{
-		Part: r.Name, Text: "the " + r.String() + " has another definition than the release",
+		Part:   r.Name,
+		Text:   "the " + r.String() + " has another definition than the release",
 		Remedy: "deploy its earlier definition, or give the " + r.Kind + " another name in the release",
 	})
 	return true

@@ -49,11 +49,15 @@ func (p *Plan) Stages() (stages []Stage) {
 }
 
 func awaitsAny(s compose.Service, others compose.Services) bool {
-	return slices.ContainsFunc(others, func(other compose.Service) bool { return s.Needs[other.Name] == compose.WhenCompleted })
+	return slices.ContainsFunc(others, func(other compose.Service) bool {
+		return s.Needs[other.Name] == compose.WhenCompleted
+	})
 }
 
 func (p *Plan) turns() map[string]turn {
-	early := p.in.Wanted.WithDependencies(func(s compose.Service) bool { return p.in.WithFiles && p.in.awaited(s.Name) })
+	early := p.in.Wanted.WithDependencies(func(s compose.Service) bool {
+		return p.in.WithFiles && p.in.awaited(s.Name)
+	})
 	leaving := p.Containers(Replace).Where(compose.Container.Runs)
 	turns := map[string]turn{}
 	for _, s := range p.in.Wanted {

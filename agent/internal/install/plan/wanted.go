@@ -19,29 +19,40 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	step := Step{Service: s.Name}
 	switch {
 	case len(own) == 0:
-		step.Action, step.Reason = Create, "it has no container"
+		step.Action = Create
+		step.Reason = "it has no container"
 	case p.keepsData(s):
-		step.Action, step.Reason = Keep, "a new container would lack its data"
+		step.Action = Keep
+		step.Reason = "a new container would lack its data"
 		step.Deviation = observe.OtherData
 	case p.replaced.Has(s.Name):
-		step.Action, step.Reason = Replace, in.whyReplaced(s)
+		step.Action = Replace
+		step.Reason = in.whyReplaced(s)
 	case !slices.ContainsFunc(own, compose.Container.Started):
-		step.Action, step.Reason = Replace, "it has never started"
+		step.Action = Replace
+		step.Reason = "it has never started"
 	case deviation != "" && in.awaited(s.Name):
-		step.Action, step.Reason = Replace, "it is a one-shot that has changed"
+		step.Action = Replace
+		step.Reason = "it is a one-shot that has changed"
 	case in.WithFiles && in.unknown(s) && in.awaited(s.Name):
-		step.Action, step.Reason = Replace, "it is a one-shot that may have changed"
+		step.Action = Replace
+		step.Reason = "it is a one-shot that may have changed"
 	case deviation != "" && !slices.ContainsFunc(own, works):
-		step.Action, step.Reason = Replace, "it has changed, and does not run"
+		step.Action = Replace
+		step.Reason = "it has changed, and does not run"
 	case deviation != "": // even without a volume, it may be a queue
-		step.Action, step.Reason = Keep, "it has changed, but lacks the label gossip.replace"
+		step.Action = Keep
+		step.Reason = "it has changed, but lacks the label gossip.replace"
 		step.Deviation = deviation
 	case len(running) == 0 && wasRetired(s, own[0]) && (in.WithFiles || in.RollsBack || in.Undoes):
-		step.Action, step.Reason = Replace, "an earlier install has stopped it"
+		step.Action = Replace
+		step.Reason = "an earlier install has stopped it"
 	case len(running) != s.Replicas:
-		step.Action, step.Reason = Start, "it does not run"
+		step.Action = Start
+		step.Reason = "it does not run"
 	default:
-		step.Action, step.Reason = Keep, "it runs"
+		step.Action = Keep
+		step.Reason = "it runs"
 	}
 	step.MustSucceed = p.mustSucceed(s, step.Action)
 	p.checkVolumes(s)

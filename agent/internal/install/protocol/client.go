@@ -45,7 +45,8 @@ func newRequest(order Order, value []byte) (req Call, err error) {
 	case len(value) > bundle.MaxValue:
 		err = fmt.Errorf("a release has at most %d KiB", bundle.MaxValue>>10)
 	case bundle.Is(value):
-		req.Release, req.Value = "", value
+		req.Release = ""
+		req.Value = value
 	case !req.Withdraws():
 		err = api.CheckRelease(req.Release)
 	}

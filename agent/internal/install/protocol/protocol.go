@@ -114,7 +114,8 @@ func encode(message any) []byte {
 // Line keeps as much of the beginning of an error, and of the end of a log, as fits.
 func (a Answer) Line() []byte {
 	for len(encode(a)) > MaxMessage {
-		a.Error, a.Log = a.Error[:len(a.Error)*3/4], a.Log[len(a.Log)/4:]
+		a.Error = a.Error[:len(a.Error)*3/4]
+		a.Log = a.Log[len(a.Log)/4:]
 	}
 	return encode(a)
 }
@@ -136,7 +137,8 @@ func (r Report) Line() []byte {
 // fitting returns the first items of a list that fit into a number of bytes.
 func fitting[T any](list []T, room int) []T {
 	for i, item := range list {
-		if room -= len(encode(item)); room < 0 {
+		room -= len(encode(item))
+		if room < 0 {
 			return list[:i]
 		}
 	}

@@ -42,7 +42,8 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 		}
 	}
 	what := "HTTP " + method + " " + shown(req.URL)
-	client, hops := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) }), redirects{check: c}
+	client := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) })
+	hops := redirects{check: c}
 	client.CheckRedirect = hops.follow
 	resp, err := client.Do(req)
 	if err != nil {
@@ -62,7 +63,8 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 		}
 		return failed(ctx, what+": "+resp.Status, err)
 	}
-	status, answer := service.Critical, resp.Status
+	status := service.Critical
+	answer := resp.Status
 	switch {
 	case resp.StatusCode/100 == 2:
 		status = service.Passing
@@ -70,7 +72,8 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 		status = service.Warning
 	case hops.away != nil:
 		body = nil // it repeats the whole URL
-		if answer += " to " + shown(hops.away) + advice(c, req); c.Redirects != definition.RedirectsLocal {
+		answer += " to " + shown(hops.away) + advice(c, req)
+		if c.Redirects != definition.RedirectsLocal {
 			status = redirected // earlier releases followed it, and an upgrade must turn nothing critical
 		}
 	case resp.StatusCode == http.StatusBadRequest, resp.StatusCode/100 == 3:
@@ -154,9 +157,11 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 		message = append(binary.AppendUvarint([]byte{1<<3 | 2}, uint64(len(name))), name...)
 	}
 	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // a short name
-	scheme, protocols := "http", func(p *http.Protocols) { p.SetUnencryptedHTTP2(true) }
+	scheme := "http"
+	protocols := func(p *http.Protocols) { p.SetUnencryptedHTTP2(true) }
 	if c.GRPCUseTLS {
-		scheme, protocols = "https", func(p *http.Protocols) { p.SetHTTP2(true) }
+		scheme = "https"
+		protocols = func(p *http.Protocols) { p.SetHTTP2(true) }
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+"://"+target+"/grpc.health.v1.Health/Check", strings.NewReader(string(frame)))
 	if err != nil {

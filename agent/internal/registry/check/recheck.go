@@ -46,7 +46,8 @@ func (r *Runner) Remeasure(id string) {
 func (r *Runner) Discard(id string) {
 	r.with(id, func(c *check) {
 		if c.result.Raw == "" {
-			c.result, c.reported = Result{Status: service.Critical}, Result{Status: service.Critical}
+			c.result = Result{Status: service.Critical}
+			c.reported = Result{Status: service.Critical}
 		}
 	})
 }

@@ -160,7 +160,9 @@ func (r *Runner) Set(checks []definition.Check) {
 		r.checks[def.ID] = c
 		wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
 		if def.Type == definition.TypeTTL {
-			wait, c.counting, c.expires = def.TTL, time.Now(), time.Now().Add(def.TTL)
+			wait = def.TTL
+			c.counting = time.Now()
+			c.expires = time.Now().Add(def.TTL)
 		}
 		c.timer = time.AfterFunc(wait, func() { r.start(c) })
 	}
@@ -203,7 +205,9 @@ func (r *Runner) Result(id string) Result {
 
 func (c *check) full() Result {
 	result := c.result
-	result.Expires, result.Successes, result.Failures = c.expires, c.tracker.successes, c.tracker.failures
+	result.Expires = c.expires
+	result.Successes = c.tracker.successes
+	result.Failures = c.tracker.failures
 	return result
 }
 
@@ -268,7 +272,8 @@ func (c *check) expireIn(d time.Duration) {
 }
 
 func (c *check) countDown(d time.Duration) {
-	c.counting, c.lost = time.Now(), 0
+	c.counting = time.Now()
+	c.lost = 0
 	c.expires = c.counting.Add(d)
 	c.timer.Reset(d)
 }
@@ -337,7 +342,8 @@ func (r *Runner) start(c *check) {
 		return
 	}
 	if c.stale {
-		c.cancel, c.stale = nil, false
+		c.cancel = nil
+		c.stale = false
 		c.timer.Reset(0)
 		return
 	}
@@ -349,7 +355,8 @@ func (r *Runner) start(c *check) {
 	c.runs++
 	r.runs.Add(1)
 	c.cancel, c.pace, c.result.Took = nil, paceOf(c.def, took), took
-	if c.result.Redirected = out.status == redirected; c.result.Redirected {
+	c.result.Redirected = out.status == redirected
+	if c.result.Redirected {
 		out.status = service.Passing
 	}
 	r.set(c, out.status, out.output)
@@ -375,11 +382,13 @@ func (c *check) next(took time.Duration) time.Duration {
 // set applies a result. The caller holds mu.
 func (r *Runner) set(c *check, status service.Status, output string) {
 	now := time.Now()
-	resumed, run := c.result.Obstacle != "", status
+	resumed := c.result.Obstacle != ""
+	run := status
 	if run == TimedOut {
 		status = service.Critical
 	}
-	c.result.Raw, c.result.Obstacle = status, ""
+	c.result.Raw = status
+	c.result.Obstacle = ""
 	r.wake()
 	c.tracker.threshold(c.def, status)
 	c.notePass(now, run)
@@ -390,7 +399,8 @@ func (r *Runner) set(c *check, status service.Status, output string) {
 		r.log(c, status)
 	}
 	if status != c.result.Status || c.result.Since.IsZero() {
-		c.result.Status, c.result.Since = status, now
+		c.result.Status = status
+		c.result.Since = now
 	}
 	news := status != c.reported.Status || c.result.Redirected != c.reported.Redirected || c.reported.Since.IsZero() ||
 		c.result.TimedOut() != c.reported.TimedOut()
@@ -434,12 +444,14 @@ func (r *Runner) report(c *check) {
 			if c.removed {
 				continue
 			}
-			c.reported, c.at = c.result, time.Now()
+			c.reported = c.result
+			c.at = time.Now()
 			result := c.result
 			r.mu.Unlock()
 			r.cfg.Changed(c.def.ID, result)
 			r.mu.Lock()
 		}
-		r.changed, r.reporting = nil, false
+		r.changed = nil
+		r.reporting = false
 	})
 }

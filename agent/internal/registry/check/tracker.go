@@ -17,16 +17,20 @@ type tracker struct {
 // and alias checks always do.
 func (t *tracker) threshold(def definition.Check, result service.Status) {
 	if !t.started || def.Type == definition.TypeTTL || def.Type == definition.TypeAlias {
-		t.started, t.successes, t.failures = true, def.SuccessBeforePassing, def.FailuresBeforeCritical
+		t.started = true
+		t.successes = def.SuccessBeforePassing
+		t.failures = def.FailuresBeforeCritical
 	}
 	if result != service.Critical {
-		t.successes, t.failures = t.successes+1, 0
+		t.successes = t.successes + 1
+		t.failures = 0
 		if t.successes >= def.SuccessBeforePassing {
 			t.status = result
 		}
 		return
 	}
-	t.successes, t.failures = 0, t.failures+1
+	t.successes = 0
+	t.failures = t.failures + 1
 	switch {
 	case t.failures >= def.FailuresBeforeCritical:
 		t.status = service.Critical

@@ -33,7 +33,8 @@ func shortage(err error) bool {
 // skip keeps the status of a check that could not start. The caller holds mu.
 func (r *Runner) skip(c *check, why string) {
 	first := c.result.Obstacle == ""
-	c.result.Obstacle, c.result.Skipped = Shorten(clean(why), maxLogged), time.Now()
+	c.result.Obstacle = Shorten(clean(why), maxLogged)
+	c.result.Skipped = time.Now()
 	c.result.Output = c.limited("the agent lacks the resources for this check, and keeps its last status: " + why)
 	if first {
 		r.cfg.Log.Warn("cannot start a health check; it keeps its status", "check", c.def.ID, "err", c.result.Obstacle)

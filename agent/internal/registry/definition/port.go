@@ -29,9 +29,11 @@ func (c Check) At(s Service, member string) Check {
 	switch host := cmp.Or(s.Address, member); {
 	case c.onlyPath():
 		origin := url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(int(s.Port)))}
-		c.HTTP, c.AtInstance = origin.String()+c.HTTP, true
+		c.HTTP = origin.String() + c.HTTP
+		c.AtInstance = true
 	case c.onlyPort():
-		c.TCP, c.AtInstance = net.JoinHostPort(host, c.TCP), true
+		c.TCP = net.JoinHostPort(host, c.TCP)
+		c.AtInstance = true
 	}
 	return c
 }

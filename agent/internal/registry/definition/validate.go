@@ -183,7 +183,8 @@ func (c Check) validateTarget() error {
 	if c.onlyPath() && c.ServiceID == "" {
 		return &FieldError{"http", errPathAlone}
 	}
-	switch c = c.At(Service{}, "localhost"); c.Type {
+	c = c.At(Service{}, "localhost")
+	switch c.Type {
 	case TypeHTTP:
 		u, err := url.Parse(c.HTTP)
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -342,5 +343,7 @@ func isAlphanumeric(r rune) bool {
 
 // isToken reports whether text can be a method or the name of a header.
 func isToken(text string) bool {
-	return !strings.ContainsFunc(text, func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("!#$%&'*+-.^_`|~", r) })
+	return !strings.ContainsFunc(text, func(r rune) bool {
+		return !isAlphanumeric(r) && !strings.ContainsRune("!#$%&'*+-.^_`|~", r)
+	})
 }

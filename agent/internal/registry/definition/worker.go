@@ -19,8 +19,15 @@ func (s Service) IsWorker() bool { return s.Port == 0 && s.Meta[WorkerMeta] == "
 func (s Service) WithWorkerCheck() Service {
 	if s.IsWorker() {
 		s.Checks = append(slices.Clip(s.Checks), Check{
-			ID: WorkerMeta + ":" + s.ID, Name: "worker", ServiceID: s.ID, Status: service.Critical, OutputMaxSize: MaxOutput,
-			Type: TypeWorker, Worker: s.Name, Interval: 2 * time.Second, Timeout: defaultLongTimeout,
+			ID:            WorkerMeta + ":" + s.ID,
+			Name:          "worker",
+			ServiceID:     s.ID,
+			Status:        service.Critical,
+			OutputMaxSize: MaxOutput,
+			Type:          TypeWorker,
+			Worker:        s.Name,
+			Interval:      2 * time.Second,
+			Timeout:       defaultLongTimeout,
 		})
 	}
 	return s

@@ -30,7 +30,8 @@ func (s *step) census() census {
 	c := census{drained: map[string]int{}}
 	for _, m := range s.Members {
 		// A member may still be drained by the rollout before, which a write of the key has ended.
-		r, out := s.Report(m.Name), s.out(m) || m.Up && s.Reports[m.Name].Changing()
+		r := s.Report(m.Name)
+		out := s.out(m) || m.Up && s.Reports[m.Name].Changing()
 		if out {
 			c.takeOut(m)
 		}
@@ -47,13 +48,15 @@ func (s *step) census() census {
 		case r.Phase == api.PhaseUpdated:
 			c.updated, c.proven = append(c.updated, m.Name), c.proven || s.proves(r)
 		default:
-			if c.remaining = append(c.remaining, m); m.Wave <= s.Decision.Progress.Wave {
+			c.remaining = append(c.remaining, m)
+			if m.Wave <= s.Decision.Progress.Wave {
 				c.due = append(c.due, m)
 			}
 		}
 	}
 	if len(c.remaining) == 0 {
-		c.due, c.remaining = c.again, c.again
+		c.due = c.again
+		c.remaining = c.again
 	}
 	retested := s.Decision.Progress.Retested
 	c.retest = len(c.remaining) > 0 && len(extend(retested, c.left...)) > len(retested)
@@ -107,7 +110,8 @@ func (s *step) advance() (watching bool) {
 		return false
 	}
 	if d.watching.IsZero() || d.wave != p.Wave {
-		d.watching, d.wave = s.Now, p.Wave
+		d.watching = s.Now
+		d.wave = p.Wave
 	}
 	switch ends := d.watching.Add(s.Plan.Watch()).UTC(); {
 	case len(c.updated) == 0 && len(c.remaining) == 0:
@@ -148,7 +152,8 @@ func (s *step) unproven(updated []string) string {
 // candidate if none has, or else with the approval, the next wave or the promotion.
 func (s *step) endWatch(c census) {
 	p := &s.Decision.Progress
-	s.Confirm, s.Watch = s.soundFirst(c.updated), s.timers.watching.UnixNano()
+	s.Confirm = s.soundFirst(c.updated)
+	s.Watch = s.timers.watching.UnixNano()
 	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())...)
 	if slices.Contains(c.updated, p.Canary) {
 		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
@@ -157,12 +162,14 @@ func (s *step) endWatch(c census) {
 	if s.onTrial() && c.proven {
 		p.Proven = true
 		p.Attempt = s.attempt()
-		if c = s.census(); len(c.due) > 0 {
+		c = s.census()
+		if len(c.due) > 0 {
 			s.admit(c)
 			return
 		}
 	}
-	if c.due = untilProven(c.remaining, p.Wave+1); !c.proven && c.due != nil {
+	c.due = untilProven(c.remaining, p.Wave+1)
+	if !c.proven && c.due != nil {
 		s.admit(c)
 		return
 	}
@@ -203,7 +210,8 @@ func (s *step) soundFirst(updated []string) []string {
 func untilProven(remaining []Member, wave int) (list []Member) {
 	for _, m := range remaining {
 		if m.Wave <= wave {
-			if list = append(list, m); canProve(m) {
+			list = append(list, m)
+			if canProve(m) {
 				return list
 			}
 		}
@@ -232,7 +240,9 @@ func (s *step) admit(c census) {
 			full = true
 			continue
 		}
-		alone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool { return s.Servers[name]-c.drained[name] > 1 })
+		alone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool {
+			return s.Servers[name]-c.drained[name] > 1
+		})
 		if len(alone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
 			return
 		}
@@ -242,7 +252,8 @@ func (s *step) admit(c census) {
 			continue
 		}
 		c.takeOut(m)
-		p.Admit, s.Confirm = append(p.Admit, m.Name), append(s.Confirm, m.Name)
+		p.Admit = append(p.Admit, m.Name)
+		s.Confirm = append(s.Confirm, m.Name)
 		if slices.Contains(s.Order.Excused, m.Name) {
 			p.Back = union(p.Back, []string{m.Name})
 		}

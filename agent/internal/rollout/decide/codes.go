@@ -41,7 +41,10 @@ func holdCode(hold string) string {
 
 // Wait replaces what the rollout waits for. Empty arguments end the wait.
 func (p *Progress) Wait(code, reason string) {
-	p.WaitsCode, p.Waits, p.WaitsFor, p.WatchEnds = code, reason, "", time.Time{}
+	p.WaitsCode = code
+	p.Waits = reason
+	p.WaitsFor = ""
+	p.WatchEnds = time.Time{}
 }
 
 func (s *step) wait(code, reason string) { s.Decision.Progress.Wait(code, reason) }

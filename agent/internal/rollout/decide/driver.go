@@ -110,7 +110,8 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		p.unpause()
 	}
 	p.Wait("", "")
-	s.starved, d.starved = d.starved, time.Time{}
+	s.starved = d.starved
+	d.starved = time.Time{}
 	s.track()
 	if p.State == api.RolloutRunning {
 		s.judge()
@@ -126,8 +127,10 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 
 // track removes members that have finished from the lists, and updates the timers.
 func (s *step) track() {
-	p, d := &s.Decision.Progress, s.timers
-	silent, changing := map[string]time.Time{}, map[string]time.Time{}
+	p := &s.Decision.Progress
+	d := s.timers
+	silent := map[string]time.Time{}
+	changing := map[string]time.Time{}
 	for _, m := range s.Members {
 		if !m.Up {
 			silent[m.Name] = cmp.Or(d.silent[m.Name], s.Now)
@@ -150,7 +153,8 @@ func (s *step) track() {
 		harmed[b] = cmp.Or(d.harmed[b], s.Now)
 	}
 	d.harmed = harmed
-	if d.away = cmp.Or(d.away, s.Now); len(s.Cluster.Away) == 0 {
+	d.away = cmp.Or(d.away, s.Now)
+	if len(s.Cluster.Away) == 0 {
 		d.away = time.Time{}
 	}
 	d.errors.begin(p.Wave, p.Attempt)
@@ -331,9 +335,11 @@ func (s *step) rollBack() {
 	}
 	due = slices.Concat(worse, failed, due)
 	free := min(len(due), s.Plan.Limit-out-len(broken))
-	switch p.unpause(); {
+	p.unpause()
+	switch {
 	case free > 0:
-		p.Return, s.Confirm = append(p.Return, due[:free]...), due[:free]
+		p.Return = append(p.Return, due[:free]...)
+		s.Confirm = due[:free]
 	case out > 0:
 	case len(due) > 0:
 		p.pause(codeStableFails, plain("the rollback has stopped, because the stable value fails on "+phrase.Some(broken)+"; the cause was: ").then(p.cause()))
@@ -349,18 +355,24 @@ func (s *step) end(state api.RolloutState) {
 	p := &s.Decision.Progress
 	if p.Ended.IsZero() {
 		p.Warnings = extend(p.Warnings, s.notices(s.Members)...)
-		p.Ended, p.Results = s.Now.UTC(), map[string]Result{}
+		p.Ended = s.Now.UTC()
+		p.Results = map[string]Result{}
 		errs := 0
 		for _, m := range s.Members {
 			if result := s.result(s.Report(m.Name), m, state); result.Phase != api.PhaseWaiting {
-				if errs += count(result.Error != ""); errs > maxErrors {
-					result.Error, result.PublicError = "", ""
+				errs += count(result.Error != "")
+				if errs > maxErrors {
+					result.Error = ""
+					result.PublicError = ""
 				}
 				p.Results[m.Name] = result
 			}
 		}
 	}
-	p.State, p.Admit, p.Return, s.Wake = state, nil, nil, time.Time{}
+	p.State = state
+	p.Admit = nil
+	p.Return = nil
+	s.Wake = time.Time{}
 	p.Improved = nil
 	p.Wait("", "")
 	p.unpause()

@@ -46,8 +46,11 @@ func between(first, second map[Counter]Flow, ids []Counter) (t tally) {
 		}
 		ended := is.Total - was.Total
 		t.counters++
-		t.carried, t.sent, t.waiting = t.carried+was.Waiting, t.sent+is.Sent-was.Sent, t.waiting+is.Waiting
-		t.ended, t.answered = t.ended+ended, t.answered+ended-min(ended, is.Errors-was.Errors)
+		t.carried = t.carried + was.Waiting
+		t.sent = t.sent + is.Sent - was.Sent
+		t.waiting = t.waiting + is.Waiting
+		t.ended = t.ended + ended
+		t.answered = t.answered + ended - min(ended, is.Errors-was.Errors)
 		t.everAnswered = t.everAnswered || is.Total > is.Errors
 	}
 	return t
@@ -105,7 +108,8 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 	maps.DeleteFunc(stalls, func(name string, _ stall) bool { return r.Report(name).Phase != api.PhaseUpdated })
 	for name, ids := range updated {
 		st := stalls[name]
-		if st.own = between(st.first, flows, ids); !st.own.stalls() {
+		st.own = between(st.first, flows, ids)
+		if !st.own.stalls() {
 			stalls[name] = stall{first: flows, since: now, answered: st.answered || st.own.answered > 0}
 			continue
 		}

@@ -126,9 +126,11 @@ func (s *step) holdForCapacity(services []string) {
 		phrase.Some(services), s.Plan.Servers[services[0]])
 	wait := capacityWait
 	if slices.ContainsFunc(services, func(name string) bool { return s.Updating[name] > 0 }) {
-		wait, reason = max(wait, s.Plan.Timeout()), reason+", and others are being updated"
+		wait = max(wait, s.Plan.Timeout())
+		reason = reason + ", and others are being updated"
 	}
-	if s.timers.starved = cmp.Or(s.starved, s.Now); !s.passed(s.timers.starved, wait) {
+	s.timers.starved = cmp.Or(s.starved, s.Now)
+	if !s.passed(s.timers.starved, wait) {
 		s.wait(codeLastInstance, "waiting, because "+reason)
 		return
 	}
@@ -160,7 +162,8 @@ func (s *step) holdForBystanders() bool {
 	lasting := false
 	for _, b := range s.Bystanders {
 		if !s.overrides(holdBystander + b.Service) {
-			names, services = append(names, b.ID+" on "+b.Member), extend(services, b.Service)
+			names = append(names, b.ID+" on "+b.Member)
+			services = extend(services, b.Service)
 			lasting = s.passed(s.timers.harmed[b], s.Plan.Patience()) || lasting
 		}
 	}

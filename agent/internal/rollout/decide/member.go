@@ -47,14 +47,18 @@ type Host struct {
 // changes. old must belong to the rollout.
 func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	m := &member{Report: old, rollout: r, plan: r.Plan, progress: r.Current(), host: h}
-	if m.Report = m.WithNotice(h.Notice); h.Waited > 0 {
+	m.Report = m.WithNotice(h.Notice)
+	if h.Waited > 0 {
 		m.Deadline = m.Deadline.Add(h.Waited)
 	}
 	switch {
 	case m.returning():
 		m.stepBack()
 	case m.Phase == api.PhaseReturnFailed && h.Done && h.Error == "":
-		m.Phase, m.ReturnError, m.PublicReturnError, m.Broken = api.PhaseReturned, "", "", false
+		m.Phase = api.PhaseReturned
+		m.ReturnError = ""
+		m.PublicReturnError = ""
+		m.Broken = false
 	case r.Overwritten():
 		m.release()
 	case m.updating():
@@ -62,7 +66,8 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	case m.Busy():
 		m.hold()
 	case m.admitted() && m.undone():
-		if m.Attempt = m.progress.Attempt; m.Phase == api.PhaseWaiting {
+		m.Attempt = m.progress.Attempt
+		if m.Phase == api.PhaseWaiting {
 			m.Phase = api.PhaseReturned
 		}
 	case m.admitted():
@@ -104,7 +109,8 @@ func Restored(old Report, plan *Plan, now time.Time) Report {
 // has interrupted gets its whole time again.
 func Rebooted(old Report, plan *Plan, now time.Time) Report {
 	m := &member{Report: old, plan: plan, host: Host{Now: now}}
-	switch m.Stopped = false; {
+	m.Stopped = false
+	switch {
 	case m.Phase == api.PhaseDraining && !m.Touched: // a drain fails until the agent has rejoined
 		m.rest(api.PhaseWaiting)
 	case m.updating():
@@ -135,10 +141,14 @@ func (m *member) admitted() bool {
 func (m *member) enter(phase api.RolloutPhase) { m.enterFor(phase, m.timeOf(phase)) }
 
 func (m *member) enterFor(phase api.RolloutPhase, limit time.Duration) {
-	m.Phase, m.Deadline = phase, m.host.Now.Add(limit).UTC()
+	m.Phase = phase
+	m.Deadline = m.host.Now.Add(limit).UTC()
 }
 
-func (m *member) rest(phase api.RolloutPhase) { m.Phase, m.Drain = phase, false }
+func (m *member) rest(phase api.RolloutPhase) {
+	m.Phase = phase
+	m.Drain = false
+}
 
 // slack lets a wait for load balancers end before its phase does, so that the error names them.
 const slack = 2 * time.Second
@@ -162,15 +172,24 @@ func (m *member) begin() {
 	if !m.HasCandidate() {
 		m.Report = Report{ID: m.ID}
 	}
-	m.Attempt, m.Drain = m.progress.Attempt, !m.plan.Options.NoDrain
-	m.Error, m.PublicError, m.Hold, m.Broken, m.Unhealthy = "", "", "", false, false
+	m.Attempt = m.progress.Attempt
+	m.Drain = !m.plan.Options.NoDrain
+	m.Error = ""
+	m.PublicError = ""
+	m.Hold = ""
+	m.Broken = false
+	m.Unhealthy = false
 	m.enter(api.PhaseDraining)
 }
 
 // note keeps the state of the member before its first change.
 func (m *member) note() {
 	h := m.host
-	m.Touched, m.Before, m.Down, m.Idle, m.Withheld = true, h.Before, h.Down, h.Idle, h.Withheld
+	m.Touched = true
+	m.Before = h.Before
+	m.Down = h.Down
+	m.Idle = h.Idle
+	m.Withheld = h.Withheld
 	m.Parts = h.Parts
 	if h.Before != nil {
 		m.Critical, m.Warning = h.Before.Has(service.Critical), h.Before.Has(service.Warning)
@@ -184,7 +203,10 @@ func (m *member) stepForward() {
 		m.Retired = true
 		m.rest(api.PhaseUpdated)
 	case h.Done && h.Error != "":
-		m.Error, m.PublicError, m.Hold, m.Attempt = h.Error, h.PublicError, h.Hold, m.progress.Attempt
+		m.Error = h.Error
+		m.PublicError = h.PublicError
+		m.Hold = h.Hold
+		m.Attempt = m.progress.Attempt
 		if m.Touched && m.keepsCandidate() && h.Isolated.IsZero() {
 			m.rest(api.PhaseFailed)
 		} else {
@@ -245,17 +267,23 @@ func (m *member) hold() {
 		m.Retired = h.Error != ""
 		m.Unhealthy = m.Unhealthy && (m.Retired || h.Down) // a later pass is proof, too
 	default:
-		m.Phase, m.Error, m.Attempt, m.Broken, m.Retired = api.PhaseFailed, h.Error, m.progress.Attempt, !h.Differs, false
+		m.Phase = api.PhaseFailed
+		m.Error = h.Error
+		m.Attempt = m.progress.Attempt
+		m.Broken = !h.Differs
+		m.Retired = false
 		m.host.Failed = h.Now
 	}
 	returns := m.Phase == api.PhaseFailed && !m.keepsCandidate()
 	m.Drain = returns && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
 	switch {
 	case m.cutOff():
-		m.Error, m.Attempt = cmp.Or(m.Error, "it lost contact with the cluster after the change"), m.progress.Attempt
+		m.Error = cmp.Or(m.Error, "it lost contact with the cluster after the change")
+		m.Attempt = m.progress.Attempt
 		fallthrough
 	case m.undone() && m.turn(), returns && m.plan.Kind().Restores() && !m.undone(), returns && m.orphanTurn():
-		m.Drain, m.Broken = !m.plan.Options.NoDrain, m.Broken || m.progress.Blamed == m.host.Name
+		m.Drain = !m.plan.Options.NoDrain
+		m.Broken = m.Broken || m.progress.Blamed == m.host.Name
 		m.enter(api.PhaseReturnDraining)
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
 		m.begin()
@@ -327,7 +355,9 @@ func (m *member) stepBack() {
 	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
 		m.enter(api.PhaseReturning)
 	case m.host.Error != "":
-		m.ReturnError, m.PublicReturnError, m.Broken = m.host.Error, m.host.PublicError, m.host.Broken
+		m.ReturnError = m.host.Error
+		m.PublicReturnError = m.host.PublicError
+		m.Broken = m.host.Broken
 		m.rest(api.PhaseReturnFailed)
 	default:
 		m.Broken = false

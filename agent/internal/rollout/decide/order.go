@@ -40,13 +40,16 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 		o.Skips = r.watchEnds()
 		return o
 	case api.RolloutRetry:
-		o.Action, o.By, o.Attempt = api.RolloutResume, by, o.Attempt+1
+		o.Action = api.RolloutResume
+		o.By = by
+		o.Attempt = o.Attempt + 1
 		return o
 	case api.RolloutApprove:
 		action = api.RolloutResume
 	}
 	if o.Action != api.RolloutAbort {
-		o.Action, o.By = action, by
+		o.Action = action
+		o.By = by
 	}
 	if action == api.RolloutPause {
 		return o
@@ -67,7 +70,8 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 // Precedes reports whether the rollout of another key must wait for this one. Their gates would take
 // each other's restarts for failures, and together they would exceed their limits.
 func (r Rollout) Precedes(other Rollout, earlier bool) bool {
-	a, b := r.Plan.Options.Service, other.Plan.Options.Service
+	a := r.Plan.Options.Service
+	b := other.Plan.Options.Service
 	if a != b && a != "" && b != "" {
 		return false
 	}

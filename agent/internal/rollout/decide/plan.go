@@ -56,14 +56,20 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	for i := range members {
 		members[i].Idle = members[i].Idle && p.Handled
 	}
-	if sortMembers(members); o.Deploy {
+	sortMembers(members)
+	if o.Deploy {
 		unrecoveredFirst(members)
 	}
 	for i, m := range members {
 		if i == 0 || slices.Contains(ends, i) || m.Group != members[i-1].Group {
 			p.Waves++
 		}
-		p.Members = append(p.Members, Planned{Name: m.Name, Wave: p.Waves, Idle: m.Idle, Note: strings.Join(m.Notes, "; ")})
+		p.Members = append(p.Members, Planned{
+			Name: m.Name,
+			Wave: p.Waves,
+			Idle: m.Idle,
+			Note: strings.Join(m.Notes, "; "),
+		})
 	}
 	if o.PauseAfter > p.Waves {
 		return nil, fmt.Errorf("cannot pause after wave %d: the last one is %d", o.PauseAfter, p.Waves)
@@ -76,7 +82,8 @@ func (p *Plan) Warn(readers []string) {
 	selected := map[string]bool{}
 	var idle []string
 	for _, m := range p.Members {
-		if selected[m.Name] = true; m.Idle {
+		selected[m.Name] = true
+		if m.Idle {
 			idle = append(idle, m.Name)
 		}
 	}
@@ -101,10 +108,12 @@ func sortMembers(members []Selected) {
 	slices.SortStableFunc(members, func(a, b Selected) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), min(a.Serves, 1)-min(b.Serves, 1))
 	})
-	serving, best := 0, 0
+	serving := 0
+	best := 0
 	for i, m := range members {
 		better := m.Serves > 0 && cmp.Or(m.Serves-members[best].Serves, m.Passing-members[best].Passing) > 0
-		if serving += min(m.Serves, 1); better && !m.Idle && m.Group == members[0].Group {
+		serving += min(m.Serves, 1)
+		if better && !m.Idle && m.Group == members[0].Group {
 			best = i
 		}
 	}

@@ -54,7 +54,8 @@ func (p *Progress) conclude(state api.RolloutState, cause text) {
 // pause sets why the rollout is paused.
 func (p *Progress) pause(code string, reason text, holds ...string) {
 	p.Halt, p.PublicHalt = reason.fields()
-	p.HaltCode, p.Holds = code, holds
+	p.HaltCode = code
+	p.Holds = holds
 }
 
 func (p *Progress) unpause() { p.pause("", text{}) }

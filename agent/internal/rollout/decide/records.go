@@ -339,9 +339,14 @@ func (r Rollout) Current() Progress {
 	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
 		other := r.Progress[driver]
 		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
-		p.Untested, p.Proven = p.Untested || other.Untested, p.Proven || other.Proven
+		p.Untested = p.Untested || other.Untested
+		p.Proven = p.Proven || other.Proven
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
-			p.State, p.Cause, p.PublicCause, p.Ended, p.Results = other.State, other.Cause, other.PublicCause, other.Ended, other.Results
+			p.State = other.State
+			p.Cause = other.Cause
+			p.PublicCause = other.PublicCause
+			p.Ended = other.Ended
+			p.Results = other.Results
 		}
 		if !own || other.Seq > p.Seq { // these members may be on their way
 			p.Admit, p.Return, p.Attempt = union(p.Admit, other.Admit), union(p.Return, other.Return), max(p.Attempt, other.Attempt)

@@ -96,8 +96,10 @@ func (e *errorCount) begin(wave, attempt int) {
 		judged := resumed || e.doubt != nil && r.Errors < r.Total
 		return r.Total >= minRequests || r.Errors > 0 && judged
 	})
-	e.wave, e.attempt = wave, attempt
-	e.others, e.doubt = Responses{}, nil
+	e.wave = wave
+	e.attempt = attempt
+	e.others = Responses{}
+	e.doubt = nil
 }
 
 func (e *errorCount) beginDoubt(now time.Time) {
@@ -111,12 +113,14 @@ func (e *errorCount) beginDoubt(now time.Time) {
 func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string) {
 	e := &d.errors
 	if e.updated == nil {
-		e.updated, e.last = map[string]Responses{}, map[Counter]reading{}
+		e.updated = map[string]Responses{}
+		e.last = map[Counter]reading{}
 	}
 	var unchanged Responses
 	anyUpdated := false
 	for id, now := range counters {
-		phase, last := r.Phase(id.Member), e.last[id]
+		phase := r.Phase(id.Member)
+		last := e.last[id]
 		e.last[id] = reading{now, phase}
 		if now.Total < last.Total || now.Errors < last.Errors { // the load balancer has reloaded
 			last.Responses = Responses{}
@@ -135,7 +139,8 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 	}
 	e.recent = e.recent.plus(unchanged)
 	if e.recent.Total >= earlierRequests {
-		e.older, e.recent = e.recent, Responses{}
+		e.older = e.recent
+		e.recent = Responses{}
 	}
 	e.problem = problem
 }

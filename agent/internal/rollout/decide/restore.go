@@ -27,7 +27,8 @@ func (s *step) attempt() int { return s.Order.Attempt + count(s.Decision.Progres
 // setAside sorts a member that has failed.
 func (s *step) setAside(c *census, m Member) {
 	r := s.Report(m.Name)
-	if c.failed = append(c.failed, m.Name); s.onTrial() {
+	c.failed = append(c.failed, m.Name)
+	if s.onTrial() {
 		return
 	}
 	if !s.reported(r) {
@@ -57,7 +58,8 @@ func (s *step) failRestore(c census) bool {
 // already have its value: a pause would keep the next deploy waiting.
 func (s *step) holdForBroken(broken, updated []string) {
 	reason := "it has failed on " + phrase.Some(broken) + ", and no further member may be out of traffic"
-	switch s.timers.starved = cmp.Or(s.starved, s.Now); {
+	s.timers.starved = cmp.Or(s.starved, s.Now)
+	switch {
 	case !s.passed(s.timers.starved, s.Plan.Patience()):
 		s.wait(codeBroken, "waiting for "+phrase.Some(broken)+" to serve again")
 	case s.Plan.Kind() != kind.Repair:
@@ -65,7 +67,8 @@ func (s *step) holdForBroken(broken, updated []string) {
 	case len(updated) == 0:
 		s.fail(plain(reason))
 	default:
-		s.Confirm, s.Promote = updated, true
+		s.Confirm = updated
+		s.Promote = true
 		s.Decision.Progress.Warnings = extend(s.Decision.Progress.Warnings, "the repair has ended early: "+reason)
 	}
 }
@@ -91,7 +94,9 @@ func addFailures(s *api.Rollout) {
 			names = append(names, m.Name)
 		}
 	}
-	if slices.Sort(names); len(names) > 0 {
-		s.Reason, s.Code = "it has failed on "+phrase.Some(names), codeFailed
+	slices.Sort(names)
+	if len(names) > 0 {
+		s.Reason = "it has failed on " + phrase.Some(names)
+		s.Code = codeFailed
 	}
 }

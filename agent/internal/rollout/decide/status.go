@@ -103,21 +103,36 @@ func (r Rollout) notices(members []Member) (list []string) {
 
 // Status describes a rollout. members are as in Cluster, and lost is as for Paused.
 func (r Rollout) Status(members []Member, lost string) api.Rollout {
-	plan, p := r.Plan, r.Current()
+	plan := r.Plan
+	p := r.Current()
 	s := api.Rollout{
-		ID: plan.ID, Key: plan.Key, State: p.State, Reason: cmp.Or(p.Cause, p.Waits), Driver: r.Driver(),
-		Version: plan.Version, Options: plan.Options, MaxUnavailable: plan.Limit,
-		Undoes: plan.Undoes, Wave: p.Wave, Waves: max(plan.lastWave(members), p.Wave), Started: plan.Started, Ended: p.Ended, Warnings: extend(plan.Warnings, p.Warnings...),
+		ID:             plan.ID,
+		Key:            plan.Key,
+		State:          p.State,
+		Reason:         cmp.Or(p.Cause, p.Waits),
+		Driver:         r.Driver(),
+		Version:        plan.Version,
+		Options:        plan.Options,
+		MaxUnavailable: plan.Limit,
+		Undoes:         plan.Undoes,
+		Wave:           p.Wave,
+		Waves:          max(plan.lastWave(members), p.Wave),
+		Started:        plan.Started,
+		Ended:          p.Ended,
+		Warnings:       extend(plan.Warnings, p.Warnings...),
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
 	s.StartedOn, s.StartedBy, s.Services = plan.Starter, plan.Caller, slices.Sorted(maps.Keys(plan.Servers))
-	s.Blamed, s.Untested = p.Blamed, p.Untested || plan.Uncounted
+	s.Blamed = p.Blamed
+	s.Untested = p.Untested || plan.Uncounted
 	if plan.Created != 0 {
 		s.StableVersion = plan.Base
 	}
 	switch code, paused := r.paused(lost); {
 	case paused != "":
-		s.State, s.Code, s.Reason = api.RolloutPaused, code, paused
+		s.State = api.RolloutPaused
+		s.Code = code
+		s.Reason = paused
 		s.NeedsApproval = r.needsApproval()
 		s.NoDriver = r.Paused("") == ""
 		if p.State == api.RolloutRunning && plan.Created != 0 {
@@ -126,11 +141,13 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:
-		s.State, s.Reason = api.RolloutRollingBack, "aborted on "+r.Order.By
+		s.State = api.RolloutRollingBack
+		s.Reason = "aborted on " + r.Order.By
 	case p.Cause == "":
 		s.Code, s.WatchEnds = p.WaitsCode, r.watchEnds()
 	}
-	notes, listed := map[string]string{}, map[string]bool{}
+	notes := map[string]string{}
+	listed := map[string]bool{}
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
 			notes[m.Name] = m.Note
@@ -146,7 +163,8 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		s.Updated += count(status.Phase == api.PhaseUpdated)
 		s.Unchanged += count(status.Phase == api.PhaseUnchanged)
 	}
-	if s.Total = len(s.Members); p.State == api.RolloutPromoted && plan.Kind().Restores() {
+	s.Total = len(s.Members)
+	if p.State == api.RolloutPromoted && plan.Kind().Restores() {
 		addFailures(&s)
 	}
 	var skipped []api.RolloutMember
@@ -174,7 +192,8 @@ func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMemb
 	}
 	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: result.Phase, Note: note, Error: result.Error}
 	if m.Up && report.Changing() && result.Phase == report.Phase {
-		s.Waits, s.Code = report.Waits, report.WaitsCode
+		s.Waits = report.Waits
+		s.Code = report.WaitsCode
 	}
 	switch {
 	case !m.Up && report.Busy() && !r.Overwritten():

@@ -45,62 +45,84 @@ var sections = []section{
 	{name: "idle", tests: []test{{"cost", (*bench).testIdle}}},
 	{name: "storm", tests: []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
 	{name: "power", tests: []test{{"cut", (*bench).testPowerLoss}}},
-	{name: "events", tests: []test{
-		{"few", (*bench).testFewEvents},
-		{"event", (*bench).testEvents},
-		{"rate", (*bench).testRates},
-		{"missed", (*bench).testMissed},
-		{"loss", (*bench).testLoss},
-	}},
-	{name: "members", tests: []test{
-		{"leave", (*bench).testLeaves},
-		{"kill", (*bench).testKills},
-		{"silent", (*bench).testSilence},
-		{"restart", (*bench).testRestarts},
-		{"overlap", (*bench).testOverlap},
-	}},
+	{
+		name: "events",
+		tests: []test{
+			{"few", (*bench).testFewEvents},
+			{"event", (*bench).testEvents},
+			{"rate", (*bench).testRates},
+			{"missed", (*bench).testMissed},
+			{"loss", (*bench).testLoss},
+		},
+	},
+	{
+		name: "members",
+		tests: []test{
+			{"leave", (*bench).testLeaves},
+			{"kill", (*bench).testKills},
+			{"silent", (*bench).testSilence},
+			{"restart", (*bench).testRestarts},
+			{"overlap", (*bench).testOverlap},
+		},
+	},
 	{name: "start", tests: []test{{"many", (*bench).testMassStart}, {"most", (*bench).testPowerCut}}},
-	{name: "dns", tests: []test{
-		{"core", testDNS("8 sockets", "A,service,SRV,NXDOMAIN")},
-		{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
-		{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
-	}},
+	{
+		name: "dns",
+		tests: []test{
+			{"core", testDNS("8 sockets", "A,service,SRV,NXDOMAIN")},
+			{"sockets", testDNS("256 sockets, one open query in each", "A", "-sockets=256", "-outstanding=1")},
+			{"light", testDNS("10,000 queries a second", "service", "-rate=10000")},
+		},
+	},
 	{name: "fleet", tests: []test{{"changes", (*bench).testFleet}}},
 	{name: "waves", tests: []test{{"installs", (*bench).testSlowInstalls}, {"scaling", (*bench).testScaling}}},
 	{name: "containers", tests: []test{{containersTest, (*bench).testContainers}}},
 	{name: "files", tests: []test{{"full", (*bench).testFiles}}},
 	{name: "rpc", tests: []test{{"calls", (*bench).testCalls}}},
 	{name: "http", tests: []test{{"requests", (*bench).testRequests}, {"blocking", (*bench).testBlocking}}},
-	{name: "entries", tests: []test{
-		{"spread", (*bench).testSpread},
-		{"return", (*bench).testReturn},
-		{"new", (*bench).testNew},
-		{"writes", (*bench).testWriteRate},
-		{"partition", (*bench).testLossAndSplit},
-		{"read", (*bench).testRead},
-	}},
+	{
+		name: "entries",
+		tests: []test{
+			{"spread", (*bench).testSpread},
+			{"return", (*bench).testReturn},
+			{"new", (*bench).testNew},
+			{"writes", (*bench).testWriteRate},
+			{"partition", (*bench).testLossAndSplit},
+			{"read", (*bench).testRead},
+		},
+	},
 	{name: "services", tests: []test{{"crash", (*bench).testCrash}, {"checks", (*bench).testChecks}}},
 	{name: "observing", tests: []test{{"installers", (*bench).testObserving}}},
 	{name: "growth", tests: []test{{"host", (*bench).testHost}, {"catalog", (*bench).testCatalog}}},
-	{name: "tools", tests: []test{
-		{"status", testTools((*tools).status)},
-		{"browser", testTools((*tools).browser)},
-		{"lbsync", testTools((*tools).syncHAProxy)},
-	}},
-	{name: "sites", tests: []test{
-		{"question", (*bench).testRemote},
-		{"failover", (*bench).testFailover},
-		{"gateway", (*bench).testGateways},
-		{"copy", (*bench).testCopyCosts},
-		{outageTest, (*bench).testOutage},
-	}},
+	{
+		name: "tools",
+		tests: []test{
+			{"status", testTools((*tools).status)},
+			{"browser", testTools((*tools).browser)},
+			{"lbsync", testTools((*tools).syncHAProxy)},
+		},
+	},
+	{
+		name: "sites",
+		tests: []test{
+			{"question", (*bench).testRemote},
+			{"failover", (*bench).testFailover},
+			{"gateway", (*bench).testGateways},
+			{"copy", (*bench).testCopyCosts},
+			{outageTest, (*bench).testOutage},
+		},
+	},
 	{name: "balancers", tests: []test{{"haproxy", testBalancer("HAProxy")}, {"nginx", testBalancer("nginx")}}},
-	{name: "scale", long: true, tests: []test{
-		{"lan", (*bench).testLANBatches},
-		{"wan", (*bench).testWANBatches},
-		{"serf-wan", (*bench).testSerfBatches},
-		{"join", (*bench).testJoinCost},
-	}},
+	{
+		name: "scale",
+		long: true,
+		tests: []test{
+			{"lan", (*bench).testLANBatches},
+			{"wan", (*bench).testWANBatches},
+			{"serf-wan", (*bench).testSerfBatches},
+			{"join", (*bench).testJoinCost},
+		},
+	},
 }
 
 // partOf names the test that includes another measurement.
@@ -151,9 +173,12 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	for _, s := range all {
 		whole := len(names) == 0 && !s.long || slices.Contains(names, s.name)
 		results := &table{}
-		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool { return !whole && !slices.Contains(names, t.name) })
+		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool {
+			return !whole && !slices.Contains(names, t.name)
+		})
 		failures = append(failures, s.measure(ctx, set, results))
-		if fmt.Fprint(out, results); ctx.Err() != nil {
+		fmt.Fprint(out, results)
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if whole && set.page != "" && !s.long {
@@ -169,7 +194,8 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 	if s.long {
 		set.timeout *= 3
 	}
-	failures, alone := make([]error, len(s.tests)), make(chan struct{})
+	failures := make([]error, len(s.tests))
+	alone := make(chan struct{})
 	run := func(i int, set settings) {
 		t := s.tests[i]
 		progress("%s: %s", s.name, t.name)

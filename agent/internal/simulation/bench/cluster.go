@@ -178,7 +178,9 @@ func (c *cluster) spawn(i int) (*agent, error) {
 	}
 	a := &agent{name: agentName(i), rpcAddr: c.clientAddr(i, rpcPort)}
 	if c.net != nil {
-		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return c.net.Dial(ctx, c.first+i, a.rpcAddr) }
+		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return c.net.Dial(ctx, c.first+i, a.rpcAddr)
+		}
 	}
 	args := append(c.args(i), "-log-level=err")
 	if i > 0 && c.kind.label == serf {
@@ -201,7 +203,8 @@ func (c *cluster) args(i int) []string {
 		args = append(args, "-config-dir="+c.configDir(i))
 	}
 	option := func(on bool, name string, port uint16) {
-		if name += "="; on {
+		name += "="
+		if on {
 			name += c.clientAddr(i, port).String()
 		}
 		args = append(args, name)
@@ -242,7 +245,8 @@ func (c *cluster) startOn(i int, cmd *exec.Cmd) (err error) {
 // output runs a program on the host of an agent, and returns all that it prints.
 func (c *cluster) output(i int, cmd *exec.Cmd) (string, error) {
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := c.startOn(i, cmd)
 	if err == nil {
 		err = cmd.Wait()

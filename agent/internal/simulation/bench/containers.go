@@ -96,7 +96,8 @@ func (d dockerHosts) measureDeploys() error {
 			command = "! " + command
 		}
 		var out string
-		if out, err = d.measure(gossip, c, command); c == goodRelease || c == quickRelease {
+		out, err = d.measure(gossip, c, command)
+		if c == goodRelease || c == quickRelease {
 			turns = append(turns, turnTimes(out)...)
 		}
 	}
@@ -172,7 +173,8 @@ func (d dockerHosts) measure(program string, c rollingCase, command string) (out
 	results, err := d.underLoad(func() (err error) {
 		start = time.Now()
 		out, err = d.shell(dockerEdge, command)
-		if end = time.Now(); err != nil {
+		end = time.Now()
+		if err != nil {
 			return err
 		}
 		return d.awaitRelease(strings.ToLower(program) + "-" + c.serves)
@@ -181,7 +183,9 @@ func (d dockerHosts) measure(program string, c rollingCase, command string) (out
 		return "", err
 	}
 	fmt.Fprint(os.Stderr, out)
-	failed, last, gaps := 0.0, map[string]clientResult{}, map[string]float64{}
+	failed := 0.0
+	last := map[string]clientResult{}
+	gaps := map[string]float64{}
 	var changed time.Time
 	for _, r := range results {
 		if r.Error != "" {
@@ -189,7 +193,8 @@ func (d dockerHosts) measure(program string, c rollingCase, command string) (out
 			continue
 		}
 		if before, seen := last[r.Server]; seen {
-			if gaps[r.Server] = max(gaps[r.Server], r.Start.Sub(before.Start).Seconds()); r.Body != before.Body {
+			gaps[r.Server] = max(gaps[r.Server], r.Start.Sub(before.Start).Seconds())
+			if r.Body != before.Body {
 				changed = r.End
 			}
 		}

@@ -73,7 +73,8 @@ func (c *crowd) listen(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, tcp.Close())
 	}
-	c.tcp, c.udp = tcp, udp.(*net.UDPConn)
+	c.tcp = tcp
+	c.udp = udp.(*net.UDPConn)
 	c.running.Go(c.servePackets)
 	c.running.Go(func() {
 		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
@@ -85,12 +86,14 @@ func (c *crowd) listen(ctx context.Context) error {
 
 // stop waits until the agent has closed its connections.
 func (c *crowd) stop() {
-	_, _ = c.tcp.Close(), c.udp.Close()
+	_ = c.tcp.Close()
+	_ = c.udp.Close()
 	c.running.Wait()
 }
 
 func (c *crowd) servePackets() {
-	buf, control := make([]byte, 64<<10), make([]byte, syscall.CmsgSpace(syscall.SizeofInet4Pktinfo))
+	buf := make([]byte, 64<<10)
+	control := make([]byte, syscall.CmsgSpace(syscall.SizeofInet4Pktinfo))
 	for {
 		n, _, _, from, err := c.udp.ReadMsgUDPAddrPort(buf, control)
 		if err != nil {
@@ -128,7 +131,8 @@ func (c *crowd) answerPacket(member string, packet []byte) []byte {
 func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 	const kindToken, tokenSize = 254, 8
 	if r.Flags&wire.FlagToken != 0 {
-		r.Body, limit = r.Body[tokenSize:], peer.MaxLarge
+		r.Body = r.Body[tokenSize:]
+		limit = peer.MaxLarge
 	}
 	a := wire.Answer{ID: r.ID, From: member}
 	var err error
@@ -192,8 +196,12 @@ func (c *crowd) state() []byte {
 	values := []any{map[string]any{"Nodes": c.members, "UserStateLen": len(serf)}}
 	for i := range c.members {
 		values = append(values, map[string]any{
-			"Name": crowdName(i), "Addr": c.addr(i).Addr().AsSlice(), "Port": c.addr(i).Port(),
-			"Meta": tags, "Incarnation": 1, "Vsn": []byte{1, 5, 2, 2, view.GossipVersion, 5},
+			"Name":        crowdName(i),
+			"Addr":        c.addr(i).Addr().AsSlice(),
+			"Port":        c.addr(i).Port(),
+			"Meta":        tags,
+			"Incarnation": 1,
+			"Vsn":         []byte{1, 5, 2, 2, view.GossipVersion, 5},
 		})
 	}
 	return append(memberlistMessage(pushPullType, values...), serf...)
@@ -232,7 +240,8 @@ func (c *crowd) drain(ctx context.Context) error {
 				return err
 			}
 		}
-		if time.Sleep(50 * time.Millisecond); c.gossiped.Load() != before {
+		time.Sleep(50 * time.Millisecond)
+		if c.gossiped.Load() != before {
 			quiet = 0
 		}
 	}

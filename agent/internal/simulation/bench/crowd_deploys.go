@@ -46,8 +46,13 @@ func (c *deployedCrowd) servicesOf(member int) (names []string) {
 // setInstance writes an instance. It has the crowd's port, so that the checks of a load balancer pass.
 func (c *deployedCrowd) setInstance(member int, name string, status service.Status) ([]*kv.Entry, error) {
 	w, err := catalog.Write(crowdName(member), service.Instance{
-		ID: name, Name: name, Port: c.addr(member).Port(), Weight: service.DefaultWeight, Status: status,
-		Since: time.Now().UTC().Truncate(time.Second), Detail: &service.Detail{Checks: []service.Check{{Type: definition.TypeHTTP}}},
+		ID:     name,
+		Name:   name,
+		Port:   c.addr(member).Port(),
+		Weight: service.DefaultWeight,
+		Status: status,
+		Since:  time.Now().UTC().Truncate(time.Second),
+		Detail: &service.Detail{Checks: []service.Check{{Type: definition.TypeHTTP}}},
 	})
 	if err != nil {
 		return nil, err
@@ -77,12 +82,22 @@ func (c *deployedCrowd) fill() error {
 
 // addDeploy writes what the nth deploy of a service leaves in the store.
 func (c *deployedCrowd) addDeploy(id, name string, n int, hosts []string) error {
-	now, key, release := time.Now().UTC(), api.DeployKey(name), []byte(releaseName(n))
+	now := time.Now().UTC()
+	key := api.DeployKey(name)
+	release := []byte(releaseName(n))
 	written, err := c.store.Write(now, kv.Write{Key: key, Value: release})
 	if err != nil {
 		return err
 	}
-	plan := decide.Plan{ID: id, Key: key, Starter: hosts[0], Version: uint64(written[0].Version), Started: now, Limit: 1, Waves: 1}
+	plan := decide.Plan{
+		ID:      id,
+		Key:     key,
+		Starter: hosts[0],
+		Version: uint64(written[0].Version),
+		Started: now,
+		Limit:   1,
+		Waves:   1,
+	}
 	if plan.Options, err = (api.RolloutOptions{Service: name, Deploy: true}).Complete(); err != nil {
 		return err
 	}
@@ -113,7 +128,8 @@ func (c *deployedCrowd) answerStatus(member string, kind uint8, body []byte) []b
 		}
 		c.records.Add(int64(len(question.Deploys)))
 		number, _ := strconv.Atoi(member[len("node-"):])
-		own, states := c.servicesOf(number), map[string]api.DeployHost{}
+		own := c.servicesOf(number)
+		states := map[string]api.DeployHost{}
 		for _, name := range question.Deploys {
 			states[name] = api.DeployHost{State: api.HostNoHandler}
 			if slices.Contains(own, name) {
@@ -129,9 +145,17 @@ func (c *deployedCrowd) answerStatus(member string, kind uint8, body []byte) []b
 func readyHost(name string) api.DeployHost {
 	release := releaseName(pastDeploys)
 	return api.DeployHost{
-		State: api.HostReady, Release: release, Installer: true,
-		Observed: &api.Observation{Release: release, Parts: []api.Part{{Name: name, Image: "registry.example.com/" + name + ":" + release, State: "running"}}},
-		Install:  &api.InstallStatus{Rollout: "0123abcd", Actions: []api.ServiceAction{{Name: name, Action: "replace", Reason: "its image has changed"}}},
+		State:     api.HostReady,
+		Release:   release,
+		Installer: true,
+		Observed: &api.Observation{
+			Release: release,
+			Parts:   []api.Part{{Name: name, Image: "registry.example.com/" + name + ":" + release, State: "running"}},
+		},
+		Install: &api.InstallStatus{
+			Rollout: "0123abcd",
+			Actions: []api.ServiceAction{{Name: name, Action: "replace", Reason: "its image has changed"}},
+		},
 	}
 }
 

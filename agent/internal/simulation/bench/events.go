@@ -79,7 +79,8 @@ func (c *cluster) fire(n int, interval, timeout time.Duration) (took []float64, 
 
 func (c *cluster) queriesAndJoins() error {
 	const queries, joins = 15, 3
-	n, missing := len(c.agents), 0
+	n := len(c.agents)
+	missing := 0
 	for range queries {
 		began := time.Now()
 		q, err := c.random().rpc.Query(c.ctx, api.QueryRequest{Name: "bench", RequestAck: true, Timeout: patience})

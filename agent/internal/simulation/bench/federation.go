@@ -136,7 +136,11 @@ func (f *federation) start() error {
 		_, _, err = home.call(0, http.MethodPost, "query",
 			fmt.Sprintf(`{"Name": "web0", "Service": {"Service": "web0", "Failover": {"Datacenters": ["%s"]}}}`, strings.Join(others, `", "`)))
 	} else {
-		_, err = home.agents[0].rpc.FailoverSet(f.ctx, api.FailoverRule{Service: "web0", Sites: others, ReturnAfter: api.Duration(time.Second)})
+		_, err = home.agents[0].rpc.FailoverSet(f.ctx, api.FailoverRule{
+			Service:     "web0",
+			Sites:       others,
+			ReturnAfter: api.Duration(time.Second),
+		})
 	}
 	err = errors.Join(err, home.answers("web0.query", home.addrs(offering[1])), home.answers("db.service", home.addrs(offering...)))
 	for name, l := range home.links {
@@ -176,7 +180,9 @@ func (s *site) file(name string) string { return filepath.Join(s.dir, fmt.Sprint
 // export writes the certificates of a site, and a token for its services.
 func (f *federation) export(s *site) error {
 	secret, err := access.AddToken(s.file("tokens"), access.Token{
-		Name: "sites", Level: access.Read, Scope: &access.Scope{Services: []string{"web0", "db", "app-*"}},
+		Name:  "sites",
+		Level: access.Read,
+		Scope: &access.Scope{Services: []string{"web0", "db", "app-*"}},
 	})
 	return errors.Join(err, os.WriteFile(s.file("token"), []byte(secret), 0o600), s.certify())
 }
@@ -187,9 +193,16 @@ func (s *site) certify() error {
 	seed := fmt.Appendf(nil, "%32d", s.id) // the network is not visible from outside
 	signer := ed25519.NewKeyFromSeed(seed)
 	authority := &x509.Certificate{
-		Subject: pkix.Name{CommonName: s.name}, NotAfter: until, IsCA: true, BasicConstraintsValid: true,
+		Subject:               pkix.Name{CommonName: s.name},
+		NotAfter:              until,
+		IsCA:                  true,
+		BasicConstraintsValid: true,
 	}
-	leaf := &x509.Certificate{Subject: pkix.Name{CommonName: "gateway"}, NotBefore: until.Add(-48 * time.Hour), NotAfter: until}
+	leaf := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "gateway"},
+		NotBefore: until.Add(-48 * time.Hour),
+		NotAfter:  until,
+	}
 	for _, i := range gateways {
 		leaf.IPAddresses = append(leaf.IPAddresses, s.addr(i).AsSlice())
 	}

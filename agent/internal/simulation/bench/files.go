@@ -66,7 +66,12 @@ func (noSystemd) Output(context.Context, install.Command) (string, error) {
 
 // serveInstaller answers on the socket of a service below root, until ctx ends.
 func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name string, keys install.Keys) error {
-	in := install.Installer{Spec: install.Spec{Service: name, Program: "/bin/true"}, System: noSystemd{}, StateDir: root, Log: io.Discard}
+	in := install.Installer{
+		Spec:     install.Spec{Service: name, Program: "/bin/true"},
+		System:   noSystemd{},
+		StateDir: root,
+		Log:      io.Discard,
+	}
 	socket := filepath.Join(root, protocol.SocketPath(name))
 	err := os.MkdirAll(filepath.Dir(socket), 0o700)
 	if keys != nil {
@@ -143,13 +148,15 @@ func (c *webCluster) deployBoth(key bundle.DeployKey, options api.RolloutOptions
 		return took, err
 	}
 	for i, req := range []client.DeployRequest{{Service: plainService}, {Service: filesService, FilesDir: dir, Key: []byte(key.Text())}} {
-		req.Release, req.Options = filepath.Base(dir), options
+		req.Release = filepath.Base(dir)
+		req.Options = options
 		began := time.Now()
 		result, err := client.Deploy(c.ctx, client.Config{Addr: c.agents[1].rpcAddr.String(), Timeout: limit}, req)
 		if err != nil {
 			return took, err
 		}
-		if took[i] = time.Since(began).Seconds(); result.Rollout == nil || result.Rollout.Updated != len(c.all) {
+		took[i] = time.Since(began).Seconds()
+		if result.Rollout == nil || result.Rollout.Updated != len(c.all) {
 			return took, fmt.Errorf("the deploy of %s has left out hosts: %+v", req.Service, result.Rollout)
 		}
 		progress("files: %s took %.1f s", req.Service, took[i])

@@ -63,7 +63,12 @@ func (b *bench) putGo(program string, r goRow, goal target, results goResults) e
 
 // testDNS returns a test that compares DNS servers under one kind of load.
 func testDNS(load, mixes string, args ...string) func(*bench) error {
-	titles := map[string]string{"A": "one A record", "service": "20 A records", "SRV": "20 SRV records", "NXDOMAIN": "no such name"}
+	titles := map[string]string{
+		"A":        "one A record",
+		"service":  "20 A records",
+		"SRV":      "20 SRV records",
+		"NXDOMAIN": "no such name",
+	}
 	return func(b *bench) error {
 		results, err := b.goBench("./dnsserver/internal/bench", "Servers",
 			append([]string{"-peers=nsd,knot,bind,coredns", "-burst=400ms", "-mix=" + mixes}, args...)...)
@@ -73,7 +78,8 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 				b.note("%s %s.", program, versionPattern.FindString(version))
 			}
 			for mix := range strings.SplitSeq(mixes, ",") {
-				name, what := "Servers/"+mix+"/"+id, load+": "+titles[mix]
+				name := "Servers/" + mix + "/" + id
+				what := load + ": " + titles[mix]
 				cost := results.values(name, "µs/query")
 				if len(cost) == 0 {
 					b.note("**Not measured**: %s is missing or did not answer.", program)
@@ -102,7 +108,8 @@ func testBalancer(title string) func(*bench) error {
 		}
 		results, err := b.goBench("./examples/tests/internal/lbbench", "Churn/"+id, "-length=20s")
 		for _, column := range columns {
-			program, name := column[0], "Churn/"+id+", "+column[1]
+			program := column[0]
+			name := "Churn/" + id + ", " + column[1]
 			err = errors.Join(err,
 				b.putGo(program, goRow{title + ", members join and leave: requests", "", name, "requests"}, noTarget, results),
 				b.putGo(program, goRow{title + ": failed requests", "", name, "failed"}, atMost(0), results),

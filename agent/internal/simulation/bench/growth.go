@@ -139,7 +139,12 @@ type largeCatalog struct {
 func (l *largeCatalog) instance(member, k int, status service.Status) kv.Write {
 	name := fmt.Sprint("app-", (member*perMember+k)%max(perMember, l.members*perMember/perService))
 	i := service.Instance{
-		ID: name, Name: name, Port: 8080, Tags: []string{"v1"}, Weight: service.DefaultWeight, Status: status,
+		ID:     name,
+		Name:   name,
+		Port:   8080,
+		Tags:   []string{"v1"},
+		Weight: service.DefaultWeight,
+		Status: status,
 		Since:  time.Now().UTC().Truncate(time.Second).Add(-time.Duration(member) * time.Second),
 		Detail: &service.Detail{Checks: []service.Check{{Type: definition.TypeHTTP}}},
 	}
@@ -186,7 +191,10 @@ func (l *largeCatalog) join() (time.Duration, error) {
 	if err := l.web.await("app-0", min(l.members, perService)); err != nil {
 		return 0, err
 	}
-	question := dnsclient.Question{Server: netip.AddrPortFrom(l.agent.Addr(), dnsPort).String(), Name: "app-0.service.gossip."}
+	question := dnsclient.Question{
+		Server: netip.AddrPortFrom(l.agent.Addr(), dnsPort).String(),
+		Name:   "app-0.service.gossip.",
+	}
 	for ; l.web.ctx.Err() == nil; l.web.sleep(pollEvery) {
 		if answer, err := dnsclient.Ask(l.web.ctx, question); err == nil && len(answer.Records) > 0 {
 			break

@@ -88,7 +88,9 @@ func (b *bench) testIdle() error {
 	}
 	b.sleep(b.set.idle)
 	return errors.Join(
-		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", func(*cluster) target { return noTarget }),
+		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", func(*cluster) target {
+			return noTarget
+		}),
 		memory("of that not from files", "RssAnon", likeSerf),
 		report("share of a core", "%", likeSerf, func(a *agent) (float64, error) {
 			after, err := a.cpu()

@@ -39,12 +39,14 @@ func (b *bench) testPowerCut() error {
 
 // massStart reads the logs of the agents. Connections to them would add load, and miss their start.
 func (c *cluster) massStart(agents string, n int, goal target) error {
-	n, c.agents = min(n, maxMass), nil
+	n = min(n, maxMass)
+	c.agents = nil
 	if err := c.invite(n); err != nil {
 		return err
 	}
 	defer c.stop()
-	logs, began := make([]memberLog, n), time.Now()
+	logs := make([]memberLog, n)
+	began := time.Now()
 	for i := range n {
 		if err := c.startLogged(&logs[i]); err != nil {
 			return err
@@ -76,7 +78,8 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 func (c *cluster) startLogged(log *memberLog) error {
 	i := len(c.agents)
 	a := &agent{name: agentName(i), cmd: c.command(i, c.massArgs(i))}
-	a.cmd.Stdout, a.cmd.Stderr = log, log
+	a.cmd.Stdout = log
+	a.cmd.Stderr = log
 	err := c.startOn(i, a.cmd)
 	if err == nil {
 		c.agents = append(c.agents, a)
@@ -122,7 +125,8 @@ func countLogs(logs []memberLog) (complete, failures int) {
 	for i := range logs {
 		l := &logs[i]
 		l.mu.Lock()
-		if failures += l.failures; l.joins-l.failures == len(logs) {
+		failures += l.failures
+		if l.joins-l.failures == len(logs) {
 			complete++
 		}
 		l.mu.Unlock()

@@ -58,7 +58,8 @@ func (c *cluster) restart(i int, after time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if c.agents[i] = a; c.kind.label == consul {
+	c.agents[i] = a
+	if c.kind.label == consul {
 		return nil // it has no RPC
 	}
 	return c.connect(a)
@@ -132,7 +133,8 @@ func (c *cluster) detect(what string, trials int, goal target, fault func(i int)
 			}
 			for _, f := range c.failuresSince(began) {
 				if f.member == c.agents[i].name && !seen[f.observer] {
-					seen[f.observer], last = true, f.at
+					seen[f.observer] = true
+					last = f.at
 				}
 			}
 		}

@@ -81,7 +81,10 @@ func (b *bench) bootHost() (h systemHost, stop func(), err error) {
 	if err := up.Start(); err != nil {
 		return h, nil, err
 	}
-	stop = func() { _, _ = power.Close(), up.Wait() }
+	stop = func() {
+		_ = power.Close()
+		_ = up.Wait()
+	}
 	h = systemHost{bench: b, cgroup: filepath.Join(b.dir, ".cgroup", observedHost)}
 	if bufio.NewScanner(out).Scan() {
 		for _, pid := range h.processes("init.scope") {
@@ -107,7 +110,8 @@ func (h systemHost) processes(pattern string) (pids []string) {
 
 func (h systemHost) shell(script string) (string, error) {
 	cmd := exec.CommandContext(h.ctx, hostsScript, "on", h.dir, observedHost, "sudo sh -e")
-	cmd.Stdin, cmd.Stderr = strings.NewReader(script), os.Stderr
+	cmd.Stdin = strings.NewReader(script)
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	return string(out), err
 }
@@ -120,7 +124,8 @@ func (h systemHost) install(specs []install.Spec) error {
 	write("/usr/bin/gossip", string(program), 0o755)
 	units := "docker"
 	for _, s := range specs {
-		if units += " " + install.SocketUnit(s.Service); s.Unit != "" {
+		units += " " + install.SocketUnit(s.Service)
+		if s.Unit != "" {
 			write(s.Program, "#!/bin/sh\nsystemctl restart "+s.Unit+"\n", 0o755)
 		} else {
 			write(s.Compose, idleProject, 0o644)
@@ -138,7 +143,10 @@ func (h systemHost) install(specs []install.Spec) error {
 	}
 	h.note("Docker %s.", versionPattern.FindString(version))
 	return each(specs, func(s install.Spec) error {
-		return protocol.Request(h.ctx, h.root+protocol.SocketPath(s.Service), protocol.Order{Purpose: protocol.ForDeploy, Rollout: "bench"}, []byte("v1"))
+		return protocol.Request(h.ctx, h.root+protocol.SocketPath(s.Service), protocol.Order{
+			Purpose: protocol.ForDeploy,
+			Rollout: "bench",
+		}, []byte("v1"))
 	})
 }
 

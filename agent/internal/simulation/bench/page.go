@@ -27,7 +27,8 @@ var placeholder = regexp.MustCompile(`(?m)^\{\{\w+\}\}$`)
 func render(old string, results map[string]string) string {
 	return placeholder.ReplaceAllStringFunc(pageTemplate, func(name string) string {
 		name = strings.Trim(name, "{}")
-		begin, end := "<!-- "+name+" -->\n\n", "\n<!-- end of "+name+" -->"
+		begin := "<!-- " + name + " -->\n\n"
+		end := "\n<!-- end of " + name + " -->"
 		text, ok := results[name]
 		if !ok {
 			_, rest, _ := strings.Cut(old, begin)

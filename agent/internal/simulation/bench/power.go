@@ -115,11 +115,14 @@ func (e *edge) listen(i int) error {
 	if err != nil {
 		return err
 	}
-	s := &http.Server{ReadHeaderTimeout: limit, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		e.paused.RLock()
-		defer e.paused.RUnlock()
-		_, _ = io.WriteString(w, agentName(i))
-	})}
+	s := &http.Server{
+		ReadHeaderTimeout: limit,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			e.paused.RLock()
+			defer e.paused.RUnlock()
+			_, _ = io.WriteString(w, agentName(i))
+		}),
+	}
 	e.servers[i] = s
 	go func() { _ = s.Serve(l) }()
 	return nil
@@ -189,12 +192,15 @@ func (e *edge) awaitServers(least, most int) error {
 
 // visitor returns a client on the host of HAProxy.
 func (e *edge) visitor() *http.Client {
-	return &http.Client{Timeout: clientTimeout, Transport: &http.Transport{
-		MaxIdleConnsPerHost: 100,
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return e.net.Dial(ctx, edgeHost, netip.MustParseAddrPort(addr))
+	return &http.Client{
+		Timeout: clientTimeout,
+		Transport: &http.Transport{
+			MaxIdleConnsPerHost: 100,
+			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return e.net.Dial(ctx, edgeHost, netip.MustParseAddrPort(addr))
+			},
 		},
-	}}
+	}
 }
 
 // pauseServers shows whether the short timeouts mistake a pause for a failure.
@@ -274,11 +280,13 @@ func harmOf(answers []answer, fault time.Time) (h harm) {
 			continue
 		}
 		took := a.received.Sub(a.sent)
-		switch h.waited += took; {
+		h.waited += took
+		switch {
 		case a.text == noAnswer:
 			h.failed++
 		case took > slowRequest:
-			h.slow, h.longest = h.slow+1, max(h.longest, took)
+			h.slow = h.slow + 1
+			h.longest = max(h.longest, took)
 		case took > delayedRequest:
 			h.longest = max(h.longest, took)
 		default:

@@ -53,7 +53,8 @@ func startProbe(ctx context.Context, name string, interval time.Duration, server
 					text := ask()
 					p.mu.Lock()
 					defer p.mu.Unlock()
-					p.answers[i][n].text, p.answers[i][n].received = text, time.Now()
+					p.answers[i][n].text = text
+					p.answers[i][n].received = time.Now()
 				})
 			}
 			p.mu.Unlock()
@@ -86,10 +87,12 @@ func (p *probe) state(want string) (last answer, other string) {
 	defer p.mu.Unlock()
 	for i, answers := range p.answers {
 		var first answer
-		equal, before := 0, "too few answers"
+		equal := 0
+		before := "too few answers"
 		for _, a := range slices.Backward(answers) {
 			if a.text == want {
-				first, equal = a, equal+1
+				first = a
+				equal = equal + 1
 			} else if a.text != "" {
 				before = a.text
 				break
@@ -116,8 +119,10 @@ func (p *probe) count(since time.Time, expected ...string) (asked, other float64
 			if a.sent.Before(since) {
 				continue
 			}
-			if asked++; !slices.Contains(expected, a.text) {
-				if other++; a.text != before && printed < 10 {
+			asked++
+			if !slices.Contains(expected, a.text) {
+				other++
+				if a.text != before && printed < 10 {
 					printed++
 					fmt.Fprintf(os.Stderr, "bench: %s, server %d: %s after %v\n", p.name, i, a.text, a.sent.Sub(since).Round(time.Millisecond))
 				}

@@ -29,7 +29,8 @@ type agentKind struct {
 
 // gossip completes k with the program gossip.
 func (b *bench) gossip(k agentKind) agentKind {
-	k.label, k.path = gossip, b.set.gossip
+	k.label = gossip
+	k.path = b.set.gossip
 	return k
 }
 
@@ -63,10 +64,12 @@ func (b *bench) serf(k agentKind) []agentKind {
 	cache, err := os.UserCacheDir()
 	dir := filepath.Join(cache, "gossip-bench", "serf-"+serfVersion+"-"+runtime.Version())
 	build := exec.CommandContext(b.ctx, "go", "install")
-	build.Env, build.Stderr = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED="), os.Stderr
+	build.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=")
+	build.Stderr = os.Stderr
 	build.Args = append(build.Args, "github.com/hashicorp/serf/cmd/serf@v"+serfVersion)
 	build.Env = append(build.Env, "GOBIN="+dir)
-	k.label, k.path = serf, filepath.Join(dir, "serf")
+	k.label = serf
+	k.path = filepath.Join(dir, "serf")
 	if _, missing := os.Stat(k.path); err == nil && missing != nil {
 		err = build.Run()
 	}

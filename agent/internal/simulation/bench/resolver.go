@@ -84,7 +84,8 @@ func dnsText(query, reply []byte) string {
 		if len(rest) < size {
 			return noAnswer
 		}
-		addrs, rest = append(addrs, netip.AddrFrom4([4]byte(rest[size-4:size]))), rest[size:]
+		addrs = append(addrs, netip.AddrFrom4([4]byte(rest[size-4:size])))
+		rest = rest[size:]
 	}
 	return addrText(addrs)
 }

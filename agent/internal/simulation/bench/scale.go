@@ -93,7 +93,8 @@ func memoryIsLow() bool {
 
 // awaitReady asks one agent after the other. Serf has no readiness.
 func (g *growing) awaitReady() error {
-	web, next := http.Client{Timeout: limit, Transport: &http.Transport{DisableKeepAlives: true}}, 0
+	web := http.Client{Timeout: limit, Transport: &http.Transport{DisableKeepAlives: true}}
+	next := 0
 	return g.within("some are not ready", func() bool {
 		for ; g.kind.label == gossip && next < len(g.agents); next++ {
 			resp, err := web.Get(fmt.Sprintf("http://%s/readyz", g.clientAddr(next, httpPort)))
@@ -125,7 +126,8 @@ func (b *bench) startInBatches(kind agentKind, profile string, n, instances int,
 		return err
 	}
 	defer g.stop()
-	what, began := fmt.Sprintf("%d agents, `%s`, %d instances each: ", n, profile, instances), time.Now()
+	what := fmt.Sprintf("%d agents, `%s`, %d instances each: ", n, profile, instances)
+	began := time.Now()
 	if err = untilError(func() error { return g.growTo(n) }, g.awaitReady); err == nil {
 		g.add(what+"all know all, and are ready", "s", goal, time.Since(began).Seconds())
 		g.sleep(massAfter)
@@ -165,7 +167,9 @@ func (b *bench) testJoinCost() error {
 
 // timeDuring returns the median milliseconds of processor time in a joinWindow that begins with some joins.
 func (g *growing) timeDuring(joins int) (_ float64, err error) {
-	agents, used, began := slices.Clone(g.agents), make([]float64, len(g.agents)), time.Now()
+	agents := slices.Clone(g.agents)
+	used := make([]float64, len(g.agents))
+	began := time.Now()
 	read := func() {
 		for i, a := range agents {
 			cpu, failed := a.cpu()

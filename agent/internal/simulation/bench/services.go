@@ -91,7 +91,9 @@ func (c *cluster) register(k int, name string) (net.Listener, error) {
 	}
 	addr := process.Addr().(*net.TCPAddr)
 	definition, _ := json.Marshal(map[string]any{ // of strings and numbers
-		"name": name, "port": addr.Port, "check": map[string]any{"tcp": addr.String(), "interval": "1s"},
+		"name":  name,
+		"port":  addr.Port,
+		"check": map[string]any{"tcp": addr.String(), "interval": "1s"},
 	})
 	_, err = c.agents[k].rpc.ServiceRegister(c.ctx, api.ServiceRegisterRequest{Definition: definition})
 	return process, err
@@ -122,9 +124,12 @@ func (c *cluster) resolved(name string, k int, want bool) error {
 // ask reports whether the DNS of agent i has the instance of a service on agent k.
 func (c *cluster) ask(i int, name string, k int) (bool, error) {
 	answer, err := dnsclient.Ask(c.ctx, dnsclient.Question{
-		Server: netip.AddrPortFrom(c.addr(i), dnsPort).String(), Name: name + ".service.gossip.",
+		Server: netip.AddrPortFrom(c.addr(i), dnsPort).String(),
+		Name:   name + ".service.gossip.",
 	})
-	return slices.ContainsFunc(answer.Records, func(r dnsclient.Record) bool { return r.Data == c.addr(k).String() }), err
+	return slices.ContainsFunc(answer.Records, func(r dnsclient.Record) bool {
+		return r.Data == c.addr(k).String()
+	}), err
 }
 
 // balancer is an HAProxy that gossip-lbsync keeps in sync. nil does nothing.
@@ -294,9 +299,12 @@ func serveTCP(addr string) (net.Listener, error) {
 
 // serveHTTP starts a web server that answers with a text.
 func serveHTTP(l net.Listener, text string) *http.Server {
-	s := &http.Server{ReadHeaderTimeout: limit, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, text)
-	})}
+	s := &http.Server{
+		ReadHeaderTimeout: limit,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, text)
+		}),
+	}
 	go func() { _ = s.Serve(l) }() // until closed
 	return s
 }

@@ -18,7 +18,8 @@ import (
 // two instances, and get their load in short turns.
 func (f *federation) remoteQuestion() error {
 	const turns, turn = 10, 300 * time.Millisecond
-	eu, us := f.sites[0], f.sites[1]
+	eu := f.sites[0]
+	us := f.sites[1]
 	both := &cluster{agents: slices.Concat(eu.agents, us.agents)}
 	// measure returns the processor time of f in seconds, and how long it took.
 	measure := func(f func() error) (cpu, took float64, err error) {
@@ -71,7 +72,9 @@ func (s *site) load(i int, name, want string, period time.Duration) (answers int
 		return 0, err
 	}
 	defer func() { _ = conn.Close() }()
-	end, query, reply := time.Now().Add(period), s.question(name), make([]byte, 512)
+	end := time.Now().Add(period)
+	query := s.question(name)
+	reply := make([]byte, 512)
 	_ = conn.SetDeadline(end.Add(patience))
 	for open := 0; ; open, answers = open-1, answers+1 {
 		for ; open < window && time.Now().Before(end); open++ {
@@ -96,7 +99,8 @@ const copyNodes, copyPerNode = 5000, 2
 // for 20 sites.
 func (b *bench) testCopyCosts() error {
 	return b.federate(b.gossip(siteAgents), func(f *federation) error {
-		eu, us := f.sites[0], f.sites[1]
+		eu := f.sites[0]
+		us := f.sites[1]
 		clear(us.links) // so that all traffic between the sites is that of one link
 		if err := errors.Join(us.configure(), eu.relink(link{us, "max_rate = 2000"})); err != nil {
 			return err
@@ -163,7 +167,10 @@ func (s *site) importNodes(i int) error {
 	for n := i; n < copyNodes; n += siteSize {
 		for k := n * copyPerNode; k < (n+1)*copyPerNode; k++ {
 			d, err1 := definition.ServiceFromObject(map[string]any{
-				"name": appName(k % (copyNodes * copyPerNode / 100)), "address": fmt.Sprintf("10.78.%d.%d", n/250, 1+n%250), "port": 8080.0, "tags": []any{"v1"},
+				"name":    appName(k % (copyNodes * copyPerNode / 100)),
+				"address": fmt.Sprintf("10.78.%d.%d", n/250, 1+n%250),
+				"port":    8080.0,
+				"tags":    []any{"v1"},
 			}, true)
 			change, err2 := external.Registration{Name: crowdName(n), Service: &d}.Plan(empty)
 			if err := errors.Join(err1, err2); err != nil {

@@ -28,7 +28,8 @@ func (b *bench) testRemote() error {
 
 // remoteChange measures how long a failed check takes to reach DNS in another site.
 func (f *federation) remoteChange() error {
-	eu, us := f.sites[0], f.sites[1]
+	eu := f.sites[0]
+	us := f.sites[1]
 	took, err := eu.changes("web0.service.us", us, "web0", 20)
 	if err != nil {
 		return err
@@ -98,12 +99,16 @@ func (b *bench) testFailover() error {
 		}
 		return nil
 	}
-	return each(b.withConsul(siteAgents), func(kind agentKind) error { return b.federate(kind, measure, threeSites...) })
+	return each(b.withConsul(siteAgents), func(kind agentKind) error {
+		return b.federate(kind, measure, threeSites...)
+	})
 }
 
 // failOver is one trial. balanced is nil without HAProxy.
 func (f *federation) failOver(balanced *probe) error {
-	eu, us, ap := f.sites[0], f.sites[1], f.sites[2]
+	eu := f.sites[0]
+	us := f.sites[1]
+	ap := f.sites[2]
 	names := eu.probe("web0.query", pollEvery, eu.without(offering[1])...)
 	defer names.stop()
 	// moved returns when DNS and HAProxy have begun to use the instances on some agents.
@@ -171,7 +176,8 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 			stops = append(stops, func() { _ = web.Close() })
 		}
 	}
-	eu, host := f.sites[0], offering[0]
+	eu := f.sites[0]
+	host := offering[0]
 	l, err := eu.startBalancer(host, 1, "failover = true")
 	if err != nil {
 		stop()
@@ -180,12 +186,15 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 	if l == nil {
 		return nil, stop, nil
 	}
-	client := &http.Client{Timeout: answerTime, Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return f.net.Dial(ctx, eu.first+host, netip.MustParseAddrPort(addr))
+	client := &http.Client{
+		Timeout: answerTime,
+		Transport: &http.Transport{
+			DisableKeepAlives: true,
+			DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return f.net.Dial(ctx, eu.first+host, netip.MustParseAddrPort(addr))
+			},
 		},
-	}}
+	}
 	p = startProbe(f.ctx, "HAProxy", pollEvery, func() string { return fetch(client, "http://"+l.addr) })
 	stops = append(stops, l.stop, p.stop)
 	return p, stop, nil
@@ -194,7 +203,8 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 // testGateways ends a gateway on either side of a link, while a service has failed over across it.
 func (b *bench) testGateways() error {
 	return b.federate(b.gossip(siteAgents), func(f *federation) error {
-		eu, us := f.sites[0], f.sites[1]
+		eu := f.sites[0]
+		us := f.sites[1]
 		if err := errors.Join(eu.report(offering[1], "web0", 0), eu.answers("web0.query", us.addrs(offering...))); err != nil {
 			return err
 		}
@@ -221,17 +231,22 @@ func (f *federation) busyGateway(side *site) (int, error) {
 // loseGateway ends a gateway and starts it again: after SIGTERM at once, as in an upgrade, and after
 // SIGKILL when its absence has been noticed.
 func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
-	eu, us := f.sites[0], f.sites[1]
+	eu := f.sites[0]
+	us := f.sites[1]
 	victim, err := f.busyGateway(side)
 	if err != nil {
 		return err
 	}
-	what, absence, agents := "the remote gateway is", time.Duration(0), eu.all
+	what := "the remote gateway is"
+	absence := time.Duration(0)
+	agents := eu.all
 	if side == eu {
-		what, agents = "the local gateway is", eu.without(victim)
+		what = "the local gateway is"
+		agents = eu.without(victim)
 	}
 	if signal == syscall.SIGKILL {
-		what, absence = what+" killed", 6*time.Second
+		what = what + " killed"
+		absence = 6 * time.Second
 	} else {
 		what += " restarted"
 	}
@@ -243,7 +258,8 @@ func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 			return err
 		}
 	}
-	began, process := time.Now(), side.agents[victim].cmd
+	began := time.Now()
+	process := side.agents[victim].cmd
 	if err := process.Process.Signal(signal); err != nil {
 		return err
 	}
@@ -270,7 +286,8 @@ func (b *bench) testOutage() error {
 	turn := make(chan struct{}, 1) // the programs wait together, but are measured one after the other
 	return each(b.withConsul(siteAgents), func(kind agentKind) error {
 		return b.federate(kind, func(f *federation) error {
-			eu, us := f.sites[0], f.sites[1]
+			eu := f.sites[0]
+			us := f.sites[1]
 			f.net.Cut(1)
 			if err := us.report(offering[1], "web0", 0); err != nil {
 				return err

@@ -52,7 +52,9 @@ func testStorm(large bool) func(*bench) error {
 			n, cost, end = b.set.large, relative(0.7, consul), relative(1, consul)
 		}
 		return inTurn(b.withConsul(stormAgents), b.withWeb(n, func(c *webCluster) error {
-			steps := []func() error{c.fill, c.oneChange, c.readCost, func() error { return c.storm(cost, end) }, c.killOne}
+			steps := []func() error{c.fill, c.oneChange, c.readCost, func() error {
+				return c.storm(cost, end)
+			}, c.killOne}
 			if large {
 				steps = slices.Delete(steps, 2, 3) // the cost of a request does not depend on the size
 			}
@@ -88,7 +90,8 @@ func (b *bench) startWeb(kind agentKind, n int) (*webCluster, error) {
 // web adds an HTTP client for the first n agents.
 func (c *cluster) web(n int) *webCluster {
 	transport := &http.Transport{MaxIdleConnsPerHost: 8, DisableCompression: true}
-	w, hosts := &webCluster{cluster: c, checks: stormChecks, client: &http.Client{Timeout: limit, Transport: transport}}, map[string]int{}
+	w := &webCluster{cluster: c, checks: stormChecks, client: &http.Client{Timeout: limit, Transport: transport}}
+	hosts := map[string]int{}
 	for i := range n {
 		w.all, hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = append(w.all, i), i
 	}
@@ -146,7 +149,8 @@ func (c *webCluster) awaitOn(agents []int, name string, want int) error {
 	return each(agents, func(i int) error {
 		for began, index := time.Now(), ""; ; {
 			n, next, err := c.passing(i, name, index)
-			switch index = next; {
+			index = next
+			switch {
 			case err == nil && n == want:
 				return nil
 			case time.Since(began) > limit || c.ctx.Err() != nil:
@@ -279,7 +283,8 @@ func (c *webCluster) storm(cost, end target) error {
 // with the wrong answers, and with the members that were marked as failed.
 func (c *webCluster) watched(what string, f func() error) error {
 	var asked, wrong atomic.Int64
-	began, done := time.Now(), make(chan struct{})
+	began := time.Now()
+	done := make(chan struct{})
 	// With a shared client, two requests at once can open a spare connection. The agent closes that after
 	// 10 s without a request, and a starved client would use it all the same.
 	c = c.web(len(c.all))
@@ -298,7 +303,8 @@ func (c *webCluster) watched(what string, f func() error) error {
 				if c.ctx.Err() != nil {
 					return
 				}
-				if err = cmp.Or(err, checkSteady(text, len(c.all))); err != nil && wrong.Add(1) <= 10 {
+				err = cmp.Or(err, checkSteady(text, len(c.all)))
+				if err != nil && wrong.Add(1) <= 10 {
 					fmt.Fprintf(os.Stderr, "bench: %s: %s after %v: %v\n", c.kind.label, agentName(i), time.Since(began), err)
 				}
 			}
@@ -306,7 +312,8 @@ func (c *webCluster) watched(what string, f func() error) error {
 	}
 	err := f()
 	close(done)
-	if asking.Wait(); c.ctx.Err() != nil {
+	asking.Wait()
+	if c.ctx.Err() != nil {
 		return c.ctx.Err() // the agents were stopped, so the counts mean nothing
 	}
 	c.add(c.row(what+", answers about another service"), "", noTarget, float64(asked.Load()))
@@ -330,7 +337,8 @@ func checkSteady(answer string, n int) error {
 	for i := n - steady; i < n; i++ {
 		want = append(want, agentName(i))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		return fmt.Errorf("web is on %v, not on %v", got, want)
 	}
 	return nil

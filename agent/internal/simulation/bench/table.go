@@ -119,7 +119,8 @@ func (t *table) markdown(title string, last func(row) string) string {
 
 // ratio compares gossip with the peer of a row's target.
 func (t *table) ratio(r row) string {
-	own, peer := t.values[cell{r.what, gossip}], t.values[cell{r.what, r.target.of}]
+	own := t.values[cell{r.what, gossip}]
+	peer := t.values[cell{r.what, r.target.of}]
 	if len(own) == 0 || len(peer) == 0 || median(peer) == 0 {
 		return ""
 	}
@@ -131,7 +132,8 @@ func (t *table) verdict(r row) string {
 	if !r.target.set {
 		return ""
 	}
-	own, peer := t.values[cell{r.what, gossip}], []float64{1}
+	own := t.values[cell{r.what, gossip}]
+	peer := []float64{1}
 	text := "≤ " + summary([]float64{r.target.most}, r.unit)
 	if r.target.of != "" {
 		peer = t.values[cell{r.what, r.target.of}]

@@ -37,13 +37,20 @@ func (b *bench) withTools(members, services int, f func(*tools) error) error {
 	if err != nil {
 		return err
 	}
-	c := &deployedCrowd{services: services, crowd: crowd{
-		subnet: byte(b.subnet), members: members, agent: netip.AddrPortFrom(web.addr(0), web.port()), //nolint:gosec // below 200
-		store: kv.New(kv.Config{Writer: crowdName(0), Limit: 1 << 20, TombstoneTTL: time.Hour}),
-	}}
-	t, a := &tools{web, c}, web.agents[0]
+	c := &deployedCrowd{
+		services: services,
+		crowd: crowd{
+			subnet:  byte(b.subnet),
+			members: members,
+			agent:   netip.AddrPortFrom(web.addr(0), web.port()), //nolint:gosec // below 200
+			store:   kv.New(kv.Config{Writer: crowdName(0), Limit: 1 << 20, TombstoneTTL: time.Hour}),
+		},
+	}
+	t := &tools{web, c}
+	a := web.agents[0]
 	versions, err := a.rpc.Versions(b.ctx, api.VersionsRequest{})
-	c.version, c.further = versions.Versions[a.name], c.answerStatus
+	c.version = versions.Versions[a.name]
+	c.further = c.answerStatus
 	if err == nil {
 		err = c.listen(b.ctx)
 	}
@@ -58,7 +65,8 @@ func (b *bench) withTools(members, services int, f func(*tools) error) error {
 }
 
 func (t *tools) join() error {
-	c, a := t.others, t.agents[0]
+	c := t.others
+	a := t.agents[0]
 	if _, err := a.rpc.Join(t.ctx, []string{c.addr(0).String()}, false); err != nil {
 		return err
 	}
@@ -170,7 +178,8 @@ func (t *tools) browser() error {
 		{what: "page: its longest task", metric: "ms/longest-task"},
 		{what: "page: its longest task, processor time", metric: "cpu-ms/longest-task"},
 	}, func(r goRow) error {
-		r.unit, r.benchmark = "ms", "RunningAgent"
+		r.unit = "ms"
+		r.benchmark = "RunningAgent"
 		return t.putGo(gossip, r, noTarget, results)
 	})
 }

@@ -52,7 +52,10 @@ func (b *bench) testScaling() error {
 func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error) {
 	err = b.withApp(n, "", func(c *webCluster) error {
 		return c.watched("deploys", func() error {
-			idle, err := c.used(func() error { c.sleep(settled); return nil })
+			idle, err := c.used(func() error {
+				c.sleep(settled)
+				return nil
+			})
 			if err != nil {
 				return err
 			}

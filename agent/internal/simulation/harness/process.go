@@ -60,7 +60,8 @@ type Process struct {
 // Start starts a command, and collects all that it prints. The caller must end it.
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, done: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &p.out, &p.out
+	cmd.Stdout = &p.out
+	cmd.Stderr = &p.out
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}

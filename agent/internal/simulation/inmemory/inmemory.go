@@ -62,7 +62,8 @@ func New[M Member](t *testing.T, network *simnet.Network, launch func(netip.Addr
 func (c *Cluster[M]) Start(name string, addr netip.AddrPort, change func(*config.Config)) M {
 	c.T.Helper()
 	cfg := config.Default()
-	cfg.NodeName, cfg.LogLevel = name, "ERR"
+	cfg.NodeName = name
+	cfg.LogLevel = "ERR"
 	if change != nil {
 		change(&cfg)
 	}
@@ -74,7 +75,8 @@ func (c *Cluster[M]) Start(name string, addr netip.AddrPort, change func(*config
 func (c *Cluster[M]) StartNth(i int, change func(*config.Config)) {
 	c.Start(Name(i), Addr(i), func(cfg *config.Config) {
 		if i > 0 {
-			cfg.RetryJoin, cfg.RetryInterval = []string{Addr(0).String()}, time.Second
+			cfg.RetryJoin = []string{Addr(0).String()}
+			cfg.RetryInterval = time.Second
 		}
 		if change != nil {
 			change(cfg)

@@ -115,7 +115,9 @@ func (n *Net) Dial(ctx context.Context, i int, addr netip.AddrPort) (conn net.Co
 
 // Listen opens a UDP socket on a host.
 func (n *Net) Listen(i int) (conn *net.UDPConn, err error) {
-	n.hosts[i].do(func() { conn, err = net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(n.Addr(i), 0))) })
+	n.hosts[i].do(func() {
+		conn, err = net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(n.Addr(i), 0)))
+	})
 	return conn, err
 }
 
@@ -224,12 +226,26 @@ func configure(tun int, addr netip.Addr) error {
 	defer unix.Close(socket) //nolint:errcheck // nothing was written
 	const name = "eth0"
 	return errors.Join(
-		request(tun, name, unix.TUNSETIFF, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI); return nil }),
+		request(tun, name, unix.TUNSETIFF, func(r *unix.Ifreq) error {
+			r.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+			return nil
+		}),
 		request(socket, name, unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(ip[:]) }),
-		request(socket, name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 0, 0}) }),
-		request(socket, name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
-		request(socket, name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil }),
-		request(socket, "lo", unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil }),
+		request(socket, name, unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error {
+			return r.SetInet4Addr([]byte{255, 255, 0, 0})
+		}),
+		request(socket, name, unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
+			r.SetUint32(mtu)
+			return nil
+		}),
+		request(socket, name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error {
+			r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
+			return nil
+		}),
+		request(socket, "lo", unix.SIOCSIFFLAGS, func(r *unix.Ifreq) error {
+			r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
+			return nil
+		}),
 	)
 }
 

@@ -32,7 +32,8 @@ func (n *node) startAntiEntropy(firstPushPull time.Duration) {
 func (n *node) join(peer int32, done func(ok bool)) {
 	n.pushPull(peer, func(ok bool) {
 		if ok && n.w.cfg.Timing.Compare {
-			if n.comparer.schedule.Joined(); !n.comparer.busy {
+			n.comparer.schedule.Joined()
+			if !n.comparer.busy {
 				n.awaitRound()
 			}
 		}
@@ -61,7 +62,8 @@ func (n *node) compareDigests() {
 		return
 	}
 	c.busy = true
-	peer, life := peers[0], n.life
+	peer := peers[0]
+	life := n.life
 	members, hash := n.serf.live()
 	hash += uint64(n.incSum)
 	result := antientropy.MembersDiffer
@@ -91,6 +93,7 @@ func (n *node) compareDigests() {
 // request sends a request or an answer of package peer. handle is called at the receiver.
 func (n *node) request(to int32, bodySize int, handle func(*node)) {
 	p := n.w.newPacket()
-	p.purpose, p.handle = request, handle
+	p.purpose = request
+	p.handle = handle
 	n.w.send(n.id, to, p, userHead+wire.PeerOverhead+len(n.name)+bodySize)
 }

@@ -141,7 +141,8 @@ func (w *World) Freeze(id int, d time.Duration) {
 		}
 		n.frozen = false
 		held := n.held
-		n.held, n.heldPackets = nil, 0
+		n.held = nil
+		n.heldPackets = 0
 		for _, e := range held {
 			e.at = w.now
 			w.eventQueue.push(e)

@@ -18,13 +18,15 @@ func (w *World) closeWatch(id int32) {
 
 // refusedBy checks a member that refused a connection.
 func (n *node) refusedBy(id int32) {
-	w, t := n.w, &n.w.cfg.Timing
+	w := n.w
+	t := &n.w.cfg.Timing
 	if t.RestartGrace == 0 || !n.up || !n.live(id) || n.checking[id] {
 		return
 	}
 	n.checking[id] = true
 	target := &w.nodes[id]
-	inc, lives := n.incs[id], target.lives
+	inc := n.incs[id]
+	lives := target.lives
 	refuses := func(from *node) bool {
 		return from.live(id) && w.connected(from.id, id) && !target.up && target.lives == lives
 	}

@@ -56,7 +56,8 @@ func (a *eventQueue) push(e scheduled) {
 	a.seq++
 	e.seq = a.seq
 	a.heap = append(a.heap, e)
-	h, i := a.heap, len(a.heap)-1
+	h := a.heap
+	i := len(a.heap) - 1
 	for i > 0 {
 		parent := (i - 1) / 4
 		if !e.before(&h[parent]) {
@@ -71,7 +72,8 @@ func (a *eventQueue) push(e scheduled) {
 // pop removes the next event. The queue must not be empty.
 func (a *eventQueue) pop() scheduled {
 	h := a.heap
-	first, last := h[0], h[len(h)-1]
+	first := h[0]
+	last := h[len(h)-1]
 	h[len(h)-1] = scheduled{}
 	h = h[:len(h)-1]
 	a.heap = h

@@ -79,7 +79,8 @@ func (n *node) pushPull(peer int32, done func(ok bool)) {
 	limit := w.cfg.Timing.TCPTimeout
 	w.counters.Streams++
 	w.counters.StreamBytes += handshake
-	started, life := w.now, n.life
+	started := w.now
+	life := n.life
 	over := false
 	finish := func(ok bool) {
 		if !over {
@@ -141,7 +142,8 @@ func (w *World) stream(from, to int32, hops int, f func(*node), refused ...func(
 // ring probes a member by TCP. reached is called if it answers within limit.
 func (n *node) ring(target int32, limit time.Duration, reached func()) {
 	w := n.w
-	until, life := w.now.plus(limit), n.life
+	until := w.now.plus(limit)
+	life := n.life
 	w.counters.Streams++
 	w.counters.StreamBytes += handshake + 2*(100+segmentHeaders)
 	w.stream(n.id, target, 3, func(*node) {

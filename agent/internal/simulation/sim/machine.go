@@ -31,8 +31,16 @@ var meta = []byte{0xff, 0x80}
 // describe returns memberlist's record of a node.
 func (w *World) describe(id int32) state.Node {
 	return state.Node{
-		Name: w.nodes[id].name, Addr: netip.AddrFrom4([4]byte{10, byte(id >> 16), byte(id >> 8), byte(id)}), Port: 7946, Meta: meta,
-		ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 6, DelegateCur: 5,
+		Name:        w.nodes[id].name,
+		Addr:        netip.AddrFrom4([4]byte{10, byte(id >> 16), byte(id >> 8), byte(id)}),
+		Port:        7946,
+		Meta:        meta,
+		ProtocolMin: 1,
+		ProtocolMax: 5,
+		ProtocolCur: 2,
+		DelegateMin: 2,
+		DelegateMax: 6,
+		DelegateCur: 5,
 	}
 }
 
@@ -57,7 +65,8 @@ func (m *machine) step(in state.Input, sent func()) error {
 		case state.Broadcast:
 			var done func()
 			if e.Notify && sent != nil {
-				done, sent = sent, nil
+				done = sent
+				sent = nil
 			}
 			n.broadcast(m.message(e.Msg), done)
 		case state.Send:

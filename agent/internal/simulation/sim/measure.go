@@ -52,9 +52,12 @@ func median(all []Spread) Spread {
 	}
 	worst := slices.MinFunc(all, func(a, b Spread) int { return cmp.Compare(a.Reached-a.Of, b.Reached-b.Of) })
 	return Spread{
-		First: pick(func(s Spread) time.Duration { return s.First }), Half: pick(func(s Spread) time.Duration { return s.Half }),
-		Most: pick(func(s Spread) time.Duration { return s.Most }), All: pick(func(s Spread) time.Duration { return s.All }),
-		Reached: worst.Reached, Of: worst.Of,
+		First:   pick(func(s Spread) time.Duration { return s.First }),
+		Half:    pick(func(s Spread) time.Duration { return s.Half }),
+		Most:    pick(func(s Spread) time.Duration { return s.Most }),
+		All:     pick(func(s Spread) time.Duration { return s.All }),
+		Reached: worst.Reached,
+		Of:      worst.Of,
 	}
 }
 
@@ -100,7 +103,8 @@ func Measure(nodes int, seed uint64, timing Timing, network Network, progress fu
 
 // measure is Measure with a world that has room for as many more agents as there are rounds.
 func measure(w *World, progress func(string)) Report {
-	nodes, timing := len(w.nodes)-rounds, w.cfg.Timing
+	nodes := len(w.nodes) - rounds
+	timing := w.cfg.Timing
 	r := Report{Nodes: nodes}
 	progress("start")
 	w.StartAll(rounds)
@@ -171,7 +175,8 @@ func measureCold(nodes int, cfg Config) Spread {
 	var times []time.Duration
 	w.onMember = func(at, _ int32, s view.Status) {
 		if s == view.StatusAlive {
-			if known[at]++; known[at] == nodes {
+			known[at]++
+			if known[at] == nodes {
 				times = append(times, w.Now())
 			}
 		}
@@ -192,9 +197,14 @@ func (w *World) traffic(nodes int, d time.Duration) Traffic {
 	before := w.counters
 	w.Run(d)
 	packets := float64(w.counters.Packets - before.Packets)
-	bytes, streams := float64(w.counters.PacketBytes-before.PacketBytes), float64(w.counters.StreamBytes-before.StreamBytes)
+	bytes := float64(w.counters.PacketBytes - before.PacketBytes)
+	streams := float64(w.counters.StreamBytes - before.StreamBytes)
 	per := float64(nodes) * d.Seconds()
-	return Traffic{BytesPerSecond: (bytes + streams) / per, PacketsPerSecond: packets / per, StreamShare: streams / (bytes + streams)}
+	return Traffic{
+		BytesPerSecond:   (bytes + streams) / per,
+		PacketsPerSecond: packets / per,
+		StreamShare:      streams / (bytes + streams),
+	}
 }
 
 func (w *World) running() int {
@@ -211,7 +221,8 @@ func (w *World) running() int {
 const quiet = 3 * time.Second
 
 func (w *World) measureEvent(from int, name string) Spread {
-	start, of := w.Now(), w.running()
+	start := w.Now()
+	of := w.running()
 	var times []time.Duration
 	w.onEvent = func(_ int32, e *wire.UserEvent) {
 		if e.Name == name {
@@ -228,7 +239,8 @@ func (w *World) measureEvent(from int, name string) Spread {
 }
 
 func (w *World) measureJoin(id, seed int) Spread {
-	start, of := w.Now(), w.running()
+	start := w.Now()
+	of := w.running()
 	times := w.watch(id, view.StatusAlive)
 	w.Start(id)
 	w.JoinUntil(id, []int{seed}, time.Second)
@@ -240,7 +252,8 @@ func (w *World) measureJoin(id, seed int) Spread {
 
 // measureGone stops an agent and waits until all others give it the status.
 func (w *World) measureGone(id int, status view.Status, end func(int), limit time.Duration) Spread {
-	start, of := w.Now(), w.running()-1
+	start := w.Now()
+	of := w.running() - 1
 	times := w.watch(id, status)
 	end(id)
 	w.RunUntil(func() bool { return len(*times) >= of }, limit)

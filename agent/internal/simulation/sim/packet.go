@@ -183,7 +183,9 @@ func (n *node) receive(p *packet) {
 	case ping:
 		if p.target == n.id {
 			r := w.newPacket()
-			r.purpose, r.seq, r.relay = ack, p.seq, p.relay
+			r.purpose = ack
+			r.seq = p.seq
+			r.relay = p.relay
 			n.sendWith(p.from, r, n.sizeAck())
 		}
 	case request:

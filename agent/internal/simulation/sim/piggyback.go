@@ -68,7 +68,8 @@ func (n *node) suspected(by int32) {
 // pingOnly pings a member and ignores the answer.
 func (n *node) pingOnly(to int32) {
 	p := n.w.newPacket()
-	p.purpose, p.target = ping, to
+	p.purpose = ping
+	p.target = to
 	n.sendWith(to, p, n.w.sizePing(n.id, to))
 }
 

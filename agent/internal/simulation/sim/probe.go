@@ -26,7 +26,8 @@ func (n *node) probeTick() {
 
 // probe checks the next member.
 func (n *node) probe() {
-	w, t := n.w, &n.w.cfg.Timing
+	w := n.w
+	t := &n.w.cfg.Timing
 	n.after(untilNext(w.now, n.probeGrid, t.ProbeInterval), probeTick, 0)
 	target := n.nextTarget()
 	if target == noNode {
@@ -34,9 +35,17 @@ func (n *node) probe() {
 	}
 	w.nextProbe++
 	interval := t.ProbeInterval * time.Duration(n.health+1)
-	n.probing = probing{active: true, seq: w.nextProbe, target: target, inc: n.incs[target], deadline: w.now.plus(interval)}
+	n.probing = probing{
+		active:   true,
+		seq:      w.nextProbe,
+		target:   target,
+		inc:      n.incs[target],
+		deadline: w.now.plus(interval),
+	}
 	p := w.newPacket()
-	p.purpose, p.seq, p.target = ping, n.probing.seq, target
+	p.purpose = ping
+	p.seq = n.probing.seq
+	p.target = target
 	size := w.sizePing(n.id, target)
 	if n.conditions[target] == alive {
 		n.sendWith(target, p, size)
@@ -74,7 +83,8 @@ func (n *node) acked(p *packet) {
 		if !r.acked && w.now <= r.until {
 			r.acked = true
 			back := w.newPacket()
-			back.purpose, back.seq = ack, r.seq
+			back.purpose = ack
+			back.seq = r.seq
 			n.sendWith(r.origin, back, sizeAck-coordinateSize)
 		}
 		return
@@ -87,15 +97,19 @@ func (n *node) acked(p *packet) {
 
 // probeFor probes a member for another agent.
 func (n *node) probeFor(p *packet) {
-	w, t := n.w, &n.w.cfg.Timing
+	w := n.w
+	t := &n.w.cfg.Timing
 	r := &relay{origin: p.from, seq: p.seq, until: w.now.plus(t.ProbeTimeout)}
 	q := w.newPacket()
-	q.purpose, q.target, q.relay = ping, p.target, r
+	q.purpose = ping
+	q.target = p.target
+	q.relay = r
 	n.sendWith(p.target, q, w.sizePing(n.id, p.target))
 	n.call(t.ProbeTimeout, func() {
 		if !r.acked {
 			back := w.newPacket()
-			back.purpose, back.seq = nack, r.seq
+			back.purpose = nack
+			back.seq = r.seq
 			n.sendWith(r.origin, back, sizeNack)
 		}
 	})
@@ -104,14 +118,17 @@ func (n *node) probeFor(p *packet) {
 // probeTimeout: without an answer to the direct probe, the agent asks others to probe the member,
 // and tries TCP.
 func (n *node) probeTimeout(seq uint32) {
-	w, pr := n.w, &n.probing
+	w := n.w
+	pr := &n.probing
 	if !pr.active || pr.seq != seq {
 		return
 	}
 	target := pr.target
 	for _, peer := range n.pick(w.cfg.Timing.IndirectChecks, func(id int32) bool { return id != target && n.other(id) }) {
 		p := w.newPacket()
-		p.purpose, p.seq, p.target = indirect, seq, target
+		p.purpose = indirect
+		p.seq = seq
+		p.target = target
 		n.sendWith(peer, p, w.sizeIndirect(n.id, target))
 		pr.expected++
 	}

@@ -47,11 +47,16 @@ type modelIntent struct {
 
 func newSerfModel(n *node) serf {
 	c := &serfModel{
-		n: n, cfg: n.w.rules, rand: n.w.fork(n),
-		intents: map[int32]modelIntent{}, gone: map[int32]instant{}, leaving: map[int32]instant{},
-		ring: state.NewEventRing(n.w.rules.EventBuffer),
+		n:       n,
+		cfg:     n.w.rules,
+		rand:    n.w.fork(n),
+		intents: map[int32]modelIntent{},
+		gone:    map[int32]instant{},
+		leaving: map[int32]instant{},
+		ring:    state.NewEventRing(n.w.rules.EventBuffer),
 	}
-	c.statuses, c.times = make([]view.Status, len(n.w.nodes)), make([]uint32, len(n.w.nodes))
+	c.statuses = make([]view.Status, len(n.w.nodes))
+	c.times = make([]uint32, len(n.w.nodes))
 	c.member.Increment()
 	c.event.Increment()
 	c.set(n.id, view.StatusAlive)
@@ -79,7 +84,10 @@ func (c *serfModel) compare(peer serf) state.Difference {
 	p := peer.(*serfModel)
 	c.member.Witness(p.member.Time() - 1)
 	c.event.Witness(p.event.Time() - 1)
-	d := state.Difference{Members: c.hash != p.hash, Events: c.eventsHash(p.event.Time()) != p.eventsHash(p.event.Time())}
+	d := state.Difference{
+		Members: c.hash != p.hash,
+		Events:  c.eventsHash(p.event.Time()) != p.eventsHash(p.event.Time()),
+	}
 	for id := range c.gone {
 		d.Members = d.Members || c.statuses[id] == view.StatusFailed && p.statuses[id] == view.StatusLeft
 	}
@@ -251,8 +259,11 @@ func (c *serfModel) deliver(e *wire.UserEvent) bool {
 
 func (c *serfModel) state() (any, int) {
 	s := &modelState{
-		member: c.member, event: c.event, statuses: slices.Clone(c.statuses), times: slices.Clone(c.times),
-		events: c.ring.List(c.event.Time()),
+		member:   c.member,
+		event:    c.event,
+		statuses: slices.Clone(c.statuses),
+		times:    slices.Clone(c.times),
+		events:   c.ring.List(c.event.Time()),
 	}
 	size := 80 + sizeOfEvents(s.events)
 	for i, status := range s.statuses {

@@ -79,7 +79,9 @@ func (n *node) set(id int32, c condition, inc uint32) {
 	if !n.conditions[id].gone() {
 		n.incSum -= n.incs[id]
 	}
-	if n.conditions[id], n.incs[id] = c, inc; !c.gone() {
+	n.conditions[id] = c
+	n.incs[id] = inc
+	if !c.gone() {
 		n.incSum += inc
 	}
 }
@@ -96,9 +98,13 @@ func (n *node) reset() {
 	w := n.w
 	n.lives++
 	n.life = n.lives
-	n.up, n.frozen, n.leaving = true, false, false
-	n.held, n.heldPackets = nil, 0
-	n.inc, n.health = 1, 0
+	n.up = true
+	n.frozen = false
+	n.leaving = false
+	n.held = nil
+	n.heldPackets = 0
+	n.inc = 1
+	n.health = 0
 	if n.conditions == nil {
 		n.conditions, n.incs = make([]condition, len(w.nodes)), make([]uint32, len(w.nodes))
 	}
@@ -106,11 +112,16 @@ func (n *node) reset() {
 	clear(n.incs)
 	n.incSum = 0
 	n.list = append(n.list[:0], n.id)
-	n.probeNext, n.probing = 0, probing{}
-	n.changed, n.suspicions = map[int32]instant{}, map[int32]*suspicion{}
-	n.own, n.queues = queue{}, [3]queue{}
-	n.gossiping, n.tickAt = false, 0
-	n.piggyback, n.payloadAt = newPiggyback(), 0
+	n.probeNext = 0
+	n.probing = probing{}
+	n.changed = map[int32]instant{}
+	n.suspicions = map[int32]*suspicion{}
+	n.own = queue{}
+	n.queues = [3]queue{}
+	n.gossiping = false
+	n.tickAt = 0
+	n.piggyback = newPiggyback()
+	n.payloadAt = 0
 	n.checking = map[int32]bool{}
 	n.serf = w.newSerf(n)
 	n.set(n.id, alive, n.inc)
@@ -121,7 +132,8 @@ func (n *node) reset() {
 // comes after an interval and a random time.
 func (n *node) schedule() {
 	t := &n.w.cfg.Timing
-	n.probeGrid, n.gossipGrid = n.w.now, n.w.now
+	n.probeGrid = n.w.now
+	n.gossipGrid = n.w.now
 	n.after(t.ProbeInterval, probeTick, 0)
 	n.startAntiEntropy(n.random(t.PushPullInterval) + n.pushPullInterval())
 	n.wake()
@@ -137,9 +149,14 @@ func (n *node) random(d time.Duration) time.Duration {
 
 // stop ends the agent at once.
 func (n *node) stop() {
-	n.up, n.frozen = false, false
-	n.held, n.heldPackets = nil, 0
-	n.changed, n.suspicions, n.own, n.queues = nil, nil, queue{}, [3]queue{}
+	n.up = false
+	n.frozen = false
+	n.held = nil
+	n.heldPackets = 0
+	n.changed = nil
+	n.suspicions = nil
+	n.own = queue{}
+	n.queues = [3]queue{}
 }
 
 // queueMessage queues one of memberlist's messages.
@@ -192,7 +209,8 @@ func untilNext(now, grid instant, interval time.Duration) time.Duration {
 
 // gossip is memberlist's gossip tick.
 func (n *node) gossip() {
-	w, t := n.w, &n.w.cfg.Timing
+	w := n.w
+	t := &n.w.cfg.Timing
 	n.gossiping = false
 	for _, to := range n.pick(t.GossipNodes, func(id int32) bool {
 		switch n.conditions[id] {
@@ -295,7 +313,13 @@ func (n *node) heardSuspect(m *message) {
 	}
 	scale := math.Max(1, math.Log10(math.Max(1, float64(len(n.list)))))
 	least := time.Duration(t.SuspicionMult) * time.Duration(scale*1000) * t.ProbeInterval / 1000
-	s := &suspicion{start: n.w.now, min: least, max: least * time.Duration(t.SuspicionMaxMult), k: k, from: []int32{m.from}}
+	s := &suspicion{
+		start: n.w.now,
+		min:   least,
+		max:   least * time.Duration(t.SuspicionMaxMult),
+		k:     k,
+		from:  []int32{m.from},
+	}
 	timeout := s.max
 	if k < 1 {
 		timeout = s.min
@@ -357,7 +381,8 @@ func (n *node) heardDead(m *message) {
 // forgetDead is memberlist's work between two rounds of probes: it removes members that have been
 // dead for a long time, and shuffles the list.
 func (n *node) forgetDead() {
-	now, keep := n.w.now, n.w.cfg.Timing.GossipToTheDead
+	now := n.w.now
+	keep := n.w.cfg.Timing.GossipToTheDead
 	n.list = slices.DeleteFunc(n.list, func(id int32) bool {
 		if !n.conditions[id].gone() || now.minus(n.changed[id]) <= keep {
 			return false

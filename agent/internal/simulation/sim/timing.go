@@ -64,10 +64,15 @@ func SerfLAN() Timing {
 // GossipLAN returns the timing of a gossip agent with -profile=lan.
 func GossipLAN() Timing {
 	t := SerfLAN()
-	t.ProbeInterval, t.ProbeTimeout, t.SuspicionMult = 630*time.Millisecond, 250*time.Millisecond, 3
+	t.ProbeInterval = 630 * time.Millisecond
+	t.ProbeTimeout = 250 * time.Millisecond
+	t.SuspicionMult = 3
 	t.RetransmitMult = 5
-	t.Fanout, t.LazyMult, t.PayloadPause = 3, 2, time.Second
-	t.Compare, t.RestartGrace = true, 1250*time.Millisecond
+	t.Fanout = 3
+	t.LazyMult = 2
+	t.PayloadPause = time.Second
+	t.Compare = true
+	t.RestartGrace = 1250 * time.Millisecond
 	t.Quarantine = time.Minute
 	return t
 }

@@ -85,10 +85,13 @@ func New(cfg Config) *World {
 		rules:     state.DefaultConfig(),
 		newSerf:   newSerfModel,
 	}
-	w.rules.GossipInterval, w.rules.Quarantine = cfg.Timing.GossipInterval, cfg.Timing.Quarantine
+	w.rules.GossipInterval = cfg.Timing.GossipInterval
+	w.rules.Quarantine = cfg.Timing.Quarantine
 	for i := range w.nodes {
 		n := &w.nodes[i]
-		n.w, n.id, n.name = w, int32(i), fmt.Sprintf("n%05d", i)
+		n.w = w
+		n.id = int32(i)
+		n.name = fmt.Sprintf("n%05d", i)
 		w.index[n.name] = n.id
 	}
 	return w

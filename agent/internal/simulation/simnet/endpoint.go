@@ -42,7 +42,8 @@ func (n *Network) Listen(addr netip.AddrPort) (*Endpoint, error) {
 		return nil, fmt.Errorf("listen on %s: %w", addr, ErrAddrInUse)
 	}
 	e := &Endpoint{
-		net: n, addr: addr,
+		net:     n,
+		addr:    addr,
 		packets: make(chan *memberlist.Packet, packetDepth),
 		streams: make(chan net.Conn, streamDepth),
 		done:    make(chan struct{}),
@@ -104,7 +105,8 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 		there, sent := e.net.segment(e.addr, to)
 		back, answered := e.net.segment(to, e.addr)
 		wait := again
-		if connected = sent && answered; connected {
+		connected = sent && answered
+		if connected {
 			wait = there + back
 		}
 		select {
@@ -133,18 +135,21 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	}
 	near, here := net.Pipe()
 	far, there := net.Pipe()
-	local, remote := &conn{near, e, to}, &conn{far, peer, e.addr}
+	local := &conn{near, e, to}
+	remote := &conn{far, peer, e.addr}
 	go func() {
 		time.Sleep(lag)
 		n.carry(e.addr, to, here, there)
 	}()
 	go n.carry(to, e.addr, there, here)
 	if !e.keep(local) {
-		_, _ = local.Close(), remote.Close()
+		_ = local.Close()
+		_ = remote.Close()
 		return nil, net.ErrClosed
 	}
 	if !peer.keep(remote) {
-		_, _ = local.Close(), remote.Close()
+		_ = local.Close()
+		_ = remote.Close()
 		return nil, errno.ConnRefused
 	}
 	select {
@@ -154,7 +159,8 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 		n.mu.Lock()
 		n.counters.Overflowed++
 		n.mu.Unlock()
-		_, _ = local.Close(), remote.Close()
+		_ = local.Close()
+		_ = remote.Close()
 		return nil, errno.ConnRefused
 	}
 }

@@ -42,7 +42,8 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 				c.Problems = append(c.Problems, instanceProblems(r, s.Name, site)...)
 			}
 		}
-		if c.Services = append(c.Services, next); next.Site == "" {
+		c.Services = append(c.Services, next)
+		if next.Site == "" {
 			uncovered = append(uncovered, s.Name)
 		}
 	}
@@ -61,7 +62,9 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 // Unreadable is the result for an entry that Parse has refused.
 func Unreadable(service string, err error) api.FailoverCheck {
 	return api.FailoverCheck{
-		Rule: definition.Printable(service), Level: api.LevelFault, Services: []api.Failover{},
+		Rule:     definition.Printable(service),
+		Level:    api.LevelFault,
+		Services: []api.Failover{},
 		Problems: []string{"this agent cannot read the rule: " + definition.Printable(err.Error())},
 	}
 }

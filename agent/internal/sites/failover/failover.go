@@ -59,7 +59,8 @@ func Parse(key string, value []byte) (r api.FailoverRule, err error) {
 	if err := cmp.Or(format.CheckJSON("the failover rule", value, 1), json.Unmarshal(value, &r)); err != nil {
 		return r, err
 	}
-	if r, err = Normalize(r); err == nil && Key(r.Service) != key {
+	r, err = Normalize(r)
+	if err == nil && Key(r.Service) != key {
 		err = fmt.Errorf("the rule for %q must have the key %q", r.Service, Key(r.Service))
 	}
 	return r, err
@@ -136,7 +137,8 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	if local >= r.MinHealthy && !away {
 		return Route{}
 	}
-	best, most := Route{Unsure: local == 0 && slices.ContainsFunc(sites, func(s Site) bool { return s.Missing })}, local
+	best := Route{Unsure: local == 0 && slices.ContainsFunc(sites, func(s Site) bool { return s.Missing })}
+	most := local
 	if away && local >= r.MinHealthy {
 		most = r.MinHealthy - 1 // only a site with enough keeps the traffic
 	}
@@ -153,7 +155,8 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 		case s.Healthy >= r.MinHealthy:
 			return Route{Site: s.Name, Attempts: i + 1}
 		case s.Healthy > most:
-			best, most = Route{Site: s.Name, Attempts: i + 1}, s.Healthy
+			best = Route{Site: s.Name, Attempts: i + 1}
+			most = s.Healthy
 		}
 	}
 	if most == 0 && local == 0 && lastResort.Site != "" { // nothing suggests that the site has failed
@@ -184,7 +187,8 @@ func (t Tracker) Next(now time.Time, r api.FailoverRule, sites []Site, local int
 	if latest := now.Add(time.Duration(r.ReturnAfter)); t.Return.IsZero() || t.Return.After(latest) {
 		t.Return = latest
 	}
-	if t.Route = Choose(r, sites, local, now.Before(t.Return)); t.Route.Site == "" {
+	t.Route = Choose(r, sites, local, now.Before(t.Return))
+	if t.Route.Site == "" {
 		return Tracker{}
 	}
 	return t

@@ -19,7 +19,8 @@ func (l *link) usable(now time.Time, site *sites.Site) []*source {
 		if s.replica == nil {
 			continue
 		}
-		switch s.refusal = l.refusal(s, site); {
+		s.refusal = l.refusal(s, site)
+		switch {
 		case s.refusal != "" || now.Sub(s.confirmed) >= lostTime:
 		case s.confidence.Distrust() == "":
 			usable = append(usable, s)
@@ -32,7 +33,9 @@ func (l *link) usable(now time.Time, site *sites.Site) []*source {
 		usable = isolated
 	}
 	return slices.DeleteFunc(slices.Clone(usable), func(s *source) bool {
-		return slices.ContainsFunc(usable, func(other *source) bool { return other.confirmed.Sub(s.confirmed) > lateTime })
+		return slices.ContainsFunc(usable, func(other *source) bool {
+			return other.confirmed.Sub(s.confirmed) > lateTime
+		})
 	})
 }
 
@@ -45,7 +48,10 @@ func (l *link) choose(now time.Time, site *sites.Site) {
 	case len(usable) > 0:
 		l.current = usable[0]
 	case c != nil && c.refusal != "":
-		l.current, l.confirmed, l.report.sample, l.report.next.Store = nil, time.Time{}, nil, ""
+		l.current = nil
+		l.confirmed = time.Time{}
+		l.report.sample = nil
+		l.report.next.Store = ""
 	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
 	case c != nil && (c.replica == nil || !c.confidence.Synced || now.Sub(l.confirmed) >= lostTime || !slices.Contains(l.sources, c)):
 		l.current = nil
@@ -55,8 +61,13 @@ func (l *link) choose(now time.Time, site *sites.Site) {
 	if c := l.current; c != nil {
 		replicas = append(replicas, c.replica)
 		if slices.Contains(usable, c) {
-			l.confirmed, l.report.sample, next.Store, next.Scope = c.confirmed, c.sample, c.store, c.scope
-			next.Exports, next.Screen, next.Tokenless = c.exports, !c.sameHost, c.token == "" && l.site.ClientCertFile == ""
+			l.confirmed = c.confirmed
+			l.report.sample = c.sample
+			next.Store = c.store
+			next.Scope = c.scope
+			next.Exports = c.exports
+			next.Screen = !c.sameHost
+			next.Tokenless = c.token == "" && l.site.ClientCertFile == ""
 		}
 		for _, s := range usable {
 			if s != c && record.SameSite(s.sample, c.sample) {
@@ -74,8 +85,10 @@ func (l *link) useReplicas(now time.Time, site *sites.Site, replicas []*replica)
 		return
 	}
 	switched := len(replicas) > 0 && (len(w.sources) == 0 || replicas[0] != w.sources[0])
-	if w.sources = replicas; switched {
-		w.room, w.measured = -1, time.Time{}
+	w.sources = replicas
+	if switched {
+		w.room = -1
+		w.measured = time.Time{}
 	}
 	if l.writing && switched {
 		l.resync(now, site)

@@ -81,7 +81,9 @@ func (g *Gateway) Accept(name string) (err error) {
 }
 
 func (l *link) accept() error {
-	refused := slices.DeleteFunc(slices.Clone(l.sources), func(s *source) bool { return s.replica == nil || s.refusal == "" })
+	refused := slices.DeleteFunc(slices.Clone(l.sources), func(s *source) bool {
+		return s.replica == nil || s.refusal == ""
+	})
 	if len(refused) == 0 {
 		return errors.New("this gateway has refused no agent that it is connected to; 'gossip sites' shows the problems of the link")
 	}

@@ -59,7 +59,10 @@ type link struct {
 
 func startLink(parent context.Context, cfg Config, site config.Site) *link {
 	l := &link{
-		cfg: cfg, name: site.Name, life: life.New(parent), wake: make(chan struct{}, 1),
+		cfg:    cfg,
+		name:   site.Name,
+		life:   life.New(parent),
+		wake:   make(chan struct{}, 1),
 		writer: writer{site: site.Name, store: cfg.Store, queued: map[string]bool{}},
 	}
 	l.report.restore(cfg.Store.Get(record.LinkKey(site.Name, cfg.Self)))
@@ -127,7 +130,8 @@ func (l *link) overwritten(node string) {
 func (l *link) takeTouched() (nodes []string) {
 	l.touching.Lock()
 	defer l.touching.Unlock()
-	nodes, l.touched = l.touched, nil
+	nodes = l.touched
+	l.touched = nil
 	return nodes
 }
 
@@ -160,12 +164,16 @@ func (l *link) step() (pause time.Duration) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now, link := time.Now(), &l.report.next
+	now := time.Now()
+	link := &l.report.next
 	l.choose(now, site)
 	connected := state.Local.Confidence.Synced && l.writer.fits(now) && now.Sub(l.confirmed) < lostTime
 	switch {
 	case !connected:
-		link.Since, link.Complete, link.CatchUp, l.behind = 0, false, record.Writes{}, false
+		link.Since = 0
+		link.Complete = false
+		link.CatchUp = record.Writes{}
+		l.behind = false
 	case link.Since == 0:
 		link.Since = max(1, l.cfg.Now().UnixMilli())
 		defer l.signal() // the next step shows whether this gateway writes
@@ -179,7 +187,8 @@ func (l *link) step() (pause time.Duration) {
 		l.resync(now, site)
 		l.beginCatchUp(now)
 	}
-	if l.writing = writing; writing {
+	l.writing = writing
+	if writing {
 		if slices.Contains(touched, "") {
 			l.writer.changedAll()
 		}
@@ -188,7 +197,8 @@ func (l *link) step() (pause time.Duration) {
 		l.deleteLinks(site.Gone)
 	} else {
 		l.writer.clear()
-		link.Complete, l.behind = connected && site.State == api.SiteUp, false
+		link.Complete = connected && site.State == api.SiteUp
+		l.behind = false
 	}
 	l.publish(now, site)
 	return pause
@@ -197,7 +207,8 @@ func (l *link) step() (pause time.Duration) {
 // resync compares the whole copy with a source that has not written it. That source may be behind the
 // copy, so writes wait until it is confirmed for a time after the copy's last change.
 func (l *link) resync(now time.Time, site *sites.Site) {
-	if l.writer.changedAll(); site.State == api.SiteUp {
+	l.writer.changedAll()
+	if site.State == api.SiteUp {
 		l.notBefore = now
 	} else {
 		l.notBefore = site.Confirmed
@@ -210,18 +221,22 @@ func (l *link) beginCatchUp(now time.Time) {
 
 // write writes a batch, and decides whether the copy is complete.
 func (l *link) write(now time.Time) (pause time.Duration) {
-	w, link := &l.writer, &l.report.next
+	w := &l.writer
+	link := &l.report.next
 	if l.current == nil || l.current.confirmed.Before(l.notBefore) {
 		link.Complete = link.Complete && now.Sub(w.oldest(now)) < behindTime // if the sources keep changing
 		return 0
 	}
 	written, limited, err := w.write(now)
-	if l.failure = err; err != nil {
+	l.failure = err
+	if err != nil {
 		w.changedAll()
 	}
 	switch oldest := w.oldest(now); {
 	case link.Complete && (err != nil || now.Sub(oldest) >= behindTime):
-		link.Complete, link.CatchUp, l.behind = false, record.Writes{}, err == nil
+		link.Complete = false
+		link.CatchUp = record.Writes{}
+		l.behind = err == nil
 		l.beginCatchUp(now)
 	case !link.Complete && err == nil && (len(w.queue) == 0 || oldest.After(l.begun.Add(writePause)) && now.Sub(oldest) < behindTime/2):
 		link.Complete, link.CatchUp, l.behind = true, record.CountWrites(l.cfg.Store, l.name, l.begunVersion), false

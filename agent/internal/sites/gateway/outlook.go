@@ -52,7 +52,9 @@ func (l *link) keepTesting(ctx context.Context, s *source, site config.Site) {
 				l.noteTest(s, credentials, err, failed)
 			}
 		})
-		if failed, pause = err != nil, testPause; failed {
+		failed = err != nil
+		pause = testPause
+		if failed {
 			pause = failedTestPause
 		}
 	}
@@ -133,7 +135,8 @@ func withToken(list []access.Credential, expires int64) []access.Credential {
 // faults returns the values of record.Link.Faults and Expires.
 func (l *link) faults() (faults []string, expires int64) {
 	add := func(text string) {
-		if text = text[:min(len(text), maxProblem)]; !slices.Contains(faults, text) {
+		text = text[:min(len(text), maxProblem)]
+		if !slices.Contains(faults, text) {
 			faults = append(faults, text)
 		}
 	}

@@ -72,7 +72,8 @@ func (r *replica) stage(rec api.WatchRecord) error {
 		}
 		for at, i := range m.Registered {
 			if details := rec.Details[m.Name]; at < len(details) {
-				i.Detail, i.Results = details[at].Detail, details[at].Results
+				i.Detail = details[at].Detail
+				i.Results = details[at].Results
 			}
 			if value, err = catalog.Encode(i); err == nil {
 				_, err = r.parser.Parse(i.ID, value)
@@ -92,7 +93,8 @@ func (r *replica) stage(rec api.WatchRecord) error {
 func encodeNode(m *api.Member, rec api.WatchRecord) []byte {
 	n := record.NodeOf(m)
 	if own, ok := rec.NodeChecks[m.Name]; ok {
-		own.Instance.Detail, own.Instance.Results = own.Details.Detail, own.Details.Results
+		own.Instance.Detail = own.Details.Detail
+		own.Instance.Results = own.Details.Results
 		n.Checks, _ = catalog.Encode(own.Instance) // they also count in the state of each instance
 	}
 	return record.Encode(n)
@@ -117,7 +119,9 @@ func (r *replica) commit() (nodes []string, growth int, err error) {
 		}
 		r.apply(c)
 	}
-	growth, r.staged, r.stagedSize = r.stagedSize, nil, 0
+	growth = r.stagedSize
+	r.staged = nil
+	r.stagedSize = 0
 	if r.size > r.limit {
 		return nil, 0, tooLarge(r.limit)
 	}
@@ -145,7 +149,8 @@ func (r *replica) apply(c change) {
 		n.failed = c.failed
 	}
 	if c.invalid != nil {
-		if c.value = nil; len(r.invalid) < maxInvalid {
+		c.value = nil
+		if len(r.invalid) < maxInvalid {
 			r.invalid[prefix+c.id] = fmt.Sprintf("%.64q on %.64q: %.120v", c.id, c.node, c.invalid)
 		}
 	}

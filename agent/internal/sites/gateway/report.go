@@ -35,7 +35,8 @@ func (r *report) restore(e *kv.Entry) {
 		return
 	}
 	if old, err := record.ParseLink(e.Value); err == nil {
-		r.next, r.sample = record.Link{Confirmed: old.Confirmed, RoundTrip: old.RoundTrip, Store: old.Store, Screen: old.Screen}, old.Sample
+		r.next = record.Link{Confirmed: old.Confirmed, RoundTrip: old.RoundTrip, Store: old.Store, Screen: old.Screen}
+		r.sample = old.Sample
 		r.next.Exports = old.Exports
 	}
 }
@@ -59,8 +60,10 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 		next.Source = l.current.addr
 	}
 	renew := now.Sub(r.renewed) >= record.Renewal
-	if l.measure(renew); renew {
-		r.renewed, next.CatchUp = now, record.Writes{}
+	l.measure(renew)
+	if renew {
+		r.renewed = now
+		next.CatchUp = record.Writes{}
 	}
 	stored := l.cfg.Store.Get(key)
 	switch age := now.Sub(r.sentAt); {
@@ -87,7 +90,8 @@ func (l *link) measure(renew bool) {
 	if l.current == nil || l.current.roundTrip == 0 {
 		return
 	}
-	known, measured := &l.report.next.RoundTrip, l.current.roundTrip
+	known := &l.report.next.RoundTrip
+	measured := l.current.roundTrip
 	if tolerance := max(*known/5, 5*time.Millisecond); *known == 0 || measured < *known-tolerance || renew && measured > *known+tolerance {
 		*known = measured
 	}
@@ -105,8 +109,12 @@ func (l *link) resign() {
 	if next.Complete {
 		next.Confirmed = l.cfg.Now().UnixMilli()
 	}
-	next.Since, next.Complete, next.CatchUp, next.Problems = 0, false, record.Writes{}, []string{"it has stopped"}
-	next.Faults, next.Expires = nil, 0
+	next.Since = 0
+	next.Complete = false
+	next.CatchUp = record.Writes{}
+	next.Problems = []string{"it has stopped"}
+	next.Faults = nil
+	next.Expires = 0
 	_ = l.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(l.name, l.cfg.Self), Value: record.Encode(next)}) // the lease ends, too
 }
 

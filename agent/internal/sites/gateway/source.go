@@ -79,7 +79,9 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 			if problem != s.problem {
 				l.cfg.Log.Warn("no connection to a site", "site", l.name, "addr", s.addr, "err", err)
 			}
-			s.replica, s.problem, s.refused = nil, problem, pause != retryPause
+			s.replica = nil
+			s.problem = problem
+			s.refused = pause != retryPause
 		})
 		if life.Sleep(ctx, pause) != nil {
 			return
@@ -109,7 +111,8 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 		l.startTests(ctx, c, s, site)
 		r := newReplica(site.Name, site.MaxSize<<20)
 		err = c.WatchExports(ctx, func(rec api.WatchRecord, err error) {
-			if watchdog.Reset(deadTime); err == nil && ctx.Err() == nil {
+			watchdog.Reset(deadTime)
+			if err == nil && ctx.Err() == nil {
 				err = l.receive(s, r, rec)
 			}
 			if err != nil {
@@ -137,7 +140,10 @@ func (l *link) dial(ctx context.Context, addr, token string, site config.Site, d
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
 	return client.Dial(ctx, client.Config{
-		Addr: addr, AuthKey: token, TLS: tlsFiles(site), Dialer: dialer,
+		Addr:    addr,
+		AuthKey: token,
+		TLS:     tlsFiles(site),
+		Dialer:  dialer,
 		Timeout: time.Hour, // a ping can wait for the first copy; the watchdog ends silent connections
 	})
 }
@@ -159,7 +165,10 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 }
 
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
-	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: api.ListOf(l.cfg.Directory.Load().RoutedTo(l.name)...)}
+	req := api.SiteIdentityRequest{
+		Datacenter: l.cfg.Datacenter,
+		Failovers:  api.ListOf(l.cfg.Directory.Load().RoutedTo(l.name)...),
+	}
 	if len(req.Failovers.All()) > api.MaxReportedFailovers {
 		req.Failovers = api.ListOf(api.AnyService)
 	}
@@ -177,7 +186,8 @@ func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
 		s.tokenExpires = identity.TokenExpires
 		s.confirmed, s.roundTrip = sent, min(took, cmp.Or(s.roundTrip, took))
 		s.sample, s.scope = identity.Sample[:min(len(identity.Sample), record.SampleSize)], record.Scope(identity.Services)
-		if s.exports = identity.Services; len(s.exports) > record.MaxExports || slices.Contains(s.exports, access.All) {
+		s.exports = identity.Services
+		if len(s.exports) > record.MaxExports || slices.Contains(s.exports, access.All) {
 			s.exports = nil
 		}
 		s.locate(identity.Addr, self)

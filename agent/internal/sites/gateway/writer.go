@@ -43,8 +43,11 @@ type queued struct {
 }
 
 func (w *writer) setLimits(size, perSecond int) {
-	w.limit, w.room, w.measured = size, -1, time.Time{}
-	w.rate.PerSecond, w.rate.Burst = float64(perSecond), float64(burstTime*perSecond)
+	w.limit = size
+	w.room = -1
+	w.measured = time.Time{}
+	w.rate.PerSecond = float64(perSecond)
+	w.rate.Burst = float64(burstTime * perSecond)
 }
 
 // changed queues nodes. A gateway that does not write clears the queue.
@@ -53,7 +56,8 @@ func (w *writer) changed(nodes []string, growth int) {
 	now := time.Now()
 	for _, name := range nodes {
 		if !w.queued[name] {
-			w.queued[name], w.queue = true, append(w.queue, queued{name, now})
+			w.queued[name] = true
+			w.queue = append(w.queue, queued{name, now})
 		}
 	}
 }
@@ -95,11 +99,13 @@ func (w *writer) wanted(name string) map[string][]byte {
 // difference returns the writes for a node. The entry of the node makes its instances visible, so it
 // is deleted first and written last.
 func (w *writer) difference(name string) (writes []kv.Write) {
-	prefix, wanted := record.NodeKey(w.site, name), w.wanted(name)
+	prefix := record.NodeKey(w.site, name)
+	wanted := w.wanted(name)
 	equal := map[string]bool{}
 	for _, e := range record.Live(w.store, prefix) {
 		id := e.Key[len(prefix):]
-		if equal[id] = bytes.Equal(e.Value, wanted[id]); wanted[id] == nil {
+		equal[id] = bytes.Equal(e.Value, wanted[id])
+		if wanted[id] == nil {
 			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
 		}
 	}
@@ -121,7 +127,8 @@ func (w *writer) write(now time.Time) (written int, limited bool, err error) {
 		for taken < len(writes) && len(batch)+taken < batchSize && w.rate.Take(now, 1) {
 			taken++
 		}
-		if batch = append(batch, writes[:taken]...); taken < len(writes) {
+		batch = append(batch, writes[:taken]...)
+		if taken < len(writes) {
 			limited = len(batch) < batchSize
 			break
 		}
@@ -156,6 +163,8 @@ func (w *writer) fits(now time.Time) bool {
 		}
 		return true
 	})
-	w.room, w.full, w.measured = w.limit-size, size > w.limit, now
+	w.room = w.limit - size
+	w.full = size > w.limit
+	w.measured = now
 	return !w.full
 }

@@ -80,13 +80,28 @@ type Node struct {
 // NodeOf returns the record of a member of another site.
 func NodeOf(m *api.Member) Node {
 	addr, _ := netip.AddrFromSlice(m.Addr) // without one, the zero address
-	return Node{Addr: addr.Unmap(), Status: m.Status, Tags: m.Tags, External: m.External, Held: m.Held, Down: m.Down, Flapping: m.Damped}
+	return Node{
+		Addr:     addr.Unmap(),
+		Status:   m.Status,
+		Tags:     m.Tags,
+		External: m.External,
+		Held:     m.Held,
+		Down:     m.Down,
+		Flapping: m.Damped,
+	}
 }
 
 // Member returns the node for a view.
 func (n Node) Member(name string) (*view.Member, view.Mark) {
 	return view.FromAPI(&api.Member{
-		Name: name, Addr: n.Addr.AsSlice(), Status: n.Status, Tags: n.Tags, External: n.External, Held: n.Held, Down: n.Down, Damped: n.Flapping,
+		Name:     name,
+		Addr:     n.Addr.AsSlice(),
+		Status:   n.Status,
+		Tags:     n.Tags,
+		External: n.External,
+		Held:     n.Held,
+		Down:     n.Down,
+		Damped:   n.Flapping,
 	})
 }
 

@@ -29,7 +29,8 @@ func Sample(members []*view.Member) []uint32 {
 // KnowsMost reports whether the agent with a sample knows more than half of the members of an earlier
 // one. An agent with a full sample may also know members with larger hashes, so these do not count.
 func KnowsMost(sample, earlier []uint32) bool {
-	known, unknown := 0, 0
+	known := 0
+	unknown := 0
 	for _, hash := range earlier {
 		if slices.Contains(sample, hash) {
 			known++

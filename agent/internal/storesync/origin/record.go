@@ -107,8 +107,10 @@ func (r Record) Start(s Settings) Record {
 
 // Settle returns the Record of an agent whose seeds have no other store.
 func (r Record) Settle(s Settings) Record {
-	r.Seeds, r.EachSeed = fingerprint(strings.Join(s.seeds, "\n")), nil
-	r.Left, r.Returned = nil, false
+	r.Seeds = fingerprint(strings.Join(s.seeds, "\n"))
+	r.EachSeed = nil
+	r.Left = nil
+	r.Returned = false
 	for _, seed := range s.seeds {
 		r.EachSeed = append(r.EachSeed, fingerprint(seed))
 	}

@@ -22,7 +22,8 @@ func Append(path string, data []byte, perm fs.FileMode, durable bool) error {
 	if err != nil {
 		return err
 	}
-	if _, err = file.Write(data); err == nil && durable {
+	_, err = file.Write(data)
+	if err == nil && durable {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())

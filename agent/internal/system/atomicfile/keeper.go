@@ -72,7 +72,8 @@ func (k *Keeper) flush() (err error) {
 	case len(k.pending) > 0:
 		err = safefile.Write(k.Path, k.pending, safefile.Options{NoSync: k.NoSync})
 	default:
-		if err = os.Remove(k.Path); errors.Is(err, fs.ErrNotExist) {
+		err = os.Remove(k.Path)
+		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		} else if err == nil && !k.NoSync {
 			err = safefile.SyncDir(k.Path)
@@ -89,7 +90,8 @@ func (k *Keeper) flush() (err error) {
 		k.stopRetry()
 	}
 	if err == nil {
-		k.saved, k.pending = hash, nil
+		k.saved = hash
+		k.pending = nil
 	} else if now, _ := os.ReadFile(k.Path); sha256.Sum256(now) != k.saved { // only the sync of the folder has failed
 		clear(k.saved[:])
 	}
@@ -113,7 +115,8 @@ func (k *Keeper) stopRetry() {
 func (k *Keeper) Close() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.closed = true; k.retry == nil {
+	k.closed = true
+	if k.retry == nil {
 		return
 	}
 	if err := k.flush(); err != nil {

@@ -43,7 +43,9 @@ func Unmarshal(text []byte, v any) error {
 		got, _, _ := strings.Cut(kind.Value, " ") // "number 1.5"
 		cause := fmt.Sprintf("expected %s, got %s", expected(kind.Type), found[got])
 		// Go 1.27 also names the keys of maps and the indexes of lists. The line says that already.
-		path := slices.DeleteFunc(strings.Split(kind.Field, "."), func(part string) bool { return strings.Trim(part, "0123456789") == "" })
+		path := slices.DeleteFunc(strings.Split(kind.Field, "."), func(part string) bool {
+			return strings.Trim(part, "0123456789") == ""
+		})
 		if len(path) > 0 && reflect.TypeOf(v).Elem().Kind() == reflect.Struct {
 			cause = strings.Join(path, ".") + ": " + cause
 		}
@@ -56,7 +58,12 @@ func Unmarshal(text []byte, v any) error {
 }
 
 var found = map[string]string{
-	"string": "a string", "number": "a number", "bool": "true or false", "array": "a list", "object": "an object", "null": "null",
+	"string": "a string",
+	"number": "a number",
+	"bool":   "true or false",
+	"array":  "a list",
+	"object": "an object",
+	"null":   "null",
 }
 
 func expected(t reflect.Type) string {
@@ -112,7 +119,8 @@ func explain(text []byte, err *json.SyntaxError) *Error {
 	case r == '\u00a0' || r == '\u200b' || r == '\uFEFF':
 		cause = fmt.Sprintf("there is an invisible character (%U); delete it", r)
 	case (r == '}' || r == ']') && bytes.HasSuffix(before, []byte(",")):
-		at, cause = len(before)-1, fmt.Sprintf("JSON allows no comma before %c", r)
+		at = len(before) - 1
+		cause = fmt.Sprintf("JSON allows no comma before %c", r)
 	case strings.Contains(rest, "numeric literal"):
 		cause = "invalid character in numeric literal"
 	case strings.Contains(rest, "after top-level value"):
@@ -134,7 +142,9 @@ func CheckDepth(text []byte) *Error { return CheckLimits(text, len(text)) }
 
 // CheckLimits is CheckDepth, and also returns an error for more than maxValues values.
 func CheckLimits(text []byte, maxValues int) *Error {
-	depth, values, quoted := 0, 0, false
+	depth := 0
+	values := 0
+	quoted := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '"':
@@ -146,13 +156,15 @@ func CheckLimits(text []byte, maxValues int) *Error {
 		case c == ']' || c == '}':
 			depth--
 		case c == ',' || c == '[' || c == '{':
-			if values++; values > maxValues {
+			values++
+			if values > maxValues {
 				return errorAt(text, i, fmt.Sprintf("there are more than %d values", maxValues))
 			}
 			if c == ',' {
 				continue
 			}
-			if depth++; depth > textfile.MaxDepth {
+			depth++
+			if depth > textfile.MaxDepth {
 				return errorAt(text, i, fmt.Sprintf("lists and objects are nested more than %d deep", textfile.MaxDepth))
 			}
 		}
@@ -164,7 +176,8 @@ func CheckLimits(text []byte, maxValues int) *Error {
 func CheckEncoding(text []byte) *Error {
 	line := 0
 	for part := range bytes.Lines(text) {
-		if line++; !utf8.Valid(part) {
+		line++
+		if !utf8.Valid(part) {
 			return &Error{line, "a character is not in UTF-8; save the file as UTF-8"}
 		}
 	}

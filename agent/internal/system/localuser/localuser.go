@@ -37,7 +37,8 @@ func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	name, trusted = strconv.Itoa(uid), uid == 0 || uid == os.Geteuid()
+	name = strconv.Itoa(uid)
+	trusted = uid == 0 || uid == os.Geteuid()
 	if u, err := user.LookupId(name); err == nil {
 		groups, _ := u.GroupIds() // without them, only the primary group counts
 		name, trusted = u.Username, trusted || slices.Contains(append(groups, u.Gid), strconv.Itoa(group))

@@ -24,7 +24,9 @@ func peerID(conn net.Conn) (int, error) {
 			return 0, err
 		}
 		var cred *unix.Ucred
-		closed := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+		closed := raw.Control(func(fd uintptr) {
+			cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+		})
 		if err := cmp.Or(closed, err); err != nil {
 			return 0, err
 		}
@@ -63,7 +65,12 @@ var errGone = errors.New("the socket of the client is closed, or the kernel lack
 // socketOwner asks the kernel for the user of the socket that is connected from one address to another.
 func socketOwner(from, to netip.AddrPort) (int, error) {
 	const all = ^uint32(0)
-	req := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: all, ID: socketID{Cookie: [2]uint32{all, all}}}
+	req := diagRequest{
+		Family:   unix.AF_INET6,
+		Protocol: unix.IPPROTO_TCP,
+		States:   all,
+		ID:       socketID{Cookie: [2]uint32{all, all}},
+	}
 	req.Header = unix.NlMsghdr{Len: uint32(binary.Size(req)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST} //nolint:gosec // 72
 	if from.Addr().Unmap().Is4() {
 		req.Family = unix.AF_INET

@@ -25,7 +25,8 @@ func Shorten(items []string, most int) []string {
 
 // Some names the first of some names.
 func Some(names []string) string {
-	if names = Shorten(names, mostNames); len(names) > mostNames {
+	names = Shorten(names, mostNames)
+	if len(names) > mostNames {
 		return strings.Join(names[:mostNames], ", ") + " and " + names[mostNames]
 	}
 	return strings.Join(names, ", ")
@@ -70,7 +71,8 @@ var digest = regexp.MustCompile(`(sha256:[0-9a-f]{12})[0-9a-f]{52}$`)
 // Release shortens the digest in a release as Docker does, and cuts what is still too long for a table.
 func Release(release string) string {
 	const most = 64
-	if release = digest.ReplaceAllString(release, "$1"); len(release) > most {
+	release = digest.ReplaceAllString(release, "$1")
+	if len(release) > most {
 		return strings.ToValidUTF8(release[:most-3], "") + "..."
 	}
 	return release

@@ -53,7 +53,8 @@ func WithWatcher(ctx context.Context, watcher func(*Tree)) context.Context {
 // New returns the tree of a command that has just started. ctx may have a watcher.
 func New(ctx context.Context, pid int) *Tree {
 	t := &Tree{leader: Process{PID: pid}, groups: map[int]bool{pid: true}}
-	if t.watcher, _ = ctx.Value(watcherKey{}).(func(*Tree)); t.watcher != nil {
+	t.watcher, _ = ctx.Value(watcherKey{}).(func(*Tree))
+	if t.watcher != nil {
 		s, _ := inspect(pid)
 		t.leader.Started = s.Started
 		t.watcher(t)
@@ -137,13 +138,16 @@ func (t *Tree) Survivors() []int {
 func (t *Tree) measure() (pids []int) {
 	// The kernel does not reuse the ID of a group that has members.
 	maps.DeleteFunc(t.groups, func(group int, _ bool) bool { return !populated(group) })
-	if t.members = nil; len(t.groups) == 0 {
+	t.members = nil
+	if len(t.groups) == 0 {
 		return nil
 	}
 	visible := map[int]bool{}
 	for _, s := range family(table(), t.groups, ownGroup()) {
-		if visible[s.group] = true; !s.zombie {
-			t.members, pids = append(t.members, s.Process), append(pids, s.PID)
+		visible[s.group] = true
+		if !s.zombie {
+			t.members = append(t.members, s.Process)
+			pids = append(pids, s.PID)
 		}
 	}
 	for group := range t.groups {
@@ -166,7 +170,8 @@ func family(all []status, groups map[int]bool, own int) []status {
 		grown = false
 		for _, s := range all {
 			if s.group > 1 && s.group != own && !groups[s.group] && groups[groupOf[s.parent]] {
-				groups[s.group], grown = true, true
+				groups[s.group] = true
+				grown = true
 			}
 		}
 	}

@@ -41,7 +41,8 @@ func inspect(pid int) (s status, ok bool) {
 	if err != nil || len(fields) <= fieldStarted || !ownTable() {
 		return s, false
 	}
-	s.PID, s.zombie = pid, fields[fieldState] == "Z" && fields[fieldThreads] == "1"
+	s.PID = pid
+	s.zombie = fields[fieldState] == "Z" && fields[fieldThreads] == "1"
 	s.parent, _ = strconv.Atoi(fields[fieldParent])
 	s.group, _ = strconv.Atoi(fields[fieldGroup])
 	s.Started, _ = strconv.ParseUint(fields[fieldStarted], 10, 64)

@@ -159,6 +159,7 @@ func (s *stall) observe(now time.Time, at position) bool {
 	if counts {
 		s.length += interval
 	}
-	s.at, s.looked = at, now
+	s.at = at
+	s.looked = now
 	return counts
 }

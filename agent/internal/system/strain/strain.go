@@ -32,7 +32,8 @@ func (m *Meter) Note(now time.Time, late time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	lag := m.at(now)
-	m.lag, m.measured = max(lag, (lag+min(late, MaxSlowdown*Step))/2), now
+	m.lag = max(lag, (lag+min(late, MaxSlowdown*Step))/2)
+	m.measured = now
 }
 
 // Slowdown returns the factor for pauses and time limits, from 1 to MaxSlowdown.

@@ -37,7 +37,8 @@ func WithTimeout(ctx context.Context, limit time.Duration, cause error) (context
 func countDown(limit time.Duration, wait func(time.Duration) bool) bool {
 	var extensions Extensions
 	for left := limit; left > 0; {
-		part, began := min(left, limit/parts+1), time.Now()
+		part := min(left, limit/parts+1)
+		began := time.Now()
 		if !wait(part) {
 			return false
 		}

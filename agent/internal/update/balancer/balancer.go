@@ -145,8 +145,13 @@ func (a announcement) concerns(q api.BalancerQuestion) bool {
 
 // New returns Balancers. They restore the entries of running processes that another agent has deleted.
 func New(cfg Config) *Balancers {
-	b := &Balancers{cfg: cfg, started: time.Now(), local: map[string]*local{}, failovers: map[failover]time.Time{},
-		episodes: map[string]episodes{}}
+	b := &Balancers{
+		cfg:       cfg,
+		started:   time.Now(),
+		local:     map[string]*local{},
+		failovers: map[failover]time.Time{},
+		episodes:  map[string]episodes{},
+	}
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -202,8 +207,16 @@ func (b *Balancers) MayReplace(name string, sees func(service string) bool) erro
 
 // Attach announces a load balancer, and returns its questions. Call detach when its process is gone.
 func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.BalancerQuestion, detach func(), err error) {
-	announced := announcement{Services: set(req.Services), Entries: set(req.Entries), Counts: req.Counts, Parts: req.Parts,
-		Rates: req.Rates, Reports: req.Reports, WithoutFailover: set(req.WithoutFailover), Watched: true}
+	announced := announcement{
+		Services:        set(req.Services),
+		Entries:         set(req.Entries),
+		Counts:          req.Counts,
+		Parts:           req.Parts,
+		Rates:           req.Rates,
+		Reports:         req.Reports,
+		WithoutFailover: set(req.WithoutFailover),
+		Watched:         true,
+	}
 	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
 		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
@@ -226,14 +239,20 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	if err := b.write(own, announced); err != nil {
 		return nil, nil, err
 	}
-	l := &local{announcement: announced, questions: make(chan api.BalancerQuestion, 256), answers: map[uint64]api.BalancerAnswer{}}
+	l := &local{
+		announcement: announced,
+		questions:    make(chan api.BalancerQuestion, 256),
+		answers:      map[uint64]api.BalancerAnswer{},
+	}
 	b.local[own], l.reportID = l, rand.Uint64()
 	l.askForReport()
 	b.wake()
 	return l.questions, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		l.questions, l.answers, l.gone = nil, nil, time.Now()
+		l.questions = nil
+		l.answers = nil
+		l.gone = time.Now()
 		if len(l.Services)+len(l.Entries) == 0 { // see api.BalancerRequest
 			b.drop(own)
 		}
@@ -331,7 +350,8 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 		return fmt.Errorf("no load balancer with the name %q is connected", a.Name)
 	}
 	if a.ID == l.reportID {
-		l.report, l.reported = bounded(a.Problems.All()), time.Now()
+		l.report = bounded(a.Problems.All())
+		l.reported = time.Now()
 		l.Hosts = boundedHosts(a.Hosts.All())
 		return nil
 	}
@@ -389,7 +409,12 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 		return json.Marshal(b.presence())
 	}
 	if q.Count {
-		return json.Marshal(b.countLocal(api.BalancerQuestion{ID: q.ID, Service: q.Service, Count: true, Rates: q.Rates}))
+		return json.Marshal(b.countLocal(api.BalancerQuestion{
+			ID:      q.ID,
+			Service: q.Service,
+			Count:   true,
+			Rates:   q.Rates,
+		}))
 	}
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)
@@ -416,7 +441,8 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 		if d, gone := b.absence(key); gone {
 			text := absenceText(key, d)
 			if brief || d < blockTime {
-				blocked, lost = append(blocked, text), lost && d >= returnTime
+				blocked = append(blocked, text)
+				lost = lost && d >= returnTime
 			} else {
 				a.Warning = text
 			}
@@ -425,18 +451,23 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 		l := b.local[key]
 		latest := l.answers[q.ID]
 		if latest.Done {
-			if a.Confirmed++; latest.Text != "" {
-				a.Warning, a.remark = latest.Text, latest.Text
+			a.Confirmed++
+			if latest.Text != "" {
+				a.Warning = latest.Text
+				a.remark = latest.Text
 			}
 			continue
 		}
-		if a.Waiting = latest.Text; a.Waiting == "" {
+		a.Waiting = latest.Text
+		if a.Waiting == "" {
 			a.Waiting = notAnswered
 		}
 		l.pass(q)
 	}
 	if a.Waiting == "" && len(blocked) > 0 {
-		a.Waiting, a.Gone, a.Lost = printable(strings.Join(blocked, "; ")), true, brief && lost
+		a.Waiting = printable(strings.Join(blocked, "; "))
+		a.Gone = true
+		a.Lost = brief && lost
 	}
 	return a
 }

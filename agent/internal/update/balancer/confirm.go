@@ -54,7 +54,14 @@ type Result struct {
 // before, the error names those that have not. In a drain, one that cannot answer has returnTime
 // to come back.
 func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
-	q := question{ID: rand.Uint64(), Service: c.Service, Serving: c.Serving, Temporary: c.Temporary, Brief: true, Versions: map[string]kv.Version{}}
+	q := question{
+		ID:        rand.Uint64(),
+		Service:   c.Service,
+		Serving:   c.Serving,
+		Temporary: c.Temporary,
+		Brief:     true,
+		Versions:  map[string]kv.Version{},
+	}
 	var entries [][]byte
 	for _, id := range c.Instances {
 		e := b.cfg.Instance(b.cfg.Self, id)
@@ -85,7 +92,8 @@ func (b *Balancers) members(service string) []string {
 func combine(members []string, answers []answer, c Change) (r Result, err error) {
 	var missing []string
 	for i, a := range answers {
-		if r.Confirmed += a.Confirmed; a.Warning != "" {
+		r.Confirmed += a.Confirmed
+		if a.Warning != "" {
 			r.Warnings = append(r.Warnings, "load balancer on "+members[i]+": "+printable(a.Warning))
 		}
 		switch {
@@ -123,11 +131,13 @@ type wait struct {
 // await asks members until each is done, its load balancers are lost, or ctx ends. It returns their last
 // answers.
 func (b *Balancers) await(ctx context.Context, members []string, q question, entries [][]byte, c Change) []answer {
-	start, last := time.Now(), make([]answer, len(members))
+	start := time.Now()
+	last := make([]answer, len(members))
 	waits := slices.Repeat([]wait{{present: start, reported: start}}, len(members))
 	var reporting sync.Mutex
 	open := peer.AskAll(ctx, members, peer.Survey{Again: pause}, func(ctx context.Context, i int, member string) bool {
-		w, q := &waits[i], q
+		w := &waits[i]
+		q := q
 		if w.behind {
 			q.Entries = entries
 		}
@@ -144,7 +154,8 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		}
 		w.behind = a.Behind
 		if !done && last[i].Waiting != w.reason && time.Since(w.reported) >= reportAfter {
-			w.reason, w.reported = last[i].Waiting, time.Now()
+			w.reason = last[i].Waiting
+			w.reported = time.Now()
 			reporting.Lock()
 			defer reporting.Unlock()
 			c.Waiting(member + ": " + printable(last[i].Waiting))

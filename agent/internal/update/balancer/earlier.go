@@ -20,7 +20,8 @@ func (a announcement) tooOld(rates bool) string {
 func (b *Balancers) tooOld(member string, q question) string {
 	why := cannotCount
 	for _, key := range b.keys(key(member, ""), api.BalancerQuestion{Service: q.Service}) {
-		if why = announcementOf(b.cfg.Store.Get(key)).tooOld(q.Rates); why == "" {
+		why = announcementOf(b.cfg.Store.Get(key)).tooOld(q.Rates)
+		if why == "" {
 			break
 		}
 	}

@@ -55,7 +55,13 @@ type episodes []episode
 func resume(published []api.BalancerProblem, now time.Time) (list episodes) {
 	for _, p := range published {
 		p.Text = strings.TrimPrefix(p.Text, flapPrefix)
-		list = append(list, episode{BalancerProblem: p, first: now.Add(-graceTime), last: now, total: graceTime, present: true})
+		list = append(list, episode{
+			BalancerProblem: p,
+			first:           now.Add(-graceTime),
+			last:            now,
+			total:           graceTime,
+			present:         true,
+		})
 	}
 	return list
 }
@@ -63,7 +69,9 @@ func resume(published []api.BalancerProblem, now time.Time) (list episodes) {
 // observe returns the episodes after an observation. Of several problems with one subject, the first counts.
 func (list episodes) observe(problems []api.BalancerProblem, now time.Time) (next episodes) {
 	for _, e := range list {
-		at := slices.IndexFunc(problems, func(p api.BalancerProblem) bool { return subjectOf(p) == subjectOf(e.BalancerProblem) })
+		at := slices.IndexFunc(problems, func(p api.BalancerProblem) bool {
+			return subjectOf(p) == subjectOf(e.BalancerProblem)
+		})
 		if at >= 0 {
 			next = append(next, e.seen(problems[at], now))
 		} else if e.present = false; e.Level == api.LevelFault && now.Sub(e.last) < graceTime {
@@ -84,7 +92,8 @@ func (e episode) seen(p api.BalancerProblem, now time.Time) episode {
 	if e.present {
 		e.total += now.Sub(e.last)
 	} else {
-		e.total, e.returns = e.total+reportInterval, e.returns+1
+		e.total = e.total + reportInterval
+		e.returns = e.returns + 1
 	}
 	p.Text = strings.TrimPrefix(p.Text, flapPrefix)
 	if p.Level != api.LevelOK && p.Code == e.Code && slices.Equal(p.Services, e.Services) &&

@@ -20,7 +20,8 @@ const maxHostBytes = 16 << 10
 func boundedHosts(reported []string) (hosts []string) {
 	size := 0
 	for _, name := range reported {
-		if size += len(name) + len(`"",`); size > maxHostBytes {
+		size += len(name) + len(`"",`)
+		if size > maxHostBytes {
 			return nil
 		}
 		hosts = append(hosts, printable(name))
@@ -44,7 +45,8 @@ func (h hostNames) lacking(member string) (p api.BalancerProblem, found bool) {
 		}
 		if missing := slices.DeleteFunc(slices.Clone(h[other]), has); len(missing) > 0 {
 			return api.BalancerProblem{
-				Level: api.LevelWarn, Code: codeLacksHost,
+				Level:  api.LevelWarn,
+				Code:   codeLacksHost,
 				Text:   printable(fmt.Sprintf("it shares %s with %s, but lacks %s", h[other][shared], other, phrase.Some(missing))),
 				Remedy: "repeat the `gossip-lbsync init` commands of " + printable(other) + ", or these requests can fail after a failover",
 			}, true

@@ -21,9 +21,15 @@ type Part struct {
 
 // NewPart returns the part that the load balancer of a member has announced.
 func NewPart(member string, announced api.BalancerPart) (Part, error) {
-	p := Part{patterns: map[string]*regexp.Regexp{}, selector: service.Selector{
-		Name: announced.Service, Tags: announced.Tags, Meta: announced.Meta, MemberTags: announced.MemberTags,
-	}}
+	p := Part{
+		patterns: map[string]*regexp.Regexp{},
+		selector: service.Selector{
+			Name:       announced.Service,
+			Tags:       announced.Tags,
+			Meta:       announced.Meta,
+			MemberTags: announced.MemberTags,
+		},
+	}
 	for tag, text := range announced.MemberPatterns {
 		pattern, err := regexp.Compile(text)
 		if err != nil {
@@ -66,7 +72,8 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 				continue
 			}
 			if part, err := NewPart(member, announced); err == nil { // Attach refuses the others
-				parts, seen[id] = append(parts, part), true
+				parts = append(parts, part)
+				seen[id] = true
 			}
 		}
 	}

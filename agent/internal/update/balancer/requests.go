@@ -33,7 +33,10 @@ func (b *Balancers) spelling(service string) (found string) {
 // Requests asks the load balancers for the recent requests of a service. It takes at most countTime.
 func (b *Balancers) Requests(ctx context.Context, service string) api.RequestsResponse {
 	if !b.Uses(service) {
-		return api.RequestsResponse{Instances: []api.InstanceRequests{}, Uncounted: "no load balancer uses " + printable(service)}
+		return api.RequestsResponse{
+			Instances: []api.InstanceRequests{},
+			Uncounted: "no load balancer uses " + printable(service),
+		}
 	}
 	answers, problem := b.survey(ctx, question{Service: b.spelling(service), Count: true, Rates: true})
 	var rates []api.InstanceRequests

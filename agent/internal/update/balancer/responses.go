@@ -47,8 +47,15 @@ func (b *Balancers) Responses(ctx context.Context, host, service string) (list [
 	answers, problem := b.surveyOf(ctx, []string{host}, question{Service: service, Count: true}, lateCountTime)
 	for _, c := range answers {
 		for _, m := range c.Members {
-			list = append(list, Responses{Balancer: c.Name, Member: m.Node, Total: m.Total, Errors: m.Errors,
-				Tracked: m.Tracked, Sent: m.Sent, Waiting: m.Waiting})
+			list = append(list, Responses{
+				Balancer: c.Name,
+				Member:   m.Node,
+				Total:    m.Total,
+				Errors:   m.Errors,
+				Tracked:  m.Tracked,
+				Sent:     m.Sent,
+				Waiting:  m.Waiting,
+			})
 		}
 	}
 	return list, problem
@@ -84,7 +91,8 @@ func (b *Balancers) surveyOf(ctx context.Context, members []string, q question, 
 	for i, member := range members {
 		for _, c := range answers[i] {
 			c.Name = member + "/" + c.Name
-			if all = append(all, c); c.Problem != "" {
+			all = append(all, c)
+			if c.Problem != "" {
 				problems = append(problems, "load balancer on "+member+": "+printable(c.Problem))
 			}
 		}
@@ -128,9 +136,12 @@ func (b *Balancers) countLocal(q api.BalancerQuestion) (list []counts) {
 			c.Problem = l.tooOld(q.Rates)
 		case l.answers[q.ID].Done:
 			a := l.answers[q.ID]
-			c.Members, c.Rates, c.Problem = a.Responses.All(), a.Rates.All(), a.Text
+			c.Members = a.Responses.All()
+			c.Rates = a.Rates.All()
+			c.Problem = a.Text
 		default:
-			c.Problem, c.Pending = notAnswered, true
+			c.Problem = notAnswered
+			c.Pending = true
 			l.pass(q)
 		}
 		list = append(list, c)

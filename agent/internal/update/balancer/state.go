@@ -39,7 +39,8 @@ type State struct {
 // States returns the load balancers of the cluster, sorted by member. It asks no other agent. hasRule
 // reports whether a service has a failover rule.
 func (b *Balancers) States(hasRule func(service string) bool) []State {
-	list, hosts := []State{}, hostNames{}
+	list := []State{}
+	hosts := hostNames{}
 	for _, entry := range b.keys(prefix, api.BalancerQuestion{}) {
 		node, name := splitKey(entry)
 		why, down := b.down(node, "")
@@ -47,10 +48,21 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 			continue
 		}
 		a := announcementOf(b.cfg.Store.Get(entry))
-		s := State{Node: node, Name: name, Services: append([]string{}, a.Services...), Reports: a.Reports, watched: a.Watched,
-			Problems: []api.BalancerProblem{}}
+		s := State{
+			Node:     node,
+			Name:     name,
+			Services: append([]string{}, a.Services...),
+			Reports:  a.Reports,
+			watched:  a.Watched,
+			Problems: []api.BalancerProblem{},
+		}
 		if down && time.Since(b.cfg.View.Load().Marks.Of(node).Since) >= graceTime {
-			s.Problems = append(s.Problems, api.BalancerProblem{Level: api.LevelFault, Code: codeAgentDown, Text: why, Remedy: absenceRemedy(node)})
+			s.Problems = append(s.Problems, api.BalancerProblem{
+				Level:  api.LevelFault,
+				Code:   codeAgentDown,
+				Text:   why,
+				Remedy: absenceRemedy(node),
+			})
 		} else {
 			for _, p := range bounded(a.Problems) {
 				s.Problems = append(s.Problems, withHost(p, node))
@@ -58,9 +70,11 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 		}
 		if ignored := slices.DeleteFunc(a.WithoutFailover, func(name string) bool { return !hasRule(name) }); len(ignored) > 0 {
 			s.Problems = append(s.Problems, withHost(api.BalancerProblem{
-				Services: ignored, Level: api.LevelWarn, Code: codeNoFailover,
-				Text:   "it ignores the failover rule of " + printable(phrase.Some(ignored)),
-				Remedy: "set failover = true in that service block of gossip-lbsync, and reload gossip-lbsync",
+				Services: ignored,
+				Level:    api.LevelWarn,
+				Code:     codeNoFailover,
+				Text:     "it ignores the failover rule of " + printable(phrase.Some(ignored)),
+				Remedy:   "set failover = true in that service block of gossip-lbsync, and reload gossip-lbsync",
 			}, node))
 		}
 		if !down && len(a.Hosts) > 0 {
@@ -91,7 +105,13 @@ func withHost(p api.BalancerProblem, node string) api.BalancerProblem {
 func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bool) (found []api.Finding) {
 	var unwatched []string
 	add := func(node string, p api.BalancerProblem) {
-		f := api.Finding{Check: Check, Level: p.Level, Code: p.Code, Text: fmt.Sprintf("load balancer on %s: %s", node, p.Text), Remedy: p.Remedy}
+		f := api.Finding{
+			Check:  Check,
+			Level:  p.Level,
+			Code:   p.Code,
+			Text:   fmt.Sprintf("load balancer on %s: %s", node, p.Text),
+			Remedy: p.Remedy,
+		}
 		if len(p.Services) == 1 {
 			f.Subject = p.Services[0]
 		}
@@ -110,7 +130,12 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 	unwatched = set(unwatched)
 	for i, text := range b.askPresence(ctx, unwatched) {
 		if text != "" {
-			add(unwatched[i], api.BalancerProblem{Level: api.LevelWarn, Code: codeAbsent, Text: text, Remedy: absenceRemedy(unwatched[i])})
+			add(unwatched[i], api.BalancerProblem{
+				Level:  api.LevelWarn,
+				Code:   codeAbsent,
+				Text:   text,
+				Remedy: absenceRemedy(unwatched[i]),
+			})
 		}
 	}
 	return found

@@ -46,9 +46,11 @@ func (b *Balancers) wake() {
 func (b *Balancers) publishProblems() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	now, next := time.Now(), map[string]episodes{}
+	now := time.Now()
+	next := map[string]episodes{}
 	for _, key := range b.remembered(api.BalancerQuestion{}) {
-		a, l := announcementOf(b.cfg.Store.Get(key)), b.local[key]
+		a := announcementOf(b.cfg.Store.Get(key))
+		l := b.local[key]
 		if l != nil {
 			a = l.announcement
 			l.askForReport()
@@ -58,13 +60,16 @@ func (b *Balancers) publishProblems() bool {
 			known = resume(a.Problems, now)
 		}
 		next[key] = known.observe(l.problems(a.Problems, now), now)
-		a.Problems, a.Watched, a.ShutDown = next[key].lasting(), true, b.shutsDown(key)
+		a.Problems = next[key].lasting()
+		a.Watched = true
+		a.ShutDown = b.shutsDown(key)
 		if l != nil {
 			l.announcement = a
 		}
 		_ = b.write(key, a)
 	}
-	b.episodes, b.watching = next, len(next) > 0
+	b.episodes = next
+	b.watching = len(next) > 0
 	return b.watching
 }
 
@@ -81,12 +86,14 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 	silence := api.BalancerProblem{Level: api.LevelFault}
 	switch {
 	case l == nil || l.questions == nil:
-		silence.Code, silence.Text = codeAbsent, "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
+		silence.Code = codeAbsent
+		silence.Text = "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
 		silence.Remedy = "start gossip-lbsync, and read its log if that fails"
 	case !l.Reports:
 		return nil
 	case now.Sub(l.reported) > reportLife:
-		silence.Code, silence.Text = codeSilent, "gossip-lbsync does not answer its agent, so the load balancer may follow no changes"
+		silence.Code = codeSilent
+		silence.Text = "gossip-lbsync does not answer its agent, so the load balancer may follow no changes"
 		silence.Remedy = "restart gossip-lbsync"
 	default:
 		return l.report
@@ -104,8 +111,14 @@ func bounded(report []api.BalancerProblem) (list []api.BalancerProblem) {
 			if p.Level != level || len(list) == maxProblems {
 				continue
 			}
-			kept := api.BalancerProblem{Target: printable(p.Target), Level: level, Text: printable(p.Text), Remedy: printable(p.Remedy),
-				Code: printable(p.Code), Node: printable(p.Node)}
+			kept := api.BalancerProblem{
+				Target: printable(p.Target),
+				Level:  level,
+				Text:   printable(p.Text),
+				Remedy: printable(p.Remedy),
+				Code:   printable(p.Code),
+				Node:   printable(p.Node),
+			}
 			if len(p.Services) <= maxAffected && !slices.ContainsFunc(p.Services, func(name string) bool { return !validService(name) }) {
 				kept.Services = set(p.Services)
 			}

@@ -67,7 +67,8 @@ func (p *Penalty) Add(now time.Time, d Damping) {
 	}
 	_, _, out := p.Suppressed(now, d)
 	ceiling := d.Reuse * math.Exp2(float64(d.MaxSuppress)/float64(d.HalfLife))
-	p.value, p.at = math.Min(p.now(now, d)+1, ceiling), now
+	p.value = math.Min(p.now(now, d)+1, ceiling)
+	p.at = now
 	switch {
 	case out: // still suppressed
 	case p.value > d.Suppress:

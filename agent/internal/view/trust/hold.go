@@ -48,7 +48,8 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		h.last = &applied{before: a.Marks, after: a.Marks, lapsed: map[string]bool{}}
 		changed = slices.Collect(maps.Keys(h.lost))
 	}
-	last, marks := h.last, map[string]view.Mark{}
+	last := h.last
+	marks := map[string]view.Mark{}
 	for _, name := range append(changed, a.Marks.Changed(last.before)...) {
 		mark := a.Marks.Of(name)
 		l, lost := h.lost[name]
@@ -58,7 +59,9 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		case !l.listed || !now.Before(until):
 			last.lapsed[name] = true
 		default:
-			mark.Held, mark.Until, mark.Reason = true, until, "held, because this agent appears isolated"
+			mark.Held = true
+			mark.Until = until
+			mark.Reason = "held, because this agent appears isolated"
 			if last.next.IsZero() || until.Before(last.next) {
 				last.next = until
 			}
@@ -66,7 +69,8 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		marks[name] = mark
 	}
 	last.before, last.after = a.Marks, last.after.With(marks)
-	a.Marks, a.Confidence.Lapsed = last.after, a.Confidence.Lapsed || len(last.lapsed) > 0
+	a.Marks = last.after
+	a.Confidence.Lapsed = a.Confidence.Lapsed || len(last.lapsed) > 0
 	return a, last.next
 }
 
@@ -93,7 +97,8 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (ch
 		return changed
 	}
 	maps.DeleteFunc(h.lost, func(_ string, l loss) bool { return now.Sub(l.at) > Burst })
-	if h.since = (time.Time{}); isolated {
+	h.since = (time.Time{})
+	if isolated {
 		h.since = now
 	}
 	return changed

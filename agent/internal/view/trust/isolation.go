@@ -87,25 +87,33 @@ func (t *Tracker) updateIsolation(now time.Time) {
 			t.losses.since = now
 			t.touchLosses()
 		}
-		t.isolated, t.because, t.good = true, evidence, time.Time{}
+		t.isolated = true
+		t.because = evidence
+		t.good = time.Time{}
 		t.impaired = now
 	case !t.isolated:
 	case t.good.IsZero():
 		t.good = now
 		t.because = fmt.Sprintf("isolated until %s; members may still return", now.Format(time.TimeOnly))
 	case now.Sub(t.good) >= t.cfg.Quiet:
-		t.isolated, t.because, t.good = false, "", time.Time{}
-		t.losses.since, t.losses.minority, t.losses.lapsed = time.Time{}, false, false
+		t.isolated = false
+		t.because = ""
+		t.good = time.Time{}
+		t.losses.since = time.Time{}
+		t.losses.minority = false
+		t.losses.lapsed = false
 		t.settle(now)
 	}
 }
 
 // minority returns the evidence that this agent is in the smaller part of its cluster, or "".
 func (t *Tracker) minority(now time.Time) string {
-	l, left := &t.losses, 1+t.visible
+	l := &t.losses
+	left := 1 + t.visible
 	// Members that only the polls miss are marked as failed within Burst, unless the polls are wrong.
 	most := len(l.open) > left || l.sudden() && now.Sub(l.last) <= Burst
-	if l.minority = most && (l.minority || l.unexplained > left || l.accepting); !l.minority {
+	l.minority = most && (l.minority || l.unexplained > left || l.accepting)
+	if !l.minority {
 		return ""
 	}
 	const remedy = "; if they are gone for good, remove them with 'gossip force-leave NAME'"
@@ -126,7 +134,8 @@ const minSilent = 2
 
 // silence returns the evidence that no member can be heard, or "".
 func (t *Tracker) silence(now time.Time) string {
-	heard, ended := latest(t.awake, t.contact), t.agentsEnded()
+	heard := latest(t.awake, t.contact)
+	ended := t.agentsEnded()
 	if ended {
 		heard = latest(heard, t.refused)
 	}

@@ -58,7 +58,8 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 	for name, f := range l.failed {
 		m, _ := e.View.Member(name)
 		var held, reached []string
-		stopped, late := l.stopped(now, f, m, e), l.Limit > 0 && now.Sub(f.at) >= l.Limit
+		stopped := l.stopped(now, f, m, e)
+		late := l.Limit > 0 && now.Sub(f.at) >= l.Limit
 		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) (givenUp bool) {
 			wasHeld := c.judged && !c.waiting
 			c.judged = true
@@ -69,7 +70,8 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 				if wasHeld || server.External != nil || server.Name == e.View.Local {
 					return true
 				}
-				if c.waiting = true; now.Sub(c.asked) >= askInterval {
+				c.waiting = true
+				if now.Sub(c.asked) >= askInterval {
 					c.asked = now
 					if !slices.Contains(ask, server) {
 						ask = append(ask, server)
@@ -86,7 +88,8 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 			}
 			switch port {
 			case Accepts:
-				c.waiting, reached = false, append(reached, c.id)
+				c.waiting = false
+				reached = append(reached, c.id)
 			case Refuses, Silent:
 				return true
 			case Untested:
@@ -97,7 +100,12 @@ func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (ve
 			return false
 		})
 		if len(held) > 0 {
-			verdicts[name] = Verdict{Held: true, Down: othersOf(m, held), Reached: view.NewIDs(reached), Stopped: stopped}
+			verdicts[name] = Verdict{
+				Held:    true,
+				Down:    othersOf(m, held),
+				Reached: view.NewIDs(reached),
+				Stopped: stopped,
+			}
 		} else if len(f.candidates) > 0 {
 			verdicts[name] = Verdict{}
 		}
@@ -119,7 +127,8 @@ func (l *Last) Answered(asked time.Time, m *view.Member) {
 // follow updates the failures, and returns the services of their candidates.
 func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
-	l.failed, services = make(map[string]*failure, len(recent)), map[string]bool{}
+	l.failed = make(map[string]*failure, len(recent))
+	services = map[string]bool{}
 	var unreached map[string]bool // computed at most once, because it reads all members
 	for name, at := range recent {
 		m, ok := snap.Member(name)
@@ -172,7 +181,12 @@ func candidatesOf(m *view.Member) (list []*candidate) {
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
 		if addr := target(m, i); addr.IsValid() && mayServe(i) {
-			list = append(list, &candidate{id: i.ID, service: strings.ToLower(i.Name), addr: addr, lasting: mayLast(m, i)})
+			list = append(list, &candidate{
+				id:      i.ID,
+				service: strings.ToLower(i.Name),
+				addr:    addr,
+				lasting: mayLast(m, i),
+			})
 		}
 	}
 	return list
@@ -181,7 +195,8 @@ func candidatesOf(m *view.Member) (list []*candidate) {
 // serversOf returns a live node for each of some services that has one. It begins with this agent's own
 // member, so that the agents of a cluster do not all ask the same one.
 func serversOf(snap *view.Snapshot, services map[string]bool) map[string]*view.Member {
-	servers, nodes := map[string]*view.Member{}, snap.Nodes()
+	servers := map[string]*view.Member{}
+	nodes := snap.Nodes()
 	own := max(0, slices.IndexFunc(nodes, func(m *view.Member) bool { return m.Name == snap.Local }))
 	for i := 0; i < len(nodes) && len(servers) < len(services); i++ {
 		m := nodes[(own+i)%len(nodes)]
@@ -223,7 +238,8 @@ func othersOf(m *view.Member, ids []string) view.IDs {
 // Recent returns when the members failed that Last must decide about. It ends the holds whose time is
 // over. After a sudden loss, Judge decides instead.
 func (t *Tracker) Recent(now time.Time) map[string]time.Time {
-	l, recent := &t.losses, map[string]time.Time{}
+	l := &t.losses
+	recent := map[string]time.Time{}
 	sudden := l.sudden() || t.isolated
 	maps.DeleteFunc(l.recent, func(name string, p *peer) bool {
 		if sudden && l.open[name] != nil || !now.Before(t.lastHoldEnd(p)) {
@@ -248,7 +264,8 @@ func (t *Tracker) JudgedLast(recent map[string]time.Time, verdicts map[string]Ve
 			delete(t.losses.recent, name)
 		}
 		if !open || p.last == nil || *p.last != v {
-			p.last, t.changes[name] = &v, struct{}{}
+			p.last = &v
+			t.changes[name] = struct{}{}
 		}
 	}
 }
@@ -266,8 +283,11 @@ func (t *Tracker) withLastHold(name string, p *peer, m view.Mark) view.Mark {
 	default:
 		m.Reason = "held, because a service has no other instance, and accepts connections"
 	}
-	if m.Held, m.Until = true, t.lastHoldEnd(p); p.last != nil {
-		m.Down, m.Reached = p.last.Down, p.last.Reached
+	m.Held = true
+	m.Until = t.lastHoldEnd(p)
+	if p.last != nil {
+		m.Down = p.last.Down
+		m.Reached = p.last.Reached
 	}
 	return m
 }

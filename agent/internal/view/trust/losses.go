@@ -46,8 +46,10 @@ func (l *losses) count(p *peer, unexplained bool) {
 }
 
 func (t *Tracker) openLoss(now time.Time, name string, p *peer) {
-	t.losses.open[name], t.losses.last = p, now
-	t.losses.newest, t.losses.judged = latest(t.losses.newest, p.lost), false
+	t.losses.open[name] = p
+	t.losses.last = now
+	t.losses.newest = latest(t.losses.newest, p.lost)
+	t.losses.judged = false
 	t.losses.count(p, true)
 	if t.cfg.Measured && !t.isolated && t.visible == 0 && len(t.losses.open) == 1 && !p.unseen() {
 		t.settleLoss(name, p) // one of two members is not most of them
@@ -57,9 +59,13 @@ func (t *Tracker) openLoss(now time.Time, name string, p *peer) {
 func (t *Tracker) closeLoss(name string, p *peer) {
 	l := &t.losses
 	l.count(p, false)
-	p.verdict, t.changes[name] = nil, struct{}{}
-	if delete(l.open, name); len(l.open) == 0 {
-		l.missed, l.unheard, l.accepting = 0, false, false
+	p.verdict = nil
+	t.changes[name] = struct{}{}
+	delete(l.open, name)
+	if len(l.open) == 0 {
+		l.missed = 0
+		l.unheard = false
+		l.accepting = false
 	}
 }
 
@@ -147,8 +153,11 @@ func (t *Tracker) withHold(now time.Time, name string, p *peer, m view.Mark) vie
 	default:
 		m.Reason = "held, because this agent appears isolated"
 	}
-	if m.Held, m.Until = true, until; v != nil {
-		m.Down, m.Reached = v.Down, v.Reached
+	m.Held = true
+	m.Until = until
+	if v != nil {
+		m.Down = v.Down
+		m.Reached = v.Reached
 	}
 	return m
 }
@@ -196,14 +205,16 @@ func (t *Tracker) Polled(began time.Time, poll Poll) {
 	if len(l.open) == 0 {
 		return
 	}
-	if l.unheard = poll.Answered == 0 && !t.contact.After(began); poll.Outcome() != Majority {
+	l.unheard = poll.Answered == 0 && !t.contact.After(began)
+	if poll.Outcome() != Majority {
 		l.missed++
 		if l.missed == suddenPolls {
 			t.touchLosses()
 		}
 		return
 	}
-	if l.missed = 0; !t.isolated {
+	l.missed = 0
+	if !t.isolated {
 		t.settle(began)
 	}
 }
@@ -217,8 +228,10 @@ func (t *Tracker) Judged(verdicts map[string]Verdict) {
 		if p == nil {
 			continue
 		}
-		if l.accepting = l.accepting || v.Reached != ""; p.verdict == nil || *p.verdict != v {
-			p.verdict, t.changes[name] = &v, struct{}{}
+		l.accepting = l.accepting || v.Reached != ""
+		if p.verdict == nil || *p.verdict != v {
+			p.verdict = &v
+			t.changes[name] = struct{}{}
 		}
 	}
 	l.judged = true

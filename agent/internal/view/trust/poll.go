@@ -45,7 +45,8 @@ func (p Poll) Outcome() Outcome {
 		}
 		return Undecided
 	}
-	surplus, doubt := float64(p.Answered)-needed*float64(p.Asked)/float64(p.Alive), margin*math.Sqrt(float64(p.Asked))
+	surplus := float64(p.Answered) - needed*float64(p.Asked)/float64(p.Alive)
+	doubt := margin * math.Sqrt(float64(p.Asked))
 	if p.Asked == min(p.Alive, MaxSample) {
 		doubt = 0
 	}

@@ -63,16 +63,20 @@ func Judge(e Evidence) map[string]Verdict {
 	alone := e.Alone
 	for _, s := range suspects {
 		if s.port == Accepts {
-			alone, served[s.service] = false, served[s.service] || s.usable
+			alone = false
+			served[s.service] = served[s.service] || s.usable
 		}
 	}
-	down, reached, held := map[string][]string{}, map[string][]string{}, map[string]bool{}
+	down := map[string][]string{}
+	reached := map[string][]string{}
+	held := map[string]bool{}
 	for _, s := range suspects {
 		switch {
 		case s.port == Untested:
 			delete(verdicts, s.member)
 		case s.port == Accepts:
-			held[s.member], reached[s.member] = true, append(reached[s.member], s.id)
+			held[s.member] = true
+			reached[s.member] = append(reached[s.member], s.id)
 		case !alone && (s.port == Refuses && s.checked || served[s.service] || e.Failover(s.service)):
 			down[s.member] = append(down[s.member], s.id)
 		default:
@@ -91,7 +95,8 @@ func Judge(e Evidence) map[string]Verdict {
 // their instances. Such an
 // address says nothing about a lost member that has it, too.
 func (e Evidence) survivors() (served map[string]bool, addrs map[netip.AddrPort]bool) {
-	served, addrs = map[string]bool{}, map[netip.AddrPort]bool{}
+	served = map[string]bool{}
+	addrs = map[netip.AddrPort]bool{}
 	for _, m := range e.View.Nodes() {
 		if m.Status != view.StatusAlive {
 			continue
@@ -111,13 +116,15 @@ func (e Evidence) survivors() (served map[string]bool, addrs map[netip.AddrPort]
 // suspects also returns an empty verdict for each of the lost members, and those whose gossip address
 // a live member has taken.
 func (e Evidence) suspects(shared map[netip.AddrPort]bool) (list []suspect, verdicts map[string]Verdict, replaced map[string]bool) {
-	verdicts, replaced = make(map[string]Verdict, len(e.Lost)), map[string]bool{}
+	verdicts = make(map[string]Verdict, len(e.Lost))
+	replaced = map[string]bool{}
 	for _, name := range e.Lost {
 		m, ok := e.View.Member(name)
 		if !ok || m.Status != view.StatusFailed {
 			continue
 		}
-		if verdicts[name] = (Verdict{}); shared[m.AddrPort()] {
+		verdicts[name] = (Verdict{})
+		if shared[m.AddrPort()] {
 			replaced[name] = true
 			continue
 		}
@@ -128,7 +135,8 @@ func (e Evidence) suspects(shared map[netip.AddrPort]bool) (list []suspect, verd
 			}
 			s := suspect{member: name, id: i.ID, service: strings.ToLower(i.Name), port: Silent, usable: wouldServe(i)}
 			if addr := target(m, i); addr.IsValid() && !shared[addr] {
-				s.port, s.checked = e.Port(addr), i.Detail != nil && i.Detail.PortChecked
+				s.port = e.Port(addr)
+				s.checked = i.Detail != nil && i.Detail.PortChecked
 			}
 			list = append(list, s)
 		}

@@ -86,8 +86,11 @@ type peer struct {
 // New returns a tracker for the agent with the name local.
 func New(cfg Config, local string) *Tracker {
 	return &Tracker{
-		cfg: cfg, local: local, peers: map[string]*peer{}, changes: map[string]struct{}{},
-		losses: losses{open: map[string]*peer{}, recent: map[string]*peer{}},
+		cfg:     cfg,
+		local:   local,
+		peers:   map[string]*peer{},
+		changes: map[string]struct{}{},
+		losses:  losses{open: map[string]*peer{}, recent: map[string]*peer{}},
 	}
 }
 
@@ -110,14 +113,20 @@ type Known struct {
 
 // Restore adds members from before a restart. Until they are seen again they count as vanished.
 func (t *Tracker) Restore(now time.Time, members []Known) {
-	t.awake, t.restored = now, now
+	t.awake = now
+	t.restored = now
 	for _, m := range members {
 		t.losses.minority = t.losses.minority || m.Isolating // whether or not its host refuses connections
 		if t.peers[m.Name] != nil {
 			continue
 		}
 		p := t.peer(m.Name, view.StatusNone)
-		p.lost, p.mark.Since, p.addr, p.until, p.settled, p.sawLoss = m.Lost, m.Lost, m.Addr, m.Until, m.Settled, m.Isolating && m.Lost.Before(now)
+		p.lost = m.Lost
+		p.mark.Since = m.Lost
+		p.addr = m.Addr
+		p.until = m.Until
+		p.settled = m.Settled
+		p.sawLoss = m.Isolating && m.Lost.Before(now)
 		t.lost.add(p.lost)
 		if !m.Settled {
 			t.openLoss(now, m.Name, p)
@@ -187,7 +196,8 @@ func (t *Tracker) Members(now time.Time, members []*view.Member) (lost bool) {
 				instances, _ := is.Instances()
 				p.planned = was.Status == view.StatusLeaving || slices.ContainsFunc(instances, Planned)
 				if t.cfg.Measured && t.cfg.HoldLimit > 0 && was.Status == view.StatusAlive && slices.ContainsFunc(instances, mayServe) {
-					p.last, t.losses.recent[is.Name] = nil, p
+					p.last = nil
+					t.losses.recent[is.Name] = p
 				}
 			}
 		}
@@ -207,15 +217,19 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 	t.count(was, -1)
 	t.count(is, 1)
 	p := t.peer(name, is)
-	restored, since := p.unseen(), p.mark.Since
-	p.status, p.until = is, time.Time{}
+	restored := p.unseen()
+	since := p.mark.Since
+	p.status = is
+	p.until = time.Time{}
 	lost := p.lost
 	switch is {
 	case view.StatusAlive:
 		if was == view.StatusFailed && t.penalizes(p) {
 			p.penalty.Add(now, t.cfg.Damping)
 		}
-		p.mark, p.lost, p.refused = view.Mark{}, time.Time{}, time.Time{}
+		p.mark = view.Mark{}
+		p.lost = time.Time{}
+		p.refused = time.Time{}
 		t.contact = now // a member reported it
 	case view.StatusLeaving:
 		p.mark = view.Mark{Since: now, Reason: "it announced its leave"}
@@ -232,7 +246,9 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 	case view.StatusFailed:
 		p.mark = view.Mark{Since: now, Reason: "no answer to probes"}
 		if visible(was) {
-			p.lost, p.settled, p.sawLoss = now, false, true
+			p.lost = now
+			p.settled = false
+			p.sawLoss = true
 			t.openLoss(now, name, p)
 			if was == view.StatusLeaving {
 				t.settleLoss(name, p)
@@ -298,7 +314,8 @@ func (t *Tracker) peer(name string, status view.Status) *peer {
 // pause, the process did not run and could not hear other members.
 func (t *Tracker) Tick(now time.Time) {
 	if !t.ticked.IsZero() && now.Sub(t.ticked) > t.cfg.Quiet/2 {
-		t.awake, t.impaired = now, now
+		t.awake = now
+		t.impaired = now
 	}
 	t.ticked = now
 }
@@ -312,10 +329,16 @@ func (t *Tracker) Assess(now time.Time, synced bool) view.Assessment {
 		t.expireLosses(now)
 	}
 	known := 1 + t.visible + len(t.lost)
-	c := view.Confidence{LastContact: t.contact, Confidence: api.Confidence{
-		Synced: synced, Isolated: t.isolated, Evidence: t.because, Measured: t.cfg.Measured,
-		VisibleShare: float64(1+t.visible) / float64(known),
-	}}
+	c := view.Confidence{
+		LastContact: t.contact,
+		Confidence: api.Confidence{
+			Synced:       synced,
+			Isolated:     t.isolated,
+			Evidence:     t.because,
+			Measured:     t.cfg.Measured,
+			VisibleShare: float64(1+t.visible) / float64(known),
+		},
+	}
 	if t.isolated && t.cfg.Measured {
 		c.Remaining = t.remaining(now)
 		c.Lapsed = t.losses.lapsed && !c.Remaining
@@ -342,7 +365,8 @@ func (t *Tracker) forget(now time.Time, name string, p *peer) {
 		return
 	}
 	if p.unseen() {
-		p.until, p.refused = time.Time{}, time.Time{}
+		p.until = time.Time{}
+		p.refused = time.Time{}
 	}
 	if now.Sub(p.lost) > Memory && p.refused.IsZero() && p.penalty.forgiven(now, t.cfg.Damping) {
 		delete(t.peers, name)

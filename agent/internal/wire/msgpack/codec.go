@@ -72,8 +72,10 @@ func (c *Codec) share(b []byte) string {
 // are skipped. fields is called several times if the order differs.
 func (c *Codec) Object(fields func(*Codec)) {
 	if c.writing {
-		outer, start := c.fields, len(c.buf)
-		c.fields, c.buf = 0, append(c.buf, emptyMapByte)
+		outer := c.fields
+		start := len(c.buf)
+		c.fields = 0
+		c.buf = append(c.buf, emptyMapByte)
 		fields(c)
 		if c.fields < 16 {
 			c.buf[start] |= byte(c.fields)
@@ -99,7 +101,8 @@ func (c *Codec) Object(fields func(*Codec)) {
 }
 
 func (c *Codec) nextField() {
-	if c.fields--; c.fields > 0 {
+	c.fields--
+	if c.fields > 0 {
 		c.nextKey()
 	}
 }

@@ -25,7 +25,8 @@ var Heads = func() (heads [256]Head) {
 		case c <= 0xc6: // bytes
 			h.Width = 1 << (c - 0xc4)
 		case c <= 0xc9: // extensions: a type, and bytes
-			h.Width, h.Size = 1<<(c-0xc7), 1
+			h.Width = 1 << (c - 0xc7)
+			h.Size = 1
 		case c <= 0xcb: // fractions
 			h.Size = 4 << (c - 0xca)
 		case c <= 0xcf:
@@ -37,9 +38,11 @@ var Heads = func() (heads [256]Head) {
 		case c <= 0xdb: // text
 			h.Width = 1 << (c - 0xd9)
 		case c <= 0xdd: // arrays
-			h.Width, h.Each = 2<<(c-0xdc), 1
+			h.Width = 2 << (c - 0xdc)
+			h.Each = 1
 		default: // maps
-			h.Width, h.Each = 2<<(c-0xde), 2
+			h.Width = 2 << (c - 0xde)
+			h.Each = 2
 		}
 	}
 	return heads

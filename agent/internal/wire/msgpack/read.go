@@ -264,7 +264,8 @@ func (r *reader) skip() {
 			r.wrongKind(c, "a value")
 			return
 		}
-		size, items := uint64(h.Size), uint64(h.Items)
+		size := uint64(h.Size)
+		items := uint64(h.Items)
 		if h.Width > 0 {
 			n := r.number(h.Width)
 			if h.Each == 0 {

@@ -25,7 +25,8 @@ func (f *Fleet) StartLoad(ctx context.Context, perSecond int) *load.Load {
 		l.AtRate(perSecond, maxOpen, func(n int) {
 			req := load.Request{Method: http.MethodGet, URL: "http://" + b.Addr + "/"}
 			if n%2 == 1 {
-				req.Method, req.Body = http.MethodPost, "order=1"
+				req.Method = http.MethodPost
+				req.Body = "order=1"
 			}
 			l.Record(req.Method+" to "+b.Name, req.Send(context.Background(), client))
 		})

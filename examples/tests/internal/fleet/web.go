@@ -47,7 +47,9 @@ func RunWebServer() {
 	if len(os.Args) != 4 || os.Args[1] != webArgument {
 		return
 	}
-	addr, release, start := os.Args[2], os.Args[3], time.Now()
+	addr := os.Args[2]
+	release := os.Args[3]
+	start := time.Now()
 	go func() { // the server is in no process group of the stage
 		for exists("address") && time.Since(start) < lifeTime {
 			time.Sleep(time.Second)
@@ -63,16 +65,19 @@ func RunWebServer() {
 	if loopback.Rebind(func() (err error) { l, err = net.Listen("tcp", addr); return err }) != nil {
 		os.Exit(1)
 	}
-	server := http.Server{ReadHeaderTimeout: hang, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		if !strings.HasSuffix(r.URL.Path, "/health") {
-			time.Sleep(requestTime)
-		}
-		if release == Answers500 || release == BreaksLater && (time.Since(start) > BreakTime || exists("break")) {
-			w.WriteHeader(http.StatusInternalServerError)
-		}
-		fmt.Fprintln(w, release)
-	})}
+	server := http.Server{
+		ReadHeaderTimeout: hang,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			if !strings.HasSuffix(r.URL.Path, "/health") {
+				time.Sleep(requestTime)
+			}
+			if release == Answers500 || release == BreaksLater && (time.Since(start) > BreakTime || exists("break")) {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+			fmt.Fprintln(w, release)
+		}),
+	}
 	_ = server.Serve(l)
 	os.Exit(1)
 }

@@ -29,7 +29,8 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	if flag.Parse(); testing.Short() {
+	flag.Parse()
+	if testing.Short() {
 		return m.Run()
 	}
 	bin = os.Getenv("GOSSIP_BIN")

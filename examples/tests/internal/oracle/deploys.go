@@ -63,7 +63,8 @@ type deploys struct {
 // Manages records the key of the release, and the release that all hosts run.
 func (o *Oracle) Manages(key, release string) {
 	defer o.lock()()
-	o.deploys.key, o.deploys.stable = key, release
+	o.deploys.key = key
+	o.deploys.stable = release
 }
 
 // Runs records the release with which a host boots, and whether it has a handler.
@@ -80,7 +81,8 @@ func (o *Oracle) Deploying(d Deploy) {
 		s.reached = map[string]bool{}
 		s.count++
 	}
-	s.present, s.open[d.Release] = d, true
+	s.present = d
+	s.open[d.Release] = true
 }
 
 // Obstacle records a reason for which the deploy of a good release may stop. The next report of a
@@ -138,7 +140,8 @@ func (o *Oracle) Uninstalling(id string) *Finding {
 // Restarting judges that a host stops its web server to start a release, which may be bad on it.
 func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 	defer o.lock()()
-	h, s := o.host(id), &o.deploys
+	h := o.host(id)
+	s := &o.deploys
 	if !h.running {
 		return nil
 	}
@@ -147,7 +150,8 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 		return f
 	}
 	if d := s.present; release == d.Release && bad == d.Bad {
-		if s.reached[id] = true; d.Reach > 0 && len(s.reached) > d.Reach {
+		s.reached[id] = true
+		if d.Reach > 0 && len(s.reached) > d.Reach {
 			kind := WrongRelease
 			if bad {
 				kind = BadRelease
@@ -170,7 +174,10 @@ func (o *Oracle) Restarted(id, release string, now time.Time) {
 	if !p.broken.IsZero() {
 		o.outage(p.broken, now)
 	}
-	p.release, p.handled, p.restarting, p.broken = release, release, false, time.Time{}
+	p.release = release
+	p.handled = release
+	p.restarting = false
+	p.broken = time.Time{}
 }
 
 // webs returns the sorted IDs of the running web hosts of the load balancer that match.
@@ -192,7 +199,8 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	f := o.judgeFailure(r)
 	if r.Succeeded {
 		f = o.judgeSuccess(r)
-		if s.stable = s.present.Release; s.present.Complete {
+		s.stable = s.present.Release
+		if s.present.Complete {
 			s.complete = now
 		}
 	}
@@ -223,7 +231,8 @@ func (o *Oracle) judgeSuccess(r Report) *Finding {
 }
 
 func (o *Oracle) judgeFailure(r Report) *Finding {
-	d, words := o.deploys.present, o.deploys.obstacle
+	d := o.deploys.present
+	words := o.deploys.obstacle
 	switch {
 	case d.Bad && d.Undoes && !r.RolledBack:
 		return found(BadRelease, "the deploy", "of %s has failed, and was not undone", d.Release)

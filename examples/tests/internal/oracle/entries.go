@@ -92,7 +92,8 @@ func (o *Oracle) Wiped(id string) {
 // Cloned records that a new host has a copy of the data directory of another one.
 func (o *Oracle) Cloned(from, to string) {
 	defer o.lock()()
-	source, clone := o.host(from), o.host(to)
+	source := o.host(from)
+	clone := o.host(to)
 	clone.Cluster = source.Cluster
 	clone.disk = disk{maps.Clone(source.disk.seen), slices.Clone(source.disk.runs), source.disk.stale}
 }
@@ -129,7 +130,8 @@ func (l *ledger) count(key, value string) (n int) {
 func (o *Oracle) HandlerRan(id, key, value string, now time.Time) *Finding {
 	defer o.lock()()
 	h := o.host(id)
-	allowed, runs := o.ledger(h.Cluster).count(key, value), 0
+	allowed := o.ledger(h.Cluster).count(key, value)
+	runs := 0
 	if value == Deleted && h.disk.stale[key] {
 		allowed++
 	}

@@ -80,7 +80,10 @@ type losses struct {
 // Opens records that the fleet is complete. Hosts that broke earlier excuse no request.
 func (o *Oracle) Opens(edge string, now time.Time) {
 	defer o.lock()()
-	o.losses.edge, o.losses.opened, o.losses.step, o.outages = edge, now, now, nil
+	o.losses.edge = edge
+	o.losses.opened = now
+	o.losses.step = now
+	o.outages = nil
 }
 
 // where returns the IDs of the hosts of a cluster that match.
@@ -133,7 +136,9 @@ func (o *Oracle) Loses(now time.Time, ids ...string) time.Time {
 	running := o.where(cluster, func(_ string, h *host) bool { return h.running })
 	for _, id := range ids {
 		h := o.host(id)
-		h.up, h.lost, h.sudden = time.Time{}, now, 2*len(ids) >= len(running)
+		h.up = time.Time{}
+		h.lost = now
+		h.sudden = 2*len(ids) >= len(running)
 	}
 	o.losses.step = now
 	due := now.Add(o.detection(cluster))
@@ -160,13 +165,16 @@ func (o *Oracle) Removed(id string, now time.Time) {
 func (o *Oracle) Returns(id string, now time.Time) {
 	defer o.lock()()
 	h := o.host(id)
-	h.lost, h.sudden, h.removed = time.Time{}, false, false
+	h.lost = time.Time{}
+	h.sudden = false
+	h.removed = false
 	o.repair(now)
 	o.postponeRule(now.Add(Rejoin + returnAfter))
 }
 
 func (o *Oracle) repair(now time.Time) {
-	o.losses.step, o.losses.calm = now, now.Add(Rejoin)
+	o.losses.step = now
+	o.losses.calm = now.Add(Rejoin)
 	o.extend(o.losses.calm)
 	for _, h := range o.hosts {
 		clear(h.dropped)
@@ -178,7 +186,8 @@ func (o *Oracle) repair(now time.Time) {
 func (o *Oracle) Cuts(c Cut, now time.Time) time.Time {
 	defer o.lock()()
 	c.at = now
-	o.losses.cut, o.losses.step = &c, now
+	o.losses.cut = &c
+	o.losses.step = now
 	due := now.Add(o.detection(o.balanced))
 	if !c.GossipOnly {
 		o.outage(now, due.Add(failedGrace))
@@ -221,7 +230,9 @@ func (o *Oracle) steady(h *host, now time.Time) bool {
 
 // neighbours returns the steady hosts that an agent reaches, with its own.
 func (o *Oracle) neighbours(id string, now time.Time) []string {
-	return o.where(o.hosts[id].Cluster, func(other string, h *host) bool { return o.steady(h, now) && !o.apart(id, other) })
+	return o.where(o.hosts[id].Cluster, func(other string, h *host) bool {
+		return o.steady(h, now) && !o.apart(id, other)
+	})
 }
 
 // Answered judges what an agent answers while hosts are lost.
@@ -254,7 +265,8 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 
 // judgeDead finds an unreachable host that stays in the answers of an agent, or returns to them.
 func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
-	v, h := o.hosts[id], o.hosts[other]
+	v := o.hosts[id]
+	h := o.hosts[other]
 	since := h.lost
 	if since.IsZero() && o.apart(id, other) && !o.losses.cut.GossipOnly {
 		since = o.losses.cut.at
@@ -284,7 +296,9 @@ func without(ids []string, id string) []string {
 
 // judgeWorking finds a host that works, and is missing in the answer of an agent.
 func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
-	v, h, cut := o.hosts[id], o.hosts[other], o.losses.cut
+	v := o.hosts[id]
+	h := o.hosts[other]
+	cut := o.losses.cut
 	switch {
 	case slices.Contains(a.Web, h.Addr) || h.drained || !o.steady(h, a.Asked) || a.Asked.Before(o.losses.calm):
 	case !o.apart(id, other):

@@ -105,7 +105,12 @@ type Oracle struct {
 
 // New returns an oracle for a fleet whose load balancer belongs to this cluster.
 func New(balanced string) *Oracle {
-	return &Oracle{hosts: map[string]*host{}, ledgers: map[string]*ledger{}, balanced: balanced, deploys: deploys{open: map[string]bool{}}}
+	return &Oracle{
+		hosts:    map[string]*host{},
+		ledgers:  map[string]*ledger{},
+		balanced: balanced,
+		deploys:  deploys{open: map[string]bool{}},
+	}
 }
 
 func (o *Oracle) lock() (unlock func()) {
@@ -115,7 +120,11 @@ func (o *Oracle) lock() (unlock func()) {
 
 func (o *Oracle) host(id string) *host {
 	if o.hosts[id] == nil {
-		o.hosts[id] = &host{presence: presence{dropped: map[string]bool{}}, disk: newDisk(), left: map[string]time.Time{}}
+		o.hosts[id] = &host{
+			presence: presence{dropped: map[string]bool{}},
+			disk:     newDisk(),
+			left:     map[string]time.Time{},
+		}
 	}
 	return o.hosts[id]
 }
@@ -134,7 +143,10 @@ func (o *Oracle) Started(id string, m Member, now time.Time) {
 			o.extend(now.Add(NewAddress))
 		}
 	}
-	h.up, h.ready, h.joined, h.seedless = now, false, false, false
+	h.up = now
+	h.ready = false
+	h.joined = false
+	h.seedless = false
 	h.Member, h.running, h.view = m, true, View{Cause: "has not answered yet"}
 }
 
@@ -155,7 +167,8 @@ func (o *Oracle) Readdressed(id, addr string, now time.Time) {
 // Broke records that a host lost power. Requests may fail until it gets no more traffic.
 func (o *Oracle) Broke(id string, now time.Time) {
 	defer o.lock()()
-	h, members := o.host(id), 0
+	h := o.host(id)
+	members := 0
 	for _, other := range o.hosts {
 		if other.running && other.Cluster == h.Cluster {
 			members++
@@ -266,7 +279,8 @@ func (o *Oracle) Unsettled(now time.Time) []Finding {
 }
 
 func (o *Oracle) judgeMembers(id string, h *host) *Finding {
-	alive, web := map[string]string{}, []string{}
+	alive := map[string]string{}
+	web := []string{}
 	for _, other := range o.hosts {
 		if other.running && other.Cluster == h.Cluster {
 			alive[other.Name] = other.Addr

@@ -24,7 +24,8 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: report FILE [COMMAND...]")
 		os.Exit(2)
 	}
-	file, command := os.Args[1], os.Args[2:]
+	file := os.Args[1]
+	command := os.Args[2:]
 	if len(command) > 0 {
 		exitOnError(run(command, file, os.Stdout))
 		return

@@ -50,47 +50,91 @@ var (
 )
 
 // stalled is no exception of the product. If the machine of the drill stalls, timeouts expire by chance.
-var stalled = exception{name: "NOT JUDGED after a stall of the machine", rows: Rows, applies: func(q Request, e, _ Episode) bool {
-	return e.is(Stall) && e.during(q, 0, Change)
-}}
+var stalled = exception{
+	name: "NOT JUDGED after a stall of the machine",
+	rows: Rows,
+	applies: func(q Request, e, _ Episode) bool {
+		return e.is(Stall) && e.during(q, 0, Change)
+	},
+}
 
 var exceptions = []exception{
-	{name: "No local agent", rows: byName, applies: func(q Request, e, _ Episode) bool {
-		return e.is(NoAgent) && e.hits(Edge) && e.during(q, 0, Change)
-	}},
-	{name: "Unreachable host", rows: byName, applies: func(q Request, e, _ Episode) bool {
-		return e.is(Unreachable) && e.during(q, 0, 0)
-	}},
-	{name: "Connect timeout", rows: []Row{HAProxy, Nginx, Primary}, applies: func(q Request, e, _ Episode) bool {
-		return e.is(Unreachable) && e.during(q, 0, 0) && q.End-q.Start >= 2*time.Second
-	}},
-	{name: "Late return", rows: checked, applies: func(q Request, e, _ Episode) bool {
-		return q.End >= e.Ending && e.is(Down|Unreachable) && e.during(q, 0, e.recovery())
-	}},
-	{name: "Unreported change", rows: checked, applies: func(q Request, e, other Episode) bool {
-		changed := other.Ending
-		if other.is(NewPrimary) {
-			changed = other.Began
-		}
-		return e.is(NoAgent|NoSync|PortClosed|FullDisk) && other.is(Down|Unreachable|Slow|NewPrimary) &&
-			e.Began <= changed+Change && q.End >= changed && e.during(q, 0, e.recovery())
-	}},
-	{name: "Restart during timeouts", rows: checked, applies: func(q Request, e, other Episode) bool {
-		return e.is(NoAgent) && other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits) &&
-			q.End >= e.Ending && other.during(q, 0, Change)
-	}},
-	{name: "No hold after a restart", rows: byName, applies: func(q Request, e, other Episode) bool {
-		return e.is(NoAgent) && e.hits(Edge) && other.is(NoAgent|PortClosed) &&
-			q.End >= e.Ending && other.during(q, 0, other.recovery())
-	}},
-	{name: "Lost probe", rows: byName, applies: func(q Request, e, other Episode) bool {
-		return e.is(NoAgent|PortClosed|Delay) && (other.is(PacketLoss) || e.is(Delay) && other.is(Delay)) &&
-			q.End >= other.Began && e.during(q, 0, e.recovery())
-	}},
-	{name: "Uneven load", rows: []Row{HAProxy, Nginx, Service}, applies: func(q Request, e, _ Episode) bool {
-		return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= Patience // never an error at once
-	}},
-	{name: "End of a hold", rows: checked, applies: func(q Request, e, _ Episode) bool {
-		return e.is(NoProof) && e.during(q, Hold, Rejoin) || e.is(Forgotten) && e.during(q, Forget, Rejoin)
-	}},
+	{
+		name: "No local agent",
+		rows: byName,
+		applies: func(q Request, e, _ Episode) bool {
+			return e.is(NoAgent) && e.hits(Edge) && e.during(q, 0, Change)
+		},
+	},
+	{
+		name: "Unreachable host",
+		rows: byName,
+		applies: func(q Request, e, _ Episode) bool {
+			return e.is(Unreachable) && e.during(q, 0, 0)
+		},
+	},
+	{
+		name: "Connect timeout",
+		rows: []Row{HAProxy, Nginx, Primary},
+		applies: func(q Request, e, _ Episode) bool {
+			return e.is(Unreachable) && e.during(q, 0, 0) && q.End-q.Start >= 2*time.Second
+		},
+	},
+	{
+		name: "Late return",
+		rows: checked,
+		applies: func(q Request, e, _ Episode) bool {
+			return q.End >= e.Ending && e.is(Down|Unreachable) && e.during(q, 0, e.recovery())
+		},
+	},
+	{
+		name: "Unreported change",
+		rows: checked,
+		applies: func(q Request, e, other Episode) bool {
+			changed := other.Ending
+			if other.is(NewPrimary) {
+				changed = other.Began
+			}
+			return e.is(NoAgent|NoSync|PortClosed|FullDisk) && other.is(Down|Unreachable|Slow|NewPrimary) &&
+				e.Began <= changed+Change && q.End >= changed && e.during(q, 0, e.recovery())
+		},
+	},
+	{
+		name: "Restart during timeouts",
+		rows: checked,
+		applies: func(q Request, e, other Episode) bool {
+			return e.is(NoAgent) && other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits) &&
+				q.End >= e.Ending && other.during(q, 0, Change)
+		},
+	},
+	{
+		name: "No hold after a restart",
+		rows: byName,
+		applies: func(q Request, e, other Episode) bool {
+			return e.is(NoAgent) && e.hits(Edge) && other.is(NoAgent|PortClosed) &&
+				q.End >= e.Ending && other.during(q, 0, other.recovery())
+		},
+	},
+	{
+		name: "Lost probe",
+		rows: byName,
+		applies: func(q Request, e, other Episode) bool {
+			return e.is(NoAgent|PortClosed|Delay) && (other.is(PacketLoss) || e.is(Delay) && other.is(Delay)) &&
+				q.End >= other.Began && e.during(q, 0, e.recovery())
+		},
+	},
+	{
+		name: "Uneven load",
+		rows: []Row{HAProxy, Nginx, Service},
+		applies: func(q Request, e, _ Episode) bool {
+			return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= Patience // never an error at once
+		},
+	},
+	{
+		name: "End of a hold",
+		rows: checked,
+		applies: func(q Request, e, _ Episode) bool {
+			return e.is(NoProof) && e.during(q, Hold, Rejoin) || e.is(Forgotten) && e.during(q, Forget, Rejoin)
+		},
+	},
 }

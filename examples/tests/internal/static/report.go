@@ -9,7 +9,8 @@ import (
 // String returns a cell of the table of results: failed requests, lost writes and seconds of waiting,
 // each as gossip:twin. It is bold if gossip is worse, also by an exception.
 func (r Result) String() string {
-	gossip, twin := r.Totals[Gossip], r.Totals[Twin]
+	gossip := r.Totals[Gossip]
+	twin := r.Totals[Twin]
 	cell := fmt.Sprintf("%d:%d", gossip.Failed, twin.Failed)
 	if gossip.Lost+twin.Lost > 0 {
 		cell += fmt.Sprintf(", lost %d:%d", gossip.Lost, twin.Lost)
@@ -41,7 +42,8 @@ func Timeline(row Row, pairs []Pair) string {
 			last = q
 		}
 		for _, s := range series {
-			end, what := s[len(s)-1], "lost"
+			end := s[len(s)-1]
+			what := "lost"
 			if end.Err != nil {
 				what = "failed: " + end.Err.Error()
 			}

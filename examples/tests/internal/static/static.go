@@ -111,7 +111,8 @@ func sum(pairs []Pair) (totals [2]Total) {
 func worse(pairs []Pair, episodes []Episode) string {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p Pair) bool { return inFlight(p[Gossip], episodes) })
 	totals := sum(pairs)
-	gossip, twin := totals[Gossip], totals[Twin]
+	gossip := totals[Gossip]
+	twin := totals[Twin]
 	random := slices.ContainsFunc(episodes, func(e Episode) bool { return e.is(PacketLoss) })
 	switch {
 	case slices.ContainsFunc(pairs, func(p Pair) bool {

@@ -34,7 +34,8 @@ func (c *cache) overwrite(target string, start time.Time) result {
 	key.sent++
 	r := result{URL: target, Method: "set", Start: start, Key: fmt.Sprint(n, "-key")}
 	old, err := swap(strings.TrimPrefix(target, cacheScheme), r.Key, key.sent)
-	r.End, r.Stale = time.Now(), old > 0 && old < key.confirmed
+	r.End = time.Now()
+	r.Stale = old > 0 && old < key.confirmed
 	if err != nil {
 		r.Error = r.Key + ": " + err.Error()
 	} else {
@@ -54,7 +55,8 @@ func swap(address, key string, value int) (old int, err error) {
 	fmt.Fprintf(conn, "get %[1]s\r\nset %[1]s 0 0 9\r\n%09d\r\n", key, value)
 	for in := bufio.NewReader(conn); ; {
 		line, err := in.ReadString('\n')
-		switch line = strings.TrimSpace(line); {
+		line = strings.TrimSpace(line)
+		switch {
 		case err != nil || line == "STORED":
 			return old, err
 		case line == "END" || strings.HasPrefix(line, "VALUE "+key+" "):

@@ -126,11 +126,14 @@ func printLoad(interval time.Duration, urls []string) {
 	if strings.HasSuffix(urls[0], "?poll") || strings.HasSuffix(urls[0], "?websocket") {
 		client.Timeout += hold
 	}
-	clients, n := load.New(ctx), 0
+	clients := load.New(ctx)
+	n := 0
 	var values cache
 	round := func() {
 		for _, target := range urls {
-			start, req, done := time.Now(), request(target, n), make(chan result, 1)
+			start := time.Now()
+			req := request(target, n)
+			done := make(chan result, 1)
 			pending <- done
 			if strings.HasSuffix(target, "?close") {
 				req.Header = http.Header{"Connection": {"close"}}
@@ -173,7 +176,8 @@ func request(target string, n int) load.Request {
 	if u, err := url.Parse(target); err == nil && u.RawQuery == "form" {
 		// Django accepts any token of this length if the cookie and the header agree.
 		token := strings.Repeat("a", 32)
-		req.Body, req.Header = "item=book", http.Header{
+		req.Body = "item=book"
+		req.Header = http.Header{
 			"Content-Type": {"application/x-www-form-urlencoded"},
 			"Cookie":       {"csrftoken=" + token},
 			"X-CSRFToken":  {token},
@@ -190,10 +194,12 @@ func send(client *http.Client, req load.Request, start time.Time) result {
 	got := req.Send(httptrace.WithClientTrace(context.Background(), trace), client)
 	r := result{URL: req.URL, Method: req.Method, Start: start, End: got.End}
 	if got.Status == http.StatusSwitchingProtocols && len(got.Body) > frameHeader {
-		got.Body, got.Err = got.Body[frameHeader:], nil
+		got.Body = got.Body[frameHeader:]
+		got.Err = nil
 	}
 	if got.Err == nil {
-		r.Server, r.Body = got.Header.Get("X-Host"), got.Body
+		r.Server = got.Header.Get("X-Host")
+		r.Body = got.Body
 		return r
 	}
 	r.Error = got.Err.Error()

@@ -12,8 +12,10 @@ import (
 const hold = 15 * time.Second
 
 var upgrade = http.Header{
-	"Connection": {"Upgrade"}, "Upgrade": {"websocket"},
-	"Sec-WebSocket-Version": {"13"}, "Sec-WebSocket-Key": {"AAAAAAAAAAAAAAAAAAAAAA=="},
+	"Connection":            {"Upgrade"},
+	"Upgrade":               {"websocket"},
+	"Sec-WebSocket-Version": {"13"},
+	"Sec-WebSocket-Key":     {"AAAAAAAAAAAAAAAAAAAAAA=="},
 }
 
 // frameHeader is the number of bytes before a short message of a server.

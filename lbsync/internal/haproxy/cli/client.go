@@ -138,7 +138,8 @@ func (c *Client) Change(ctx context.Context, commands ...Command) error {
 	}
 	replies := Split(reply)
 	if len(replies) > 0 && commands[0].verb == verbWait { // its reply varies, and the next command shows the result
-		commands, replies = commands[1:], replies[len(replies)-1:]
+		commands = commands[1:]
+		replies = replies[len(replies)-1:]
 	}
 	for i, command := range commands {
 		if i >= len(replies) {
@@ -149,7 +150,11 @@ func (c *Client) Change(ctx context.Context, commands ...Command) error {
 		}
 	}
 	if len(replies) > len(commands) {
-		return &RefusedError{Command: commands[len(commands)-1], Kind: Unknown, Reply: strings.Join(replies[len(commands):], "; ")}
+		return &RefusedError{
+			Command: commands[len(commands)-1],
+			Kind:    Unknown,
+			Reply:   strings.Join(replies[len(commands):], "; "),
+		}
 	}
 	return nil
 }
@@ -160,11 +165,13 @@ func Split(reply string) []string {
 	var replies []string
 	for reply != "" {
 		if rest, ok := strings.CutPrefix(reply, "\n"); ok {
-			replies, reply = append(replies, ""), rest
+			replies = append(replies, "")
+			reply = rest
 			continue
 		}
 		one, rest, _ := strings.Cut(reply, "\n\n")
-		replies, reply = append(replies, strings.TrimSuffix(one, "\n")), rest
+		replies = append(replies, strings.TrimSuffix(one, "\n"))
+		reply = rest
 	}
 	return replies
 }

@@ -91,7 +91,8 @@ func rows(command, text string, split func(string) []string, columns ...string) 
 	}
 	var all []row
 	for line := range strings.Lines(rest) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			all = append(all, row{index, split(line)})
 		}
 	}
@@ -128,10 +129,16 @@ func ParseServersState(reply string) ([]ServerState, error) {
 	var all []ServerState
 	for _, r := range table {
 		s := ServerState{
-			Backend: r.get("be_name"), Name: r.get("srv_name"),
-			BackendID: r.number("be_id"), Op: r.number("srv_op_state"), Admin: r.number("srv_admin_state"),
-			Weight: r.number("srv_uweight"), Initial: r.number("srv_iweight"),
-			Check: r.number("srv_check_state"), CheckResult: r.number("srv_check_result"), Agent: r.number("srv_agent_state"),
+			Backend:     r.get("be_name"),
+			Name:        r.get("srv_name"),
+			BackendID:   r.number("be_id"),
+			Op:          r.number("srv_op_state"),
+			Admin:       r.number("srv_admin_state"),
+			Weight:      r.number("srv_uweight"),
+			Initial:     r.number("srv_iweight"),
+			Check:       r.number("srv_check_state"),
+			CheckResult: r.number("srv_check_result"),
+			Agent:       r.number("srv_agent_state"),
 		}
 		id, err := strconv.ParseUint(r.get("srv_id"), 10, 32)
 		if err != nil || s.Name == "" {
@@ -213,10 +220,17 @@ func requests(r row) Requests {
 		return total
 	}
 	return Requests{
-		HTTP: true, Sessions: sum("stot"), Status5xx: sum("hrsp_5xx"), ConnectErrors: sum("econ"), ResponseErrors: sum("eresp"),
-		Responses:     sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
-		Informational: sum("hrsp_1xx"), Retries: sum("wretr"), Redispatches: sum("wredis"), Aborts: sum("cli_abrt", "srv_abrt"),
-		ClientAborts: sum("cli_abrt"),
+		HTTP:           true,
+		Sessions:       sum("stot"),
+		Status5xx:      sum("hrsp_5xx"),
+		ConnectErrors:  sum("econ"),
+		ResponseErrors: sum("eresp"),
+		Responses:      sum("hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"),
+		Informational:  sum("hrsp_1xx"),
+		Retries:        sum("wretr"),
+		Redispatches:   sum("wredis"),
+		Aborts:         sum("cli_abrt", "srv_abrt"),
+		ClientAborts:   sum("cli_abrt"),
 	}
 }
 
@@ -229,10 +243,18 @@ func ParseStat(reply string) ([]ServerStat, error) {
 	var all []ServerStat
 	for _, r := range table {
 		s := ServerStat{
-			Ref: Ref{r.get("pxname"), r.get("svname")}, Backup: r.get("bck") == "1", Sessions: r.number("scur"), Queued: r.number("qcur"),
-			Status: r.get("status"), Cookie: r.get("cookie"), Check: check(r), Since: time.Duration(r.number("lastchg")) * time.Second,
-			Connects: r.number("connect"), Reused: r.number("reuse"), Requests: requests(r),
-			Took: time.Duration(r.number("check_duration")) * time.Millisecond,
+			Ref:      Ref{r.get("pxname"), r.get("svname")},
+			Backup:   r.get("bck") == "1",
+			Sessions: r.number("scur"),
+			Queued:   r.number("qcur"),
+			Status:   r.get("status"),
+			Cookie:   r.get("cookie"),
+			Check:    check(r),
+			Since:    time.Duration(r.number("lastchg")) * time.Second,
+			Connects: r.number("connect"),
+			Reused:   r.number("reuse"),
+			Requests: requests(r),
+			Took:     time.Duration(r.number("check_duration")) * time.Millisecond,
 		}
 		if s.Ref.Server == "" || s.Status == "" {
 			return nil, fmt.Errorf("%w: show stat has the row %.80q", ErrFormat, r.fields)
@@ -260,13 +282,15 @@ func fields(line string) []string {
 		return strings.Split(line, ",")
 	}
 	var out []string
-	quoted, start := false, 0
+	quoted := false
+	start := 0
 	for i := range len(line) {
 		switch {
 		case line[i] == '"':
 			quoted = !quoted
 		case line[i] == ',' && !quoted:
-			out, start = append(out, line[start:i]), i+1
+			out = append(out, line[start:i])
+			start = i + 1
 		}
 	}
 	return append(out, line[start:])
@@ -304,7 +328,8 @@ func (v Version) AtLeast(major, minor int) bool {
 
 // ParseInfo parses `show info`.
 func ParseInfo(reply string) (Info, error) {
-	now, start := time.Now(), ""
+	now := time.Now()
+	start := ""
 	var info Info
 	for line := range strings.Lines(reply) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -314,7 +339,8 @@ func ParseInfo(reply string) (Info, error) {
 			info.PID, _ = strconv.Atoi(value) // checked below
 		case "Start_time_sec":
 			if at, ok := parseUnix(value); ok {
-				info.Started, start = at, fmt.Sprintf("@%d", at.Unix())
+				info.Started = at
+				start = fmt.Sprintf("@%d", at.Unix())
 			}
 		case "Uptime_sec": // for versions without a start time
 			whole, _, _ := strings.Cut(value, ".")
@@ -354,7 +380,8 @@ func ParseVersion(text string) Version {
 	a, errA := strconv.Atoi(major)
 	b, errB := strconv.Atoi(rest)
 	if errA == nil && errB == nil && a > 0 && b >= 0 {
-		v.Major, v.Minor = a, b
+		v.Major = a
+		v.Minor = b
 	}
 	return v
 }

@@ -37,10 +37,25 @@ func (l Line) Is(words ...string) bool {
 
 // kinds are the keywords that begin a section, up to HAProxy 3.2.
 var kinds = map[string]bool{
-	"global": true, "defaults": true, "frontend": true, "backend": true, "listen": true, "userlist": true,
-	"peers": true, "mailers": true, "resolvers": true, "cache": true, "ring": true, "program": true,
-	"fcgi-app": true, "http-errors": true, "log-forward": true, "crt-store": true, "traces": true,
-	"log-profile": true, "acme": true,
+	"global":      true,
+	"defaults":    true,
+	"frontend":    true,
+	"backend":     true,
+	"listen":      true,
+	"userlist":    true,
+	"peers":       true,
+	"mailers":     true,
+	"resolvers":   true,
+	"cache":       true,
+	"ring":        true,
+	"program":     true,
+	"fcgi-app":    true,
+	"http-errors": true,
+	"log-forward": true,
+	"crt-store":   true,
+	"traces":      true,
+	"log-profile": true,
+	"acme":        true,
 }
 
 // IsSection reports whether the word begins a section.
@@ -68,7 +83,8 @@ func Parse(text string) []Section {
 			s := Section{Kind: line.Words[0]}
 			rest := line.Words[1:]
 			if len(rest) > 0 && rest[0] != "from" {
-				s.Name, rest = rest[0], rest[1:]
+				s.Name = rest[0]
+				rest = rest[1:]
 			}
 			if len(rest) > 1 && rest[0] == "from" {
 				s.From = rest[1]
@@ -94,7 +110,8 @@ func indented(raw, word string) bool {
 func split(raw string) Line {
 	var line Line
 	var word strings.Builder
-	inWord, double := false, false
+	inWord := false
+	double := false
 	flush := func() {
 		if inWord {
 			line.Words = append(line.Words, word.String())
@@ -188,10 +205,12 @@ func server(l Line, defaults []string) Server {
 		switch o.Name {
 		case "id":
 			id, err := strconv.ParseUint(o.Value, 10, 31)
-			s.ID, s.Opaque = uint32(id), s.Opaque || err != nil
+			s.ID = uint32(id)
+			s.Opaque = s.Opaque || err != nil
 		case "weight":
 			weight, err := strconv.Atoi(o.Value)
-			s.Weight, s.Opaque = weight, s.Opaque || err != nil
+			s.Weight = weight
+			s.Opaque = s.Opaque || err != nil
 		case "cookie":
 			s.Cookie = o.Value
 		case "disabled":
@@ -218,7 +237,8 @@ func Defaults(sections []Section) Section {
 		if s.Kind != "defaults" {
 			continue
 		}
-		if last = s; s.From != "" {
+		last = s
+		if s.From != "" {
 			last = s.Inherit(named[s.From])
 		}
 		named[s.Name] = last
@@ -257,7 +277,8 @@ func Binds(sections []Section) []netip.AddrPort {
 			}
 			for text := range strings.SplitSeq(l.Words[1], ",") {
 				if family, rest, ok := strings.Cut(text, "@"); ok {
-					if text = rest; !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
+					text = rest
+					if !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
 						continue
 					}
 				}

@@ -14,10 +14,17 @@ var resolving = []string{"init-addr", "resolvers", "resolve-net", "resolve-opts"
 // cancels are options with the option that each of them turns off. An added server has neither, and
 // HAProxy refuses most of the first for it.
 var cancels = map[string]string{
-	"no-check": "check", "no-ssl": "ssl", "no-check-ssl": "check-ssl", "no-check-send-proxy": "check-send-proxy",
-	"no-agent-check": "agent-check", "no-send-proxy": "send-proxy", "no-send-proxy-v2": "send-proxy-v2",
-	"no-send-proxy-v2-ssl": "send-proxy-v2-ssl", "no-send-proxy-v2-ssl-cn": "send-proxy-v2-ssl-cn",
-	"no-tfo": "tfo", "ssl-reuse": "no-ssl-reuse",
+	"no-check":                "check",
+	"no-ssl":                  "ssl",
+	"no-check-ssl":            "check-ssl",
+	"no-check-send-proxy":     "check-send-proxy",
+	"no-agent-check":          "agent-check",
+	"no-send-proxy":           "send-proxy",
+	"no-send-proxy-v2":        "send-proxy-v2",
+	"no-send-proxy-v2-ssl":    "send-proxy-v2-ssl",
+	"no-send-proxy-v2-ssl-cn": "send-proxy-v2-ssl-cn",
+	"no-tfo":                  "tfo",
+	"ssl-reuse":               "no-ssl-reuse",
 }
 
 // runtimeOptions returns the options with which a server added at runtime behaves like the same server
@@ -31,7 +38,8 @@ func runtimeOptions(s conf.Server, known Known) []conf.Option {
 		plainCheck = o.Name == "no-check-ssl" || plainCheck && o.Name != "check-ssl"
 		off, ok := cancels[o.Name]
 		if o == (conf.Option{Name: "port", Value: "0"}) {
-			off, ok = o.Name, true
+			off = o.Name
+			ok = true
 		}
 		if ok {
 			all = slices.DeleteFunc(all, func(o conf.Option) bool { return o.Name == off })

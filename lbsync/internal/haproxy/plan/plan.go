@@ -257,7 +257,8 @@ func misplaced(b Backend, have map[string]Server) string {
 	if !b.Ordered || b.Fixed {
 		return ""
 	}
-	last, missing := -1, ""
+	last := -1
+	missing := ""
 	for _, want := range b.Servers {
 		if !want.Backup {
 			continue
@@ -358,7 +359,8 @@ func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
 		now, checked := m.spare()
 		if !now {
 			clause(&m.Remains, "%s keeps its old address until another server is up", ref)
-			m.Soon, moves = true, false
+			m.Soon = true
+			moves = false
 		}
 		if !checked {
 			probation = nil

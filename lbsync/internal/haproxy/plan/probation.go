@@ -105,7 +105,8 @@ func (r *reserve) spare() (now, probation bool) {
 
 // CheckTime returns how long a working server may need to pass its checks after it was down.
 func CheckTime(s conf.Server) time.Duration {
-	inter, rise := 2*time.Second, 2
+	inter := 2 * time.Second
+	rise := 2
 	if o, ok := s.Option("inter"); ok {
 		inter = duration(o.Value, inter)
 	}

@@ -45,9 +45,11 @@ func run(ctx context.Context) error {
 			"data_source_schemas":        convert(schemas.DataSourceSchemas, schema),
 			"ephemeral_resource_schemas": convert(schemas.EphemeralResourceSchemas, schema),
 			"list_resource_schemas":      convert(schemas.ListResourceSchemas, schema),
-			"action_schemas":             convert(schemas.ActionSchemas, func(a *tfprotov6.ActionSchema) object { return schema(a.Schema) }),
-			"functions":                  convert(schemas.Functions, function),
-			"resource_identity_schemas":  convert(identities.IdentitySchemas, identity),
+			"action_schemas": convert(schemas.ActionSchemas, func(a *tfprotov6.ActionSchema) object {
+				return schema(a.Schema)
+			}),
+			"functions":                 convert(schemas.Functions, function),
+			"resource_identity_schemas": convert(identities.IdentitySchemas, identity),
 		}},
 	})
 }
@@ -70,15 +72,25 @@ func block(b *tfprotov6.SchemaBlock) object {
 	for _, n := range b.BlockTypes {
 		nested[n.TypeName] = object{"block": block(n.Block), "nesting_mode": strings.ToLower(n.Nesting.String())}
 	}
-	return object{"description": b.Description, "description_kind": "markdown", "attributes": attributes(b.Attributes), "block_types": nested}
+	return object{
+		"description":      b.Description,
+		"description_kind": "markdown",
+		"attributes":       attributes(b.Attributes),
+		"block_types":      nested,
+	}
 }
 
 func attributes(list []*tfprotov6.SchemaAttribute) object {
 	o := object{}
 	for _, a := range list {
 		attribute := object{
-			"description": a.Description, "description_kind": "markdown",
-			"required": a.Required, "optional": a.Optional, "computed": a.Computed, "sensitive": a.Sensitive, "write_only": a.WriteOnly,
+			"description":      a.Description,
+			"description_kind": "markdown",
+			"required":         a.Required,
+			"optional":         a.Optional,
+			"computed":         a.Computed,
+			"sensitive":        a.Sensitive,
+			"write_only":       a.WriteOnly,
 		}
 		if a.NestedType == nil {
 			attribute["type"] = a.Type
@@ -106,5 +118,10 @@ func function(f *tfprotov6.Function) object {
 	for _, p := range f.Parameters {
 		parameters = append(parameters, object{"name": p.Name, "type": p.Type, "description": p.Description})
 	}
-	return object{"description": f.Description, "summary": f.Summary, "return_type": f.Return.Type, "parameters": parameters}
+	return object{
+		"description": f.Description,
+		"summary":     f.Summary,
+		"return_type": f.Return.Type,
+		"parameters":  parameters,
+	}
 }

@@ -46,7 +46,8 @@ func simulate(args []string, out, progress io.Writer) error {
 	network := sim.LAN()
 	network.Loss = *loss / 100
 	if *delay > 0 {
-		network.DelayMin, network.DelayJitter = *delay*4/5, *delay/5
+		network.DelayMin = *delay * 4 / 5
+		network.DelayJitter = *delay / 5
 	}
 	gossip := sim.GossipLAN()
 	for name, place := range map[string]*time.Duration{

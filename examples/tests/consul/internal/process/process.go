@@ -34,7 +34,8 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +45,8 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 		close(p.done)
 	}()
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			text := p.Log()
 			t.Logf("%s ends with:\n%s", filepath.Base(cmd.Path), text[max(0, len(text)-2000):])
 		}
