@@ -46,78 +46,109 @@ type Config struct {
 	Log           hclog.Logger
 }
 
-// Catalog connects the store and the view. Safe for concurrent use.
+// Catalog keeps the instances in the view equal to the entries in the store, and the entries of
+// this agent equal to its instances. It is safe for concurrent use.
+//
+// Callers of its unexported methods hold mu, except for apply and resendOwn.
 type Catalog struct {
 	cfg     Config
 	catchUp func()
 
-	mu        sync.Mutex
-	parser    Parser
-	members   map[string][]service.Instance // by name; sorted by ID, and shared with the view
-	disputed  map[string]time.Time          // by key: until when a buried instance is kept
-	unknown   map[string]time.Time          // by owner of a buried node: until when it may answer; zero while it is away
-	orphans   map[string]time.Time          // by owner: when to bury its entries
-	own       map[string][]byte             // by key; nil until the first Publish
-	published []service.Instance            // what own was made from, sorted by ID
-	unsent    bool                          // the store has refused some of own
-	verified  bool                          // the store had all of own, and has reported each change since
-	swept     uint64                        // revision of the view in which orphans were last searched
+	mu     sync.Mutex
+	parser Parser
+	// members has the instances of each member by its name. The lists are sorted by ID, and shared
+	// with the view.
+	members map[string][]service.Instance
+	// disputed has, by key, the time until which a buried instance of a listed member is kept.
+	disputed map[string]time.Time
+	// buriedNodes has the members whose node entry is buried, each with the deadline for writing that
+	// entry again. The time is zero while the member is away.
+	buriedNodes map[string]time.Time
+	// orphans has the owners that are not members, each with the time at which to bury its entries.
+	orphans map[string]time.Time
+
+	own       map[string][]byte  // the wanted entries of this agent, by key; nil until the first Publish
+	published []service.Instance // the instances from which own was encoded, sorted by ID
+	unsent    bool               // the store has refused some entries of own
+	verified  bool               // the store had all entries of own, and has reported each change since
+	sweptRev  uint64             // revision of the view in which orphans were last searched
 }
 
 // New adds the services of the store to the view, and follows the store until that stops. Call Sweep
 // every SweepInterval.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
-		cfg:      cfg,
-		members:  map[string][]service.Instance{},
-		disputed: map[string]time.Time{},
-		orphans:  map[string]time.Time{},
-		unknown:  map[string]time.Time{},
+		cfg:         cfg,
+		members:     map[string][]service.Instance{},
+		disputed:    map[string]time.Time{},
+		orphans:     map[string]time.Time{},
+		buriedNodes: map[string]time.Time{},
 	}
 	c.catchUp = cfg.Store.Follow(Prefix, c.apply)
 	return c
 }
 
-// apply passes changed entries to the view. With all, other entries do not exist.
+// apply passes changed entries to the view, and overwrites entries of this agent that differ from
+// what it has published. If all is set, changes lists every entry of the store.
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	changed := c.edit()
-	corrected := false
 	if all {
 		c.verified = false
 		c.dropExpired(changed)
 		changed.flush()
 	} else {
+		// Group the changes by member, as edits needs them, with the newest version of a key last.
 		slices.SortFunc(changes, func(a, b *kv.Entry) int {
 			return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
 		})
 	}
+
+	corrected := false
 	for _, e := range changes {
 		node, id, ok := serviceOwner(e.Key)
-		if node == c.cfg.Self && !c.isOwn(e) { // it is from an earlier run, or from another member
+
+		// A wrong entry of this agent is from an earlier run, or from another member. One call of
+		// writeOwn corrects all of them.
+		if node == c.cfg.Self && !c.matchesOwn(e) {
 			if !corrected {
 				corrected = true
 				c.writeOwn()
 			}
-			e = cmp.Or(c.cfg.Store.Get(e.Key), e)
+			if current := c.cfg.Store.Get(e.Key); current != nil {
+				e = current
+			}
 		}
-		if ok && e.Writer == node && !c.dispute(node, id, e) {
-			c.set(changed, node, id, e)
+		if !ok {
+			continue
 		}
-		if ok && id == "" && node != c.cfg.Self {
-			c.setUnknown(changed, node, e.Buried())
+
+		// Only the owner may change an instance.
+		if e.Writer == node {
+			keptDespiteBurial := c.dispute(node, id, e)
+			if !keptDespiteBurial {
+				c.set(changed, node, id, e)
+			}
+		}
+
+		isNodeEntry := id == ""
+		if isNodeEntry && node != c.cfg.Self {
+			c.setNodeBuried(changed, node, e.Buried())
 		}
 	}
+
 	c.register(changed)
 }
 
-// edits collects changes of instances. Those of one member should follow each other.
+// edits collects changes of instances. The view shares the lists, so a change needs a copy. If the
+// changes of one member follow each other, its list is copied only once.
 type edits struct {
-	members map[string][]service.Instance // Catalog.members
-	lists   map[string][]service.Instance // those that have changed
-	node    string
-	pending []service.Instance // of node; one without a name is removed
+	members map[string][]service.Instance // the same map as Catalog.members
+	lists   map[string][]service.Instance // the lists that have changed, by member
+	node    string                        // the member to which pending belongs
+	pending []service.Instance            // changes before flush; an instance without a name is a removal
 }
 
 func (c *Catalog) edit() *edits {
@@ -128,23 +159,28 @@ func (e *edits) set(node string, i service.Instance) {
 	if node != e.node {
 		e.flush()
 	}
-	e.node, e.pending = node, append(e.pending, i)
+	e.node = node
+	e.pending = append(e.pending, i)
 }
 
 func (e *edits) remove(node, id string) { e.set(node, service.Instance{ID: id}) }
 
+// flush applies the pending changes to the list of their member.
 func (e *edits) flush() {
 	if len(e.pending) == 0 {
 		return
 	}
+
 	list := edited(e.members[e.node], e.pending)
-	e.lists[e.node], e.members[e.node], e.pending = list, list, e.pending[:0]
+	e.lists[e.node] = list
+	e.members[e.node] = list
+	e.pending = e.pending[:0]
 	if len(list) == 0 {
 		delete(e.members, e.node)
 	}
 }
 
-// find returns an instance, or nil. The caller holds mu, as for all unexported methods but apply.
+// find returns an instance, or nil.
 func (c *Catalog) find(node, id string) *service.Instance {
 	list := c.members[node]
 	if at, found := search(list, id); found {
@@ -158,21 +194,24 @@ func search(list []service.Instance, id string) (at int, found bool) {
 	return at, at < len(list) && list[at].ID == id
 }
 
-// dropExpired removes the instances whose tombstones have expired unseen.
+// dropExpired removes the instances that have no entry, because their tombstones expired before the
+// catalog saw them. Disputed instances stay.
 func (c *Catalog) dropExpired(changed *edits) {
 	for node, instances := range c.members {
 		for i := range instances {
-			if key := serviceKey(node, instances[i].ID); c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
+			key := serviceKey(node, instances[i].ID)
+			if c.cfg.Store.Get(key) == nil && c.disputed[key].IsZero() {
 				changed.remove(node, instances[i].ID)
 			}
 		}
 	}
 }
 
-// set applies an entry of its owner.
+// set applies an entry that its owner has written. An invalid entry counts as a deletion.
 func (c *Catalog) set(changed *edits, node, id string, e *kv.Entry) {
 	delete(c.disputed, e.Key)
 	old := c.find(node, id)
+
 	if !e.Deleted {
 		instance, err := c.parser.Parse(id, e.Value)
 		if err == nil {
@@ -183,40 +222,50 @@ func (c *Catalog) set(changed *edits, node, id string, e *kv.Entry) {
 		}
 		c.cfg.Log.Warn("ignoring a service of a member", "member", node, "id", id, "err", err)
 	}
+
 	if old != nil {
 		changed.remove(node, id)
 	}
 }
 
-// register publishes changes in one revision of the view.
+// register publishes changes in one revision of the view. A member whose node entry is buried gets
+// unknownNode in its place.
 func (c *Catalog) register(changed *edits) {
 	changed.flush()
 	for node, list := range changed.lists {
-		if _, unknown := c.unknown[node]; unknown && c.find(node, "") == nil {
+		if _, unknown := c.buriedNodes[node]; unknown && c.find(node, "") == nil {
 			changed.lists[node] = slices.Concat([]service.Instance{unknownNode}, list)
 		}
 	}
 	c.cfg.View.Register(changed.lists)
 }
 
-// edited returns a new list with changes, which it sorts. Of two changes of an instance, the later one counts.
+// edited merges changes into a list that is sorted by ID, and returns the result as a new list. It
+// sorts changes in place. A change without a name removes its instance. Of two changes of an
+// instance, the later one counts.
 func edited(list, changes []service.Instance) []service.Instance {
 	slices.SortStableFunc(changes, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
+
 	size := len(list)
 	for i := range changes {
 		if _, found := search(list, changes[i].ID); !found {
 			size++
 		}
 	}
+
 	next := make([]service.Instance, 0, size)
 	for i, change := range changes {
+		// Copy the instances before the changed one, and skip its old version.
 		at, found := search(list, change.ID)
 		next = append(next, list[:at]...)
 		list = list[at:]
 		if found {
 			list = list[1:]
 		}
-		if last := i+1 == len(changes) || changes[i+1].ID != change.ID; last && change.Name != "" {
+
+		superseded := i+1 < len(changes) && changes[i+1].ID == change.ID
+		removed := change.Name == ""
+		if !superseded && !removed {
 			next = append(next, change)
 		}
 	}

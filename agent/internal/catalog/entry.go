@@ -36,7 +36,7 @@ func checkInstanceFormat(value []byte) error {
 	return format.CheckJSON("the entry of the service", value, 1)
 }
 
-// record is the JSON form of an entry. That with an empty ID has the checks of the node.
+// record is the JSON form of an entry. The entry with an empty ID has the checks of the node.
 type record struct {
 	Detail *service.Detail `json:"detail,omitempty"`
 	service.Instance
@@ -57,16 +57,16 @@ func Write(node string, i service.Instance) (kv.Write, error) {
 // Parser reads the entries of services. An entry is a JSON object with the definition first, and then
 // the state. Many entries have the same definition, as does the next version of an entry, and many
 // have the same state. So each half is decoded once, and instances share their texts, tags and meta.
-type Parser struct{ definitions, states halves }
+type Parser struct{ definitions, states halfCache }
 
-// halves has decoded halves of entries by their text.
-type halves struct {
+// halfCache caches decoded halves of entries (definitions or states) by their JSON text.
+type halfCache struct {
 	known map[string]*service.Instance
 	bytes int
 }
 
-// maxHalves limits the memory of halves, in bytes.
-const maxHalves = 1 << 20
+// maxCacheBytes limits the memory of a halfCache, in bytes.
+const maxCacheBytes = 1 << 20
 
 // stateStart begins the first field of the state.
 const stateStart = `,"weight":`
@@ -76,10 +76,11 @@ func put(key string, value []byte) kv.Write {
 	return kv.Write{Key: key, Value: value, Stable: max(0, stateIndex(value))}
 }
 
-// stateIndex returns the position of the last stateStart, or -1. bytes.LastIndex took a seventh of the
-// time for a change.
+// stateIndex returns the position of the last stateStart, or -1. It avoids bytes.LastIndex, which
+// took a seventh of the time that a change needs.
 func stateIndex(value []byte) int {
-	for end := len(value); ; {
+	end := len(value)
+	for {
 		end = bytes.LastIndexByte(value[:end], ',')
 		if end < 0 || bytes.HasPrefix(value[end:], []byte(stateStart)) {
 			return end
@@ -87,15 +88,19 @@ func stateIndex(value []byte) int {
 	}
 }
 
-// Parse reads and validates the entry of an instance.
+// Parse reads and validates the entry of an instance. It combines the cached definition and state.
+// An entry that cannot be split into these halves is parsed as a whole.
 func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
 	at := stateIndex(value)
 	if at < 0 {
 		return parseInstance(id, value)
 	}
+
+	// Each half is completed to a JSON object. It is usable only if it sets no field of the other.
 	defined := p.definitions.get(value[:at], func() (service.Instance, bool) {
 		i, err := parseInstance(id, slices.Concat(value[:at], []byte("}")))
-		return i, err == nil && stateOf(i).Equal(service.Instance{Status: service.Critical})
+		noState := service.Instance{Status: service.Critical} // decode makes a missing status critical
+		return i, err == nil && stateOf(i).Equal(noState)
 	})
 	state := p.states.get(value[at:], func() (service.Instance, bool) {
 		i, err := decode(slices.Concat([]byte("{"), value[at+1:]))
@@ -104,6 +109,7 @@ func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
 	if defined == nil || state == nil || defined.ID != id { // not in the usual form, or not valid
 		return parseInstance(id, value)
 	}
+
 	i := *state
 	i.ID = defined.ID
 	i.Name = defined.Name
@@ -127,19 +133,22 @@ func stateOf(i service.Instance) service.Instance {
 	return i
 }
 
-// get returns a half, or nil if it is not valid.
-func (h *halves) get(text []byte, decode func() (service.Instance, bool)) *service.Instance {
+// get returns the cached half for a text, and calls decode if there is none. It returns nil if the
+// half is not valid. A full cache is emptied.
+func (h *halfCache) get(text []byte, decode func() (service.Instance, bool)) *service.Instance {
 	if i := h.known[string(text)]; i != nil {
 		return i
 	}
+
 	i, ok := decode()
 	if !ok {
 		return nil
 	}
+
 	const overhead = 256
 	size := 2*len(text) + overhead
 	h.bytes += size
-	if h.known == nil || h.bytes > maxHalves {
+	if h.known == nil || h.bytes > maxCacheBytes {
 		h.known = map[string]*service.Instance{}
 		h.bytes = size
 	}
@@ -147,15 +156,15 @@ func (h *halves) get(text []byte, decode func() (service.Instance, bool)) *servi
 	return &i
 }
 
-// parseInstance reads the entry of a service. It comes from another member, and its texts get into DNS, the configuration of load
-// balancers and terminals.
+// parseInstance reads and validates the whole entry of a service. The entry comes from another
+// member, and its texts get into DNS, the configuration of load balancers and terminals.
 func parseInstance(id string, value []byte) (service.Instance, error) {
 	i, err := decode(value)
 	if err != nil {
 		return i, err
 	}
 	i.ID = id
-	return i, definition.Service{
+	asDefinition := definition.Service{
 		ID:      cmp.Or(i.ID, "node"),
 		Name:    i.Name,
 		Address: i.Address,
@@ -163,10 +172,13 @@ func parseInstance(id string, value []byte) (service.Instance, error) {
 		Tags:    i.Tags,
 		Meta:    i.Meta,
 		Weights: definition.Weights{Passing: 1},
-	}.Validate()
+	}
+	return i, asDefinition.Validate()
 }
 
-// decode reads an entry, and checks its state.
+// decode reads an entry, and makes its state safe to use: an unknown status becomes critical,
+// outputs are cleaned as for publishing, and an invalid resolved address is an error. It does not
+// validate the definition.
 func decode(value []byte) (service.Instance, error) {
 	var r record
 	if err := checkInstanceFormat(value); err != nil {
@@ -175,6 +187,7 @@ func decode(value []byte) (service.Instance, error) {
 	if err := json.Unmarshal(value, &r); err != nil {
 		return r.Instance, err
 	}
+
 	i := r.Instance
 	i.Detail = r.Detail
 	i.Results = r.Results
@@ -186,10 +199,13 @@ func decode(value []byte) (service.Instance, error) {
 			r.Results.Checks[n] = service.Result{Status: result.Status, Output: check.Published(result.Output)}
 		}
 	}
+
 	i.Output = check.Published(i.Output)
-	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}, i.Status) {
+	knownStatuses := []service.Status{service.Passing, service.Warning, service.Critical, service.Maintenance}
+	if !slices.Contains(knownStatuses, i.Status) {
 		i.Status = service.Critical
 	}
+
 	for _, text := range i.Resolved {
 		if addr, err := netip.ParseAddr(text); err != nil || addr.Zone() != "" {
 			return i, fmt.Errorf("resolved address %q is not an IP address", text)

@@ -21,7 +21,7 @@ type Externals struct {
 
 	mu    sync.Mutex
 	nodes map[string]external.Records
-	left  map[string]time.Time // until when
+	left  map[string]time.Time // until when each deregistered node is listed as left
 }
 
 // FollowExternals follows the store until that stops. Call Sweep every SweepInterval.
@@ -31,17 +31,21 @@ func FollowExternals(cfg Config) *Externals {
 	return x
 }
 
-// apply passes changed entries to the view. With all, other entries do not exist.
+// apply passes changed entries of external nodes to the view. A node whose entries were deleted is
+// listed as left for leftTime. If all is set, changes lists every entry of the store.
 func (x *Externals) apply(changes []*kv.Entry, all bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	deleted := map[string]time.Time{} // of each node that changes: its last deletion, or zero
+
+	// Each affected node gets a key here. Its time is zero if none of its entries was deleted.
+	lastDeletion := map[string]time.Time{}
 	if all {
 		for name := range x.nodes {
-			deleted[name] = time.Time{}
+			lastDeletion[name] = time.Time{}
 		}
 		clear(x.nodes)
 	}
+
 	for _, e := range changes {
 		name := external.NodeOf(e.Key)
 		if x.nodes[name] == nil {
@@ -50,19 +54,24 @@ func (x *Externals) apply(changes []*kv.Entry, all bool) {
 		if err := x.nodes[name].Apply(e); err != nil {
 			x.cfg.Log.Warn("ignoring an entry of an external service", "key", e.Key, "err", err)
 		}
-		last := deleted[name]
+
+		last := lastDeletion[name]
 		if e.Deleted && e.Version.Time().After(last) {
 			last = e.Version.Time()
 		}
-		deleted[name] = last
+		lastDeletion[name] = last
 	}
-	changed := make(map[string]*view.Member, len(deleted))
-	for name, last := range deleted {
+
+	// Rebuild the affected nodes. A nil member removes the node from the view.
+	changed := make(map[string]*view.Member, len(lastDeletion))
+	for name, last := range lastDeletion {
 		m := x.nodes[name].Member(name)
 		if len(x.nodes[name]) == 0 {
 			delete(x.nodes, name)
 		}
-		if until := last.Add(leftTime); m != nil {
+
+		until := last.Add(leftTime)
+		if m != nil {
 			delete(x.left, name)
 		} else if time.Now().Before(until) {
 			x.left[name] = until
@@ -70,6 +79,7 @@ func (x *Externals) apply(changes []*kv.Entry, all bool) {
 		if !x.left[name].IsZero() {
 			m = view.Deregistered(name)
 		}
+
 		changed[name] = m
 	}
 	x.cfg.View.SetExternal(changed)

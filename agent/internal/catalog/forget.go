@@ -12,7 +12,7 @@ const (
 	// SweepInterval is the time between two calls of Sweep.
 	SweepInterval = 10 * time.Second
 	// disputeTime is how long a live member has to publish an instance again that another agent has buried.
-	// Without a limit, a removed instance of an earlier release would stay: it never confirms a burial.
+	// Without a limit, a removed instance of an earlier version would stay: it never confirms a burial.
 	disputeTime = 20 * time.Second
 	// orphanMemory is how long entries are buried again that come back from other members.
 	orphanMemory = time.Hour
@@ -36,6 +36,7 @@ func (c *Catalog) dispute(node, id string, e *kv.Entry) bool {
 	if !listed || m.Status == view.StatusLeft {
 		return false
 	}
+
 	if c.disputed[e.Key].IsZero() {
 		c.disputed[e.Key] = time.Now().Add(disputeTime)
 		if m.Status == view.StatusAlive {
@@ -53,21 +54,22 @@ var unknownNode = service.Instance{
 	Output: "the member was forgotten, and has not reported its state since",
 }
 
-// setUnknown notes whether the entry of a node is buried.
-func (c *Catalog) setUnknown(changed *edits, node string, buried bool) {
-	if _, was := c.unknown[node]; was == buried {
+// setNodeBuried notes whether the entry of a node is buried.
+func (c *Catalog) setNodeBuried(changed *edits, node string, buried bool) {
+	if _, was := c.buriedNodes[node]; was == buried {
 		return
 	}
 	if buried {
-		c.unknown[node] = time.Time{}
+		c.buriedNodes[node] = time.Time{}
 	} else {
-		delete(c.unknown, node)
+		delete(c.buriedNodes, node)
 	}
 	changed.flush()
 	changed.lists[node] = c.members[node]
 }
 
-// Sweep does the work that depends on time.
+// Sweep repeats writes that the store has refused, ends expired disputes, and buries the entries of
+// owners that are not members.
 func (c *Catalog) Sweep(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,33 +81,46 @@ func (c *Catalog) Sweep(now time.Time) {
 	c.buryOrphans(now, snap)
 }
 
+// endDisputes stops waiting for owners that have not written their buried entries again in time.
+// It removes their disputed instances, and the unknownNode that stands for their node entry.
 func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 	changed := c.edit()
 	for key, until := range c.disputed {
 		node, id, _ := serviceOwner(key)
-		switch m, listed := snap.Member(node); {
+		m, listed := snap.Member(node)
+		switch {
 		case listed && m.Status == view.StatusFailed:
+			// A failed member cannot answer, so its time starts again.
 			c.disputed[key] = now.Add(disputeTime)
 		case !listed || now.After(until):
 			delete(c.disputed, key)
 			changed.remove(node, id)
 		}
 	}
-	for node, until := range c.unknown {
-		switch m, listed := snap.Member(node); {
-		case c.cfg.Store.Get(serviceKey(node, "")) == nil, !until.IsZero() && now.After(until):
-			c.setUnknown(changed, node, false)
-		case until.IsZero() && listed && m.Status == view.StatusAlive:
-			c.unknown[node] = now.Add(disputeTime)
+
+	for node, until := range c.buriedNodes {
+		m, listed := snap.Member(node)
+		tombstoneExpired := c.cfg.Store.Get(serviceKey(node, "")) == nil
+		hasDeadline := !until.IsZero()
+		overdue := hasDeadline && now.After(until)
+		switch {
+		case tombstoneExpired || overdue:
+			c.setNodeBuried(changed, node, false)
+		case !hasDeadline && listed && m.Status == view.StatusAlive:
+			// The member has returned, so its time to answer starts.
+			c.buriedNodes[node] = now.Add(disputeTime)
 		}
 	}
+
 	c.register(changed)
 }
 
-// buryOrphans deletes the entries of owners that are no members.
+// buryOrphans deletes the entries of owners that are not members: at once after Forget, and
+// otherwise after OrphanTimeout. It deletes nothing while the view of this agent is unreliable.
 func (c *Catalog) buryOrphans(now time.Time, snap *view.Snapshot) {
-	if len(snap.Members) == 0 || snap.Rev != c.swept { // a new owner causes a revision, too
-		c.swept = snap.Rev
+	// A new owner causes a revision, too, so an unchanged view with members needs no search.
+	if len(snap.Members) == 0 || snap.Rev != c.sweptRev {
+		c.sweptRev = snap.Rev
 		for node := range c.members {
 			if _, listed := snap.Member(node); !listed && c.orphans[node].IsZero() {
 				c.orphans[node] = now.Add(c.cfg.OrphanTimeout)
@@ -115,11 +130,14 @@ func (c *Catalog) buryOrphans(now time.Time, snap *view.Snapshot) {
 	if len(c.orphans) == 0 {
 		return
 	}
+
 	// An agent that has lost all others is more likely the one that is gone.
 	reliable := snap.Confidence.Distrust() == "" && snap.Count(view.StatusAlive) > 1
 	for node, due := range c.orphans {
-		switch _, listed := snap.Member(node); {
-		case listed, c.members[node] == nil && now.Sub(due) > orphanMemory:
+		_, listed := snap.Member(node)
+		buriedLongAgo := c.members[node] == nil && now.Sub(due) > orphanMemory
+		switch {
+		case listed || buriedLongAgo:
 			delete(c.orphans, node)
 		case reliable && !now.Before(due):
 			c.cfg.Store.Bury(serviceKey(node, ""))

@@ -26,26 +26,36 @@ func (c *Catalog) Own() []service.Instance {
 	return slices.Clone(c.members[c.cfg.Self])
 }
 
-// Admit returns an error unless all members have space for these instances of this agent.
+// Admit returns an error unless all members have space for these instances of this agent. It checks
+// the limits for one entry, for one agent, and for the cluster.
 func (c *Catalog) Admit(instances []service.Instance) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	values, err := c.encode(instances)
 	if err != nil {
 		return err
 	}
+
 	for _, i := range instances {
 		key := serviceKey(c.cfg.Self, i.ID)
 		value := values[key]
 		if err := kv.CheckKey(key); err != nil {
 			return fmt.Errorf("shorten the ID of the service or the name of the node: %w", err)
 		}
-		if limit := kv.MaxValue - roomFor(i); len(value) > max(limit, len(c.own[key])) {
-			return fmt.Errorf("the service has %d bytes, and the limit is %d; shorten its tags and meta", len(value), limit)
+
+		// An entry that is already published may keep its size, even above the limit.
+		limit := kv.MaxValue - roomFor(i)
+		if len(value) > max(limit, len(c.own[key])) {
+			return fmt.Errorf("the service has %d bytes, and the limit is %d; shorten its tags and meta",
+				len(value), limit)
 		}
 	}
-	switch growth := size(values) - size(c.own); {
+
+	growth := size(values) - size(c.own)
+	switch {
 	case growth <= 0:
+		// The change needs no more space.
 	case size(values) > memberLimit:
 		return fmt.Errorf("the services of one agent are limited to %d MiB; shorten their tags and meta", memberLimit>>20)
 	case !c.hasRoom(growth):
@@ -72,7 +82,10 @@ func roomFor(i service.Instance) int {
 	if i.Detail == nil {
 		return statusRoom
 	}
-	const outputs, perCheck = 4, 32 // the registry publishes no more outputs
+	const (
+		outputs  = 4  // the registry publishes no more outputs
+		perCheck = 32 // bytes
+	)
 	return statusRoom*(1+min(len(i.Detail.Checks), outputs)) + perCheck*len(i.Detail.Checks)
 }
 
@@ -83,23 +96,27 @@ func size(values map[string][]byte) (n int) {
 	return n
 }
 
-// encode returns the entries of this agent's instances, by key.
-func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte, failed error) {
+// encode returns the entries of this agent's instances, by key. It reuses the values of unchanged
+// instances. It skips instances that cannot be encoded, and returns the last such error.
+func (c *Catalog) encode(instances []service.Instance) (values map[string][]byte, lastErr error) {
 	values = make(map[string][]byte, len(instances))
 	for _, i := range instances {
 		key := serviceKey(c.cfg.Self, i.ID)
-		if at, found := search(c.published, i.ID); found && c.own[key] != nil && c.published[at].Equal(i) {
+		at, found := search(c.published, i.ID)
+		unchanged := found && c.own[key] != nil && c.published[at].Equal(i)
+		if unchanged {
 			values[key] = c.own[key]
 			continue
 		}
+
 		value, err := Encode(i)
 		if err != nil {
-			failed = fmt.Errorf("service %q: %w", i.ID, err)
+			lastErr = fmt.Errorf("service %q: %w", i.ID, err)
 			continue
 		}
 		values[key] = value
 	}
-	return values, failed
+	return values, lastErr
 }
 
 // Publish replaces the instances of this agent on all members. When it returns, they are in the
@@ -108,9 +125,12 @@ func (c *Catalog) Publish(instances []service.Instance) {
 	defer c.catchUp()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writeChanged(instances) {
+
+	done := c.writeChanged(instances)
+	if done {
 		return
 	}
+
 	values, err := c.encode(instances)
 	if err != nil {
 		c.cfg.Log.Error("cannot publish a service", "err", err)
@@ -121,23 +141,28 @@ func (c *Catalog) Publish(instances []service.Instance) {
 	c.writeOwn()
 }
 
-// writeChanged is Publish for instances with the same IDs as before. It visits only the entries of
-// those that differ. It reports false if it has changed nothing.
+// writeChanged is the fast path of Publish, for instances with the same IDs as before, while the
+// store is known to have all of them. It writes only the instances that differ. If it returns
+// false, it has changed nothing, and the caller must compare all entries.
 func (c *Catalog) writeChanged(instances []service.Instance) bool {
 	if !c.verified || c.unsent || len(instances) != len(c.published) {
 		return false
 	}
+
 	var writes []kv.Write
 	for at := range instances {
-		if i := &instances[at]; !i.Equal(c.published[at]) {
-			w, err := Write(c.cfg.Self, *i)
-			if err != nil || i.ID != c.published[at].ID {
-				return false
-			}
-			writes = append(writes, w)
+		instance := &instances[at]
+		if instance.Equal(c.published[at]) {
+			continue
 		}
+		w, err := Write(c.cfg.Self, *instance)
+		if err != nil || instance.ID != c.published[at].ID {
+			return false
+		}
+		writes = append(writes, w)
 	}
-	if c.cfg.Store.WriteReserved(writes...) != nil {
+
+	if err := c.cfg.Store.WriteReserved(writes...); err != nil {
 		return false
 	}
 	for _, w := range writes {
@@ -147,8 +172,8 @@ func (c *Catalog) writeChanged(instances []service.Instance) bool {
 	return true
 }
 
-// isOwn reports whether an entry of this agent is what it wants to publish.
-func (c *Catalog) isOwn(e *kv.Entry) bool {
+// matchesOwn reports whether an entry of this agent is what it wants to publish.
+func (c *Catalog) matchesOwn(e *kv.Entry) bool {
 	return e.Writer == c.cfg.Self && len(e.Value) > 0 && bytes.Equal(e.Value, c.own[e.Key])
 }
 
@@ -158,13 +183,16 @@ func (c *Catalog) Announce(ctx context.Context) {
 	isPeer := func(m *view.Member) bool {
 		return m.Name != c.cfg.Self && m.Status == view.StatusAlive && m.RunsGossip()
 	}
-	for alone := true; ; {
+
+	alone := true
+	for {
 		snap, changed := c.cfg.View.WatchRoster()
 		joined := slices.ContainsFunc(snap.Members, isPeer)
 		if alone && joined {
 			c.resendOwn()
 		}
 		alone = !joined
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -193,37 +221,46 @@ func (c *Catalog) Newest() []*kv.Entry {
 	return own[:min(len(own), maxResent)]
 }
 
-// writeOwn makes the entries of this agent equal to its instances.
+// writeOwn makes the entries of this agent in the store equal to c.own. It does nothing before the
+// first Publish. If the store refuses a write, it sets unsent, so that Sweep tries again.
 func (c *Catalog) writeOwn() {
 	if c.own == nil {
 		return
 	}
+
+	// Find the stored entries that are up to date, and those that must be deleted.
 	var writes, deletes []kv.Write
-	present := make(map[string]bool, len(c.own))
+	upToDate := make(map[string]bool, len(c.own))
 	c.cfg.Store.Each(serviceKey(c.cfg.Self, ""), "", func(e *kv.Entry) bool {
 		if c.own[e.Key] != nil {
-			present[e.Key] = c.isOwn(e)
-		} else if !e.Deleted || e.Buried() { // others wait for a burial to be confirmed
+			upToDate[e.Key] = c.matchesOwn(e)
+		} else if !e.Deleted || e.Buried() {
+			// A buried entry is a tombstone from another agent. The other agents keep its instance
+			// until the owner confirms the deletion.
 			deletes = append(deletes, kv.Write{Key: e.Key, Delete: true})
 		}
 		return true
 	})
+
 	for key, value := range c.own {
-		if !present[key] {
+		if !upToDate[key] {
 			writes = append(writes, put(key, value))
 		}
 	}
 	slices.SortFunc(writes, func(a, b kv.Write) int { return cmp.Compare(a.Key, b.Key) })
 	writes = append(writes, deletes...)
-	logged := c.unsent
+
+	alreadyLogged := c.unsent
 	c.unsent = false
-	if c.cfg.Store.WriteReserved(writes...) == nil {
+	if err := c.cfg.Store.WriteReserved(writes...); err == nil {
 		return
 	}
-	for _, w := range writes { // one instance that does not fit must not hold back the others
+
+	// Write them one by one: an instance that does not fit must not hold back the others.
+	for _, w := range writes {
 		if err := c.cfg.Store.WriteReserved(w); err != nil {
 			c.unsent = true
-			if !logged {
+			if !alreadyLogged {
 				c.cfg.Log.Error("cannot publish a service; the agent keeps trying", "key", w.Key, "err", err)
 			}
 		}

@@ -46,11 +46,11 @@ type Deregistration struct {
 	MustExist                bool // a missing node or service is an error
 }
 
-// planner collects a Change.
+// planner builds a Change step by step. It keeps the first error, so that the steps need not check.
 type planner struct {
 	Change
-	records Records
-	keys    []string // also of entries that are not valid
+	records Records  // the valid entries of the node, including the planned ones
+	keys    []string // of all stored entries of the node, also of those that are not valid
 	err     error
 }
 
@@ -91,7 +91,7 @@ func (p *planner) service(id string) *definition.Service {
 	return p.records[key(p.Node, kindService, id)].service
 }
 
-// affect notes the service of an ID, or for "" all of the node.
+// affect adds the service with this ID to Change.Services. An empty ID adds all services of the node.
 func (p *planner) affect(id string) {
 	for _, r := range p.records {
 		if r.service != nil && (id == "" || r.service.ID == id) {
@@ -100,12 +100,14 @@ func (p *planner) affect(id string) {
 	}
 }
 
-// put writes also an equal value, so that it wins over a deletion that has not arrived yet.
+// put validates a part of the node, and plans its write. It also writes an unchanged value, so that
+// the value wins over a deletion that has not arrived yet.
 func (p *planner) put(kind, id string, part any) {
 	e := &kv.Entry{Key: key(p.Node, kind, id)}
 	var err error
 	e.Value, err = json.Marshal(part)
-	p.fail(cmp.Or(err, p.records.Apply(e)))
+	p.fail(err)
+	p.fail(p.records.Apply(e))
 	p.Writes = append(p.Writes, api.KVWrite{Key: e.Key, Value: e.Value})
 }
 
@@ -122,16 +124,24 @@ func (p *planner) done() (Change, error) {
 	return p.Change, p.err
 }
 
-// Plan implements Request.
+// Plan implements Request. It writes the node, the service and the checks that the registration
+// has. It fails if neither the node nor a service would then have an address.
 func (r Registration) Plan(store kv.Reader) (Change, error) {
 	p := newPlanner(store, r.Name)
 	p.Adds = true
-	if r.Node != nil && (!r.KeepNode || r.Node.Address != "" && p.records.Member(p.Node) == nil) {
+
+	writeNode := r.Node != nil
+	if writeNode && r.KeepNode {
+		// Only create a missing node, which requires an address.
+		writeNode = r.Node.Address != "" && p.records.Member(p.Node) == nil
+	}
+	if writeNode {
 		if old := p.records[key(p.Node, kindNode, "")].node; old == nil || !old.equal(r.Node) {
 			p.affect("")
 		}
 		p.put(kindNode, "", r.Node)
 	}
+
 	if s := r.Service; s != nil {
 		p.affect(s.ID)
 		p.Services = append(p.Services, s.Name)
@@ -141,26 +151,33 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 		}
 		p.put(kindService, s.ID, s)
 	}
+
 	if p.records.Member(p.Node) == nil {
 		p.fail(fmt.Errorf("there is no external node %q; give its address", r.Name))
 	}
+
 	for _, c := range r.Checks {
 		p.putCheck(c)
 	}
 	return p.done()
 }
 
+// putCheck completes a check with defaults, cleans its texts, and plans its write.
 func (p *planner) putCheck(c Check) {
-	c.ID, c.Status = cmp.Or(c.ID, c.Name), cmp.Or(c.Status, service.Critical)
+	c.ID = cmp.Or(c.ID, c.Name)
+	c.Status = cmp.Or(c.Status, service.Critical)
 	for _, text := range []*string{&c.Notes, &c.Output} {
 		*text = check.Shorten(definition.Printable(*text), maxText/2) // leaves room for the mark of the cut
 	}
+
 	switch {
 	case c.ID == "":
 		p.fail(errors.New("a check needs an ID or a name"))
 	case c.ServiceID != "" && p.service(c.ServiceID) == nil:
 		p.fail(fmt.Errorf("Unknown service %q for check %q", c.ServiceID, c.ID)) //nolint:staticcheck // Consul's words
 	}
+
+	// The check may move from one service to another, which affects both.
 	if old := p.records[key(p.Node, kindCheck, c.ID)].check; old != nil {
 		p.affect(old.ServiceID)
 	}
@@ -170,17 +187,20 @@ func (p *planner) putCheck(c Check) {
 
 const listHint = " ('gossip service ls -all' lists all services)"
 
-// Plan implements Request. It also deletes a key that seems to be missing, so that a store refuses
-// that cannot know.
+// Plan implements Request. It plans a deletion even if the key seems to be missing. A store that
+// cannot know whether the key exists then refuses the write, instead of reporting success.
 func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 	p := newPlanner(store, d.Name)
 	switch {
 	case !d.MustExist:
+		// A missing node or service is not an error.
 	case d.ServiceID != "" && !slices.Contains(p.keys, key(p.Node, kindService, d.ServiceID)):
-		p.fail(fmt.Errorf("cannot find %s on the external node %s%s", definition.Printable(d.ServiceID), p.Node, listHint))
+		p.fail(fmt.Errorf("cannot find %s on the external node %s%s",
+			definition.Printable(d.ServiceID), p.Node, listHint))
 	case !p.Exists:
 		p.fail(fmt.Errorf("cannot find the external node %s%s", p.Node, listHint))
 	}
+
 	switch {
 	case d.ServiceID != "":
 		p.affect(d.ServiceID)
@@ -196,6 +216,7 @@ func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 		}
 		p.delete(key(p.Node, kindCheck, d.CheckID))
 	default:
+		// Remove the whole node.
 		p.affect("")
 		p.Writes = []api.KVWrite{{Key: Prefix + p.Node + "/", Prefix: true, Delete: true}}
 		if !p.Exists {

@@ -40,7 +40,8 @@ type parts struct {
 func (rs Records) parts() parts {
 	p := parts{checks: map[string][]*Check{}, definitions: map[string]string{}}
 	for _, key := range slices.Sorted(maps.Keys(rs)) {
-		switch r := rs[key]; {
+		r := rs[key]
+		switch {
 		case r.node != nil:
 			p.node = r.node
 		case r.service != nil:
@@ -55,7 +56,9 @@ func (rs Records) parts() parts {
 	return p
 }
 
-// Member returns the node for the view, or nil if it has no address.
+// Member returns the node for the view, with its services and checks. If the node has no entry of
+// its own, only services with an address count, and the first one gives the node its address. The
+// result is nil if there is no such service.
 func (rs Records) Member(name string) *view.Member {
 	p := rs.parts()
 	node := p.node
@@ -66,18 +69,22 @@ func (rs Records) Member(name string) *view.Member {
 		}
 		node = &Node{Address: p.services[0].Address}
 	}
+
 	m := &view.Member{Name: name, Status: view.StatusAlive, Tags: map[string]string{}, External: node.view()}
 	m.External.Definitions = p.definitions
 	maps.Copy(m.Tags, node.Meta)
 	delete(m.Tags, "role")                    // would publish a service
 	delete(m.Tags, "dns")                     // would announce a name server
 	m.Addr, _ = netip.ParseAddr(node.Address) // a host name is no address
-	if len(p.checks[""]) > 0 {
-		m.Own = new(instance(&definition.Service{}, p.checks[""], nil))
+
+	nodeChecks := p.checks[""] // they belong to no service
+	if len(nodeChecks) > 0 {
+		m.Own = new(instance(&definition.Service{}, nodeChecks, nil))
 	}
 	for _, s := range p.services {
-		i := instance(s, p.checks[s.ID], p.checks[""])
+		i := instance(s, p.checks[s.ID], nodeChecks)
 		if !m.Addr.IsValid() {
+			// The member cannot carry a host name, so its instances do.
 			i.Address = cmp.Or(i.Address, node.Address)
 		}
 		m.Registered = append(m.Registered, i)
@@ -102,13 +109,16 @@ func instance(s *definition.Service, own, ofNode []*Check) service.Instance {
 		},
 		Results: &service.Results{},
 	}
+
 	for _, c := range own {
 		i.Detail.Checks = append(i.Detail.Checks, c.Check)
 		i.Results.Checks = append(i.Results.Checks, c.Result)
 	}
+
 	for _, c := range slices.Concat(own, ofNode) {
 		if c.Status.Worse(i.Status) {
-			i.Status, i.Output = c.Status, cmp.Or(c.Name, c.ID)+": "+cmp.Or(c.Output, string(c.Status))
+			i.Status = c.Status
+			i.Output = cmp.Or(c.Name, c.ID) + ": " + cmp.Or(c.Output, string(c.Status))
 		}
 	}
 	s.Weights.Apply(&i)

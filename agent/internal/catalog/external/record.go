@@ -88,7 +88,8 @@ func checkName(node string) error {
 	case node == "":
 		return errors.New("Must provide node") //nolint:staticcheck // Consul's text
 	case !nodeName().MatchString(node):
-		return fmt.Errorf("the node name %.140q must have up to 128 letters, digits, '-', '_', '.' and ':', and begin with a letter or digit", node)
+		return fmt.Errorf("the node name %.140q must have up to 128 letters, digits, '-', '_', '.' and ':', "+
+			"and begin with a letter or digit", node)
 	}
 	return nil
 }
@@ -101,13 +102,16 @@ func Validate(key string, value []byte) error {
 	return nil
 }
 
-// parse reads an entry. Its texts get into DNS, the configuration of load balancers and terminals.
+// parse reads an entry as the node, service or check that its key names. It validates the entry,
+// because its texts get into DNS, the configuration of load balancers and terminals.
 func parse(key string, value []byte) (r record, err error) {
 	node, rest, _ := strings.Cut(strings.TrimPrefix(key, Prefix), "/")
 	if err := cmp.Or(checkName(node), format.CheckJSON("the entry", value, 1)); err != nil {
 		return r, err
 	}
-	switch kind, id, _ := strings.Cut(rest, "/"); {
+
+	kind, id, _ := strings.Cut(rest, "/")
+	switch {
 	case rest == kindNode:
 		r.node = &Node{}
 		if err = json.Unmarshal(value, r.node); err == nil {
@@ -131,6 +135,7 @@ func parse(key string, value []byte) (r record, err error) {
 	return r, err
 }
 
+// validate returns an error if the ID, an address or the meta of the node is not valid.
 func (n *Node) validate() error {
 	switch {
 	case n.Address == "":
@@ -138,17 +143,19 @@ func (n *Node) validate() error {
 	case n.ID != "" && !uuid().MatchString(n.ID):
 		return fmt.Errorf("the node ID %.64q is not a UUID", n.ID)
 	}
-	like := definition.Service{
+
+	// Addresses and meta have the same rules as those of a service.
+	asService := definition.Service{
 		Name:            kindNode,
 		Address:         n.Address,
 		Meta:            n.Meta,
 		TaggedAddresses: map[string]definition.Address{},
 	}
 	for name, address := range n.TaggedAddresses {
-		like.TaggedAddresses[name] = definition.Address{Address: address}
+		asService.TaggedAddresses[name] = definition.Address{Address: address}
 	}
-	like.Complete()
-	if err := like.Validate(); err != nil {
+	asService.Complete()
+	if err := asService.Validate(); err != nil {
 		return fmt.Errorf("node: %w", err)
 	}
 	return nil
@@ -162,7 +169,8 @@ func (n *Node) equal(o *Node) bool { return n.view().Equal(o.view()) }
 
 func validateService(s *definition.Service) error {
 	if len(s.Checks) > 0 || s.KeepCritical != 0 {
-		return errors.New("no agent runs checks for an external service; to have it checked, register it at an agent, with its address")
+		return errors.New("no agent runs checks for an external service; " +
+			"to have it checked, register it at an agent, with its address")
 	}
 	return s.Validate()
 }

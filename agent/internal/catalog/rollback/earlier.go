@@ -1,7 +1,7 @@
-// Package rollback finds members that were rolled back to a release without registered services.
+// Package rollback finds members that were rolled back to a version without registered services.
 // Their entries stay in the stores of other members, but no agent runs their checks any more.
 //
-// Such a release announces the same protocol versions as this one, and a quick restart causes no
+// Such a version announces the same protocol versions as this one, and a quick restart causes no
 // member event. But it rejects the digests that agents compare anyway, so an idle agent sends nothing
 // for this. An agent that finds a change sends a hint to all others, which then ask the member
 // themselves whether it knows entries.
@@ -32,7 +32,7 @@ type Config struct {
 	View *view.Store
 	// Ask sends a request to a member. Its errors are those of package peer.
 	Ask func(ctx context.Context, member string, kind uint8, body []byte) error
-	// ProbeKind is a request that exactly the releases with registered services know. HintKind is
+	// ProbeKind is a request that exactly the versions with registered services know. HintKind is
 	// the request that Detector.Answer handles.
 	ProbeKind, HintKind uint8
 	Log                 hclog.Logger
@@ -40,10 +40,10 @@ type Config struct {
 
 // Detector takes the registered services of rolled-back members out of the view.
 type Detector struct {
-	cfg      Config
-	hints    chan string // from other agents
-	findings chan string // of this agent
-	found    atomic.Bool // rolledBack is not empty
+	cfg           Config
+	hints         chan string // members that other agents have reported
+	compared      chan string // members to ask because of this agent's own comparisons
+	anyRolledBack atomic.Bool // rolledBack is not empty
 
 	// Only Run uses these fields.
 	owners     map[string]bool // live gossip agents with registered services
@@ -55,7 +55,7 @@ func New(cfg Config) *Detector {
 	return &Detector{
 		cfg:        cfg,
 		hints:      make(chan string, maxHints),
-		findings:   make(chan string, 1),
+		compared:   make(chan string, 1),
 		owners:     map[string]bool{},
 		rolledBack: map[string]bool{},
 	}
@@ -66,28 +66,35 @@ func (d *Detector) Answer(_ string, member []byte, _ int) ([]byte, error) {
 	select {
 	case d.hints <- string(member):
 	default:
+		// The queue is full. A later comparison makes up for the hint.
 	}
 	return nil, nil
 }
 
-// Compared reports that a member has answered a comparison of digests. It never blocks.
+// Compared reports that a member has answered a comparison of digests. It never blocks. A member
+// that knows digests matters only while rollbacks are known: it may have been upgraded again, or
+// have missed the hints.
 func (d *Detector) Compared(member string, knowsDigests bool) {
-	if knowsDigests && !d.found.Load() {
+	if knowsDigests && !d.anyRolledBack.Load() {
 		return
 	}
 	select {
-	case d.findings <- member:
+	case d.compared <- member:
 	default:
+		// Run is busy. A later comparison reports the member again.
 	}
 }
 
-// Run works until ctx ends.
+// Run asks members whether they were rolled back, until ctx ends. It asks new members, members that
+// a hint names, and members that Compared has reported.
 func (d *Detector) Run(ctx context.Context) {
 	var last []*view.Member
 	for {
 		snap, changed := d.cfg.View.WatchRoster()
-		d.probe(ctx, d.follow(last, snap))
+		newOwners := d.updateOwners(last, snap)
+		d.probe(ctx, newOwners)
 		last = snap.Members
+
 		select {
 		case <-ctx.Done():
 			return
@@ -96,39 +103,56 @@ func (d *Detector) Run(ctx context.Context) {
 			if d.owners[member] {
 				d.probe(ctx, []string{member})
 			}
-		case member := <-d.findings:
+		case member := <-d.compared:
 			if len(snap.Members) > smallCluster {
 				d.inform(ctx, member)
 			}
-			if d.owners[member] && d.probe(ctx, []string{member}) {
-				peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
-				// A member that misses the hint finds the change by its own comparisons.
-				peer.AskAll(ctx, peers, peer.Survey{AtOnce: parallel}, func(ctx context.Context, _ int, m *view.Member) bool {
-					return d.cfg.Ask(ctx, m.Name, d.cfg.HintKind, []byte(member)) == nil
-				})
+			if !d.owners[member] {
+				continue
+			}
+			answerChanged := d.probe(ctx, []string{member})
+			if answerChanged {
+				d.hintAll(ctx, snap, member)
 			}
 		}
 	}
 }
 
-// inform sends the known rollbacks to a member, which may have joined after the hints.
+// hintAll makes all other gossip agents ask a member. An agent that misses the hint finds the change
+// by its own comparisons.
+func (d *Detector) hintAll(ctx context.Context, snap *view.Snapshot, member string) {
+	peers := snap.RandomPeers(len(snap.Members), (*view.Member).RunsGossip)
+	peer.AskAll(ctx, peers, peer.Survey{AtOnce: parallel}, func(ctx context.Context, _ int, m *view.Member) bool {
+		return d.cfg.Ask(ctx, m.Name, d.cfg.HintKind, []byte(member)) == nil
+	})
+}
+
+// inform sends the known rollbacks to a member, which may have joined after the hints. It skips a
+// member that was itself rolled back.
 func (d *Detector) inform(ctx context.Context, member string) {
+	if d.rolledBack[member] {
+		return
+	}
 	for name := range d.rolledBack {
-		if d.rolledBack[member] || d.cfg.Ask(ctx, member, d.cfg.HintKind, []byte(name)) != nil {
+		if err := d.cfg.Ask(ctx, member, d.cfg.HintKind, []byte(name)); err != nil {
 			return
 		}
 	}
 }
 
-// follow updates the owners. Of those that are new or have returned, it returns the ones to ask.
-func (d *Detector) follow(last []*view.Member, snap *view.Snapshot) (added []string) {
+// updateOwners updates d.owners from the members that have changed since last. It returns the new or
+// returned owners to ask: all in a small cluster, and otherwise only those known as rolled back.
+func (d *Detector) updateOwners(last []*view.Member, snap *view.Snapshot) (added []string) {
 	for was, m := range view.Changes(last, snap.Members) {
 		switch {
-		case m == nil:
+		case m == nil: // the member was removed from the list
 			delete(d.owners, was.Name)
 			d.set(was.Name, false)
-		case m.Name == snap.Local || m.Status != view.StatusAlive || !m.RunsGossip(),
-			len(m.Registered) == 0 && !d.rolledBack[m.Name]:
+		case m.Name == snap.Local || m.Status != view.StatusAlive || !m.RunsGossip():
+			// Only other live gossip agents can be asked.
+			delete(d.owners, m.Name)
+		case len(m.Registered) == 0 && !d.rolledBack[m.Name]:
+			// The member has no services. Those of a rolled-back member are only hidden.
 			delete(d.owners, m.Name)
 		case !d.owners[m.Name]:
 			d.owners[m.Name] = true
@@ -147,26 +171,33 @@ func (d *Detector) probe(ctx context.Context, members []string) (changed bool) {
 		errs[i] = d.cfg.Ask(ctx, member, d.cfg.ProbeKind, nil)
 		return true
 	})
+
 	for i, err := range errs {
-		old := errors.Is(err, peer.ErrUnknownKind)
-		if (old || err == nil) && d.set(members[i], old) {
+		rolledBack := errors.Is(err, peer.ErrUnknownKind)
+		answered := err == nil || rolledBack
+		if !answered {
+			continue
+		}
+		if d.set(members[i], rolledBack) {
 			changed = true
 		}
 	}
 	return changed
 }
 
+// set records whether a member was rolled back, and hides or shows its services in the view.
 func (d *Detector) set(member string, rolledBack bool) (changed bool) {
 	if d.rolledBack[member] == rolledBack {
 		return false
 	}
+
 	delete(d.rolledBack, member)
 	if rolledBack {
 		d.rolledBack[member] = true
 		d.cfg.Log.Warn("ignoring the registered services of a member: its release does not run checks",
 			"member", member)
 	}
-	d.found.Store(len(d.rolledBack) > 0)
+	d.anyRolledBack.Store(len(d.rolledBack) > 0)
 	d.cfg.View.SetUnmaintained(member, rolledBack)
 	return true
 }
