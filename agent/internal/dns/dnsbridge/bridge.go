@@ -71,28 +71,30 @@ type Bridge struct {
 	writing sync.Mutex // held while zone changes
 	zone    atomic.Pointer[zone.Zone]
 
-	applying sync.Mutex // guards follower and sites
-	follower follower
-	sites    siteZones
-	asked    atomic.Bool   // the zone was used since follow last looked
-	behind   atomic.Bool   // follow has put off an update, so the next use must make it
-	wanted   chan struct{} // capacity 1; ends putOff
-	unsynced atomic.Bool   // AwaitSync is set, and the view is not synced
-	stale    atomic.Int64  // members that are shown as stale
-	lapsed   atomic.Bool   // members that may be alive are missing in the zone
-	problems atomic.Int64  // names that cannot be published unchanged
-	changed  atomic.Int64  // time of the last change, in ns since 1970
-	cancel   context.CancelFunc
-	ctx      context.Context
-	wg       sync.WaitGroup
+	applying  sync.Mutex // guards follower and sites
+	follower  follower
+	sites     siteZones
+	used      atomic.Bool   // the zone was used since follow last handled a change
+	postponed atomic.Bool   // follow has postponed an update, so the next use must make it
+	wanted    chan struct{} // capacity 1; ends the wait of postponeUpdate
+	unsynced  atomic.Bool   // AwaitSync is set, and the view is not synced
+	stale     atomic.Int64  // members that are shown as stale
+	lapsed    atomic.Bool   // members that may be alive are missing in the zone
+	problems  atomic.Int64  // names that cannot be published unchanged
+	changed   atomic.Int64  // time of the last change, in ns since 1970
+	cancel    context.CancelFunc
+	ctx       context.Context
+	wg        sync.WaitGroup
 }
 
-// New validates the settings. The bridge does nothing before Start.
+// New validates the settings, reads the keys, and returns a bridge with an empty zone. The bridge
+// does nothing before Start.
 func New(cfg Config, store *view.Store) (*Bridge, error) {
 	b := &Bridge{cfg: cfg, log: cfg.Log, store: store, wanted: make(chan struct{}, 1)}
 	if b.log == nil {
 		b.log = hclog.NewNullLogger()
 	}
+
 	// The serial starts with the time, so that it is higher after a restart. If the zone has
 	// changed more than once a second for long, secondaries have a higher serial. Then advance
 	// increases that of the zone.
@@ -108,6 +110,7 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	if err := checkAddrs(cfg); err != nil {
 		return nil, err
 	}
+
 	b.addrs.Store(new([]address))
 	b.zone.Store(empty)
 	b.unsynced.Store(cfg.AwaitSync)
@@ -116,9 +119,12 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	b.follower.log = b.log
 	b.sites = siteZones{cfg: cfg.Zone, log: b.log}
 	b.changed.Store(time.Now().UnixNano())
+
 	if b.replication, err = newReplication(b); err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
+
+	// Connect the server to the bridge. Start opens the addresses, because some may be missing.
 	server := cfg.Server
 	server.ListenLater = server.Addr != ""
 	if server.Signer, err = newSigner(cfg.SigningKeys, empty); err != nil {
@@ -138,6 +144,7 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 	if b.server, err = dnsserver.New(server); err != nil {
 		return nil, err
 	}
+
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.resumed, b.resume = context.WithTimeout(b.ctx, resumeLimit)
 	return b, nil
@@ -145,16 +152,17 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 
 // source returns the zone for queries. It contains its level of trust.
 func (b *Bridge) source() *zone.Zone {
-	if z := b.settled(); z != nil {
+	if z := b.reliableZone(); z != nil {
 		return z
 	}
 	return b.empty
 }
 
-// settled returns the zone for other DNS servers, or nil until the view is reliable.
-func (b *Bridge) settled() *zone.Zone {
-	if !b.asked.Load() {
-		b.asked.Store(true)
+// reliableZone returns the up-to-date zone, or nil until the view is reliable. It counts as a use of the
+// zone.
+func (b *Bridge) reliableZone() *zone.Zone {
+	if !b.used.Load() {
+		b.used.Store(true)
 	}
 	b.catchUp()
 	if !b.ready() {
@@ -163,10 +171,10 @@ func (b *Bridge) settled() *zone.Zone {
 	return b.zone.Load()
 }
 
-// copied returns the zone for secondaries. It is nil if members may be missing in it: secondaries
+// zoneForSecondaries returns the zone for secondaries. It is nil if members may be missing in it: secondaries
 // answer NXDOMAIN for names that they do not have, so they should keep their older copy.
-func (b *Bridge) copied() *zone.Zone {
-	z := b.settled()
+func (b *Bridge) zoneForSecondaries() *zone.Zone {
+	z := b.reliableZone()
 	if b.lapsed.Load() {
 		return nil
 	}
@@ -182,13 +190,15 @@ func (b *Bridge) Start() error {
 	newer := b.update()
 	if err := b.server.Start(); err != nil {
 		if errors.Is(err, dnsserver.ErrTLS) {
-			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr", b.cfg.Server.TLSAddr, err)
+			return fmt.Errorf("cannot serve DNS over TLS on %s: %w; choose another address with -dns-tls-addr",
+				b.cfg.Server.TLSAddr, err)
 		}
 		return err
 	}
 	if err := b.listen(); err != nil {
 		return errors.Join(err, b.server.Close())
 	}
+
 	b.replication.start(b.notifySource())
 	b.wg.Go(func() { b.follow(newer) })
 	b.wg.Go(b.measure)
@@ -196,6 +206,7 @@ func (b *Bridge) Start() error {
 		b.distances.Store(&zone.Distances{RTT: b.cfg.RTT(), Band: b.cfg.Band})
 		b.wg.Go(b.keepDistances)
 	}
+
 	for _, addr := range b.Addrs() {
 		b.logAddr(addr)
 	}
@@ -233,39 +244,57 @@ const (
 	unusedDelay = 30 * time.Second
 )
 
-// follow applies each new view.
+// follow applies each new view to the zone, until the bridge is closed. It skips views while it
+// waits for the first synced one, and postpones updates while the zone is unused. newer signals the
+// first change.
 func (b *Bridge) follow(newer sites.Changes) {
-	for used, looked := time.Now(), time.Now(); ; {
+	lastUse := time.Now()
+	lastChange := time.Now()
+	for {
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-newer.Local:
 		case <-newer.Sites:
 		}
-		if snap, changed := b.store.Watch(); b.unsynced.Load() && !snap.Confidence.Synced { // no query is answered from the zone
+
+		// Until the view is synced, no query is answered from the zone.
+		snap, changed := b.store.Watch()
+		if b.unsynced.Load() && !snap.Confidence.Synced {
 			newer = sites.Changes{Local: changed}
 			continue
 		}
-		if b.asked.Swap(false) {
-			used = looked // or later: a query long before this change does not count as recent
+
+		// A query came at some time since the previous change. Assume the earliest, so that a query
+		// long before this change does not count as recent.
+		if wasUsed := b.used.Swap(false); wasUsed {
+			lastUse = lastChange
 		}
-		looked = time.Now()
-		if time.Since(used) > unusedTime && !b.unsynced.Load() && !b.replication.active() {
-			newer = b.putOff()
+		lastChange = time.Now()
+
+		// The first synced view, and a zone that other servers copy, are never postponed.
+		unused := time.Since(lastUse) > unusedTime
+		if unused && !b.unsynced.Load() && !b.replication.active() {
+			newer = b.postponeUpdate()
 			continue
 		}
+
 		start := time.Now()
 		newer = b.update()
-		if rest := min(restFactor*time.Since(start), maxRest); rest > 0 && !b.sleep(rest) {
+		rest := min(restFactor*time.Since(start), maxRest)
+		if rest <= 0 {
+			continue
+		}
+		if !b.sleep(rest) {
 			return
 		}
 	}
 }
 
-// putOff updates the zone after unusedDelay, or at its next use.
-func (b *Bridge) putOff() sites.Changes {
-	b.behind.Store(true)
-	defer b.behind.Store(false)
+// postponeUpdate updates the zone after unusedDelay, or at its next use.
+func (b *Bridge) postponeUpdate() sites.Changes {
+	b.postponed.Store(true)
+	defer b.postponed.Store(false)
 	timer := time.NewTimer(unusedDelay)
 	defer timer.Stop()
 	select {
@@ -276,20 +305,24 @@ func (b *Bridge) putOff() sites.Changes {
 	return b.update()
 }
 
-// catchUp makes an update that was put off.
+// catchUp updates the zone before a use, if follow has not applied the newest view yet.
 func (b *Bridge) catchUp() {
-	if b.unsynced.Load() && b.store.Roster().Confidence.Synced { // the agent already reports that it is ready
+	// The view has just become synced, so the agent already reports that it is ready.
+	if b.unsynced.Load() && b.store.Roster().Confidence.Synced {
 		b.update()
 	}
-	if b.behind.Load() {
+
+	// The update was postponed. Wake follow, because the zone is in use again.
+	if b.postponed.Load() {
 		b.update()
 		select {
 		case b.wanted <- struct{}{}:
-		default:
+		default: // a signal is already pending
 		}
 	}
 }
 
+// sleep waits for d. It returns false if the bridge is closed first.
 func (b *Bridge) sleep(d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -313,7 +346,8 @@ func (b *Bridge) edit(f func(*zone.Zone) *zone.Zone) (now *zone.Zone, changed bo
 
 // advance gives a zone a later serial than a secondary has.
 func (b *Bridge) advance(origin string, past uint32) {
-	if _, changed := b.edit(func(z *zone.Zone) *zone.Zone { return z.Advance(origin, past) }); changed {
+	_, changed := b.edit(func(z *zone.Zone) *zone.Zone { return z.Advance(origin, past) })
+	if changed {
 		b.replication.changed() // for the other secondaries
 	}
 }
@@ -339,18 +373,24 @@ func (b *Bridge) update() sites.Changes {
 // apply updates the zone from a view. Unless they are nil, the other sites change in the same step, so
 // that a route never leads to a site without instances. The caller holds applying.
 func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
-	if last := b.follower.last.Rev; last > 0 && snap.Rev <= last && others == nil {
+	lastRev := b.follower.last.Rev
+	alreadyApplied := lastRev > 0 && snap.Rev <= lastRev
+	if alreadyApplied && others == nil {
 		return
 	}
+
 	touched := b.follower.touched(snap)
 	b.stale.Store(int64(snap.Marks.Held()))
 	trust := zone.Trusted
 	if snap.Confidence.Isolated || snap.Confidence.Stale {
 		trust = zone.Doubtful
 	}
+
+	// Secondaries must not copy a zone that lacks members. So the flag is set before the zone
+	// changes, and cleared only afterwards.
 	lapsed := snap.Confidence.Lapsed
 	if lapsed {
-		b.lapsed.Store(true) // before a secondary can get this zone
+		b.lapsed.Store(true)
 	}
 	next, changed := b.edit(func(z *zone.Zone) *zone.Zone {
 		z = b.follower.update(z, snap, touched)
@@ -360,14 +400,17 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 		return z.WithTrust(trust)
 	})
 	b.lapsed.Store(lapsed)
+
 	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
-	was := b.unsynced.Swap(unsynced)
+	wasUnsynced := b.unsynced.Swap(unsynced)
 	if !unsynced {
 		b.resume()
 	}
-	if !changed && was == unsynced {
+	if !changed && wasUnsynced == unsynced {
 		return
 	}
+
+	// The serial or the readiness has changed.
 	b.changed.Store(time.Now().UnixNano())
 	b.replication.changed()
 	problems := next.Problems()

@@ -15,6 +15,7 @@ func latencyText(l *dnsserver.Latency) string {
 	for i, n := range l {
 		switch {
 		case n == 0:
+			// Empty buckets are left out.
 		case i == len(l)-1:
 			parts = append(parts, fmt.Sprintf("more:%d", n))
 		default:

@@ -30,12 +30,16 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Status != view.StatusAlive && m.Status != view.StatusLeaving && m.Status != view.StatusFailed {
 		return nil, nil
 	}
+
+	// Instances combines the services of tags with the registered ones in a sorted copy. The zone
+	// needs no order, so a member with only registered services does without that copy.
 	services, err := service.FromTags(m.Tags)
 	if len(services) == 0 {
-		services = m.Registered // without the copy of Instances; the zone needs no order
+		services = m.Registered
 	} else {
 		services, err = m.Instances()
 	}
+
 	held := m.Status == view.StatusFailed && mark.Held
 	out := &zone.Member{
 		Name:       m.Name,
@@ -48,6 +52,7 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Addr.IsValid() {
 		out.Addrs = []netip.Addr{m.Addr.Unmap()}
 	}
+
 	node := m.Node(mark)
 	out.Services = slices.Grow(out.Services, len(services))
 	for _, s := range services {
@@ -56,6 +61,8 @@ func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	return out, err
 }
 
+// convertInstance returns an instance for the zone. An instance that is out of traffic without being
+// critical is marked as draining.
 func convertInstance(n service.Node, i service.Instance) zone.Service {
 	state, _ := service.Classify(n, i)
 	s := zone.Service{
@@ -88,12 +95,15 @@ func isPort(text string) bool {
 type follower struct {
 	log      hclog.Logger
 	last     view.Snapshot
-	badTags  map[string]string
-	problems map[string]struct{} // by text
+	badTags  map[string]string   // the last logged error about the tags of each member
+	problems map[string]struct{} // the texts of the problems that are already logged
 }
 
 // stale reports whether all answers are marked as stale. Those of an isolated agent can lack instances.
-func stale(c view.Confidence) bool { return c.Stale || c.Isolated && c.Measured && c.Site == "" }
+func stale(c view.Confidence) bool {
+	agentIsolated := c.Isolated && c.Measured && c.Site == ""
+	return c.Stale || agentIsolated
+}
 
 // touched returns the names of the nodes that differ since the last call.
 func (f *follower) touched(snap *view.Snapshot) []string {
@@ -123,18 +133,19 @@ func (f *follower) update(z *zone.Zone, snap *view.Snapshot, names []string) *zo
 func (f *follower) changes(snap *view.Snapshot, names []string) []zone.Change {
 	changes := make([]zone.Change, 0, len(names))
 	for _, name := range names {
-		changes = append(changes, zone.Change{Name: name, Member: f.show(snap, name)})
+		changes = append(changes, zone.Change{Name: name, Member: f.zoneMember(snap, name)})
 	}
 	return changes
 }
 
-// show returns the member for the zone, or nil if it has no names. It logs invalid tags.
-func (f *follower) show(snap *view.Snapshot, name string) *zone.Member {
+// zoneMember returns the member for the zone, or nil if it has no names. It logs invalid tags.
+func (f *follower) zoneMember(snap *view.Snapshot, name string) *zone.Member {
 	m, ok := snap.Node(name)
 	if !ok {
 		delete(f.badTags, name)
 		return nil
 	}
+
 	converted, err := Convert(m, snap.Marks.Of(name))
 	if converted != nil && stale(snap.Confidence) {
 		converted.Stale = true
@@ -143,6 +154,7 @@ func (f *follower) show(snap *view.Snapshot, name string) *zone.Member {
 		delete(f.badTags, m.Name)
 		return converted
 	}
+
 	// Log each mistake once, not at each change of the member.
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
 	if f.badTags[m.Name] != text {

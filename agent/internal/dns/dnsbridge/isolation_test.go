@@ -150,7 +150,7 @@ func TestNoCopyWithMissingMembers(t *testing.T) {
 		w := newWorld(t)
 		check := func(what string, want bool) {
 			t.Helper()
-			if got := w.bridge.copied() != nil; got != want {
+			if got := w.bridge.zoneForSecondaries() != nil; got != want {
 				t.Errorf("%s: a zone for secondaries: %t", what, got)
 			}
 		}

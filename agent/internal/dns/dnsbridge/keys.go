@@ -11,15 +11,18 @@ import (
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 
-// newSigner reads the signing keys; nil if there are none.
+// newSigner reads the DNSSEC keys from files. It returns nil if there are no files, and an error for
+// a key of a zone that this agent does not serve.
 func newSigner(files []string, z *zone.Zone) (*dnssec.Signer, error) {
 	if len(files) == 0 {
 		return nil, nil
 	}
+
 	var served []string
 	for _, r := range z.All() {
 		served = append(served, r.Origin())
 	}
+
 	var keys []*dnssec.Key
 	for _, file := range files {
 		k, err := dnssec.LoadWith(textfile.ReadFile, file)
@@ -43,6 +46,7 @@ func (b *Bridge) Prepare(next Config) (commit func(), err error) {
 	if err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
+
 	signer, err := newSigner(next.SigningKeys, b.empty)
 	if err != nil {
 		return nil, fmt.Errorf("dns: %w", err)
@@ -51,7 +55,8 @@ func (b *Bridge) Prepare(next Config) (commit func(), err error) {
 	if signer.Equal(old) {
 		signer = old // keeps its cached signatures
 	}
-	serve, err := b.server.Prepare(dnsserver.Credentials{
+
+	commitServer, err := b.server.Prepare(dnsserver.Credentials{
 		TLSCert:    next.Server.TLSCert,
 		TLSKey:     next.Server.TLSKey,
 		CookieFile: next.Server.CookieFile,
@@ -61,6 +66,7 @@ func (b *Bridge) Prepare(next Config) (commit func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func() {
 		if !peers.keys.Equal(b.replication.keys.Load()) {
 			b.log.Info("TSIG keys were replaced", "keys", listed(peers.keys.Names()))
@@ -68,7 +74,7 @@ func (b *Bridge) Prepare(next Config) (commit func(), err error) {
 		if signer != old {
 			b.log.Info("DNSSEC keys were replaced", "keys", listed(signer.Keys()))
 		}
-		serve()
+		commitServer()
 		b.signer.Store(signer)
 		b.replication.setPeers(peers)
 	}, nil

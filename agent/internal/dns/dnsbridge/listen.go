@@ -46,10 +46,12 @@ func isMissing(err error) bool {
 // listen opens the addresses. It is no error if one is missing: that of a bridge for containers
 // may appear long after the agent has started.
 func (b *Bridge) listen() error {
+	// The server already has an address if its configuration gave it open sockets.
 	if given := b.server.Addr(); given != "" {
 		b.addrs.Store(&[]address{{text: given, bound: given}})
 		return nil
 	}
+
 	var addrs []address
 	for _, text := range config.SplitDNSAddr(b.cfg.Server.Addr) {
 		a := b.open(text)
@@ -57,7 +59,8 @@ func (b *Bridge) listen() error {
 		case isMissing(a.err):
 			b.log.Warn("this host does not have a DNS address; waiting for it", "addr", text)
 		case errors.Is(a.err, errno.AddrInUse):
-			return fmt.Errorf("cannot serve DNS on %s: the address is taken (%w); choose another with -dns-addr, or disable DNS with -dns-addr=\"\"",
+			return fmt.Errorf("cannot serve DNS on %s: the address is taken (%w); "+
+				"choose another with -dns-addr, or disable DNS with -dns-addr=\"\"",
 				text, a.err)
 		case a.err != nil:
 			return fmt.Errorf("cannot serve DNS on %s: %w; choose another address with -dns-addr", text, a.err)
@@ -68,7 +71,8 @@ func (b *Bridge) listen() error {
 	return nil
 }
 
-// open listens on an address, unless the server does already: a template can lead back to an earlier one.
+// open listens on a configured address. It reuses an open socket, because a template can resolve to
+// an address that it had earlier.
 func (b *Bridge) open(text string) address {
 	addr, err := config.ExpandDNSAddr(text)
 	if err == nil && !slices.Contains(b.listening, addr) {
@@ -92,7 +96,8 @@ func (b *Bridge) bind(addr string) (string, error) {
 		return bound, nil
 	}
 	bound, err := b.server.Listen(addr)
-	if errors.Is(err, errno.AddrInUse) { // 127.0.0.1 of the last run blocks a new 0.0.0.0
+	if errors.Is(err, errno.AddrInUse) {
+		// An inherited socket may be in the way: 127.0.0.1 of the last run blocks a new 0.0.0.0.
 		for _, f := range b.cfg.Inherited {
 			_ = f.Close()
 		}
@@ -116,20 +121,31 @@ func (a address) hasMoved() bool {
 
 func (a address) isTemplate() bool { return strings.Contains(a.text, "{{") }
 
-// followAddrs opens addresses that appear or change. It returns when none can, or the server is closed.
+// mayChange reports whether an address could not be opened yet, or comes from a template.
+func (a address) mayChange() bool { return a.err != nil || a.isTemplate() }
+
+// followAddrs opens addresses that appear or change. It returns when no address can change any more,
+// or when the bridge is closed.
 func (b *Bridge) followAddrs() {
-	for slices.ContainsFunc(*b.addrs.Load(), func(a address) bool { return a.err != nil || a.isTemplate() }) && b.sleep(listenInterval) {
+	for slices.ContainsFunc(*b.addrs.Load(), address.mayChange) {
+		if !b.sleep(listenInterval) {
+			return
+		}
+
 		addrs := slices.Clone(*b.addrs.Load())
 		for i, was := range addrs {
 			if was.err == nil && !was.hasMoved() {
 				continue
 			}
+
 			addrs[i] = b.open(was.text)
 			switch {
 			case addrs[i].err == nil && was.err == nil && addrs[i].bound == was.bound:
+				// The template still resolves to the same address, so there is nothing to log.
 			case addrs[i].err == nil:
 				b.logAddr(addrs[i].bound)
 			case was.err == nil || addrs[i].err.Error() != was.err.Error():
+				// Each error is logged once, not at each attempt.
 				b.log.Error("cannot serve DNS on an address; trying again", "addr", was.text, "error", addrs[i].err)
 			}
 		}
@@ -159,7 +175,7 @@ func (b *Bridge) Addr() string {
 	return ""
 }
 
-// Waiting returns the other addresses, each with the reason.
+// Waiting returns the addresses that the server does not listen on yet, each with the reason.
 func (b *Bridge) Waiting() (list []string) {
 	for _, a := range *b.addrs.Load() {
 		if isMissing(a.err) {

@@ -20,9 +20,9 @@ type refusals struct {
 	local func() []netip.Prefix
 
 	mu       sync.Mutex
-	networks []netip.Prefix // the last result of local
-	read     time.Time
-	last     map[netip.Prefix]time.Time
+	networks []netip.Prefix             // the last result of local
+	read     time.Time                  // when local was last called
+	last     map[netip.Prefix]time.Time // the last refusal in each network
 }
 
 // add records a refused client. It skips the client rather than wait: queries must not queue here.
@@ -31,17 +31,21 @@ func (r *refusals) add(client netip.Addr, now time.Time) {
 		return
 	}
 	defer r.mu.Unlock()
-	if now.Sub(r.read) >= listenInterval { // not for each query of a flood
+
+	// Refresh the networks and drop old refusals, but not for each query of a flood.
+	if now.Sub(r.read) >= listenInterval {
 		r.networks = r.local()
 		r.read = now
 		maps.DeleteFunc(r.last, func(_ netip.Prefix, at time.Time) bool { return now.Sub(at) >= refusalTime })
 	}
+
 	i := slices.IndexFunc(r.networks, func(p netip.Prefix) bool { return p.Contains(client) })
 	if i < 0 {
 		return
 	}
 	if _, known := r.last[r.networks[i]]; !known {
-		r.log.Warn("refused an outside name to a local client; add its network to dns_recursor_clients", "client", client, "network", r.networks[i])
+		r.log.Warn("refused an outside name to a local client; add its network to dns_recursor_clients",
+			"client", client, "network", r.networks[i])
 	}
 	r.last[r.networks[i]] = now
 }

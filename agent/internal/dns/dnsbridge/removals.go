@@ -20,7 +20,7 @@ const (
 // alone until other members find it, and does not appear isolated. So nodes that it does not know
 // must not be removed at once. It implements update.Guard.
 type removals struct {
-	holds   guard.Holds // its limit; 0 means that nothing is held
+	holds   guard.Holds // a Limit of 0 means that nothing is held
 	window  guard.Window
 	members func() []*view.Member
 }
@@ -33,7 +33,8 @@ func newRemovals(limit time.Duration, members func() []*view.Member) *removals {
 	}
 }
 
-// Hold holds all removals if any is held: if a part of the view is wrong, all of it may be.
+// Hold returns why the nodes in gone must not be removed yet, or "". of is the number of published
+// nodes. It holds all removals if any is held: if a part of the view is wrong, all of it may be.
 func (r *removals) Hold(gone []string, of int) string {
 	if r.holds.Limit == 0 {
 		return ""

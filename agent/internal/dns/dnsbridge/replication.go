@@ -39,13 +39,16 @@ type peers struct {
 	update      *tsig.Key // nil: none
 }
 
+// newReplication prepares zone transfers, and dynamic updates if dns_update_server is set. Nothing
+// is sent before start.
 func newReplication(b *Bridge) (*replication, error) {
 	cfg := b.cfg.Replication
 	p, err := newPeers(cfg)
 	if err != nil {
 		return nil, err
 	}
-	r := &replication{bridge: b, transfers: transfer.New(transfer.Config{Source: b.copied, Log: b.log})}
+
+	r := &replication{bridge: b, transfers: transfer.New(transfer.Config{Source: b.zoneForSecondaries, Log: b.log})}
 	if cfg.UpdateServer != "" {
 		server, err := hostPort(cfg.UpdateServer)
 		if err != nil {
@@ -56,7 +59,7 @@ func newReplication(b *Bridge) (*replication, error) {
 			Zone:     cfg.UpdateZone,
 			Name:     cmp.Or(cfg.UpdateName, cfg.UpdateZone),
 			Owner:    cfg.UpdateOwner,
-			Source:   b.settled,
+			Source:   b.reliableZone,
 			Distrust: r.distrust,
 			Log:      b.log,
 			Guard:    newRemovals(b.cfg.StaleLimit, func() []*view.Member { return b.store.Load().Nodes() }),
@@ -65,10 +68,13 @@ func newReplication(b *Bridge) (*replication, error) {
 			return nil, fmt.Errorf("dns_update_server: %w", err)
 		}
 	}
+
 	r.setPeers(p)
 	return r, nil
 }
 
+// newPeers reads the TSIG keys, and parses the settings for transfers, NOTIFY and updates. It returns
+// an error if a setting names a key that the file lacks.
 func newPeers(cfg config.Replication) (p peers, err error) {
 	p.file = cfg.Keys
 	if p.file != "" {
@@ -76,6 +82,7 @@ func newPeers(cfg config.Replication) (p peers, err error) {
 			return p, err
 		}
 	}
+
 	for _, text := range cfg.Transfer {
 		rule, err := transfer.ParseRule(text)
 		if err == nil && rule.Key != "" {
@@ -86,6 +93,7 @@ func newPeers(cfg config.Replication) (p peers, err error) {
 		}
 		p.rules = append(p.rules, rule)
 	}
+
 	for _, text := range cfg.Notify {
 		secondary, err := p.secondary(text)
 		if err != nil {
@@ -93,6 +101,7 @@ func newPeers(cfg config.Replication) (p peers, err error) {
 		}
 		p.secondaries = append(p.secondaries, secondary)
 	}
+
 	if cfg.UpdateServer != "" && cfg.UpdateKey != "" {
 		if p.update, err = p.key(cfg.UpdateKey); err != nil {
 			return p, fmt.Errorf("dns_update_key: %w", err)
@@ -132,7 +141,8 @@ func (p *peers) key(name string) (*tsig.Key, error) {
 // hostPort adds the default port to HOST[:PORT].
 func hostPort(text string) (string, error) {
 	host, port, err := config.SplitHostPort(text, 53)
-	if err != nil || port == 0 || host == "" || strings.ContainsAny(host, ":/ ") && net.ParseIP(host) == nil {
+	malformedHost := strings.ContainsAny(host, ":/ ") && net.ParseIP(host) == nil
+	if err != nil || port == 0 || host == "" || malformedHost {
 		return "", fmt.Errorf("%q is not HOST[:PORT]", text)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(port))), nil
@@ -157,10 +167,10 @@ func (r *replication) setPeers(p peers) {
 	}
 }
 
-// start starts notifications and updates. addr is where the zone is served.
+// start starts notifications and updates. source is the local address for NOTIFY.
 func (r *replication) start(source netip.Addr) {
 	cfg := notify.Config{
-		Source:      r.bridge.copied,
+		Source:      r.bridge.zoneForSecondaries,
 		Advance:     r.bridge.advance,
 		Secondaries: *r.secondaries.Load(),
 		Local:       source,
@@ -194,7 +204,8 @@ func (r *replication) close() {
 
 // distrust returns why the zone may lack members; "" if it is reliable.
 func (r *replication) distrust() string {
-	switch c := r.bridge.store.Load().Confidence; {
+	c := r.bridge.store.Load().Confidence
+	switch {
 	case c.Isolated && !c.Remaining:
 		return "the agent appears isolated"
 	case c.Stale:
@@ -203,7 +214,8 @@ func (r *replication) distrust() string {
 	return ""
 }
 
-// counts returns the counters by the names in docs/dns-server.md.
+// counts returns the counters of transfers, NOTIFY and updates, for each of them that is configured.
+// The keys are the names in docs/dns-server.md.
 func (r *replication) counts() map[string]uint64 {
 	m := map[string]uint64{}
 	if r.offered.Load() {
@@ -246,8 +258,8 @@ func (r *replication) gauges() map[string]int {
 	return m
 }
 
-// trouble returns the error of the last update; "" if it succeeded.
-func (r *replication) trouble() string {
+// updateError returns the error of the last update; "" if it succeeded.
+func (r *replication) updateError() string {
 	if r.updater == nil {
 		return ""
 	}

@@ -29,6 +29,7 @@ func Resolver(c config.Config, store *view.Store) func(context.Context, string) 
 			}
 			return nil, nil
 		}
+
 		if strings.HasSuffix(name, ".invalid") { // needs no query (RFC 6761 section 6.4)
 			return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 		}
@@ -36,6 +37,8 @@ func Resolver(c config.Config, store *view.Store) func(context.Context, string) 
 	}
 }
 
+// memberAddr returns the address of the member with a name or DNS label. host is only for the error,
+// which means "not found" only if the view is reliable.
 func memberAddr(snap *view.Snapshot, label, host string) ([]netip.Addr, error) {
 	if m, ok := snap.Member(label); ok && m.Status != view.StatusLeft {
 		return []netip.Addr{m.Addr}, nil

@@ -26,6 +26,7 @@ func Settings(c config.Config, version string) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
+
 	policies, err := c.DNSServicePolicies()
 	if err != nil {
 		return Config{}, err
@@ -34,6 +35,7 @@ func Settings(c config.Config, version string) (Config, error) {
 	for name, p := range policies {
 		services[name] = zone.Policy{TTL: p.TTL, Order: orders[p.Order], Answers: p.Answers}
 	}
+
 	return Config{
 		Zone: zone.Config{
 			Origin:      c.DNSZone,

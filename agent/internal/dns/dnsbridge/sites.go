@@ -1,9 +1,6 @@
 package dnsbridge
 
 import (
-	"iter"
-	"maps"
-
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/gossip/gossip/agent/api"
@@ -32,11 +29,13 @@ var siteTrust = map[api.SiteState]zone.Trust{
 	api.SiteDown:  zone.NotReady,
 }
 
-// update returns the sites of a state, or nil if they are those of the last call.
+// update brings the zone of each other site up to date, and returns these zones with the failover
+// routes. It returns nil if the state is that of the last call.
 func (s *siteZones) update(state *sites.State) *zone.Sites {
 	if s.zones != nil && s.rev == state.Rev {
 		return nil
 	}
+
 	out := &zone.Sites{Zones: map[string]*zone.Zone{}, Routes: map[string]zone.Route{}}
 	kept := map[string]*siteZone{}
 	for _, site := range state.Sites {
@@ -49,23 +48,32 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 			continue
 		}
 		if z.applied != site.Snapshot {
-			z.zone = z.follower.update(z.zone, site.Snapshot, z.follower.touched(site.Snapshot)).WithTrust(siteTrust[site.State])
+			touched := z.follower.touched(site.Snapshot)
+			updated := z.follower.update(z.zone, site.Snapshot, touched)
+			z.zone = updated.WithTrust(siteTrust[site.State])
 			z.applied = site.Snapshot
 		}
 		out.Zones[site.Name] = z.zone
 	}
-	for _, names := range []iter.Seq[string]{maps.Keys(state.Routes), maps.Keys(state.Rules)} {
-		for name := range names {
-			if label, ok := zone.Label(name); ok {
-				out.Routes[label] = zone.Route{Site: state.Routes[name].Site, Unsure: state.Routes[name].Unsure}
-			}
+
+	addRoute := func(name string) {
+		if label, ok := zone.Label(name); ok {
+			route := state.Routes[name]
+			out.Routes[label] = zone.Route{Site: route.Site, Unsure: route.Unsure}
 		}
+	}
+	for name := range state.Routes {
+		addRoute(name)
+	}
+	for name := range state.Rules {
+		addRoute(name) // a service with a rule but without a route gets the zero route
 	}
 	out.Others.Unsure = state.Routes[api.AnyService].Unsure
 	out.Withholds = func(name, service string) bool {
 		site := state.Site(name)
 		return site != nil && site.Withholds(service)
 	}
+
 	s.rev = state.Rev
 	s.zones = kept
 	return out

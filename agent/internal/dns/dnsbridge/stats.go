@@ -44,6 +44,7 @@ func (b *Bridge) Stats() map[string]string {
 		"age":    r.age.Round(time.Second).String(),
 		"ready":  strconv.FormatBool(b.ready()),
 	}
+
 	latency := &r.server.Latency
 	if p99 := latency.Quantile(0.99); p99 > 0 {
 		stats["latency_p50"] = "under " + latency.Quantile(0.5).String()
@@ -56,14 +57,22 @@ func (b *Bridge) Stats() map[string]string {
 	if tls := b.TLSAddr(); tls != "" {
 		stats["tls_addr"] = tls
 	}
-	for key, list := range map[string][]string{"addrs": b.Addrs(), "waiting_for": b.Waiting(), "recursor_error": b.RecursorProblems()} {
+
+	// Empty lists are left out, and so is a list of addresses that only repeats "addr".
+	lists := map[string][]string{
+		"addrs":          b.Addrs(),
+		"waiting_for":    b.Waiting(),
+		"recursor_error": b.RecursorProblems(),
+	}
+	for key, list := range lists {
 		if text := strings.Join(list, ", "); text != "" && text != stats["addr"] {
 			stats[key] = text
 		}
 	}
-	if trouble := b.replication.trouble(); trouble != "" {
-		stats["update_error"] = trouble
+	if updateErr := b.replication.updateError(); updateErr != "" {
+		stats["update_error"] = updateErr
 	}
+
 	for name, n := range r.server.Counts {
 		stats[name] = strconv.FormatUint(n, 10)
 	}

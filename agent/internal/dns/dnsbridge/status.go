@@ -19,6 +19,7 @@ func (b *Bridge) status() []string {
 	if b.cfg.Confidence != nil {
 		c = b.cfg.Confidence()
 	}
+
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if snap.Local != "" {
@@ -32,12 +33,14 @@ func (b *Bridge) status() []string {
 	if !c.LastContact.IsZero() {
 		add("view_age=%v", time.Since(c.LastContact).Round(time.Millisecond))
 	}
+
 	for _, addr := range b.Waiting() {
 		add("waiting_for=%s", addr)
 	}
 	for _, network := range b.RefusedNetworks() {
 		add("refused_network=%s", network)
 	}
+
 	counts := map[view.Status]int{}
 	for _, m := range snap.Members {
 		counts[m.Status]++
@@ -46,6 +49,7 @@ func (b *Bridge) status() []string {
 		add("members_%v=%d", s, counts[s])
 	}
 	add("members_stale=%d", b.stale.Load())
+
 	add("serial=%d", z.Serial())
 	add("zone_age=%v", b.age().Round(time.Millisecond))
 	problems := z.Problems()

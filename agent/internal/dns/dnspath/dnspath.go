@@ -58,9 +58,12 @@ func Check(ctx context.Context, cfg Config) (findings []api.Finding, code int) {
 	}
 	c.resolvers(ctx)
 	c.system(ctx)
+
+	// A fault of a resolver has priority over one of the system's lookup.
 	for _, f := range c.findings {
 		switch {
 		case f.Level != api.LevelFault:
+			// Only faults change the exit code.
 		case f.Check == resolverCheck:
 			return c.findings, CodeResolver
 		default:
@@ -70,11 +73,12 @@ func Check(ctx context.Context, cfg Config) (findings []api.Finding, code int) {
 	return c.findings, code
 }
 
+// check is one run of Check. It keeps the agent's answers, to compare those of resolvers with them.
 type check struct {
 	cfg      Config
 	findings []api.Finding
-	soa      string // see soaOf
-	host     string
+	soa      string       // primary and mailbox of the agent's SOA record, which identify the zone
+	host     string       // the name that the system's lookup must find
 	addrs    []netip.Addr // of the host
 	largest  service      // none if every service fits into one packet
 }
@@ -89,60 +93,74 @@ func (c *check) add(name string, level api.Level, code, remedy, format string, a
 	})
 }
 
-// agent asks the agent's DNS over UDP and TCP.
+// agent asks the agent's DNS for the SOA record of the zone, over UDP and TCP. If the agent serves
+// the zone, it selects the host and the service for the later checks. It returns an exit code.
 func (c *check) agent(ctx context.Context) (code int) {
 	q := dnsclient.Question{Server: c.cfg.Server, Name: c.cfg.Zone, Type: "SOA"}
 	a, err := c.cfg.Ask(ctx, q)
 	switch {
 	case err != nil:
-		c.add(agentCheck, api.LevelFault, codes.DNSDown, "start an agent with DNS on this host (see the section dns of 'gossip info'), or set its address with -dns-addr",
+		c.add(agentCheck, api.LevelFault, codes.DNSDown,
+			"start an agent with DNS on this host (see the section dns of 'gossip info'), "+
+				"or set its address with -dns-addr",
 			"nothing answers at %s: %v", c.cfg.Server, cause(err))
 		return CodeNoAgent
 	case a.Rcode == "SERVFAIL":
-		c.add(agentCheck, api.LevelFault, codes.NotReady, "run 'gossip doctor' for the cause; on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
+		c.add(agentCheck, api.LevelFault, codes.NotReady,
+			"run 'gossip doctor' for the cause; "+
+				"on a new host, run 'gossip join' with the output of 'gossip invite' on a member",
 			"%s answers, but the agent has not joined its cluster yet%s", c.cfg.Server, because(a))
 		return CodeNotReady
 	case a.Rcode == "REFUSED":
-		c.add(agentCheck, api.LevelFault, codes.DNSWrongZone, "set the agent's zone with -dns-zone, or its address with -dns-addr",
+		c.add(agentCheck, api.LevelFault, codes.DNSWrongZone,
+			"set the agent's zone with -dns-zone, or its address with -dns-addr",
 			"%s answers, but not for %s%s", c.cfg.Server, c.cfg.Zone, because(a))
 		return CodeNotReady
 	case a.Rcode != "NOERROR" || soaOf(a) == "":
-		c.add(agentCheck, api.LevelFault, codes.DNSOtherServer, "set the address of the agent's DNS with -dns-addr: another server answers there",
+		c.add(agentCheck, api.LevelFault, codes.DNSOtherServer,
+			"set the address of the agent's DNS with -dns-addr: another server answers there",
 			"%s does not know %s (%s)%s", c.cfg.Server, c.cfg.Zone, a.Rcode, because(a))
 		return CodeNotReady
 	}
 	c.soa = soaOf(a)
+
 	q.TCP = true
 	if _, err := c.cfg.Ask(ctx, q); err != nil {
-		c.add(agentCheck, api.LevelWarn, codes.DNSWithoutTCP, "allow TCP to the DNS port: long answers need it", "%s answers over UDP, but not over TCP: %v", c.cfg.Server, cause(err))
+		c.add(agentCheck, api.LevelWarn, codes.DNSWithoutTCP, "allow TCP to the DNS port: long answers need it",
+			"%s answers over UDP, but not over TCP: %v", c.cfg.Server, cause(err))
 	} else {
 		c.add(agentCheck, api.LevelOK, "", "", "%s answers for %s over UDP and TCP", c.cfg.Server, c.cfg.Zone)
 	}
+
 	c.refusedClients(ctx)
 	code = c.pickHost(ctx)
 	if code == CodeOK {
-		c.pickService(ctx)
+		c.checkLargestService(ctx)
 	}
 	return code
 }
 
 // refusedClients reports the networks of local clients that the agent has refused its recursors.
 func (c *check) refusedClients(ctx context.Context) {
-	a, _ := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: "status." + c.cfg.Zone, Type: "TXT"}) // it answered just now
+	// The error is ignored: the agent answered just now.
+	a, _ := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: "status." + c.cfg.Zone, Type: "TXT"})
 	for _, r := range a.Records {
 		if network, ok := strings.CutPrefix(strings.Trim(r.Data, `"`), "refused_network="); ok {
-			c.add(agentCheck, api.LevelWarn, codes.DNSRefusesClients, "add this network to dns_recursor_clients, and restart the agent",
+			c.add(agentCheck, api.LevelWarn, codes.DNSRefusesClients,
+				"add this network to dns_recursor_clients, and restart the agent",
 				"%s refuses outside names to local clients in %s", c.cfg.Server, network)
 		}
 	}
 }
 
-// pickHost selects a name whose addresses the agent knows.
+// pickHost selects the name for the system's lookup, and asks the agent for its addresses. The default
+// is the zone's primary server. A name without addresses is a fault only if the user has chosen it.
 func (c *check) pickHost(ctx context.Context) (code int) {
 	c.host = c.cfg.Host
 	if c.host == "" {
 		c.host, _, _ = strings.Cut(c.soa, " ")
 	}
+
 	for _, t := range []string{"A", "AAAA"} {
 		a, err := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: c.host, Type: t})
 		if err != nil {
@@ -154,8 +172,10 @@ func (c *check) pickHost(ctx context.Context) (code int) {
 			}
 		}
 	}
+
 	if len(c.addrs) == 0 && c.cfg.Host != "" {
-		c.add(agentCheck, api.LevelFault, codes.NameUnknown, "choose another name with -name", "%s has no address for %s", c.cfg.Server, c.host)
+		c.add(agentCheck, api.LevelFault, codes.NameUnknown, "choose another name with -name",
+			"%s has no address for %s", c.cfg.Server, c.host)
 		return CodeNotReady
 	}
 	return CodeOK
@@ -168,8 +188,10 @@ func (c *check) resolvers(ctx context.Context) {
 		return
 	}
 	for i, server := range c.cfg.Resolvers {
-		if isStub(server) && c.mixed(ctx, server) {
-			continue
+		if isStub(server) {
+			if reported := c.reportMixedServers(ctx, server); reported {
+				continue
+			}
 		}
 		c.resolver(ctx, server, i)
 	}
@@ -178,9 +200,9 @@ func (c *check) resolvers(ctx context.Context) {
 // isStub reports whether a resolver is systemd-resolved.
 func isStub(server string) bool { return server == "127.0.0.53:53" || server == "127.0.0.54:53" }
 
-// mixed reports whether systemd-resolved has agents and other servers in one list. Then it finds
-// the zone only while it happens to use an agent.
-func (c *check) mixed(ctx context.Context, stub string) bool {
+// reportMixedServers adds a fault, and returns true, if systemd-resolved has agents and other servers in one list.
+// Then it finds the zone only while it happens to use an agent.
+func (c *check) reportMixedServers(ctx context.Context, stub string) bool {
 	var agents, others []string
 	for _, server := range c.cfg.Global {
 		a, err := c.cfg.Ask(ctx, dnsclient.Question{
@@ -195,41 +217,66 @@ func (c *check) mixed(ctx context.Context, stub string) bool {
 			others = append(others, server)
 		}
 	}
+
 	if len(agents) == 0 || len(others) == 0 {
 		return false
 	}
-	c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "remove "+strings.Join(agents, " ")+" from DNS= in resolved.conf and resolved.conf.d, then "+c.forward(stub),
+
+	remedy := "remove " + strings.Join(agents, " ") + " from DNS= in resolved.conf and resolved.conf.d, then " +
+		c.forwardRemedy(stub)
+	c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, remedy,
 		"%s (systemd-resolved) also sends queries for %s to %s, which does not know the zone: names are found only at times",
 		stub, c.cfg.Zone, strings.Join(others, " and "))
 	return true
 }
 
+// resolver asks one resolver of the host for the zone's SOA record, and adds a finding about whether
+// it leads to the agent. place is its position in resolv.conf, from 0.
 func (c *check) resolver(ctx context.Context, server string, place int) {
 	q := dnsclient.Question{Server: server, Name: c.cfg.Zone, Type: "SOA", Recursive: true}
 	a, err := c.cfg.Ask(ctx, q)
 	switch {
 	case err != nil && place == 0:
-		c.add(resolverCheck, api.LevelFault, codes.ResolverDown, "start it, or remove it from resolv.conf", "%s, the first resolver of this host, does not answer: %v", server, cause(err))
+		c.add(resolverCheck, api.LevelFault, codes.ResolverDown, "start it, or remove it from resolv.conf",
+			"%s, the first resolver of this host, does not answer: %v", server, cause(err))
 	case err != nil:
-		c.add(resolverCheck, api.LevelWarn, codes.ResolverDown, "start it, or remove it from resolv.conf: it is used when the resolvers before it fail", "%s does not answer: %v", server, cause(err))
+		c.add(resolverCheck, api.LevelWarn, codes.ResolverDown,
+			"start it, or remove it from resolv.conf: it is used when the resolvers before it fail",
+			"%s does not answer: %v", server, cause(err))
 	case soaOf(a) == c.soa:
+		// It leads to the agent. If it fails for the largest service, findsLargest adds the fault.
 		if c.findsLargest(ctx, server) {
 			c.add(resolverCheck, api.LevelOK, "", "", "%s leads to the agent", server)
 		}
 	case soaOf(a) != "":
-		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "choose another name for the zone, or let the resolver forward this one to "+c.cfg.Server,
-			"%s knows another zone %s, of %s", server, c.cfg.Zone, first(soaOf(a)))
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured,
+			"choose another name for the zone, or let the resolver forward this one to "+c.cfg.Server,
+			"%s knows another zone %s, of %s", server, c.cfg.Zone, primaryOf(soaOf(a)))
 	case a.Rcode == "NXDOMAIN" || a.Rcode == "NOERROR":
-		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, c.forward(server), "%s does not know %s (%s): it does not forward the zone", server, c.cfg.Zone, a.Rcode)
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, c.forwardRemedy(server),
+			"%s does not know %s (%s): it does not forward the zone", server, c.cfg.Zone, a.Rcode)
 	case a.Rcode == "REFUSED":
-		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured, "allow queries from this host, and forward the zone: "+c.forward(server), "%s refuses to answer%s", server, because(a))
-	case c.bogus(ctx, q):
-		c.add(resolverCheck, api.LevelFault, codes.ResolverValidates, "exempt the zone from validation, or add its key: 'gossip dns snippet' prints the configuration",
-			"%s forwards %s, but rejects the answer, because DNSSEC validation fails%s", server, c.cfg.Zone, because(a))
+		c.add(resolverCheck, api.LevelFault, codes.ResolverMisconfigured,
+			"allow queries from this host, and forward the zone: "+c.forwardRemedy(server),
+			"%s refuses to answer%s", server, because(a))
 	default:
-		c.add(resolverCheck, api.LevelFault, codes.ResolverFailing, "check that it forwards to "+c.cfg.Server+" and can reach this address: "+c.forward(server),
-			"%s fails to get an answer about %s (%s)%s", server, c.cfg.Zone, a.Rcode, because(a))
+		c.diagnoseFailure(ctx, q, a)
 	}
+}
+
+// diagnoseFailure adds the fault of a resolver that has answered q with an error such as SERVFAIL.
+// A second query tells a failed DNSSEC validation from other causes.
+func (c *check) diagnoseFailure(ctx context.Context, q dnsclient.Question, a dnsclient.Answer) {
+	if c.bogus(ctx, q) {
+		c.add(resolverCheck, api.LevelFault, codes.ResolverValidates,
+			"exempt the zone from validation, or add its key: 'gossip dns snippet' prints the configuration",
+			"%s forwards %s, but rejects the answer, because DNSSEC validation fails%s",
+			q.Server, c.cfg.Zone, because(a))
+		return
+	}
+	c.add(resolverCheck, api.LevelFault, codes.ResolverFailing,
+		"check that it forwards to "+c.cfg.Server+" and can reach this address: "+c.forwardRemedy(q.Server),
+		"%s fails to get an answer about %s (%s)%s", q.Server, c.cfg.Zone, a.Rcode, because(a))
 }
 
 // bogus reports whether the resolver has the answer, but DNSSEC validation fails.
@@ -239,8 +286,8 @@ func (c *check) bogus(ctx context.Context, q dnsclient.Question) bool {
 	return err == nil && soaOf(a) == c.soa
 }
 
-// forward returns how to make a resolver forward the zone.
-func (c *check) forward(server string) string {
+// forwardRemedy returns how to make a resolver forward the zone.
+func (c *check) forwardRemedy(server string) string {
 	host, _, _ := net.SplitHostPort(server)
 	addr, err := netip.ParseAddr(host)
 	switch {
@@ -249,36 +296,44 @@ func (c *check) forward(server string) string {
 	case err == nil && addr.IsLoopback():
 		return "install the output of 'gossip dns snippet dnsmasq' (or unbound, or bind) where its first line says"
 	}
-	text := "ask its administrator to forward the zone to an agent that it can reach, or run a resolver on this host ('gossip dns snippet -h')"
+	text := "ask its administrator to forward the zone to an agent that it can reach, " +
+		"or run a resolver on this host ('gossip dns snippet -h')"
 	if host, _, _ := net.SplitHostPort(c.cfg.Server); strings.HasPrefix(host, "127.") || host == "::1" {
 		text += "; this agent only answers programs on its own host (dns_addr)"
 	}
 	return text
 }
 
-// system looks up a name as programs do.
+// system looks up the host as programs do. The check passes if the result has one of the addresses
+// that the agent knows.
 func (c *check) system(ctx context.Context) {
 	if len(c.addrs) == 0 {
-		c.add(systemCheck, api.LevelUnknown, "", "", "the agent knows no address of %s; choose another name with -name", c.host)
+		c.add(systemCheck, api.LevelUnknown, "", "",
+			"the agent knows no address of %s; choose another name with -name", c.host)
 		return
 	}
+
 	host := strings.TrimSuffix(c.host, ".")
 	found, err := c.cfg.Lookup(ctx, host)
-	good := slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(c.addrs, a.Unmap()) })
-	broken := slices.ContainsFunc(c.findings, func(f api.Finding) bool {
+	matchesAgent := slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(c.addrs, a.Unmap()) })
+
+	resolverBroken := slices.ContainsFunc(c.findings, func(f api.Finding) bool {
 		return f.Check == resolverCheck && f.Level == api.LevelFault
 	})
 	remedy := c.systemRemedy()
-	if broken {
+	if resolverBroken {
 		remedy = "repair the resolver first"
 	}
+
 	switch {
-	case good:
+	case matchesAgent:
 		c.add(systemCheck, api.LevelOK, "", "", "programs on this host find %s", host)
 	case err != nil:
-		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy, "programs on this host do not find %s: %v", host, err)
+		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy,
+			"programs on this host do not find %s: %v", host, err)
 	default:
-		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy, "programs on this host find %s at %v, but the agent knows it at %v", host, found, c.addrs)
+		c.add(systemCheck, api.LevelFault, codes.LookupFailing, remedy,
+			"programs on this host find %s at %v, but the agent knows it at %v", host, found, c.addrs)
 	}
 }
 
@@ -307,7 +362,7 @@ func soaOf(a dnsclient.Answer) string {
 	return ""
 }
 
-func first(soa string) string {
+func primaryOf(soa string) string {
 	name, _, _ := strings.Cut(soa, " ")
 	return name
 }

@@ -45,7 +45,8 @@ func Resolvers(path string) ([]string, error) {
 
 func parseResolvConf(text []byte) []string {
 	var list []string
-	for lines := bufio.NewScanner(bytes.NewReader(text)); lines.Scan() && len(list) < maxResolvers; {
+	lines := bufio.NewScanner(bytes.NewReader(text))
+	for lines.Scan() && len(list) < maxResolvers {
 		f := strings.Fields(lines.Text())
 		if len(f) < 2 || f[0] != "nameserver" {
 			continue
@@ -73,18 +74,14 @@ func GlobalServers(ctx context.Context) []string {
 // taken out.
 func parseGlobal(out []byte) []string {
 	var global, links []string
-	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
+	lines := bufio.NewScanner(bytes.NewReader(out))
+	for lines.Scan() {
 		place, servers, _ := strings.Cut(lines.Text(), ": ")
 		for _, server := range strings.Fields(servers) {
-			server, _, _ = strings.Cut(server, "#")
-			server, _, _ = strings.Cut(server, "%")
-			addr, err := netip.ParseAddrPort(server)
-			if host, hostErr := netip.ParseAddr(server); hostErr == nil {
-				addr = netip.AddrPortFrom(host, 53)
-				err = nil
-			}
+			addr, err := parseResolvedServer(server)
 			switch {
 			case err != nil:
+				// Words that are not addresses are skipped.
 			case strings.TrimSpace(place) == "Global":
 				global = append(global, addr.String())
 			case addr.Addr().IsLoopback():
@@ -92,12 +89,25 @@ func parseGlobal(out []byte) []string {
 			}
 		}
 	}
+
+	// Remove only one copy for each link: the same server may also be global.
 	for _, server := range links {
 		if i := slices.Index(global, server); i >= 0 {
 			global = slices.Delete(global, i, i+1)
 		}
 	}
 	return global
+}
+
+// parseResolvedServer reads a server of 'resolvectl dns', without its %LINK and #NAME. The default
+// port is 53.
+func parseResolvedServer(server string) (netip.AddrPort, error) {
+	server, _, _ = strings.Cut(server, "#")
+	server, _, _ = strings.Cut(server, "%")
+	if host, err := netip.ParseAddr(server); err == nil {
+		return netip.AddrPortFrom(host, 53), nil
+	}
+	return netip.ParseAddrPort(server)
 }
 
 // Lookup returns the addresses of a host as C programs see them. On Linux it runs getent, which
@@ -123,7 +133,8 @@ func Lookup(ctx context.Context, host string) ([]netip.Addr, error) {
 func parseHosts(out []byte) []netip.Addr {
 	var list []netip.Addr
 	seen := map[netip.Addr]bool{}
-	for lines := bufio.NewScanner(bytes.NewReader(out)); lines.Scan(); {
+	lines := bufio.NewScanner(bytes.NewReader(out))
+	for lines.Scan() {
 		f := strings.Fields(lines.Text())
 		if len(f) == 0 {
 			continue

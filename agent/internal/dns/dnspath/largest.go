@@ -25,9 +25,9 @@ const (
 	longSize   = 8192
 )
 
-// pickService finds the largest service, and tests whether its answer arrives over UDP: HAProxy
+// checkLargestService finds the largest service, and tests whether its answer arrives over UDP: HAProxy
 // uses TCP only if configured.
-func (c *check) pickService(ctx context.Context) {
+func (c *check) checkLargestService(ctx context.Context) {
 	list, err := c.cfg.Ask(ctx, dnsclient.Question{
 		Server: c.cfg.Server,
 		Name:   "_services._dns-sd._udp." + c.cfg.Zone,
@@ -36,6 +36,8 @@ func (c *check) pickService(ctx context.Context) {
 	if err != nil {
 		return // the agent answered just now
 	}
+
+	// Only services that do not fit into one packet matter. Count their members over TCP.
 	for _, r := range list.Records[:min(len(list.Records), maxServices)] {
 		q := dnsclient.Question{Server: c.cfg.Server, Name: r.Data, Type: "SRV", UDPSize: packetSize}
 		if a, err := c.cfg.Ask(ctx, q); err != nil || !a.Truncated {
@@ -45,12 +47,14 @@ func (c *check) pickService(ctx context.Context) {
 		q.TCP = true
 		if a, err := c.cfg.Ask(ctx, q); err == nil && len(a.Records) > c.largest.members {
 			label, _, _ := strings.Cut(r.Data, ".")
-			c.largest = service{strings.TrimPrefix(label, "_"), r.Data, len(a.Records)}
+			c.largest = service{name: strings.TrimPrefix(label, "_"), query: r.Data, members: len(a.Records)}
 		}
 	}
 	if c.largest.members == 0 {
 		return
 	}
+
+	// Ask for the largest one as HAProxy does.
 	const overTCP = "let HAProxy use TCP: 'nameserver agent1 tcp@ADDRESS:PORT' and 'accepted_payload_size 65535'"
 	a, err := c.cfg.Ask(ctx, dnsclient.Question{
 		Server:  c.cfg.Server,
@@ -61,17 +65,19 @@ func (c *check) pickService(ctx context.Context) {
 	switch {
 	case err != nil:
 		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge, overTCP+", or set dns_udp_size = 1232 on the agents",
-			"the network between this host and %s loses long UDP answers, such as the one for the service %s with %d members: %v",
+			"the network between this host and %s loses long UDP answers, "+
+				"such as the one for the service %s with %d members: %v",
 			c.cfg.Server, c.largest.name, c.largest.members, cause(err))
 	case a.Truncated:
-		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge, "if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 8192 on the agents",
+		c.add(agentCheck, api.LevelWarn, codes.AnswerTooLarge,
+			"if HAProxy finds its servers by DNS, "+overTCP+", or set dns_udp_size = 8192 on the agents",
 			"a UDP answer of %s has room for %d of the %d members of the service %s",
 			c.cfg.Server, len(a.Records), c.largest.members, c.largest.name)
 	}
 }
 
 // findsLargest tests whether a resolver accepts the answer about the largest service. Resolvers
-// limit the number of records.
+// limit the number of records. If it returns false, it has added a fault.
 func (c *check) findsLargest(ctx context.Context, server string) bool {
 	if c.largest.members == 0 {
 		return true
@@ -80,11 +86,13 @@ func (c *check) findsLargest(ctx context.Context, server string) bool {
 	if err == nil && a.Rcode == "NOERROR" && len(a.Records) > 0 {
 		return true
 	}
+
 	result := a.Rcode + because(a)
 	if err != nil {
 		result = cause(err).Error()
 	}
-	c.add(resolverCheck, api.LevelFault, codes.AnswerTooLarge, "set dns_answers to 100 or less on the agents, or raise the resolver's limit (BIND: max-records-per-type)",
+	c.add(resolverCheck, api.LevelFault, codes.AnswerTooLarge,
+		"set dns_answers to 100 or less on the agents, or raise the resolver's limit (BIND: max-records-per-type)",
 		"%s leads to the agent, but finds nothing for the largest service, %s with %d members (%s)",
 		server, c.largest.name, c.largest.members, result)
 	return false

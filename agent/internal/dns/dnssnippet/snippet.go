@@ -28,11 +28,12 @@ type Params struct {
 // Kinds returns the supported programs in order.
 func Kinds() []string { return slices.Sorted(maps.Keys(writers)) }
 
-// Render returns the configuration for a program.
+// Render validates the parameters, and returns the configuration for a program, one of Kinds.
 func Render(kind string, p Params) (string, error) {
 	if !slices.Contains(Kinds(), kind) {
 		return "", fmt.Errorf("there is no snippet for %q; there are: %s", kind, strings.Join(Kinds(), ", "))
 	}
+
 	zone := strings.ToLower(strings.TrimSuffix(p.Zone, "."))
 	if zone == "" {
 		return "", fmt.Errorf("zone %q: a resolver cannot forward the root to us", p.Zone)
@@ -42,6 +43,7 @@ func Render(kind string, p Params) (string, error) {
 			return "", fmt.Errorf("zone %q is not a DNS name", p.Zone)
 		}
 	}
+
 	if !isLabel(p.Service) {
 		return "", fmt.Errorf("service %q is not a DNS label: up to 63 letters, digits, hyphens and underscores", p.Service)
 	}
@@ -53,6 +55,7 @@ func Render(kind string, p Params) (string, error) {
 			return "", fmt.Errorf("%q is no DS record; it has a key tag, an algorithm, a digest type and a digest", ds)
 		}
 	}
+
 	return writers[kind](values{
 		Params: p,
 		name:   zone,
@@ -64,8 +67,10 @@ func Render(kind string, p Params) (string, error) {
 // isLabel reports whether a text is a label without characters that could end a line or a quoted
 // string in the configuration.
 func isLabel(text string) bool {
-	odd := func(r rune) bool {
-		return r != '-' && r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+	forbidden := func(r rune) bool {
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		digit := r >= '0' && r <= '9'
+		return !letter && !digit && r != '-' && r != '_'
 	}
-	return text != "" && len(text) <= 63 && !strings.ContainsFunc(text, odd)
+	return text != "" && len(text) <= 63 && !strings.ContainsFunc(text, forbidden)
 }

@@ -42,6 +42,7 @@ var writers = map[string]func(values) string{
 	"unbound":          unbound,
 }
 
+// bind returns a forward zone for named.conf, with trust anchors or an exemption from validation.
 func bind(v values) string {
 	var b strings.Builder
 	b.WriteString("# named.conf; then: rndc reconfig\n")
@@ -53,11 +54,15 @@ func bind(v values) string {
 		}
 		b.WriteString("};\n")
 	} else {
-		fmt.Fprintf(&b, "# The zone is not signed. Add this line to the options that are there.\noptions {\n  validate-except { \"%s\"; };\n};\n", v.name)
+		fmt.Fprintf(&b, "# The zone is not signed. Add this line to the options that are there.\n"+
+			"options {\n  validate-except { \"%s\"; };\n};\n", v.name)
 	}
-	b.WriteString("# BIND 9.18.28 and later answer SERVFAIL for more than 100 records of one name and type. Gossip agents send at most\n" +
+
+	b.WriteString("# BIND 9.18.28 and later answer SERVFAIL for more than 100 records of one name and type. " +
+		"Gossip agents send at most\n" +
 		"# 100. If you set dns_answers to more, add the option \"max-records-per-type 0;\".\n")
-	fmt.Fprintf(&b, "zone \"%s\" {\n  type forward;\n  forward only;\n  forwarders { %s; };\n};\n", v.name, v.join(separated(" port "), "; "))
+	fmt.Fprintf(&b, "zone \"%s\" {\n  type forward;\n  forward only;\n  forwarders { %s; };\n};\n",
+		v.name, v.join(separated(" port "), "; "))
 	return b.String()
 }
 
@@ -86,6 +91,7 @@ const (
 	haproxyPayload = 8192
 )
 
+// haproxy returns a resolvers section for the agents, and a backend that follows the SRV records.
 func haproxy(v values) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# haproxy.cfg; then: systemctl reload haproxy\nresolvers %s\n", v.id)
@@ -102,12 +108,16 @@ func haproxy(v values) string {
   hold refused 30s
   hold timeout 30s
 `)
-	fmt.Fprintf(&b, "\nbackend %s\n  # HAProxy uses at most %d servers. allow-dup-ip allows several instances on one host.\n", v.Service, haproxySlots)
+
+	fmt.Fprintf(&b, "\nbackend %s\n  # HAProxy uses at most %d servers. "+
+		"allow-dup-ip allows several instances on one host.\n", v.Service, haproxySlots)
 	fmt.Fprintf(&b, "  server-template %[1]s %[2]d _%[1]s._tcp.service.%[3]s resolvers %[4]s "+
 		"resolve-prefer ipv4 resolve-opts allow-dup-ip init-addr none check\n", v.Service, haproxySlots, v.name, v.id)
 	return b.String()
 }
 
+// pdnsRecursor returns the configuration of PowerDNS Recursor twice: as recursor.conf with a Lua file
+// for versions before 5.2, and as YAML in comments for later ones.
 func pdnsRecursor(v values) string {
 	var b strings.Builder
 	addrs := v.join(netip.AddrPort.String, ";")
@@ -118,53 +128,81 @@ func pdnsRecursor(v values) string {
 	}
 	fmt.Fprintf(&b, "# Without these lines, the zone fails for up to 2 minutes after a restart of the agent.\n"+
 		"dont-throttle-netmasks=%s\npacketcache-servfail-ttl=0\n", hosts(","))
+
+	// Write the trust anchors for the Lua file, and collect the same ones for the YAML form.
 	fmt.Fprintf(&b, "lua-config-file=/etc/powerdns/%s.lua\n# Put this into the file %[1]s.lua:\n", v.id)
-	trust := fmt.Sprintf("negative_trustanchors:\n#       - name: %s\n#         reason: not signed\n", v.name)
+	yamlAnchors := fmt.Sprintf("negative_trustanchors:\n#       - name: %s\n#         reason: not signed\n", v.name)
 	if len(v.Anchor) == 0 {
 		fmt.Fprintf(&b, "#   addNTA(\"%s\", \"not signed\")\n", v.name)
 	} else {
-		trust = fmt.Sprintf("trustanchors:\n#       - name: %s\n#         dsrecords:\n", v.name)
+		yamlAnchors = fmt.Sprintf("trustanchors:\n#       - name: %s\n#         dsrecords:\n", v.name)
 	}
 	for _, ds := range v.Anchor {
 		ds = strings.Join(strings.Fields(ds), " ")
 		fmt.Fprintf(&b, "#   addTA(\"%s\", \"%s\")\n", v.name, ds)
-		trust += fmt.Sprintf("#           - \"%s\"\n", ds)
+		yamlAnchors += fmt.Sprintf("#           - \"%s\"\n", ds)
 	}
-	fmt.Fprintf(&b, "#\n# Version 5.2 and later: /etc/powerdns/recursor.d/%s.yml\n#   recursor:\n#     forward_zones:\n#       - zone: %s\n"+
-		"#         forwarders: [\"%s\"]\n#   dnssec:\n#     %s", v.id, v.name, v.join(netip.AddrPort.String, "\", \""), trust)
-	fmt.Fprintf(&b, "#   outgoing:\n#     dont_throttle_netmasks: [\"%s\"]\n#   packetcache:\n#     servfail_ttl: 0\n", hosts("\", \""))
+
+	fmt.Fprintf(&b, "#\n# Version 5.2 and later: /etc/powerdns/recursor.d/%s.yml\n"+
+		"#   recursor:\n#     forward_zones:\n#       - zone: %s\n"+
+		"#         forwarders: [\"%s\"]\n#   dnssec:\n#     %s",
+		v.id, v.name, v.join(netip.AddrPort.String, "\", \""), yamlAnchors)
+	fmt.Fprintf(&b, "#   outgoing:\n#     dont_throttle_netmasks: [\"%s\"]\n#   packetcache:\n#     servfail_ttl: 0\n",
+		hosts("\", \""))
 	return b.String()
 }
 
-// systemdResolved creates a network link for the zone. systemd-resolved sends any query to any of
-// the global servers in resolved.conf, so an agent must not be one of several. It sends queries for
-// a link through this link, except to loopback addresses, so this does not work for an agent on
-// another host.
+// systemdResolved returns the configuration of systemd-resolved. It sends any query to any of the
+// global servers in resolved.conf, so an agent must not be one of several. A network link for the
+// zone avoids that. But queries for a link go through this link, except to loopback addresses, so an
+// agent on another host has to be a global server.
 func systemdResolved(v values) string {
-	var b strings.Builder
-	if !slices.ContainsFunc(v.addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
-		link := strings.TrimRight(v.id[:min(len(v.id), maxLinkName)], "-")
-		fmt.Fprintf(&b, "# /etc/systemd/system/%s-dns.service (systemd 246 or later); then: systemctl enable --now %[1]s-dns\n", v.id)
-		if len(v.Anchor) > 0 {
-			trustResolved(&b, v)
-		}
-		fmt.Fprintf(&b, "[Unit]\nDescription=Forward DNS queries for %s. to the gossip agent\nAfter=systemd-resolved.service\nPartOf=systemd-resolved.service\n", v.name)
-		b.WriteString(bootOrder)
-		b.WriteString("[Service]\nType=oneshot\nRemainAfterExit=yes\n")
-		fmt.Fprintf(&b, "ExecStart=-ip link add %s type dummy\n# For kernels without dummy links.\nExecStart=-ip link add %[1]s type bridge\n"+
-			"ExecStart=ip address replace %[2]s dev %[1]s\nExecStart=ip link set %[1]s up\n", link, linkAddr)
-		fmt.Fprintf(&b, "ExecStart=resolvectl dns %s %s\nExecStart=resolvectl domain %[1]s ~%[3]s\nExecStart=resolvectl default-route %[1]s no\n",
-			link, v.join(netip.AddrPort.String, " "), v.name)
-		fmt.Fprintf(&b, "ExecStart=resolvectl dnsovertls %s no\n", link)
-		if len(v.Anchor) == 0 {
-			fmt.Fprintf(&b, "ExecStart=resolvectl dnssec %s no\n", link)
-		}
-		fmt.Fprintf(&b, bootWait, v.name)
-		fmt.Fprintf(&b, "ExecStop=ip link delete %s\n\n[Install]\nWantedBy=systemd-resolved.service\n", link)
-		return b.String()
+	hasRemoteAgent := slices.ContainsFunc(v.addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+	if hasRemoteAgent {
+		return resolvedGlobalServers(v)
 	}
-	fmt.Fprintf(&b, "# /etc/systemd/resolved.conf.d/%s.conf (systemd 246 or later); then: systemctl restart systemd-resolved\n", v.id)
-	b.WriteString("# This works only while no other file sets DNS=, since systemd-resolved asks any of these servers for any name.\n" +
+	return resolvedLinkUnit(v)
+}
+
+// resolvedLinkUnit returns a systemd unit that creates a network link, and makes systemd-resolved
+// send only the queries for the zone to the agents on this host.
+func resolvedLinkUnit(v values) string {
+	var b strings.Builder
+	link := strings.TrimRight(v.id[:min(len(v.id), maxLinkName)], "-")
+	fmt.Fprintf(&b, "# /etc/systemd/system/%s-dns.service (systemd 246 or later); "+
+		"then: systemctl enable --now %[1]s-dns\n", v.id)
+	if len(v.Anchor) > 0 {
+		trustResolved(&b, v)
+	}
+
+	fmt.Fprintf(&b, "[Unit]\nDescription=Forward DNS queries for %s. to the gossip agent\n"+
+		"After=systemd-resolved.service\nPartOf=systemd-resolved.service\n", v.name)
+	b.WriteString(bootOrder)
+
+	b.WriteString("[Service]\nType=oneshot\nRemainAfterExit=yes\n")
+	fmt.Fprintf(&b, "ExecStart=-ip link add %s type dummy\n"+
+		"# For kernels without dummy links.\nExecStart=-ip link add %[1]s type bridge\n"+
+		"ExecStart=ip address replace %[2]s dev %[1]s\nExecStart=ip link set %[1]s up\n", link, linkAddr)
+	fmt.Fprintf(&b, "ExecStart=resolvectl dns %s %s\nExecStart=resolvectl domain %[1]s ~%[3]s\n"+
+		"ExecStart=resolvectl default-route %[1]s no\n",
+		link, v.join(netip.AddrPort.String, " "), v.name)
+	fmt.Fprintf(&b, "ExecStart=resolvectl dnsovertls %s no\n", link)
+	if len(v.Anchor) == 0 {
+		fmt.Fprintf(&b, "ExecStart=resolvectl dnssec %s no\n", link)
+	}
+
+	fmt.Fprintf(&b, bootWait, v.name)
+	fmt.Fprintf(&b, "ExecStop=ip link delete %s\n\n[Install]\nWantedBy=systemd-resolved.service\n", link)
+	return b.String()
+}
+
+// resolvedGlobalServers returns a file for resolved.conf.d that makes the agents the global servers.
+func resolvedGlobalServers(v values) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "# /etc/systemd/resolved.conf.d/%s.conf (systemd 246 or later); "+
+		"then: systemctl restart systemd-resolved\n", v.id)
+	b.WriteString("# This works only while no other file sets DNS=, " +
+		"since systemd-resolved asks any of these servers for any name.\n" +
 		"# It does not work with DNSOverTLS=yes either.\n" +
 		"# Otherwise answer DNS on this host, by an agent or by 'gossip dns serve', and print this for 127.0.0.1.\n")
 	trustResolved(&b, v)
@@ -200,31 +238,40 @@ const maxLinkName = 15
 // trustResolved explains what to do if systemd-resolved validates DNSSEC.
 func trustResolved(b *strings.Builder, v values) {
 	if len(v.Anchor) == 0 {
-		fmt.Fprintf(b, "# With DNSSEC=yes, also put the line \"%s\" into /etc/dnssec-trust-anchors.d/%s.negative: the zone is not signed.\n", v.name, v.id)
+		fmt.Fprintf(b, "# With DNSSEC=yes, also put the line \"%s\" "+
+			"into /etc/dnssec-trust-anchors.d/%s.negative: the zone is not signed.\n", v.name, v.id)
 		return
 	}
-	fmt.Fprintf(b, "# To have the signatures checked, set DNSSEC=yes in resolved.conf and put this into\n# /etc/dnssec-trust-anchors.d/%s.positive:\n", v.id)
+	fmt.Fprintf(b, "# To have the signatures checked, set DNSSEC=yes in resolved.conf and put this into\n"+
+		"# /etc/dnssec-trust-anchors.d/%s.positive:\n", v.id)
 	for _, ds := range v.Anchor {
 		fmt.Fprintf(b, "#   %s IN DS %s\n", v.name, ds)
 	}
 }
 
+// unbound returns a forward zone for Unbound, with the server options that the zone requires.
 func unbound(v values) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# /etc/unbound/unbound.conf.d/%s.conf; then: unbound-control reload\nserver:\n", v.id)
 	if slices.ContainsFunc(v.addrs, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) {
 		b.WriteString("  do-not-query-localhost: no\n")
 	}
+
 	for _, ds := range v.Anchor {
 		fmt.Fprintf(&b, "  trust-anchor: \"%s. DS %s\"\n", v.name, ds)
 	}
 	if len(v.Anchor) == 0 {
-		fmt.Fprintf(&b, "  # The root zone has no such domain, and this zone is not signed.\n  domain-insecure: \"%s.\"\n", v.name)
+		fmt.Fprintf(&b, "  # The root zone has no such domain, and this zone is not signed.\n  domain-insecure: \"%s.\"\n",
+			v.name)
 	}
-	fmt.Fprintf(&b, "  # Members have private addresses, which private-address would drop.\n  private-domain: \"%s.\"\n", v.name)
+
+	fmt.Fprintf(&b, "  # Members have private addresses, which private-address would drop.\n  private-domain: \"%s.\"\n",
+		v.name)
 	// Unbound has no such setting for one zone. Queries over TCP, infra-keep-probing and
 	// infra-cache-max-rtt each left it failing for more than 10 s.
-	b.WriteString("  # Ask the agent again soon after an outage, not after up to 15 minutes. Applies to all zones.\n  infra-host-ttl: 1\n")
-	fmt.Fprintf(&b, "forward-zone:\n  name: \"%s.\"\n  forward-addr: %s\n", v.name, v.join(separated("@"), "\n  forward-addr: "))
+	b.WriteString("  # Ask the agent again soon after an outage, not after up to 15 minutes. " +
+		"Applies to all zones.\n  infra-host-ttl: 1\n")
+	fmt.Fprintf(&b, "forward-zone:\n  name: \"%s.\"\n  forward-addr: %s\n",
+		v.name, v.join(separated("@"), "\n  forward-addr: "))
 	return b.String()
 }

@@ -16,35 +16,45 @@ type converter struct {
 	marks   view.Marks
 }
 
-// convert returns a list that is sorted by name as that of a view, with the marks of the members.
-// If a list has a name twice, the first counts.
+// convert turns a list that is sorted by name into the members and marks of a view. If the list has
+// a name twice, the first counts.
 func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
+	// The list belongs to the caller, so duplicates are removed from a copy.
 	sameName := func(a, b api.Member) bool { return a.Name == b.Name }
 	for i := 1; i < len(list); i++ {
 		if list[i].Name == list[i-1].Name {
 			list = slices.CompactFunc(slices.Clone(list), sameName)
 		}
 	}
+
 	members := make([]*view.Member, len(list))
 	marks := map[string]view.Mark{}
-	old := 0
+	old := 0 // position in the previous list, which is sorted, too
 	for i := range list {
 		m := &list[i]
 		for old < len(c.list) && c.list[old].Name < m.Name {
 			old++
 		}
 		known := old < len(c.list) && c.list[old].Name == m.Name
+
 		var mark view.Mark
 		if known && m.Equal(&c.list[old]) {
-			members[i], mark = c.members[old], c.marks.Of(m.Name)
-		} else if members[i], mark = view.FromAPI(m); known && members[i].Equal(c.members[old]) {
-			members[i] = c.members[old] // only the mark has changed
+			members[i] = c.members[old]
+			mark = c.marks.Of(m.Name)
+		} else {
+			members[i], mark = view.FromAPI(m)
+			if known && members[i].Equal(c.members[old]) {
+				members[i] = c.members[old] // only the mark has changed
+			}
 		}
 		if mark != (view.Mark{}) {
 			marks[m.Name] = mark
 		}
 	}
-	c.list, c.members, c.marks = list, members, view.NewMarks(marks)
+
+	c.list = list
+	c.members = members
+	c.marks = view.NewMarks(marks)
 	return c.members, c.marks
 }
 

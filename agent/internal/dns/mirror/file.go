@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// poll is the time between two looks at a file. Watching it would save little, and would not
+	// pollInterval is the time between two looks at a file. Watching it would save little, and would not
 	// work on network file systems.
-	poll = time.Second
+	pollInterval = time.Second
 	// fresh is the minimum age of a file at which its time shows every change.
 	fresh = 2 * time.Second
 )
@@ -22,10 +22,10 @@ const (
 // File is a saved list of members that is read again when it changes. It is not safe for concurrent
 // use.
 type File struct {
-	path string
-	info os.FileInfo // at the last reading; nil if it could not be read
-	read time.Time
-	said string // the last error that was logged
+	path        string
+	info        os.FileInfo // at the last reading; nil if it could not be read
+	read        time.Time
+	loggedError string // the last error that was logged
 }
 
 // Open returns a file. It does not read it yet.
@@ -79,7 +79,7 @@ func (m *Mirror) Show(list []api.Member) {
 // FollowFile publishes the members of a file whenever it changes, until ctx ends. An invalid file
 // is logged once, and the last valid content remains.
 func (m *Mirror) FollowFile(ctx context.Context, f *File) {
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -93,15 +93,16 @@ func (m *Mirror) FollowFile(ctx context.Context, f *File) {
 	}
 }
 
+// reload loads the file again. It logs a new error, the end of an error, and changed members.
 func (m *Mirror) reload(f *File) {
 	rev := m.store.Load().Rev
 	err := m.Load(f)
 	switch {
-	case err != nil && err.Error() != f.said:
-		f.said = err.Error()
+	case err != nil && err.Error() != f.loggedError:
+		f.loggedError = err.Error()
 		m.log.Warn("the members file cannot be used; going on with the last one that could", "error", err)
-	case err == nil && (f.said != "" || m.store.Load().Rev != rev):
-		f.said = ""
+	case err == nil && (f.loggedError != "" || m.store.Load().Rev != rev):
+		f.loggedError = ""
 		m.log.Info("read the members file", "members", len(m.source.Members))
 	}
 }

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// settle: for this time after a new connection to the agent, missing members are ignored. The
-	// agent may have just started, and needs some seconds to learn of all members.
-	settle = 10 * time.Second
+	// settleTime is how long missing members are ignored after a new connection to the agent. The agent
+	// may have just started, and needs some seconds to learn of all members.
+	settleTime = 10 * time.Second
 	// quiet is trust.Config.Quiet. Every list of the agent is a sign of life, so it only determines
 	// how long an isolation lasts after its signs are gone.
 	quiet = 10 * time.Second
@@ -47,18 +47,18 @@ type Mirror struct {
 	store *view.Store
 	ready atomic.Bool
 
-	// Only the following goroutine uses these.
-	now        time.Time
-	source     client.View
-	converter  converter
-	marks      view.Marks // that the source reports
-	first      time.Time  // when the first connection was made
-	tracker    *trust.Tracker
-	hold       trust.Hold
-	complete   bool            // the agent has joined, and lists all members that were alive or held
-	holdEnds   time.Time       // of the next member; zero if none is held
-	assessment view.Assessment // the last one with a connection
-	ended      bool            // the end of StaleLimit was logged
+	// Only the goroutine that runs Follow or FollowFile uses these fields.
+	now            time.Time
+	source         client.View
+	converter      converter
+	marks          view.Marks // that the source reports
+	firstConnected time.Time  // when the first connection was made
+	tracker        *trust.Tracker
+	hold           trust.Hold
+	complete       bool            // the agent has joined, and lists all members that were alive or held
+	holdEnds       time.Time       // when the next hold of a member ends; zero if none is held
+	assessment     view.Assessment // the last one with a connection
+	limitLogged    bool            // the end of StaleLimit was logged
 }
 
 // New returns a mirror without members.
@@ -109,53 +109,69 @@ func (m *Mirror) apply(now time.Time, v client.View) time.Time {
 	return again
 }
 
-// update is apply without regard to the end of holds.
+// update publishes the members that the watcher reports, or handles an outage. It returns when to
+// call it again although nothing changed; zero means never. apply adds the ends of holds to that.
 func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	was := m.source
 	m.now = now
 	m.source = v
+
+	isSerf := v.Confidence == nil // a Serf agent does not report how reliable its list is
 	switch {
 	case v.Updated.IsZero():
-		if v.Err != nil && (was.Err == nil || was.Err.Error() != v.Err.Error()) {
-			m.log.Warn("the agent cannot be reached; DNS answers SERVFAIL until it is", "error", reason(v.Err))
+		// The agent has never sent a list.
+		newError := v.Err != nil && (was.Err == nil || was.Err.Error() != v.Err.Error())
+		if newError {
+			m.log.Warn("the agent cannot be reached; DNS answers SERVFAIL until it is", "error", explainAuthError(v.Err))
 		}
 		return time.Time{}
 	case !v.Connected:
 		return m.outage(was)
-	case v.Confidence != nil && !v.Confidence.Synced && !m.ready.Load():
-		return time.Time{} // another list follows when it has joined
+	case !isSerf && !v.Confidence.Synced && !m.ready.Load():
+		// The agent has not joined its cluster yet. Another list follows when it has.
+		return time.Time{}
 	}
-	if m.first.IsZero() {
-		m.first = v.Since
+
+	if m.firstConnected.IsZero() {
+		m.firstConnected = v.Since
 	}
 	if !was.Connected {
 		m.log.Info("following the agent", "members", len(v.Members))
 	}
-	m.publish(m.converter.convert(m.withMissing(v.Members)))
+	members, marks := m.converter.convert(m.withMissing(v.Members))
+	m.publish(members, marks)
 	m.ready.Store(true)
-	m.ended = false
-	if end := v.Since.Add(settle); m.settling() && (v.Confidence != nil || end.Before(now.Add(reassessInterval))) {
-		return end
+	m.limitLogged = false
+
+	// The members of a Serf agent are assessed regularly, and those of any agent when it has settled.
+	if isSerf {
+		again = now.Add(reassessInterval)
 	}
-	if v.Confidence == nil {
-		return now.Add(reassessInterval)
+	settledAt := v.Since.Add(settleTime)
+	if m.settling() && (!isSerf || settledAt.Before(again)) {
+		again = settledAt
 	}
-	return time.Time{}
+	return again
 }
 
-// withMissing adds the members that an unreliable list lacks, as failed, so that they are held.
+// withMissing adds the members that an unreliable list lacks, as failed, so that they are held. It
+// adds only members that were alive or held, and sets m.complete. A reliable list is returned as it is.
 func (m *Mirror) withMissing(list []api.Member) []api.Member {
 	m.complete = !m.settling() && m.source.Confidence != nil && m.source.Confidence.Synced
 	if !m.settling() && m.source.Confidence.Distrust() == "" {
 		return list
 	}
+
 	last := m.store.Load()
 	all := slices.Clone(list)
 	for _, old := range last.Nodes() {
 		_, listed := slices.BinarySearchFunc(list, old.Name, func(m api.Member, name string) int {
 			return strings.Compare(m.Name, name)
 		})
-		if !listed && (old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held) {
+		if listed {
+			continue
+		}
+		if old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held {
 			missing := view.ToAPI(old, view.Mark{})
 			if !missing.External { // these never fail
 				missing.Status = api.StatusFailed
@@ -168,28 +184,31 @@ func (m *Mirror) withMissing(list []api.Member) []api.Member {
 	return all
 }
 
-// outage is apply without a connection.
+// outage keeps the last members, marked as stale, while the agent cannot be reached. It returns when
+// StaleLimit ends. After that, the mirror is not ready, and the result is zero.
 func (m *Mirror) outage(was client.View) (again time.Time) {
 	if was.Connected && m.cfg.StaleLimit > 0 {
 		m.log.Warn("the agent cannot be reached; DNS answers with what was known last, marked as stale",
-			"error", reason(m.source.Err), "limit", m.cfg.StaleLimit)
+			"error", explainAuthError(m.source.Err), "limit", m.cfg.StaleLimit)
 	}
+
 	m.store.Reassess()
 	end := m.source.Since.Add(m.cfg.StaleLimit)
 	if m.now.Before(end) {
 		return end
 	}
+
 	m.ready.Store(false)
-	if !m.ended {
-		m.ended = true
+	if !m.limitLogged {
+		m.limitLogged = true
 		m.log.Error("the agent could not be reached for too long; DNS answers SERVFAIL until it is",
-			"error", reason(m.source.Err), "limit", m.cfg.StaleLimit)
+			"error", explainAuthError(m.source.Err), "limit", m.cfg.StaleLimit)
 	}
 	return time.Time{}
 }
 
-// reason explains a rejected token.
-func reason(err error) error {
+// explainAuthError explains a rejected token.
+func explainAuthError(err error) error {
 	if errors.Is(err, client.ErrAuth) {
 		return fmt.Errorf("%w: give the rpc_auth of the agent, or a token that may read all services", err)
 	}
@@ -207,7 +226,7 @@ func (m *Mirror) publish(members []*view.Member, marks view.Marks) {
 
 // settling reports whether the agent was reached again a moment ago.
 func (m *Mirror) settling() bool {
-	return m.source.Since.After(m.first) && m.now.Before(m.source.Since.Add(settle))
+	return m.source.Since.After(m.firstConnected) && m.now.Before(m.source.Since.Add(settleTime))
 }
 
 // assessor is the assessor of the store.
@@ -217,9 +236,12 @@ type assessor struct{ m *Mirror }
 // report no holds, and a restarted agent cannot, so the mirror adds its own.
 func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
 	a = j.m.assess(members)
+
+	// An agent that measures its isolation has decided about the members that it lists. If it lists
+	// all of them, the mirror adds no holds.
+	agentHasDecided := a.Confidence.Measured && j.m.complete
 	own := a
-	// An agent that measures has decided about the members that it lists.
-	own.Confidence.Isolated = a.Confidence.Isolated && (!a.Confidence.Measured || !j.m.complete)
+	own.Confidence.Isolated = a.Confidence.Isolated && !agentHasDecided
 	own, j.m.holdEnds = j.m.hold.Apply(j.m.now, members, own)
 	if own.Confidence.Isolated {
 		return own
@@ -227,13 +249,17 @@ func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
 	return a
 }
 
+// assess returns the assessment without the mirror's own holds. Without a connection, it is the last
+// one, marked as stale. An agent that may not know all members yet counts as isolated.
 func (m *Mirror) assess(members []*view.Member) view.Assessment {
 	if !m.source.Connected {
 		v := m.assessment
 		v.Confidence.Stale = true
-		v.Confidence.Evidence = "the agent that provides the members cannot be reached since " + m.source.Since.Format(time.TimeOnly)
+		v.Confidence.Evidence = "the agent that provides the members cannot be reached since " +
+			m.source.Since.Format(time.TimeOnly)
 		return v
 	}
+
 	v := m.agentAssessment(members)
 	switch {
 	case !v.Confidence.Synced:
@@ -241,7 +267,8 @@ func (m *Mirror) assess(members []*view.Member) view.Assessment {
 		v.Confidence.Evidence = "it has not joined its cluster yet"
 	case m.settling() && !v.Confidence.Isolated:
 		v.Confidence.Isolated = true
-		v.Confidence.Evidence = fmt.Sprintf("it was reached again at %s, and may not know everyone yet", m.source.Since.Format(time.TimeOnly))
+		v.Confidence.Evidence = fmt.Sprintf("it was reached again at %s, and may not know everyone yet",
+			m.source.Since.Format(time.TimeOnly))
 	}
 	m.assessment = v
 	return v
@@ -258,7 +285,8 @@ func (m *Mirror) agentAssessment(members []*view.Member) view.Assessment {
 	m.tracker.Members(m.now, members)
 	m.tracker.Contact(m.now, "")
 	m.tracker.Tick(m.now)
-	v := m.tracker.Assess(m.now, true)
+	const synced = true // a Serf agent does not report whether it has joined
+	v := m.tracker.Assess(m.now, synced)
 	v.Confidence.LastContact = time.Time{} // that the agent answers says nothing of the others
 	return v
 }

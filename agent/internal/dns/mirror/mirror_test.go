@@ -92,10 +92,10 @@ func TestTrustOfAGossipAgent(t *testing.T) {
 
 	r.list("abc", synced)
 	r.check("joined again, a moment after it came", true, false, true)
-	if again := r.list("abc", synced); !again.Equal(r.view.Since.Add(settle)) {
+	if again := r.list("abc", synced); !again.Equal(r.view.Since.Add(settleTime)) {
 		t.Errorf("the settling ends at %v", again)
 	}
-	r.pass(settle)
+	r.pass(settleTime)
 	r.check("settled", true, false, false)
 	r.list("ab!c!", &api.Confidence{Synced: true, Isolated: true, Evidence: "silence"})
 	r.check("it says that it is cut off", true, false, true)
