@@ -29,7 +29,7 @@ const (
 	resultWait = time.Second
 )
 
-// wasAbsent reports whether there was an absence since the last run. Earlier releases save no boot ID.
+// wasAbsent reports whether there was an absence since the last run. Earlier versions save no boot ID.
 func (r *Registry) wasAbsent(now time.Time, previous *savedResults) bool {
 	if previous.Boot != "" && r.cfg.Boot != "" && previous.Boot != r.cfg.Boot {
 		return true
@@ -37,6 +37,8 @@ func (r *Registry) wasAbsent(now time.Time, previous *savedResults) bool {
 	if now.Sub(previous.Time).Abs() <= maxAbsence {
 		return false
 	}
+
+	// The heartbeat sets only the time of the file, which can be later than that of its content.
 	info, err := os.Stat(resultsPath(r.cfg.Path))
 	return err != nil || now.Sub(info.ModTime()).Abs() > maxAbsence
 }
@@ -47,28 +49,40 @@ func (r *Registry) Outdated() bool {
 	return r.absent && slices.ContainsFunc(r.Checks(), func(c Check) bool { return c.Result.Status == service.Critical })
 }
 
-// watchAbsence records that the agent runs, and renews the results after a pause, until ctx ends. It
-// also calls Expire, which must not be the first to run after a pause.
+// watchAbsence runs the heartbeat until ctx ends. Each beat renews the results if the process was
+// paused, and sets the time of the file of results, so that the next run can tell how long the agent
+// was absent. It also calls Expire, which must not run before a pause has been noticed.
 func (r *Registry) watchAbsence(ctx context.Context) {
 	tick := time.NewTicker(heartbeat)
 	defer tick.Stop()
-	expired := time.Now()
-	for last, retry := time.Now(), r.absent; ; retry = false {
+
+	lastExpire := time.Now()
+	lastBeat := time.Now()
+	retryCritical := r.absent
+	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		r.resume(ctx, elapsed(last, time.Now()))
-		if retry { // in Start, a check could not use the agent's DNS or API yet
+		r.resume(ctx, elapsed(lastBeat, time.Now()))
+
+		// After an absence, Start has measured while a check could not use the agent's DNS or API
+		// yet. So the first beat repeats the checks that failed.
+		if retryCritical {
 			r.remeasure(ctx, func(c Check) bool { return c.Raw == service.Critical })
+			retryCritical = false
 		}
+
 		now := time.Now()
-		if now.Sub(expired) >= expireInterval {
-			expired = now
+		if now.Sub(lastExpire) >= expireInterval {
+			lastExpire = now
 			r.Expire(now)
 		}
-		if changed := r.checks.Next(); !r.hasChecks() { // no result can become outdated, so the agent need not wake
+
+		changed := r.checks.Next()
+		if !r.hasChecks() {
+			// No result can become outdated, so the agent need not wake for each beat.
 			select {
 			case <-changed:
 			case <-time.After(expireInterval):
@@ -77,11 +91,12 @@ func (r *Registry) watchAbsence(ctx context.Context) {
 		} else if r.cfg.Path != "" {
 			_ = os.Chtimes(resultsPath(r.cfg.Path), now, now) // after an error, the next start measures again
 		}
-		last = time.Now() // a slow disk is no pause
+		lastBeat = time.Now() // a slow disk is no pause
 	}
 }
 
-// resume handles the time between two heartbeats.
+// resume handles a pause of the process; gap is the time between two heartbeats. After a short pause,
+// all checks run at once, and their thresholds apply. After a long one, old results do not count.
 func (r *Registry) resume(ctx context.Context, gap time.Duration) {
 	if lost := gap - heartbeat; lost >= strain.Step {
 		r.checks.Paused(lost)
@@ -89,9 +104,11 @@ func (r *Registry) resume(ctx context.Context, gap time.Duration) {
 	if gap <= maxAbsence {
 		return
 	}
+
 	r.mu.Lock()
 	r.lastPause = time.Now()
 	r.mu.Unlock()
+
 	if gap > shortPause {
 		r.remeasure(ctx, func(Check) bool { return true })
 		return
@@ -112,14 +129,16 @@ func (r *Registry) hasChecks() bool {
 	return len(r.allChecks()) > 0
 }
 
-// remeasure runs the selected checks at once, and publishes their results without thresholds. Checks
-// that take resultWait longer than the slowest healthy one is expected to are critical until they end.
+// remeasure runs the selected checks at once, and publishes their results without thresholds. It
+// waits for the time that the slowest healthy check is expected to take, plus resultWait. Checks
+// that take longer are critical until they end.
 func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 	var direct, aliases []string
 	var expected time.Duration
 	for _, c := range r.Checks() {
 		switch {
 		case c.IsTTL() || !selected(c):
+			// The check is not selected, or it is a ttl check, which the agent cannot run.
 		case c.Type == definition.TypeAlias:
 			aliases = append(aliases, c.ID)
 		default:
@@ -129,7 +148,9 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 			}
 		}
 	}
-	for _, ids := range [][]string{direct, aliases} { // an alias needs the results of the others
+
+	// Aliases run in a second round, because they need the results of the others.
+	for _, ids := range [][]string{direct, aliases} {
 		for _, id := range ids {
 			r.checks.Remeasure(id)
 		}
@@ -137,6 +158,7 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 		if ctx.Err() != nil {
 			return
 		}
+		// This affects only the checks that still have no new result.
 		for _, id := range ids {
 			r.checks.Discard(id)
 		}

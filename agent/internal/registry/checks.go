@@ -50,7 +50,8 @@ func withResult(c definition.Check, result check.Result) Check {
 
 func healthy(s service.Status) bool { return s == service.Passing || s == service.Warning }
 
-// allNodeChecks returns the checks of the node: those of files, and those that were registered at run time. The caller holds mu.
+// allNodeChecks returns the checks of the node: those of files, and those that were
+// registered at run time. The caller holds mu.
 func (r *Registry) allNodeChecks() []definition.Check {
 	checks := slices.Clone(r.nodeChecks)
 	for _, id := range slices.Sorted(maps.Keys(r.runtimeChecks)) {
@@ -62,17 +63,19 @@ func (r *Registry) allNodeChecks() []definition.Check {
 	return checks
 }
 
-// RegisterCheck adds a check, or replaces one with the same ID: of a service that was registered at run time, or without a
-// ServiceID of the node. The error wraps ErrUnknown if there is no such service.
+// RegisterCheck adds a check, or replaces one with the same ID. A check without a ServiceID belongs
+// to the node. Otherwise its service must have been registered at run time. The error wraps
+// ErrUnknown if there is no such service.
 func (r *Registry) RegisterCheck(c definition.Check, applied ...Applied) error {
 	return r.apply(applied, func() error {
-		if err := r.available(c); err != nil {
+		if err := r.checkIDFree(c); err != nil {
 			return err
 		}
 		if c.ServiceID == "" {
 			r.runtimeChecks[c.ID] = c
 			return r.admitCheck(c)
 		}
+
 		if _, ok := r.configured[c.ServiceID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; add the check there", c.ServiceID)
 		}
@@ -95,14 +98,16 @@ func (r *Registry) admitCheck(c definition.Check) error {
 	return nil
 }
 
-// available returns an error if a check cannot be registered, because its ID belongs to another one. The caller holds mu.
-func (r *Registry) available(c definition.Check) error {
+// checkIDFree returns an error if a check cannot be registered, because its ID belongs to another one.
+// The caller holds mu.
+func (r *Registry) checkIDFree(c definition.Check) error {
 	if slices.ContainsFunc(r.nodeChecks, func(n definition.Check) bool { return n.ID == c.ID }) {
 		return fmt.Errorf("check %q is defined in a configuration file; change it there", c.ID)
 	}
 	for _, other := range r.allChecks() {
 		if other.ID == c.ID && other.ServiceID != c.ServiceID {
-			return fmt.Errorf("there is another check with the ID %q; give each check its own ID", c.ID) // its service may be outside the caller's scope
+			// The error does not name the other service, which may be outside the caller's scope.
+			return fmt.Errorf("there is another check with the ID %q; give each check its own ID", c.ID)
 		}
 	}
 	return nil

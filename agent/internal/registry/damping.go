@@ -18,21 +18,29 @@ type flaps struct {
 	penalty trust.Penalty
 }
 
-// observe records the present state of a service.
+// observe records the present state of a service. It adds a penalty when the service recovers from
+// an unplanned failure, unless this is the first time that its checks pass.
 func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	failing := false
-	pending := false
+	pending := false // a check has no result yet
 	for _, c := range s.Checks {
 		// The status of ttl and alias checks is set on purpose.
-		if c.Type != definition.TypeTTL && c.Type != definition.TypeAlias {
-			pending = pending || c.Since.IsZero()
-			failing = failing || !c.Since.IsZero() && c.Result.Status == service.Critical
+		if c.Type == definition.TypeTTL || c.Type == definition.TypeAlias {
+			continue
+		}
+		if c.Since.IsZero() {
+			pending = true
+		} else if c.Result.Status == service.Critical {
+			failing = true
 		}
 	}
+
 	switch {
 	case failing:
-		f.failing, f.planned = true, f.planned || s.Leases > 0 || trust.Planned(s.Instance)
+		f.failing = true
+		f.planned = f.planned || s.Leases > 0 || trust.Planned(s.Instance)
 	case !pending:
+		// All checks have results, and none is critical.
 		if f.failing && f.passed && !f.planned {
 			f.penalty.Add(now, d)
 		}
@@ -47,11 +55,13 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	earliest := func(at time.Time) {
+
+	dueBy := func(at time.Time) {
 		if due.IsZero() || at.Before(due) {
 			due = at
 		}
 	}
+
 	damping := trust.DefaultDamping()
 	damping.HalfLife = r.cfg.FlapHalfLife
 	next := make(map[string]flaps, len(services))
@@ -60,17 +70,20 @@ func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 		f := r.flaps[s.ID]
 		f.observe(now, s, damping)
 		next[s.ID] = f
+
 		_, until, flapping := f.penalty.Suppressed(now, damping)
 		if flapping && !s.Instance.Flapping {
-			r.cfg.Log.Warn("a service is flapping; steady instances are preferred", "service", s.ID, "until", until.Format(time.TimeOnly))
+			r.cfg.Log.Warn("a service is flapping; steady instances are preferred",
+				"service", s.ID, "until", until.Format(time.TimeOnly))
 			metrics.IncrCounter([]string{"gossip", "checks", "flapping"}, 1)
 		}
 		s.Instance.Flapping = flapping
+
 		if flapping {
-			earliest(until)
+			dueBy(until)
 		}
 		if s.Instance.KeepCritical {
-			earliest(s.keptUntil())
+			dueBy(s.keptUntil())
 		}
 	}
 	r.flaps = next

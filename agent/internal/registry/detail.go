@@ -12,84 +12,104 @@ import (
 // maxOutputs is how many checks of one instance publish their output.
 const maxOutputs = 4
 
-// describe adds the instance's own checks, and the rest of its definition. last is the instance as
-// it was published.
+// describe sets the Detail and Results of an instance: its own checks, without those of the node,
+// and the rest of its definition. last is the instance as it was published. nodeMaintenance means
+// that the instance is in a maintenance that was not ordered for the instance itself.
 func describe(i *service.Instance, s definition.Service, checks []Check, last service.Instance, nodeMaintenance bool) {
 	detail := service.Detail{
 		SocketPath:        s.SocketPath,
 		EnableTagOverride: s.EnableTagOverride,
 		TaggedAddresses:   s.TaggedAddresses,
 	}
+
 	defaults := service.DefaultCheck(s.ID, s.Name)
 	var own []Check
 	for _, c := range checks {
 		if c.ServiceID != s.ID {
 			continue
 		}
-		one := service.Check{
+		published := service.Check{
 			ID:    c.ID,
 			Name:  check.Shorten(c.Name, maxOutput),
 			Notes: check.Shorten(c.Notes, maxOutput),
 			Type:  c.Type,
 		}
-		if one.ID == defaults.ID {
-			one.ID = ""
+		// Readers fill in the default ID and name, so these are left out.
+		if published.ID == defaults.ID {
+			published.ID = ""
 		}
 		if c.Name == defaults.Name {
-			one.Name = ""
+			published.Name = ""
 		}
-		detail.PortChecked = detail.PortChecked || s.Port != 0 && c.TCPPort() == strconv.Itoa(int(s.Port))
-		detail.Redirected = detail.Redirected || c.Redirected
+
+		if s.Port != 0 && c.TCPPort() == strconv.Itoa(int(s.Port)) {
+			detail.PortChecked = true
+		}
+		if c.Redirected {
+			detail.Redirected = true
+		}
 		own = append(own, c)
-		detail.Checks = append(detail.Checks, one)
+		detail.Checks = append(detail.Checks, published)
 	}
+
+	// An unchanged detail is shared with the last instance, and an empty one stays nil.
 	if detail.Equal(last.Detail) {
 		i.Detail = last.Detail
 	} else if !detail.Equal(&service.Detail{}) {
 		i.Detail = &detail
 	}
+
 	if results := resultsOf(*i, own, last); results != nil || nodeMaintenance {
 		i.Results = &service.Results{Checks: results, NodeMaintenance: nodeMaintenance}
 	}
 }
 
-// resultsOf returns the results to publish, or nil if the instance already tells them, as it does
-// with one failing check. The others keep their first output, so that their runs cause no traffic.
+// resultsOf returns the results to publish, one for each check. It returns nil if readers can derive
+// them from the status and output of the instance, as they can with one failing check. A further
+// failing check keeps the output that it has in last, so that its runs cause no traffic.
 func resultsOf(i service.Instance, checks []Check, last service.Instance) []service.Result {
 	if i.Status == service.Passing {
 		return nil
 	}
+
+	// Collect the results that readers would derive, and those that they have from last.
 	i.Output = check.Published(i.Output) // readers find the failing check by its name in this text
-	var told []service.Result
+	var derived []service.Result
 	for _, result := range i.EachCheck {
-		told = append(told, result)
+		derived = append(derived, result)
 	}
 	before := map[string]service.Result{}
 	for c, result := range last.EachCheck {
 		before[c.ID] = result
 	}
-	results := slices.Clone(told)
+
+	// Correct the derived results that have the wrong status.
+	results := slices.Clone(derived)
 	outputs := 0
 	for n, c := range checks {
 		status := c.Result.Status
 		if status.Worse(i.Status) { // it has no result since the restart
 			status = i.Status
 		}
-		if status == told[n].Status {
+		if status == derived[n].Status {
 			continue
 		}
-		results[n] = (service.Result{Status: status})
+		results[n] = service.Result{Status: status}
 		if status == service.Passing || outputs == maxOutputs {
 			continue
 		}
+
 		outputs++
-		if before[c.ID].Status == status && before[c.ID].Output != "" && before[c.ID].Output != noResult {
-			results[n] = before[c.ID]
+		previous := before[c.ID]
+		hadOutput := previous.Output != "" && previous.Output != noResult
+		if previous.Status == status && hadOutput {
+			results[n] = previous
 		} else {
 			results[n].Output = check.Shorten(c.Output, maxOutput)
 		}
 	}
-	if slices.Equal(results, told) {
+
+	if slices.Equal(results, derived) {
 		return nil
 	}
 	return results
@@ -104,7 +124,9 @@ func (r *Registry) nodeRecord(all []Check) (service.Instance, bool) {
 			checks = append(checks, c)
 		}
 	}
-	if len(checks)+len(r.cfg.TaggedAddresses) == 0 && !r.states[""].Maintenance && !r.states[""].Drain && !r.hold.Maintenance {
+
+	withheld := r.states[""].withholds() || r.hold.Maintenance
+	if len(checks) == 0 && len(r.cfg.TaggedAddresses) == 0 && !withheld {
 		return service.Instance{}, false
 	}
 	node := definition.Service{

@@ -37,7 +37,7 @@ type saved struct {
 	Checks   map[string]definition.Check   `json:"checks,omitempty"`   // of the node, by ID
 	States   map[string]state              `json:"states,omitempty"`   // by service; "" is the node
 	Reports  map[string]report             `json:"reports,omitempty"`  // by ttl check
-	// Results is true if the file of results is kept up to date. Releases without that file drop
+	// Results is true if the file of results is kept up to date. Versions without that file drop
 	// the field, so its content is not used after a rollback and another upgrade.
 	Results bool `json:"results,omitempty"`
 	// Journal is the ID of the lines of the journal that follow this content.
@@ -52,7 +52,7 @@ type report struct {
 
 func resultsPath(path string) string { return filepath.Join(filepath.Dir(path), "checks.json") }
 
-// CheckFile refuses the files of a later release, and services that cannot be read; path is Config.Path.
+// CheckFile refuses the files of a later version, and services that cannot be read; path is Config.Path.
 // Call it before New, which sets damaged files aside.
 func CheckFile(path string) error {
 	if path == "" {
@@ -63,7 +63,8 @@ func CheckFile(path string) error {
 		return err
 	}
 	results, _ := os.ReadFile(resultsPath(path)) // they are measured again
-	return cmp.Or(format.CheckJSON(path, services, formatVersion), format.CheckJSON(resultsPath(path), results, formatVersion))
+	return cmp.Or(format.CheckJSON(path, services, formatVersion),
+		format.CheckJSON(resultsPath(path), results, formatVersion))
 }
 
 // read returns the content of a file, or the zero value if it is missing or had to be set aside.
@@ -83,7 +84,8 @@ func read[T any](file *atomicfile.Keeper, remedy string) (content T, damaged boo
 
 // write saves content, or deletes the file if that is empty.
 func write(file *atomicfile.Keeper, content any, empty bool) error {
-	if empty || file.Path == "" && file.Unusable == nil {
+	memoryOnly := file.Path == "" && file.Unusable == nil
+	if empty || memoryOnly {
 		return file.Save(nil)
 	}
 	data, err := json.Marshal(content)
@@ -93,7 +95,8 @@ func write(file *atomicfile.Keeper, content any, empty bool) error {
 	return file.Save(data)
 }
 
-// load reads the files.
+// load restores what clients had set in the last run, and reads the saved results for Start. If the
+// file of services is damaged, it recovers maintenance and drains from the published instances.
 func (r *Registry) load() {
 	if r.cfg.Path == "" {
 		r.files.services.Unusable = r.cfg.Unusable
@@ -106,6 +109,7 @@ func (r *Registry) load() {
 		reports:  map[string]report{},
 		due:      make(chan struct{}, 1),
 	}
+
 	s, damaged := read[saved](&r.files.services, "register its services again")
 	if damaged {
 		s.States = r.publishedStates()
@@ -114,10 +118,14 @@ func (r *Registry) load() {
 	maps.Copy(r.runtimeChecks, s.Checks)
 	maps.Copy(r.states, s.States)
 	maps.Copy(r.files.reports, s.Reports)
+
 	if s.Results {
 		previous, _ := read[savedResults](&r.files.results, "checks start without results")
 		r.files.previous = &previous
 	}
+
+	// Replay the reports of ttl checks that came after the last save. They update the saved results
+	// only if both files are from the same save.
 	r.files.journal.id = s.Journal
 	for _, line := range r.files.journal.read() {
 		r.files.note(line.Check, line.Status, line.Output)
@@ -131,8 +139,10 @@ func (r *Registry) load() {
 func (r *Registry) publishedStates() map[string]state {
 	states := map[string]state{}
 	for id, i := range r.last {
-		s := state{Drain: i.Drain && !i.Updating && (id == "" || !r.last[""].Drain)}
-		// NodeMaintenance marks one that is inherited: from the node, or on the node from a Hold.
+		drainedWithNode := id != "" && r.last[""].Drain
+		s := state{Drain: i.Drain && !i.Updating && !drainedWithNode}
+
+		// NodeMaintenance marks a maintenance that is inherited: from the node, or on the node from a Hold.
 		if i.Status == service.Maintenance && (i.Results == nil || !i.Results.NodeMaintenance) {
 			s.Maintenance = true
 			s.Reason = i.Output
@@ -151,12 +161,15 @@ func (f *files) note(id string, status service.Status, output string) {
 	}
 }
 
-// journalReports reports whether the results of ttl checks are saved in the journal. The caller holds
-// files.mu.
+// journalReports appends the results of ttl checks to the journal. If it returns false, the caller
+// must save both files instead. The caller holds files.mu.
 func (r *Registry) journalReports(checks []Check) bool {
 	for _, c := range checks {
-		changed := r.files.reports[c.ID].Status != c.Result.Status
-		if r.drainedByLease(c.ServiceID) || !r.files.journal.add(c, changed) {
+		if r.drainedByLease(c.ServiceID) { // such results are not saved
+			return false
+		}
+		statusChanged := r.files.reports[c.ID].Status != c.Result.Status
+		if added := r.files.journal.add(c, statusChanged); !added {
 			return false
 		}
 		r.files.note(c.ID, c.Result.Status, c.Output)
@@ -164,15 +177,18 @@ func (r *Registry) journalReports(checks []Check) bool {
 	return true
 }
 
-// save writes both files, and empties the journal. The caller holds files.mu.
+// save writes the files of results and of services, and empties the journal. It returns only an
+// error of the file of services. The caller holds files.mu.
 func (r *Registry) save() error {
 	r.mu.Lock()
-	now := r.clone()
+	current := r.clone()
 	checks := r.results()
 	r.mu.Unlock()
-	if r.cfg.Path == "" && len(now.registered)+len(now.runtimeChecks)+len(now.states) == 0 {
+	if r.cfg.Path == "" && len(current.registered)+len(current.runtimeChecks)+len(current.states) == 0 {
 		return nil // a restart loses nothing that a client has set
 	}
+
+	// A saved report changes only with the status of its ttl check, not with each new output.
 	reports := map[string]report{}
 	for _, c := range checks {
 		if c.Type != definition.TypeTTL || c.Since.IsZero() {
@@ -183,11 +199,23 @@ func (r *Registry) save() error {
 			reports[c.ID] = report{c.Result.Status, c.Output}
 		}
 	}
-	journal := r.files.journal.next(len(reports) > 0)
-	r.saveResults(checks, journal)
-	content := saved{formatVersion, now.registered, now.runtimeChecks, now.states, reports, true, journal}
-	err := write(&r.files.services, content, len(now.configured)+len(now.registered)+len(now.states)+len(checks) == 0)
-	if err != nil { // it is unknown when the file gets the changed reports
+
+	journalID := r.files.journal.next(len(reports) > 0)
+	r.saveResults(checks, journalID)
+
+	content := saved{
+		Format:   formatVersion,
+		Services: current.registered,
+		Checks:   current.runtimeChecks,
+		States:   current.states,
+		Reports:  reports,
+		Results:  true,
+		Journal:  journalID,
+	}
+	empty := len(current.configured)+len(current.registered)+len(current.states)+len(checks) == 0
+	err := write(&r.files.services, content, empty)
+	if err != nil {
+		// It is unknown when the file gets the changed reports, so they must not count as saved.
 		maps.DeleteFunc(reports, func(id string, one report) bool { return one != r.files.reports[id] })
 	} else {
 		r.files.journal.restart()

@@ -20,7 +20,8 @@ const (
 	maxResolved     = 16 // addresses of one name
 )
 
-// trackHosts makes the host names of the services the keys of r.hosts.
+// trackHosts makes the host names of the services the keys of r.hosts, and wakes resolveHosts if one
+// of them is new.
 func (r *Registry) trackHosts(services []Service) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -34,7 +35,7 @@ func (r *Registry) trackHosts(services []Service) {
 		if !known {
 			select {
 			case r.newHost <- struct{}{}:
-			default:
+			default: // a signal is already pending
 			}
 		}
 	}
@@ -43,9 +44,13 @@ func (r *Registry) trackHosts(services []Service) {
 
 // resolveHosts keeps r.hosts up to date until ctx ends. Without host names it has no timer.
 func (r *Registry) resolveHosts(ctx context.Context) {
-	for retry := resolveRetry; ; {
+	retry := resolveRetry
+	for {
+		logErrors := retry == resolveRetry // only for the first of several failures in a row
+		hosts, failed := r.resolveAll(ctx, logErrors)
+
 		var again <-chan time.Time
-		switch hosts, failed := r.resolveAll(ctx, retry == resolveRetry); {
+		switch {
 		case failed:
 			again = time.After(retry)
 			retry = min(2*retry, resolveInterval)
@@ -53,6 +58,7 @@ func (r *Registry) resolveHosts(ctx context.Context) {
 			again = time.After(resolveInterval)
 			retry = resolveRetry
 		}
+
 		select {
 		case <-again:
 		case <-r.newHost:
@@ -63,17 +69,20 @@ func (r *Registry) resolveHosts(ctx context.Context) {
 	}
 }
 
-// resolveAll resolves the host names at the same time, and returns their number.
+// resolveAll resolves the host names at the same time. It returns their number, and whether any
+// lookup has failed.
 func (r *Registry) resolveAll(ctx context.Context, logErrors bool) (int, bool) {
 	r.mu.Lock()
 	hosts := slices.Collect(maps.Keys(r.hosts))
 	r.mu.Unlock()
+
 	errs := make([]error, len(hosts))
 	var running sync.WaitGroup
 	for i, host := range hosts {
 		running.Go(func() { errs[i] = r.resolve(ctx, host) })
 	}
 	running.Wait()
+
 	err := errors.Join(errs...)
 	if err != nil && logErrors && ctx.Err() == nil {
 		r.cfg.Log.Warn("cannot resolve the address of a service", "err", err)
@@ -81,14 +90,18 @@ func (r *Registry) resolveAll(ctx context.Context, logErrors bool) (int, bool) {
 	return len(hosts), err != nil
 }
 
-// resolve publishes the addresses of a host name. If the resolver fails, the last ones stay.
+// resolve looks up a host name, and publishes up to maxResolved of its addresses. If the resolver
+// fails, the last ones stay. If the name does not exist, they are removed. Both return the error.
 func (r *Registry) resolve(ctx context.Context, host string) error {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	found, err := r.cfg.Resolve(ctx, host)
-	if missing := (*net.DNSError)(nil); err != nil && (!errors.As(err, &missing) || !missing.IsNotFound) {
+	var dnsErr *net.DNSError
+	notFound := errors.As(err, &dnsErr) && dnsErr.IsNotFound
+	if err != nil && !notFound {
 		return err
 	}
+
 	for i, a := range found {
 		found[i] = a.Unmap().WithZone("")
 	}
@@ -99,6 +112,7 @@ func (r *Registry) resolve(ctx context.Context, host string) error {
 			addrs = append(addrs, a.String())
 		}
 	}
+
 	r.mu.Lock()
 	changed := !slices.Equal(r.hosts[host], addrs)
 	if changed {

@@ -44,26 +44,30 @@ func (r *Registry) Services() []Service {
 
 func (r *Registry) services() []Service { return r.servicesWith(r.results()) }
 
-// servicesWith is services with the results of all checks.
+// servicesWith returns all services, sorted by ID, with the state that follows from the given results
+// of all checks. The caller holds mu.
 func (r *Registry) servicesWith(checks []Check) []Service {
-	of := make(map[string][]Check, len(checks))
+	// Group the checks by service. Those of the node have the empty ID, and count for each service.
+	byService := make(map[string][]Check, len(checks))
 	for i := range checks {
-		if id := checks[i].ServiceID; of[id] == nil {
-			of[id] = checks[i : i+1 : i+1]
+		id := checks[i].ServiceID
+		if byService[id] == nil {
+			byService[id] = checks[i : i+1 : i+1] // a single check needs no allocation; append copies it
 		} else {
-			of[id] = append(of[id], checks[i])
+			byService[id] = append(byService[id], checks[i])
 		}
 	}
+
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(r.configured)), maps.Keys(r.registered))
 	slices.Sort(ids)
 	list := make([]Service, 0, len(ids))
 	for _, id := range slices.Compact(ids) {
 		s, _ := r.service(id)
 		_, configured := r.configured[id]
-		one := Service{Service: s, Configured: configured, Leases: len(r.leases[id]), Checks: of[id]}
+		one := Service{Service: s, Configured: configured, Leases: len(r.leases[id]), Checks: byService[id]}
 		one.Withheld = r.states[id].withholds() || r.states[""].withholds()
-		if len(of[""]) > 0 {
-			one.Checks = slices.Concat(of[id], of[""])
+		if len(byService[""]) > 0 {
+			one.Checks = slices.Concat(byService[id], byService[""])
 			slices.SortFunc(one.Checks, func(a, b Check) int { return strings.Compare(a.ID, b.ID) })
 		}
 		one.Instance = r.instance(s, one.Checks)
@@ -94,7 +98,10 @@ func (r *Registry) checksOf(s definition.Service) (checks []Check) {
 
 // A refresh visits all services. So after one, further results are collected for pausePerService
 // times their number, which keeps the cost of many results proportional to their number.
-const pausePerService, maxPause = 100 * time.Microsecond, 100 * time.Millisecond
+const (
+	pausePerService = 100 * time.Microsecond
+	maxPause        = 100 * time.Millisecond
+)
 
 // reported is the part of a result that instances show.
 type reported struct {
@@ -104,7 +111,8 @@ type reported struct {
 	timedOut bool
 }
 
-// Changed is check.Config.Changed. It publishes a single result at once.
+// Changed publishes a new result of a check, unless a refresh has already included it. Right after a
+// refresh, it first waits for further results. It is the function for check.Config.Changed.
 func (r *Registry) Changed(id string, result check.Result) {
 	r.publishing.Lock()
 	known := r.reported[id] == reported{result.Status, result.Output, result.Since, result.TimedOut()}
@@ -124,23 +132,28 @@ func (r *Registry) Refresh() {
 	r.saveSoon()
 }
 
-// refresh is Refresh for callers that hold publishing.
+// refresh builds all instances from the present results, and publishes them if they have changed.
+// The first call always publishes, and calls after Close never do. The caller holds publishing.
 func (r *Registry) refresh() {
 	r.mu.Lock()
 	checks := r.results()
 	services := r.servicesWith(checks)
 	node, hasNode := r.nodeRecord(checks)
 	r.mu.Unlock()
+
 	r.reported = make(map[string]reported, len(checks))
 	for i := range checks {
 		c := &checks[i]
 		r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
 	}
 	r.pauseEnd = time.Now().Add(min(time.Duration(len(services))*pausePerService, maxPause))
+
+	nextChange := r.damp(time.Now(), services)
+	r.refreshAt(nextChange)
+	r.trackHosts(services)
+
 	instances := slices.Grow([]service.Instance(nil), len(services))
 	last := make(map[string]service.Instance, len(services))
-	r.refreshAt(r.damp(time.Now(), services))
-	r.trackHosts(services)
 	if hasNode {
 		instances = append(instances, node)
 		last[""] = node
@@ -152,7 +165,11 @@ func (r *Registry) refresh() {
 	}
 	r.last = last
 	r.mu.Unlock()
-	if r.closed || r.started && slices.EqualFunc(instances, r.published, service.Instance.Equal) {
+
+	if r.closed {
+		return
+	}
+	if r.started && slices.EqualFunc(instances, r.published, service.Instance.Equal) {
 		return
 	}
 	r.published = instances
@@ -160,10 +177,12 @@ func (r *Registry) refresh() {
 	r.cfg.Publish(instances)
 }
 
-// restate is refresh for a report of a ttl check, which affects neither damping nor other services.
-// It reports false if a whole refresh is needed. The caller holds publishing.
-func (r *Registry) restate(c Check) bool {
+// refreshOne publishes only the instance of a ttl check that got a report. Such a report affects neither
+// damping nor other services. It returns false if a whole refresh is needed: for a check of the node,
+// or for an instance that needs a timer. The caller holds publishing.
+func (r *Registry) refreshOne(c Check) bool {
 	at, found := sort.Find(len(r.published), func(i int) int { return strings.Compare(c.ServiceID, r.published[i].ID) })
+
 	r.mu.Lock()
 	s, _ := r.service(c.ServiceID)
 	if !found || c.ServiceID == "" || r.closed || s.KeepCritical > 0 { // keep_critical needs a timer
@@ -171,12 +190,14 @@ func (r *Registry) restate(c Check) bool {
 		return false
 	}
 	i := r.instance(s, r.checksOf(s))
-	if i.TimedOut { // so does a timeout
+	if i.TimedOut { // keeping an instance that has timed out needs a timer, too
 		r.mu.Unlock()
 		return false
 	}
+
 	r.last[s.ID] = i
 	r.mu.Unlock()
+
 	r.reported[c.ID] = reported{c.Result.Status, c.Output, c.Since, c.TimedOut()}
 	if !i.Equal(r.published[at]) {
 		r.published = slices.Clone(r.published)
@@ -194,9 +215,12 @@ func (r *Registry) Close() {
 		return
 	}
 	r.closed = true
+
+	// The record of a node that is out of traffic stays. Otherwise the services of its tags would get
+	// traffic until the member has left.
 	var kept []service.Instance
 	if len(r.published) > 0 && r.published[0].ID == "" && !r.published[0].Available() {
-		kept = r.published[:1:1] // or the services of tags would get traffic until the member has left
+		kept = r.published[:1:1]
 	}
 	r.cfg.Publish(kept)
 }
@@ -208,10 +232,12 @@ func (r *Registry) Closed() bool {
 	return r.closed
 }
 
-// instance combines a definition, the results of its checks, and the orders of operators. The caller holds mu.
+// instance returns a service as it is published. Its status is the worst of its checks, unless a
+// rollout has evicted it, or it is in maintenance. In r.states, the empty ID stands for the node.
+// The caller holds mu.
 func (r *Registry) instance(s definition.Service, checks []Check) service.Instance {
 	last, known := r.last[s.ID]
-	known = known && last.Name == s.Name
+	known = known && last.Name == s.Name // the ID may have belonged to another service
 	i := service.Instance{
 		ID:       s.ID,
 		Name:     s.Name,
@@ -224,10 +250,14 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		Flapping: last.Flapping,
 		Resolved: r.hosts[s.Address],
 	}
+
+	// The first check with the worst status gives the instance its status and output.
 	for _, c := range checks {
 		status := c.Result.Status
 		output := c.Name + ": " + check.Shorten(c.Output, maxOutput)
 		if c.Since.IsZero() {
+			// The check has no result yet. If it ran before a quick restart of the agent, it does not
+			// make the instance worse than it was then.
 			output = c.Name + ": " + noResult
 			if known && status.Worse(last.Status) && r.resumed[c.ID] {
 				status = last.Status
@@ -241,13 +271,18 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 			i.Output = output
 		}
 	}
+
 	if r.leases[s.ID].evict() && i.Status != service.Critical {
 		i.Status = service.Critical
 		i.Output = "the candidate of a rollout has failed"
 	}
+
+	// Maintenance overrides any status. Of several kinds, the last one below gives the reason.
 	maintain := func(order state, code service.MaintenanceCode) {
 		if order.Maintenance {
-			i.Status, i.MaintenanceCode, i.Output = service.Maintenance, code, check.Shorten(order.Reason, maxOutput)
+			i.Status = service.Maintenance
+			i.MaintenanceCode = code
+			i.Output = check.Shorten(order.Reason, maxOutput)
 		}
 	}
 	maintain(r.hold, service.AwaitsHandlers)
@@ -256,15 +291,20 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	}
 	maintain(r.states[""], service.ByOperator)
 	maintain(r.states[s.ID], service.ByOperator)
+
 	i.Since = last.Since
 	if !known || last.Status != i.Status {
 		i.Since = time.Now().UTC().Truncate(time.Second)
 	}
+
+	// A critical instance may stay as a last resort: by keep_critical, or if it has only timed out.
 	i.KeepCritical = known && keepCritical(s, last, i) && !r.unmeasured(checks)
 	r.keepTimedOut(&i, s, checks)
+
 	i.Updating = i.Status != service.Maintenance && r.updating(s, last, known)
 	s.Weights.Apply(&i)
-	describe(&i, s, checks, last, i.Status == service.Maintenance && !r.states[s.ID].Maintenance)
+	inheritedMaintenance := i.Status == service.Maintenance && !r.states[s.ID].Maintenance
+	describe(&i, s, checks, last, inheritedMaintenance)
 	return i
 }
 
@@ -272,11 +312,17 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 // if that is known. The caller holds mu.
 func (r *Registry) updating(s definition.Service, last service.Instance, known bool) bool {
 	ls := r.leases[s.ID]
-	if !ls.drain() || slices.ContainsFunc(ls, func(l *Lease) bool { return l.ordered }) || r.states[s.ID].Drain || r.states[""].Drain {
+	if !ls.drain() {
 		return false
 	}
+	leaseForOperator := slices.ContainsFunc(ls, func(l *Lease) bool { return l.forOperator })
+	if leaseForOperator || r.states[s.ID].Drain || r.states[""].Drain {
+		return false
+	}
+
 	if known {
-		return last.Updating || last.Available() && last.Weight > 0
+		hadTraffic := last.Available() && last.Weight > 0
+		return last.Updating || hadTraffic
 	}
 	for _, other := range r.last { // the program has registered with a new ID
 		if other.Name == s.Name && other.Updating {

@@ -47,18 +47,23 @@ func (j *journal) read() (lines []journalLine) {
 	return lines
 }
 
-// add reports whether the result is saved. With durable, it survives a power failure.
+// add appends the result of a check, and reports whether it is saved. With durable, the line survives
+// a power failure. After an error, the journal stays closed until the next save.
 func (j *journal) add(c Check, durable bool) bool {
 	if !j.open || j.size > maxJournal {
 		return false
 	}
 	line, err := json.Marshal(journalLine{j.id, c.ID, resultOf(c)})
-	j.open = err == nil && atomicfile.Append(j.path, append(line, '\n'), 0o600, durable) == nil
+	if err == nil {
+		err = atomicfile.Append(j.path, append(line, '\n'), 0o600, durable)
+	}
+	j.open = err == nil
 	j.size += len(line) + 1
 	return j.open
 }
 
-// next closes the journal, and returns the ID for a save.
+// next closes the journal, and returns the ID for a save, or "" if no journal is needed. An ID
+// without lines is used again.
 func (j *journal) next(needed bool) string {
 	j.open = false
 	if !needed {

@@ -20,7 +20,7 @@ type Lease struct {
 	ids, names    []string
 	drain, shared bool
 	evicted       bool
-	ordered       bool // see ForOperator
+	forOperator   bool // the drain counts as that of an operator
 }
 
 // leases are those of one service, oldest first.
@@ -50,7 +50,7 @@ func (r *Registry) DrainUntilExit(ids []string) {
 	r.mu.Lock()
 	l := r.addLease(ids)
 	l.shared = true
-	l.ordered = true
+	l.forOperator = true
 	r.mu.Unlock()
 	l.Drain(true)
 }
@@ -72,15 +72,20 @@ func (r *Registry) extendLeases(before settings) {
 	if len(r.leases) == 0 {
 		return
 	}
+
 	var all leases
 	for _, ls := range r.leases {
 		all = append(all, ls...)
 	}
+
 	for id, s := range r.all() {
 		_, configured := before.configured[id]
 		_, registered := before.registered[id]
+		if configured || registered {
+			continue
+		}
 		for _, l := range all {
-			if !configured && !registered && slices.Contains(l.names, s.Name) && !slices.Contains(l.ids, id) {
+			if slices.Contains(l.names, s.Name) && !slices.Contains(l.ids, id) {
 				l.ids = append(l.ids, id)
 				r.leases[id] = append(r.leases[id], l)
 			}
@@ -113,7 +118,7 @@ func (l *Lease) Share(on bool) {
 func (l *Lease) ForOperator() {
 	l.r.mu.Lock()
 	defer l.r.mu.Unlock()
-	l.ordered = true
+	l.forOperator = true
 }
 
 // Drain starts or ends the drain of the lease, and publishes the result.

@@ -18,7 +18,8 @@ const (
 	// maxSyncs is how many new statuses of a batch go to the journal, each with its own sync.
 	maxSyncs = 4
 	// SlowSave reports a write that takes slowSave or longer, until slowMemory after its end.
-	slowSave, slowMemory = time.Second, time.Minute
+	slowSave   = time.Second
+	slowMemory = time.Minute
 )
 
 var errSlowDisk = fmt.Errorf("%w: the disk is slow, and the agent is still saving it", atomicfile.ErrNotSaved)
@@ -26,25 +27,27 @@ var errSlowDisk = fmt.Errorf("%w: the disk is slow, and the agent is still savin
 // queue has the changes that wait for the disk.
 type queue struct {
 	mu      sync.Mutex
-	next    *batch    // nil if nothing waits
-	began   time.Time // of the present write; zero if there is no goroutine
-	slow    time.Duration
-	slowEnd time.Time // of the last write that was slow
+	next    *batch        // nil if nothing waits
+	began   time.Time     // of the present write; zero if there is no goroutine
+	slow    time.Duration // how long the last slow write took
+	slowEnd time.Time     // when that write ended
 }
 
 // batch is the changes of one write. Read its errors after done is closed.
 type batch struct {
 	whole   bool             // both files must be written
-	err     error            // of that
-	reports map[string]error // by ID of the ttl check
+	err     error            // the result of writing both files
+	reports map[string]error // the ttl checks to save, by ID, each with the error for its client
 	done    chan struct{}
 }
 
-// enqueue orders a save of the result of a ttl check, or with "" of everything.
+// enqueue adds the result of a ttl check to the next write, and returns the batch of that write. An
+// empty checkID requests a save of everything.
 func (r *Registry) enqueue(checkID string) *batch {
 	q := &r.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	if q.next == nil {
 		q.next = &batch{reports: map[string]error{}, done: make(chan struct{})}
 	}
@@ -53,6 +56,8 @@ func (r *Registry) enqueue(checkID string) *batch {
 	} else {
 		q.next.reports[checkID] = nil
 	}
+
+	// Start the writing goroutine, unless it is running. It ends when the queue is empty.
 	if q.began.IsZero() {
 		q.began = time.Now()
 		go func() {
@@ -82,7 +87,8 @@ func (q *queue) take() (b *batch) {
 	return b
 }
 
-// await reports whether the write has ended within the limit.
+// await calls the applied functions, and waits for the write. It reports whether the write has ended
+// within the limit.
 func (b *batch) await(applied []Applied, limit time.Duration) bool {
 	for _, f := range applied {
 		f()
@@ -95,12 +101,15 @@ func (b *batch) await(applied []Applied, limit time.Duration) bool {
 	}
 }
 
+// saveBatch writes a batch, and wakes the clients that wait for it. Reports of ttl checks go to the
+// journal if few of them change a status. Otherwise, or if the journal fails, it writes both files.
 func (r *Registry) saveBatch(b *batch) {
 	defer close(b.done)
 	r.files.mu.Lock()
 	defer r.files.mu.Unlock()
+
 	var reported []Check
-	var changed []string
+	var statusChanged []string
 	r.mu.Lock()
 	for id := range b.reports {
 		c, found := r.check(id)
@@ -109,15 +118,21 @@ func (r *Registry) saveBatch(b *batch) {
 		}
 		reported = append(reported, c)
 		if r.files.reports[id].Status != c.Result.Status {
-			changed = append(changed, id)
+			statusChanged = append(statusChanged, id)
 		}
 	}
 	r.mu.Unlock()
-	if !b.whole && len(changed) <= maxSyncs && r.journalReports(reported) {
-		return
+
+	if !b.whole && len(statusChanged) <= maxSyncs {
+		if journaled := r.journalReports(reported); journaled {
+			return
+		}
 	}
+
+	// Only reports with a new status get the error. The others just extend a deadline, and a
+	// deadline that is not saved only ends earlier.
 	b.err = r.save()
-	for _, id := range changed { // a deadline that is not saved only ends earlier
+	for _, id := range statusChanged {
 		b.reports[id] = b.err
 	}
 }

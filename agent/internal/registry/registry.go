@@ -1,5 +1,6 @@
-// Package registry has the services of this agent: those of its configuration files, and those that were registered at run time. It
-// combines the results of their health checks to the state of each instance, and publishes the instances.
+// Package registry has the services of this agent: those of its configuration files, and those that
+// were registered at run time. It combines the results of their health checks to the state of each
+// instance, and publishes the instances.
 package registry
 
 import (
@@ -53,8 +54,9 @@ type Config struct {
 	// Admit receives all instances as they would be after a registration or reload. An error refuses
 	// the change. It must not call the registry. Optional.
 	Admit func([]service.Instance) error
-	// Before are the instances that this agent published in its last run. They keep their state until their checks have results, so
-	// that a quick restart of the agent does not take services out of traffic.
+	// Before are the instances that this agent published in its last run. They keep their state until
+	// their checks have results, so that a quick restart of the agent does not take services out of
+	// traffic.
 	Before []service.Instance
 	// Address is that of the member, for checks that name no host.
 	Address string
@@ -78,7 +80,7 @@ type Registry struct {
 
 	mu sync.Mutex
 	settings
-	sortedChecks []definition.Check // allChecks, except during a change of the settings
+	sortedChecks []definition.Check // the cached result of allChecks; nil during a change of the settings
 	// resumed has the checks of the last run that still lack a result. Until they have one, their
 	// instances keep the status of Config.Before.
 	resumed map[string]bool
@@ -86,11 +88,11 @@ type Registry struct {
 	flaps   map[string]flaps            // by ID of the service
 	hosts   map[string][]string         // IP addresses by host name
 	leases  map[string]leases           // by ID of the service
-	hold    state                       // see Hold
-	held    map[string]state            // by name of the service; see HoldService
+	hold    state                       // the unsaved maintenance of the node, from Hold
+	held    map[string]state            // the same by name of the service, from HoldService
 	absent  bool                        // this run began after an absence; see absence.go
 
-	replaced map[string]time.Time // by ID of the service; see NoteTakeovers
+	replaced map[string]time.Time // by ID: when another instance may have taken over as the primary
 
 	lastPause time.Time // when the agent last continued after more than maxAbsence
 
@@ -98,7 +100,7 @@ type Registry struct {
 	published       []service.Instance
 	started, closed bool
 	reported        map[string]reported // the results of the last refresh, by check
-	pauseEnd        time.Time           // see pausePerService
+	pauseEnd        time.Time           // until then, new results are collected for one refresh
 
 	files files
 	queue queue
@@ -114,7 +116,13 @@ type settings struct {
 }
 
 func (s settings) clone() settings {
-	return settings{maps.Clone(s.configured), s.nodeChecks, maps.Clone(s.registered), maps.Clone(s.runtimeChecks), maps.Clone(s.states)}
+	return settings{
+		configured:    maps.Clone(s.configured),
+		nodeChecks:    s.nodeChecks,
+		registered:    maps.Clone(s.registered),
+		runtimeChecks: maps.Clone(s.runtimeChecks),
+		states:        maps.Clone(s.states),
+	}
 }
 
 // state is what an operator has ordered for a service, or with an empty ID for all services of the node.
@@ -145,6 +153,7 @@ func New(cfg Config) *Registry {
 		newHost: make(chan struct{}, 1),
 		due:     time.NewTimer(0),
 	}
+
 	for _, i := range cfg.Before {
 		r.last[i.ID] = i
 		r.hosts[i.Address] = i.Resolved
@@ -167,21 +176,24 @@ func (r *Registry) Start(checks Checks) {
 	}
 }
 
-// Configure replaces the services and node checks of the configuration files. They win over registered ones with the same ID,
-// which are deleted. After Start, Config.Admit can refuse the change.
+// Configure replaces the services and node checks of the configuration files. They win over registered
+// ones with the same ID, which are deleted. After Start, Config.Admit can refuse the change.
 func (r *Registry) Configure(services []definition.Service, checks []definition.Check) error {
 	err := r.apply(nil, func() error {
 		before := r.all()
 		r.configured = make(map[string]definition.Service, len(services))
-		r.nodeChecks, checks = checks, slices.Clone(checks)
+		r.nodeChecks = checks
+		fileChecks := slices.Clone(checks)
 		for _, s := range services {
 			s = s.WithWorkerCheck()
 			r.configured[s.ID] = s
 			delete(r.registered, s.ID)
-			checks = append(checks, s.Checks...)
+			fileChecks = append(fileChecks, s.Checks...)
 		}
-		taken := make(map[string]bool, len(checks))
-		for _, c := range checks {
+
+		// Delete the registered checks whose IDs the files use.
+		taken := make(map[string]bool, len(fileChecks))
+		for _, c := range fileChecks {
 			delete(r.runtimeChecks, c.ID)
 			taken[c.ID] = true
 		}
@@ -204,9 +216,13 @@ type Applied func()
 // apply makes a change and saves it. If only the save fails, the change stays in effect, so that a
 // host with a full disk can be taken out of traffic. The error then wraps atomicfile.ErrNotSaved.
 func (r *Registry) apply(applied []Applied, change func() error) error {
-	if err := r.commit(change); err != nil || r.checks == nil {
+	if err := r.commit(change); err != nil {
 		return err
 	}
+	if r.checks == nil { // nothing is saved before Start
+		return nil
+	}
+
 	b := r.enqueue("")
 	if !b.await(applied, saveWait) {
 		return errSlowDisk
@@ -219,22 +235,30 @@ func (r *Registry) apply(applied []Applied, change func() error) error {
 func (r *Registry) commit(change func() error) error {
 	r.publishing.Lock()
 	defer r.publishing.Unlock()
+
 	r.mu.Lock()
 	before := r.clone()
 	sorted := r.sortedChecks
-	r.sortedChecks = nil
-	err := change()
-	if err != nil {
-		r.settings, r.sortedChecks = before, sorted
-	} else if r.sortedChecks = r.allChecks(); r.checks != nil {
+	r.sortedChecks = nil // so that allChecks shows the new settings during the change
+	if err := change(); err != nil {
+		r.settings = before
+		r.sortedChecks = sorted
+		r.mu.Unlock()
+		return err
+	}
+
+	// r.checks is nil before Start. Until then, nothing runs or is published.
+	r.sortedChecks = r.allChecks()
+	if r.checks != nil {
 		r.extendLeases(before)
 		r.checks.Set(r.sortedChecks)
 	}
 	r.mu.Unlock()
-	if err == nil && r.checks != nil {
+
+	if r.checks != nil {
 		r.refresh()
 	}
-	return err
+	return nil
 }
 
 // admit asks whether the services can be published, if they differ from before. The caller holds mu.
@@ -271,17 +295,19 @@ func (r *Registry) renew(checks ...definition.Check) {
 	}
 }
 
-// Register adds a service, or replaces one with the same ID. Without replaceChecks, checks that are not in the new definition stay.
+// Register adds a service, or replaces one with the same ID. Without replaceChecks, checks that are
+// not in the new definition stay.
 func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ...Applied) error {
 	return r.apply(applied, func() error {
 		if _, ok := r.configured[s.ID]; ok {
 			return fmt.Errorf("service %q is defined in a configuration file; change it there", s.ID)
 		}
 		for _, c := range s.Checks {
-			if err := r.available(c); err != nil {
+			if err := r.checkIDFree(c); err != nil {
 				return err
 			}
 		}
+
 		before := r.all()
 		given := s.Checks
 		s.Checks = slices.Clone(given)
@@ -292,6 +318,7 @@ func (r *Registry) Register(s definition.Service, replaceChecks bool, applied ..
 				}
 			}
 		}
+
 		r.registered[s.ID] = s
 		if err := r.admit(before); err != nil {
 			return err
@@ -329,6 +356,7 @@ func (r *Registry) Drain(id string, on bool, applied ...Applied) error {
 	return r.order(id, applied, func(s *state) { s.Drain = on })
 }
 
+// order changes and saves what an operator has ordered for a service, or for the node if id is empty.
 func (r *Registry) order(id string, applied []Applied, change func(*state)) error {
 	return r.apply(applied, func() error {
 		if _, ok := r.service(id); !ok && id != "" {
@@ -352,15 +380,18 @@ func (r *Registry) UpdateCheck(id string, status service.Status, output string, 
 	if err != nil || r.cfg.Path == "" {
 		return err
 	}
+
 	wait := min(saveWait, c.TTL/4)
-	late := errSlowDisk
-	if status == before { // a deadline that is not saved only ends earlier
+	timeoutErr := errSlowDisk
+	if status == before {
+		// The report only extends the deadline. If that is not saved, it only ends earlier.
 		wait = min(wait, deadlineWait)
-		late = nil
+		timeoutErr = nil
 	}
+
 	b := r.enqueue(id)
 	if !b.await(applied, wait) {
-		return late
+		return timeoutErr
 	}
 	return b.reports[id]
 }
@@ -375,13 +406,19 @@ func (r *Registry) update(id string, status service.Status, output string) (Chec
 	r.mu.Lock()
 	c, _ := r.check(id)
 	r.mu.Unlock()
-	if last := r.reported[id]; (last.status != c.Result.Status || last.since.IsZero()) && !r.restate(c) {
+
+	last := r.reported[id]
+	alreadyPublished := last.status == c.Result.Status && !last.since.IsZero()
+	if alreadyPublished {
+		return c, nil
+	}
+	if done := r.refreshOne(c); !done {
 		r.refresh()
 	}
 	return c, nil
 }
 
-// service finds a definition. The caller holds mu, as for all methods below but Refresh, Services and Expire.
+// service finds a definition. The caller holds mu, as for all methods below but Expire.
 func (r *Registry) service(id string) (definition.Service, bool) {
 	if s, ok := r.configured[id]; ok {
 		return s, true
@@ -424,10 +461,7 @@ func (r *Registry) Expire(now time.Time) {
 	err := r.commit(func() error {
 		before := len(r.registered)
 		for _, c := range r.results() {
-			_, registered := r.registered[c.ServiceID]
-			if limit := c.DeregisterCriticalServiceAfter; registered && limit > 0 && r.leases[c.ServiceID] == nil &&
-				c.Result.Status == service.Critical && !c.Since.IsZero() &&
-				min(now.Sub(c.Since), now.Sub(c.Skipped), now.Sub(r.lastPause)) > limit {
+			if r.requiresDeregistration(c, now) {
 				delete(r.registered, c.ServiceID)
 				delete(r.states, c.ServiceID)
 				r.cfg.Log.Warn("deregistered a service whose check stayed critical", "service", c.ServiceID)
@@ -443,4 +477,21 @@ func (r *Registry) Expire(now time.Time) {
 	}
 }
 
+// requiresDeregistration reports whether a check has been critical for too long. Services from
+// configuration files, and services with a lease, are never deregistered.
+func (r *Registry) requiresDeregistration(c Check, now time.Time) bool {
+	_, registered := r.registered[c.ServiceID]
+	limit := c.DeregisterCriticalServiceAfter
+	if !registered || limit <= 0 || r.leases[c.ServiceID] != nil {
+		return false
+	}
+	if c.Result.Status != service.Critical || c.Since.IsZero() {
+		return false
+	}
+
+	criticalFor := min(now.Sub(c.Since), now.Sub(c.Skipped), now.Sub(r.lastPause))
+	return criticalFor > limit
+}
+
+// errUnchanged makes commit return without a refresh.
 var errUnchanged = errors.New("nothing to change")

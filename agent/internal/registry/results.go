@@ -43,7 +43,13 @@ type savedResult struct {
 // saveResults writes the file of results. A failure is logged and repeated, but fails no request:
 // results that are not saved expire. The caller holds files.mu.
 func (r *Registry) saveResults(checks []Check, journal string) {
-	content := savedResults{formatVersion, time.Now(), make(map[string]savedResult, len(checks)), journal, r.cfg.Boot}
+	content := savedResults{
+		Format:  formatVersion,
+		Time:    time.Now(),
+		Checks:  make(map[string]savedResult, len(checks)),
+		Journal: journal,
+		Boot:    r.cfg.Boot,
+	}
 	for _, c := range checks {
 		if r.drainedByLease(c.ServiceID) { // after a crash, the service may have changed since this result
 			continue
@@ -60,10 +66,11 @@ func resultOf(c Check) savedResult {
 	return savedResult{c.ServiceID, c.Type, c.Result.Status, c.Output, c.Since, c.Expires, c.Successes, c.Failures}
 }
 
+// saveSoon makes keepResults save the results. It never blocks.
 func (r *Registry) saveSoon() {
 	select {
 	case r.files.due <- struct{}{}:
-	default:
+	default: // a save is already due, or there is no file
 	}
 }
 
@@ -74,6 +81,8 @@ func (r *Registry) keepResults(ctx context.Context) {
 	}
 	tick := time.NewTicker(resultsInterval)
 	defer tick.Stop()
+
+	// After a save for a change, due is nil for savePause, so that further changes wait.
 	due := r.files.due
 	var paused <-chan time.Time
 	for {
@@ -86,19 +95,22 @@ func (r *Registry) keepResults(ctx context.Context) {
 		case <-due:
 			due = nil
 			paused = time.After(savePause)
-		case <-tick.C:
+		case <-tick.C: // save without a change, to record the time
 		}
 		r.enqueue("") // a failure is logged and repeated
 	}
 }
 
-// restoreResults gives the checks their results of the last run. The caller holds mu.
+// restoreResults gives the checks their results of the last run, and decides whether the agent was
+// absent since then. After an absence, only ttl checks keep their results, because the agent cannot
+// run them again. The caller holds mu.
 func (r *Registry) restoreResults() {
 	previous := r.files.previous
 	r.resumed = map[string]bool{}
 	r.files.previous = nil
+
 	if previous == nil {
-		// Earlier releases did not save results. An upgrade must not interrupt services.
+		// Earlier versions did not save results. An upgrade must not interrupt services.
 		for _, c := range r.allChecks() {
 			r.resumed[c.ID] = c.Type != definition.TypeTTL
 		}
@@ -107,54 +119,77 @@ func (r *Registry) restoreResults() {
 		}
 		return
 	}
+
 	now := time.Now()
 	recent := now.Sub(previous.Time).Abs() <= maxResultAge
 	r.absent = len(r.allChecks()) > 0 && (!recent || r.wasAbsent(now, previous))
 	for _, c := range r.allChecks() {
-		last, found := previous.Checks[c.ID]
-		ttl := c.Type == definition.TypeTTL
-		if r.absent && !ttl {
+		if r.absent && c.Type != definition.TypeTTL {
 			r.checks.Discard(c.ID)
 		}
-		if !recent { // what was published is as old
+
+		// The instances of the last run are as old as its results. A check of the node affects all.
+		if !recent {
 			delete(r.last, c.ServiceID)
 			if c.ServiceID == "" {
 				clear(r.last)
 			}
 		}
-		if found && (last.Service != c.ServiceID || last.Type != c.Type) {
-			continue
+
+		if recent || c.Type == definition.TypeTTL {
+			r.restoreResult(c, previous, now)
 		}
-		if report, ok := r.files.reports[c.ID]; ok && ttl && (!found || report.Status.Worse(last.Status)) {
-			last.Status, last.Output, last.Since, found = report.Status, report.Output, cmp.Or(previous.Time, now), true // after a power failure
-		}
-		if !found || !recent && !ttl {
-			continue
-		}
-		if last.Status == service.Critical && !last.Since.IsZero() {
-			r.noteFailure(c.ServiceID, last.Since)
-			last.Since = now // the time without an agent does not count for deregistration
-		}
-		if r.absent && !ttl {
-			continue
-		}
-		r.resumed[c.ID] = !ttl
-		r.checks.Restore(c.ID, check.Result{
-			Status:    last.Status,
-			Output:    last.Output,
-			Since:     last.Since,
-			Expires:   last.Expires,
-			Successes: last.Successes,
-			Failures:  last.Failures,
-		})
 	}
+}
+
+// restoreResult gives one check its saved result, if there is one. After an absence, a check that the
+// agent runs gets none, and only the time of its failure is recorded. The caller holds mu.
+func (r *Registry) restoreResult(c definition.Check, previous *savedResults, now time.Time) {
+	ttl := c.Type == definition.TypeTTL
+	last, found := previous.Checks[c.ID]
+	if found && (last.Service != c.ServiceID || last.Type != c.Type) {
+		return // the ID belonged to another check
+	}
+
+	// The file of results is not synced, but the reports of ttl checks are. After a power failure,
+	// the result can be missing, or better than the last report.
+	if report, ok := r.files.reports[c.ID]; ok && ttl {
+		if !found || report.Status.Worse(last.Status) {
+			last.Status = report.Status
+			last.Output = report.Output
+			last.Since = cmp.Or(previous.Time, now)
+			found = true
+		}
+	}
+	if !found {
+		return
+	}
+
+	if last.Status == service.Critical && !last.Since.IsZero() {
+		r.noteFailure(c.ServiceID, last.Since)
+		last.Since = now // the time without an agent does not count for deregistration
+	}
+	if r.absent && !ttl {
+		return
+	}
+
+	r.resumed[c.ID] = !ttl
+	r.checks.Restore(c.ID, check.Result{
+		Status:    last.Status,
+		Output:    last.Output,
+		Since:     last.Since,
+		Expires:   last.Expires,
+		Successes: last.Successes,
+		Failures:  last.Failures,
+	})
 }
 
 // noteFailure corrects instances whose last run was killed before it had saved them as critical.
 // Otherwise keep_critical would count from this start. An empty ID means all. The caller holds mu.
 func (r *Registry) noteFailure(id string, since time.Time) {
 	for _, i := range r.last {
-		if (id == "" || i.ID == id) && (i.Status == service.Passing || i.Status == service.Warning) {
+		selected := id == "" || i.ID == id
+		if selected && healthy(i.Status) {
 			i.Status = service.Critical
 			i.Since = since.UTC().Truncate(time.Second)
 			i.KeepCritical = true

@@ -30,12 +30,14 @@ func takeovers(old, next *view.Snapshot, services map[string]bool) map[string][]
 	return found
 }
 
-// mayBePromoted compares two states of an instance. was is the zero value if it is new. lost means that
-// its member has just failed.
+// mayBePromoted reports whether an instance may have become the primary between two of its states. was
+// is the zero value if the instance is new. lost means that its member has just failed.
 func mayBePromoted(was, is service.Instance, lost bool) bool {
-	if is.Available() { // some failover tools move a tag
-		return !was.Available() && !was.TimedOut || !slices.Equal(was.Tags, is.Tags)
+	if is.Available() {
+		becameAvailable := !was.Available() && !was.TimedOut
+		return becameAvailable || !slices.Equal(was.Tags, is.Tags) // some failover tools move a tag
 	}
+
 	// A standby may have served without this agent seeing it. One that an update has drained has not, and
 	// the other instances are most likely to be overloaded then.
 	standby := was.Status == service.Critical && !was.TimedOut && !was.Drain

@@ -10,14 +10,16 @@ import (
 )
 
 // A timeout alone does not empty a service. The agent of the instance decides that, and publishes it as
-// KeepCritical. So readers need no memory: those that restart, and earlier releases, answer alike.
+// KeepCritical. So readers need no memory: those that restart, and earlier versions, answer alike.
 
 // timeoutKeep is how long after its last pass such an instance can get traffic. In a burst of requests,
 // the checks wait in the queues of all instances at once, and slow answers would turn into an outage
 // (TestHangingInstances).
 const timeoutKeep = 5 * time.Minute
 
-// keepTimedOut applies the rule to an instance that has its status. The caller holds mu.
+// keepTimedOut marks a critical instance whose checks have only timed out. It keeps the instance as a
+// last resort for timeoutKeep, unless another one may have taken over since its last pass. This does
+// not apply if the definition sets keep_critical, or after an eviction. The caller holds mu.
 func (r *Registry) keepTimedOut(i *service.Instance, s definition.Service, checks []Check) {
 	if i.Status != service.Critical || s.KeepCritical > 0 || s.KeepNever || r.leases[s.ID].evict() {
 		return
@@ -34,6 +36,7 @@ func passedBeforeTimeouts(checks []Check) (passed time.Time) {
 	for _, c := range checks {
 		switch {
 		case c.Result.Status != service.Critical:
+			// Only critical checks count.
 		case !c.TimedOut() || c.ServiceID == "":
 			return time.Time{}
 		case passed.IsZero() || c.Passed.Before(passed):
@@ -51,7 +54,7 @@ func (s *Service) keptUntil() time.Time {
 	return s.Instance.Since.Add(s.KeepCritical)
 }
 
-// NoteTakeovers ends the rule for each instance that another one may have replaced between two views,
+// NoteTakeovers stops keeping each instance that another one may have replaced between two views,
 // until it passes again. That includes instances that are not critical yet: a replica can be promoted
 // before the check of its primary times out. applies selects services by their names in lower case.
 func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service string) bool) {
@@ -65,12 +68,18 @@ func (r *Registry) NoteTakeovers(old, next *view.Snapshot, applies func(service 
 	if len(services) == 0 {
 		return
 	}
-	if found := takeovers(old, next, services); len(found) > 0 && r.replace(names, found) {
+
+	found := takeovers(old, next, services)
+	if len(found) == 0 {
+		return
+	}
+	if affectsKept := r.recordTakeovers(names, found); affectsKept {
 		r.Refresh()
 	}
 }
 
-// keepable returns the names in lower case of the services whose checks can time out by the rule, by ID.
+// keepable returns the services that can be kept after timeouts, because a check connects to the
+// instance itself. It maps their IDs to their names in lower case.
 func (r *Registry) keepable() map[string]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -87,17 +96,19 @@ func (r *Registry) keepable() map[string]string {
 	return names
 }
 
-// replace records takeovers for a result of keepable. It reports whether a kept instance is among them.
-func (r *Registry) replace(names map[string]string, found map[string][]takeover) (kept bool) {
+// recordTakeovers records takeovers for a result of keepable. It reports whether a kept instance is among them.
+func (r *Registry) recordTakeovers(names map[string]string, found map[string][]takeover) (kept bool) {
 	r.publishing.Lock() // or a refresh in progress could publish an instance that last lacks
 	defer r.publishing.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	replaced := make(map[string]time.Time, len(names))
 	for id, name := range names {
 		replaced[id] = r.replaced[id]
 		for _, by := range found[name] {
-			if !by.local || by.id != id {
+			byItself := by.local && by.id == id
+			if !byItself {
 				replaced[id] = time.Now()
 				kept = kept || r.last[id].KeepCritical
 				break
