@@ -33,22 +33,22 @@ const packageConfig = "/etc/gossip/lbsync.hcl"
 
 // options are the flags and arguments of all commands.
 type options struct {
-	config    []string
-	logLevel  string
-	logFormat string
-	format    string
-	timeout   time.Duration
-	target    string
-	from      string
-	set       string
-	length    time.Duration // -for
-	noReload  bool
-	dryRun    bool
-	live      bool
-	check     bool
-	ahead     bool
-	setup     setup.Request
-	args      []string
+	config       []string
+	logLevel     string
+	logFormat    string
+	format       string
+	timeout      time.Duration
+	target       string
+	from         string
+	set          string
+	overrideTime time.Duration // -for
+	noReload     bool
+	dryRun       bool
+	live         bool
+	check        bool
+	ahead        bool
+	setup        setup.Request
+	args         []string
 }
 
 // invocation is a valid command line with its configuration.
@@ -68,13 +68,16 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	code := exitError
 	cmd, opt, err := parse(args)
 	if err == nil {
-		if cmd.name == "run" { // also for its last error, which must not keep it from exiting
+		if cmd.name == "run" {
+			// The daemon's last error also goes through the queue, so that a blocked standard error
+			// cannot keep it from exiting.
 			log := queueLog(stderr, opt.logFormat)
 			defer log.Close(logWait)
 			stderr = log
 		}
 		code, err = dispatch(ctx, cmd, opt, stdout, stderr)
 	}
+
 	if err != nil {
 		for line := range strings.Lines(explain(err, os.Geteuid())) {
 			_, _ = fmt.Fprintf(stderr, "gossip-lbsync: %s\n", strings.TrimSuffix(line, "\n"))
@@ -97,10 +100,13 @@ func explain(err error, uid int) string {
 	return err.Error()
 }
 
+// dispatch runs a command, and returns its exit code. Unless the command is standalone, it first
+// loads the configuration, and reduces it to the target that -target names.
 func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writer) (int, error) {
 	if cmd.standalone {
 		return cmd.run(ctx, invocation{nil, opt, stdout, stderr})
 	}
+
 	var err error
 	if opt.config, err = configPaths(cmd.name, opt.config, packageConfig); err != nil {
 		return exitError, err
@@ -109,6 +115,7 @@ func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writ
 	if err != nil {
 		return exitError, err
 	}
+
 	services, targets := configuredNames(cfg)
 	if opt.target != "" {
 		cfg.Targets = slices.DeleteFunc(cfg.Targets, func(t config.Target) bool { return t.ID() != opt.target })
@@ -116,9 +123,13 @@ func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writ
 			return exitError, fmt.Errorf("unknown target %q%s", opt.target, flags.Suggest(opt.target, targets))
 		}
 	}
+
 	code, err := cmd.run(ctx, invocation{cfg, opt, stdout, stderr})
-	// Only the running process can reject a name, because its configuration may be older.
-	if names := cmd.subjects(services, targets); err != nil && len(opt.args) > 0 && !slices.Contains(names, opt.args[0]) {
+
+	// If the command has failed for a name that is not configured, suggest a similar one. The name
+	// is not checked in advance, because the running process may have an older configuration.
+	names := cmd.subjects(services, targets)
+	if err != nil && len(opt.args) > 0 && !slices.Contains(names, opt.args[0]) {
 		err = fmt.Errorf("%w%s", err, flags.Suggest(opt.args[0], names))
 	}
 	return code, err
@@ -145,11 +156,12 @@ func configPaths(command string, given []string, fallback string) ([]string, err
 	return []string{fallback}, nil
 }
 
-// allFlags defines the flags of all commands.
+// allFlags defines the flags of all commands. Their descriptions are in flagHelp.
 func allFlags(opt *options) *flag.FlagSet {
 	fs := flag.NewFlagSet("gossip-lbsync", flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
+
 	fs.Func("config", "", func(path string) error {
 		opt.config = append(opt.config, path)
 		return nil
@@ -161,7 +173,7 @@ func allFlags(opt *options) *flag.FlagSet {
 	fs.StringVar(&opt.from, "from", "", "")
 	fs.StringVar(&opt.set, "set", "", "")
 	fs.DurationVar(&opt.timeout, "timeout", time.Minute, "")
-	fs.DurationVar(&opt.length, "for", time.Hour, "")
+	fs.DurationVar(&opt.overrideTime, "for", time.Hour, "")
 	fs.BoolVar(&opt.noReload, "no-reload", false, "")
 	fs.BoolVar(&opt.dryRun, "dry-run", false, "")
 	fs.BoolVar(&opt.check, "check", false, "")
@@ -171,7 +183,8 @@ func allFlags(opt *options) *flag.FlagSet {
 	return fs
 }
 
-// parse reads the command line.
+// parse returns the command and the options of a command line. It turns "COMMAND -help" into
+// "help COMMAND".
 func parse(args []string) (verb, options, error) {
 	var opt options
 	fs := allFlags(&opt)
@@ -183,23 +196,30 @@ func parse(args []string) (verb, options, error) {
 		help, _ := find("help")
 		return help, opt, nil
 	}
+
+	// Look up the command even if a flag is invalid, so that the error can point to its help.
 	var cmd verb
-	var unknown error
+	var findErr error
 	if len(words) > 0 {
-		cmd, unknown = find(words[0])
+		cmd, findErr = find(words[0])
 		opt.args = words[1:]
 	}
+
 	switch {
 	case err != nil:
 		return cmd, opt, cmd.usagef("%w%s", err, flags.SuggestFlag(err, cmd.flags))
 	case len(words) == 0:
 		return cmd, opt, cmd.usagef("no command given")
-	case unknown != nil || cmd.name == "help" || cmd.name == "version":
-		return cmd, opt, unknown
+	case findErr != nil:
+		return cmd, opt, findErr
+	case cmd.name == "help" || cmd.name == "version":
+		return cmd, opt, nil // these accept any arguments, and the flags of any command
 	}
 	return cmd, opt, checkOptions(cmd, fs, opt)
 }
 
+// checkOptions returns a usage error for a wrong number of arguments, an invalid value, or a flag
+// that the command does not use.
 func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 	switch {
 	case len(opt.args) > cmd.max:
@@ -214,20 +234,22 @@ func checkOptions(cmd verb, fs *flag.FlagSet, opt options) error {
 		return usagef("-log-format is %q; want text or json", opt.logFormat)
 	case opt.timeout <= 0:
 		return usagef("-timeout is %v; want a time above 0", opt.timeout)
-	case opt.length < time.Second || opt.length > decide.MaxOverrideTime:
-		return usagef("-for is %v; want %v to %v", opt.length, time.Second, decide.MaxOverrideTime)
+	case opt.overrideTime < time.Second || opt.overrideTime > decide.MaxOverrideTime:
+		return usagef("-for is %v; want %v to %v", opt.overrideTime, time.Second, decide.MaxOverrideTime)
 	}
-	var misplaced error
+
+	var flagErr error
 	fs.Visit(func(f *flag.Flag) {
 		if !slices.Contains(cmd.flags, f.Name) {
-			misplaced = cmd.usagef("-%s has no effect on %s", f.Name, cmd.name)
+			flagErr = cmd.usagef("-%s has no effect on %s", f.Name, cmd.name)
 		} else if f.Name == "target" && opt.target == "" && cmd.name == "once" {
-			misplaced = cmd.usagef("-target is empty; to update all targets, omit it")
+			flagErr = cmd.usagef("-target is empty; to update all targets, omit it")
 		}
 	})
-	return misplaced
+	return flagErr
 }
 
+// write prints the last output of a command, and returns the command's exit code and error.
 func write(w io.Writer, text string) (int, error) {
 	if _, err := io.WriteString(w, text); err != nil {
 		return exitError, err

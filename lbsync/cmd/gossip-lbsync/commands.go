@@ -8,14 +8,14 @@ import (
 	"github.com/gossip/gossip/agent/flags"
 )
 
-// verb is a command.
+// verb describes one command of gossip-lbsync, for parsing, help and completion.
 type verb struct {
 	name, args string
 	synopsis   string   // for the list of commands
 	help       string   // what its own help adds
-	flags      []string // that it accepts
+	flags      []string // names of the flags that it accepts
 	min, max   int      // number of arguments
-	standalone bool     // run gets no configuration
+	standalone bool     // no configuration is loaded for it
 	run        func(context.Context, invocation) (int, error)
 }
 
@@ -28,8 +28,9 @@ func verbs() []verb {
 		max:        1,
 		standalone: true,
 		run:        initBalancer,
-		flags:      strings.Fields("config service listen host cert cert-key trusted-proxy mode remove name restart take-over unit pid-file dir dry-run timeout"),
-		synopsis:   "put the load balancer of this host in front of a service",
+		flags: strings.Fields("config service listen host cert cert-key trusted-proxy mode remove name restart " +
+			"take-over unit pid-file dir dry-run timeout"),
+		synopsis: "put the load balancer of this host in front of a service",
 		help: `It needs -service, and -host or -listen. It writes the configuration of both programs, and keeps
 the load balancer in sync from then on. -timeout applies to each step.
 
@@ -101,7 +102,8 @@ safety, and 4 if another gossip-lbsync uses the state directory or a file.`,
 		flags:    strings.Fields("config for ahead"),
 		run:      drain,
 		synopsis: "send no new connections to a member",
-		help:     "This applies only to the load balancers of this gossip-lbsync. For all of them, run\n'gossip service drain' on the member. " + orderHelp,
+		help: "This applies only to the load balancers of this gossip-lbsync. For all of them, run\n" +
+			"'gossip service drain' on the member. " + orderHelp,
 	}, {
 		name:     "hold",
 		args:     "SERVICE|TARGET",

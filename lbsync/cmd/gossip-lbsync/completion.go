@@ -33,8 +33,10 @@ func completion(ctx context.Context, in invocation) (int, error) {
 func complete(ctx context.Context, words []string) []string {
 	var opt options
 	all := allFlags(&opt)
+
+	// Once the line names a command, offer only the flags of that command.
 	fs := all
-	cmd := verb{}
+	var cmd verb
 	if i := flags.First(all, words[:len(words)-1]); i >= 0 {
 		cmd, _ = find(words[i])
 		fs = flag.NewFlagSet("", flag.ContinueOnError)
@@ -43,6 +45,7 @@ func complete(ctx context.Context, words []string) []string {
 			fs.Var(all.Lookup(name).Value, name, "")
 		}
 	}
+
 	load := func() *config.Config {
 		if paths, err := configPaths(cmd.name, opt.config, packageConfig); err == nil {
 			if cfg, err := config.Load(paths...); err == nil {
@@ -51,7 +54,9 @@ func complete(ctx context.Context, words []string) []string {
 		}
 		return &config.Config{}
 	}
-	return flags.Complete(fs, words, func(before []string) []string {
+
+	// before has the words that are no flags, from the name of the command on.
+	completeArgument := func(before []string) []string {
 		switch n := len(before); {
 		case n == 0, n == 1 && cmd.name == "help":
 			return verbNames()
@@ -63,7 +68,8 @@ func complete(ctx context.Context, words []string) []string {
 			return serverNames(ctx, load(), before[1])
 		}
 		return nil
-	}, func(f *flag.Flag) []string {
+	}
+	completeFlagValue := func(f *flag.Flag) []string {
 		if f.Name == "target" {
 			_, targets := configuredNames(load())
 			return targets
@@ -74,7 +80,8 @@ func complete(ctx context.Context, words []string) []string {
 			}
 		}
 		return nil
-	})
+	}
+	return flags.Complete(fs, words, completeArgument, completeFlagValue)
 }
 
 // choices returns the words of a placeholder such as text|json.

@@ -31,20 +31,24 @@ type daemon struct {
 	targets []*apply.Updater // of cfg
 	store   *record.Store
 	log     *slog.Logger
-	counts  *reconcile.Metrics
-	watch   *following
+	metrics *reconcile.Metrics
+	conns   *agentConns
 	reloads chan chan<- error // requests, each with the channel for its result
 }
 
+// run implements "gossip-lbsync run". It opens the state directory, connects to the agent, opens
+// the control socket and the HTTP port, and keeps the load balancers in sync until ctx ends.
 func run(ctx context.Context, in invocation) (int, error) {
 	// Register first: an unhandled SIGHUP would end the process.
-	signals, forget := operatorSignals()
-	defer forget()
+	signals, stopSignals := operatorSignals()
+	defer stopSignals()
+
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(in.opt.logLevel)); err != nil {
 		return exitError, usagef("-log-level is %q; want debug, info, warn or error", in.opt.logLevel)
 	}
 	d := &daemon{opt: in.opt, cfg: in.cfg, log: newLogger(in.stderr, in.opt.logFormat, level)}
+
 	var err error
 	if in.opt.dryRun {
 		d.store = record.DryRun(in.cfg.StateDir)
@@ -55,18 +59,20 @@ func run(ctx context.Context, in invocation) (int, error) {
 	for _, path := range d.store.Damaged() {
 		d.log.Warn("moved a damaged record aside and continue without it", "file", path+".damaged")
 	}
-	d.counts = reconcile.NewMetrics()
-	d.watch = follow(ctx, d.cfg, d.log)
-	defer func() { d.watch.stop() }()
+
+	d.metrics = reconcile.NewMetrics()
+	d.conns = connectAgent(ctx, d.cfg, d.log)
+	defer func() { d.conns.stop() }()
 	if d.targets, err = newTargets(d.cfg, d.store); err != nil {
 		return exitError, err
 	}
-	loop, err := d.build(d.cfg, d.targets)
+	loop, err := d.buildLoop(d.cfg, d.targets)
 	if err != nil {
 		return exitError, err
 	}
 	d.loop.Store(loop)
-	if !in.opt.dryRun { // the socket belongs to the owner of the directory
+
+	if !in.opt.dryRun { // the socket belongs to the process that has locked the state directory
 		d.reloads = make(chan chan<- error)
 		orders, err := control.Listen(d.cfg.StateDir, d.loop.Load, func() ([]string, error) { return d.reload(ctx) })
 		if err != nil {
@@ -75,14 +81,16 @@ func run(ctx context.Context, in invocation) (int, error) {
 		defer orders.Close()
 	}
 	if d.cfg.HTTP != "" {
-		web, err := control.ListenTCP(d.cfg.HTTP, d.loop.Load, d.counts.Registry)
+		web, err := control.ListenTCP(d.cfg.HTTP, d.loop.Load, d.metrics.Registry)
 		if err != nil {
 			return exitError, err
 		}
 		defer web.Close()
 		d.log.Info("metrics and health", "address", web.Addr())
 	}
-	d.log.Info("following", "agent", d.cfg.Source.Address, "services", len(d.cfg.Services), "targets", len(d.cfg.Targets), "version", thisBuild().Version)
+
+	d.log.Info("following", "agent", d.cfg.Source.Address,
+		"services", len(d.cfg.Services), "targets", len(d.cfg.Targets), "version", thisBuild().Version)
 	if err := d.serve(ctx, signals); err != nil {
 		return exitError, err
 	}
@@ -90,7 +98,8 @@ func run(ctx context.Context, in invocation) (int, error) {
 	return exitOK, nil
 }
 
-func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile.Loop, error) {
+// buildLoop creates the loop for a configuration, without starting it. It logs deprecated settings.
+func (d *daemon) buildLoop(cfg *config.Config, targets []*apply.Updater) (*reconcile.Loop, error) {
 	for _, advice := range cfg.Deprecations() {
 		d.log.Warn(advice)
 	}
@@ -99,11 +108,11 @@ func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile
 	}
 	return newLoop(reconcile.Options{
 		Config:    cfg,
-		Source:    d.watch.watcher,
-		Permits:   d.watch.permits,
+		Source:    d.conns.watcher,
+		Permits:   d.conns.permits,
 		Store:     d.store,
 		Log:       d.log,
-		Metrics:   d.counts,
+		Metrics:   d.metrics,
 		DryRun:    d.opt.dryRun,
 		Unused:    setup.Unused,
 		Certified: setup.Certified,
@@ -111,30 +120,34 @@ func (d *daemon) build(cfg *config.Config, targets []*apply.Updater) (*reconcile
 	}, targets)
 }
 
-// serve runs loops until ctx ends, and handles signals. It fails if the state cannot be read.
+// serve runs the current loop until ctx ends, and replaces it after each reload of the
+// configuration. It fails if the saved state cannot be read.
 func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
-	var beat sync.WaitGroup
-	defer beat.Wait()
-	beating, stop := context.WithCancel(ctx)
+	var notifier sync.WaitGroup
+	defer notifier.Wait()
+	notifyCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	latest := time.Now().Add(d.cfg.Source.Timeout + d.cfg.Source.Settle)
-	beat.Go(func() { d.notifyManager(beating, latest) })
+	readyBy := time.Now().Add(d.cfg.Source.Timeout + d.cfg.Source.Settle)
+	notifier.Go(func() { d.notifyManager(notifyCtx, readyBy) })
+
 	for {
-		running, end := context.WithCancel(ctx)
+		loopCtx, stopLoop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		loop := d.loop.Load()
-		wg.Go(func() { loop.Run(running) })
-		cfg, result := d.until(ctx, signals)
-		end()
+		wg.Go(func() { loop.Run(loopCtx) })
+		cfg, result := d.awaitNewConfig(ctx, signals)
+		stopLoop()
 		wg.Wait()
 		if cfg == nil {
 			return nil
 		}
-		err := d.take(ctx, cfg)
+
+		err := d.switchConfig(ctx, cfg)
 		result <- err
 		if err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
-			if loop, err = d.build(d.cfg, d.targets); err != nil {
+			// The old loop has ended, so the old configuration needs a new one.
+			if loop, err = d.buildLoop(d.cfg, d.targets); err != nil {
 				return err
 			}
 			d.loop.Store(loop)
@@ -145,11 +158,12 @@ func (d *daemon) serve(ctx context.Context, signals <-chan os.Signal) error {
 // reloadWait is how long a reload waits for the targets. It is below the timeout of package control.
 const reloadWait = 7 * time.Second
 
-// reload is SIGHUP with a result, which includes the first pass of each target. untried has the
-// targets without one.
+// reload reloads the configuration as SIGHUP does, but waits for the result, including the first
+// pass of each target. untried describes the targets that have not made that pass.
 func (d *daemon) reload(ctx context.Context) (untried []string, err error) {
 	wait, cancel := context.WithTimeout(ctx, reloadWait)
 	defer cancel()
+
 	result := make(chan error, 1)
 	select {
 	case d.reloads <- result:
@@ -159,17 +173,18 @@ func (d *daemon) reload(ctx context.Context) (untried []string, err error) {
 	if err := <-result; err != nil {
 		return nil, err
 	}
+
 	if untried, err = d.loop.Load().FirstPasses(wait); err != nil {
 		err = fmt.Errorf("the new configuration is in use, but a target fails with it, and keeps its old files: %w", err)
 	}
 	return untried, err
 }
 
-// until handles signals and requests until there is a new configuration, and locks its files. It also returns where to
-// send the result of the reload. It returns nil if ctx ends.
-func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.Config, chan<- error) {
+// awaitNewConfig handles signals and reload requests until it has loaded a valid new configuration. It
+// returns that configuration, and the channel for the result of the reload. Both are nil if ctx ends.
+func (d *daemon) awaitNewConfig(ctx context.Context, signals <-chan os.Signal) (*config.Config, chan<- error) {
 	for {
-		result := make(chan<- error, 1) // a signal has no reader
+		result := make(chan<- error, 1) // after a signal, the result is not read
 		select {
 		case <-ctx.Done():
 			return nil, nil
@@ -181,16 +196,8 @@ func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.C
 				continue
 			}
 		}
-		cfg, err := config.Load(d.opt.config...)
-		if err == nil && (cfg.StateDir != d.cfg.StateDir || cfg.HTTP != d.cfg.HTTP) {
-			err = errors.New("changes of state_dir and http require a restart")
-		}
-		if err == nil {
-			err = d.tryTemplates(cfg)
-		}
-		if err == nil {
-			err = d.store.Lock(dests(cfg.Targets)...)
-		}
+
+		cfg, err := d.loadNewConfig()
 		if err != nil {
 			d.log.Error("invalid new configuration; keeping the old one", "error", err)
 			result <- err
@@ -200,74 +207,97 @@ func (d *daemon) until(ctx context.Context, signals <-chan os.Signal) (*config.C
 	}
 }
 
-// tryTemplates executes the templates of a new configuration. A valid one may fail for the sample
-// servers of check, which have no tags, or lack an entry that is not read yet. So other errors than
-// unknown names count only if the current members cause one, too.
+// loadNewConfig reads the configuration again, checks that it can replace the current one, and
+// locks the files of its targets.
+func (d *daemon) loadNewConfig() (*config.Config, error) {
+	cfg, err := config.Load(d.opt.config...)
+	if err != nil {
+		return nil, err
+	}
+
+	if cfg.StateDir != d.cfg.StateDir || cfg.HTTP != d.cfg.HTTP {
+		return nil, errors.New("changes of state_dir and http require a restart")
+	}
+	if err := d.tryTemplates(cfg); err != nil {
+		return nil, err
+	}
+	if err := d.store.Lock(dests(cfg.Targets)...); err != nil {
+		return nil, err
+	}
+	return cfg, nil
+}
+
+// tryTemplates executes the templates of a new configuration, once with sample servers and once
+// with the current members. It returns an error only if a template is certainly invalid. An unknown
+// name always proves that.
 func (d *daemon) tryTemplates(cfg *config.Config) error {
 	targets, err := newTargets(cfg, record.Peek(cfg.StateDir))
 	if err != nil {
 		return err
 	}
+
 	for _, t := range targets {
 		current, complete := d.loop.Load().Input(t)
 		sample := samples(cfg)
 		sample.Entries = current.Entries
 		sampleErr := t.Try(sample)
 		currentErr := t.Try(current)
+
 		switch {
 		case errors.As(sampleErr, new(render.NameError)):
 			return sampleErr
 		case errors.As(currentErr, new(render.NameError)):
 			return currentErr
-		case sampleErr != nil && currentErr != nil && complete && len(t.Traits().Entries) == 0:
-			return currentErr
+		case sampleErr != nil && currentErr != nil:
+			// A valid template may fail for the samples, which have no tags, so both runs must fail.
+			// It may also lack input or an entry that has not been read yet.
+			if complete && len(t.Traits().Entries) == 0 {
+				return currentErr
+			}
 		}
 	}
 	return nil
 }
 
-// take creates the loop for a new configuration.
-func (d *daemon) take(ctx context.Context, cfg *config.Config) error {
+// switchConfig makes cfg the current configuration, and creates its loop. After an error, the daemon
+// still has its old configuration and its old connections to the agent.
+func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 	targets, err := newTargets(cfg, d.store)
 	if err != nil {
 		return err
 	}
-	old := d.watch
-	if cfg.Source != d.cfg.Source || !slices.Equal(groups(cfg), groups(d.cfg)) || !slices.Equal(source.Services(cfg), source.Services(d.cfg)) ||
-		!slices.Equal(source.Failovers(cfg), source.Failovers(d.cfg)) || !slices.Equal(source.Required(cfg), source.Required(d.cfg)) ||
-		source.AllSites(cfg) != source.AllSites(d.cfg) {
-		d.watch = follow(ctx, cfg, d.log)
+
+	old := d.conns
+	if needsNewConnections(cfg, d.cfg) {
+		d.conns = connectAgent(ctx, cfg, d.log)
 		if cfg.Source == d.cfg.Source {
-			d.watch.watcher.Continue(ctx, old.watcher)
+			// If the agent has not restarted, its list of members need not settle again.
+			d.conns.watcher.Continue(ctx, old.watcher)
 		}
-		if view, _ := old.watcher.Watch(); view.Connected && cfg.Source.Address == d.cfg.Source.Address {
-			err = d.watch.watcher.Refusal(ctx) // no service would be updated any more
+
+		// Reject a token that the same agent refuses: no service would be updated any more.
+		view, _ := old.watcher.Watch()
+		if view.Connected && cfg.Source.Address == d.cfg.Source.Address {
+			err = d.conns.watcher.Refusal(ctx)
 		}
 	}
+
 	var loop *reconcile.Loop
 	if err == nil {
-		loop, err = d.build(cfg, targets)
+		loop, err = d.buildLoop(cfg, targets)
 	}
 	if err != nil {
-		if d.watch != old {
-			d.watch.stop()
-			d.watch = old
+		if d.conns != old {
+			d.conns.stop()
+			d.conns = old
 		}
 		return err
 	}
-	if d.watch != old {
+	if d.conns != old {
 		old.stop()
 	}
-	for _, old := range d.cfg.Services {
-		if !slices.ContainsFunc(cfg.Services, func(s config.Service) bool { return s.Name == old.Name }) {
-			d.counts.Forget("service", old.Name)
-		}
-	}
-	for _, old := range d.cfg.Targets {
-		if !slices.ContainsFunc(cfg.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
-			d.counts.Forget("target", old.ID())
-		}
-	}
+	d.forgetRemovedMetrics(cfg)
+
 	d.cfg = cfg
 	d.targets = targets
 	d.store.Keep(dests(cfg.Targets)...)
@@ -276,20 +306,47 @@ func (d *daemon) take(ctx context.Context, cfg *config.Config) error {
 	return nil
 }
 
-// notifyManager notifies the service manager when every target has made a pass, and then regularly
-// that the loop is alive. The boot waits for the first message, so it is sent by latest even if a
-// target still waits for the agent.
-func (d *daemon) notifyManager(ctx context.Context, latest time.Time) {
+// needsNewConnections reports whether two configurations differ in how they reach the agent, or in
+// what they request from it.
+func needsNewConnections(next, old *config.Config) bool {
+	if next.Source != old.Source || !slices.Equal(reloadGroups(next), reloadGroups(old)) {
+		return true
+	}
+	return !slices.Equal(source.Services(next), source.Services(old)) ||
+		!slices.Equal(source.Failovers(next), source.Failovers(old)) ||
+		!slices.Equal(source.Required(next), source.Required(old)) ||
+		source.AllSites(next) != source.AllSites(old)
+}
+
+// forgetRemovedMetrics drops the metrics of the current services and targets that next lacks.
+func (d *daemon) forgetRemovedMetrics(next *config.Config) {
+	for _, old := range d.cfg.Services {
+		if !slices.ContainsFunc(next.Services, func(s config.Service) bool { return s.Name == old.Name }) {
+			d.metrics.Forget("service", old.Name)
+		}
+	}
+	for _, old := range d.cfg.Targets {
+		if !slices.ContainsFunc(next.Targets, func(t config.Target) bool { return t.ID() == old.ID() }) {
+			d.metrics.Forget("target", old.ID())
+		}
+	}
+}
+
+// notifyManager reports to systemd that the daemon is ready when every target has made a pass. The
+// boot waits for that message, so it is sent at readyBy even if a target still waits for the agent.
+// It also pings systemd's watchdog while the loop is alive.
+func (d *daemon) notifyManager(ctx context.Context, readyBy time.Time) {
 	send := func(state string) {
 		if err := systemd.Notify(state); err != nil {
 			d.log.Warn("cannot notify the service manager", "error", err)
 		}
 	}
+
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	ready := false
 	watchdog := systemd.WatchdogInterval()
-	var told time.Time
+	var lastPing time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -297,37 +354,40 @@ func (d *daemon) notifyManager(ctx context.Context, latest time.Time) {
 			return
 		case <-tick.C:
 		}
-		if !ready && (d.loop.Load().Started() || time.Now().After(latest)) {
+
+		if !ready && (d.loop.Load().Started() || time.Now().After(readyBy)) {
 			ready = true
 			send(systemd.Ready)
 			tick.Reset(time.Second)
 		}
-		if watchdog > 0 && time.Since(told) >= watchdog && d.loop.Load().Alive() {
-			told = time.Now()
+		if watchdog > 0 && time.Since(lastPing) >= watchdog && d.loop.Load().Alive() {
+			lastPing = time.Now()
 			send(systemd.Watchdog)
 		}
 	}
 }
 
-// following holds the connections to the agent.
-type following struct {
+// agentConns holds the connections to the agent.
+type agentConns struct {
 	watcher *source.Watcher
 	permits reconcile.Permits // nil if no target is in a group
 	stop    func()
 }
 
-// follow connects to the agent. The logger is optional.
-func follow(ctx context.Context, cfg *config.Config, log *slog.Logger) *following {
+// connectAgent connects to the agent. The logger is optional.
+func connectAgent(ctx context.Context, cfg *config.Config, log *slog.Logger) *agentConns {
 	ctx, cancel := context.WithCancel(ctx)
 	watcher := source.New(cfg, log)
-	f := &following{watcher: watcher}
+	f := &agentConns{watcher: watcher}
+
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = watcher.Run(ctx) })
-	if groups := groups(cfg); len(groups) > 0 {
+	if groups := reloadGroups(cfg); len(groups) > 0 {
 		permits := permit.New(source.Queries(cfg.Source), groups, log)
 		f.permits = permits
 		wg.Go(func() { permits.Run(ctx) })
 	}
+
 	f.stop = func() {
 		cancel()
 		wg.Wait()

@@ -67,6 +67,8 @@ func help(_ context.Context, in invocation) (int, error) {
 	return write(in.stdout, cmd.helpText())
 }
 
+// overview returns the general help: all commands, all flags with the commands that accept them,
+// the signals and the exit codes.
 func overview() string {
 	var b strings.Builder
 	b.WriteString("gossip-lbsync keeps load balancers in sync with the members of a gossip or Serf cluster.\n\n" +
@@ -74,6 +76,7 @@ func overview() string {
 	for _, cmd := range verbs() {
 		b.WriteString(helpItem(cmd.name+" "+cmd.args, cmd.synopsis))
 	}
+
 	b.WriteString("\n" + targetHelp + "\n'gossip-lbsync help COMMAND' describes a command and its flags.\n\nFlags:\n")
 	for _, f := range flagHelp {
 		var users []string
@@ -90,6 +93,7 @@ func overview() string {
 	return b.String() + "\n" + signalsHelp + "\n\n" + exitHelp + "\n"
 }
 
+// helpText returns the help of one command: its usage, description and flags.
 func (cmd verb) helpText() string {
 	usage := []string{"Usage: gossip-lbsync", cmd.name}
 	options := ""
@@ -102,11 +106,14 @@ func (cmd verb) helpText() string {
 		usage = append(usage, "[flags]")
 		options = "\nFlags:\n" + options
 	}
+
 	text := strings.ToUpper(cmd.synopsis[:1]) + cmd.synopsis[1:] + ".\n" + cmd.help
 	if strings.Contains(cmd.args+options, "TARGET") {
 		text += "\n" + targetHelp
 	}
-	return strings.TrimSpace(strings.Join(append(usage, cmd.args), " ")) + "\n\n" + strings.TrimSpace(text) + "\n" + options
+	usage = append(usage, cmd.args)
+	usageLine := strings.TrimSpace(strings.Join(usage, " "))
+	return usageLine + "\n\n" + strings.TrimSpace(text) + "\n" + options
 }
 
 // helpItem returns the lines of a command or a flag in a list.

@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/setup"
 )
 
+// initFlags defines the flags that only init accepts. Their descriptions are in flagHelp.
 func initFlags(fs *flag.FlagSet, r *setup.Request) {
 	fs.StringVar(&r.Service, "service", "", "")
 	fs.StringVar(&r.Listen, "listen", "", "")
@@ -46,6 +47,7 @@ func initBalancer(ctx context.Context, in invocation) (int, error) {
 	if len(in.opt.config) == 1 {
 		r.Config = in.opt.config[0]
 	}
+
 	if err := r.Check(); err != nil {
 		return exitError, usageError{err}
 	}
@@ -55,6 +57,7 @@ func initBalancer(ctx context.Context, in invocation) (int, error) {
 	return exitOK, nil
 }
 
+// initHost gives package setup the output, systemctl, and a preview that prints no report.
 func initHost(in invocation) setup.Host {
 	return setup.Host{
 		Out:       in.stdout,

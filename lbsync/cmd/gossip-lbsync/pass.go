@@ -20,6 +20,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
+// once implements "gossip-lbsync once": it updates the load balancers in one pass, and prints the
+// report. A service without a server that can take requests counts as an error.
 func once(ctx context.Context, in invocation) (int, error) {
 	store, err := openStore(in.cfg)
 	if err != nil {
@@ -29,27 +31,29 @@ func once(ctx context.Context, in invocation) (int, error) {
 	for _, path := range store.Damaged() {
 		progress(in.stderr)("moved a damaged record to " + path + ".damaged and continue without it")
 	}
+
 	mode := reconcile.Apply
 	if in.opt.noReload {
 		mode = reconcile.Write
 	}
-	_, report, err := pass(ctx, in, store, mode)
+	_, report, err := runPass(ctx, in, store, mode)
 	if err != nil {
 		return exitError, err
 	}
 	if err := show(in, report); err != nil {
 		return exitError, err
 	}
-	switch err := errors.Join(report.Err(), report.Outage()); {
-	case err != nil:
+
+	if err := errors.Join(report.Err(), report.Outage()); err != nil {
 		return exitError, err
-	case report.Held():
-		return exitHeld, nil
-	default:
-		return exitOK, nil
 	}
+	if report.Held() {
+		return exitHeld, nil
+	}
+	return exitOK, nil
 }
 
+// diff implements "gossip-lbsync diff": it prints what a pass would change.
 func diff(ctx context.Context, in invocation) (int, error) {
 	report, err := preview(ctx, in)
 	if err != nil {
@@ -69,12 +73,15 @@ func diff(ctx context.Context, in invocation) (int, error) {
 	return exitOK, nil
 }
 
+// renderTarget implements "gossip-lbsync render": it prints the files that a pass would write for
+// one target. If there are several, each gets a heading with its path.
 func renderTarget(ctx context.Context, in invocation) (int, error) {
 	id := in.opt.args[0]
 	report, err := preview(ctx, in)
 	if err != nil {
 		return exitError, err
 	}
+
 	for _, o := range report.Targets {
 		if o.ID != id {
 			continue
@@ -85,6 +92,7 @@ func renderTarget(ctx context.Context, in invocation) (int, error) {
 		if o.Skipped != "" {
 			return exitError, fmt.Errorf("target %s: %s", id, o.Skipped)
 		}
+
 		var out strings.Builder
 		for i, data := range o.New {
 			if len(o.New) > 1 {
@@ -99,24 +107,27 @@ func renderTarget(ctx context.Context, in invocation) (int, error) {
 
 // preview returns the changes that a pass would make.
 func preview(ctx context.Context, in invocation) (reconcile.Report, error) {
-	_, report, err := pass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
+	_, report, err := runPass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
 	return report, err
 }
 
-// progress prints on w what a command waits for.
+// progress returns a function that prints a line on w, such as a warning or what a command waits for.
 func progress(w io.Writer) func(string) {
 	return func(text string) { _, _ = fmt.Fprintln(w, text) }
 }
 
-// pass makes one pass with the members of the agent, or of a file.
-func pass(ctx context.Context, in invocation, store *record.Store, mode reconcile.Mode) (*reconcile.Loop, reconcile.Report, error) {
+// runPass compares all targets once with the members of the agent, or of the file in -from. The mode
+// says what it may change. It also returns the loop, so that the caller can ask about its decisions.
+func runPass(ctx context.Context, in invocation, store *record.Store, mode reconcile.Mode) (*reconcile.Loop, reconcile.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, in.opt.timeout)
 	defer cancel()
+
 	o := reconcile.Options{Config: in.cfg, Store: store}
 	targets, err := newTargets(in.cfg, store)
 	if err != nil {
 		return nil, reconcile.Report{}, err
 	}
+
 	if in.opt.from != "" {
 		members, err := source.FromFile(in.opt.from)
 		if err != nil {
@@ -124,11 +135,12 @@ func pass(ctx context.Context, in invocation, store *record.Store, mode reconcil
 		}
 		o.Source = members
 	} else {
-		f := follow(ctx, in.cfg, nil)
+		f := connectAgent(ctx, in.cfg, nil)
 		defer f.stop()
 		o.Source = f.watcher
 		o.Permits = f.permits
 	}
+
 	loop, err := newLoop(o, targets)
 	if err != nil {
 		return nil, reconcile.Report{}, err
@@ -137,8 +149,8 @@ func pass(ctx context.Context, in invocation, store *record.Store, mode reconcil
 	return loop, report, err
 }
 
-// groups returns the reload groups of the targets, sorted.
-func groups(cfg *config.Config) []string {
+// reloadGroups returns the reload groups of the targets, sorted.
+func reloadGroups(cfg *config.Config) []string {
 	var out []string
 	for _, t := range cfg.Targets {
 		if name := t.Reload.Group.Name; name != "" {
@@ -180,6 +192,7 @@ func newLoop(o reconcile.Options, targets []*apply.Updater) (*reconcile.Loop, er
 	return reconcile.New(o)
 }
 
+// newTargets creates an updater for each target. Checks of HAProxy get the variables of its unit.
 func newTargets(cfg *config.Config, store *record.Store) ([]*apply.Updater, error) {
 	var targets []*apply.Updater
 	for _, t := range cfg.Targets {
@@ -208,36 +221,43 @@ func check(ctx context.Context, in invocation) (int, error) {
 		return exitError, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	var errs []error
-	advice := list(in.cfg.Deprecations())
+	advice := nonNil(in.cfg.Deprecations())
 	pools := samples(in.cfg)
-	entries := false
+	haveEntries := false
 	if in.opt.live {
-		loop, _, err := pass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
+		loop, _, err := runPass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
 		errs = append(errs, err)
 		if err == nil {
-			pools.Entries, entries = loop.Entries()
+			pools.Entries, haveEntries = loop.Entries()
 		}
 	}
+
 	for _, t := range targets {
-		if entries || len(t.Traits().Entries) == 0 {
+		if haveEntries || len(t.Traits().Entries) == 0 {
 			errs = append(errs, t.Check(ctx, pools, dir))
 		} else {
-			advice = append(advice, "target "+t.ID()+": its template reads entries of the agent, so that only the syntax was checked; use check -live")
+			advice = append(advice, "target "+t.ID()+": its template reads entries of the agent, "+
+				"so that only the syntax was checked; use check -live")
 		}
 		for _, text := range t.Lint() {
 			advice = append(advice, "target "+t.ID()+": "+text)
 		}
 		if in.opt.live {
-			if actual, err := t.Read(ctx); err != nil && !errors.Is(err, reload.ErrNotRunning) {
+			actual, err := t.Read(ctx)
+			switch {
+			case err != nil && !errors.Is(err, reload.ErrNotRunning):
 				errs = append(errs, fmt.Errorf("target %s: %w", t.ID(), err))
-			} else if actual.Unread != "" {
+			case actual.Unread != "": // the load balancer runs without the generated file
 				errs = append(errs, fmt.Errorf("target %s: %s", t.ID(), actual.Unread))
-			} else if err != nil {
+			case err != nil: // the load balancer does not run
 				advice = append(advice, fmt.Sprintf("target %s: %v", t.ID(), err))
 			}
 		}
 	}
+
+	// Report load balancers whose next start would lack the generated file.
 	for _, o := range setup.Omissions(ctx, in.cfg.Targets) {
 		if o.InUse {
 			errs = append(errs, errors.New(o.Text))
@@ -245,31 +265,34 @@ func check(ctx context.Context, in invocation) (int, error) {
 			advice = append(advice, o.Text)
 		}
 	}
-	failed := errors.Join(errs...)
+
+	checkErr := errors.Join(errs...)
 	if in.opt.format == "json" {
-		err = writeJSON(in.stdout, checked{
-			Good:     failed == nil,
+		err = writeJSON(in.stdout, checkResult{
+			Good:     checkErr == nil,
 			Services: len(in.cfg.Services),
 			Targets:  len(targets),
 			Advice:   advice,
-			Errors:   lines(failed),
+			Errors:   errorLines(checkErr),
 		})
-		if failed != nil || err != nil {
-			return exitError, err
+		if checkErr != nil || err != nil {
+			return exitError, err // the JSON already has the errors of the check
 		}
 		return exitOK, nil
 	}
+
 	for _, text := range advice {
 		progress(in.stderr)("advice: " + text)
 	}
-	if failed != nil {
-		return exitError, failed
+	if checkErr != nil {
+		return exitError, checkErr
 	}
-	return write(in.stdout, fmt.Sprintf("%s is good: %d services, %d targets\n", in.cfg.File, len(in.cfg.Services), len(in.cfg.Targets)))
+	return write(in.stdout, fmt.Sprintf("%s is good: %d services, %d targets\n",
+		in.cfg.File, len(in.cfg.Services), len(in.cfg.Targets)))
 }
 
-// checked is the JSON output of check.
-type checked struct {
+// checkResult is the JSON output of check.
+type checkResult struct {
 	Good     bool     `json:"good"`
 	Services int      `json:"services"`
 	Targets  int      `json:"targets"`
@@ -277,7 +300,8 @@ type checked struct {
 	Errors   []string `json:"errors"`
 }
 
-func lines(err error) []string {
+// errorLines splits the text of an error into lines. The result is never nil, so that JSON has a list.
+func errorLines(err error) []string {
 	out := []string{}
 	if err != nil {
 		out = append(out, strings.Split(err.Error(), "\n")...)

@@ -22,7 +22,7 @@ func show(in invocation, r reconcile.Report) error {
 	if in.opt.format == "json" {
 		return writeJSON(in.stdout, asJSON(r))
 	}
-	_, err := write(in.stdout, text(r))
+	_, err := write(in.stdout, reportText(r))
 	return err
 }
 
@@ -32,12 +32,14 @@ func writeJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// text formats a report for a terminal.
-func text(r reconcile.Report) string {
+// reportText formats a report for a terminal: the changes of each service, and then the commands for each
+// target. A preview also has the diffs of the files that it would write.
+func reportText(r reconcile.Report) string {
 	var b strings.Builder
 	for _, st := range r.Services {
-		service(&b, st)
+		writeServiceChanges(&b, st)
 	}
+
 	for _, o := range r.Targets {
 		fmt.Fprintf(&b, "target %s: %s\n", o.ID, o)
 		if o.Planned && o.Unseen != "" {
@@ -62,18 +64,21 @@ func text(r reconcile.Report) string {
 	return b.String()
 }
 
-func service(b *strings.Builder, st decide.Status) {
+// writeServiceChanges prints a summary of a service, and a line for each server that is added (+), updated (~),
+// removed (-), held (!) or ignored (?).
+func writeServiceChanges(b *strings.Builder, st decide.Status) {
 	if st.Waiting != "" {
 		fmt.Fprintf(b, "service %s  waiting: %s\n", st.Service.Name, st.Waiting)
 	} else {
 		fmt.Fprintf(b, "service %s  %d -> %d servers", st.Service.Name, len(st.Before.Ready()), len(st.Service.Ready()))
-		for _, part := range []struct {
-			sign string
-			n    int
-		}{{"+", len(st.Added)}, {"~", len(st.Updated)}, {"-", len(st.Removed)}} {
-			if part.n > 0 {
-				fmt.Fprintf(b, " %s%d", part.sign, part.n)
-			}
+		if len(st.Added) > 0 {
+			fmt.Fprintf(b, " +%d", len(st.Added))
+		}
+		if len(st.Updated) > 0 {
+			fmt.Fprintf(b, " ~%d", len(st.Updated))
+		}
+		if len(st.Removed) > 0 {
+			fmt.Fprintf(b, " -%d", len(st.Removed))
 		}
 		if len(st.Held) > 0 {
 			fmt.Fprintf(b, " (%d held)", len(st.Held))
@@ -81,6 +86,7 @@ func service(b *strings.Builder, st decide.Status) {
 		b.WriteByte('\n')
 	}
 	b.WriteString(failoverLines(st.Failover))
+
 	line := func(sign, name, what string) { fmt.Fprintf(b, "  %s %-20s %s\n", sign, name, what) }
 	for _, name := range st.Added {
 		srv, _ := st.Service.Server(name)
@@ -153,18 +159,19 @@ type (
 	}
 )
 
+// asJSON converts a report to the JSON output of diff and once, in which empty lists are not null.
 func asJSON(r reconcile.Report) jsonReport {
 	out := jsonReport{Services: []jsonService{}, Targets: []jsonTarget{}}
 	for _, st := range r.Services {
 		s := jsonService{
 			Name:     st.Service.Name,
 			Waiting:  st.Waiting,
-			Servers:  list(st.Service.Servers),
-			Added:    list(st.Added),
-			Updated:  list(st.Updated),
-			Removed:  list(st.Removed),
+			Servers:  nonNil(st.Service.Servers),
+			Added:    nonNil(st.Added),
+			Updated:  nonNil(st.Updated),
+			Removed:  nonNil(st.Removed),
 			Held:     []desired.Reason{},
-			Refused:  list(st.Refused),
+			Refused:  nonNil(st.Refused),
 			Failover: st.Failover,
 		}
 		for _, x := range st.Held {
@@ -172,6 +179,7 @@ func asJSON(r reconcile.Report) jsonReport {
 		}
 		out.Services = append(out.Services, s)
 	}
+
 	for _, o := range r.Targets {
 		t := jsonTarget{
 			Target:   o.ID,
@@ -195,8 +203,8 @@ func asJSON(r reconcile.Report) jsonReport {
 	return out
 }
 
-// list returns an empty list for nil, because JSON has null for nil.
-func list[T any](l []T) []T { return append([]T{}, l...) }
+// nonNil returns an empty list for nil, because JSON has null for nil.
+func nonNil[T any](l []T) []T { return append([]T{}, l...) }
 
 // samples returns two servers for each service, one IPv4 and one IPv6, with addresses reserved for
 // documentation.

@@ -18,9 +18,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/render"
 )
 
-// probe is the interval between two reads of the pid file. Without them, a stopped nginx would be
+// probeInterval is the interval between two reads of the pid file. Without them, a stopped nginx would be
 // noticed only at the next resync, and its start only at the next retry.
-const probe = 2 * time.Second
+const probeInterval = 2 * time.Second
 
 // Adapter implements adapter.Adapter.
 type Adapter struct {
@@ -31,8 +31,8 @@ type Adapter struct {
 	variables func(context.Context) command.Environment // may be nil
 }
 
-// New returns the adapter of a target. It reads only the templates. builtin returns a file without a
-// template; nil if every file must have one.
+// New returns the adapter of a target. It reads only the templates. builtin renders the files that
+// have no template. It may be nil if every file must have one.
 func New(cfg config.Target, builtin func(adapter.Pools) []byte) (*Adapter, error) {
 	a := &Adapter{cfg: cfg, builtin: builtin}
 	for _, f := range cfg.Files {
@@ -56,7 +56,7 @@ func (a *Adapter) Traits() adapter.Traits {
 	r := a.cfg.Reload
 	t := adapter.Traits{Reloads: r.Master != "" || len(r.Command) > 0 || r.PIDFile != ""}
 	if r.PIDFile != "" {
-		t.Probe = probe
+		t.Probe = probeInterval
 	}
 	for _, tmpl := range a.templates {
 		if tmpl != nil {
@@ -101,16 +101,18 @@ func (a *Adapter) CheckInstalled(ctx context.Context, cause adapter.Cause) error
 	return nil
 }
 
-// Run runs a check of a file. It replaces config.CandidateArg by the path. Without arguments, it
-// does nothing.
+// Run runs argv as a check of the target's file with that index. It replaces config.CandidateArg by
+// path. If argv is empty, it does nothing.
 func (a *Adapter) Run(ctx context.Context, file int, argv []string, path string, cause adapter.Cause) error {
 	if len(argv) == 0 {
 		return nil
 	}
+
 	argv = slices.Clone(argv)
 	for i := range argv {
 		argv[i] = strings.ReplaceAll(argv[i], config.CandidateArg, path)
 	}
+
 	var env command.Environment
 	if a.variables != nil {
 		env = a.variables(ctx)
@@ -131,7 +133,12 @@ func (a *Adapter) Warnings() []string { return a.warnings }
 
 // Environment returns the variables for checks and commands.
 func (a *Adapter) Environment(file int, cause adapter.Cause) []string {
-	return []string{"LBSYNC_TARGET=" + a.cfg.ID(), "LBSYNC_FILE=" + a.cfg.Files[file].Dest, "LBSYNC_HASH=" + cause.Hash, "LBSYNC_REASON=" + cause.Reason}
+	return []string{
+		"LBSYNC_TARGET=" + a.cfg.ID(),
+		"LBSYNC_FILE=" + a.cfg.Files[file].Dest,
+		"LBSYNC_HASH=" + cause.Hash,
+		"LBSYNC_REASON=" + cause.Reason,
+	}
 }
 
 // Read identifies the process in the pid file, if one is configured.
