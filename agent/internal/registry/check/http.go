@@ -22,26 +22,41 @@ const (
 	bufferSize = 1 << 10  // of a connection in each direction; small, because each run has a new connection
 )
 
-func probeHTTP(ctx context.Context, c definition.Check) outcome {
+// newHTTPRequest returns the request of an HTTP check, with its headers and the default ones.
+func newHTTPRequest(ctx context.Context, c definition.Check) (*http.Request, error) {
 	method := c.Method
 	if method == "" {
 		method = http.MethodGet
 	}
 	req, err := http.NewRequestWithContext(ctx, method, c.HTTP, strings.NewReader(c.Body))
 	if err != nil {
-		return outcome{service.Critical, "the URL or method is not valid"}
+		return nil, err
 	}
+
 	for name, values := range c.Header {
 		req.Header[http.CanonicalHeaderKey(name)] = values
 	}
 	req.Header.Set(access.CheckHeader, "1")
 	req.Host = req.Header.Get("Host")
-	for name, value := range map[string]string{"User-Agent": "Gossip Health Check", "Accept": "text/plain, text/*, */*"} {
-		if req.Header.Get(name) == "" {
-			req.Header.Set(name, value)
-		}
+	if req.Header.Get("User-Agent") == "" {
+		req.Header.Set("User-Agent", "Gossip Health Check")
 	}
-	what := "HTTP " + method + " " + shown(req.URL)
+	if req.Header.Get("Accept") == "" {
+		req.Header.Set("Accept", "text/plain, text/*, */*")
+	}
+	return req, nil
+}
+
+// probeHTTP runs an HTTP check once. A status of 2xx passes, 429 is a warning, and others are critical.
+// The exception is a redirect to another host that was not followed: it passes, unless the check
+// allows only local redirects.
+func probeHTTP(ctx context.Context, c definition.Check) outcome {
+	req, err := newHTTPRequest(ctx, c)
+	if err != nil {
+		return outcome{service.Critical, "the URL or method is not valid"}
+	}
+
+	what := "HTTP " + req.Method + " " + redactedURL(req.URL)
 	client := newClient(ctx, c, func(p *http.Protocols) { p.SetHTTP1(true) })
 	hops := redirects{check: c}
 	client.CheckRedirect = hops.follow
@@ -54,15 +69,17 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 		return o
 	}
 	defer resp.Body.Close()
+
+	// An error in the body counts only if the time is up. Small health scripts often announce a wrong
+	// length, or cause a reset because they exit without reading the request.
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(c.OutputMaxSize)))
-	// The status decides. Small health scripts often announce a wrong length, or cause a reset because
-	// they exit without reading the request.
 	if err != nil && ctx.Err() != nil {
-		if resp.StatusCode/100 == 2 {
+		if resp.StatusCode/100 == 2 { // the service is only slow, and has reported no error
 			return unanswered(ctx, c, what+": "+resp.Status, err)
 		}
 		return failed(ctx, what+": "+resp.Status, err)
 	}
+
 	status := service.Critical
 	answer := resp.Status
 	switch {
@@ -70,13 +87,14 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 		status = service.Passing
 	case resp.StatusCode == http.StatusTooManyRequests:
 		status = service.Warning
-	case hops.away != nil:
+	case hops.away != nil: // a redirect to another host
 		body = nil // it repeats the whole URL
-		answer += " to " + shown(hops.away) + advice(c, req)
+		answer += " to " + redactedURL(hops.away) + advice(c, req)
 		if c.Redirects != definition.RedirectsLocal {
-			status = redirected // earlier releases followed it, and an upgrade must turn nothing critical
+			status = redirected // earlier versions followed it, and an upgrade must turn nothing critical
 		}
 	case resp.StatusCode == http.StatusBadRequest, resp.StatusCode/100 == 3:
+		// The application may expect the headers of a load balancer.
 		answer += advice(c, req)
 	}
 	return outcome{status, fmt.Sprintf("%s: %s Output: %s", what, answer, body)}
@@ -86,6 +104,7 @@ func probeHTTP(ctx context.Context, c definition.Check) outcome {
 // about the way to it. Its connections end with ctx. net/http itself would continue to connect and to
 // wait for a handshake after the end of the request.
 func newClient(ctx context.Context, c definition.Check, protocols func(*http.Protocols)) *http.Client {
+	const useTLS = true // the transport applies the settings only to https URLs
 	t := &http.Transport{
 		DialContext: func(_ context.Context, network, addr string) (net.Conn, error) {
 			return dialClientFirst(ctx, network, addr)
@@ -95,7 +114,7 @@ func newClient(ctx context.Context, c definition.Check, protocols func(*http.Pro
 		MaxResponseHeaderBytes: maxHeaders,
 		ReadBufferSize:         bufferSize,
 		WriteBufferSize:        bufferSize,
-		TLSClientConfig:        tlsFor(c, true),
+		TLSClientConfig:        tlsFor(c, useTLS),
 		Protocols:              new(http.Protocols),
 	}
 	protocols(t.Protocols)
@@ -138,7 +157,8 @@ func (c clientFirst) Close() error {
 
 // withoutURL removes the URL from an error: it may contain a password.
 func withoutURL(err error) error {
-	if e := (*url.Error)(nil); errors.As(err, &e) {
+	var e *url.Error
+	if errors.As(err, &e) {
 		return e.Err
 	}
 	return err
@@ -147,23 +167,20 @@ func withoutURL(err error) error {
 // States of the gRPC health protocol.
 var grpcStates = []string{"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"}
 
-// probeGRPC calls Check of the standard service grpc.health.v1.Health.
+// probeGRPC calls Check of the standard service grpc.health.v1.Health. Only SERVING passes.
 func probeGRPC(ctx context.Context, c definition.Check) outcome {
 	what := "gRPC check " + c.GRPC
 	target, name, _ := strings.Cut(c.GRPC, "/")
-	// HealthCheckRequest has the name of the service as field 1.
-	message := []byte{}
-	if name != "" {
-		message = append(binary.AppendUvarint([]byte{1<<3 | 2}, uint64(len(name))), name...)
-	}
-	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...) //nolint:gosec // a short name
+	frame := grpcRequest(name)
+
 	scheme := "http"
 	protocols := func(p *http.Protocols) { p.SetUnencryptedHTTP2(true) }
 	if c.GRPCUseTLS {
 		scheme = "https"
 		protocols = func(p *http.Protocols) { p.SetHTTP2(true) }
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, scheme+"://"+target+"/grpc.health.v1.Health/Check", strings.NewReader(string(frame)))
+	endpoint := scheme + "://" + target + "/grpc.health.v1.Health/Check"
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint, strings.NewReader(string(frame)))
 	if err != nil {
 		return failed(ctx, what, withoutURL(err))
 	}
@@ -171,6 +188,7 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 	req.Header.Set(access.CheckHeader, "1")
 	req.Header.Set("Te", "trailers")
 	req.Header.Set("User-Agent", "Gossip Health Check")
+
 	resp, err := newClient(ctx, c, protocols).Do(req)
 	if err != nil {
 		return failed(ctx, what, withoutURL(err))
@@ -180,12 +198,15 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 	if err != nil {
 		return failed(ctx, what, err)
 	}
+
+	// The gRPC status is in the trailer. An error without a message has it in the header.
 	header := resp.Trailer
-	if resp.Header.Get("Grpc-Status") != "" { // an error without a message
+	if resp.Header.Get("Grpc-Status") != "" {
 		header = resp.Header
 	}
 	if code := header.Get("Grpc-Status"); resp.StatusCode != http.StatusOK || code != "0" {
-		return outcome{service.Critical, fmt.Sprintf("%s: %s, gRPC status %q %s", what, resp.Status, code, header.Get("Grpc-Message"))}
+		output := fmt.Sprintf("%s: %s, gRPC status %q %s", what, resp.Status, code, header.Get("Grpc-Message"))
+		return outcome{service.Critical, output}
 	}
 	state := grpcState(body)
 	if state != "SERVING" {
@@ -194,9 +215,24 @@ func probeGRPC(ctx context.Context, c definition.Check) outcome {
 	return passing("%s: SERVING", what)
 }
 
-// grpcState reads field 1 of HealthCheckResponse.
+// grpcRequest returns the frame of a HealthCheckRequest for a service.
+func grpcRequest(name string) []byte {
+	message := []byte{}
+	if name != "" {
+		const nameTag = 1<<3 | 2 // protobuf: field 1, with a length
+		message = binary.AppendUvarint([]byte{nameTag}, uint64(len(name)))
+		message = append(message, name...)
+	}
+
+	const uncompressed = 0
+	prefix := binary.BigEndian.AppendUint32([]byte{uncompressed}, uint32(len(message))) //nolint:gosec // a short name
+	return append(prefix, message...)
+}
+
+// grpcState returns the state in the frame of a HealthCheckResponse. The frame has a prefix of 5 bytes,
+// the tag of field 1, and its value.
 func grpcState(frame []byte) string {
-	if len(frame) == 5 {
+	if len(frame) == 5 { // protobuf leaves out a value of 0
 		return grpcStates[0]
 	}
 	if len(frame) < 7 || frame[5] != 1<<3 || int(frame[6]) >= len(grpcStates) {

@@ -34,6 +34,7 @@ func probeH2(ctx context.Context, c definition.Check) outcome {
 		return failed(ctx, what, err)
 	}
 	defer conn.Close()
+
 	if _, err := io.WriteString(conn, h2Preface+h2Settings+h2Ping); err != nil {
 		return failed(ctx, what, err)
 	}
@@ -43,21 +44,26 @@ func probeH2(ctx context.Context, c definition.Check) outcome {
 	return passing("%s: Success", what)
 }
 
+// awaitPing skips HTTP/2 frames until the server acknowledges the ping, but at most h2MaxFrames.
 func awaitPing(r io.Reader) error {
 	var head [9]byte
 	for range h2MaxFrames {
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return err
 		}
-		length := binary.BigEndian.Uint32(head[:]) >> 8
-		switch kind := head[3]; {
+
+		length := binary.BigEndian.Uint32(head[:]) >> 8 // the first 3 bytes
+		kind := head[3]
+		flags := head[4]
+		switch {
 		case length > h2MaxFrame:
 			return errors.New("the server does not speak HTTP/2")
-		case kind == h2TypePing && head[4]&h2Ack != 0:
+		case kind == h2TypePing && flags&h2Ack != 0:
 			return nil
 		case kind == h2TypeGoAway:
 			return errors.New("the server closes the connection")
 		}
+
 		if _, err := io.CopyN(io.Discard, r, int64(length)); err != nil {
 			return err
 		}

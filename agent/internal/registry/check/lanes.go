@@ -15,9 +15,9 @@ const (
 
 const (
 	slowRun = time.Second
-	// A new or fast check can begin to hang. So it counts against the limit only for the time hold,
+	// A new or fast check can begin to hang. So it counts against the limit only for recentTime,
 	// and afterwards against a limit that is overbooking times as high.
-	hold        = 500 * time.Millisecond
+	recentTime  = 500 * time.Millisecond
 	overbooking = 4
 )
 
@@ -46,7 +46,7 @@ func paceOf(def definition.Check, took time.Duration) pace {
 // lane limits the runs of a group of checks.
 type lane struct {
 	all    chan struct{} // one for each run
-	recent chan struct{} // one for each run that is younger than hold
+	recent chan struct{} // one for each run that is younger than recentTime
 }
 
 type lanes struct{ scripts, requests [paces]lane }
@@ -83,7 +83,9 @@ func (l lane) run(ctx context.Context, f func()) {
 	case <-ctx.Done():
 		return
 	}
-	aged := time.AfterFunc(hold, func() { <-l.recent })
+
+	// The place in recent is freed once: after recentTime, or when f returns before that.
+	aged := time.AfterFunc(recentTime, func() { <-l.recent })
 	f()
 	if aged.Stop() {
 		<-l.recent

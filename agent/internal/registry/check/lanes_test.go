@@ -80,7 +80,7 @@ func TestHangingScriptsAreLimited(t *testing.T) {
 		for _, step := range []struct {
 			wait time.Duration
 			want int
-		}{{hold - 1, maxScripts}, {20 * time.Second, overbooking * maxScripts}} {
+		}{{recentTime - 1, maxScripts}, {20 * time.Second, overbooking * maxScripts}} {
 			time.Sleep(step.wait)
 			synctest.Wait()
 			r.mu.Lock()

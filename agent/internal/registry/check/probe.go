@@ -41,6 +41,7 @@ func failed(ctx context.Context, what string, err error) outcome {
 func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 	ctx, cancel := strain.WithTimeout(ctx, c.Timeout, fmt.Errorf("no complete answer within %v", c.Timeout))
 	defer cancel()
+
 	switch c.Type {
 	case definition.TypeHTTP:
 		return probeHTTP(ctx, c)
@@ -65,14 +66,15 @@ func (r *Runner) run(ctx context.Context, c definition.Check) outcome {
 
 // Once runs an HTTP or TCP check without an agent. The error has the output of a critical result.
 func Once(ctx context.Context, c definition.Check) error {
-	if o := new(Runner).run(ctx, c); o.status == service.Critical || o.status == TimedOut || o.status == notStarted {
+	o := new(Runner).run(ctx, c)
+	if o.status == service.Critical || o.status == TimedOut || o.status == notStarted {
 		return errors.New(Shorten(o.output, maxPublished/4))
 	}
 	return nil
 }
 
 func (r *Runner) alias(id string) outcome {
-	status := service.Status("")
+	var status service.Status
 	if r.cfg.Alias != nil {
 		status = r.cfg.Alias(id)
 	}
@@ -99,17 +101,20 @@ func probeTCP(ctx context.Context, c definition.Check) outcome {
 // and only an answer shows which of them the service uses.
 func probeUDP(ctx context.Context, target string) outcome {
 	what := "UDP " + target
-	var first error
+	var reportedErr error
 	for _, network := range []string{"udp4", "udp6"} {
 		err := exchange(ctx, network, target)
 		if err == nil {
 			return passing("%s: Success", what)
 		}
-		if missing := (*net.AddrError)(nil); first == nil || errors.As(first, &missing) || shortage(err) {
-			first = err
+
+		// Report the error of IPv4, unless the name has no such address, or the agent lacks resources.
+		var noSuchFamily *net.AddrError
+		if reportedErr == nil || errors.As(reportedErr, &noSuchFamily) || shortage(err) {
+			reportedErr = err
 		}
 	}
-	return failed(ctx, what, first)
+	return failed(ctx, what, reportedErr)
 }
 
 func exchange(ctx context.Context, network, target string) error {
@@ -152,6 +157,8 @@ func dial(ctx context.Context, network, target string, timeout time.Duration, cf
 	if cfg != nil {
 		connect = (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext
 	}
+
+	// If the dialer's timeout ends before ctx, the agent was paused meanwhile. Try again.
 	began := time.Now()
 	conn, err := connect(ctx, network, target)
 	for err != nil && ctx.Err() == nil && timeout > 0 && time.Since(began) >= timeout {
@@ -161,6 +168,7 @@ func dial(ctx context.Context, network, target string, timeout time.Duration, cf
 	if err != nil {
 		return nil, err
 	}
+
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	return &boundConn{conn, stop}, nil
 }

@@ -60,11 +60,14 @@ func (r *Runner) with(id string, do func(*check)) {
 	}
 }
 
+// restart clears the raw result, and starts a new run. The caller holds Runner.mu.
 func (c *check) restart() {
 	c.result.Raw = ""
 	switch {
 	case c.def.Type == definition.TypeTTL:
+		// Only a report gives it a new result.
 	case c.cancel != nil:
+		// It is running. Runner.start drops that result, and runs it again.
 		c.stale = true
 		c.cancel()
 	default:

@@ -24,7 +24,8 @@ type redirects struct {
 	away  *url.URL // the target on another host that was not followed
 }
 
-// follow is http.Client.CheckRedirect.
+// follow is the function for http.Client.CheckRedirect. With http.ErrUseLastResponse, the redirect
+// itself becomes the answer.
 func (r *redirects) follow(next *http.Request, via []*http.Request) error {
 	r.seen = true
 	local := r.check.AtInstance || r.check.Redirects == definition.RedirectsLocal
@@ -40,8 +41,8 @@ func (r *redirects) follow(next *http.Request, via []*http.Request) error {
 	return nil
 }
 
-// advice is for a request that got 400 or a redirect. Applications with production settings give these
-// answers unless they get the headers of a load balancer.
+// advice returns a hint for a request that got 400 or a redirect, or "". Applications with production
+// settings give these answers unless they get the headers of a load balancer.
 func advice(c definition.Check, req *http.Request) string {
 	if !c.AtInstance || req.Host != "" {
 		return ""
@@ -49,7 +50,7 @@ func advice(c definition.Check, req *http.Request) string {
 	return "; to send the public name, use 'service init -check https://NAME" + req.URL.EscapedPath() + "'"
 }
 
-// shown leaves out the parts of a URL that may be secret.
-func shown(u *url.URL) string {
+// redactedURL leaves out the parts of a URL that may be secret.
+func redactedURL(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }

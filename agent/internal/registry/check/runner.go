@@ -23,9 +23,9 @@ import (
 )
 
 const (
-	firstRun      = time.Second - hold // a new check runs within this time, so that a restart does not start all checks at once
-	aliasInterval = time.Second        // how often an alias check looks at the other service
-	outputDelay   = 5 * time.Minute    // between reports of a changed output
+	firstRun      = time.Second - recentTime // a new check runs within this time, so that a restart does not start all checks at once
+	aliasInterval = time.Second              // how often an alias check looks at the other service
+	outputDelay   = 5 * time.Minute          // between reports of a changed output
 
 	ttlExpired = "TTL expired (last output before timeout follows): " // Consul's text
 )
@@ -111,13 +111,13 @@ type check struct {
 	result  Result
 
 	// Of a ttl check.
-	counting, expires time.Time     // when the timer was set, and when it is due
-	lost              time.Duration // since counting; see Paused
+	timerSet, expires time.Time     // when the timer was set, and when it is due
+	lost              time.Duration // how long the agent was paused since the timer was set
 	extensions        strain.Extensions
 
-	queued   bool   // in Runner.changed
-	reported Result // the last one
-	at       time.Time
+	queued     bool      // in Runner.changed
+	reported   Result    // the last result that was passed to Config.Changed
+	reportedAt time.Time // when that was
 }
 
 // New returns a Runner without checks.
@@ -140,6 +140,7 @@ func (r *Runner) Set(checks []definition.Check) {
 	if r.stopped {
 		return
 	}
+
 	old := r.checks
 	r.checks = make(map[string]*check, len(checks))
 	for _, def := range checks {
@@ -149,23 +150,30 @@ func (r *Runner) Set(checks []definition.Check) {
 			delete(old, def.ID)
 			continue
 		}
+
 		c := &check{def: def, result: Result{Status: def.Status}}
 		if was != nil && was.def.ServiceID == def.ServiceID && was.def.Type == def.Type {
 			c.result = was.result
 			if was.def.HTTP != def.HTTP || was.def.TCP != def.TCP {
+				// A pass of the old target says nothing about the new one.
 				c.result.Passed = time.Time{}
 			}
 		}
-		c.reported, c.tracker.status = c.result, c.result.Status
+		c.reported = c.result
+		c.tracker.status = c.result.Status
 		r.checks[def.ID] = c
+
+		// The timer starts the first run, or expires a ttl check.
 		wait := rand.N(min(firstRun, max(def.Interval, time.Millisecond))) //nolint:gosec // spreads load
 		if def.Type == definition.TypeTTL {
 			wait = def.TTL
-			c.counting = time.Now()
+			c.timerSet = time.Now()
 			c.expires = time.Now().Add(def.TTL)
 		}
 		c.timer = time.AfterFunc(wait, func() { r.start(c) })
 	}
+
+	// The checks that remain in old were removed or replaced.
 	for _, c := range old {
 		c.end()
 	}
@@ -188,7 +196,7 @@ func (r *Runner) Results() map[string]Result {
 	defer r.mu.Unlock()
 	results := make(map[string]Result, len(r.checks))
 	for id, c := range r.checks {
-		results[id] = c.full()
+		results[id] = c.fullResult()
 	}
 	return results
 }
@@ -198,12 +206,12 @@ func (r *Runner) Result(id string) Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c := r.checks[id]; c != nil {
-		return c.full()
+		return c.fullResult()
 	}
 	return Result{}
 }
 
-func (c *check) full() Result {
+func (c *check) fullResult() Result {
 	result := c.result
 	result.Expires = c.expires
 	result.Successes = c.tracker.successes
@@ -217,6 +225,7 @@ func (r *Runner) Update(id string, status service.Status, output string) error {
 	if status != service.Passing && status != service.Warning && status != service.Critical {
 		return fmt.Errorf("status %q is not one of passing, warning, critical", string(status))
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c := r.checks[id]
@@ -252,10 +261,12 @@ func (r *Runner) Restore(id string, last Result) {
 	if c == nil || c.removed || !c.result.Since.IsZero() {
 		return
 	}
+
 	if !last.Since.IsZero() {
 		c.result = Result{Status: last.Status, Output: clean(last.Output), Since: last.Since}
 		c.tracker = tracker{status: last.Status, started: true, successes: last.Successes, failures: last.Failures}
 	}
+
 	if c.def.Type != definition.TypeTTL {
 		return
 	}
@@ -272,9 +283,9 @@ func (c *check) expireIn(d time.Duration) {
 }
 
 func (c *check) countDown(d time.Duration) {
-	c.counting = time.Now()
+	c.timerSet = time.Now()
 	c.lost = 0
-	c.expires = c.counting.Add(d)
+	c.expires = c.timerSet.Add(d)
 	c.timer.Reset(d)
 }
 
@@ -292,6 +303,7 @@ func (r *Runner) Stop(ctx context.Context) error {
 	}
 	r.mu.Unlock()
 	r.stop()
+
 	ended := make(chan struct{})
 	go func() {
 		r.running.Wait()
@@ -308,10 +320,11 @@ func (r *Runner) Stop(ctx context.Context) error {
 // Runs returns how many runs of checks have ended.
 func (r *Runner) Runs() uint64 { return r.runs.Load() }
 
-// start runs a check once, when its timer has fired.
+// start handles the timer of a check. For a ttl check, that is its deadline. Any other check runs
+// once, without the lock. Then start applies the result, and sets the timer for the next run.
 func (r *Runner) start(c *check) {
 	r.mu.Lock()
-	if c.removed || c.cancel != nil {
+	if c.removed || c.cancel != nil { // removed, or already running
 		r.mu.Unlock()
 		return
 	}
@@ -320,6 +333,7 @@ func (r *Runner) start(c *check) {
 		r.mu.Unlock()
 		return
 	}
+
 	ctx, cancel := context.WithCancel(r.life)
 	defer cancel()
 	c.cancel = cancel
@@ -341,20 +355,23 @@ func (r *Runner) start(c *check) {
 	if c.removed || r.life.Err() != nil {
 		return
 	}
+	c.cancel = nil
 	if c.stale {
-		c.cancel = nil
+		// Recheck was called during this run, and requires one that starts later.
 		c.stale = false
 		c.timer.Reset(0)
 		return
 	}
 	if out.status == notStarted {
-		c.cancel = nil
+		// The agent lacked resources, which says nothing about the service.
 		r.skip(c, out.output)
 		return
 	}
+
 	c.runs++
 	r.runs.Add(1)
-	c.cancel, c.pace, c.result.Took = nil, paceOf(c.def, took), took
+	c.pace = paceOf(c.def, took)
+	c.result.Took = took
 	c.result.Redirected = out.status == redirected
 	if c.result.Redirected {
 		out.status = service.Passing
@@ -379,37 +396,46 @@ func (c *check) next(took time.Duration) time.Duration {
 	return wait
 }
 
-// set applies a result. The caller holds mu.
-func (r *Runner) set(c *check, status service.Status, output string) {
+// set applies the status of one run or report to a check, through its thresholds. It logs a change of
+// the status, and reports changes to Config.Changed. The caller holds mu.
+func (r *Runner) set(c *check, runStatus service.Status, output string) {
 	now := time.Now()
-	resumed := c.result.Obstacle != ""
-	run := status
-	if run == TimedOut {
-		status = service.Critical
+	obstacleEnded := c.result.Obstacle != ""
+
+	raw := runStatus
+	if runStatus == TimedOut {
+		raw = service.Critical
 	}
-	c.result.Raw = status
+	c.result.Raw = raw
 	c.result.Obstacle = ""
 	r.wake()
-	c.tracker.threshold(c.def, status)
-	c.notePass(now, run)
-	status = c.tracker.status
+
+	c.tracker.threshold(c.def, raw)
+	c.notePass(now, runStatus)
+	status := c.tracker.status
 	changed := status != c.result.Status
-	c.result.Output = c.limited(output)
+	c.result.Output = c.limitOutput(output)
 	if changed {
 		r.log(c, status)
 	}
-	if status != c.result.Status || c.result.Since.IsZero() {
+
+	if changed || c.result.Since.IsZero() {
 		c.result.Status = status
 		c.result.Since = now
 	}
-	news := status != c.reported.Status || c.result.Redirected != c.reported.Redirected || c.reported.Since.IsZero() ||
+
+	// A change of only the output is reported at most every outputDelay.
+	unreported := c.reported.Since.IsZero() ||
+		status != c.reported.Status ||
+		c.result.Redirected != c.reported.Redirected ||
 		c.result.TimedOut() != c.reported.TimedOut()
-	if changed || resumed || news || c.result.Output != c.reported.Output && now.Sub(c.at) >= outputDelay {
+	outputDue := c.result.Output != c.reported.Output && now.Sub(c.reportedAt) >= outputDelay
+	if changed || obstacleEnded || unreported || outputDue {
 		r.report(c)
 	}
 }
 
-func (c *check) limited(output string) string {
+func (c *check) limitOutput(output string) string {
 	return cut(clean(output), min(c.def.OutputMaxSize, definition.MaxOutput))
 }
 
@@ -418,7 +444,8 @@ func (r *Runner) log(c *check, status service.Status) {
 	if status.Worse(c.result.Status) {
 		log = r.cfg.Log.Warn
 	}
-	log("health check changed", "check", c.def.ID, "service", c.def.ServiceID, "from", string(c.result.Status), "to", string(status),
+	log("health check changed", "check", c.def.ID, "service", c.def.ServiceID,
+		"from", string(c.result.Status), "to", string(status),
 		"output", Shorten(c.result.Output, maxLogged))
 }
 
@@ -434,24 +461,31 @@ func (r *Runner) report(c *check) {
 		return
 	}
 	r.reporting = true
-	r.running.Go(func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		for len(r.changed) > 0 && !r.stopped {
-			c := r.changed[0]
-			r.changed = r.changed[1:]
-			c.queued = false
-			if c.removed {
-				continue
-			}
-			c.reported = c.result
-			c.at = time.Now()
-			result := c.result
-			r.mu.Unlock()
-			r.cfg.Changed(c.def.ID, result)
-			r.mu.Lock()
+	r.running.Go(r.reportQueued)
+}
+
+// reportQueued calls Config.Changed for each queued check, until the queue is empty or the runner
+// stops. It releases mu during each call, because Changed may call the runner.
+func (r *Runner) reportQueued() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	for len(r.changed) > 0 && !r.stopped {
+		c := r.changed[0]
+		r.changed = r.changed[1:]
+		c.queued = false
+		if c.removed {
+			continue
 		}
-		r.changed = nil
-		r.reporting = false
-	})
+
+		c.reported = c.result
+		c.reportedAt = time.Now()
+		result := c.result
+		r.mu.Unlock()
+		r.cfg.Changed(c.def.ID, result)
+		r.mu.Lock()
+	}
+
+	r.changed = nil
+	r.reporting = false
 }

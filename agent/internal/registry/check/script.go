@@ -31,7 +31,7 @@ func (r *Runner) runScript(ctx context.Context, c definition.Check) outcome {
 	}
 	// A service manager that stops the agent may signal the script a moment earlier.
 	select {
-	case <-ctx.Done():
+	case <-ctx.Done(): // the agent stops, or the time is up
 	case <-time.After(stopPause):
 		out, _ = r.execScript(ctx, c)
 	}
@@ -48,15 +48,20 @@ func terminated(err error) bool {
 	return status.Signal() == syscall.SIGTERM || exit.ExitCode() == 128+int(syscall.SIGTERM)
 }
 
-// execScript runs a script once. It also returns the error of its process.
+// execScript runs a script once. Exit code 0 passes, and 1 is a warning. Any other code, a timeout or
+// too much output is critical. It also returns the error of the process.
 func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	env := append(os.Environ(), "GOSSIP_SELF_NAME="+r.cfg.NodeName, "GOSSIP_CHECK_ID="+c.ID, "GOSSIP_SERVICE_ID="+c.ServiceID)
+
+	env := append(os.Environ(),
+		"GOSSIP_SELF_NAME="+r.cfg.NodeName, "GOSSIP_CHECK_ID="+c.ID, "GOSSIP_SERVICE_ID="+c.ServiceID)
 	p, err := subprocess.Start(ctx, c.Args, env, nil, c.OutputMaxSize)
 	if err != nil {
 		return failed(ctx, "cannot run the check", err), err
 	}
+
+	// Wait for the exit, and meanwhile watch how much the script prints.
 	exited := make(chan error, 1)
 	go func() { exited <- p.Wait() }()
 	ticker := time.NewTicker(printedPoll)
@@ -65,7 +70,8 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 		select {
 		case err = <-exited:
 			running = false
-		case <-ctx.Done(): // the result does not wait for the end of the script
+		case <-ctx.Done():
+			// The result does not wait for the end of the script, so clean up in the background.
 			output, _ := p.Output(ctx)
 			go func() {
 				<-exited //nolint:errcheck // the result is that of the timeout
@@ -79,13 +85,18 @@ func (r *Runner) execScript(ctx context.Context, c definition.Check) (outcome, e
 			}
 		}
 	}
+
+	// Child processes get a moment to finish their output, and are then killed.
 	grace, done := context.WithTimeout(ctx, outputGrace)
 	output, _ := p.Output(grace)
 	done()
 	p.KillRest()
+
+	// With a cancelled context, Follow stops reading the output. The cause must be read before that.
 	cause := context.Cause(ctx)
 	cancel(nil)
 	p.Follow(ctx)
+
 	var exit *exec.ExitError
 	switch {
 	case err == nil:

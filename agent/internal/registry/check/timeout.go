@@ -12,7 +12,8 @@ import (
 // critical. Config.Simulate may return it.
 const TimedOut service.Status = "timed out"
 
-// unanswered is failed for a run that has no sign of an error in the service yet.
+// unanswered returns the outcome of a run that has failed without a sign of an error in the service.
+// If it checks the instance itself and its time is up, the status is TimedOut instead of critical.
 func unanswered(ctx context.Context, c definition.Check, what string, err error) outcome {
 	o := failed(ctx, what, err)
 	if c.AtInstance && o.status == service.Critical && ctx.Err() != nil {
@@ -28,6 +29,7 @@ func (r Result) TimedOut() bool { return r.Status == service.Critical && !r.Pass
 func (c *check) notePass(now time.Time, run service.Status) {
 	switch {
 	case !c.def.AtInstance, run == service.Critical:
+		// Only a check of the instance keeps the time, and only until a failure other than a timeout.
 		c.result.Passed = time.Time{}
 	case run != TimedOut && c.tracker.status != service.Critical:
 		c.result.Passed = now.Add(-c.result.Took)

@@ -17,20 +17,23 @@ type tracker struct {
 // and alias checks always do.
 func (t *tracker) threshold(def definition.Check, result service.Status) {
 	if !t.started || def.Type == definition.TypeTTL || def.Type == definition.TypeAlias {
+		// Count both thresholds as reached, so that this result decides.
 		t.started = true
 		t.successes = def.SuccessBeforePassing
 		t.failures = def.FailuresBeforeCritical
 	}
-	if result != service.Critical {
-		t.successes = t.successes + 1
+
+	if result != service.Critical { // a warning counts as a success
+		t.successes++
 		t.failures = 0
 		if t.successes >= def.SuccessBeforePassing {
 			t.status = result
 		}
 		return
 	}
+
 	t.successes = 0
-	t.failures = t.failures + 1
+	t.failures++
 	switch {
 	case t.failures >= def.FailuresBeforeCritical:
 		t.status = service.Critical

@@ -26,7 +26,7 @@ const (
 func shortage(err error) bool {
 	lookup, _ := errors.AsType[*net.DNSError](err) // has only the text of its cause
 	return slices.ContainsFunc(errno.Shortages, func(lack error) bool {
-		return errors.Is(err, lack) || lookup != nil && strings.HasSuffix(lookup.Err, lack.Error())
+		return errors.Is(err, lack) || (lookup != nil && strings.HasSuffix(lookup.Err, lack.Error()))
 	})
 }
 
@@ -35,7 +35,7 @@ func (r *Runner) skip(c *check, why string) {
 	first := c.result.Obstacle == ""
 	c.result.Obstacle = Shorten(clean(why), maxLogged)
 	c.result.Skipped = time.Now()
-	c.result.Output = c.limited("the agent lacks the resources for this check, and keeps its last status: " + why)
+	c.result.Output = c.limitOutput("the agent lacks the resources for this check, and keeps its last status: " + why)
 	if first {
 		r.cfg.Log.Warn("cannot start a health check; it keeps its status", "check", c.def.ID, "err", c.result.Obstacle)
 		r.report(c)
@@ -49,7 +49,7 @@ func (r *Runner) Paused(lost time.Duration) {
 	defer r.mu.Unlock()
 	for _, c := range r.checks {
 		if c.def.Type == definition.TypeTTL {
-			c.lost += min(lost, time.Since(c.counting))
+			c.lost += min(lost, time.Since(c.timerSet))
 		}
 	}
 }

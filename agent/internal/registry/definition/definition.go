@@ -145,6 +145,7 @@ func (s *Service) Complete() {
 	if s.Weights == (Weights{}) {
 		s.Weights = Weights{Passing: 1, Warning: 1}
 	}
+
 	s.Checks = slices.Clone(s.Checks)
 	for i := range s.Checks {
 		c := &s.Checks[i]
@@ -176,6 +177,7 @@ func (c *Check) Complete() {
 		c.Status = service.Critical
 	}
 	c.Type = c.kind()
+
 	if c.Interval > 0 {
 		c.Interval = max(c.Interval, minInterval)
 	}
@@ -185,6 +187,7 @@ func (c *Check) Complete() {
 			c.Timeout = defaultLongTimeout
 		}
 	}
+
 	if c.FailuresBeforeWarning == 0 {
 		c.FailuresBeforeWarning = c.FailuresBeforeCritical
 	}

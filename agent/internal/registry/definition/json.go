@@ -8,7 +8,7 @@ import (
 // plainService is a Service without its methods.
 type plainService Service
 
-// serviceJSON tells a keep_critical of 0 from none, in a form that earlier releases read.
+// serviceJSON tells a keep_critical of 0 from none, in a form that earlier versions read.
 type serviceJSON struct {
 	plainService
 	Keep *time.Duration `json:"keep_critical,omitempty"`
@@ -31,7 +31,8 @@ func (s *Service) UnmarshalJSON(data []byte) error {
 	}
 	*s = Service(form.plainService)
 	if form.Keep != nil {
-		s.KeepCritical, s.KeepNever = *form.Keep, *form.Keep == 0
+		s.KeepCritical = *form.Keep
+		s.KeepNever = *form.Keep == 0
 	}
 	return nil
 }

@@ -11,7 +11,8 @@ import (
 // TCPPort returns the port to which the check connects by TCP, or "".
 func (c Check) TCPPort() string {
 	if u, err := url.Parse(c.HTTP); c.HTTP != "" && err == nil {
-		return cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
+		defaultPorts := map[string]string{"http": "80", "https": "443"}
+		return cmp.Or(u.Port(), defaultPorts[u.Scheme])
 	}
 	grpc, _, _ := strings.Cut(c.GRPC, "/")
 	_, port, _ := net.SplitHostPort(cmp.Or(c.TCP, grpc, c.H2Ping)) // other checks have no address
@@ -26,7 +27,8 @@ func (c Check) onlyPort() bool { return c.TCP != "" && strings.Trim(c.TCP, "0123
 // that the clients of a service use. member is the address of the agent. A check of localhost would
 // pass for a release that listens only on loopback.
 func (c Check) At(s Service, member string) Check {
-	switch host := cmp.Or(s.Address, member); {
+	host := cmp.Or(s.Address, member)
+	switch {
 	case c.onlyPath():
 		origin := url.URL{Scheme: "http", Host: net.JoinHostPort(host, strconv.Itoa(int(s.Port)))}
 		c.HTTP = origin.String() + c.HTTP

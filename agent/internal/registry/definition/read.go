@@ -45,7 +45,7 @@ func ServiceFromObject(object map[string]any, strict bool) (Service, error) {
 		err = r.locate(s.Validate())
 	}
 	if err != nil {
-		return Service{}, about("service", object, err)
+		return Service{}, withName("service", object, err)
 	}
 	return s, nil
 }
@@ -60,15 +60,15 @@ func CheckFromObject(object map[string]any, strict bool) (Check, error) {
 		err = r.locate(c.Validate())
 	}
 	if err != nil {
-		return Check{}, about("check", object, err)
+		return Check{}, withName("check", object, err)
 	}
 	return c, nil
 }
 
-// about adds the name of the definition to an error.
-func about(what string, object map[string]any, err error) error {
+// withName adds the name of the definition to an error.
+func withName(what string, object map[string]any, err error) error {
 	for _, key := range slices.Sorted(maps.Keys(object)) {
-		if name, ok := object[key].(string); ok && plain(key) == "name" && name != "" {
+		if name, ok := object[key].(string); ok && normalize(key) == "name" && name != "" {
 			return fmt.Errorf("%s %q: %w", what, name, err)
 		}
 	}
@@ -113,6 +113,7 @@ func serviceFields(s *Service) map[string]any {
 	}
 }
 
+// checkFields returns where the value of each field of a check is stored. Names are without underscores.
 func checkFields(c *Check) map[string]any {
 	return map[string]any{
 		"id":                             &c.ID,
@@ -162,22 +163,25 @@ func checkFields(c *Check) map[string]any {
 // reader reads objects, and remembers how their fields are spelled.
 type reader struct {
 	strict bool
-	// names has the path of each field that was read, by its path in the definition, without
-	// underscores.
+	// names maps the normalized path of each field that was read, such as "checks[0].tcpusetls", to
+	// the path as the user wrote it. Errors of Validate are reported with the user's spelling.
 	names map[string]string
 }
 
-func plain(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
+// normalize returns the name of a field in lower case and without underscores.
+func normalize(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
 
-// object stores the values of an object. path is where the object is, at where it is stored in the
-// definition.
+// object stores each value of an object at the destination that fields has for its name. It refuses
+// unknown, unsupported and repeated fields. path is the place of the object as the user wrote it, for
+// errors. at is its normalized place in the definition, for r.names.
 func (r *reader) object(object map[string]any, fields map[string]any, path, at string) error {
 	seen := map[any]string{} // spelling by destination
 	for _, key := range slices.Sorted(maps.Keys(object)) {
-		value, here := object[key], join(path, key)
-		into := fields[plain(key)]
+		value := object[key]
+		here := join(path, key)
+		into := fields[normalize(key)]
 		switch into := into.(type) {
-		case nil:
+		case nil: // the name is not in fields
 			if r.strict || !empty(value) {
 				return &FieldError{join(path, Printable(key)), errors.New("unknown field")}
 			}
@@ -186,7 +190,7 @@ func (r *reader) object(object map[string]any, fields map[string]any, path, at s
 			continue
 		case scope:
 			if !empty(value) && value != "default" {
-				return &FieldError{here, fmt.Errorf("%ss are not supported; remove the field", plain(key))}
+				return &FieldError{here, fmt.Errorf("%ss are not supported; remove the field", normalize(key))}
 			}
 			continue
 		case unsupported:
@@ -194,7 +198,7 @@ func (r *reader) object(object map[string]any, fields map[string]any, path, at s
 				return &FieldError{here, errors.New(string(into))}
 			}
 			continue
-		case *[]Check: // "check" and "checks" add up
+		case *[]Check: // "check" and "checks" add up, so both may be given
 		default:
 			if other, ok := seen[into]; ok {
 				return &FieldError{here, fmt.Errorf("given twice, also as %q", other)}
@@ -204,8 +208,10 @@ func (r *reader) object(object map[string]any, fields map[string]any, path, at s
 		if value == nil {
 			continue
 		}
-		r.names[join(at, plain(key))] = here
-		if err := r.value(value, into, here, join(at, plain(key))); err != nil {
+
+		fieldAt := join(at, normalize(key))
+		r.names[fieldAt] = here
+		if err := r.value(value, into, here, fieldAt); err != nil {
 			return err
 		}
 	}
@@ -219,11 +225,13 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// value stores one value that is not nil.
+// value converts a JSON value to the type that into points to, and stores it there. path and at mean
+// the same as for reader.object.
 func (r *reader) value(value, into any, path, at string) error {
 	wrong := func(want string) error {
 		return &FieldError{path, fmt.Errorf("expected %s, got %s", want, describe(value))}
 	}
+
 	var ok bool
 	switch into := into.(type) {
 	case *string:
@@ -279,32 +287,43 @@ func (r *reader) value(value, into any, path, at string) error {
 	case *map[string][]string:
 		return readMap(r, value, into, path, `an object of lists, such as {"Accept": ["text/plain"]}`)
 	case *map[string]Address:
-		return readMap(r, value, into, path, `an object of addresses, such as {"wan": {"address": "192.0.2.1", "port": 80}}`)
+		return readMap(r, value, into, path,
+			`an object of addresses, such as {"wan": {"address": "192.0.2.1", "port": 80}}`)
 	case *Address:
 		return r.nested(value, map[string]any{"address": &into.Address, "port": &into.Port}, path, at)
 	case *Weights:
 		return r.nested(value, map[string]any{"passing": &into.Passing, "warning": &into.Warning}, path, at)
 	case *[]Check:
-		items, ok := value.([]any)
-		if _, object := value.(map[string]any); object && empty(value) && !r.strict { // clients send that for no check
-			return nil
+		return r.checks(value, into, path)
+	}
+	return nil
+}
+
+// checks appends the checks in a value, which is one check or a list of them.
+func (r *reader) checks(value any, into *[]Check, path string) error {
+	// Clients send an empty object for no check.
+	_, isObject := value.(map[string]any)
+	if isObject && empty(value) && !r.strict {
+		return nil
+	}
+
+	items, isList := value.([]any)
+	if !isList {
+		items = []any{value}
+	}
+	for i, item := range items {
+		here := path
+		if isList {
+			here = fmt.Sprintf("%s[%d]", path, i)
 		}
-		if !ok {
-			items = []any{value}
+		at := fmt.Sprintf("checks[%d]", len(*into))
+		r.names[at] = here
+
+		c := newCheck()
+		if err := r.nested(item, checkFields(&c), here, at); err != nil {
+			return err
 		}
-		for i, item := range items {
-			here := path
-			if ok {
-				here = fmt.Sprintf("%s[%d]", path, i)
-			}
-			c := newCheck()
-			place := fmt.Sprintf("checks[%d]", len(*into))
-			r.names[place] = here
-			if err := r.nested(item, checkFields(&c), here, place); err != nil {
-				return err
-			}
-			*into = append(*into, c)
-		}
+		*into = append(*into, c)
 	}
 	return nil
 }
@@ -317,6 +336,8 @@ func (r *reader) nested(value any, fields map[string]any, path, at string) error
 	return r.object(object, fields, path, at)
 }
 
+// duration stores a text such as "10s", or a number of nanoseconds. It refuses a number below one
+// millisecond other than 0, whose writer has not meant nanoseconds. An empty text stores nothing.
 func (r *reader) duration(value any, into *time.Duration, path string) error {
 	if n, ok := number(value); ok { // clients send nanoseconds
 		if n != 0 && math.Abs(n) < float64(time.Millisecond) {
@@ -328,6 +349,7 @@ func (r *reader) duration(value any, into *time.Duration, path string) error {
 		*into = time.Duration(n)
 		return nil
 	}
+
 	text, ok := value.(string)
 	if !ok {
 		return &FieldError{path, fmt.Errorf(`expected a duration such as "10s", got %s`, describe(value))}
@@ -343,6 +365,7 @@ func (r *reader) duration(value any, into *time.Duration, path string) error {
 	return nil
 }
 
+// readMap stores an object whose values have the type V. want describes it for the error.
 func readMap[V any](r *reader, value any, into *map[string]V, path, want string) error {
 	items, ok := value.(map[string]any)
 	if !ok {
@@ -351,10 +374,13 @@ func readMap[V any](r *reader, value any, into *map[string]V, path, want string)
 	if len(items) == 0 {
 		return nil
 	}
+
 	*into = make(map[string]V, len(items))
 	for _, key := range slices.Sorted(maps.Keys(items)) {
 		var v V
-		if _, text := any(v).(string); !text || items[key] != nil {
+		_, wantsString := any(v).(string)
+		nullString := wantsString && items[key] == nil // stays ""
+		if !nullString {
 			if err := r.value(items[key], &v, join(path, Printable(key)), ""); err != nil {
 				return err
 			}
@@ -366,17 +392,22 @@ func readMap[V any](r *reader, value any, into *map[string]V, path, want string)
 
 // locate replaces the path of a mistake that Validate has found by the path in the object.
 func (r *reader) locate(err error) error {
-	mistake := (*FieldError)(nil)
+	var mistake *FieldError
 	if !errors.As(err, &mistake) {
 		return err
 	}
-	for at := mistake.Path; at != ""; at = at[:max(0, strings.LastIndexByte(at, '.'))] {
-		if path, ok := r.names[plain(at)]; ok {
+
+	// A field that the user has left out is reported at the nearest object that contains it.
+	for at := mistake.Path; at != ""; at = parentPath(at) {
+		if path, ok := r.names[normalize(at)]; ok {
 			return &FieldError{path, mistake.Err}
 		}
 	}
 	return &FieldError{"", mistake.Err}
 }
+
+// parentPath removes the last field from a path. The parent of a field at the top is "".
+func parentPath(path string) string { return path[:max(0, strings.LastIndexByte(path, '.'))] }
 
 func number(v any) (float64, bool) {
 	switch v := v.(type) {
@@ -405,7 +436,8 @@ func empty(value any) bool {
 		return len(v) == 0
 	case map[string]any:
 		for key, inner := range v {
-			if !empty(inner) || inner != nil && plain(key) == "sidecarservice" { // {} asks for a proxy
+			asksForProxy := inner != nil && normalize(key) == "sidecarservice" // even with the value {}
+			if !empty(inner) || asksForProxy {
 				return false
 			}
 		}

@@ -17,9 +17,11 @@ import (
 )
 
 // ErrScripts rejects a definition that came over the network and contains a script check.
-var ErrScripts = errors.New("Scripts are disabled on this agent from remote calls; to enable, configure 'enable_script_checks' to true") //nolint:staticcheck // clients know this text
+var ErrScripts = errors.New("Scripts are disabled on this agent " + //nolint:staticcheck // clients know this text
+	"from remote calls; to enable, configure 'enable_script_checks' to true")
 
-var errPathAlone = errors.New("a path needs a service with a port; otherwise write a URL such as http://localhost:8080/health")
+var errPathAlone = errors.New("a path needs a service with a port; " +
+	"otherwise write a URL such as http://localhost:8080/health")
 
 const (
 	maxID        = 200
@@ -37,6 +39,7 @@ func (c Check) HasScript() bool { return len(c.Args) > 0 }
 
 // Validate returns the first mistake of a complete definition, a *FieldError.
 func (s Service) Validate() error {
+	// fault attributes an error to a field. Nil stays nil.
 	fault := func(field string, err error) error {
 		if err == nil {
 			return nil
@@ -46,29 +49,31 @@ func (s Service) Validate() error {
 	if s.Name == "" {
 		return fault("name", errors.New("Missing service name")) //nolint:staticcheck // Consul's text
 	}
-	var socket, weights, keep error
+
+	var socketErr, weightsErr, keepErr error
 	if s.KeepCritical != 0 && s.KeepCritical < time.Second {
-		keep = errors.New("must be at least 1s, or 0s to turn it off")
+		keepErr = errors.New("must be at least 1s, or 0s to turn it off")
 	}
 	if s.SocketPath != "" && (s.Address != "" || s.Port != 0) {
-		socket = errors.New("not allowed together with address or port")
+		socketErr = errors.New("not allowed together with address or port")
 	}
 	if s.Weights.Passing < 1 || s.Weights.Warning < 0 || max(s.Weights.Passing, s.Weights.Warning) > 65535 {
-		weights = errors.New("passing must be from 1 to 65535, and warning from 0 to 65535")
+		weightsErr = errors.New("passing must be from 1 to 65535, and warning from 0 to 65535")
 	}
-	for _, err := range []error{
+
+	err := firstError(
 		fault("name", validateName(s.Name)),
 		fault("id", validateID(s.ID)),
 		fault("address", validateAddress(s.Address)),
-		fault("socket_path", firstError(socket, validateText(s.SocketPath))),
-		fault("weights", weights),
-		fault("keep_critical", keep),
+		fault("socket_path", firstError(socketErr, validateText(s.SocketPath))),
+		fault("weights", weightsErr),
+		fault("keep_critical", keepErr),
 		fault("meta", validateMeta(s.Meta)),
-	} {
-		if err != nil {
-			return err
-		}
+	)
+	if err != nil {
+		return err
 	}
+
 	for i, tag := range s.Tags {
 		if err := validateText(tag); err != nil {
 			return fault("tags", fmt.Errorf("tag %d: %w", i+1, err))
@@ -79,11 +84,13 @@ func (s Service) Validate() error {
 			return fault("tagged_addresses", err)
 		}
 	}
+
 	ids := map[string]bool{}
 	for i, c := range s.Checks {
 		at := fmt.Sprintf("checks[%d]", i)
 		err := c.Validate()
-		if mistake := (*FieldError)(nil); errors.As(err, &mistake) {
+		var mistake *FieldError
+		if errors.As(err, &mistake) {
 			return fault(join(at, mistake.Path), mistake.Err)
 		}
 		if c.ServiceID != s.ID {
@@ -115,7 +122,13 @@ func (c Check) Validate() error {
 	if c.ID == "" {
 		return fault("name", "a check outside a service needs a name")
 	}
-	for _, f := range []struct{ name, text string }{{"id", plainSpaces(c.ID)}, {"name", plainSpaces(c.Name)}, {"tls_server_name", c.TLSServerName}} {
+
+	texts := []struct{ name, text string }{
+		{"id", plainSpaces(c.ID)},
+		{"name", plainSpaces(c.Name)},
+		{"tls_server_name", c.TLSServerName},
+	}
+	for _, f := range texts {
 		if err := validateText(f.text); err != nil {
 			return &FieldError{f.name, err}
 		}
@@ -128,24 +141,32 @@ func (c Check) Validate() error {
 			return &FieldError{"service_id", err}
 		}
 	}
+
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical}, c.Status) {
 		return fault("status", "%q is not one of passing, warning, critical", string(c.Status))
 	}
 	if err := c.validateSchedule(); err != nil {
 		return err
 	}
-	for _, f := range []struct {
+
+	numbers := []struct {
 		name  string
 		value int
 	}{
-		{"success_before_passing", c.SuccessBeforePassing}, {"failures_before_warning", c.FailuresBeforeWarning},
-		{"failures_before_critical", c.FailuresBeforeCritical}, {"output_max_size", c.OutputMaxSize},
-		{"timeout", int(min(c.Timeout, 1))}, {"deregister_critical_service_after", int(min(c.DeregisterCriticalServiceAfter, 1))},
-	} {
+		{"success_before_passing", c.SuccessBeforePassing},
+		{"failures_before_warning", c.FailuresBeforeWarning},
+		{"failures_before_critical", c.FailuresBeforeCritical},
+		{"output_max_size", c.OutputMaxSize},
+		// Only the sign matters, and a long duration may not fit into an int.
+		{"timeout", int(min(c.Timeout, 1))},
+		{"deregister_critical_service_after", int(min(c.DeregisterCriticalServiceAfter, 1))},
+	}
+	for _, f := range numbers {
 		if f.value < 0 {
 			return fault(f.name, "must not be negative")
 		}
 	}
+
 	if c.FailuresBeforeWarning > c.FailuresBeforeCritical {
 		return fault("failures_before_warning", "FailuresBeforeWarning can't be higher than FailuresBeforeCritical")
 	}
@@ -168,53 +189,45 @@ func (c Check) validateSchedule() error {
 	case c.Type == TypeTTL && c.TTL < 0:
 		return fault("ttl", "TTL must be > 0 for TTL checks")
 	case c.Type == TypeTTL:
+		// A ttl check needs no interval.
 	case c.Type == "":
-		return fault("", "TTL must be > 0 for TTL checks; for other checks, set http, tcp, udp, grpc, h2ping, args or alias_service")
+		return fault("", "TTL must be > 0 for TTL checks; "+
+			"for other checks, set http, tcp, udp, grpc, h2ping, args or alias_service")
 	case c.Type == TypeAlias:
+		// An alias check needs no interval.
 	case c.Interval <= 0:
 		return fault("interval", "Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks")
 	}
 	return nil
 }
 
-// validateTarget checks the fields of the type. Messages do not contain URLs, which may have a
+// validateHostPort checks the fields of the type. Messages do not contain URLs, which may have a
 // password.
 func (c Check) validateTarget() error {
 	if c.onlyPath() && c.ServiceID == "" {
 		return &FieldError{"http", errPathAlone}
 	}
+
+	// Complete a mere path or port with any host, so that it can be parsed like a whole target.
 	c = c.At(Service{}, "localhost")
 	switch c.Type {
 	case TypeHTTP:
-		u, err := url.Parse(c.HTTP)
-		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return &FieldError{"http", errors.New("expected a URL such as http://localhost:8080/health, or a path such as /health")}
-		}
-		if c.Redirects != "" && c.Redirects != RedirectsLocal {
-			return &FieldError{"redirects", fmt.Errorf("expected %q", RedirectsLocal)}
-		}
-		if !isToken(c.Method) {
-			return &FieldError{"method", errors.New("expected an HTTP method such as GET")}
-		}
-		for _, key := range slices.Sorted(maps.Keys(c.Header)) {
-			if key == "" || !isToken(key) || slices.ContainsFunc(c.Header[key], func(v string) bool { return strings.ContainsAny(v, "\r\n\x00") }) {
-				return &FieldError{"header", fmt.Errorf("%q is not a valid HTTP header", key)}
-			}
-		}
+		return c.validateHTTP()
 	case TypeTCP:
-		return validateTarget("tcp", c.TCP)
+		return validateHostPort("tcp", c.TCP)
 	case TypeUDP:
-		return validateTarget("udp", c.UDP)
+		return validateHostPort("udp", c.UDP)
 	case TypeH2Ping:
-		return validateTarget("h2ping", c.H2Ping)
+		return validateHostPort("h2ping", c.H2Ping)
 	case TypeGRPC:
 		target, name, _ := strings.Cut(c.GRPC, "/")
 		if err := validateText(name); err != nil {
 			return &FieldError{"grpc", err}
 		}
-		return validateTarget("grpc", target)
+		return validateHostPort("grpc", target)
 	case TypeScript:
-		if c.Args[0] == "" || slices.ContainsFunc(c.Args, func(arg string) bool { return strings.Contains(arg, "\x00") }) {
+		hasNUL := func(arg string) bool { return strings.Contains(arg, "\x00") }
+		if c.Args[0] == "" || slices.ContainsFunc(c.Args, hasNUL) {
 			return &FieldError{"args", errors.New("expected a command and its arguments")}
 		}
 	case TypeAlias:
@@ -225,16 +238,45 @@ func (c Check) validateTarget() error {
 			return &FieldError{"alias_service", errors.New("a service cannot be an alias of itself")}
 		}
 	case TypeDocker:
-		return &FieldError{"docker_container_id", errors.New(`checks in a container are not supported; use args = ["docker", "exec", ...]`)}
+		const text = `checks in a container are not supported; use args = ["docker", "exec", ...]`
+		return &FieldError{"docker_container_id", errors.New(text)}
 	case TypeOSService:
 		return &FieldError{"os_service", errors.New("checks of operating system services are not supported; use args")}
 	}
 	return nil
 }
 
-func validateTarget(field, target string) error {
+// validateHTTP checks the URL, the rule for redirects, the method and the headers of an HTTP check.
+func (c Check) validateHTTP() error {
+	u, err := url.Parse(c.HTTP)
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
+		const text = "expected a URL such as http://localhost:8080/health, or a path such as /health"
+		return &FieldError{"http", errors.New(text)}
+	}
+	if c.Redirects != "" && c.Redirects != RedirectsLocal {
+		return &FieldError{"redirects", fmt.Errorf("expected %q", RedirectsLocal)}
+	}
+	if !isToken(c.Method) {
+		return &FieldError{"method", errors.New("expected an HTTP method such as GET")}
+	}
+
+	invalidValue := func(v string) bool { return strings.ContainsAny(v, "\r\n\x00") }
+	for _, key := range slices.Sorted(maps.Keys(c.Header)) {
+		if key == "" || !isToken(key) || slices.ContainsFunc(c.Header[key], invalidValue) {
+			return &FieldError{"header", fmt.Errorf("%q is not a valid HTTP header", key)}
+		}
+	}
+	return nil
+}
+
+// validateHostPort checks a HOST:PORT. Unlike the address of a service, the host may be unspecified.
+func validateHostPort(field, target string) error {
 	host, port, err := net.SplitHostPort(target)
-	if n, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || n == 0 || validateAddress(host) != nil && host != "::" && host != "0.0.0.0" {
+	n, portErr := strconv.ParseUint(port, 10, 16)
+	validPort := portErr == nil && n > 0
+	validHost := host == "::" || host == "0.0.0.0" || validateAddress(host) == nil
+	if err != nil || !validPort || !validHost {
 		return &FieldError{field, fmt.Errorf("%q is not HOST:PORT", target)}
 	}
 	return nil
@@ -269,6 +311,7 @@ func validateID(id string) error {
 	return nil
 }
 
+// validateAddress accepts "", a host name, or an IP address that clients can connect to.
 func validateAddress(address string) error {
 	if address == "" {
 		return nil
@@ -281,27 +324,34 @@ func validateAddress(address string) error {
 			return nil
 		}
 	}
-	if len(address) > 253 || strings.ContainsFunc(address, func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("-_.", r) }) {
+
+	forbidden := func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("-_.", r) }
+	if len(address) > 253 || strings.ContainsFunc(address, forbidden) {
 		return fmt.Errorf("%q is not an IP address or host name", address)
 	}
 	return nil
 }
 
+// validateMeta checks the number of pairs, and the length and characters of each key and value.
 func validateMeta(meta map[string]string) error {
 	if len(meta) > maxMeta {
 		return fmt.Errorf("%d pairs, but at most %d are allowed", len(meta), maxMeta)
 	}
+
+	forbiddenInKey := func(r rune) bool { return !isAlphanumeric(r) && r != '-' && r != '_' }
+	forbiddenInValue := func(r rune) bool {
+		printable := r == '\t' || unicode.IsGraphic(r)
+		return !printable || r == unicode.ReplacementChar
+	}
 	for _, key := range slices.Sorted(maps.Keys(meta)) {
-		bad := func(r rune) bool { return !isAlphanumeric(r) && r != '-' && r != '_' }
 		switch {
-		case key == "" || len(key) > maxMetaKey || strings.ContainsFunc(key, bad):
+		case key == "" || len(key) > maxMetaKey || strings.ContainsFunc(key, forbiddenInKey):
 			return fmt.Errorf("key %q must be 1 to %d letters, digits, - and _", key, maxMetaKey)
 		case strings.HasPrefix(key, "consul-"):
 			return fmt.Errorf("key %q: the prefix consul- is reserved", key)
 		case len(meta[key]) > maxMetaValue:
 			return fmt.Errorf("the value of %q is longer than %d bytes", key, maxMetaValue)
-		}
-		if strings.ContainsFunc(meta[key], func(r rune) bool { return r != '\t' && !unicode.IsGraphic(r) || r == unicode.ReplacementChar }) {
+		case strings.ContainsFunc(meta[key], forbiddenInValue):
 			return fmt.Errorf("the value of %q: %q contains characters that cannot be printed", key, meta[key])
 		}
 	}
@@ -338,7 +388,9 @@ func plainSpaces(text string) string {
 }
 
 func isAlphanumeric(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
+	letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+	digit := r >= '0' && r <= '9'
+	return letter || digit
 }
 
 // isToken reports whether text can be a method or the name of a header.

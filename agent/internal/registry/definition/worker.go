@@ -8,7 +8,7 @@ import (
 )
 
 // WorkerMeta is the key of Service.Meta that marks a worker. Unlike a new field, it lets 0.5.0 start
-// after a downgrade. That release sees a service without a check, and refuses to deploy it.
+// after a downgrade. That version sees a service without a check, and refuses to deploy it.
 const WorkerMeta = "gossip-worker"
 
 // IsWorker reports whether the observation of a service is a check. With a port it never is, because
