@@ -40,7 +40,7 @@ func ToAPI(m *Member, mark Mark) api.Member {
 	}
 }
 
-// FromAPI is the reverse of ToAPI.
+// FromAPI returns the member and the mark for a member in the form of RPC. It is the reverse of ToAPI.
 func FromAPI(m *api.Member) (*Member, Mark) {
 	addr, _ := netip.AddrFromSlice(m.Addr) // without one, the zero address
 	out := &Member{
@@ -57,6 +57,7 @@ func FromAPI(m *api.Member) (*Member, Mark) {
 		DelegateMax: m.DelegateMax,
 		DelegateCur: m.DelegateCur,
 	}
+
 	if m.External {
 		out.External = &External{}
 	}
@@ -68,6 +69,7 @@ func FromAPI(m *api.Member) (*Member, Mark) {
 			out.Status = s
 		}
 	}
+
 	return out, Mark{
 		Since:      fromUnix(m.Since),
 		Reason:     m.Note,
@@ -93,10 +95,16 @@ func fromUnix(seconds uint64) time.Time {
 	return time.Unix(int64(seconds), 0)
 }
 
-// Equal reports whether all fields are equal.
+// Equal reports whether all fields that RPC carries are equal, and the details of external nodes.
 func (m *Member) Equal(o *Member) bool {
-	return m.Name == o.Name && m.Addr == o.Addr && m.Port == o.Port && m.Status == o.Status && m.External.Equal(o.External) && m.Site == o.Site &&
-		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
-		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
-		maps.Equal(m.Tags, o.Tags) && slices.EqualFunc(m.Registered, o.Registered, service.Instance.Equal)
+	sameHost := m.Name == o.Name && m.Addr == o.Addr && m.Port == o.Port && m.Site == o.Site
+	if !sameHost || m.Status != o.Status || !m.External.Equal(o.External) {
+		return false
+	}
+
+	sameProtocol := m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur
+	sameDelegate := m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur
+	return sameProtocol && sameDelegate &&
+		maps.Equal(m.Tags, o.Tags) &&
+		slices.EqualFunc(m.Registered, o.Registered, service.Instance.Equal)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// catalog adds the registered services to members. A member whose record and services have not changed keeps its pointer, so that
-// readers find changes by comparing pointers.
+// catalog adds the registered services to members. A member whose record and services have not changed
+// keeps its pointer, so that readers find changes by comparing pointers.
 type catalog struct {
 	services map[string][]service.Instance // by member
 	changed  map[string]bool               // members with new services since the last join
@@ -20,7 +20,7 @@ type catalog struct {
 	unmaintained map[string]bool // see Store.SetUnmaintained
 }
 
-// SetUnmaintained sets whether a member runs a release of gossip that does not maintain registered
+// SetUnmaintained sets whether a member runs a version of gossip that does not maintain registered
 // services. While it does, only the services of its tags count, as for a member that runs Serf.
 func (st *Store) SetUnmaintained(member string, unmaintained bool) {
 	st.mu.Lock()
@@ -29,8 +29,9 @@ func (st *Store) SetUnmaintained(member string, unmaintained bool) {
 	if c.unmaintained == nil {
 		c.unmaintained = map[string]bool{}
 	}
-	c.unmaintained[member] = true
-	if !unmaintained {
+	if unmaintained {
+		c.unmaintained[member] = true
+	} else {
 		delete(c.unmaintained, member)
 	}
 	if len(c.services[member]) > 0 {
@@ -62,8 +63,10 @@ func (c *catalog) register(services map[string][]service.Instance) bool {
 	return len(services) > 0
 }
 
-// join returns the members with their services. last is base with its services.
+// join returns the members with their services. last is the previous list with services, in the same
+// order as c.base. Unchanged members are taken from it.
 func (c *catalog) join(members, last []*Member) []*Member {
+	// The address of this agent decides which instances it can reach, so a new one affects all members.
 	if i, found := search(members, c.local); found && members[i].Addr.Unmap() != c.self {
 		c.self = members[i].Addr.Unmap()
 		for name := range c.services {
@@ -74,19 +77,21 @@ func (c *catalog) join(members, last []*Member) []*Member {
 		c.base = members
 		return members
 	}
+
 	joined := make([]*Member, len(members))
 	old := 0 // walks through the last members, which are sorted as well
 	for i, m := range members {
 		for old < len(c.base) && c.base[old].Name < m.Name {
 			old++
 		}
-		switch {
-		case old < len(c.base) && c.base[old] == m && !c.changed[m.Name]:
+		unchanged := old < len(c.base) && c.base[old] == m && !c.changed[m.Name]
+		if unchanged {
 			joined[i] = last[old]
-		default:
+		} else {
 			joined[i] = c.withServices(m)
 		}
 	}
+
 	c.base = members
 	clear(c.changed)
 	return joined
@@ -103,6 +108,8 @@ func (c *catalog) rejoin() (replaced []replacement) {
 	return replaced
 }
 
+// withServices returns a copy of a member with its registered services, or the member itself if none
+// count. An instance without an ID sorts first, and is the record of the node.
 func (c *catalog) withServices(m *Member) *Member {
 	if len(c.services[m.Name]) == 0 || !c.maintained(m) {
 		return m
@@ -116,7 +123,7 @@ func (c *catalog) withServices(m *Member) *Member {
 			with.Registered = withStoppedTags(with.Registered, m.Tags, with.Own)
 		}
 	}
-	with.withoutHostOnly(c.self)
+	with.disableHostOnly(c.self)
 	return &with
 }
 
@@ -129,16 +136,22 @@ func withStoppedTags(registered []service.Instance, tags map[string]string, node
 		if slices.ContainsFunc(registered, func(r service.Instance) bool { return r.Name == i.Name }) {
 			continue
 		}
+		// A registered instance of another service may already have this ID.
 		for slices.ContainsFunc(all, func(r service.Instance) bool { return r.ID == i.ID }) {
 			i.ID = service.TagPrefix + i.ID
 		}
-		i.Status, i.Since, i.Output, i.Drain = node.Status, node.Since, node.Output, i.Drain || node.Drain
+
+		i.Status = node.Status
+		i.Since = node.Since
+		i.Output = node.Output
+		i.Drain = i.Drain || node.Drain
 		if i.Status == service.Maintenance {
 			i.MaintenanceCode = node.MaintenanceCode
 			i.Results = &service.Results{NodeMaintenance: true}
 		}
 		all = append(all, i)
 	}
+
 	if len(all) > len(registered) { // else it is still the shared list
 		slices.SortFunc(all, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
 	}

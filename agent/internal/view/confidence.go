@@ -44,7 +44,7 @@ type Mark struct {
 	Down, Reached IDs
 }
 
-// IDs is a list of IDs of instances that can be compared.
+// IDs is a list of IDs of instances. It is a string, so that marks can be compared with ==.
 type IDs string
 
 // NewIDs returns a list. IDs have no control characters.

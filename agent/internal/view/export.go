@@ -15,7 +15,8 @@ var wanTags = []string{"wan", "wan_ipv4", "wan_ipv6"}
 func (m *Member) TaggedAddresses() map[string]string {
 	if m.External != nil {
 		return m.External.TaggedAddresses
-	} else if m.Own == nil || m.Own.Detail == nil || len(m.Own.Detail.TaggedAddresses) == 0 {
+	}
+	if m.Own == nil || m.Own.Detail == nil || len(m.Own.Detail.TaggedAddresses) == 0 {
 		return nil
 	}
 	tagged := map[string]string{}
@@ -45,16 +46,24 @@ func (m *Member) Exported() *Member {
 			return nil
 		}
 	}
-	out, wan := *m, m.WANAddress()
+
+	out := *m
+	wan := m.WANAddress()
 	if ip, err := netip.ParseAddr(wan); err == nil {
 		out.Addr = ip.WithZone("")
 	}
-	out.Own, out.Registered = exportedChecks(m.Own), slices.Clone(m.Registered)
+	out.Own = exportedChecks(m.Own)
+	out.Registered = slices.Clone(m.Registered)
+
 	for n := range out.Registered {
 		i := &out.Registered[n]
-		if published, ok := m.hostOnly[i.ID]; ok { // it may have a WAN address, and else the other site refuses it
+		// Restore an instance that is out of traffic here for its loopback address. It may have a WAN
+		// address, and otherwise the other site refuses it.
+		if published, ok := m.hostOnly[i.ID]; ok {
 			*i = published
 		}
+
+		// The instance's own WAN address has priority over that of its node.
 		if own := wanAddressOf(i); own.Address != "" {
 			i.Address = own.Address
 			i.Resolved = nil
@@ -68,8 +77,14 @@ func (m *Member) Exported() *Member {
 }
 
 func wanAddressOf(i *service.Instance) (wan service.TaggedAddress) {
-	for n := 0; i.Detail != nil && n < len(wanTags) && wan.Address == ""; n++ {
-		wan = i.Detail.TaggedAddresses[wanTags[n]]
+	if i.Detail == nil {
+		return wan
+	}
+	for _, name := range wanTags {
+		wan = i.Detail.TaggedAddresses[name]
+		if wan.Address != "" {
+			break
+		}
 	}
 	return wan
 }
@@ -84,9 +99,14 @@ func (m *Member) needsWANAddress(i *service.Instance) bool {
 
 // exportedChecks returns Member.Own without tagged addresses, or nil if it has nothing else.
 func exportedChecks(own *service.Instance) *service.Instance {
-	if own == nil || own.Available() && (own.Detail == nil || len(own.Detail.Checks) == 0) {
+	if own == nil {
 		return nil
 	}
+	hasChecks := own.Detail != nil && len(own.Detail.Checks) > 0
+	if own.Available() && !hasChecks {
+		return nil
+	}
+
 	out := *own
 	out.Name = "node" // an external node has none
 	if own.Detail != nil {
@@ -97,5 +117,8 @@ func exportedChecks(own *service.Instance) *service.Instance {
 
 // SameChecks reports whether Own is equal, which Equal ignores.
 func (m *Member) SameChecks(o *Member) bool {
-	return m.Own == o.Own || m.Own != nil && o.Own != nil && m.Own.Equal(*o.Own)
+	if m.Own == o.Own {
+		return true
+	}
+	return m.Own != nil && o.Own != nil && m.Own.Equal(*o.Own)
 }

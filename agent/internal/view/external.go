@@ -16,8 +16,18 @@ type External struct {
 
 // Equal reports whether all fields are equal. Both may be nil.
 func (x *External) Equal(o *External) bool {
-	return x == o || x != nil && o != nil && x.ID == o.ID && x.Address == o.Address &&
-		maps.Equal(x.TaggedAddresses, o.TaggedAddresses) && maps.Equal(x.Meta, o.Meta) && maps.Equal(x.Definitions, o.Definitions)
+	if x == o {
+		return true
+	}
+	if x == nil || o == nil {
+		return false
+	}
+
+	sameHost := x.ID == o.ID && x.Address == o.Address
+	return sameHost &&
+		maps.Equal(x.TaggedAddresses, o.TaggedAddresses) &&
+		maps.Equal(x.Meta, o.Meta) &&
+		maps.Equal(x.Definitions, o.Definitions)
 }
 
 // Deregistered returns an external node that has left.
@@ -44,28 +54,35 @@ func (s *Snapshot) Node(name string) (*Member, bool) {
 	return nodes[i], true
 }
 
-// SetExternal adds or replaces external nodes by name. nil removes one.
+// SetExternal adds or replaces external nodes by name. nil removes one. It publishes a new revision
+// if a node has changed, but not before the view has members.
 func (st *Store) SetExternal(nodes map[string]*Member) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if len(nodes) == 0 {
 		return
 	}
+
 	changed := false
 	st.external = slices.Clone(st.external)
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		switch i, known := search(st.external, name); {
-		case nodes[name] == nil && known:
+		node := nodes[name]
+		i, known := search(st.external, name)
+		switch {
+		case node == nil && known:
 			st.external = slices.Delete(st.external, i, i+1)
-		case nodes[name] == nil, known && st.external[i].Equal(nodes[name]) && st.external[i].SameChecks(nodes[name]):
-			continue
+		case node == nil:
+			continue // already removed
+		case known && st.external[i].Equal(node) && st.external[i].SameChecks(node):
+			continue // unchanged
 		case known:
-			st.external[i] = nodes[name]
+			st.external[i] = node
 		default:
-			st.external = slices.Insert(st.external, i, nodes[name])
+			st.external = slices.Insert(st.external, i, node)
 		}
 		changed = true
 	}
+
 	if snap := st.Load(); changed && len(snap.Members) > 0 {
 		st.publish(snap.Members, Assessment{snap.Confidence, snap.Marks})
 	}
@@ -92,20 +109,24 @@ func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 func membersOf(nodes []*Member, old *Snapshot) []*Member {
 	isMember := func(m *Member) bool { return m != nil && m.External == nil }
 	isExternal := func(m *Member) bool { return m != nil && m.External != nil }
-	var members, external bool // have changed
+	var membersChanged, externalChanged bool
 	for was, is := range Changes(old.Nodes(), nodes) {
-		members = members || isMember(was) || isMember(is)
-		external = external || isExternal(was) || isExternal(is)
+		membersChanged = membersChanged || isMember(was) || isMember(is)
+		externalChanged = externalChanged || isExternal(was) || isExternal(is)
 	}
+
 	switch {
-	case !members:
+	case !membersChanged:
 		return old.Members
-	case external:
+	case externalChanged:
 		return slices.DeleteFunc(slices.Clone(nodes), isExternal)
-	case old.nodes == nil:
+	case old.nodes == nil: // there were no external nodes, and none was added
 		return nodes
 	}
-	return without(nodes, without(old.nodes, old.Members))
+
+	// The external nodes are the same as before, so they can be removed by comparing pointers.
+	oldExternal := without(old.nodes, old.Members)
+	return without(nodes, oldExternal)
 }
 
 // without returns a list without some of its nodes, which are in the same order.
@@ -121,13 +142,16 @@ func without(nodes, some []*Member) []*Member {
 	return rest
 }
 
-// merge returns Snapshot.nodes.
+// merge combines two sorted lists for Snapshot.nodes, or returns nil if there are no external nodes. A
+// member hides an external node of the same name.
 func merge(members, external []*Member) []*Member {
 	if len(external) == 0 {
 		return nil
-	} else if len(members) == 0 {
+	}
+	if len(members) == 0 {
 		return external
 	}
+
 	nodes := make([]*Member, 0, len(members)+len(external))
 	for _, x := range external {
 		i, hidden := search(members, x.Name)

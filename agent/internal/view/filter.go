@@ -15,24 +15,29 @@ func (st *Store) Only(keep func(service string) bool) *Store {
 	return &Store{filter: &filter{source: st, keep: keep, from: &Snapshot{}, last: publishedAs(&Snapshot{})}}
 }
 
+// filter derives the snapshots of a store from those of another, for readers that may see only some services.
 type filter struct {
 	source *Store
 	keep   func(service string) bool
 
 	mu   sync.Mutex
-	from *Snapshot // of the source
+	from *Snapshot // the snapshot of the source from which last was made
 	last *published
 }
 
+// load returns the newest revision of the source, filtered. Each revision is filtered only once. The
+// result shares the source's channel, so its readers wake at each change of the source.
 func (f *filter) load() *published {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	p := f.source.load()
 	source := p.snapshot()
 	last := f.last.snapshot()
 	if source == f.from {
 		return f.last
 	}
+
 	members := f.apply(source.Members, f.from.Members, last.Members)
 	// Fields are named one by one, so that a new one stays hidden until it is filtered here.
 	snap := &Snapshot{
@@ -45,13 +50,15 @@ func (f *filter) load() *published {
 	if source.nodes != nil {
 		snap.nodes = f.apply(source.nodes, f.from.Nodes(), last.Nodes())
 	}
+
 	f.from = source
 	f.last = &published{superseded: p.superseded}
 	f.last.built.Store(snap)
 	return f.last
 }
 
-// apply filters a list. The list before it was filtered to last.
+// apply filters a list. before is the previous list, and last is its filtered form, from which
+// unchanged members are taken.
 func (f *filter) apply(list, before, last []*Member) []*Member {
 	filtered := make([]*Member, len(list))
 	old := 0
@@ -61,8 +68,14 @@ func (f *filter) apply(list, before, last []*Member) []*Member {
 		}
 		if old < len(before) && before[old] == m {
 			filtered[i] = last[old] // readers compare pointers
-		} else if filtered[i] = m.Only(f.keep); m.External != nil && len(filtered[i].Registered) == 0 && !f.keep("") {
-			filtered[i] = Deregistered(m.Name) // its address is that of other services
+			continue
+		}
+
+		// The address of an external node with only hidden services would reveal theirs. So the node
+		// appears as deregistered, unless the reader may see any service ("").
+		filtered[i] = m.Only(f.keep)
+		if m.External != nil && len(filtered[i].Registered) == 0 && !f.keep("") {
+			filtered[i] = Deregistered(m.Name)
 		}
 	}
 	return filtered

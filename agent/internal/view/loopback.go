@@ -14,7 +14,8 @@ func IPs(i *service.Instance) (ips []netip.Addr) {
 	if i.Address == "" {
 		return nil
 	}
-	if name := strings.ToLower(strings.TrimSuffix(i.Address, ".")); name == "localhost" || strings.HasSuffix(name, ".localhost") {
+	name := strings.ToLower(strings.TrimSuffix(i.Address, "."))
+	if name == "localhost" || strings.HasSuffix(name, ".localhost") {
 		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}
 	for _, text := range append([]string{i.Address}, i.Resolved...) {
@@ -35,26 +36,33 @@ func HostOnly(host netip.Addr, i *service.Instance) bool {
 	return len(ips) > 0 && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.IsLoopback() })
 }
 
-// withoutHostOnly takes the HostOnly instances of a member on another host than self out of traffic:
-// there, their address leads to whatever listens on that host. It changes their status, so that every
-// reader follows, also over RPC.
-func (m *Member) withoutHostOnly(self netip.Addr) {
+// disableHostOnly makes the instances with only loopback addresses critical, if the member is on
+// another host than this agent, whose address is self. Here, their address leads to whatever listens
+// on this host. It changes their status, so that every reader follows, also over RPC.
+func (m *Member) disableHostOnly(self netip.Addr) {
 	if !self.IsValid() || self.IsLoopback() || self == m.Addr.Unmap() {
 		return
 	}
+
 	for n := range m.Registered {
 		published := &m.Registered[n]
 		if !HostOnly(m.Addr, published) || published.Status == service.Maintenance {
 			continue
 		}
+
+		// Keep the original. The list is shared, so it is copied before the first change.
 		if m.hostOnly == nil {
-			m.hostOnly, m.Registered = map[string]service.Instance{}, slices.Clone(m.Registered)
+			m.hostOnly = map[string]service.Instance{}
+			m.Registered = slices.Clone(m.Registered)
 		}
 		m.hostOnly[published.ID] = *published
+
+		// The checks keep their real results, which cannot be derived from the new status.
 		results := &service.Results{}
 		for _, result := range published.EachCheck {
 			results.Checks = append(results.Checks, result)
 		}
+
 		i := &m.Registered[n]
 		i.Status = service.Critical
 		i.Results = results

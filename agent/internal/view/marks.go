@@ -61,17 +61,21 @@ func (m Marks) With(changes map[string]Mark) Marks {
 		case mark == Mark{} && known:
 			next.sorted = slices.Delete(next.sorted, i, i+1)
 		case mark == Mark{}:
+			// There is no mark to delete.
 		case known:
 			next.sorted[i] = &marked{name, mark}
 		default:
 			next.sorted = slices.Insert(next.sorted, i, &marked{name, mark})
 		}
-		if i, was := slices.BinarySearch(next.suppressed, name); was != mark.Suppressed {
+
+		// The list of suppressed names is shared with m, so it is copied before a change.
+		at, wasSuppressed := slices.BinarySearch(next.suppressed, name)
+		if wasSuppressed != mark.Suppressed {
 			next.suppressed = slices.Clone(next.suppressed)
-			if was {
-				next.suppressed = slices.Delete(next.suppressed, i, i+1)
+			if wasSuppressed {
+				next.suppressed = slices.Delete(next.suppressed, at, at+1)
 			} else {
-				next.suppressed = slices.Insert(next.suppressed, i, name)
+				next.suppressed = slices.Insert(next.suppressed, at, name)
 			}
 		}
 	}
@@ -85,17 +89,20 @@ func (m Marks) Equal(other Marks) bool {
 
 // Changed returns the names of the members whose mark differs from that in old, sorted.
 func (m Marks) Changed(old Marks) (names []string) {
-	for a, b := old.sorted, m.sorted; len(a)+len(b) > 0; {
+	// Walk through both sorted lists. A mark that differs is added from each, and Compact merges the two.
+	before := old.sorted
+	after := m.sorted
+	for len(before)+len(after) > 0 {
 		switch {
-		case len(a) > 0 && len(b) > 0 && (a[0] == b[0] || *a[0] == *b[0]):
-			a = a[1:]
-			b = b[1:]
-		case len(b) == 0 || len(a) > 0 && a[0].name <= b[0].name:
-			names = append(names, a[0].name)
-			a = a[1:]
+		case len(before) > 0 && len(after) > 0 && (before[0] == after[0] || *before[0] == *after[0]):
+			before = before[1:]
+			after = after[1:]
+		case len(after) == 0 || (len(before) > 0 && before[0].name <= after[0].name):
+			names = append(names, before[0].name)
+			before = before[1:]
 		default:
-			names = append(names, b[0].name)
-			b = b[1:]
+			names = append(names, after[0].name)
+			after = after[1:]
 		}
 	}
 	return slices.Compact(names)

@@ -71,7 +71,7 @@ type Member struct {
 	// Versions of Serf's protocol that the member supports and uses.
 	DelegateMin, DelegateMax, DelegateCur uint8
 
-	hostOnly map[string]service.Instance // by ID, as they were before withoutHostOnly
+	hostOnly map[string]service.Instance // by ID, as they were before disableHostOnly
 }
 
 // AddrPort returns the gossip address. IPv4 addresses are in the short form.
@@ -88,8 +88,8 @@ func (m *Member) RunsGossip() bool { return m.DelegateMax >= GossipVersion }
 // Restored reports whether the member is known only from before a restart, by name and address.
 func (m *Member) Restored() bool { return m.Status != StatusAlive && m.DelegateMax == 0 }
 
-// Instances returns all services that the member offers, registered ones and those of its tags. The error names tags that cannot
-// be read; the other instances are returned nevertheless.
+// Instances returns all services that the member offers, registered ones and those of its tags. The
+// error names tags that cannot be read; the other instances are returned nevertheless.
 func (m *Member) Instances() ([]service.Instance, error) {
 	return service.Instances(m.Tags, m.Registered)
 }
@@ -101,23 +101,25 @@ func Changes(old, next []*Member) iter.Seq2[*Member, *Member] {
 		if len(old) == len(next) && len(old) > 0 && &old[0] == &next[0] {
 			return // the same list
 		}
+
 		for {
 			same := commonPrefix(old, next)
 			old = old[same:]
 			next = next[same:]
+
 			var was, is *Member
 			switch {
 			case len(old) == 0 && len(next) == 0:
 				return
-			case len(next) == 0 || len(old) > 0 && old[0].Name < next[0].Name:
+			case len(next) == 0 || (len(old) > 0 && old[0].Name < next[0].Name): // removed
 				was = old[0]
 				old = old[1:]
-			case len(old) > 0 && old[0].Name == next[0].Name:
+			case len(old) > 0 && old[0].Name == next[0].Name: // changed
 				was = old[0]
 				old = old[1:]
 				is = next[0]
 				next = next[1:]
-			default:
+			default: // added
 				is = next[0]
 				next = next[1:]
 			}
@@ -149,9 +151,14 @@ func NodeChanges(old, next *Snapshot) iter.Seq2[*Member, *Member] {
 				return
 			}
 		}
+
 		for _, name := range next.Marks.Changed(old.Marks) {
 			was, _ := old.Node(name)
-			if is, ok := next.Node(name); ok && was == is && !yield(was, is) {
+			is, ok := next.Node(name)
+			if !ok || was != is { // a changed record was yielded above
+				continue
+			}
+			if !yield(was, is) {
 				return
 			}
 		}

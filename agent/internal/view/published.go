@@ -58,7 +58,8 @@ func (p *published) snapshot() *Snapshot {
 
 func (p *published) build() {
 	snap := *p.base
-	snap.Rev, snap.Members = p.rev, slices.Clone(snap.Members)
+	snap.Rev = p.rev
+	snap.Members = slices.Clone(snap.Members)
 	for _, r := range p.replaced {
 		snap.Members[r.at] = r.member
 	}

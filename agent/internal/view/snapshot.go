@@ -49,10 +49,13 @@ const maxDrawn = 32
 func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
 	eligible := func(m *Member) bool { return m.Status == StatusAlive && m.Name != s.Local && ok(m) }
 	picked := make([]*Member, 0, n)
-	seen := 0
-	if draws := 16 * n; n <= maxDrawn && draws < len(s.Members) { // usually most members are eligible
+
+	// Usually most members are eligible, so a few random draws avoid reading a large list.
+	draws := 16 * n
+	if n <= maxDrawn && draws < len(s.Members) {
 		for ; draws > 0 && len(picked) < n; draws-- {
-			if m := s.Members[rand.IntN(len(s.Members))]; eligible(m) && !slices.Contains(picked, m) {
+			m := s.Members[rand.IntN(len(s.Members))]
+			if eligible(m) && !slices.Contains(picked, m) {
 				picked = append(picked, m)
 			}
 		}
@@ -61,6 +64,9 @@ func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
 		}
 		picked = picked[:0]
 	}
+
+	// Otherwise read all members, with reservoir sampling.
+	seen := 0
 	for _, m := range s.Members {
 		if !eligible(m) {
 			continue
@@ -68,7 +74,7 @@ func (s *Snapshot) RandomPeers(n int, ok func(*Member) bool) []*Member {
 		seen++
 		if seen <= n {
 			picked = append(picked, m)
-		} else if at := rand.IntN(seen); at < n { // reservoir sampling
+		} else if at := rand.IntN(seen); at < n {
 			picked[at] = m
 		}
 	}

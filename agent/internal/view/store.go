@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -97,8 +98,8 @@ func (st *Store) WatchRoster() (*Snapshot, <-chan struct{}) {
 	return p.snapshot(), p.superseded
 }
 
-// Publish publishes members, which must be sorted by name and not be modified later. It adds the services that are registered
-// for them.
+// Publish publishes members, which must be sorted by name and not be modified later. It adds the
+// services that are registered for them.
 func (st *Store) Publish(members []*Member) *Snapshot {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -106,12 +107,13 @@ func (st *Store) Publish(members []*Member) *Snapshot {
 	return st.publish(members, st.assess(members))
 }
 
-// Register sets the services that members have registered, sorted by ID, by the name of the member. nil deletes those of a member.
-// The names need not be those of members yet. An instance without an ID becomes Member.Own.
+// Register sets the services that members have registered, sorted by ID, by the name of the member.
+// nil deletes those of a member. The names need not be those of members yet. An instance without an
+// ID becomes Member.Own.
 func (st *Store) Register(services map[string][]service.Instance) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if st.catalog.register(services) {
+	if changed := st.catalog.register(services); changed {
 		st.rejoin()
 	}
 }
@@ -119,26 +121,34 @@ func (st *Store) Register(services map[string][]service.Instance) {
 // maxDeferred limits the outdated members that the roster keeps in memory.
 const maxDeferred = 512
 
-// rejoin publishes the members with new services. The caller holds mu.
+// rejoin publishes the members with new services. Usually the roster stays as it is, so that its
+// readers do not wake, and the snapshot is built only on demand. The caller holds mu.
 func (st *Store) rejoin() {
 	roster := st.Roster()
 	old := st.cur.Load()
 	if len(roster.Members) == 0 {
 		return
 	}
+
 	replaced := st.catalog.rejoin()
 	next := old.with(replaced, st.external)
 	st.deferred += len(replaced)
-	minor := st.deferred <= maxDeferred
-	for _, r := range replaced {
-		minor = minor && r.member.Status != StatusFailed && // the assessor reads its instances
-			(len(r.member.Registered) == 0) == (len(roster.Members[r.at].Registered) == 0)
+
+	changesRoster := func(r replacement) bool {
+		if r.member.Status == StatusFailed { // the assessor reads its instances from the roster
+			return true
+		}
+		hadServices := len(roster.Members[r.at].Registered) > 0
+		hasServices := len(r.member.Registered) > 0
+		return hadServices != hasServices
 	}
-	if minor {
-		close(st.cur.Swap(next).superseded)
-	} else {
+	if st.deferred > maxDeferred || slices.ContainsFunc(replaced, changesRoster) {
 		st.install(next.snapshot())
+		return
 	}
+
+	previous := st.cur.Swap(next)
+	close(previous.superseded)
 }
 
 // Reassess publishes the same members again if their assessment has changed. It returns whether it
@@ -148,20 +158,27 @@ func (st *Store) Reassess() bool {
 	defer st.mu.Unlock()
 	snap := st.Roster()
 	v := st.assess(snap.Members)
-	if v.Confidence.Synced == snap.Confidence.Synced && v.Confidence.Isolated == snap.Confidence.Isolated &&
-		v.Confidence.Evidence == snap.Confidence.Evidence && v.Confidence.Stale == snap.Confidence.Stale &&
-		v.Confidence.Lapsed == snap.Confidence.Lapsed && v.Confidence.Remaining == snap.Confidence.Remaining &&
-		v.Confidence.waits == snap.Confidence.waits && v.Marks.Equal(snap.Marks) {
+	if sameConclusions(&v.Confidence, &snap.Confidence) && v.Marks.Equal(snap.Marks) {
 		return false
 	}
+
 	next := *st.Load()
-	next.Rev = next.Rev + 1
+	next.Rev++
 	next.Confidence = v.Confidence
 	next.Marks = v.Marks
 	st.install(&next)
 	return true
 }
 
+// sameConclusions compares the fields whose change requires a new snapshot. It ignores figures such
+// as the time of the last contact.
+func sameConclusions(a, b *Confidence) bool {
+	sameIsolation := a.Isolated == b.Isolated &&
+		a.Evidence == b.Evidence &&
+		a.Lapsed == b.Lapsed &&
+		a.Remaining == b.Remaining
+	return sameIsolation && a.Synced == b.Synced && a.Stale == b.Stale && a.waits == b.waits
+}
 func (st *Store) assess(members []*Member) Assessment {
 	if st.assessor == nil {
 		return Assessment{}

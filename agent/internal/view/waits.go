@@ -52,11 +52,13 @@ var waitTable = [waitCount]struct {
 // affects readers becomes the evidence.
 func (c *Confidence) Await(w Wait, reason string) {
 	c.waits[w] = cmp.Or(c.waits[w], reason)
-	switch effect := waitTable[w].effect; {
+	effect := waitTable[w].effect
+	switch {
 	case effect == unsynced:
 		c.Synced = false
 		c.Evidence = cmp.Or(c.Evidence, reason)
 	case effect == isolated && (!c.Isolated || c.Remaining):
+		// An isolation keeps its own evidence, unless the agent was already ready again in spite of it.
 		c.Isolated = true
 		c.Remaining = false
 		c.Evidence = reason

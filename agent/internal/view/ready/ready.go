@@ -31,7 +31,8 @@ const (
 const (
 	Refused   = "a seed refuses it, because the cluster name or the keys differ; run 'gossip doctor'"
 	Unfounded = "it was invited, and has reached no member with the entries of the cluster; " +
-		"if the cluster runs, correct the network or the seeds; if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
+		"if the cluster runs, correct the network or the seeds; " +
+		"if it is new or lost, run 'gossip cluster found' or 'gossip restore' on one host"
 	Stalled = "it cannot compare entries and services with members that are alive"
 	Slow    = loading + ", which arrive slowly"
 	loading = "it is still fetching entries and services"
@@ -71,10 +72,26 @@ func (s Search) NameTaken() string {
 // Complete reports whether the agent can answer from its list of members. Time alone changes that at
 // WaitUntil, RejoinGrace after Met, and SurvivorWait after Resumed.
 func (s Search) Complete(now time.Time) bool {
-	found := !s.Met.IsZero() && !s.Withheld && (s.Contacted || now.Sub(s.Met) >= RejoinGrace)
-	resumes := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
-	alone := (s.Contacted && s.Seeded || resumes) && !s.Refused && !now.Before(s.WaitUntil)
-	return s.Synced || (found || alone) && !s.Predecessor.IsValid()
+	if s.Synced {
+		return true
+	}
+	if s.Predecessor.IsValid() {
+		return false
+	}
+
+	// A member has answered, and the others of the last run have had their chance.
+	met := !s.Met.IsZero() && !s.Withheld
+	if met && (s.Contacted || now.Sub(s.Met) >= RejoinGrace) {
+		return true
+	}
+
+	// Otherwise the agent may be alone, but not while it expects a cluster.
+	if s.Refused || now.Before(s.WaitUntil) {
+		return false
+	}
+	triedAll := s.Contacted && s.Seeded
+	survivorHasWaited := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
+	return triedAll || survivorHasWaited
 }
 
 // Outsider reports whether a seed refuses an agent that remembers no member. Its peers may then be new
@@ -105,47 +122,30 @@ type Store struct {
 
 	// Until it is Complete:
 	Peers, Missing int       // live gossip agents, and members whose entries it has not fetched
-	MetStores      bool      // it has seen a member whose release may have entries
+	MetStores      bool      // it has seen a member whose version may have entries
 	Fetched        time.Time // when it first had the entries of all other members
 }
 
-// Waits adds all that an agent waits for to the confidence of package trust in a list of members. It
+// Waits adds all that an agent waits for to c, which package trust has computed for the members. It
 // returns the stage of the store from now on.
 func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Confidence) Stage {
-	switch {
-	case s.Predecessor.IsValid():
-		c.Await(view.WaitSeeds, s.NameTaken())
-	case c.Synced:
-	case s.Refused:
-		c.Await(view.WaitAcceptance, Refused)
-	case s.Withheld:
-		c.Await(view.WaitSeeds, "its seeds have changed, and it has not compared its store with theirs")
-	case !s.Met.IsZero():
-		c.Await(view.WaitSavedMembers, "it is still contacting the members of its last run")
-	case now.Before(s.WaitUntil), s.Seeded && !s.WaitUntil.IsZero():
-		c.Await(view.WaitSavedMembers, "no member of its last run has answered")
-	default:
-		c.Await(view.WaitSeeds, "no seed has answered")
-	}
-	failed := func(m *view.Member) bool { return m.Name == s.LastLost && m.Status == view.StatusFailed }
-	switch {
-	case c.Remaining:
-	case c.Isolated:
-		c.Await(view.WaitMajority, cmp.Or(c.Evidence, "most members do not answer"))
-	case now.Sub(s.LostAt) < RejoinLimit && s.Met.IsZero() && slices.ContainsFunc(members, failed):
-		c.Await(view.WaitMajority, "no member has answered since its start; if they are gone for good, remove them with 'gossip force-leave NAME'")
-	}
+	s.awaitMembers(now, c)
+	s.awaitMajority(now, members, c)
+
 	if st.Stall != "" {
 		c.Await(view.WaitComparison, st.Stall)
 	}
-	behind := errors.Is(st.Lack, ErrClock)
-	if behind {
+
+	clockBehind := errors.Is(st.Lack, ErrClock)
+	if clockBehind {
 		c.Await(view.WaitClock, st.Lack.Error())
 	} else if st.Lack != nil {
 		c.Await(view.WaitSpace, st.Lack.Error())
 	}
-	if st.Stage != Complete && !behind {
-		st.Stage = st.load(now, s, c)
+
+	// With a wrong clock, the store rejects entries, so it cannot advance.
+	if st.Stage != Complete && !clockBehind {
+		st.Stage = st.awaitEntries(now, s, c)
 	}
 	if st.Conflict != nil {
 		c.Await(view.WaitDecision, st.Conflict.Error())
@@ -153,32 +153,79 @@ func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Co
 	return st.Stage
 }
 
-// load is Waits for a store that is not complete.
-func (st Store) load(now time.Time, s Search, c *view.Confidence) Stage {
+// awaitMembers adds the reason why the agent does not have the members of its cluster yet, if any.
+func (s Search) awaitMembers(now time.Time, c *view.Confidence) {
+	onlySavedMembersLeft := s.Seeded && !s.WaitUntil.IsZero()
+	switch {
+	case s.Predecessor.IsValid():
+		c.Await(view.WaitSeeds, s.NameTaken())
+	case c.Synced:
+		// The search is complete.
+	case s.Refused:
+		c.Await(view.WaitAcceptance, Refused)
+	case s.Withheld:
+		c.Await(view.WaitSeeds, "its seeds have changed, and it has not compared its store with theirs")
+	case !s.Met.IsZero():
+		c.Await(view.WaitSavedMembers, "it is still contacting the members of its last run")
+	case now.Before(s.WaitUntil) || onlySavedMembersLeft:
+		c.Await(view.WaitSavedMembers, "no member of its last run has answered")
+	default:
+		c.Await(view.WaitSeeds, "no seed has answered")
+	}
+}
+
+// awaitMajority adds a wait while members that the agent has lost may still run.
+func (s Search) awaitMajority(now time.Time, members []*view.Member, c *view.Confidence) {
+	failed := func(m *view.Member) bool { return m.Name == s.LastLost && m.Status == view.StatusFailed }
+	switch {
+	case c.Remaining:
+		// After a long isolation without a sign of the lost members, the agent is ready again.
+	case c.Isolated:
+		c.Await(view.WaitMajority, cmp.Or(c.Evidence, "most members do not answer"))
+	case now.Sub(s.LostAt) < RejoinLimit && s.Met.IsZero() && slices.ContainsFunc(members, failed):
+		// A survivor has restarted. The member that it lost last may have returned while it was down.
+		c.Await(view.WaitMajority, "no member has answered since its start; "+
+			"if they are gone for good, remove them with 'gossip force-leave NAME'")
+	}
+}
+
+// awaitEntries adds the waits of a store that is not complete, and returns its next stage. The first case that
+// applies decides.
+func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage {
 	// An agent that finds others needs their entries. If others find it, they fetch its entries.
-	joining := s.Joins > 0 || !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
+	survivorSearching := !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
+	joining := s.Joins > 0 || survivorSearching
 	seedsMayAnswer := joining && !st.Fetched.IsZero() && now.Sub(st.Fetched) < SeedWait
+	onlyGossipAgent := st.Missing == 0 && st.Peers == 0
+
 	switch {
 	case st.Unfounded && s.Predecessor.IsValid():
+		// An invited agent cannot join while another member has its name.
 		c.Await(view.WaitFounding, s.NameTaken())
 	case st.Unfounded && st.Conflict == nil:
+		// An invited agent needs a complete store or the operator, whatever else it fetches.
 		if st.Missing > 0 && c.Synced {
 			c.Await(view.WaitEntries, loading)
 		}
 		c.Await(view.WaitFounding, Unfounded)
 	case !c.Synced:
+		// The agent still waits for its members, which come before the entries.
 	case s.Outsider() && st.Conflict == nil && st.Stage == Loading && st.MetStores:
+		// A seed refuses this new agent. The stores that it has met may be of agents with the same mistake.
 		c.Await(view.WaitAcceptance, Refused)
-	case st.Missing == 0 && st.Peers == 0 && seedsMayAnswer && st.Stage == Loading:
+	case onlyGossipAgent && seedsMayAnswer && st.Stage == Loading:
 		c.Await(view.WaitSeeds, "its first members run Serf, and the seeds may bring others")
-	case st.Missing == 0 && st.Peers == 0:
+	case onlyGossipAgent:
 		return Founder
 	case st.Missing == 0 && !seedsMayAnswer:
+		// It has the entries of all members, and expects no further ones from the seeds.
 		return Complete
-	case st.Missing > 0 && joining || st.Stage == Loading:
+	case (st.Missing > 0 && joining) || st.Stage == Loading:
+		// A founder that joins others loads again, and a loading store continues.
 		c.Await(view.WaitEntries, loading)
 		return Loading
 	case st.Missing > 0 && st.Peers > 0 && st.Behind:
+		// Others have found this founder, and its transfer from a complete store is slow or interrupted.
 		c.Await(view.WaitEntries, loading)
 	}
 	return st.Stage

@@ -65,12 +65,15 @@ func (p *Penalty) Add(now time.Time, d Damping) {
 	if d.HalfLife <= 0 {
 		return
 	}
-	_, _, out := p.Suppressed(now, d)
+
+	_, _, suppressed := p.Suppressed(now, d)
+	// The ceiling is the penalty that takes MaxSuppress to decay to Reuse.
 	ceiling := d.Reuse * math.Exp2(float64(d.MaxSuppress)/float64(d.HalfLife))
-	p.value = math.Min(p.now(now, d)+1, ceiling)
+	p.value = math.Min(p.valueAt(now, d)+1, ceiling)
 	p.at = now
+
 	switch {
-	case out: // still suppressed
+	case suppressed: // still suppressed
 	case p.value > d.Suppress:
 		p.since = now
 	default:
@@ -78,7 +81,8 @@ func (p *Penalty) Add(now time.Time, d Damping) {
 	}
 }
 
-func (p *Penalty) now(now time.Time, d Damping) float64 {
+// valueAt returns the penalty at a time, after its decay.
+func (p *Penalty) valueAt(now time.Time, d Damping) float64 {
 	if p.value == 0 {
 		return 0
 	}
@@ -100,6 +104,6 @@ const forgotten = 0.05
 
 // forgiven reports whether there is no penalty any more.
 func (p *Penalty) forgiven(now time.Time, d Damping) bool {
-	_, _, out := p.Suppressed(now, d)
-	return !out && (p.value == 0 || d.HalfLife <= 0 || p.now(now, d) < forgotten)
+	_, _, suppressed := p.Suppressed(now, d)
+	return !suppressed && (p.value == 0 || d.HalfLife <= 0 || p.valueAt(now, d) < forgotten)
 }

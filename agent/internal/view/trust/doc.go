@@ -20,10 +20,11 @@
 // measured counts for ten minutes (Memory).
 //
 // If the host of a member refuses a connection, the network works and only that agent is gone. Such
-// members count neither as silent nor as lost, unless service ports of lost members accept. So the end
-// of many agents with their services is not mistaken for a partition. If many hosts lose power at once, the two cannot be distinguished. The result is then
-// "isolated", because wrongly reporting that no member is there does more harm. With only one other
-// member there is never a result: it is as likely gone as this agent is isolated.
+// members count neither as silent nor as lost, unless service ports of lost members accept. So the
+// end of many agents with their services is not mistaken for a partition. If many hosts lose power
+// at once, the two cannot be distinguished. The result is then "isolated", because wrongly reporting
+// that no member is there does more harm. With only one other member there is never a result: it is
+// as likely gone as this agent is isolated.
 //
 // A firewall that rejects packets causes refusals, too. So a refusal explains silence only if other
 // members were still heard after it, or if the silence began when a host closed the watch connection.

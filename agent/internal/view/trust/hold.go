@@ -25,7 +25,7 @@ type Hold struct {
 // applied is the last result of Apply. Thousands of members may be held, and marking them all again
 // made each change six times as expensive.
 type applied struct {
-	before, after view.Marks
+	before, after view.Marks      // without and with the holds
 	lapsed        map[string]bool // lost members that are no longer held
 	next          time.Time       // no hold ends earlier
 }
@@ -44,19 +44,28 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		h.last = nil
 		return a, time.Time{}
 	}
-	if h.last == nil || !h.last.next.IsZero() && !now.Before(h.last.next) {
+
+	// Usually only changed members are marked again. At the start of an isolation, and when a hold
+	// ends, all lost members are.
+	holdEnded := h.last != nil && !h.last.next.IsZero() && !now.Before(h.last.next)
+	if h.last == nil || holdEnded {
 		h.last = &applied{before: a.Marks, after: a.Marks, lapsed: map[string]bool{}}
 		changed = slices.Collect(maps.Keys(h.lost))
 	}
+
 	last := h.last
 	marks := map[string]view.Mark{}
 	for _, name := range append(changed, a.Marks.Changed(last.before)...) {
 		mark := a.Marks.Of(name)
 		l, lost := h.lost[name]
 		delete(last.lapsed, name)
-		switch until := latest(l.at, h.since).Add(h.Limit); {
+
+		until := latest(l.at, h.since).Add(h.Limit)
+		switch {
 		case !lost:
+		// The member keeps the mark of the assessment.
 		case !l.listed || !now.Before(until):
+			// The member may be alive, but it was removed from the list, or its time is over.
 			last.lapsed[name] = true
 		default:
 			mark.Held = true
@@ -68,7 +77,9 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		}
 		marks[name] = mark
 	}
-	last.before, last.after = a.Marks, last.after.With(marks)
+
+	last.before = a.Marks
+	last.after = last.after.With(marks)
 	a.Marks = last.after
 	a.Confidence.Lapsed = a.Confidence.Lapsed || len(last.lapsed) > 0
 	return a, last.next
@@ -80,24 +91,30 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (ch
 	if h.lost == nil {
 		h.lost = map[string]loss{}
 	}
+
 	for was, is := range view.Changes(h.members, members) {
 		name := cmp.Or(is, was).Name
 		changed = append(changed, name)
-		switch l, known := h.lost[name]; {
-		case is != nil && is.Status != view.StatusFailed:
+		l, known := h.lost[name]
+		listed := is != nil
+		switch {
+		case listed && is.Status != view.StatusFailed: // it is alive, or has announced its leave
 			delete(h.lost, name)
-		case was != nil && was.Status == view.StatusAlive:
-			h.lost[name] = loss{now, is != nil}
-		case known:
-			h.lost[name] = loss{l.at, is != nil}
+		case was != nil && was.Status == view.StatusAlive: // it has just failed or vanished
+			h.lost[name] = loss{at: now, listed: listed}
+		case known: // it was lost before
+			h.lost[name] = loss{at: l.at, listed: listed}
 		}
 	}
 	h.members = members
+
+	// While an isolation continues, no loss is forgotten.
 	if isolated && !h.since.IsZero() {
 		return changed
 	}
+
 	maps.DeleteFunc(h.lost, func(_ string, l loss) bool { return now.Sub(l.at) > Burst })
-	h.since = (time.Time{})
+	h.since = time.Time{}
 	if isolated {
 		h.since = now
 	}

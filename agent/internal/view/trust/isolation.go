@@ -41,9 +41,9 @@ func (t *times) expire(at time.Time) {
 	}
 }
 
-// accountedFor reports whether the host of the member refused a connection after the member was
+// explainedByRefusal reports whether the host of the member refused a connection after the member was
 // lost, or at most Burst before. Then only the agent is gone, and the network works.
-func (p *peer) accountedFor(now time.Time) bool {
+func (p *peer) explainedByRefusal(now time.Time) bool {
 	switch {
 	case p.refused.IsZero():
 		return false
@@ -56,7 +56,7 @@ func (p *peer) accountedFor(now time.Time) bool {
 
 func (p *peer) refuse(now time.Time) {
 	if p.refused.IsZero() {
-		p.refusing = now
+		p.firstRefused = now
 	}
 	p.refused = now
 }
@@ -73,14 +73,19 @@ func (t *Tracker) agentsEnded() bool {
 	return t.contact.Sub(t.joined) < watchDelay || t.contact.Sub(t.closed) < t.cfg.Quiet
 }
 
-// updateIsolation decides whether this agent is isolated.
+// updateIsolation decides whether this agent is isolated. An isolation begins as soon as no member is
+// heard, or most are lost. It ends Config.Quiet after both signs are gone, because the members return
+// one by one.
 func (t *Tracker) updateIsolation(now time.Time) {
 	if t.cfg.Quiet <= 0 {
 		return
 	}
+
 	silence := t.silence(now)
 	t.silent = silence != ""
-	evidence := cmp.Or(silence, t.minority(now))
+	minority := t.minority(now) // also during a silence, because it updates t.losses
+	evidence := cmp.Or(silence, minority)
+
 	switch {
 	case evidence != "":
 		if !t.isolated {
@@ -88,17 +93,20 @@ func (t *Tracker) updateIsolation(now time.Time) {
 			t.touchLosses()
 		}
 		t.isolated = true
-		t.because = evidence
-		t.good = time.Time{}
+		t.evidence = evidence
+		t.clearSince = time.Time{}
 		t.impaired = now
 	case !t.isolated:
-	case t.good.IsZero():
-		t.good = now
-		t.because = fmt.Sprintf("isolated until %s; members may still return", now.Format(time.TimeOnly))
-	case now.Sub(t.good) >= t.cfg.Quiet:
+		// There is no isolation, and no sign of one.
+	case t.clearSince.IsZero():
+		// The signs have just gone.
+		t.clearSince = now
+		t.evidence = fmt.Sprintf("isolated until %s; members may still return", now.Format(time.TimeOnly))
+	case now.Sub(t.clearSince) >= t.cfg.Quiet:
+		// The isolation ends. The members that have not returned have really failed.
 		t.isolated = false
-		t.because = ""
-		t.good = time.Time{}
+		t.evidence = ""
+		t.clearSince = time.Time{}
 		t.losses.since = time.Time{}
 		t.losses.minority = false
 		t.losses.lapsed = false
@@ -107,20 +115,29 @@ func (t *Tracker) updateIsolation(now time.Time) {
 }
 
 // minority returns the evidence that this agent is in the smaller part of its cluster, or "".
+// It records the result in t.losses.minority.
 func (t *Tracker) minority(now time.Time) string {
 	l := &t.losses
-	left := 1 + t.visible
+	left := 1 + t.visible // including this agent
+
 	// Members that only the polls miss are marked as failed within Burst, unless the polls are wrong.
-	most := len(l.open) > left || l.sudden() && now.Sub(l.last) <= Burst
-	l.minority = most && (l.minority || l.unexplained > left || l.accepting)
+	mostMissPolls := l.majoritySilent() && now.Sub(l.lastOpened) <= Burst
+	mostLost := len(l.open) > left || mostMissPolls
+
+	// Hosts that refuse connections show that the network works, unless service ports accept: a
+	// firewall can refuse, too. Once the agent is in the minority, refusals do not end that.
+	likePartition := l.unexplained > left || l.accepting
+	l.minority = mostLost && (l.minority || likePartition)
 	if !l.minority {
 		return ""
 	}
+
 	const remedy = "; if they are gone for good, remove them with 'gossip force-leave NAME'"
 	switch {
 	case l.accepting:
-		return "most members do not answer, but services of them accept connections, so a firewall may block the gossip port, " +
-			"or their agents have stopped" // a removal would take these services away
+		// No remedy: a removal would take these services away.
+		return "most members do not answer, but services of them accept connections, " +
+			"so a firewall may block the gossip port, or their agents have stopped"
 	case len(l.open) > left:
 		return fmt.Sprintf("%d members vanished within a minute, which is more than the %d that are left, this one included",
 			len(l.open), left) + remedy
@@ -132,8 +149,10 @@ func (t *Tracker) minority(now time.Time) string {
 // isolated.
 const minSilent = 2
 
-// silence returns the evidence that no member can be heard, or "".
+// silence returns the evidence that no member can be heard, or "". That requires Config.Quiet without
+// a sign of life, and at least minSilent members whose silence has no other explanation.
 func (t *Tracker) silence(now time.Time) string {
+	// A refused connection counts as a sign of life, unless it may come from a firewall.
 	heard := latest(t.awake, t.contact)
 	ended := t.agentsEnded()
 	if ended {
@@ -142,16 +161,21 @@ func (t *Tracker) silence(now time.Time) string {
 	if now.Sub(heard) < t.cfg.Quiet {
 		return ""
 	}
+
+	// Count the listed members and those from before a restart, except those known to be gone.
 	silent := t.visible + t.failed
 	for _, p := range t.peers {
 		if p.unseen() {
 			silent++
 		}
-		explained := p.accountedFor(now) && (ended || p.unseen() || t.contact.Sub(p.refusing) >= t.cfg.Quiet)
+
+		// If others were heard long after its first refusal, no firewall rejects all of this agent's packets.
+		explained := p.explainedByRefusal(now) && (ended || p.unseen() || t.contact.Sub(p.firstRefused) >= t.cfg.Quiet)
 		if p.present() && (p.settled || explained) {
 			silent--
 		}
 	}
+
 	if silent < minSilent {
 		return ""
 	}

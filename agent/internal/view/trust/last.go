@@ -1,7 +1,6 @@
 package trust
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -29,6 +28,7 @@ type Last struct {
 	failed map[string]*failure // by member
 }
 
+// failure is a failed member with those of its instances that may still be held.
 type failure struct {
 	at         time.Time
 	refused    time.Time // when its host last refused on the gossip port
@@ -39,82 +39,151 @@ type failure struct {
 type candidate struct {
 	id, service string
 	addr        netip.AddrPort
-	waiting     bool // not held: another instance seemed to serve, and its own port has not accepted since
-	judged      bool
-	lasting     bool // see mayLast
-	asked       time.Time
+	waiting     bool      // not held: another instance seemed to serve, and its own port has not accepted since
+	evaluated   bool      // it has been evaluated at least once
+	extendable  bool      // it may be held beyond the limit if only its agent has stopped
+	asked       time.Time // when the member of another instance was last asked for a sign of life
 }
 
-// Judge returns the verdicts for the members of recent that still have a candidate; see Tracker.Recent.
-// The caller asks each member of ask for a sign of life, and reports that with Answered.
-func (l *Last) Judge(now time.Time, recent map[string]time.Time, e Evidence) (verdicts map[string]Verdict, ask []*view.Member) {
-	services := l.follow(recent, e.View)
-	servers := serversOf(e.View, services)
-	var taken map[netip.AddrPort]bool
-	if len(servers) < len(services) {
-		_, taken = e.survivors()
+// decision is what becomes of a candidate in one round.
+type decision int
+
+const (
+	giveUp       decision = iota // it is never held again
+	keepWaiting                  // it stays a candidate, but is not held
+	holdUntested                 // it is held until its port has a result
+	holdReached                  // it is held, and its port counts as accepting
+)
+
+// holdRound has the facts that all candidates share during one call of Last.Judge.
+type holdRound struct {
+	now      time.Time
+	evidence Evidence
+	servers  map[string]*view.Member // a live node for each service that has one
+	taken    map[netip.AddrPort]bool // the addresses of live nodes and their instances
+	ask      []*view.Member          // collects the members to ask for a sign of life
+}
+
+// Judge decides which instances of recently failed members are held. recent has the time of each
+// failure, from Tracker.Recent. A member gets a verdict as long as it has a candidate, even if none
+// is held. The caller asks each member of ask for a sign of life, and reports that with Answered.
+func (l *Last) Judge(
+	now time.Time, recent map[string]time.Time, e Evidence,
+) (verdicts map[string]Verdict, ask []*view.Member) {
+	services := l.updateFailures(recent, e.View)
+	round := holdRound{now: now, evidence: e, servers: serversOf(e.View, services)}
+	if len(round.servers) < len(services) { // only services without a live instance need the addresses
+		_, round.taken = e.survivors()
 	}
+
 	verdicts = map[string]Verdict{}
 	for name, f := range l.failed {
 		m, _ := e.View.Member(name)
-		var held, reached []string
-		stopped := l.stopped(now, f, m, e)
-		late := l.Limit > 0 && now.Sub(f.at) >= l.Limit
-		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) (givenUp bool) {
-			wasHeld := c.judged && !c.waiting
-			c.judged = true
-			if late && (!stopped || !c.lasts(e)) {
-				return true
-			}
-			if server := servers[c.service]; server != nil {
-				if wasHeld || server.External != nil || server.Name == e.View.Local {
-					return true
-				}
-				c.waiting = true
-				if now.Sub(c.asked) >= askInterval {
-					c.asked = now
-					if !slices.Contains(ask, server) {
-						ask = append(ask, server)
-					}
-				}
-				return false
-			}
-			if taken[m.AddrPort()] || taken[c.addr] || e.Failover(c.service) {
-				return true
-			}
-			port := Accepts
-			if !late {
-				port = e.Port(c.addr)
-			}
-			switch port {
-			case Accepts:
-				c.waiting = false
-				reached = append(reached, c.id)
-			case Refuses, Silent:
-				return true
-			case Untested:
-			}
-			if !c.waiting {
-				held = append(held, c.id)
-			}
-			return false
-		})
-		if len(held) > 0 {
-			verdicts[name] = Verdict{
-				Held:    true,
-				Down:    othersOf(m, held),
-				Reached: view.NewIDs(reached),
-				Stopped: stopped,
-			}
-		} else if len(f.candidates) > 0 {
-			verdicts[name] = Verdict{}
+		verdict := l.decideMember(&round, f, m)
+		if len(f.candidates) > 0 {
+			verdicts[name] = verdict
 		}
 	}
-	return verdicts, ask
+	return verdicts, round.ask
 }
 
-// Answered records that a member has answered a question from a time. Its instances replace those that
-// had failed by then.
+// decideMember decides about each candidate of a failed member, and removes those that are given up.
+// It returns the zero Verdict if none is held.
+func (l *Last) decideMember(round *holdRound, f *failure, m *view.Member) Verdict {
+	onlyAgentStopped := l.onlyAgentStopped(round.now, f, m, round.evidence)
+	pastLimit := l.Limit > 0 && round.now.Sub(f.at) >= l.Limit
+
+	var held, reached []string
+	kept := f.candidates[:0]
+	for _, c := range f.candidates {
+		result := round.decide(c, m, pastLimit, onlyAgentStopped)
+		switch result {
+		case giveUp:
+			continue
+		case keepWaiting:
+		// It may be held in a later round.
+		case holdUntested:
+			held = append(held, c.id)
+		case holdReached:
+			held = append(held, c.id)
+			reached = append(reached, c.id)
+		}
+		kept = append(kept, c)
+	}
+	clear(f.candidates[len(kept):])
+	f.candidates = kept
+
+	if len(held) == 0 {
+		return Verdict{}
+	}
+	return Verdict{
+		Held:    true,
+		Down:    othersOf(m, held),
+		Reached: view.NewIDs(reached),
+		Stopped: onlyAgentStopped,
+	}
+}
+
+// decide returns what becomes of one instance of the failed member m, and updates the candidate.
+// pastLimit means that the time for probing its port is over. onlyAgentStopped means that its host
+// runs without an agent.
+func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentStopped bool) decision {
+	e := r.evidence
+	wasHeld := c.evaluated && !c.waiting
+	c.evaluated = true
+
+	// After the limit, a hold continues only on a host whose agent has stopped.
+	if pastLimit && (!onlyAgentStopped || !c.mayExceedLimit(e)) {
+		return giveUp
+	}
+
+	// Another instance seems to serve. If it has appeared during the hold, it takes over. Otherwise
+	// its member must answer first, because that may be the next one to be marked as failed.
+	if server := r.servers[c.service]; server != nil {
+		needsNoAnswer := server.External != nil || server.Name == e.View.Local
+		if wasHeld || needsNoAnswer {
+			return giveUp
+		}
+		c.waiting = true
+		r.askForSignOfLife(server, c)
+		return keepWaiting
+	}
+
+	// A live node has taken the address, or another site can take the traffic.
+	if r.taken[m.AddrPort()] || r.taken[c.addr] || e.Failover(c.service) {
+		return giveUp
+	}
+
+	// After the limit, the port is not probed, and the running host stands for it.
+	port := Accepts
+	if !pastLimit {
+		port = e.Port(c.addr)
+	}
+	switch {
+	case port == Accepts:
+		c.waiting = false
+		return holdReached
+	case port == Refuses || port == Silent:
+		return giveUp
+	case c.waiting: // it is out of traffic, and returns only when its port accepts
+		return keepWaiting
+	}
+	return holdUntested
+}
+
+// askForSignOfLife adds a member to r.ask, at most once in askInterval for each candidate.
+func (r *holdRound) askForSignOfLife(server *view.Member, c *candidate) {
+	if r.now.Sub(c.asked) < askInterval {
+		return
+	}
+	c.asked = r.now
+	if !slices.Contains(r.ask, server) {
+		r.ask = append(r.ask, server)
+	}
+}
+
+// Answered records that a member has answered a question that was sent at the time asked. Its instances
+// replace the candidates of their services that had failed by then.
 func (l *Last) Answered(asked time.Time, m *view.Member) {
 	served := servedBy(m)
 	for _, f := range l.failed {
@@ -124,8 +193,9 @@ func (l *Last) Answered(asked time.Time, m *view.Member) {
 	}
 }
 
-// follow updates the failures, and returns the services of their candidates.
-func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
+// updateFailures makes l.failed match the members of recent that are still failed. A known failure keeps its
+// candidates. It returns the services of all candidates.
+func (l *Last) updateFailures(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed = make(map[string]*failure, len(recent))
 	services = map[string]bool{}
@@ -135,16 +205,19 @@ func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (service
 		if !ok || m.Status != view.StatusFailed {
 			continue
 		}
+
 		f := known[name]
-		if f == nil || !f.at.Equal(at) {
+		if f == nil || !f.at.Equal(at) { // a new failure
 			f = &failure{at: at, candidates: candidatesOf(m)}
+			// If it already has reached ports, it was held while most members were lost.
 			if snap.Marks.Of(name).Reached != "" {
 				if unreached == nil {
 					unreached = unreachedServices(snap)
 				}
-				f.afterSuddenLoss(unreached)
+				f.afterMajorityLoss(unreached)
 			}
 		}
+
 		for _, c := range f.candidates {
 			services[c.service] = true
 		}
@@ -153,12 +226,13 @@ func (l *Last) follow(recent map[string]time.Time, snap *view.Snapshot) (service
 	return services
 }
 
-// afterSuddenLoss limits the candidates of a member that Judge has held until now. This agent may have
-// missed a new primary meanwhile, so their service must have no other instance in any state.
-func (f *failure) afterSuddenLoss(unreached map[string]bool) {
+// afterMajorityLoss limits the candidates of a member that was held while most members were lost. This
+// agent may have missed a new primary meanwhile, so their service must have no other instance in any
+// state. They are not held beyond the limit.
+func (f *failure) afterMajorityLoss(unreached map[string]bool) {
 	f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool { return unreached[c.service] })
 	for _, c := range f.candidates {
-		c.lasting = false
+		c.extendable = false
 	}
 }
 
@@ -177,15 +251,16 @@ func unreachedServices(snap *view.Snapshot) map[string]bool {
 	return services
 }
 
+// candidatesOf returns the instances of a member that could serve, and whose ports can be probed.
 func candidatesOf(m *view.Member) (list []*candidate) {
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
 		if addr := target(m, i); addr.IsValid() && mayServe(i) {
 			list = append(list, &candidate{
-				id:      i.ID,
-				service: strings.ToLower(i.Name),
-				addr:    addr,
-				lasting: mayLast(m, i),
+				id:         i.ID,
+				service:    strings.ToLower(i.Name),
+				addr:       addr,
+				extendable: hostIsEvidence(m, i),
 			})
 		}
 	}
@@ -236,19 +311,20 @@ func othersOf(m *view.Member, ids []string) view.IDs {
 }
 
 // Recent returns when the members failed that Last must decide about. It ends the holds whose time is
-// over. After a sudden loss, Judge decides instead.
+// over. While most members are lost, the function Judge decides about the open losses instead.
 func (t *Tracker) Recent(now time.Time) map[string]time.Time {
 	l := &t.losses
 	recent := map[string]time.Time{}
-	sudden := l.sudden() || t.isolated
-	maps.DeleteFunc(l.recent, func(name string, p *peer) bool {
-		if sudden && l.open[name] != nil || !now.Before(t.lastHoldEnd(p)) {
+	majorityLost := l.majoritySilent() || t.isolated
+	for name, p := range l.recent {
+		lostWithMajority := majorityLost && l.open[name] != nil
+		if lostWithMajority || !now.Before(t.lastHoldEnd(p)) {
 			t.changes[name] = struct{}{}
-			return true
+			delete(l.recent, name)
+			continue
 		}
 		recent[name] = p.lost
-		return false
-	})
+	}
 	return recent
 }
 
@@ -257,14 +333,14 @@ func (t *Tracker) JudgedLast(recent map[string]time.Time, verdicts map[string]Ve
 	for name, at := range recent {
 		p := t.losses.recent[name]
 		if p == nil || !p.lost.Equal(at) {
-			continue
+			continue // it has returned, or failed again, since the call of Recent
 		}
-		v, open := verdicts[name]
-		if !open {
+		v, hasCandidates := verdicts[name]
+		if !hasCandidates {
 			delete(t.losses.recent, name)
 		}
-		if !open || p.last == nil || *p.last != v {
-			p.last = &v
+		if !hasCandidates || p.lastInstanceVerdict == nil || *p.lastInstanceVerdict != v {
+			p.lastInstanceVerdict = &v
 			t.changes[name] = struct{}{}
 		}
 	}
@@ -272,22 +348,28 @@ func (t *Tracker) JudgedLast(recent map[string]time.Time, verdicts map[string]Ve
 
 // withLastHold adds the hold of Last to the mark of a member whose loss is settled. Until the first
 // verdict all instances are held, so that the answers have no gap.
-func (t *Tracker) withLastHold(name string, p *peer, m view.Mark) view.Mark {
-	switch v := p.last; {
-	case t.losses.recent[name] == nil, v != nil && !v.Held:
-		return m
-	case v == nil || v.Reached == "":
-		m.Reason = "held while this agent tests the ports of its services"
-	case v.Stopped:
-		m.Reason = "held, because a service has no other instance, and only the agent has stopped"
+func (t *Tracker) withLastHold(name string, p *peer, mark view.Mark) view.Mark {
+	if t.losses.recent[name] == nil {
+		return mark
+	}
+
+	verdict := p.lastInstanceVerdict
+	switch {
+	case verdict != nil && !verdict.Held: // it has candidates, but none is held
+		return mark
+	case verdict == nil || verdict.Reached == "":
+		mark.Reason = "held while this agent tests the ports of its services"
+	case verdict.Stopped:
+		mark.Reason = "held, because a service has no other instance, and only the agent has stopped"
 	default:
-		m.Reason = "held, because a service has no other instance, and accepts connections"
+		mark.Reason = "held, because a service has no other instance, and accepts connections"
 	}
-	m.Held = true
-	m.Until = t.lastHoldEnd(p)
-	if p.last != nil {
-		m.Down = p.last.Down
-		m.Reached = p.last.Reached
+
+	mark.Held = true
+	mark.Until = t.lastHoldEnd(p)
+	if p.lastInstanceVerdict != nil {
+		mark.Down = p.lastInstanceVerdict.Down
+		mark.Reached = p.lastInstanceVerdict.Reached
 	}
-	return m
+	return mark
 }

@@ -8,54 +8,59 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// suddenPolls is how many polls in a row must miss most members. A single one can fail because this
+// minMissedPolls is how many polls in a row must miss most members. A single one can fail because this
 // host is busy.
-const suddenPolls = 2
+const minMissedPolls = 2
 
 // losses are the failures that may only mean that this agent is isolated. A loss stays open until its
-// member returns or is removed, or until it is settled.
+// member returns or is removed, or until it is settled: accepted as a real failure of that member.
 type losses struct {
 	open        map[string]*peer
 	recent      map[string]*peer // failed members, open or settled, of which Last may hold an instance
 	unexplained int              // open ones whose hosts have refused no connection
-	last        time.Time        // when the newest was opened
+	lastOpened  time.Time        // when the newest was opened
 	newest      time.Time        // the last of their failures, which can be from before a restart
-	checked     time.Time        // when time has last ended losses and holds
+	checked     time.Time        // when expireLosses last read the open ones
 
-	missed    int  // polls in a row that most members did not answer
-	unheard   bool // no member answered the last poll
-	judged    bool // all lost members that are listed have a verdict
-	accepting bool // a service port of a lost member accepts connections
+	missedPolls int  // polls in a row that most members did not answer
+	unheard     bool // no member answered the last poll
+	allProbed   bool // all lost members that are listed have a verdict
+	accepting   bool // a service port of a lost member accepts connections
 
 	since    time.Time // start of the isolation; zero if there is none
-	minority bool      // see Tracker.minority
+	minority bool      // this agent is in the smaller part of its cluster
 	lapsed   bool      // a hold has ended during the isolation
 }
 
-func (l *losses) sudden() bool { return l.missed >= suddenPolls }
+// majoritySilent reports whether most members have missed enough polls in a row to count as lost.
+func (l *losses) majoritySilent() bool { return l.missedPolls >= minMissedPolls }
 
 // count sets whether an open loss counts as a sign of a partition. It does not if its host refuses connections.
 func (l *losses) count(p *peer, unexplained bool) {
 	switch {
-	case unexplained && !p.counted:
+	case unexplained && !p.unexplained:
 		l.unexplained++
-	case !unexplained && p.counted:
+	case !unexplained && p.unexplained:
 		l.unexplained--
 	}
-	p.counted = unexplained
+	p.unexplained = unexplained
 }
 
+// openLoss records the failure of a member as a possible sign of an isolation.
 func (t *Tracker) openLoss(now time.Time, name string, p *peer) {
 	t.losses.open[name] = p
-	t.losses.last = now
+	t.losses.lastOpened = now
 	t.losses.newest = latest(t.losses.newest, p.lost)
-	t.losses.judged = false
+	t.losses.allProbed = false
 	t.losses.count(p, true)
-	if t.cfg.Measured && !t.isolated && t.visible == 0 && len(t.losses.open) == 1 && !p.unseen() {
+
+	onlyOtherMember := t.visible == 0 && len(t.losses.open) == 1 && !p.unseen()
+	if t.cfg.Measured && !t.isolated && onlyOtherMember {
 		t.settleLoss(name, p) // one of two members is not most of them
 	}
 }
 
+// closeLoss ends an open loss. With the last one, the results of polls and probes are dropped.
 func (t *Tracker) closeLoss(name string, p *peer) {
 	l := &t.losses
 	l.count(p, false)
@@ -63,16 +68,21 @@ func (t *Tracker) closeLoss(name string, p *peer) {
 	t.changes[name] = struct{}{}
 	delete(l.open, name)
 	if len(l.open) == 0 {
-		l.missed = 0
+		l.missedPolls = 0
 		l.unheard = false
 		l.accepting = false
 	}
 }
 
+// settleLoss accepts a loss as a real failure. If the member was lost in this run, and is held because
+// its ports accept, its instances may still be held as the last ones of their services.
 func (t *Tracker) settleLoss(name string, p *peer) {
 	p.settled = true
-	if mark := t.marks.Of(name); mark.Held && mark.Reached != "" && p.verdict != nil && p.lost.After(t.restored) {
-		p.last, t.losses.recent[name] = p.verdict, p // Last takes over; see afterSuddenLoss
+	mark := t.marks.Of(name)
+	heldForOpenPorts := mark.Held && mark.Reached != "" && p.verdict != nil
+	if heldForOpenPorts && p.lost.After(t.restored) {
+		p.lastInstanceVerdict = p.verdict
+		t.losses.recent[name] = p
 	}
 	t.closeLoss(name, p)
 }
@@ -100,15 +110,20 @@ func (t *Tracker) expireLosses(now time.Time) {
 		return
 	}
 	l.checked = now
+
 	for name, p := range l.open {
 		// An agent that was off has not seen how members went: they may have been removed one by one.
 		measured := t.cfg.Measured && p.sawLoss && p.status == view.StatusFailed
+		noLongerListed := p.status != view.StatusFailed && !p.unseen()
 		switch {
 		case !t.isolated && now.Sub(latest(p.lost, t.restored)) > Burst:
+			// The loss has led to no isolation.
 			t.settleLoss(name, p)
 		case t.isolated && !measured && now.Sub(p.lost) > Memory:
+			// A loss that this agent has not measured counts only for Memory.
 			t.closeLoss(name, p)
-		case p.status != view.StatusFailed && !p.unseen(), !now.Before(t.holdEnd(p)):
+		case noLongerListed || !now.Before(t.holdEnd(p)):
+			// The loss stays open, but the member cannot be held any longer.
 			l.lapsed = t.isolated
 			if t.marks.Of(name).Held {
 				t.changes[name] = struct{}{}
@@ -130,47 +145,60 @@ func (t *Tracker) holdStart(lost time.Time) time.Time {
 // holdEnd returns until when the last results of a lost member's checks are trusted.
 func (t *Tracker) holdEnd(p *peer) time.Time { return t.holdStart(p.lost).Add(t.cfg.HoldLimit) }
 
-// withHold adds the hold to the mark of a member. Without evidence yet, all instances are held.
-func (t *Tracker) withHold(now time.Time, name string, p *peer, m view.Mark) view.Mark {
+// withHold returns the mark of a member, with a hold if its instances should keep their traffic although
+// it has failed. Until its ports have been probed, all instances are held. Without an open loss, only
+// the last instances of a service can be held.
+func (t *Tracker) withHold(now time.Time, name string, p *peer, mark view.Mark) view.Mark {
 	if t.losses.open[name] == nil {
-		return t.withLastHold(name, p, m)
+		return t.withLastHold(name, p, mark)
 	}
-	v, until := p.verdict, t.holdEnd(p)
+	until := t.holdEnd(p)
 	if !t.cfg.Measured || p.status != view.StatusFailed || !now.Before(until) {
-		return m
+		return mark
 	}
+
+	verdict := p.verdict // nil until its ports have been probed
 	switch {
-	case v == nil && !p.lost.After(t.restored): // the last run may have found it dead
-		return m
-	case v == nil && !t.isolated && !t.losses.sudden():
-		m.Reason = "held while this agent tests whether it reaches its cluster"
-	case v == nil:
-		m.Reason = "held while this agent tests the ports of its services"
-	case v.Reached != "":
-		m.Reason = "held, because its services accept connections"
-	case !v.Held || !t.isolated && !p.counted: // its host answers, and nothing runs there
-		return m
+	case verdict == nil && !p.lost.After(t.restored):
+		// It was lost before the restart, and the last run may have found it dead.
+		return mark
+	case verdict == nil && !t.isolated && !t.losses.majoritySilent():
+		mark.Reason = "held while this agent tests whether it reaches its cluster"
+	case verdict == nil:
+		mark.Reason = "held while this agent tests the ports of its services"
+	case verdict.Reached != "":
+		mark.Reason = "held, because its services accept connections"
+	case !verdict.Held:
+		return mark
+	case !t.isolated && !p.unexplained:
+		// Its host refuses connections, and no port accepts, so nothing runs there.
+		return mark
 	default:
-		m.Reason = "held, because this agent appears isolated"
+		mark.Reason = "held, because this agent appears isolated"
 	}
-	m.Held = true
-	m.Until = until
-	if v != nil {
-		m.Down = v.Down
-		m.Reached = v.Reached
+
+	mark.Held = true
+	mark.Until = until
+	if verdict != nil {
+		mark.Down = verdict.Down
+		mark.Reached = verdict.Reached
 	}
-	return m
+	return mark
 }
 
 // remaining reports whether an isolated agent has had no sign of its lost members for so long that
 // it answers for the remaining ones.
 func (t *Tracker) remaining(now time.Time) bool {
 	l := &t.losses
-	return l.minority && l.judged && !l.accepting && !l.unheard && !t.silent &&
-		now.Sub(t.holdStart(l.newest)) >= max(t.cfg.HoldLimit, Burst)
+	noPortAccepts := l.allProbed && !l.accepting
+	hearsOthers := !l.unheard && !t.silent
+	if !l.minority || !noPortAccepts || !hearsOthers {
+		return false
+	}
+	return now.Sub(t.holdStart(l.newest)) >= max(t.cfg.HoldLimit, Burst)
 }
 
-// Doubt is what the agent must measure.
+// Doubt summarizes the open losses, from which the agent decides what to measure.
 type Doubt struct {
 	// Lost is the number of open losses. With any, the agent polls the members.
 	Lost int
@@ -185,8 +213,12 @@ type Doubt struct {
 // Doubt returns what the agent must measure now.
 func (t *Tracker) Doubt() Doubt {
 	l := &t.losses
-	d := Doubt{Lost: len(l.open), Sudden: len(l.open) > 0 && (l.sudden() || t.isolated), Unheard: l.unheard || t.silent}
-	d.Since = l.since
+	d := Doubt{
+		Lost:    len(l.open),
+		Sudden:  len(l.open) > 0 && (l.majoritySilent() || t.isolated),
+		Unheard: l.unheard || t.silent,
+		Since:   l.since,
+	}
 	for _, p := range l.open {
 		if t.isolated && p.lost.Before(d.Since) {
 			d.Since = p.lost
@@ -205,28 +237,30 @@ func (t *Tracker) Polled(began time.Time, poll Poll) {
 	if len(l.open) == 0 {
 		return
 	}
+
 	l.unheard = poll.Answered == 0 && !t.contact.After(began)
 	if poll.Outcome() != Majority {
-		l.missed++
-		if l.missed == suddenPolls {
+		l.missedPolls++
+		if l.missedPolls == minMissedPolls {
 			t.touchLosses()
 		}
 		return
 	}
-	l.missed = 0
+
+	l.missedPolls = 0
 	if !t.isolated {
 		t.settle(began)
 	}
 }
 
-// Judged records the verdicts about lost members.
+// Judged records which instances of lost members are held, after their ports have been probed.
 func (t *Tracker) Judged(verdicts map[string]Verdict) {
 	l := &t.losses
 	l.accepting = false
 	for name, v := range verdicts {
 		p := l.open[name]
 		if p == nil {
-			continue
+			continue // the loss has ended meanwhile
 		}
 		l.accepting = l.accepting || v.Reached != ""
 		if p.verdict == nil || *p.verdict != v {
@@ -234,8 +268,11 @@ func (t *Tracker) Judged(verdicts map[string]Verdict) {
 			t.changes[name] = struct{}{}
 		}
 	}
-	l.judged = true
+
+	l.allProbed = true
 	for _, p := range l.open {
-		l.judged = l.judged && (p.verdict != nil || p.status != view.StatusFailed)
+		if p.verdict == nil && p.status == view.StatusFailed {
+			l.allProbed = false
+		}
 	}
 }

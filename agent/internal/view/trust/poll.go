@@ -35,7 +35,8 @@ func (p Poll) Next() int { return min(max(firstSample, sampleGrowth*p.Asked), p.
 
 // Outcome returns the result, if the members that have not answered yet stay silent.
 func (p Poll) Outcome() Outcome {
-	needed := float64(1+p.Alive+p.Lost)/2 - 1 // answers, if all were asked
+	// If all were asked, this many answers would make half of the cluster, together with this agent.
+	needed := float64(1+p.Alive+p.Lost)/2 - 1
 	if needed <= 0 {
 		return Majority
 	}
@@ -45,15 +46,23 @@ func (p Poll) Outcome() Outcome {
 		}
 		return Undecided
 	}
+
+	// Compare the answers with the sample's share of the needed ones. The largest possible sample
+	// must decide, so it has no margin of error.
 	surplus := float64(p.Answered) - needed*float64(p.Asked)/float64(p.Alive)
-	doubt := margin * math.Sqrt(float64(p.Asked))
+	errorMargin := margin * math.Sqrt(float64(p.Asked))
 	if p.Asked == min(p.Alive, MaxSample) {
-		doubt = 0
+		errorMargin = 0
 	}
+
+	enoughAnswers := float64(p.Answered) >= needed
+	allAnswerAndFewLost := p.Answered == p.Asked && 4*p.Lost <= p.Alive
+	noAnswerInLaterSample := p.Answered == 0 && p.Asked > firstSample
+	tooFewAlive := needed > float64(p.Alive)
 	switch {
-	case float64(p.Answered) >= needed, surplus >= doubt, p.Answered == p.Asked && 4*p.Lost <= p.Alive:
+	case enoughAnswers || surplus >= errorMargin || allAnswerAndFewLost:
 		return Majority
-	case surplus < -doubt, p.Answered == 0 && p.Asked > firstSample, needed > float64(p.Alive):
+	case surplus < -errorMargin || noAnswerInLaterSample || tooFewAlive:
 		return Minority
 	}
 	return Undecided

@@ -27,7 +27,7 @@ type Verdict struct {
 	Stopped bool
 }
 
-// Evidence is what an agent has measured after a sudden loss.
+// Evidence is what an agent has measured about members that it has lost.
 type Evidence struct {
 	View *view.Snapshot
 	Lost []string // names
@@ -60,6 +60,8 @@ type suspect struct {
 func Judge(e Evidence) map[string]Verdict {
 	served, shared := e.survivors()
 	suspects, verdicts, replaced := e.suspects(shared)
+
+	// A port that accepts shows that this agent's network works, and its instance serves.
 	alone := e.Alone
 	for _, s := range suspects {
 		if s.port == Accepts {
@@ -67,6 +69,7 @@ func Judge(e Evidence) map[string]Verdict {
 			served[s.service] = served[s.service] || s.usable
 		}
 	}
+
 	down := map[string][]string{}
 	reached := map[string][]string{}
 	held := map[string]bool{}
@@ -77,14 +80,22 @@ func Judge(e Evidence) map[string]Verdict {
 		case s.port == Accepts:
 			held[s.member] = true
 			reached[s.member] = append(reached[s.member], s.id)
-		case !alone && (s.port == Refuses && s.checked || served[s.service] || e.Failover(s.service)):
+		case alone:
+			held[s.member] = true
+		case s.port == Refuses && s.checked: // its own check would fail
 			down[s.member] = append(down[s.member], s.id)
-		default:
+		case served[s.service] || e.Failover(s.service): // the traffic has another place to go
+			down[s.member] = append(down[s.member], s.id)
+		default: // the last resort of its service
 			held[s.member] = true
 		}
 	}
+
+	// A member without instances is held, too, because its name has no substitute. That ends when a
+	// live member has its address.
 	for name := range verdicts {
-		if held[name] || len(down[name]) == 0 && !replaced[name] { // without instances, its name has no substitute
+		heldForName := len(down[name]) == 0 && !replaced[name]
+		if held[name] || heldForName {
 			verdicts[name] = Verdict{Held: true, Down: view.NewIDs(down[name]), Reached: view.NewIDs(reached[name])}
 		}
 	}
@@ -92,8 +103,7 @@ func Judge(e Evidence) map[string]Verdict {
 }
 
 // survivors returns the services that live nodes serve, and the addresses of these nodes and
-// their instances. Such an
-// address says nothing about a lost member that has it, too.
+// their instances. Such an address says nothing about a lost member that has it, too.
 func (e Evidence) survivors() (served map[string]bool, addrs map[netip.AddrPort]bool) {
 	served = map[string]bool{}
 	addrs = map[netip.AddrPort]bool{}
@@ -113,9 +123,13 @@ func (e Evidence) survivors() (served map[string]bool, addrs map[netip.AddrPort]
 	return served, addrs
 }
 
-// suspects also returns an empty verdict for each of the lost members, and those whose gossip address
-// a live member has taken.
-func (e Evidence) suspects(shared map[netip.AddrPort]bool) (list []suspect, verdicts map[string]Verdict, replaced map[string]bool) {
+// suspects lists the instances of lost members that could serve, each with the result for its port.
+// shared has the addresses of live nodes. A port that is among them, or cannot be probed, counts as
+// silent. verdicts has an empty verdict for each lost member that is listed as failed. replaced has
+// those whose gossip address a live member has taken; their instances are left out.
+func (e Evidence) suspects(
+	shared map[netip.AddrPort]bool,
+) (list []suspect, verdicts map[string]Verdict, replaced map[string]bool) {
 	verdicts = make(map[string]Verdict, len(e.Lost))
 	replaced = map[string]bool{}
 	for _, name := range e.Lost {
@@ -123,11 +137,12 @@ func (e Evidence) suspects(shared map[netip.AddrPort]bool) (list []suspect, verd
 		if !ok || m.Status != view.StatusFailed {
 			continue
 		}
-		verdicts[name] = (Verdict{})
+		verdicts[name] = Verdict{}
 		if shared[m.AddrPort()] {
 			replaced[name] = true
 			continue
 		}
+
 		instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 		for _, i := range instances {
 			if !mayServe(i) {
@@ -144,6 +159,7 @@ func (e Evidence) suspects(shared map[netip.AddrPort]bool) (list []suspect, verd
 	return list, verdicts, replaced
 }
 
+// wouldServe reports whether an instance could take requests if its member were alive.
 func wouldServe(i service.Instance) bool {
 	state, _ := service.Classify(service.Node{Status: view.StatusAlive.String()}, i)
 	return state.Usable()
@@ -161,8 +177,10 @@ func target(m *view.Member, i service.Instance) netip.AddrPort {
 	} else if i.Address != "" {
 		addr, _ = netip.ParseAddr(i.Address)
 	}
-	local := addr.IsLoopback() && !m.Addr.Unmap().IsLoopback()
-	if i.Port == 0 || local || !addr.IsLoopback() && !addr.IsGlobalUnicast() {
+
+	otherHostsLoopback := addr.IsLoopback() && !m.Addr.Unmap().IsLoopback()
+	unroutable := !addr.IsLoopback() && !addr.IsGlobalUnicast()
+	if i.Port == 0 || otherHostsLoopback || unroutable {
 		return netip.AddrPort{}
 	}
 	return netip.AddrPortFrom(addr.Unmap(), i.Port)

@@ -15,13 +15,17 @@ import (
 // But a host that refuses on the gossip port without a gap has not been switched off, so no other host
 // has its address.
 
-// stopped reports whether a member has a candidate that may be held beyond the limit, because its host
+// onlyAgentStopped reports whether a member has a candidate that may be held beyond the limit, because its host
 // runs without an agent. The probes begin Burst before the limit. An agent that starts again accepts
 // connections before it is listed as alive, and has Burst for that.
-func (l *Last) stopped(now time.Time, f *failure, m *view.Member, e Evidence) bool {
-	if l.Limit == 0 || now.Sub(f.at) < l.Limit-Burst || !slices.ContainsFunc(f.candidates, func(c *candidate) bool { return c.lasts(e) }) {
+func (l *Last) onlyAgentStopped(now time.Time, f *failure, m *view.Member, e Evidence) bool {
+	if l.Limit == 0 || now.Sub(f.at) < l.Limit-Burst {
 		return false
 	}
+	if !slices.ContainsFunc(f.candidates, func(c *candidate) bool { return c.mayExceedLimit(e) }) {
+		return false
+	}
+
 	host := e.Host(m.AddrPort())
 	if host == Refuses {
 		f.refused = now
@@ -29,18 +33,21 @@ func (l *Last) stopped(now time.Time, f *failure, m *view.Member, e Evidence) bo
 	return host != Silent && now.Sub(f.refused) < Burst
 }
 
-// mayLast reports whether the host of a member is evidence for an instance. It is none for another
+// hostIsEvidence reports whether the host of a member is evidence for an instance. It is none for another
 // address, or against an error that keep_critical excuses only for a time.
-func mayLast(m *view.Member, i service.Instance) bool {
+func hostIsEvidence(m *view.Member, i service.Instance) bool {
 	return target(m, i).Addr() == m.Addr.Unmap() && (wouldServe(i) || i.TimedOut)
 }
 
-// lasts is false with a failover rule: an unreachable site may have a new primary.
-func (c *candidate) lasts(e Evidence) bool { return c.lasting && !c.waiting && !e.Ruled(c.service) }
+// mayExceedLimit reports whether a held candidate may stay beyond the limit. It may not if its service has a
+// failover rule: an unreachable site may have a new primary.
+func (c *candidate) mayExceedLimit(e Evidence) bool {
+	return c.extendable && !c.waiting && !e.Ruled(c.service)
+}
 
 // lastHoldEnd returns when a hold of Last ends at the latest, by its present verdict.
 func (t *Tracker) lastHoldEnd(p *peer) time.Time {
-	if p.last != nil && p.last.Stopped {
+	if p.lastInstanceVerdict != nil && p.lastInstanceVerdict.Stopped {
 		return p.lost.Add(max(t.cfg.HoldLimit, t.cfg.StoppedLimit))
 	}
 	return p.lost.Add(t.cfg.HoldLimit)

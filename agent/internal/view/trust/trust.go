@@ -32,8 +32,11 @@ type Config struct {
 	StoppedLimit time.Duration
 }
 
-// Tracker collects the changes of the members. It is not safe for concurrent use. Times must not go
-// backwards.
+// Tracker tells real failures of members from an isolation of this agent, and finds members that flap.
+// It follows the list of members and their signs of life. A failure begins as an open loss, which may
+// only mean that this agent is isolated, and is settled once it counts as real.
+//
+// It is not safe for concurrent use. Times must not go backwards.
 type Tracker struct {
 	cfg     Config
 	local   string
@@ -42,18 +45,18 @@ type Tracker struct {
 	visible int              // other members alive or leaving
 	failed  int
 
-	contact  time.Time // last sign of life of another member
-	refused  time.Time // last refusal by another member's host
-	awake    time.Time // silence before this time does not count
-	joined   time.Time // when the first other member appeared
-	closed   time.Time // when a host last closed the watch connection
-	impaired time.Time // when this agent was last overloaded, paused or isolated
-	ticked   time.Time
-	restored time.Time // when the members from before a restart were added
-	isolated bool
-	silent   bool // no member has been heard for Config.Quiet
-	because  string
-	good     time.Time // since when there is no evidence of isolation
+	contact    time.Time // last sign of life of another member
+	refused    time.Time // last refusal by another member's host
+	awake      time.Time // silence before this time does not count
+	joined     time.Time // when the first other member appeared
+	closed     time.Time // when a host last closed the watch connection
+	impaired   time.Time // when this agent was last overloaded, paused or isolated
+	ticked     time.Time
+	restored   time.Time // when the members from before a restart were added
+	isolated   bool
+	silent     bool      // no member has been heard for Config.Quiet
+	evidence   string    // why the agent appears isolated
+	clearSince time.Time // since when there is no evidence of isolation
 
 	lost   times // of members that vanished within Memory
 	losses losses
@@ -65,18 +68,18 @@ type Tracker struct {
 
 // peer is the information about another member that its record does not contain.
 type peer struct {
-	mark     view.Mark // Since and Reason of its status; empty while alive
-	status   view.Status
-	lost     time.Time // when it vanished; zero if it did not, or left
-	counted  bool      // among the unexplained losses
-	sawLoss  bool      // it was lost while this agent ran, not during a restart
-	settled  bool      // it failed while this agent reached its cluster
-	verdict  *Verdict  // nil until the ports of its instances have been probed
-	last     *Verdict  // of Last; nil until its first verdict
-	refused  time.Time // when its host refused a connection; zero after a sign of life
-	refusing time.Time // the first of these refusals
-	planned  bool      // it failed during a drain or maintenance
-	penalty  Penalty
+	mark                view.Mark // Since and Reason of its status; empty while alive
+	status              view.Status
+	lost                time.Time // when it vanished; zero if it did not, or left
+	unexplained         bool      // among the unexplained losses
+	sawLoss             bool      // it was lost while this agent ran, not during a restart
+	settled             bool      // it failed while this agent reached its cluster
+	verdict             *Verdict  // nil until the ports of its instances have been probed
+	lastInstanceVerdict *Verdict  // of Last; nil until its first verdict
+	refused             time.Time // when its host refused a connection; zero after a sign of life
+	firstRefused        time.Time // the first of these refusals
+	planned             bool      // it failed during a drain or maintenance
+	penalty             Penalty
 
 	// Only for members that are known from before a restart:
 	addr  netip.AddrPort
@@ -116,17 +119,21 @@ func (t *Tracker) Restore(now time.Time, members []Known) {
 	t.awake = now
 	t.restored = now
 	for _, m := range members {
-		t.losses.minority = t.losses.minority || m.Isolating // whether or not its host refuses connections
+		// An isolation of the last run continues, whether or not the hosts refuse connections.
+		if m.Isolating {
+			t.losses.minority = true
+		}
 		if t.peers[m.Name] != nil {
 			continue
 		}
+
 		p := t.peer(m.Name, view.StatusNone)
 		p.lost = m.Lost
 		p.mark.Since = m.Lost
 		p.addr = m.Addr
 		p.until = m.Until
 		p.settled = m.Settled
-		p.sawLoss = m.Isolating && m.Lost.Before(now)
+		p.sawLoss = m.Isolating && m.Lost.Before(now) // the last run saw it fail
 		t.lost.add(p.lost)
 		if !m.Settled {
 			t.openLoss(now, m.Name, p)
@@ -169,6 +176,7 @@ func (t *Tracker) Refused(now time.Time, addr netip.AddrPort) {
 		p.refuse(now)
 		t.touch(m.Name, p)
 	}
+
 	for _, p := range t.peers {
 		if p.unseen() && p.addr == addr {
 			t.refused = now
@@ -178,50 +186,80 @@ func (t *Tracker) Refused(now time.Time, addr netip.AddrPort) {
 	}
 }
 
-// Members passes a newer list, sorted by name. Members that have not changed must be the same
-// pointers. It reports whether a member has failed that was alive.
+// Members records the changes in a newer list, which is sorted by name. Members that have not changed
+// must be the same pointers. It reports whether a member has failed that was alive or leaving.
 func (t *Tracker) Members(now time.Time, members []*view.Member) (lost bool) {
 	old := t.members
 	t.members = members
 	for was, is := range view.Changes(old, members) {
 		switch {
 		case is == nil:
-			t.changed(now, was.Name, was.Status, view.StatusNone)
+			t.statusChanged(now, was.Name, was.Status, view.StatusNone)
 		case was == nil:
-			t.changed(now, is.Name, view.StatusNone, is.Status)
+			t.statusChanged(now, is.Name, view.StatusNone, is.Status)
 		default:
-			t.changed(now, is.Name, was.Status, is.Status)
+			t.statusChanged(now, is.Name, was.Status, is.Status)
 			if p := t.peers[is.Name]; p != nil && is.Status == view.StatusFailed {
 				lost = lost || visible(was.Status)
-				instances, _ := is.Instances()
-				p.planned = was.Status == view.StatusLeaving || slices.ContainsFunc(instances, Planned)
-				if t.cfg.Measured && t.cfg.HoldLimit > 0 && was.Status == view.StatusAlive && slices.ContainsFunc(instances, mayServe) {
-					p.last = nil
-					t.losses.recent[is.Name] = p
-				}
+				t.noteFailedInstances(p, was.Status, is)
 			}
 		}
 	}
 	return lost
 }
 
-// changed records a change of status; StatusNone means that the member is not in the list.
-func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
+// noteFailedInstances records whether the failure of a member was planned. If the member was alive,
+// and has an instance that could serve, that may be held as the last one of its service.
+func (t *Tracker) noteFailedInstances(p *peer, was view.Status, m *view.Member) {
+	instances, _ := m.Instances()
+	p.planned = was == view.StatusLeaving || slices.ContainsFunc(instances, Planned)
+
+	holdsEnabled := t.cfg.Measured && t.cfg.HoldLimit > 0
+	if holdsEnabled && was == view.StatusAlive && slices.ContainsFunc(instances, mayServe) {
+		p.lastInstanceVerdict = nil
+		t.losses.recent[m.Name] = p
+	}
+}
+
+// statusChanged records that the status of another member has changed. It updates the numbers of members,
+// and the mark, penalty and loss of this one. StatusNone means that the member is not in the list.
+func (t *Tracker) statusChanged(now time.Time, name string, was, is view.Status) {
 	if name == t.local || was == is {
 		return
 	}
+
+	// Until now there was no other member to hear, so earlier silence does not count.
 	if t.visible+t.failed == 0 {
-		t.awake, t.joined = now, now // there was no other member to hear
+		t.awake = now
+		t.joined = now
 	}
 	delete(t.losses.recent, name)
 	t.count(was, -1)
 	t.count(is, 1)
+
 	p := t.peer(name, is)
-	restored := p.unseen()
-	since := p.mark.Since
+	lostBefore := p.lost
+	t.applyStatus(now, name, p, was, is)
+
+	if !p.lost.Equal(lostBefore) {
+		t.lost.remove(lostBefore)
+		t.lost.add(p.lost)
+	}
+	if p.lost.IsZero() { // it has returned or left, or was never lost
+		p.settled = false
+		t.closeLoss(name, p)
+	}
+	t.touch(name, p)
+}
+
+// applyStatus gives a peer its new status, with the mark and the time of loss that follow from it. A
+// return from a failure can add a penalty, and a new failure opens a loss.
+func (t *Tracker) applyStatus(now time.Time, name string, p *peer, was, is view.Status) {
+	fromLastRun := p.unseen()
+	previousSince := p.mark.Since
 	p.status = is
 	p.until = time.Time{}
-	lost := p.lost
+
 	switch is {
 	case view.StatusAlive:
 		if was == view.StatusFailed && t.penalizes(p) {
@@ -250,27 +288,19 @@ func (t *Tracker) changed(now time.Time, name string, was, is view.Status) {
 			p.settled = false
 			p.sawLoss = true
 			t.openLoss(now, name, p)
-			if was == view.StatusLeaving {
+			if was == view.StatusLeaving { // it was about to go, so this is no sign of an isolation
 				t.settleLoss(name, p)
 			}
-		} else if restored {
-			p.mark.Since = since
+		} else if fromLastRun { // Restore has recorded the loss with its time
+			p.mark.Since = previousSince
 		}
 	case view.StatusNone:
+		// A failed member that is dropped from the list still counts as lost.
 		p.mark = view.Mark{}
 		if visible(was) {
 			p.lost = time.Time{}
 		}
 	}
-	if !p.lost.Equal(lost) {
-		t.lost.remove(lost)
-		t.lost.add(p.lost)
-	}
-	if p.lost.IsZero() {
-		p.settled = false
-		t.closeLoss(name, p)
-	}
-	t.touch(name, p)
 }
 
 // touch records that a peer has changed.
@@ -278,7 +308,7 @@ func (t *Tracker) touch(name string, p *peer) {
 	t.changes[name] = struct{}{}
 	// A peer that is no longer in the list keeps the explanation that it had.
 	if t.losses.open[name] != nil && p.status != view.StatusNone {
-		t.losses.count(p, !p.accountedFor(p.lost))
+		t.losses.count(p, !p.explainedByRefusal(p.lost))
 	}
 }
 
@@ -320,7 +350,8 @@ func (t *Tracker) Tick(now time.Time) {
 	t.ticked = now
 }
 
-// Assess returns the assessment at a time. It can change without new events.
+// Assess returns how reliable the view is at a time, and the marks of the members. The result can change
+// without new events. synced means that the agent has found its cluster since its start.
 func (t *Tracker) Assess(now time.Time, synced bool) view.Assessment {
 	t.sweep(now)
 	t.lost.expire(now.Add(-Memory))
@@ -328,13 +359,14 @@ func (t *Tracker) Assess(now time.Time, synced bool) view.Assessment {
 		t.updateIsolation(now)
 		t.expireLosses(now)
 	}
-	known := 1 + t.visible + len(t.lost)
+
+	known := 1 + t.visible + len(t.lost) // this agent, the live members, and the recently lost ones
 	c := view.Confidence{
 		LastContact: t.contact,
 		Confidence: api.Confidence{
 			Synced:       synced,
 			Isolated:     t.isolated,
-			Evidence:     t.because,
+			Evidence:     t.evidence,
 			Measured:     t.cfg.Measured,
 			VisibleShare: float64(1+t.visible) / float64(known),
 		},
@@ -361,9 +393,12 @@ func (t *Tracker) sweep(now time.Time) {
 
 // forget removes a peer if nothing is known beyond its record.
 func (t *Tracker) forget(now time.Time, name string, p *peer) {
-	if p.status != view.StatusNone && p.status != view.StatusAlive || now.Before(p.until) || t.losses.open[name] != nil {
+	hasStatusMark := p.status != view.StatusNone && p.status != view.StatusAlive
+	awaitedSinceRestart := now.Before(p.until)
+	if hasStatusMark || awaitedSinceRestart || t.losses.open[name] != nil {
 		return
 	}
+
 	if p.unseen() {
 		p.until = time.Time{}
 		p.refused = time.Time{}
@@ -373,8 +408,8 @@ func (t *Tracker) forget(now time.Time, name string, p *peer) {
 	}
 }
 
-// assessMembers returns the marks. It computes only the marks of peers that changed or are
-// suppressed.
+// assessMembers returns the marks of all members. It computes only those of peers that have changed,
+// or whose suppression has ended.
 func (t *Tracker) assessMembers(now time.Time) view.Marks {
 	for _, name := range t.marks.Suppressed() {
 		if !now.Before(t.marks.Of(name).Until) {
@@ -384,19 +419,22 @@ func (t *Tracker) assessMembers(now time.Time) view.Marks {
 	if len(t.changes) == 0 {
 		return t.marks
 	}
+
 	marks := make(map[string]view.Mark, len(t.changes))
 	for name := range t.changes {
-		marks[name] = view.Mark{}
+		marks[name] = view.Mark{} // deletes the mark of a forgotten peer
 		if p := t.peers[name]; p != nil {
 			marks[name] = t.withHold(now, name, p, t.mark(now, p))
 			t.forget(now, name, p)
 		}
 	}
+
 	clear(t.changes)
 	t.marks = t.marks.With(marks)
 	return t.marks
 }
 
+// mark returns the mark of a peer without a hold. A live member has one only while it flaps.
 func (t *Tracker) mark(now time.Time, p *peer) view.Mark {
 	switch {
 	case p.status == view.StatusNone:
@@ -406,8 +444,8 @@ func (t *Tracker) mark(now time.Time, p *peer) view.Mark {
 		m.Reason = "its host refuses connections, so only the agent is gone"
 		return m
 	case p.status == view.StatusAlive:
-		since, until, out := p.penalty.Suppressed(now, t.cfg.Damping)
-		if !out {
+		since, until, suppressed := p.penalty.Suppressed(now, t.cfg.Damping)
+		if !suppressed {
 			return view.Mark{}
 		}
 		return view.Mark{Since: since, Reason: "flapping", Suppressed: true, Until: until}
