@@ -56,6 +56,7 @@ func (i Instance) EachCheck(yield func(Check, Result) bool) {
 	if i.Detail == nil {
 		return
 	}
+
 	unexplained := i.Status == Warning || i.Status == Critical
 	for n, c := range i.Detail.Checks {
 		if c.ID == "" {
@@ -64,6 +65,9 @@ func (i Instance) EachCheck(yield func(Check, Result) bool) {
 		if c.Name == "" {
 			c.Name = DefaultCheck(i.ID, i.Name).Name
 		}
+
+		// Without published results, the first check that the output names has caused the status of the
+		// instance, and all others pass.
 		result := Result{Status: Passing}
 		if i.Results != nil && n < len(i.Results.Checks) {
 			result = i.Results.Checks[n]
@@ -79,12 +83,29 @@ func (i Instance) EachCheck(yield func(Check, Result) bool) {
 
 // Equal reports whether all fields are equal. Both may be nil.
 func (d *Detail) Equal(o *Detail) bool {
-	return d == o || d != nil && o != nil && d.SocketPath == o.SocketPath && d.EnableTagOverride == o.EnableTagOverride &&
-		d.PortChecked == o.PortChecked && d.Redirected == o.Redirected &&
-		slices.Equal(d.Checks, o.Checks) && maps.Equal(d.TaggedAddresses, o.TaggedAddresses)
+	if d == o {
+		return true
+	}
+	if d == nil || o == nil {
+		return false
+	}
+
+	sameFlags := d.EnableTagOverride == o.EnableTagOverride &&
+		d.PortChecked == o.PortChecked &&
+		d.Redirected == o.Redirected
+	return sameFlags &&
+		d.SocketPath == o.SocketPath &&
+		slices.Equal(d.Checks, o.Checks) &&
+		maps.Equal(d.TaggedAddresses, o.TaggedAddresses)
 }
 
 // Equal reports whether all fields are equal. Both may be nil.
 func (r *Results) Equal(o *Results) bool {
-	return r == o || r != nil && o != nil && r.NodeMaintenance == o.NodeMaintenance && slices.Equal(r.Checks, o.Checks)
+	if r == o {
+		return true
+	}
+	if r == nil || o == nil {
+		return false
+	}
+	return r.NodeMaintenance == o.NodeMaintenance && slices.Equal(r.Checks, o.Checks)
 }

@@ -25,7 +25,8 @@ func (s Selector) Matches(n Node, i Instance) bool {
 // Missing returns the first condition that the instance does not meet, such as `tag "v2"`, or "" if
 // it matches.
 func (s Selector) Missing(n Node, i Instance) string {
-	switch kind, key := s.unmet(n, i); kind {
+	kind, key := s.unmet(n, i)
+	switch kind {
 	case "":
 		return ""
 	case kindMeta:
@@ -73,12 +74,15 @@ func (s Selector) unmet(n Node, i Instance) (kind, key string) {
 	return "", ""
 }
 
-func (s Selector) equal(a, b string) bool { return a == b || s.FoldCase && strings.EqualFold(a, b) }
+func (s Selector) equal(a, b string) bool { return a == b || (s.FoldCase && strings.EqualFold(a, b)) }
 
 // firstDifference returns the smallest key of want that is missing in got or has another value.
 func firstDifference(want, got map[string]string) (first string, found bool) {
 	for key, value := range want {
-		if has, ok := got[key]; (!ok || has != value) && (!found || key < first) {
+		if has, ok := got[key]; ok && has == value {
+			continue
+		}
+		if !found || key < first {
 			first = key
 			found = true
 		}

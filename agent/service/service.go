@@ -117,16 +117,32 @@ func (i Instance) Available() bool { return !i.Drain && (i.Status == Passing || 
 
 // Equal reports whether all fields are equal.
 func (i Instance) Equal(o Instance) bool {
-	return i.ID == o.ID && i.Name == o.Name && i.Address == o.Address && i.Port == o.Port && i.Weight == o.Weight &&
-		i.Priority == o.Priority && i.Drain == o.Drain && i.Status == o.Status && i.Since.Equal(o.Since) && i.Output == o.Output &&
-		i.Flapping == o.Flapping && i.KeepCritical == o.KeepCritical && i.Updating == o.Updating && slices.Equal(i.Resolved, o.Resolved) &&
-		i.MaintenanceCode == o.MaintenanceCode && i.TimedOut == o.TimedOut &&
-		(i.Weights == o.Weights || i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights) &&
-		slices.Equal(i.Tags, o.Tags) && maps.Equal(i.Meta, o.Meta) && i.Detail.Equal(o.Detail) && i.Results.Equal(o.Results)
+	sameWeights := i.Weights == o.Weights || (i.Weights != nil && o.Weights != nil && *i.Weights == *o.Weights)
+	return i.ID == o.ID &&
+		i.Name == o.Name &&
+		i.Address == o.Address &&
+		i.Port == o.Port &&
+		i.Weight == o.Weight &&
+		i.Priority == o.Priority &&
+		i.Drain == o.Drain &&
+		i.Status == o.Status &&
+		i.Since.Equal(o.Since) &&
+		i.Output == o.Output &&
+		i.Flapping == o.Flapping &&
+		i.KeepCritical == o.KeepCritical &&
+		i.Updating == o.Updating &&
+		slices.Equal(i.Resolved, o.Resolved) &&
+		i.MaintenanceCode == o.MaintenanceCode &&
+		i.TimedOut == o.TimedOut &&
+		sameWeights &&
+		slices.Equal(i.Tags, o.Tags) &&
+		maps.Equal(i.Meta, o.Meta) &&
+		i.Detail.Equal(o.Detail) &&
+		i.Results.Equal(o.Results)
 }
 
-// Instances returns the instances that a member offers, sorted by service and ID: those that its agent has registered, and those
-// of its tags whose service is not registered. Errors are those of FromTags.
+// Instances returns the instances that a member offers, sorted by service and ID: those that its agent
+// has registered, and those of its tags whose service is not registered. Errors are those of FromTags.
 func Instances(tags map[string]string, registered []Instance) ([]Instance, error) {
 	fromTags, err := FromTags(tags)
 	if len(registered) == 0 {
@@ -161,7 +177,10 @@ func FromTags(tags map[string]string) ([]Instance, error) {
 		}
 		services = append(services, s)
 	}
-	if role := tags["role"]; role != "" && !slices.ContainsFunc(services, func(s Instance) bool { return s.Name == role }) {
+
+	// The tag role publishes one more service, unless a svc: tag has the same name.
+	role := tags["role"]
+	if role != "" && !slices.ContainsFunc(services, func(s Instance) bool { return s.Name == role }) {
 		s := Instance{ID: role, Name: role, Weight: DefaultWeight, Status: Passing}
 		var err error
 		if text, ok := tags["port"]; ok {
@@ -173,11 +192,13 @@ func FromTags(tags map[string]string) ([]Instance, error) {
 			services = append(services, s)
 		}
 	}
+
 	sort.Slice(services, func(i, j int) bool { return services[i].Name < services[j].Name })
 	sort.Slice(errs, func(i, j int) bool { return errs[i].Error() < errs[j].Error() })
 	return services, errors.Join(errs...)
 }
 
+// parse reads the tag svc:NAME, whose value is PORT[,w=WEIGHT][,p=PRIORITY][,drain].
 func parse(name, value string) (Instance, error) {
 	if name == "" {
 		return Instance{}, errors.New("the service has no name; write svc:NAME=PORT")
@@ -187,6 +208,7 @@ func parse(name, value string) (Instance, error) {
 	if err != nil {
 		return Instance{}, err
 	}
+
 	s := Instance{ID: name, Name: name, Port: port, Weight: DefaultWeight, Status: Passing}
 	for _, part := range parts[1:] {
 		key, text, _ := strings.Cut(part, "=")

@@ -69,7 +69,8 @@ func classifyAll(candidates []Candidate) []Decision {
 	return decisions
 }
 
-// decide sets the traffic of the instances of one service.
+// decide sets the traffic of the instances of one service, by the rules of Select. They all begin with
+// TrafficNone.
 func decide(pool []*Decision) {
 	surplus := map[uint16]int{} // steady minus flapping, for each priority with a usable instance
 	for _, d := range pool {
@@ -79,6 +80,9 @@ func decide(pool []*Decision) {
 			surplus[d.Instance.Priority]++
 		}
 	}
+	noneUsable := len(surplus) == 0
+
+	// Activate each instance that may serve, and find the best (lowest) priority among them.
 	best := uint16(math.MaxUint16)
 	for _, d := range pool {
 		switch {
@@ -87,7 +91,7 @@ func decide(pool []*Decision) {
 			continue
 		case d.State == StateFlapping:
 			d.Reason += ", but too few instances are steady"
-		case d.State == StateCritical && d.Instance.KeepCritical && len(surplus) == 0:
+		case d.State == StateCritical && d.Instance.KeepCritical && noneUsable:
 			if d.Instance.TimedOut {
 				d.Reason += ", but it has only timed out and no other instance can serve"
 			} else {
@@ -99,6 +103,8 @@ func decide(pool []*Decision) {
 		d.Traffic = TrafficActive
 		best = min(best, d.Instance.Priority)
 	}
+
+	// Instances of worse priorities are only backups.
 	for _, d := range pool {
 		if d.Traffic == TrafficActive && d.Instance.Priority > best {
 			d.Traffic = TrafficBackup
