@@ -235,6 +235,7 @@ func (c *check) reportMixedServers(ctx context.Context, stub string) bool {
 func (c *check) resolver(ctx context.Context, server string, place int) {
 	q := dnsclient.Question{Server: server, Name: c.cfg.Zone, Type: "SOA", Recursive: true}
 	a, err := c.cfg.Ask(ctx, q)
+
 	switch {
 	case err != nil && place == 0:
 		c.add(resolverCheck, api.LevelFault, codes.ResolverDown, "start it, or remove it from resolv.conf",

@@ -201,7 +201,7 @@ func (c Check) validateSchedule() error {
 	return nil
 }
 
-// validateHostPort checks the fields of the type. Messages do not contain URLs, which may have a
+// validateTarget checks the fields of the type. Messages do not contain URLs, which may have a
 // password.
 func (c Check) validateTarget() error {
 	if c.onlyPath() && c.ServiceID == "" {
