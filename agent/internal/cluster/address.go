@@ -11,23 +11,24 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// addressPoll is the time between two looks at the addresses of the host.
+// addressPoll is the time between two checks of the addresses of the host.
 const addressPoll = 2 * time.Second
 
-// addressWatch is an address in use, and the function that returns the one that a restart would use.
+// addressWatch notices when an address that the agent uses becomes the wrong one.
 type addressWatch struct {
-	*advertise.Watch
-	late   *advertise.Late
-	choose func() netip.Addr
+	*advertise.Watch                   // notices that the host has replaced the address
+	late             *advertise.Late   // notices that the host got the right address only after the start
+	choose           func() netip.Addr // returns the address that a restart would use
 }
 
 // watchAddresses stops the agent if the host has replaced the bound or the announced address, or has
 // got the right one only after the start. memberlist can change neither, and
 // other listeners may have the old address, too.
 func (c *Cluster) watchAddresses() {
-	if c.place.Transport != nil {
+	if c.place.Transport != nil { // the agent does not use the network of this host
 		return
 	}
+
 	var watches []addressWatch
 	add := func(addr netip.Addr, choose func() netip.Addr) {
 		if addr.IsGlobalUnicast() {
@@ -43,19 +44,21 @@ func (c *Cluster) watchAddresses() {
 	if len(watches) == 0 {
 		return
 	}
+
 	var host advertise.Addresses
-	look := func(time.Time) {
+	check := func(time.Time) {
 		joined := hasRemotePeer(c.view.Roster())
 		now, err := advertise.HostAddresses(host)
 		if err != nil {
 			c.log.Debug("cannot read the addresses of this host", "err", err)
 			return
 		}
+
 		host = now
 		c.checkAddresses(watches, now, joined)
 	}
-	look(time.Now())
-	c.life.Every(addressPoll, look)
+	check(time.Now())
+	c.life.Every(addressPoll, check)
 }
 
 // hasRemotePeer reports whether a member with another IP address is alive.
@@ -66,6 +69,9 @@ func hasRemotePeer(snap *view.Snapshot) bool {
 	})
 }
 
+// checkAddresses compares the watched addresses with those that the host has now. It stops the
+// agent if a restart would use a better address, and warns once if an address is gone. joined means
+// that the agent has a live peer on another host.
 func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses, joined bool) {
 	var lost netip.Addr
 	for _, w := range watches {
@@ -74,19 +80,23 @@ func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses
 				w.Addr(), next))
 		}
 		if next, found := w.late.Observe(now, joined, w.choose); found {
-			c.hooks.Quit(fmt.Errorf("this agent took the address %s because the host did not have %s yet; start the agent again to use it",
+			c.hooks.Quit(fmt.Errorf("this agent took the address %s because the host did not have %s yet; "+
+				"start the agent again to use it",
 				w.Addr(), next))
 		}
 		if w.Gone() {
 			lost = w.Addr()
 		}
 	}
-	if was := c.lostAddress.Swap(&lost); lost.IsValid() && lost != *was {
+
+	previous := c.lostAddress.Swap(&lost)
+	if lost.IsValid() && lost != *previous {
 		c.log.Warn("this host no longer has the address of this agent", "addr", lost)
 	}
 }
 
-// nextAdvertise returns the zero value for an address or a host name that the operator has set.
+// nextAdvertise returns the address that the agent would announce after a restart. It returns the
+// zero value if the operator has set an address or a host name, or if there is no usable address.
 func (c *Cluster) nextAdvertise() netip.Addr {
 	switch {
 	case config.IsTemplate(c.cfg.Advertise):

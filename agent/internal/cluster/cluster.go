@@ -1,6 +1,6 @@
-// Package cluster is the membership of an agent in one cluster, as a value: the core and the gossip
-// layer below it, joining and healing, trust, tags, keys, and requests between members. A process can
-// have several. It knows neither entries nor services nor clients.
+// Package cluster is the membership of an agent in one cluster: the core and the gossip layer below
+// it, joining and healing, trust, tags, keys, and requests between members. A process can have
+// several memberships. The package knows nothing about entries, services or clients.
 //
 // Call New, Open, Listen and JoinSeeds in this order, and Stop at the end.
 package cluster
@@ -36,7 +36,7 @@ import (
 	"github.com/gossip/gossip/agent/invitation"
 )
 
-// Place is where a member runs.
+// Place is the environment of a member: its addresses, its folder and its network.
 type Place struct {
 	Addrs     config.Addresses
 	Dir       string           // for the snapshot and the tags; "" saves nothing
@@ -66,7 +66,7 @@ type Hooks struct {
 	Quit func(reason error)
 }
 
-// StoreState is the one signal that a membership gets from the store of its agent.
+// StoreState is all that a membership learns about the key-value store of its running agent.
 type StoreState struct {
 	Digest uint64   // equal on members with equal entries
 	IDs    []string // of the cluster's store; none if operators have written nothing
@@ -77,13 +77,16 @@ type StoreState struct {
 // SavedStore describes the store with which an agent starts.
 type SavedStore struct {
 	IDs []string // none if operators have written nothing
-	// Whether it was saved with another name or key, and with other seeds.
+	// Renamed means that the store was saved with another cluster name or key, and Reseeded that it
+	// was saved with other seeds.
 	Renamed, Reseeded bool
 	// Prelude has messages of PushEntry that the members should have before they learn of this start.
 	Prelude [][]byte
 }
 
-// Cluster is one membership. Safe for concurrent use.
+// Cluster is the membership of an agent in one cluster. It connects the state machine to the
+// network, and runs the goroutines that find members and assess their failures. It is safe for
+// concurrent use.
 type Cluster struct {
 	cfg   config.Config
 	place Place
@@ -103,7 +106,7 @@ type Cluster struct {
 	snapshot      *snapshot.Writer // nil if off
 	restarted     bool             // the last run had members
 	replanned     chan struct{}    // wakes find
-	moving        sync.Mutex       // orders Moved and the listing of saved members; before mu
+	moving        sync.Mutex       // orders Moved and the listing of saved members; taken before mu
 	isolatedSince time.Time        // see snapshot.Previous.Isolated
 	seeds         *seeds
 	coordinates   *coordinate.Cache // nil if off
@@ -121,15 +124,16 @@ type Cluster struct {
 	formerSelves  savedMembers // this agent under its former names
 	invited       invitedKey
 
-	mu     sync.Mutex
-	search ready.Search
-	plan   contact.Plan
-	last   savedMembers // see saved
+	mu      sync.Mutex
+	search  ready.Search
+	plan    contact.Plan
+	lastRun savedMembers // the members of the last run; replaced, never changed in place
 
 	predecessor predecessor // guarded by mu
 }
 
-// New reads the keyring and tags files. The settings must be complete, and inv may be nil. Background work ends with ctx.
+// New returns a membership that is not open yet. It reads the keyring and tags files. The settings
+// must be complete, and inv may be nil. Background work ends with ctx.
 func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log *logs.Log) (*Cluster, error) {
 	c := &Cluster{
 		cfg:          cfg,
@@ -149,6 +153,7 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 		},
 	}
 	c.lostAddress.Store(new(netip.Addr))
+
 	c.seeds = newSeeds(cfg)
 	c.search.Seeded = len(c.seeds.all) == 0
 	c.search.Synced = len(c.seeds.all) == 0
@@ -157,6 +162,7 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	c.seeds.life = c.life
 	c.seeds.log = c.log
 	c.seeds.port = func() uint16 { return uint16(c.gossip.BindPort()) } //nolint:gosec // a port
+
 	if !cfg.DisableCoordinates {
 		c.coordinates = coordinate.NewCache(cfg.NodeName, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	}
@@ -168,9 +174,11 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	})
 	c.trustTracker = newTrustTracker(cfg, c.synced)
 	c.view.SetAssessor(c.trustTracker)
+
 	if err := c.openKeyring(inv); err != nil {
 		return nil, err
 	}
+
 	var err error
 	c.tags, err = tags.New(tags.Config{
 		Tags:     cfg.Tags,
@@ -196,7 +204,8 @@ func wake(c chan struct{}) {
 	}
 }
 
-// await waits for a signal, or for a time unless that is 0. It reports whether the cluster still runs.
+// await waits for a signal, or until limit has passed. A limit of 0 means no limit. It reports
+// whether the cluster still runs.
 func (c *Cluster) await(signal <-chan struct{}, limit time.Duration) bool {
 	var timeout <-chan time.Time
 	if limit > 0 {

@@ -26,14 +26,21 @@ func (c *Cluster) probe(addr netip.AddrPort) {
 	c.life.Go(func() {
 		result := c.identify(addr)
 		c.core.Post(result)
-		if (result.Self || !result.Alive) && c.replacing.CompareAndSwap(false, true) {
-			c.present(result)
+
+		isOldAddress := result.Self || !result.Alive
+		if !isOldAddress {
+			return
+		}
+
+		if c.replacing.CompareAndSwap(false, true) { // only one announcement runs at a time
+			c.announceNewAddress(result)
 			c.replacing.Store(false)
 		}
 	})
 }
 
-// identify finds out which agent answers at an address.
+// identify finds out whether an agent with this agent's name answers at an address, and whether it
+// is this agent itself.
 func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
 	result := state.Probed{Addr: addr}
 	for try := 0; try < probeTries && c.life.Err() == nil; try++ {
@@ -41,6 +48,7 @@ func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
 		if !result.Alive {
 			continue
 		}
+
 		var err error
 		if result.Self, err = c.gossip.IsSelf(addr); err == nil {
 			break
@@ -49,9 +57,11 @@ func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
 	return result
 }
 
-// present exchanges state with random members several times. They accept the new address only after
-// the old one has failed, or after Readdress.
-func (c *Cluster) present(old state.Probed) {
+// announceNewAddress makes the members replace the old address of this agent, by exchanging state
+// with a random member several times. Members accept the new address only reclaim_timeout after the
+// old one has failed. If the old address still leads to this agent, it never fails, so Readdress is
+// needed.
+func (c *Cluster) announceNewAddress(old state.Probed) {
 	for range replaceTries {
 		wait := max(c.cfg.ReclaimTimeout, time.Second)
 		if old.Self {
@@ -63,6 +73,7 @@ func (c *Cluster) present(old state.Probed) {
 		case <-c.life.Done():
 			return
 		}
+
 		members := c.view.Load().RandomPeers(1, func(*view.Member) bool { return true })
 		if len(members) == 0 {
 			continue

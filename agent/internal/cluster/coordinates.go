@@ -25,12 +25,15 @@ func (p pinger) PingComplete(node string, rtt time.Duration, payload []byte) {
 	if rtt == 0 {
 		metrics.IncrCounter([]string{"serf", "coordinate", "zero-rtt"}, 1)
 	}
+
 	before := p.cache.Self()
 	err := p.cache.PingComplete(node, rtt, payload)
+
 	var version *coordinate.VersionError
 	switch {
 	case err == nil:
-		metrics.AddSample([]string{"serf", "coordinate", "adjustment-ms"}, float32(p.cache.Self().DistanceTo(before).Seconds()*1000))
+		adjustment := p.cache.Self().DistanceTo(before)
+		metrics.AddSample([]string{"serf", "coordinate", "adjustment-ms"}, float32(adjustment.Seconds()*1000))
 	case errors.As(err, &version):
 		p.log.Error(err.Error(), "member", node)
 	default:
@@ -39,8 +42,8 @@ func (p pinger) PingComplete(node string, rtt time.Duration, payload []byte) {
 	}
 }
 
-// Coordinate returns the network coordinate of a member. It is false if coordinates are disabled or
-// the member has none.
+// Coordinate returns the network coordinate of a member. It returns false if coordinates are
+// disabled or the member has none.
 func (c *Cluster) Coordinate(node string) (api.Coordinate, bool) {
 	if c.coordinates == nil {
 		return api.Coordinate{}, false

@@ -31,6 +31,7 @@ func (c *Cluster) startDiscovery() error {
 	if err != nil {
 		return err
 	}
+
 	d, err := mdns.Start(mdns.Config{
 		Cluster:     c.cfg.Discover,
 		Node:        c.cfg.NodeName,
@@ -48,6 +49,7 @@ func (c *Cluster) startDiscovery() error {
 	if err != nil {
 		return fmt.Errorf("error starting mDNS listener: %w", err)
 	}
+
 	c.life.OnStop("mDNS", func(context.Context) error { return d.Stop() })
 	c.life.Go(func() { d.Run(c.life) })
 	return nil

@@ -24,7 +24,8 @@ const (
 	// repairInterval is the average time between two comparisons of recent user events with a random
 	// member, while there are new ones. An event that is younger may still be on its way.
 	repairInterval = 300 * time.Millisecond
-	// repairRounds is with how many members each event is compared, since one of them may have missed it as well.
+	// repairRounds is the number of members with which each event is compared. A single member may
+	// have missed the event as well.
 	repairRounds = 3
 	// repairTries is how many members are asked in one round if they do not answer.
 	repairTries = 3
@@ -33,15 +34,15 @@ const (
 	repairWait = 45 * time.Millisecond
 )
 
-// hint is the range in which another member has events that this agent lacks.
-type hint struct {
+// eventHint is the range in which another member has events that this agent lacks.
+type eventHint struct {
 	member string
 	times  repair.Range
 }
 
 // eventRepair fetches the user events that this agent has missed, and sends others theirs.
 type eventRepair struct {
-	schedule *antientropy.Repairer[hint]
+	schedule *antientropy.Repairer[eventHint]
 	cfg      *config.Config
 	core     *core.Core
 	peers    *peer.Peer
@@ -52,7 +53,7 @@ type eventRepair struct {
 
 // eventsDiffer reports that a member has other events in a range of times. It never blocks.
 func (e *eventRepair) eventsDiffer(member string, from, to lamport.Time) {
-	e.schedule.Differs(hint{member, repair.Range{From: from, To: to}})
+	e.schedule.Differs(eventHint{member, repair.Range{From: from, To: to}})
 }
 
 // repairEvents fetches the user events that this agent missed. It does nothing while there are none.
@@ -62,16 +63,19 @@ func (e *eventRepair) repairEvents() {
 	e.schedule.Run(e.life, r)
 }
 
-// eventRounds is the recent user events as antientropy.Data.
+// eventRounds implements antientropy.Data for recent user events. It moves a window over the
+// Lamport times, so that each time is compared in repairRounds rounds.
 type eventRounds struct {
 	repair  *eventRepair
 	checked lamport.Time               // events before this time need no more comparisons
-	marks   [repairRounds]lamport.Time // up to where the last rounds compared
-	newest  lamport.Time               // the clock of another member, which is ahead if this agent missed the last events
-	next    repair.Range               // of the next round; chosen before the pause, so that its events can arrive
+	marks   [repairRounds]lamport.Time // the ends of the ranges of the last rounds, oldest first
+	newest  lamport.Time               // the highest clock of another member; ahead if this agent missed events
+	next    repair.Range               // the range of the next round; chosen before the pause, so its events can arrive
 	silent  string                     // the last member that did not answer
 }
 
+// Pace returns repairInterval while events need comparisons, and otherwise 0. changed means that a
+// new event has arrived, which starts the rounds again if they had ended.
 func (r *eventRounds) Pace(changed bool) time.Duration {
 	if changed && r.next.To <= r.checked {
 		r.newest = 0
@@ -84,16 +88,21 @@ func (r *eventRounds) Pace(changed bool) time.Duration {
 	return repairInterval
 }
 
+// plan chooses the range of the next round. It reaches up to the highest known clock, but at most
+// one event buffer beyond the clock of this agent.
 func (r *eventRounds) plan() {
 	oldest, clock := r.repair.eventTimes()
 	r.next = repair.Range{From: max(r.checked, oldest), To: max(clock, min(r.newest, clock+eventTimes))}
 }
 
+// Round compares the planned range with one member, and plans the next round.
 func (r *eventRounds) Round() {
 	defer r.plan()
 	if !r.compare() {
 		return
 	}
+
+	// Times before the oldest mark have been compared repairRounds times, so they are finished.
 	copy(r.marks[:], r.marks[1:])
 	r.marks[repairRounds-1] = r.next.To
 	if r.marks[0] > r.checked {
@@ -102,7 +111,8 @@ func (r *eventRounds) Round() {
 	}
 }
 
-// compare reports whether a member has answered, or there is none to ask.
+// compare fetches the missing events of the planned range from a random member. It reports whether
+// a member has answered, or there is none to ask.
 func (r *eventRounds) compare() bool {
 	members := r.repair.view.Load().RandomPeers(repairTries, (*view.Member).RunsGossip)
 	rand.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
@@ -112,7 +122,7 @@ func (r *eventRounds) compare() bool {
 		}
 		clock, err := r.repair.fetchEvents(m.Name, r.next)
 		r.newest = max(r.newest, clock)
-		if !errors.Is(err, peer.ErrNoAnswer) { // other errors last, such as an older version
+		if !errors.Is(err, peer.ErrNoAnswer) { // other errors persist, as with an earlier version
 			return true
 		}
 		r.silent = m.Name
@@ -120,10 +130,11 @@ func (r *eventRounds) compare() bool {
 	return len(members) == 0
 }
 
-func (r *eventRounds) Repair(h hint) { _, _ = r.repair.fetchEvents(h.member, h.times) }
+// Repair fetches events from a member that is known to have other ones.
+func (r *eventRounds) Repair(h eventHint) { _, _ = r.repair.fetchEvents(h.member, h.times) }
 
-// countMissed counts Lamport times without a user event. A member advances the clock only when it sends an event, so at least
-// one event of each such time never arrived.
+// countMissed counts Lamport times without a user event. A member advances the clock only when it
+// sends an event, so at least one event of each such time never arrived.
 func (e *eventRepair) countMissed(r repair.Range) {
 	if r.Empty() {
 		return
@@ -139,8 +150,8 @@ func (e *eventRepair) countMissed(r repair.Range) {
 func (e *eventRepair) fetchEvents(member string, r repair.Range) (clock lamport.Time, err error) {
 	oldest, _ := e.eventTimes()
 	r.From = max(r.From, oldest)
-	had := -1
-	clock, err = repair.Fetch(e.eventSlots, r, func(question []byte) ([]byte, error) {
+
+	ask := func(question []byte) ([]byte, error) {
 		// A request is padded to the length of its answer, and most answers contain no events.
 		short := wire.PeerOverhead + len(member) + repair.ShortAnswer
 		reply, err := e.peers.Call(e.life, member, peer.KindEvents, question, peer.Options{
@@ -149,14 +160,22 @@ func (e *eventRepair) fetchEvents(member string, r repair.Range) (clock lamport.
 			Length: short,
 		})
 		return reply.Body, err
-	}, func(raw [][]byte) {
-		if had < 0 {
-			had = e.countEvents(r)
+	}
+
+	// The known events are counted only once the member sends some.
+	received := false
+	knownBefore := 0
+	take := func(raw [][]byte) {
+		if !received {
+			received = true
+			knownBefore = e.countEvents(r)
 		}
 		e.takeEvents(raw)
-	})
-	if had >= 0 {
-		if fetched := e.countEvents(r) - had; fetched > 0 {
+	}
+
+	clock, err = repair.Fetch(e.eventSlots, r, ask, take)
+	if received {
+		if fetched := e.countEvents(r) - knownBefore; fetched > 0 {
 			metrics.IncrCounter([]string{"gossip", "events", "fetched"}, float32(fetched))
 			e.log.Debug("fetched user events that had not arrived", "events", fetched, "from", member)
 		}
@@ -180,9 +199,10 @@ func (e *eventRepair) takeEvents(raw [][]byte) {
 
 // answerEvents compares user events with a member that asks.
 func (e *eventRepair) answerEvents(from string, body []byte, room int) ([]byte, error) {
-	// A member that left little room asks again with more.
 	_, clock := e.eventTimes()
-	answer, lacking, err := repair.Answer(e.eventSlots, clock, body, max(room, peer.MaxPacket-len(e.cfg.NodeName)-64))
+	// The answer may always fill a packet. A member that left too little room asks again with more.
+	room = max(room, peer.MaxPacket-len(e.cfg.NodeName)-64)
+	answer, lacking, err := repair.Answer(e.eventSlots, clock, body, room)
 	if !lacking.Empty() && from != e.cfg.NodeName {
 		e.eventsDiffer(from, lacking.From, lacking.To)
 	}

@@ -28,20 +28,29 @@ const (
 	findPause = 100 * time.Millisecond
 )
 
-// find makes the contacts that package contact plans, until the agent leaves or stops.
+// find is the loop that contacts seeds, members of the last run, and lost members, whenever c.plan
+// says that they are due. It runs until the agent leaves or stops.
+//
+// withheld means that the agent has new seeds and may have moved to another cluster. The members of
+// the last run then enter the plan only after the store has ruled that out.
 func (c *Cluster) find(withheld bool) {
-	var turn chan struct{}
-	for planned := false; c.life.Err() == nil; {
+	savedPlanned := false
+	var turn chan struct{} // if not nil, contacts with saved members take turns; see rejoin
+	for c.life.Err() == nil {
 		_, changed := c.view.WatchRoster()
-		withheld = withheld && c.withholds()
-		if !withheld && !planned {
-			turn = c.planSaved()
-			planned = true
+		if withheld {
+			withheld = c.withholds()
 		}
+		if !withheld && !savedPlanned {
+			turn = c.planSaved()
+			savedPlanned = true
+		}
+
+		// Start the contacts that are due.
 		facts := c.contactFacts()
 		c.mu.Lock()
 		due, next := c.plan.Due(time.Now(), facts)
-		contacted := planned && !c.plan.Rejoining()
+		savedTried := savedPlanned && !c.plan.Rejoining()
 		c.mu.Unlock()
 		if len(due) > 0 && c.checkAlive() != nil {
 			return
@@ -49,12 +58,17 @@ func (c *Cluster) find(withheld bool) {
 		for _, row := range due {
 			c.life.Go(func() { c.contact(row, turn) })
 		}
-		if s := c.Search(); contacted && !s.Contacted {
-			if !s.WaitUntil.IsZero() && c.gossip.NumAlive() <= 1 {
+
+		// Record once that the members of the last run have been tried.
+		if search := c.Search(); savedTried && !search.Contacted {
+			expectedMembers := !search.WaitUntil.IsZero()
+			if expectedMembers && c.gossip.NumAlive() <= 1 {
 				c.log.Warn("Failed to re-join any previously known node")
 			}
-			c.advance(func(s *ready.Search) { s.Contacted = true })
+			c.updateSearch(func(s *ready.Search) { s.Contacted = true })
 		}
+
+		// Wait until the members or the plan change, or the next contact is due.
 		var timeout <-chan time.Time
 		if !next.IsZero() {
 			timeout = time.After(time.Until(next))
@@ -77,6 +91,7 @@ func (c *Cluster) replan(change func(*contact.Plan)) {
 	wake(c.replanned)
 }
 
+// contactFacts returns what the plan must know about the members and the seeds at this moment.
 func (c *Cluster) contactFacts() contact.Facts {
 	snap := c.view.Roster()
 	live := sync.OnceValue(func() map[netip.AddrPort]bool { return liveAddrs(snap) })
@@ -87,13 +102,14 @@ func (c *Cluster) contactFacts() contact.Facts {
 	}
 }
 
-// contact makes one contact, and reports its result to the plan and the log.
+// contact contacts the seeds or the member of a row that is due, and reports the result to the plan
+// and the log. It stops the agent when retry_join has used up its attempts. turn is for rejoin.
 func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 	var joined int
 	var err error
 	switch row.Source {
 	case contact.Retry:
-		joined, err = c.joinAndWait(c.life, row.Names, c.cfg.ReplayOnJoin, true)
+		joined, err = c.joinAndWait(c.life, row.Names, c.cfg.ReplayOnJoin, automaticJoin)
 	case contact.Saved:
 		err = c.rejoin(row.Names[0], row.Addr, turn)
 	case contact.Seed:
@@ -104,26 +120,35 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 	if c.life.Err() != nil {
 		return
 	}
-	news := false
+
+	// A failure is new if it is the first refusal of a lost member, or counts for
+	// retry_max_attempts.
+	newFailure := false
 	failures := 0
 	facts := c.contactFacts()
 	c.replan(func(p *contact.Plan) {
-		news = p.Done(time.Now(), row, err == nil, errors.Is(err, gossip.ErrRefused), facts)
+		answered := err == nil
+		refused := errors.Is(err, gossip.ErrRefused)
+		newFailure = p.Done(time.Now(), row, answered, refused, facts)
 		failures = row.Failures
 	})
-	switch limit := c.cfg.RetryMaxAttempts; {
-	case row.Source == contact.Lost && news:
-		c.log.Warn("a missing member refuses this agent; it is contacted less often from now on", "addr", row.Addr, "member", row.Names[0], "err", err)
+
+	limit := c.cfg.RetryMaxAttempts
+	switch {
+	case row.Source == contact.Lost && newFailure:
+		c.log.Warn("a missing member refuses this agent; it is contacted less often from now on",
+			"addr", row.Addr, "member", row.Names[0], "err", err)
 	case row.Source == contact.Lost:
 		logSearch(c.log.With("addr", row.Addr, "member", row.Names[0]), err)
 	case row.Source != contact.Retry:
+		// rejoin and contactSeed log their own results. The remaining cases are for retry_join.
 	case err == nil:
 		c.log.Info("join completed", "initial_agents", joined)
 	case limit > 0 && failures > limit:
 		c.log.Error(ErrRetryJoin.Error(), "attempts", failures)
 		c.hooks.Quit(fmt.Errorf("%w: %d attempts at %s: %w; check the addresses of -retry-join, or raise -retry-max",
 			ErrRetryJoin, failures, strings.Join(seedLabels(row.Names), ", "), err))
-	case news:
+	case newFailure:
 		c.log.Warn("join failed, retrying", "err", err, "in", c.cfg.RetryInterval)
 	}
 }
@@ -139,10 +164,11 @@ func logSearch(log hclog.Logger, err error) {
 	}
 }
 
-// rejoin contacts a member of the last run. It sends no join intent: the other members did not see this
-// agent leave. With a turn, it waits for the earlier contacts, and is left out once they have brought enough
-// members: two groups that each have most members overlap. In a mass start, further exchanges would add
-// to the load, and the seeds and the search for lost members connect the groups.
+// rejoin contacts a member of the last run. It sends no join intent, because the other members did
+// not see this agent leave.
+//
+// In a large cluster, turn is a semaphore that makes the contacts run one after another. A contact
+// is then skipped if the earlier ones have found enough members. With a nil turn, it runs at once.
 func (c *Cluster) rejoin(name string, addr netip.AddrPort, turn chan struct{}) error {
 	if turn != nil {
 		if err := c.gossip.ConnectAndReport(addr, seedDial); err != nil { // a silent host must not hold the turn
@@ -153,10 +179,11 @@ func (c *Cluster) rejoin(name string, addr netip.AddrPort, turn chan struct{}) e
 			defer func() { <-turn }()
 		case <-time.After(rejoinTurn):
 		}
-		if alive := c.gossip.NumAlive(); !c.Search().Met.IsZero() && (2*alive > len(c.saved())+1 || alive > contact.Batch && c.gossip.InMassStart()) {
+		if c.foundEnoughMembers() {
 			return nil
 		}
 	}
+
 	c.log.Info("Attempting re-join to previously known node", "member", name, "addr", addr)
 	err := c.gossip.Rejoin(c.life, name, addr.String())
 	if err == nil {
@@ -167,6 +194,22 @@ func (c *Cluster) rejoin(name string, addr netip.AddrPort, turn chan struct{}) e
 	return err
 }
 
+// foundEnoughMembers reports whether further contacts with members of the last run are unnecessary.
+func (c *Cluster) foundEnoughMembers() bool {
+	alive := c.gossip.NumAlive()
+	if c.Search().Met.IsZero() { // no exchange of state yet
+		return false
+	}
+
+	// Two groups that each have a majority of the members overlap, so they are one group.
+	if 2*alive > len(c.saved())+1 {
+		return true
+	}
+
+	// In a mass start, further exchanges would add to the load. The seeds and the search for lost
+	// members connect the groups.
+	return alive > contact.Batch && c.gossip.InMassStart()
+}
 func isLive(m *view.Member) bool {
 	return m.Status == view.StatusAlive || m.Status == view.StatusLeaving
 }

@@ -43,37 +43,52 @@ type Contacts struct {
 	Elsewhere error // evidence that its cluster runs without it
 }
 
-// Contacts reads all members.
+// Contacts returns which seeds are live members, whether more may follow, and any evidence that the
+// cluster runs without this agent. It costs a pass over all members.
 func (c *Cluster) Contacts() Contacts {
 	snap := c.view.Roster()
-	addrs, unknown := c.seeds.others()
-	all := Contacts{None: len(addrs) == 0 && !unknown}
-	all.Pending = !all.None && !c.seeds.tried.Load() && (unknown || time.Since(c.seeds.started) < ready.SeedWait)
-	all.Seeks = !all.None || c.cfg.Discover != "" || c.seeds.asked.Load()
-	all.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
-	var lost []string
+	addrs, unresolved := c.seeds.others()
+	contacts := Contacts{None: len(addrs) == 0 && !unresolved}
+	if !contacts.None && !c.seeds.tried.Load() { // the first join has not ended
+		contacts.Pending = unresolved || time.Since(c.seeds.started) < ready.SeedWait
+	}
+	contacts.Seeks = !contacts.None || c.cfg.Discover != "" || c.seeds.asked.Load()
+	contacts.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
+
+	// A seed that has answered, but is not the address of a member, forwards to the members. If
+	// there is no other live seed, all members count as seeds.
+	lost := c.missingMembers(snap)
+	for _, m := range snap.Members {
+		delete(addrs, m.AddrPort())
+	}
+	for addr := range addrs {
+		if len(contacts.Seeds) == 0 && !contacts.Pending && c.seeds.result(addr).answered {
+			contacts.Seeds = peersWhere(snap, func(*view.Member) bool { return true })
+		}
+	}
+
+	if err := c.seeds.refusal(); err != nil {
+		contacts.Elsewhere = fmt.Errorf("a seed refuses this agent, so a cluster runs there: %w", err)
+	} else if len(lost) > 0 {
+		contacts.Elsewhere = errors.New("members that do not answer may have the entries: " + phrase.Quoted(lost))
+	}
+	return contacts
+}
+
+// missingMembers returns the names of the saved members that have neither left nor returned,
+// followed by those of the failed members.
+func (c *Cluster) missingMembers(snap *view.Snapshot) (names []string) {
 	for _, m := range c.saved() {
 		if _, known := snap.Member(m.name); !known && m.status != view.StatusLeft {
-			lost = append(lost, m.name)
+			names = append(names, m.name)
 		}
 	}
 	for _, m := range snap.Members {
-		delete(addrs, m.AddrPort())
 		if m.Status == view.StatusFailed {
-			lost = append(lost, m.Name)
+			names = append(names, m.Name)
 		}
 	}
-	for addr := range addrs {
-		if len(all.Seeds) == 0 && !all.Pending && c.seeds.result(addr).answered {
-			all.Seeds = peersWhere(snap, func(*view.Member) bool { return true })
-		}
-	}
-	if err := c.seeds.refusal(); err != nil {
-		all.Elsewhere = fmt.Errorf("a seed refuses this agent, so a cluster runs there: %w", err)
-	} else if len(lost) > 0 {
-		all.Elsewhere = errors.New("members that do not answer may have the entries: " + phrase.Quoted(lost))
-	}
-	return all
+	return names
 }
 
 // MembersAt returns the other live gossip agents at the addresses of a join. With wait, it gives a
@@ -85,14 +100,19 @@ func (c *Cluster) MembersAt(ctx context.Context, given []string, wait bool) []st
 	for _, text := range given {
 		addrs = append(addrs, c.seeds.peek(ctx, text)...)
 	}
+
 	at := func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) }
+	aliveAt := func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive }
 	c.view.Await(ctx, func(snap *view.Snapshot) bool {
-		return !wait || !slices.ContainsFunc(snap.Members, at) ||
-			slices.ContainsFunc(snap.Members, func(m *view.Member) bool { return at(m) && m.Status == view.StatusAlive })
+		if !wait || !slices.ContainsFunc(snap.Members, at) {
+			return true
+		}
+		return slices.ContainsFunc(snap.Members, aliveAt)
 	})
 	return peersWhere(c.view.Roster(), at)
 }
 
+// peersWhere returns the names of the other live gossip agents for which accept is true.
 func peersWhere(snap *view.Snapshot, accept func(*view.Member) bool) (names []string) {
 	for _, m := range snap.Members {
 		if m.Name != snap.Local && m.Status == view.StatusAlive && m.RunsGossip() && accept(m) {

@@ -11,13 +11,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/view/trust"
 )
 
-// Members pass on nothing about failed ones. An agent that starts beside an isolated one would take
-// their side for the whole cluster. So it takes over the losses, and then measures for itself.
+// Members do not pass on the failed members that they know. A new agent that joins an isolated one
+// would therefore mistake their side of the partition for the whole cluster. So the new agent
+// copies the lost members of its peer, and then measures the isolation for itself.
 
 // maxInherited limits the answer to KindLosses.
 const maxInherited = 512
 
-// loss is an element of that answer.
+// loss describes one lost member in the answer to KindLosses. Age is the time since its failure.
 type loss struct {
 	Name string            `json:"name"`
 	Addr netip.AddrPort    `json:"addr"`
@@ -25,6 +26,8 @@ type loss struct {
 	Tags map[string]string `json:"tags,omitempty"`
 }
 
+// answerLosses is the handler for KindLosses. It returns the failed members whose loss isolates
+// this agent. The list is empty if the agent is not isolated.
 func (c *Cluster) answerLosses(string, []byte, int) ([]byte, error) {
 	var names []string
 	c.trustTracker.with(func(t *trust.Tracker) {
@@ -32,6 +35,7 @@ func (c *Cluster) answerLosses(string, []byte, int) ([]byte, error) {
 			names = t.Lost()
 		}
 	})
+
 	snap := c.view.Roster()
 	list := []loss{}
 	for _, name := range names {
@@ -48,23 +52,30 @@ func (c *Cluster) inheritLosses(ctx context.Context, member string) error {
 	if peer.Unsupported(err) {
 		return nil
 	}
-	var list []loss
-	if err == nil {
-		err = json.Unmarshal(reply.Body, &list)
-	}
 	if err != nil {
 		return err
 	}
+	var list []loss
+	if err := json.Unmarshal(reply.Body, &list); err != nil {
+		return err
+	}
+
 	now := time.Now()
 	snap := c.view.Roster()
 	var lost savedMembers
 	for _, l := range list[:min(len(list), maxInherited)] {
-		if _, listed := snap.Member(l.Name); !listed && l.Name != "" && l.Addr.IsValid() && l.Age >= 0 && l.Age < c.cfg.ReconnectTimeout {
+		_, listed := snap.Member(l.Name)
+		valid := l.Name != "" && l.Addr.IsValid() && l.Age >= 0
+		expired := l.Age >= c.cfg.ReconnectTimeout
+		if valid && !listed && !expired {
 			lost = append(lost, savedMember{l.Name, l.Addr, view.StatusFailed, now.Add(-l.Age), l.Tags})
 		}
 	}
+
 	if len(lost) > 0 {
-		c.trustTracker.restore(now, lost.known(now, now.Add(-c.cfg.ReconnectTimeout), c.cfg.ReconnectTimeout))
+		// With the earliest possible start, all these losses count as part of an isolation.
+		isolatedSince := now.Add(-c.cfg.ReconnectTimeout)
+		c.trustTracker.restore(now, lost.known(now, isolatedSince, c.cfg.ReconnectTimeout))
 		c.listFailed(lost)
 		c.recordFailed(lost)
 	}

@@ -14,46 +14,62 @@ import (
 // invitedSeeds is the number of addresses in an invitation, so that it outlives a host or two.
 const invitedSeeds = 3
 
-// Invite returns an invitation to a store with the present key. Without seeds, it chooses them.
+// Invite returns an invitation with the ID of a store and the primary gossip key. If no seeds are
+// given, it chooses some that are alive.
 func (c *Cluster) Invite(store string, seeds []string) (invitation.Invitation, error) {
 	if c.keyring == nil {
-		return invitation.Invitation{}, errors.New("the cluster is not encrypted, and an invitation needs a key; see docs/SECURITY.md")
+		return invitation.Invitation{}, errors.New(
+			"the cluster is not encrypted, and an invitation needs a key; see docs/SECURITY.md")
 	}
 	if c.cfg.AcceptsPlaintext() {
 		return invitation.Invitation{}, fmt.Errorf(`encrypt_mode is %q; invitations need "require"`, c.cfg.EncryptMode)
 	}
-	if c.Search().Outsider() && !c.view.Roster().Confidence.Synced { // otherwise the seed has the wrong key
+	// A seed refuses this agent, so its key may be wrong. If the agent is ready nevertheless, it is
+	// the seed that has the wrong key.
+	if c.Search().Outsider() && !c.view.Roster().Confidence.Synced {
 		return invitation.Invitation{}, errors.New("this agent cannot invite: " + ready.Refused)
 	}
+
 	for _, text := range seeds {
 		if _, err := config.ParseSeed(text, config.DefaultBindPort); err != nil {
 			return invitation.Invitation{}, fmt.Errorf("seed %q: %w", config.SeedLabel(text), err)
 		}
 	}
 	if len(seeds) == 0 {
-		seeds = c.seeds.present()
+		seeds = c.seeds.forInvitation()
 	}
 	return invitation.Invitation{Cluster: c.cfg.Cluster, Key: c.keyring.Primary(), Store: store, Seeds: seeds}, nil
 }
 
-// present returns the configured names that lead to live members, and addresses of live members:
-// first those of seeds, then that of this agent. Commands are left out, because other hosts may lack them.
-func (s *seeds) present() (list []string) {
+// forInvitation returns the seeds for an invitation: up to invitedSeeds configured DNS names that
+// lead to live members, and then up to invitedSeeds addresses of live gossip agents. Seeds that are
+// commands are left out, because other hosts may lack them.
+func (s *seeds) forInvitation() (list []string) {
 	snap := s.view.Roster()
 	live := liveAddrs(snap)
+
 	configured := map[string]bool{}
 	for _, text := range s.all {
 		parsed, _ := config.ParseSeed(text, 0)
 		for _, addr := range s.lastAddrs(text) {
 			configured[addr.String()] = true
-			portable := parsed.SRV != "" || parsed.Host != "" && !isLiteral(text) && !addr.Addr().IsLoopback()
+			remoteHostName := parsed.Host != "" && !isLiteral(text) && !addr.Addr().IsLoopback()
+			portable := parsed.SRV != "" || remoteHostName
 			if portable && live[addr] && !slices.Contains(list, text) && len(list) < invitedSeeds {
 				list = append(list, text)
 			}
 		}
 	}
+
+	// Prefer the addresses of seeds, and then that of this agent.
 	rank := func(m *view.Member) int {
-		return slices.Index([]bool{configured[m.AddrPort().String()], m.Name == snap.Local, true}, true)
+		switch {
+		case configured[m.AddrPort().String()]:
+			return 0
+		case m.Name == snap.Local:
+			return 1
+		}
+		return 2
 	}
 	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
 		return m.Status != view.StatusAlive || !m.RunsGossip()

@@ -21,6 +21,12 @@ import (
 // ErrRetryJoin means that retry_max_attempts joins failed.
 var ErrRetryJoin = errors.New("maximum retry join attempts made, exiting")
 
+// Values for the parameter "automatic" of join and joinAndWait.
+const (
+	requestedJoin = false // a caller of Join has given the addresses
+	automaticJoin = true  // the addresses are from the settings, or the agent has found them itself
+)
+
 // Join contacts the members at addrs (host, host:port, nodename/host:port or srv=name) and returns
 // how many were reached. It returns an error if none was. With replay, user events that the members remember
 // are delivered. After a restart, events since the stop are always delivered: the snapshot knows
@@ -31,13 +37,14 @@ func (c *Cluster) Join(ctx context.Context, addrs []string, replay bool) (int, e
 		return 0, seed.ErrNotConfigured
 	}
 	c.seeds.asked.Store(true)
-	return c.joinAndWait(ctx, addrs, replay, false)
+	return c.joinAndWait(ctx, addrs, replay, requestedJoin)
 }
 
-// joinAndWait is Join. configured means that the addresses are those of the settings.
-func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
-	n, err := c.join(ctx, addrs, replay, configured)
-	if configured {
+// joinAndWait joins, and then waits up to syncWait for a complete view if it has found other
+// members.
+func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, automatic bool) (int, error) {
+	n, err := c.join(ctx, addrs, replay, automatic)
+	if automatic {
 		c.seeds.tried.Store(true)
 	}
 	if n > 0 && seesOthers(c.view.Roster()) {
@@ -48,7 +55,7 @@ func (c *Cluster) joinAndWait(ctx context.Context, addrs []string, replay, confi
 	return n, err
 }
 
-// syncWait is how long a join waits until the view can be answered from.
+// syncWait is how long a join waits for a complete view.
 const syncWait = 2 * time.Second
 
 // beginJoin counts a join until end is called.
@@ -56,46 +63,63 @@ func (c *Cluster) beginJoin() (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.search.Joins++
-	return func() { c.advance(func(s *ready.Search) { s.Joins-- }) }
+	return func() { c.updateSearch(func(s *ready.Search) { s.Joins-- }) }
 }
 
-func (c *Cluster) join(ctx context.Context, addrs []string, replay, configured bool) (int, error) {
+// join exchanges state with the agents at addrs, announces the join, and returns how many agents it
+// has reached. With replay, user events from before the join are delivered. Automatic joins are
+// repeated, so only the first one logs its start and its failure here.
+func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bool) (int, error) {
 	defer c.beginJoin()()
 	if replay {
 		c.core.Post(state.Replay{})
 	}
-	// After a restart, the first exchange decides which events are new. Seeds do not change that.
-	replay = replay || c.restarted && (configured || c.Search().Met.IsZero())
-	if !configured || !c.seeds.tried.Load() {
+
+	// After a restart, events since the stop must be delivered. That holds for the first exchange
+	// of state, and for each automatic join.
+	if !replay && c.restarted {
+		replay = automatic || c.Search().Met.IsZero()
+	}
+	if !automatic || !c.seeds.tried.Load() {
 		c.log.Info("joining", "addrs", seedLabels(addrs), "replay", replay)
 	}
 	if err := c.checkAlive(); err != nil {
 		return 0, err
 	}
-	n, err := c.gossip.Join(ctx, addrs, !replay)
-	listed, unlisted := c.seeds.listed(addrs)
-	if n > 0 && unlisted != nil && c.gossip.NumAlive() <= 1 {
+
+	ignoreOld := !replay
+	n, err := c.gossip.Join(ctx, addrs, ignoreOld)
+
+	// An agent that has reached only itself, and cannot read a list of seeds (srv= or exec=), does
+	// not know whether it is the first member. So the join has failed.
+	allListsRead, listErr := c.seeds.listsRead(addrs)
+	if n > 0 && listErr != nil && c.gossip.NumAlive() <= 1 {
 		n = 0
-		err = unlisted
+		err = listErr
 	}
+
 	if n > 0 {
 		c.log.Info("joined", "nodes", n)
 		alone := c.gossip.NumAlive() <= 1
 		if alone && c.seeds.refusal() == nil {
-			c.log.Warn("the join reached only this agent itself; give the address of another member, with its port if that differs from the port of this agent",
+			c.log.Warn("the join reached only this agent itself; give the address of another member, "+
+				"with its port if that differs from the port of this agent",
 				"addrs", seedLabels(addrs), "our_port", c.gossip.BindPort())
 		}
 		if err := c.core.Do(ctx, state.Joined{}, 0); err != nil {
 			return n, err
 		}
-		c.advance(func(s *ready.Search) {
-			s.Seeded = s.Seeded || !alone || listed
+		c.updateSearch(func(s *ready.Search) {
+			if !alone || allListsRead {
+				s.Seeded = true
+			}
 			if !alone {
 				noteMet(s)
 			}
 		})
 	}
-	if err != nil && (!configured || !c.seeds.tried.Load()) { // contact reports the later ones
+
+	if err != nil && (!automatic || !c.seeds.tried.Load()) { // contact reports the later ones
 		c.log.Warn("error joining", "err", err)
 	}
 	return n, err
@@ -114,31 +138,40 @@ func (c *Cluster) checkAlive() error {
 	return nil
 }
 
-// JoinSeeds runs the joins of the configuration: start_join once, retry_join in the background.
+// JoinSeeds runs the joins of the configuration: start_join once, retry_join in the background. It
+// returns how many agents start_join has reached. A failure of start_join is an error, unless the
+// agent was a member before and can keep searching.
 func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 	retry := c.cfg.RetryJoin
 	if len(c.cfg.StartJoin) > 0 {
 		joined, err = c.startJoin(ctx)
 		switch {
 		case err == nil:
+		// start_join has succeeded.
 		case errors.Is(err, gossip.ErrRefused), !c.restarted, c.cfg.HealInterval == 0:
+			// The name or key is wrong, this is a first start, or the search for seeds is disabled.
 			return 0, err
 		default: // the whole cluster may be starting, and this agent may be the first
-			c.log.Warn("no member at the addresses to join answers yet; this agent was a member before and keeps looking for them",
+			c.log.Warn("no member at the addresses to join answers yet; "+
+				"this agent was a member before and keeps looking for them",
 				"addrs", seedLabels(c.cfg.StartJoin))
-			if _, unlisted := c.seeds.listed(c.cfg.StartJoin); unlisted != nil {
+			if _, listErr := c.seeds.listsRead(c.cfg.StartJoin); listErr != nil {
+				// A list of seeds could not be read, so the join is repeated like retry_join.
 				retry = slices.Concat(c.cfg.StartJoin, retry)
 			} else if len(retry) == 0 {
-				c.advance(func(s *ready.Search) { s.Seeded = true })
+				// No further join follows, so readiness must not wait for a seed.
+				c.updateSearch(func(s *ready.Search) { s.Seeded = true })
 			}
 		}
 		c.replan(func(p *contact.Plan) { p.Keep(c.cfg.StartJoin) })
 	}
+
 	if len(retry) > 0 {
 		c.replan(func(p *contact.Plan) { p.Retry(retry) })
 	}
+
 	c.after(seedPatience, func() {
-		if !c.awaitsName() {
+		if !c.awaitsName() { // otherwise the seeds are not at fault
 			c.seeds.warnIfSilent()
 		}
 	})
@@ -153,11 +186,14 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 	done := make(chan struct{})
 	c.life.Go(func() {
 		defer close(done)
-		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, true)
+		n, err = c.joinAndWait(c.life, c.cfg.StartJoin, c.cfg.ReplayOnJoin, automaticJoin)
 	})
+
+	// Return one tick after the view is complete, so that slightly slower seeds are counted too.
 	tick := time.NewTicker(ready.RejoinGrace)
 	defer tick.Stop()
-	for complete := false; ; {
+	complete := false
+	for {
 		select {
 		case <-done:
 			return n, err
@@ -167,8 +203,9 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 			return 0, fmt.Errorf("join: %w", gossip.ErrStopped)
 		case <-tick.C:
 		}
+
 		answers := c.seeds.answered()
-		if complete { // since the last tick, so that seeds that are only slower are counted
+		if complete {
 			return answers, nil
 		}
 		complete = answers > 0 && seesOthers(c.view.Roster()) && c.view.Load().Confidence.Synced
@@ -177,19 +214,24 @@ func (c *Cluster) startJoin(ctx context.Context) (int, error) {
 
 // recognize reports whether a peer belongs to this cluster.
 func (c *Cluster) recognize(peer state.Contact) (ok bool) {
-	peer.OtherStore = c.store().Decided && c.storeDiffers(peer) // until then, it may be a member of the seeds
+	// Until the store has been compared with those of the seeds, the peer may be of their cluster.
+	peer.OtherStore = c.store().Decided && c.storeDiffers(peer)
 	c.core.Inspect(func(s *state.State) { ok = s.Recognize(peer) })
-	if !ok && !c.gossip.InMassStart() && slices.ContainsFunc(peer.Nodes, func(n state.Node) bool { return n.Name == c.cfg.NodeName }) {
+
+	isSelf := func(n state.Node) bool { return n.Name == c.cfg.NodeName }
+	if !ok && !c.gossip.InMassStart() && slices.ContainsFunc(peer.Nodes, isSelf) {
 		c.life.Go(c.fetchMissedJoin)
 	}
 	return ok
 }
 
-// missedJoinPeers is more than one, because the first may have missed the same join.
+// missedJoinPeers is how many members fetchMissedJoin asks. The first may have missed the same
+// join.
 const missedJoinPeers = 3
 
-// fetchMissedJoin asks members for their lists, because a stranger lists this agent. Gossip can miss a
-// member, which would then drop the packets of a host that an operator has joined to the cluster.
+// fetchMissedJoin compares member lists with a few members. It is called when an unknown peer lists
+// this agent: an operator may have joined that peer to the cluster, and gossip may have missed this
+// agent, which would then drop the packets of the peer.
 func (c *Cluster) fetchMissedJoin() {
 	for _, m := range c.view.Roster().RandomPeers(missedJoinPeers, (*view.Member).RunsGossip) {
 		if err := c.comparer().CatchUp(c.life, m.Name); err != nil {
@@ -201,40 +243,52 @@ func (c *Cluster) fetchMissedJoin() {
 // reconnect tries to reach a failed member for the core.
 func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
 	c.log.Info("attempting reconnect", "member", name, "addr", addr)
-	if err := c.gossip.Rejoin(c.life, name, netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()).String()); err != nil && c.life.Err() == nil {
+	unmapped := netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
+	if err := c.gossip.Rejoin(c.life, name, unmapped.String()); err != nil && c.life.Err() == nil {
 		c.log.Debug("reconnect failed", "member", name, "err", err)
 	}
 }
 
-// probed contacts agents that probe this one before it has exchanged state with a member. It was
-// restarted and has no memory of them, such as a container without a volume. Otherwise members would
-// be missing for up to a minute. Knowing one member is not enough: gossip may have named only that one.
-// An agent that waits for its founding may have met only new hosts, so it still contacts non-members.
+// probed is called for each received probe. If this agent has not exchanged state with a member
+// yet, it joins one of the agents that have sent packets in the last second.
+//
+// That is for an agent that was restarted without its saved members, such as a container without a
+// volume. Its members would otherwise be missing for up to a minute. Knowing one member is not
+// enough, because gossip may have named only that one.
 func (c *Cluster) probed() {
-	s := c.Search()
+	search := c.Search()
 	snap := c.view.Roster()
-	if !s.Met.IsZero() && snap.Confidence.Reason(view.WaitFounding) == "" || !s.Synced || s.Joins > 0 {
+	hasExchanged := !search.Met.IsZero()
+
+	// An agent that waits for its founding may have met only new hosts. So it continues after an
+	// exchange, but contacts only senders that are not members.
+	if hasExchanged && snap.Confidence.Reason(view.WaitFounding) == "" {
 		return
 	}
-	if !s.Met.IsZero() && c.gossip.InMassStart() { // most senders are members that it has not heard of yet
+	if !search.Synced || search.Joins > 0 { // the ordinary search or another join is still running
 		return
 	}
+	if hasExchanged && c.gossip.InMassStart() { // most senders are members that it has not heard of yet
+		return
+	}
+
 	sources := c.gossip.PacketSources(time.Now().Add(-time.Second))
-	if !s.Met.IsZero() {
+	if hasExchanged {
 		live := liveAddrs(snap)
 		maps.DeleteFunc(sources, func(addr netip.AddrPort, _ time.Time) bool { return live[addr] })
 	}
 	if len(sources) == 0 {
 		return
 	}
+
 	end := c.beginJoin()
 	c.life.Go(func() {
 		defer end()
 		for addr := range sources {
-			if c.gossip.Verify("", addr) != nil {
+			if c.gossip.Verify("", addr) != nil { // it is silent, or belongs to another cluster
 				continue
 			}
-			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true); n > 0 {
+			if n, _ := c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin); n > 0 {
 				return
 			}
 		}

@@ -18,7 +18,8 @@ const maxFailedNames = 32
 func (k *Keys) addKeyDetail(r *wire.KeyResponse) {
 	r.Storage = wire.StorageFile
 	if start, ok := k.keyring.InMemory(); ok {
-		r.Storage, r.StartKey = wire.StorageMemory, base64.StdEncoding.EncodeToString(start)
+		r.Storage = wire.StorageMemory
+		r.StartKey = base64.StdEncoding.EncodeToString(start)
 	}
 	for _, m := range k.view.Load().Members {
 		if m.Status == view.StatusFailed && len(r.Failed) < maxFailedNames {
@@ -27,8 +28,9 @@ func (k *Keys) addKeyDetail(r *wire.KeyResponse) {
 	}
 }
 
-// CheckKey returns the members that a key command would lock out of the cluster. See api.CheckKeyResponse. Members that do not
-// answer are asked twice, because the network may lose an answer.
+// CheckKey returns the members that a key command would lock out of the cluster. See
+// api.CheckKeyResponse. Members that do not answer are asked twice, because the network may lose
+// an answer.
 func (k *Keys) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.CheckKeyResponse, err error) {
 	if _, err := base64.StdEncoding.DecodeString(req.Key); err != nil {
 		return resp, err
@@ -43,26 +45,30 @@ func (k *Keys) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.
 	return resp, nil
 }
 
-// collectKeys asks all members for their keys and adds the answers. It ends when every live member has answered, or with the
-// query.
+// collectKeys asks all members for their keys, and adds the responses to answers by member name. It
+// returns when every live member has answered, or when the query ends.
 func (k *Keys) collectKeys(ctx context.Context, answers map[string]*wire.KeyResponse) error {
 	if allAnswered(k.view.Load(), answers) {
 		return nil
 	}
+
 	q, err := k.keyQuery(ctx, wire.ListKeys, &wire.KeyRequest{Detail: true})
 	if err != nil {
 		return err
 	}
 	defer q.Cancel()
-	for open := true; open; {
+
+	for {
 		members, changed := k.view.Watch()
 		if allAnswered(members, answers) {
 			return nil
 		}
 		select {
-		case answer, more := <-q.Answers:
-			open = more
-			if r, err := wire.DecodeKeyResponse(answer.Payload); more && !answer.Ack && err == nil {
+		case answer, open := <-q.Answers:
+			if !open {
+				return nil
+			}
+			if r, err := wire.DecodeKeyResponse(answer.Payload); !answer.Ack && err == nil {
 				answers[answer.From] = r
 			}
 		case <-changed: // a member that does not answer has been marked as failed
@@ -70,7 +76,6 @@ func (k *Keys) collectKeys(ctx context.Context, answers map[string]*wire.KeyResp
 			return ctx.Err()
 		}
 	}
-	return nil
 }
 
 func allAnswered(members *view.Snapshot, answers map[string]*wire.KeyResponse) bool {
@@ -82,29 +87,32 @@ func allAnswered(members *view.Snapshot, answers map[string]*wire.KeyResponse) b
 	return true
 }
 
-// keyReports has one report for each member that has not left. Members that failed before this agent joined are unknown to it,
-// so it relies on the other members for those.
+// keyReports returns one report for each member that has not left, sorted by name. This agent does
+// not know members that failed before it joined, so it takes these from the answers of the others.
 func keyReports(members *view.Snapshot, answers map[string]*wire.KeyResponse) []keycheck.Report {
-	absent := map[string]string{}
+	absent := map[string]string{} // why a member has not reported its keys
 	for _, r := range answers {
 		for _, name := range r.Failed {
 			absent[name] = "has failed"
 		}
 	}
+
 	var reports []keycheck.Report
 	for _, m := range members.Members {
-		delete(absent, m.Name)
-		switch r := answers[m.Name]; {
+		delete(absent, m.Name) // for a member that this agent knows, its own view decides
+		r := answers[m.Name]
+		switch {
 		case m.Status == view.StatusFailed:
 			absent[m.Name] = "has failed"
 		case m.Status != view.StatusAlive:
+			// A member that leaves or has left needs no key.
 		case r == nil:
 			absent[m.Name] = "does not answer"
 		default:
 			reports = append(reports, keycheck.Report{
 				Member:    m.Name,
 				Keys:      r.Keys,
-				Truncated: r.Result && r.Message != "",
+				Truncated: r.Result && r.Message != "", // a successful answer has a message only then
 				Primary:   r.PrimaryKey,
 				InFile:    r.Storage == wire.StorageFile,
 				InMemory:  r.Storage == wire.StorageMemory,
@@ -112,6 +120,7 @@ func keyReports(members *view.Snapshot, answers map[string]*wire.KeyResponse) []
 			})
 		}
 	}
+
 	for name, why := range absent {
 		reports = append(reports, keycheck.Report{Member: name, Absent: why})
 	}

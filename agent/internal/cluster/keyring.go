@@ -18,13 +18,17 @@ type invitedKey struct {
 	unsaved bool // the file is missing, or has a key that no agent has used
 }
 
-// openKeyring reads the keys. It writes nothing.
+// openKeyring sets c.keyring from the settings, the invitation (which may be nil), or the keyring
+// file. Without encryption, c.keyring stays nil. It writes nothing.
 func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 	path := c.cfg.KeyringFile
 	if c.cfg.AcceptsPlaintext() {
-		c.log.Warn("hosts without the key can still join; when all members have this mode, continue with the next one (docs/SECURITY.md)",
+		c.log.Warn("hosts without the key can still join; "+
+			"when all members have this mode, continue with the next one (docs/SECURITY.md)",
 			"encrypt_mode", c.cfg.EncryptMode)
 	}
+
+	// Without a keyring file, the only key is that of the settings.
 	if path == "" {
 		key, err := c.cfg.SecretKey()
 		if key != nil {
@@ -32,35 +36,44 @@ func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 		}
 		return err
 	}
+
+	// The key of an invitation is used if the file is missing, or no agent has used the file's key.
 	if inv != nil {
 		c.invited.key = inv.Key
 		c.invited.unsaved, err = keyfile.Check(path, c.cfg.DataDir, inv.Key)
 	}
 	switch {
 	case errors.Is(err, keyfile.ErrOtherCluster):
-		return fmt.Errorf("%w; to give this host the key of the invitation all the same, delete that file and %s", err, keyfile.HistoryPath(path))
+		return fmt.Errorf("%w; to give this host the key of the invitation all the same, delete that file and %s",
+			err, keyfile.HistoryPath(path))
 	case err != nil:
 		return err
 	case c.invited.unsaved:
 		c.keyring, err = gossip.NewKeyringFile(path, inv.Key)
 		return err
 	}
+
 	if c.keyring, err = gossip.LoadKeyring(path); err != nil {
 		return err
 	}
 	c.log.Info(fmt.Sprintf("Restored keyring with %d keys from %s", len(c.keyring.Keys()), path))
 	if c.keyring.Damaged() {
-		c.log.Warn("the keyring file is damaged and keys may be missing; install them again with 'gossip keys -install'", "file", path)
+		c.log.Warn("the keyring file is damaged and keys may be missing; install them again with 'gossip keys -install'",
+			"file", path)
 	}
 	return nil
 }
 
-// SaveInvitedKey gives the keyring file the key of the invitation, if it needs that.
+// SaveInvitedKey writes the key of the invitation to the keyring file if openKeyring has chosen
+// that key, and adds it to the history of the file.
 func (c *Cluster) SaveInvitedKey() error {
 	path := c.cfg.KeyringFile
 	if c.invited.unsaved {
-		if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), c.keyring.Save()); err != nil {
-			return fmt.Errorf("cannot save the key of the invitation; set data_dir or keyring_file to a place that the agent can write to: %w", err)
+		dirErr := os.MkdirAll(filepath.Dir(path), 0o700)
+		saveErr := c.keyring.Save()
+		if err := cmp.Or(dirErr, saveErr); err != nil {
+			return fmt.Errorf("cannot save the key of the invitation; "+
+				"set data_dir or keyring_file to a place that the agent can write to: %w", err)
 		}
 	}
 	if c.invited.key != nil {

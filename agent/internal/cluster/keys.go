@@ -54,6 +54,8 @@ func (k *Keys) answerKeyQuery(q state.InternalQuery) []byte {
 	return fitKeys(response, room)
 }
 
+// keyResponse carries out a key query on the keyring of this agent. A failure is returned as the
+// Message of a response whose Result is false.
 func (k *Keys) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 	ring := k.keyring
 	if ring == nil {
@@ -69,6 +71,7 @@ func (k *Keys) keyResponse(q state.InternalQuery) *wire.KeyResponse {
 	if err != nil {
 		return &wire.KeyResponse{Message: err.Error()}
 	}
+
 	switch q.Name {
 	case wire.InstallKey:
 		err = ring.Install(request.Key)
@@ -108,8 +111,8 @@ func listKeys(ring *gossip.Keyring) *wire.KeyResponse {
 	return r
 }
 
-// fitKeys encodes a response in at most room bytes. It drops keys at the end of a list that is too
-// long.
+// fitKeys encodes a response in at most room bytes. If it is too long, fitKeys drops names of
+// failed members first, and then keys from the end of the list.
 func fitKeys(r *wire.KeyResponse, room int) []byte {
 	all := r.Keys
 	for {
@@ -139,16 +142,19 @@ func (k *Keys) Command(ctx context.Context, command, key string) (api.KeyRespons
 	if err != nil {
 		return sum, err
 	}
+
 	q, err := k.keyQuery(ctx, wire.InternalPrefix+command, &wire.KeyRequest{Key: raw})
 	if err != nil {
 		return sum, err
 	}
 	defer q.Cancel()
+
 	sum.NumNodes = k.gossip.NumAlive()
 	if command == api.CommandListKeys {
 		sum.Keys = map[string]int{}
 		sum.PrimaryKeys = map[string]int{}
 	}
+
 	for sum.NumResp < sum.NumNodes {
 		select {
 		case answer, open := <-q.Answers:
@@ -165,6 +171,8 @@ func (k *Keys) Command(ctx context.Context, command, key string) (api.KeyRespons
 	return sum, keyError(sum)
 }
 
+// keyQuery sends a key query to all members. It refuses to send a key while the agent accepts
+// plaintext.
 func (k *Keys) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) (*core.Query, error) {
 	if err := k.checkKeyCommands(); err != nil && len(req.Key) > 0 {
 		return nil, err
@@ -174,6 +182,7 @@ func (k *Keys) keyQuery(ctx context.Context, name string, req *wire.KeyRequest) 
 	return k.core.Query(ctx, state.Query{Name: name, Payload: wire.Encode(req), Internal: true, Timeout: patience})
 }
 
+// addKeyAnswer adds the answer of one member to the totals of a key command.
 func addKeyAnswer(sum *api.KeyResponse, from string, payload []byte) {
 	sum.NumResp++
 	r, err := wire.DecodeKeyResponse(payload)
@@ -182,12 +191,14 @@ func addKeyAnswer(sum *api.KeyResponse, from string, payload []byte) {
 		sum.Messages[from] = err.Error()
 		return
 	}
+
 	if !r.Result {
 		sum.NumErr++
 	}
 	if !r.Result || r.Message != "" {
 		sum.Messages[from] = r.Message
 	}
+
 	if sum.Keys == nil {
 		return // no list was requested
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/state"
 )
 
-// leavePropagateDelay is how long a leaving agent stays to let the news spread (Serf reference 2.4).
+// leavePropagateDelay is how long a leaving agent keeps running, so that its leave can spread (Serf
+// reference 2.4).
 const leavePropagateDelay = time.Second
 
 // Leave announces that this member leaves and waits for the message to spread: about a second, or
@@ -22,6 +23,8 @@ func (c *Cluster) Leave(ctx context.Context) error {
 			c.log.Error("the snapshot does not know of the leave: a restart will rejoin", "err", err)
 		}
 	}
+
+	// Broadcast Serf's leave intent first, and then memberlist's own leave message.
 	err := c.core.Do(ctx, state.LeaveBegin{}, c.cfg.BroadcastTimeout)
 	switch {
 	case errors.Is(err, state.ErrLeft):
@@ -34,6 +37,7 @@ func (c *Cluster) Leave(ctx context.Context) error {
 	if err := c.gossip.Leave(c.cfg.BroadcastTimeout); err != nil {
 		c.log.Warn("the leave may not have reached anyone", "err", err)
 	}
+
 	select {
 	case <-time.After(leavePropagateDelay):
 	case <-ctx.Done():

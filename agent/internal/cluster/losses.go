@@ -17,94 +17,129 @@ import (
 	"github.com/gossip/gossip/agent/internal/view/trust"
 )
 
-// In probe intervals: the time between two polls before and after the loss has proved to be sudden.
+// The time between two polls, in probe intervals.
 const (
-	doubtPause  = 1
-	suddenPause = 5
+	undecidedPollPause = 1 // while it is unclear whether this agent reaches its cluster
+	isolatedPollPause  = 5 // once it is clear that most members do not answer
 )
 
-// clearMajority is the number of live members for each lost one with which a poll needs few answers.
+// clearMajority is a ratio of live members to lost ones. Above it, a poll needs only a few answers.
 const clearMajority = 3
 
-// judgePause merges the results of many ports, because each verdict reads all instances.
-const judgePause = 100 * time.Millisecond
+// maxHoldPause is the longest pause after a round of decideHolds. It merges the results of many
+// ports into one round, because each round reads all instances.
+const maxHoldPause = 100 * time.Millisecond
 
-// lastRest, times the duration of a verdict of trust.Last, is the pause after it. A fixed one would delay
-// the end of each failed instance.
-const lastRest = 4
+// holdPauseFactor makes the pause after a decision of trust.Last this many times as long as the
+// decision took. A fixed pause would delay the removal of each failed instance.
+const holdPauseFactor = 4
 
-// pollMembers finds out after each failure whether this agent still reaches its cluster.
+// pollMembers finds out after each failure whether this agent still reaches its cluster. It asks a
+// sample of the members for a sign of life, and repeats that while losses are unexplained. It runs
+// until the cluster stops.
 func (c *Cluster) pollMembers() {
 	var running sync.WaitGroup
 	defer running.Wait()
-	j := c.trustTracker
-	for pause := time.Duration(0); c.await(j.poll, pause); {
+	tracker := c.trustTracker
+
+	var pause time.Duration // 0 waits for the next failure
+	for c.await(tracker.poll, pause) {
 		began := time.Now()
 		c.view.Reassess() // waits for the snapshot with the failure
 		snap := c.view.Roster()
-		doubt := j.doubt()
-		outcome := trust.Undecided
-		pause = doubtPause * c.gossip.ProbeInterval()
-		if doubt.Lost == 0 && !doubt.Unheard {
+		losses := tracker.lossStatus()
+		pause = undecidedPollPause * c.gossip.ProbeInterval()
+		if losses.Lost == 0 && !losses.Unheard { // no loss is open, and members answer
 			pause = 0
 			continue
 		}
 		if !c.Search().Synced { // members are missing because the agent has just started
 			continue
 		}
-		// In a mass start, members are late. A close poll or a sweep would connect each of them to all others.
+
+		// In a mass start, members answer late. A poll with a close result, or a sweep, would
+		// connect each of them to all others.
 		massStart := c.gossip.InMassStart()
-		if doubt.Lost > 0 && (!massStart || !doubt.Sudden || clearMajority*doubt.Lost < snap.Count(view.StatusAlive)+snap.Count(view.StatusLeaving)) {
-			poll := reach.Poll(c.life, snap, doubt.Lost, &running, c.answers)
-			j.with(func(t *trust.Tracker) { t.Polled(began, poll) })
+		needsPoll := losses.Lost > 0
+		if needsPoll && massStart && losses.Sudden {
+			live := snap.Count(view.StatusAlive) + snap.Count(view.StatusLeaving)
+			needsPoll = clearMajority*losses.Lost < live
+		}
+		if needsPoll {
+			poll := reach.Poll(c.life, snap, losses.Lost, &running, c.answers)
+			tracker.with(func(t *trust.Tracker) { t.Polled(began, poll) })
 			c.view.Reassess()
-			doubt = j.doubt()
-			outcome = poll.Outcome()
+			losses = tracker.lossStatus()
+			if poll.Outcome() == trust.Majority { // this agent reaches its cluster
+				continue
+			}
 		}
-		if outcome == trust.Majority {
-			continue
-		}
-		if doubt.Sudden || doubt.Lost == 0 {
-			pause = suddenPause * c.gossip.ProbeInterval()
-			wake(j.judge)
-			if _, _, siteUp := c.hooks.Sites(); !massStart && (siteUp || !doubt.Unheard) { // else all members would be held anyway
+
+		// Most members do not answer, or the silence has not caused a failure yet.
+		if losses.Sudden || losses.Lost == 0 {
+			pause = isolatedPollPause * c.gossip.ProbeInterval()
+			wake(tracker.holds)
+
+			// A sweep marks the silent members as failed at once. That is useless if no member
+			// answers and no other site is up, because all members would be held anyway.
+			_, _, siteUp := c.hooks.Sites()
+			alone := losses.Unheard && !siteUp
+			if !massStart && !alone {
 				c.detector.Sweep(c.life)
 			}
 		}
+
+		// Further failures start the next poll one probe interval after this one at the earliest.
 		if life.Sleep(c.life, time.Until(began.Add(c.gossip.ProbeInterval()))) != nil {
 			return
 		}
 	}
 }
 
-// answers reports whether a member answers. Its host's answer to a connection tells a silent member
-// from a late one. After a failure, all agents ask at once. If late counted as silent, each would go on
-// to ask all others, and busy hosts would not recover from that (TestSlowMembersDelayNoCrash).
+// answers reports whether a member gives a sign of life. If a ping fails, a TCP connection
+// distinguishes a silent member from a slow one. After a failure, all agents ask at once. If slow
+// members counted as silent, each agent would go on to ask all others, and busy hosts would not
+// recover from that (TestSlowMembersDelayNoCrash).
 func (c *Cluster) answers(m *view.Member) bool {
-	g, addr := c.gossip, m.AddrPort()
+	g := c.gossip
+	addr := m.AddrPort()
 	if !g.InMassStart() && g.Ping(m.Name, addr) { // in a mass start, many members do not know this agent yet
 		return true
 	}
-	return g.ConnectAndReport(addr, time.Duration(g.Slowdown())*g.ProbeTimeout()) == nil &&
-		(g.Slowdown() > 1 || m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, strain.MaxSlowdown*g.ProbeTimeout()))
+
+	if g.ConnectAndReport(addr, time.Duration(g.Slowdown())*g.ProbeTimeout()) != nil {
+		return false
+	}
+	if g.Slowdown() > 1 { // while this agent is short of processor time, the connection is enough
+		return true
+	}
+	return m.RunsGossip() && c.peers.AnswersStream(c.life, m.Name, strain.MaxSlowdown*g.ProbeTimeout())
 }
 
-// judgeLosses probes the service ports of failed members, and decides which of their instances are held:
-// after a sudden loss by trust.Judge, otherwise by trust.Last.
-func (c *Cluster) judgeLosses() {
-	j := c.trustTracker
-	ports := reach.Ports{Dial: serviceDialer(c.place), Changed: func() { wake(j.judge) }}
+// decideHolds decides which instances of failed members are held, which means that they keep their
+// traffic although their agent does not answer. It runs until the cluster stops.
+//
+// Each round decides from the measurements so far, and then starts the probes of service ports and
+// hosts that the decision has asked for. Their results wake the next round.
+func (c *Cluster) decideHolds() {
+	tracker := c.trustTracker
+	ports := reach.Ports{Dial: serviceDialer(c.place), Changed: func() { wake(tracker.holds) }}
 	defer ports.Wait()
 	hosts := reach.Hosts{Connect: c.gossip.Connect, Changed: ports.Changed}
 	defer hosts.Wait()
+
 	questions := make(chan survey, 1)
 	answers := make(chan survey, 1)
-	c.life.Go(func() { c.askServers(questions, answers) })
+	c.life.Go(func() { c.runSurveys(questions, answers) })
+
 	var last trust.Last
 	if config.StoppedLimit(c.cfg) > 0 {
 		last.Limit = c.cfg.DNSStaleLimit
 	}
-	for pause := time.Duration(0); c.await(j.judge, pause); {
+
+	var pause time.Duration // 0 waits for the next failure or measurement
+	for c.await(tracker.holds, pause) {
+		// Take the signs of life that an earlier round has asked for, if they have arrived.
 		select {
 		case s := <-answers:
 			for _, m := range s.members {
@@ -112,10 +147,16 @@ func (c *Cluster) judgeLosses() {
 			}
 		default:
 		}
+
+		// Collect the evidence.
 		var recent map[string]time.Time
 		var lost []string
-		var doubt trust.Doubt
-		j.with(func(t *trust.Tracker) { recent, lost, doubt = t.Recent(time.Now()), t.Lost(), t.Doubt() })
+		var losses trust.Doubt
+		tracker.with(func(t *trust.Tracker) {
+			recent = t.Recent(time.Now())
+			lost = t.Lost()
+			losses = t.Doubt()
+		})
 		c.view.Reassess() // waits for the snapshot with these failures
 		began := time.Now()
 		failover, ruled, siteUp := c.hooks.Sites()
@@ -126,28 +167,38 @@ func (c *Cluster) judgeLosses() {
 			Host:     hosts.Result,
 			Failover: failover,
 			Ruled:    ruled,
-			Alone:    doubt.Unheard && !siteUp,
+			Alone:    losses.Unheard && !siteUp,
 		}
+
+		// After an ordinary failure, only the last instances of a service can be held.
 		verdicts, ask := last.Judge(began, recent, evidence)
-		j.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
-		rest := min(lastRest*time.Since(began), judgePause)
-		if doubt.Sudden {
+		tracker.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
+		rest := min(holdPauseFactor*time.Since(began), maxHoldPause)
+
+		// If most members do not answer, any instance of a lost member can be held. That includes
+		// members of the last run, which must be listed so that the view has their instances.
+		if losses.Sudden {
 			c.listUnseen(func(name string) bool {
 				_, ok := slices.BinarySearch(lost, name)
 				return ok
 			})
-			verdicts = trust.Judge(evidence)
-			rest = judgePause
-			j.with(func(t *trust.Tracker) { t.Judged(verdicts) })
+			isolationVerdicts := trust.Judge(evidence)
+			rest = maxHoldPause
+			tracker.with(func(t *trust.Tracker) { t.Judged(isolationVerdicts) })
 		}
+
+		// Publish the verdicts, and start the measurements for the next round.
 		c.view.Reassess()
 		ports.Probe(c.life)
 		hosts.Probe(c.life)
-		if len(ask) > 0 && len(questions) == 0 { // else Last repeats the question
+		if len(ask) > 0 && len(questions) == 0 { // if the queue is full, a later round asks again
 			questions <- survey{began, ask}
 		}
+
+		// Repeat each second while there is something to decide. The round after the last verdict
+		// forgets the ports.
 		pause = 0
-		if len(recent) > 0 || doubt.Sudden { // the round after the last verdict forgets the ports
+		if len(recent) > 0 || losses.Sudden {
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {
@@ -162,8 +213,10 @@ type survey struct {
 	members []*view.Member
 }
 
-// askServers asks members for judgeLosses, which must not wait for silent ones.
-func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
+// runSurveys asks the members of each survey from questions for a sign of life, and sends the
+// members that gave one to answers. It has its own goroutine, because decideHolds must not wait for
+// silent members.
+func (c *Cluster) runSurveys(questions <-chan survey, answers chan<- survey) {
 	for {
 		var s survey
 		select {
@@ -171,21 +224,24 @@ func (c *Cluster) askServers(questions <-chan survey, answers chan<- survey) {
 		case <-c.life.Done():
 			return
 		}
+
 		silent := peer.AskAll(c.life, s.members, peer.Survey{}, func(_ context.Context, _ int, m *view.Member) bool {
 			return c.answers(m)
 		})
 		for _, i := range slices.Backward(silent) {
 			s.members = slices.Delete(s.members, i, i+1)
 		}
+
 		select {
 		case answers <- s:
-			wake(c.trustTracker.judge)
+			wake(c.trustTracker.holds)
 		case <-c.life.Done():
 			return
 		}
 	}
 }
 
+// serviceDialer returns the function that connects to the service ports of lost members.
 func serviceDialer(place Place) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	switch {
 	case place.DialService != nil:

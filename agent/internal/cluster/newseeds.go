@@ -20,38 +20,50 @@ import (
 // seedLookup limits the lookups of the host names of all seeds.
 const seedLookup = 250 * time.Millisecond
 
-// hasNewSeeds reports whether the seeds may lead to another cluster than the saved members. With the
-// name or key of the last run, both belong to this one.
+// hasNewSeeds reports whether the seeds may lead to another cluster than the saved members. If the
+// agent has the cluster name or key of its last run, both belong to one cluster, unless kv_conflict
+// is "adopt".
 func (c *Cluster) hasNewSeeds(store SavedStore) bool {
 	mayMove := store.Renamed || c.anonymous() || c.cfg.KVConflict == config.ConflictAdopt
-	if len(store.IDs) == 0 || len(c.saved()) == 0 || len(c.seeds.all) == 0 || !mayMove {
+	if !mayMove {
+		return false
+	}
+	if len(store.IDs) == 0 || len(c.saved()) == 0 || len(c.seeds.all) == 0 { // nothing can conflict
 		return false
 	}
 	if store.Reseeded {
 		return true
 	}
+
+	// The settings are unchanged, but a host name can have new addresses. The seeds count as new if
+	// none of these is the address of a saved member.
 	ctx, cancel := context.WithTimeout(c.life, seedLookup)
 	defer cancel()
 	var addrs []netip.AddrPort
-	for _, seed := range c.seeds.all { // only a host name can lead elsewhere by itself
+	for _, seed := range c.seeds.all {
 		if !isLiteral(seed) {
-			addrs = append(addrs, slices.DeleteFunc(slices.Clone(c.seeds.peek(ctx, seed)), c.seeds.isOwn)...)
+			addrs = append(addrs, c.seeds.peekOthers(ctx, seed)...)
 		}
 	}
-	return len(addrs) > 0 && !slices.ContainsFunc(c.saved(), func(m savedMember) bool { return slices.Contains(addrs, m.addr) })
+	isSeed := func(m savedMember) bool { return slices.Contains(addrs, m.addr) }
+	return len(addrs) > 0 && !slices.ContainsFunc(c.saved(), isSeed)
 }
 
-// withholds reports whether the store may still have a conflict with the seeds. Once it has none, or none
-// of them answers, the saved members count again, unless Moved was called.
+// withholds reports whether the saved members must still be withheld, because the store may have a
+// conflict with those of the seeds. Once there is no conflict, or no seed answers, it makes the
+// saved members count again, unless Moved has forgotten them.
 func (c *Cluster) withholds() bool {
 	store := c.store()
 	contacts := c.Contacts()
-	decided := !store.Conflict && (store.Decided || !contacts.Pending && len(contacts.Seeds) == 0)
+	noSeedAnswers := !contacts.Pending && len(contacts.Seeds) == 0
+	decided := !store.Conflict && (store.Decided || noSeedAnswers)
 	if decided {
-		c.recall()
+		c.restoreSaved()
 	}
-	if (decided || store.Conflict) && c.Search().Withheld { // in a conflict, the agent answers with the members of its seeds
-		c.advance(func(s *ready.Search) {
+
+	// A conflict also ends the wait for readiness: the agent answers with the members of its seeds.
+	if (decided || store.Conflict) && c.Search().Withheld {
+		c.updateSearch(func(s *ready.Search) {
 			s.Withheld = false
 			if !s.Met.IsZero() {
 				s.Met = time.Now() // the saved members get their ready.RejoinGrace
@@ -70,10 +82,14 @@ func (c *Cluster) Moved() {
 	if len(last) == 0 {
 		return
 	}
+
 	c.replan(func(p *contact.Plan) {
-		c.last, c.search.WaitUntil = nil, time.Time{} // none of them will answer
+		c.lastRun = nil
+		c.search.WaitUntil = time.Time{} // none of the saved members will answer
 		p.Move()
 	})
+
+	// Find the members that only the last run has seen.
 	var names []string
 	var former []*view.Member
 	snap := c.view.Load()
@@ -88,9 +104,12 @@ func (c *Cluster) Moved() {
 			})
 		}
 	}
+
 	c.log.Info("this host has moved to another cluster; forgetting the members of its last run", "members", len(names))
 	c.core.Post(state.Disown{Names: names, Members: last.addrs()})
 	c.trustTracker.disown(names)
+
+	// The snapshot forgets a member that has left and was reaped.
 	c.snapshot.Record(&event.Member{Kind: event.TypeMemberLeave, Members: former})
 	c.snapshot.Record(&event.Member{Kind: event.TypeMemberReap, Members: former})
 	c.snapshot.Flush(saveWait)

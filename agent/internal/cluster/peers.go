@@ -39,11 +39,13 @@ func (c *Cluster) startPeers() {
 		detector.Grace = c.cfg.RestartGrace
 	}
 	c.detector = detector
+
 	c.peers.Handle(peer.KindDigest, comparer.Answer)
 	c.peers.Handle(peer.KindMembers, c.gossip.AnswerSummary)
 	c.peers.Handle(peer.KindConnect, detector.Answer)
 	c.peers.Handle(peer.KindEvents, c.eventRepair.answerEvents)
 	c.peers.Handle(peer.KindLosses, c.answerLosses)
+
 	c.peers.Start(c.gossip)
 	c.life.Go(func() { comparer.Run(c.life) })
 	c.life.Go(func() { detector.Run(c.life) })
@@ -60,7 +62,8 @@ func (c *Cluster) findPeer(name string) (peer.Member, bool) {
 // Handle registers the handler for a kind of request. Call it before Listen.
 func (c *Cluster) Handle(kind uint8, h peer.Handler) { c.peers.Handle(kind, h) }
 
-// HandleEntries registers gossip.Config.Entry and DirectEntry, which must not block. Call it before Listen.
+// HandleEntries registers the receivers of pushed entries: gossip.Config.Entry and DirectEntry.
+// They must not block. Call it before Listen.
 func (c *Cluster) HandleEntries(receive func(raw []byte), direct func(raw []byte) bool) {
 	c.entryMessage = receive
 	c.directEntry = direct
@@ -73,7 +76,7 @@ func (c *Cluster) Gossip() *gossip.Gossip { return c.gossip }
 // may be missing: members have joined, or no packets arrive.
 func (c *Cluster) EntryRepairs() *antientropy.Repairer[string] { return c.entryRepair }
 
-// Call is peer.Peer.Call.
+// Call sends a request to a member and returns its reply; see peer.Peer.Call.
 func (c *Cluster) Call(ctx context.Context, member string, kind uint8, body []byte, o peer.Options) (peer.Reply, error) {
 	return c.peers.Call(ctx, member, kind, body, o)
 }
@@ -88,8 +91,11 @@ func (c *Cluster) FetchMembers(ctx context.Context, member string, saved bool) e
 	if err := c.inheritLosses(ctx, member); err != nil {
 		return err
 	}
-	if err := c.core.Sync(ctx); err != nil || !saved || c.Search().Withheld {
+	if err := c.core.Sync(ctx); err != nil {
 		return err
+	}
+	if !saved || c.Search().Withheld {
+		return nil
 	}
 	c.listUnseen(func(string) bool { return true })
 	return c.core.Sync(ctx)

@@ -16,17 +16,19 @@ import (
 // exchange of state, an invited agent reads the members of the peer. While another agent has the name, it
 // neither begins nor accepts an exchange, and no member learns of it (TestReplacementWaitsForItsName).
 
-// predecessorPoll is the time between two looks at the name, and the time limit of their connections.
+// predecessorPoll is the time between two checks of the name, and the time limit of their
+// connections.
 const predecessorPoll = time.Second
 
 // predecessor is what an agent remembers of the last member list in which another agent had its name.
 type predecessor struct {
-	seen    time.Time
-	members []netip.AddrPort // the others; the predecessor may be the only seed
-	watched bool
+	seen    time.Time        // when that list was read
+	members []netip.AddrPort // its other members, which are needed if the predecessor is the only seed
+	watched bool             // watchPredecessor is running
 }
 
-// beforeJoin is gossip.Config.BeforeJoin.
+// beforeJoin prevents the join of an address while another agent has this agent's name there. It is
+// gossip.Config.BeforeJoin.
 func (c *Cluster) beforeJoin(text string) error {
 	parsed, _ := config.ParseSeed(text, c.seeds.port())
 	if addr, ok := parsed.Literal(); ok {
@@ -35,13 +37,20 @@ func (c *Cluster) beforeJoin(text string) error {
 	return nil
 }
 
+// awaitsName reports whether this agent waits for the end of another agent with the same name.
 func (c *Cluster) awaitsName() bool { return c.Search().Predecessor.IsValid() }
 
-// checkNameFree asks the agent at an address, and returns an error unless this agent may use its name.
+// checkNameFree reads the members of the agent at an address, and returns an error unless this
+// agent may use its name. If it finds a predecessor, it begins the wait for its end. dial is the
+// time limit for the connection.
 func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
-	if !config.Invited(c.cfg) || c.cfg.DisableNameResolution || !c.awaitsName() && !c.Search().Met.IsZero() {
+	if !config.Invited(c.cfg) || c.cfg.DisableNameResolution {
 		return nil
 	}
+	if !c.awaitsName() && !c.Search().Met.IsZero() { // this agent has joined already
+		return nil
+	}
+
 	peer, err := c.gossip.ReadState(addr, dial)
 	if err != nil {
 		return err
@@ -49,12 +58,17 @@ func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
 	owner, others := c.splitOwner(peer)
 	switch {
 	case !owner.IsValid():
+		// The peer lists no other agent with this name.
 	case len(others) == 0 && c.view.Roster().Confidence.Reason(view.WaitFounding) == "":
-		// A member that restarts must not yield to its replacement, which is still alone.
+		// The other agent is alone, and this one does not wait for its founding. So this is a
+		// member that restarts, and it must not yield to its replacement.
 		return errors.New("the agent at " + owner.String() + " has the same name")
 	case owner == addr || owner == c.Search().Predecessor || c.answersAsOwner(owner):
+		// The owner is another agent: the peer itself, the known predecessor, or one that confirms
+		// it.
 		c.notePredecessor(owner, others)
 	}
+
 	if s := c.Search(); s.Predecessor.IsValid() {
 		return errors.New(s.NameTaken())
 	}
@@ -65,8 +79,10 @@ func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
 // and the addresses of the other names.
 func (c *Cluster) splitOwner(peer state.Contact) (owner netip.AddrPort, others []netip.AddrPort) {
 	for _, n := range peer.Nodes {
-		switch addr := netip.AddrPortFrom(n.Addr.Unmap(), n.Port); {
+		addr := netip.AddrPortFrom(n.Addr.Unmap(), n.Port)
+		switch {
 		case addr == c.gossip.Addr():
+			// This agent itself is neither the owner nor another member.
 		case n.Name == c.cfg.NodeName:
 			owner = addr
 		default:
@@ -76,16 +92,19 @@ func (c *Cluster) splitOwner(peer state.Contact) (owner netip.AddrPort, others [
 	return owner, others
 }
 
-// answersAsOwner reports false for an earlier address of this agent.
+// answersAsOwner reports whether the agent at an address lists itself there with this agent's name.
+// That is not so for an earlier address of this agent.
 func (c *Cluster) answersAsOwner(addr netip.AddrPort) bool {
 	peer, _ := c.gossip.ReadState(addr, predecessorPoll)
 	owner, _ := c.splitOwner(peer)
 	return owner == addr
 }
 
+// notePredecessor records that the agent at owner has this agent's name, and starts
+// watchPredecessor unless it is running.
 func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort) {
 	var watched bool
-	c.advance(func(s *ready.Search) {
+	c.updateSearch(func(s *ready.Search) {
 		if s.Predecessor != owner {
 			c.log.Warn("another agent has this node name; this agent joins when the name is free", "addr", owner)
 		}
@@ -94,7 +113,7 @@ func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort
 		}
 		watched = c.predecessor.watched
 		s.Predecessor = owner
-		c.predecessor = predecessor{time.Now(), members, true}
+		c.predecessor = predecessor{seen: time.Now(), members: members, watched: true}
 	})
 	if !watched {
 		c.life.Go(c.watchPredecessor)
@@ -107,9 +126,11 @@ func (c *Cluster) watchPredecessor() {
 	for c.await(nil, predecessorPoll) {
 		var last predecessor
 		var owner netip.AddrPort
-		c.advance(func(s *ready.Search) {
-			if time.Since(c.predecessor.seen) > c.cfg.ReclaimTimeout+3*predecessorPoll {
+		c.updateSearch(func(s *ready.Search) {
+			nameIsFree := time.Since(c.predecessor.seen) > c.cfg.ReclaimTimeout+3*predecessorPoll
+			if nameIsFree {
 				s.Predecessor = netip.AddrPort{}
+				// Continue only if this agent has yet to join, and knows members to join.
 				c.predecessor.watched = s.Met.IsZero() && len(c.predecessor.members) > 0
 			}
 			last = c.predecessor
@@ -118,13 +139,17 @@ func (c *Cluster) watchPredecessor() {
 		if !last.watched {
 			return
 		}
+
+		// Ask the predecessor, if there still is one, and a random member. While either lists the
+		// name, checkNameFree renews predecessor.seen and returns an error.
 		peers := []netip.AddrPort{owner}
 		if n := len(last.members); n > 0 {
 			peers = append(peers, last.members[rand.IntN(n)])
 		}
 		for _, addr := range peers {
 			if addr.IsValid() && c.checkNameFree(addr, predecessorPoll) == nil {
-				_, _ = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true) // the next round repeats it
+				// The next round repeats a join that fails.
+				_, _ = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin)
 			}
 		}
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -11,49 +10,61 @@ import (
 )
 
 const (
-	// preludeWait limits the wait for a member of the last run that takes the prelude.
-	preludeWait = time.Second
-	// preludeLead is the time in which the prelude spreads, before the members learn of this agent.
-	preludeLead = 300 * time.Millisecond
+	// earlyEntriesWait limits the wait for the first member that receives the early entries.
+	earlyEntriesWait = time.Second
+	// earlyEntriesLead is the time in which the entries spread, before the members learn of this
+	// agent.
+	earlyEntriesLead = 300 * time.Millisecond
 )
 
-// sendPrelude sends messages to members of the last run, which forward them. Otherwise they would see
-// this agent alive a moment before they have its present entries. While the members are withheld, the
-// seeds get the messages; the agent joins these next, so they need no verification.
-func (c *Cluster) sendPrelude(msgs [][]byte, withheld bool) {
+// sendEarlyEntries pushes entries to members of the last run before this agent joins, and waits
+// while they forward them. Otherwise the members would see this agent alive a moment before they
+// have its present entries.
+//
+// withheld means that the saved members may belong to another cluster. The seeds then get the
+// entries. The agent joins the seeds next, so they need no verification.
+func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
 	if len(msgs) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.life, preludeWait)
+	ctx, cancel := context.WithTimeout(c.life, earlyEntriesWait)
 	defer cancel()
-	receivers := c.preludeReceivers(ctx, withheld)
+	receivers := c.earlyReceivers(ctx, withheld)
 	if len(receivers) == 0 {
 		return
 	}
+
 	sent := make(chan struct{})
 	done := sync.OnceFunc(func() { close(sent) })
 	for _, m := range receivers {
 		c.life.Go(func() {
-			if (withheld || c.gossip.Verify(m.name, m.addr) == nil) && c.checkNameFree(m.addr, preludeWait) == nil {
-				c.gossip.SendEntries(m.addr, m.name, msgs)
-				done()
+			if !withheld && c.gossip.Verify(m.name, m.addr) != nil {
+				return
 			}
+			if c.checkNameFree(m.addr, earlyEntriesWait) != nil {
+				return
+			}
+			c.gossip.SendEntries(m.addr, m.name, msgs)
+			done()
 		})
 	}
+
 	select {
 	case <-sent:
-		_ = life.Sleep(c.life, preludeLead)
+		_ = life.Sleep(c.life, earlyEntriesLead)
 	case <-ctx.Done():
 	}
 }
 
-func (c *Cluster) preludeReceivers(ctx context.Context, withheld bool) (list savedMembers) {
+// earlyReceivers returns a few saved members or, if these are withheld, a few addresses of each
+// seed.
+func (c *Cluster) earlyReceivers(ctx context.Context, withheld bool) (list savedMembers) {
 	if !withheld {
 		list = c.saved().contacts()
 		return list[:min(len(list), contact.Batch)]
 	}
 	for _, seed := range c.seeds.all {
-		addrs := slices.DeleteFunc(slices.Clone(c.seeds.peek(ctx, seed)), c.seeds.isOwn)
+		addrs := c.seeds.peekOthers(ctx, seed)
 		for _, addr := range addrs[:min(len(addrs), contact.Batch)] {
 			list = append(list, savedMember{addr: addr})
 		}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/state"
@@ -11,16 +10,26 @@ import (
 // wait for that member or search it, and removes it from the cluster. But the data may be a copy, as
 // in a cloned image, and then the former name is a live host.
 
-// renamePoll is the time between two looks at a former name.
+// renamePoll is the time between two checks of a former name.
 const renamePoll = time.Second
 
-// removeFormerNames runs until the former names are removed, or belong to other hosts.
+// removeFormerNames runs until the former names of this agent are removed from the cluster, or turn
+// out to belong to other hosts. It then calls Hooks.Renamed.
 func (c *Cluster) removeFormerNames() {
 	if len(c.place.FormerNames) == 0 {
 		return
 	}
-	for pending := c.formerSelves; ; {
-		pending = slices.DeleteFunc(pending, c.removeFormer)
+
+	pending := c.formerSelves
+	for {
+		var remaining savedMembers
+		for _, former := range pending {
+			if done := c.removeFormer(former); !done {
+				remaining = append(remaining, former)
+			}
+		}
+		pending = remaining
+
 		// Until a member has answered, the members know this agent only by a former name.
 		if len(pending) == 0 && (!c.restarted || !c.Search().Met.IsZero()) {
 			break
@@ -31,29 +40,34 @@ func (c *Cluster) removeFormerNames() {
 			return
 		}
 	}
-	c.SaveEvents()
+
+	c.SaveEvents() // the snapshot must have the removals first
 	if c.life.Err() == nil {
 		c.hooks.Renamed()
 	}
 }
 
-// removeFormer reports whether nothing is left to do for a former name.
+// removeFormer removes a former name from the cluster, unless another host uses it. It returns
+// false if it is too early to decide, and must be called again.
 func (c *Cluster) removeFormer(former savedMember) bool {
 	if !c.Search().Synced {
 		return false
 	}
-	if c.gossip.Ping(former.name, former.addr) {
+	if c.gossip.Ping(former.name, former.addr) { // a live host has the name, so the data is a copy
 		return true
 	}
 	m, listed := c.view.Load().Member(former.name)
 	switch {
-	case listed && m.AddrPort() != former.addr:
+	case listed && m.AddrPort() != former.addr: // another host has taken the name
 		return true
-	case listed && isLive(m): // until the members have marked it as failed
+	case listed && isLive(m): // wait until the members have marked it as failed
 		return false
 	}
+
+	// List the name as failed in case it is unknown, and then remove it.
 	c.core.Post(state.RestoreFailed{Name: former.name, Addr: former.addr, Since: time.Now()})
-	if err := c.ForceLeave(c.life, former.name, true); err != nil {
+	const prune = true
+	if err := c.ForceLeave(c.life, former.name, prune); err != nil {
 		c.log.Debug("the removal of the former name spreads with the next exchanges of state", "err", err)
 	}
 	return true

@@ -20,7 +20,8 @@ func (c *Cluster) View() *view.Store { return c.view }
 // Tags returns the tags of this agent.
 func (c *Cluster) Tags() *tags.Set { return c.tags }
 
-// announceTags waits until the change is being sent, at most the broadcast timeout.
+// announceTags sends new tags to the members. It waits until the change is being sent, at most the
+// broadcast timeout.
 func (c *Cluster) announceTags(tags map[string]string, meta []byte) error {
 	// Not the context of the caller: once the file is written, the change must be completed.
 	if err := c.core.Do(context.Background(), state.LocalTags{Tags: tags}, 0); err != nil {
@@ -56,7 +57,9 @@ func (c *Cluster) ForceLeave(ctx context.Context, node string, prune bool) error
 
 // Query sends a query and returns the answers of the members. The last record has type done. The
 // query ends with ctx. sent has its Lamport time and ID.
-func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.Query, _ <-chan api.QueryRecord, _ error) {
+func (c *Cluster) Query(
+	ctx context.Context, req api.QueryRequest,
+) (sent *event.Query, _ <-chan api.QueryRecord, _ error) {
 	q, err := c.core.Query(ctx, state.Query{
 		Name:        req.Name,
 		Payload:     req.Payload,
@@ -69,13 +72,19 @@ func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.
 	if err != nil {
 		return nil, nil, err
 	}
+
 	records := make(chan api.QueryRecord)
 	started := c.life.Go(func() {
 		defer close(records)
 		defer q.Cancel()
+
+		// Forwarding ends with the context of the caller, or when the cluster stops.
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(c.life, cancel)()
+		unregister := context.AfterFunc(c.life, cancel)
+		defer unregister()
+
+		// When q.Answers is closed, the last pass sends the record "done".
 		for open := true; open; {
 			var answer core.Answer
 			select {
@@ -97,7 +106,8 @@ func (c *Cluster) Query(ctx context.Context, req api.QueryRequest) (sent *event.
 	return q.Event(), records, nil
 }
 
-// queryRecord converts an answer for RPC. It returns false when the query is over.
+// queryRecord converts an answer for RPC. If the query is not open any more, it returns the record
+// "done".
 func queryRecord(answer core.Answer, open bool) api.QueryRecord {
 	switch {
 	case !open:

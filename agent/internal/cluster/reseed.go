@@ -21,19 +21,23 @@ func (c *Cluster) contactSeed(text string) {
 	if err != nil {
 		c.log.Debug("cannot look up a seed", "err", err)
 	}
+
 	var contacts sync.WaitGroup // together, because a silent address takes seconds
 	for _, addr := range c.seeds.missingAddrs(addrs) {
 		contacts.Go(func() {
 			apart, err := c.examineSeed(addr, seedDial)
 			switch {
 			case err != nil:
-			case !apart:
+			// The seed cannot be joined. The error is logged below.
+			case !apart: // the address leads to a known member
 				return
 			case c.Search().Met.IsZero(): // the first exchange of a run is announced, and decides which events are old
-				_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, true)
+				_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin)
 			default:
-				_, err = c.gossip.Join(c.life, []string{addr.String()}, false)
+				const ignoreOld = false
+				_, err = c.gossip.Join(c.life, []string{addr.String()}, ignoreOld)
 			}
+
 			if err == nil {
 				c.seeds.reached(text)
 			}
@@ -54,6 +58,7 @@ func (c *Cluster) examineSeed(addr netip.AddrPort, dial time.Duration) (apart bo
 	if err == nil && c.hasOtherStore(peer) {
 		return true, errOtherStore
 	}
+
 	snap := c.view.Roster()
 	apart = slices.ContainsFunc(peer.Nodes, func(n state.Node) bool {
 		m, ok := snap.Member(n.Name)
@@ -68,8 +73,8 @@ func (c *Cluster) anonymous() bool {
 	return c.cfg.Cluster == "" && (c.keyring == nil || c.cfg.AcceptsPlaintext())
 }
 
-// storeDiffers reports whether this agent and a peer have entries of operators, and no common ID. With
-// a name or a key, that does not matter for members.
+// storeDiffers reports whether this agent and a peer both have entries of operators, in stores
+// without a common ID. It is always false with a cluster name or a key, which identify the cluster.
 func (c *Cluster) storeDiffers(peer state.Contact) bool {
 	mine := c.store().IDs
 	theirs := peer.State.Stores
@@ -77,23 +82,27 @@ func (c *Cluster) storeDiffers(peer state.Contact) bool {
 		!slices.ContainsFunc(mine, func(id string) bool { return slices.Contains(theirs, id) })
 }
 
-// hasOtherStore reports whether a lost seed now runs in another cluster, as far as only its store
-// can show that.
+// hasOtherStore reports whether a seed that once belonged to this cluster now runs in another one:
+// it has other members, and another store.
 func (c *Cluster) hasOtherStore(peer state.Contact) bool {
 	if len(peer.Nodes) < 2 || !c.storeDiffers(peer) {
 		return false
 	}
+
+	// The seed belonged to this cluster if it has answered before, or is a listed or saved member.
 	return c.seeds.result(peer.Addr).answered ||
 		slices.ContainsFunc(c.view.Roster().Members, func(m *view.Member) bool { return m.AddrPort() == peer.Addr }) ||
 		slices.ContainsFunc(c.saved(), func(m savedMember) bool { return m.addr == peer.Addr })
 }
 
-// ExamineSeeds contacts the seeds that are no members, and notes the results for the doctor.
+// ExamineSeeds contacts the seeds that are not members, and writes the results into the doctor's
+// report: which seeds are silent, refuse this agent, or have members that this agent lacks.
 func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
 	if c.awaitsName() { // the seeds are not at fault
 		return
 	}
 	l.SilentSeeds = c.seeds.stillSilent(ctx)
+
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
 	var addrs []netip.AddrPort
@@ -102,11 +111,13 @@ func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
 	addrs = c.seeds.missingAddrs(slices.Compact(addrs))
+
 	found := make(chan doctor.Seed, len(addrs))
 	for _, addr := range addrs {
 		c.life.Go(func() {
 			s := doctor.Seed{Addr: addr}
-			switch apart, err := c.examineSeed(addr, silentLookup); {
+			apart, err := c.examineSeed(addr, silentLookup)
+			switch {
 			case errors.Is(err, gossip.ErrRefused):
 				s.Refusal = err.Error()
 			case apart:
@@ -116,15 +127,19 @@ func (c *Cluster) ExamineSeeds(ctx context.Context, l *doctor.Local) {
 			found <- s
 		})
 	}
+
 	for range addrs {
 		select {
 		case s := <-found:
 			if s.Apart || s.Refusal != "" {
 				l.Seeds = append(l.Seeds, s)
 			}
-		case <-ctx.Done():
+		case <-ctx.Done(): // seeds that have not answered in time are left out
 		}
 	}
 	slices.SortFunc(l.Seeds, func(a, b doctor.Seed) int { return a.Addr.Compare(b.Addr) })
-	l.SeedsGone, l.RefusedPeer, l.Invited = c.seeds.gone(), c.gossip.RefusedPeer(), config.Invited(c.cfg)
+
+	l.SeedsGone = c.seeds.gone()
+	l.RefusedPeer = c.gossip.RefusedPeer()
+	l.Invited = config.Invited(c.cfg)
 }

@@ -53,6 +53,8 @@ func (c *Cluster) restore() error {
 // HasSnapshot reports whether the agent saves its peers, to find its cluster after a restart.
 func (c *Cluster) HasSnapshot() bool { return c.snapshot != nil }
 
+// openSnapshot opens the snapshot file, and restores the members and Lamport clocks of the last run
+// from it.
 func (c *Cluster) openSnapshot(path string) error {
 	w, last, err := snapshot.Open(snapshot.Config{
 		Path:   path,
@@ -76,28 +78,37 @@ func (c *Cluster) openSnapshot(path string) error {
 		}
 		return nil
 	})
+
 	now := time.Now()
-	c.last = newSavedMembers(last, c.cfg.NodeName, now)
+	c.lastRun = newSavedMembers(last, c.cfg.NodeName, now)
 	c.isolatedSince = last.Isolated
-	for _, m := range c.last { // see rename.go
-		if slices.Contains(c.place.FormerNames, m.name) {
+
+	// Entries with a former name of this agent are not other members. removeFormerNames handles
+	// them.
+	isFormerSelf := func(m savedMember) bool { return slices.Contains(c.place.FormerNames, m.name) }
+	for _, m := range c.lastRun {
+		if isFormerSelf(m) {
 			c.formerSelves = append(c.formerSelves, m)
 		}
 	}
-	c.last = slices.DeleteFunc(c.last, func(m savedMember) bool { return slices.Contains(c.place.FormerNames, m.name) })
-	c.restarted = len(c.last) > 0
+	c.lastRun = slices.DeleteFunc(c.lastRun, isFormerSelf)
+	c.restarted = len(c.lastRun) > 0
+
 	c.core.Post(state.Restore{
 		Member:           last.Clock,
 		Event:            last.EventClock,
 		Query:            last.QueryClock,
-		Members:          c.last.addrs(),
+		Members:          c.lastRun.addrs(),
 		Joined:           last.Joined,
 		Left:             last.Left || last.IgnoredLeave,
 		EventBeforeLeave: last.EventClockBeforeLeave,
 		Private:          c.cfg.SnapshotPath == "",
 	})
-	survived := c.last.survived(c.isolatedSince)
-	if wait := c.last.wait(now, survived); wait > 0 || survived {
+
+	// The agent is not ready until it has searched for the saved members. That also holds for a
+	// survivor, whose last run was isolated or had outlived all others, even if its wait is 0.
+	survived := c.lastRun.survived(c.isolatedSince)
+	if wait := c.lastRun.wait(now, survived); wait > 0 || survived {
 		c.search.WaitUntil = now.Add(wait)
 		c.search.Synced = false
 		c.reassessAfter(wait)

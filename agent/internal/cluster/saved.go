@@ -25,7 +25,8 @@ type savedMember struct {
 	tags   map[string]string
 }
 
-// seenIn reports whether a view knows more about the member than listFailed has told it.
+// seenIn reports whether this run has seen the member. A member that is in the view only because
+// listFailed has restored it does not count.
 func (m savedMember) seenIn(snap *view.Snapshot) bool {
 	now, listed := snap.Member(m.name)
 	return listed && (now.Status != view.StatusFailed || snap.Marks.Of(m.name).Since.After(m.lost))
@@ -37,9 +38,11 @@ type savedMembers []savedMember
 func (c *Cluster) saved() savedMembers {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.last
+	return c.lastRun
 }
 
+// newSavedMembers converts the members of a snapshot. It leaves out this agent, and members whose
+// address is invalid.
 func newSavedMembers(last snapshot.Previous, self string, now time.Time) savedMembers {
 	var list savedMembers
 	add := func(node snapshot.Node, status view.Status, lost time.Time) {
@@ -47,6 +50,7 @@ func newSavedMembers(last snapshot.Previous, self string, now time.Time) savedMe
 			list = append(list, savedMember{node.Name, addr, status, lost, last.TagsOf(node.Name)})
 		}
 	}
+
 	for _, node := range last.Alive {
 		add(node, view.StatusAlive, now)
 	}
@@ -63,12 +67,13 @@ func newSavedMembers(last snapshot.Previous, self string, now time.Time) savedMe
 	return list
 }
 
-// wait returns how long DNS waits for the members: ready.RejoinLimit from when the last of them was seen
-// alive. Members that left do not count. Nor do failed ones for a survivor.
+// wait returns how long DNS waits for the members: ready.RejoinLimit from when the last of them was
+// seen alive. Members that left do not count. For a survivor (see survived), failed members do not
+// count either.
 func (l savedMembers) wait(now time.Time, survivor bool) time.Duration {
-	wait := time.Duration(0)
+	var wait time.Duration
 	for _, m := range l {
-		if m.status == view.StatusAlive || m.status == view.StatusFailed && !survivor {
+		if m.status == view.StatusAlive || (m.status == view.StatusFailed && !survivor) {
 			wait = max(wait, m.lost.Add(ready.RejoinLimit).Sub(now))
 		}
 	}
@@ -85,8 +90,8 @@ func (l savedMembers) survived(isolated time.Time) bool {
 	return l.has(view.StatusFailed) && (!isolated.IsZero() || !l.has(view.StatusAlive))
 }
 
-// lastLost returns the member that has failed last. For one of two hosts it returns the zero value,
-// because that one is never isolated; see package trust.
+// lastLost returns the member that has failed last. In a cluster of two hosts it returns the zero
+// value, because such an agent never counts as isolated; see package trust.
 func (l savedMembers) lastLost() savedMember {
 	l = slices.DeleteFunc(slices.Clone(l), func(m savedMember) bool { return m.status == view.StatusLeft })
 	if len(l) < 2 {
@@ -101,6 +106,7 @@ func (l savedMembers) contacts() savedMembers {
 	list := slices.Clone(l)
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	sort.SliceStable(list, func(i, j int) bool { return list[j].lost.Before(list[i].lost) })
+
 	most := contact.Batch
 	for _, m := range list {
 		if m.status == view.StatusAlive {
@@ -110,8 +116,9 @@ func (l savedMembers) contacts() savedMembers {
 	return list[:min(len(list), most)]
 }
 
-// known lists the members that did not leave. They are forgotten as long after their failure as all
-// failed members. isolated is the first loss of an isolation that lasted until the restart, or zero.
+// known converts the members that did not leave for the trust tracker. Like all failed members,
+// they are forgotten timeout after their failure. isolated is the time of the first loss of an
+// isolation that lasted until the restart, or zero.
 func (l savedMembers) known(now, isolated time.Time, timeout time.Duration) []trust.Known {
 	var known []trust.Known
 	for _, m := range l {
@@ -144,8 +151,8 @@ func (l savedMembers) addrs() map[string]netip.AddrPort {
 	return addrs
 }
 
-// recall makes the members of the last run count as missing, and lists the failed ones.
-func (c *Cluster) recall() {
+// restoreSaved makes the members of the last run count as missing, and lists the failed ones.
+func (c *Cluster) restoreSaved() {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	now := time.Now()
@@ -157,23 +164,29 @@ func (c *Cluster) recall() {
 	}))
 }
 
-// planSaved begins the contacts with the members of the last run. If they are enough for a mass start,
-// it returns the turn for rejoin. Members that had left are searched for as long as other agents keep them.
+// planSaved adds the members of the last run to the contact plan. All are searched in the long
+// term, and some are contacted at once. Members that had left are searched only for as long as
+// other agents keep their tombstones.
+//
+// If there are enough members for a mass start, it returns a semaphore with which the contacts take
+// turns. Otherwise it returns nil.
 func (c *Cluster) planSaved() (turn chan struct{}) {
 	var contacts savedMembers
 	c.replan(func(p *contact.Plan) {
-		for _, m := range c.last {
+		for _, m := range c.lastRun {
 			if m.status == view.StatusLeft {
 				p.Search(m.name, m.addr, m.lost, c.cfg.TombstoneTimeout)
 			} else {
 				p.Search(m.name, m.addr, m.lost, contact.MaxAge)
 			}
 		}
-		contacts = c.last.contacts()
+
+		contacts = c.lastRun.contacts()
 		for _, m := range contacts {
 			p.Rejoin(m.name, m.addr)
 		}
 	})
+
 	if c.saved().has(view.StatusAlive) {
 		c.after(ready.RejoinLimit, c.failUnseen)
 	}
@@ -219,25 +232,33 @@ func (c *Cluster) recordFailed(members savedMembers) {
 	c.snapshot.Record(failed)
 }
 
-// listUnseen lists some members of the last run as failed if they are not back, so that the view has their instances.
+// listUnseen lists matching members of the last run as failed if they were alive and are not back,
+// so that the view has their instances. It does so only within ready.RejoinLimit of the start.
 func (c *Cluster) listUnseen(match func(name string) bool) {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	snap := c.view.Roster()
-	c.listFailed(slices.DeleteFunc(slices.Clone(c.saved()), func(m savedMember) bool {
-		_, listed := snap.Member(m.name)
-		return listed || m.status != view.StatusAlive || time.Since(m.lost) >= ready.RejoinLimit || !match(m.name)
-	}))
+
+	var unseen savedMembers
+	for _, m := range c.saved() {
+		if _, listed := snap.Member(m.name); listed || m.status != view.StatusAlive {
+			continue
+		}
+		if time.Since(m.lost) < ready.RejoinLimit && match(m.name) {
+			unseen = append(unseen, m)
+		}
+	}
+	c.listFailed(unseen)
 }
 
 // depart handles a member that left while this agent did not list it, such as the former name of
 // another host after a power cut. The member no longer counts as missing, and is not searched.
 func (c *Cluster) depart(name string, addr netip.AddrPort) {
 	c.replan(func(p *contact.Plan) {
-		if i := slices.IndexFunc(c.last, func(m savedMember) bool { return m.name == name }); i >= 0 {
-			c.last = slices.Clone(c.last)
-			c.last[i].status = view.StatusLeft
-			c.last[i].lost = time.Time{}
+		if i := slices.IndexFunc(c.lastRun, func(m savedMember) bool { return m.name == name }); i >= 0 {
+			c.lastRun = slices.Clone(c.lastRun)
+			c.lastRun[i].status = view.StatusLeft
+			c.lastRun[i].lost = time.Time{}
 		}
 		p.Forget(name)
 	})

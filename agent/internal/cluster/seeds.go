@@ -34,15 +34,15 @@ type seeds struct {
 	life    *life.Group
 	log     hclog.Logger
 	asked   atomic.Bool // a client has asked for a join
-	tried   atomic.Bool // a join of them has ended
+	tried   atomic.Bool // the first join of the seeds has ended
 
 	mu      sync.Mutex
-	silent  []string // have not answered since the start
-	answers int      // since the start
-	// unlisted has the lists (srv= and exec=) that no join has read yet, or not completely.
-	unlisted map[string]error
-	addrs    map[string][]netip.AddrPort // of the last lookup of each seed
-	results  map[netip.AddrPort]seedResult
+	silent  []string // the seeds that have not answered since the start
+	answers int      // the number of successful contacts since the start
+	// unreadLists has the lists (srv= and exec=) that no join has read yet, or not completely.
+	unreadLists map[string]error
+	addrs       map[string][]netip.AddrPort // of the last lookup of each seed
+	results     map[netip.AddrPort]seedResult
 }
 
 // seedResult is what an agent knows of one address of a seed.
@@ -57,13 +57,21 @@ func (r seedResult) refuses() bool { return errors.Is(r.err, gossip.ErrRefused) 
 const maxResults = 4096
 
 func newSeeds(cfg config.Config) *seeds {
-	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(cfg.StartJoin, cfg.RetryJoin))))
-	s := &seeds{all: all, silent: slices.Clone(all), unlisted: map[string]error{}, addrs: map[string][]netip.AddrPort{}}
-	s.results = map[netip.AddrPort]seedResult{}
-	s.started = time.Now()
+	all := slices.Concat(cfg.StartJoin, cfg.RetryJoin)
+	slices.Sort(all)
+	all = slices.Compact(all)
+
+	s := &seeds{
+		all:         all,
+		started:     time.Now(),
+		silent:      slices.Clone(all),
+		unreadLists: map[string]error{},
+		addrs:       map[string][]netip.AddrPort{},
+		results:     map[netip.AddrPort]seedResult{},
+	}
 	for _, text := range all {
 		if config.IsSeedList(text) {
-			s.unlisted[text] = nil
+			s.unreadLists[text] = nil
 		}
 	}
 	return s
@@ -88,23 +96,27 @@ func (s *seeds) note(addr netip.AddrPort, err error) {
 	if s.life.Err() != nil {
 		return
 	}
+
 	s.mu.Lock()
 	was := s.results[addr]
 	if len(s.results) >= maxResults {
 		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return !r.refuses() })
 	}
-	is := seedResult{was.answered || err == nil, err}
+	is := seedResult{answered: was.answered || err == nil, err: err}
 	s.results[addr] = is
 	s.mu.Unlock()
+
 	if is.refuses() && !was.refuses() {
-		s.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent", "addr", addr, "err", err)
+		s.log.Warn("a seed refuses this agent; compare the cluster name and the keys, then restart the agent",
+			"addr", addr, "err", err)
 	}
 	if is.refuses() != was.refuses() {
 		s.view.Reassess()
 	}
 }
 
-// joinTried is gossip.Config.Tried.
+// joinTried records the result of a join of addr, which is one address of the seed given. It is
+// gossip.Config.Tried.
 func (s *seeds) joinTried(given, addr string, err error) {
 	if err == nil {
 		s.reached(given)
@@ -121,15 +133,16 @@ func (s *seeds) answered() int {
 	return s.answers
 }
 
-// listed reports whether all lists have been read. Until then, an agent that has reached only itself
-// cannot know that it is the first member. err is why one of the given seeds could not be read.
-func (s *seeds) listed(given []string) (all bool, err error) {
+// listsRead reports whether all lists have been read. Until then, an agent that has reached only
+// itself cannot know that it is the first member. err is why one of the given seeds could not be
+// read.
+func (s *seeds) listsRead(given []string) (all bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, text := range given {
-		err = cmp.Or(err, s.unlisted[text])
+		err = cmp.Or(err, s.unreadLists[text])
 	}
-	return len(s.unlisted) == 0, err
+	return len(s.unreadLists) == 0, err
 }
 
 // isLiteral reports whether a seed is an IP address.
@@ -152,32 +165,41 @@ func (s *seeds) resolve(ctx context.Context, text string) ([]netip.AddrPort, err
 	return s.stream(ctx, text, func([]netip.AddrPort) {})
 }
 
-// stream is resolve, and also passes the addresses to found as they arrive.
-func (s *seeds) stream(ctx context.Context, text string, found func([]netip.AddrPort)) (addrs []netip.AddrPort, err error) {
-	err = seed.Resolver{
+// stream returns the current addresses of a seed, and also passes them to found as they arrive.
+func (s *seeds) stream(
+	ctx context.Context, text string, found func([]netip.AddrPort),
+) (addrs []netip.AddrPort, err error) {
+	resolver := seed.Resolver{
 		DNS:        s.place.DNS,
 		Port:       s.port(),
 		Configured: s.all,
-	}.Each(ctx, text, func(more []netip.AddrPort) {
+	}
+	err = resolver.Each(ctx, text, func(more []netip.AddrPort) {
 		addrs = append(addrs, more...)
-		s.remember(text, more, false) // before the join, whose result is about them
+		s.remember(text, more, addAddrs) // before the join, whose result is about them
 		found(more)
 	})
 	if len(addrs) > 0 {
-		s.remember(text, addrs, true)
+		s.remember(text, addrs, replaceAddrs)
 	}
 	return addrs, err
 }
 
-// remember adds addresses of a seed. With all, they replace the earlier ones.
-func (s *seeds) remember(text string, addrs []netip.AddrPort, all bool) {
+// Values for the last parameter of remember.
+const (
+	addAddrs     = false
+	replaceAddrs = true
+)
+
+// remember records addresses of a configured seed. They replace the earlier ones, or are added.
+func (s *seeds) remember(text string, addrs []netip.AddrPort, replace bool) {
 	if !slices.Contains(s.all, text) {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	addrs = slices.Clone(addrs)
-	if !all {
+	if !replace {
 		addrs = append(addrs, s.addrs[text]...)
 	}
 	slices.SortFunc(addrs, netip.AddrPort.Compare)
@@ -195,37 +217,47 @@ func (s *seeds) lastAddrs(text string) []netip.AddrPort {
 	return s.addrs[text]
 }
 
-// each yields the addresses of all seeds before the agent listens. Those without a lookup are first.
+// each is an iterator over the addresses of all seeds, which also works before the agent listens.
+// Seeds that are IP addresses come first, so a caller that stops early may need no lookup.
 func (s *seeds) each(yield func(netip.AddrPort) bool) {
 	resolver := seed.Resolver{DNS: s.place.DNS, Port: config.DefaultBindPort, Configured: s.all}
 	ctx, cancel := context.WithCancel(s.life)
 	defer cancel()
-	wanted := true
+
+	var literals, names []string
+	for _, text := range s.all {
+		if isLiteral(text) {
+			literals = append(literals, text)
+		} else {
+			names = append(names, text)
+		}
+	}
+
+	stopped := false
 	found := func(addrs []netip.AddrPort) {
 		for _, addr := range addrs {
-			wanted = wanted && yield(addr)
-			if !wanted {
+			if stopped {
+				return
+			}
+			if !yield(addr) {
+				stopped = true
 				cancel()
 			}
 		}
 	}
-	for _, literal := range []bool{true, false} {
-		for _, text := range s.all {
-			if isLiteral(text) != literal {
-				continue
-			}
-			err := resolver.Each(ctx, text, found)
-			if !wanted {
-				return
-			}
-			if err != nil {
-				s.log.Warn("cannot find the route to a seed", "err", err)
-			}
+	for _, text := range slices.Concat(literals, names) {
+		err := resolver.Each(ctx, text, found)
+		if stopped {
+			return
+		}
+		if err != nil {
+			s.log.Warn("cannot find the route to a seed", "err", err)
 		}
 	}
 }
 
-// peek is resolve for callers that cannot wait for a command, or must not start one.
+// peek looks a seed up like resolve, but never runs a command: for such a seed it returns the last
+// addresses. It is for callers that cannot wait for a command, or must not start one.
 func (s *seeds) peek(ctx context.Context, text string) []netip.AddrPort {
 	if !config.IsSeedCommand(text) {
 		addrs, _ := s.resolve(ctx, text)
@@ -234,27 +266,40 @@ func (s *seeds) peek(ctx context.Context, text string) []netip.AddrPort {
 	return s.lastAddrs(text)
 }
 
-// resolveForJoin is gossip.Config.Resolve.
+// peekOthers returns the result of peek without the addresses of this agent.
+func (s *seeds) peekOthers(ctx context.Context, text string) []netip.AddrPort {
+	addrs := slices.Clone(s.peek(ctx, text))
+	return slices.DeleteFunc(addrs, s.isOwn)
+}
+
+// resolveForJoin looks a seed up, and calls join with its addresses as they arrive. list tells join
+// whether the seed is a list (srv= or exec=). It is gossip.Config.Resolve.
 func (s *seeds) resolveForJoin(ctx context.Context, text string, join func(addrs []string, list bool)) error {
 	list := config.IsSeedList(text)
 	parsed, err := config.ParseSeed(text, 0)
-	if _, literal := parsed.Literal(); !list && (literal || err != nil) {
-		join([]string{text}, false) // memberlist reports wrong ones as in Serf
+	_, literal := parsed.Literal()
+	if !list && (literal || err != nil) {
+		// An IP address needs no lookup, and memberlist reports an invalid seed as in Serf.
+		join([]string{text}, list)
 		return nil
 	}
+
 	_, err = s.stream(ctx, text, func(found []netip.AddrPort) {
 		var addrs []string
 		for _, addr := range found {
+			// The form is node/ip:port, or ip:port if the seed names no node.
 			addrs = append(addrs, strings.TrimPrefix(parsed.Node+"/"+addr.String(), "/"))
 		}
 		join(addrs, list)
 	})
+
+	// Record whether a configured list could be read; see listsRead.
 	if list && slices.Contains(s.all, text) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.unlisted[text] = err
+		s.unreadLists[text] = err
 		if err == nil {
-			delete(s.unlisted, text)
+			delete(s.unreadLists, text)
 		} else if ctx.Err() == nil {
 			s.log.Warn("cannot list the seeds", "err", err)
 		}
@@ -275,18 +320,25 @@ func (s *seeds) stillSilent(ctx context.Context) []string {
 	s.mu.Lock()
 	silent := slices.Clone(s.silent)
 	s.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, silentLookup)
 	defer cancel()
 	members := s.view.Load().Members
-	return seedLabels(slices.DeleteFunc(silent, func(text string) bool {
+	var remaining []string
+	for _, text := range silent {
 		addrs := s.peek(ctx, text) // a name without an address is silent
-		return slices.ContainsFunc(members, func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) })
-	}))
+		atSeed := func(m *view.Member) bool { return slices.Contains(addrs, m.AddrPort()) }
+		if !slices.ContainsFunc(members, atSeed) {
+			remaining = append(remaining, text)
+		}
+	}
+	return seedLabels(remaining)
 }
 
 func (s *seeds) warnIfSilent() {
 	if silent := s.stillSilent(s.life); len(silent) > 0 && s.life.Err() == nil {
-		s.log.Warn("seeds have not answered and are not members; if they belong to a running cluster, this agent lacks its members and entries",
+		s.log.Warn("seeds have not answered and are not members; "+
+			"if they belong to a running cluster, this agent lacks its members and entries",
 			"seeds", silent)
 	}
 }
@@ -306,21 +358,30 @@ func (s *seeds) others() (addrs map[netip.AddrPort]bool, unknown bool) {
 	return addrs, unknown
 }
 
+// isOwn reports whether an address is one of this agent.
 func (s *seeds) isOwn(addr netip.AddrPort) bool {
 	own := s.place.Addrs
-	return addr == own.Bind || addr == own.Advertise || own.Bind.Addr().IsUnspecified() && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
+	if addr == own.Bind || addr == own.Advertise {
+		return true
+	}
+	listensEverywhere := own.Bind.Addr().IsUnspecified()
+	return listensEverywhere && addr.Addr().IsLoopback() && addr.Port() == own.Bind.Port()
 }
 
+// state classifies a seed for the contact plan. live has the addresses of the live members.
 func (s *seeds) state(text string, live map[netip.AddrPort]bool, invited bool) contact.SeedState {
-	// An address without a member is lost even if a member answers there: a virtual address can lead elsewhere at any time.
+	// An address without a member is lost even if a member answers there: a virtual address can
+	// lead elsewhere at any time.
 	addrs := s.lastAddrs(text)
-	lost := len(addrs) == 0 || slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !live[a] && !s.isOwn(a) })
+	lacksMember := func(a netip.AddrPort) bool { return !live[a] && !s.isOwn(a) }
+	lost := len(addrs) == 0 || slices.ContainsFunc(addrs, lacksMember)
+
 	switch {
 	case !lost && isLiteral(text):
 		return contact.SeedPresent
 	case !lost && len(live) != 1: // for an agent that is alone, the list may have lacked the cluster for a moment
 		return contact.SeedListed
-	case invited && !config.IsSeedCommand(text):
+	case invited && !config.IsSeedCommand(text): // it may be a rebuilt founder that knows no other host
 		return contact.SeedAwaited
 	}
 	return contact.SeedLost
@@ -342,6 +403,7 @@ func (s *seeds) refusal() error {
 	if !some { // as for most assessments of the view
 		return nil
 	}
+
 	live := liveAddrs(s.view.Roster())
 	for _, text := range s.all {
 		for _, addr := range s.lastAddrs(text) {
@@ -356,9 +418,12 @@ func (s *seeds) refusal() error {
 // gone reports whether there are seeds, and none is a live member or has answered the last contact.
 func (s *seeds) gone() bool {
 	live := liveAddrs(s.view.Roster())
-	return len(s.all) > 0 && !slices.ContainsFunc(s.all, func(text string) bool {
-		return slices.ContainsFunc(s.lastAddrs(text), func(addr netip.AddrPort) bool {
-			return live[addr] || s.isOwn(addr) || s.result(addr).err == nil
-		})
-	})
+	for _, text := range s.all {
+		for _, addr := range s.lastAddrs(text) {
+			if live[addr] || s.isOwn(addr) || s.result(addr).err == nil {
+				return false
+			}
+		}
+	}
+	return len(s.all) > 0
 }

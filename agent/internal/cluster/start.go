@@ -17,6 +17,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
+// eventTimes is the size of the buffer of user events, in Lamport times.
 const eventTimes = event.Times
 
 // Check validates what Open and Listen would use, without writing or listening.
@@ -31,10 +32,12 @@ func (c *Cluster) Check() error {
 	return err
 }
 
-// Open reads what the last run has saved, and constructs the rest. Nothing listens yet.
+// Open reads the tags and members that the last run has saved, and constructs the core and the
+// gossip layer. Nothing listens yet.
 func (c *Cluster) Open(place Place, hooks Hooks) error {
 	c.place = place
 	c.hooks = hooks
+
 	c.life.OnStop("tags", func(context.Context) error {
 		c.tags.Close()
 		return nil
@@ -45,6 +48,7 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	if err := c.chooseAddress(); err != nil {
 		return err
 	}
+
 	cfg, err := c.stateConfig()
 	if err != nil {
 		return err
@@ -68,19 +72,21 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 		Metric:        c.metricNames.record,
 		Log:           c.logs.Logger("serf"),
 	})
+
 	if err := c.restore(); err != nil {
 		return err
 	}
 	if c.cfg.ReplayOnJoin {
 		c.core.Post(state.Replay{})
 	}
+
 	if err := c.newGossip(); err != nil {
 		return err
 	}
 	c.keys.core = c.core
 	c.keys.gossip = c.gossip
 	c.eventRepair = &eventRepair{
-		schedule: antientropy.NewRepairer[hint](),
+		schedule: antientropy.NewRepairer[eventHint](),
 		cfg:      &c.cfg,
 		core:     c.core,
 		peers:    c.peers,
@@ -91,11 +97,13 @@ func (c *Cluster) Open(place Place, hooks Hooks) error {
 	return nil
 }
 
+// newGossip constructs the gossip layer, and connects its callbacks to the parts of the cluster.
 func (c *Cluster) newGossip() error {
 	meta, err := wire.EncodeTags(c.tags.Current(), uint8(c.cfg.Protocol))
 	if err != nil {
 		return err
 	}
+
 	ping := probeListener{trustTracker: c.trustTracker, probed: c.probed}
 	if c.coordinates != nil {
 		ping.Pinger = pinger{c.coordinates, c.logs.Logger("serf")}
@@ -109,13 +117,14 @@ func (c *Cluster) newGossip() error {
 		c.refusals.Dialed(to, err)
 	}
 	var recognize func(state.Contact) bool
-	if c.cfg.Cluster == "" { // every agent with the name and the key belongs to the cluster
+	if c.cfg.Cluster == "" { // with a cluster name, every agent that has it and the key is a member
 		recognize = c.recognize
 	}
 	var advertised string // "" is the bind address
 	if addr := c.place.Addrs.Advertise; addr.IsValid() {
 		advertised = addr.Addr().String()
 	}
+
 	c.gossip, err = gossip.New(gossip.Config{
 		Name:          c.cfg.NodeName,
 		BindAddr:      c.place.Addrs.Bind.Addr().String(),
@@ -154,26 +163,34 @@ func (c *Cluster) newGossip() error {
 }
 
 // Listen opens the gossip port and contacts the members of the last run. When it returns, the view
-// contains this agent. All handlers must be registered before. signal must not block.
-func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
-	c.store = signal
+// contains this agent. All handlers must be registered before. saved describes the key-value store
+// at the start. storeState returns its present state, and must not block.
+func (c *Cluster) Listen(saved SavedStore, storeState func() StoreState) error {
+	c.store = storeState
+
+	// With new seeds, the host may have moved to another cluster. The members of the last run are
+	// then withheld: they neither count as missing nor are contacted until the store has decided.
 	withheld := c.hasNewSeeds(saved)
 	if withheld {
 		c.core.Post(state.Withhold{Members: c.saved().addrs(), Stores: saved.IDs})
 		c.log.Info("the seeds have changed; contacting them before the members of the last run")
-		c.advance(func(s *ready.Search) { s.Withheld = true })
+		c.updateSearch(func(s *ready.Search) { s.Withheld = true })
 	} else {
-		c.recall()
+		c.restoreSaved()
 	}
+
+	// An agent whose last run was isolated, or had outlived all other members, answers again after
+	// a short wait, even if it finds no member.
 	if !withheld && c.saved().survived(c.isolatedSince) {
 		last := c.saved().lastLost()
-		c.advance(func(s *ready.Search) {
+		c.updateSearch(func(s *ready.Search) {
 			s.Resumed = time.Now()
 			s.LastLost = last.name
 			s.LostAt = last.lost
 		})
 		c.reassessAfter(ready.SurvivorWait)
 	}
+
 	c.life.OnStop("gossip", func(context.Context) error {
 		c.core.Stop()
 		defer c.peers.Stop() // stopping the network ends pending requests
@@ -182,14 +199,16 @@ func (c *Cluster) Listen(saved SavedStore, signal func() StoreState) error {
 	if err := c.gossip.Listen(); err != nil {
 		return err
 	}
+
 	c.startPeers()
 	c.core.Start(c.gossip)
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
-	c.life.Go(c.judgeLosses)
-	c.sendPrelude(saved.Prelude, withheld)
+	c.life.Go(c.decideHolds)
+	c.sendEarlyEntries(saved.Prelude, withheld) // before find lets the members know of this agent
 	c.life.Go(c.eventRepair.repairEvents)
 	c.life.Go(func() { c.find(withheld) })
+
 	if err := c.core.Sync(c.life); err != nil {
 		return err
 	}
@@ -204,6 +223,7 @@ func (c *Cluster) chooseAddress() error {
 	if addrs.Advertise.IsValid() || !addrs.Bind.Addr().IsUnspecified() || c.place.Transport != nil {
 		return nil
 	}
+
 	choice, err := advertise.Choose(c.seeds.each)
 	switch {
 	case err != nil:
@@ -226,11 +246,13 @@ func (c *Cluster) Address() netip.Addr {
 // intent. Every profile detects a dead member sooner.
 const quarantine = time.Minute
 
+// stateConfig returns the settings of the state machine, and an error if they are invalid.
 func (c *Cluster) stateConfig() (state.Config, error) {
 	gossipInterval, err := gossip.QueryInterval(c.cfg.Profile)
 	if err != nil {
 		return state.Config{}, err
 	}
+
 	cfg := state.DefaultConfig()
 	cfg.Protocol = uint8(c.cfg.Protocol)
 	cfg.Tags = c.tags.Current()
@@ -258,6 +280,7 @@ func (c *Cluster) emit(e event.Event) {
 	if c.snapshot != nil {
 		c.snapshot.Record(e)
 	}
+
 	switch e := e.(type) {
 	case *event.User:
 		c.eventRepair.schedule.Wake()
@@ -268,10 +291,13 @@ func (c *Cluster) emit(e event.Event) {
 			for _, m := range e.Members {
 				c.gossip.Admit(m.AddrPort())
 			}
-			if !c.gossip.InMassStart() { // its frequent digests find the differences
+			if !c.gossip.InMassStart() { // in a mass start, the frequent digests find the differences
 				c.entryRepair.Wake()
 			}
 		}
+
+		// A failed member that is reaped now was last seen reconnect_timeout ago. The plan takes
+		// over the search for it.
 		c.mu.Lock()
 		c.plan.Observe(e, time.Now().Add(-c.cfg.ReconnectTimeout))
 		c.mu.Unlock()
@@ -279,5 +305,6 @@ func (c *Cluster) emit(e event.Event) {
 			wake(c.replanned)
 		}
 	}
+
 	c.hooks.Emit(e)
 }

@@ -45,7 +45,11 @@ func (c *Cluster) Status() Status {
 func (c *Cluster) SerfStats() map[string]string {
 	var clocks state.Clocks
 	var counts state.Counts
-	c.core.Inspect(func(s *state.State) { clocks, counts = s.Clocks(), s.Counts() })
+	c.core.Inspect(func(s *state.State) {
+		clocks = s.Clocks()
+		counts = s.Counts()
+	})
+
 	depth := func(q state.Queue) string { return strconv.Itoa(c.gossip.QueueDepth(q)) }
 	stats := map[string]string{
 		"members":      strconv.Itoa(counts.Total()),
@@ -80,11 +84,13 @@ func (c *Cluster) Tester() *doctor.Tester {
 	}
 }
 
-// testQuery sends a member a query by gossip.
+// testQuery sends a query to a live member by gossip, and reports whether the member acknowledges
+// it. The answer is Unknown if the test cannot be carried out.
 func (c *Cluster) testQuery(ctx context.Context, name string) doctor.Answer {
 	if m, ok := c.view.Load().Member(name); !ok || m.Status != view.StatusAlive {
 		return doctor.Unknown
 	}
+
 	q, err := c.core.Query(ctx, state.Query{
 		Name:        wire.InternalPrefix + "ping",
 		Internal:    true,
@@ -96,6 +102,7 @@ func (c *Cluster) testQuery(ctx context.Context, name string) doctor.Answer {
 		return doctor.Unknown
 	}
 	defer q.Cancel()
+
 	for {
 		select {
 		case answer, open := <-q.Answers:

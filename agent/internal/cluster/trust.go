@@ -28,11 +28,12 @@ const (
 	calmTicksPerQuiet = 3
 )
 
-// trustTracker is the tracker of package trust with a lock and a clock.
+// trustTracker assesses how reliable the view is. It adds a lock and a clock to the pure tracker of
+// package trust.
 type trustTracker struct {
 	synced func() bool
-	// poll and judge wake pollMembers and judgeLosses after a new loss.
-	poll, judge chan struct{}
+	// poll and holds wake pollMembers and decideHolds after a new loss.
+	poll, holds chan struct{}
 
 	mu      sync.Mutex
 	tracker *trust.Tracker
@@ -48,7 +49,7 @@ func newTrustTracker(cfg config.Config, synced func() bool) *trustTracker {
 	return &trustTracker{
 		synced: synced,
 		poll:   make(chan struct{}, 1),
-		judge:  make(chan struct{}, 1),
+		holds:  make(chan struct{}, 1),
 		tracker: trust.New(trust.Config{
 			Damping:      damping,
 			Measured:     true,
@@ -64,9 +65,9 @@ func (j *trustTracker) Assess(members []*view.Member) view.Assessment {
 	defer j.mu.Unlock()
 	now := time.Now()
 	j.members = members
-	if j.tracker.Members(now, members) {
+	if newLoss := j.tracker.Members(now, members); newLoss {
 		wake(j.poll)
-		wake(j.judge)
+		wake(j.holds)
 	}
 	if j.heard != nil {
 		if at := j.heard(); !at.IsZero() {
@@ -83,7 +84,7 @@ func (j *trustTracker) with(f func(*trust.Tracker)) {
 	f(j.tracker)
 }
 
-func (j *trustTracker) doubt() (d trust.Doubt) {
+func (j *trustTracker) lossStatus() (d trust.Doubt) {
 	j.with(func(t *trust.Tracker) { d = t.Doubt() })
 	return d
 }
@@ -118,7 +119,7 @@ func (j *trustTracker) pruned(e *event.Member) {
 	}
 }
 
-// contact records a sign of life.
+// contact records a sign of life. name is the member that gave it, or "" if that is unknown.
 func (j *trustTracker) contact(name string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -176,42 +177,54 @@ func (w probeListener) PingComplete(node string, rtt time.Duration, payload []by
 	}
 }
 
-// watchTrust publishes the members again when the assessment changes.
+// watchTrust assesses the view at regular intervals, because time alone can change the result. It
+// also saves and logs when an isolation begins or ends. It runs until the cluster stops.
 func (c *Cluster) watchTrust() {
 	quiet := quietProbes * c.gossip.ProbeInterval()
 	c.trustTracker.mu.Lock()
 	c.trustTracker.tracker.Quiet(quiet)
 	c.trustTracker.heard = c.gossip.LastPacket
 	c.trustTracker.mu.Unlock()
+
 	tick := time.NewTicker(quiet / ticksPerQuiet)
 	defer tick.Stop()
 	isolated := false
-	saved := c.isolatedSince
+	savedSince := c.isolatedSince
 	for {
 		select {
 		case <-tick.C:
 		case <-c.life.Done():
 			return
 		}
+
 		c.trustTracker.tick(c.gossip.HealthScore())
 		c.view.Reassess()
 		snap := c.view.Roster()
 		confidence := snap.Confidence
+
 		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
 		if silent { // no pushes arrive; comparisons fetch the changes, or show that they cannot
 			c.entryRepair.Wake()
 		}
-		if silent || !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1 || len(snap.Marks.Suppressed()) > 0 {
+
+		// Tick less often while the view is healthy.
+		incomplete := !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1
+		if silent || incomplete || len(snap.Marks.Suppressed()) > 0 {
 			tick.Reset(quiet / ticksPerQuiet)
 		} else {
 			tick.Reset(quiet / calmTicksPerQuiet)
 		}
 		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(confidence.VisibleShare))
-		since := c.trustTracker.doubt().Since
-		if confidence.Synced && c.snapshot != nil && (since.IsZero() != saved.IsZero() || since.Before(saved)) {
+
+		// Save the start of an isolation for the next run. It is zero without an isolation.
+		since := c.trustTracker.lossStatus().Since
+		beganOrEnded := since.IsZero() != savedSince.IsZero()
+		needsSaving := beganOrEnded || since.Before(savedSince)
+		if needsSaving && confidence.Synced && c.snapshot != nil {
 			c.snapshot.RecordIsolation(since)
-			saved = since
+			savedSince = since
 		}
+
 		if confidence.Isolated == isolated {
 			continue
 		}
