@@ -23,7 +23,7 @@ type Choice struct {
 	Local bool
 }
 
-// host is what the choice depends on.
+// host has the addresses and routes on which the choice depends.
 type host struct {
 	private netip.Addr   // Serf's choice; invalid if there is none
 	bridged []netip.Addr // of bridges for containers and virtual machines
@@ -46,13 +46,17 @@ func Choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 	return h.choose(seeds)
 }
 
+// choose returns the address to announce. Its rules are in the order of preference.
 func (h host) choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 	if h.private.IsValid() && !slices.Contains(h.bridged, h.private) {
 		return Choice{Addr: h.private}, nil
 	}
+
+	// Use the route to a seed, preferably one that does not start at a bridge.
 	var byBridge netip.Addr
 	for seed := range seeds {
-		switch from := h.source(seed); {
+		from := h.source(seed)
+		switch {
 		case slices.Contains(h.bridged, from):
 			byBridge = from
 		case from.IsGlobalUnicast():
@@ -62,24 +66,29 @@ func (h host) choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 	if byBridge.IsValid() {
 		return Choice{Addr: byBridge, Reason: "the seeds are behind this bridge"}, nil
 	}
+
 	if i := slices.IndexFunc(h.others, netip.Addr.IsPrivate); i >= 0 {
 		return Choice{
 			Addr:   h.others[i],
 			Reason: "it is the first private address that is not of a bridge for containers",
 		}, nil
 	}
+
+	// Only public addresses and those of bridges are left.
 	const remedy = "name the address that peers can reach with -advertise"
 	switch {
 	case !h.private.IsValid():
 		return Choice{}, errors.New("no private IP address found; " + remedy)
 	case len(h.others) > 0 && !slices.ContainsFunc(h.others, netip.Addr.Is4):
-		return Choice{}, fmt.Errorf("this host has only IPv6, apart from %s of a bridge for containers, and no route to a seed; %s, such as %s",
+		return Choice{}, fmt.Errorf("this host has only IPv6, apart from %s of a bridge for containers, "+
+			"and no route to a seed; %s, such as %s",
 			h.private, remedy, h.others[0])
 	}
 	// A public address is never announced unasked, and the members may be containers.
 	return Choice{Addr: h.private, Local: true, Reason: "it belongs to a bridge for containers; " + remedy}, nil
 }
 
+// thisHost reads the addresses of this host, and sorts them into those of bridges and the others.
 func thisHost() (host, error) {
 	private, err := sockaddr.GetPrivateIP()
 	if err != nil {
@@ -87,6 +96,7 @@ func thisHost() (host, error) {
 	}
 	h := host{source: source}
 	h.private, _ = netip.ParseAddr(private)
+
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return host{}, err
@@ -95,8 +105,11 @@ func thisHost() (host, error) {
 		addrs, _ := ifi.Addrs() // an interface may be gone by now
 		for _, addr := range addrs {
 			prefix, err := netip.ParsePrefix(addr.String())
-			switch ip := prefix.Addr().Unmap(); {
-			case err != nil || !ip.IsGlobalUnicast():
+			ip := prefix.Addr().Unmap()
+			if err != nil || !ip.IsGlobalUnicast() {
+				continue
+			}
+			switch {
 			case bridge.MatchString(ifi.Name):
 				h.bridged = append(h.bridged, ip)
 			case ifi.Flags&net.FlagUp != 0 && ifi.Flags&net.FlagLoopback == 0:

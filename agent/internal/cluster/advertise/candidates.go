@@ -29,11 +29,13 @@ func LocalNetworks() (networks []netip.Prefix) {
 	for _, ifi := range interfaces {
 		addrs, _ := ifi.Addrs() // an interface may be gone by now
 		for _, addr := range addrs {
-			switch prefix, _ := netip.ParsePrefix(addr.String()); {
-			case !prefix.Addr().IsGlobalUnicast() || ifi.Flags&net.FlagLoopback != 0:
-			case bridge.MatchString(ifi.Name):
+			prefix, _ := netip.ParsePrefix(addr.String())
+			if !prefix.Addr().IsGlobalUnicast() || ifi.Flags&net.FlagLoopback != 0 {
+				continue
+			}
+			if bridge.MatchString(ifi.Name) {
 				networks = append(networks, prefix.Masked())
-			default:
+			} else {
 				networks = append(networks, netip.PrefixFrom(prefix.Addr(), prefix.Addr().BitLen()))
 			}
 		}
@@ -44,8 +46,8 @@ func LocalNetworks() (networks []netip.Prefix) {
 // Source returns the address from which this host sends to another one. It is invalid without a route.
 func Source(to netip.AddrPort) netip.Addr { return source(to) }
 
-// Templates returns, by the own IPv4 address of each interface, a value for the setting advertise that
-// follows this address.
+// Templates maps the main IPv4 address of each interface to a template for the setting advertise.
+// The template still selects that address when it changes.
 func Templates() (map[netip.Addr]string, error) {
 	interfaces, err := net.Interfaces()
 	templates := map[netip.Addr]string{}
@@ -58,9 +60,10 @@ func Templates() (map[netip.Addr]string, error) {
 	return templates, err
 }
 
-// template selects the first IPv4 address of an interface. Further ones may be floating addresses, which
-// move between hosts. So may a /32, unless the interface has no other: it comes first if it was added
-// before the lease of DHCP.
+// template returns the main IPv4 address of an interface, and a template that selects it. That is
+// the first address, because further ones may be floating addresses, which move between hosts. A
+// /32 may be a floating address too, and comes first if it was added before the lease of DHCP. So
+// it is chosen only if the interface has no other address.
 func template(name string, addrs []net.Addr) (own netip.Addr, text string) {
 	filter := ""
 	for _, addr := range addrs {
@@ -75,6 +78,8 @@ func template(name string, addrs []net.Addr) (own netip.Addr, text string) {
 		}
 		own = cmp.Or(own, prefix.Addr())
 	}
-	return own, fmt.Sprintf("{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | include `flags` `global unicast`%s | attr `address` }}",
-		regexp.QuoteMeta(name), filter)
+
+	const format = "{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4`" +
+		" | include `flags` `global unicast`%s | attr `address` }}"
+	return own, fmt.Sprintf(format, regexp.QuoteMeta(name), filter)
 }

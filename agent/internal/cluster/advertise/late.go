@@ -18,13 +18,13 @@ const lastTry = 16
 // Late notices that an agent has started before its network, as with slow DHCP, and has taken the
 // address of a bridge or a tunnel.
 type Late struct {
-	addr    netip.Addr
-	before  Addresses
+	addr    netip.Addr // the address in use
+	before  Addresses  // what the host had when the agent chose addr
 	seeds   iter.Seq[netip.AddrPort]
 	source  func(to netip.AddrPort) netip.Addr
-	fresh   Addresses
-	seen    uint // observations of fresh in a row
-	settled bool
+	fresh   Addresses // the usable addresses that the host has got since
+	seen    uint      // observations of fresh in a row
+	settled bool      // the agent keeps addr, whatever the host gets
 }
 
 // NewLate returns a Late for an address. before are the addresses of the host before that choice.
@@ -34,13 +34,17 @@ func NewLate(addr netip.Addr, before []net.Addr, seeds iter.Seq[netip.AddrPort])
 	return l
 }
 
-// Observe returns the address that the agent would have chosen if it had started later. joined means
-// that the agent had a live peer before now was read. choose is as for Watch.
+// Observe takes the addresses that the host has now, and reports whether the agent would have
+// chosen another one if it had started later. joined means that the agent had a live peer before
+// now was read. choose returns the address that a restart would use, or the zero value.
 func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (next netip.Addr, found bool) {
 	own, has := now[l.addr]
 	if l.settled || !has {
 		return netip.Addr{}, false
 	}
+
+	// Collect the new addresses. Bridges do not count, nor does a virtual address: a second one of
+	// the same family on the interface in use.
 	fresh := Addresses{}
 	for addr, name := range now {
 		_, old := l.before[addr]
@@ -54,13 +58,21 @@ func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (ne
 		l.seen = 0
 	}
 	l.seen++
+
 	if len(fresh) == 0 || l.seen > lastTry {
-		l.settled = joined // the address works, so a network that comes later must not stop the agent
-	} else if bits.OnesCount(l.seen) == 1 { // ever more rarely, because a choice can run commands
-		next = choose()
-		if fresh[next] != "" && l.leadsToCluster(next) {
-			return next, true
-		}
+		// With a peer, the address works, so a network that comes later must not stop the agent.
+		l.settled = joined
+		return netip.Addr{}, false
+	}
+
+	// Choose only at observations 1, 2, 4, 8 and 16, because a choice can run commands.
+	isPowerOfTwo := bits.OnesCount(l.seen) == 1
+	if !isPowerOfTwo {
+		return netip.Addr{}, false
+	}
+	next = choose()
+	if fresh[next] != "" && l.leadsToCluster(next) {
+		return next, true
 	}
 	return netip.Addr{}, false
 }

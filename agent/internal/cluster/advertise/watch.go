@@ -18,9 +18,11 @@ func HostAddresses(last Addresses) (Addresses, error) {
 	}
 	now := Addresses{}
 	now.add("", all)
-	if len(now) == len(last) && !slices.ContainsFunc(all, func(a net.Addr) bool { return last[ipOf(a)] == "" }) {
+	isNew := func(a net.Addr) bool { return last[ipOf(a)] == "" }
+	if len(now) == len(last) && !slices.ContainsFunc(all, isNew) {
 		return last, nil
 	}
+
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return nil, err
@@ -76,6 +78,7 @@ func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Add
 	if w.gone {
 		next = w.replacement(now, choose)
 	}
+
 	if next != w.next {
 		w.next = next
 		w.seen = 0
@@ -84,11 +87,12 @@ func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Add
 	return next, next.IsValid() && w.seen >= confirmations
 }
 
-// replacement tells a change from an outage. In an outage, a restart would choose the address of
-// another network, which the host had before. After a change, the same interface has another address,
-// or the chosen address is new.
+// replacement returns the address that has replaced the watched one, or the zero value if its
+// network only has an outage. In an outage, a restart would choose the address of another network,
+// which the host had before. After a change, the same interface has another address, or the chosen
+// one is new.
 func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr {
-	renumbered := false
+	renumbered := false // the interface of the watched address has another one
 	fresh := Addresses{}
 	for addr, name := range now {
 		if !addr.IsGlobalUnicast() || addr.Is4() != w.addr.Is4() {
@@ -102,9 +106,12 @@ func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr 
 	if !renumbered && len(fresh) == 0 {
 		return netip.Addr{}
 	}
+
 	next := choose()
-	_, local := now[next]
-	if _, isNew := fresh[next]; isNew || renumbered && local && next.IsGlobalUnicast() {
+	if _, isNew := fresh[next]; isNew {
+		return next
+	}
+	if _, local := now[next]; renumbered && local && next.IsGlobalUnicast() {
 		return next
 	}
 	return netip.Addr{}

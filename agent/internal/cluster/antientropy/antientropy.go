@@ -68,7 +68,7 @@ type Comparer struct {
 	EntriesDiffer func(member string)
 	// EventsDiffer is called if a member has other user events from one time up to another.
 	EventsDiffer func(member string, from, to lamport.Time)
-	// Answered is called for each answer, with whether the release of the member knows digests.
+	// Answered is called for each answer, with whether the version of the member knows digests.
 	Answered func(member string, knowsDigests bool)
 }
 
@@ -82,7 +82,8 @@ func (c *Comparer) Answer(_ string, body []byte, _ int) ([]byte, error) {
 	if !c.Core.Inspect(func(s *state.State) { d = s.Digest(request) }) {
 		return nil, peer.ErrStopped
 	}
-	d.Incarnations, d.Entries = c.Network.IncarnationSum(), c.Entries()
+	d.Incarnations = c.Network.IncarnationSum()
+	d.Entries = c.Entries()
 	return wire.EncodeDigest(d), nil
 }
 
@@ -92,7 +93,9 @@ func (c *Comparer) Run(ctx context.Context) {
 	t.Gossip, t.PushPull = c.Network.Intervals()
 	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	asked := map[string]bool{}
-	for took := time.Duration(0); ; {
+	var took time.Duration // the duration of the last round
+
+	for {
 		select {
 		case <-time.After(schedule.Pause(c.Network.Slowdown())):
 			if c.Network.InMassStart() {
@@ -110,17 +113,18 @@ func (c *Comparer) Run(ctx context.Context) {
 	}
 }
 
-// pick returns a random member to compare with, or nil. asked has those of the quick comparisons since
-// the last join. Each of these goes to another member, so that a small cluster has none left that
-// gossip about the join has missed.
+// pick returns a random member to compare with, or nil. After a join, each of the quick comparisons
+// goes to another member, so that they reach all members of a small cluster that gossip about the
+// join has missed. asked has the members that were picked since the join; pick updates it.
 func pick(snap *view.Snapshot, schedule *Schedule, asked map[string]bool) *view.Member {
 	if !schedule.joining() {
 		clear(asked)
 	}
+
 	all := schedule.IncludesSerf(time.Now())
 	eligible := func(m *view.Member) bool { return (all || m.RunsGossip()) && !asked[m.Name] }
 	picked := snap.RandomPeers(1, eligible)
-	if len(picked) == 0 {
+	if len(picked) == 0 { // all have been asked, so start again
 		clear(asked)
 		picked = snap.RandomPeers(1, eligible)
 	}
@@ -138,28 +142,43 @@ func (c *Comparer) round(ctx context.Context, schedule *Schedule, asked map[stri
 		schedule.Skipped()
 		return
 	}
+
 	var (
 		request wire.DigestRequest
 		members int
 		hash    uint64
 	)
-	if !c.Core.Inspect(func(s *state.State) {
-		request, members, hash = s.DigestRequest(), s.Counts().Live(), s.MembersHash()
-	}) {
+	running := c.Core.Inspect(func(s *state.State) {
+		request = s.DigestRequest()
+		members = s.Counts().Live()
+		hash = s.MembersHash()
+	})
+	if !running {
 		return
 	}
+
 	incarnations := c.Network.IncarnationSum()
 	result, answered := c.compare(ctx, m.Name, request, incarnations, schedule.joining())
-	if ctx.Err() == nil && schedule.Compared(time.Now(), result, members, hash+uint64(incarnations)) {
-		if answered && result == MembersDiffer && schedule.joining() && c.exchangeDifference(ctx, m, members) {
+	if ctx.Err() != nil {
+		return
+	}
+	needsExchange := schedule.Compared(time.Now(), result, members, hash+uint64(incarnations))
+	if !needsExchange {
+		return
+	}
+
+	// After a join, first try to exchange only the members that differ.
+	if answered && result == MembersDiffer && schedule.joining() {
+		if done := c.exchangeDifference(ctx, m, members); done {
 			return
 		}
-		metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
-		exchange := c.Network.Exchange
-		if answered {
-			exchange = c.Network.ExchangeAnswered
-		}
-		exchange(m.Name, m.AddrPort().String())
+	}
+
+	metrics.IncrCounter([]string{"gossip", "state", "exchanges"}, 1)
+	if answered { // a member that has just answered needs no check that it is of this cluster
+		c.Network.ExchangeAnswered(m.Name, m.AddrPort().String())
+	} else {
+		c.Network.Exchange(m.Name, m.AddrPort().String())
 	}
 }
 
@@ -172,12 +191,13 @@ const (
 	differenceWait = 8
 )
 
-// exchangeDifference reports whether it has replaced an exchange of state. A member that is too busy to
-// answer would be so for its whole state, too.
+// exchangeDifference exchanges only the members that differ, if the cluster is large. It reports
+// whether the full exchange of state can be skipped.
 func (c *Comparer) exchangeDifference(ctx context.Context, m *view.Member, members int) bool {
 	if members <= largeCluster {
 		return false
 	}
+
 	summary := c.Network.Summary()
 	reply, err := c.Peers.Ask(ctx, m.Name, peer.KindMembers, summary, peer.Options{
 		Tries:          1,
@@ -186,12 +206,20 @@ func (c *Comparer) exchangeDifference(ctx context.Context, m *view.Member, membe
 		AnswerByStream: true,
 		Length:         len(summary) + differenceRoom, // a token for a longer answer would need two more connections
 	})
-	return errors.Is(err, peer.ErrNoAnswer) || err == nil && c.Network.MergeDifference(m.AddrPort().String(), reply.Body)
+	if errors.Is(err, peer.ErrNoAnswer) { // the member would be too busy for its whole state, too
+		return true
+	}
+	if err != nil {
+		return false
+	}
+	return c.Network.MergeDifference(m.AddrPort().String(), reply.Body)
 }
 
-// CatchUp exchanges state with a member, unless both have the same live members.
+// CatchUp exchanges state with a member, unless both have the same live members. It does nothing if
+// the version of the member has no digests.
 func (c *Comparer) CatchUp(ctx context.Context, member string) error {
-	reply, err := c.Peers.Call(ctx, member, c.Kind, wire.EncodeDigest(wire.DigestRequest{}), peer.Options{Wait: catchUpWait})
+	request := wire.EncodeDigest(wire.DigestRequest{})
+	reply, err := c.Peers.Call(ctx, member, c.Kind, request, peer.Options{Wait: catchUpWait})
 	if lacksDigests(reply, err) {
 		return nil
 	}
@@ -202,6 +230,7 @@ func (c *Comparer) CatchUp(ctx context.Context, member string) error {
 	if err != nil {
 		return err
 	}
+
 	equal := true
 	c.Core.Inspect(func(s *state.State) { equal = s.MembersHash() == d.Members })
 	if m, ok := c.View.Roster().Member(member); ok && !equal {
@@ -213,11 +242,20 @@ func (c *Comparer) CatchUp(ctx context.Context, member string) error {
 // catchUpWait is the time for each attempt to get the digest for CatchUp.
 const catchUpWait = 100 * time.Millisecond
 
-func (c *Comparer) compare(ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool) (_ Result, answered bool) {
+// compare asks a member for its digest, and compares it with the state of this agent. It reports
+// different entries and events through the callbacks, and returns the result for the schedule.
+// incarnations is this agent's IncarnationSum, and joining means that it has joined recently.
+// answered is true for any answer, also from a version without digests.
+func (c *Comparer) compare(
+	ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool,
+) (_ Result, answered bool) {
+	// Unlike Ask, Call tries TCP if UDP brings no answer. That is useless just after a join, when a
+	// silent member has probably not heard of this agent yet.
 	ask := c.Peers.Call
-	if joining { // a silent member has probably not heard of this agent yet
+	if joining {
 		ask = c.Peers.Ask
 	}
+
 	body := wire.EncodeDigest(request)
 	reply, err := ask(ctx, member, c.Kind, body, peer.Options{
 		Tries:  1,
@@ -225,9 +263,10 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 		Length: wire.PeerOverhead + len(member) + len(body), // a digest is shorter than its request
 	})
 	if err == nil || lacksDigests(reply, err) {
-		c.Answered(member, err == nil)
+		knowsDigests := err == nil
+		c.Answered(member, knowsDigests)
 	}
-	if errors.Is(err, peer.ErrNoAnswer) {
+	if errors.Is(err, peer.ErrNoAnswer) { // perhaps the member does not know this agent
 		return MembersDiffer, false
 	}
 	if err != nil {
@@ -237,12 +276,15 @@ func (c *Comparer) compare(ctx context.Context, member string, request wire.Dige
 	if err != nil {
 		return Unsupported, true
 	}
+
 	c.Core.Post(state.RemoteClocks{Member: d.LTime, Event: d.EventLTime, Query: d.QueryLTime})
 	var diff state.Difference
-	if !c.Core.Inspect(func(s *state.State) { diff = s.Compare(d) }) {
+	running := c.Core.Inspect(func(s *state.State) { diff = s.Compare(d) })
+	if !running {
 		return Equal, true
 	}
-	if d.Entries != c.Entries() || reply.NoUDP {
+
+	if d.Entries != c.Entries() || reply.NoUDP { // without UDP, pushed entries may not arrive
 		c.EntriesDiffer(member)
 	}
 	if diff.Events {

@@ -46,27 +46,32 @@ func (r *Repairer[H]) Differs(hint H) {
 	}
 }
 
-// fastPace is a pace that no change shortens. A burst of changes then does not wake the goroutine.
+// fastPace is so short that no change shortens it further. At this pace, a burst of changes need
+// not wake the goroutine.
 const fastPace = 500 * time.Millisecond
 
-// Run compares until ctx ends.
+// Run calls data.Round at the pace that data asks for, and data.Repair for each reported
+// difference, until ctx ends.
 func (r *Repairer[H]) Run(ctx context.Context, data Data[H]) {
 	var (
-		due     <-chan time.Time
-		pace    time.Duration
-		changed bool
+		due     <-chan time.Time // fires for the next round; nil if none is planned
+		pace    time.Duration    // the pace with which that round was planned
+		changed bool             // Wake was called since the last call of Pace
 	)
 	for ctx.Err() == nil {
-		// A stream of changes must not postpone a round. The jitter keeps apart the members, which all
-		// receive a change at the same time.
-		if next := data.Pace(changed); next > 0 && (due == nil || next < pace) {
+		// A planned round is replaced only for a faster pace, so that a stream of changes cannot
+		// postpone it. The jitter keeps apart the members, which all receive a change at the same
+		// time.
+		next := data.Pace(changed)
+		if next > 0 && (due == nil || next < pace) {
 			pace = next
 			due = time.After(next/2 + rand.N(next))
 		}
 		changed = false
+
 		wake := r.changed
 		if due != nil && pace <= fastPace {
-			wake = nil
+			wake = nil // ignore changes until the round, which is due soon
 		}
 		select {
 		case <-wake:

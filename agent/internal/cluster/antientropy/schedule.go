@@ -79,6 +79,7 @@ func (s *Schedule) MassStart(took time.Duration) {
 	s.budget = rate.Bucket{Burst: burst}
 }
 
+// joining reports whether the pauses are still shortened by a join or a mass start.
 func (s *Schedule) joining() bool { return s.pause < idlePause }
 
 // Pause returns the time until the next comparison. It is random, to spread the load. Short pauses
@@ -109,21 +110,32 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 	s.budget.PerSecond = 1 / interval.Seconds()
 	allowed := s.budget.Wait(now, 1) == 0
 	changed := hash != s.hash
+
 	switch {
 	case !allowed:
+	// The budget of early exchanges is used up.
 	case s.joining():
-		exchange = r == MembersDiffer || r == Unsupported && changed
+		// After a join, each difference causes an exchange. If the peer has no digests, a change
+		// of this agent's own members counts as a difference.
+		exchange = r == MembersDiffer || (r == Unsupported && changed)
 	default:
+		// The members differ twice in a row, and gossip has brought no change in between.
 		exchange = r == MembersDiffer && s.differ && !changed
 	}
+
+	// The pauses stay short only while exchanges repair known differences.
 	if !exchange || r == Unsupported {
 		s.pause = min(2*s.pause, idlePause)
 	}
+
+	// When Serf would exchange state, any result but Equal causes an exchange, whatever the budget.
+	// A digest does not cover everything, so equal ones cause one too, on average once in full.
 	if !now.Before(s.due) {
 		full := max(fullMinimum, time.Duration(members)*fullPerMember)
 		exchange = r != Equal || s.rand.Int64N(int64(full)) < int64(interval)
-		s.due = now.Add(interval - now.Sub(s.due)%interval)
+		s.due = now.Add(interval - now.Sub(s.due)%interval) // the next multiple of the interval
 	}
+
 	if exchange {
 		s.budget.Drain(now, 1)
 	}

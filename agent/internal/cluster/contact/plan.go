@@ -34,21 +34,27 @@ const (
 	// may have just restarted too, and know no other member.
 	Batch = 8
 
-	// shortPause is the longest pause of an agent that is not ready, and of the first shortAttempts. A seed
-	// that returns without its members gives wrong answers until it is found, and most return soon.
-	shortPause, shortAttempts = 5 * time.Second, 62
+	// shortPause is the longest pause between attempts at a seed while the agent is not ready, and
+	// during the first shortAttempts. A seed that returns without its members gives wrong answers
+	// until it is found, and most return soon.
+	shortPause    = 5 * time.Second
+	shortAttempts = 62
 	// seedShare is how many members make each attempt at a lost seed. In a larger cluster they are
 	// chosen at random, and one attempt in 3,000 then has no member.
 	seedShare = 8
 	// maxSeeds limits the seeds that are contacted again. The first ones are those of the settings.
 	maxSeeds = 256
 
-	// maxTurn is the time between two turns at lost members, in which an agent makes at most one attempt.
-	// An agent without live members contacts a Batch in each, and doubles its pause up to maxAlone.
-	maxTurn, maxAlone = 10 * time.Second, 30 * time.Second
-	absenceShare      = 64 // the interval of a lost member is this fraction of its absence
-	maxGap            = 6 * time.Hour
-	refusedGap        = time.Hour // of a member that has another cluster name or key
+	// Lost members are contacted in turns. maxTurn is the time between two turns, in each of which
+	// an agent makes at most one attempt.
+	maxTurn = 10 * time.Second
+	// An agent without live members contacts a Batch in each turn, and doubles its pause up to
+	// maxAlone.
+	maxAlone = 30 * time.Second
+
+	absenceShare = 64            // the interval of a lost member is this fraction of its absence
+	maxGap       = 6 * time.Hour // the longest interval of a lost member
+	refusedGap   = time.Hour     // the shortest interval of a member that has another cluster name or key
 	// MaxAge is how long a member that has not left is searched.
 	MaxAge = 30 * 24 * time.Hour
 	// If there are more lost members than maxLost, the one lost first is dropped.
@@ -66,19 +72,19 @@ const (
 	Lost
 )
 
-// Row is one address, or for Retry all seeds.
+// Row is a target of contacts: one seed or member, or for Retry all seeds together.
 type Row struct {
 	Source   Source
 	Names    []string       // the seeds as they are configured, or the name of the member
 	Addr     netip.AddrPort // of a member
 	Failures int            // Retry: those that count for retry_max_attempts, one in each RetryInterval
 
-	since    time.Time // the last attempt; Lost: the last sign of life
-	until    time.Time // Retry: the end of the pause; Lost: of the search
-	attempts int       // Lost: the turn of the last one
-	running  int
-	refused  bool
-	state    SeedState
+	since    time.Time // the start of the last attempt; for Lost, the last sign of life
+	until    time.Time // for Retry, the end of the pause; for Lost, the end of the search
+	attempts int       // the number of attempts; for Lost, Plan.turns at the last attempt
+	running  int       // the number of contacts in progress
+	refused  bool      // at the last contact, the peer had another cluster name or key
+	state    SeedState // only for Seed
 }
 
 // SeedState is what an agent knows of the addresses of a seed.
@@ -105,14 +111,14 @@ type Plan struct {
 	HealInterval  time.Duration // with 0, there is no row of Seed or Lost
 	Rand          *rand.Rand
 
-	rows    []*Row
-	counted time.Time // the last of Row.Failures
-	turn    time.Time // the next one at lost members; zero if none is planned
-	turns   int
-	alone   int // turns in a row without other live members
+	rows       []*Row
+	counted    time.Time // when Row.Failures was last increased
+	nextTurn   time.Time // when the next turn at lost members is due; zero if none is planned
+	turns      int       // the number of turns so far
+	turnsAlone int       // turns in a row without other live members
 }
 
-func (p *Plan) of(source Source) (rows []*Row) {
+func (p *Plan) rowsOf(source Source) (rows []*Row) {
 	for _, r := range p.rows {
 		if r.Source == source {
 			rows = append(rows, r)
@@ -127,9 +133,9 @@ func (p *Plan) drop(source Source, match func(*Row) bool) {
 
 func busy(r *Row) bool { return r.running > 0 }
 
-// earliest ignores zero times.
+// earliest returns the earlier of two times. It ignores a time that is zero.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
@@ -138,10 +144,15 @@ func earliest(a, b time.Time) time.Time {
 // Retry adds seeds that have not answered yet.
 func (p *Plan) Retry(seeds []string) { p.rows = append(p.rows, &Row{Source: Retry, Names: seeds}) }
 
-// Keep adds seeds that should be members.
+// Keep adds seeds that should be members, so that they are contacted again whenever they are not.
 func (p *Plan) Keep(seeds []string) {
+	if p.HealInterval <= 0 {
+		return
+	}
 	for _, text := range seeds {
-		if kept := p.of(Seed); p.HealInterval > 0 && len(kept) < maxSeeds && !slices.ContainsFunc(kept, func(r *Row) bool { return r.Names[0] == text }) {
+		kept := p.rowsOf(Seed)
+		isSame := func(r *Row) bool { return r.Names[0] == text }
+		if len(kept) < maxSeeds && !slices.ContainsFunc(kept, isSame) {
 			p.rows = append(p.rows, &Row{Source: Seed, Names: []string{text}})
 		}
 	}
@@ -157,15 +168,17 @@ func (p *Plan) Rejoining() bool {
 	return slices.ContainsFunc(p.rows, func(r *Row) bool { return r.Source == Saved })
 }
 
-// Search adds a member that was last alive at a time. It is contacted for limit from then.
+// Search adds a lost member that was last alive at seen. It is contacted until limit has passed
+// since then.
 func (p *Plan) Search(name string, addr netip.AddrPort, seen time.Time, limit time.Duration) {
 	p.Forget(name)
 	if p.HealInterval == 0 {
 		return
 	}
 	p.rows = append(p.rows, &Row{Source: Lost, Names: []string{name}, Addr: addr, since: seen, until: seen.Add(limit)})
-	if lost := p.of(Lost); len(lost) > maxLost {
-		p.Forget(slices.MinFunc(lost, func(a, b *Row) int { return a.since.Compare(b.since) }).Names[0])
+	if lost := p.rowsOf(Lost); len(lost) > maxLost {
+		oldest := slices.MinFunc(lost, func(a, b *Row) int { return a.since.Compare(b.since) })
+		p.Forget(oldest.Names[0])
 	}
 }
 
@@ -193,6 +206,8 @@ func (p *Plan) Observe(e *event.Member, seen time.Time) {
 // or the facts, and at next unless that is zero.
 func (p *Plan) Due(now time.Time, f Facts) (due []*Row, next time.Time) {
 	alive := f.Members.Count(view.StatusAlive) + f.Members.Count(view.StatusLeaving)
+
+	// Each row of seeds has its own timer.
 	for _, r := range p.rows {
 		switch {
 		case r.Source == Seed:
@@ -201,29 +216,37 @@ func (p *Plan) Due(now time.Time, f Facts) (due []*Row, next time.Time) {
 			if contact {
 				due = append(due, r)
 			}
-		case r.Source != Retry || busy(r):
-		case now.Before(r.until):
-			next = earliest(next, r.until)
-		default:
-			due = append(due, r)
-			r.since = now
+		case r.Source == Retry && !busy(r):
+			if now.Before(r.until) {
+				next = earliest(next, r.until)
+			} else {
+				due = append(due, r)
+				r.since = now
+			}
 		}
 	}
-	saved := p.of(Saved)
+
+	// The next batch of saved members begins when the last one has ended.
+	saved := p.rowsOf(Saved)
 	if !slices.ContainsFunc(saved, busy) {
 		due = append(due, saved[:min(len(saved), Batch)]...)
 	}
-	if alive > 1 || len(saved) == 0 { // until then, the lost members are the saved ones
+
+	// Saved members also have a row as lost ones. These rows wait until the agent has found a
+	// member, or has tried all saved ones.
+	if alive > 1 || len(saved) == 0 {
 		due = append(due, p.lostTurn(now, f.Members, alive)...)
-		next = earliest(next, p.turn)
+		next = earliest(next, p.nextTurn)
 	}
+
 	for _, r := range due {
 		r.running++
 	}
 	return due, next
 }
 
-// seedTurn reports whether to contact a seed now, and when to ask again.
+// seedTurn reports whether to contact a seed now, and when to ask again. alive is the number of
+// live members, which share the attempts.
 func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool, next time.Time) {
 	ready := f.Members.Confidence.Synced
 	if state := f.Seed(r.Names[0]); state != r.state {
@@ -234,25 +257,37 @@ func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool
 	if r.state == SeedPresent {
 		return false, time.Time{}
 	}
-	pause := func() time.Duration { return p.HealInterval }
-	share := 1
-	if r.state != SeedListed {
-		share = seedShare
-		pause = func() time.Duration {
-			return seedPause(r.attempts, min(p.RetryInterval, p.HealInterval), ready && r.state != SeedAwaited)
+
+	if now.Sub(r.since) >= p.seedInterval(r, ready) {
+		r.attempts++
+		r.since = now
+		switch {
+		case r.state == SeedListed: // on average, one member looks for new addresses
+			contact = p.Rand.IntN(max(alive, 1)) == 0
+		case ready: // on average, seedShare members contact a lost seed
+			contact = p.Rand.IntN(max(alive, 1)) < seedShare
+		default: // an agent that is not ready makes every attempt
+			contact = true
 		}
 	}
-	if now.Sub(r.since) >= pause() {
-		r.attempts = r.attempts + 1
-		r.since = now
-		contact = r.state != SeedListed && !ready || p.Rand.IntN(max(alive, 1)) < share
-	}
-	return contact && r.running < 2, r.since.Add(pause()) // a command can take longer than a pause
+
+	// A seed command can take longer than a pause. At most two contacts run at a time.
+	return contact && r.running < 2, r.since.Add(p.seedInterval(r, ready))
 }
 
-// seedPause returns the time from the start of one attempt at a seed to the next.
-func seedPause(attempts int, limit time.Duration, ready bool) time.Duration {
-	if !ready || attempts < shortAttempts {
+// seedInterval returns the time between two attempts at a row of Seed.
+func (p *Plan) seedInterval(r *Row, ready bool) time.Duration {
+	if r.state == SeedListed {
+		return p.HealInterval
+	}
+	maySlowDown := ready && r.state != SeedAwaited
+	return seedPause(r.attempts, min(p.RetryInterval, p.HealInterval), maySlowDown)
+}
+
+// seedPause returns the time from the start of one attempt at a seed to the next. It doubles from
+// one second up to shortPause. With maySlowDown, it becomes limit after shortAttempts.
+func seedPause(attempts int, limit time.Duration, maySlowDown bool) time.Duration {
+	if !maySlowDown || attempts < shortAttempts {
 		limit = min(limit, shortPause)
 	}
 	if attempts > 10 {
@@ -261,58 +296,76 @@ func seedPause(attempts int, limit time.Duration, ready bool) time.Duration {
 	return min(time.Second<<attempts, limit)
 }
 
-// lostTurn returns the lost members to contact now, and plans the next turn once these contacts have ended.
+// lostTurn returns the lost members to contact now, if a turn is due. While no such contact is
+// running, it also plans the next turn. alive counts the live members, including this agent.
 func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row {
 	p.drop(Lost, func(r *Row) bool { return now.After(r.until) })
-	lost := p.of(Lost)
-	turn := min(maxTurn, p.HealInterval)
+	lost := p.rowsOf(Lost)
+	interval := min(maxTurn, p.HealInterval)
 	if alive > 1 {
-		p.alone = 0
+		p.turnsAlone = 0
 	}
 	if len(lost) == 0 || slices.ContainsFunc(lost, busy) {
-		p.turn = time.Time{}
+		p.nextTurn = time.Time{}
 		return nil
 	}
+
 	var due []*Row
-	if !p.turn.IsZero() && !now.Before(p.turn) {
-		p.turn = time.Time{}
-		p.turns = p.turns + 1
-		// The state machine contacts failed members, but those of the last run may be starting, too.
+	turnIsDue := !p.nextTurn.IsZero() && !now.Before(p.nextTurn)
+	if turnIsDue {
+		p.nextTurn = time.Time{}
+		p.turns++
+
+		// Skip listed members, because the state machine contacts those that have failed. The
+		// exception is a failed member of the last run, which may be starting too.
 		lost = slices.DeleteFunc(lost, func(r *Row) bool {
 			m, listed := members.Member(r.Names[0])
-			return listed && (!m.Restored() || m.Status != view.StatusFailed)
+			if !listed {
+				return false
+			}
+			mayBeStarting := m.Restored() && m.Status == view.StatusFailed
+			return !mayBeStarting
 		})
 		if alive <= 1 {
 			due = p.batch(lost)
-			p.alone = p.alone + 1
+			p.turnsAlone++
 		} else {
-			due = p.share(now, lost, turn, alive)
+			due = p.share(now, lost, interval, alive)
 		}
 	}
 	for _, r := range due {
 		r.attempts = p.turns
 	}
-	if p.turn.IsZero() && len(due) == 0 {
+
+	// Plan the next turn, with jitter. If contacts begin now, the call after their end plans it.
+	if p.nextTurn.IsZero() && len(due) == 0 {
 		if alive <= 1 {
-			turn = min(time.Second<<min(p.alone, 10), maxAlone)
+			interval = min(time.Second<<min(p.turnsAlone, 10), maxAlone)
 		}
-		p.turn = now.Add(turn/2 + time.Duration(p.Rand.Int64N(int64(turn))))
+		p.nextTurn = now.Add(interval/2 + time.Duration(p.Rand.Int64N(int64(interval))))
 	}
 	return due
 }
 
-// batch returns the members whose last attempt is longest ago. Those that refuse get one in refusedGap.
+// batch returns the Batch of members whose last attempt is longest ago. Members that refuse this
+// agent take part about once in refusedGap.
 func (p *Plan) batch(lost []*Row) []*Row {
-	lost = slices.DeleteFunc(lost, func(r *Row) bool {
-		return r.refused && p.Rand.Float64() >= float64(maxAlone)/float64(refusedGap)
-	})
-	p.Rand.Shuffle(len(lost), func(i, j int) { lost[i], lost[j] = lost[j], lost[i] })
-	slices.SortStableFunc(lost, func(a, b *Row) int { return cmp.Compare(a.attempts, b.attempts) })
-	return lost[:min(len(lost), Batch)]
+	var candidates []*Row
+	for _, r := range lost {
+		if !r.refused || p.Rand.Float64() < float64(maxAlone)/float64(refusedGap) {
+			candidates = append(candidates, r)
+		}
+	}
+
+	p.Rand.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
+	slices.SortStableFunc(candidates, func(a, b *Row) int { return cmp.Compare(a.attempts, b.attempts) })
+	return candidates[:min(len(candidates), Batch)]
 }
 
-// share returns at most one member, so that all live members together contact each once in its interval.
+// share returns this agent's share of the attempts of one turn: at most one random lost member. The
+// chances are such that all live members together contact each lost one once in its interval.
 func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) []*Row {
+	// A rate is how many attempts a member should get from the whole cluster in one turn.
 	rates := make([]float64, len(lost))
 	sum := 0.0
 	for i, r := range lost {
@@ -323,6 +376,9 @@ func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) 
 		rates[i] = float64(turn) / float64(gap)
 		sum += rates[i]
 	}
+
+	// Pick each member with the probability rate/alive, or rate/sum if these would add up to over
+	// 1.
 	x := p.Rand.Float64() * max(sum, float64(alive))
 	for i := range lost {
 		x -= rates[i]
@@ -334,28 +390,39 @@ func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) 
 }
 
 // Done records the end of a contact. refused means that the peer has another cluster name or key. It
-// reports whether a failure is news: the first refusal of a lost member, or one more of Row.Failures.
-func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (news bool) {
-	news = refused && !r.refused
+// reports whether the failure is new: the first refusal of a lost member, or a failure of Retry
+// that has increased Row.Failures.
+func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (newFailure bool) {
+	newFailure = refused && !r.refused
 	r.refused = refused
 	r.running--
+
 	switch {
 	case r.Source == Saved:
-		p.drop(Saved, func(other *Row) bool { return other == r || answered && !busy(other) })
+		// A saved member is tried once. After an answer, those that still wait are not needed.
+		p.drop(Saved, func(other *Row) bool { return other == r || (answered && !busy(other)) })
 	case r.Source == Retry && answered:
+		// The join is complete. From now on, each seed has a row of its own.
 		p.drop(Retry, func(*Row) bool { return true })
 		p.Keep(r.Names)
 	case r.Source == Retry:
-		news = r.since.Sub(p.counted) >= p.RetryInterval
-		if news {
-			r.Failures = r.Failures + 1
+		// Attempts can be more frequent than RetryInterval, but only one in each interval counts.
+		newFailure = r.since.Sub(p.counted) >= p.RetryInterval
+		if newFailure {
+			r.Failures++
 			p.counted = now
 		}
-		r.until = earliest(r.since.Add(seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)), p.counted.Add(p.RetryInterval))
-		if rest := now.Add(now.Sub(r.since)); f.MassStart && rest.After(r.until) {
-			r.until = rest // a busy seed still works on the attempt that has timed out
+
+		pause := seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)
+		r.until = earliest(r.since.Add(pause), p.counted.Add(p.RetryInterval))
+
+		// In a mass start, a busy seed still works on the attempt that has timed out. So wait at
+		// least as long as that attempt took.
+		took := now.Sub(r.since)
+		if restEnd := now.Add(took); f.MassStart && restEnd.After(r.until) {
+			r.until = restEnd
 		}
 		r.attempts++
 	}
-	return news
+	return newFailure
 }

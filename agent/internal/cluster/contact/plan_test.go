@@ -189,7 +189,7 @@ func TestLimits(t *testing.T) {
 		p.Search(name, netip.AddrPort{}, start.Add(time.Duration(i)), MaxAge)
 		p.Keep([]string{name, "n0"})
 	}
-	if lost, seeds := p.of(Lost), p.of(Seed); len(lost) != maxLost || lost[0].Names[0] != "n10" || len(seeds) != maxSeeds || seeds[1].Names[0] != "n1" {
+	if lost, seeds := p.rowsOf(Lost), p.rowsOf(Seed); len(lost) != maxLost || lost[0].Names[0] != "n10" || len(seeds) != maxSeeds || seeds[1].Names[0] != "n1" {
 		t.Errorf("%d lost members from %v, and %d seeds", len(lost), lost[0].Names, len(seeds))
 	}
 }

@@ -121,14 +121,17 @@ func (d *Detector) connect(m *view.Member) outcome {
 	return outcomeOf(err)
 }
 
-// Run detects crashes until ctx ends, and then waits for its goroutines.
+// Run detects crashes until ctx ends, and then waits for its goroutines. It starts a check for each
+// refused connection, but only one at a time for an address.
 func (d *Detector) Run(ctx context.Context) {
 	if d.Grace == 0 {
 		return
 	}
+
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { d.watchNext(ctx) })
+
 	checking := map[netip.AddrPort]bool{}
 	done := make(chan netip.AddrPort, maxChecks)
 	for {
@@ -150,7 +153,8 @@ func (d *Detector) Run(ctx context.Context) {
 	}
 }
 
-// check marks the live member at an address as failed, if the conditions of the package comment hold.
+// check marks the live member at an address as failed if it accepts no connection during the grace
+// period, answers no ping, and refuses other members too.
 func (d *Detector) check(ctx context.Context, addr netip.AddrPort) {
 	snap := d.View.Load()
 	i := slices.IndexFunc(snap.Members, func(m *view.Member) bool {
@@ -160,19 +164,29 @@ func (d *Detector) check(ctx context.Context, addr netip.AddrPort) {
 		return
 	}
 	m := snap.Members[i]
+
 	// If the member refutes a suspicion in the meantime, it has a newer incarnation, and stays alive.
 	incarnation, ok := d.Network.Incarnation(m.Name)
 	if !ok {
 		return
 	}
+
+	// The confirmation takes up to one probe timeout, so it begins that long before the grace ends.
 	end := time.Now().Add(d.Grace)
 	if !d.downUntil(ctx, m, end.Add(-d.Network.ProbeTimeout())) {
 		return
 	}
 	confirmed, ok := d.confirm(ctx, m)
-	if !ok || !d.downUntil(ctx, m, end) || d.connect(m) != refused {
+	if !ok {
 		return
 	}
+	if !d.downUntil(ctx, m, end) {
+		return
+	}
+	if d.connect(m) != refused { // silence is no evidence of a crash
+		return
+	}
+
 	reason := fmt.Sprintf("the agent is not running: its host refused connections for %v", d.Grace)
 	if len(confirmed) > 0 {
 		reason += "; confirmed by " + strings.Join(confirmed, ", ")
@@ -190,34 +204,42 @@ func (d *Detector) downUntil(ctx context.Context, m *view.Member, end time.Time)
 		if !time.Now().Before(end) {
 			return true
 		}
-		if d.connect(m) == accepted || life.Sleep(ctx, min(dialPause, time.Until(end))) != nil {
+		if d.connect(m) == accepted {
+			return false
+		}
+		if life.Sleep(ctx, min(dialPause, time.Until(end))) != nil {
 			return false
 		}
 	}
 }
 
-// confirm pings a member and asks others to connect to it, within the probe timeout. It reports
-// whether enough of them were refused and none reached it, and returns the first names.
+// confirm pings a member and asks other members to connect to it, within the probe timeout. ok
+// means that enough of them were refused, and that neither they nor the ping reached it. names has
+// up to Confirmations members that were refused.
 func (d *Detector) confirm(ctx context.Context, m *view.Member) (names []string, ok bool) {
 	snap := d.View.Load()
 	asked := snap.RandomPeers(Asked, func(p *view.Member) bool { return p.RunsGossip() && p.Name != m.Name })
+
 	outcomes := make([]outcome, len(asked))
 	var answered bool
 	var pinging sync.WaitGroup
 	pinging.Go(func() { answered = d.Network.Ping(m.Name, m.AddrPort()) })
 	peer.AskAll(ctx, asked, peer.Survey{}, func(ctx context.Context, i int, p *view.Member) bool {
-		r, err := d.Peers.Ask(ctx, p.Name, d.Kind, []byte(m.Name), peer.Options{Tries: 1, Wait: d.Network.ProbeTimeout()})
+		options := peer.Options{Tries: 1, Wait: d.Network.ProbeTimeout()}
+		r, err := d.Peers.Ask(ctx, p.Name, d.Kind, []byte(m.Name), options)
 		if err == nil && len(r.Body) > 0 {
 			outcomes[i] = outcome(r.Body[0])
 		}
 		return true
 	})
 	pinging.Wait()
-	needed := min(Confirmations, snap.Count(view.StatusAlive)-2)
+
+	needed := min(Confirmations, snap.Count(view.StatusAlive)-2) // without this agent and m
 	for i, o := range outcomes {
 		if o == refused && len(names) < needed {
 			names = append(names, asked[i].Name)
 		}
 	}
-	return names, !answered && !slices.Contains(outcomes, accepted) && len(names) >= needed
+	reached := answered || slices.Contains(outcomes, accepted)
+	return names, !reached && len(names) >= needed
 }

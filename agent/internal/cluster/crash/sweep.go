@@ -12,18 +12,21 @@ import (
 // kernel repeats a lost SYN once.
 const sweepTimeouts = 6
 
-// Sweep marks members as failed whose hosts are silent for this agent, and for members that answer.
-// Call it only if most members do not answer. memberlist then needs several seconds for each member,
-// because too few confirm its suspicions. The kernel of a busy or paused agent still accepts
-// connections, so such members are left to memberlist.
+// Sweep marks members as failed if their hosts are silent, both for this agent and for a few
+// members that still answer. Call it only if most members do not answer. memberlist then needs
+// several seconds for each member, because too few confirm its suspicions. The kernel of a busy or
+// paused agent still accepts connections, so such members are left to memberlist.
 func (d *Detector) Sweep(ctx context.Context) {
-	if d.Grace == 0 {
+	if d.Grace == 0 { // crash detection is disabled
 		return
 	}
+
+	// Try to reach a sample of the live members.
 	type result struct {
-		member           *view.Member
-		incarnation      uint32
-		answers, reached bool
+		member      *view.Member
+		incarnation uint32
+		answers     bool // its agent answers a ping
+		reached     bool // it answers, or its host accepts or refuses a connection
 	}
 	members := d.View.Roster().RandomPeers(maxChecks, func(*view.Member) bool { return true })
 	limit := time.Duration(sweepTimeouts*d.Network.Slowdown()) * d.Network.ProbeTimeout()
@@ -36,6 +39,8 @@ func (d *Detector) Sweep(ctx context.Context) {
 		results[i] = r
 		return true
 	})
+
+	// Let a few of the agents that answer confirm the silence of each other member.
 	var others []string
 	for _, r := range results {
 		if r.answers && r.member.RunsGossip() && len(others) < Confirmations {
@@ -44,13 +49,15 @@ func (d *Detector) Sweep(ctx context.Context) {
 	}
 	peer.AskAll(ctx, results, peer.Survey{AtOnce: maxChecks}, func(ctx context.Context, _ int, r result) bool {
 		if !r.reached && d.silentFor(ctx, others, r.member.Name) {
-			d.Network.MarkFailed(r.member.Name, r.incarnation, "most members do not answer, and its host accepts no connection")
+			d.Network.MarkFailed(r.member.Name, r.incarnation,
+				"most members do not answer, and its host accepts no connection")
 		}
 		return true
 	})
 }
 
-// silentFor reports whether each of some members has tried to connect to another one, without success.
+// silentFor asks each of others to connect to the named member. It reports whether all have tried,
+// and none has succeeded.
 func (d *Detector) silentFor(ctx context.Context, others []string, name string) bool {
 	for _, other := range others {
 		r, err := d.Peers.Ask(ctx, other, d.Kind, []byte(name), peer.Options{Tries: 1, Wait: time.Second})

@@ -16,8 +16,9 @@ const (
 	switchPause = 250 * time.Millisecond
 	// The pause between two connections doubles from minPause to maxPause, until one lasts for
 	// stableAfter. The first is short: a process that ends may close its listener last.
-	minPause, maxPause = 5 * time.Millisecond, 30 * time.Second
-	stableAfter        = time.Second
+	minPause    = 5 * time.Millisecond
+	maxPause    = 30 * time.Second
+	stableAfter = time.Second
 )
 
 // watchNext watches the next gossip agent in the order of names until ctx ends. So each agent is
@@ -31,6 +32,8 @@ func (d *Detector) watchNext(ctx context.Context) {
 		if addr.IsValid() {
 			running.Go(func() { d.watch(watching, addr) })
 		}
+
+		// Wait until another member is next in order.
 		for next(snap) == addr && ctx.Err() == nil {
 			if addr.IsValid() { // the first member is watched at once
 				_ = life.Sleep(ctx, switchPause)
@@ -41,6 +44,7 @@ func (d *Detector) watchNext(ctx context.Context) {
 			case <-ctx.Done():
 			}
 		}
+
 		stop()
 		running.Wait()
 	}
@@ -68,7 +72,8 @@ func next(snap *view.Snapshot) netip.AddrPort {
 	list := snap.Members
 	start := sort.Search(len(list), func(i int) bool { return list[i].Name > snap.Local })
 	for i := range list {
-		if m := list[(start+i)%len(list)]; m.Status == view.StatusAlive && m.RunsGossip() && m.Name != snap.Local {
+		m := list[(start+i)%len(list)]
+		if m.Status == view.StatusAlive && m.RunsGossip() && m.Name != snap.Local {
 			return m.AddrPort()
 		}
 	}

@@ -64,11 +64,14 @@ func (r Resolver) Each(ctx context.Context, text string, found func([]netip.Addr
 	return err
 }
 
+// resolve turns a seed into a list of hosts, and passes their addresses to found. The hosts are the
+// output of a command, the targets of SRV records, or the seed itself.
 func (r Resolver) resolve(ctx context.Context, text string, found func([]netip.AddrPort)) error {
 	s, err := config.ParseSeed(text, r.Port)
 	if err != nil {
 		return err
 	}
+
 	hosts := []config.Seed{s}
 	if s.Command != "" {
 		if !slices.Contains(r.Configured, text) {
@@ -78,6 +81,8 @@ func (r Resolver) resolve(ctx context.Context, text string, found func([]netip.A
 			return err
 		}
 	}
+
+	// The time limit for DNS begins after the command, which has its own.
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if s.SRV != "" {
@@ -103,6 +108,7 @@ func (r Resolver) targets(ctx context.Context, name string) ([]config.Seed, erro
 	return hosts, nil
 }
 
+// run runs a seed command, and returns the hosts that it prints.
 func (r Resolver) run(ctx context.Context, command string) ([]config.Seed, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("did not end within %v", commandTimeout))
 	defer cancel()
@@ -124,7 +130,9 @@ func parseOutput(output string, port uint16) ([]config.Seed, error) {
 		var s config.Seed
 		var err error
 		s.Host, s.Port, err = config.SplitHostPort(word, port)
-		if _, literal := s.Literal(); err != nil || !literal && !hostName.MatchString(s.Host) {
+		_, literal := s.Literal()
+		valid := err == nil && (literal || hostName.MatchString(s.Host))
+		if !valid {
 			return nil, fmt.Errorf("printed %.40q, which is not HOST or HOST:PORT", word)
 		}
 		hosts = append(hosts, s)
@@ -139,16 +147,19 @@ type answer struct {
 	err   error
 }
 
-// lookup sends one answer for each host. The channel must have room for all.
+// lookup resolves hosts concurrently, and sends one answer for each. The channel must have room for
+// all.
 func (r Resolver) lookup(ctx context.Context, hosts []config.Seed, answers chan<- answer) {
-	var names []int
+	var names []int // the indexes of the hosts that need a lookup
 	for i, host := range hosts {
-		if addr, ok := host.Literal(); ok { // also after ctx has ended
+		if addr, ok := host.Literal(); ok { // an IP address is answered even after ctx has ended
 			answers <- answer{index: i, ips: []netip.Addr{addr.Addr()}}
 		} else {
 			names = append(names, i)
 		}
 	}
+
+	// A lookup gives up its slot after slowLookup, so that slow names do not hold back the others.
 	slots := make(chan struct{}, parallelLookups)
 	for _, i := range names {
 		slots <- struct{}{}
@@ -163,16 +174,19 @@ func (r Resolver) lookup(ctx context.Context, hosts []config.Seed, answers chan<
 	}
 }
 
-// lookupAll keeps the order of the hosts, except for slow ones. A name that does not exist is no
-// error if another one does: lists keep removed hosts for a while.
+// lookupAll resolves hosts, and passes their addresses to found in batches, each address once. It
+// keeps the order of the hosts, except for slow ones. It returns the first error of a lookup. A
+// name that does not exist is no error if another one does: lists keep removed hosts for a while.
 func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed, found func([]netip.AddrPort)) error {
 	answers := make(chan answer, len(hosts))
 	go r.lookup(ctx, hosts, answers)
+
 	failures := make([]error, len(hosts))
 	seen := map[netip.AddrPort]bool{}
 	for open := len(hosts); open > 0; {
 		batch := collect(answers, open)
 		open -= len(batch)
+
 		var addrs []netip.AddrPort
 		for _, a := range batch {
 			failures[a.index] = a.err
@@ -187,9 +201,12 @@ func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed, found func
 			found(addrs)
 		}
 	}
+
 	for _, err := range failures {
 		var dns *net.DNSError
-		if err != nil && (len(seen) == 0 || !errors.As(err, &dns) || !dns.IsNotFound) {
+		notFound := errors.As(err, &dns) && dns.IsNotFound
+		harmless := notFound && len(seen) > 0
+		if err != nil && !harmless {
 			return err
 		}
 	}
@@ -203,7 +220,8 @@ func (r Resolver) lookupAll(ctx context.Context, hosts []config.Seed, found func
 func collect(answers <-chan answer, open int) []answer {
 	batch := []answer{<-answers}
 	limit := time.After(slowLookup)
-	for late := false; !late && len(batch) < open; {
+	late := false
+	for !late && len(batch) < open {
 		select {
 		case a := <-answers:
 			batch = append(batch, a)
