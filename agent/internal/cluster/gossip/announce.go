@@ -16,7 +16,10 @@ const aliveMessage = 4
 // announce sends the present meta of this agent to all members of a small cluster.
 func (g *Gossip) announce() {
 	others, _ := g.peerList.size()
-	if g.piggyback.fanout == 0 || others == 0 || others > directMembers {
+	if g.piggyback.fanout == 0 { // a profile with Serf's timing
+		return
+	}
+	if others == 0 || others > directMembers {
 		return
 	}
 	if packet := g.alivePacket(); packet != nil {
@@ -24,9 +27,10 @@ func (g *Gossip) announce() {
 	}
 }
 
-// announceOnlyItself empties memberlist's queue after the first join. It would repeat each member of the
-// seed 15 times or more, to a cluster that knows them. That takes a minute with 1,000 members, and delays
-// the other messages of this agent.
+// announceOnlyItself replaces memberlist's queue with the alive message of this agent, after the
+// first join. memberlist would otherwise repeat each member of the seed 15 times or more, to a
+// cluster that knows them. That takes a minute with 1,000 members, and delays the other messages of
+// this agent.
 func (g *Gossip) announceOnlyItself() {
 	g.eachNode(func(n listedNode) { // its lock keeps a refutation from coming in between
 		if n.Name == g.cfg.Name && n.live() {
@@ -43,7 +47,7 @@ func (g *Gossip) sendToAll(packet []byte) {
 	}
 }
 
-// alivePacket returns nil if this agent has left.
+// alivePacket returns a packet that announces this agent as alive, or nil if it has left.
 func (g *Gossip) alivePacket() (packet []byte) {
 	g.eachNode(func(n listedNode) {
 		if n.Name == g.cfg.Name && n.live() {
@@ -53,6 +57,7 @@ func (g *Gossip) alivePacket() (packet []byte) {
 	return packet
 }
 
+// aliveMessage encodes the node as memberlist's alive message.
 func (n listedNode) aliveMessage() []byte {
 	versions := []byte{n.PMin, n.PMax, n.PCur, n.DMin, n.DMax, n.DCur}
 	c := msgpack.OldEncoder([]byte{aliveMessage})

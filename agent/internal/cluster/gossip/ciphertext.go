@@ -16,9 +16,11 @@ import (
 //     can turn a copy of any message into that.
 //   - A stream whose plain text is empty.
 //
-// Agents and Serf send neither, nor version 0 at all. So their streams are not decrypted twice.
+// Gossip and Serf agents send neither, and never use version 0. So the check need not decrypt their
+// streams.
 
 const (
+	// paddedVersion is the version of memberlist's encryption that pads the plain text.
 	paddedVersion = 0
 	// streamHead is the size of the type and the length of an encrypted stream. They are authenticated
 	// with the label.
@@ -36,7 +38,10 @@ func isPadded(plain []byte) bool {
 	}
 	last := plain[len(plain)-1:]
 	n := int(last[0])
-	return n > 0 && n <= aes.BlockSize && n < len(plain) && bytes.HasSuffix(plain, bytes.Repeat(last, n))
+	if n == 0 || n > aes.BlockSize || n >= len(plain) {
+		return false
+	}
+	return bytes.HasSuffix(plain, bytes.Repeat(last, n))
 }
 
 // ciphertextFilter selects the data that memberlist can read safely.
@@ -45,10 +50,10 @@ type ciphertextFilter struct {
 	label           string
 	acceptPlaintext bool
 	dropped         func(from net.Addr)
-	passed          func(plain []byte) // receives the other packets; may be nil
+	passed          func(plain []byte) // receives the packets that pass; may be nil
 }
 
-// passes checks a packet without its label.
+// passes reports whether memberlist can read a packet safely. The label must be removed already.
 func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
 	if plain, ok := f.plaintext(packet); ok && expandsSafely(plain) {
 		if f.passed != nil {
@@ -61,22 +66,26 @@ func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
 }
 
 // plaintext returns what memberlist will read from a packet, and whether it can decrypt it safely.
+// A packet with a wrong key can be safe, and then has no plain text.
 func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
 	if f.keyring == nil || len(packet) == 0 {
 		return packet, true
 	}
+
 	var plain []byte
 	var authentic bool
 	if packet[0] <= encryptionVersion {
 		plain, authentic = f.keyring.open(nil, packet[1:], []byte(f.label))
 	}
+
 	switch {
-	case !authentic && f.acceptPlaintext: // a plain probe also begins with 0
+	case !authentic && f.acceptPlaintext: // it may be a plain probe, which begins like version 0
 		return packet, true
-	case packet[0] != paddedVersion: // memberlist reports a wrong key
+	case packet[0] != paddedVersion: // no padding to check; memberlist itself reports a wrong key
 		return plain, true
 	case isPadded(plain):
-		return plain[:len(plain)-int(plain[len(plain)-1])], true
+		padding := int(plain[len(plain)-1])
+		return plain[:len(plain)-padding], true
 	}
 	return nil, false
 }
@@ -90,35 +99,45 @@ func (f ciphertextFilter) guard(conn net.Conn) net.Conn {
 	return &guardedConn{Conn: conn, filter: f}
 }
 
-// checkStream reads as much of a stream as it needs for the check.
+// checkStream returns errMalformed if a stream begins with an encrypted message that is empty, or
+// has version 0 without valid padding. It reads only as much as it needs for that.
 func (f ciphertextFilter) checkStream(r io.Reader) error {
-	var head [streamHead + 1]byte
-	if _, err := io.ReadFull(r, head[:1]); err != nil || head[0] != encryptMessage {
+	var head [streamHead + 1]byte // the type, the length, and the version of the encryption
+	if _, err := io.ReadFull(r, head[:1]); err != nil {
 		return err
 	}
+	if head[0] != encryptMessage {
+		return nil
+	}
+
 	if _, err := io.ReadFull(r, head[1:]); err != nil {
 		return err
 	}
 	size := int64(binary.BigEndian.Uint32(head[1:]))
-	if size <= cryptOverhead {
+	if size <= cryptOverhead { // the plain text is empty
 		return errMalformed
 	}
 	if head[streamHead] != paddedVersion {
 		return nil
 	}
+
+	// The padding can be checked only by decrypting the whole message.
 	if size > maxStream {
 		return errMalformed
 	}
-	data, err := io.ReadAll(io.LimitReader(r, size-1))
+	data, err := io.ReadAll(io.LimitReader(r, size-1)) // the version has been read
 	if err != nil {
 		return err
 	}
-	if plain, _ := f.keyring.open(nil, data, slices.Concat(head[:streamHead], []byte(f.label))); !isPadded(plain) {
+	authenticated := slices.Concat(head[:streamHead], []byte(f.label))
+	if plain, _ := f.keyring.open(nil, data, authenticated); !isPadded(plain) {
 		return errMalformed
 	}
 	return nil
 }
 
+// guardedConn runs checkStream at the first read, and then replays the bytes that the check has
+// read.
 type guardedConn struct {
 	net.Conn
 	filter  ciphertextFilter

@@ -42,12 +42,15 @@ func (s compressedConn) shorten(msg []byte) []byte {
 	case len(msg) < streamHead || msg[0] != encryptMessage:
 		return msg
 	}
+
 	plain, ok := s.keyring.decrypt(nil, msg[streamHead:], slices.Concat(msg[:streamHead], []byte(s.label)))
 	if !ok || plain[0] != pushPullMessage {
 		return msg
 	}
+
 	plain = compress(plain)
-	head := binary.BigEndian.AppendUint32([]byte{encryptMessage}, uint32(len(plain)+cryptOverhead)) //nolint:gosec // far below 4 GiB
+	size := uint32(len(plain) + cryptOverhead) //nolint:gosec // far below 4 GiB
+	head := binary.BigEndian.AppendUint32([]byte{encryptMessage}, size)
 	return s.keyring.encrypt(head, plain, slices.Concat(head, []byte(s.label)))
 }
 
@@ -60,12 +63,14 @@ func compress(msg []byte) []byte {
 	out.Grow(len(msg) / 2)
 	out.WriteByte(compressMessage)
 	out.WriteString(head)
-	out.Write(make([]byte, 4))
+	out.Write(make([]byte, 4)) // the length, which is filled in below
+
 	w := lzwWriters.Get().(*lzw.Writer)
 	defer lzwWriters.Put(w)
 	w.Reset(&out, lzw.LSB, 8)
 	_, _ = w.Write(msg) // a buffer takes everything
 	_ = w.Close()
+
 	start := 1 + len(head)
 	binary.BigEndian.PutUint32(out.Bytes()[start:], uint32(out.Len()-start-4)) //nolint:gosec // far below 4 GiB
 	return out.Bytes()

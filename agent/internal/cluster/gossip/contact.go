@@ -17,7 +17,8 @@ import (
 
 // ErrStranger means that the agent at an address belongs to another cluster. It is also an
 // ErrRefused.
-var ErrStranger error = refused{errors.New("the agent at this address belongs to another cluster; if the clusters should be one, run 'gossip join'")}
+var ErrStranger error = refused{errors.New("the agent at this address belongs to another cluster; " +
+	"if the clusters should be one, run 'gossip join'")}
 
 // Verify returns ErrStranger unless the agent at an address belongs to this cluster. name is the
 // member that had the address, and may be empty. The peer learns nothing of this cluster.
@@ -25,30 +26,41 @@ func (g *Gossip) Verify(name string, addr netip.AddrPort) error {
 	return g.verify(name, addr, g.ml.TCPTimeout)
 }
 
+// verify is Verify with a time limit for the connection. It also opens or closes the packet filter
+// for the address. It returns errUndecided if it is too early to decide.
 func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
-	if g.cfg.Recognize == nil {
+	if g.cfg.Recognize == nil { // every address is trusted
 		return nil
 	}
 	c, err := g.ReadState(addr, dialTimeout)
 	if err != nil {
 		return err
 	}
-	// In a mass start, gaps between packets come from the load, and the list of members is incomplete.
+
+	// In a mass start, gaps between packets come from the load. So the address of a live member
+	// counts as recent even if the packet filter has marked it as stale.
 	massStart := g.InMassStart()
 	c.Expected = name
-	c.Recent = g.packetFilter.isRecent(addr) || massStart && g.peerList.addrs()[unmapped(addr).String()]
+	c.Recent = g.packetFilter.isRecent(addr) || (massStart && g.peerList.addrs()[unmapped(addr).String()])
 	if g.cfg.Recognize(c) {
 		g.packetFilter.accept(addr, c.Nodes)
 		return nil
 	}
+
+	// A busy seed lists a joining agent before that agent has the answer, and knows its cluster.
 	if c.Recent && c.State.Joining && g.starvation.massStart.seedsMayLag(time.Now()) {
-		return errUndecided // its seed has listed it, and it still waits for the answer
+		return errUndecided
 	}
+
+	// Warn once, but not while this agent's own list of members is incomplete.
 	member, first := g.packetFilter.reject(addr)
-	if awaitsSeed := g.ignoreOld.Load() > 0 && g.NumAlive() == 1; first && !massStart && !awaitsSeed {
+	awaitsSeed := g.ignoreOld.Load() > 0 && g.NumAlive() == 1
+	if first && !massStart && !awaitsSeed {
 		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
 	}
-	// If it has the member's name, it answers probes by TCP, and the member would stay alive.
+
+	// Fail the member that had the address. A stranger with the same name would answer probes by
+	// TCP, and so keep that member alive.
 	if incarnation, ok := g.Incarnation(member); ok {
 		g.MarkFailed(member, incarnation, "an agent of another cluster has its address")
 	}
@@ -56,8 +68,8 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 }
 
 // ReadState sends an empty state to a peer, which answers with its own, and learns nothing of this
-// cluster. Serf and all releases do that. A second memberlist without members provides the framing
-// and the encryption.
+// cluster. Serf and all versions of gossip do that. A second memberlist without members provides
+// the framing and the encryption.
 func (g *Gossip) ReadState(addr netip.AddrPort, dialTimeout time.Duration) (state.Contact, error) {
 	r := &stateReader{}
 	list, err := g.newReader(r, g.cfg.Name, dialTimeout)
@@ -68,6 +80,7 @@ func (g *Gossip) ReadState(addr netip.AddrPort, dialTimeout time.Duration) (stat
 	if _, err := list.Join([]string{addr.String()}); err != nil {
 		return state.Contact{}, g.joinError(err)
 	}
+
 	if len(r.state) == 0 { // a program with memberlist alone is recognised by its members
 		return state.Contact{Addr: addr, Nodes: r.nodes, State: &wire.PushPull{}}, nil
 	}
@@ -78,6 +91,7 @@ func (g *Gossip) ReadState(addr netip.AddrPort, dialTimeout time.Duration) (stat
 	return state.Contact{Addr: addr, Nodes: r.nodes, State: pp}, nil
 }
 
+// newReader returns a temporary memberlist that stores the state of the peer that it joins in r.
 func (g *Gossip) newReader(r *stateReader, name string, dialTimeout time.Duration) (*memberlist.Memberlist, error) {
 	r.dial = func(to string) (net.Conn, error) { return g.filter.DialTimeout(to, dialTimeout) }
 	return memberlist.Create(&memberlist.Config{
@@ -101,7 +115,7 @@ func (g *Gossip) newReader(r *stateReader, name string, dialTimeout time.Duratio
 // stateReader is the transport and the delegates of the memberlist in ReadState.
 type stateReader struct {
 	dial  func(addr string) (net.Conn, error)
-	keep  func(*memberlist.Node) bool // may be nil
+	keep  func(*memberlist.Node) bool // selects nodes that enter the list; may be nil
 	nodes []state.Node
 	state []byte
 }

@@ -35,7 +35,9 @@ func (d *delegate) NodeMeta(limit int) []byte {
 	return meta
 }
 
-// NotifyMsg receives one gossiped or direct message. memberlist reuses buf.
+// NotifyMsg receives a message or a batch of messages. It passes requests between agents and
+// entries to their callbacks, and posts Serf's messages to the inbox. memberlist reuses buf after
+// the call.
 func (d *delegate) NotifyMsg(buf []byte) {
 	if len(buf) == 0 {
 		return
@@ -47,6 +49,8 @@ func (d *delegate) NotifyMsg(buf []byte) {
 		}
 		return
 	}
+
+	// Unpack a batch. TypeDirect means that its first sender sends it to all members.
 	by := routeRelayed
 	msgs := [][]byte{buf}
 	if t := wire.Type(buf[0]); t == wire.TypeBatch || t == wire.TypeDirect {
@@ -59,11 +63,16 @@ func (d *delegate) NotifyMsg(buf []byte) {
 			by = routeDirect
 		}
 	}
+
 	var inputs []state.Input
 	for _, raw := range msgs {
 		entry := wire.Type(raw[0]) == wire.TypeEntry
-		taken := entry && by == routeDirect && d.cfg.DirectEntry != nil && d.cfg.DirectEntry(raw[1:])
-		if taken || !d.seen.receive(raw, by) {
+		if entry && by == routeDirect && d.cfg.DirectEntry != nil {
+			if taken := d.cfg.DirectEntry(raw[1:]); taken {
+				continue
+			}
+		}
+		if !d.seen.receive(raw, by) { // a copy of a message that this agent has forwarded
 			continue
 		}
 		if entry {
@@ -72,6 +81,7 @@ func (d *delegate) NotifyMsg(buf []byte) {
 			}
 			continue
 		}
+
 		raw = bytes.Clone(raw)
 		msg, err := wire.Decode(raw)
 		if err != nil {
@@ -85,14 +95,20 @@ func (d *delegate) NotifyMsg(buf []byte) {
 	}
 }
 
-// GetBroadcasts fills a packet.
+// GetBroadcasts returns queued messages for a packet: at most limit bytes in all, each message
+// counted with overhead bytes more.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	d.starvation.tick()
 	d.queryExpiry.expire(d.queues[state.QueueQuery])
 	msgs := d.queues.drain(overhead, limit)
-	if empty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead; !empty {
+
+	// Lazy events go only into packets that are sent anyway. A smaller limit means that the packet
+	// has a message of memberlist already.
+	packetIsEmpty := len(msgs) == 0 && limit >= (*Gossip)(d).room()-compoundHead
+	if !packetIsEmpty {
 		msgs = d.lazy.fill(msgs, overhead, limit)
 	}
+
 	for _, msg := range msgs {
 		metrics.AddSample([]string{"serf", "msgs", "sent"}, float32(len(msg)))
 	}
@@ -118,12 +134,14 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	if n.Name != d.cfg.Name {
 		d.starvation.watch()
 	}
+
 	d.packetFilter.join(node(n))
 	d.peerList.put(n)
+
 	d.starvation.massStart.noteJoins(time.Now(), 1)
-	d.starvation.note(0)
+	d.starvation.note(0) // slows the probes at once if this join has begun a mass start
 	if !d.starvation.massStart.sendsOnce(time.Now()) {
-		d.piggyback.heard()
+		d.piggyback.wake()
 	}
 	d.failures.join(node(n))
 }
@@ -137,7 +155,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.packetFilter.leave(node(n))
 	d.peerList.remove(n.Name)
 	d.starvation.massStart.noteChange(time.Now())
-	d.piggyback.heard()
+	d.piggyback.wake()
 	d.failures.leave(node(n))
 }
 
@@ -145,7 +163,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	d.peerList.put(n)
 	d.starvation.massStart.noteChange(time.Now())
-	d.piggyback.heard()
+	d.piggyback.wake()
 	d.returns.post(state.NodeUpdate{Node: node(n)})
 }
 
@@ -170,6 +188,7 @@ func (d *delegate) NotifyPingComplete(other *memberlist.Node, rtt time.Duration,
 	d.cfg.Ping.PingComplete(other.Name, rtt, payload)
 }
 
+// node copies a node of memberlist for the state machine.
 func node(n *memberlist.Node) state.Node {
 	addr, _ := netip.AddrFromSlice(n.Addr) // an odd length gives the zero address, which nothing answers at
 	return state.Node{

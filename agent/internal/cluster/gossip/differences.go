@@ -20,7 +20,11 @@ var errDifference = errors.New("invalid comparison of members")
 
 // memberHash is FNV-1a of a name, mixed with its incarnation. An exchange of state repairs a collision.
 func memberHash(name string, incarnation uint32) uint32 {
-	const basis, prime, golden = 2166136261, 16777619, 0x9e3779b1
+	const (
+		basis  = 2166136261
+		prime  = 16777619
+		golden = 0x9e3779b1
+	)
 	h := uint32(basis)
 	for i := range len(name) {
 		h = (h ^ uint32(name[i])) * prime
@@ -43,12 +47,14 @@ func (d *difference) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "Alive", &d.alive, func(c *msgpack.Codec, list *[][]byte) { msgpack.List(c, list, msgpack.Blob) })
 }
 
-// Bytes that the encoding adds to a difference, and to each of its messages.
-const differenceHead, differenceItem = 40, 3
+const (
+	differenceHead = 40 // bytes that the encoding adds to a difference
+	differenceItem = 3  // bytes that it adds to each message
+)
 
 func (n listedNode) hash() uint32 { return memberHash(n.Name, n.incarnation) }
 
-// Summary returns the question for AnswerSummary.
+// Summary returns the hashes of all live members. It is the request that AnswerSummary answers.
 func (g *Gossip) Summary() (summary []byte) {
 	g.eachNode(func(n listedNode) {
 		if n.live() {
@@ -75,25 +81,35 @@ func (g *Gossip) AnswerSummary(_ string, summary []byte, room int) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
+
+	// Cross off the members that both agents have, and collect those that the other one lacks. Room
+	// is reserved for the case that the whole summary is unknown.
 	var d difference
 	room -= differenceHead + len(summary)
 	g.eachNode(func(n listedNode) {
-		switch hash := n.hash(); {
+		hash := n.hash()
+		switch {
 		case theirs[hash]:
 			delete(theirs, hash)
-			d.whole = d.whole || !n.live()
+			if !n.live() { // the other agent has missed a failure or a leave
+				d.whole = true
+			}
 		case n.state == memberlist.StateAlive && room >= 0:
 			msg := n.aliveMessage()
 			d.alive = append(d.alive, msg)
-			room = room - len(msg) - differenceItem
+			room -= len(msg) + differenceItem
 		}
 	})
 	for hash := range theirs {
 		d.unknown = binary.BigEndian.AppendUint32(d.unknown, hash)
 	}
-	if d.whole || room < 0 || len(theirs) > maxUnknown || len(d.alive)+len(theirs) == 0 {
+
+	tooLarge := room < 0 || len(theirs) > maxUnknown
+	differsElsewhere := len(d.alive) == 0 && len(theirs) == 0 // the live members are equal
+	if d.whole || tooLarge || differsElsewhere {
 		d = difference{whole: true}
 	}
+
 	c := msgpack.OldEncoder(nil)
 	c.Object(d.fields)
 	return c.Bytes(), nil
@@ -109,11 +125,16 @@ func (g *Gossip) MergeDifference(addr string, answer []byte) bool {
 	c := msgpack.Decoder(answer)
 	c.Object(d.fields)
 	unknown, err := readSummary(d.unknown)
-	if c.Err() != nil || err != nil || d.whole || slices.ContainsFunc(d.alive, func(msg []byte) bool {
-		return len(msg) == 0 || msg[0] != aliveMessage || len(msg) > g.gossipRoom()
-	}) {
+	if c.Err() != nil || err != nil || d.whole {
 		return false
 	}
+	for _, msg := range d.alive { // only alive messages that can be gossiped may reach memberlist
+		if len(msg) == 0 || msg[0] != aliveMessage || len(msg) > g.gossipRoom() {
+			return false
+		}
+	}
+
+	// Send the members that the other agent lacks.
 	var lacking [][]byte
 	g.eachNode(func(n listedNode) {
 		if n.state == memberlist.StateAlive && unknown[n.hash()] {
@@ -123,6 +144,8 @@ func (g *Gossip) MergeDifference(addr string, answer []byte) bool {
 	for _, group := range pack(lacking, g.gossipRoom()) {
 		_, _ = g.filter.WriteTo(g.seal(compound(group)), addr) // the next comparison repairs a loss
 	}
+
+	// Pass its members to this agent's memberlist, as if they had arrived by gossip.
 	for group := range slices.Chunk(d.alive, maxCompound) {
 		g.deliverOwn(g.encrypt(nil, compound(group)))
 	}

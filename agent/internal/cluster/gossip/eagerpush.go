@@ -18,7 +18,8 @@ const (
 	pushQueueDepth = 8192
 	// pushRate and pushBurst limit the messages a second that one agent pushes. The rate is twice
 	// what the cluster accepts (package core).
-	pushRate, pushBurst = 8192, 8192
+	pushRate  = 8192
+	pushBurst = 8192
 	// pushPause is the minimum time between two rounds, so that a burst is sent in batches.
 	pushPause = 2 * time.Millisecond
 	// stockRate limits the messages a second that all gossip agents together push to one stock Serf
@@ -52,17 +53,17 @@ type eagerPush struct {
 	fanout   int                       // members to push to; 0 pushes nothing
 	limit    int                       // bytes of a message that fill a packet
 	send     func(to peer, msg []byte) // may take as long as a socket does
-	metric   func(name string, n int)  // counts
+	metric   func(name string, n int)  // adds n to a counter
 	intn     func(int) int             // random number below n
-	all      rate.Bucket
-	stock    rate.Bucket
-	direct   rate.Bucket
+	all      rate.Bucket               // limits all pushed messages
+	stock    rate.Bucket               // limits the messages to stock Serf agents
+	direct   rate.Bucket               // limits the packets that carry own messages to all members
 
 	mu      sync.Mutex
 	pending []outgoing
-	dropped int
+	dropped int           // messages that did not fit into pending
 	busy    bool          // a goroutine is sending
-	due     time.Time     // not before this
+	due     time.Time     // the earliest time of the next round
 	wake    chan struct{} // capacity 1
 	waiting bool          // pending has only copies for the next member
 	copies  *time.Timer   // ends that wait
@@ -87,7 +88,7 @@ func newEagerPush(r *peerList, fanout, limit int, send func(peer, []byte)) *eage
 // urgent reports whether a message type is pushed. Joins are not: memberlist reports new members
 // anyway, and joins come in bursts.
 func urgent(t wire.Type) bool {
-	return t != wire.TypeJoin && wire.IsBroadcast(t) || t == wire.TypeEntry
+	return (t != wire.TypeJoin && wire.IsBroadcast(t)) || t == wire.TypeEntry
 }
 
 // outgoing is a message to send.
@@ -96,12 +97,13 @@ type outgoing struct {
 	by  route // how it arrived
 }
 
-// push sends a message if its type is urgent, or queues it if a round was sent just now. It keeps
-// msg, and sends more with it.
+// push sends a message if its type is urgent, or queues it if a round was sent just now. by is how
+// the message arrived. The messages in more go into the same round. The caller must not reuse any.
 func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	if p.fanout == 0 || !urgent(wire.Type(msg[0])) {
 		return
 	}
+
 	p.mu.Lock()
 	empty := len(p.pending) == 0
 	if len(p.pending) < pushQueueDepth {
@@ -112,7 +114,10 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	} else {
 		p.dropped++
 	}
-	first := empty || p.waiting
+
+	// A direct message has been sent to all members already, so its copy for the next member waits
+	// for the timer. Any other message ends that wait.
+	first := empty || p.waiting // no queued message is due
 	p.waiting = first && by == routeDirect
 	if p.waiting {
 		if empty {
@@ -123,6 +128,7 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 		return
 	}
 	p.mu.Unlock()
+
 	// The first message is sent by its caller: waking another goroutine costs more than sending.
 	if first && p.sendPending() == 0 {
 		return
@@ -163,19 +169,24 @@ func (p *eagerPush) sendPending() (pause time.Duration) {
 	if p.busy || len(p.pending) == 0 {
 		return 0
 	}
+
 	now := time.Now()
 	pause = p.due.Sub(now)
 	if pause > 0 {
 		return pause
 	}
+
 	msgs := p.pending
 	dropped := p.dropped
 	p.pending = nil
 	p.dropped = 0
 	p.busy = true
+
+	// Send without the lock, so that push can queue further messages. busy keeps other senders out.
 	p.mu.Unlock()
 	p.flush(now, msgs, dropped)
 	p.mu.Lock()
+
 	p.busy = false
 	p.due = time.Now().Add(pushPause)
 	if len(p.pending) > 0 {
@@ -184,9 +195,13 @@ func (p *eagerPush) sendPending() (pause time.Duration) {
 	return 0
 }
 
-// flush sends messages, and counts those that are left to gossip.
+// flush sends one round of messages. dropped is the number of messages that did not fit into the
+// queue. They are left to gossip, as are those above the rate limit.
 func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
-	others, extended := p.peerList.size()
+	others, gossipAgents := p.peerList.size()
+	serfAgents := others - gossipAgents
+
+	// Choose the receivers of each message: all members, the next one in the ring, or a few.
 	var toAll, toNext, toFew [][]byte
 	for i, o := range out {
 		if !p.all.Take(now, 1) {
@@ -194,24 +209,43 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 			break
 		}
 		switch {
-		case len(o.msg)+1+wire.BatchItemOverhead > p.limit || others > extended:
+		case p.tooLargeForBatch(o.msg) || serfAgents > 0: // direct messages are batches, which Serf cannot read
 			toFew = append(toFew, o.msg)
-		case o.by == routeDirect:
+		case o.by == routeDirect: // its first sender has sent it to all
 			toNext = append(toNext, o.msg)
-		case o.by == routeOwn && others <= directMembers && p.direct.Take(now, float64(others)):
-			toAll = append(toAll, o.msg)
+		case o.by == routeOwn && others <= directMembers:
+			if p.direct.Take(now, float64(others)) {
+				toAll = append(toAll, o.msg)
+			} else {
+				toFew = append(toFew, o.msg)
+			}
 		default:
 			toFew = append(toFew, o.msg)
 		}
 	}
-	packets := p.sendDirect(toAll, others) + p.sendDirect(toNext, 1)
-	if stock := others - extended; stock > 0 {
-		p.stock.PerSecond = stockRate * float64(stock) / float64(extended+1)
+
+	packets := p.sendDirect(toAll, others)
+	packets += p.sendDirect(toNext, 1)
+	if serfAgents > 0 { // all gossip agents, including this one, share the rate of each Serf agent
+		p.stock.PerSecond = stockRate * float64(serfAgents) / float64(gossipAgents+1)
 	}
-	for _, group := range pack(toFew, p.limit) {
-		batch := join(group)
+	packets += p.sendToFew(now, toFew, others)
+
+	if packets > 0 {
+		p.metric("packets", packets)
+	}
+	if dropped > 0 {
+		p.metric("dropped", dropped)
+	}
+}
+
+// sendToFew sends messages to a few of the other members, and returns the number of packets. Gossip
+// agents get batches. Serf agents get single messages of Serf's types, at a limited rate.
+func (p *eagerPush) sendToFew(now time.Time, msgs [][]byte, others int) (packets int) {
+	for _, group := range pack(msgs, p.limit) {
+		batch := batchOf(group)
 		for _, to := range p.peerList.choose(fanout(p.fanout, others), p.intn) {
-			if to.extended {
+			if to.gossipAgent {
 				p.send(to, batch)
 				packets++
 				continue
@@ -224,40 +258,49 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 			}
 		}
 	}
-	if packets > 0 {
-		p.metric("packets", packets)
-	}
-	if dropped > 0 {
-		p.metric("dropped", dropped)
-	}
+
+	return packets
 }
 
+// tooLargeForBatch reports whether a batch with only this message would exceed a packet.
+func (p *eagerPush) tooLargeForBatch(msg []byte) bool {
+	return len(msg)+1+wire.BatchItemOverhead > p.limit
+}
+
+// directPeers returns the number of other members if this agent sends its own messages to all of
+// them, as in a small cluster without Serf agents. Otherwise it returns 0.
 func (p *eagerPush) directPeers() int {
-	if others, extended := p.peerList.size(); p.fanout > 0 && others == extended && others <= directMembers {
+	others, gossipAgents := p.peerList.size()
+	if p.fanout > 0 && others == gossipAgents && others <= directMembers {
 		return others
 	}
 	return 0
 }
 
-// pushAll sends messages at once to the same few gossip agents, or own ones to all. The caller limits
-// their rate.
+// pushAll sends messages at once to the same few gossip agents, without the queue. own means that
+// this agent is their first sender: in a small cluster they then go to all members, unless that
+// needs too many packets. The caller limits their rate.
 func (p *eagerPush) pushAll(msgs [][]byte, own bool) {
 	if len(msgs) == 0 {
 		return
 	}
 	groups := pack(msgs, p.limit)
-	tooLarge := func(msg []byte) bool { return len(msg)+1+wire.BatchItemOverhead > p.limit }
-	if n := p.directPeers(); own && n > 0 && n*len(groups) <= directBurst && !slices.ContainsFunc(msgs, tooLarge) {
-		p.metric("packets", p.sendDirect(msgs, n))
+
+	peers := p.directPeers()
+	canReachAll := peers > 0 && peers*len(groups) <= directBurst
+	if own && canReachAll && !slices.ContainsFunc(msgs, p.tooLargeForBatch) {
+		packets := p.sendDirect(msgs, peers)
+		p.metric("packets", packets)
 		return
 	}
+
 	var batches [][]byte
 	for _, group := range groups {
-		batches = append(batches, join(group))
+		batches = append(batches, batchOf(group))
 	}
 	others, _ := p.peerList.size()
 	for _, to := range p.peerList.choose(fanout(p.fanout, others), p.intn) {
-		if !to.extended {
+		if !to.gossipAgent {
 			continue
 		}
 		for _, batch := range batches {
@@ -267,15 +310,16 @@ func (p *eagerPush) pushAll(msgs [][]byte, own bool) {
 	}
 }
 
-// join returns a group of messages as one.
-func join(group [][]byte) []byte {
+// batchOf returns a group of messages as one.
+func batchOf(group [][]byte) []byte {
 	if len(group) == 1 {
 		return group[0]
 	}
 	return wire.Batch(wire.TypeBatch, group)
 }
 
-// sendDirect sends messages that reach all members from their first sender to n members.
+// sendDirect sends messages to n members, beginning with the next one in the ring. The type of the
+// batch tells them that the first sender sends these messages to all members.
 func (p *eagerPush) sendDirect(msgs [][]byte, n int) (packets int) {
 	for _, group := range pack(msgs, p.limit) {
 		batch := wire.Batch(wire.TypeDirect, group)
@@ -300,7 +344,7 @@ func fanout(most, others int) int {
 func pack(msgs [][]byte, limit int) [][][]byte {
 	var groups [][][]byte
 	start := 0
-	size := 1
+	size := 1 // the type byte of the batch
 	for i, msg := range msgs {
 		n := len(msg) + wire.BatchItemOverhead
 		if i > start && size+n > limit {

@@ -18,7 +18,7 @@ import (
 
 func named(names ...string) (list []peer) {
 	for _, n := range names {
-		list = append(list, peer{name: n, extended: true})
+		list = append(list, peer{name: n, gossipAgent: true})
 	}
 	return list
 }

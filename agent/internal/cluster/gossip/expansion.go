@@ -15,7 +15,9 @@ import (
 // whole packets.
 
 const (
-	compoundMessage, crcMessage = 7, 12
+	// Message types of memberlist (Serf reference 1.2).
+	compoundMessage = 7
+	crcMessage      = 12
 
 	maxExpanded = 256 << 10 // bytes; four times the largest packet
 	maxParts    = 512       // of all compound messages in a packet; one has at most 255
@@ -25,17 +27,20 @@ var lzwReaders = sync.Pool{New: func() any { return new(lzw.Reader) }}
 
 var memberlistCodec codec.MsgpackHandle
 
-// expandsSafely reports whether a decrypted packet is within these limits.
+// expandsSafely reports whether a decrypted packet expands to at most maxExpanded bytes and
+// maxParts parts. The packet may be compressed as a whole, but none of its parts.
 func expandsSafely(msg []byte) bool {
 	if len(msg) >= crcOverhead && msg[0] == crcMessage {
 		msg = msg[crcOverhead:]
 	}
+
 	if len(msg) > 0 && msg[0] == compressMessage {
 		var compressed struct{ Buf []byte }
 		err := codec.NewDecoderBytes(msg[1:], &memberlistCodec).Decode(&compressed)
 		if err != nil {
 			return false
 		}
+
 		r := lzwReaders.Get().(*lzw.Reader)
 		defer lzwReaders.Put(r)
 		r.Reset(bytes.NewReader(compressed.Buf), lzw.LSB, 8)
@@ -47,7 +52,8 @@ func expandsSafely(msg []byte) bool {
 	return partsLeft(msg, maxParts) >= 0
 }
 
-// partsLeft subtracts the parts of a message from left. The result is negative if one is compressed.
+// partsLeft subtracts the number of parts of a message, including nested ones, from the budget
+// left. The result is negative if there are too many, or if one is compressed.
 func partsLeft(msg []byte, left int) int {
 	if len(msg) > 0 && msg[0] == compressMessage {
 		return -1
@@ -55,8 +61,12 @@ func partsLeft(msg []byte, left int) int {
 	if len(msg) < compoundHead || msg[0] != compoundMessage {
 		return left
 	}
+
+	// A compound message has its type, the number of parts, two bytes for each length, and the
+	// parts.
 	n := int(msg[1])
-	for i, start := 0, compoundHead+2*n; i < n && start <= len(msg) && left >= 0; i++ {
+	start := compoundHead + 2*n
+	for i := 0; i < n && start <= len(msg) && left >= 0; i++ {
 		end := start + int(binary.BigEndian.Uint16(msg[compoundHead+2*i:]))
 		left = partsLeft(msg[start:min(end, len(msg))], left-1)
 		start = end

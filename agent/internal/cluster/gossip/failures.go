@@ -16,8 +16,8 @@ type failureFilter struct {
 	refuted func(member string)
 
 	mu   sync.Mutex
-	own  map[string]bool // failures that this agent has just declared
-	held map[string]*state.Node
+	own  map[string]bool        // failures that this agent has just declared
+	held map[string]*state.Node // failures that are being verified, by name
 	// verify must not block. It returns false to accept a failure at once. Otherwise it calls confirm
 	// later, or gives up when waits returns false. nil accepts all failures.
 	verify func(n state.Node, own bool, waits func() bool, confirm func()) bool
@@ -48,9 +48,14 @@ func (f *failureFilter) leave(n state.Node) {
 	defer f.mu.Unlock()
 	own := f.own[n.Name]
 	delete(f.own, n.Name)
-	if f.verify != nil && f.verify(n, own, func() bool { return f.waits(&n) }, func() { f.confirm(&n) }) {
-		f.held[n.Name] = &n
-		return
+
+	if f.verify != nil {
+		waits := func() bool { return f.waits(&n) }
+		confirm := func() { f.confirm(&n) }
+		if verifying := f.verify(n, own, waits, confirm); verifying {
+			f.held[n.Name] = &n
+			return
+		}
 	}
 	f.post(state.NodeLeave{Node: n})
 }
@@ -61,6 +66,7 @@ func (f *failureFilter) verifyBy(verify func(n state.Node, own bool, waits func(
 	f.verify = verify
 }
 
+// waits reports whether this very failure is still held back.
 func (f *failureFilter) waits(n *state.Node) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -113,7 +113,8 @@ type Config struct {
 	Log   hclog.Logger
 	// Std receives memberlist's log messages, with the level in brackets.
 	Std *log.Logger
-	// Observe receives what they say about members. It must be quick, and may be nil.
+	// Observe receives observations about members, most of them from that log. It must be quick,
+	// and may be nil.
 	Observe func(Evidence)
 	// Transport replaces UDP and TCP in tests; nil means the real network.
 	Transport Transport
@@ -132,7 +133,7 @@ type Gossip struct {
 	filter       *labelFilter
 	packetFilter *packetFilter
 	pushPull     time.Duration                        // PushPullInterval of the profile
-	suspicion    struct{ confirmed, unconfirmed int } // its multipliers
+	suspicion    struct{ confirmed, unconfirmed int } // the profile's multipliers for suspicions
 	queues       queues
 	memberQueue  *memberlist.TransmitLimitedQueue // memberlist's own; set by Listen
 	rounds       *roundTimer
@@ -177,17 +178,17 @@ var ErrStopped = errors.New("the agent is shutting down")
 // Start is New and Listen.
 func Start(cfg Config) (*Gossip, error) {
 	g, err := New(cfg)
-	if err == nil {
-		err = g.Listen()
-	}
 	if err != nil {
+		return nil, err
+	}
+	if err := g.Listen(); err != nil {
 		return nil, err
 	}
 	return g, nil
 }
 
-// New returns a Gossip. Until Listen has returned, only PushEntry, PushEntries, EntryRoom and Stop
-// may be called.
+// New returns a Gossip that does not listen yet. Until Listen has returned, only PushEntry,
+// PushEntries, EntryRoom and Stop may be called.
 func New(cfg Config) (*Gossip, error) {
 	if err := checkPrivateFields(reflect.TypeFor[memberlist.Memberlist]()); err != nil {
 		return nil, err
@@ -196,25 +197,34 @@ func New(cfg Config) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ml := timing.ml
 	// labelFilter checks labels before memberlist sees a packet.
 	ml.Label = cfg.Cluster
 	ml.SkipInboundLabelCheck = true
 	ml.DeadNodeReclaimTime = cfg.ReclaimTime
-	g := &Gossip{cfg: cfg, ml: ml, peerList: peerList{self: cfg.Name}, seen: newSeen(), stop: make(chan struct{})}
+
+	g := &Gossip{
+		cfg:      cfg,
+		ml:       ml,
+		pushPull: ml.PushPullInterval,
+		peerList: peerList{self: cfg.Name},
+		seen:     newSeen(),
+		joined:   make(chan struct{}, 1),
+		versions: make(chan struct{}, 1),
+		joining:  make(chan struct{}, 1),
+		stop:     make(chan struct{}),
+	}
 	if g.labelHead, err = memberlist.AddLabelHeaderToPacket(nil, cfg.Cluster); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
 	}
-	g.joining = make(chan struct{}, 1)
-	g.joined = make(chan struct{}, 1)
-	g.versions = make(chan struct{}, 1)
-	g.pushPull = ml.PushPullInterval
-	ml.PushPullInterval = 0
+	ml.PushPullInterval = 0 // package antientropy schedules the exchanges of state
 	g.suspicion.confirmed = ml.SuspicionMult
 	g.suspicion.unconfirmed = ml.SuspicionMaxTimeoutMult
 	g.meta.Store(&cfg.Meta)
+
 	g.queues = newQueues(ml.RetransmitMult, timing.retransmit, cfg.Inbox.NumMembers)
-	g.queues[state.QueueIntent].NumNodes = g.audience(cfg.Inbox.NumMembers)
+	g.queues[state.QueueIntent].NumNodes = g.retransmitSize(cfg.Inbox.NumMembers)
 	g.eagerPush = newEagerPush(&g.peerList, timing.fanout, g.pushRoom(), g.pushTo)
 	g.packetFilter = g.newPacketFilter()
 	g.askForRefutations = limitAsks(ml.ProbeInterval, func(name, addr string) {
@@ -222,8 +232,11 @@ func New(cfg Config) (*Gossip, error) {
 	})
 	g.payloadPause = timing.payload
 	g.piggyback = newPiggyback(&g.peerList, timing.fanout, g.pingPeer)
+
+	// Changes of nodes pass the failure filter, then the return filter, and then reach the inbox.
 	g.returns = newReturnFilter(cfg.Inbox.Post)
 	g.failures = newFailureFilter(g.returns.post, g.reportRefuted)
+
 	g.starvation = starvation{
 		ml:      ml,
 		peers:   &g.peerList,
@@ -236,6 +249,16 @@ func New(cfg Config) (*Gossip, error) {
 	}
 	g.rounds = g.newRounds()
 
+	g.configureMemberlist()
+	return g, nil
+}
+
+// configureMemberlist gives memberlist the addresses, versions and keys of this agent, and connects
+// its log and its delegates.
+func (g *Gossip) configureMemberlist() {
+	cfg := &g.cfg
+	ml := g.ml
+
 	ml.Name = cfg.Name
 	ml.BindAddr = cfg.BindAddr
 	ml.BindPort = cfg.BindPort
@@ -246,14 +269,22 @@ func New(cfg Config) (*Gossip, error) {
 	ml.DelegateProtocolMax = delegateMax
 	ml.DelegateProtocolVersion = cfg.Protocol
 	ml.EnableCompression = false // see compression.go
+
 	ml.LogOutput = nil
-	noteRefusal := func(text string) { g.filter.refusals.noteMessage(text) }
-	ml.Logger = log.New(memberlistLog{cfg.Std.Writer(), g.observe, g.piggyback.suspected, noteRefusal}, "", 0)
+	logWriter := memberlistLog{
+		next:      cfg.Std.Writer(),
+		observe:   g.observe,
+		suspected: g.piggyback.suspected,
+		message:   func(text string) { g.filter.refusals.noteMessage(text) }, // Listen sets g.filter
+	}
+	ml.Logger = log.New(logWriter, "", 0)
+
 	if cfg.Keyring != nil {
 		ml.Keyring = cfg.Keyring.ring
 		ml.GossipVerifyOutgoing = !cfg.SendPlaintext
 		ml.GossipVerifyIncoming = !cfg.AcceptPlaintext
 	}
+
 	d := (*delegate)(g)
 	ml.Delegate = d
 	ml.Events = d
@@ -262,13 +293,13 @@ func New(cfg Config) (*Gossip, error) {
 		ml.Ping = d
 	}
 	ml.Alive = versionWatch{newNameFilter(cfg.CheckName, cfg.Log), g}
-	return g, nil
 }
 
 // Listen binds the gossip address and begins to listen. It contacts no member: see Join.
 func (g *Gossip) Listen() (err error) {
 	cfg := g.cfg
 	ml := g.ml
+
 	ml.Transport = cfg.Transport
 	if ml.Transport == nil {
 		t, err := newTransport(cfg.BindAddr, cfg.BindPort, ml.Logger, g.fastPath())
@@ -276,7 +307,7 @@ func (g *Gossip) Listen() (err error) {
 			return err
 		}
 		ml.Transport = t
-		if cfg.BindPort == 0 {
+		if cfg.BindPort == 0 { // the kernel has chosen the port
 			ml.BindPort = t.port()
 			if ml.AdvertisePort == 0 {
 				ml.AdvertisePort = ml.BindPort
@@ -286,6 +317,8 @@ func (g *Gossip) Listen() (err error) {
 	if t, ok := ml.Transport.(interface{ LastPacket() time.Time }); ok {
 		g.lastPacket = t.LastPacket
 	}
+
+	// Put the filters between the transport and memberlist.
 	g.filter = newLabelFilter(ml.Transport, cfg, g.packetFilter, &g.sources)
 	g.filter.ciphertext.passed = g.rounds.received
 	ml.Transport = sameNameFilter{g.filter, g}
@@ -293,15 +326,19 @@ func (g *Gossip) Listen() (err error) {
 		_ = ml.Transport.Shutdown() // the error at hand says more
 		return fmt.Errorf("start gossip: %w", err)
 	}
-	g.wrapAudience()
+
+	g.wrapMemberQueue()
 	g.listening.Store(true)
-	g.paceTickers(1)
+	g.paceTickers(1) // the normal pace
 	g.failures.verifyBy(g.verifyFailure)
 	if g.piggyback.fanout > 0 { // not with Serf's timing
 		g.returns.verifyBy(g.verifyReturn)
 	}
-	// memberlist answers before it lists this agent. A member that joined then would think it is alone.
+
+	// Let packets and connections in only now. memberlist would answer before it lists this agent,
+	// and a member that joined then would think that it is alone.
 	g.filter.start()
+
 	g.spawn(g.maintain)
 	g.spawn(func() { g.rounds.run(g.stop) })
 	g.spawn(func() { g.eagerPush.run(g.stop) })
@@ -354,27 +391,38 @@ func (g *Gossip) spawn(f func()) bool {
 func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 	by := g.seen.forward(msg)
 	g.eagerPush.push(msg, by)
-	if q == state.QueueEvent && by == routeDirect && sent == nil && g.eagerPush.fanout > 0 {
+
+	// An event that its first sender has pushed to all members needs no gossip rounds. The lazy
+	// queue repeats it in packets that are sent anyway.
+	isDirectEvent := q == state.QueueEvent && by == routeDirect
+	if isDirectEvent && sent == nil && g.eagerPush.fanout > 0 {
 		// Serf agents depend on gossip rounds, because they do not fetch missed events.
-		others, extended := g.peerList.size()
-		if others == extended && g.lazy.add(msg, time.Duration(others)*copyDelay) {
-			return
+		others, gossipAgents := g.peerList.size()
+		if others == gossipAgents {
+			if queued := g.lazy.add(msg, time.Duration(others)*copyDelay); queued {
+				return
+			}
 		}
 	}
+
+	// An internal query is not queued while there is no other member.
 	if q == state.QueueQuery {
-		if others, _ := g.peerList.size(); !g.queryExpiry.admit(g.queues[q], msg, others) {
+		others, _ := g.peerList.size()
+		if !g.queryExpiry.admit(g.queues[q], msg, others) {
 			return
 		}
 	}
+
 	b := &broadcast{msg: msg, sent: sent}
-	if sent != nil {
+	if sent != nil { // the caller waits, so send faster until the message is out
 		b.done = g.piggyback.expedite()
 	}
 	if len(msg) > g.gossipRoom() {
 		b.Finished() // it would wait for ever for a packet with so much room
 		return
 	}
-	g.queues.add(q, b, g.eagerPush.fanout > 0)
+	pushed := g.eagerPush.fanout > 0
+	g.queues.add(q, b, pushed)
 	g.rounds.wake()
 }
 
@@ -387,9 +435,12 @@ func (g *Gossip) UpdateMeta(meta []byte, timeout time.Duration) error {
 	if len(meta) > memberlist.MetaMaxSize {
 		return fmt.Errorf("node meta of %d bytes exceeds the limit of %d", len(meta), memberlist.MetaMaxSize)
 	}
+
 	g.meta.Store(&meta)
 	defer g.announce()
-	defer g.piggyback.expedite()()
+	done := g.piggyback.expedite()
+	defer done()
+
 	if g.piggyback.fanout > 0 {
 		// On a busy host, the message can be sent before memberlist waits for that. Then memberlist
 		// waits until the timeout, and a second attempt is needed.
@@ -429,7 +480,8 @@ func (g *Gossip) HealthScore() int { return g.list.GetHealthScore() }
 // Leave announces the leave. It waits until the message is being sent, or returns an error after
 // timeout. Gossip continues until Stop.
 func (g *Gossip) Leave(timeout time.Duration) error {
-	defer g.piggyback.expedite()()
+	done := g.piggyback.expedite()
+	defer done()
 	return g.list.Leave(timeout)
 }
 

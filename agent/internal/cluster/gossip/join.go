@@ -39,15 +39,19 @@ func (g *Gossip) Join(ctx context.Context, addrs []string, ignoreOld bool) (int,
 	return g.join(ctx, addrs, ignoreOld, func() error { return nil })
 }
 
-// join is Join, if verify returns no error.
+// join calls verify, and joins the addresses unless it returns an error. The work runs in a
+// goroutine, because memberlist takes no context and the caller must be able to stop waiting.
 func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verify func() error) (int, error) {
 	type result struct {
 		n   int
 		err error
 	}
 	done := make(chan result, 1)
+
 	started := g.spawn(func() {
-		if ignoreOld { // the others do not disturb each other, and may well take half a minute
+		// Joins that ignore old events run one at a time (Serf reference 2.4).
+		// Other joins do not disturb each other, and may well take half a minute.
+		if ignoreOld {
 			g.joining <- struct{}{} // waiting for a mutex would stop virtual time
 			defer func() { <-g.joining }()
 		}
@@ -59,12 +63,13 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 			done <- result{0, err}
 			return
 		}
+
 		if ignoreOld {
 			g.ignoreOld.Add(1)
 			defer g.ignoreOld.Add(-1)
 		}
 		n, err := g.joinEach(ctx, addrs)
-		if n > 0 {
+		if n > 0 { // notify the reader of Joined
 			select {
 			case g.joined <- struct{}{}:
 			default:
@@ -75,6 +80,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 	if !started {
 		return 0, fmt.Errorf("join: %w", ErrStopped)
 	}
+
 	select {
 	case r := <-done:
 		return r.n, r.err
@@ -87,9 +93,15 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 
 // An address may be silent for joinStagger before the next one is tried, too. With many addresses
 // the wait is shorter, down to minStagger, so that all are tried within joinSpread.
-const joinStagger, minStagger, joinSpread = 100 * time.Millisecond, 5 * time.Millisecond, time.Second
+const (
+	joinStagger = 100 * time.Millisecond
+	minStagger  = 5 * time.Millisecond
+	joinSpread  = time.Second
+)
 
-// staggered calls try for 0 to n-1, and returns the sum of the results and all errors.
+// staggered calls try for 0 to n-1, each in a goroutine. It starts the next call when the last one
+// has ended, or after a short wait. It returns the sum of the results, and the errors only if that
+// sum is 0.
 func staggered(n int, try func(i int) (int, error)) (int, error) {
 	var running sync.WaitGroup
 	counts := make([]int, n)
@@ -100,11 +112,14 @@ func staggered(n int, try func(i int) (int, error)) (int, error) {
 			defer close(done)
 			counts[i], failures[i] = try(i)
 		})
+
+		stagger := min(joinStagger, max(minStagger, joinSpread/time.Duration(n)))
 		select {
 		case <-done:
-		case <-time.After(min(joinStagger, max(minStagger, joinSpread/time.Duration(n)))):
+		case <-time.After(stagger):
 		}
 	}
+
 	running.Wait()
 	sum := 0
 	for _, count := range counts {
@@ -116,7 +131,8 @@ func staggered(n int, try func(i int) (int, error)) (int, error) {
 	return 0, multierror.Append(nil, failures...).ErrorOrNil()
 }
 
-// joinEach is memberlist's Join, which would wait ten seconds for each silent address in turn.
+// joinEach joins all addresses with staggered starts. memberlist's own Join would wait ten seconds
+// for each silent address in turn.
 func (g *Gossip) joinEach(ctx context.Context, addrs []string) (int, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -124,11 +140,28 @@ func (g *Gossip) joinEach(ctx context.Context, addrs []string) (int, error) {
 	return staggered(len(addrs), func(i int) (int, error) { return g.joinOne(ctx, addrs[i]) })
 }
 
-// joinOne joins the addresses behind one address. A list may name the whole cluster, so it skips the
-// members that an earlier answer has named.
+// joinOne resolves one address as the user has given it, and joins the resulting addresses as they
+// arrive. It returns how many it has reached, and the errors only if there was none.
 func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
+	// A list (srv= or exec=) may name the whole cluster. So after its first answer, the addresses
+	// of known members are skipped. members is nil until then.
+	var members atomic.Pointer[map[string]bool]
+	try := func(addr string, list bool) (int, error) {
+		if known := members.Load(); known != nil && (*known)[addr] {
+			return 0, nil
+		}
+		n, err := g.joinResolved(addr)
+		if n > 0 && list {
+			members.Store(new(g.peerList.addrs()))
+		}
+		if g.cfg.Tried != nil {
+			g.cfg.Tried(given, addr, g.joinError(err))
+		}
+		return n, err
+	}
+
+	// Each batch of addresses is joined in its own goroutine, while the lookup continues.
 	var (
-		members  atomic.Pointer[map[string]bool]
 		running  sync.WaitGroup
 		mu       sync.Mutex
 		sum      int
@@ -136,52 +169,49 @@ func (g *Gossip) joinOne(ctx context.Context, given string) (int, error) {
 	)
 	found := func(addrs []string, list bool) {
 		running.Go(func() {
-			n, err := staggered(len(addrs), func(i int) (int, error) {
-				if known := members.Load(); known != nil && (*known)[addrs[i]] {
-					return 0, nil
-				}
-				n, err := g.joinResolved(addrs[i])
-				if n > 0 && list {
-					members.Store(new(g.peerList.addrs()))
-				}
-				if g.cfg.Tried != nil {
-					g.cfg.Tried(given, addrs[i], g.joinError(err))
-				}
-				return n, err
-			})
+			n, err := staggered(len(addrs), func(i int) (int, error) { return try(addrs[i], list) })
 			mu.Lock()
 			defer mu.Unlock()
-			sum = sum + n
+			sum += n
 			failures = append(failures, err)
 		})
 	}
-	var unresolved error
+
+	var resolveErr error
 	if g.cfg.Resolve != nil {
-		unresolved = g.cfg.Resolve(ctx, given, found)
+		resolveErr = g.cfg.Resolve(ctx, given, found)
 	} else {
-		found([]string{given}, false)
+		const list = false
+		found([]string{given}, list)
 	}
 	running.Wait()
+
 	if sum > 0 {
 		return sum, nil
 	}
-	return 0, multierror.Append(unresolved, failures...).ErrorOrNil()
+	return 0, multierror.Append(resolveErr, failures...).ErrorOrNil()
 }
 
+// joinResolved exchanges state with the agent at one address, unless Config.BeforeJoin prevents it.
 func (g *Gossip) joinResolved(addr string) (int, error) {
 	if g.cfg.BeforeJoin != nil {
 		if err := g.cfg.BeforeJoin(addr); err != nil {
 			return 0, err
 		}
 	}
+
 	began := time.Now()
-	known, _ := g.peerList.size()
+	peersBefore, _ := g.peerList.size()
 	n, err := g.list.Join([]string{addr})
+
 	if n > 0 { // a starved seed counts like a late timer
 		g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
 		g.starvation.note(0)
 	}
-	if others, _ := g.peerList.size(); n > 0 && known == 0 && others > directMembers {
+
+	// After the first join of a large cluster, its members need not be gossiped back to it.
+	peersAfter, _ := g.peerList.size()
+	if n > 0 && peersBefore == 0 && peersAfter > directMembers {
 		g.announceOnlyItself()
 	}
 	return n, err
@@ -191,9 +221,13 @@ func (g *Gossip) joinResolved(addr string) (int, error) {
 // Verify. It announces nothing.
 func (g *Gossip) Rejoin(ctx context.Context, name, addr string) error {
 	to, err := netip.ParseAddrPort(addr)
-	if err == nil {
-		_, err = g.join(ctx, []string{joinAddr(name, addr)}, false, func() error { return g.Verify(name, to) })
+	if err != nil {
+		return err
 	}
+
+	const ignoreOld = false
+	verify := func() error { return g.Verify(name, to) }
+	_, err = g.join(ctx, []string{joinAddr(name, addr)}, ignoreOld, verify)
 	return err
 }
 
@@ -205,7 +239,7 @@ func (g *Gossip) Joined() <-chan struct{} { return g.joined }
 func (g *Gossip) Exchange(name, addr string) {
 	// Serf agents get regular exchanges, and a ping costs less than reading their state twice.
 	p, _ := g.peerList.find(name)
-	g.exchange(name, addr, func(to netip.AddrPort) bool { return !p.extended && g.Ping(name, to) })
+	g.exchange(name, addr, func(to netip.AddrPort) bool { return !p.gossipAgent && g.Ping(name, to) })
 }
 
 // ExchangeAnswered is Exchange with a member that has just answered a request. Agents answer only
@@ -214,16 +248,20 @@ func (g *Gossip) ExchangeAnswered(name, addr string) {
 	g.exchange(name, addr, func(netip.AddrPort) bool { return true })
 }
 
-// exchange skips Verify if the address is not stale and the member answers there.
+// exchange exchanges state with a member, and logs a failure. It calls Verify first, unless the
+// address is not stale and answers reports that the member is there.
 func (g *Gossip) exchange(name, addr string, answers func(netip.AddrPort) bool) {
 	to, err := netip.ParseAddrPort(addr)
-	if err == nil && g.packetFilter != nil && (!g.packetFilter.isRecent(to) || !answers(to)) {
-		err = g.Verify(name, to)
+	if err == nil && g.packetFilter != nil {
+		if trusted := g.packetFilter.isRecent(to) && answers(to); !trusted {
+			err = g.Verify(name, to)
+		}
 	}
 	if err == nil {
 		_, err = g.list.Join([]string{joinAddr(name, addr)})
 		err = g.joinError(err)
 	}
+
 	if err != nil && !errors.Is(err, errUndecided) && g.filter.alive.Err() == nil {
 		g.cfg.Log.Warn("cannot exchange state with a member", "member", name, "err", err)
 		g.observe(Evidence{Member: name, Kind: history.ExchangeFailed, Text: err.Error()})
@@ -241,6 +279,7 @@ func (refused) Is(target error) bool { return target == ErrRefused }
 
 func (r refused) Unwrap() error { return r.error }
 
+// joinError converts an error of memberlist's Join to a *JoinError with advice for each failure.
 func (g *Gossip) joinError(err error) error {
 	if err == nil {
 		return nil
@@ -250,33 +289,40 @@ func (g *Gossip) joinError(err error) error {
 	if errors.As(err, &many) {
 		failures = slices.Clone(many.Errors)
 	}
+
 	for i, f := range failures {
-		if explained := (*JoinError)(nil); !errors.As(f, &explained) {
+		var explained *JoinError
+		if !errors.As(f, &explained) {
 			failures[i] = explain(f, g.cfg.Keyring != nil, g.cfg.Invited, g.cfg.Cluster)
 		}
 	}
 	return &JoinError{Failures: failures}
 }
 
-// explain adds advice to errors of memberlist.
+// explain adds advice to an error of memberlist, which it recognises by its text. Errors that prove
+// another cluster name or key also become an ErrRefused. The other parameters describe this agent.
 func explain(err error, encrypted, invited bool, cluster string) error {
 	text := strings.TrimSpace(err.Error())
 	var hint string
-	hard := true
+	isRefusal := false
 	switch {
 	case strings.Contains(text, mismatch):
 		hint = "compare -cluster of both agents"
-	case strings.Contains(text, "o installed keys could decrypt"):
+		isRefusal = true
+	case strings.Contains(text, "o installed keys could decrypt"): // matches "No" and "no"
 		hint = "the keys of the two sides differ; compare -encrypt and the keyring file"
+		isRefusal = true
 	case strings.Contains(text, "encryption is not configured"):
 		hint = "the peer encrypts its gossip; start with the cluster's key (-encrypt or -keyring-file)"
+		isRefusal = true
 	case strings.Contains(text, "encryption is configured but remote state is not encrypted"):
 		hint = "the peer does not encrypt its gossip; start without a key, or configure the key of this cluster there"
+		isRefusal = true
 	case strings.HasSuffix(text, "EOF"), strings.Contains(text, errno.ConnReset.Error()):
-		hard = false
 		switch {
 		case cluster != "":
-			hint = fmt.Sprintf("the peer hung up without an answer; it may not be of cluster %q, not have our key, or not be an agent", cluster)
+			hint = fmt.Sprintf("the peer hung up without an answer; "+
+				"it may not be of cluster %q, not have our key, or not be an agent", cluster)
 		case encrypted:
 			hint = "the peer hung up without an answer; it may not have our key, or not be an agent"
 		default:
@@ -284,21 +330,22 @@ func explain(err error, encrypted, invited bool, cluster string) error {
 		}
 	case strings.Contains(text, errno.ConnRefused.Error()):
 		hint = "nothing listens there; is the agent running?"
-		hard = false
 	case strings.Contains(text, "strconv.Parse"), strings.Contains(text, "lookup : "):
 		hint = "write HOST or HOST:PORT, with a port up to 65535"
-		hard = false
 	case strings.Contains(text, "i/o timeout"), strings.Contains(text, "deadline exceeded"):
 		hint = "no answer; check the address and the firewall"
-		hard = false
 	default:
 		return err
 	}
-	if hard && invited {
-		hint = "if the peer belongs to the cluster of this host, run 'gossip invite' on a member that has the entries, and 'gossip join -move' on the host that is outside"
+
+	// An invited agent has its name and key from the invitation, so advice about flags would
+	// mislead.
+	if isRefusal && invited {
+		hint = "if the peer belongs to the cluster of this host, " +
+			"run 'gossip invite' on a member that has the entries, and 'gossip join -move' on the host that is outside"
 	}
 	err = fmt.Errorf("%w (%s)", err, hint)
-	if hard {
+	if isRefusal {
 		return refused{err}
 	}
 	return err

@@ -19,11 +19,11 @@ import (
 // Keyring is the set of gossip keys, the first of which encrypts; all of them decrypt. Changes are written
 // to the file, if there is one, before they are reported as done. Safe for concurrent use.
 type Keyring struct {
-	mu   sync.Mutex // serialises changes together with the write of the file
-	ring *memberlist.Keyring
-	path string // "" keeps the keys in memory only
-	cut  bool   // the file was damaged, and some keys may be missing
-	key  []byte // of NewKeyring
+	mu      sync.Mutex // serialises changes together with the write of the file
+	ring    *memberlist.Keyring
+	path    string // "" keeps the keys in memory only
+	damaged bool   // the file was damaged, and some keys may be missing
+	key     []byte // the key that was given to NewKeyring
 	// ciphers has one for each key of ring. Setting one up takes longer than encrypting a packet.
 	ciphers atomic.Pointer[[]cipher.AEAD]
 }
@@ -42,7 +42,7 @@ func LoadKeyring(path string) (*Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
-	k, err := (&Keyring{path: path, cut: cut}).start(keys...)
+	k, err := (&Keyring{path: path, damaged: cut}).start(keys...)
 	if err != nil {
 		return nil, fmt.Errorf("keyring file %s: %w", path, err)
 	}
@@ -100,7 +100,7 @@ func (k *Keyring) open(dst, data, extra []byte) ([]byte, bool) {
 }
 
 // Damaged reports whether the keyring file was cut off, so that keys may be missing.
-func (k *Keyring) Damaged() bool { return k.cut }
+func (k *Keyring) Damaged() bool { return k.damaged }
 
 // InMemory reports whether changes of the keys are lost at a restart, and the only key that the agent has then.
 func (k *Keyring) InMemory() (start []byte, ok bool) { return k.key, k.path == "" }
@@ -133,21 +133,25 @@ func (k *Keyring) Remove(key []byte) error {
 	}, key)
 }
 
-// change takes effect only after the file has it. Otherwise a restart would lock the agent out.
+// change applies do to a copy of the keyring, saves that copy, and only then applies do to the
+// keyring in use. If the file lacked a change, a restart would lock the agent out.
 func (k *Keyring) change(do func(*memberlist.Keyring, []byte) error, key []byte) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+
 	next, err := memberlist.NewKeyring(slices.Clone(k.Keys()), k.Primary())
-	if err == nil {
-		err = do(next, key)
-	}
-	if err == nil {
-		err = k.save(next.GetKeys())
-	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(do(k.ring, key), k.setCiphers())
+	if err := do(next, key); err != nil {
+		return err
+	}
+	if err := k.save(next.GetKeys()); err != nil {
+		return err
+	}
+
+	err = do(k.ring, key)
+	return errors.Join(err, k.setCiphers())
 }
 
 // Save writes the keys to the file.
@@ -167,7 +171,8 @@ func (k *Keyring) save(keys [][]byte) error {
 
 var errKeyringReplaced = errors.New("is not the one that this agent uses")
 
-// Replaced reports whether the file has another key that encrypts than the keyring, which reads it only once.
+// Replaced reports whether the file has another primary key than the keyring, which reads the file
+// only once.
 func (k *Keyring) Replaced() bool { return errors.Is(k.CheckFile(), errKeyringReplaced) }
 
 // CheckFile returns an error if a restart would not give the agent the key that encrypts now.

@@ -67,7 +67,8 @@ func (c *dropCount) add() int64 {
 const (
 	// labelType is the first byte of a label, errorType that of an error message (Serf reference
 	// 1.2).
-	labelType, errorType = 244, 13
+	labelType = 244
+	errorType = 13
 	// labelTimeout is the time limit for a peer to send its label, and to read the rejection.
 	labelTimeout = 5 * time.Second
 	// drainLimit is how much of a rejected stream is read. Closing a connection with unread bytes
@@ -132,6 +133,8 @@ func (b *labelFilter) PacketCh() <-chan *memberlist.Packet { return b.packets }
 // StreamCh returns the streams of this cluster, without the label.
 func (b *labelFilter) StreamCh() <-chan net.Conn { return b.streams }
 
+// checkPackets passes received packets to memberlist until Shutdown, if they have the label of this
+// cluster, can be read safely, and are not held by the packet filter.
 func (b *labelFilter) checkPackets() {
 	for {
 		select {
@@ -139,11 +142,13 @@ func (b *labelFilter) checkPackets() {
 			if from, ok := p.From.(*net.UDPAddr); ok {
 				b.sources.saw(from.AddrPort(), time.Now())
 			}
+
 			buf, cluster, err := memberlist.RemoveLabelHeaderFromPacket(p.Buf)
 			if err != nil || cluster != b.cluster {
 				b.reject(p.From, cluster)
 				continue
 			}
+
 			p.Buf = buf
 			if b.ciphertext.passes(buf, p.From) && b.packetFilter.receive(p) {
 				b.deliver(p)
@@ -165,34 +170,49 @@ func (b *labelFilter) checkStreams() {
 	}
 }
 
+// checkStream reads the label of an accepted connection. It rejects connections of other clusters,
+// keeps idle watch connections open, and passes all others to memberlist.
 func (b *labelFilter) checkStream(conn net.Conn) {
 	// If the deadline cannot be set, the next read fails.
 	_ = conn.SetDeadline(time.Now().Add(labelTimeout))
-	unwatch := context.AfterFunc(b.alive, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // so that reads end
+	// On Shutdown, a deadline in the past ends the reads.
+	unwatch := context.AfterFunc(b.alive, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer unwatch()
+
 	r := bufio.NewReader(conn)
 	cluster, err := readLabel(r)
-	if err != nil || b.hidden != nil && b.hidden() {
+	if err != nil || (b.hidden != nil && b.hidden()) {
 		_ = conn.Close()
 		return
 	}
+
 	if cluster != b.cluster {
 		b.reject(conn.RemoteAddr(), cluster)
+		// Record only agents. Scanners and HTTP clients have no label, and do not begin like a
+		// join.
 		if cluster != "" || beginsWith(r, pushPullMessage, compressMessage, encryptMessage) {
 			b.refusals.note(conn.RemoteAddr().String())
 		}
 		b.explainRejection(conn, r, cluster)
 		return
 	}
-	if b.keyring != nil && !b.ciphertext.acceptPlaintext && beginsWith(r, pushPullMessage, compressMessage) {
-		b.refusals.note(conn.RemoteAddr().String()) // memberlist refuses it
+
+	// memberlist itself refuses a join that lacks the required encryption, so it is only recorded.
+	requiresKey := b.keyring != nil && !b.ciphertext.acceptPlaintext
+	if requiresKey && beginsWith(r, pushPullMessage, compressMessage) {
+		b.refusals.note(conn.RemoteAddr().String())
 	}
+
 	if beginsWith(r, watchType) {
 		b.watchers.hold(b.alive, conn)
 		return
 	}
+
+	stream := b.transfers.follow(b.alive, &peekedConn{Conn: conn, r: r})
+	stream = b.withCompression(stream)
+	stream = b.ciphertext.guard(stream)
 	select {
-	case b.streams <- b.ciphertext.guard(b.wrap(b.transfers.follow(b.alive, &peekedConn{Conn: conn, r: r}))): // memberlist sets the deadline anew
+	case b.streams <- stream: // memberlist sets the deadline anew
 	case <-b.alive.Done():
 		_ = conn.Close()
 	}
@@ -204,8 +224,8 @@ func beginsWith(r *bufio.Reader, types ...byte) bool {
 	return err == nil && slices.Contains(types, first[0])
 }
 
-// wrap adds compression, if it is on.
-func (b *labelFilter) wrap(conn net.Conn) net.Conn {
+// withCompression adds compression, if it is on.
+func (b *labelFilter) withCompression(conn net.Conn) net.Conn {
 	if b.compressStreams {
 		return compressedConn{conn, b.keyring, b.cluster}
 	}
@@ -218,6 +238,8 @@ func readLabel(r *bufio.Reader) (string, error) {
 	if err != nil || first[0] != labelType {
 		return "", err
 	}
+
+	// The type is followed by one byte for the length, and by the name.
 	head, err := r.Peek(2)
 	if err != nil {
 		return "", err
@@ -234,7 +256,8 @@ func readLabel(r *bufio.Reader) (string, error) {
 // explainRejection sends the reason to the peer, unencrypted, as an error message of memberlist.
 func (b *labelFilter) explainRejection(conn net.Conn, r io.Reader, cluster string) {
 	defer func() { _ = conn.Close() }()
-	text := fmt.Sprintf("%sthat member belongs to %s, this one to %s", mismatch, describeCluster(b.cluster), describeCluster(cluster))
+	text := fmt.Sprintf("%sthat member belongs to %s, this one to %s",
+		mismatch, describeCluster(b.cluster), describeCluster(cluster))
 	if _, err := conn.Write(errorMessage(text)); err != nil {
 		return // it has hung up
 	}
@@ -267,7 +290,7 @@ func (b *labelFilter) reject(peer net.Addr, cluster string) {
 	}
 }
 
-// dropMalformed does the same for what ciphertextFilter drops.
+// dropMalformed counts what ciphertextFilter drops, and logs it at most once a minute.
 func (b *labelFilter) dropMalformed(peer net.Addr) {
 	if n := b.malformed.add(); n > 0 {
 		b.log.Warn("dropped malformed gossip", "peer", peer, "count", n)
@@ -278,13 +301,17 @@ func (b *labelFilter) dropMalformed(peer net.Addr) {
 // reason.
 func (b *labelFilter) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	conn, err := b.Transport.DialTimeout(addr, timeout)
-	if to, bad := netip.ParseAddrPort(addr); bad == nil && b.dialed != nil {
+
+	if to, parseErr := netip.ParseAddrPort(addr); parseErr == nil && b.dialed != nil {
 		b.dialed(netip.AddrPortFrom(to.Addr().Unmap(), to.Port()), err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return b.ciphertext.guard(newDialedConn(b.wrap(b.transfers.follow(b.alive, conn)))), nil
+
+	conn = b.transfers.follow(b.alive, conn)
+	conn = b.withCompression(conn)
+	return b.ciphertext.guard(newDialedConn(conn)), nil
 }
 
 // Shutdown closes the transport and waits for the goroutines of the filter.
@@ -310,8 +337,8 @@ func (c *peekedConn) Read(p []byte) (int, error) { return c.r.Read(p) }
 type dialedConn struct {
 	net.Conn
 	r    *bufio.Reader
-	read bool
-	err  error
+	read bool  // the first read has checked for a rejection
+	err  error // the rejection, if there is one
 }
 
 func newDialedConn(conn net.Conn) *dialedConn {
@@ -348,6 +375,8 @@ func readRejection(r *bufio.Reader) error {
 	if len(start) < head+len(mismatch) || string(start[head:]) != mismatch || string(start[3:8]) != "Error" {
 		return nil
 	}
+
+	// The last two bytes of the head are the length of the text.
 	size := head + int(start[head-2])<<8 + int(start[head-1])
 	msg, _ := r.Peek(size)
 	if size < len(start) || len(msg) < size {

@@ -50,6 +50,7 @@ func (l *lazyQueue) fill(msgs [][]byte, overhead, limit int) [][]byte {
 	for _, msg := range msgs {
 		limit -= len(msg) + overhead
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	msgs = slices.Grow(msgs, len(l.events))
@@ -57,10 +58,11 @@ func (l *lazyQueue) fill(msgs [][]byte, overhead, limit int) [][]byte {
 	for i, e := range l.events {
 		if size := len(e.msg) + overhead; size <= limit && !now.Before(e.due) {
 			msgs = append(msgs, e.msg)
-			limit = limit - size
+			limit -= size
 			l.events[i].sent++
 		}
 	}
+
 	l.events = slices.DeleteFunc(l.events, func(e lazyEvent) bool { return e.sent == lazyRepeats })
 	return msgs
 }

@@ -26,15 +26,21 @@ var (
 // Listing is what an agent reports about its cluster.
 type Listing struct {
 	Members map[string]netip.AddrPort // those that are alive, by name
-	Site    string                    // "" from Serf, and from releases before 0.5.0
+	Site    string                    // "" from Serf, and from versions before 0.5.0
 }
 
-// ListMembers is ReadState for a program that is no agent. The agent that it asks learns of no new member.
-func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration) (Listing, error) {
+// ListMembers reads the live members of the agent at an address, for a program that is not an
+// agent. It joins with a temporary memberlist that lists no node, so the agent learns of no new
+// member.
+func ListMembers(
+	ctx context.Context, addr netip.AddrPort, cluster string, key []byte, timeout time.Duration,
+) (Listing, error) {
 	keyring, err := NewKeyring(key)
 	if err != nil {
 		return Listing{}, err
 	}
+
+	// memberlist takes no context, so the end of ctx closes the connection.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &stateReader{dial: func(to string) (net.Conn, error) {
@@ -43,12 +49,14 @@ func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key [
 			return nil, err
 		}
 		context.AfterFunc(ctx, func() { _ = conn.Close() })
-		return ciphertextFilter{
+		filter := ciphertextFilter{
 			keyring: keyring,
 			label:   cluster,
 			dropped: func(net.Addr) {},
-		}.guard(newDialedConn(conn)), nil
+		}
+		return filter.guard(newDialedConn(conn)), nil
 	}}
+
 	list, err := memberlist.Create(&memberlist.Config{
 		Name:                 "reader",
 		Transport:            r,
@@ -71,6 +79,7 @@ func ListMembers(ctx context.Context, addr netip.AddrPort, cluster string, key [
 	if _, err := list.Join([]string{addr.String()}); err != nil {
 		return Listing{}, listError(err)
 	}
+
 	listing := Listing{Members: map[string]netip.AddrPort{}}
 	for _, n := range r.nodes {
 		listing.Members[n.Name] = netip.AddrPortFrom(n.Addr.Unmap(), n.Port)
@@ -88,7 +97,8 @@ func listError(err error) error {
 	switch {
 	case otherName:
 		return fmt.Errorf("%w: %s", ErrOtherName, names)
-	case strings.Contains(text, "o installed keys could decrypt"), strings.Contains(text, "remote state is not encrypted"):
+	case strings.Contains(text, "o installed keys could decrypt"),
+		strings.Contains(text, "remote state is not encrypted"):
 		return ErrOtherKey
 	case strings.Contains(text, errno.ConnRefused.Error()):
 		return errors.New("the connection is refused, so no agent listens there")
@@ -97,5 +107,7 @@ func listError(err error) error {
 	case strings.HasSuffix(text, "EOF"), strings.Contains(text, errno.ConnReset.Error()):
 		return errors.New("it closed the connection without an answer, so it may not be an agent")
 	}
-	return errors.New(strings.TrimSpace(text[strings.LastIndex(text, ": ")+1:]))
+
+	innermost := text[strings.LastIndex(text, ": ")+1:]
+	return errors.New(strings.TrimSpace(innermost))
 }

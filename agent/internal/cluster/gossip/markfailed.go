@@ -15,8 +15,11 @@ import (
 // it would receive from a member whose suspicion has ended. memberlist gossips the message, Serf
 // agents understand it, and a live member refutes it.
 
-// The types of a suspicion and of that message (Serf reference 1.2).
-const suspectMessage, deadMessage = 3, 5
+// The types of memberlist's messages for a suspicion and for a failure (Serf reference 1.2).
+const (
+	suspectMessage = 3
+	deadMessage    = 5
+)
 
 // MarkFailed marks a member as failed on all members, unless it has another incarnation by now. The
 // reason is for the log and for Config.Observe.

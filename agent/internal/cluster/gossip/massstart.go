@@ -30,7 +30,8 @@ const (
 	massStartTime = 8 * time.Second
 	// The load slows the joins down. So a burst lasts until they or the load have paused for burstGap, but
 	// at most for burstLimit: some clusters always have joins.
-	burstGap, burstLimit = 15 * time.Second, 5 * time.Minute
+	burstGap   = 15 * time.Second
+	burstLimit = 5 * time.Minute
 	// massStartPace multiplies the intervals of probes and gossip.
 	massStartPace = 3
 	// seedLag is how long an agent may need to get the answer of a busy seed, with a few attempts.
@@ -42,13 +43,14 @@ const (
 // massStart decides whether this agent is in a mass start. Safe for concurrent use.
 type massStart struct {
 	mu      sync.Mutex
-	joins   float64
+	joins   float64   // the number of recent joins, which decays with burstMemory
 	counted time.Time // the last join
 	burst   time.Time // when there were last more than burstJoins; zero after a gap
 	late    time.Time // the last late timer
 	changed time.Time // the last change of a member that is no join
 }
 
+// noteJoins counts n joins, and begins or ends a burst.
 func (m *massStart) noteJoins(now time.Time, n int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,7 +84,7 @@ func (m *massStart) active(now time.Time) bool {
 	return m.inBurst(now) && now.Sub(m.late) < massStartTime
 }
 
-// inBurst requires mu.
+// inBurst reports whether a burst of joins is going on. The caller holds mu.
 func (m *massStart) inBurst(now time.Time) bool {
 	return now.Sub(m.counted) <= burstGap && now.Sub(m.burst) < burstLimit
 }
@@ -129,29 +131,41 @@ func (g *Gossip) paceMassStart(factor int) {
 
 // probeHost suspects a random member if its host accepts no connection. It does not block.
 func (g *Gossip) probeHost() {
-	if p, ok := g.peerList.random(rand.IntN); ok {
-		g.spawn(func() {
-			addr, err := netip.ParseAddrPort(p.addr)
-			incarnation, alive := g.Incarnation(p.name)
-			if err != nil || !alive || g.ConnectAndReport(addr, strain.MaxSlowdown*g.ml.ProbeInterval) == nil || g.Ping(p.name, addr) {
-				return
-			}
-			g.observe(Evidence{
-				Member: p.name,
-				Kind:   history.Suspect,
-				Text:   "its host accepts no connection; marked as suspect",
-			})
-			g.starvation.massStart.noteChange(time.Now())
-			g.deliverOwn(g.accusation(suspectMessage, p.name, incarnation))
-		})
+	p, ok := g.peerList.random(rand.IntN)
+	if !ok {
+		return
 	}
+
+	g.spawn(func() {
+		addr, err := netip.ParseAddrPort(p.addr)
+		incarnation, alive := g.Incarnation(p.name)
+		if err != nil || !alive {
+			return
+		}
+		if g.ConnectAndReport(addr, strain.MaxSlowdown*g.ml.ProbeInterval) == nil {
+			return
+		}
+		if g.Ping(p.name, addr) { // only TCP fails
+			return
+		}
+
+		g.observe(Evidence{
+			Member: p.name,
+			Kind:   history.Suspect,
+			Text:   "its host accepts no connection; marked as suspect",
+		})
+		g.starvation.massStart.noteChange(time.Now())
+		g.deliverOwn(g.accusation(suspectMessage, p.name, incarnation))
+	})
 }
 
-// audience wraps the number of members from which a queue of joins derives its retransmissions.
-func (g *Gossip) audience(members func() int) func() int {
+// retransmitSize wraps the function from which a queue of joins gets the cluster size, and so its
+// number of retransmissions. In a mass start it returns 0, so that each message is sent once.
+func (g *Gossip) retransmitSize(members func() int) func() int {
 	return func() int {
 		// Serf agents depend on gossip: they exchange state only every few minutes.
-		if others, extended := g.peerList.size(); others == extended && g.starvation.massStart.sendsOnce(time.Now()) {
+		others, gossipAgents := g.peerList.size()
+		if others == gossipAgents && g.starvation.massStart.sendsOnce(time.Now()) {
 			return 0
 		}
 		return members()

@@ -15,6 +15,7 @@ type Evidence struct {
 	Text   string
 }
 
+// observe passes an observation to the parts of this package that need it, and to Config.Observe.
 func (g *Gossip) observe(e Evidence) {
 	g.rounds.wake() // a suspicion or a refutation may follow
 	switch e.Kind {
@@ -30,8 +31,8 @@ func (g *Gossip) observe(e Evidence) {
 	}
 }
 
-// memberlistLog receives memberlist's log messages, which have the level in brackets. It returns what
-// they say about members, and passes them on.
+// memberlistLog receives memberlist's log messages, which have the level in brackets. It reports
+// what they say about members, and passes them on.
 type memberlistLog struct {
 	next    io.Writer
 	observe func(Evidence)
@@ -54,8 +55,10 @@ type logMessage struct {
 const suspectRefuted = "Refuting a suspect message (from: "
 
 var logMessages = []logMessage{
-	{"Failed UDP ping: ", " (timeout reached)", history.ProbeFailed, fixed("no answer to UDP probe; asked other members to probe it")},
-	{"Was able to connect to ", " over TCP but UDP probes failed", history.TCPOnly, fixed("answers by TCP but not by UDP: check firewalls for UDP")},
+	{"Failed UDP ping: ", " (timeout reached)", history.ProbeFailed,
+		fixed("no answer to UDP probe; asked other members to probe it")},
+	{"Was able to connect to ", " over TCP but UDP probes failed", history.TCPOnly,
+		fixed("answers by TCP but not by UDP: check firewalls for UDP")},
 	{"Suspect ", " has failed, no acks received", history.Suspect, fixed("no answer to any probe; marked as suspect")},
 	{"Marking ", " as failed, suspect timeout reached (", history.DeclaredFailed, func(_, more string) string {
 		n, _, _ := strings.Cut(more, " ")
@@ -65,7 +68,8 @@ var logMessages = []logMessage{
 	{"Refuting a dead message (from: ", ")", history.Refuted, func(by, _ string) string {
 		return "declared failed by " + by
 	}},
-	{"Refuting an alive message for '", "'", history.Refuted, fixed("another agent sent a different state for this agent, perhaps with the same name")},
+	{"Refuting an alive message for '", "'", history.Refuted,
+		fixed("another agent sent a different state for this agent, perhaps with the same name")},
 	{"Updating address for left or failed node ", " from ", history.Address, func(_, more string) string {
 		return "from " + more
 	}},
@@ -78,12 +82,13 @@ func fixed(text string) func(string, string) string {
 	return func(string, string) string { return text }
 }
 
-// Write receives one message. The one about each member that nameFilter ignores is dropped.
+// Write receives one log message. It drops the messages about members that nameFilter ignores.
 func (l memberlistLog) Write(line []byte) (int, error) {
 	_, text, ok := strings.Cut(strings.TrimRight(string(line), "\n"), "] memberlist: ")
 	if strings.HasPrefix(text, "ignoring alive message for '") && strings.HasSuffix(text, ": "+errName.Error()) {
 		return len(line), nil
 	}
+
 	if by, refuted := strings.CutPrefix(text, suspectRefuted); refuted {
 		l.suspected(strings.TrimSuffix(by, ")"))
 	}
@@ -105,8 +110,11 @@ func parseMessage(text string) (Evidence, bool) {
 		if !ok || at < 0 {
 			continue
 		}
-		e := Evidence{Member: rest[:at], Kind: m.kind, Text: m.text(rest[:at], rest[at+len(m.tail):])}
-		if m.kind == history.Refuted {
+
+		name := rest[:at]
+		more := rest[at+len(m.tail):]
+		e := Evidence{Member: name, Kind: m.kind, Text: m.text(name, more)}
+		if m.kind == history.Refuted { // a refutation is about this agent, whatever name it has
 			e.Member = ""
 		}
 		return e, true

@@ -20,14 +20,14 @@ type nameFilter struct {
 	check func(name string) error // nil takes every name
 	log   hclog.Logger
 
-	mu   sync.Mutex
-	told map[string]bool
+	mu     sync.Mutex
+	logged map[string]bool
 }
 
 var _ memberlist.AliveDelegate = (*nameFilter)(nil)
 
 func newNameFilter(check func(string) error, log hclog.Logger) *nameFilter {
-	return &nameFilter{check: check, log: log, told: map[string]bool{}}
+	return &nameFilter{check: check, log: log, logged: map[string]bool{}}
 }
 
 var errName = errors.New("it is refused here")
@@ -54,9 +54,9 @@ func (g *nameFilter) NotifyAlive(peer *memberlist.Node) error {
 		return nil
 	}
 	g.mu.Lock()
-	first := !g.told[peer.Name] && len(g.told) < maxLogged
+	first := !g.logged[peer.Name] && len(g.logged) < maxLogged
 	if first {
-		g.told[peer.Name] = true
+		g.logged[peer.Name] = true
 	}
 	g.mu.Unlock()
 	if first {

@@ -60,8 +60,8 @@ func TestToldNamesAreBounded(t *testing.T) {
 			t.Fatal("accepted")
 		}
 	}
-	if len(g.told) != maxLogged {
-		t.Errorf("%d names are remembered", len(g.told))
+	if len(g.logged) != maxLogged {
+		t.Errorf("%d names are remembered", len(g.logged))
 	}
 }
 

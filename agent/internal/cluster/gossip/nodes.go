@@ -14,24 +14,45 @@ import (
 // checkPrivateFields returns an error unless memberlist has the fields that this file reads. A program
 // that embeds the agent can select another version of it.
 func checkPrivateFields(list reflect.Type) error {
-	has := func(t reflect.Type, name string, want reflect.Type) bool {
-		f, _ := t.FieldByName(name)
-		return f.Type == want
+	if !hasListFields(list) || !hasNodeFields(list) {
+		return errors.New("this version of memberlist is not supported; build with the one in the agent's go.mod")
 	}
-	awareness, _ := list.FieldByName("awareness")
+	return nil
+}
+
+// hasListFields reports whether memberlist has the expected health score, queue, tickers and locks.
+func hasListFields(list reflect.Type) bool {
+	awareness, ok := list.FieldByName("awareness")
+	if !ok || awareness.Type.Kind() != reflect.Pointer || !awareness.Type.Implements(reflect.TypeFor[healthScore]()) {
+		return false
+	}
+	return hasField[*memberlist.TransmitLimitedQueue](list, "broadcasts") &&
+		hasField[[]*time.Ticker](list, "tickers") &&
+		hasField[sync.Mutex](list, "tickerLock") &&
+		hasField[sync.RWMutex](list, "nodeLock")
+}
+
+// hasNodeFields reports whether memberlist has a slice of pointers to nodes with the expected
+// fields.
+func hasNodeFields(list reflect.Type) bool {
 	nodes, ok := list.FieldByName("nodes")
-	ok = ok && awareness.Type != nil && awareness.Type.Kind() == reflect.Pointer && awareness.Type.Implements(reflect.TypeFor[healthScore]())
-	ok = ok && has(list, "broadcasts", reflect.TypeFor[*memberlist.TransmitLimitedQueue]()) &&
-		has(list, "tickers", reflect.TypeFor[[]*time.Ticker]()) && has(list, "tickerLock", reflect.TypeFor[sync.Mutex]())
-	if ok && nodes.Type.Kind() == reflect.Slice && nodes.Type.Elem().Kind() == reflect.Pointer {
-		node := nodes.Type.Elem().Elem()
-		if node.Kind() == reflect.Struct && has(list, "nodeLock", reflect.TypeFor[sync.RWMutex]()) &&
-			has(node, "Name", reflect.TypeFor[string]()) && has(node, "Incarnation", reflect.TypeFor[uint32]()) &&
-			has(node, "State", reflect.TypeFor[memberlist.NodeStateType]()) && has(node, "Node", reflect.TypeFor[memberlist.Node]()) {
-			return nil
-		}
+	if !ok || nodes.Type.Kind() != reflect.Slice || nodes.Type.Elem().Kind() != reflect.Pointer {
+		return false
 	}
-	return errors.New("this version of memberlist is not supported; build with the one in the agent's go.mod")
+	node := nodes.Type.Elem().Elem()
+	if node.Kind() != reflect.Struct {
+		return false
+	}
+	return hasField[string](node, "Name") &&
+		hasField[uint32](node, "Incarnation") &&
+		hasField[memberlist.NodeStateType](node, "State") &&
+		hasField[memberlist.Node](node, "Node")
+}
+
+// hasField reports whether a struct has a field of this name with the type T.
+func hasField[T any](t reflect.Type, name string) bool {
+	f, _ := t.FieldByName(name)
+	return f.Type == reflect.TypeFor[T]()
 }
 
 // healthScore is the part of memberlist that knows how slow this agent is.
@@ -45,7 +66,8 @@ func (g *Gossip) slowProbes(factor int) {
 		return
 	}
 	field := reflect.ValueOf(g.list).Elem().FieldByName("awareness")
-	if score, ok := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface().(healthScore); ok {
+	awareness := reflect.NewAt(field.Type().Elem(), field.UnsafePointer()).Interface()
+	if score, ok := awareness.(healthScore); ok {
 		score.ApplyDelta(max(0, factor-1-g.HealthScore()))
 	}
 }
@@ -67,11 +89,11 @@ func (g *Gossip) stretchSuspicions(factor int) {
 	g.ml.SuspicionMaxTimeoutMult = (g.suspicion.unconfirmed + factor - 1) / factor
 }
 
-// wrapAudience applies Gossip.audience to memberlist's queue. Call it before this agent has peers: until
-// then, memberlist sends nothing from the queue.
-func (g *Gossip) wrapAudience() {
+// wrapMemberQueue applies Gossip.retransmitSize to memberlist's queue. Call it before this agent
+// has peers: until then, memberlist sends nothing from the queue.
+func (g *Gossip) wrapMemberQueue() {
 	g.memberQueue = *private[*memberlist.TransmitLimitedQueue](g.list, "broadcasts")
-	g.memberQueue.NumNodes = g.audience(g.memberQueue.NumNodes)
+	g.memberQueue.NumNodes = g.retransmitSize(g.memberQueue.NumNodes)
 }
 
 // gossipRound sends queued messages to a few members. memberlist calls it only from its ticker, which
@@ -80,16 +102,19 @@ func (g *Gossip) wrapAudience() {
 //go:linkname gossipRound github.com/hashicorp/memberlist.(*Memberlist).gossip
 func gossipRound(*memberlist.Memberlist)
 
-// paceTickers replaces memberlist's ticker for gossip with rounds, in step with its probes. With a factor
-// above 1, the probes rest; see probeHost.
+// paceTickers stops memberlist's ticker for gossip, and restarts g.rounds in its place, in step
+// with the probes. A factor above 1 means a mass start: the probes then stop too, and probeHost
+// replaces them.
 func (g *Gossip) paceTickers(factor int) {
 	if !g.listening.Load() {
 		return
 	}
+
 	mu := private[sync.Mutex](g.list, "tickerLock")
 	mu.Lock()
 	defer mu.Unlock()
-	if tickers := *private[[]*time.Ticker](g.list, "tickers"); len(tickers) == 2 { // none after Stop
+	tickers := *private[[]*time.Ticker](g.list, "tickers")
+	if len(tickers) == 2 { // none after Stop
 		probes := tickers[0]
 		rounds := tickers[1]
 		probes.Stop()
@@ -129,7 +154,8 @@ func liveNodes(nodes reflect.Value, f func(name string, incarnation reflect.Valu
 	number, _ := fields.FieldByName("Incarnation")
 	for i := range nodes.Len() {
 		node := nodes.Index(i).Elem()
-		if s := memberlist.NodeStateType(node.FieldByIndex(state.Index).Int()); s == memberlist.StateAlive || s == memberlist.StateSuspect {
+		s := memberlist.NodeStateType(node.FieldByIndex(state.Index).Int())
+		if s == memberlist.StateAlive || s == memberlist.StateSuspect {
 			f(node.FieldByIndex(name.Index).String(), node.FieldByIndex(number.Index))
 		}
 	}
@@ -146,6 +172,8 @@ func (n listedNode) live() bool {
 	return n.state == memberlist.StateAlive || n.state == memberlist.StateSuspect
 }
 
+// eachNode calls f for each node of memberlist, live or not, with memberlist's lock held for
+// reading.
 func (g *Gossip) eachNode(f func(listedNode)) {
 	g.withNodes(func(nodes reflect.Value) {
 		fields := nodes.Type().Elem().Elem()
@@ -155,8 +183,9 @@ func (g *Gossip) eachNode(f func(listedNode)) {
 		for i := range nodes.Len() {
 			n := nodes.Index(i).Elem()
 			f(listedNode{
-				(*memberlist.Node)(n.FieldByIndex(public.Index).Addr().UnsafePointer()),
-				memberlist.NodeStateType(n.FieldByIndex(state.Index).Int()), uint32(n.FieldByIndex(number.Index).Uint()),
+				Node:        (*memberlist.Node)(n.FieldByIndex(public.Index).Addr().UnsafePointer()),
+				state:       memberlist.NodeStateType(n.FieldByIndex(state.Index).Int()),
+				incarnation: uint32(n.FieldByIndex(number.Index).Uint()),
 			})
 		}
 	})
@@ -180,7 +209,7 @@ type incarnationCache struct {
 	valid atomic.Bool
 
 	mu     sync.Mutex
-	others uint32
+	others uint32        // the sum without this agent
 	own    reflect.Value // read each time, because a refutation changes it without a report
 }
 
@@ -190,8 +219,9 @@ func (g *Gossip) IncarnationSum() (sum uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	g.withNodes(func(nodes reflect.Value) {
-		if !c.valid.Swap(true) {
-			c.others, c.own = 0, reflect.ValueOf(uint32(0))
+		if wasValid := c.valid.Swap(true); !wasValid {
+			c.others = 0
+			c.own = reflect.ValueOf(uint32(0)) // stays 0 if this agent has left
 			liveNodes(nodes, func(name string, n reflect.Value) {
 				if name == g.cfg.Name {
 					c.own = n
@@ -217,7 +247,7 @@ type versionWatch struct {
 func (w versionWatch) NotifyAlive(n *memberlist.Node) error {
 	w.g.incarnations.valid.Store(false)
 	w.g.rounds.wake()
-	if p, ok := w.g.peerList.find(n.Name); ok && p.extended != runsGossip(n) {
+	if p, ok := w.g.peerList.find(n.Name); ok && p.gossipAgent != runsGossip(n) {
 		select {
 		case w.g.versions <- struct{}{}:
 		default:
@@ -229,9 +259,9 @@ func (w versionWatch) NotifyAlive(n *memberlist.Node) error {
 // reportVersions reports the members for which memberlist has stored another version.
 func (g *Gossip) reportVersions() {
 	nodes := g.list.Members()
-	g.withNodes(func(reflect.Value) {
+	g.withNodes(func(reflect.Value) { // only for the lock, because memberlist writes to the nodes
 		for _, n := range nodes {
-			if p, ok := g.peerList.find(n.Name); ok && p.extended != runsGossip(n) {
+			if p, ok := g.peerList.find(n.Name); ok && p.gossipAgent != runsGossip(n) {
 				(*delegate)(g).NotifyUpdate(n)
 			}
 		}

@@ -61,7 +61,9 @@ func (g *Gossip) sendPacket(addr string, msg []byte) error {
 
 // seal encrypts a packet and adds the label, as memberlist does.
 func (g *Gossip) seal(packet []byte) []byte {
-	return g.encrypt(append(make([]byte, 0, len(g.labelHead)+cryptOverhead+len(packet)), g.labelHead...), packet)
+	dst := make([]byte, 0, len(g.labelHead)+cryptOverhead+len(packet))
+	dst = append(dst, g.labelHead...)
+	return g.encrypt(dst, packet)
 }
 
 // encrypt appends a packet to dst, encrypted if this agent encrypts what it sends.
@@ -72,21 +74,29 @@ func (g *Gossip) encrypt(dst, packet []byte) []byte {
 	return g.cfg.Keyring.encrypt(dst, packet, []byte(g.cfg.Cluster))
 }
 
-// fastPath returns transport.direct. It takes user messages that arrive in a packet of their own, as gossip
-// agents send them. memberlist would pass them through three goroutines and a stack that reverses their
-// order, which makes an event cost an eighth more. It gets all other packets, and reports the invalid ones.
+// fastPath returns a function that the transport calls first for each packet, and that reports
+// whether it has handled the packet. It handles user messages that arrive in a packet of their own,
+// as gossip agents send them. memberlist would pass them through three goroutines and a stack that
+// reverses their order, which makes an event cost an eighth more. memberlist gets all other
+// packets, and reports the invalid ones.
 func (g *Gossip) fastPath() func(from netip.AddrPort, packet []byte) bool {
 	label := []byte(g.cfg.Cluster)
-	var buf []byte
+	var buf []byte // reused for decryption; all calls come from one goroutine
 	return func(from netip.AddrPort, packet []byte) bool {
 		packet, ok := bytes.CutPrefix(packet, g.labelHead)
-		if ok && g.cfg.Keyring != nil {
-			packet, ok = g.cfg.Keyring.decrypt(buf[:0], packet, label)
-			if ok {
-				buf = packet
-			}
+		if !ok {
+			return false
 		}
-		if !ok || len(packet) < 2 || packet[0] != userMessage || !g.packetFilter.passesFrom(from) {
+		if g.cfg.Keyring != nil {
+			packet, ok = g.cfg.Keyring.decrypt(buf[:0], packet, label)
+			if !ok {
+				return false
+			}
+			buf = packet
+		}
+
+		isUserMessage := len(packet) >= 2 && packet[0] == userMessage
+		if !isUserMessage || !g.packetFilter.passesFrom(from) {
 			return false
 		}
 		g.sources.saw(from, time.Now())
@@ -132,20 +142,22 @@ func (g *Gossip) PushEntry(msgs [][]byte, own bool) {
 func entryMessage(msg []byte) []byte { return slices.Concat([]byte{byte(wire.TypeEntry)}, msg) }
 
 // PushEntries is PushEntry for many entries. They go to the same members, so that each wakes once.
-// own messages go to all of DirectPeers, unless they are too many. No one forwards these under load.
+// own messages go to all of DirectPeers, unless they are too many. No member forwards these under
+// load.
 func (g *Gossip) PushEntries(msgs [][]byte, own bool) {
 	var typed [][]byte
 	for _, msg := range msgs {
 		msg = entryMessage(msg)
-		if g.seen.forward(msg) != routeDirect || own {
+		by := g.seen.forward(msg)
+		if own || by != routeDirect { // the writer of a direct message has sent it to all members
 			typed = append(typed, msg)
 		}
 	}
 	g.eagerPush.pushAll(typed, own)
 }
 
-// DirectPeers returns the number of members that get the messages of this agent from itself: all in
-// a small cluster of gossip agents, and otherwise none.
+// DirectPeers returns the number of members to which this agent sends its own messages directly:
+// all others in a small cluster of gossip agents, and otherwise none.
 func (g *Gossip) DirectPeers() int { return g.eagerPush.directPeers() }
 
 // EntryRoom is the maximum size of a message for PushEntry, in bytes.

@@ -36,11 +36,11 @@ const (
 
 // address is what the packet filter knows of an address.
 type address struct {
-	member   string    // the live member that has it, if any
-	former   string    // the last member that had it
-	stale    time.Time // from then on it must be verified before sending; zero means never
-	rejected time.Time // when an agent of another cluster last answered; zero if it is not one
-	tried    time.Time // when the last check for sending began
+	member     string    // the live member that has it, if any
+	former     string    // the last member that had it
+	staleAt    time.Time // from then on it must be verified before sending; zero means never
+	rejectedAt time.Time // when an agent of another cluster last answered; zero if it is not one
+	checkedAt  time.Time // when the last check for sending began
 }
 
 // held are the packets that wait for the check of an address.
@@ -115,33 +115,39 @@ func (t *packetFilter) checkSilence(now time.Time) {
 	}
 	t.silent = true
 	for _, a := range t.addrs {
-		if a.stale.IsZero() || a.stale.After(now) {
-			a.stale = now
+		if a.staleAt.IsZero() || a.staleAt.After(now) {
+			a.staleAt = now
 		}
 	}
 }
 
-// join notes a live member. A stale address stays so, because the report may be outdated.
+// join records the address of a live member, and releases the packets that wait for it. A stale
+// address stays stale, because the report of the join may be outdated.
 func (t *packetFilter) join(n state.Node) {
 	if t == nil || n.Name == t.ml.Name {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := time.Now(); t.members == 0 {
+
+	// An agent without members expects no packets, so the silence counts anew from its first
+	// member. The addresses that it knew before still become stale.
+	now := time.Now()
+	if t.members == 0 {
 		t.checkSilence(now)
 		t.heard = now
 		t.silent = false
 	}
+
 	a := t.entry(nodeAddr(n))
 	if a.member == "" {
 		t.members++
 	}
 	a.member = n.Name
 	a.former = n.Name
-	a.rejected = time.Time{}
-	a.tried = time.Time{}
-	if a.stale.IsZero() {
+	a.rejectedAt = time.Time{}
+	a.checkedAt = time.Time{}
+	if a.staleAt.IsZero() {
 		t.release(nodeAddr(n))
 	}
 }
@@ -156,8 +162,8 @@ func (t *packetFilter) leave(n state.Node) {
 	if a := t.addrs[nodeAddr(n)]; a != nil && a.member == n.Name {
 		t.members--
 		a.member = ""
-		if a.stale.IsZero() {
-			a.stale = time.Now().Add(t.staleAfter())
+		if a.staleAt.IsZero() {
+			a.staleAt = time.Now().Add(t.staleAfter())
 		}
 	}
 }
@@ -172,13 +178,18 @@ func (t *packetFilter) accept(addr netip.AddrPort, alive []state.Node) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	a := t.entry(unmapped(addr))
-	a.stale = time.Time{}
-	a.rejected = time.Time{}
+	a.staleAt = time.Time{}
+	a.rejectedAt = time.Time{}
 	t.release(unmapped(addr))
+
+	// The verified agent vouches for its members. That does not count for an address that this
+	// agent knows with another member or with none, or has rejected.
 	for _, n := range alive {
-		if a := t.addrs[nodeAddr(n)]; a == nil || a.member == n.Name && a.rejected.IsZero() {
-			t.entry(nodeAddr(n)).stale = time.Time{}
+		known := t.addrs[nodeAddr(n)]
+		if known == nil || (known.member == n.Name && known.rejectedAt.IsZero()) {
+			t.entry(nodeAddr(n)).staleAt = time.Time{}
 			t.release(nodeAddr(n))
 		}
 	}
@@ -209,9 +220,9 @@ func (t *packetFilter) reject(addr netip.AddrPort) (member string, first bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.entry(unmapped(addr))
-	first = a.rejected.IsZero()
-	a.rejected = time.Now()
-	a.stale = a.rejected
+	first = a.rejectedAt.IsZero()
+	a.rejectedAt = time.Now()
+	a.staleAt = a.rejectedAt
 	return a.member, first
 }
 
@@ -224,7 +235,7 @@ func (t *packetFilter) isRecent(addr netip.AddrPort) bool {
 	defer t.mu.Unlock()
 	t.checkSilence(time.Now())
 	a := t.addrs[unmapped(addr)]
-	return a != nil && a.member != "" && a.stale.IsZero()
+	return a != nil && a.member != "" && a.staleAt.IsZero()
 }
 
 // isAccepted reports whether an address needs no check.
@@ -233,7 +244,7 @@ func (t *packetFilter) isAccepted(addr netip.AddrPort) bool {
 	defer t.mu.Unlock()
 	t.checkSilence(time.Now())
 	a := t.addrs[addr]
-	return a != nil && a.stale.IsZero()
+	return a != nil && a.staleAt.IsZero()
 }
 
 // passesFrom reports whether packets from an address pass without a check.
@@ -246,24 +257,29 @@ func (t *packetFilter) passesFrom(from netip.AddrPort) bool {
 	return t.open(unmapped(from), time.Now())
 }
 
-// open is passesFrom. The caller holds mu.
+// open reports whether a received packet passes, because its sender is known and not rejected. It
+// then also records the packet as a sign of life. The caller holds mu.
 func (t *packetFilter) open(from netip.AddrPort, now time.Time) bool {
 	a := t.addrs[from]
-	if a == nil || !a.rejected.IsZero() {
+	if a == nil || !a.rejectedAt.IsZero() {
 		return false
 	}
+
 	t.checkSilence(now)
 	t.heard = now
 	t.silent = false
-	// Only this cluster sends unasked. The first packets after a pause may be old.
-	if !a.stale.IsZero() && now.Sub(a.stale) > t.ml.ProbeTimeout {
-		a.stale = time.Time{}
+
+	// Only agents of this cluster send without being asked, so a packet verifies a stale address.
+	// The first packets after a pause do not count, because they may be old.
+	if !a.staleAt.IsZero() && now.Sub(a.staleAt) > t.ml.ProbeTimeout {
+		a.staleAt = time.Time{}
 		t.release(from)
 	}
 	return true
 }
 
-// receive reports whether a packet passes now. Otherwise it is held or dropped.
+// receive reports whether a received packet passes now. Otherwise it is held while its sender is
+// verified, or dropped.
 func (t *packetFilter) receive(p *memberlist.Packet) bool {
 	udp, ok := p.From.(*net.UDPAddr)
 	if t == nil || !ok {
@@ -273,20 +289,24 @@ func (t *packetFilter) receive(p *memberlist.Packet) bool {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if t.open(from, now) {
 		return true
 	}
+
 	a := t.addrs[from]
-	if a != nil && now.Sub(a.rejected) < strangerPeriod {
+	if a != nil && now.Sub(a.rejectedAt) < strangerPeriod { // recently found to be of another cluster
 		return false
 	}
 	h := t.hold(from, func() { t.checkSender(from) })
 	if h == nil {
-		return a == nil // many members join at once
+		// Too many checks are running, as when many members join at once. An unknown sender then
+		// passes, but a rejected one does not.
+		return a == nil
 	}
 	if h.bytes < maxHeldBytes {
 		h.in = append(h.in, p)
-		h.bytes = h.bytes + len(p.Buf) + 1
+		h.bytes += len(p.Buf) + 1 // an empty packet counts too
 	}
 	return false
 }
@@ -300,13 +320,14 @@ func (t *packetFilter) checkSender(from netip.AddrPort) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.entry(from)
+	t.entry(from) // a known address passes, unless the check has rejected it
 }
 
 var errUndecided = errors.New("the address cannot be verified yet")
 
-// check verifies an address. Each check reads a whole state, and often the first one, or gossip, answers
-// the others. So a starved agent lets them take turns.
+// check verifies an address, unless it has been accepted meanwhile. Each check reads a whole state,
+// and often the first one, or gossip, makes the others unnecessary. So a starved agent runs one at
+// a time, and returns errUndecided for a check that would wait too long.
 func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
 	if slowdown := t.slowdown(); slowdown > 1 {
 		select {
@@ -317,6 +338,7 @@ func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.
 		}
 		dialTimeout *= time.Duration(slowdown)
 	}
+
 	if t.isAccepted(addr) {
 		t.accept(addr, nil)
 		return nil
@@ -324,32 +346,39 @@ func (t *packetFilter) check(name string, addr netip.AddrPort, dialTimeout time.
 	return t.verify(name, addr, dialTimeout)
 }
 
-// send reports whether a packet may be sent now. Otherwise it is held or dropped.
+// send reports whether a packet may be sent now. A packet to a stale address is held while the
+// address is verified, or dropped.
 func (t *packetFilter) send(packet []byte, addr string) bool {
 	to, err := netip.ParseAddrPort(addr)
 	if t == nil || err != nil {
 		return true
 	}
+
 	to = unmapped(to)
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.checkSilence(now)
 	a := t.addrs[to]
-	if a == nil || a.stale.IsZero() || now.Before(a.stale) {
+	if a == nil || a.staleAt.IsZero() || now.Before(a.staleAt) {
 		return true
 	}
+
+	// Start a check, unless one is running, has just been tried, or has recently found another
+	// cluster.
 	h := t.held[to]
 	name := a.former
-	if h == nil && now.Sub(a.tried) >= t.ml.ProbeInterval && now.Sub(a.rejected) >= strangerPeriod {
+	mayCheck := now.Sub(a.checkedAt) >= t.ml.ProbeInterval && now.Sub(a.rejectedAt) >= strangerPeriod
+	if h == nil && mayCheck {
 		h = t.hold(to, func() { _ = t.check(name, to, t.ml.ProbeInterval) })
 		if h != nil {
-			a.tried = now
+			a.checkedAt = now
 		}
 	}
+
 	if h != nil && h.bytes < maxHeldBytes {
 		h.out = append(h.out, bytes.Clone(packet))
-		h.bytes = h.bytes + len(packet)
+		h.bytes += len(packet)
 	}
 	return false
 }

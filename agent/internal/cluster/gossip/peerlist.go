@@ -11,9 +11,9 @@ import (
 
 // peer is a live member other than this agent.
 type peer struct {
-	name     string
-	addr     string // host:port
-	extended bool   // runs a gossip agent, which understands more messages than Serf
+	name        string
+	addr        string // host:port
+	gossipAgent bool   // runs a gossip agent, which understands more messages than Serf
 }
 
 // peerList contains the live members other than this agent, sorted by name. memberlist keeps
@@ -22,9 +22,9 @@ type peer struct {
 type peerList struct {
 	self string
 
-	mu       sync.Mutex
-	list     []peer
-	extended int // how many run a gossip agent
+	mu           sync.Mutex
+	list         []peer
+	gossipAgents int // how many run a gossip agent
 }
 
 // search returns the index of a name in a sorted list, and whether the name is in it.
@@ -38,7 +38,11 @@ func (r *peerList) put(n *memberlist.Node) {
 	if n.Name == r.self || !ok {
 		return
 	}
-	p := peer{n.Name, netip.AddrPortFrom(addr.Unmap(), n.Port).String(), runsGossip(n)}
+	p := peer{
+		name:        n.Name,
+		addr:        netip.AddrPortFrom(addr.Unmap(), n.Port).String(),
+		gossipAgent: runsGossip(n),
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	i, known := search(r.list, p.name)
@@ -62,16 +66,16 @@ func (r *peerList) remove(name string) {
 }
 
 func (r *peerList) count(p peer, n int) {
-	if p.extended {
-		r.extended += n
+	if p.gossipAgent {
+		r.gossipAgents += n
 	}
 }
 
 // size returns the number of peers, and how many of them are gossip agents.
-func (r *peerList) size() (all, extended int) {
+func (r *peerList) size() (all, gossipAgents int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.list), r.extended
+	return len(r.list), r.gossipAgents
 }
 
 // addrs returns the set of the members' addresses.

@@ -12,10 +12,11 @@ import (
 
 // Limits of piggyback rounds. They suit single changes. When many members change at once, above all
 // when busy hosts mark each other as failed, more packets would make it worse. Then the regular
-// gossip ticks carry the news.
+// gossip ticks carry the changes.
 const (
-	piggybackRate, piggybackBurst = 1, 4 // rounds a second, and at once
-	// expeditePause is the time between two rounds while a caller waits for its news to be sent.
+	piggybackRate  = 1 // rounds a second
+	piggybackBurst = 4 // rounds at once
+	// expeditePause is the time between two rounds while a caller waits for its message to be sent.
 	expeditePause = 20 * time.Millisecond
 	// refuteRounds is how many rounds follow a suspicion against this agent, which must be refuted
 	// within seconds.
@@ -27,12 +28,12 @@ const (
 // that learns of a change pings a few members. The number of retransmissions stays the same.
 type piggyback struct {
 	peerList *peerList
-	fanout   int
+	fanout   int           // members to ping in a round; 0 with Serf's timing, which has no such rounds
 	ping     func(to peer) // must not block
 
-	news       chan struct{} // capacity 1
-	suspecting chan string
-	waiting    atomic.Int32 // how many wait for their news to be out
+	queued     chan struct{} // signals that memberlist has queued messages; capacity 1
+	suspecting chan string   // the names of members that suspect this agent
+	waiting    atomic.Int32  // the number of callers that wait until their message is sent
 }
 
 func newPiggyback(r *peerList, fanout int, ping func(peer)) *piggyback {
@@ -40,16 +41,16 @@ func newPiggyback(r *peerList, fanout int, ping func(peer)) *piggyback {
 		peerList:   r,
 		fanout:     fanout,
 		ping:       ping,
-		news:       make(chan struct{}, 1),
+		queued:     make(chan struct{}, 1),
 		suspecting: make(chan string, piggybackBurst),
 	}
 }
 
-// heard reports that memberlist has queued messages. It never blocks.
-func (c *piggyback) heard() {
+// wake reports that memberlist has queued messages. It never blocks.
+func (c *piggyback) wake() {
 	select {
-	case c.news <- struct{}{}:
-	default: // run has not seen the last news yet
+	case c.queued <- struct{}{}:
+	default: // run has not seen the last signal yet
 	}
 }
 
@@ -65,21 +66,24 @@ func (c *piggyback) suspected(by string) {
 // expedite sends rounds in quick succession until done is called.
 func (c *piggyback) expedite() (done func()) {
 	c.waiting.Add(1)
-	c.heard()
+	c.wake()
 	return func() { c.waiting.Add(-1) }
 }
 
-// run sends rounds until stop is closed.
+// run sends rounds of pings until stop is closed: one for queued messages, refuteRounds for a
+// suspicion against this agent, and further ones for as long as a caller of expedite waits.
 func (c *piggyback) run(stop <-chan struct{}) {
 	if c.fanout == 0 {
 		return
 	}
+
 	budget := rate.Bucket{PerSecond: piggybackRate, Burst: piggybackBurst}
 	for {
 		rounds := 1
 		select {
-		case <-c.news:
+		case <-c.queued:
 		case by := <-c.suspecting:
+			// The member that suspects this agent gets the refutation first, if the budget allows.
 			if p, ok := c.peerList.find(by); ok && budget.Wait(time.Now(), 1) == 0 {
 				c.ping(p)
 			}
@@ -87,14 +91,17 @@ func (c *piggyback) run(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
+
+		// The budget does not apply while a caller waits.
 		if c.waiting.Load() == 0 && !budget.Take(time.Now(), 1) {
 			continue
 		}
+
 		for n := 0; n < rounds || c.waiting.Load() > 0; n++ {
 			if n > 0 && !sleep(expeditePause, stop) {
 				return
 			}
-			if !c.round(n) {
+			if hasPeers := c.round(n); !hasPeers {
 				break
 			}
 		}
@@ -111,8 +118,9 @@ func sleep(d time.Duration, stop <-chan struct{}) bool {
 	}
 }
 
-// round pings a few members and returns false if there are none. Later rounds leave out the next
-// member in the ring, which the first round has pinged.
+// round pings a few members and returns false if there are none. n counts the rounds from 0. The
+// first member that is chosen is always the next one in the ring. Round 0 has pinged it, so later
+// rounds choose one more member and leave that one out.
 func (c *piggyback) round(n int) bool {
 	others, _ := c.peerList.size()
 	k := fanout(c.fanout, others)

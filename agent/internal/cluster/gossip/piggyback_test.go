@@ -32,7 +32,7 @@ func TestCourierGoesAtOnce(t *testing.T) {
 	t.Parallel()
 	pings := rounds(t, 20, func(c *piggyback) {
 		time.Sleep(time.Minute)
-		c.heard()
+		c.wake()
 	})
 	if len(pings) != 3 || pings[2] != time.Minute {
 		t.Errorf("pings at %v", pings)
@@ -45,7 +45,7 @@ func TestCourierIsBounded(t *testing.T) {
 	const seconds = 60
 	pings := rounds(t, 20, func(c *piggyback) {
 		for range 1000 * seconds {
-			c.heard()
+			c.wake()
 			time.Sleep(time.Millisecond)
 		}
 	})
@@ -77,7 +77,7 @@ func TestCourierAlone(t *testing.T) {
 		defer c.expedite()()
 		time.Sleep(time.Minute)
 		c.peerList.put(nodes(1, 6)[0])
-		c.heard()
+		c.wake()
 		time.Sleep(time.Second)
 	})
 	if len(pings) < 10 || pings[0] != time.Minute {

@@ -32,6 +32,8 @@ func Profiles() []string {
 	return []string{"lan", "wan", "local", "serf-lan", "serf-wan", "serf-local"}
 }
 
+// profile returns the settings of a timing profile. Those with the prefix "serf-" keep memberlist's
+// defaults. The others add eager push, and detect failures faster.
 func profile(name string) (timing, error) {
 	var ml *memberlist.Config
 	base, stock := strings.CutPrefix(name, "serf-")
@@ -45,14 +47,17 @@ func profile(name string) (timing, error) {
 	default:
 		return timing{}, fmt.Errorf("%w %q: choose one of %s", ErrProfile, name, strings.Join(Profiles(), ", "))
 	}
+
 	t := timing{ml: ml, retransmit: ml.RetransmitMult, query: ml.GossipInterval}
 	if stock {
 		return t, nil
 	}
+
 	t.fanout = 3
 	t.retransmit = 2
 	t.payload = ml.ProbeInterval
 	ml.HandoffQueueDepth = 8192
+
 	// docs/internals/timing.md explains the values. ProbeTimeout is below half of ProbeInterval, so that
 	// members that probe on behalf of this agent can report a failure in time. memberlist needs
 	// that to detect its own slowness.
@@ -69,6 +74,7 @@ func profile(name string) (timing, error) {
 		ml.ProbeInterval = 500 * time.Millisecond
 		ml.ProbeTimeout = 200 * time.Millisecond
 	}
+
 	// One more than in Serf's lan profile, since a refutation has less time to arrive. With the 2
 	// of Serf's local profile, clusters of thirty lose messages.
 	ml.RetransmitMult = 5

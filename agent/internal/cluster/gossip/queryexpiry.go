@@ -17,8 +17,9 @@ type queryExpiry struct {
 	deadline time.Time // the last of the queries in the queue; zero if there is none
 }
 
-// admit reports whether to queue a query. An internal one, such as a change of keys, is only for the
-// present members.
+// admit reports whether to queue a query, and extends the deadline of the queue for it. An internal
+// query, such as a change of keys, is only for the present members, so it is not queued without
+// peers.
 func (e *queryExpiry) admit(queue *memberlist.TransmitLimitedQueue, msg []byte, peers int) bool {
 	decoded, _ := wire.Decode(msg)
 	query, ok := decoded.(*wire.Query)
@@ -28,6 +29,7 @@ func (e *queryExpiry) admit(queue *memberlist.TransmitLimitedQueue, msg []byte, 
 	if peers == 0 && strings.HasPrefix(query.Name, wire.InternalPrefix) {
 		return false
 	}
+
 	e.expire(queue)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -37,6 +39,7 @@ func (e *queryExpiry) admit(queue *memberlist.TransmitLimitedQueue, msg []byte, 
 	return true
 }
 
+// expire empties the queue if all its queries have ended.
 func (e *queryExpiry) expire(queue *memberlist.TransmitLimitedQueue) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

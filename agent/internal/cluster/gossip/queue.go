@@ -29,8 +29,8 @@ type queues [3]*memberlist.TransmitLimitedQueue
 
 var queueOrder = [...]state.Queue{state.QueueIntent, state.QueueQuery, state.QueueEvent}
 
-// newQueues returns queues that send a message intents or others times the number of digits of the
-// cluster size.
+// newQueues returns empty queues. A message is sent a multiple of the number of digits of the
+// cluster size: intents is that multiplier for intents, and others for queries and events.
 func newQueues(intents, others int, numNodes func() int) queues {
 	var q queues
 	for i := range q {

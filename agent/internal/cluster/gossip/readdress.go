@@ -46,9 +46,13 @@ func (g *Gossip) incarnationAt(member string, old netip.AddrPort) (incarnation u
 		return 0, false
 	}
 	defer func() { _ = list.Shutdown() }()
+
 	_, _ = list.Join([]string{member}) // after an error, the list is empty
 	withNodesOf(list, func(nodes reflect.Value) {
-		liveNodes(nodes, func(_ string, n reflect.Value) { incarnation, ok = uint32(n.Uint()), true }) //nolint:gosec // its type
+		liveNodes(nodes, func(_ string, n reflect.Value) {
+			incarnation = uint32(n.Uint()) //nolint:gosec // the field is a uint32
+			ok = true
+		})
 	})
 	return incarnation, ok
 }

@@ -25,10 +25,13 @@ func (r *refusals) note(addr string) {
 	}
 }
 
-// noteMessage reads a log message of memberlist, which reports other keys in no other way.
+// noteMessage records a refusal if a log message of memberlist is about a peer with another key.
+// memberlist reports that in no other way.
 func (r *refusals) noteMessage(text string) {
 	reason, from, _ := strings.Cut(text, " from=")
-	if strings.HasPrefix(reason, "failed to receive: ") && strings.Contains(reason, "crypt") && !strings.HasSuffix(reason, "is not encrypted") {
+	aboutEncryption := strings.HasPrefix(reason, "failed to receive: ") && strings.Contains(reason, "crypt")
+	plaintext := strings.HasSuffix(reason, "is not encrypted") // labelFilter records those that are joins
+	if aboutEncryption && !plaintext {
 		r.note(from)
 	}
 }

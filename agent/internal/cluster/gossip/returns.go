@@ -24,8 +24,8 @@ type returnFilter struct {
 	next func(...state.Input)
 
 	mu       sync.Mutex
-	departed map[string]netip.AddrPort
-	waiting  map[string]*state.Node
+	departed map[string]netip.AddrPort // the last addresses of members that failed or left
+	waiting  map[string]*state.Node    // members that are reported as back, but have not answered yet
 	// verify must not block. It calls accept when the member has answered, and gives up when waits
 	// returns false. nil accepts all returns.
 	verify func(n state.Node, waits func() bool, accept func())
@@ -56,11 +56,13 @@ func (f *returnFilter) post(inputs ...state.Input) {
 	}
 }
 
-// passes records a change. The caller holds mu.
+// passes records a change of a node, and reports whether the core gets it now. The core gets
+// nothing about a member that is waiting, because it still lists that member as gone. The caller
+// holds mu.
 func (f *returnFilter) passes(in state.Input) bool {
 	switch in := in.(type) {
 	case state.NodeLeave:
-		if f.waiting[in.Node.Name] != nil { // the report was wrong
+		if f.waiting[in.Node.Name] != nil { // the report of its return was wrong
 			delete(f.waiting, in.Node.Name)
 			return false
 		}
@@ -69,13 +71,15 @@ func (f *returnFilter) passes(in state.Input) bool {
 		}
 		f.departed[in.Node.Name] = nodeAddr(in.Node)
 	case state.NodeUpdate:
-		if n := f.waiting[in.Node.Name]; n != nil {
+		if n := f.waiting[in.Node.Name]; n != nil { // the join will have the new data
 			*n = in.Node
 			return false
 		}
 	case state.NodeJoin:
 		n := in.Node
-		if addr, ok := f.departed[n.Name]; ok && addr == nodeAddr(n) && f.verify != nil { // a new address is no old report
+		// A return at the old address may be an outdated report. One at a new address cannot be.
+		oldAddr, departed := f.departed[n.Name]
+		if departed && oldAddr == nodeAddr(n) && f.verify != nil {
 			f.waiting[n.Name] = &n
 			f.verify(n, func() bool { return f.waits(&n) }, func() { f.accept(&n) })
 			return false
@@ -101,11 +105,16 @@ func (f *returnFilter) accept(n *state.Node) {
 	}
 }
 
-// verifyReturn tries TCP as well, because a member may receive no UDP.
+// verifyReturn calls accept when a member answers, or after returnProbes intervals. It gives up
+// when waits returns false. It tries TCP as well, because a member may receive no UDP. It does not
+// block.
 func (g *Gossip) verifyReturn(n state.Node, waits func() bool, accept func()) {
+	answers := func() bool {
+		return g.Ping(n.Name, nodeAddr(n)) || g.Connect(nodeAddr(n), g.ml.ProbeTimeout) == nil
+	}
 	g.spawn(func() {
 		end := time.Now().Add(returnProbes * g.ml.ProbeInterval)
-		for !g.Ping(n.Name, nodeAddr(n)) && g.Connect(nodeAddr(n), g.ml.ProbeTimeout) != nil && time.Now().Before(end) {
+		for !answers() && time.Now().Before(end) {
 			if !sleep(g.ml.ProbeInterval, g.stop) || !waits() {
 				return
 			}

@@ -12,22 +12,22 @@ import (
 // roundTimer schedules memberlist's gossip rounds. Safe for concurrent use.
 type roundTimer struct {
 	interval func() time.Duration
-	// A rest begins after probeInterval without news. During a rest, there is one round with each probe,
-	// which needs no wake-up of its own.
+	// A rest begins after probeInterval without a call of wake. During a rest, there is one round
+	// with each probe, which needs no wake-up of its own.
 	probeInterval time.Duration
 	round         func()
 	queued        func() bool // whether a message waits
 	// rests is called before a rest begins, and when it ends.
 	rests func(bool)
 
-	origin          atomic.Pointer[time.Time] // when the ticker of the probes was started
-	news, restarted chan struct{}             // capacity 1
+	origin           atomic.Pointer[time.Time] // when the ticker of the probes was started
+	woken, restarted chan struct{}             // the signals of wake and restart; capacity 1
 }
 
 // wake reports that a message is queued, or may be in a moment. It never blocks.
 func (r *roundTimer) wake() {
 	select {
-	case r.news <- struct{}{}:
+	case r.woken <- struct{}{}:
 	default:
 	}
 }
@@ -47,9 +47,11 @@ func (r *roundTimer) next(interval time.Duration) <-chan time.Time {
 	return time.After(interval - time.Since(*r.origin.Load())%interval)
 }
 
-// run calls round until stop is closed. Call restart first.
+// run calls round in each gossip interval until stop is closed, and rests while there is nothing to
+// send. Call restart first.
 func (r *roundTimer) run(stop <-chan struct{}) {
-	for busy := time.Now(); ; {
+	lastActive := time.Now()
+	for {
 		select {
 		case <-r.next(r.interval()):
 		case <-r.restarted:
@@ -58,15 +60,16 @@ func (r *roundTimer) run(stop <-chan struct{}) {
 			return
 		}
 		r.round()
+
 		select {
-		case <-r.news:
+		case <-r.woken:
+			lastActive = time.Now()
 		default:
-			if time.Since(busy) < r.probeInterval {
-				continue
+			if time.Since(lastActive) >= r.probeInterval {
+				r.rest(stop)
+				lastActive = time.Now()
 			}
-			r.rest(stop)
 		}
-		busy = time.Now()
 	}
 }
 
@@ -78,7 +81,7 @@ func (r *roundTimer) rest(stop <-chan struct{}) {
 		select {
 		case <-r.next(r.probeInterval):
 			r.round()
-		case <-r.news:
+		case <-r.woken:
 			return
 		case <-stop:
 			return
@@ -93,13 +96,16 @@ func (g *Gossip) newRounds() *roundTimer {
 		round:         func() { gossipRound(g.list) },
 		queued:        func() bool { return g.memberQueue.NumQueued() > 0 || !g.queues.empty() },
 		rests:         g.starvation.rest,
-		news:          make(chan struct{}, 1),
+		woken:         make(chan struct{}, 1),
 		restarted:     make(chan struct{}, 1),
 	}
 }
 
 // Message types of memberlist (Serf reference 1.2).
-const pingMessage, ackMessage = 0, 2
+const (
+	pingMessage = 0
+	ackMessage  = 2
+)
 
 // received wakes the rounds for a decrypted packet that may have a suspicion. memberlist queues that
 // without a call of its delegates.

@@ -31,7 +31,7 @@ func TestRoundsRestAndKeepTheirTimes(t *testing.T) {
 			r := &roundTimer{
 				interval: func() time.Duration { return 200 * time.Millisecond }, probeInterval: 630 * time.Millisecond,
 				round:  func() { got = append(got, time.Since(began).Milliseconds()) },
-				queued: queued.Load, rests: func(bool) {}, news: make(chan struct{}, 1),
+				queued: queued.Load, rests: func(bool) {}, woken: make(chan struct{}, 1),
 			}
 			time.AfterFunc(2150*time.Millisecond, func() {
 				queued.Store(tt.queued)

@@ -62,7 +62,8 @@ func (s *seen) get(h uint64) route {
 
 func (s *seen) put(h uint64, by route) {
 	if len(s.young) >= seenSize {
-		s.young, s.old = map[uint64]route{}, s.young
+		s.old = s.young
+		s.young = map[uint64]route{}
 	}
 	s.young[h] = by
 }

@@ -24,18 +24,19 @@ import (
 const (
 	// samplePause, times the slowdown, is the time between two measurements. They end sampleTime after
 	// the last reason for them, because they would wake an idle agent.
-	samplePause, sampleTime = 100 * time.Millisecond, 2 * time.Second
+	samplePause = 100 * time.Millisecond
+	sampleTime  = 2 * time.Second
 )
 
 // starvation measures how late this agent runs. Safe for concurrent use.
 type starvation struct {
 	ml      *memberlist.Config // for the timing
 	peers   *peerList
-	slowed  func(slowdown int) // is called after each late timer
-	changed func(slowdown int) // is called without locks
-	paced   func(factor int)   // is called when pace changes
-	probe   func()             // replaces the probes of memberlist in a mass start; must not block
-	paused  func(time.Duration)
+	slowed  func(slowdown int)  // is called after each late timer
+	changed func(slowdown int)  // is called without locks
+	paced   func(factor int)    // is called when pace changes
+	probe   func()              // replaces the probes of memberlist in a mass start; must not block
+	paused  func(time.Duration) // is called after a long pause of the process
 	stop    <-chan struct{}
 	meter   strain.Meter
 
@@ -45,7 +46,7 @@ type starvation struct {
 	mu      sync.Mutex
 	last    time.Time // of the last call of tick
 	resting bool      // tick is called only in each probe interval
-	probed  time.Time
+	probed  time.Time // of the last call of probe
 	until   time.Time // the end of the measurements; zero if there are none
 }
 
@@ -71,20 +72,25 @@ func (s *starvation) pace() int {
 	return 1
 }
 
-// tick notes that the process runs. It must be called before a peer is added or removed, and in each
-// gossip interval while there are peers. It finds pauses without a timer of its own.
+// tick detects pauses of the process from the time since its last call, so it needs no timer of its
+// own. It must be called before a peer is added or removed, and in each gossip interval while there
+// are peers.
 func (s *starvation) tick() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	now := time.Now()
-	pause, interval := now.Sub(s.last), time.Duration(s.pace())*s.ml.GossipInterval
+	pause := now.Sub(s.last)
+	interval := time.Duration(s.pace()) * s.ml.GossipInterval // the expected time between two calls
 	s.last = now
 	if s.resting {
 		interval = max(interval, s.ml.ProbeInterval)
 	}
-	if others, _ := s.peers.size(); others == 0 {
+	if others, _ := s.peers.size(); others == 0 { // without peers, there are no regular calls
 		return
 	}
+
+	// Small delays count only towards a mass start. Longer ones also raise the slowdown.
 	s.massStart.noteLateness(now, pause-interval)
 	if pause <= interval+s.ml.ProbeTimeout {
 		return
@@ -103,7 +109,8 @@ func (s *starvation) rest(begins bool) {
 	s.resting = begins
 }
 
-// watch measures for a while. tick does not notice a busy agent that runs often, but always late.
+// watch measures the lateness of timers for at least sampleTime. tick alone does not notice a busy
+// agent that runs often, but always late.
 func (s *starvation) watch() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,10 +120,10 @@ func (s *starvation) watch() {
 	s.until = time.Now().Add(sampleTime)
 }
 
-// sample measures one timer, and repeats that until s.until has passed, the slowdown is 1, and a mass
-// start has ended. was is the slowdown after the previous timer.
-func (s *starvation) sample(was int) {
-	pause := time.Duration(was) * samplePause
+// sample starts a timer, and records how late it fires. It repeats that until s.until has passed,
+// the slowdown is 1, and a mass start has ended. previous is the slowdown after the previous timer.
+func (s *starvation) sample(previous int) {
+	pause := time.Duration(previous) * samplePause
 	due := time.Now().Add(pause)
 	time.AfterFunc(pause, func() {
 		select {
@@ -124,15 +131,22 @@ func (s *starvation) sample(was int) {
 			return
 		default:
 		}
+
 		late := time.Since(due)
 		s.note(late)
 		slowdown := s.meter.Slowdown(time.Now())
-		if slowdown != was {
+		if slowdown != previous {
 			s.changed(slowdown)
 		}
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if slow := s.massStart.active(time.Now()); s.slowTicks.Swap(slow) != slow {
+
+		// Change the pace when a mass start begins or ends. While it lasts, this timer sends the
+		// probes.
+		inMassStart := s.massStart.active(time.Now())
+		wasInMassStart := s.slowTicks.Swap(inMassStart)
+		if inMassStart != wasInMassStart {
 			s.last = time.Now()
 			s.paced(s.pace())
 		}
@@ -140,6 +154,7 @@ func (s *starvation) sample(was int) {
 			s.probed = time.Now()
 			s.probe()
 		}
+
 		if slowdown > 1 || s.slowTicks.Load() || time.Now().Before(s.until) {
 			s.sample(slowdown)
 		} else {
@@ -166,7 +181,8 @@ func (g *Gossip) Overloaded() {
 
 // reportPause adds a pause to the log and the history.
 func (g *Gossip) reportPause(pause time.Duration) {
-	text := fmt.Sprintf("the agent did not run for about %v; check whether its host was paused or overloaded", pause.Round(time.Second))
+	text := fmt.Sprintf("the agent did not run for about %v; check whether its host was paused or overloaded",
+		pause.Round(time.Second))
 	g.cfg.Log.Info(text, "member", g.cfg.Name)
 	g.observe(Evidence{Kind: history.Paused, Text: text})
 }

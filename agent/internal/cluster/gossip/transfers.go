@@ -36,6 +36,7 @@ func (g *Gossip) Receiving(from, to time.Time) bool {
 	return false
 }
 
+// transfer is a connection whose deadline moves while it carries data.
 type transfer struct {
 	net.Conn
 	all   *transfers
@@ -67,13 +68,14 @@ func (c *transfer) Write(p []byte) (written int, _ error) {
 		if err != nil {
 			return written, err
 		}
-		if n == writeSize { // the kernel takes less also for a peer that is gone
+		if n == writeSize { // a shorter write proves nothing: the kernel buffers it even if the peer is gone
 			c.carried(n)
 		}
 	}
 	return written, nil
 }
 
+// carried counts n bytes, and extends the deadline after each progressSize of them.
 func (c *transfer) carried(n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -27,7 +27,8 @@ const (
 	udpBuffer = 2 << 20
 	// minPause and maxPause limit the wait after a failed accept, for example without free file
 	// descriptors.
-	minPause, maxPause = 5 * time.Millisecond, time.Second
+	minPause = 5 * time.Millisecond
+	maxPause = time.Second
 )
 
 // transport provides UDP and TCP for memberlist. It differs from memberlist's own transport in two
@@ -52,8 +53,11 @@ type transport struct {
 
 var _ memberlist.Transport = (*transport)(nil)
 
-// newTransport binds TCP and UDP to one port. The kernel chooses it if it is 0.
-func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func(netip.AddrPort, []byte) bool) (*transport, error) {
+// newTransport binds TCP and UDP to one port, and begins to receive. The kernel chooses the port if
+// it is 0. direct becomes transport.direct.
+func newTransport(
+	bindAddr string, bindPort int, logger *log.Logger, direct func(netip.AddrPort, []byte) bool,
+) (*transport, error) {
 	t := &transport{
 		log:     logger,
 		direct:  direct,
@@ -61,6 +65,8 @@ func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func
 		streams: make(chan net.Conn),
 		born:    time.Now(),
 	}
+
+	// The port that the kernel chooses for TCP may be in use for UDP. Then try another one.
 	err := t.listen(bindAddr, bindPort)
 	for range portTries - 1 {
 		if bindPort != 0 || !errors.Is(err, errno.AddrInUse) {
@@ -71,30 +77,39 @@ func newTransport(bindAddr string, bindPort int, logger *log.Logger, direct func
 	if err != nil {
 		return nil, &BindError{Addr: net.JoinHostPort(bindAddr, fmt.Sprint(bindPort)), Err: err}
 	}
+
 	t.alive, t.cancel = context.WithCancel(context.Background())
 	t.running.Go(t.accept)
 	t.running.Go(t.receive)
 	return t, nil
 }
 
+// listen binds a TCP port, and the UDP port with the same number.
 func (t *transport) listen(bindAddr string, bindPort int) error {
 	ip := net.ParseIP(bindAddr)
 	if ip == nil {
 		return fmt.Errorf("%q is not an IP address", bindAddr)
 	}
+
 	tcp, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: bindPort})
 	if err != nil {
 		return err
 	}
 	t.tcp = tcp
+
 	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: ip, Port: t.port()})
 	if err != nil {
 		_ = tcp.Close()
 		return err
 	}
 	t.udp = udp
-	for size := udpBuffer; udp.SetReadBuffer(size) != nil && size > maxPacket; { // some systems refuse, others cut
-		size /= 2
+
+	// Some systems refuse a buffer that is too large, and others reduce it. Halve it until it is
+	// accepted.
+	for size := udpBuffer; size >= maxPacket; size /= 2 {
+		if udp.SetReadBuffer(size) == nil {
+			break
+		}
 	}
 	return nil
 }
@@ -128,13 +143,13 @@ func (t *transport) FinalAdvertiseAddr(host string, port int) (net.IP, int, erro
 		if ip.IsUnspecified() {
 			return nil, 0, errors.New("an agent that listens on all addresses needs an advertise address")
 		}
-	}
-	if host != "" {
+	} else {
 		ip = net.ParseIP(host)
 		if ip == nil {
 			return nil, 0, fmt.Errorf("the advertise address %q is not an IP address", host)
 		}
 	}
+
 	if ip4 := ip.To4(); ip4 != nil {
 		ip = ip4
 	}
@@ -157,6 +172,8 @@ func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 // StreamCh returns the accepted connections.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
+// receive reads UDP packets until Shutdown. It offers each to t.direct, and passes a copy to
+// memberlist if that does not handle it.
 func (t *transport) receive() {
 	buf := make([]byte, maxPacket)
 	count := receivedCount{last: t.born}
@@ -171,13 +188,16 @@ func (t *transport) receive() {
 			t.log.Printf("[ERR] memberlist: UDP packet too short (0 bytes) from=%s", from)
 			continue
 		}
+
 		t.heard.Store(int64(now.Sub(t.born)))
 		count.add(n, now)
 		if t.direct != nil && t.direct(from, buf[:n]) {
 			continue
 		}
+
+		packet := &memberlist.Packet{Buf: slices.Clone(buf[:n]), From: net.UDPAddrFromAddrPort(from), Timestamp: now}
 		select {
-		case t.packets <- &memberlist.Packet{Buf: slices.Clone(buf[:n]), From: net.UDPAddrFromAddrPort(from), Timestamp: now}:
+		case t.packets <- packet:
 		case <-t.alive.Done():
 		}
 	}

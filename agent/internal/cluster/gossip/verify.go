@@ -26,7 +26,8 @@ const maxPatience = 30 * time.Second
 // askedPeers is the number of peers that are asked for refutations. One of them may be paused too.
 const askedPeers = 2
 
-// verifyDivisor divides the probe timeout into the time limit of that ping. It delays real failures.
+// The ping that verifies a failure may take the probe timeout divided by verifyDivisor. The limit
+// is short, because it delays real failures.
 const verifyDivisor = 5
 
 // An exchange of state brings all refutations, so many failures need no more of them than a few. On
@@ -36,7 +37,8 @@ const (
 	askPause = 4 // probe intervals for each further exchange
 )
 
-// limitAsks returns a function that drops the calls of exchange above that limit.
+// limitAsks returns a function that calls exchange, but drops the calls above askBurst and
+// askPause.
 func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) func(name, addr string) {
 	var mu sync.Mutex
 	budget := rate.Bucket{PerSecond: 1 / (askPause * probeInterval).Seconds(), Burst: askBurst}
@@ -49,23 +51,43 @@ func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) fu
 	}
 }
 
-// verifyFailure is failureFilter.verify. It confirms a failure when the member does not answer, or has
-// had time to refute it.
+// verifyFailure decides whether the failure of a member must be verified. If so, it returns true
+// and calls confirm later, when the member does not answer or has had time to refute the failure.
+// confirm does nothing after a refutation, and waits then returns false. own means that this agent
+// has declared the failure, and not another member.
 func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confirm func()) bool {
 	starved := g.Slowdown() > 1
-	doubted := own && starved || !own && g.piggyback.fanout > 0 // Serf's timing accepts reports
-	return doubted && n.Name != g.cfg.Name && g.spawn(func() {
+	var needsCheck bool
+	if own {
+		needsCheck = starved
+	} else {
+		needsCheck = g.piggyback.fanout > 0 // profiles with Serf's timing accept all reports
+	}
+	if !needsCheck || n.Name == g.cfg.Name {
+		return false
+	}
+
+	return g.spawn(func() {
 		defer confirm()
 		if g.hasLeft(n.Name) {
 			return
 		}
+
+		// A starved agent waits for a member that may only be slow. It does not if another member
+		// has reported the failure, and the host is silent.
 		if starved && (own || !g.hostIsSilent(n)) {
 			g.outwaitStarvation(n, waits)
 		}
-		if waits() && g.answers(n) && sleep(g.ml.ProbeInterval, g.stop) && waits() {
-			g.fetchRefutations()
-			sleep(g.ml.ProbeTimeout, g.stop)
+		if !waits() || !g.answers(n) {
+			return
 		}
+
+		// The member is alive. Give its refutation time to arrive, and fetch it if it does not.
+		if !sleep(g.ml.ProbeInterval, g.stop) || !waits() {
+			return
+		}
+		g.fetchRefutations()
+		sleep(g.ml.ProbeTimeout, g.stop)
 	})
 }
 
@@ -87,21 +109,37 @@ func (g *Gossip) hostIsSilent(n state.Node) bool {
 // maxPatience has passed. It sends little: a slow member has enough to do.
 func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
 	end := time.Now().Add(maxPatience)
-	for tried := g.Slowdown(); g.Connect(nodeAddr(n), time.Duration(tried)*g.ml.ProbeInterval) != nil; tried = g.Slowdown() {
-		if g.Slowdown() <= tried { // if the load has grown meanwhile, try again with a longer limit
-			return
-		}
+	if !g.hostAccepts(n) {
+		return
 	}
+
 	for slowdown := g.Slowdown(); slowdown > 1 && time.Now().Before(end); slowdown = g.Slowdown() {
 		if g.InMassStart() {
 			end = time.Now().Add(maxPatience)
 		}
+
 		// The ping carries the failure. If the refutation was lost before, only the member has it.
 		if g.Ping(n.Name, nodeAddr(n)) && waits() {
 			g.askForRefutations(n.Name, nodeAddr(n).String())
 		}
-		if !sleep(min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end)), g.stop) || !waits() {
+
+		pause := min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end))
+		if !sleep(pause, g.stop) || !waits() {
 			return
+		}
+	}
+}
+
+// hostAccepts reports whether the host of a member accepts a connection. The time limit grows with
+// the slowdown. If the slowdown has grown during a failed attempt, it tries again.
+func (g *Gossip) hostAccepts(n state.Node) bool {
+	for {
+		slowdown := g.Slowdown()
+		if g.Connect(nodeAddr(n), time.Duration(slowdown)*g.ml.ProbeInterval) == nil {
+			return true
+		}
+		if g.Slowdown() <= slowdown {
+			return false
 		}
 	}
 }
