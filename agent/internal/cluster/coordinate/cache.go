@@ -55,6 +55,7 @@ func Decode(payload []byte) (Coordinate, error) {
 	if len(payload) > maxPayload {
 		return Coordinate{}, fmt.Errorf("ping payload of %d bytes is too long", len(payload))
 	}
+
 	var b body
 	if err := codec.NewDecoderBytes(payload[1:], &handle).Decode(&b); err != nil {
 		return Coordinate{}, fmt.Errorf("decode ping payload: %w", err)
@@ -126,6 +127,7 @@ func (c *Cache) PingComplete(node string, rtt time.Duration, payload []byte) err
 	if err != nil {
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err := c.client.Update(node, coord, rtt); err != nil {

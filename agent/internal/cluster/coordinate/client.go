@@ -19,7 +19,8 @@ var (
 type RTTError struct{ RTT time.Duration }
 
 func (e *RTTError) Error() string {
-	return fmt.Sprintf("round trip time not in valid range, duration %v is not a positive value less than %v ", e.RTT, maxRTT)
+	return fmt.Sprintf("round trip time not in valid range, duration %v is not a positive value less than %v ",
+		e.RTT, maxRTT)
 }
 
 // Client computes the coordinate of this node. It is pure: the random numbers are an argument. It
@@ -56,10 +57,12 @@ func (c *Client) Update(peer string, other Coordinate, rtt time.Duration) error 
 	if rtt < 0 || rtt > maxRTT {
 		return &RTTError{RTT: rtt}
 	}
+
 	seconds := c.median(peer, rtt.Seconds())
-	c.pull(other, seconds)
-	c.adjust(other, seconds)
-	c.gravity()
+	c.updateVivaldi(other, seconds)
+	c.updateAdjustment(other, seconds)
+	c.applyGravity()
+
 	if !c.coord.Valid() {
 		c.resets++
 		c.coord = New()
@@ -67,30 +70,35 @@ func (c *Client) Update(peer string, other Coordinate, rtt time.Duration) error 
 	return nil
 }
 
-// median returns the median of the latest round trips to peer. It removes single slow answers.
+// median records a round trip to peer, in seconds, and returns the median of the latest ones. The
+// median hides single slow answers.
 func (c *Client) median(peer string, rtt float64) float64 {
 	samples := append(c.latest[peer], rtt)
 	if len(samples) > filterSamples {
 		samples = samples[1:]
 	}
 	c.latest[peer] = samples
-	return slices.Sorted(slices.Values(samples))[len(samples)/2]
+
+	sorted := slices.Sorted(slices.Values(samples))
+	return sorted[len(sorted)/2]
 }
 
-// pull is the main step of Vivaldi: the larger a node's share of the error, the more it moves.
-func (c *Client) pull(other Coordinate, rtt float64) {
+// updateVivaldi is the main step of Vivaldi: the larger a node's share of the error, the more it moves.
+func (c *Client) updateVivaldi(other Coordinate, rtt float64) {
 	dist := c.coord.DistanceTo(other).Seconds()
 	rtt = max(rtt, zeroThreshold)
-	wrong := math.Abs(dist-rtt) / rtt
+	sampleError := math.Abs(dist-rtt) / rtt
 	weight := c.coord.Error / max(c.coord.Error+other.Error, zeroThreshold)
-	c.coord.Error = min(tuneError*weight*wrong+c.coord.Error*(1-tuneError*weight), errorMax)
-	c.coord = c.coord.push(tuneMove*weight*(rtt-dist), other, c.rng)
+
+	c.coord.Error = min(tuneError*weight*sampleError+c.coord.Error*(1-tuneError*weight), errorMax)
+	c.coord = c.coord.applyForce(tuneMove*weight*(rtt-dist), other, c.rng)
 }
 
-// adjust averages the errors of the estimates for this node.
-func (c *Client) adjust(other Coordinate, rtt float64) {
-	c.adjustments[c.next] = rtt - c.coord.raw(other)
+// updateAdjustment averages the errors of the estimates for this node.
+func (c *Client) updateAdjustment(other Coordinate, rtt float64) {
+	c.adjustments[c.next] = rtt - c.coord.rawDistanceTo(other)
 	c.next = (c.next + 1) % adjustmentWindow
+
 	sum := 0.0
 	for _, a := range c.adjustments {
 		sum += a
@@ -98,9 +106,9 @@ func (c *Client) adjust(other Coordinate, rtt float64) {
 	c.coord.Adjustment = sum / (2 * adjustmentWindow)
 }
 
-// gravity keeps the coordinates of the cluster near the origin.
-func (c *Client) gravity() {
+// applyGravity keeps the coordinates of the cluster near the origin.
+func (c *Client) applyGravity() {
 	origin := New()
 	dist := origin.DistanceTo(c.coord).Seconds()
-	c.coord = c.coord.push(-math.Pow(dist/gravityRho, 2), origin, c.rng)
+	c.coord = c.coord.applyForce(-math.Pow(dist/gravityRho, 2), origin, c.rng)
 }

@@ -59,10 +59,11 @@ func finite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }
 // DistanceTo estimates the round-trip time between two nodes. It is never negative, even if a peer
 // sends a negative height.
 func (c Coordinate) DistanceTo(o Coordinate) time.Duration {
-	d := c.raw(o)
+	d := c.rawDistanceTo(o)
 	if adjusted := d + c.Adjustment + o.Adjustment; adjusted > 0 {
 		d = adjusted
 	}
+
 	d *= float64(time.Second)
 	if d >= math.MaxInt64 {
 		// Larger values cannot be converted.
@@ -71,14 +72,14 @@ func (c Coordinate) DistanceTo(o Coordinate) time.Duration {
 	return time.Duration(max(d, 0))
 }
 
-// raw returns the distance without adjustments, in seconds.
-func (c Coordinate) raw(o Coordinate) float64 {
+// rawDistanceTo returns the distance without adjustments, in seconds.
+func (c Coordinate) rawDistanceTo(o Coordinate) float64 {
 	diff := minus(c.Vec, o.Vec)
 	return magnitude(diff) + c.Height + o.Height
 }
 
-// push moves c away from o by force seconds, or towards o if force is negative.
-func (c Coordinate) push(force float64, o Coordinate, rng *rand.Rand) Coordinate {
+// applyForce moves c away from o by force seconds, or towards o if force is negative.
+func (c Coordinate) applyForce(force float64, o Coordinate, rng *rand.Rand) Coordinate {
 	unit, mag := direction(c.Vec, o.Vec, rng)
 	for i := range c.Vec {
 		c.Vec[i] += unit[i] * force
@@ -96,6 +97,7 @@ func direction(a, b [Dimensions]float64, rng *rand.Rand) ([Dimensions]float64, f
 	if mag := magnitude(diff); mag > zeroThreshold {
 		return scale(diff, 1/mag), mag
 	}
+
 	for i := range diff {
 		diff[i] = rng.Float64() - 0.5
 	}

@@ -69,7 +69,7 @@ func TestPush(t *testing.T) {
 		"height shrinks":             {at(0.010, 4, 0), at(0.010, 0, 0), -1, []float64{3, 0}, 0.005},
 		"diagonal":                   {at(heightMin, 3, 4), at(heightMin), 5, []float64{6, 8}, 3 * heightMin},
 	} {
-		got := tt.c.push(tt.force, tt.o, rng(1))
+		got := tt.c.applyForce(tt.force, tt.o, rng(1))
 		for i, want := range tt.vec {
 			if !near(got.Vec[i], want) {
 				t.Errorf("%s: vector %v, want %v", name, got.Vec, tt.vec)
@@ -81,7 +81,7 @@ func TestPush(t *testing.T) {
 		}
 	}
 
-	parted := at(heightMin, 1).push(0.5, at(heightMin, 1), rng(1))
+	parted := at(heightMin, 1).applyForce(0.5, at(heightMin, 1), rng(1))
 	if d := magnitude(minus(parted.Vec, at(0, 1).Vec)); !near(d, 0.5) || parted.Height != heightMin {
 		t.Errorf("two nodes in one place parted by %v, height %v; want 0.5 and no change of height", d, parted.Height)
 	}

@@ -73,11 +73,11 @@ type Core struct {
 	cfg     Config
 	net     Network
 	inbox   *inbox
-	queries map[queryID]*Query // used only by loop
-	limit   eventLimit         // used only by loop
-	slow    map[string]chan func()
-	members atomic.Int64  // number of members of every status
-	time    atomic.Uint64 // Lamport time of the member clock
+	queries map[queryID]*Query     // used only by loop
+	limit   eventLimit             // used only by loop
+	slow    map[string]chan func() // queues of work that may block, by kind
+	members atomic.Int64           // number of members of every status
+	time    atomic.Uint64          // Lamport time of the member clock
 	steps   atomic.Uint64
 	stop    chan struct{}
 	once    sync.Once
@@ -112,9 +112,9 @@ func (c *Core) Start(net Network) {
 // Stop ends the core and waits for it. Pending requests return ErrStopped.
 func (c *Core) Stop() {
 	c.once.Do(func() {
-		left := c.inbox.close()
+		pending := c.inbox.close()
 		close(c.stop)
-		for _, it := range left {
+		for _, it := range pending {
 			if it.reply != nil {
 				it.reply <- reply{err: ErrStopped}
 			}
@@ -167,8 +167,9 @@ func (c *Core) LocalState() []byte {
 	return wire.Encode(msg)
 }
 
-// loop applies inputs in batches and publishes once per batch. Otherwise a burst of ten thousand
-// joins would make ten thousand snapshots.
+// loop is the goroutine that owns the state. It wakes when the inbox has items or a timer of the
+// state machine is due. It applies inputs in batches and publishes once per batch. Otherwise a
+// burst of ten thousand joins would make ten thousand snapshots.
 func (c *Core) loop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -177,31 +178,37 @@ func (c *Core) loop() {
 			c.endQuery(id)
 		}
 	}()
+
 	for {
-		var later []func() // run after the view is published
+		var afterPublish []func() // run after the view is published
 		select {
 		case <-c.inbox.wake:
+			// The items are taken below, as after a tick.
 		case <-timer.C:
-			later = c.step(item{in: state.Tick{}}, later)
+			afterPublish = c.step(item{in: state.Tick{}}, afterPublish)
 		case <-c.stop:
 			return
 		}
+
 		items, dropped := c.inbox.take()
 		if dropped > 0 {
 			c.cfg.Metric(state.Metric{Name: "gossip.inbox.dropped", Value: float64(dropped)})
 			c.cfg.Log.Warn("dropped messages: they arrive faster than this agent can process them", "count", dropped)
 		}
 		for _, it := range items {
-			later = c.step(it, later)
+			afterPublish = c.step(it, afterPublish)
 			c.steps.Add(1)
 		}
+
 		c.publish()
 		c.time.Store(uint64(c.cfg.State.Clocks().Member))
-		for _, f := range later {
+		for _, f := range afterPublish {
 			f()
 		}
+
 		now := time.Now()
-		timer.Reset(max(c.cfg.State.Next(now).Sub(now), time.Millisecond))
+		untilTick := c.cfg.State.Next(now).Sub(now)
+		timer.Reset(max(untilTick, time.Millisecond))
 	}
 }
 

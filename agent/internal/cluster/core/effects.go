@@ -18,10 +18,10 @@ const (
 )
 
 // work runs queued work until the core stops.
-func (c *Core) work(pieces <-chan func()) {
+func (c *Core) work(queue <-chan func()) {
 	for {
 		select {
-		case f := <-pieces:
+		case f := <-queue:
 			f()
 		case <-c.stop:
 			return
@@ -29,7 +29,8 @@ func (c *Core) work(pieces <-chan func()) {
 	}
 }
 
-func (c *Core) slowly(kind string, f func()) {
+// queueSlowWork queues f for the goroutine of its kind, or drops it if that queue is full.
+func (c *Core) queueSlowWork(kind string, f func()) {
 	select {
 	case c.slow[kind] <- f:
 	default:
@@ -37,24 +38,26 @@ func (c *Core) slowly(kind string, f func()) {
 	}
 }
 
-// step applies one item and carries out its effects. It adds to later what must wait until the view
-// is published.
-func (c *Core) step(it item, later []func()) []func() {
+// step applies one item and carries out its effects. Calls that must wait until the view is
+// published are appended to afterPublish, which is returned.
+func (c *Core) step(it item, afterPublish []func()) []func() {
 	if it.call != nil {
 		it.call()
 		it.reply <- reply{}
-		return later
+		return afterPublish
 	}
+
 	effects, err := c.advance(time.Now(), it.in)
 	r := reply{err: err}
 	for _, e := range effects {
-		later = c.apply(e, &r, later)
+		afterPublish = c.apply(e, &r, afterPublish)
 	}
+
 	if it.reply != nil {
 		// After publication, so that the caller sees the result in the view.
-		later = append(later, func() { it.reply <- r })
+		afterPublish = append(afterPublish, func() { it.reply <- r })
 	}
-	return later
+	return afterPublish
 }
 
 // advance applies one input to the state, unless the rate limit of user events rejects it.
@@ -68,7 +71,10 @@ func (c *Core) advance(now time.Time, in state.Input) ([]state.Effect, error) {
 	return c.cfg.State.Step(now, in)
 }
 
-func (c *Core) apply(e state.Effect, r *reply, later []func()) []func() {
+// apply carries out one effect of the state machine. It notes in r what the sender of the input
+// gets back: the signal of a broadcast, the user event, or the query. Calls that must wait until
+// the view is published are appended to afterPublish, which is returned.
+func (c *Core) apply(e state.Effect, r *reply, afterPublish []func()) []func() {
 	switch e := e.(type) {
 	case state.Broadcast:
 		var sent chan struct{}
@@ -77,54 +83,56 @@ func (c *Core) apply(e state.Effect, r *reply, later []func()) []func() {
 			r.sent = sent
 		}
 		if e.Queue == state.QueueEvent {
-			c.limit.passed(time.Now(), len(e.Msg))
+			c.limit.count(time.Now(), len(e.Msg))
 		}
 		if e.Intent != nil && c.cfg.Intent != nil {
 			c.cfg.Intent(e.Intent)
 		}
 		c.net.Broadcast(e.Queue, e.Msg, sent)
+
 	case state.Send:
 		if err := c.net.Send(e.To, e.Node, e.Msg); err != nil {
 			c.cfg.Log.Debug("cannot send a message", "node", e.Node, "addr", e.To, "err", err)
 		}
+
 	case state.Reconnect:
-		c.slowly(slowReconnect, func() { c.cfg.Reconnect(e.Name, e.Addr) })
+		c.queueSlowWork(slowReconnect, func() { c.cfg.Reconnect(e.Name, e.Addr) })
+
 	case state.Emit:
 		ev := e.Event
 		if q, ok := ev.(*event.Query); ok {
 			q.Respond = c.responder(q)
 		}
-		r.event, _ = ev.(*event.User)
-		return append(later, func() { c.cfg.Emit(ev) })
+		r.event, _ = ev.(*event.User) // nil for other events
+		return append(afterPublish, func() { c.cfg.Emit(ev) })
+
 	case state.Exchanged:
 		if c.cfg.Exchanged != nil {
-			return append(later, c.cfg.Exchanged)
+			return append(afterPublish, c.cfg.Exchanged)
 		}
+
 	case state.EventsSkipped:
 		if c.cfg.EventsSkipped != nil {
 			c.cfg.EventsSkipped(e.UpTo)
 		}
+
 	case state.Reaped:
 		c.cfg.Reaped(e.Name)
+
 	case state.Departed:
 		if c.cfg.Departed != nil {
 			c.cfg.Departed(e.Name, e.Addr)
 		}
+
 	case state.Quit:
 		c.cfg.Quit(e.Reason)
+
 	case state.Probe:
 		c.cfg.Probe(e.Addr)
+
 	case state.InternalQuery:
-		c.slowly(slowInternal, func() {
-			answer := c.cfg.Internal(e)
-			if answer == nil {
-				return
-			}
-			in := state.Respond{LTime: e.LTime, ID: e.ID, Payload: answer}
-			if err := c.Do(context.Background(), in, 0); err != nil {
-				c.cfg.Log.Warn("cannot answer a key query", "query", e.Name, "err", err)
-			}
-		})
+		c.queueSlowWork(slowInternal, func() { c.answerInternalQuery(e) })
+
 	case state.QueryStarted:
 		r.query = c.startQuery(e)
 	case state.QueryAck:
@@ -133,12 +141,26 @@ func (c *Core) apply(e state.Effect, r *reply, later []func()) []func() {
 		c.deliver(queryID{e.LTime, e.ID}, Answer{From: e.From, Payload: e.Payload})
 	case state.QueryDone:
 		c.endQuery(queryID{e.LTime, e.ID})
+
 	case state.Metric:
 		c.cfg.Metric(e)
 	case state.Log:
 		c.cfg.Log.Log(e.Level, e.Text)
 	}
-	return later
+	return afterPublish
+}
+
+// answerInternalQuery runs a key query and sends its answer, if it has one. It may block.
+func (c *Core) answerInternalQuery(q state.InternalQuery) {
+	answer := c.cfg.Internal(q)
+	if answer == nil {
+		return
+	}
+
+	in := state.Respond{LTime: q.LTime, ID: q.ID, Payload: answer}
+	if err := c.Do(context.Background(), in, 0); err != nil {
+		c.cfg.Log.Warn("cannot answer a key query", "query", q.Name, "err", err)
+	}
 }
 
 // responder answers a query through the state machine, which checks the deadline and the size

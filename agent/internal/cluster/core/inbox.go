@@ -11,8 +11,8 @@ import (
 // messages are dropped. That is safe, because gossip repeats them and push/pull repairs the rest.
 const inboxLimit = 1 << 16
 
-// keepSpare limits the memory kept after a burst.
-const keepSpare = 1 << 10
+// maxSpareCapacity is the largest capacity of a slice that is reused. It frees the memory of a burst.
+const maxSpareCapacity = 1 << 10
 
 // item is an input, or a function to run between two inputs.
 type item struct {
@@ -21,6 +21,7 @@ type item struct {
 	reply chan<- reply // nil if no caller waits
 }
 
+// reply is the result of an item, for the caller that waits for it.
 type reply struct {
 	sent  <-chan struct{} // closed when the broadcast has been sent; nil without one
 	query *Query
@@ -42,27 +43,31 @@ type inbox struct {
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 
-// put returns false if the core has stopped or an item was dropped.
+// put queues items and wakes the core. It returns false if the core has stopped or an item was
+// dropped.
 func (b *inbox) put(items ...item) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
 		return false
 	}
-	all := true
+
+	allQueued := true
 	for _, it := range items {
-		if _, message := it.in.(state.Receive); message && len(b.items) >= inboxLimit {
+		_, fromPeer := it.in.(state.Receive)
+		if fromPeer && len(b.items) >= inboxLimit {
 			b.dropped++
-			all = false
+			allQueued = false
 			continue
 		}
 		b.items = append(b.items, it)
 	}
+
 	select {
 	case b.wake <- struct{}{}:
 	default: // the core has not received the last signal yet
 	}
-	return all
+	return allQueued
 }
 
 // take returns the waiting items, and the number of dropped messages since the last call. The slice
@@ -70,10 +75,13 @@ func (b *inbox) put(items ...item) bool {
 func (b *inbox) take() (items []item, dropped uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	items = b.items
 	dropped = b.dropped
+
+	// Two slices take turns. The caller is done with the previous batch, so it takes the new items.
 	clear(b.spare)
-	if cap(b.spare) > keepSpare {
+	if cap(b.spare) > maxSpareCapacity {
 		b.spare = nil
 	}
 	b.items = b.spare[:0]

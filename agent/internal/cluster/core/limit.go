@@ -41,11 +41,16 @@ func shares(size int) float64 { return float64(1 + size/eventShare) }
 func (l *eventLimit) admit(now time.Time, size int) error {
 	n := shares(size)
 	wait := l.all.Wait(now, n)
-	if wait <= 0 || l.reserve.Take(now, min(n, eventReserve)) {
+	if wait <= 0 {
+		return nil
+	}
+
+	// The cluster has used up its rate, so only the reserve of this agent is left.
+	if l.reserve.Take(now, min(n, eventReserve)) {
 		return nil
 	}
 	return &EventRateError{max(wait.Round(time.Millisecond), time.Millisecond)}
 }
 
-// passed counts an event that goes to all members, whatever its origin.
-func (l *eventLimit) passed(now time.Time, size int) { l.all.Drain(now, shares(size)) }
+// count counts an event that goes to all members, whatever its origin.
+func (l *eventLimit) count(now time.Time, size int) { l.all.Drain(now, shares(size)) }

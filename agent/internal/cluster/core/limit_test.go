@@ -16,7 +16,7 @@ func TestEventLimit(t *testing.T) {
 			if err = l.admit(now, size); err != nil {
 				return sent, err
 			}
-			l.passed(now, size)
+			l.count(now, size)
 			sent++
 		}
 		return sent, nil
@@ -41,12 +41,12 @@ func TestEventLimit(t *testing.T) {
 	accepted := 0
 	for range 10000 {
 		now = now.Add(time.Millisecond)
-		l.passed(now, 60)
+		l.count(now, 60)
 		for range 4 {
-			l.passed(now, 60)
+			l.count(now, 60)
 		}
 		if l.admit(now, 60) == nil {
-			l.passed(now, 60)
+			l.count(now, 60)
 			accepted++
 		}
 	}

@@ -21,6 +21,7 @@ func (c *Core) Do(ctx context.Context, in state.Input, timeout time.Duration) er
 	if err != nil || r.sent == nil || timeout == 0 {
 		return err
 	}
+
 	limit := time.NewTimer(timeout)
 	defer limit.Stop()
 	select {
@@ -48,15 +49,19 @@ func (c *Core) UserEvent(ctx context.Context, in state.UserEvent) (*event.User, 
 	return r.event, nil
 }
 
+// request queues an input, and waits until it is applied and published.
 func (c *Core) request(ctx context.Context, in state.Input) (reply, error) {
 	if err := ctx.Err(); err != nil {
 		return reply{}, err
 	}
+
 	done := make(chan reply, 1)
 	if !c.inbox.put(item{in: in, reply: done}) {
 		return reply{}, ErrStopped
 	}
-	select { // a queued input takes effect, so the end of ctx is no longer an error
+
+	// A queued input takes effect, so from here on the end of ctx is not an error.
+	select {
 	case r := <-done:
 		return r, r.err
 	case <-c.stop:
@@ -117,7 +122,8 @@ func (c *Core) startQuery(e state.QueryStarted) *Query {
 	return q
 }
 
-// deliver never blocks. If the reader is too slow, answers are dropped and counted.
+// deliver passes an answer to the reader of a query. It never blocks. If the reader is too slow,
+// answers are dropped and counted.
 func (c *Core) deliver(id queryID, a Answer) {
 	q, ok := c.queries[id]
 	if !ok {
