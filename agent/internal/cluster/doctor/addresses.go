@@ -26,6 +26,7 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 			Remedy: "register them with an address that other hosts can reach; without one, they have that of their member",
 		})
 	}
+
 	for _, site := range l.Sites {
 		if len(site.Refused) > 0 {
 			var names []string
@@ -37,17 +38,20 @@ func (l *Local) serviceAddresses() (found []api.Finding) {
 				Check: checkSites,
 				Level: api.LevelFault,
 				Code:  codes.SiteAddresses,
-				Text:  fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s", site.Name, phrase.Some(names), first.Node, first.Reason),
+				Text: fmt.Sprintf("%s has instances of %s that get no traffic, such as on %s: %s",
+					site.Name, phrase.Some(names), first.Node, first.Reason),
 				Remedy: "set advertise_addr_wan on those hosts, or tagged_addresses.wan in those services; " +
 					"if both sites share a service, register it as an external one in both",
 			})
 		}
+
 		if len(site.Tokenless) > 0 {
 			found = append(found, api.Finding{
-				Check:  checkSites,
-				Level:  api.LevelWarn,
-				Code:   codes.SiteTokenless,
-				Text:   fmt.Sprintf("all services of %s are copied, because the link has no token on %s", site.Name, phrase.Some(site.Tokenless)),
+				Check: checkSites,
+				Level: api.LevelWarn,
+				Code:  codes.SiteTokenless,
+				Text: fmt.Sprintf("all services of %s are copied, because the link has no token on %s",
+					site.Name, phrase.Some(site.Tokenless)),
 				Remedy: "create a token with `gossip token new -service NAME` in that site, and set token_file in the block",
 			})
 		}

@@ -1,9 +1,8 @@
-// Package doctor tests the network between agents. measure*.go measure it. The other files are pure: they turn the measurements
-// into findings in words, with the severity and a remedy.
+// Package doctor tests the network between agents. measure*.go measure it. The other files are
+// pure: they turn the measurements into findings in words, with the severity and a remedy.
 package doctor
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -25,22 +24,30 @@ const (
 	No
 )
 
-// PacketNeeded is the longest UDP packet that gossip sends, in bytes without the headers of IP and UDP: memberlist's default.
+// PacketNeeded is the longest UDP packet that gossip sends, in bytes without the headers of
+// IP and UDP: memberlist's default.
 const PacketNeeded = 1400
 
 // PacketSizes are the sizes to try, the longest first: 1472 is what an Ethernet of 1500 bytes holds.
 var PacketSizes = []int{1472, PacketNeeded, 1372, 1200, 1024, 512}
 
-// What is too much.
+// Thresholds for warnings and faults.
 const (
-	skewWarn, skewFault   = 500 * time.Millisecond, 5 * time.Second
-	queueWarn, queueFault = 256, 2048
-	// forgiven is the share of packets that may get lost without a word.
-	forgiven = 0.05
-	// lossFault is the share from which gossip suffers.
+	// The difference between the clocks of two hosts.
+	skewWarn  = 500 * time.Millisecond
+	skewFault = 5 * time.Second
+
+	// The length of a queue.
+	queueWarn  = 256
+	queueFault = 2048
+
+	// lossWarn is the share of packets that may get lost without a warning.
+	lossWarn = 0.05
+	// lossFault is the share of lost packets from which gossip suffers.
 	lossFault = 0.3
-	// echoFresh is how long ago a packet may have come from an address that is in use.
-	echoFresh = 5 * time.Second
+
+	// maxPacketAge is the maximum age of the last packet from an address that counts as in use.
+	maxPacketAge = 5 * time.Second
 )
 
 // Health is how a gossip agent describes itself to another one. It travels as JSON.
@@ -54,11 +61,12 @@ type Health struct {
 	Alive      int      `json:"n"`           // live members in its view
 	Distrust   string   `json:"d,omitempty"` // why its view should not be believed
 	Waiting    int      `json:"w,omitempty"` // events that wait for handlers
-	Datacenter string   `json:"c,omitempty"` // earlier releases have none
+	Datacenter string   `json:"c,omitempty"` // earlier versions have none
 	ExportsWAN bool     `json:"x,omitempty"` // it gives the WAN addresses of members to other sites
 }
 
-// Member is what was measured of one member.
+// Member is what was measured of one member. Out is the direction from this agent to the member,
+// and In is the reverse.
 type Member struct {
 	Name string
 	Addr netip.AddrPort
@@ -72,58 +80,73 @@ type Member struct {
 	RTT        time.Duration // the shortest of their round trips
 
 	SizeOut, SizeIn int  // the longest packets that passed; 0: none, or not tried
-	SizeTried       bool // whether they were
+	SizeTried       bool // whether packet sizes were tested
 	SizeError       string
 
-	Skew, Blur time.Duration // its clock ahead of the clock of this host, give or take Blur; with Health only
+	// Skew is how far its clock is ahead of the clock of this host, and Blur is the uncertainty of
+	// that. Both are only set together with Health.
+	Skew, Blur time.Duration
 	Health     *Health
-	// Heard is how long ago a UDP packet came from the address that it announces; below zero: never. Nil: not known.
+	// Heard is how long ago a UDP packet came from the address that it announces;
+	// below zero: never. Nil: not known.
 	Heard *time.Duration
 
 	Query Answer // of a stock Serf agent: whether a query was answered
 
-	Alive    bool     // for this agent
+	Alive    bool     // this agent marks it as alive
 	Via      string   // the member that passed on its answer, if no direct one came
 	Answered string   // the agent that answers at the address instead of the member
 	Shared   []string // other live members that announce the same address
 }
 
-// Trials are what was tried, and answered: a request by one protocol and its answer by the same or the other.
+// Trials records which test requests were answered. A request travels by one protocol, and its
+// answer by the same or the other.
 type Trials struct {
 	UDPUDP, TCPTCP, UDPTCP, TCPUDP bool // the request's protocol first
 	// ConnectError is why a request by TCP could not be sent; "" if it was.
 	ConnectError string
 }
 
-// Deduce sets what follows for the four directions. An answer proves both its ways. Of a trial without one, the one way
-// is to blame if the other is proven.
+// Deduce sets UDPOut, UDPIn, TCPOut and TCPIn from the results of the trials. Each trial uses one
+// outward and one inward path. A path about which the trials prove nothing stays Unknown, except
+// for TCPOut.
 func (m *Member) Deduce(t Trials) {
+	// If each protocol works alone, the mixed trials are not run, and count as answered.
+	bothWork := t.UDPUDP && t.TCPTCP
 	trials := []struct {
 		answered bool
 		out, in  *Answer
 	}{
 		{t.UDPUDP, &m.UDPOut, &m.UDPIn},
 		{t.TCPTCP, &m.TCPOut, &m.TCPIn},
-		{t.UDPTCP || t.UDPUDP && t.TCPTCP, &m.UDPOut, &m.TCPIn},
-		{t.TCPUDP || t.UDPUDP && t.TCPTCP, &m.TCPOut, &m.UDPIn},
+		{t.UDPTCP || bothWork, &m.UDPOut, &m.TCPIn},
+		{t.TCPUDP || bothWork, &m.TCPOut, &m.UDPIn},
 	}
+
+	// An answer proves both paths of its trial.
 	for _, trial := range trials {
 		if trial.answered {
 			*trial.out = Yes
 			*trial.in = Yes
 		}
 	}
+
+	// If a trial has no answer although one of its paths works, the other path is broken.
 	for _, trial := range trials {
 		switch {
 		case trial.answered:
+			// Both paths were set above.
 		case *trial.out == Yes && *trial.in == Unknown:
 			*trial.in = No
 		case *trial.in == Yes && *trial.out == Unknown:
 			*trial.out = No
 		}
 	}
+
+	// For TCP, the attempt to connect is further evidence.
 	switch {
 	case m.TCPOut == Yes:
+		// An answer has proven the path, which outweighs a failed attempt.
 	case t.ConnectError != "":
 		m.TCPOut = No
 		m.TCPError = t.ConnectError
@@ -132,7 +155,10 @@ func (m *Member) Deduce(t Trials) {
 	}
 }
 
-const checkSeeds, checkFamilies = "seeds", "families"
+const (
+	checkSeeds    = "seeds"
+	checkFamilies = "families"
+)
 
 // Local is the state of this agent.
 type Local struct {
@@ -158,7 +184,7 @@ type Local struct {
 	Shared    []string // other live members that announce the same address
 
 	DNSWaiting []string // addresses that the DNS server does not listen on yet
-	Recursors  []string // their problems
+	Recursors  []string // problems of the recursors
 	DNSRefused []string // networks of local clients that were refused the recursors
 
 	Host Host
@@ -187,32 +213,46 @@ type Local struct {
 	Undos     []api.Finding // about their space in the store
 }
 
-// Examine returns the findings about one member.
+// Examine returns the findings about one member. self is the state of this agent.
 func (m *Member) Examine(self Local) []api.Finding {
 	conflict, shared := m.sharedAddress()
-	if shared && m.Health == nil && m.UDPOut != Yes { // what was measured is about the other agent
+	noAnswer := m.Health == nil && m.UDPOut != Yes
+	if shared && noAnswer {
+		// The measurements describe the other agent at that address.
 		return []api.Finding{conflict}
 	}
+
 	found := []api.Finding{m.udp(self), m.tcp(self)}
 	if m.Serf {
 		found = append(found, m.query())
 	} else if m.SizeTried {
 		found = append(found, m.size())
 	}
+
+	// Most other findings need the member's description of itself. A shared address is reported
+	// in any case, and replaces the usual finding about the address.
 	if m.Health != nil && !m.Serf {
 		address := m.address(self)
 		if shared {
 			address = conflict
 		}
-		found = append(found, m.clock(), address, load("load", m.Health.Queues, m.Health.Score, m.Health.Waiting), m.view(self))
+		health := m.Health
+		found = append(found,
+			m.clock(),
+			address,
+			load("load", health.Queues, health.Score, health.Waiting),
+			m.view(self),
+		)
 		found = append(found, m.datacenter(self)...)
 		found = append(found, m.ignoresWAN(self)...)
 	} else if shared {
 		found = append(found, conflict)
 	}
+
 	return append(found, self.Stores.Examine(m.Name)...)
 }
 
+// query reports whether a Serf agent answers a query by gossip.
 func (m *Member) query() api.Finding {
 	switch m.Query {
 	case Yes:
@@ -230,27 +270,32 @@ func (m *Member) query() api.Finding {
 	}
 }
 
+// size reports the longest UDP packets that pass, for each direction in which UDP works at all. It
+// is a fault if gossip needs longer ones.
 func (m *Member) size() api.Finding {
 	f := api.Finding{Check: "size", Level: api.LevelOK}
-	way := func(size int, what string) string {
+	describe := func(size int, what string) string {
 		if size == 0 {
 			return fmt.Sprintf("of %d bytes or more do not %s", PacketSizes[len(PacketSizes)-1], what)
 		}
 		return fmt.Sprintf("up to %d bytes %s", size, what)
 	}
+
 	switch {
 	case m.UDPOut != Yes:
-		f.Text = fmt.Sprintf("packets %s; gossip needs %d", way(m.SizeIn, "arrive here"), PacketNeeded)
+		f.Text = fmt.Sprintf("packets %s; gossip needs %d", describe(m.SizeIn, "arrive here"), PacketNeeded)
 	case m.UDPIn != Yes:
-		f.Text = fmt.Sprintf("packets %s; gossip needs %d", way(m.SizeOut, "arrive there"), PacketNeeded)
+		f.Text = fmt.Sprintf("packets %s; gossip needs %d", describe(m.SizeOut, "arrive there"), PacketNeeded)
 	case m.SizeOut == m.SizeIn && m.SizeOut > 0:
 		f.Text = fmt.Sprintf("packets of %d bytes pass both ways; gossip needs %d", m.SizeOut, PacketNeeded)
 	default:
-		f.Text = fmt.Sprintf("packets %s and %s; gossip needs %d", way(m.SizeOut, "arrive there"), way(m.SizeIn, "arrive here"), PacketNeeded)
+		f.Text = fmt.Sprintf("packets %s and %s; gossip needs %d",
+			describe(m.SizeOut, "arrive there"), describe(m.SizeIn, "arrive here"), PacketNeeded)
 	}
 	if m.SizeError != "" {
 		f.Text += " (" + m.SizeError + ")"
 	}
+
 	worst := PacketSizes[0]
 	if m.UDPOut == Yes {
 		worst = min(worst, m.SizeOut)
@@ -261,19 +306,22 @@ func (m *Member) size() api.Finding {
 	if worst < PacketNeeded {
 		f.Level = api.LevelFault
 		f.Code = codes.PathMTU
-		f.Remedy = "the path MTU is smaller than the MTU of the interfaces, as with tunnels and VPNs: allow ICMP \"fragmentation needed\" " +
-			"and fragments, or lower the MTU of the interfaces"
+		f.Remedy = "the path MTU is smaller than the MTU of the interfaces, as with tunnels and VPNs: " +
+			"allow ICMP \"fragmentation needed\" and fragments, or lower the MTU of the interfaces"
 	}
 	return f
 }
 
+// clock reports how much the member's clock differs from that of this host. Only the part that
+// exceeds the uncertainty of the measurement can cause a warning or a fault.
 func (m *Member) clock() api.Finding {
 	f := api.Finding{
 		Check: "clock",
 		Level: api.LevelOK,
 		Text:  fmt.Sprintf("differs by less than %v", (m.Skew.Abs() + m.Blur).Round(100*time.Microsecond)),
 	}
-	if certain := m.Skew.Abs() - m.Blur; certain > skewWarn {
+
+	if minSkew := m.Skew.Abs() - m.Blur; minSkew > skewWarn {
 		direction := "ahead of"
 		if m.Skew < 0 {
 			direction = "behind"
@@ -282,76 +330,97 @@ func (m *Member) clock() api.Finding {
 		f.Code = codes.ClockSkew
 		f.Text = fmt.Sprintf("is %v %s the clock of this host", m.Skew.Abs().Round(time.Millisecond), direction)
 		f.Remedy = "synchronize the clocks of all hosts with NTP or chrony"
-		if certain > skewFault {
+		if minSkew > skewFault {
 			f.Level = api.LevelFault
 		}
 	}
 	return f
 }
 
-// address compares what each side announces with what the other sees.
+// address compares the address that each side announces with the address that the other side sees.
+// They differ behind NAT, or on a host with several addresses. m.Health must be set.
 func (m *Member) address(self Local) api.Finding {
 	f := api.Finding{Check: "address", Level: api.LevelOK}
 	h := m.Health
+
+	// In each direction: test packets arrive, but none came from the announced address recently.
+	translatedOut := m.UDPOut == Yes && h.Heard != nil && stale(time.Duration(*h.Heard)*time.Millisecond)
+	translatedIn := m.UDPIn == Yes && m.Heard != nil && stale(*m.Heard)
+
 	switch {
 	case h.Addr != self.Addr.String():
 		f.Level = api.LevelFault
 		f.Code = codes.AddressMismatch
 		f.Text = fmt.Sprintf("it knows this agent as %s, but this agent announces %s", h.Addr, self.Addr)
-		f.Remedy = "if the address has just changed, wait a moment; if not, look for another agent with the name " + self.Name
-	case m.UDPOut == Yes && h.Heard != nil && stale(time.Duration(*h.Heard)*time.Millisecond):
+		f.Remedy = "if the address has just changed, wait a moment; " +
+			"if not, look for another agent with the name " + self.Name
+	case translatedOut:
 		f.Level = api.LevelWarn
 		f.Code = codes.AddressTranslated
 		f.Text = fmt.Sprintf("packets from this agent arrive, but not from %s, which it announces", self.Addr)
 		if len(h.Strangers) > 0 {
 			f.Text += "; perhaps from " + strings.Join(h.Strangers, " or ")
 		}
-		f.Remedy = "addresses are translated on the way, or this host has several: bind to one address, or announce with -advertise what others see"
-	case m.UDPIn == Yes && m.Heard != nil && stale(*m.Heard):
+		f.Remedy = "addresses are translated on the way, or this host has several: " +
+			"bind to one address, or announce with -advertise what others see"
+	case translatedIn:
 		f.Level = api.LevelWarn
 		f.Code = codes.AddressTranslated
 		f.Text = fmt.Sprintf("packets from it arrive, but not from %s, which it announces", m.Addr)
-		f.Remedy = "addresses are translated on the way, or its host has several: bind to one address there, or announce with -advertise what others see"
+		f.Remedy = "addresses are translated on the way, or its host has several: " +
+			"bind to one address there, or announce with -advertise what others see"
 	default:
 		f.Text = fmt.Sprintf("each sees the other at the announced address; this agent is %s", self.Addr)
-		if m.Heard == nil || h.Heard == nil || m.UDPIn != Yes || m.UDPOut != Yes {
+		sourcesChecked := m.Heard != nil && h.Heard != nil && m.UDPIn == Yes && m.UDPOut == Yes
+		if !sourcesChecked {
 			f.Text = fmt.Sprintf("it knows this agent as %s, as announced", self.Addr)
 		}
 	}
 	return f
 }
 
-func stale(age time.Duration) bool { return age < 0 || age > echoFresh }
+// stale reports whether the last packet from an address is too old. A negative age means never.
+func stale(age time.Duration) bool { return age < 0 || age > maxPacketAge }
 
+// load returns one finding with all signs that an agent is overloaded. queues has the numbers of
+// intents, queries and events that wait to be gossiped, score is memberlist's health score, and
+// waiting is the number of events that wait for handlers.
 func load(check string, queues [3]int, score, waiting int) api.Finding {
 	f := api.Finding{Check: check, Level: api.LevelOK}
+	var signs, remedies []string
+
 	if longest := slices.Max(queues[:]); longest > queueWarn {
 		f.Level = api.LevelWarn
-		f.Code = codes.Overloaded
-		f.Text = fmt.Sprintf("%d intents, %d queries and %d events wait to be gossiped", queues[0], queues[1], queues[2])
-		f.Remedy = "send fewer events and queries, or wait; many at once spread slowly"
 		if longest > queueFault {
 			f.Level = api.LevelFault
 		}
+		signs = append(signs, fmt.Sprintf("%d intents, %d queries and %d events wait to be gossiped",
+			queues[0], queues[1], queues[2]))
+		remedies = append(remedies, "send fewer events and queries, or wait; many at once spread slowly")
 	}
 	if waiting > queueWarn {
-		f.Level = max2(f.Level, api.LevelWarn)
-		f.Code = codes.Overloaded
-		f.Text += fmt.Sprintf("; %d events wait for event handlers", waiting)
-		f.Remedy = strings.TrimPrefix(f.Remedy+"; ", "; ") + "make the scripts faster, or let them select fewer events"
+		f.Level = worseLevel(f.Level, api.LevelWarn)
+		signs = append(signs, fmt.Sprintf("%d events wait for event handlers", waiting))
+		remedies = append(remedies, "make the scripts faster, or let them select fewer events")
 	}
 	if score > 0 {
-		f.Level = max2(f.Level, api.LevelWarn)
-		f.Code = codes.Overloaded
-		f.Text += fmt.Sprintf("; probes fail or are late (health score %d)", score)
-		f.Remedy = strings.TrimPrefix(f.Remedy+"; ", "; ") + "check that host for high CPU load and packet loss"
+		f.Level = worseLevel(f.Level, api.LevelWarn)
+		signs = append(signs, fmt.Sprintf("probes fail or are late (health score %d)", score))
+		remedies = append(remedies, "check that host for high CPU load and packet loss")
 	}
-	f.Text = cmp.Or(strings.TrimPrefix(f.Text, "; "), "queues are short")
+
+	if len(signs) == 0 {
+		f.Text = "queues are short"
+		return f
+	}
+	f.Code = codes.Overloaded
+	f.Text = strings.Join(signs, "; ")
+	f.Remedy = strings.Join(remedies, "; ")
 	return f
 }
 
-// max2 returns the worse level.
-func max2(a, b api.Level) api.Level {
+// worseLevel returns the worse level.
+func worseLevel(a, b api.Level) api.Level {
 	order := []api.Level{api.LevelOK, api.LevelUnknown, api.LevelWarn, api.LevelFault}
 	if slices.Index(order, a) >= slices.Index(order, b) {
 		return a
@@ -359,8 +428,11 @@ func max2(a, b api.Level) api.Level {
 	return b
 }
 
+// view warns if the member distrusts its own member list, or counts another number of live members
+// than this agent. m.Health must be set.
 func (m *Member) view(self Local) api.Finding {
-	switch h := m.Health; {
+	h := m.Health
+	switch {
 	case h.Distrust != "":
 		return api.Finding{
 			Check:  "view",
@@ -371,11 +443,12 @@ func (m *Member) view(self Local) api.Finding {
 		}
 	case h.Alive != self.Alive:
 		return api.Finding{
-			Check:  "view",
-			Level:  api.LevelWarn,
-			Code:   codes.ViewDiffers,
-			Text:   fmt.Sprintf("it sees %d members alive, this agent sees %d", h.Alive, self.Alive),
-			Remedy: "if that lasts for more than a minute, compare `gossip members` of both, and run `gossip why -all` for the missing member",
+			Check: "view",
+			Level: api.LevelWarn,
+			Code:  codes.ViewDiffers,
+			Text:  fmt.Sprintf("it sees %d members alive, this agent sees %d", h.Alive, self.Alive),
+			Remedy: "if that lasts for more than a minute, compare `gossip members` of both, " +
+				"and run `gossip why -all` for the missing member",
 		}
 	default:
 		return api.Finding{
@@ -388,7 +461,15 @@ func (m *Member) view(self Local) api.Finding {
 
 // Examine returns the findings about this agent. others are the members that were tested.
 func (l *Local) Examine(others []Member) []api.Finding {
-	found := []api.Finding{l.ownAddress(others), load("load", l.Queues, l.Score, l.Waiting), l.ownView(), l.rpc(), l.dns()}
+	found := []api.Finding{
+		l.ownAddress(others),
+		load("load", l.Queues, l.Score, l.Waiting),
+		l.ownView(),
+		l.rpc(),
+		l.dns(),
+	}
+
+	// What the agent waits for.
 	if l.Unready != "" {
 		found = append(found, api.Finding{
 			Check:  "ready",
@@ -399,6 +480,7 @@ func (l *Local) Examine(others []Member) []api.Finding {
 		})
 	}
 	if l.Unfounded != "" {
+		// The text has the form "cause; remedy".
 		cause, remedy, _ := strings.Cut(l.Unfounded, "; ")
 		found = append(found, api.Finding{
 			Check:  "entries",
@@ -408,6 +490,8 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: remedy,
 		})
 	}
+
+	// Its settings and access rules.
 	if l.KeyringFile != nil {
 		found = append(found, api.Finding{
 			Check:  "keys",
@@ -428,10 +512,11 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	}
 	if l.UsersPublish {
 		found = append(found, api.Finding{
-			Check:  "access",
-			Level:  api.LevelWarn,
-			Code:   codes.OpenAccess,
-			Text:   "every user of this host can read all entries, publish any service, and put this host into maintenance, without a token",
+			Check: "access",
+			Level: api.LevelWarn,
+			Code:  codes.OpenAccess,
+			Text: "every user of this host can read all entries, publish any service, " +
+				"and put this host into maintenance, without a token",
 			Remedy: "set default_level to read or none, reload the agent, and give tokens to the programs that register services",
 		})
 	}
@@ -444,7 +529,9 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "set admin_group (Linux), or set default_level to read and use tokens",
 		})
 	}
-	found = slices.Concat(found, l.seeds(), l.Redirects, l.Balancers, l.Undos, l.Host.shortages())
+
+	// Its seeds and its host, and findings that other packages have made.
+	found = slices.Concat(found, l.seeds(), l.Redirects, l.Balancers, l.Undos, l.Host.examine())
 	if len(l.Host.UnusedFolders) > 0 {
 		found = append(found, l.Host.unusedFolders())
 	}
@@ -460,6 +547,8 @@ func (l *Local) Examine(others []Member) []api.Finding {
 			Remedy: "look into the log for why: too many events, or event handlers that are too slow",
 		})
 	}
+
+	// The cluster and other sites.
 	if len(l.FailedNames) > 0 {
 		found = append(found, FailedMembers(l.FailedNames, l.HeldNames, l.Alive))
 	}
@@ -471,30 +560,35 @@ func (l *Local) Examine(others []Member) []api.Finding {
 	return append(found, l.Stores.examineOwn(l.Name)...)
 }
 
-// families is only a warning, because hosts with both families reach each other.
+// families reports members that announce another address family than this agent. It is only a
+// warning, because hosts with both families reach each other.
 func (l *Local) families() api.Finding {
 	own := "IPv4"
 	other := "IPv6"
-	verb := "announce"
 	if !l.Addr.Addr().Unmap().Is4() {
 		own, other = other, own
 	}
+	verb := "announce"
 	if len(l.OtherFamily) == 1 {
 		verb = "announces"
 	}
+
 	return api.Finding{
-		Check:  checkFamilies,
-		Level:  api.LevelWarn,
-		Code:   codes.AddressFamilies,
-		Text:   fmt.Sprintf("announces an %s address, but %s %s %s", own, phrase.Some(l.OtherFamily), verb, other),
-		Remedy: "a host with one family cannot reach members of the other; set -advertise on all agents to addresses of one family",
+		Check: checkFamilies,
+		Level: api.LevelWarn,
+		Code:  codes.AddressFamilies,
+		Text:  fmt.Sprintf("announces an %s address, but %s %s %s", own, phrase.Some(l.OtherFamily), verb, other),
+		Remedy: "a host with one family cannot reach members of the other; " +
+			"set -advertise on all agents to addresses of one family",
 	}
 }
 
 const checkMembers = "members"
 
-// FailedMembers is a fault from half of the cluster on. A large cluster always has a few. held are
-// those of them whose instances a removal would take out of traffic.
+// FailedMembers returns the finding about the failed members in names. A large cluster always has a
+// few, so it is a fault only if at least half of the members have failed. held lists the failed
+// members whose instances may still get traffic. The remedy then does not suggest a removal, which
+// would take these instances out of traffic.
 func FailedMembers(names, held []string, alive int) api.Finding {
 	f := api.Finding{
 		Check:  checkMembers,
@@ -502,14 +596,17 @@ func FailedMembers(names, held []string, alive int) api.Finding {
 		Code:   codes.MembersFailed,
 		Remedy: "start them, or remove them with `gossip force-leave NAME`",
 	}
+
 	verb := "have"
 	if len(names) == 1 {
 		verb = "has"
 		f.Remedy = "start its agent, or remove it with `gossip force-leave " + phrase.Argument(names[0], "NAME") + "`"
 	}
 	if len(held) > 0 {
-		f.Remedy = "start the agent on " + phrase.Some(held) + ", or repair the network; services there may still get traffic"
+		f.Remedy = "start the agent on " + phrase.Some(held) +
+			", or repair the network; services there may still get traffic"
 	}
+
 	f.Text = fmt.Sprintf("%d of %d members %s failed: %s", len(names), len(names)+alive, verb, phrase.Some(names))
 	if len(names) >= alive {
 		f.Level = api.LevelFault
@@ -517,10 +614,14 @@ func FailedMembers(names, held []string, alive int) api.Finding {
 	return f
 }
 
+// ownAddress reports whether other members can use the address that this agent announces. A
+// loopback address is fine as long as all tested members, which are in others, have one too.
 func (l *Local) ownAddress(others []Member) api.Finding {
 	f := api.Finding{Check: "address", Level: api.LevelOK, Text: "announces " + l.Addr.String()}
-	remote := slices.ContainsFunc(others, func(m Member) bool { return !m.Addr.Addr().IsLoopback() })
-	switch ip := l.Addr.Addr(); {
+	hasRemoteMember := slices.ContainsFunc(others, func(m Member) bool { return !m.Addr.Addr().IsLoopback() })
+	ip := l.Addr.Addr()
+
+	switch {
 	case l.Host.LostAddress.IsValid():
 		return l.Host.lostAddress()
 	case ip.IsUnspecified():
@@ -531,9 +632,10 @@ func (l *Local) ownAddress(others []Member) api.Finding {
 	case len(l.Shared) > 0:
 		f.Level = api.LevelFault
 		f.Code = codes.AddressShared
-		f.Remedy = "set -advertise of each agent to an address or port of its own; behind NAT, forward a port of its own to each host"
+		f.Remedy = "set -advertise of each agent to an address or port of its own; " +
+			"behind NAT, forward a port of its own to each host"
 		f.Text += ", and so does " + strings.Join(l.Shared, ", ")
-	case ip.IsLoopback() && remote:
+	case ip.IsLoopback() && hasRemoteMember:
 		f.Level = api.LevelFault
 		f.Code = codes.AddressUnreachable
 		f.Remedy = "name the address that others can reach with -bind or -advertise"
@@ -542,6 +644,7 @@ func (l *Local) ownAddress(others []Member) api.Finding {
 	return f
 }
 
+// ownView reports the numbers of live and failed members, and whether the list is reliable.
 func (l *Local) ownView() api.Finding {
 	f := api.Finding{Check: "view", Level: api.LevelOK, Text: fmt.Sprintf("%d alive", l.Alive)}
 	if l.Failed > 0 {
@@ -551,7 +654,9 @@ func (l *Local) ownView() api.Finding {
 		f.Remedy = "run `gossip doctor NAME` and `gossip why NAME` for a failed member"
 	}
 	if l.Distrust != "" {
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.ViewUnreliable, f.Text+"; "+l.Distrust
+		f.Level = api.LevelWarn
+		f.Code = codes.ViewUnreliable
+		f.Text += "; " + l.Distrust
 		f.Remedy = "see the findings about the other members"
 		if l.Isolated {
 			f.Level = api.LevelFault
@@ -560,16 +665,20 @@ func (l *Local) ownView() api.Finding {
 	return f
 }
 
+// rpc warns if other hosts can use the RPC port without authentication.
 func (l *Local) rpc() api.Finding {
 	f := api.Finding{Check: "rpc", Level: api.LevelOK, Text: "answers at " + l.RPCAddr}
 	addr, err := netip.ParseAddrPort(l.RPCAddr)
 	if err == nil && !addr.Addr().IsLoopback() && !l.RPCAuth {
-		f.Level, f.Code, f.Text = api.LevelWarn, codes.OpenRPC, f.Text+", where any host can control the agent"
+		f.Level = api.LevelWarn
+		f.Code = codes.OpenRPC
+		f.Text += ", where any host can control the agent"
 		f.Remedy = "set rpc_auth, or listen on 127.0.0.1"
 	}
 	return f
 }
 
+// dns reports the most serious problem of this agent's DNS server, or that it has none.
 func (l *Local) dns() api.Finding {
 	switch {
 	case len(l.DNSWaiting) > 0:
@@ -580,8 +689,10 @@ func (l *Local) dns() api.Finding {
 			Text:   "waits for " + strings.Join(l.DNSWaiting, ", "),
 			Remedy: "start the program that creates the address, such as Docker, or correct dns_addr",
 		}
+
 	case l.DNSAddr == "":
 		return api.Finding{Check: "dns", Level: api.LevelOK, Text: "is off"}
+
 	case l.DNSError != "":
 		return api.Finding{
 			Check:  "dns",
@@ -590,6 +701,7 @@ func (l *Local) dns() api.Finding {
 			Text:   "does not answer at " + l.DNSAddr + ": " + l.DNSError,
 			Remedy: "look into the agent's log for lines with \"dns:\"",
 		}
+
 	case len(l.DNSRefused) > 0:
 		return api.Finding{
 			Check:  "dns",
@@ -598,6 +710,7 @@ func (l *Local) dns() api.Finding {
 			Text:   "refuses outside names to local clients in " + strings.Join(l.DNSRefused, ", "),
 			Remedy: "add these networks to dns_recursor_clients, and restart the agent",
 		}
+
 	case len(l.Recursors) > 0:
 		return api.Finding{
 			Check:  "dns",
@@ -606,6 +719,7 @@ func (l *Local) dns() api.Finding {
 			Text:   "answers at " + l.DNSAddr + ", but recursors fail: " + strings.Join(l.Recursors, "; "),
 			Remedy: "list only resolvers in recursors that answer this host, and that do not forward all names to an agent",
 		}
+
 	default:
 		return api.Finding{Check: "dns", Level: api.LevelOK, Text: "answers at " + l.DNSAddr}
 	}

@@ -15,30 +15,34 @@ import (
 
 const checkData = "data"
 
-// Host has what may have changed on the host of this agent.
+// Host describes the problems of the host on which this agent runs.
 type Host struct {
 	LostAddress   netip.Addr // bound or announced, and no longer on an interface
 	Folder        string     // of this agent in data_dir
 	UnusedFolders []string   // of other node names
 	Damaged       []string   // names of files in Folder that were set aside
-	Crashed       time.Time  // or hung, within the last day; else zero
+	Crashed       time.Time  // when the agent crashed or hung within the last day; else zero
 
-	SlowSave      time.Duration // of the services, recently; 0 if the disk is fast
+	SlowSave      time.Duration // duration of a recent save of the services; 0 if the disk is fast
 	SkippedChecks int           // health checks that the agent cannot start
 	Neighbours    Neighbours
 }
 
-// shortages returns the findings about what the host cannot give this agent.
-func (h Host) shortages() (found []api.Finding) {
+// examine returns the findings about the host: exhausted resources, a slow disk, a recent crash
+// of the agent, damaged files whose content is lost, and a nearly full ARP table.
+func (h Host) examine() (found []api.Finding) {
 	if h.SkippedChecks > 0 {
 		found = append(found, api.Finding{
-			Check:  "checks",
-			Level:  api.LevelFault,
-			Code:   codes.ChecksSkipped,
-			Text:   fmt.Sprintf("the agent lacks descriptors, processes or memory for %d of its health checks, which keep their last status", h.SkippedChecks),
-			Remedy: "look into the log for the reason; raise the agent's limit (LimitNOFILE, TasksMax, MemoryMax), or end what uses it up",
+			Check: "checks",
+			Level: api.LevelFault,
+			Code:  codes.ChecksSkipped,
+			Text: fmt.Sprintf("the agent lacks descriptors, processes or memory for %d of its health checks, "+
+				"which keep their last status", h.SkippedChecks),
+			Remedy: "look into the log for the reason; " +
+				"raise the agent's limit (LimitNOFILE, TasksMax, MemoryMax), or end what uses it up",
 		})
 	}
+
 	if h.SlowSave > 0 {
 		found = append(found, api.Finding{
 			Check:  "disk",
@@ -48,15 +52,18 @@ func (h Host) shortages() (found []api.Finding) {
 			Remedy: "reduce the load on the disk of data_dir, or move data_dir to a faster one",
 		})
 	}
+
 	if !h.Crashed.IsZero() {
 		found = append(found, api.Finding{
-			Check:  "crash",
-			Level:  api.LevelWarn,
-			Code:   codes.AgentCrashed,
-			Text:   "the agent crashed or hung at " + h.Crashed.Format("2006-01-02 15:04 MST"),
-			Remedy: "run `sudo gossip doctor -report FILE` for a bug report; then delete " + filepath.Join(h.Folder, selfcheck.StacksFile),
+			Check: "crash",
+			Level: api.LevelWarn,
+			Code:  codes.AgentCrashed,
+			Text:  "the agent crashed or hung at " + h.Crashed.Format("2006-01-02 15:04 MST"),
+			Remedy: "run `sudo gossip doctor -report FILE` for a bug report; then delete " +
+				filepath.Join(h.Folder, selfcheck.StacksFile),
 		})
 	}
+
 	for _, name := range h.Damaged {
 		if lost, ok := irreplaceable[name]; ok {
 			found = append(found, api.Finding{
@@ -68,6 +75,7 @@ func (h Host) shortages() (found []api.Finding) {
 			})
 		}
 	}
+
 	return append(found, h.Neighbours.examine()...)
 }
 
@@ -90,7 +98,8 @@ func (h Host) lostAddress() api.Finding {
 	}
 }
 
-// unusedFolders is only a warning, because another agent of this host may just be stopped.
+// unusedFolders reports data of other node names in data_dir. It is only a warning, because another
+// agent of this host may just be stopped.
 func (h Host) unusedFolders() api.Finding {
 	return api.Finding{
 		Check: checkData,

@@ -43,21 +43,22 @@ type Tester struct {
 }
 
 const (
-	atATime      = 16               // members that are tested at the same time
-	packets      = 10               // small packets that are sent to each
-	streamWait   = 3 * time.Second  // for a TCP request and its answer
-	strangerAge  = 10 * time.Second // of packets from addresses that belong to no member
-	maxStrangers = 4
+	parallelTests     = 16               // members that are tested at the same time
+	lossTestPackets   = 10               // small packets that are sent to each
+	streamWait        = 3 * time.Second  // for a TCP request and its answer
+	unknownSourceAge  = 10 * time.Second // of packets from addresses that belong to no member
+	maxUnknownSources = 4
 )
 
-// Report tests members and this agent.
+// Report tests the network to each of the members, and returns all findings with a summary.
+// examineSelf collects the state of this agent, and runs at the same time as the tests.
 func (t *Tester) Report(ctx context.Context, members []*view.Member, examineSelf func() Local) api.DoctorResponse {
 	start := time.Now()
 	measured := make([]Member, len(members))
 	var local Local
 	var examining sync.WaitGroup
 	examining.Go(func() { local = examineSelf() })
-	peer.AskAll(ctx, members, peer.Survey{AtOnce: atATime}, func(ctx context.Context, i int, m *view.Member) bool {
+	peer.AskAll(ctx, members, peer.Survey{AtOnce: parallelTests}, func(ctx context.Context, i int, m *view.Member) bool {
 		measured[i] = t.test(ctx, m)
 		return true
 	})
@@ -77,12 +78,14 @@ func (t *Tester) Report(ctx context.Context, members []*view.Member, examineSelf
 			Findings: cases[i].Findings,
 		})
 	}
+
 	resp.Verdict = Verdict(own, cases)
 	resp.Took = api.Duration(time.Since(start))
 	return resp
 }
 
-// Describe adds to a Health what this agent sees of another one.
+// Describe adds to h what this agent sees of the named member: its address, how long ago a packet
+// came from there, and the unknown addresses from which its packets may come instead.
 func (t *Tester) Describe(h *Health, name string) {
 	now := time.Now()
 	snap := t.View()
@@ -90,16 +93,17 @@ func (t *Tester) Describe(h *Health, name string) {
 	if !ok {
 		return
 	}
+
 	h.Addr = m.AddrPort().String()
 	h.Heard = new(int64(-1))
-	if age := t.heard(now, m.AddrPort()); age >= 0 {
+	if age := t.lastPacketAge(now, m.AddrPort()); age >= 0 {
 		h.Heard = new(age.Milliseconds())
 	}
-	h.Strangers = t.strangers(now, snap)
+	h.Strangers = t.unknownSources(now, snap)
 }
 
-// heard returns how long ago a packet came from an address, or a negative time if none did.
-func (t *Tester) heard(now time.Time, addr netip.AddrPort) time.Duration {
+// lastPacketAge returns how long ago a packet came from an address, or a negative time if none did.
+func (t *Tester) lastPacketAge(now time.Time, addr netip.AddrPort) time.Duration {
 	at, ok := t.Network.PacketSources(time.Time{})[addr]
 	if !ok {
 		return -1
@@ -107,28 +111,29 @@ func (t *Tester) heard(now time.Time, addr netip.AddrPort) time.Duration {
 	return max(0, now.Sub(at))
 }
 
-// strangers returns addresses that sent packets recently and belong to no member.
-func (t *Tester) strangers(now time.Time, snap *view.Snapshot) []string {
+// unknownSources returns addresses that sent packets recently and belong to no member.
+func (t *Tester) unknownSources(now time.Time, snap *view.Snapshot) []string {
 	known := map[netip.AddrPort]bool{}
 	for _, m := range snap.Members {
 		known[m.AddrPort()] = true
 	}
+
 	var list []string
-	for addr := range t.Network.PacketSources(now.Add(-strangerAge)) {
+	for addr := range t.Network.PacketSources(now.Add(-unknownSourceAge)) {
 		if !known[addr] {
 			list = append(list, addr.String())
 		}
 	}
 	slices.Sort(list)
-	return list[:min(len(list), maxStrangers)]
+	return list[:min(len(list), maxUnknownSources)]
 }
 
 // test runs all tests for one member.
 func (t *Tester) test(ctx context.Context, m *view.Member) Member {
 	e := &memberTest{
-		t:     t,
-		to:    m,
-		began: time.Now(),
+		tester: t,
+		to:     m,
+		began:  time.Now(),
 		Member: Member{
 			Name:   m.Name,
 			Addr:   m.AddrPort(),
@@ -159,12 +164,13 @@ func SameAddress(snap *view.Snapshot, name string, addr netip.AddrPort) []string
 // memberTest collects the results for one member.
 type memberTest struct {
 	Member
-	t     *Tester
-	to    *view.Member
-	began time.Time
+	tester *Tester
+	to     *view.Member
+	began  time.Time
 }
 
-// testSerf tests a stock Serf agent with the messages that it understands.
+// testSerf tests a stock Serf agent with what it understands: a TCP connection, pings by UDP, and a
+// query. The three tests run at the same time, and set different fields.
 func (e *memberTest) testSerf(ctx context.Context) {
 	var tests sync.WaitGroup
 	tests.Go(func() {
@@ -172,17 +178,20 @@ func (e *memberTest) testSerf(ctx context.Context) {
 		defer cancel()
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", e.Addr.String())
 		if err != nil {
-			e.TCPOut, e.TCPError, e.TCPRefused = No, err.Error(), errors.Is(err, errno.ConnRefused)
+			e.TCPOut = No
+			e.TCPError = err.Error()
+			e.TCPRefused = errors.Is(err, errno.ConnRefused)
 			return
 		}
 		e.TCPOut = Yes
 		_ = conn.Close()
 	})
+
 	tests.Go(func() {
 		start := time.Now()
 		for range 3 {
 			e.Sent++
-			if e.t.Network.Ping(e.Name, e.Addr) {
+			if e.tester.Network.Ping(e.Name, e.Addr) {
 				e.UDPOut = Yes
 				e.UDPIn = Yes
 				e.RTT = time.Since(start)
@@ -192,99 +201,135 @@ func (e *memberTest) testSerf(ctx context.Context) {
 			e.Lost++
 		}
 	})
-	tests.Go(func() { e.Query = e.t.Query(ctx, e.Name) })
+
+	tests.Go(func() { e.Query = e.tester.Query(ctx, e.Name) })
 	tests.Wait()
+
+	// No ping was answered. If other packets of the member arrive, the outward path is broken.
 	if e.UDPOut == Unknown && e.heardSince(e.began) {
 		e.UDPOut = No
 		e.UDPIn = Yes
 	}
 }
 
-// testGossip tests a gossip agent, which answers direct requests.
+// testGossip tests a gossip agent, which answers direct requests. It first finds out which
+// protocols work in which direction, and then measures packet loss and packet sizes.
 func (e *memberTest) testGossip(ctx context.Context) {
-	var t Trials
+	// The trials, named after the protocol of the request and that of the answer.
+	const (
+		udpUDP = iota
+		tcpTCP
+		udpTCP
+		tcpUDP
+		numTrials
+	)
 	var tests sync.WaitGroup
-	var replies [4]peer.Reply
-	var errs [4]error
-	try := func(i int, o peer.Options) {
-		tests.Go(func() { replies[i], errs[i] = e.ask(ctx, o) })
+	var replies [numTrials]peer.Reply
+	var errs [numTrials]error
+	try := func(trial int, o peer.Options) {
+		tests.Go(func() { replies[trial], errs[trial] = e.ask(ctx, o) })
 	}
-	try(0, peer.Options{})
-	try(1, peer.Options{ByStream: true, AnswerByStream: true})
+
+	try(udpUDP, peer.Options{})
+	try(tcpTCP, peer.Options{ByStream: true, AnswerByStream: true})
 	tests.Wait()
-	t.UDPUDP = errs[0] == nil
-	t.TCPTCP = errs[1] == nil
-	if !t.UDPUDP || !t.TCPTCP { // using UDP in only one direction shows which one fails
-		try(2, peer.Options{AnswerByStream: true})
-		try(3, peer.Options{ByStream: true})
+	trials := Trials{UDPUDP: errs[udpUDP] == nil, TCPTCP: errs[tcpTCP] == nil}
+
+	// If a protocol fails, using it in only one direction shows which direction is broken.
+	if !trials.UDPUDP || !trials.TCPTCP {
+		try(udpTCP, peer.Options{AnswerByStream: true})
+		try(tcpUDP, peer.Options{ByStream: true})
 		tests.Wait()
-		t.UDPTCP = errs[2] == nil
-		t.TCPUDP = errs[3] == nil
+		trials.UDPTCP = errs[udpTCP] == nil
+		trials.TCPUDP = errs[tcpUDP] == nil
 	}
+
+	// If another agent answers at the address, the results say nothing about the member.
 	for _, err := range errs {
-		if wrong := (*peer.WrongMemberError)(nil); errors.As(err, &wrong) {
+		var wrong *peer.WrongMemberError
+		if errors.As(err, &wrong) {
 			e.Answered = wrong.Answered
 			return
 		}
 	}
-	t.ConnectError = connectError(errs[1])
-	e.TCPRefused = errors.Is(errs[1], errno.ConnRefused)
-	e.Deduce(t)
-	if !t.UDPUDP && !t.TCPTCP && !t.UDPTCP && !t.TCPUDP {
-		e.oneWay(ctx)
+
+	trials.ConnectError = connectError(errs[tcpTCP])
+	e.TCPRefused = errors.Is(errs[tcpTCP], errno.ConnRefused)
+	e.Deduce(trials)
+	anyAnswered := trials.UDPUDP || trials.TCPTCP || trials.UDPTCP || trials.TCPUDP
+	if !anyAnswered {
+		e.findLostDirection(ctx)
 		return
 	}
-	for _, i := range []int{0, 2, 3, 1} {
-		if e.Health == nil && errs[i] == nil && !replies[i].Received.IsZero() {
-			e.learn(replies[i])
+
+	// Read the member's health from the first usable answer, and prefer trials with UDP. A trial
+	// that was not run has neither an error nor a reply.
+	for _, trial := range []int{udpUDP, udpTCP, tcpUDP, tcpTCP} {
+		answered := errs[trial] == nil && !replies[trial].Received.IsZero()
+		if answered && e.Health == nil {
+			e.readHealth(replies[trial])
 		}
 	}
-	if t.UDPUDP {
+
+	if trials.UDPUDP {
 		e.many(ctx)
 	}
-	e.sizes(ctx)
-	e.Heard = new(e.t.heard(time.Now(), e.Addr))
+	e.measureSizes(ctx)
+	e.Heard = new(e.tester.lastPacketAge(time.Now(), e.Addr))
 }
 
 const (
-	maxHelpers = 3                      // members that are asked to pass a question on, one after the other
-	helperWait = 500 * time.Millisecond // for the first answer through one
-	// greetingWait is how much later than that answer a packet from the member may come.
-	greetingWait = 100 * time.Millisecond
+	maxRelays = 3                      // members that are asked to pass a question on, one after the other
+	relayWait = 500 * time.Millisecond // for the first answer through one
+	// testPacketWait is how long after the relayed answer the member's test packet may still arrive.
+	testPacketWait = 100 * time.Millisecond
 )
 
-// oneWay finds out in which direction packets are lost if no answer came: the member may be alive and hear this agent, or be heard. Other
-// members pass on the question what it sees.
-func (e *memberTest) oneWay(ctx context.Context) {
-	helpers := 0
-	for _, m := range e.t.View().Members {
-		if helpers == maxHelpers || m.Status != view.StatusAlive || !m.RunsGossip() || m.Name == e.Name || m.Name == e.t.Self {
+// findLostDirection finds the direction in which UDP packets are lost, for a member that answered no direct
+// request. This agent sends it a test packet, and asks through a third member whether a packet has
+// arrived. That request also makes the member send a test packet directly to this agent.
+func (e *memberTest) findLostDirection(ctx context.Context) {
+	relaysTried := 0
+	for _, relay := range e.tester.View().Members {
+		thirdMember := relay.Name != e.Name && relay.Name != e.tester.Self
+		canRelay := thirdMember && relay.Status == view.StatusAlive && relay.RunsGossip()
+		if !canRelay || relaysTried == maxRelays {
 			continue
 		}
-		helpers++
-		e.t.SendTest(e.Name)
+		relaysTried++
+
+		e.tester.SendTest(e.Name)
 		asked := time.Now()
-		r, err := e.t.Ask(ctx, e.Name, []byte(e.t.Self), peer.Options{
-			Via:    m.Name,
+		r, err := e.tester.Ask(ctx, e.Name, []byte(e.tester.Self), peer.Options{
+			Via:    relay.Name,
 			Tries:  2,
-			Wait:   helperWait,
+			Wait:   relayWait,
 			Length: peer.MaxPacket,
 		})
-		var h Health
-		if err != nil || json.Unmarshal(r.Body, &h) != nil {
+		if err != nil {
 			continue
 		}
-		if h.Addr == m.AddrPort().String() {
-			break // release 28bc16d describes the relaying member instead of this agent
+		var h Health
+		if err := json.Unmarshal(r.Body, &h); err != nil {
+			continue
 		}
-		e.Via = m.Name
+		if h.Addr == relay.AddrPort().String() {
+			break // version 0.1.0 describes the relaying member instead of this agent
+		}
+
+		// The outward path works if the member has received a packet since the tests began.
+		e.Via = relay.Name
 		e.UDPOut = No
 		e.UDPIn = No
-		if h.Heard != nil && *h.Heard >= 0 && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
+		everHeard := h.Heard != nil && *h.Heard >= 0
+		if everHeard && time.Duration(*h.Heard)*time.Millisecond <= time.Since(e.began) {
 			e.UDPOut = Yes
 		}
-		select { // the member's greeting has a shorter way than its answer, but may be behind it
-		case <-time.After(greetingWait):
+
+		// The inward path works if the member's test packet arrives. It has a shorter way than the
+		// relayed answer, but may be behind it.
+		select {
+		case <-time.After(testPacketWait):
 		case <-ctx.Done():
 		}
 		if e.heardSince(asked) {
@@ -292,6 +337,8 @@ func (e *memberTest) oneWay(ctx context.Context) {
 		}
 		return
 	}
+
+	// No relay brought an answer. If packets of the member arrive, the outward path is broken.
 	if e.heardSince(e.began) {
 		e.UDPOut = No
 		e.UDPIn = Yes
@@ -300,7 +347,7 @@ func (e *memberTest) oneWay(ctx context.Context) {
 
 // heardSince reports whether a UDP packet has come from the member's address since then.
 func (e *memberTest) heardSince(then time.Time) bool {
-	age := e.t.heard(time.Now(), e.Addr)
+	age := e.tester.lastPacketAge(time.Now(), e.Addr)
 	return age >= 0 && age <= time.Since(then)
 }
 
@@ -327,11 +374,11 @@ func (e *memberTest) ask(ctx context.Context, o peer.Options) (peer.Reply, error
 			o.Wait = streamWait
 		}
 	}
-	return e.t.Ask(ctx, e.Name, nil, o)
+	return e.tester.Ask(ctx, e.Name, nil, o)
 }
 
-// learn reads the answer of the member.
-func (e *memberTest) learn(r peer.Reply) {
+// readHealth decodes the member's Health from a reply, and estimates the skew of its clock.
+func (e *memberTest) readHealth(r peer.Reply) {
 	var h Health
 	if json.Unmarshal(r.Body, &h) != nil {
 		return // another version, with other fields
@@ -341,14 +388,16 @@ func (e *memberTest) learn(r peer.Reply) {
 	e.Blur = r.Received.Sub(r.Sent) / 2
 }
 
-// many sends several small packets and counts the lost ones.
+// many sends several small requests at once, and counts the lost ones. The fastest reply sets the
+// round-trip time and the Health, because it has the most precise estimate of the clock skew.
 func (e *memberTest) many(ctx context.Context) {
 	var mu sync.Mutex
 	var tests sync.WaitGroup
-	e.Sent = packets
-	for range packets {
+	e.Sent = lossTestPackets
+	for range lossTestPackets {
 		tests.Go(func() {
 			r, err := e.ask(ctx, peer.Options{Tries: 1, Wait: time.Second})
+
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -357,7 +406,7 @@ func (e *memberTest) many(ctx context.Context) {
 			}
 			if took := r.Received.Sub(r.Sent); e.RTT == 0 || took < e.RTT {
 				e.RTT = took
-				e.learn(r)
+				e.readHealth(r)
 			}
 		})
 	}
@@ -367,49 +416,64 @@ func (e *memberTest) many(ctx context.Context) {
 // sizeWait is the time limit for the first answer to a long packet.
 const sizeWait = 300 * time.Millisecond
 
-// same requests answers with the length of the request.
-func same(o peer.Options) peer.Options {
+// withSameLength requests answers with the length of the request.
+func withSameLength(o peer.Options) peer.Options {
 	o.SameLength = true
 	return o
 }
 
-// sizes finds the longest packets that pass, first in both directions, then in each.
-func (e *memberTest) sizes(ctx context.Context) {
-	out := e.UDPOut == Yes
-	in := e.UDPIn == Yes
-	stream := e.TCPOut == Yes
-	if !out && !(in && stream) {
+// measureSizes finds the longest UDP packets that pass in each direction, and sets SizeOut and SizeIn. It
+// tries PacketSizes from the longest down, so the first success in a direction is its result.
+func (e *memberTest) measureSizes(ctx context.Context) {
+	udpOut := e.UDPOut == Yes
+	udpIn := e.UDPIn == Yes
+
+	// These directions still need a result. To test the inward one alone, the request goes by TCP.
+	needOut := udpOut
+	needIn := udpIn && e.TCPOut == Yes
+	if !needOut && !needIn {
 		return
 	}
+
 	e.SizeTried = true
 	for _, size := range PacketSizes {
-		o := peer.Options{Length: size - e.t.Network.PacketOverhead(), Tries: 2, Wait: sizeWait}
-		if out && in && e.SizeOut == 0 && e.SizeIn == 0 {
-			if _, err := e.ask(ctx, same(o)); err == nil {
+		padded := peer.Options{Length: size - e.tester.Network.PacketOverhead(), Tries: 2, Wait: sizeWait}
+
+		// Both directions at once: a long request with a long answer.
+		noResultYet := e.SizeOut == 0 && e.SizeIn == 0
+		if udpOut && udpIn && noResultYet {
+			if _, err := e.ask(ctx, withSameLength(padded)); err == nil {
 				e.SizeOut = size
 				e.SizeIn = size
 				return
 			}
 		}
-		if out && e.SizeOut == 0 {
-			o := o
-			o.AnswerByStream = !in
-			_, err := e.ask(ctx, o)
+
+		// Outward: a long request with an ordinary answer, by TCP if UDP does not come back.
+		if needOut {
+			outward := padded
+			outward.AnswerByStream = !udpIn
+			_, err := e.ask(ctx, outward)
 			switch {
 			case err == nil:
 				e.SizeOut = size
+				needOut = false
 			case !errors.Is(err, peer.ErrNoAnswer):
 				e.SizeError = err.Error()
 			}
 		}
-		if in && stream && e.SizeIn == 0 {
-			o := same(o)
-			o.ByStream = true
-			if _, err := e.ask(ctx, o); err == nil {
+
+		// Inward: a request by TCP with a long answer by UDP.
+		if needIn {
+			inward := withSameLength(padded)
+			inward.ByStream = true
+			if _, err := e.ask(ctx, inward); err == nil {
 				e.SizeIn = size
+				needIn = false
 			}
 		}
-		if (e.SizeOut > 0 || !out) && (e.SizeIn > 0 || !in || !stream) {
+
+		if !needOut && !needIn {
 			return
 		}
 	}

@@ -12,12 +12,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// MeasureNeighbours describes the table for the address family of this agent. Only Linux shows its
-// size, and not in a container with its own network.
+// MeasureNeighbours describes the neighbour (ARP) table for the address family of this agent. Only
+// Linux shows its size, and not in a container with its own network. The result is zero if the size
+// is unknown, or if the table has ample room for all members.
 func MeasureNeighbours(self netip.Addr, members []*view.Member) Neighbours {
 	return measureNeighbours(os.DirFS("/proc/sys/net"), localSubnets, self, members)
 }
 
+// measureNeighbours is MeasureNeighbours with replaceable sources for /proc/sys/net and the subnets.
 func measureNeighbours(sysctl fs.FS, subnets func() []netip.Prefix, self netip.Addr, members []*view.Member) Neighbours {
 	n := Neighbours{Family: "ipv6", Members: len(members)}
 	is4 := self.Unmap().Is4()
@@ -27,16 +29,19 @@ func measureNeighbours(sysctl fs.FS, subnets func() []netip.Prefix, self netip.A
 	if text, err := fs.ReadFile(sysctl, n.Family+"/neigh/default/gc_thresh3"); err == nil {
 		n.Size, _ = strconv.Atoi(strings.TrimSpace(string(text)))
 	}
-	if !n.nearlyFull() { // not even with all members; a host with containers has hundreds of interfaces
+
+	// If even all members fit, do not list the interfaces: a host with containers has hundreds.
+	if !n.nearlyFull() {
 		return Neighbours{}
 	}
-	n.Members = countNeighbours(members, slices.DeleteFunc(subnets(), func(p netip.Prefix) bool {
-		return p.Addr().Is4() != is4
-	}))
+
+	ownFamily := slices.DeleteFunc(subnets(), func(p netip.Prefix) bool { return p.Addr().Is4() != is4 })
+	n.Members = countNeighbours(members, ownFamily)
 	return n
 }
 
-// localSubnets leaves out loopback and tunnels such as WireGuard, which resolve no addresses.
+// localSubnets returns the subnets of the interfaces that are up. It leaves out loopback and
+// tunnels such as WireGuard, which resolve no addresses.
 func localSubnets() (subnets []netip.Prefix) {
 	interfaces, _ := net.Interfaces() // none if they cannot be read
 	for _, i := range interfaces {

@@ -27,8 +27,11 @@ type Neighbours struct {
 func countNeighbours(members []*view.Member, subnets []netip.Prefix) int {
 	addrs := map[netip.Addr]bool{}
 	for _, m := range members {
+		if m.Status == view.StatusLeft {
+			continue
+		}
 		addr := m.Addr.Unmap().WithZone("")
-		if m.Status != view.StatusLeft && slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(addr) }) {
+		if slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 			addrs[addr] = true
 		}
 	}
@@ -39,21 +42,26 @@ func (n Neighbours) nearlyFull() bool {
 	return n.Size > 0 && 100*int64(n.Members) >= neighboursWarn*int64(n.Size)
 }
 
+// examine warns if the members nearly fill the table.
 func (n Neighbours) examine() []api.Finding {
 	if !n.nearlyFull() {
 		return nil
 	}
+
+	// Recommend a size of which the members use at most a quarter.
 	size := 8192
 	for size/4 < n.Members {
 		size *= 2
 	}
+
 	return []api.Finding{{
 		Check: "arp",
 		Level: api.LevelWarn,
 		Code:  codes.ARPTable,
 		Text: fmt.Sprintf("%d members are in a subnet of this host, and its neighbour (ARP) table holds %d addresses; "+
 			"a full table drops packets of all programs", n.Members, n.Size),
-		Remedy: fmt.Sprintf("on each host, run `sudo sysctl net.%s.neigh.default.gc_thresh2=%d net.%[1]s.neigh.default.gc_thresh3=%[3]d`, "+
+		Remedy: fmt.Sprintf("on each host, run `sudo sysctl net.%s.neigh.default.gc_thresh2=%d "+
+			"net.%[1]s.neigh.default.gc_thresh3=%[3]d`, "+
 			"and save both settings in /etc/sysctl.d", n.Family, size/2, size),
 	}}
 }

@@ -17,50 +17,72 @@ type Seed struct {
 	OtherStore bool   // it is not joined, because it now shares other entries with other hosts
 }
 
-// seeds returns the findings about the seeds of this agent. While it is ready in a cluster, it needs none.
-// So a dead one is only a note. One that refuses the agent stays a fault: it runs, but apart.
+// seeds returns the findings about the seeds of this agent, and about a peer that it has refused.
 func (l *Local) seeds() (found []api.Finding) {
 	if l.RefusedPeer != "" {
 		found = append(found, l.refusedPeer())
 	}
-	lost := api.LevelWarn
-	if l.Alive > 1 && l.Distrust == "" && l.Unready == "" {
-		lost = api.LevelOK
-	}
+
+	// A seed that answers but is no member is always a fault: it runs, but apart from this agent.
+	// Seeds that do not answer are then not reported.
 	for _, s := range l.Seeds {
 		found = append(found, s.finding(l))
 	}
+	if len(l.Seeds) > 0 {
+		return found
+	}
+
+	// An agent that is ready in a cluster needs no seed, so a dead one is only a note.
+	level := api.LevelWarn
+	readyInCluster := l.Alive > 1 && l.Distrust == "" && l.Unready == ""
+	if readyInCluster {
+		level = api.LevelOK
+	}
+
 	switch {
-	case len(l.Seeds) > 0:
 	case len(l.SilentSeeds) > 0:
-		last := ""
-		if l.Distrust != "" { // the agent gives no answers without them
-			lost = api.LevelFault
-		}
-		if l.Distrust != "" && l.Invited && l.Unfounded == "" { // a new host would found a second cluster
-			last = "; if this is the last host, run `gossip cluster found -force`"
+		if l.Distrust != "" { // the agent gives no answers without its seeds
+			level = api.LevelFault
 		}
 		found = append(found, api.Finding{
 			Check: checkSeeds,
-			Level: lost,
+			Level: level,
 			Code:  codes.SeedsSilent,
 			Text: "no answer since the start from " + strings.Join(l.SilentSeeds, ", ") +
 				"; if a cluster runs there, this agent is apart from it and lacks its members and entries",
-			Remedy: l.remedy("check those hosts and the firewall; if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
-				"check those hosts and the firewall, then run `gossip join`; if they no longer exist, list live members in retry_join") + last,
+			Remedy: l.silentSeedsRemedy(),
 		})
 	case l.SeedsGone:
 		found = append(found, api.Finding{
-			Check:  checkSeeds,
-			Level:  lost,
-			Code:   codes.SeedsGone,
-			Text:   "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
-			Remedy: "run `gossip invite`, and use the new invitation for new hosts" + l.remedy("", "; on this host, list live members in retry_join"),
+			Check: checkSeeds,
+			Level: level,
+			Code:  codes.SeedsGone,
+			Text:  "no seed of this agent runs any more, so new hosts with the same seeds cannot join",
+			Remedy: "run `gossip invite`, and use the new invitation for new hosts" +
+				l.remedy("", "; on this host, list live members in retry_join"),
 		})
 	}
 	return found
 }
 
+// silentSeedsRemedy returns the advice for seeds that have not answered since the start.
+func (l *Local) silentSeedsRemedy() string {
+	remedy := l.remedy(
+		"check those hosts and the firewall; "+
+			"if they no longer exist, run `gossip invite` on a member, and `gossip join` on this host",
+		"check those hosts and the firewall, then run `gossip join`; "+
+			"if they no longer exist, list live members in retry_join",
+	)
+
+	// A new host does not get this advice, because it would found a second cluster.
+	newHost := l.Unfounded != ""
+	if l.Distrust != "" && l.Invited && !newHost {
+		remedy += "; if this is the last host, run `gossip cluster found -force`"
+	}
+	return remedy
+}
+
+// finding explains why a seed that answers is not a member. l is the state of this agent.
 func (s Seed) finding(l *Local) api.Finding {
 	f := api.Finding{Check: checkSeeds, Level: api.LevelFault, Code: codes.SeedApart}
 	switch {
@@ -83,21 +105,25 @@ func (s Seed) finding(l *Local) api.Finding {
 
 func (l *Local) refusedPeer() api.Finding {
 	return api.Finding{
-		Check:  checkSeeds,
-		Level:  api.LevelWarn,
-		Code:   codes.PeerRefused,
-		Text:   fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ", l.RefusedPeer),
-		Remedy: l.remedy(inviteAgain, "if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed"),
+		Check: checkSeeds,
+		Level: api.LevelWarn,
+		Code:  codes.PeerRefused,
+		Text: fmt.Sprintf("this agent has refused %s in the last minutes, because the cluster names or keys differ",
+			l.RefusedPeer),
+		Remedy: l.remedy(inviteAgain,
+			"if both belong to one cluster, give them the same name and keyring, and restart the one that you have changed"),
 	}
 }
 
 // Remedies for an invited agent.
 const (
-	inviteAgain = "if both belong to one cluster, run `gossip invite` on a member that has the entries, and `gossip join -move` on the host that is outside"
-	otherSeeds  = "run `gossip join` on this host with an invitation, and name live members with -seed"
+	inviteAgain = "if both belong to one cluster, run `gossip invite` on a member that has the entries, " +
+		"and `gossip join -move` on the host that is outside"
+	otherSeeds = "run `gossip join` on this host with an invitation, and name live members with -seed"
 )
 
-// remedy chooses a text by the source of the name, the key and the seeds of this agent.
+// remedy returns the advice that fits this agent. Its cluster name, key and seeds come either from
+// an invitation or from its settings.
 func (l *Local) remedy(byInvitation, bySettings string) string {
 	if l.Invited {
 		return byInvitation

@@ -9,20 +9,26 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
-const checkSites, checkFailover = "sites", "failover"
+const (
+	checkSites    = "sites"
+	checkFailover = "failover"
+)
 
-// ExamineSite returns the findings about another site. A problem of one gateway is only a warning while
-// the site is up, unless it shows that a connection that works will fail.
+// ExamineSite returns the findings about another site. A site that is not up is a fault. While it is
+// up, each problem of a gateway is a warning, unless the gateway also lists it in Faults: then the
+// present connection works, but the next one will fail.
 func ExamineSite(site api.Site) (found []api.Finding) {
 	if site.State != api.SiteUp {
 		return []api.Finding{{
-			Check:  checkSites,
-			Level:  api.LevelFault,
-			Code:   codes.SiteDown,
-			Text:   fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
-			Remedy: "`gossip sites` shows each gateway; if the site is no longer needed, remove its block, or run `gossip sites forget`",
+			Check: checkSites,
+			Level: api.LevelFault,
+			Code:  codes.SiteDown,
+			Text:  fmt.Sprintf("%s is %s: %s", site.Name, site.State, site.Problem),
+			Remedy: "`gossip sites` shows each gateway; " +
+				"if the site is no longer needed, remove its block, or run `gossip sites forget`",
 		}}
 	}
+
 	for _, g := range site.Gateways {
 		for _, problem := range g.Problems {
 			f := api.Finding{
@@ -42,6 +48,7 @@ func ExamineSite(site api.Site) (found []api.Finding) {
 	if len(found) > 0 {
 		return found
 	}
+
 	return []api.Finding{{
 		Check: checkSites,
 		Level: api.LevelOK,

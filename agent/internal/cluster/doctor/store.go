@@ -32,40 +32,60 @@ func (s Stores) Examine(name string) []api.Finding {
 	add := func(check string, level api.Level, code, text, remedy string) {
 		found = append(found, api.Finding{Check: check, Level: level, Code: code, Text: text, Remedy: remedy})
 	}
+
+	// How the member's store compares with that of this agent. KVOther means other entries.
 	differs := fmt.Sprintf("its store (%d entries) differs from that of this agent", m.Entries)
 	switch {
 	case m.Conflict != "":
-		add(checkEntries, api.LevelFault, codes.StoreConflict, m.Conflict, "on that host, run `gossip cluster adopt` or `gossip cluster merge`; -check shows what each would do")
+		add(checkEntries, api.LevelFault, codes.StoreConflict, m.Conflict,
+			"on that host, run `gossip cluster adopt` or `gossip cluster merge`; -check shows what each would do")
 	case m.OtherStore != nil:
-		add(checkEntries, api.LevelFault, codes.TwoStores, fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries", m.OtherStore, s.Own), api.StoreRemedy)
+		text := fmt.Sprintf("two stores: it has %v, but this agent has %v, so they exchange no entries",
+			m.OtherStore, s.Own)
+		add(checkEntries, api.LevelFault, codes.TwoStores, text, api.StoreRemedy)
 	case m.Status == api.KVOther && s.Busy:
-		add(checkEntries, api.LevelWarn, codes.EntriesDiffer, differs+", while entries are changing", "run `gossip kv verify -wait 1m`")
+		add(checkEntries, api.LevelWarn, codes.EntriesDiffer, differs+", while entries are changing",
+			"run `gossip kv verify -wait 1m`")
 	case m.Status == api.KVOther:
-		add(checkEntries, api.LevelFault, codes.EntriesDiffer, differs, "look into the logs of both for lines with \"kv:\", and compare their kv_limit")
+		add(checkEntries, api.LevelFault, codes.EntriesDiffer, differs,
+			"look into the logs of both for lines with \"kv:\", and compare their kv_limit")
 	}
+
+	// Problems that the member reports itself.
 	if m.Unsaved != "" {
-		add(checkEntries, api.LevelFault, codes.EntriesUnsaved, "cannot save entries: "+m.Unsaved, "free space in data_dir, or repair it or its disk")
+		add(checkEntries, api.LevelFault, codes.EntriesUnsaved, "cannot save entries: "+m.Unsaved,
+			"free space in data_dir, or repair it or its disk")
 	}
 	for _, problem := range m.Problems {
-		add(checkEntries, api.LevelWarn, codes.StoreProblem, problem, "look into the log of that agent for lines with \"kv:\"")
+		add(checkEntries, api.LevelWarn, codes.StoreProblem, problem,
+			"look into the log of that agent for lines with \"kv:\"")
 	}
-	if name := phrase.Service(m.FailingKey); m.Failing == 1 && name != "" {
-		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+name+" fails",
-			"run `gossip deploy "+phrase.Argument(name, "NAME")+"` for the error; outside a deploy, the agent repeats the install until it succeeds")
+
+	// Failing handlers. If the only one belongs to the release of a service, it is its install.
+	service := phrase.Service(m.FailingKey)
+	if m.Failing == 1 && service != "" {
+		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+service+" fails",
+			"run `gossip deploy "+phrase.Argument(service, "NAME")+"` for the error; "+
+				"outside a deploy, the agent repeats the install until it succeeds")
 	} else if m.Failing > 0 {
 		text := fmt.Sprintf("the handler of the entry %q fails", m.FailingKey)
 		if m.Failing > 1 {
 			text = fmt.Sprintf("the handlers of %d entries fail, such as %q", m.Failing, m.FailingKey)
 		}
+
+		// A rollback changes all members at once, so it is not suggested for a key that is
+		// protected or rolled out.
 		remedy := "repair the handler on that host"
-		if m.Failing == 1 && s.Plain[m.FailingKey] { // a rollback changes all members at once
+		if m.Failing == 1 && s.Plain[m.FailingKey] {
 			remedy = "`gossip kv rollback KEY` restores the earlier value"
 		}
-		add(checkHandlers, api.LevelFault, codes.HandlerFailing, text, "run `gossip kv status KEY` for their output; "+remedy)
+		add(checkHandlers, api.LevelFault, codes.HandlerFailing, text,
+			"run `gossip kv status KEY` for their output; "+remedy)
 	}
 	return found
 }
 
+// examineOwn is Examine for this agent. It also reports a frozen store.
 func (s Stores) examineOwn(name string) []api.Finding {
 	found := s.Examine(name)
 	if s.Frozen {
@@ -80,5 +100,6 @@ func (s Stores) examineOwn(name string) []api.Finding {
 	return found
 }
 
-// aboutStore reports whether the verdict quotes a finding, even if it is only a warning.
+// aboutStore reports whether a finding is about the store or its handlers. The verdict quotes such
+// a finding even if it is only a warning.
 func aboutStore(f api.Finding) bool { return f.Check == checkEntries || f.Check == checkHandlers }
