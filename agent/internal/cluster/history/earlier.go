@@ -10,7 +10,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// page is a part of a Record, as agents of release 28bc16d send it. Times are Unix nanoseconds.
+// page is a part of a Record, as agents of version 0.1.0 send it. Times are Unix nanoseconds.
 // The request is a cursor as a varint, followed by the name of the member.
 type page struct {
 	Now     int64       `json:"t"`
@@ -36,6 +36,8 @@ const firstCursor = 1
 // the request cannot be mistaken for a name in UTF-8.
 func cursorAt(index int) uint64 { return uint64(index)<<7 | 0x7f }
 
+// parsePageRequest returns the member and the index of the first entry that a request of version
+// 0.1.0 asks for. ok is false if the request does not begin with a cursor.
 func parsePageRequest(b []byte) (name string, first int, ok bool) {
 	switch {
 	case len(b) >= 1 && b[0] == firstCursor:
@@ -52,6 +54,8 @@ func encodePage(r Record, first, room int) ([]byte, error) {
 	for _, e := range r.Entries[min(first, len(r.Entries)):] {
 		p.Entries = append(p.Entries, pageEntry{e.Time.UnixNano(), e.Kind, e.Text, e.LTime, e.Count, e.Last.UnixNano()})
 	}
+
+	// Halve the page until it fits.
 	for {
 		b, err := json.Marshal(p)
 		if err != nil || len(b) <= room {
@@ -65,19 +69,24 @@ func encodePage(r Record, first, room int) ([]byte, error) {
 	}
 }
 
-// FetchPages is Fetch for an agent of release 28bc16d. Record.Now is from the last answer.
+// FetchPages reads the history of the named member from an agent of version 0.1.0, which sends it
+// in pages. ask sends one request, and returns the answer. Record.Now is from the last answer.
 func FetchPages(name string, ask func(request []byte) ([]byte, error)) (Record, error) {
 	var r Record
 	cursor := uint64(firstCursor)
+
+	// A history has at most PerMember entries, so it cannot have more pages.
 	for range PerMember {
-		b, err := ask(append(binary.AppendUvarint(nil, cursor), name...))
+		request := append(binary.AppendUvarint(nil, cursor), name...)
+		b, err := ask(request)
 		if err != nil {
 			return Record{}, err
 		}
 		var p page
-		if json.Unmarshal(b, &p) != nil || p.Now == 0 {
+		if err := json.Unmarshal(b, &p); err != nil || p.Now == 0 {
 			return Record{}, ErrFormat
 		}
+
 		r.Now = time.Unix(0, p.Now).UTC()
 		r.Began = time.Unix(0, p.Began).UTC()
 		r.Flaps = p.Flaps
@@ -91,8 +100,9 @@ func FetchPages(name string, ask func(request []byte) ([]byte, error)) (Record, 
 				Last:  time.Unix(0, cmp.Or(e.Last, e.Time)).UTC(),
 			})
 		}
+
 		if p.Next <= cursor {
-			break
+			break // the last page, or a cursor that does not advance
 		}
 		cursor = p.Next
 	}

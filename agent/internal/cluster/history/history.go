@@ -28,17 +28,25 @@ const (
 
 // Values of api.WhyEntry.Kind.
 const (
-	Join           = "join"
-	Leave          = "leave"
-	Failed         = "failed"
-	Update         = "update"
-	Reap           = "reap"
-	ProbeFailed    = "probe-failed"    // no answer to a UDP probe of this agent
-	TCPOnly        = "tcp-only"        // answers by TCP but not by UDP
-	Suspect        = "suspect"         // this agent suspects the member and gossips that
-	DeclaredFailed = "declared-failed" // the member did not refute the suspicion in time, or its host refuses connections
-	Refuted        = "refuted"         // other members suspected this agent, or marked it as failed, and it refuted that
-	Paused         = "paused"          // this agent did not run for some time, or dropped a failure that resulted from that
+	Join        = "join"
+	Leave       = "leave"
+	Failed      = "failed"
+	Update      = "update"
+	Reap        = "reap"
+	ProbeFailed = "probe-failed" // no answer to a UDP probe of this agent
+	TCPOnly     = "tcp-only"     // answers by TCP but not by UDP
+	Suspect     = "suspect"      // this agent suspects the member and gossips that
+
+	// DeclaredFailed means that the member did not refute the suspicion in time, or that its host
+	// refuses connections.
+	DeclaredFailed = "declared-failed"
+	// Refuted means that other members suspected this agent, or marked it as failed, and it refuted
+	// that.
+	Refuted = "refuted"
+	// Paused means that this agent did not run for some time, or dropped a failure that resulted
+	// from that.
+	Paused = "paused"
+
 	Conflict       = "conflict"        // two agents use the same name
 	ExchangeFailed = "exchange-failed" // a push/pull with the member failed
 	Address        = "address"         // the member has a new address
@@ -56,12 +64,13 @@ type History struct {
 	members map[string]*member
 }
 
+// member is the history of one member.
 type member struct {
 	entries []api.WhyEntry // without By
-	seen    *view.Member
-	status  string    // the latest of Join, Leave and Failed
-	since   time.Time // start of status
-	flaps   int
+	seen    *view.Member   // as of its latest member event; nil before the first
+	status  string         // the latest of Join, Leave and Failed
+	since   time.Time      // start of status
+	flaps   int            // returns after a failure
 }
 
 // repeats reports whether events of the kind may recur every second while a fault lasts.
@@ -95,6 +104,7 @@ func (h *History) Intent(now time.Time, name, kind string, ltime lamport.Time, t
 	if m == nil {
 		return
 	}
+
 	known := func(e api.WhyEntry) bool { return e.Kind == kind && e.LTime == uint64(ltime) }
 	if !slices.ContainsFunc(m.entries, known) {
 		m.add(api.WhyEntry{Time: now, Kind: kind, LTime: uint64(ltime), Text: text})
@@ -106,7 +116,7 @@ func (h *History) Event(now time.Time, e *event.Member) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, v := range e.Members {
-		h.member(v.Name).changed(now, e.Kind, v)
+		h.member(v.Name).addMemberEvent(now, e.Kind, v)
 	}
 }
 
@@ -134,6 +144,7 @@ func (h *History) evictOldest() {
 			last[name] = m.last()
 		}
 	}
+
 	slices.SortFunc(names, func(a, b string) int { return last[a].Compare(last[b]) })
 	for _, name := range names[:len(names)/16+1] {
 		delete(h.members, name)
@@ -154,37 +165,40 @@ func (m *member) last() time.Time {
 // maxCycle is how many different events may alternate and still be counted instead of added.
 const maxCycle = 4
 
-// add appends an entry. If it equals one of the last few, and only repeating events came in
-// between, it is counted there instead.
+// add appends an entry, or counts it in an equal recent one, so that a lasting fault does not fill
+// the history. Any entry can be counted in the newest one. An entry of a repeating kind can also be
+// counted in one of the last maxCycle, if only repeating kinds came in between.
 func (m *member) add(e api.WhyEntry) {
 	if len(e.Text) > maxText {
 		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "…"
 	}
 	e.Count = 1
 	e.Last = e.Time
+
 	for i := len(m.entries) - 1; i >= max(0, len(m.entries)-maxCycle); i-- {
-		last := &m.entries[i]
-		if last.Kind == e.Kind && last.Text == e.Text && last.LTime == e.LTime {
-			last.Count++
-			last.Last = e.Time
+		recent := &m.entries[i]
+		if recent.Kind == e.Kind && recent.Text == e.Text && recent.LTime == e.LTime {
+			recent.Count++
+			recent.Last = e.Time
 			return
 		}
-		if !repeats(e.Kind) || !repeats(last.Kind) {
+		if !repeats(e.Kind) || !repeats(recent.Kind) {
 			break
 		}
 	}
+
 	if len(m.entries) >= PerMember {
 		m.evict()
 	}
 	m.entries = append(m.entries, e)
 }
 
-// evict removes one entry. Changes of status are kept longer than repeating events, but not
-// forever.
+// evict removes one entry: the oldest repeating event in the older half, or else the oldest entry.
+// So changes of status are kept longer than repeating events, but not forever.
 func (m *member) evict() {
-	i := 0
-	if at := slices.IndexFunc(m.entries, func(e api.WhyEntry) bool { return repeats(e.Kind) }); at >= 0 && at < PerMember/2 {
-		i = at
+	i := slices.IndexFunc(m.entries, func(e api.WhyEntry) bool { return repeats(e.Kind) })
+	if i < 0 || i >= PerMember/2 {
+		i = 0
 	}
 	m.entries = slices.Delete(m.entries, i, i+1)
 }
@@ -192,36 +206,24 @@ func (m *member) evict() {
 // confirmWindow is how long after this agent's own declaration a failure is explained by it.
 const confirmWindow = 5 * time.Second
 
-func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
+// addMemberEvent adds the entry for a member event, and updates the status and the number of flaps. v is
+// the member after the event.
+func (m *member) addMemberEvent(now time.Time, kind event.Type, v *view.Member) {
 	e := api.WhyEntry{Time: now}
 	switch kind {
 	case event.TypeMemberJoin:
-		var parts []string
-		if m.status == Failed || m.status == Leave {
-			what := map[string]string{Failed: "failed", Leave: "gone"}[m.status]
-			parts = append(parts, fmt.Sprintf("back after it was %s for %v", what, now.Sub(m.since).Round(time.Millisecond)))
-		}
+		e.Kind = Join
+		e.Text = m.describeJoin(now, v)
 		if m.status == Failed {
 			m.flaps++
 		}
-		if m.seen == nil || m.seen.AddrPort() == v.AddrPort() {
-			parts = append(parts, v.AddrPort().String())
-		}
-		if d := diff(m.seen, v); d != "" {
-			parts = append(parts, d)
-		}
-		e.Kind = Join
-		e.Text = strings.Join(parts, "; ")
 	case event.TypeMemberLeave:
 		e.Kind = Leave
 	case event.TypeMemberFailed:
 		e.Kind = Failed
 		e.Text = "other members declared it failed"
-		for i := len(m.entries) - 1; i >= 0 && now.Sub(m.entries[i].Last) < confirmWindow; i-- {
-			if m.entries[i].Kind == DeclaredFailed {
-				e.Text = "this agent declared it failed"
-				break
-			}
+		if m.declaredFailedHere(now) {
+			e.Text = "this agent declared it failed"
 		}
 	case event.TypeMemberUpdate:
 		e.Kind = Update
@@ -232,6 +234,7 @@ func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
 	default:
 		return
 	}
+
 	if e.Kind == Join || e.Kind == Leave || e.Kind == Failed {
 		m.status = e.Kind
 		m.since = now
@@ -240,21 +243,62 @@ func (m *member) changed(now time.Time, kind event.Type, v *view.Member) {
 	m.add(e)
 }
 
-// diff describes the changes between two records of a member.
+// describeJoin returns the text for a join: how long the member was away, its address, and what has
+// changed.
+func (m *member) describeJoin(now time.Time, v *view.Member) string {
+	var parts []string
+	if m.status == Failed || m.status == Leave {
+		what := "gone"
+		if m.status == Failed {
+			what = "failed"
+		}
+		away := now.Sub(m.since).Round(time.Millisecond)
+		parts = append(parts, fmt.Sprintf("back after it was %s for %v", what, away))
+	}
+
+	// A changed address is part of the diff.
+	if m.seen == nil || m.seen.AddrPort() == v.AddrPort() {
+		parts = append(parts, v.AddrPort().String())
+	}
+	if changes := diff(m.seen, v); changes != "" {
+		parts = append(parts, changes)
+	}
+	return strings.Join(parts, "; ")
+}
+
+// declaredFailedHere reports whether this agent declared the member failed within confirmWindow.
+func (m *member) declaredFailedHere(now time.Time) bool {
+	for _, e := range slices.Backward(m.entries) {
+		if now.Sub(e.Last) >= confirmWindow {
+			break
+		}
+		if e.Kind == DeclaredFailed {
+			return true
+		}
+	}
+	return false
+}
+
+// diff describes how the address, the program and the tags of a member have changed from old to v.
+// It returns "" if nothing has changed, or if old is nil.
 func diff(old, v *view.Member) string {
 	if old == nil {
 		return ""
 	}
+
 	var parts []string
 	if old.AddrPort() != v.AddrPort() {
 		parts = append(parts, fmt.Sprintf("address %s, was %s", v.AddrPort(), old.AddrPort()))
 	}
 	if old.RunsGossip() != v.RunsGossip() {
-		parts = append(parts, map[bool]string{
-			true:  "runs gossip, ran Serf",
-			false: "runs Serf, ran gossip",
-		}[v.RunsGossip()])
+		if v.RunsGossip() {
+			parts = append(parts, "runs gossip, ran Serf")
+		} else {
+			parts = append(parts, "runs Serf, ran gossip")
+		}
 	}
+
+	// Compare each tag that either record has.
 	keys := maps.Clone(v.Tags)
 	if keys == nil {
 		keys = map[string]string{}
@@ -285,6 +329,7 @@ type Change struct {
 func (h *History) Changes(since time.Time, limit int) []Change {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	changes := []Change{}
 	for name, m := range h.members {
 		for _, e := range m.entries {
@@ -296,6 +341,7 @@ func (h *History) Changes(since time.Time, limit int) []Change {
 			}
 		}
 	}
+
 	slices.SortFunc(changes, func(a, b Change) int {
 		return cmp.Or(a.Last.Compare(b.Last), strings.Compare(a.Node, b.Node))
 	})
@@ -316,7 +362,8 @@ func (h *History) Of(now time.Time, name string) Record {
 	defer h.mu.Unlock()
 	r := Record{Now: now, Began: h.began}
 	if m := h.members[name]; m != nil {
-		r.Flaps, r.Entries = m.flaps, slices.Clone(m.entries)
+		r.Flaps = m.flaps
+		r.Entries = slices.Clone(m.entries)
 	}
 	return r
 }

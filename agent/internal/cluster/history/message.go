@@ -10,9 +10,11 @@ import (
 var ErrFormat = errors.New("the member's answer has an unknown format")
 
 // Answer returns the answer to the request of another agent, which is the name of a member. room
-// limits only the pages that old agents request.
+// limits only the pages that agents of version 0.1.0 request.
 func (h *History) Answer(now time.Time, request []byte, room int) ([]byte, error) {
 	r := h.Of(now, string(request))
+
+	// A request that looks like one for a page is still a plain name if such a member is known.
 	if name, first, ok := parsePageRequest(request); ok && len(r.Entries) == 0 {
 		return encodePage(h.Of(now, name), first, room)
 	}
@@ -26,7 +28,7 @@ func Fetch(name string, ask func(request []byte) ([]byte, error)) (Record, error
 		return Record{}, err
 	}
 	var r Record
-	if json.Unmarshal(b, &r) != nil || r.Now.IsZero() {
+	if err := json.Unmarshal(b, &r); err != nil || r.Now.IsZero() {
 		return Record{}, ErrFormat
 	}
 	return r, nil

@@ -18,25 +18,28 @@ type Report struct {
 	Keys      []string
 	Truncated bool
 	Primary   string // the key that it encrypts with
-	// InMemory means that the member has only StartKey after a restart. InFile means that it has all its keys. If both are
-	// false, it is not known: Serf agents do not report it.
+	// InMemory means that the member has only StartKey after a restart. InFile means that it has
+	// all its keys. If both are false, it is not known: Serf agents do not report it.
 	InMemory, InFile bool
 	StartKey         string
 }
 
 // Risks returns the members that have a problem with a key command, in the order of the reports.
 //
-// For api.CommandInstallKey these are the members without the key. For the others they are the members that lose contact with
-// the cluster, at once or after their next restart. If no member would carry out the command there is no risk: the answers of
-// the members say what is wrong.
+// For api.CommandInstallKey these are the members without the key. For the others they are the
+// members that lose contact with the cluster, at once or after their next restart. If no member
+// would carry out the command there is no risk: the answers of the members say what is wrong.
 func Risks(command, key string, reports []Report) []api.KeyRisk {
-	if command != api.CommandInstallKey && !slices.ContainsFunc(reports, func(r Report) bool { return r.obeys(key) }) {
+	changes := func(r Report) bool { return r.wouldChange(key) }
+	if command != api.CommandInstallKey && !slices.ContainsFunc(reports, changes) {
 		return nil
 	}
+
 	inUse := []string{key} // after the change
 	if command == api.CommandRemoveKey {
 		inUse = primaries(reports, key)
 	}
+
 	var risks []api.KeyRisk
 	for _, r := range reports {
 		if reason, text := r.problem(command, key, inUse); reason != "" {
@@ -46,8 +49,9 @@ func Risks(command, key string, reports []Report) []api.KeyRisk {
 	return risks
 }
 
-// obeys reports whether the command would change anything on the member.
-func (r *Report) obeys(key string) bool {
+// wouldChange reports whether a command to use or remove the key would change anything on the member: it
+// has the key, but not as its primary one.
+func (r *Report) wouldChange(key string) bool {
 	return r.Absent == "" && r.Primary != key && slices.Contains(r.Keys, key)
 }
 
@@ -62,9 +66,12 @@ func primaries(reports []Report, removed string) []string {
 	return keys
 }
 
+// problem returns why a key command is a risk for the member, or empty strings if it is none. inUse
+// has the keys that each member needs after the command.
 func (r *Report) problem(command, key string, inUse []string) (reason, text string) {
-	lacks := func(key string) bool { return !slices.Contains(r.Keys, key) }
-	restarts := func(key string) bool { return key != r.StartKey }
+	lacksKey := slices.ContainsFunc(inUse, func(needed string) bool { return !slices.Contains(r.Keys, needed) })
+	needsMoreThanStartKey := slices.ContainsFunc(inUse, func(needed string) bool { return needed != r.StartKey })
+
 	switch {
 	case r.Absent != "":
 		return api.KeyMemberAbsent, r.Absent
@@ -72,15 +79,19 @@ func (r *Report) problem(command, key string, inUse []string) (reason, text stri
 		return "", "" // its own answer says that it does not encrypt
 	case command == api.CommandRemoveKey && r.Primary == key:
 		return api.KeyInUse, "encrypts with the key"
-	case slices.ContainsFunc(inUse, lacks) && r.Truncated:
+
+	// The member lacks a needed key at present.
+	case lacksKey && r.Truncated:
 		return api.KeyMissing, "has so many keys that it does not report all of them"
-	case slices.ContainsFunc(inUse, lacks) && command == api.CommandRemoveKey:
+	case lacksKey && command == api.CommandRemoveKey:
 		return api.KeyMissing, "does not have the key that other members encrypt with"
-	case slices.ContainsFunc(inUse, lacks):
+	case lacksKey:
 		return api.KeyMissing, "does not have the key"
+
+	// The member has the keys, but may lose them in a restart.
 	case command == api.CommandInstallKey:
-		return "", ""
-	case r.InMemory && slices.ContainsFunc(inUse, restarts):
+		return "", "" // an install does not change which key members encrypt with
+	case r.InMemory && needsMoreThanStartKey:
 		return api.KeyNotSaved, "has no keyring file, so a restart brings back its old key"
 	case !r.InMemory && !r.InFile:
 		return api.KeyStorageUnknown, "does not report whether it has a keyring file"

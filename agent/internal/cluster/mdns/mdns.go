@@ -69,12 +69,17 @@ func Start(cfg Config) (*Discovery, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := mdns.NewMDNSService(instance(cfg.Node), escape(serviceType(cfg.Cluster)), domain, "",
-		int(cfg.Addr.Port()), []net.IP{cfg.Addr.Addr().Unmap().AsSlice()},
-		[]string{fmt.Sprintf("Serf '%s' cluster", cfg.Cluster)})
+
+	const hostName = "" // the library uses the name of this host
+	port := int(cfg.Addr.Port())
+	ips := []net.IP{cfg.Addr.Addr().Unmap().AsSlice()}
+	txt := []string{fmt.Sprintf("Serf '%s' cluster", cfg.Cluster)}
+	serviceName := escape(serviceType(cfg.Cluster))
+	service, err := mdns.NewMDNSService(instance(cfg.Node), serviceName, domain, hostName, port, ips, txt)
 	if err != nil {
 		return nil, fmt.Errorf("mDNS service %s: %w", serviceType(cfg.Cluster), err)
 	}
+
 	server, err := mdns.NewServer(&mdns.Config{
 		Zone:  service,
 		Iface: cfg.Interface,
@@ -90,61 +95,67 @@ func Start(cfg Config) (*Discovery, error) {
 // Stop ends the advertising.
 func (d *Discovery) Stop() error { return d.server.Shutdown() }
 
-// Run asks for other agents, at once and then every minute, until ctx ends.
+// Run asks for other agents, at once and then every minute, until ctx ends. If a question cannot be
+// sent, it tries again sooner, with a growing pause.
 func (d *Discovery) Run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	retry := minRetry
+
+	retryPause := minRetry
 	for {
-		var again <-chan time.Time
+		var retryTimer <-chan time.Time // fires only after a failure
 		if err := d.round(ctx); err == nil {
-			retry = minRetry
+			retryPause = minRetry
 		} else if ctx.Err() == nil {
-			if retry == minRetry {
+			if retryPause == minRetry { // log only the first failure in a row
 				d.cfg.Log.Error("failed to poll for new hosts", "err", err)
 			}
-			again = time.After(retry)
-			retry = min(2*retry, pollInterval)
+			retryTimer = time.After(retryPause)
+			retryPause = min(2*retryPause, pollInterval)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-again:
+		case <-retryTimer:
 		}
 	}
 }
 
-// round sends one question and joins the new addresses when no more arrive.
+// round sends one question, and joins the new addresses in batches: whenever no new one has arrived
+// for gatherQuiet, and when the time for answers is over. It returns the error of the question.
 func (d *Discovery) round(ctx context.Context) error {
 	found := make(chan netip.AddrPort, maxWaiting)
-	asked := make(chan error, 1)
+	queryErr := make(chan error, 1)
 	go func() {
-		asked <- d.query(ctx, found)
+		queryErr <- d.query(ctx, found)
 		close(found)
 	}()
-	var fresh []string
-	join := func() {
-		if len(fresh) > 0 && ctx.Err() == nil {
-			d.cfg.Join(ctx, fresh)
+
+	var batch []string
+	joinBatch := func() {
+		if len(batch) > 0 && ctx.Err() == nil {
+			d.cfg.Join(ctx, batch)
 		}
-		fresh = nil
+		batch = nil
 	}
-	var quiet <-chan time.Time
+
+	var quiet <-chan time.Time // nil while the batch is empty
 	for {
 		select {
 		case addr, open := <-found:
 			if !open {
-				join()
-				return <-asked
+				joinBatch()
+				return <-queryErr
 			}
 			if d.isNew(addr) {
-				fresh = append(fresh, addr.String())
+				batch = append(batch, addr.String())
 				quiet = time.After(gatherQuiet)
 			}
 		case <-quiet:
 			quiet = nil
-			join()
+			joinBatch()
 		}
 	}
 }

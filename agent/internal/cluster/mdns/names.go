@@ -26,7 +26,9 @@ func instance(node string) string {
 	if fits {
 		return escape(node)
 	}
-	return strings.ReplaceAll(escape(node[:min(len(node), maxLabel)]), ".", `\.`)
+
+	label := escape(node[:min(len(node), maxLabel)])
+	return strings.ReplaceAll(label, ".", `\.`)
 }
 
 // escape returns a name in the escaped form in which the library compares names (RFC 1035 section

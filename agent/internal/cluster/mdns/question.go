@@ -30,26 +30,34 @@ type question struct {
 	log        hclog.Logger
 }
 
+// newQuestion prepares the question for the instances of the cluster's service.
 func newQuestion(cfg Config) (*question, error) {
 	service := serviceType(cfg.Cluster) + "." + domain
-	name, err := dnsmessage.NewName(service)
-	if err == nil {
-		q := dnsmessage.Message{Questions: []dnsmessage.Question{
-			{Name: name, Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET},
-		}}
-		var packet []byte
-		if packet, err = q.Pack(); err == nil {
-			return &question{
-				service: service,
-				packet:  packet,
-				ifi:     cfg.Interface,
-				ipv4:    !cfg.DisableIPv4,
-				ipv6:    !cfg.DisableIPv6,
-				log:     cfg.Log,
-			}, nil
-		}
+	packet, err := packPTRQuestion(service)
+	if err != nil {
+		return nil, fmt.Errorf("mDNS cluster name %q cannot be part of a DNS name: %w (choose another with -discover)",
+			cfg.Cluster, err)
 	}
-	return nil, fmt.Errorf("mDNS cluster name %q cannot be part of a DNS name: %w (choose another with -discover)", cfg.Cluster, err)
+	return &question{
+		service: service,
+		packet:  packet,
+		ifi:     cfg.Interface,
+		ipv4:    !cfg.DisableIPv4,
+		ipv6:    !cfg.DisableIPv6,
+		log:     cfg.Log,
+	}, nil
+}
+
+// packPTRQuestion encodes a DNS message that asks for the PTR records of a service.
+func packPTRQuestion(service string) ([]byte, error) {
+	name, err := dnsmessage.NewName(service)
+	if err != nil {
+		return nil, err
+	}
+	msg := dnsmessage.Message{Questions: []dnsmessage.Question{
+		{Name: name, Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET},
+	}}
+	return msg.Pack()
 }
 
 // ask asks over IPv4 and IPv6 at the same time and passes on the addresses that arrive within
@@ -64,13 +72,18 @@ func (q *question) ask(ctx context.Context, found chan<- netip.AddrPort) error {
 		wg.Go(func() { err6 = q.askOver(ctx, "udp6", groupIPv6, found) })
 	}
 	wg.Wait()
-	if (q.ipv4 && err4 == nil) || (q.ipv6 && err6 == nil) {
+
+	sent4 := q.ipv4 && err4 == nil
+	sent6 := q.ipv6 && err6 == nil
+	if sent4 || sent6 {
 		return nil
 	}
 	return errors.Join(err4, err6)
 }
 
-// askOver asks over one protocol.
+// askOver sends the question to the multicast group over "udp4" or "udp6", and passes the addresses
+// in the answers to found until queryWindow or ctx ends. It returns an error only if the question
+// could not be sent.
 func (q *question) askOver(ctx context.Context, network string, group net.UDPAddr, found chan<- netip.AddrPort) error {
 	var local net.ListenConfig
 	pc, err := local.ListenPacket(ctx, network, ":0")
@@ -79,7 +92,10 @@ func (q *question) askOver(ctx context.Context, network string, group net.UDPAdd
 	}
 	defer pc.Close()
 	// Closing the connection ends the read loop below.
-	defer context.AfterFunc(ctx, func() { _ = pc.Close() })()
+	stopWatching := context.AfterFunc(ctx, func() { _ = pc.Close() })
+	defer stopWatching()
+
+	// IPv4 selects the interface by a socket option, and IPv6 by the zone of the address.
 	if q.ifi != nil {
 		if network == "udp4" {
 			if err := ipv4.NewPacketConn(pc).SetMulticastInterface(q.ifi); err != nil {
@@ -89,12 +105,14 @@ func (q *question) askOver(ctx context.Context, network string, group net.UDPAdd
 			group.Zone = q.ifi.Name
 		}
 	}
+
 	if err := pc.SetReadDeadline(time.Now().Add(queryWindow)); err != nil {
 		return err
 	}
 	if _, err := pc.WriteTo(q.packet, &group); err != nil {
 		return err
 	}
+
 	buf := make([]byte, 9000) // maximum size of an answer (RFC 6762 section 17)
 	for {
 		n, from, err := pc.ReadFrom(buf)
