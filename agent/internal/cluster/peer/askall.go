@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/system/life"
@@ -31,9 +32,9 @@ type Survey struct {
 //
 // Calls for the same member do not overlap, and none runs after AskAll. So ask needs no lock to store
 // its result at index i.
-func AskAll[M any](ctx context.Context, members []M, s Survey, ask func(ctx context.Context, i int, member M) (done bool)) (open []int) {
-	needed, enough := context.WithCancel(context.Background())
-	defer enough()
+func AskAll[M any](
+	ctx context.Context, members []M, s Survey, ask func(ctx context.Context, i int, member M) (done bool),
+) (open []int) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if s.Timeout > 0 {
@@ -41,38 +42,55 @@ func AskAll[M any](ctx context.Context, members []M, s Survey, ask func(ctx cont
 		ctx, stop = context.WithTimeout(ctx, s.Timeout)
 		defer stop()
 	}
+
 	start := time.Now()
 	done := make([]bool, len(members))
 	slots := make(chan struct{}, cmp.Or(s.AtOnce, inFlight))
-	var counting sync.Mutex
-	// A member has no slot during its pauses, or slow members would keep the others from being asked.
-	attempt := func(i int, first bool) {
+	var enoughMu sync.Mutex   // serializes the calls of s.Enough
+	var hasEnough atomic.Bool // s.Enough has ended the survey
+
+	// attempt asks member i once. try counts its attempts from 0. A member has no slot during its
+	// pauses, or slow members would keep the others from being asked.
+	attempt := func(i, try int) {
 		slots <- struct{}{}
 		defer func() { <-slots }()
-		if needed.Err() != nil || !first && ctx.Err() != nil {
+		if hasEnough.Load() {
 			return
 		}
+		if try > 0 && ctx.Err() != nil {
+			return // only the first attempt also runs after the end of ctx
+		}
 		done[i] = ask(ctx, i, members[i])
-		counting.Lock()
-		defer counting.Unlock()
-		if done[i] && s.Enough != nil && needed.Err() == nil && s.Enough(i) {
-			enough()
+
+		enoughMu.Lock()
+		defer enoughMu.Unlock()
+		if !done[i] || s.Enough == nil || hasEnough.Load() {
+			return
+		}
+		if s.Enough(i) {
+			hasEnough.Store(true)
 			cancel()
 		}
 	}
+
 	var asking sync.WaitGroup
 	for i := range members {
 		asking.Go(func() {
-			attempt(i, true)
-			for pause := time.Duration(0); !done[i] && s.Again != nil; attempt(i, false) {
+			var pause time.Duration
+			for try := 0; ; try++ {
+				attempt(i, try)
+				if done[i] || s.Again == nil {
+					return
+				}
 				pause = s.Again(pause, time.Since(start))
-				if life.Sleep(ctx, pause) != nil {
+				if err := life.Sleep(ctx, pause); err != nil {
 					return
 				}
 			}
 		})
 	}
 	asking.Wait()
+
 	for i := range members {
 		if !done[i] {
 			open = append(open, i)
@@ -82,7 +100,7 @@ func AskAll[M any](ctx context.Context, members []M, s Survey, ask func(ctx cont
 }
 
 // Unsupported reports whether the error of a request means that the member cannot answer it, however
-// often it is asked: it runs Serf, or its release lacks the request.
+// often it is asked: it runs Serf, or its version lacks the request.
 func Unsupported(err error) bool {
 	return errors.Is(err, ErrStock) || errors.Is(err, ErrUnknownKind)
 }

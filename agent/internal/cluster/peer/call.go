@@ -16,32 +16,44 @@ const streamPeriod = 10 * time.Second
 // arrives. Wait, Tries and Length of o apply to UDP. A member that is silent on both takes three
 // times as long as the attempts by UDP. The errors are those of Ask.
 func (p *Peer) Call(ctx context.Context, name string, kind uint8, body []byte, o Options) (Reply, error) {
-	silent := p.needsStream(name)
-	if !silent && len(body)+wire.PeerOverhead+len(p.cfg.Self) <= MaxPacket {
+	// Try UDP first, unless the member has recently answered only by TCP.
+	silentOnUDP := p.needsStream(name)
+	fitsPacket := len(body)+wire.PeerOverhead+len(p.cfg.Self) <= MaxPacket
+	if !silentOnUDP && fitsPacket {
 		o.grow = true
 		r, err := p.Ask(ctx, name, kind, body, o)
-		silent = errors.Is(err, ErrNoAnswer)
-		if !silent && !errors.Is(err, ErrTooLong) || ctx.Err() != nil {
+		silentOnUDP = errors.Is(err, ErrNoAnswer)
+		tcpMayHelp := silentOnUDP || errors.Is(err, ErrTooLong)
+		if !tcpMayHelp || ctx.Err() != nil {
 			return r, err
 		}
 	}
-	// Most silent members are dead. A short request finds that out without the long wait that a large
-	// answer needs.
-	if silent && !p.AnswersStream(ctx, name, 2*o.patience()) {
-		p.setNeedsStream(name, time.Time{})
-		return Reply{}, ErrNoAnswer
+
+	if silentOnUDP {
+		// Most silent members are dead. A short request finds that out without the long wait that a
+		// large answer needs.
+		answersTCP := p.AnswersStream(ctx, name, 2*o.totalWait())
+		if !answersTCP {
+			p.setNeedsStream(name, time.Time{}) // the next call tries UDP again
+			return Reply{}, ErrNoAnswer
+		}
+
+		// Skip UDP for a while. A running period is not extended, so UDP gets another chance.
+		if !p.needsStream(name) {
+			p.setNeedsStream(name, time.Now().Add(streamPeriod))
+		}
 	}
-	if silent && !p.needsStream(name) {
-		p.setNeedsStream(name, time.Now().Add(streamPeriod))
-	}
+
 	r, err := p.AskLarge(ctx, name, kind, body)
-	r.NoUDP = silent
+	r.NoUDP = silentOnUDP
 	return r, err
 }
 
-// patience is how long all attempts take together.
-func (o Options) patience() time.Duration {
-	return cmp.Or(o.Wait, defaultWait) * (1<<cmp.Or(o.Tries, defaultTry) - 1)
+// totalWait is how long all attempts take together. Each waits twice as long as the one before.
+func (o Options) totalWait() time.Duration {
+	firstWait := cmp.Or(o.Wait, defaultWait)
+	tries := cmp.Or(o.Tries, defaultTries)
+	return firstWait * (1<<tries - 1)
 }
 
 // AnswersStream reports whether a member answers by TCP within a time.
@@ -52,12 +64,14 @@ func (p *Peer) AnswersStream(ctx context.Context, name string, limit time.Durati
 	return err == nil || Predates(r, err)
 }
 
+// needsStream reports whether requests to a member skip UDP at present.
 func (p *Peer) needsStream(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Now().Before(p.noUDP[name])
 }
 
+// setNeedsStream makes requests to a member skip UDP until a time. The zero time ends that.
 func (p *Peer) setNeedsStream(name string, until time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,18 +1,19 @@
 package peer
 
 // Capability numbers the behaviour of an agent towards other agents. Each answer announces it, also
-// a refusal. It is not gossiped or remembered: a quick restart with another release causes no member
+// a refusal. It is not gossiped or remembered: a quick restart with another version causes no member
 // event, so only an answer is up to date.
 type Capability uint8
 
-// Current is the capability of this agent. Raise it once in each release that adds a request or
+// Current is the capability of this agent. Raise it once in each version that adds a request or
 // changes the meaning of one, and list the change here.
 //
 //	1: KindGate, KindClaim, KindComparePublic, KindLosses, KindRollout, KindToken; protected keys
 //	2: KindMembers
 const Current Capability = 2
 
-// The kinds of requests between gossip agents. Numbers are never reused.
+// The kinds of requests between gossip agents. Numbers are never reused. After the colon, each
+// comment names the body of the request and that of the answer, or the package that defines them.
 const (
 	KindReceipt uint8 = 1 // receipt of a user event: receipt.ID, api.EventReceipt
 	KindHistory uint8 = 2 // events of a member: name, history.Record
@@ -32,8 +33,8 @@ const (
 
 	KindMembers uint8 = 60 // which live members either agent lacks: package gossip
 
-	KindRollback  uint8 = 16 // a member has changed its release: package rollback
-	KindOrigin    uint8 = 17 // KindClaim of release 478d30e4
+	KindRollback  uint8 = 16 // a member has changed its version: package rollback
+	KindOrigin    uint8 = 17 // KindClaim of version 0.3.0
 	KindCompareIn uint8 = 18 // KindCompare, after a line with a cluster ID that the other agent must have
 
 	KindServing  uint8 = 20 // how many instances of a service stay in traffic: package update

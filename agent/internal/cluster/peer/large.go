@@ -12,8 +12,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire"
 )
 
-// An answer can be longer than its request if the request proves that its sender receives packets at the member's address. The
-// proof is a token that was sent there, as in DNS cookies (RFC 7873). Otherwise anyone could direct long answers at a member.
+// An answer can be longer than its request if the request proves that its sender receives packets
+// at the member's address. The proof is a token that was sent there, as in DNS cookies (RFC 7873).
+// Otherwise anyone could direct long answers at a member.
 
 // kindToken is the kind of a request for a token.
 const kindToken = 254
@@ -30,11 +31,12 @@ const (
 	receivePoll = 500 * time.Millisecond
 )
 
-// errToken means that the other agent has been restarted since it sent the token, or that this agent has another address now.
+// errToken means that the other agent has been restarted since it sent the token, or that this
+// agent has another address now.
 var errToken = errors.New("the token is not valid")
 
-// token returns the proof that a member has to send. It is only valid for the member's present address: otherwise a member could
-// get a token, and then announce the address of its victim.
+// token returns the proof that a member has to send. It is only valid for the member's present
+// address: otherwise a member could get a token, and then announce the address of its victim.
 func (p *Peer) token(member string) []byte {
 	h := hmac.New(sha256.New, p.secret[:])
 	if m, ok := p.cfg.Find(member); ok {
@@ -44,35 +46,18 @@ func (p *Peer) token(member string) []byte {
 	return h.Sum(nil)[:tokenSize]
 }
 
-// AskLarge is Ask for long requests and answers. Both go by TCP.
+// AskLarge is Ask for long requests and answers. Both go by TCP. It first fetches a token from the
+// member, unless it has one. If the member rejects the token, it tries once more with a new one.
 func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byte) (Reply, error) {
 	if name == p.cfg.Self {
 		return p.askSelf(kind, body)
 	}
-	ask := func(kind uint8, body []byte, token bool) (Reply, error) {
-		ctx, cancel := p.whileReceiving(ctx, p.stretched(largeWait)+time.Duration(len(body))*time.Second/slowestLink)
-		defer cancel()
-		r, err := p.Ask(ctx, name, kind, body, Options{
-			Length:         defaultLength,
-			Tries:          1,
-			Wait:           longestWait,
-			ByStream:       true,
-			AnswerByStream: true,
-			token:          token,
-		})
-		if err != nil && errors.Is(context.Cause(ctx), ErrNoAnswer) {
-			p.count("unanswered")
-			return r, ErrNoAnswer
-		}
-		return r, err
-	}
+
 	for try := 0; ; try++ {
-		p.mu.Lock()
-		token := p.tokens[name]
-		p.mu.Unlock()
+		token := p.savedToken(name)
 		if token == "" {
-			r, err := ask(kindToken, nil, false)
-			if Predates(r, err) {
+			r, err := p.askByStream(ctx, name, kindToken, nil, Options{})
+			if Predates(r, err) { // version 0.1.0 has no tokens
 				return p.askWithoutToken(ctx, name, kind, body)
 			}
 			if err != nil {
@@ -82,21 +67,58 @@ func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byt
 				return r, fmt.Errorf("%w: a token of %d bytes", wire.ErrPeerMessage, len(r.Body))
 			}
 			token = string(r.Body)
-			p.mu.Lock()
-			if len(p.tokens) >= maxAskers {
-				clear(p.tokens)
-			}
-			p.tokens[name] = token
-			p.mu.Unlock()
+			p.saveToken(name, token)
 		}
-		r, err := ask(kind, append([]byte(token), body...), true)
+
+		withToken := append([]byte(token), body...)
+		r, err := p.askByStream(ctx, name, kind, withToken, Options{token: true})
 		if !errors.Is(err, errToken) || try > 0 {
 			return r, err
 		}
-		p.mu.Lock()
-		delete(p.tokens, name)
-		p.mu.Unlock()
+		p.forgetToken(name)
 	}
+}
+
+// askByStream sends one request by TCP. It waits for the answer to begin, and then for as long as
+// the answer may still be arriving. It overrides the transport and the limits in o.
+func (p *Peer) askByStream(ctx context.Context, name string, kind uint8, body []byte, o Options) (Reply, error) {
+	sendTime := time.Duration(len(body)) * time.Second / slowestLink
+	ctx, cancel := p.whileReceiving(ctx, p.stretched(largeWait)+sendTime)
+	defer cancel()
+
+	o.Length = defaultLength
+	o.Tries = 1
+	o.Wait = longestWait
+	o.ByStream = true
+	o.AnswerByStream = true
+	r, err := p.Ask(ctx, name, kind, body, o)
+	if err != nil && errors.Is(context.Cause(ctx), ErrNoAnswer) {
+		p.count("unanswered")
+		return r, ErrNoAnswer
+	}
+	return r, err
+}
+
+// savedToken returns the token that a member has given to this agent, or "".
+func (p *Peer) savedToken(name string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tokens[name]
+}
+
+func (p *Peer) saveToken(name, token string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.tokens) >= maxAskers {
+		clear(p.tokens)
+	}
+	p.tokens[name] = token
+}
+
+func (p *Peer) forgetToken(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.tokens, name)
 }
 
 // receiver is a Network that knows of messages before they are complete.
@@ -105,16 +127,22 @@ type receiver interface {
 	Receiving(from, to time.Time) bool
 }
 
-// whileReceiving returns a context that ends with ErrNoAnswer after wait, or after the long messages that have
-// begun in that time. Any of them may be the answer: only a complete one can be decrypted.
+// whileReceiving returns a context that ends with the cause ErrNoAnswer after wait. If long
+// messages have begun to arrive in that time, it ends only when they are complete. Any of them may
+// be the answer: only a complete one can be decrypted.
 func (p *Peer) whileReceiving(ctx context.Context, wait time.Duration) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	began := time.Now()
 	timer := time.AfterFunc(wait, func() {
 		defer cancel(ErrNoAnswer)
 		network, ok := p.net.(receiver)
-		for ok && network.Receiving(began, began.Add(wait)) {
-			ok = life.Sleep(ctx, receivePoll) == nil
+		if !ok {
+			return
+		}
+		for network.Receiving(began, began.Add(wait)) {
+			if err := life.Sleep(ctx, receivePoll); err != nil {
+				return
+			}
 		}
 	})
 	return ctx, func() {

@@ -23,18 +23,18 @@ const MaxPacket = 1200
 
 // Limits of the requests that an agent answers and sends.
 const (
-	queueDepth  = 256         // requests waiting to be answered
-	workers     = 2           // goroutines that answer requests
-	streams     = 4           // simultaneous answers by TCP
-	streamQueue = time.Second // for which other answers by TCP wait
-	inFlight    = 64          // simultaneous requests by this agent
-	allRate     = 2000        // answers a second to all members together
-	allBurst    = 1000
-	oneRate     = 200 // answers a second to one member
-	oneBurst    = 200
-	maxAskers   = 4096 // members with a rate limit in memory
-	defaultWait = 300 * time.Millisecond
-	defaultTry  = 3
+	queueDepth   = 256         // requests waiting to be answered
+	workers      = 2           // goroutines that answer requests
+	streams      = 4           // simultaneous answers by TCP
+	streamWait   = time.Second // how long a further answer by TCP waits for its turn
+	inFlight     = 64          // simultaneous requests by this agent
+	totalRate    = 2000        // answers a second to all members together
+	totalBurst   = 1000
+	memberRate   = 200 // answers a second to one member
+	memberBurst  = 200
+	maxAskers    = 4096 // members with a rate limit in memory
+	defaultWait  = 300 * time.Millisecond
+	defaultTries = 3
 )
 
 var (
@@ -100,15 +100,15 @@ type Peer struct {
 	once     sync.Once
 	running  sync.WaitGroup
 
-	mu      sync.Mutex
-	stopped bool
-	pending map[uint64]chan<- answer
-	relayed map[uint64]relayed
-	all     rate.Bucket
-	each    map[string]*rate.Bucket
-	tokens  map[string]string    // received from members, see AskLarge
-	noUDP   map[string]time.Time // until when a member is asked by TCP, see Call
-	secret  [32]byte             // makes the tokens for other members
+	mu           sync.Mutex
+	stopped      bool
+	pending      map[uint64]chan<- answer // requests of this agent that wait for an answer, by ID
+	relayed      map[uint64]relayed       // requests that this agent has forwarded, by their new ID
+	totalLimit   rate.Bucket              // limits the answers to all members together
+	memberLimits map[string]*rate.Bucket  // limits the answers to each member
+	tokens       map[string]string        // received from members, see AskLarge
+	noUDP        map[string]time.Time     // until when a member is asked by TCP, see Call
+	secret       [32]byte                 // makes the tokens for other members
 }
 
 // request is a received request.
@@ -117,6 +117,7 @@ type request struct {
 	length int // bytes of the whole message; the answer must not be longer
 }
 
+// answer is a received answer.
 type answer struct {
 	wire.Answer
 	at   time.Time
@@ -131,20 +132,22 @@ func New(cfg Config) *Peer {
 	if cfg.Slowdown == nil {
 		cfg.Slowdown = func() int { return 1 }
 	}
+
 	p := &Peer{
-		cfg:      cfg,
-		handlers: map[uint8]Handler{},
-		queue:    make(chan request, queueDepth),
-		slots:    make(chan struct{}, inFlight),
-		streams:  make(chan struct{}, streams),
-		stop:     make(chan struct{}),
-		pending:  map[uint64]chan<- answer{},
-		relayed:  map[uint64]relayed{},
-		all:      rate.Bucket{PerSecond: allRate, Burst: allBurst},
-		each:     map[string]*rate.Bucket{},
-		tokens:   map[string]string{},
-		noUDP:    map[string]time.Time{},
+		cfg:          cfg,
+		handlers:     map[uint8]Handler{},
+		queue:        make(chan request, queueDepth),
+		slots:        make(chan struct{}, inFlight),
+		streams:      make(chan struct{}, streams),
+		stop:         make(chan struct{}),
+		pending:      map[uint64]chan<- answer{},
+		relayed:      map[uint64]relayed{},
+		totalLimit:   rate.Bucket{PerSecond: totalRate, Burst: totalBurst},
+		memberLimits: map[string]*rate.Bucket{},
+		tokens:       map[string]string{},
+		noUDP:        map[string]time.Time{},
 	}
+
 	_, _ = rand.Read(p.secret[:]) // never fails
 	p.Handle(kindToken, func(from string, _ []byte, _ int) ([]byte, error) { return p.token(from), nil })
 	return p
@@ -173,11 +176,14 @@ func (p *Peer) Stop() {
 	p.running.Wait()
 }
 
-// Receive processes a message. It neither blocks nor keeps raw.
+// Receive processes a message from another agent. An answer goes to the request that waits for it.
+// A request is queued for the workers, if the rate limits allow. Receive neither blocks nor keeps
+// raw, so it copies the bodies.
 func (p *Peer) Receive(raw []byte) {
 	if len(raw) == 0 {
 		return
 	}
+
 	if wire.Type(raw[0]) == wire.TypeAnswer {
 		a, err := wire.DecodeAnswer(raw)
 		if err != nil {
@@ -185,18 +191,20 @@ func (p *Peer) Receive(raw []byte) {
 			return
 		}
 		a.Body = append([]byte(nil), a.Body...)
-		p.answered(answer{Answer: a, at: time.Now(), size: len(raw)})
+		p.deliverAnswer(answer{Answer: a, at: time.Now(), size: len(raw)})
 		return
 	}
+
 	req, err := wire.DecodeRequest(raw)
-	switch {
-	case err != nil:
+	if err != nil {
 		p.count("damaged")
 		return
-	case !p.admit(time.Now(), req.From):
+	}
+	if !p.admit(time.Now(), req.From) {
 		p.count("refused")
 		return
 	}
+
 	req.Body = append([]byte(nil), req.Body...)
 	select {
 	case p.queue <- request{req, len(raw)}:
@@ -210,23 +218,26 @@ func (p *Peer) admit(now time.Time, from string) bool {
 	if m, ok := p.cfg.Find(from); !ok || !m.GossipAgent {
 		return false
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	one := p.each[from]
-	if one == nil {
-		if len(p.each) >= maxAskers {
-			clear(p.each)
+	memberLimit := p.memberLimits[from]
+	if memberLimit == nil {
+		if len(p.memberLimits) >= maxAskers {
+			clear(p.memberLimits)
 		}
-		one = &rate.Bucket{PerSecond: oneRate, Burst: oneBurst}
-		p.each[from] = one
+		memberLimit = &rate.Bucket{PerSecond: memberRate, Burst: memberBurst}
+		p.memberLimits[from] = memberLimit
 	}
-	return one.Take(now, 1) && p.all.Take(now, 1)
+	return memberLimit.Take(now, 1) && p.totalLimit.Take(now, 1)
 }
 
-func (p *Peer) answered(a answer) {
+// deliverAnswer passes an answer to the request that waits for it, here or on the agent that it relays for.
+func (p *Peer) deliverAnswer(a answer) {
 	if p.relayAnswer(a) {
 		return
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	ch, ok := p.pending[a.ID]
@@ -252,6 +263,8 @@ func (p *Peer) work() {
 	}
 }
 
+// answer handles a request, and sends the result by UDP or TCP, as the request asks. It goes to the
+// known address of the member that the request names. A request for a third member is relayed.
 func (p *Peer) answer(req request) {
 	if req.Kind == kindRelay {
 		p.relay(req)
@@ -261,29 +274,33 @@ func (p *Peer) answer(req request) {
 	if !ok {
 		return // the member was removed in the meantime
 	}
+
 	if req.Flags&wire.FlagByStream == 0 {
 		if msg := p.reply(req); msg != nil {
-			p.sent(req.From, p.net.Send(to.Addr, req.From, msg))
+			p.recordSend(req.From, p.net.Send(to.Addr, req.From, msg))
 		}
 		return
 	}
+
+	// TCP can block, so the answer gets its own goroutine. Only a few may send at the same time.
 	p.spawn(func() {
 		select {
 		case p.streams <- struct{}{}:
 			defer func() { <-p.streams }()
-		case <-time.After(streamQueue):
+		case <-time.After(streamWait):
 			p.count("dropped")
 			return
 		case <-p.stop:
 			return
 		}
 		if msg := p.reply(req); msg != nil {
-			p.sent(req.From, p.net.SendReliable(to.Addr, req.From, msg))
+			p.recordSend(req.From, p.net.SendReliable(to.Addr, req.From, msg))
 		}
 	})
 }
 
-// reply returns the encoded answer to a request, or nil if the request was too short even for an error.
+// reply returns the encoded answer to a request. Without a valid token, the answer must not be
+// longer than the request. So the result is nil if the request was too short even for an error.
 func (p *Peer) reply(req request) []byte {
 	a := p.handle(req)
 	pad := 0
@@ -294,6 +311,7 @@ func (p *Peer) reply(req request) []byte {
 	if req.Flags&wire.FlagToken != 0 && a.Status == wire.StatusDone {
 		limit = MaxLarge
 	}
+
 	msg := a.Encode(pad)
 	if len(msg) > limit {
 		p.count("dropped")
@@ -302,7 +320,8 @@ func (p *Peer) reply(req request) []byte {
 	return msg
 }
 
-func (p *Peer) sent(to string, err error) {
+// recordSend records the result of sending a message: it logs an error, and counts a success.
+func (p *Peer) recordSend(to string, err error) {
 	if err != nil {
 		p.cfg.Log.Debug("cannot send to a member", "node", to, "err", err)
 		return
@@ -310,18 +329,23 @@ func (p *Peer) sent(to string, err error) {
 	p.count("answered")
 }
 
-// handle calls the handler.
+// handle runs the handler for a request, and returns an answer that fits the allowed length. That
+// is the length of the request, or MaxLarge if the request has a valid token.
 func (p *Peer) handle(req request) wire.Answer {
 	a := wire.Answer{ID: req.ID, Capability: uint8(Current), From: p.cfg.Self}
-	if req.Flags&wire.FlagToken != 0 && !p.admitLarge(&req) {
-		a.Status = wire.StatusBadToken
-		return a
+	if req.Flags&wire.FlagToken != 0 {
+		valid := p.admitLarge(&req) // removes the token, and raises req.length
+		if !valid {
+			a.Status = wire.StatusBadToken
+			return a
+		}
 	}
 	h, ok := p.handlers[req.Kind]
 	if !ok {
 		a.Status = wire.StatusUnknownKind
 		return a
 	}
+
 	overhead := wire.PeerOverhead + len(p.cfg.Self)
 	room := max(0, req.length-overhead)
 	body, err := h(req.From, req.Body, room)
@@ -331,6 +355,7 @@ func (p *Peer) handle(req request) wire.Answer {
 		a.Body = []byte(err.Error())
 		a.Body = a.Body[:min(len(a.Body), room)]
 	case len(body) > room:
+		// Report the needed length, so that the member can pad its next request.
 		a.Status = wire.StatusTooLong
 		a.Body = binary.AppendUvarint(nil, uint64(len(body)+overhead))
 	default:
@@ -381,7 +406,7 @@ type Reply struct {
 	Received time.Time
 	Size     int  // bytes of the whole answer
 	NoUDP    bool // Call got no answer by UDP
-	// Capability is that of the member. A relaying member of an earlier release erases it.
+	// Capability is that of the member. A relaying member of an earlier version erases it.
 	Capability Capability
 }
 
@@ -390,7 +415,7 @@ func (r Reply) Middle() time.Time { return r.Sent.Add(r.Received.Sub(r.Sent) / 2
 
 // Ask sends a request to a member and waits for the answer until ctx ends. A request to this agent
 // itself calls the handler. The error is ErrUnknownMember, ErrStock, ErrNoAnswer, ErrUnknownKind,
-// ErrStopped, a *RefusedError, a *WrongMemberError, or an error of the network.
+// ErrTooLong, ErrStopped, a *RefusedError, a *WrongMemberError, or an error of the network.
 func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o Options) (Reply, error) {
 	if name == p.cfg.Self {
 		return p.askSelf(kind, body)
@@ -402,10 +427,13 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 	case !m.GossipAgent:
 		return Reply{}, ErrStock
 	}
-	grow := o.grow || o.Length == 0
+
+	mayGrow := o.grow || o.Length == 0
 	if o.Length == 0 {
 		o.Length = defaultLength
 	}
+
+	// Limit the number of requests in flight.
 	select {
 	case p.slots <- struct{}{}:
 		defer func() { <-p.slots }()
@@ -414,14 +442,20 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 	case <-p.stop:
 		return Reply{}, ErrStopped
 	}
+
 	a, r, err := p.exchange(ctx, m, name, kind, body, o)
-	if need, n := binary.Uvarint(a.Body); err == nil && grow && a.Status == wire.StatusTooLong && n > 0 && need <= MaxPacket {
-		o.Length = int(need)
-		a, r, err = p.exchange(ctx, m, name, kind, body, o)
+	if err == nil && mayGrow && a.Status == wire.StatusTooLong {
+		// The body has the length that the answer needs. Pad the request to it, and ask again.
+		needed, n := binary.Uvarint(a.Body)
+		if n > 0 && needed <= MaxPacket {
+			o.Length = int(needed)
+			a, r, err = p.exchange(ctx, m, name, kind, body, o)
+		}
 	}
 	if err != nil {
 		return r, err
 	}
+
 	switch a.Status {
 	case wire.StatusDone:
 		return r, nil
@@ -436,6 +470,7 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 	}
 }
 
+// askSelf answers a request to this agent itself, without the network.
 func (p *Peer) askSelf(kind uint8, body []byte) (Reply, error) {
 	h, ok := p.handlers[kind]
 	if !ok {
@@ -449,8 +484,12 @@ func (p *Peer) askSelf(kind uint8, body []byte) (Reply, error) {
 	return Reply{Body: out, Sent: sent, Received: time.Now(), Size: len(out), Capability: Current}, nil
 }
 
-// exchange sends a request, repeatedly if needed, and waits for the answer.
-func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, body []byte, o Options) (wire.Answer, Reply, error) {
+// exchange sends a request to the member m with the given name, and waits for the answer. It repeats
+// the request as o allows, and doubles the wait each time. It returns the answer both as received,
+// for its status, and as a Reply.
+func (p *Peer) exchange(
+	ctx context.Context, m Member, name string, kind uint8, body []byte, o Options,
+) (wire.Answer, Reply, error) {
 	req := wire.Request{ID: newID(), Kind: kind, From: p.cfg.Self, Body: body}
 	if o.AnswerByStream {
 		req.Flags |= wire.FlagByStream
@@ -461,20 +500,26 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 	if o.token {
 		req.Flags |= wire.FlagToken
 	}
-	to := name
+
+	// The first hop is the member itself, or a relay, which gets the request inside another one.
+	hop := m
+	hopName := name
 	if o.Via != "" {
-		var ok bool
-		if m, ok = p.cfg.Find(o.Via); !ok {
+		relay, ok := p.cfg.Find(o.Via)
+		if !ok {
 			return wire.Answer{}, Reply{}, ErrUnknownMember
 		}
-		req.From = name // see kindRelay
+		hop = relay
+		hopName = o.Via
+		req.From = name // in the inner request, From names the final receiver
 		req = wire.Request{ID: req.ID, Kind: kindRelay, From: p.cfg.Self, Body: req.Encode(0)}
-		to = o.Via
 	}
 	msg := req.Encode(o.Length)
-	came := make(chan answer, 1)
+
+	// All attempts share one ID, so a late answer to an earlier attempt counts too.
+	answers := make(chan answer, 1)
 	p.mu.Lock()
-	p.pending[req.ID] = came
+	p.pending[req.ID] = answers
 	p.mu.Unlock()
 	defer func() {
 		p.mu.Lock()
@@ -483,26 +528,28 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 	}()
 
 	wait := o.Wait
-	tries := o.Tries
 	if wait <= 0 {
 		wait = defaultWait
 	}
+	tries := o.Tries
 	if tries <= 0 {
-		tries = defaultTry
+		tries = defaultTries
 	}
+
 	timer := time.NewTimer(wait) // each try resets it
 	defer timer.Stop()
 	for range tries {
 		sent := time.Now()
-		if err := p.send(ctx, m, to, msg, o.ByStream); err != nil {
+		if err := p.send(ctx, hop, hopName, msg, o.ByStream); err != nil {
 			return wire.Answer{}, Reply{Sent: sent}, err
 		}
 		p.count("asked")
 		timer.Reset(p.stretched(wait))
 		wait *= 2
+
 		select {
-		case a := <-came:
-			if a.From != name && a.From != to {
+		case a := <-answers:
+			if a.From != name && a.From != hopName {
 				return wire.Answer{}, Reply{}, &WrongMemberError{Asked: name, Answered: a.From}
 			}
 			return a.Answer, Reply{
@@ -513,12 +560,14 @@ func (p *Peer) exchange(ctx context.Context, m Member, name string, kind uint8, 
 				Capability: Capability(a.Capability),
 			}, nil
 		case <-timer.C:
+			// No answer in time: try again.
 		case <-ctx.Done():
 			return wire.Answer{}, Reply{}, fmt.Errorf("%w: %w", ErrNoAnswer, ctx.Err())
 		case <-p.stop:
 			return wire.Answer{}, Reply{}, ErrStopped
 		}
 	}
+
 	p.count("unanswered")
 	return wire.Answer{}, Reply{}, ErrNoAnswer
 }
@@ -528,8 +577,10 @@ func (p *Peer) send(ctx context.Context, m Member, name string, msg []byte, bySt
 	if !byStream {
 		return p.net.Send(m.Addr, name, msg)
 	}
+
 	done := make(chan error, 1)
-	if !p.spawn(func() { done <- p.net.SendReliable(m.Addr, name, msg) }) {
+	started := p.spawn(func() { done <- p.net.SendReliable(m.Addr, name, msg) })
+	if !started {
 		return ErrStopped
 	}
 	select {
@@ -542,7 +593,8 @@ func (p *Peer) send(ctx context.Context, m Member, name string, msg []byte, bySt
 	}
 }
 
-// stretched returns a time limit for the present load. Requests that are repeated too early add to it.
+// stretched lengthens a time limit while the agent is overloaded, because requests that are
+// repeated too early add to the load.
 func (p *Peer) stretched(limit time.Duration) time.Duration {
 	return limit * time.Duration(p.cfg.Slowdown())
 }

@@ -21,9 +21,9 @@ const (
 
 // relayed is the origin of a relayed request.
 type relayed struct {
-	to    string
-	id    uint64
-	until time.Time
+	to    string    // the member that gets the answer
+	id    uint64    // the ID of that member's request
+	until time.Time // after this, the record may be dropped
 }
 
 // WrongMemberError means that another agent answered at the member's address.
@@ -37,29 +37,38 @@ func (e *WrongMemberError) Error() string {
 // arrived.
 func (p *Peer) SendTest(name string) {
 	if m, ok := p.cfg.Find(name); ok && m.GossipAgent {
-		greeting := wire.Answer{From: p.cfg.Self}
-		p.sent(name, p.net.Send(m.Addr, name, greeting.Encode(0)))
+		packet := wire.Answer{From: p.cfg.Self}
+		p.recordSend(name, p.net.Send(m.Addr, name, packet.Encode(0)))
 	}
 }
 
-// relay forwards a request to another member.
+// relay forwards the request inside req to another gossip agent, as a request of this agent. It
+// refuses chains of relays.
 func (p *Peer) relay(req request) {
 	inner, err := wire.DecodeRequest(req.Body)
-	to := inner.From
+	to := inner.From // see kindRelay
 	m, ok := p.cfg.Find(to)
-	if err != nil || !ok || !m.GossipAgent || to == p.cfg.Self || inner.Kind == kindRelay {
+	validReceiver := ok && m.GossipAgent && to != p.cfg.Self
+	if err != nil || !validReceiver || inner.Kind == kindRelay {
 		p.count("refused")
 		return
 	}
+
 	inner.ID = newID()
 	inner.From = p.cfg.Self
 	// The answer must not be longer than the original request, so its length limits this one too.
 	msg := inner.Encode(req.length)
-	if len(msg) > req.length || !p.expect(inner.ID, relayed{req.From, req.ID, time.Now().Add(relayWait)}) {
+	if len(msg) > req.length {
 		p.count("dropped")
 		return
 	}
-	p.sent(to, p.net.Send(m.Addr, to, msg))
+
+	origin := relayed{to: req.From, id: req.ID, until: time.Now().Add(relayWait)}
+	if recorded := p.expect(inner.ID, origin); !recorded {
+		p.count("dropped")
+		return
+	}
+	p.recordSend(to, p.net.Send(m.Addr, to, msg))
 }
 
 // expect records the origin of a relayed request. It returns false if there are too many.
@@ -90,10 +99,11 @@ func (p *Peer) relayAnswer(a answer) bool {
 	if !ok {
 		return false
 	}
+
 	p.spawn(func() {
 		if m, ok := p.cfg.Find(r.to); ok {
 			a.ID = r.id
-			p.sent(r.to, p.net.Send(m.Addr, r.to, a.Encode(0)))
+			p.recordSend(r.to, p.net.Send(m.Addr, r.to, a.Encode(0)))
 		}
 	})
 	return true

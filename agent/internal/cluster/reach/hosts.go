@@ -34,7 +34,7 @@ type Hosts struct {
 
 type host struct {
 	result atomic.Int64       // a trust.Port
-	needed bool               // since the last call of Probe
+	needed bool               // its result was read since the last call of Probe
 	stop   context.CancelFunc // nil until its probes begin
 }
 
@@ -52,45 +52,52 @@ func (h *Hosts) Result(addr netip.AddrPort) trust.Port {
 
 // Probe begins to probe new hosts. It forgets those whose result has not been read since its last call.
 func (h *Hosts) Probe(ctx context.Context) {
-	for addr, one := range h.hosts {
+	for addr, target := range h.hosts {
 		switch {
-		case !one.needed:
-			one.stop()
+		case !target.needed:
+			target.stop()
 			delete(h.hosts, addr)
-		case one.stop == nil:
+		case target.stop == nil:
 			probing, stop := context.WithCancel(ctx)
-			one.stop = stop
-			h.running.Go(func() { h.follow(probing, addr, one) })
+			target.stop = stop
+			h.running.Go(func() { h.follow(probing, addr, target) })
 		}
-		one.needed = false
+		target.needed = false
 	}
 }
 
-func (h *Hosts) follow(ctx context.Context, addr netip.AddrPort, one *host) {
-	for failures := 0; ; {
+// follow connects to the gossip port of a host again and again, and records the results. A refusal
+// also shows that the host runs. It ends with ctx, or after hostFailures attempts in a row without
+// any answer.
+func (h *Hosts) follow(ctx context.Context, addr netip.AddrPort, target *host) {
+	failures := 0
+	for {
 		began := time.Now()
-		switch err := h.Connect(addr, timeout); {
+		err := h.Connect(addr, timeout)
+		switch {
 		case err == nil:
 			failures = 0
-			h.record(one, trust.Accepts)
+			h.record(target, trust.Accepts)
 		case errors.Is(err, errno.ConnRefused):
 			failures = 0
-			h.record(one, trust.Refuses)
+			h.record(target, trust.Refuses)
 		default:
 			failures++
 		}
+
 		if failures == hostFailures {
-			h.record(one, trust.Silent)
+			h.record(target, trust.Silent)
 			return
 		}
-		if life.Sleep(ctx, hostInterval-time.Since(began)) != nil {
+		if err := life.Sleep(ctx, hostInterval-time.Since(began)); err != nil {
 			return
 		}
 	}
 }
 
-func (h *Hosts) record(one *host, result trust.Port) {
-	if one.result.Swap(int64(result)) != int64(result) {
+func (h *Hosts) record(target *host, result trust.Port) {
+	previous := target.result.Swap(int64(result))
+	if previous != int64(result) {
 		h.Changed()
 	}
 }

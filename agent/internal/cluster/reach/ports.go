@@ -44,7 +44,7 @@ type port struct {
 	result   trust.Port
 	tested   time.Time // when the last connection began
 	failures int       // in a row
-	needed   bool      // since the last call of Probe
+	needed   bool      // its result was read since the last call of Probe
 }
 
 // Result returns the last result for an address, and includes it in the next call of Probe.
@@ -66,17 +66,20 @@ func (p *Ports) Result(addr netip.AddrPort) trust.Port {
 func (p *Ports) Probe(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := time.Now()
 	var due []netip.AddrPort
-	for addr, one := range p.ports {
+	for addr, target := range p.ports {
 		switch {
-		case !one.needed:
+		case !target.needed:
 			delete(p.ports, addr)
-		case now.Sub(one.tested) >= interval && one.failures < maxFailures:
+		case now.Sub(target.tested) >= interval && target.failures < maxFailures:
 			due = append(due, addr)
 		}
-		one.needed = false
+		target.needed = false
 	}
+
+	// The rate limit may not cover all, so begin with the ports that have waited longest.
 	slices.SortFunc(due, func(a, b netip.AddrPort) int { return p.ports[a].tested.Compare(p.ports[b].tested) })
 	p.budget.PerSecond = perSecond
 	p.budget.Burst = perSecond
@@ -84,9 +87,9 @@ func (p *Ports) Probe(ctx context.Context) {
 		if !p.budget.Take(now, 1) {
 			return
 		}
-		one := p.ports[addr]
-		one.tested = now
-		p.running.Go(func() { p.record(one, p.connect(ctx, addr)) })
+		target := p.ports[addr]
+		target.tested = now
+		p.running.Go(func() { p.record(target, p.connect(ctx, addr)) })
 	}
 }
 
@@ -104,15 +107,15 @@ func (p *Ports) connect(ctx context.Context, addr netip.AddrPort) trust.Port {
 	return trust.Silent
 }
 
-func (p *Ports) record(one *port, result trust.Port) {
+func (p *Ports) record(target *port, result trust.Port) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	one.failures++
+	target.failures++
 	if result == trust.Accepts {
-		one.failures = 0
+		target.failures = 0
 	}
-	if result != one.result {
-		one.result = result
+	if result != target.result {
+		target.result = result
 		p.Changed()
 	}
 }

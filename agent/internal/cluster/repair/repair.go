@@ -1,8 +1,10 @@
-// Package repair finds the user events that an agent missed, and fetches them from another member. It is the anti-entropy of
-// Demers et al., "Epidemic Algorithms for Replicated Database Maintenance" (1987): two members compare digests of what they
-// have, split the parts that differ, and transfer only the difference.
+// Package repair finds the user events that an agent missed, and fetches them from another member.
+// It is the anti-entropy of Demers et al., "Epidemic Algorithms for Replicated Database
+// Maintenance" (1987): two members compare digests of what they have, split the parts that differ,
+// and transfer only the difference.
 //
-// The package does no I/O. The caller sends the questions and provides the events that the agent remembers.
+// The package does no I/O. The caller sends the questions and provides the events that the agent
+// remembers.
 package repair
 
 import (
@@ -17,6 +19,12 @@ import (
 // bytes.
 const parts = 32
 
+// Limits of the numbers in a message. A message with larger ones is damaged.
+const (
+	maxRangeLength = 1 << 32
+	maxSkip        = 1 << 16
+)
+
 // ShortAnswer is the maximum length of an answer without events, in bytes.
 const ShortAnswer = 4 + binary.MaxVarintLen64 + 2
 
@@ -29,18 +37,22 @@ func (r Range) Empty() bool { return r.To <= r.From }
 // width is the number of times in each part of the range. The last part may have fewer.
 func (r Range) width() lamport.Time { return max(1, (r.To-r.From+parts-1)/parts) }
 
+// numParts returns how many parts of the range contain a time.
+func (r Range) numParts() lamport.Time { return (r.To - r.From + r.width() - 1) / r.width() }
+
 func (r Range) part(i int) Range {
 	from := r.From + lamport.Time(i)*r.width()
 	return Range{from, min(from+r.width(), r.To)}
 }
 
-// Log returns the events that the agent remembers of a range, in the order of their times. The slots are not modified.
+// Log returns the events that the agent remembers of a range, in the order of their times. The
+// slots are not modified.
 type Log func(Range) []*wire.EventSlot
 
-// digests returns a digest of each part that has times. It does not depend on the order of events that share a time. 0 means
-// that the agent knows no event of the part.
+// digests returns a digest of each part that has times. It does not depend on the order of events
+// that share a time. 0 means that the agent knows no event of the part.
 func (log Log) digests(r Range) []uint32 {
-	out := make([]uint32, (r.To-r.From+r.width()-1)/r.width())
+	out := make([]uint32, r.numParts())
 	for _, slot := range log(r) {
 		out[(slot.LTime-r.From)/r.width()] += slot.Hash()
 	}
@@ -67,6 +79,8 @@ func (q question) encode() []byte {
 	return b
 }
 
+// decodeQuestion decodes three varints (the first time of the range, its length, and skip),
+// followed by a digest of four bytes for each part.
 func decodeQuestion(b []byte) (q question, err error) {
 	var head [3]uint64
 	for i := range head {
@@ -77,12 +91,17 @@ func decodeQuestion(b []byte) (q question, err error) {
 		head[i] = v
 		b = b[n:]
 	}
-	q.Range = Range{lamport.Time(head[0]), lamport.Time(head[0] + head[1])}
-	if q.Empty() || head[1] > 1<<32 || head[2] > 1<<16 {
+	from := head[0]
+	length := head[1]
+	skip := head[2]
+
+	q.Range = Range{lamport.Time(from), lamport.Time(from + length)}
+	if q.Empty() || length > maxRangeLength || skip > maxSkip {
 		return q, errDamaged
 	}
-	q.skip = int(head[2])
-	if len(b) != 4*int((head[1]+uint64(q.width())-1)/uint64(q.width())) {
+	q.skip = int(skip)
+
+	if len(b) != 4*int(q.numParts()) {
 		return q, errDamaged
 	}
 	for ; len(b) > 0; b = b[4:] {
@@ -91,55 +110,64 @@ func decodeQuestion(b []byte) (q question, err error) {
 	return q, nil
 }
 
-// Answer answers another member's question in at most room bytes, unless a single event needs more. Differs is the part of the
-// range in which the other member may have events that this agent lacks.
+// Answer answers another member's question in at most room bytes, unless a single event needs more.
+// differs is the part of the range in which the other member may have events that this agent lacks.
 //
-// The answer begins with a bit for each part that differs, and clock, the time of the next event as far as this agent knows. If the
-// parts are single times, the events of these times follow.
+// The answer begins with a bit for each part in which this agent may have events that the other
+// member lacks, and with clock, the time of the next event as far as this agent knows. If the parts
+// are single times, the events of these times follow.
 func Answer(log Log, clock lamport.Time, body []byte, room int) (answer []byte, differs Range, err error) {
 	q, err := decodeQuestion(body)
 	if err != nil {
 		return nil, Range{}, err
 	}
+
+	// Compare the parts. The digest 0 means that a side has no event there to offer.
 	var bits uint32
-	for i, d := range log.digests(q.Range) {
-		if d == q.digests[i] {
+	for i, local := range log.digests(q.Range) {
+		remote := q.digests[i]
+		if local == remote {
 			continue
 		}
-		if q.digests[i] != 0 {
+		if remote != 0 {
 			if differs.Empty() {
 				differs.From = q.part(i).From
 			}
 			differs.To = q.part(i).To
 		}
-		if d != 0 { // else there is nothing that the other member could fetch
+		if local != 0 {
 			bits |= 1 << i
 		}
 	}
+
 	answer = binary.BigEndian.AppendUint32(nil, bits)
 	answer = binary.AppendUvarint(answer, uint64(clock))
 	if q.width() > 1 {
-		return answer, differs, nil
+		return answer, differs, nil // the other member asks again about each marked part
 	}
 	return appendEvents(answer, log, q, bits, room), differs, nil
 }
 
-// appendEvents adds the position where the next question must continue, as an offset to the range
-// and a number of events to skip, and as many events as fit.
+// appendEvents completes the answer to a question whose parts are single times. bits marks the
+// times whose events are to be sent. It appends the position where the next question must continue,
+// and then as many events as fit into room bytes, but at least one.
 func appendEvents(answer []byte, log Log, q question, bits uint32, room int) []byte {
-	const placeSize = 2 * binary.MaxVarintLen32
+	// The position is an offset into the range, and the number of events to skip at that time. If
+	// all events fit, it is the end of the range.
+	const positionSize = 2 * binary.MaxVarintLen32
+	nextOffset := uint64(q.To - q.From)
+	nextSkip := 0
+
 	var events []byte
-	offset := uint64(q.To - q.From)
-	skip := 0
 collect:
 	for _, slot := range log(q.Range) {
-		at := slot.LTime - q.From
-		if bits&(1<<at) == 0 {
+		offset := slot.LTime - q.From
+		if bits&(1<<offset) == 0 {
 			continue
 		}
 		for i, e := range slot.Events {
-			if at == 0 && i < q.skip {
-				continue
+			if offset == 0 && i < q.skip {
+				continue // the previous answer had this event
 			}
 			raw := wire.Encode(&wire.UserEvent{
 				LTime:    slot.LTime,
@@ -148,17 +176,20 @@ collect:
 				Coalesce: e.Coalesce,
 				Sent:     e.Sent,
 			})
-			if len(events) > 0 && len(answer)+placeSize+len(events)+binary.MaxVarintLen32+len(raw) > room {
-				offset = uint64(at)
-				skip = i
+
+			sizeWithEvent := len(answer) + positionSize + len(events) + binary.MaxVarintLen32 + len(raw)
+			if len(events) > 0 && sizeWithEvent > room {
+				nextOffset = uint64(offset)
+				nextSkip = i
 				break collect
 			}
 			events = binary.AppendUvarint(events, uint64(len(raw)))
 			events = append(events, raw...)
 		}
 	}
-	answer = binary.AppendUvarint(answer, offset)
-	answer = binary.AppendUvarint(answer, uint64(skip))
+
+	answer = binary.AppendUvarint(answer, nextOffset)
+	answer = binary.AppendUvarint(answer, uint64(nextSkip))
 	return append(answer, events...)
 }
 
@@ -172,29 +203,37 @@ const maxQuestions = 256
 // user events. Some of them may be known already. Log must return the events that take received.
 // Fetch returns the clock of the other member. After an error the comparison is not complete.
 func Fetch(log Log, r Range, ask Ask, take func(raw [][]byte)) (clock lamport.Time, err error) {
-	f := fetcher{log: log, ask: ask, take: take, left: maxQuestions}
+	f := fetcher{log: log, ask: ask, take: take, questionsLeft: maxQuestions}
 	err = f.fetch(r)
 	return f.clock, err
 }
 
+// fetcher is the state of one call of Fetch.
 type fetcher struct {
-	log   Log
-	ask   Ask
-	take  func(raw [][]byte)
-	left  int // questions
-	clock lamport.Time
+	log           Log
+	ask           Ask
+	take          func(raw [][]byte)
+	questionsLeft int
+	clock         lamport.Time // the highest that the other member has reported
 }
 
+// fetch gets the events of a range that this agent may lack. For a wide range, the answer only marks
+// the parts that differ, and fetch calls itself for each. If the parts are single times, the answer
+// has events, and fetch asks until it has all of them.
 func (f *fetcher) fetch(r Range) error {
-	for skip := 0; !r.Empty(); {
-		f.left--
-		if f.left < 0 {
+	skip := 0
+	for !r.Empty() {
+		f.questionsLeft--
+		if f.questionsLeft < 0 {
 			return errors.New("too many user events differ for one comparison")
 		}
-		answer, err := f.ask(question{r, skip, f.log.digests(r)}.encode())
+		q := question{Range: r, skip: skip, digests: f.log.digests(r)}
+		answer, err := f.ask(q.encode())
 		if err != nil {
 			return err
 		}
+
+		// Each answer begins with 32 bits that mark parts, and the member's clock.
 		if len(answer) < 4 {
 			return errDamaged
 		}
@@ -205,6 +244,7 @@ func (f *fetcher) fetch(r Range) error {
 		f.clock = max(f.clock, lamport.Time(clock))
 		bits := binary.BigEndian.Uint32(answer)
 		rest := answer[4+n:]
+
 		if r.width() > 1 {
 			for i := range parts {
 				if bits&(1<<i) == 0 {
@@ -216,6 +256,8 @@ func (f *fetcher) fetch(r Range) error {
 			}
 			return nil
 		}
+
+		// Take the events, and continue where the answer has stopped.
 		next, nextSkip, raw, err := decodeEvents(rest, r)
 		if err != nil {
 			return err
@@ -229,19 +271,25 @@ func (f *fetcher) fetch(r Range) error {
 	return nil
 }
 
+// decodeEvents decodes what appendEvents has added to the answer about r. The next question must
+// begin at the time next, and skip that many of its events. raw has the encoded events.
 func decodeEvents(b []byte, r Range) (next lamport.Time, skip int, raw [][]byte, err error) {
-	var place [2]uint64
-	for i := range place {
+	var position [2]uint64
+	for i := range position {
 		v, n := binary.Uvarint(b)
 		if n <= 0 {
 			return 0, 0, nil, errDamaged
 		}
-		place[i] = v
+		position[i] = v
 		b = b[n:]
 	}
-	if place[0] > uint64(r.To-r.From) || place[1] > 1<<16 {
+	offset := position[0]
+	toSkip := position[1]
+	if offset > uint64(r.To-r.From) || toSkip > maxSkip {
 		return 0, 0, nil, errDamaged
 	}
+
+	// Each event is preceded by its length.
 	for len(b) > 0 {
 		size, n := binary.Uvarint(b)
 		if n <= 0 || size == 0 || size > uint64(len(b)-n) {
@@ -250,5 +298,5 @@ func decodeEvents(b []byte, r Range) (next lamport.Time, skip int, raw [][]byte,
 		raw = append(raw, b[n:n+int(size)])
 		b = b[n+int(size):]
 	}
-	return r.From + lamport.Time(place[0]), int(place[1]), raw, nil
+	return r.From + lamport.Time(offset), int(toSkip), raw, nil
 }
