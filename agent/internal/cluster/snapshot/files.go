@@ -39,6 +39,7 @@ func (osFS) Append(path string, size int64) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	info, err := f.Stat()
 	if err == nil && info.Size() > size {
 		err = f.Truncate(size)

@@ -8,13 +8,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/event"
 )
 
-// The times of failures do not show whether they were sudden. So the isolation is saved: a restart
-// must neither end one, nor begin one after a scale-in.
+// The saved times of failures cannot tell a partition from a scale-in. So the isolation itself is
+// saved: a restart must neither end one, nor begin one after a scale-in.
 
 // isolationPrefix begins a comment with Previous.Isolated in Unix seconds, or 0.
 const isolationPrefix = "# gossip:isolated "
 
-// isolation stands for the beginning or end of an isolation.
+// isolation is a queue item for the beginning or end of an isolation. The embedded pointer is nil,
+// and only makes it an event.Event.
 type isolation struct {
 	*event.Member
 	since time.Time
@@ -36,7 +37,7 @@ func (s *state) replayIsolation(line string) bool {
 	if !ok || err != nil {
 		return false
 	}
-	s.isolated = (time.Time{})
+	s.isolated = time.Time{}
 	if seconds > 0 {
 		s.isolated = time.Unix(seconds, 0)
 	}

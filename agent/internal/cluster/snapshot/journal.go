@@ -36,26 +36,28 @@ type journal struct {
 	state state
 	left  bool // only user events are recorded after a leave
 
-	file   File
-	buf    *bufio.Writer
-	size   int64     // of the file, including buffered data
-	least  int64     // size after the last compaction; tags can exceed bytesPerNode
-	broken bool      // a write failed; only a compaction makes the file match the state again
-	warned bool      // the failure of compactions has been logged
-	retry  time.Time // no compaction before
+	file          File
+	buf           *bufio.Writer
+	size          int64     // of the file, including buffered data
+	compactedSize int64     // size after the last compaction; tags can exceed bytesPerNode
+	broken        bool      // a write failed; only a compaction makes the file match the state again
+	warned        bool      // the failure of compactions has been logged
+	retryAt       time.Time // no compaction is tried before this time
 }
 
-// record updates the snapshot with an event.
+// record updates the snapshot with an event, or with one of the Writer's own queue items. clock is
+// the present member clock. After a leave, it records only the times of user events.
 func (j *journal) record(now time.Time, e event.Event, clock lamport.Time) {
-	if u, ok := e.(*event.User); ok && j.left {
-		j.recordAfterLeave(now, u.LTime)
-	}
 	if j.left {
+		if u, ok := e.(*event.User); ok {
+			j.recordAfterLeave(now, u.LTime)
+		}
 		return
 	}
+
 	switch e := e.(type) {
 	case memberTime:
-		j.recordClock(now, e.time+1)
+		j.recordClock(now, e.time+1) // recordClock subtracts one
 	case isolation:
 		j.state.isolated = e.since
 		j.append(now, isolationLine(e.since))
@@ -92,12 +94,14 @@ func (j *journal) recordSkipped(now time.Time, upTo lamport.Time) {
 // recordAfterLeave records a user event that arrives during the leave: its handler still runs. It
 // never compacts the file, which would drop the leave.
 func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
+	// The leave has cleared the event clock, unless rejoin is set.
 	key := afterLeaveKey
 	clock := &j.state.eventClockBeforeLeave
 	if j.rejoin {
 		key = "event-clock"
 		clock = &j.state.eventClock
 	}
+
 	if t <= *clock || j.broken {
 		return
 	}
@@ -107,12 +111,14 @@ func (j *journal) recordAfterLeave(now time.Time, t lamport.Time) {
 	}
 }
 
+// recordMembers applies a member event to the state, and appends the lines for each of its members.
 func (j *journal) recordMembers(now time.Time, e *event.Member) {
 	for _, m := range e.Members {
 		if m.Name == "" || strings.ContainsRune(m.Name, '\n') {
 			// Lines cannot contain such a name. The member is found again by gossip.
 			continue
 		}
+
 		switch e.Kind {
 		case event.TypeMemberJoin:
 			addr := m.AddrPort().String()
@@ -128,6 +134,7 @@ func (j *journal) recordMembers(now time.Time, e *event.Member) {
 				Left: e.Kind == event.TypeMemberLeave,
 			}
 			j.state.markGone(g)
+			// Serf reads the first line. The second is a comment with details for gossip agents.
 			j.append(now, notAliveLine(m.Name)+goneLine(g))
 		case event.TypeMemberReap:
 			// Failed members are kept, because the agent still tries to reach them. Members that
@@ -140,7 +147,8 @@ func (j *journal) recordMembers(now time.Time, e *event.Member) {
 	}
 }
 
-// recordClock records the member clock, minus one, if it has changed.
+// recordClock records the largest time seen, which is the member clock minus one, if it has
+// advanced.
 func (j *journal) recordClock(now time.Time, clock lamport.Time) {
 	if clock > 0 && clock-1 > j.state.clock && !j.left {
 		j.state.clock = clock - 1
@@ -148,32 +156,40 @@ func (j *journal) recordClock(now time.Time, clock lamport.Time) {
 	}
 }
 
-// leave records that the agent left, syncs the file, and ends all recording.
+// leave records that the agent left, and syncs the file. Even after an error, only user events are
+// recorded from then on.
 func (j *journal) leave(now time.Time) error {
 	if j.left {
 		return nil
 	}
-	var err error
-	for range 2 { // the second attempt uses a new file
-		if j.broken {
-			j.retry = time.Time{}
-			j.recover(now)
-		}
-		if j.broken {
-			err = fmt.Errorf("snapshot %s does not contain the leave of this agent, because it could not be written", j.path)
-			break
-		}
-		if err = j.put(leaveLine); err == nil {
-			err = j.sync()
-		}
-		if err == nil {
-			break
-		}
-		j.fail(now, err)
-	}
+
+	err := j.writeLeave(now)
 	j.left = true
 	if !j.rejoin {
 		j.state.forget()
+	}
+	return err
+}
+
+// writeLeave appends and syncs the line for a leave. After a write error, it tries once more with
+// a new file.
+func (j *journal) writeLeave(now time.Time) error {
+	var err error
+	for range 2 {
+		j.recoverNow(now)
+		if j.broken {
+			return fmt.Errorf("snapshot %s does not contain the leave of this agent, because it could not be written",
+				j.path)
+		}
+
+		err = j.put(leaveLine)
+		if err == nil {
+			err = j.sync()
+		}
+		if err == nil {
+			return nil
+		}
+		j.fail(now, err)
 	}
 	return err
 }
@@ -185,18 +201,21 @@ func (j *journal) append(now time.Time, lines string) {
 		j.recover(now) // this writes the whole state
 		return
 	}
+
 	start := time.Now()
 	if err := j.put(lines); err != nil {
 		j.fail(now, err)
 		return
 	}
 	j.observe("appendLine", time.Since(start))
-	limit := max(minCompactSize, int64(len(j.state.alive)+len(j.state.gone))*bytesPerNode*compactFactor, j.least*compactFactor)
-	if j.size <= limit || now.Before(j.retry) {
+
+	estimatedSize := int64(len(j.state.alive)+len(j.state.gone)) * bytesPerNode
+	limit := max(minCompactSize, estimatedSize*compactFactor, j.compactedSize*compactFactor)
+	if j.size <= limit || now.Before(j.retryAt) {
 		return
 	}
 	if err := j.compact(); err != nil {
-		j.retry = now.Add(recoverInterval)
+		j.retryAt = now.Add(recoverInterval)
 		j.log.Error(fmt.Sprintf("Failed to compact snapshot, will reattempt after %v: %v", recoverInterval, err))
 	}
 }
@@ -230,10 +249,7 @@ func (j *journal) sync() error {
 
 // close flushes and closes the file.
 func (j *journal) close(now time.Time) error {
-	if j.broken {
-		j.retry = time.Time{}
-		j.recover(now)
-	}
+	j.recoverNow(now)
 	if j.broken {
 		return fmt.Errorf("snapshot %s is incomplete, because it could not be written", j.path)
 	}
@@ -252,12 +268,20 @@ func (j *journal) fail(now time.Time, err error) {
 	j.recover(now)
 }
 
+// recoverNow tries to replace the file if it is broken, without waiting for recoverInterval.
+func (j *journal) recoverNow(now time.Time) {
+	if j.broken {
+		j.retryAt = time.Time{}
+		j.recover(now)
+	}
+}
+
 // recover writes a new file, at most once in recoverInterval.
 func (j *journal) recover(now time.Time) {
-	if now.Before(j.retry) || j.left {
+	if now.Before(j.retryAt) || j.left {
 		return
 	}
-	j.retry = now.Add(recoverInterval)
+	j.retryAt = now.Add(recoverInterval)
 	if err := j.compact(); err != nil {
 		if !j.warned { // log it once: a disk may be full for days
 			j.warned = true
@@ -278,11 +302,12 @@ func (j *journal) compact() error {
 	if err != nil {
 		return fmt.Errorf("write compacted snapshot: %w", err)
 	}
+
 	if j.file != nil { // Windows cannot replace an open file
 		_ = j.file.Close()
 		j.file = nil
 		j.buf = nil
-		j.broken = true
+		j.broken = true // until the new file is open
 	}
 	if err := j.files.Rename(temp, j.path); err != nil {
 		return fmt.Errorf("replace snapshot by its compacted form: %w", err)
@@ -290,8 +315,9 @@ func (j *journal) compact() error {
 	if err := j.open(size); err != nil {
 		return err
 	}
+
 	j.broken = false
-	j.least = size
+	j.compactedSize = size
 	j.observe("compact", time.Since(start))
 	return nil
 }
@@ -316,7 +342,9 @@ func (j *journal) open(size int64) error {
 	if err != nil {
 		return fmt.Errorf("failed to open snapshot: %w", err)
 	}
-	j.file, j.buf, j.size = f, bufio.NewWriter(f), size
+	j.file = f
+	j.buf = bufio.NewWriter(f)
+	j.size = size
 	return nil
 }
 

@@ -73,15 +73,16 @@ func Read(r io.Reader, rejoin bool, unrecognized func(line string)) (prev Previo
 	return st.previous(), complete, err
 }
 
-// read returns an empty state with an error.
+// read implements Read: it applies each line to a new state. With an error, that state is empty.
 func read(r io.Reader, rejoin bool, unrecognized func(line string)) (st *state, complete int64, err error) {
 	st = newState()
-	odd := func(text string) {
+	report := func(text string) {
 		st.unrecognized++
 		if unrecognized != nil {
 			unrecognized(text)
 		}
 	}
+
 	lines := lineReader{r: bufio.NewReader(r)}
 	for {
 		l, err := lines.next()
@@ -92,14 +93,16 @@ func read(r io.Reader, rejoin bool, unrecognized func(line string)) (st *state, 
 			return newState(), 0, fmt.Errorf("read snapshot: %w", err)
 		}
 		complete += l.size
+
 		if l.damaged > 0 {
-			odd(fmt.Sprintf("%d damaged bytes before %.200q", l.damaged, l.text))
+			report(fmt.Sprintf("%d damaged bytes before %.200q", l.damaged, l.text))
 		}
-		switch {
-		case l.tooLong:
-			odd("line of more than 64 KiB")
-		case !st.replay(l.text, rejoin):
-			odd(printable(l.text))
+		if l.tooLong {
+			report("line of more than 64 KiB")
+			continue
+		}
+		if recognized := st.replay(l.text, rejoin); !recognized {
+			report(printable(l.text))
 		}
 	}
 }
@@ -125,7 +128,8 @@ type line struct {
 	size    int64  // number of bytes in the file
 }
 
-// next returns the next finished line. Then it returns io.EOF.
+// next returns the next line that ends with a newline, or io.EOF if there is none. It reads a long
+// line in parts, and keeps at most maxLine bytes in memory.
 func (lr *lineReader) next() (line, error) {
 	var l line
 	lr.buf = lr.buf[:0]
@@ -134,13 +138,17 @@ func (lr *lineReader) next() (line, error) {
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			return line{}, err
 		}
-		if i := bytes.LastIndexByte(part, 0) + 1; i > 0 {
-			l.damaged = l.size + int64(i)
+		endOfLine := err == nil
+
+		// A power failure can leave zero bytes. The line starts anew after the last of them.
+		if lastZero := bytes.LastIndexByte(part, 0); lastZero >= 0 {
+			l.size += int64(lastZero + 1)
+			l.damaged = l.size
 			l.tooLong = false
 			lr.buf = lr.buf[:0]
-			part = part[i:]
-			l.size += int64(i)
+			part = part[lastZero+1:]
 		}
+
 		l.size += int64(len(part))
 		l.tooLong = l.tooLong || len(lr.buf)+len(part) > maxLine
 		if l.tooLong {
@@ -148,7 +156,8 @@ func (lr *lineReader) next() (line, error) {
 		} else {
 			lr.buf = append(lr.buf, part...)
 		}
-		if err == nil {
+
+		if endOfLine {
 			l.text = string(bytes.TrimSuffix(lr.buf, []byte{'\n'}))
 			return l, nil
 		}
@@ -204,13 +213,14 @@ func (s *state) markGone(g Gone) {
 	if len(s.gone) <= maxGone {
 		return
 	}
-	first := g
+
+	oldest := g
 	for _, other := range s.gone {
-		if cmp.Or(other.Time.Compare(first.Time), cmp.Compare(other.Name, first.Name)) < 0 {
-			first = other
+		if cmp.Or(other.Time.Compare(oldest.Time), cmp.Compare(other.Name, oldest.Name)) < 0 {
+			oldest = other
 		}
 	}
-	s.drop(first.Name)
+	s.drop(oldest.Name)
 }
 
 // drop forgets a member that failed or left.
@@ -224,19 +234,27 @@ func (s *state) markAlive(name, addr string) {
 	delete(s.gone, name)
 }
 
-// replay applies one line. It returns false if the line is not recognized.
+// replay applies one line. It returns false if the line is not recognized. With rejoin, a leave
+// does not clear the state.
 func (s *state) replay(line string, rejoin bool) bool {
-	key, value, found := strings.Cut(line, ": ")
-	switch {
-	case s.replayGone(line), s.replayTags(line), s.replayIsolation(line):
+	// Gossip agents save their additions as comments, which Serf ignores. Each of these methods
+	// applies the line only if it is of its kind.
+	if s.replayGone(line) || s.replayTags(line) || s.replayIsolation(line) {
 		return true
-	case line+"\n" == joinedLine:
+	}
+	if line+"\n" == joinedLine {
 		s.joined = true
 		return true
-	case key == afterLeaveKey:
+	}
+	key, value, found := strings.Cut(line, ": ")
+	if key == afterLeaveKey {
 		return replayClock(&s.eventClockBeforeLeave, value)
+	}
+
+	// The other lines are in Serf's format.
+	switch {
 	case line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "coordinate:"):
-		return true
+		return true // valid, but not used
 	case line == "leave":
 		if rejoin {
 			s.ignoredLeave = true
@@ -248,8 +266,10 @@ func (s *state) replay(line string, rejoin bool) bool {
 	case !found:
 		return false
 	}
+
 	switch key {
 	case "alive":
+		// The value is "NAME ADDRESS", and the name may contain spaces.
 		i := strings.LastIndexByte(value, ' ')
 		if i < 1 || i == len(value)-1 {
 			return false
@@ -276,8 +296,8 @@ const (
 	forgetPrefix = "# gossip:forget "
 )
 
-// replayGone applies a comment that gossip agents write. It returns false for all other lines. Serf
-// ignores comments.
+// replayGone applies a line of goneLine or forgetLine, which are about members that failed or left.
+// It returns false for all other lines.
 func (s *state) replayGone(line string) bool {
 	if name, ok := strings.CutPrefix(line, forgetPrefix); ok {
 		s.drop(name)
@@ -287,11 +307,14 @@ func (s *state) replayGone(line string) bool {
 	if !ok {
 		return false
 	}
+
+	// The rest is "STATUS TIME ADDRESS NAME".
 	status, rest, _ := strings.Cut(rest, " ")
 	when, rest, _ := strings.Cut(rest, " ")
 	addr, name, _ := strings.Cut(rest, " ")
 	seconds, err := strconv.ParseInt(when, 10, 64)
-	if err != nil || addr == "" || name == "" || (status != "failed" && status != "left") {
+	validStatus := status == "failed" || status == "left"
+	if err != nil || !validStatus || addr == "" || name == "" {
 		return false
 	}
 	s.markGone(Gone{Node: Node{Name: name, Addr: addr}, Time: time.Unix(seconds, 0), Left: status == "left"})
@@ -307,7 +330,8 @@ func replayClock(clock *lamport.Time, value string) bool {
 	return true
 }
 
-// forget clears the state, as a leave does.
+// forget clears the state, as a leave does. It sets the members and the event clock aside in
+// beforeLeave and eventClockBeforeLeave.
 func (s *state) forget() {
 	s.beforeLeave = newState()
 	s.swapMembers(s.beforeLeave)
@@ -327,6 +351,7 @@ func (s *state) swapMembers(o *state) {
 	s.isolated, o.isolated = o.isolated, s.isolated
 }
 
+// previous returns a copy of the state in its exported form, with the members sorted by name.
 func (s *state) previous() Previous {
 	p := Previous{
 		Clock:                 s.clock,
@@ -339,6 +364,7 @@ func (s *state) previous() Previous {
 		Unrecognized:          s.unrecognized,
 		IgnoredLeave:          s.ignoredLeave,
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(s.alive)) {
 		p.Alive = append(p.Alive, Node{Name: name, Addr: s.alive[name]})
 	}
@@ -363,7 +389,12 @@ func (p Previous) lines() []string {
 	for _, name := range slices.Sorted(maps.Keys(p.Tags)) {
 		lines = append(lines, tagsLine(name, p.Tags[name]))
 	}
-	lines = append(lines, clockLine("clock", p.Clock), clockLine("event-clock", p.EventClock), clockLine("query-clock", p.QueryClock))
+
+	lines = append(lines,
+		clockLine("clock", p.Clock),
+		clockLine("event-clock", p.EventClock),
+		clockLine("query-clock", p.QueryClock),
+	)
 	if p.EventClockBeforeLeave > 0 {
 		lines = append(lines, clockLine(afterLeaveKey, p.EventClockBeforeLeave))
 	}

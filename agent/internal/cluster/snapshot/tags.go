@@ -35,10 +35,11 @@ func (s *state) setTags(name, tags string) {
 func (s *state) replayTags(line string) bool {
 	rest, ok := strings.CutPrefix(line, tagsPrefix)
 	tags, name, found := strings.Cut(rest, "\t")
-	if ok && found {
-		s.setTags(name, tags)
+	if !ok || !found {
+		return false
 	}
-	return ok && found
+	s.setTags(name, tags)
+	return true
 }
 
 // recordTags records the tags of a member if they have changed.

@@ -58,7 +58,8 @@ type Writer struct {
 	err      error // of the last flush; valid after done is closed
 }
 
-// Open reads the snapshot and starts a Writer. Call Close to end it.
+// Open reads the snapshot, starts a Writer for it, and returns what the previous run has saved. Call
+// Close to end the Writer.
 func Open(cfg Config) (*Writer, Previous, error) {
 	if cfg.Files == nil {
 		cfg.Files = osFS{}
@@ -69,20 +70,24 @@ func Open(cfg Config) (*Writer, Previous, error) {
 	if cfg.Observe == nil {
 		cfg.Observe = func(string, time.Duration) {}
 	}
-	st, complete, err := replayFile(cfg.Files, cfg.Path, cfg.Rejoin, func(line string) {
+
+	st, completeSize, err := replayFile(cfg.Files, cfg.Path, cfg.Rejoin, func(line string) {
 		cfg.Logger.Warn("Unrecognized snapshot line: " + line)
 	})
 	if err != nil {
 		return nil, Previous{}, err
 	}
-	kept := cfg.KeepMembers && st.left
-	if kept {
+
+	// If the last run ended with a leave, KeepMembers brings back the members that it has cleared.
+	restoreMembers := cfg.KeepMembers && st.left
+	if restoreMembers {
 		st.swapMembers(st.beforeLeave)
 	}
 	prev := st.previous()
 	if prev.IgnoredLeave {
 		cfg.Logger.Info("Ignoring previous leave in snapshot")
 	}
+
 	w := &Writer{
 		journal:  journal{path: cfg.Path, files: cfg.Files, rejoin: cfg.Rejoin, log: cfg.Logger, observe: cfg.Observe},
 		clock:    cfg.Clock,
@@ -93,14 +98,17 @@ func Open(cfg Config) (*Writer, Previous, error) {
 		done:     make(chan struct{}),
 	}
 	w.journal.restore(prev)
-	if err := w.journal.open(complete); err != nil {
+	// This cuts off an unfinished last line.
+	if err := w.journal.open(completeSize); err != nil {
 		return nil, Previous{}, err
 	}
-	if kept { // in the file, these members precede the leave
+	if restoreMembers {
+		// In the file, these members precede the leave, which would clear them again. Rewrite it.
 		if err := w.journal.compact(); err != nil {
 			w.journal.fail(time.Now(), err)
 		}
 	}
+
 	go w.run()
 	return w, prev, nil
 }
@@ -116,13 +124,14 @@ func (w *Writer) Record(e event.Event) {
 	}
 }
 
-// skipped stands for all user events up to its time.
+// skipped is a queue item that marks all user events up to its time as seen.
 type skipped struct{ *event.User }
 
 // RecordSkipped records that the agent has joined, and ignores user events up to a time.
 func (w *Writer) RecordSkipped(upTo lamport.Time) { w.Record(skipped{&event.User{LTime: upTo}}) }
 
-// memberTime stands for an intent.
+// memberTime is a queue item with the Lamport time of an intent. The embedded pointer is nil, and
+// only makes it an event.Event.
 type memberTime struct {
 	*event.Member
 	time lamport.Time
@@ -138,6 +147,7 @@ func (w *Writer) Dropped() uint64 { return w.dropped.Load() }
 func (w *Writer) Flush(limit time.Duration) {
 	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
+
 	flushed := make(chan struct{})
 	select {
 	case w.flushing <- flushed:
@@ -146,6 +156,7 @@ func (w *Writer) Flush(limit time.Duration) {
 	case <-timeout.C:
 		return
 	}
+
 	select {
 	case <-flushed:
 	case <-timeout.C:
@@ -163,6 +174,7 @@ func (w *Writer) Leave(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("write leave to snapshot: %w", ctx.Err())
 	}
+
 	select {
 	case err := <-answer:
 		return err
@@ -179,11 +191,15 @@ func (w *Writer) Close() error {
 	return w.err
 }
 
+// run is the goroutine that owns the file. It records events, and serves Flush, Leave and Close
+// after all earlier events. Its ticks record the member clock, and try to replace a broken file.
 func (w *Writer) run() {
 	defer close(w.done)
 	tick := time.NewTicker(tickInterval)
 	defer tick.Stop()
-	for idle := false; ; {
+
+	idle := false // the ticker runs at idleInterval
+	for {
 		select {
 		case e := <-w.events:
 			if idle {
@@ -194,6 +210,7 @@ func (w *Writer) run() {
 			if len(w.events) == 0 { // flush now, so that a crash loses no event
 				w.journal.flush(time.Now())
 			}
+
 		case <-tick.C:
 			now := time.Now()
 			w.journal.recordClock(now, w.clock())
@@ -204,13 +221,16 @@ func (w *Writer) run() {
 			} else {
 				tick.Reset(tickInterval)
 			}
+
 		case flushed := <-w.flushing:
 			w.drain()
 			w.journal.flush(time.Now())
 			close(flushed)
+
 		case answer := <-w.leaving:
 			w.drain()
 			answer <- w.journal.leave(time.Now())
+
 		case <-w.quit:
 			w.drain()
 			w.journal.recordClock(time.Now(), w.clock())

@@ -1,7 +1,6 @@
 package tags
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,13 +38,19 @@ func (s *Set) Restore(dir string, unusable error) error {
 	if dir == "" {
 		return nil
 	}
+
 	path := filepath.Join(dir, fileName)
 	data, err := atomicfile.Read(path)
-	if err := cmp.Or(err, format.CheckJSON(path, data, formatVersion)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := format.CheckJSON(path, data, formatVersion); err != nil {
 		return err
 	}
 	s.file.Path = path
 	s.file.Log = s.cfg.Log
+
+	// A missing file, for which data is nil, has no changes. A damaged one is set aside.
 	var last saved
 	if err := json.Unmarshal(data, &last); err != nil && data != nil {
 		s.file.SetAside(err, "set its tags again with 'gossip tags'")
@@ -54,8 +59,10 @@ func (s *Set) Restore(dir string, unusable error) error {
 	if len(last.Changes) == 0 {
 		return nil
 	}
+
+	// If the setting of a tag has changed since the change at run time, the setting wins.
 	for key, c := range last.Changes {
-		if !same(c.Setting, lookup(s.configured, key)) {
+		if !sameValue(c.Setting, lookup(s.configured, key)) {
 			s.cfg.Log.Info("a changed setting replaces a tag that was changed at run time", "tag", key)
 			delete(last.Changes, key)
 		}
@@ -64,9 +71,12 @@ func (s *Set) Restore(dir string, unusable error) error {
 		return fmt.Errorf("the configured tags and those in %s do not fit together: %w; "+
 			"shorten the configured tags, or delete that file", path, err)
 	}
+
 	s.cfg.Log.Info("restored the tags that were changed at run time", "tags", len(s.changes), "file", path)
+
+	// Write the file again only if changes were dropped above. A failed save is logged and repeated.
 	s.file.Assume(data)
-	_ = s.saveChanges() // only drops replaced changes; a failure is logged and repeated
+	_ = s.saveChanges()
 	return nil
 }
 
@@ -76,7 +86,7 @@ func (s *Set) Close() { s.file.Close() }
 // saveChanges writes the changes that differ from their settings. The caller holds mu.
 func (s *Set) saveChanges() error {
 	changes := maps.Clone(s.changes)
-	maps.DeleteFunc(changes, func(_ string, c change) bool { return same(c.Value, c.Setting) })
+	maps.DeleteFunc(changes, func(_ string, c change) bool { return sameValue(c.Value, c.Setting) })
 	if len(changes) == 0 {
 		return s.file.Save(nil)
 	}
@@ -87,7 +97,8 @@ func (s *Set) saveChanges() error {
 	return s.file.Save(data)
 }
 
-// readTagsFile reads Serf's file. All its tags count as changes.
+// readTagsFile reads Serf's tags file, if there is one. All its tags count as changes made at run
+// time. Of a truncated file, it uses the complete tags, with a warning.
 func (s *Set) readTagsFile() error {
 	path := s.cfg.File
 	if path == "" {
@@ -100,17 +111,23 @@ func (s *Set) readTagsFile() error {
 	if err != nil {
 		return fmt.Errorf("failed to read tags file: %w", err)
 	}
+
 	var tags map[string]string
 	if err := jsontext.Unmarshal(data, &tags); err != nil {
 		texts, cutOff := atomicfile.Salvage(data, '{')
 		if !cutOff {
 			return fmt.Errorf("failed to decode tags file %s: want a JSON object of strings: %w", path, err)
 		}
-		s.cfg.Log.Warn("the tags file is damaged and tags may be missing; set them again with 'gossip tags'", "file", path)
-		for tags = map[string]string{}; len(texts) >= 2; texts = texts[2:] {
-			tags[texts[0]] = texts[1]
+		s.cfg.Log.Warn("the tags file is damaged and tags may be missing; set them again with 'gossip tags'",
+			"file", path)
+
+		// Keys and values alternate. The last key may have lost its value.
+		tags = map[string]string{}
+		for i := 0; i+1 < len(texts); i += 2 {
+			tags[texts[i]] = texts[i+1]
 		}
 	}
+
 	for key, value := range tags {
 		s.changes[key] = change{Value: &value}
 	}

@@ -35,7 +35,7 @@ type Set struct {
 	configured map[string]string
 	changes    map[string]change
 
-	now atomic.Pointer[map[string]string] // for readers, which must not wait for an announcement
+	current atomic.Pointer[map[string]string] // for readers, which must not wait for an announcement
 }
 
 // change is a tag that was set or deleted at run time. nil means that there is no such tag.
@@ -51,7 +51,13 @@ func lookup(tags map[string]string, key string) *string {
 	return nil
 }
 
-func same(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
+// sameValue reports whether two values of a tag are equal, or both absent.
+func sameValue(a, b *string) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
 
 // New reads the tags file, if there is one.
 func New(cfg Config) (*Set, error) {
@@ -59,13 +65,15 @@ func New(cfg Config) (*Set, error) {
 	if err := s.readTagsFile(); err != nil {
 		return nil, err
 	}
-	s.now.Store(new(combine(s.configured, s.changes)))
+	current := combine(s.configured, s.changes)
+	s.current.Store(&current)
 	return s, nil
 }
 
 // Current returns the tags. They must not be modified.
-func (s *Set) Current() map[string]string { return *s.now.Load() }
+func (s *Set) Current() map[string]string { return *s.current.Load() }
 
+// combine returns the configured tags with the changes applied.
 func combine(configured map[string]string, changes map[string]change) map[string]string {
 	tags := map[string]string{}
 	maps.Copy(tags, configured)
@@ -84,18 +92,22 @@ func combine(configured map[string]string, changes map[string]change) map[string
 func (s *Set) Update(set map[string]string, del []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	changes := maps.Clone(s.changes)
 	for _, key := range del {
-		changes[key] = change{nil, lookup(s.configured, key)}
+		changes[key] = change{Value: nil, Setting: lookup(s.configured, key)}
 	}
 	for key, value := range set {
-		changes[key] = change{&value, lookup(s.configured, key)}
+		changes[key] = change{Value: &value, Setting: lookup(s.configured, key)}
 	}
+
 	meta, err := s.adopt(s.configured, changes)
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.saveChanges(), s.cfg.Announce(s.Current(), meta))
+	saveErr := s.saveChanges()
+	announceErr := s.cfg.Announce(s.Current(), meta)
+	return errors.Join(saveErr, announceErr)
 }
 
 // Check validates tags of the settings together with the changes, and changes nothing.
@@ -140,6 +152,6 @@ func (s *Set) adopt(configured map[string]string, changes map[string]change) ([]
 	}
 	s.configured = configured
 	s.changes = changes
-	s.now.Store(&tags)
+	s.current.Store(&tags)
 	return meta, nil
 }
