@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -41,13 +40,15 @@ func (s *State) keepOpen(q *openQuery) {
 
 // dropOverdue deletes received queries past their deadline.
 func (s *State) dropOverdue() {
-	s.openOrder = slices.DeleteFunc(s.openOrder, func(key queryKey) bool {
-		over := s.now.After(s.open[key].until)
-		if over {
+	kept := s.openOrder[:0]
+	for _, key := range s.openOrder {
+		if s.now.After(s.open[key].until) {
 			delete(s.open, key)
+		} else {
+			kept = append(kept, key)
 		}
-		return over
-	})
+	}
+	s.openOrder = kept
 }
 
 // respond answers a received query (reference 2.7). If the query is unknown, its deadline is over.
@@ -56,6 +57,7 @@ func (s *State) respond(key queryKey, payload []byte) error {
 	if err != nil {
 		return err
 	}
+
 	q, known := s.open[key]
 	switch {
 	case known && q.answered:
@@ -90,25 +92,29 @@ func (s *State) ResponseRoom(ltime lamport.Time, id uint32) int {
 // reply sends an acknowledgement or an answer to the agent that asked, and through relays if
 // requested.
 func (s *State) reply(q *openQuery, m *wire.QueryResponse) {
+	// The answer to a query of this agent needs no network.
 	if q.own {
 		if s.isRunning(q.key) {
 			s.queryResponse(m)
 		}
 		return
 	}
+
 	if !q.to.IsValid() {
 		s.logf(hclog.Warn, "query from %s gave no valid address to answer to", q.node)
 		return
 	}
 	raw := wire.Encode(m)
 	s.emit(Send{To: q.to, Node: q.node, Msg: raw})
+
 	// As in Serf, a cluster with too few members uses no relays.
 	if q.relays == 0 || s.members.counts.Total() < q.relays+1 {
 		return
 	}
 	relay := wire.Encode(&wire.Relay{DestAddr: q.to, DestName: q.node, Inner: raw})
 	if len(relay) > s.cfg.QueryResponseSizeLimit {
-		s.logf(hclog.Warn, "relayed response exceeds limit of %d bytes; sent directly only", s.cfg.QueryResponseSizeLimit)
+		s.logf(hclog.Warn, "relayed response exceeds limit of %d bytes; sent directly only",
+			s.cfg.QueryResponseSizeLimit)
 		return
 	}
 	for _, peer := range s.chooseRelays(q.relays, q.node) {
@@ -119,15 +125,18 @@ func (s *State) reply(q *openQuery, m *wire.QueryResponse) {
 // chooseRelays returns up to n random members that can relay to the given one.
 func (s *State) chooseRelays(n int, to string) []*view.Member {
 	picked := make([]*view.Member, 0, n)
-	seen := 0
+	candidates := 0
 	for _, m := range s.members.sorted {
-		if m.Status != view.StatusAlive || m.ProtocolMax < relayMemberlist || m.Name == s.name || m.Name == to {
+		canRelay := m.Status == view.StatusAlive && m.ProtocolMax >= relayMemberlist
+		if !canRelay || m.Name == s.name || m.Name == to {
 			continue
 		}
-		seen++
+
+		// Reservoir sampling gives each candidate the same chance.
+		candidates++
 		if len(picked) < n {
 			picked = append(picked, m)
-		} else if i := s.rand.IntN(seen); i < n {
+		} else if i := s.rand.IntN(candidates); i < n {
 			picked[i] = m
 		}
 	}

@@ -41,7 +41,7 @@ func (s *State) Clocks() Clocks {
 
 // restore advances the clocks past those of the previous run (reference 2.1, 2.14).
 func (s *State) restore(in Restore) {
-	s.first.last = in
+	s.firstJoin.previousRun = in
 	maps.Copy(s.absent, in.Members)
 	s.clocks.member.Witness(in.Member)
 	s.clocks.event.Witness(in.Event)
@@ -54,16 +54,18 @@ func (s *State) restore(in Restore) {
 	}
 }
 
-// witness advances the clock past t and reports whether t is plausible.
+// witness advances the clock past t and reports whether t is plausible. If it is not, the clock
+// advances only by maxJump, and the caller must drop the message.
 func (s *State) witness(c *lamport.Clock, t lamport.Time) bool {
 	limit := c.Time() + maxJump
-	if limit < c.Time() {
+	if limit < c.Time() { // the sum has overflowed
 		limit = ^lamport.Time(0)
 	}
 	if t > limit {
 		c.Witness(limit)
 		s.count("serf.clock.implausible", "")
-		s.logf(hclog.Warn, "dropped a message whose Lamport time %d is implausibly far ahead of this agent's %d", t, c.Time())
+		s.logf(hclog.Warn, "dropped a message whose Lamport time %d is implausibly far ahead of this agent's %d",
+			t, c.Time())
 		return false
 	}
 	c.Witness(t)
@@ -82,7 +84,9 @@ func (s *State) witnessClocks(c Clocks) {
 func (s *State) witnessRemote(c *lamport.Clock, next lamport.Time) {
 	switch {
 	case next == 0:
+		// The peer has sent no time.
 	case !s.clocks.synced && next <= maxTrusted:
+		// In its first push/pull, an agent accepts a jump of any size up to maxTrusted.
 		c.Witness(next - 1)
 	default:
 		s.witness(c, next-1)

@@ -43,6 +43,8 @@ func (s *State) queryResponse(m *wire.QueryResponse) {
 	if !s.now.Before(q.deadline) {
 		return
 	}
+
+	// Acknowledgements and answers are de-duplicated and counted separately.
 	seen := q.responses
 	counter := "serf.query_responses"
 	duplicates := "serf.query_duplicate_responses"
@@ -61,8 +63,10 @@ func (s *State) queryResponse(m *wire.QueryResponse) {
 	}
 	seen[m.From] = true
 	s.count(counter, "")
+
 	switch {
 	case q.vote != nil:
+		// The answers to a vote on a name conflict stay inside the state machine.
 		if !m.IsAck() {
 			s.countVote(q.vote, m.Payload)
 		}
@@ -81,6 +85,7 @@ func (s *State) endQueries() {
 			over = append(over, q)
 		}
 	}
+
 	slices.SortFunc(over, func(a, b *ownQuery) int { return cmp.Compare(a.key.time, b.key.time) })
 	for _, q := range over {
 		s.endQuery(q)
@@ -96,6 +101,7 @@ func (s *State) endQuery(q *ownQuery) {
 	s.emit(QueryDone{LTime: q.key.time, ID: q.key.id})
 }
 
+// cancelQuery ends a query of this agent early. The query of a vote cannot be cancelled.
 func (s *State) cancelQuery(t lamport.Time, id uint32) {
 	if q, ok := s.running[t]; ok && q.key.id == id && q.vote == nil {
 		s.endQuery(q)

@@ -110,7 +110,8 @@ func (c *Config) Validate() error {
 	if c.EventSizeLimit > EventSizeMax {
 		return fmt.Errorf("user event size limit exceeds limit of %d bytes", EventSizeMax)
 	}
-	for _, n := range []struct {
+
+	mustBePositive := []struct {
 		what  string
 		value int64
 	}{
@@ -123,7 +124,8 @@ func (c *Config) Validate() error {
 		{"gossip interval", int64(c.GossipInterval)},
 		{"reap interval", int64(c.ReapInterval)},
 		{"reconnect interval", int64(c.ReconnectInterval)},
-	} {
+	}
+	for _, n := range mustBePositive {
 		if n.value <= 0 {
 			return fmt.Errorf("%s must be positive, not %d", n.what, n.value)
 		}

@@ -29,23 +29,29 @@ type Difference struct {
 // MembersHash returns a hash of the live members, in constant time.
 func (s *State) MembersHash() uint64 { return s.members.hash }
 
-// rehash updates the hash of the table after a member has changed.
+// rehash updates the hash of the table after a member has changed. Only live members count.
 func (t *table) rehash(m *member) {
 	t.hash -= m.hash
 	m.hash = 0
 	if p := m.pub; p.Status == view.StatusAlive || p.Status == view.StatusLeaving {
 		addr := p.Addr.As16()
-		b := append(make([]byte, 0, 256), addr[:]...)
-		b = append(binary.BigEndian.AppendUint16(b, p.Port), byte(p.Status), byte(len(p.Name)))
+		b := make([]byte, 0, 256)
+		b = append(b, addr[:]...)
+		b = binary.BigEndian.AppendUint16(b, p.Port)
+		b = append(b, byte(p.Status), byte(len(p.Name)))
 		if p.RunsGossip() {
 			b = append(b, view.GossipVersion)
 		}
-		sum := sha256.Sum256(append(append(b, p.Name...), m.meta...))
+		b = append(b, p.Name...)
+		b = append(b, m.meta...)
+
+		sum := sha256.Sum256(b)
 		m.hash = binary.BigEndian.Uint64(sum[:])
 	}
 	t.hash += m.hash
 }
 
+// nameHash is never 0, which marks an unused place in wire.DigestRequest.Failed.
 func nameHash(name string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(name))) }
 
 // sharedEventsFrom returns the oldest time of which this agent should have all user events, and
@@ -69,15 +75,17 @@ func (s *State) DigestRequest() wire.DigestRequest {
 	seen := 0
 	for _, m := range s.members.gone {
 		if seen == s.members.counts.Failed {
-			break
+			break // the remaining members have left
 		}
 		if m.Status != view.StatusFailed {
 			continue
 		}
+
+		// Reservoir sampling: once the list is full, a member may replace a random earlier one.
 		at := seen
 		seen++
 		if at >= len(r.Failed) {
-			at = s.rand.IntN(seen) // reservoir sampling
+			at = s.rand.IntN(seen)
 		}
 		if at < len(r.Failed) {
 			r.Failed[at] = nameHash(m.Name)

@@ -103,7 +103,7 @@ type (
 		LTime    lamport.Time
 		ID       uint32
 		Deadline time.Time
-		Members  int // that can answer, at most
+		Members  int // maximum number of members that can answer
 	}
 	// QueryAck means that a member received the query. There is at most one for each member.
 	QueryAck struct {

@@ -16,9 +16,16 @@ const maxExpr = 1024
 // matches reports whether the local member passes all filters of the query (reference 1.6). Nothing
 // passes an invalid filter.
 func (s *State) matches(m *wire.Query) bool {
-	return !slices.ContainsFunc(m.Filters, func(b []byte) bool { return !s.passes(b) })
+	for _, filter := range m.Filters {
+		if !s.passes(filter) {
+			return false
+		}
+	}
+	return true
 }
 
+// passes reports whether the local member passes one encoded filter, which is either a list of node
+// names or a regular expression for a tag. It logs an invalid filter.
 func (s *State) passes(filter []byte) bool {
 	f, err := wire.DecodeFilter(filter)
 	if err != nil {
@@ -28,6 +35,7 @@ func (s *State) passes(filter []byte) bool {
 	if f, ok := f.(*wire.NodeFilter); ok {
 		return slices.Contains(f.Names, s.name)
 	}
+
 	tag := f.(*wire.TagFilter)
 	if len(tag.Expr) > maxExpr {
 		s.logf(hclog.Warn, "query has a filter expression of more than %d bytes", maxExpr)

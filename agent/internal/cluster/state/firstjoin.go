@@ -12,93 +12,148 @@ import (
 // maxEarly limits the user events that wait for the first exchange. Further ones are fetched later.
 const maxEarly = 1024
 
-// firstJoin is what the decision needs.
+// firstJoin has the facts by which the first exchange decides which user events are old. It is
+// cleared after that exchange.
 type firstJoin struct {
-	stores []string // see Withhold
-	last   Restore
-	replay bool      // old events were requested
-	early  []Receive // user events that arrived before the first exchange
+	stores      []string  // IDs of the saved entries, from Withhold
+	previousRun Restore   // what the previous run has saved
+	replay      bool      // old events were requested
+	early       []Receive // user events that arrived before the first exchange
 }
 
-// holdEarly reports whether a user event must wait for the first exchange.
+// holdEarly sets a user event aside if it must wait for the first exchange, and reports whether it
+// must.
 func (s *State) holdEarly(m *wire.UserEvent, raw []byte) bool {
 	if !s.cfg.SkipOldEvents || s.clocks.synced {
 		return false
 	}
-	if len(s.first.early) < maxEarly {
-		s.first.early = append(s.first.early, Receive{Msg: m, Raw: raw})
+	if len(s.firstJoin.early) < maxEarly {
+		s.firstJoin.early = append(s.firstJoin.early, Receive{Msg: m, Raw: raw})
 	}
 	return true
 }
 
-// skipOldEvents ignores the user events before an exchange, if requested or if it is a first join.
+// skipOldEvents decides which user events from before an exchange of state are ignored, by raising
+// s.events.min. pp is the state of the peer. All its events are skipped if requested is set.
+//
+// With Config.SkipOldEvents, the first exchange of a run also skips them, so that a new host does
+// not run old deployments. The exceptions are a replay, and an agent that returns to the cluster of
+// its previous run, which must get the events that it has missed.
 func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
-	first := s.cfg.SkipOldEvents && !s.clocks.synced
-	if first && !s.first.replay {
-		// With new seeds, the first peer may have moved here together with this host.
-		moved := s.withheld && len(pp.Stores) > 0 && !slices.ContainsFunc(pp.Stores, func(id string) bool { return slices.Contains(s.first.stores, id) })
-		requested = requested || moved || !s.resumes(pp)
-		if requested && pp.EventLTime <= 1 || moved {
-			s.blankSince = s.now
+	skip := requested
+	firstExchange := s.cfg.SkipOldEvents && !s.clocks.synced
+	if firstExchange && !s.firstJoin.replay {
+		moved := s.movedToOtherStore(pp)
+		skip = requested || moved || !s.resumesPreviousRun(pp)
+
+		// The peer's clock cannot show which events are old if it has none, or if it may have moved
+		// here together with this host. Then the time at which an event was sent decides.
+		peerHasNoEvents := pp.EventLTime <= 1
+		if moved || (skip && peerHasNoEvents) {
+			s.skipSentBefore = s.now
 		}
-		// The peer may lack events that this agent handled before it left.
-		if t := s.first.last.EventBeforeLeave; t > 0 && s.listedIn(pp) && s.witness(&s.clocks.event, t) {
-			s.events.min = max(s.events.min, successor(t))
+
+		// The peer may lack events that this agent handled before it left. Skip those as well.
+		lastHandled := s.firstJoin.previousRun.EventBeforeLeave
+		if lastHandled > 0 && s.listedIn(pp) {
+			if plausible := s.witness(&s.clocks.event, lastHandled); plausible {
+				s.events.min = max(s.events.min, successor(lastHandled))
+			}
 		}
 	}
-	if requested {
-		s.events.min = max(s.events.min, min(pp.EventLTime, s.clocks.event.Time()))
+
+	if skip {
+		// The local clock is behind that of the peer only if the latter was implausible.
+		firstNew := min(pp.EventLTime, s.clocks.event.Time())
+		s.events.min = max(s.events.min, firstNew)
 	}
-	if s.cfg.SkipOldEvents && (first || requested) {
+
+	// Report the decision, so that later runs ignore the same events.
+	if s.cfg.SkipOldEvents && (firstExchange || skip) {
 		s.emit(EventsSkipped{UpTo: max(s.events.min, 1) - 1})
 	}
 }
 
-// predates skips a missed event that was sent before the first exchange. Lamport times cannot show
-// that if the peer had no events, as when new hosts meet each other before their seeds. The clocks of
-// the hosts decide only until this agent has accepted an event, and never about one that arrives in time.
-func (s *State) predates(m *wire.UserEvent) bool {
-	if m.Sent == 0 || s.blankSince.IsZero() || m.Sent >= uint64(max(s.blankSince.UnixMilli(), 0)) {
+// movedToOtherStore reports whether this host has moved to another cluster: it has new seeds, so it
+// withholds its saved members, and the peer names only stores that this host does not have.
+func (s *State) movedToOtherStore(pp *wire.PushPull) bool {
+	if !s.withheld || len(pp.Stores) == 0 {
 		return false
 	}
-	if m.LTime >= s.events.min && s.witness(&s.clocks.event, m.LTime) {
+	isOwnStore := func(id string) bool { return slices.Contains(s.firstJoin.stores, id) }
+	return !slices.ContainsFunc(pp.Stores, isOwnStore)
+}
+
+// skipIfSentBeforeJoin skips a missed event that was sent before the first exchange, and all events up to its
+// Lamport time. It reports whether the event is skipped.
+//
+// Lamport times cannot show the age of an event if the first peer had no events, as when new hosts
+// meet each other before their seeds. So the clocks of the hosts decide, but only until this agent
+// has accepted an event, and never about one that arrives in time.
+func (s *State) skipIfSentBeforeJoin(m *wire.UserEvent) bool {
+	if m.Sent == 0 || s.skipSentBefore.IsZero() {
+		return false
+	}
+	cutoff := uint64(max(s.skipSentBefore.UnixMilli(), 0))
+	if m.Sent >= cutoff {
+		return false
+	}
+
+	if m.LTime < s.events.min {
+		return true // it is ignored already
+	}
+	if plausible := s.witness(&s.clocks.event, m.LTime); plausible {
 		s.events.min = successor(m.LTime)
 		s.emit(EventsSkipped{UpTo: m.LTime})
 	}
 	return true
 }
 
-// resumes reports whether the previous run has recorded which events of the peer's cluster it saw.
-// The peer's live members are in the list already.
-func (s *State) resumes(pp *wire.PushPull) bool {
-	last := s.first.last
+// resumesPreviousRun reports whether this agent returns to the cluster of its previous run, and that run has
+// recorded which events it saw. pp is the state of the peer, whose live members are in the member
+// list already.
+func (s *State) resumesPreviousRun(pp *wire.PushPull) bool {
+	last := s.firstJoin.previousRun
 	if !last.Joined && last.Event == 0 {
+		return false // the previous run has recorded no event clock
+	}
+
+	// If the peer knows a newer intent of this agent than the snapshot, a later run did not write
+	// the snapshot, as after a rollback. Its event clock is then out of date.
+	peerHasNewerIntent := pp.StatusLTimes[s.name] > last.Member
+	if last.Private && !last.Left && peerHasNewerIntent {
 		return false
 	}
-	// A newer intent comes from a run that did not write the snapshot, as after a rollback.
-	if last.Private && !last.Left && pp.StatusLTimes[s.name] > last.Member {
-		return false
-	}
-	remembered := 0
-	common := 0
+
+	// Count the saved members that the peer knows, and those that are alive at their old address.
+	knownToPeer := 0
+	stillAlive := 0
 	for name, addr := range last.Members {
 		if _, listed := pp.StatusLTimes[name]; listed || slices.Contains(pp.Absent, name) {
-			common++
+			knownToPeer++
 		}
 		if m, ok := s.members.byName[name]; ok && m.pub.Status == view.StatusAlive && m.pub.AddrPort() == addr {
-			remembered++
+			stillAlive++
 		}
 	}
-	// A few remembered members may have moved to this cluster before this host, and miss it there.
-	// And the peer may list this host from an earlier run, although its last one was in another cluster.
-	_, listed := pp.StatusLTimes[s.name]
-	return listed && 2*common >= len(last.Members) || 2*remembered > s.members.counts.Alive-1
+
+	// The peer may list this host from an earlier run, although its last run was in another
+	// cluster. So the peer must also know at least half of the saved members.
+	_, listsThisAgent := pp.StatusLTimes[s.name]
+	if listsThisAgent && 2*knownToPeer >= len(last.Members) {
+		return true
+	}
+
+	// Otherwise most of the other live members must be saved ones. A few are not enough, because
+	// they may have moved to this cluster before this host.
+	othersAlive := s.members.counts.Alive - 1
+	return 2*stillAlive > othersAlive
 }
 
-// releaseEarly handles the events that have waited.
+// releaseEarly handles the events that have waited for the first exchange, and clears s.firstJoin.
 func (s *State) releaseEarly() {
-	early := s.first.early
-	s.first = firstJoin{}
+	early := s.firstJoin.early
+	s.firstJoin = firstJoin{}
 	for _, in := range early {
 		s.receive(in.Msg, in.Raw)
 	}

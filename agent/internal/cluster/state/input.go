@@ -118,7 +118,7 @@ type (
 		Member, Event, Query lamport.Time
 		Joined               bool                      // Event is valid even if it is 0
 		Left                 bool                      // the previous run ended with a leave
-		Private              bool                      // Serf and release 28bc16d do not write this snapshot
+		Private              bool                      // Serf and version 0.1.0 do not write this snapshot
 		EventBeforeLeave     lamport.Time              // Event, if the leave has cleared it
 		Members              map[string]netip.AddrPort // the others that were alive or failed
 	}

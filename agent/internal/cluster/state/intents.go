@@ -20,22 +20,24 @@ const maxIntents = 16384
 // intent is the newest join or leave intent for a member that memberlist has not reported yet
 // (reference 2.4). Intents often arrive before memberlist's own messages.
 type intent struct {
-	leave bool
+	leave bool // false for a join
 	time  lamport.Time
-	heard time.Time
+	heard time.Time // when it arrived
 }
 
-// remember stores an intent and reports whether it is newer than the known one.
-func (s *State) remember(name string, leave bool, t lamport.Time) bool {
+// rememberIntent stores an intent about an unknown member, and reports whether it did. It drops an intent
+// that is not newer than the stored one, or for which there is no room.
+func (s *State) rememberIntent(name string, in intent) bool {
 	old, known := s.intents[name]
-	if known && t <= old.time {
+	if known && in.time <= old.time {
 		return false
 	}
 	if !known && len(s.intents) >= maxIntents {
 		s.count("serf.intents.dropped", "")
 		return false
 	}
-	s.intents[name] = intent{leave, t, s.now}
+	in.heard = s.now
+	s.intents[name] = in
 	return true
 }
 
@@ -49,7 +51,8 @@ func (s *State) applyIntent(m *member) {
 	m.statusTime = in.time
 	if in.leave {
 		s.startLeaving(m)
-		if s.cfg.Quarantine > 0 { // the leave may be from an earlier run, and the member must hear of it to refute it
+		// The leave may be from an earlier run, and the member must hear of it to refute it.
+		if s.cfg.Quarantine > 0 {
 			s.askForRefutation(m.pub.AddrPort(), m.pub.Name)
 		}
 	}
@@ -60,57 +63,72 @@ func (s *State) startLeaving(m *member) {
 	s.members.setStatus(m, view.StatusLeaving)
 }
 
-// joinIntent handles a join intent and reports whether to pass it on (reference 2.4).
+// joinIntent handles the announcement that a member has joined at the Lamport time t. It reports
+// whether the intent is new, and so must be passed on (reference 2.4).
 func (s *State) joinIntent(name string, t lamport.Time) bool {
-	if !s.witness(&s.clocks.member, t) {
+	if plausible := s.witness(&s.clocks.member, t); !plausible {
 		return false
 	}
+
 	m, known := s.members.byName[name]
 	if !known {
-		if g, dead := s.tombstones[name]; dead && t <= g.statusTime {
-			return false
+		if tomb, ok := s.tombstones[name]; ok && t <= tomb.statusTime {
+			return false // the member has left after this join, and was removed
 		}
-		news := s.remember(name, false, t)
+
+		// Keep the intent until memberlist reports the member. If it has done so already, and the
+		// member waits in quarantine, this join proves that it is back.
+		isNew := s.rememberIntent(name, intent{time: t})
 		if !s.needsProof(name) {
 			s.endQuarantine(name)
 		}
-		return news
+		return isNew
 	}
+
 	if t <= m.statusTime {
 		return false
 	}
 	m.statusTime = t
 	switch m.pub.Status {
 	case view.StatusLeaving:
+		// The member refutes its leave.
 		s.members.setStatus(m, view.StatusAlive)
 		delete(s.prunes, name)
 	case view.StatusLeft:
+		// The member is back. It becomes alive once memberlist has reported it, too.
 		m.rejoined = true
 		s.endQuarantine(name)
 	}
 	return true
 }
 
-// leaveIntent handles a leave intent and reports whether to pass it on (reference 2.4).
+// leaveIntent handles the announcement that a member leaves at the Lamport time t. It comes from the
+// member or from a force-leave. With prune, the member is also removed from the list. leaveIntent
+// reports whether to pass the intent on (reference 2.4).
 func (s *State) leaveIntent(name string, t lamport.Time, prune bool) bool {
-	if !s.witness(&s.clocks.member, t) {
+	if plausible := s.witness(&s.clocks.member, t); !plausible {
 		return false
 	}
+
 	m, known := s.members.byName[name]
 	if !known {
-		news := s.remember(name, true, t)
-		if news && prune {
+		isNew := s.rememberIntent(name, intent{leave: true, time: t})
+		if isNew && prune {
 			s.depart(name)
 		}
-		return news
+		return isNew
 	}
-	if name == s.name && s.phase == PhaseAlive && t >= m.statusTime && t > 0 {
-		// Serf does not refute a leave intent with the same time as this agent's join. Members that
-		// received the leave first dropped the join, so it needs an answer too.
+
+	// If this agent is said to leave but does not, it refutes that with a newer join. Unlike Serf,
+	// it also refutes a leave with the same time as its join, because members that received the
+	// leave first have dropped the join.
+	falseClaim := name == s.name && s.phase == PhaseAlive
+	if falseClaim && t >= m.statusTime && t > 0 {
 		s.logf(hclog.Debug, "Refuting an older leave intent")
-		s.announce()
+		s.announceJoin()
 		return false
 	}
+
 	if t <= m.statusTime {
 		return false
 	}
@@ -121,13 +139,15 @@ func (s *State) leaveIntent(name string, t lamport.Time, prune bool) bool {
 	case view.StatusAlive:
 		s.startLeaving(m)
 	case view.StatusLeft:
-		m.rejoined = false
+		m.rejoined = false // this leave cancels a join that was announced before it
 	case view.StatusFailed:
+		// memberlist has reported the member as gone already, so the leave is complete at once.
 		m.rejoined = false
 		s.members.setStatus(m, view.StatusLeft)
 		s.logf(hclog.Info, "EventMemberLeave (forced): %s %s", name, m.pub.Addr.Unmap())
 		s.emitMember(event.TypeMemberLeave, m)
 	}
+
 	if prune && name != s.name {
 		s.prune(m)
 	}
@@ -142,8 +162,8 @@ func (s *State) depart(name string) {
 	}
 }
 
-// announce sends a join intent for this agent that is newer than all known ones.
-func (s *State) announce() {
+// announceJoin sends a join intent for this agent that is newer than all known ones.
+func (s *State) announceJoin() {
 	t := s.clocks.member.Time()
 	s.joinIntent(s.name, t)
 	msg := &wire.Join{LTime: t, Node: s.name}
@@ -154,7 +174,7 @@ func (s *State) joined() error {
 	if s.phase != PhaseAlive {
 		return ErrNotAlive
 	}
-	s.announce()
+	s.announceJoin()
 	return nil
 }
 
@@ -167,18 +187,22 @@ func (s *State) leaveBegin() error {
 	case PhaseShutdown:
 		return ErrShutdown
 	}
+
 	s.phase = PhaseLeaving
-	s.declareLeave(s.name, false)
+	s.declareLeave(s.name, false /* prune */)
 	return nil
 }
 
-// declareLeave creates a leave intent, and sends it if there are other members.
+// declareLeave applies a new leave intent for a member, and sends it if other members are alive.
+// With prune, the member is also removed from the lists.
 func (s *State) declareLeave(name string, prune bool) {
 	msg := &wire.Leave{LTime: s.clocks.member.Time(), Node: name, Prune: prune}
 	s.clocks.member.Increment()
-	announce := s.othersAlive()
+
+	// Check this first, because the intent may be about the only other live member.
+	othersAlive := s.othersAlive()
 	s.leaveIntent(name, msg.LTime, prune)
-	if announce {
+	if othersAlive {
 		s.emit(Broadcast{Queue: QueueIntent, Msg: wire.Encode(msg), Intent: msg, Notify: true})
 	}
 }

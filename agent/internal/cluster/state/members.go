@@ -70,12 +70,13 @@ func (t *table) find(name string) (int, bool) { return search(t.sorted, name) }
 // setGone updates gone with the record of a member; nil means that it is removed.
 func (t *table) setGone(name string, pub *view.Member) {
 	gone := pub != nil && (pub.Status == view.StatusFailed || pub.Status == view.StatusLeft)
-	switch i, was := search(t.gone, name); {
-	case gone && was:
+	i, listed := search(t.gone, name)
+	switch {
+	case gone && listed:
 		t.gone[i] = pub
 	case gone:
 		t.gone = slices.Insert(t.gone, i, pub)
-	case was:
+	case listed:
 		t.gone = slices.Delete(t.gone, i, i+1)
 	}
 }
@@ -86,17 +87,19 @@ func search(sorted []*view.Member, name string) (int, bool) {
 	})
 }
 
-func (t *table) own() {
+// beginChange marks the table as changed, and copies the sorted slice if readers hold it.
+func (t *table) beginChange() {
 	t.changed = true
 	if t.published {
-		// Members often join in groups.
-		t.sorted = append(make([]*view.Member, 0, len(t.sorted)+len(t.sorted)/8+8), t.sorted...)
+		// Leave spare room, because members often join in groups.
+		capacity := len(t.sorted) + len(t.sorted)/8 + 8
+		t.sorted = append(make([]*view.Member, 0, capacity), t.sorted...)
 		t.published = false
 	}
 }
 
 func (t *table) insert(m *member) {
-	t.own()
+	t.beginChange()
 	i, _ := t.find(m.pub.Name)
 	t.sorted = slices.Insert(t.sorted, i, m.pub)
 	t.byName[m.pub.Name] = m
@@ -106,7 +109,7 @@ func (t *table) insert(m *member) {
 }
 
 func (t *table) replace(m *member, pub *view.Member) {
-	t.own()
+	t.beginChange()
 	i, _ := t.find(pub.Name)
 	t.sorted[i] = pub
 	t.setGone(pub.Name, pub)
@@ -123,7 +126,7 @@ func (t *table) setStatus(m *member, status view.Status) {
 }
 
 func (t *table) remove(m *member) {
-	t.own()
+	t.beginChange()
 	i, _ := t.find(m.pub.Name)
 	t.sorted = slices.Delete(t.sorted, i, i+1)
 	delete(t.byName, m.pub.Name)
@@ -162,9 +165,9 @@ func (s *State) othersAlive() bool {
 	return n > 0
 }
 
-// describe returns the published record of a node. The tags are shared with the old record if the
-// meta is the same.
-func (s *State) describe(n Node, status view.Status, old *member) *view.Member {
+// buildRecord builds the record to publish for a node. old is the member so far, or nil. If the meta
+// has not changed, both records share their tags.
+func (s *State) buildRecord(n Node, status view.Status, old *member) *view.Member {
 	pub := &view.Member{
 		Name:        n.Name,
 		Addr:        n.Addr,
@@ -177,6 +180,7 @@ func (s *State) describe(n Node, status view.Status, old *member) *view.Member {
 		DelegateMax: n.DelegateMax,
 		DelegateCur: n.DelegateCur,
 	}
+
 	if old != nil && bytes.Equal(old.meta, n.Meta) {
 		pub.Tags = old.pub.Tags
 		return pub
@@ -191,32 +195,37 @@ func (s *State) describe(n Node, status view.Status, old *member) *view.Member {
 
 // addMember creates an alive member.
 func (s *State) addMember(n Node) *member {
-	m := &member{pub: s.describe(n, view.StatusAlive, nil), meta: n.Meta}
+	m := &member{pub: s.buildRecord(n, view.StatusAlive, nil), meta: n.Meta}
 	s.members.insert(m)
 	return m
 }
 
+// restoreFailed lists a member of the previous run as failed, unless this run knows more about it,
+// or it failed so long ago that it would be reaped.
 func (s *State) restoreFailed(in RestoreFailed) {
 	_, known := s.members.byName[in.Name]
 	_, left := s.tombstones[in.Name]
 	if known || left || s.now.Sub(in.Since) >= s.cfg.ReconnectTimeout {
 		return
 	}
+
 	n := Node{Name: in.Name, Addr: in.Addr.Addr(), Port: in.Addr.Port()}
-	pub := s.describe(n, view.StatusFailed, nil)
+	pub := s.buildRecord(n, view.StatusFailed, nil)
 	clear(pub.Tags) // an empty meta means an empty role
 	maps.Copy(pub.Tags, in.Tags)
 	delete(s.absent, in.Name)
 	s.members.insert(&member{pub: pub, leaveTime: in.Since})
 }
 
+// refresh replaces the record of a member by what memberlist reports, with the given status.
 func (s *State) refresh(m *member, n Node, status view.Status) {
-	pub := s.describe(n, status, m)
+	pub := s.buildRecord(n, status, m)
 	m.meta = n.Meta
 	s.members.replace(m, pub)
 }
 
-// nodeJoin handles a node that memberlist reports as alive.
+// nodeJoin handles a node that memberlist reports as alive. If it is known to have left, the report
+// may be old, so the node waits in quarantine.
 func (s *State) nodeJoin(n Node) {
 	if s.needsProof(n.Name) {
 		s.startQuarantine(n)
@@ -226,10 +235,12 @@ func (s *State) nodeJoin(n Node) {
 	s.memberAlive(n)
 }
 
-// memberAlive adds a node as an alive member (reference 2.3).
+// memberAlive adds a node, or makes a known member alive again, and emits a join event (reference
+// 2.3). A new member starts as leaving if its leave intent has arrived first.
 func (s *State) memberAlive(n Node) {
 	delete(s.tombstones, n.Name)
 	delete(s.absent, n.Name)
+
 	m, known := s.members.byName[n.Name]
 	if known {
 		if m.pub.Status == view.StatusFailed && s.now.Sub(m.leaveTime) < s.cfg.FlapTimeout {
@@ -241,10 +252,12 @@ func (s *State) memberAlive(n Node) {
 		m = s.addMember(n)
 		s.applyIntent(m)
 	}
+
 	// A member that is alive again is not pruned for its previous leave.
 	if m.pub.Status == view.StatusAlive {
 		delete(s.prunes, n.Name)
 	}
+
 	s.count("serf.member.join", "")
 	s.logf(hclog.Info, "EventMemberJoin: %s %s", n.Name, n.Addr.Unmap())
 	s.emitMember(event.TypeMemberJoin, m)
@@ -252,7 +265,7 @@ func (s *State) memberAlive(n Node) {
 
 // nodeUpdate handles a new address or meta (reference 2.3).
 func (s *State) nodeUpdate(n Node) {
-	if v, waits := s.quarantine[n.Name]; waits {
+	if v, inQuarantine := s.quarantine[n.Name]; inQuarantine {
 		v.node = n
 		return
 	}
@@ -269,7 +282,7 @@ func (s *State) nodeUpdate(n Node) {
 // nodeLeave handles a node that memberlist reports as dead or gone. Without a leave intent it is a
 // failure (reference 2.3).
 func (s *State) nodeLeave(n Node) {
-	if _, waits := s.quarantine[n.Name]; waits {
+	if _, inQuarantine := s.quarantine[n.Name]; inQuarantine {
 		delete(s.quarantine, n.Name) // the report that it is alive was wrong
 		return
 	}
@@ -277,6 +290,7 @@ func (s *State) nodeLeave(n Node) {
 	if !known {
 		return
 	}
+
 	switch m.pub.Status {
 	case view.StatusLeaving:
 		m.leaveTime = s.now
@@ -295,6 +309,8 @@ func (s *State) nodeLeave(n Node) {
 		s.logf(hclog.Warn, "Bad state when leave: %s", n.Name)
 		return
 	}
+
+	// A prune may have waited for this member to go.
 	s.prunePending()
 }
 

@@ -10,9 +10,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
-// LocalState returns this agent's half of a push/pull. Unlike Serf, which sends the whole ring, it
-// leaves out empty slots; receivers accept any length (reference 1.5).
+// LocalState returns this agent's half of a push/pull. Unlike Serf, which sends the whole ring of
+// user events, it leaves out empty slots; receivers accept any length (reference 1.5).
 func (s *State) LocalState() *wire.PushPull {
+	// The agent is between two clusters if it withholds its saved members because it may have
+	// moved, or if its last run ended with a leave and it has only its seeds to look for.
+	onlySeedsAfterLeave := s.cfg.HasSeeds && s.firstJoin.previousRun.Left && len(s.absent) == 0
+	joining := s.withheld || onlySeedsAfterLeave
+
 	pp := &wire.PushPull{
 		LTime:        s.clocks.member.Time(),
 		StatusLTimes: make(map[string]lamport.Time, len(s.members.sorted)),
@@ -22,8 +27,9 @@ func (s *State) LocalState() *wire.PushPull {
 		QueryLTime:   s.clocks.query.Time(),
 		Absent:       slices.Sorted(maps.Keys(s.absent)),
 		Disowned:     s.disowned(),
-		Joining:      s.withheld || s.cfg.HasSeeds && s.first.last.Left && len(s.absent) == 0,
+		Joining:      joining,
 	}
+
 	for _, m := range s.members.sorted {
 		t := s.members.byName[m.Name].statusTime
 		// The peer reads each time as that of a join. With the time of the leave, as Serf sends it, the
@@ -33,6 +39,8 @@ func (s *State) LocalState() *wire.PushPull {
 		}
 		pp.StatusLTimes[m.Name] = t
 	}
+
+	// LeftMembers also names pruned members, which are not in the table.
 	for _, name := range s.recentlyPruned() {
 		pp.StatusLTimes[name] = s.tombstones[name].statusTime
 	}
@@ -52,61 +60,94 @@ func (s *State) leftMembers() []string {
 	return append(names, s.recentlyPruned()...)
 }
 
-// mergeRemote handles the peer's half (reference 2.5). Nothing in it is passed on, because all
-// agents exchange states.
+// mergeRemote merges the peer's half of a push/pull (reference 2.5). Nothing in it is passed on,
+// because all agents exchange states. With ignoreOld, the peer's user events are not delivered.
 func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	if pp == nil {
 		return
 	}
 	s.witnessClocks(Clocks{Member: pp.LTime, Event: pp.EventLTime, Query: pp.QueryLTime})
 
-	// Members that left come first. A leave counts as one later than the peer's time for the
-	// member.
+	left := s.mergeLeaves(pp)
+	s.mergeJoins(pp, left)
+
+	s.skipOldEvents(pp, ignoreOld)
+	s.mergeEvents(pp)
+
+	// A push/pull has only the events of the last sharedTimes. So after the first one, an agent
+	// that ignores no events is not expected to have older ones.
+	eventClock := s.clocks.event.Time()
+	if !s.clocks.synced && s.events.min == 0 && eventClock > sharedTimes {
+		s.events.since = eventClock - sharedTimes
+	}
+
+	s.clocks.synced = true
+	s.releaseEarly()
+}
+
+// mergeLeaves applies a leave intent for each member that the peer lists as left, and returns the
+// set of their names.
+func (s *State) mergeLeaves(pp *wire.PushPull) map[string]bool {
 	left := make(map[string]bool, len(pp.LeftMembers))
 	for _, name := range pp.LeftMembers {
-		if !left[name] {
-			left[name] = true
-			s.depart(name)
-			news := s.leaveIntent(name, successor(pp.StatusLTimes[name]), false)
-			// The member may have returned. It must hear of this leave, which is not passed on, to refute it.
-			if m := s.members.byName[name]; news && s.cfg.Quarantine > 0 && m != nil && m.pub.Status == view.StatusLeaving {
-				s.askForRefutation(m.pub.AddrPort(), name)
-			}
+		if left[name] {
+			continue
+		}
+		left[name] = true
+		s.depart(name)
+
+		// A leave counts as one later than the peer's time for the member.
+		isNew := s.leaveIntent(name, successor(pp.StatusLTimes[name]), false /* prune */)
+
+		// A member that this agent sees alive may have returned since. To refute the leave, which
+		// is not passed on, it must hear of it.
+		m, known := s.members.byName[name]
+		leaving := known && m.pub.Status == view.StatusLeaving
+		if isNew && leaving && s.cfg.Quarantine > 0 {
+			s.askForRefutation(m.pub.AddrPort(), name)
 		}
 	}
-	// Then the others, sorted, because the order of a map is random.
-	var strangers []string
+	return left
+}
+
+// mergeJoins applies the peer's time for each member that has not left as a join intent.
+func (s *State) mergeJoins(pp *wire.PushPull, left map[string]bool) {
+	var changed []string
 	for name, t := range pp.StatusLTimes {
 		if left[name] {
 			continue
 		}
-		if m, known := s.members.byName[name]; known && t <= m.statusTime && t < s.clocks.member.Time() {
-			continue // nothing to learn, as for nearly all of them
+		m, known := s.members.byName[name]
+		upToDate := known && t <= m.statusTime && t < s.clocks.member.Time()
+		if upToDate {
+			continue // as for nearly all members
 		}
-		strangers = append(strangers, name)
-	}
-	slices.Sort(strangers)
-	for _, name := range strangers {
-		s.joinIntent(name, pp.StatusLTimes[name])
+		changed = append(changed, name)
 	}
 
-	s.skipOldEvents(pp, ignoreOld)
-	slots := slices.DeleteFunc(slices.Clone(pp.Events), func(slot *wire.EventSlot) bool { return slot == nil })
+	// The order of a map is random, but equal inputs must have equal effects.
+	slices.Sort(changed)
+	for _, name := range changed {
+		s.joinIntent(name, pp.StatusLTimes[name])
+	}
+}
+
+// mergeEvents handles the peer's user events in the order of their Lamport times.
+func (s *State) mergeEvents(pp *wire.PushPull) {
+	slots := slices.Clone(pp.Events)
+	slots = slices.DeleteFunc(slots, func(slot *wire.EventSlot) bool { return slot == nil })
 	slices.SortStableFunc(slots, func(a, b *wire.EventSlot) int { return cmp.Compare(a.LTime, b.LTime) })
+
 	for _, slot := range slots {
 		for _, e := range slot.Events {
-			s.userEvent(&wire.UserEvent{
+			msg := &wire.UserEvent{
 				LTime:    slot.LTime,
 				Name:     e.Name,
 				Payload:  e.Payload,
 				Coalesce: e.Coalesce,
 				Sent:     e.Sent,
-			}, true)
+			}
+			s.userEvent(msg, true /* replayed */)
 		}
 	}
-	if now := s.clocks.event.Time(); !s.clocks.synced && s.events.min == 0 && now > sharedTimes {
-		s.events.since = now - sharedTimes
-	}
-	s.clocks.synced = true
-	s.releaseEarly()
 }

@@ -24,8 +24,10 @@ const (
 	// maxTombstones and tombstoneAge limit what is kept of forgotten members.
 	maxTombstones = 1024
 	tombstoneAge  = 30 * 24 * time.Hour
-	// askAfter is how long to wait for a join intent, askAgain for a refutation.
-	askAfter, askAgain = time.Second, 5 * time.Second
+	// askAfter is how long to wait for a join intent before asking for a refutation.
+	askAfter = time.Second
+	// askAgain is how long to wait for the refutation before asking again.
+	askAgain = 5 * time.Second
 )
 
 // tombstone is what remains of a forgotten member that left or was pruned.
@@ -37,13 +39,13 @@ type tombstone struct {
 
 // quarantined is a member that left and that memberlist reports as alive.
 type quarantined struct {
-	node     Node
-	since    time.Time
-	askQuery time.Time // when to ask it next
+	node    Node
+	since   time.Time
+	nextAsk time.Time // when to ask it next
 }
 
-// addTombstone is called for members that left. Failed ones get no tombstone, since they may return
-// at any time.
+// addTombstone remembers that a member has left when it is removed from the list. Failed members get
+// no tombstone, since they may return at any time.
 func (s *State) addTombstone(m *member) {
 	if s.cfg.Quarantine == 0 || m.pub.Status == view.StatusFailed {
 		return
@@ -56,9 +58,11 @@ func (s *State) addTombstone(m *member) {
 	if len(s.tombstones) <= maxTombstones {
 		return
 	}
+
+	// There are too many, so drop the oldest. Names break ties.
 	oldest := m.pub.Name
-	for name, g := range s.tombstones {
-		if cmp.Or(g.since.Compare(s.tombstones[oldest].since), cmp.Compare(name, oldest)) < 0 {
+	for name, tomb := range s.tombstones {
+		if cmp.Or(tomb.since.Compare(s.tombstones[oldest].since), cmp.Compare(name, oldest)) < 0 {
 			oldest = name
 		}
 	}
@@ -74,29 +78,31 @@ func (s *State) needsProof(name string) bool {
 	if m, known := s.members.byName[name]; known {
 		return m.pub.Status == view.StatusLeft && !m.rejoined
 	}
-	g, dead := s.tombstones[name]
-	if !dead {
+
+	tomb, hasLeft := s.tombstones[name]
+	if !hasLeft {
 		return false
 	}
 	in, heard := s.intents[name]
-	return !heard || in.leave || in.time <= g.statusTime
+	joinedSince := heard && !in.leave && in.time > tomb.statusTime
+	return !joinedSince
 }
 
 // startQuarantine waits for a sign of life of a node.
 func (s *State) startQuarantine(n Node) {
-	v := s.quarantine[n.Name]
-	if v == nil {
-		v = &quarantined{since: s.now, askQuery: s.now.Add(askAfter)}
-		s.quarantine[n.Name] = v
+	waiting := s.quarantine[n.Name]
+	if waiting == nil {
+		waiting = &quarantined{since: s.now, nextAsk: s.now.Add(askAfter)}
+		s.quarantine[n.Name] = waiting
 		s.logf(hclog.Debug, "%s left, and is said to be alive: waiting for a sign of life", n.Name)
 	}
-	v.node = n
+	waiting.node = n
 }
 
 // endQuarantine accepts a node in quarantine as alive.
 func (s *State) endQuarantine(name string) {
-	v, waits := s.quarantine[name]
-	if !waits {
+	v, inQuarantine := s.quarantine[name]
+	if !inQuarantine {
 		return
 	}
 	delete(s.quarantine, name)
@@ -110,26 +116,29 @@ func (s *State) checkQuarantine() {
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.quarantine)) {
-		v := s.quarantine[name]
-		if !s.now.Before(v.since.Add(s.cfg.Quarantine)) {
+		waiting := s.quarantine[name]
+		over := !s.now.Before(waiting.since.Add(s.cfg.Quarantine))
+		if over {
+			// A stored leave intent would mark the member as leaving as soon as it is added.
 			if s.intents[name].leave {
 				delete(s.intents, name)
 			}
 			s.endQuarantine(name)
 			continue
 		}
-		if s.now.Before(v.askQuery) {
+
+		if s.now.Before(waiting.nextAsk) {
 			continue
 		}
-		v.askQuery = s.now.Add(askAgain)
-		s.askForRefutation(netip.AddrPortFrom(v.node.Addr.Unmap(), v.node.Port), name)
+		waiting.nextAsk = s.now.Add(askAgain)
+		s.askForRefutation(netip.AddrPortFrom(waiting.node.Addr.Unmap(), waiting.node.Port), name)
 	}
 }
 
 // nextQuarantineCheck returns when checkQuarantine has work, if that is before next.
 func (s *State) nextQuarantineCheck(next time.Time) time.Time {
 	for _, v := range s.quarantine {
-		for _, t := range []time.Time{v.askQuery, v.since.Add(s.cfg.Quarantine)} {
+		for _, t := range []time.Time{v.nextAsk, v.since.Add(s.cfg.Quarantine)} {
 			if t.Before(next) {
 				next = t
 			}
@@ -141,8 +150,10 @@ func (s *State) nextQuarantineCheck(next time.Time) time.Time {
 // recentlyPruned returns the sorted names of pruned members that a push/pull lists as left. A peer
 // that was away would otherwise keep them as failed and try to reconnect.
 func (s *State) recentlyPruned() (names []string) {
-	for name, g := range s.tombstones {
-		if _, waits := s.quarantine[name]; !waits && g.pruned && s.now.Sub(g.since) <= s.cfg.TombstoneTimeout {
+	for name, tomb := range s.tombstones {
+		_, inQuarantine := s.quarantine[name]
+		recent := s.now.Sub(tomb.since) <= s.cfg.TombstoneTimeout
+		if tomb.pruned && recent && !inQuarantine {
 			names = append(names, name)
 		}
 	}
@@ -152,5 +163,5 @@ func (s *State) recentlyPruned() (names []string) {
 
 // expireTombstones deletes old tombstones.
 func (s *State) expireTombstones() {
-	maps.DeleteFunc(s.tombstones, func(_ string, g tombstone) bool { return s.now.Sub(g.since) > tombstoneAge })
+	maps.DeleteFunc(s.tombstones, func(_ string, tomb tombstone) bool { return s.now.Sub(tomb.since) > tombstoneAge })
 }

@@ -29,8 +29,8 @@ type queryKey struct {
 // queryRing contains the queries of the last len(slots) Lamport times, to deliver each once
 // (reference 2.7).
 type queryRing struct {
-	slots []querySlot // slot t mod len holds time t
-	min   lamport.Time
+	slots []querySlot  // slot t mod len holds time t
+	min   lamport.Time // older queries are ignored
 }
 
 type querySlot struct {
@@ -40,7 +40,8 @@ type querySlot struct {
 
 func newQueryRing(size int) queryRing { return queryRing{slots: make([]querySlot, max(size, 1))} }
 
-// add reports whether the query is new.
+// add stores a query, and reports whether it did. It refuses a duplicate, a query whose slot has
+// been reused for a newer time, and a query whose slot is full.
 func (r *queryRing) add(k queryKey) bool {
 	slot := &r.slots[uint64(k.time)%uint64(len(r.slots))]
 	switch {
@@ -66,15 +67,19 @@ func (s *State) DefaultQueryTimeout() time.Duration {
 	return s.cfg.GossipInterval * time.Duration(s.cfg.QueryTimeoutMult*digits)
 }
 
-// askQuery sends a query of this agent.
+// nextAsk sends a query of this agent.
 func (s *State) askQuery(in Query) error {
-	if !in.Internal && strings.HasPrefix(in.Name, wire.InternalPrefix) && (in.Name != wire.Ping || in.Payload != nil) {
+	// Of the internal queries, clients may send only a ping without a payload.
+	reserved := strings.HasPrefix(in.Name, wire.InternalPrefix)
+	plainPing := in.Name == wire.Ping && in.Payload == nil
+	if reserved && !plainPing && !in.Internal {
 		return ErrReservedName
 	}
 	q, err := s.startQuery(in)
 	if err != nil {
 		return err
 	}
+
 	// From here on nothing can fail.
 	members := s.members.counts.Live()
 	if n := len(in.FilterNodes); n > 0 {
@@ -85,7 +90,8 @@ func (s *State) askQuery(in Query) error {
 	return nil
 }
 
-// startQuery creates the message and registers the query.
+// startQuery encodes a query of this agent, and registers it to collect its answers. It sends
+// nothing: sendQuery does. After an error, nothing is registered.
 func (s *State) startQuery(in Query) (*ownQuery, error) {
 	if s.cfg.Protocol < protocolQueries {
 		return nil, ErrNoQueries
@@ -94,10 +100,11 @@ func (s *State) startQuery(in Query) (*ownQuery, error) {
 	if timeout <= 0 {
 		timeout = s.DefaultQueryTimeout()
 	}
+
 	local := s.Local()
 	m := &wire.Query{
 		LTime:       s.clocks.query.Time(),
-		ID:          s.rand.Uint32() &^ (1 << 31),
+		ID:          s.rand.Uint32() &^ (1 << 31), // 31 random bits
 		Addr:        local.Addr,
 		Port:        local.Port,
 		SourceNode:  s.name,
@@ -115,10 +122,12 @@ func (s *State) startQuery(in Query) (*ownQuery, error) {
 	for _, tag := range slices.Sorted(maps.Keys(in.FilterTags)) {
 		m.Filters = append(m.Filters, wire.EncodeTagFilter(tag, in.FilterTags[tag]))
 	}
+
 	raw := wire.Encode(m)
 	if len(raw) > s.cfg.QuerySizeLimit {
 		return nil, fmt.Errorf("query exceeds limit of %d bytes", s.cfg.QuerySizeLimit)
 	}
+
 	q := &ownQuery{
 		key:       queryKey{m.LTime, m.ID},
 		msg:       m,
@@ -128,8 +137,10 @@ func (s *State) startQuery(in Query) (*ownQuery, error) {
 		acks:      make(map[string]bool),
 		responses: make(map[string]bool),
 	}
+
+	// Two queries of this agent share a time only if the clock has reached its maximum.
 	if stuck, ok := s.running[m.LTime]; ok {
-		s.endQuery(stuck) // only when the clock has come to its end and stands still
+		s.endQuery(stuck)
 	}
 	s.running[m.LTime] = q
 	return q, nil
@@ -157,7 +168,8 @@ const maxGossiped = 1100
 // this agent are passed on too.
 func (s *State) query(m *wire.Query) bool {
 	clock := &s.clocks.query
-	if !s.witness(clock, m.LTime) || m.LTime < s.queries.min {
+	plausible := s.witness(clock, m.LTime)
+	if !plausible || m.LTime < s.queries.min {
 		return false
 	}
 	if tooOld(m.LTime, clock.Time(), len(s.queries.slots)) {
@@ -165,11 +177,12 @@ func (s *State) query(m *wire.Query) bool {
 		return false
 	}
 	key := queryKey{m.LTime, m.ID}
-	if !s.queries.add(key) {
+	if isNew := s.queries.add(key); !isNew {
 		return false
 	}
-	s.count("serf.queries", "")
-	s.count("serf.queries", m.Name)
+
+	s.count("serf.queries", "")     // the total
+	s.count("serf.queries", m.Name) // by name
 	if s.matches(m) {
 		s.deliver(key, m)
 	}
@@ -189,7 +202,9 @@ func crashesSerf(m *wire.Query) bool {
 	return false
 }
 
-// deliver acknowledges a query and delivers it to the part of the agent that answers it.
+// deliver acknowledges a query if its sender asks for that, and passes it to the part of the agent
+// that answers it. The state machine answers pings and votes itself. Key queries and the queries of
+// users stay open for a later Respond.
 func (s *State) deliver(key queryKey, m *wire.Query) {
 	q := &openQuery{
 		key:    key,
@@ -205,6 +220,7 @@ func (s *State) deliver(key queryKey, m *wire.Query) {
 	if m.Name == wire.Ping {
 		return // the acknowledgement is the answer
 	}
+
 	switch m.Name {
 	case wire.Conflict:
 		s.answerConflict(q, string(m.Payload))

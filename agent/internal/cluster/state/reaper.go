@@ -12,25 +12,28 @@ import (
 )
 
 // reap forgets members that have been gone long enough, and intents about members that never joined
-// (reference 2.8).
+// (reference 2.8). It also expires tombstones, absent members and received queries.
 func (s *State) reap() {
+	// forget changes the list, so iterate over a copy.
 	for _, pub := range slices.Clone(s.members.gone) {
-		var keep = s.cfg.TombstoneTimeout
+		retention := s.cfg.TombstoneTimeout
 		if pub.Status == view.StatusFailed {
-			keep = s.cfg.ReconnectTimeout
+			retention = s.cfg.ReconnectTimeout
 		}
 		m := s.members.byName[pub.Name]
-		if pub.Name == s.name || s.now.Sub(m.leaveTime) <= keep {
+		if pub.Name == s.name || s.now.Sub(m.leaveTime) <= retention {
 			continue
 		}
 		s.logf(hclog.Info, "EventMemberReap: %s", pub.Name)
 		s.forget(m)
 	}
+
 	for name, in := range s.intents {
 		if s.now.Sub(in.heard) > s.cfg.RecentIntentTimeout {
 			delete(s.intents, name)
 		}
 	}
+
 	s.expireTombstones()
 	s.expireAbsent()
 	s.dropOverdue()
@@ -47,10 +50,13 @@ func (s *State) askLeaving() {
 		return
 	}
 	for _, pub := range s.members.sorted {
-		if pub.Status != view.StatusLeaving || pub.Name == s.name || s.now.Sub(s.members.byName[pub.Name].leavingSince) < stuckAfter {
+		if pub.Status != view.StatusLeaving || pub.Name == s.name {
 			continue
 		}
-		s.askForRefutation(pub.AddrPort(), pub.Name)
+		leavingFor := s.now.Sub(s.members.byName[pub.Name].leavingSince)
+		if leavingFor >= stuckAfter {
+			s.askForRefutation(pub.AddrPort(), pub.Name)
+		}
 	}
 }
 
@@ -69,11 +75,15 @@ func (s *State) reconnect() {
 	if c.Failed == 0 {
 		return
 	}
+
 	alive := max(c.Total()-c.Failed-c.Left, 1)
-	if s.rand.Float64() > float64(c.Failed)/float64(alive) {
+	probability := float64(c.Failed) / float64(alive)
+	if s.rand.Float64() > probability {
 		s.logf(hclog.Debug, "forgoing reconnect for random throttling")
 		return
 	}
+
+	// Choose a random failed member. The list also has those that left.
 	pick := s.rand.IntN(c.Failed)
 	for _, m := range s.members.gone {
 		if m.Status != view.StatusFailed {

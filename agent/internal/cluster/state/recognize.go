@@ -31,45 +31,86 @@ type Contact struct {
 
 func (n Node) addrPort() netip.AddrPort { return netip.AddrPortFrom(n.Addr.Unmap(), n.Port) }
 
-// Recognize reports whether a peer belongs to the cluster of this agent.
+// Recognize reports whether a peer belongs to the cluster of this agent. It compares the members
+// that both know. The first rule that applies decides.
 func (s *State) Recognize(c Contact) bool {
-	var knowsPeer, moved bool
-	var others, common int
-	leftBehind := s.leftBehind(c)
+	o := s.overlapWith(c)
+	peerIsAlone := o.others == 0
+	allCommon := o.common == o.others
+
+	// A member of this agent's name at another address, among further members, is another host.
+	namesake := o.selfElsewhere && !peerIsAlone
+	remembersThisAgent := s.listedIn(c.State) && !namesake
+
+	// This agent has met no member in this run, and has neither saved members nor seeds.
+	knowsNoCluster := !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds
+
+	recentMember := c.Recent && o.knowsPeer
+
+	switch {
+	case remembersThisAgent && o.knowsPeer:
+		// Both remember each other.
+		return true
+	case remembersThisAgent && knowsNoCluster:
+		// This agent has lost its memory in a restart.
+		return true
+	case peerIsAlone:
+		// A known member that is alone may have lost its data. It belongs here, unless it has left
+		// and looks for its seeds, or remembers the members of another cluster.
+		return o.knowsPeer && !c.State.Joining && !s.remembersOnlyStrangers(c.State)
+	case recentMember && allCommon:
+		// A live member has missed the join of this agent. Its store does not matter.
+		return true
+	case c.OtherStore:
+		// The peer shares another store with its members.
+		return false
+	case !allCommon && slices.Contains(c.State.Disowned, s.name):
+		// The peer reports that it has moved away from this agent, and it has unknown members.
+		return false
+	case recentMember && o.common > 0:
+		// A live member of a growing cluster can know many members that this agent does not.
+		return true
+	default:
+		// A few common members may have moved from one cluster to the other, so most must be common.
+		return 2*o.common > o.others
+	}
+}
+
+// overlap is the result of comparing the live members of a peer with those that this agent knows.
+type overlap struct {
+	knowsPeer     bool // this agent knows or expects the name of the peer
+	selfElsewhere bool // the peer lists the name of this agent at another address
+	others        int  // the peer's live members, without the peer and this agent
+	common        int  // those of others that this agent knows at the same address
+}
+
+// overlapWith compares the live members of a peer with those that this agent knows.
+func (s *State) overlapWith(c Contact) overlap {
+	var o overlap
+	peerInOldCluster := s.leftBehind(c)
 	for _, n := range c.Nodes {
 		addr, known := s.addrOf(n.Name)
 		switch {
 		case n.Name == s.name:
-			moved = n.addrPort() != addr
-		case n.addrPort() == c.Addr:
-			knowsPeer = knowsPeer || known || n.Name == c.Expected
-		case known && addr == n.addrPort() && !(leftBehind && s.former[n.Name] == addr):
-			others++
-			common++
+			o.selfElsewhere = n.addrPort() != addr
+		case n.addrPort() == c.Addr: // the peer itself
+			if known || n.Name == c.Expected {
+				o.knowsPeer = true
+			}
 		default:
-			others++
+			o.others++
+			// Both clusters may list a member that has moved with this host, so it proves nothing.
+			movedToo := peerInOldCluster && s.former[n.Name] == addr
+			if known && addr == n.addrPort() && !movedToo {
+				o.common++
+			}
 		}
 	}
-	// A member of this name at another address, among unknown members, is another host.
-	listed := s.listedIn(c.State) && (!moved || others == 0)
-	switch {
-	case listed && knowsPeer:
-		return true
-	case listed && !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds:
-		return true // this agent has lost its memory in a restart
-	case c.Recent && knowsPeer && others > 0 && common == others:
-		return true // a live member that has missed the join of this agent, whatever its store is
-	case c.OtherStore && others > 0, common < others && slices.Contains(c.State.Disowned, s.name):
-		return false
-	case others > 0:
-		// A few common members may have moved from one cluster to the other.
-		return 2*common > others || c.Recent && knowsPeer && common > 0
-	}
-	return knowsPeer && !c.State.Joining && !s.remembersOnlyStrangers(c.State)
+	return o
 }
 
-// leftBehind reports whether a peer was a member before this host moved, and is none now. Members
-// that have moved, too, then prove nothing.
+// leftBehind reports whether a peer was a member before this host moved to another cluster, and is
+// not a member of the present one.
 func (s *State) leftBehind(c Contact) bool {
 	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
 		_, known := s.addrOf(n.Name)
@@ -80,7 +121,8 @@ func (s *State) leftBehind(c Contact) bool {
 // disowned returns the members that have stayed in the cluster from which this host has moved.
 func (s *State) disowned() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.former)) {
-		if _, known := s.addrOf(name); !known && !s.withheld && len(names) < maxAbsent {
+		_, known := s.addrOf(name)
+		if !known && !s.withheld && len(names) < maxAbsent {
 			names = append(names, name)
 		}
 	}
@@ -112,19 +154,24 @@ func (s *State) remembersOnlyStrangers(pp *wire.PushPull) bool {
 	known := 0
 	for _, name := range names {
 		_, member := s.members.byName[name]
-		if _, absent := s.absent[name]; member || absent {
+		_, absent := s.absent[name]
+		if member || absent {
 			known++
 		}
 	}
+
+	// One of the names is that of the peer itself.
 	return len(names) > 1 && known <= 1
 }
 
-// rememberAbsent keeps the address of a failed member that is removed from the list, in place of
-// the oldest if need be.
+// rememberAbsent keeps the address of a failed member that is removed from the list. With more than
+// maxAbsent of them, it forgets the oldest.
 func (s *State) rememberAbsent(m *view.Member) {
 	if m.Status != view.StatusFailed {
 		return
 	}
+
+	// Move the member to the end of the queue, and drop the names that are not absent any more.
 	s.removed = slices.DeleteFunc(s.removed, func(name string) bool {
 		_, absent := s.absent[name]
 		return !absent || name == m.Name
@@ -132,18 +179,21 @@ func (s *State) rememberAbsent(m *view.Member) {
 	s.absent[m.Name] = m.AddrPort()
 	s.removed = append(s.removed, m.Name)
 	delete(s.absentAt, m.Name)
+
 	if len(s.removed) > maxAbsent {
 		delete(s.absent, s.removed[0])
 		s.removed = s.removed[1:]
 	}
 }
 
-// expireAbsent forgets old names. An agent that is alone keeps them: it needs them to recognise its cluster.
+// expireAbsent forgets members that have been absent for AbsentAge, counted from the first call that
+// saw them. An agent that is alone keeps them: it needs them to recognise its cluster.
 func (s *State) expireAbsent() {
 	maps.DeleteFunc(s.absentAt, func(name string, _ time.Time) bool {
 		_, absent := s.absent[name]
 		return !absent
 	})
+
 	for name := range s.absent {
 		if since, seen := s.absentAt[name]; !seen {
 			s.absentAt[name] = s.now
@@ -153,13 +203,15 @@ func (s *State) expireAbsent() {
 	}
 }
 
+// withhold hides the members of the previous run, because the host may have moved to another cluster.
 func (s *State) withhold(in Withhold) {
 	s.withheld = true
 	s.former = in.Members
-	s.first.stores = in.Stores
+	s.firstJoin.stores = in.Stores
 	clear(s.absent)
 }
 
+// recall remembers the members of the previous run again, because the host has not moved.
 func (s *State) recall(in Recall) {
 	if s.withheld {
 		s.withheld = false
@@ -167,12 +219,14 @@ func (s *State) recall(in Recall) {
 	}
 	for name, addr := range in.Members {
 		_, member := s.members.byName[name]
-		if _, left := s.tombstones[name]; !member && !left {
+		_, left := s.tombstones[name]
+		if !member && !left {
 			s.absent[name] = addr
 		}
 	}
 }
 
+// disown forgets the members that have stayed in the cluster from which the host has moved.
 func (s *State) disown(in Disown) {
 	s.withheld = false
 	s.former = in.Members

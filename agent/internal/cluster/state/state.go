@@ -50,24 +50,30 @@ type State struct {
 	clocks     clocks
 	members    table
 	intents    map[string]intent
-	prunes     map[string]time.Time      // members to forget once they are gone, but not before this time
-	tombstones map[string]tombstone      // of members that left and are forgotten
-	quarantine map[string]*quarantined   // members that left and may be back
-	absent     map[string]netip.AddrPort // members of the last run, and failed ones that were removed
-	absentAt   map[string]time.Time      // when expireAbsent first saw each
-	removed    []string                  // the latter, oldest first
-	former     map[string]netip.AddrPort // the members of the last run, if that may have been in another cluster
-	withheld   bool                      // absent lacks the members of the last run
-	first      firstJoin
-	blankSince time.Time // see predates
-	events     EventRing
-	queries    queryRing
-	open       map[queryKey]*openQuery    // received, and not answered yet
-	openOrder  []queryKey                 // the keys of open, oldest first
-	running    map[lamport.Time]*ownQuery // sent by this agent, and waiting for answers
-	vote       *vote                      // about the owner of this agent's name; nil if there is none
-	probing    bool                       // a Probe is under way
-	lostVote   string                     // why this agent quits if the probe finds the winner
+	prunes     map[string]time.Time    // members to forget once they are gone, but not before this time
+	tombstones map[string]tombstone    // of members that left and are forgotten
+	quarantine map[string]*quarantined // members that left and may be back
+
+	absent   map[string]netip.AddrPort // members of the last run, and failed ones that were removed
+	absentAt map[string]time.Time      // when expireAbsent first saw each absent member
+	removed  []string                  // the absent members that failed and were removed, oldest first
+	former   map[string]netip.AddrPort // members of the last run, if that may have been in another cluster
+	withheld bool                      // absent lacks the members of the last run, as the host may have moved
+
+	firstJoin firstJoin
+	// skipSentBefore is the time of the first exchange, if that could not show which user events are
+	// old. Missed events that were sent before it are skipped. The first accepted event clears it.
+	skipSentBefore time.Time
+
+	events    EventRing
+	queries   queryRing
+	open      map[queryKey]*openQuery    // received, and not answered yet
+	openOrder []queryKey                 // the keys of open, oldest first
+	running   map[lamport.Time]*ownQuery // sent by this agent, and waiting for answers
+
+	vote       *vote  // about the owner of this agent's name; nil if there is none
+	probing    bool   // a Probe is under way
+	quitReason string // why this agent quits if the probe finds the winner
 
 	nextReap, nextReconnect time.Time // zero before the first Step
 
@@ -100,6 +106,7 @@ func New(cfg Config, local Node) *State {
 	if s.rand == nil {
 		s.rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) //nolint:gosec // picks peers, protects nothing
 	}
+
 	s.addMember(local)
 	s.out = nil // a damaged meta is logged when memberlist reports the node
 	return s
@@ -114,6 +121,7 @@ func (s *State) Step(now time.Time, in Input) ([]Effect, error) {
 		s.nextReap = now.Add(s.cfg.ReapInterval)
 		s.nextReconnect = now.Add(s.cfg.ReconnectInterval)
 	}
+
 	err := s.step(in)
 	out := s.out
 	s.out = nil
@@ -123,8 +131,10 @@ func (s *State) Step(now time.Time, in Input) ([]Effect, error) {
 	return out, nil
 }
 
+// step passes an input to the rule that handles it. Only local requests can fail.
 func (s *State) step(in Input) error {
 	switch in := in.(type) {
+	// From memberlist and from peers.
 	case NodeJoin:
 		s.nodeJoin(in.Node)
 	case NodeUpdate:
@@ -136,14 +146,20 @@ func (s *State) step(in Input) error {
 	case Probed:
 		s.probed(in)
 	case Receive:
-		if m, ok := in.Msg.(*wire.UserEvent); !ok || !in.Fetched || !s.predates(m) {
-			s.receive(in.Msg, in.Raw)
+		if m, ok := in.Msg.(*wire.UserEvent); ok && in.Fetched {
+			// A comparison can also find events from before this agent joined.
+			if skipped := s.skipIfSentBeforeJoin(m); skipped {
+				return nil
+			}
 		}
+		s.receive(in.Msg, in.Raw)
 	case RemoteState:
 		s.mergeRemote(in.State, in.IgnoreOld)
 		s.emit(Exchanged{})
 	case RemoteClocks:
 		s.witnessClocks(Clocks(in))
+
+		// Local requests about membership.
 	case Joined:
 		return s.joined()
 	case LeaveBegin:
@@ -159,6 +175,8 @@ func (s *State) step(in Input) error {
 		s.phase = PhaseShutdown
 	case ForceLeave:
 		s.declareLeave(in.Name, in.Prune)
+
+		// Local requests about events and queries.
 	case UserEvent:
 		return s.sendUserEvent(in)
 	case Query:
@@ -172,10 +190,12 @@ func (s *State) step(in Input) error {
 			return err
 		}
 		s.tags = in.Tags
+
+		// What is known of the time before this run.
 	case Restore:
 		s.restore(in)
 	case Replay:
-		s.first.replay = true
+		s.firstJoin.replay = true
 	case RestoreFailed:
 		s.restoreFailed(in)
 	case Withhold:
@@ -184,34 +204,39 @@ func (s *State) step(in Input) error {
 		s.recall(in)
 	case Disown:
 		s.disown(in)
+
 	case Tick:
 		s.tick()
 	}
 	return nil
 }
 
-// receive handles a message of a peer and passes it on if it is new.
+// receive handles a message of a peer. If it is new, its encoded form raw is passed on unchanged.
 func (s *State) receive(m wire.Message, raw []byte) {
 	switch m := m.(type) {
 	case *wire.Leave:
-		if s.leaveIntent(m.Node, m.LTime, m.Prune) {
+		if forward := s.leaveIntent(m.Node, m.LTime, m.Prune); forward {
 			s.emit(Broadcast{Queue: QueueIntent, Msg: raw, Intent: m})
 		}
 	case *wire.Join:
-		if s.joinIntent(m.Node, m.LTime) {
+		if forward := s.joinIntent(m.Node, m.LTime); forward {
 			s.emit(Broadcast{Queue: QueueIntent, Msg: raw, Intent: m})
 		}
 	case *wire.UserEvent:
-		if !s.holdEarly(m, raw) && s.userEvent(m, false) {
+		if held := s.holdEarly(m, raw); held {
+			return // it is handled after the first exchange of state
+		}
+		if forward := s.userEvent(m, false /* replayed */); forward {
 			s.emit(Broadcast{Queue: QueueEvent, Msg: raw})
 		}
 	case *wire.Query:
-		if s.query(m) {
+		if forward := s.query(m); forward {
 			s.emit(Broadcast{Queue: QueueQuery, Msg: raw})
 		}
 	case *wire.QueryResponse:
 		s.queryResponse(m)
 	case *wire.Relay:
+		// Another member sends its answer to a query through this agent.
 		if len(m.Inner) > 0 {
 			s.emit(Send{To: m.DestAddr, Node: m.DestName, Msg: m.Inner})
 		}
@@ -237,8 +262,9 @@ func (s *State) tick() {
 // Next returns when the next Tick is due. It may be in the past.
 func (s *State) Next(now time.Time) time.Time {
 	if s.nextReap.IsZero() {
-		return now
+		return now // the first Step sets the timers
 	}
+
 	next := s.nextReap
 	if s.nextReconnect.Before(next) {
 		next = s.nextReconnect
@@ -248,11 +274,12 @@ func (s *State) Next(now time.Time) time.Time {
 			next = q.deadline
 		}
 	}
+
 	for name, due := range s.prunes {
 		// If a member is overdue but still leaving, a Tick changes nothing: nodeLeave prunes it.
 		m, known := s.members.byName[name]
-		waits := known && m.pub.Status == view.StatusLeaving && !due.After(now)
-		if !waits && due.Before(next) {
+		waitsForLeave := known && m.pub.Status == view.StatusLeaving && !due.After(now)
+		if !waitsForLeave && due.Before(next) {
 			next = due
 		}
 	}

@@ -31,7 +31,8 @@ type EventRing struct {
 // NewEventRing returns a ring for the given number of Lamport times.
 func NewEventRing(size int) EventRing { return EventRing{slots: make([]*wire.EventSlot, max(size, 1))} }
 
-// Add stores an event and reports whether it is new.
+// Add stores an event, and reports whether it did. It refuses a duplicate, an event whose slot has
+// been reused for a newer time, and an event whose slot is full. A slot of an older time is replaced.
 func (r *EventRing) Add(m *wire.UserEvent) bool {
 	place := &r.slots[uint64(m.LTime)%uint64(len(r.slots))]
 	next := &wire.EventSlot{LTime: m.LTime}
@@ -52,6 +53,7 @@ func (r *EventRing) Add(m *wire.UserEvent) bool {
 			next.Events = slot.Events
 		}
 	}
+
 	next.Events = append(next.Events, wire.SlotEvent{
 		Name:     m.Name,
 		Payload:  m.Payload,
@@ -92,9 +94,11 @@ func (s *State) EventSlots(from, to lamport.Time) []*wire.EventSlot {
 		from = max(from, now-size)
 	}
 	to = min(to, now)
+
 	var slots []*wire.EventSlot
 	for t := from; t < to; t++ {
-		if slot := s.events.slots[uint64(t)%uint64(len(s.events.slots))]; slot != nil && slot.LTime == t {
+		slot := s.events.slots[uint64(t)%uint64(len(s.events.slots))]
+		if slot != nil && slot.LTime == t {
 			slots = append(slots, slot)
 		}
 	}
@@ -109,22 +113,32 @@ func tooOld(t, now lamport.Time, size int) bool {
 	return uint64(now) > uint64(size) && uint64(t) < uint64(now)-uint64(size)
 }
 
-// userEvent handles a user event and reports whether to pass it on.
+// userEvent delivers a user event unless it is old or a duplicate, and reports whether to pass it
+// on. replayed means that it comes from an exchange of state.
 func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	clock := &s.clocks.event
-	if !s.witness(clock, m.LTime) || m.LTime < s.events.min || replayed && s.predates(m) {
+	plausible := s.witness(clock, m.LTime)
+	if !plausible || m.LTime < s.events.min {
 		return false
+	}
+	if replayed {
+		if skipped := s.skipIfSentBeforeJoin(m); skipped {
+			return false
+		}
 	}
 	if s.events.TooOld(m.LTime, clock.Time()) {
 		s.logf(hclog.Warn, "received old event %s from time %d (current: %d)", m.Name, m.LTime, clock.Time())
 		return false
 	}
-	if !s.events.Add(m) {
+	if isNew := s.events.Add(m); !isNew {
 		return false
 	}
-	s.blankSince = time.Time{}
-	s.count("serf.events", "")
-	s.count("serf.events", m.Name)
+
+	// From the first accepted event on, only Lamport times decide which events are old.
+	s.skipSentBefore = time.Time{}
+
+	s.count("serf.events", "")     // the total
+	s.count("serf.events", m.Name) // by name
 	s.emitEvent(&event.User{
 		LTime:    m.LTime,
 		Name:     m.Name,
@@ -136,14 +150,19 @@ func (s *State) userEvent(m *wire.UserEvent, replayed bool) bool {
 	return true
 }
 
-// sendUserEvent sends a user event of this agent (reference 2.6).
+// sendUserEvent delivers a user event of this agent to itself, and sends it to all members
+// (reference 2.6). As in Serf, the size limits apply both before and after encoding.
 func (s *State) sendUserEvent(in UserEvent) error {
 	m := &wire.UserEvent{LTime: s.clocks.event.Time(), Name: in.Name, Payload: in.Payload, Coalesce: in.Coalesce}
-	if n := len(in.Name) + len(in.Payload); n > s.cfg.EventSizeLimit {
+	size := len(in.Name) + len(in.Payload)
+	if size > s.cfg.EventSizeLimit {
 		return fmt.Errorf("user event exceeds configured limit of %d bytes before encoding", s.cfg.EventSizeLimit)
-	} else if n > EventSizeMax {
+	}
+	if size > EventSizeMax {
 		return fmt.Errorf("user event exceeds sane limit of %d bytes before encoding", EventSizeMax)
 	}
+
+	// The timestamp is optional, so leave it out if the event is too large with it.
 	if s.cfg.StampEvents {
 		m.Sent = uint64(max(s.now.UnixMilli(), 0))
 	}
@@ -154,12 +173,15 @@ func (s *State) sendUserEvent(in UserEvent) error {
 	}
 	switch {
 	case len(raw) > s.cfg.EventSizeLimit:
-		return fmt.Errorf("encoded user event exceeds configured limit of %d bytes after encoding", s.cfg.EventSizeLimit)
+		return fmt.Errorf("encoded user event exceeds configured limit of %d bytes after encoding",
+			s.cfg.EventSizeLimit)
 	case len(raw) > EventSizeMax:
 		return fmt.Errorf("encoded user event exceeds reasonable limit of %d bytes after encoding", EventSizeMax)
 	}
+
 	s.clocks.event.Increment()
-	s.userEvent(m, false)
+	s.userEvent(m, false /* replayed */)
+
 	// Without another member, the event would wait in the queue, and look new to hosts that join later.
 	// Members that return get it with the exchange of state.
 	if s.cfg.SkipOldEvents && s.members.counts.Live() <= 1 {
