@@ -26,14 +26,16 @@ type Audience struct {
 // audiencePrefix begins the name of an event with an Audience on the network.
 const audiencePrefix = "_filtered:"
 
+// compile compiles the three expressions. If several are invalid, the error is that of the last.
 func (a Audience) compile() (node, name, tag *regexp.Regexp, err error) {
 	if a.Tag != "" && a.Service == "" {
 		return nil, nil, nil, errors.New("Cannot provide tag filter without service filter") //nolint:staticcheck // Consul's text
 	}
+
 	compile := func(what, expr string) *regexp.Regexp {
-		re, invalid := regexp.Compile(expr)
-		if invalid != nil {
-			err = fmt.Errorf("Invalid %s filter: %w", what, invalid) //nolint:staticcheck // likewise
+		re, compileErr := regexp.Compile(expr)
+		if compileErr != nil {
+			err = fmt.Errorf("Invalid %s filter: %w", what, compileErr) //nolint:staticcheck // likewise
 		}
 		return re
 	}
@@ -50,8 +52,15 @@ func (a Audience) Includes(member string, instances []service.Instance) bool {
 	if err != nil || !node.MatchString(member) {
 		return false
 	}
-	return a.Service == "" || slices.ContainsFunc(instances, func(i service.Instance) bool {
-		return (name.MatchString(i.Name) || name.MatchString(i.ID)) && (a.Tag == "" || slices.ContainsFunc(i.Tags, tag.MatchString))
+	if a.Service == "" {
+		return true
+	}
+
+	return slices.ContainsFunc(instances, func(i service.Instance) bool {
+		if !name.MatchString(i.Name) && !name.MatchString(i.ID) {
+			return false
+		}
+		return a.Tag == "" || slices.ContainsFunc(i.Tags, tag.MatchString)
 	})
 }
 
@@ -73,11 +82,16 @@ func (e *User) Unwrapped() *User {
 	if !wrapped {
 		return e
 	}
+
 	inner := *e
 	line, payload, ok := bytes.Cut(e.Payload, []byte("\n"))
-	if !ok || json.Unmarshal(line, &inner.Audience) != nil || inner.Audience == (Audience{}) {
+	if !ok {
 		return e
 	}
+	if err := json.Unmarshal(line, &inner.Audience); err != nil || inner.Audience == (Audience{}) {
+		return e
+	}
+
 	inner.Name = name
 	inner.Payload = payload
 	if len(payload) == 0 {

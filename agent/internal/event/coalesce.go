@@ -86,6 +86,7 @@ func (c *Coalescer) Preceding(e Event) (out []Event) {
 	if len(held) == 0 || !held[0].stamp().before(u.stamp()) {
 		return nil
 	}
+
 	delete(c.user.latest, u.Name)
 	c.user.held -= len(held)
 	for _, e := range held {
@@ -121,7 +122,10 @@ func (c *Coalescer) Flush(now time.Time) []Event {
 }
 
 // FlushAll returns all held events.
-func (c *Coalescer) FlushAll() []Event { return c.member.flush(c.user.flush(nil)) }
+func (c *Coalescer) FlushAll() []Event {
+	out := c.user.flush(nil)
+	return c.member.flush(out)
+}
 
 // timer implements Periods.
 type timer struct {
@@ -130,6 +134,7 @@ type timer struct {
 	deadline time.Time // when to flush; zero if no event is held
 }
 
+// touch moves the deadline after an event was held, but not beyond the end of the quantum.
 func (t *timer) touch(now time.Time) {
 	if t.quantum.IsZero() {
 		t.quantum = now.Add(t.periods.Quantum)
@@ -173,55 +178,77 @@ func (h *memberHold) add(now time.Time, e *Member) bool {
 	return true
 }
 
-// combine adds an event to the held events of its node. An update renews their records, and follows a
-// join, because a handler may run for only one of the two. A join replaces all. A failure, leave or reap
-// replaces joins and updates, but follows the others.
+// combine adds an event to the held events of its node, and removes those that it makes obsolete.
 func combine(held []heldMember, next heldMember) []heldMember {
 	if next.kind == TypeMemberUpdate && len(held) > 0 {
+		// The held events carry the new record, so the update itself is usually not needed.
 		for i := range held {
 			held[i].member = next.member
 		}
+		// After a join it is kept, because a handler may run for only one of the two.
 		if held[len(held)-1].kind == TypeMemberJoin {
 			return append(held, next)
 		}
 		return held
 	}
-	return append(slices.DeleteFunc(held, func(old heldMember) bool {
-		return next.kind == TypeMemberJoin || old.kind == next.kind || old.kind == TypeMemberJoin || old.kind == TypeMemberUpdate
-	}), next)
+
+	// A join replaces all events. A failure, leave or reap replaces joins, updates and events of its
+	// own kind, but follows the others.
+	held = slices.DeleteFunc(held, func(old heldMember) bool {
+		wasAlive := old.kind == TypeMemberJoin || old.kind == TypeMemberUpdate
+		return next.kind == TypeMemberJoin || wasAlive || old.kind == next.kind
+	})
+	return append(held, next)
 }
 
-// flush appends one event for each type, in the order of arrival of their first members. It repeats a
-// type if the events of a node would otherwise change their order.
+// flush releases all held member events, and appends them to out. It groups the members into one
+// event for each type, in the order of arrival of their first members. It repeats a type if the
+// events of a node would otherwise change their order.
 func (h *memberHold) flush(out []Event) []Event {
 	h.stop()
-	held := slices.Concat(slices.Collect(maps.Values(h.latest))...)
+	byNode := slices.Collect(maps.Values(h.latest))
+	held := slices.Concat(byNode...)
 	sort.Slice(held, func(i, j int) bool { return held[i].seq < held[j].seq })
 	clear(h.latest)
 	h.seq = 0
+
 	var events []*Member
-	byKind, byNode := map[Type]int{}, map[string]int{} // positions in events, from 1
-	for _, n := range held {
-		name := n.member.Name
-		if n.kind == h.sent[name].kind && n.kind != TypeMemberUpdate {
-			if n.kind != TypeMemberJoin || sameAddrAndTags(n.member, h.sent[name].member) {
+	// These have positions in events, counted from 1, so that 0 means none.
+	lastOfKind := map[Type]int{}
+	lastOfNode := map[string]int{}
+	for _, change := range held {
+		name := change.member.Name
+
+		// Do not repeat the last event of a node, as when it has failed and rejoined while its
+		// events were held. If it has rejoined with another address or tags, report an update.
+		previous := h.sent[name]
+		if change.kind == previous.kind && change.kind != TypeMemberUpdate {
+			rejoinedChanged := change.kind == TypeMemberJoin && !sameAddrAndTags(change.member, previous.member)
+			if !rejoinedChanged {
 				continue
 			}
-			n.kind = TypeMemberUpdate
+			change.kind = TypeMemberUpdate
 		}
-		if n.kind == TypeMemberReap {
+
+		if change.kind == TypeMemberReap {
 			delete(h.sent, name)
 		} else {
-			h.sent[name] = n
+			h.sent[name] = change
 		}
-		if byKind[n.kind] <= byNode[name] {
-			events = append(events, &Member{Kind: n.kind})
-			byKind[n.kind] = len(events)
+
+		// The member can share the last event of this type only if that comes after all events that
+		// have the member already.
+		canShare := lastOfKind[change.kind] > lastOfNode[name]
+		if !canShare {
+			events = append(events, &Member{Kind: change.kind})
+			lastOfKind[change.kind] = len(events)
 		}
-		byNode[name] = byKind[n.kind]
-		e := events[byKind[n.kind]-1]
-		e.Members = append(e.Members, n.member)
+		position := lastOfKind[change.kind]
+		lastOfNode[name] = position
+		e := events[position-1]
+		e.Members = append(e.Members, change.member)
 	}
+
 	for _, e := range events {
 		out = append(out, e)
 	}
@@ -242,33 +269,40 @@ type heldUser struct {
 type userHold struct {
 	timer
 	latest map[string]heldUser
-	held   int
+	held   int // number of events in latest
 	seq    int
 }
 
+// add holds e, or drops it if a newer event of its name is held. It returns false if e is not
+// coalesced, and must be passed on at once.
 func (h *userHold) add(now time.Time, e *User) bool {
 	if h.periods.Quantum <= 0 || !e.Coalesce || e.Replayed {
 		return false
 	}
 	h.touch(now)
-	old, ok := h.latest[e.Name]
+
+	group, ok := h.latest[e.Name]
 	if !ok {
 		h.seq++
-		old.seq = h.seq
+		group.seq = h.seq
 	}
 	switch {
-	case !ok || e.LTime > old.events[0].LTime:
-		h.held += 1 - len(old.events)
-		old.events = []*User{e}
-	case e.LTime == old.events[0].LTime:
+	case !ok || e.LTime > group.events[0].LTime:
+		// The first or a newer event of its name replaces the held ones.
+		h.held += 1 - len(group.events)
+		group.events = []*User{e}
+	case e.LTime == group.events[0].LTime:
+		// Events with the same Lamport time are all kept, in the order of their senders' clocks.
 		h.held++
-		i := sort.Search(len(old.events), func(i int) bool { return old.events[i].Sent > e.Sent })
-		old.events = slices.Insert(old.events, i, e)
-	default: // older than the held events
+		i := sort.Search(len(group.events), func(i int) bool { return group.events[i].Sent > e.Sent })
+		group.events = slices.Insert(group.events, i, e)
+	default:
+		// The event is older than the held ones, so it is dropped.
 	}
-	h.latest[e.Name] = old
+	h.latest[e.Name] = group
+
 	if h.held >= maxHeldUserEvents {
-		h.deadline = now
+		h.deadline = now // release them early
 	}
 	return true
 }
@@ -281,8 +315,9 @@ func (h *userHold) flush(out []Event) []Event {
 	clear(h.latest)
 	h.held = 0
 	h.seq = 0
-	for _, name := range held {
-		for _, e := range name.events {
+
+	for _, group := range held {
+		for _, e := range group.events {
 			out = append(out, e)
 		}
 	}

@@ -34,10 +34,12 @@ func ParseFilter(text string) (Filter, error) {
 	if text == "" {
 		return Filter{}, nil
 	}
+
 	var f Filter
 	for element := range strings.SplitSeq(text, ",") {
 		s := Selector{Type: Type(element)}
 		if kind, name, ok := strings.Cut(element, ":"); ok {
+			// Only user events and queries have names.
 			if Type(kind) != TypeUser && Type(kind) != TypeQuery {
 				return Filter{}, &FilterError{Element: element}
 			}
@@ -103,6 +105,7 @@ func (s Selector) Match(e Event) bool {
 	if s.Name == "" {
 		return true
 	}
+
 	switch e := e.(type) {
 	case *User:
 		return e.Name == s.Name

@@ -61,8 +61,10 @@ func (l *Log) Append(e Event) {
 	if l.closed {
 		return
 	}
+
 	if user, ok := e.(*User); ok {
-		l.past = append(l.past[max(0, len(l.past)+1-MaxPast):], Arrival{user, time.Now(), l.next})
+		excess := max(0, len(l.past)+1-MaxPast)
+		l.past = append(l.past[excess:], Arrival{User: user, Time: time.Now(), seq: l.next})
 	}
 	l.ring[l.next%uint64(len(l.ring))] = e
 	l.next++
@@ -123,6 +125,7 @@ func (c *Cursor) Past() (list []Arrival) {
 	c.log.mu.Lock()
 	past := c.log.past // only appended to, so it can be read without the lock
 	c.log.mu.Unlock()
+
 	for _, a := range past {
 		if c.Filter != nil {
 			a.User, _ = c.Filter(a.User).(*User)
@@ -146,6 +149,8 @@ func (c *Cursor) Next(ctx context.Context) (Event, error) {
 		if e != nil || err != nil {
 			return e, err
 		}
+
+		// In both cases, the next pass of the loop finds the result.
 		select {
 		case <-wake:
 		case <-ctx.Done():
@@ -174,12 +179,16 @@ func (c *Cursor) read() (Event, <-chan struct{}, error) {
 	}
 }
 
+// readAny returns the next event, without applying Filter. If there is none yet, it returns a
+// channel that is closed on the next change. The error is a *LostError or ErrLogClosed.
 func (c *Cursor) readAny() (Event, <-chan struct{}, error) {
 	l := c.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	size := uint64(len(l.ring))
 	if lag := l.next - c.next; lag > size {
+		// The ring has overwritten unread events. Continue with its oldest one.
 		c.next = l.next - size
 		return nil, nil, &LostError{Lost: lag - size}
 	}
@@ -188,6 +197,8 @@ func (c *Cursor) readAny() (Event, <-chan struct{}, error) {
 		c.next++
 		return e, nil, nil
 	}
+
+	// The reader has read everything.
 	if l.closed {
 		return nil, nil, ErrLogClosed
 	}

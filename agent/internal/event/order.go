@@ -21,8 +21,10 @@ func (e *User) stamp() stamp { return stamp{e.LTime, e.Sent} }
 // before reports whether an event is older than another one. The two sides of a partition use the
 // same Lamport times, so the clocks of the senders decide a tie.
 func (s stamp) before(other stamp) bool {
-	tie := s.ltime == other.ltime && s.sent != 0
-	return s.ltime < other.ltime || tie && s.sent < other.sent
+	if s.ltime != other.ltime {
+		return s.ltime < other.ltime
+	}
+	return s.sent != 0 && s.sent < other.sent
 }
 
 type newestUser struct {
@@ -33,7 +35,7 @@ type newestUser struct {
 // order remembers the newest user event of each name that was passed on. The zero value is empty.
 type order struct {
 	newest  map[string]newestUser
-	pruneAt int // size of newest
+	pruneAt int // size of newest at which old names are removed
 }
 
 // pass returns the event to pass on: e, a copy with the flag Late, or nil if it is superseded.
@@ -43,8 +45,11 @@ func (o *order) pass(e *User) *User {
 		o.remember(e, newest)
 		return e
 	}
-	// Serf's exchanges of state drop both Sent and Coalesce.
-	if e.Coalesce || e.Sent == 0 && newest.coalesce {
+
+	// The event is late. Serf's exchanges of state drop both Sent and Coalesce, so an event without
+	// Sent may have lost its flag. Then the flag of the newer event decides.
+	flagMayBeLost := e.Sent == 0
+	if e.Coalesce || (flagMayBeLost && newest.coalesce) {
 		return nil
 	}
 	late := *e
@@ -52,16 +57,22 @@ func (o *order) pass(e *User) *User {
 	return &late
 }
 
+// remember records e as the newest event of its name. old is the record so far.
 func (o *order) remember(e *User, old newestUser) {
 	if o.newest == nil {
 		o.newest = map[string]newestUser{}
 	}
-	if len(o.newest) >= o.pruneAt { // older events are rejected before they arrive here
+
+	// Forget the names whose newest event is more than Times behind. Events that are even older are
+	// rejected before they arrive here.
+	if len(o.newest) >= o.pruneAt {
 		maps.DeleteFunc(o.newest, func(_ string, n newestUser) bool {
 			return n.ltime < e.LTime && e.LTime-n.ltime > Times
 		})
 		o.pruneAt = max(Times, 2*len(o.newest))
 	}
+
+	// An event without Sent does not replace the record of the same Lamport time.
 	if e.Sent != 0 || e.LTime != old.ltime {
 		o.newest[e.Name] = newestUser{e.stamp(), e.Coalesce}
 	}

@@ -30,7 +30,7 @@ type PipelineConfig struct {
 func StartPipeline(cfg PipelineConfig) *Pipeline {
 	p := &Pipeline{out: cfg.Out, superseded: cfg.Superseded, held: NewCoalescer(cfg.Coalesce)}
 	p.flush = time.AfterFunc(time.Hour, p.due)
-	p.flush.Stop()
+	p.flush.Stop() // arm starts it
 	return p
 }
 
@@ -42,7 +42,7 @@ func (p *Pipeline) Emit(e Event) bool {
 	if p.stopped {
 		return false
 	}
-	if p.held.Add(time.Now(), e) {
+	if held := p.held.Add(time.Now(), e); held {
 		p.arm()
 	} else {
 		p.append(p.held.Preceding(e))
@@ -78,7 +78,10 @@ func (p *Pipeline) pass(e Event) {
 	u, ok := e.(*User)
 	if !ok {
 		p.out.Append(e)
-	} else if next := p.order.pass(u); next != nil {
+		return
+	}
+
+	if next := p.order.pass(u); next != nil {
 		p.out.Append(next)
 	} else if p.superseded != nil {
 		p.superseded(u)

@@ -24,33 +24,49 @@ func invalidEntrySpec(text, reason string) error {
 		"or entry:app/,splay:30s=./apply", text, reason)
 }
 
-// SplitEntries takes the entry handlers out of a list of event handlers.
+// SplitEntries takes the entry handlers out of a list of event handlers, and parses them. A handler
+// has the form FILTER=COMMAND. It is an entry handler if an element of its filter begins with "entry:".
 func SplitEntries(texts []string) (specs []EntrySpec, others []string, err error) {
 	for _, text := range texts {
-		filter, command, _ := strings.Cut(text, "=")
-		if !strings.Contains(","+filter, ","+entryElement) {
+		filter, _, _ := strings.Cut(text, "=")
+		forEntries := strings.HasPrefix(filter, entryElement) || strings.Contains(filter, ","+entryElement)
+		if !forEntries {
 			others = append(others, text)
 			continue
 		}
-		s := EntrySpec{Text: text, Command: command}
-		for element := range strings.SplitSeq(filter, ",") {
-			if prefix, ok := strings.CutPrefix(element, entryElement); ok {
-				s.Prefixes = append(s.Prefixes, prefix)
-				continue
-			}
-			splay, ok := strings.CutPrefix(element, splayElement)
-			if !ok {
-				return nil, nil, invalidEntrySpec(text, fmt.Sprintf("%q cannot be combined with entries", element))
-			}
-			s.Splay, err = time.ParseDuration(splay)
-			if err != nil || s.Splay < 0 {
-				return nil, nil, invalidEntrySpec(text, fmt.Sprintf("%q is not a duration", splay))
-			}
+
+		spec, err := parseEntrySpec(text)
+		if err != nil {
+			return nil, nil, err
 		}
-		if strings.TrimSpace(command) == "" {
-			return nil, nil, invalidEntrySpec(text, "the command is missing")
-		}
-		specs = append(specs, s)
+		specs = append(specs, spec)
 	}
 	return specs, others, nil
+}
+
+// parseEntrySpec parses a handler such as "entry:app/,splay:30s=./apply".
+func parseEntrySpec(text string) (EntrySpec, error) {
+	filter, command, _ := strings.Cut(text, "=")
+	spec := EntrySpec{Text: text, Command: command}
+	for element := range strings.SplitSeq(filter, ",") {
+		if prefix, ok := strings.CutPrefix(element, entryElement); ok {
+			spec.Prefixes = append(spec.Prefixes, prefix)
+			continue
+		}
+
+		value, ok := strings.CutPrefix(element, splayElement)
+		if !ok {
+			return EntrySpec{}, invalidEntrySpec(text, fmt.Sprintf("%q cannot be combined with entries", element))
+		}
+		splay, err := time.ParseDuration(value)
+		if err != nil || splay < 0 {
+			return EntrySpec{}, invalidEntrySpec(text, fmt.Sprintf("%q is not a duration", value))
+		}
+		spec.Splay = splay
+	}
+
+	if strings.TrimSpace(command) == "" {
+		return EntrySpec{}, invalidEntrySpec(text, "the command is missing")
+	}
+	return spec, nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/gossip/gossip/agent/subprocess"
 )
 
-// ErrNotStarted is trouble of the agent, and no result of a script. No part of the script has run, so
-// callers try again after StartRetry.
+// ErrNotStarted is a problem of the agent, not a result of the script. No part of the script has
+// run, so callers try again after StartRetry.
 var ErrNotStarted = errors.New("the agent lacks the resources to start the script")
 
 // StartRetry is the pause after ErrNotStarted.
@@ -22,8 +22,8 @@ const StartRetry = 500 * time.Millisecond
 
 // startError adds ErrNotStarted to the error of a start that can succeed later.
 func startError(err error) error {
-	is := func(lack error) bool { return errors.Is(err, lack) }
-	if is(syscall.ETXTBSY) || slices.ContainsFunc(errno.Shortages, is) {
+	shortage := slices.ContainsFunc(errno.Shortages, func(target error) bool { return errors.Is(err, target) })
+	if shortage || errors.Is(err, syscall.ETXTBSY) {
 		return fmt.Errorf("%w: %w", ErrNotStarted, err)
 	}
 	return err
@@ -43,40 +43,50 @@ type Script struct {
 	Shell   Shell
 }
 
-// Run runs the script in a shell. If it fails, said is the last line that it printed. Programs that it leaves in the background
-// keep running, and their output is discarded until life ends. If ctx ends before the script, it is stopped with its children.
-func (s Script) Run(ctx, life context.Context) (said string, err error) {
-	p, err := s.Shell.run(ctx, s.Command, append(selfEnviron(s.Event, s.Self), s.Env...), s.Input, s.Timeout)
+// Run runs the script in a shell. If it fails, lastOutput is the last line that it printed. Programs
+// that it leaves in the background keep running, and their output is discarded until life ends. If
+// ctx ends before the script, it is stopped with its children.
+func (s Script) Run(ctx, life context.Context) (lastOutput string, err error) {
+	env := append(selfEnviron(s.Event, s.Self), s.Env...)
+	p, err := s.Shell.run(ctx, s.Command, env, s.Input, s.Timeout)
 	if p == nil {
 		return "", err
 	}
+
 	if err != nil {
 		grace, cancel := context.WithTimeout(life, outputGrace)
 		output, _ := p.Output(grace)
 		cancel()
-		said = lastLine(output)
+		lastOutput = lastLine(output)
 	}
 	go p.Follow(life)
-	return said, err
+	return lastOutput, err
 }
 
-// run runs a command in a shell, with variables besides those of the agent. The process is nil if it
-// could not be started, or the shell is simulated.
-func (sh Shell) run(ctx context.Context, command string, env []string, input []byte, timeout time.Duration) (*subprocess.Process, error) {
-	if sh != nil {
+// run runs a command in a shell, with env besides the variables of the agent, and waits for it. A
+// timeout of 0 means no limit. The process is nil if it could not be started, or the shell is
+// simulated.
+func (sh Shell) run(
+	ctx context.Context, command string, env []string, input []byte, timeout time.Duration,
+) (*subprocess.Process, error) {
+	if sh != nil { // a simulated shell
 		return nil, startError(sh(command, env, input))
 	}
-	cancel := context.CancelFunc(func() {})
+
 	if timeout > 0 {
+		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, timeout, fmt.Errorf("exceeded handler_timeout of %v", timeout))
+		defer cancel()
 	}
-	defer cancel()
+
 	p, err := subprocess.Start(ctx, subprocess.Shell(command), append(os.Environ(), env...), input, maxOutput)
 	if err == nil {
 		err = p.Wait()
 	} else {
 		err = startError(err)
 	}
+
+	// If the script was stopped, add the reason.
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}

@@ -63,9 +63,9 @@ type Watch interface {
 	// Started is called before a command runs.
 	Started(e event.Event, command string)
 	// Ended is called after a command has run or could not be started; err is that of package os/exec. If the
-	// command failed or has responded to a query, said is the last line that it printed. A response
+	// command failed or has responded to a query, lastOutput is the last line that it printed. A response
 	// that cannot be sent is an error, too.
-	Ended(e event.Event, command string, took time.Duration, err error, said string)
+	Ended(e event.Event, command string, took time.Duration, err error, lastOutput string)
 	// Dropped is called if a command will not run: the queue was full, a reload removed the handler,
 	// or the agent stops.
 	Dropped(e event.Event, command string)
@@ -91,12 +91,16 @@ type Runner struct {
 	cursor *event.Cursor
 	slots  slots
 
-	halt   context.CancelFunc // ends the dispatcher
-	halted context.Context
-	quit   context.CancelFunc // no further script starts, and output of background programs is not read any more
-	ended  context.Context
+	// The runner stops in two stages. After beginStop, the dispatcher queues the rest of the
+	// log, and the workers work off their queues.
+	beginStop context.CancelFunc
+	stopping  context.Context
+	// After completeStop, no further script starts, and the output of background programs is not
+	// read any more.
+	completeStop context.CancelFunc
+	stopped      context.Context
 
-	workers sync.WaitGroup // and the dispatcher
+	workers sync.WaitGroup // the workers and the dispatcher
 	outputs sync.WaitGroup // readers of what scripts print; only workers add to it
 
 	mu       sync.Mutex
@@ -128,12 +132,14 @@ func Start(cfg Config, specs []Spec) *Runner {
 	if cfg.Watch == nil {
 		cfg.Watch = noWatch{}
 	}
+
 	r := &Runner{cfg: cfg, cursor: cfg.Events.Subscribe(), parallel: make(map[string]*worker)}
 	if cfg.Concurrency > 0 {
 		r.slots = make(slots, cfg.Concurrency)
 	}
-	r.ended, r.quit = context.WithCancel(context.Background())
-	r.halted, r.halt = context.WithCancel(context.Background())
+	r.stopped, r.completeStop = context.WithCancel(context.Background())
+	r.stopping, r.beginStop = context.WithCancel(context.Background())
+
 	r.serial = r.startWorker()
 	r.Replace(specs)
 	r.workers.Go(r.dispatch)
@@ -145,9 +151,11 @@ func Start(cfg Config, specs []Spec) *Runner {
 func (r *Runner) Replace(specs []Spec) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.halted.Err() != nil {
+	if r.stopping.Err() != nil {
 		return
 	}
+
+	// Each parallel command needs a worker. Config.Concurrency makes all handlers parallel.
 	r.specs = slices.Clone(specs)
 	for i := range r.specs {
 		s := &r.specs[i]
@@ -156,45 +164,51 @@ func (r *Runner) Replace(specs []Spec) {
 			r.parallel[s.Command] = r.startWorker()
 		}
 	}
+
+	// End the workers of removed commands. A command that has only become serial keeps its worker,
+	// which still has to work off its queue.
 	for command, w := range r.parallel {
-		// A handler that is no longer parallel still has to work off its queue.
-		if !slices.ContainsFunc(specs, func(s Spec) bool { return s.Command == command }) {
+		configured := slices.ContainsFunc(specs, func(s Spec) bool { return s.Command == command })
+		if !configured {
 			delete(r.parallel, command)
 			w.drop()
 			w.close()
 		}
 	}
+
 	r.serial.queue.each(r.reassign)
 }
 
-// reassign gives a job of the serial queue the handlers that are now configured. The caller holds mu.
+// reassign updates a waiting job of the serial queue after the handlers were replaced. The job gains
+// new serial handlers, and loses those that were removed or have become parallel. The caller holds mu.
 func (r *Runner) reassign(j *job) {
-	var now, added []string
-	before := j.commands
-	take := func(command string) bool {
-		i := slices.Index(before, command)
-		if i >= 0 {
-			before = slices.Concat(before[:i], before[i+1:])
-		}
-		return i >= 0
-	}
+	var serial, added []string
+	unmatched := j.commands // queued commands that no present handler has claimed yet
 	for _, s := range matching(r.specs, j.event) {
-		waited := take(s.Command)
+		// A command can be queued several times, so each handler claims only one of them.
+		i := slices.Index(unmatched, s.Command)
+		wasQueued := i >= 0
+		if wasQueued {
+			unmatched = slices.Concat(unmatched[:i], unmatched[i+1:])
+		}
+
 		switch {
 		case !s.Parallel:
-			now = append(now, s.Command)
-			if !waited {
+			serial = append(serial, s.Command)
+			if !wasQueued {
 				added = append(added, s.Command)
 			}
-		case waited: // it was not parallel when the event came
+		case wasQueued:
+			// The handler has become parallel, so the event moves to its queue.
 			r.parallel[s.Command].push(job{number: j.number, event: j.event, commands: []string{s.Command}})
 		}
 	}
-	r.dropped(job{event: j.event, commands: before})
+
+	r.reportDropped(job{event: j.event, commands: unmatched})
 	if len(added) > 0 {
 		r.cfg.Watch.Handed(j.event, added)
 	}
-	j.commands = now
+	j.commands = serial
 }
 
 // Specs returns the current handlers.
@@ -228,19 +242,20 @@ func (r *Runner) Stats() Stats {
 // called more than once; a later call waits for such scripts. Programs that scripts have left running in the
 // background continue too, but nothing reads their output any more.
 func (r *Runner) Stop(ctx context.Context) error {
-	r.halt()
+	r.beginStop()
 	idle := make(chan struct{})
 	go func() {
 		r.workers.Wait()
-		r.quit()
+		r.completeStop()
 		r.outputs.Wait()
 		close(idle)
 	}()
+
 	select {
 	case <-idle:
 		return nil
 	case <-ctx.Done():
-		r.quit()
+		r.completeStop()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.dropWaiting()
@@ -261,24 +276,30 @@ func (r *Runner) dropWaiting() {
 func (r *Runner) dispatch() {
 	defer r.finish()
 	for {
-		e, err := r.cursor.Next(r.halted)
-		if err != nil && r.halted.Err() != nil {
+		e, err := r.cursor.Next(r.stopping)
+		if err != nil && r.stopping.Err() != nil {
 			break
 		}
-		if !r.take(e, err) {
+		if more := r.enqueue(e, err); !more {
 			return
 		}
 	}
-	for { // stopped: what is in the log by now still counts
+
+	// The runner is stopping. Queue what is left in the log, without waiting for more.
+	for {
 		e, err := r.cursor.TryNext()
-		if e == nil && err == nil || !r.take(e, err) {
+		if e == nil && err == nil {
+			return
+		}
+		if more := r.enqueue(e, err); !more {
 			return
 		}
 	}
 }
 
-// take handles one result of the cursor and reports whether there may be more.
-func (r *Runner) take(e event.Event, err error) bool {
+// enqueue handles one result of the cursor: it queues an event for its handlers, or counts lost events.
+// It returns false if the log has ended.
+func (r *Runner) enqueue(e event.Event, err error) bool {
 	if lost, ok := errors.AsType[*event.LostError](err); ok {
 		r.mu.Lock()
 		r.stats.Lost += lost.Lost
@@ -289,10 +310,12 @@ func (r *Runner) take(e event.Event, err error) bool {
 	if err != nil {
 		return false
 	}
+
 	r.cfg.Logger.Info("Received event: " + e.String())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.number++
+
 	var all, serial []string
 	specs := matching(r.specs, e)
 	for _, s := range specs {
@@ -302,6 +325,8 @@ func (r *Runner) take(e event.Event, err error) bool {
 		}
 	}
 	r.cfg.Watch.Handed(e, all)
+
+	// The serial handlers share one job. Each parallel handler gets a job in its own queue.
 	if len(serial) > 0 {
 		r.serial.push(job{number: r.number, event: e, commands: serial})
 	}
@@ -331,8 +356,8 @@ func matching(specs []Spec, e event.Event) []Spec {
 func (r *Runner) finish() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.halt() // also when the log was closed: Replace starts no more workers
-	if r.ended.Err() != nil {
+	r.beginStop() // also when the log was closed: Replace starts no more workers
+	if r.stopped.Err() != nil {
 		r.dropWaiting()
 	}
 	r.serial.close()
@@ -341,23 +366,25 @@ func (r *Runner) finish() {
 	}
 }
 
-// dropped reports and counts commands that will not run. The caller holds mu.
-func (r *Runner) dropped(j job) {
+// reportDropped reports and counts commands that will not run. The caller holds mu.
+func (r *Runner) reportDropped(j job) {
 	for _, command := range j.commands {
 		r.cfg.Watch.Dropped(j.event, command)
 		r.stats.Dropped++
 	}
 }
 
-// execute runs a command for an event.
+// execute runs a command for an event, informs Config.Watch, and counts the result.
 func (r *Runner) execute(command string, e event.Event) {
 	if e.Type() == event.TypeUser && r.cfg.BeforeUser != nil {
 		r.cfg.BeforeUser()
 	}
+
 	r.cfg.Watch.Started(e, command)
 	start := time.Now()
-	said, err := r.invoke(command, e)
-	r.cfg.Watch.Ended(e, command, time.Since(start), err, said)
+	lastOutput, err := r.invoke(command, e)
+	r.cfg.Watch.Ended(e, command, time.Since(start), err, lastOutput)
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stats.Run++
@@ -366,65 +393,77 @@ func (r *Runner) execute(command string, e event.Event) {
 	}
 }
 
+// errUnsent means that a script succeeded, but its response to a query could not be sent.
 var errUnsent = errors.New("its output was not sent")
 
-// invoke runs command for e and handles its output as described in the Serf reference, 3.4. The results
-// are those of Watch.Ended.
-func (r *Runner) invoke(command string, e event.Event) (said string, err error) {
+// invoke runs command for e and handles its output (Serf reference 3.4): it logs the output, and
+// sends it as the response if e is a query and the script has succeeded. lastOutput is the last line
+// of a script that has failed or responded, and otherwise "".
+func (r *Runner) invoke(command string, e event.Event) (lastOutput string, err error) {
 	start := time.Now()
 	p, err := r.run(command, e)
 	if r.cfg.Ran != nil {
 		r.cfg.Ran(command, time.Since(start), err)
 	}
-	// A program that the script leaves running in the background delays other handlers only if the output matters.
+
+	// Reading the output can wait for a program that the script has left in the background. That
+	// delays other handlers, so wait only if the output is needed for a response or an error.
+	// Follow then discards what such a program prints later.
 	query, _ := e.(*event.Query)
 	var output []byte
 	switch {
 	case p == nil:
+		// The script did not start, or the shell is simulated, so there is no output.
 	case query != nil || err != nil:
-		output = r.output(p, command, e)
-		r.outputs.Go(func() { p.Follow(r.ended) })
+		output = r.readOutput(p, command, e)
+		r.outputs.Go(func() { p.Follow(r.stopped) })
 	default:
 		r.outputs.Go(func() {
-			r.output(p, command, e)
-			p.Follow(r.ended)
+			r.readOutput(p, command, e)
+			p.Follow(r.stopped)
 		})
 	}
+
 	if err != nil {
 		r.cfg.Logger.Error("Error invoking script '" + command + "': " + err.Error())
 		if len(output) > 0 {
-			r.cfg.Logger.Error("Output of script '" + command + "': " + string(output[max(0, len(output)-maxLogged):]))
+			tail := output[max(0, len(output)-maxLogged):]
+			r.cfg.Logger.Error("Output of script '" + command + "': " + string(tail))
 		}
 		return lastLine(output), err
 	}
-	if query != nil && len(output) > 0 && query.Respond != nil {
-		if err := query.Respond(output); err != nil {
-			r.cfg.Logger.Warn("Failed to respond to query '" + e.String() + "': " + err.Error())
-			return "", fmt.Errorf("%w: %w", errUnsent, cmp.Or(errors.Unwrap(err), err)) // without Serf's prefix
-		}
-		return lastLine(output), nil
+
+	if query == nil || len(output) == 0 || query.Respond == nil {
+		return "", nil
 	}
-	return "", nil
+	if err := query.Respond(output); err != nil {
+		r.cfg.Logger.Warn("Failed to respond to query '" + e.String() + "': " + err.Error())
+		cause := cmp.Or(errors.Unwrap(err), err) // without Serf's prefix, if it has one
+		return "", fmt.Errorf("%w: %w", errUnsent, cause)
+	}
+	return lastLine(output), nil
 }
 
 // run runs command for e. While the script cannot start, the event waits, and so does its queue.
 func (r *Runner) run(command string, e event.Event) (*subprocess.Process, error) {
-	for first := true; ; first = false {
-		p, err := r.cfg.Shell.run(context.Background(), command, environ(r.cfg.Self(), e), stdin(e), r.cfg.Timeout)
+	for try := 0; ; try++ {
+		env := environ(r.cfg.Self(), e)
+		p, err := r.cfg.Shell.run(context.Background(), command, env, stdin(e), r.cfg.Timeout)
 		if !errors.Is(err, ErrNotStarted) {
 			return p, err
 		}
-		if first {
+
+		if try == 0 {
 			r.cfg.Logger.Warn("Events wait until their handler can start", "script", command, "err", err)
 		}
-		if life.Sleep(r.ended, StartRetry) != nil {
+		if stopErr := life.Sleep(r.stopped, StartRetry); stopErr != nil {
 			return nil, err
 		}
 	}
 }
 
-// output returns the end of what a script has printed, and logs it.
-func (r *Runner) output(p *subprocess.Process, command string, e event.Event) []byte {
+// readOutput returns the end of what a script has printed, and logs it.
+func (r *Runner) readOutput(p *subprocess.Process, command string, e event.Event) []byte {
 	ctx, cancel := context.WithTimeout(context.Background(), outputGrace)
 	defer cancel()
 	output, total := p.Output(ctx)

@@ -64,7 +64,9 @@ func appendVariable(env []string, name, value string) []string {
 // variableName upper-cases a tag's name and replaces what no variable name may hold by underscores.
 func variableName(tag string) string {
 	return strings.Map(func(r rune) rune {
-		if r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '_' {
+		letter := r >= 'A' && r <= 'Z'
+		digit := r >= '0' && r <= '9'
+		if letter || digit {
 			return r
 		}
 		return '_'
@@ -89,16 +91,17 @@ func stdin(e event.Event) []byte {
 	}
 }
 
-// cell keeps a tab-separated line in one piece.
-var cell = strings.NewReplacer("\t", `\t`, "\n", `\n`)
+// fieldEscaper escapes tabs and line feeds in a field of a tab-separated line.
+var fieldEscaper = strings.NewReplacer("\t", `\t`, "\n", `\n`)
 
+// writeMember writes the name, address, role and tags of a member as one tab-separated line.
 func writeMember(b *bytes.Buffer, m *view.Member) {
 	tags := make([]string, 0, len(m.Tags))
 	for _, k := range slices.Sorted(maps.Keys(m.Tags)) {
 		tags = append(tags, k+"="+m.Tags[k])
 	}
 	fmt.Fprintf(b, "%s\t%s\t%s\t%s\n",
-		cell.Replace(m.Name), m.Addr.Unmap(), cell.Replace(m.Tags["role"]), cell.Replace(strings.Join(tags, ",")))
+		fieldEscaper.Replace(m.Name), m.Addr.Unmap(), fieldEscaper.Replace(m.Tags["role"]), fieldEscaper.Replace(strings.Join(tags, ",")))
 }
 
 func endLine(payload []byte) []byte {
@@ -108,7 +111,8 @@ func endLine(payload []byte) []byte {
 	return append(slices.Clone(payload), '\n')
 }
 
-// lastLine returns the last line of a script's output that is not empty: scripts that fail usually say why there.
+// lastLine returns the last line of a script's output that is not empty: scripts that fail
+// usually say why there.
 func lastLine(output []byte) string {
 	lines := strings.FieldsFunc(string(output), func(r rune) bool { return r == '\n' || r == '\r' })
 	for _, line := range slices.Backward(lines) {

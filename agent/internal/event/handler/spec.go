@@ -49,8 +49,11 @@ func Parse(text string) (Spec, error) {
 	if strings.TrimSpace(command) == "" {
 		return Spec{}, &SpecError{Event: filter, Script: command}
 	}
+
+	// "parallel" is no event, so take it out before parsing the filter.
 	elements := strings.Split(filter, ",")
 	events := slices.DeleteFunc(slices.Clone(elements), func(e string) bool { return e == parallel })
+	isParallel := len(events) < len(elements)
 	f, err := event.ParseFilter(strings.Join(events, ","))
 	if err != nil {
 		element := filter
@@ -59,7 +62,7 @@ func Parse(text string) (Spec, error) {
 		}
 		return Spec{}, &SpecError{Event: element, Script: command}
 	}
-	return Spec{Filter: f, Command: command, Parallel: len(events) < len(elements)}, nil
+	return Spec{Filter: f, Command: command, Parallel: isParallel}, nil
 }
 
 // ParseAll reads several specifications and returns the first error.

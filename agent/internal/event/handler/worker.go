@@ -41,13 +41,23 @@ func (q *queue) pop() (job, bool) {
 	switch {
 	case q.len() == 0:
 		return job{}, false
-	case len(q.others) == 0 || len(q.members) > 0 && q.members[0].number < q.others[0].number:
+	case memberIsOldest(q.members, q.others):
 		return shift(&q.members), true
 	default:
 		return shift(&q.others), true
 	}
 }
 
+// memberIsOldest reports whether the oldest job of two lists is in members. At least one of the lists
+// must have a job.
+func memberIsOldest(members, others []job) bool {
+	if len(others) == 0 {
+		return true
+	}
+	return len(members) > 0 && members[0].number < others[0].number
+}
+
+// shift removes and returns the first job of a list.
 func shift(list *[]job) job {
 	j := (*list)[0]
 	(*list)[0] = job{}
@@ -60,7 +70,7 @@ func (q *queue) each(f func(*job)) {
 	members := q.members
 	others := q.others
 	for len(members)+len(others) > 0 {
-		if len(others) == 0 || len(members) > 0 && members[0].number < others[0].number {
+		if memberIsOldest(members, others) {
 			f(&members[0])
 			members = members[1:]
 		} else {
@@ -72,13 +82,13 @@ func (q *queue) each(f func(*job)) {
 
 // worker runs the commands of its queue, one at a time. The runner's mutex guards its fields.
 type worker struct {
-	runner  *Runner
-	wake    chan struct{} // capacity one: look at the queue again
-	queue   queue
-	closed  bool   // nothing is pushed any more
-	full    bool   // the overflow was logged, and the queue has not been empty since
-	running string // the command that runs now
-	rest    job    // the commands of the current job that have not started
+	runner         *Runner
+	wake           chan struct{} // capacity one: look at the queue again
+	queue          queue
+	closed         bool   // nothing is pushed any more
+	overflowLogged bool   // the overflow was logged, and the queue has not been empty since
+	running        string // the command that runs now
+	rest           job    // the commands of the current job that have not started
 }
 
 func (r *Runner) startWorker() *worker {
@@ -92,20 +102,21 @@ func (w *worker) push(j job) {
 	r := w.runner
 	oldest, full := w.queue.push(j, r.cfg.Queue)
 	if full {
-		r.dropped(oldest)
-		if !w.full {
+		r.reportDropped(oldest)
+		if !w.overflowLogged {
 			r.cfg.Logger.Error("Event handlers are too slow, dropping the oldest waiting events",
 				"running", w.running, "waiting", w.queue.len())
 		}
-		w.full = true
+		w.overflowLogged = true
 	}
 	w.nudge()
 }
 
+// nudge makes the worker look at its queue again.
 func (w *worker) nudge() {
 	select {
 	case w.wake <- struct{}{}:
-	default: // it will look anyway
+	default: // a signal is pending already
 	}
 }
 
@@ -118,30 +129,34 @@ func (w *worker) close() {
 // maxNamed limits the names in the log line about dropped events.
 const maxNamed = 50
 
-// drop empties the queue, and logs the names of its events. Once the runner has ended, it also drops
+// drop empties the queue, and logs the names of its events. Once the runner has stopped, it also drops
 // the rest of the current job.
 func (w *worker) drop() {
 	r := w.runner
 	var names []string
-	n := 0
-	drop := func(j *job) {
+	dropped := 0
+	dropJob := func(j *job) {
 		if len(j.commands) == 0 {
-			return
+			return // its commands have all started, or a reload has removed them
 		}
-		r.dropped(*j)
-		n++
-		if name := j.event.String(); len(names) < maxNamed && !slices.Contains(names, name) {
+		r.reportDropped(*j)
+		dropped++
+		name := j.event.String()
+		if len(names) < maxNamed && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
-	if r.ended.Err() != nil {
-		drop(&w.rest)
+
+	if r.stopped.Err() != nil {
+		dropJob(&w.rest)
 		w.rest = job{}
 	}
-	w.queue.each(drop)
+	w.queue.each(dropJob)
 	w.queue = queue{}
-	if n > 0 {
-		r.cfg.Logger.Warn("Dropped events that waited for event handlers", "events", n, "names", strings.Join(names, ", "))
+
+	if dropped > 0 {
+		r.cfg.Logger.Warn("Dropped events that waited for event handlers",
+			"events", dropped, "names", strings.Join(names, ", "))
 	}
 }
 
@@ -153,10 +168,13 @@ func (w *worker) loop() {
 		if !ok {
 			return
 		}
+
 		for i, command := range j.commands {
-			release := r.slots.acquire(r.ended)
+			// Wait if Config.Concurrency limits the scripts that run at a time.
+			release := r.slots.acquire(r.stopped)
 			r.mu.Lock()
-			if r.ended.Err() != nil {
+			if r.stopped.Err() != nil {
+				// The runner has stopped, so no further script may start.
 				w.drop()
 				r.mu.Unlock()
 				release()
@@ -166,32 +184,35 @@ func (w *worker) loop() {
 			w.rest.commands = j.commands[i+1:]
 			r.mu.Unlock()
 
-			report := w.reportSlow(command)
+			stopReporting := w.reportSlow(command)
 			r.execute(command, j.event)
-			report()
+			stopReporting()
 			release()
 		}
+
 		r.mu.Lock()
 		w.running = ""
 		r.mu.Unlock()
 	}
 }
 
-// next waits for a job. It reports false if there will be none.
+// next waits for a job, and makes it the current one. It returns false if the worker is closed and
+// its queue is empty. Once the runner has stopped, it drops the waiting jobs.
 func (w *worker) next() (job, bool) {
 	r := w.runner
 	for range w.wake {
 		r.mu.Lock()
-		if r.ended.Err() != nil {
+		if r.stopped.Err() != nil {
 			w.drop()
 		}
 		j, ok := w.queue.pop()
 		w.rest = j
 		if !ok {
-			w.full = false
+			w.overflowLogged = false // log the next overflow again
 		}
+
 		if ok || w.closed {
-			w.nudge() // there may be more
+			w.nudge() // one signal can stand for several jobs, so the next call must look again
 			r.mu.Unlock()
 			return j, ok
 		}
@@ -200,32 +221,38 @@ func (w *worker) next() (job, bool) {
 	return job{}, false
 }
 
-// reportSlow logs if a script takes long. The caller calls the returned function when the script has ended.
+// reportSlow watches a running script. It logs a warning after slowAfter. If events wait for the
+// script, it logs an error after stuckAfter, and again each time the script has run twice as long.
+// The caller calls stop when the script has ended.
 func (w *worker) reportSlow(command string) (stop func()) {
 	done := make(chan struct{})
 	r := w.runner
 	r.workers.Go(func() {
 		timer := time.NewTimer(slowAfter)
 		defer timer.Stop()
-		for after := slowAfter; ; {
+		elapsed := slowAfter // of the script when the timer fires
+		for {
 			select {
 			case <-done:
 				return
 			case <-timer.C:
 			}
-			next := max(2*after, stuckAfter)
+
 			r.mu.Lock()
 			waiting := w.queue.len()
 			r.mu.Unlock()
 			switch {
-			case after == slowAfter:
+			case elapsed == slowAfter:
 				r.cfg.Logger.Warn("Script '" + command + "' slow, execution exceeding " + slowAfter.String())
 			case waiting > 0:
 				r.cfg.Logger.Error(fmt.Sprintf("Script '%s' has been running for %v, and %d events wait for it "+
-					"(handler_timeout ends scripts that hang, parallel handlers do not block others)", command, after, waiting))
+					"(handler_timeout ends scripts that hang, parallel handlers do not block others)",
+					command, elapsed, waiting))
 			}
-			timer.Reset(next - after)
-			after = next
+
+			nextReport := max(2*elapsed, stuckAfter)
+			timer.Reset(nextReport - elapsed)
+			elapsed = nextReport
 		}
 	})
 	return func() { close(done) }
