@@ -35,13 +35,16 @@ func Batch(t Type, msgs [][]byte) []byte {
 	return b
 }
 
-// SplitBatch returns the messages in a batch of either type. They share its memory. Only broadcasts (leaves, joins,
-// user events and queries) and entries are allowed. Any other message, a nested batch, or a wrong
-// length makes the whole batch invalid.
+// SplitBatch returns the messages in a batch of either type. They share its memory. Only broadcasts
+// (leaves, joins, user events and queries) and entries are allowed. Any other message, a nested
+// batch, or a wrong length makes the whole batch invalid.
 func SplitBatch(raw []byte) ([][]byte, error) {
-	if len(raw) == 0 || Type(raw[0]) != TypeBatch && Type(raw[0]) != TypeDirect {
+	isBatch := len(raw) > 0 && (Type(raw[0]) == TypeBatch || Type(raw[0]) == TypeDirect)
+	if !isBatch {
 		return nil, fmt.Errorf("%w: no batch", ErrBatch)
 	}
+
+	// Each message is preceded by its length as a varint.
 	msgs := make([][]byte, 0, 8)
 	for rest := raw[1:]; len(rest) > 0; {
 		size, n := binary.Uvarint(rest)
@@ -53,13 +56,16 @@ func SplitBatch(raw []byte) ([][]byte, error) {
 		case size > uint64(len(rest)-n):
 			return nil, fmt.Errorf("%w: message %d of %d bytes is cut off", ErrBatch, len(msgs), size)
 		}
+
 		msg := rest[n : n+int(size)]
 		if t := Type(msg[0]); !IsBroadcast(t) && t != TypeEntry {
 			return nil, fmt.Errorf("%w: message %d is of type %d", ErrBatch, len(msgs), uint8(t))
 		}
+		// Limit the capacity, so that appending to a message cannot overwrite the next one.
 		msgs = append(msgs, msg[:len(msg):len(msg)])
 		rest = rest[n+int(size):]
 	}
+
 	if len(msgs) == 0 {
 		return nil, fmt.Errorf("%w: no message", ErrBatch)
 	}

@@ -37,6 +37,7 @@ func Decode(raw []byte) (Message, error) {
 	if len(raw) == 0 {
 		return nil, ErrEmpty
 	}
+
 	var m Message
 	switch t := Type(raw[0]); t {
 	case TypeLeave:
@@ -54,6 +55,7 @@ func Decode(raw []byte) (Message, error) {
 	default:
 		return nil, &UnknownTypeError{t}
 	}
+
 	if err := decode(raw, m); err != nil {
 		return nil, err
 	}
@@ -102,6 +104,7 @@ func DecodeConflict(payload []byte) (*Member, error) {
 	if t := Type(payload[0]); t != TypeConflict {
 		return nil, &UnknownTypeError{t}
 	}
+
 	if c := msgpack.Decoder(payload[1:]); c.Nil() {
 		return nil, nil //nolint:nilnil // documented
 	}
@@ -128,7 +131,8 @@ func DecodeKeyRequest(payload []byte) (*KeyRequest, error) {
 // same text as Serf's, because users see them as the message of the responding node.
 func DecodeKeyResponse(payload []byte) (*KeyResponse, error) {
 	if len(payload) == 0 || Type(payload[0]) != TypeKeyResponse {
-		return nil, fmt.Errorf("Invalid key query response type: %v", payload[:min(len(payload), 32)]) //nolint:staticcheck // Serf's words
+		start := payload[:min(len(payload), 32)]
+		return nil, fmt.Errorf("Invalid key query response type: %v", start) //nolint:staticcheck // Serf's words
 	}
 	m := &KeyResponse{}
 	if err := decode(payload, m); err != nil {

@@ -39,6 +39,7 @@ func (m *Join) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "Node", &m.Node, msgpack.Text)
 }
 
+// fields encodes or decodes the message, depending on c.
 func (m *PushPull) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "EventLTime", &m.EventLTime, msgpack.Number)
 	msgpack.Field(c, "Events", &m.Events, slots)
@@ -46,6 +47,8 @@ func (m *PushPull) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "LeftMembers", &m.LeftMembers, texts)
 	msgpack.Field(c, "QueryLTime", &m.QueryLTime, msgpack.Number)
 	msgpack.Field(c, "StatusLTimes", &m.StatusLTimes, times)
+
+	// Only gossip agents know these fields. They are always decoded, but encoded only if set.
 	if !c.Writing() || len(m.Absent) > 0 {
 		msgpack.Field(c, "Absent", &m.Absent, texts)
 	}
@@ -153,6 +156,7 @@ func (m *KeyResponse) fields(c *msgpack.Codec) {
 
 func (m *Relay) fields(c *msgpack.Codec) {
 	msgpack.Field(c, "DestAddr", &m.DestAddr, func(c *msgpack.Codec, v *netip.AddrPort) {
+		// Encoding reads a, and decoding overwrites it.
 		a := destAddr{v.Addr(), int64(v.Port()), v.Addr().Zone()}
 		c.Object(a.fields)
 		if a.port < 0 || a.port > 0xffff {
@@ -165,6 +169,7 @@ func (m *Relay) fields(c *msgpack.Codec) {
 
 var errPort = errors.New("number out of range")
 
+// destAddr is the encoded form of Relay.DestAddr.
 type destAddr struct {
 	ip   netip.Addr
 	port int64
@@ -188,16 +193,24 @@ func blobs(c *msgpack.Codec, v *[][]byte) { msgpack.List(c, v, msgpack.Blob) }
 func tags(c *msgpack.Codec, v *map[string]string)        { msgpack.Table(c, v, msgpack.Text) }
 func times(c *msgpack.Codec, v *map[string]lamport.Time) { msgpack.Table(c, v, msgpack.Number) }
 
+// slots encodes or decodes a list of event slots, in which nil is an empty slot.
 func slots(c *msgpack.Codec, v *[]*EventSlot) {
 	msgpack.List(c, v, func(c *msgpack.Codec, slot **EventSlot) {
-		switch {
-		case c.Writing() && *slot == nil:
-			c.Nil()
-		case c.Writing() || !c.Nil():
+		if c.Writing() {
 			if *slot == nil {
-				*slot = &EventSlot{}
+				c.Nil()
+			} else {
+				c.Object((*slot).fields)
 			}
-			c.Object((*slot).fields)
+			return
 		}
+
+		if isNil := c.Nil(); isNil {
+			return
+		}
+		if *slot == nil {
+			*slot = &EventSlot{}
+		}
+		c.Object((*slot).fields)
 	})
 }

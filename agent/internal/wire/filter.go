@@ -45,6 +45,8 @@ func DecodeFilter(b []byte) (Filter, error) {
 	if len(b) == 0 {
 		return nil, errors.New("query has an empty filter")
 	}
+
+	// The first byte is the type of the filter, and the rest is msgpack.
 	c := msgpack.Decoder(b[1:])
 	var f Filter
 	switch b[0] {
@@ -59,6 +61,7 @@ func DecodeFilter(b []byte) (Filter, error) {
 	default:
 		return nil, fmt.Errorf("query has unrecognized filter type: %d", b[0])
 	}
+
 	if err := c.Err(); err != nil {
 		return nil, fmt.Errorf("failed to decode query filter: %w", err)
 	}

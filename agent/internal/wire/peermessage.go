@@ -17,8 +17,8 @@ const (
 	TypeAnswer  Type = 81
 )
 
-// TypeEntry is the type of a changed entry of the key-value store: the type, then the message of package kv. Gossip agents send
-// it to other gossip agents, alone or in a batch.
+// TypeEntry is the type of a changed entry of the key-value store: the type, then the message of
+// package kv. Gossip agents send it to other gossip agents, alone or in a batch.
 const TypeEntry Type = 82
 
 // Bits of Request.Flags.
@@ -66,7 +66,7 @@ type Request struct {
 type Answer struct {
 	ID     uint64 // of the request
 	Status uint8
-	// Capability is that of the sender. Releases without one send 0, and ignore the byte.
+	// Capability is that of the sender. Versions without one send 0, and ignore the byte.
 	Capability uint8
 	From       string // name of the sender
 	Body       []byte
@@ -89,17 +89,25 @@ func (a *Answer) Encode(length int) []byte {
 	return encodePeerMessage(TypeAnswer, a.ID, a.Status, a.Capability, a.From, a.Body, length)
 }
 
+// encodePeerMessage encodes a request or an answer, padded to length. For an answer, kind and flags
+// are its status and capability.
 func encodePeerMessage(t Type, id uint64, kind, flags uint8, from string, body []byte, length int) []byte {
 	b := make([]byte, 0, max(length, PeerOverhead+len(from)+len(body)))
 	b = append(b, byte(t))
 	b = binary.BigEndian.AppendUint64(b, id)
 	b = append(b, kind, flags)
-	b = append(binary.AppendUvarint(b, uint64(len(from))), from...)
-	b = append(binary.AppendUvarint(b, uint64(len(body))), body...)
-	for noise := id | 1; len(b) < length; noise ^= noise << 17 { // xorshift
+	b = binary.AppendUvarint(b, uint64(len(from)))
+	b = append(b, from...)
+	b = binary.AppendUvarint(b, uint64(len(body)))
+	b = append(b, body...)
+
+	// Pad with pseudo-random bytes, which cannot be compressed. The seed of xorshift must not be 0.
+	noise := id | 1
+	for len(b) < length {
 		noise ^= noise << 13
 		noise ^= noise >> 7
 		b = append(b, byte(noise>>24))
+		noise ^= noise << 17
 	}
 	return b
 }
@@ -127,8 +135,9 @@ type peerMessage struct {
 	body        []byte
 }
 
+// decodePeerMessage decodes a request or an answer, and ignores its padding.
 func decodePeerMessage(want Type, raw []byte) (peerMessage, error) {
-	const fixed = 1 + 8 + 1 + 1
+	const fixed = 1 + 8 + 1 + 1 // type, ID, kind and flags
 	switch {
 	case len(raw) < fixed:
 		return peerMessage{}, fmt.Errorf("%w: %d bytes are too few", ErrPeerMessage, len(raw))
@@ -136,12 +145,15 @@ func decodePeerMessage(want Type, raw []byte) (peerMessage, error) {
 		return peerMessage{}, fmt.Errorf("%w: it is of type %d", ErrPeerMessage, raw[0])
 	}
 	d := peerMessage{id: binary.BigEndian.Uint64(raw[1:]), kind: raw[9], flags: raw[10]}
+
 	from, rest, ok := cutCounted(raw[fixed:])
 	if !ok || len(from) > MaxPeerName {
 		return peerMessage{}, fmt.Errorf("%w: bad name", ErrPeerMessage)
 	}
 	d.from = string(from)
-	if d.body, _, ok = cutCounted(rest); !ok {
+
+	d.body, _, ok = cutCounted(rest)
+	if !ok {
 		return peerMessage{}, fmt.Errorf("%w: bad body", ErrPeerMessage)
 	}
 	return d, nil

@@ -4,9 +4,9 @@ import "encoding/binary"
 
 func appendBool(b []byte, v bool) []byte {
 	if v {
-		return append(b, 0xc3)
+		return append(b, formatTrue)
 	}
-	return append(b, 0xc2)
+	return append(b, formatFalse)
 }
 
 func appendUint(b []byte, v uint64) []byte {
@@ -14,13 +14,13 @@ func appendUint(b []byte, v uint64) []byte {
 	case v < 1<<7:
 		return append(b, byte(v))
 	case v < 1<<8:
-		return append(b, 0xcc, byte(v))
+		return append(b, formatUint8, byte(v))
 	case v < 1<<16:
-		return binary.BigEndian.AppendUint16(append(b, 0xcd), uint16(v))
+		return binary.BigEndian.AppendUint16(append(b, formatUint16), uint16(v))
 	case v < 1<<32:
-		return binary.BigEndian.AppendUint32(append(b, 0xce), uint32(v))
+		return binary.BigEndian.AppendUint32(append(b, formatUint32), uint32(v))
 	default:
-		return binary.BigEndian.AppendUint64(append(b, 0xcf), v)
+		return binary.BigEndian.AppendUint64(append(b, formatUint64), v)
 	}
 }
 
@@ -31,32 +31,36 @@ func appendInt(b []byte, v int64) []byte {
 	case v >= -32 && v < 1<<7:
 		return append(b, byte(v))
 	case v >= -1<<7 && v < 1<<7:
-		return append(b, 0xd0, byte(v))
+		return append(b, formatInt8, byte(v))
 	case v >= -1<<15 && v < 1<<15:
-		return binary.BigEndian.AppendUint16(append(b, 0xd1), uint16(v))
+		return binary.BigEndian.AppendUint16(append(b, formatInt16), uint16(v))
 	case v >= -1<<31 && v < 1<<31:
-		return binary.BigEndian.AppendUint32(append(b, 0xd2), uint32(v))
+		return binary.BigEndian.AppendUint32(append(b, formatInt32), uint32(v))
 	default:
-		return binary.BigEndian.AppendUint64(append(b, 0xd3), uint64(v))
+		return binary.BigEndian.AppendUint64(append(b, formatInt64), uint64(v))
 	}
 }
 
-// appendString writes text, in the old format without the short form for up to 255 bytes.
+// appendString writes text. With old, it avoids str8, which the old format of msgpack lacks.
 func appendString[T ~string | ~[]byte](b []byte, s T, old bool) []byte {
-	if n := len(s); n < 32 {
-		b = append(b, 0xa0|byte(n))
-	} else if n < 1<<8 && !old {
-		b = append(b, 0xd9, byte(n))
-	} else {
-		b = appendLen(b, n, 0xda)
+	n := len(s)
+	switch {
+	case n < 32:
+		b = append(b, fixStr|byte(n))
+	case n < 1<<8 && !old:
+		b = append(b, formatStr8, byte(n))
+	default:
+		b = appendLen(b, n, formatStr16)
 	}
 	return append(b, s...)
 }
 
 // appendMapLen and appendArrayLen begin a map or an array.
-func appendMapLen(b []byte, n int) []byte   { return appendShortLen(b, n, 0x80, 0xde) }
-func appendArrayLen(b []byte, n int) []byte { return appendShortLen(b, n, 0x90, 0xdc) }
+func appendMapLen(b []byte, n int) []byte   { return appendShortLen(b, n, fixMap, formatMap16) }
+func appendArrayLen(b []byte, n int) []byte { return appendShortLen(b, n, fixArray, formatArray16) }
 
+// appendShortLen writes a length below 16 into the low bits of the format byte short, and a larger
+// one after the format byte long.
 func appendShortLen(b []byte, n int, short, long byte) []byte {
 	if n < 16 {
 		return append(b, short|byte(n))

@@ -18,7 +18,10 @@ import (
 	"slices"
 )
 
-const nilByte, emptyMapByte = 0xc0, 0x80
+const (
+	nilByte      = 0xc0
+	emptyMapByte = 0x80
+)
 
 // Codec encodes or decodes one message.
 type Codec struct {
@@ -68,11 +71,15 @@ func (c *Codec) share(b []byte) string {
 	return s
 }
 
-// Object encodes or decodes a map with the given fields. Keys may come in any order, and unknown ones
-// are skipped. fields is called several times if the order differs.
+// Object encodes or decodes a map. fields must call Field for each of its keys. When decoding, keys
+// may come in any order, and unknown ones are skipped. fields is called several times if the order
+// differs.
 func (c *Codec) Object(fields func(*Codec)) {
+	outer := c.fields // the count of the enclosing map
+
 	if c.writing {
-		outer := c.fields
+		// The number of fields is known only afterwards. Write the header of an empty map, and
+		// correct it then. From 16 fields on, the length needs two bytes of its own.
 		start := len(c.buf)
 		c.fields = 0
 		c.buf = append(c.buf, emptyMapByte)
@@ -80,15 +87,21 @@ func (c *Codec) Object(fields func(*Codec)) {
 		if c.fields < 16 {
 			c.buf[start] |= byte(c.fields)
 		} else {
-			c.buf[start] = 0xde
-			c.buf = slices.Insert(c.buf, start+1, binary.BigEndian.AppendUint16(nil, uint16(c.fields))...)
+			c.buf[start] = formatMap16
+			length := binary.BigEndian.AppendUint16(nil, uint16(c.fields))
+			c.buf = slices.Insert(c.buf, start+1, length...)
 		}
 		c.fields = outer
 		return
 	}
-	outer := c.fields
-	c.fields = c.mapLen() + 1
-	c.nextField()
+
+	c.fields = c.mapLen()
+	if c.fields > 0 {
+		c.nextKey()
+	}
+
+	// Each pass decodes the fields that come in the expected order. If a pass decodes none, the
+	// current key is unknown, and its value is skipped.
 	for c.fields > 0 && c.err == nil {
 		before := c.fields
 		fields(c)
@@ -100,6 +113,7 @@ func (c *Codec) Object(fields func(*Codec)) {
 	c.fields = outer
 }
 
+// nextField counts a field as decoded, and reads the key of the next one, if there is one.
 func (c *Codec) nextField() {
 	c.fields--
 	if c.fields > 0 {
@@ -125,7 +139,7 @@ func Number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](c *Codec, v *T) {
 	if c.writing {
 		c.buf = appendUint(c.buf, uint64(*v))
 	} else {
-		*v = T(c.uint(uint64(^T(0))))
+		*v = T(c.uint(uint64(^T(0)))) // the limit is the largest value of T
 	}
 }
 
@@ -174,20 +188,20 @@ func Blob[T ~[]byte](c *Codec, v *T) {
 	case *v == nil:
 		c.Nil()
 	case c.old:
-		c.buf = appendString(c.buf, *v, true)
+		c.buf = appendString(c.buf, *v, c.old)
 	default:
 		n := len(*v)
 		if n < 1<<8 {
-			c.buf = append(c.buf, 0xc4, byte(n))
+			c.buf = append(c.buf, formatBin8, byte(n))
 		} else {
-			c.buf = appendLen(c.buf, n, 0xc5)
+			c.buf = appendLen(c.buf, n, formatBin16)
 		}
 		c.buf = append(c.buf, *v...)
 	}
 }
 
-// Address is the value of an IP address. Bytes that are none are decoded as the zero Addr: the rest of
-// the message may still be useful.
+// Address is the value of an IP address. Invalid bytes are decoded as the zero Addr: the rest of the
+// message may still be useful.
 func Address(c *Codec, v *netip.Addr) {
 	if !c.writing {
 		raw, _ := c.raw()
@@ -235,9 +249,11 @@ func FullList[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 	if c.nextNil() {
 		return
 	}
+
 	*v = make([]T, 0, 1)
 	for n := c.arrayLen(); n > 0 && c.err == nil; n-- {
-		if len(c.buf) > 0 && (c.buf[0] == nilByte || c.buf[0] == emptyMapByte) {
+		empty := len(c.buf) > 0 && (c.buf[0] == nilByte || c.buf[0] == emptyMapByte)
+		if empty {
 			c.buf = c.buf[1:]
 			continue
 		}
@@ -247,7 +263,7 @@ func FullList[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 	}
 }
 
-// List encodes or decodes an array. nil stays nil.
+// List encodes or decodes an array, with item for each element. nil stays nil.
 func List[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 	switch {
 	case c.writing && *v == nil:
@@ -257,6 +273,8 @@ func List[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 		for i := range *v {
 			item(c, &(*v)[i])
 		}
+
+		// Decoding. nextNil consumes the nil that it finds.
 	case c.nextNil():
 		*v = nil
 	default:
@@ -265,33 +283,40 @@ func List[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 		var empty T
 		for ; n > 0 && c.err == nil; n-- {
 			*v = append(*v, empty)
-			item(c, &(*v)[len(*v)-1]) // in place: a variable would take memory for each element
+			// Decode in place, because a variable would be allocated for each element.
+			item(c, &(*v)[len(*v)-1])
 		}
 	}
 }
 
-// Table encodes or decodes a map with any keys, which are sorted. nil stays nil.
+// Table encodes or decodes a map whose keys are not known in advance, with value for each element.
+// It encodes the keys in sorted order. nil stays nil.
 func Table[V any](c *Codec, v *map[string]V, value func(*Codec, *V)) {
 	switch {
 	case c.writing && *v == nil:
 		c.Nil()
 	case c.writing:
 		c.buf = appendMapLen(c.buf, len(*v))
-		var room [16]string // most tables fit, and then need no memory
-		keys := slices.AppendSeq(room[:0], maps.Keys(*v))
+		var keyBuf [16]string // most tables fit, and then their keys need no allocation
+		keys := slices.AppendSeq(keyBuf[:0], maps.Keys(*v))
 		slices.Sort(keys)
-		var one V
+		var element V
 		for _, key := range keys {
 			c.buf = appendString(c.buf, key, c.old)
-			one = (*v)[key]
-			value(c, &one)
+			element = (*v)[key]
+			value(c, &element)
 		}
+
+		// Decoding. nextNil consumes the nil that it finds.
 	case c.nextNil():
 		*v = nil
 	default:
 		n := c.mapLen()
 		*v = make(map[string]V, c.room(n))
-		if texts, ok := any(*v).(map[string]string); ok { // a variable would take memory for each table
+
+		// Maps of strings, such as tags, are decoded without calling value. The variable that it
+		// needs would be allocated for each table.
+		if texts, ok := any(*v).(map[string]string); ok {
 			for ; n > 0 && c.err == nil; n-- {
 				key := c.share(c.nextKey())
 				raw, _ := c.raw()
@@ -299,11 +324,12 @@ func Table[V any](c *Codec, v *map[string]V, value func(*Codec, *V)) {
 			}
 			return
 		}
-		var one V
+
+		var element V
 		for ; n > 0 && c.err == nil; n-- {
 			key := c.share(c.nextKey())
-			value(c, &one)
-			(*v)[key] = one
+			value(c, &element)
+			(*v)[key] = element
 		}
 	}
 }

@@ -23,6 +23,7 @@ type reader struct {
 	err error
 }
 
+// fail records the first error with the current key, and discards the rest of the input.
 func (r *reader) fail(err error) {
 	if r.err != nil {
 		return
@@ -91,21 +92,23 @@ func (r *reader) wrongKind(c byte, want string) {
 	}
 }
 
+// kindOf names the kind of value that begins with the format byte c, for error messages. The ranges
+// of the "fix" formats are adjacent, so each case tests only where its range ends.
 func kindOf(c byte) string {
 	switch {
-	case c < 0x80, c >= 0xe0, c >= 0xcc && c <= 0xd3:
+	case c <= maxFixInt, c >= negativeFixInt, c >= formatUint8 && c <= formatInt64:
 		return "a number"
-	case c < 0x90, c == 0xde, c == 0xdf:
+	case c < fixArray, c == formatMap16, c == formatMap32:
 		return "a map"
-	case c < 0xa0, c == 0xdc, c == 0xdd:
+	case c < fixStr, c == formatArray16, c == formatArray32:
 		return "an array"
-	case c < 0xc0, c >= 0xd9 && c <= 0xdb, c >= 0xc4 && c <= 0xc6:
+	case c <= maxFixStr, c >= formatStr8 && c <= formatStr32, c >= formatBin8 && c <= formatBin32:
 		return "text or bytes"
-	case c == 0xc0:
+	case c == nilByte:
 		return "nil"
-	case c == 0xc2, c == 0xc3:
+	case c == formatFalse, c == formatTrue:
 		return "a boolean"
-	case c == 0xca, c == 0xcb:
+	case c == formatFloat32, c == formatFloat64:
 		return "a fraction"
 	default:
 		return fmt.Sprintf("format byte %#x", c)
@@ -113,12 +116,13 @@ func kindOf(c byte) string {
 }
 
 // mapLen reads the header of a map. nil counts as an empty map.
-func (r *reader) mapLen() int { return r.items(0x80, 0xde, "a map") }
+func (r *reader) mapLen() int { return r.items(fixMap, formatMap16, "a map") }
 
 // arrayLen reads the header of an array. nil counts as an empty array.
-func (r *reader) arrayLen() int { return r.items(0x90, 0xdc, "an array") }
+func (r *reader) arrayLen() int { return r.items(fixArray, formatArray16, "an array") }
 
-// items reads a header of the short form, or of the long one with a length of 16 or 32 bits.
+// items reads the header of a map or an array, and returns its length. The format byte short has the
+// length in its low bits. The format long is followed by 16 bits, and the next format by 32.
 func (r *reader) items(short, long byte, want string) int {
 	c := r.byte()
 	switch {
@@ -149,15 +153,15 @@ func (r *reader) length(n uint64) int {
 func (r *reader) raw() (v []byte, ok bool) {
 	c := r.byte()
 	switch {
-	case c&0xe0 == 0xa0:
+	case c&0xe0 == fixStr:
 		return r.take(uint64(c & 0x1f)), true
-	case c == 0xc0:
+	case c == nilByte:
 		return nil, false
-	case c == 0xd9, c == 0xc4:
+	case c == formatStr8, c == formatBin8:
 		return r.take(r.number(1)), true
-	case c == 0xda, c == 0xc5:
+	case c == formatStr16, c == formatBin16:
 		return r.take(r.number(2)), true
-	case c == 0xdb, c == 0xc6:
+	case c == formatStr32, c == formatBin32:
 		return r.take(r.number(4)), true
 	}
 	r.wrongKind(c, "text or bytes")
@@ -187,43 +191,47 @@ func (r *reader) bytes() []byte {
 func (r *reader) bool() bool {
 	c := r.byte()
 	switch c {
-	case 0xc2, 0xc0:
+	case formatFalse, nilByte:
 		return false
-	case 0xc3:
+	case formatTrue:
 		return true
 	}
 	r.wrongKind(c, "a boolean")
 	return false
 }
 
-// integer reads any integer. It returns the 64 bits and whether the number is negative.
+// integer reads an integer of any format. It returns the 64 bits, in two's complement if the number
+// is negative. nil counts as 0.
 func (r *reader) integer() (bits uint64, negative bool) {
 	c := r.byte()
+
+	// Small numbers are the format byte itself.
 	switch {
-	case c < 0x80:
+	case c <= maxFixInt:
 		return uint64(c), false
-	case c >= 0xe0:
+	case c >= negativeFixInt:
 		return uint64(int64(int8(c))), true
 	}
+
 	var v int64
 	switch c {
-	case 0xc0:
+	case nilByte:
 		return 0, false
-	case 0xcc:
+	case formatUint8:
 		return r.number(1), false
-	case 0xcd:
+	case formatUint16:
 		return r.number(2), false
-	case 0xce:
+	case formatUint32:
 		return r.number(4), false
-	case 0xcf:
+	case formatUint64:
 		return r.number(8), false
-	case 0xd0:
+	case formatInt8:
 		v = int64(int8(r.number(1)))
-	case 0xd1:
+	case formatInt16:
 		v = int64(int16(r.number(2)))
-	case 0xd2:
+	case formatInt32:
 		v = int64(int32(r.number(4)))
-	case 0xd3:
+	case formatInt64:
 		v = int64(r.number(8))
 	default:
 		r.wrongKind(c, "a whole number")
@@ -264,6 +272,8 @@ func (r *reader) skip() {
 			r.wrongKind(c, "a value")
 			return
 		}
+
+		// A length field counts either bytes, or the entries of an array or a map.
 		size := uint64(h.Size)
 		items := uint64(h.Items)
 		if h.Width > 0 {
