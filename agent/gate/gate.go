@@ -61,8 +61,8 @@ func (s Stage) Renews(i Instance, c Check) bool { return !c.TTL || s == Changed 
 type Baseline struct {
 	Instances []Noted  `json:"instances,omitempty"`
 	Ignore    []string `json:"ignore,omitempty"` // IDs or names of checks
-	// Any, unless empty, excuses this status for every check. It is for members that run a release
-	// which has not noted single checks.
+	// Any, unless empty, excuses this status for every check. It is for members with an earlier
+	// version of gossip, which has not noted single checks.
 	Any service.Status `json:"any,omitempty"`
 }
 
@@ -70,8 +70,8 @@ type Baseline struct {
 type Noted struct {
 	Service string `json:"service,omitempty"`
 	ID      string `json:"id,omitempty"`
-	Checks  int    `json:"checks,omitempty"` // that are not ignored
-	// Withheld is that of the Instance.
+	Checks  int    `json:"checks,omitempty"` // the number of its checks that are not ignored
+	// Withheld means that an operator had drained the instance, or put it into maintenance.
 	Withheld bool `json:"withheld,omitempty"`
 	// Bad has the checks that did not pass, by their ID without that of the instance.
 	Bad map[string]service.Status `json:"bad,omitempty"`
@@ -96,10 +96,13 @@ func Note(before []Instance, ignore []string) *Baseline {
 				continue
 			}
 			n.Checks++
+
+			// Take the better of the last result and the status.
 			status := c.last(Watched, i)
 			if status.Worse(c.Status) {
 				status = c.Status
 			}
+
 			if status.Worse(service.Passing) {
 				if n.Bad == nil {
 					n.Bad = map[string]service.Status{}
@@ -173,71 +176,98 @@ func (v Verdict) Err() error {
 
 // Critical returns an excused check that keeps an instance out of traffic, or nil.
 func (v Verdict) Critical() *CheckError {
-	if at := slices.IndexFunc(v.Excused, func(f *CheckError) bool { return f.Status == service.Critical }); at >= 0 {
+	at := slices.IndexFunc(v.Excused, func(f *CheckError) bool { return f.Status == service.Critical })
+	if at >= 0 {
 		return v.Excused[at]
 	}
 	return nil
 }
 
 // Judge compares the present instances with the baseline. An instance with a new ID takes the place
-// of one of the same service that is gone or has become worse. Other new instances and checks must pass.
-// An instance that an operator has taken out of traffic since may be stopped, while another one remains.
+// of one of the same service that is gone or has become worse. Other new instances and checks must
+// pass. If an operator has taken an instance out of traffic since the baseline, its checks may
+// fail, provided that not all instances were taken out.
 func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool {
 		return slices.ContainsFunc(b.Instances, i.is)
 	})
-	var verdicts []Verdict
-	var node Verdict
-	remains := slices.ContainsFunc(now, func(i Instance) bool { return i.Service != "" && !i.Withheld })
-	// Instances that had to pass get their successors first.
-	for _, n := range slices.SortedStableFunc(slices.Values(b.Instances), func(a, b Noted) int { return len(a.Bad) - len(b.Bad) }) {
-		at := slices.IndexFunc(now, func(i Instance) bool { return i.is(n) })
-		v := n.gone()
-		retired := func(i Instance) bool { return v.Err() != nil && i.Withheld && !n.Withheld && remains }
-		if at >= 0 {
-			v = b.judge(n, now[at], s)
-			if retired(now[at]) {
+	otherRemains := slices.ContainsFunc(now, func(i Instance) bool { return i.Service != "" && !i.Withheld })
+
+	var ofServices []Verdict
+	var ofNode Verdict
+	record := func(serviceName string, v Verdict) {
+		if serviceName == "" {
+			ofNode = v
+		} else {
+			ofServices = append(ofServices, v)
+		}
+	}
+
+	// Judge the instances of the baseline. Those that had to pass get their successors first.
+	healthiestFirst := slices.SortedStableFunc(slices.Values(b.Instances), func(a, b Noted) int {
+		return len(a.Bad) - len(b.Bad)
+	})
+	for _, noted := range healthiestFirst {
+		at := slices.IndexFunc(now, func(i Instance) bool { return i.is(noted) })
+		registered := at >= 0
+		verdict := noted.gone()
+		if registered {
+			verdict = b.judge(noted, now[at], s)
+			if otherRemains && noted.retired(now[at], verdict) {
 				continue
 			}
 		}
-		if next := slices.IndexFunc(added, func(i Instance) bool { return i.Service == n.Service }); next >= 0 && (at < 0 || v.Err() != nil) {
+
+		needsSuccessor := !registered || verdict.Err() != nil
+		next := slices.IndexFunc(added, func(i Instance) bool { return i.Service == noted.Service })
+		switch {
+		case needsSuccessor && next >= 0:
 			successor := added[next]
-			v, all.Replaced = b.judge(n, successor, s), append(all.Replaced, n.ID)
+			verdict = b.judge(noted, successor, s)
+			all.Replaced = append(all.Replaced, noted.ID)
 			added = slices.Delete(added, next, next+1)
-			if retired(successor) {
+			if otherRemains && noted.retired(successor, verdict) {
 				continue
 			}
-		} else if at < 0 {
-			all.add(v)
+		case !registered:
+			// The instance is gone without a successor, so it has no say in Down below.
+			all.add(verdict)
 			continue
 		}
-		if n.Service == "" {
-			node = v
-		} else {
-			verdicts = append(verdicts, v)
-		}
+		record(noted.Service, verdict)
 	}
+
+	// Judge the new instances that have replaced none.
 	for _, i := range added {
-		if v := b.judge(b.sibling(i), i, s); i.Service == "" {
-			node = v
-		} else {
-			verdicts = append(verdicts, v)
-		}
+		record(i.Service, b.judge(b.sibling(i), i, s))
 	}
-	for _, v := range append(verdicts, node) {
+
+	for _, v := range ofServices {
 		all.add(v)
 	}
-	all.Down = node.Critical()
-	if !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Critical() == nil }) {
+	all.add(ofNode)
+
+	// The host is down if the node, or each of its instances, is as critical as before.
+	all.Down = ofNode.Critical()
+	allCritical := !slices.ContainsFunc(ofServices, func(v Verdict) bool { return v.Critical() == nil })
+	if allCritical {
 		all.Down = all.Critical()
 	}
 	return all
 }
 
+// retired reports whether an instance does not pass, and an operator has taken it out of traffic
+// since the baseline.
+func (n Noted) retired(now Instance, v Verdict) bool {
+	return v.Err() != nil && now.Withheld && !n.Withheld
+}
+
 func (i Instance) is(n Noted) bool { return i.Service == n.Service && i.ID == n.ID }
 
+// add merges another verdict into v. It keeps the first Worse and the first Open.
 func (v *Verdict) add(other Verdict) {
-	v.Worse, v.Open = cmp.Or(v.Worse, other.Worse), cmp.Or(v.Open, other.Open)
+	v.Worse = cmp.Or(v.Worse, other.Worse)
+	v.Open = cmp.Or(v.Open, other.Open)
 	v.Excused = append(v.Excused, other.Excused...)
 }
 
@@ -252,18 +282,22 @@ func (b *Baseline) sibling(i Instance) Noted {
 	return Noted{}
 }
 
-// gone is the verdict for an instance that is no longer registered.
+// gone returns the verdict for an instance that is no longer registered. It is a failure, unless
+// the instance was critical before, or stands for a node whose checks are all ignored.
 func (n Noted) gone() Verdict {
-	if n.has(service.Critical) || n.Service == "" && n.Checks == 0 {
+	uncheckedNode := n.Service == "" && n.Checks == 0
+	if n.has(service.Critical) || uncheckedNode {
 		return Verdict{}
 	}
 	return Verdict{Worse: &CheckError{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}
 }
 
+// judge compares the checks of one instance with what was noted about it before the change.
 func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 	if i.Updating {
 		return Verdict{Open: &CheckError{Instance: i.ID, Check: "update", Output: "another update is running"}}
 	}
+
 	missing := n.Checks
 	for _, c := range i.Checks {
 		fault := func(status service.Status, output string) *CheckError {
@@ -275,23 +309,31 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 		if !ignored {
 			missing--
 		}
+
 		switch {
-		case ignored: // its old result must not give traffic to an instance that has lost its role
+		case ignored:
+			// Any new result will do. But an old one must not give traffic to an instance that has
+			// lost its role.
 			if last == "" && !c.TTL && c.Status != service.Critical {
 				v.Open = cmp.Or(v.Open, fault("", noResult))
 			}
 		case last.Worse(before):
 			v.Worse = cmp.Or(v.Worse, fault(last, c.Output))
 		case before == service.Critical && c.Status == service.Critical:
+			// The check was critical, and still is.
 			v.Excused = append(v.Excused, fault(c.Status, c.Output))
 		case last == "":
 			v.Open = cmp.Or(v.Open, fault("", noResult))
 		case c.Status.Worse(before):
+			// The last run was good enough, but the status has not followed it yet.
 			v.Open = cmp.Or(v.Open, fault("", "it has fewer successes than success_before_passing"))
 		case last != service.Passing:
+			// The check does not pass, but is no worse than before.
 			v.Excused = append(v.Excused, fault(last, c.Output))
 		}
 	}
+
+	// An instance that must stay registered must also keep its checks.
 	if missing > 0 && n.gone().Worse != nil {
 		v.Worse = cmp.Or(v.Worse, &CheckError{
 			Instance: i.ID,

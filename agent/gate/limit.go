@@ -12,6 +12,7 @@ func (b *Baseline) Limit(earlier *Baseline) (removed bool) {
 		if at := slices.IndexFunc(earlier.Instances, i.is); at >= 0 {
 			before = earlier.Instances[at]
 		}
+
 		for check, status := range n.Bad {
 			if was, bad := before.Bad[check]; !bad {
 				delete(n.Bad, check)

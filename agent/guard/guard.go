@@ -96,7 +96,10 @@ type Decision struct {
 // Isolated reports whether the agent is probably isolated or restarted, rather than all lost
 // members gone. Lost members are those that failed, and those that the agent no longer knows
 // although they did not leave. The agent itself counts as alive.
-func Isolated(alive, lost int) bool { return lost > alive || lost > 0 && alive <= 1 }
+func Isolated(alive, lost int) bool {
+	leftAlone := lost > 0 && alive <= 1
+	return lost > alive || leftAlone
+}
 
 // Decide applies the rules. Unless Wait is set, Apply has all members of Wanted, and others only
 // from Current. Apply is only empty if Current was, with NoFloor, or with AllowEmpty if all of
@@ -105,17 +108,13 @@ func Decide(r Request) Decision {
 	if !r.Known && r.Distrust != "" {
 		return Decision{Wait: true, Reason: "nothing is known from earlier, and " + r.Distrust}
 	}
+
 	current := sorted(r.Current)
 	wanted := sorted(r.Wanted)
 	d := Decision{Added: minus(wanted, current)}
 
+	// Hold the removal of failed members if the view is not trusted, or the budget is spent.
 	var failed, left []string // removals that are still allowed
-	everyoneLeft := true
-	for _, name := range current {
-		if !r.Left[name] {
-			everyoneLeft = false
-		}
-	}
 	for _, name := range minus(current, wanted) {
 		switch {
 		case r.Left[name]:
@@ -123,24 +122,30 @@ func Decide(r Request) Decision {
 		case r.Distrust != "":
 			d.Held = append(d.Held, Held{name, r.Distrust, RuleView})
 		case r.Budget >= 0 && len(failed) >= r.Budget:
-			d.Held = append(d.Held, Held{name, "as many as the removal limit allows were removed already in this window", RuleBudget})
+			const reason = "as many as the removal limit allows were removed already in this window"
+			d.Held = append(d.Held, Held{name, reason, RuleBudget})
 		default:
 			failed = append(failed, name)
 		}
 	}
 
+	// Hold further removals until the set has its minimum size.
 	floor := min(max(r.Min, 1), len(current))
-	if r.NoFloor || r.AllowEmpty && everyoneLeft {
+	everyoneLeft := !slices.ContainsFunc(current, func(name string) bool { return !r.Left[name] })
+	if r.NoFloor || (r.AllowEmpty && everyoneLeft) {
 		floor = 0
 	}
 	reason := fmt.Sprintf("at least %d must stay", floor)
-	// Failed members are held before those that left, because they are more likely to return.
-	for _, gone := range []*[]string{&failed, &left} {
-		for len(wanted)+len(d.Held) < floor && len(*gone) > 0 {
-			d.Held = append(d.Held, Held{(*gone)[0], reason, RuleFloor})
-			*gone = (*gone)[1:]
+	holdUpToFloor := func(removals []string) (allowed []string) {
+		for len(wanted)+len(d.Held) < floor && len(removals) > 0 {
+			d.Held = append(d.Held, Held{removals[0], reason, RuleFloor})
+			removals = removals[1:]
 		}
+		return removals
 	}
+	// Failed members are held before those that left, because they are more likely to return.
+	failed = holdUpToFloor(failed)
+	left = holdUpToFloor(left)
 
 	sort.Slice(d.Held, func(i, j int) bool { return d.Held[i].Name < d.Held[j].Name })
 	d.Failed = len(failed)
@@ -150,6 +155,7 @@ func Decide(r Request) Decision {
 		d.Apply = append(d.Apply, h.Name)
 	}
 	slices.Sort(d.Apply)
+
 	if len(d.Held) > 0 {
 		d.Reason = fmt.Sprintf("%d of %d removals held: %s", len(d.Held), len(d.Held)+len(d.Removed), d.Held[0].Reason)
 	}

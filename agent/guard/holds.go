@@ -14,24 +14,27 @@ type Holds struct {
 	since map[string]time.Time // start of each hold
 }
 
-// Decide is [Decide] with the current time, which must not run backwards.
+// Decide applies the rules of [Decide], and also removes the members that have been held for Limit.
+// The time must not run backwards between calls.
 func (h *Holds) Decide(now time.Time, r Request) Decision {
+	// Hide the members whose holds have expired from the rules, so that none holds them again.
 	var expired []string
 	if h.Limit > 0 && len(h.since) > 0 {
-		over := func(name string) bool {
-			at, held := h.since[name]
-			return held && now.Sub(at) >= h.Limit && !slices.Contains(r.Wanted, name)
-		}
-		r.Current = slices.Clone(r.Current)
-		r.Current = slices.DeleteFunc(r.Current, func(name string) bool {
-			if !over(name) {
-				return false
+		kept := make([]string, 0, len(r.Current))
+		for _, name := range r.Current {
+			start, held := h.since[name]
+			if held && now.Sub(start) >= h.Limit && !slices.Contains(r.Wanted, name) {
+				expired = append(expired, name)
+			} else {
+				kept = append(kept, name)
 			}
-			expired = append(expired, name)
-			return true
-		})
+		}
+		r.Current = kept
 	}
+
 	d := Decide(r)
+
+	// Record when each hold began, and find the first that will expire.
 	since := make(map[string]time.Time, len(d.Held))
 	for _, held := range d.Held {
 		at, known := h.since[held.Name]
@@ -39,10 +42,15 @@ func (h *Holds) Decide(now time.Time, r Request) Decision {
 			at = now
 		}
 		since[held.Name] = at
-		if end := at.Add(h.Limit); h.Limit > 0 && (d.Until.IsZero() || end.Before(d.Until)) {
+
+		end := at.Add(h.Limit)
+		earliest := d.Until.IsZero() || end.Before(d.Until)
+		if h.Limit > 0 && earliest {
 			d.Until = end
 		}
 	}
+
+	// Report the members with expired holds as removed.
 	expired = sorted(expired)
 	for _, name := range expired {
 		// The removal may be requested again, and must not be held again.
