@@ -32,11 +32,13 @@ type File struct {
 	Data       []byte
 }
 
+// checkName returns an error unless a file or folder of a release may have this name.
 func checkName(name string) error {
 	switch {
 	case len(name) > maxName:
 		return fmt.Errorf("the name %.40q... has more than %d bytes", name, maxName)
-	case !fs.ValidPath(name) || name == "." || strings.Contains(name, `\`) || strings.ContainsFunc(name, unicode.IsControl):
+	case !fs.ValidPath(name) || name == "." ||
+		strings.Contains(name, `\`) || strings.ContainsFunc(name, unicode.IsControl):
 		return fmt.Errorf(`invalid name %q: use a relative path in UTF-8, without "..", backslashes or control characters`, name)
 	case slices.Contains(strings.Split(strings.ToLower(name), "/"), ".git"):
 		return fmt.Errorf("%s is part of a repository; use a folder that has only the files for the hosts", name)
@@ -44,23 +46,28 @@ func checkName(name string) error {
 	return nil
 }
 
-// checkFiles has the rules for both the sender and the host. The files must be sorted.
+// checkFiles returns an error unless the files may form a release. Both the sender and the host
+// call it. The files must be sorted by name.
 func checkFiles(files []File) error {
 	if len(files) == 0 {
 		return errors.New("there is no file")
 	}
+
 	size := 0
 	seen := map[string]bool{}
 	for i, f := range files {
 		if err := checkName(f.Name); err != nil {
 			return err
 		}
+
+		// No earlier file may have the name of this file, or of one of its folders.
 		for name := f.Name; name != "."; name = path.Dir(name) {
 			if seen[name] {
 				return fmt.Errorf("the name %s is used twice", name)
 			}
 		}
-		size = size + len(f.Data)
+
+		size += len(f.Data)
 		seen[f.Name] = true
 		switch {
 		case i == MaxFiles:
@@ -76,10 +83,12 @@ func checkFiles(files []File) error {
 	return nil
 }
 
+// pack writes each file as a mode byte, its name and its data. The last two follow their lengths.
 func pack(files []File) (archive []byte) {
 	add := func(field []byte) {
 		archive = append(binary.BigEndian.AppendUint32(archive, uint32(len(field))), field...) //nolint:gosec // below maxArchive
 	}
+
 	for _, f := range files {
 		mode := byte(0)
 		if f.Executable {
@@ -100,12 +109,14 @@ func deflate(data []byte) []byte {
 	return b.Bytes()
 }
 
-// unpack reverses pack and deflate.
+// unpack reverses pack and deflate, and checks the files.
 func unpack(compressed []byte) (files []File, err error) {
 	rest, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(compressed)), maxArchive+1))
 	if len(rest) > maxArchive {
 		return nil, errTooLarge
 	}
+
+	// next takes one field with its 4-byte length from rest. It sets err if rest is too short.
 	next := func() (field []byte) {
 		if len(rest) < 4 || int64(binary.BigEndian.Uint32(rest)) > int64(len(rest)-4) {
 			err = io.ErrUnexpectedEOF
@@ -116,13 +127,16 @@ func unpack(compressed []byte) (files []File, err error) {
 		rest = rest[end:]
 		return field
 	}
+
 	for err == nil && len(rest) > 0 && len(files) <= MaxFiles {
 		mode := rest[0]
 		rest = rest[1:]
 		if mode > 1 {
 			return nil, errMalformed
 		}
-		files = append(files, File{string(next()), mode == 1, next()})
+		name := next()
+		data := next()
+		files = append(files, File{Name: string(name), Executable: mode == 1, Data: data})
 	}
 	if err != nil {
 		return nil, errMalformed

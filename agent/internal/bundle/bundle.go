@@ -28,12 +28,13 @@ const (
 )
 
 const (
-	// magic has a space, so earlier releases refuse a bundle as an invalid release.
+	// magic has a space, so earlier versions refuse a bundle as an invalid release.
 	magic   = "gossip-files "
 	version = "1"
 	maxLine = 400
 
-	contentIDSize, keyIDSize = 16, 8
+	contentIDSize = 16
+	keyIDSize     = 8
 )
 
 // The errors of Open that are not about the form of a value.
@@ -64,23 +65,33 @@ func Is(value []byte) bool { return bytes.HasPrefix(value, []byte(magic)) }
 func ParseHeader(value []byte) (Header, error) {
 	line, _, _ := bytes.Cut(value[:min(len(value), maxLine)], []byte("\n"))
 	rest, ok := strings.CutPrefix(string(line), magic)
-	switch f := strings.Split(rest, " "); {
-	case !ok:
+	if !ok {
 		return Header{}, errors.New("the release has no files")
-	case f[0] != version:
-		return Header{}, fmt.Errorf("the release has the format %.8q; upgrade gossip", f[0])
-	case len(f) != 5 || checkService(f[1]) != nil || api.CheckRelease(f[2]) != nil || !isID(f[3], contentIDSize) || !isID(f[4], keyIDSize):
-		return Header{}, errMalformed
-	default:
-		return Header{f[1], f[2], f[3], f[4]}, nil
 	}
+
+	fields := strings.Split(rest, " ")
+	if fields[0] != version {
+		return Header{}, fmt.Errorf("the release has the format %.8q; upgrade gossip", fields[0])
+	}
+	if len(fields) != 5 {
+		return Header{}, errMalformed
+	}
+
+	h := Header{Service: fields[1], Tag: fields[2], Content: fields[3], Key: fields[4]}
+	validNames := checkService(h.Service) == nil && api.CheckRelease(h.Tag) == nil
+	validIDs := isID(h.Content, contentIDSize) && isID(h.Key, keyIDSize)
+	if !validNames || !validIDs {
+		return Header{}, errMalformed
+	}
+	return h, nil
 }
 
+// isID reports whether a text is the lowercase hex form of size bytes.
 func isID(text string, size int) bool {
 	return len(text) == 2*size && strings.Trim(text, "0123456789abcdef") == ""
 }
 
-// Seal returns the value of a release.
+// Seal encrypts and signs the files of a release. It returns the value for the service's key.
 func (k DeployKey) Seal(tag string, files []File) ([]byte, Header, error) {
 	if err := api.CheckRelease(tag); err != nil {
 		return nil, Header{}, err
@@ -89,30 +100,41 @@ func (k DeployKey) Seal(tag string, files []File) ([]byte, Header, error) {
 	if err := checkFiles(files); err != nil {
 		return nil, Header{}, err
 	}
+
 	value, h := k.seal(tag, pack(files))
 	if len(value) > MaxValue {
-		return nil, Header{}, fmt.Errorf("the files have %d KiB after compression, and the limit is %d KiB; put large files into the image",
+		return nil, Header{}, fmt.Errorf("the files have %d KiB after compression, and the limit is %d KiB; "+
+			"put large files into the image",
 			(len(value)+1023)>>10, MaxValue>>10)
 	}
 	return value, h, nil
 }
 
+// seal returns the clear line, the compressed and encrypted archive, and a signature over both.
 func (k DeployKey) seal(tag string, archive []byte) ([]byte, Header) {
-	host, mac := k.Host(), hmac.New(sha256.New, k.derive("content")) // a plain hash would let members guess passwords
+	host := k.Host()
+
+	// The ID of the content is a MAC, because a plain hash would let members guess passwords.
+	mac := hmac.New(sha256.New, k.derive("content"))
 	mac.Write(archive)
-	h := Header{k.service, tag, hex.EncodeToString(mac.Sum(nil)[:contentIDSize]), host.ID()}
+	contentID := hex.EncodeToString(mac.Sum(nil)[:contentIDSize])
+
+	h := Header{Service: k.service, Tag: tag, Content: contentID, Key: host.ID()}
 	line := []byte(h.String() + "\n")
-	value := slices.Concat(line, gcm(host.files).Seal(nil, nil, deflate(archive), line))
+	encrypted := gcm(host.files).Seal(nil, nil, deflate(archive), line)
+	value := slices.Concat(line, encrypted)
 	return append(value, ed25519.Sign(k.signer(), value)...), h
 }
 
 // Open returns the files of a value, sorted by name, if one of the keys has signed it for the service.
-// Before the signature, it reads only the clear line.
+// Until it has verified the signature, it reads only the clear line.
 func Open(value []byte, service string, keys ...HostKey) (Header, []File, error) {
 	h, err := ParseHeader(value)
 	if err != nil {
 		return Header{}, nil, err
 	}
+
+	// The encrypted files are value[start:end], between the clear line and the signature.
 	start := len(h.String()) + 1
 	end := len(value) - ed25519.SignatureSize
 	at := slices.IndexFunc(keys, func(k HostKey) bool { return k.ID() == h.Key })
@@ -124,6 +146,7 @@ func Open(value []byte, service string, keys ...HostKey) (Header, []File, error)
 	case end < start || len(value) > MaxValue || !ed25519.Verify(keys[at].public[:], value[:end], value[end:]):
 		return Header{}, nil, ErrSignature
 	}
+
 	compressed, err := gcm(keys[at].files).Open(nil, nil, value[start:end], value[:start])
 	if err != nil {
 		return Header{}, nil, errMalformed

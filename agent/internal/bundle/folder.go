@@ -23,6 +23,7 @@ func ReadFolder(dir string) ([]File, error) {
 		return nil, err
 	}
 	defer root.Close()
+
 	r := reader{root: root}
 	err = r.readDir(".")
 	if err == nil && len(r.files) == 0 {
@@ -34,18 +35,21 @@ func ReadFolder(dir string) ([]File, error) {
 	return r.files, nil
 }
 
+// reader collects the files of a folder, and counts their bytes and entries for the limits.
 type reader struct {
 	root          *os.Root
 	files         []File
 	size, entries int
 }
 
+// readDir reads a folder one entry at a time, so that a limit also stops it in a huge folder.
 func (r *reader) readDir(dir string) error {
 	f, err := r.root.Open(dir)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+
 	for {
 		list, err := f.ReadDir(1)
 		if errors.Is(err, io.EOF) {
@@ -60,12 +64,16 @@ func (r *reader) readDir(dir string) error {
 	}
 }
 
+// read adds a regular file, or the files of a folder. It refuses all other kinds of entries.
 func (r *reader) read(name string, kind fs.FileMode) error {
 	r.entries++
-	switch err := checkName(name); {
-	case err != nil:
+	if err := checkName(name); err != nil {
 		return err
-	case r.entries > maxEntries || !kind.IsDir() && len(r.files) == MaxFiles:
+	}
+
+	tooManyFiles := !kind.IsDir() && len(r.files) == MaxFiles
+	switch {
+	case r.entries > maxEntries || tooManyFiles:
 		return errTooMany
 	case kind.IsDir():
 		return r.readDir(name)
@@ -74,6 +82,7 @@ func (r *reader) read(name string, kind fs.FileMode) error {
 	case !kind.IsRegular():
 		return fmt.Errorf("%s is no regular file", name)
 	}
+
 	f, err := r.root.Open(name)
 	if err != nil {
 		return err
@@ -83,11 +92,13 @@ func (r *reader) read(name string, kind fs.FileMode) error {
 	if err != nil {
 		return err
 	}
+
+	// One byte more than the remaining room shows that the limit is exceeded.
 	data, err := io.ReadAll(io.LimitReader(f, int64(MaxUnpacked-r.size+1)))
 	r.size += len(data)
 	if r.size > MaxUnpacked {
 		return fmt.Errorf("%s: %w", name, errTooLarge)
 	}
-	r.files = append(r.files, File{name, info.Mode()&0o100 != 0, data})
+	r.files = append(r.files, File{Name: name, Executable: info.Mode()&0o100 != 0, Data: data})
 	return err
 }

@@ -22,10 +22,12 @@ import (
 )
 
 const (
-	keySize, checksumSize = 32, 4
-	maxKeyFile            = 4 << 10
+	keySize      = 32
+	checksumSize = 4
+	maxKeyFile   = 4 << 10
 
-	kindDeploy, kindHost = "deploy", "host"
+	kindDeploy = "deploy"
+	kindHost   = "host"
 )
 
 var (
@@ -49,7 +51,7 @@ type DeployKey struct {
 	seed    [keySize]byte
 }
 
-// HostKey verifies and decrypts them.
+// HostKey verifies and decrypts the releases of one service. It cannot sign them.
 type HostKey struct {
 	service               string
 	public, files, output [keySize]byte
@@ -62,6 +64,7 @@ func NewKey(service string) (DeployKey, error) {
 	return k, checkService(service)
 }
 
+// derive returns the subkey for one use, such as "signature" or "files".
 func (k DeployKey) derive(use string) []byte {
 	key, _ := hkdf.Key(sha256.New, k.seed[:], nil, magic+version+" "+use, keySize) // the length is valid
 	return key
@@ -71,14 +74,20 @@ func (k DeployKey) signer() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k
 
 // Host returns the key for the hosts.
 func (k DeployKey) Host() HostKey {
-	return hostKey(k.service, slices.Concat(k.signer()[ed25519.SeedSize:], k.derive("files"), k.derive("output")))
+	public := k.signer()[ed25519.SeedSize:]
+	return hostKey(k.service, slices.Concat(public, k.derive("files"), k.derive("output")))
 }
 
 func hostKey(service string, data []byte) HostKey {
-	return HostKey{service, [keySize]byte(data), [keySize]byte(data[keySize:]), [keySize]byte(data[2*keySize:])}
+	return HostKey{
+		service: service,
+		public:  [keySize]byte(data),
+		files:   [keySize]byte(data[keySize:]),
+		output:  [keySize]byte(data[2*keySize:]),
+	}
 }
 
-// ID is no secret.
+// ID returns the fingerprint of the key, which is no secret.
 func (k HostKey) ID() string {
 	sum := sha256.Sum256(k.public[:])
 	return hex.EncodeToString(sum[:keyIDSize])
@@ -122,26 +131,36 @@ func ReadHostKey(r io.Reader, service string) (HostKey, error) {
 	return hostKey(service, data), nil
 }
 
-// readKey returns errors without the text, which may be any secret.
+// readKey parses a key file of the given kind and service, and returns the size bytes of the key.
+// It ignores white space. Its errors never quote the file, which may have any secret.
 func readKey(r io.Reader, kind, service string, size int) ([]byte, error) {
 	content, err := textfile.Read(r, maxKeyFile)
 	if err != nil {
 		return nil, err
 	}
+
 	text := strings.Join(strings.Fields(string(content)), "")
 	m := keyText().FindStringSubmatch(text)
-	switch {
-	case text == "":
+	if text == "" {
 		return nil, errors.New("the key is empty")
-	case m == nil:
-		return nil, fmt.Errorf("this is no %s key; 'gossip service keygen' writes one", kind)
-	case m[1] != kind:
-		return nil, fmt.Errorf("this is a %s key; use the file %s.%s-key", m[1], service, kind)
-	case m[2] != version:
-		return nil, fmt.Errorf("the key has the format %.8s; upgrade gossip", m[2])
-	case m[3] != service:
-		return nil, fmt.Errorf("this is a key of %.63s, not of %s", m[3], service)
 	}
+	if m == nil {
+		return nil, fmt.Errorf("this is no %s key; 'gossip service keygen' writes one", kind)
+	}
+
+	foundKind := m[1]
+	foundVersion := m[2]
+	foundService := m[3]
+	switch {
+	case foundKind != kind:
+		return nil, fmt.Errorf("this is a %s key; use the file %s.%s-key", foundKind, service, kind)
+	case foundVersion != version:
+		return nil, fmt.Errorf("the key has the format %.8s; upgrade gossip", foundVersion)
+	case foundService != service:
+		return nil, fmt.Errorf("this is a key of %.63s, not of %s", foundService, service)
+	}
+
+	// Formatting the key again verifies its checksum, and that the file has nothing else.
 	data, err := encoding.DecodeString(m[4])
 	if err != nil || len(data) < size || formatKey(kind, service, data[:size]) != text+"\n" {
 		return nil, errors.New("the key is damaged, or the file has other text; copy it again")
@@ -152,7 +171,7 @@ func readKey(r io.Reader, kind, service string, size int) ([]byte, error) {
 // hasKey reports whether a file has a deploy key or a host key, also in UTF-16.
 func hasKey(content []byte) bool { return keyText().Match(bytes.ReplaceAll(content, []byte{0}, nil)) }
 
-// gcm puts a random nonce before each ciphertext.
+// gcm returns an AES-GCM cipher that puts a random nonce before each ciphertext.
 func gcm(key [keySize]byte) cipher.AEAD {
 	block, _ := aes.NewCipher(key[:])              // the length is valid
 	aead, _ := cipher.NewGCMWithRandomNonce(block) // the block is one of AES
