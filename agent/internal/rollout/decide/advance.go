@@ -9,16 +9,17 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
-// census sorts the members for advance.
-type census struct {
-	due             []Member // in this wave or an earlier one, and not yet admitted
-	remaining       []Member // in any wave
-	updated, silent []string
-	left            []string // after their handlers began
-	out             int
-	drained         map[string]int // by service: members that are out, but still listed as serving
-	proven          bool           // the candidate has passed the checks of a member
-	retest          bool           // the next member is a canary, because others have left
+// memberGroups groups the members by how far they are in the rollout, for one decision.
+type memberGroups struct {
+	due       []Member // not yet admitted, and in this wave or an earlier one
+	remaining []Member // not yet admitted, in any wave
+	updated   []string
+	silent    []string       // changing or updated, but not up
+	left      []string       // have left, or were stopped, after their handlers began
+	out       int            // the number of members that are changing, and count against the limit
+	drained   map[string]int // by service: members that are out, but still listed as serving
+	proven    bool           // the candidate has passed the checks of a member
+	retest    bool           // the next member goes alone as a canary, because others have left
 
 	// Only a rollout that restores a release continues with failed members.
 	failed []string
@@ -26,27 +27,36 @@ type census struct {
 	again  []Member // have failed in an earlier attempt, and follow all others
 }
 
-func (s *step) census() census {
-	c := census{drained: map[string]int{}}
+// groupMembers puts each member into its group.
+func (s *step) groupMembers() memberGroups {
+	c := memberGroups{drained: map[string]int{}}
 	for _, m := range s.Members {
-		// A member may still be drained by the rollout before, which a write of the key has ended.
 		r := s.Report(m.Name)
-		out := s.out(m) || m.Up && s.Reports[m.Name].Changing()
+		// A member may still be drained by the rollout before, which a write of the key has ended.
+		// So look at its latest report, whichever rollout that belongs to.
+		changing := m.Up && s.Reports[m.Name].Changing()
+		out := s.out(m) || changing
 		if out {
 			c.takeOut(m)
 		}
+
+		gotCandidate := r.Touched && r.Busy()
+		retired := m.Up && r.Retired // an operator has taken it out of traffic, and stopped it
 		switch {
-		case r.Touched && r.Busy() && (s.gone(m) || m.Up && r.Retired):
+		case gotCandidate && (s.gone(m) || retired):
 			c.left = append(c.left, m.Name)
 		case s.excused(m):
+			// The rollout goes on without this member, but its result still counts.
 			c.proven = c.proven || s.proves(r)
 		case !m.Up && (out || r.Phase == api.PhaseUpdated):
 			c.silent = append(c.silent, m.Name)
 		case out || !m.Up:
+			// The member is counted in c.out above, or cannot be admitted while it is down.
 		case r.failed() && s.Plan.Kind().Restores():
-			s.setAside(&c, m)
+			s.addFailed(&c, m)
 		case r.Phase == api.PhaseUpdated:
-			c.updated, c.proven = append(c.updated, m.Name), c.proven || s.proves(r)
+			c.updated = append(c.updated, m.Name)
+			c.proven = c.proven || s.proves(r)
 		default:
 			c.remaining = append(c.remaining, m)
 			if m.Wave <= s.Decision.Progress.Wave {
@@ -54,93 +64,144 @@ func (s *step) census() census {
 			}
 		}
 	}
+
+	// Members that have failed get another try after all others.
 	if len(c.remaining) == 0 {
 		c.due = c.again
 		c.remaining = c.again
 	}
-	retested := s.Decision.Progress.Retested
-	c.retest = len(c.remaining) > 0 && len(extend(retested, c.left...)) > len(retested)
+
+	newlyLeft := slices.ContainsFunc(c.left, func(name string) bool {
+		return !slices.Contains(s.Decision.Progress.Retested, name)
+	})
+	c.retest = len(c.remaining) > 0 && newlyLeft
 	return c
 }
 
-func (c *census) takeOut(m Member) {
+// takeOut counts a member as out of traffic.
+func (c *memberGroups) takeOut(m Member) {
 	c.out++
 	for _, name := range m.Serves {
 		c.drained[name]++
 	}
 }
 
+// proves reports whether a report shows that the candidate works. A member without a handler or
+// template for the key shows nothing, unless no member has one.
 func (s *step) proves(r Report) bool {
-	return r.Phase == api.PhaseUpdated && !r.Unhealthy && (!r.Idle || !s.Plan.Handled)
+	usesCandidate := !r.Idle || !s.Plan.Handled
+	return r.Phase == api.PhaseUpdated && !r.Unhealthy && usesCandidate
 }
 
 // canProve reports whether a member that passes would show that the candidate is good.
 func canProve(m Member) bool { return !m.Critical && !m.Idle }
 
-// advance admits members, begins the next wave, or promotes. It reports whether a wave is under watch.
+// advance takes the next step of a running rollout: it admits the members that are due, or watches
+// the updated ones when the wave is complete. It reports whether a wave is under watch.
 func (s *step) advance() (watching bool) {
-	p, d, c := &s.Decision.Progress, s.timers, s.census()
+	p := &s.Decision.Progress
+	c := s.groupMembers()
 	if !c.retest {
 		p.Canary = ""
 	}
-	waves := s.Plan.lastWave(s.Members)
-	switch {
-	case len(c.silent) > 0:
+
+	if len(c.silent) > 0 {
 		p.Wait(codeNoAnswer, "waiting for "+phrase.Some(c.silent)+": no answer")
 		return false
-	case s.Blocked != "":
+	}
+	if s.Blocked != "" {
 		p.Wait(codeOtherRollout, s.Blocked)
 		p.WaitsFor = s.BlockedBy
 		return false
-	case s.failRestore(c), s.holdForLeaves(c.left), s.holdForBystanders():
+	}
+	// The first of these rules that applies records a failure, a pause or a wait.
+	if s.failRestore(c) || s.holdForLeaves(c.left) || s.holdForBystanders() {
 		return false
-	case c.out == 0 && slices.Contains(c.updated, p.Canary):
-	case c.out == 0 && s.onTrial() && c.proven && len(c.updated) > 0:
+	}
+
+	lastWave := s.Plan.lastWave(s.Members)
+	canaryUpdated := slices.Contains(c.updated, p.Canary)
+	firstRestored := s.onTrial() && c.proven && len(c.updated) > 0
+	trafficMovedAway := len(s.Cluster.Away) > 0 && !s.Plan.Away // since the start
+	switch {
+	case c.out == 0 && (canaryUpdated || firstRestored):
+	// A canary, or the first good member of an undo or repair, is watched before the rest of its
+	// wave is admitted.
 	case len(c.due) > 0 || c.out > 0:
+		// The wave is not complete.
 		s.admit(c)
 		return false
-	case len(c.updated) == 0 && p.Wave >= waves:
+	case len(c.updated) == 0 && p.Wave >= lastWave:
 		p.pause(codeNoMembers, plain("no selected member is up, so none has tested the candidate"))
 		return false
-	case !c.proven && p.Wave >= waves:
-		s.fail(plain(s.unproven(c.updated)))
+	case !c.proven && p.Wave >= lastWave:
+		s.fail(plain(s.whyUnproven(c.updated)))
 		return false
-	case len(c.updated) > 0 && len(s.Cluster.Away) > 0 && !s.Plan.Away && !s.passed(d.away, s.Plan.Timeout()):
+	case len(c.updated) > 0 && trafficMovedAway && !s.elapsed(s.timers.away, s.Plan.Timeout()):
 		p.Wait(codeTrafficAway, "waiting for the traffic to return from another site, so that requests test the candidate")
 		return false
 	}
-	if d.watching.IsZero() || d.wave != p.Wave {
-		d.watching = s.Now
-		d.wave = p.Wave
-	}
-	switch ends := d.watching.Add(s.Plan.Watch()).UTC(); {
-	case len(c.updated) == 0 && len(c.remaining) == 0:
-		p.Wave = waves
-	case len(c.updated) == 0: // the next member that is up takes the place of the first wave
-		c.due = c.remaining[:1]
-		s.admit(c)
-	case !s.Order.Skips.Equal(ends) && !s.urgent() && !s.passed(d.watching, s.Plan.Watch()):
-		p.Wait(codeWatch, fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()))
-		p.WatchEnds = ends
-	case s.holdForLateCounts(), s.holdForErrors(), s.holdForRequests():
-	default:
-		s.endWatch(c)
-	}
+
+	s.watchWave(c, lastWave)
 	return true
 }
 
-// urgent reports whether an undo ends an outage: only members that it has repaired serve. A watch would
-// keep the others down, and leave all requests to these.
-func (s *step) urgent() bool {
-	return s.Plan.Kind().Undoes() && !slices.ContainsFunc(s.Members, func(m Member) bool {
+// watchWave starts or continues the watch, in which the updated members must stay healthy before
+// the rollout goes on. It ends the watch when its time has passed, and the requests allow it.
+func (s *step) watchWave(c memberGroups, lastWave int) {
+	p := &s.Decision.Progress
+	timers := s.timers
+	if timers.watching.IsZero() || timers.wave != p.Wave {
+		timers.watching = s.Now
+		timers.wave = p.Wave
+	}
+
+	// Without an updated member, there is nothing to watch.
+	if len(c.updated) == 0 {
+		if len(c.remaining) == 0 {
+			p.Wave = lastWave
+			return
+		}
+		// The next member that is up takes the place of the first wave.
+		c.due = c.remaining[:1]
+		s.admit(c)
+		return
+	}
+
+	ends := timers.watching.Add(s.Plan.Watch()).UTC()
+	skipped := s.Order.Skips.Equal(ends) || s.endsOutage()
+	if !skipped && !s.elapsed(timers.watching, s.Plan.Watch()) {
+		p.Wait(codeWatch, fmt.Sprintf("watching wave %d for %v", p.Wave, s.Plan.Watch()))
+		p.WatchEnds = ends
+		return
+	}
+
+	// The first of these rules that applies prolongs the watch, or stops the rollout.
+	if s.holdForLateCounts() || s.holdForErrors() || s.holdForRequests() {
+		return
+	}
+	s.endWatch(c)
+}
+
+// endsOutage reports whether an undo ends an outage: only members that it has repaired serve. A
+// watch would keep the others down, and leave all requests to these.
+func (s *step) endsOutage() bool {
+	if !s.Plan.Kind().Undoes() {
+		return false
+	}
+
+	servedWithoutUndo := func(m Member) bool {
 		if r := s.Report(m.Name); r.Touched {
 			return !r.Down
 		}
 		return len(m.Serves) > 0
-	})
+	}
+	return !slices.ContainsFunc(s.Members, servedWithoutUndo)
 }
 
-func (s *step) unproven(updated []string) string {
+// whyUnproven returns why no updated member has shown that the candidate works. It modifies
+// updated.
+func (s *step) whyUnproven(updated []string) string {
 	updated = slices.DeleteFunc(updated, func(name string) bool { return !s.Report(name).Unhealthy })
 	if len(updated) == 0 {
 		return "the candidate has passed on no member that has a handler or template for the key"
@@ -150,36 +211,48 @@ func (s *step) unproven(updated []string) string {
 
 // endWatch continues after the updated members have passed their watch: with a member that can prove the
 // candidate if none has, or else with the approval, the next wave or the promotion.
-func (s *step) endWatch(c census) {
+func (s *step) endWatch(c memberGroups) {
 	p := &s.Decision.Progress
-	s.Confirm = s.soundFirst(c.updated)
+	s.Confirm = s.healthyFirst(c.updated)
 	s.Watch = s.timers.watching.UnixNano()
-	p.Warnings = extend(p.Warnings, slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())...)
+	warnings := slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())
+	p.Warnings = extend(p.Warnings, warnings...)
+
+	// A canary has passed, so the members that had left need no further test. The wave goes on.
 	if slices.Contains(c.updated, p.Canary) {
-		p.Canary, p.Retested = "", extend(p.Retested, c.left...)
+		p.Canary = ""
+		p.Retested = extend(p.Retested, c.left...)
 		return
 	}
+
+	// The first member of an undo or repair has passed, so the rest of its wave may follow. This
+	// begins a new attempt for the members that have failed, so the groups change.
 	if s.onTrial() && c.proven {
 		p.Proven = true
 		p.Attempt = s.attempt()
-		c = s.census()
+		c = s.groupMembers()
 		if len(c.due) > 0 {
 			s.admit(c)
 			return
 		}
 	}
+
+	// While the candidate has passed nowhere, admit only enough of the next wave to test it.
 	c.due = untilProven(c.remaining, p.Wave+1)
 	if !c.proven && c.due != nil {
 		s.admit(c)
 		return
 	}
+
+	if s.holdForApproval() {
+		return
+	}
 	switch {
-	case s.holdForApproval():
 	case s.needsSecondCanary(c):
 		s.admit(c)
 	case p.Wave < s.Plan.lastWave(s.Members):
 		p.Wave++
-		s.admit(s.census())
+		s.admit(s.groupMembers())
 	default:
 		s.Promote = true
 	}
@@ -187,7 +260,7 @@ func (s *step) endWatch(c census) {
 
 // needsSecondCanary reports whether c.due goes ahead of its wave. Containers that were down before
 // cannot show that the candidate breaks them. If they are down on two members, they likely are on all.
-func (s *step) needsSecondCanary(c census) bool {
+func (s *step) needsSecondCanary(c memberGroups) bool {
 	if len(c.updated) != 1 || s.Report(c.updated[0]).Parts == nil || c.due == nil {
 		return false
 	}
@@ -198,9 +271,9 @@ func (s *step) needsSecondCanary(c census) bool {
 	return inNextWave > len(c.due)
 }
 
-// soundFirst begins with the members whose containers all ran before, because the promotion waits for
-// the workers of the first member.
-func (s *step) soundFirst(updated []string) []string {
+// healthyFirst begins with the members whose containers all ran before, because the promotion waits
+// for the workers of the first member.
+func (s *step) healthyFirst(updated []string) []string {
 	impaired := func(name string) int { return count(classify(s.Report(name), fine) == asBad) }
 	return slices.SortedStableFunc(slices.Values(updated), func(a, b string) int { return impaired(a) - impaired(b) })
 }
@@ -219,50 +292,67 @@ func untilProven(remaining []Member, wave int) (list []Member) {
 	return nil
 }
 
-// admit fills the free places. The last server of a service waits for the others, unless all may be
-// out at once.
-func (s *step) admit(c census) {
+// admit admits the members that are due, as far as the limit of unavailable members allows. If none
+// can be spared and none is changing, it makes the rollout wait, and later stop.
+func (s *step) admit(c memberGroups) {
 	p := &s.Decision.Progress
+
+	// After members have left with the candidate, one canary goes alone. Prefer a member that can
+	// prove the candidate.
 	if c.retest && len(c.due) > 0 {
 		if c.out > 0 {
 			return
 		}
 		next := max(slices.IndexFunc(c.due, canProve), 0)
-		p.Canary, c.due = c.due[next].Name, c.due[next:next+1]
+		p.Canary = c.due[next].Name
+		c.due = c.due[next : next+1]
 	}
-	var last []string // services
-	full := false
+
+	var last []string // the services whose last server was passed over
+	full := false     // a member was passed over, because broken ones use up the limit
 	for _, m := range c.due {
-		if c.out >= s.Plan.Limit || c.out > 0 && s.onTrial() {
+		oneAtATime := s.onTrial() // until a member of an undo or repair has passed
+		if c.out >= s.Plan.Limit || (oneAtATime && c.out > 0) {
 			return
 		}
-		if len(m.Serves) > 0 && !slices.Contains(c.broken, m.Name) && c.out+len(c.broken) >= s.Plan.Limit {
+
+		costsCapacity := len(m.Serves) > 0 && !slices.Contains(c.broken, m.Name)
+		if costsCapacity && c.out+len(c.broken) >= s.Plan.Limit {
 			full = true
 			continue
 		}
-		alone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool {
+
+		// The last server of a service waits for the members that are out, unless all may be out at
+		// once.
+		servedAlone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool {
 			return s.Servers[name]-c.drained[name] > 1
 		})
-		if len(alone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
+		if len(servedAlone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
 			return
 		}
-		// Other members go first: their update may bring servers back.
-		if guarded := s.guarded(alone, c); len(guarded) > 0 {
+		// If its other servers have failed, other members go first: their update may bring some
+		// back.
+		if guarded := s.guarded(servedAlone, c); len(guarded) > 0 {
 			last = extend(last, guarded...)
 			continue
 		}
+
 		c.takeOut(m)
 		p.Admit = append(p.Admit, m.Name)
 		s.Confirm = append(s.Confirm, m.Name)
 		if slices.Contains(s.Order.Excused, m.Name) {
+			// The member was down at the last resume. From here on, its silence counts again.
 			p.Back = union(p.Back, []string{m.Name})
 		}
 	}
+
 	switch {
 	case c.out > 0:
+		// Members are changing, so the rollout is not stuck.
 	case full:
 		s.holdForBroken(c.broken, c.updated)
 	case len(last) > 0 && len(c.failed) > 0 && s.Plan.Kind() == kind.Repair:
+		// The repair has failed on other members, and only a last server is left.
 		s.holdForBroken(c.failed, c.updated)
 	case len(last) > 0:
 		s.holdForCapacity(last)

@@ -16,10 +16,10 @@ import (
 type class int
 
 const (
-	fine    class = iota
-	better        // it was critical, or many requests failed, and neither is so now
-	asBad         // it had a fault before, and may still have it
-	inDoubt       // its errors are above the limit, but too few for a verdict
+	fine         class = iota
+	better             // it was critical, or many requests failed, and neither is so now
+	asBad              // it had a fault before, and may still have it
+	inconclusive       // its errors are above the limit, but too few for a verdict
 	stillCritical
 	worse
 )
@@ -29,13 +29,14 @@ func classify(r Report, requests class) class {
 	switch {
 	case r.failed() || requests == worse:
 		return worse
-	case r.Phase != api.PhaseUpdated && r.Phase != api.PhaseUndraining:
+	case r.Phase != api.PhaseUpdated && r.Phase != api.PhaseUndraining: // it has no result to compare
 		return fine
 	case r.Unhealthy:
 		return stillCritical
 	case (r.Down || requests == better) && !r.Retired && !r.Withheld:
+		// It was critical or failed many requests, and no operator keeps it out of traffic.
 		return better
-	case r.Parts != nil:
+	case r.Parts != nil: // some containers were down before
 		return asBad
 	}
 	return fine
@@ -60,16 +61,20 @@ func NoteParts(before *api.Observation) *Parts {
 	return &Parts{down}
 }
 
-// CompareParts returns the first difference that fails the member, and the first that it had before.
+// CompareParts compares the containers of a member with those before its change. It returns the
+// first difference that fails the member, or else the first crash of a container that was down
+// before.
 func (r Report) CompareParts(now *api.Observation) (failure, asBefore *api.Difference) {
 	for _, d := range failures(now) {
-		if r.Parts == nil || !crashes(d) || !slices.Contains(r.Parts.Down, d.Part) {
+		wasDown := r.Parts != nil && slices.Contains(r.Parts.Down, d.Part)
+		if !wasDown || !crashes(d) {
 			return &d, nil
 		}
 		if asBefore == nil {
 			asBefore = &d
 		}
 	}
+
 	if asBefore != nil && r.Down && !anyPartRuns(now) { // it stays critical, so its checks need no time
 		return asBefore, nil
 	}
@@ -80,23 +85,30 @@ func (r Report) CompareParts(now *api.Observation) (failure, asBefore *api.Diffe
 // the release: a worker can outlive its queue, but not start without it.
 func MayLackDependency(now *api.Observation) bool {
 	list := failures(now)
-	return len(list) > 0 && anyPartRuns(now) && !slices.ContainsFunc(list, func(d api.Difference) bool { return !crashes(d) })
+	onlyCrashes := !slices.ContainsFunc(list, func(d api.Difference) bool { return !crashes(d) })
+	return len(list) > 0 && anyPartRuns(now) && onlyCrashes
 }
 
-// AcceptsCrashes reports whether -force lets a member pass that MayLackDependency. A deploy has that
-// option for other reasons, too. So each such container must have been down with the stable release on
-// some member.
+// AcceptsCrashes reports whether -force lets a member pass for which MayLackDependency is true. In
+// an undo, it always does. A deploy has that option for other reasons, too. So there, each crashing
+// container must have been down with the stable release on some member.
 func (r Rollout) AcceptsCrashes(now *api.Observation) bool {
 	if !r.Plan.Options.Force {
 		return false
 	}
+	if r.Plan.Kind() == kind.Undo {
+		return true
+	}
+
 	var down []string
 	for name := range r.Reports {
 		if parts := r.Report(name).Parts; parts != nil {
 			down = extend(down, parts.Down...)
 		}
 	}
-	return r.Plan.Kind() == kind.Undo || !slices.ContainsFunc(failures(now), func(d api.Difference) bool { return !slices.Contains(down, d.Part) })
+
+	ranEverywhere := func(d api.Difference) bool { return !slices.Contains(down, d.Part) }
+	return !slices.ContainsFunc(failures(now), ranEverywhere)
 }
 
 func crashes(d api.Difference) bool {
@@ -112,7 +124,8 @@ func failures(o *api.Observation) []api.Difference {
 
 func anyPartRuns(o *api.Observation) bool {
 	return slices.ContainsFunc(o.Parts, func(p api.Part) bool {
-		return p.State != "exited" && !slices.ContainsFunc(failures(o), func(d api.Difference) bool { return d.Part == p.Name })
+		return p.State != "exited" &&
+			!slices.ContainsFunc(failures(o), func(d api.Difference) bool { return d.Part == p.Name })
 	})
 }
 
@@ -124,8 +137,8 @@ const (
 	minErrors = 5
 	// manyErrors fail a wave at once if they are most of its requests.
 	manyErrors = 10
-	// lastingErrors is how many errors both windows need together: one burst can fall into both.
-	lastingErrors = 12
+	// sustainedErrors is how many errors both windows need together: one burst can fall into both.
+	sustainedErrors = 12
 	// several is the least number of requests from which anything is concluded.
 	several = 3
 	// minDeviations is by how many standard deviations a share must exceed a baseline that is itself
@@ -141,7 +154,8 @@ type window struct{ own, baseline Responses }
 
 func (w window) hasBaseline() bool { return w.baseline.Total >= several }
 
-// exceeds uses the absolute limit if there is no baseline.
+// exceeds reports whether too many requests fail, compared with the limit and the baseline. Without
+// a baseline, only the limit counts.
 func (w window) exceeds(limit float64) bool {
 	if !w.hasBaseline() {
 		return w.own.share() > limit
@@ -159,10 +173,14 @@ func (w window) improves(limit float64) bool {
 	case w.baseline.mostlyFail():
 		return true
 	}
-	return before > degradedShare && w.baseline.Errors >= minErrors && w.own.share() <= limit && float64(w.own.Total)*before >= several
+
+	wasDegraded := before > degradedShare && w.baseline.Errors >= minErrors
+	expectedErrors := float64(w.own.Total) * before
+	return wasDegraded && w.own.share() <= limit && expectedErrors >= several
 }
 
-// beyondChance is the z-test for two proportions.
+// beyondChance reports whether the share of errors is significantly above the baseline, by the
+// z-test for two proportions. Only a baseline that is itself above the limit needs the test.
 func (w window) beyondChance(limit float64) bool {
 	if !w.hasBaseline() || w.baseline.share() <= limit {
 		return true
@@ -172,10 +190,11 @@ func (w window) beyondChance(limit float64) bool {
 	return w.own.share()-w.baseline.share() >= minDeviations*deviation
 }
 
-// evidence has the requests of one updated member, or of all together.
+// evidence has the requests of one updated member, or of all together. A few errors allow no
+// verdict, because a scanner causes as many. So they start a second count, in a fresh window.
 type evidence struct {
 	whole window // since the start of the wave
-	fresh window // since the first doubt; zero before that
+	fresh window // since the start of the second count; zero before that
 	// watched means that fresh has lasted for a watch, and timedOut that the wave waits no longer.
 	watched, timedOut bool
 }
@@ -187,20 +206,24 @@ func (e evidence) classify(limit float64) class {
 		switch {
 		case e.whole.improves(limit):
 			return better
-		case own.share() > limit:
+		case own.share() > limit: // but the baseline is about as bad
 			return asBad
 		}
 		return fine
 	}
-	sudden := own.Errors >= manyErrors && own.mostlyFail()
-	lasting := own.Errors >= lastingErrors && e.fresh.own.Errors >= minErrors && e.fresh.exceeds(limit)
+
+	// Too many requests have failed. That is a verdict only with enough errors.
+	outage := own.Errors >= manyErrors && own.mostlyFail()
+	confirmedByRecount := own.Errors >= sustainedErrors && e.fresh.own.Errors >= minErrors && e.fresh.exceeds(limit)
 	switch {
-	case (sudden || lasting) && e.whole.beyondChance(limit):
+	case (outage || confirmedByRecount) && e.whole.beyondChance(limit):
 		return worse
 	case e.timedOut && own.Errors >= several && own.Errors == own.Total:
+		// Only a few requests came in all that time, and each has failed.
 		return worse
 	case e.watched && e.fresh.own.Total >= minRequests && !e.fresh.exceeds(limit):
+		// The errors have not continued in the second count.
 		return fine
 	}
-	return inDoubt
+	return inconclusive
 }

@@ -26,7 +26,8 @@ const (
 
 // holdCode returns the code of a pause for a hold. A hold without a member or service is its own code.
 func holdCode(hold string) string {
-	switch kind, _, _ := strings.Cut(hold, ":"); kind + ":" {
+	kind, _, _ := strings.Cut(hold, ":")
+	switch kind + ":" {
 	case HoldLast:
 		return codeLastInstance
 	case holdLeft:

@@ -22,7 +22,7 @@ type Member struct {
 	Serves []string
 	// Critical means that the checks keep all its selected instances out of traffic.
 	Critical bool
-	Idle     bool // see Planned
+	Idle     bool // it has no handler or template for the key, although others have
 }
 
 // Cluster is what the driver knows besides the records.
@@ -69,26 +69,26 @@ type Decision struct {
 
 // Driver has the timers of the agent that drives a rollout. After a restart, they begin again.
 type Driver struct {
-	silent   map[string]time.Time    // since when a member is not up
-	changing map[string]time.Time    // since when a member is out
-	watching time.Time               // since when the wave is complete
-	wave     int                     // that is watched
-	starved  time.Time               // since when the next member cannot be spared
-	away     time.Time               // since when traffic is in another site
-	harmed   map[Bystander]time.Time // since when each is critical
-	errors   errorCount
+	silent        map[string]time.Time    // since when a member is not up
+	changing      map[string]time.Time    // since when a member is out
+	watching      time.Time               // since when the wave is complete
+	wave          int                     // that is watched
+	shortageSince time.Time               // since when the next member cannot be spared
+	away          time.Time               // since when traffic is in another site
+	criticalSince map[Bystander]time.Time // since when each is critical
+	errors        errorCount
 }
 
-// step is one call of Decide.
+// step has the inputs of one call of Decide, and the Decision that its rules build up.
 type step struct {
 	Rollout
 	Cluster
 	Decision
-	timers  *Driver
-	starved time.Time // see Driver
+	timers        *Driver
+	shortageSince time.Time // the value of Driver.shortageSince before this call
 }
 
-// Decide returns the next step. It changes only the timers.
+// Decide returns the next step of a rollout. It changes only the timers.
 func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 	s := &step{Rollout: r, Cluster: c, Decision: Decision{Progress: r.Current()}, timers: d}
 	p := &s.Decision.Progress
@@ -97,62 +97,91 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		s.end(p.State)
 		return s.Decision
 	case c.Distrust != "":
+		// An agent that may be isolated decides nothing, and its timers begin again.
 		*d = Driver{}
 		return s.Decision
 	case p.Seq != r.Order.Seq:
-		if p.Attempt != s.attempt() || r.Order.Action == api.RolloutAbort {
-			p.Back = nil
-		}
-		if p.Attempt != s.attempt() {
-			p.Blamed = ""
-		}
-		p.Seq, p.Attempt = r.Order.Seq, s.attempt()
-		p.unpause()
+		s.acceptOrder()
 	}
+
+	// The rules below set the wait and this timer again, if their causes persist.
 	p.Wait("", "")
-	s.starved = d.starved
-	d.starved = time.Time{}
+	s.shortageSince = d.shortageSince
+	d.shortageSince = time.Time{}
 	s.track()
+
+	// Each of the following steps can change the state for the next.
 	if p.State == api.RolloutRunning {
-		s.judge()
+		s.stopIfNeeded()
 	}
-	if p.State == api.RolloutRunning && (p.Halt != "" || r.Order.Action == api.RolloutPause || !s.advance()) {
-		d.watching = time.Time{}
+	if p.State == api.RolloutRunning {
+		paused := p.Halt != "" || r.Order.Action == api.RolloutPause
+		watching := false
+		if !paused {
+			watching = s.advance()
+		}
+		if !watching {
+			d.watching = time.Time{} // an interrupted watch begins again
+		}
 	}
+
 	if p.State == api.RolloutRollingBack {
 		s.rollBack()
 	}
 	return s.Decision
 }
 
-// track removes members that have finished from the lists, and updates the timers.
+// acceptOrder follows a new order of an operator, which ends a pause by the driver.
+func (s *step) acceptOrder() {
+	p := &s.Decision.Progress
+	resumed := p.Attempt != s.attempt()
+	if resumed || s.Order.Action == api.RolloutAbort {
+		p.Back = nil // the order has a new list of excused members
+	}
+	if resumed {
+		p.Blamed = ""
+	}
+
+	p.Seq = s.Order.Seq
+	p.Attempt = s.attempt()
+	p.unpause()
+}
+
+// track removes the members that have finished from Admit and Return, and updates the timers. Each
+// timer keeps its start while its condition holds, and is dropped otherwise.
 func (s *step) track() {
 	p := &s.Decision.Progress
 	d := s.timers
 	silent := map[string]time.Time{}
-	changing := map[string]time.Time{}
 	for _, m := range s.Members {
 		if !m.Up {
 			silent[m.Name] = cmp.Or(d.silent[m.Name], s.Now)
 		}
 	}
 	d.silent = silent
+
 	p.Admit = slices.DeleteFunc(slices.Clone(p.Admit), func(name string) bool {
 		r := s.Report(name)
-		return !r.updating() && s.reported(r) || s.excused(s.member(name))
+		finished := !r.updating() && s.reported(r)
+		return finished || s.excused(s.member(name))
 	})
 	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
+
+	changing := map[string]time.Time{}
 	for _, m := range s.Members {
-		if s.out(m) && s.Report(m.Name).WaitsCode != protocol.WaitGrace { // the installer limits that wait
+		inGracePeriod := s.Report(m.Name).WaitsCode == protocol.WaitGrace // the installer limits that wait
+		if s.out(m) && !inGracePeriod {
 			changing[m.Name] = cmp.Or(d.changing[m.Name], s.Now)
 		}
 	}
 	d.changing = changing
-	harmed := map[Bystander]time.Time{}
+
+	criticalSince := map[Bystander]time.Time{}
 	for _, b := range s.Bystanders {
-		harmed[b] = cmp.Or(d.harmed[b], s.Now)
+		criticalSince[b] = cmp.Or(d.criticalSince[b], s.Now)
 	}
-	d.harmed = harmed
+	d.criticalSince = criticalSince
+
 	d.away = cmp.Or(d.away, s.Now)
 	if len(s.Cluster.Away) == 0 {
 		d.away = time.Time{}
@@ -170,7 +199,8 @@ func (s *step) member(name string) Member {
 // reported is whether a member has been updated, or has begun its update since the last resume. A member
 // that had failed before that resume is admitted again.
 func (s *step) reported(r Report) bool {
-	return r.Phase == api.PhaseUpdated || r.Phase != api.PhaseWaiting && r.Attempt >= s.Decision.Progress.Attempt
+	begunInThisAttempt := r.Phase != api.PhaseWaiting && r.Attempt >= s.Decision.Progress.Attempt
+	return r.Phase == api.PhaseUpdated || begunInThisAttempt
 }
 
 // excused reports whether the rollout continues without a member that is not up.
@@ -182,17 +212,24 @@ func (s *step) excused(m Member) bool {
 // gone reports whether a member has left for good. In the middle of a step it has time to return,
 // because its handler may restart the agent.
 func (s *step) gone(m Member) bool {
-	return m.Left && (s.Report(m.Name).Phase == api.PhaseUpdated || s.passed(s.timers.silent[m.Name], s.Plan.Patience()))
+	if !m.Left {
+		return false
+	}
+	return s.Report(m.Name).Phase == api.PhaseUpdated || s.elapsed(s.timers.silent[m.Name], s.Plan.Patience())
 }
 
 // out reports whether a member is changing, or may be.
 func (s *step) out(m Member) bool {
+	if s.excused(m) {
+		return false
+	}
 	p := s.Decision.Progress
-	return !s.excused(m) && (s.Report(m.Name).Changing() || slices.Contains(p.Admit, m.Name) || slices.Contains(p.Return, m.Name))
+	return s.Report(m.Name).Changing() || slices.Contains(p.Admit, m.Name) || slices.Contains(p.Return, m.Name)
 }
 
-// passed reports whether a time has passed since start. If not, the driver wakes up then.
-func (s *step) passed(start time.Time, d time.Duration) bool {
+// elapsed reports whether d has passed since start. If not, it makes the driver wake up when it
+// has. A zero start is a timer that does not run.
+func (s *step) elapsed(start time.Time, d time.Duration) bool {
 	if start.IsZero() {
 		return false
 	}
@@ -203,25 +240,28 @@ func (s *step) passed(start time.Time, d time.Duration) bool {
 	return !s.Now.Before(due)
 }
 
-// lost returns why the driver no longer waits for a member, or "".
-func (s *step) lost(m Member) string {
+// whyLost returns why the driver no longer waits for a member, or "".
+func (s *step) whyLost(m Member) string {
 	// A member ends each of its steps by itself. This limit is for one that does not.
-	limit := 2*duration(s.Plan.Options.Drain) + 2*s.Plan.Timeout() + 4*s.Plan.BalancerWait() + maxPatience + 3*MaxQueueTime
+	limit := 2*duration(s.Plan.Options.Drain) + 2*s.Plan.Timeout() + 4*s.Plan.BalancerWait() +
+		maxPatience + 3*MaxQueueTime
 	switch {
-	case s.passed(s.timers.silent[m.Name], s.Plan.Patience()):
+	case s.elapsed(s.timers.silent[m.Name], s.Plan.Patience()):
 		return fmt.Sprintf("no answer for %v", s.Plan.Patience())
-	case s.passed(s.timers.changing[m.Name], limit):
+	case s.elapsed(s.timers.changing[m.Name], limit):
 		return fmt.Sprintf("no result after %v", limit)
 	}
 	return ""
 }
 
-// judge ends or pauses a rollout that must not go on.
-func (s *step) judge() {
+// stopIfNeeded rolls back or pauses a rollout that must not go on. The first cause that applies
+// wins.
+func (s *step) stopIfNeeded() {
 	p := &s.Decision.Progress
-	requests := s.classifyRequests(false)
+	requests := s.classifyRequests(beforeTimeout)
 	s.noteRequests(requests)
 	failure := s.failure()
+
 	switch {
 	case s.Order.Action == api.RolloutAbort:
 		cause := plain("aborted on " + s.Order.By)
@@ -234,6 +274,7 @@ func (s *step) judge() {
 	case failure.all != "":
 		s.fail(failure)
 	case s.failErrors(requests):
+		// Requests fail or hang, and failErrors has recorded the rollback or pause.
 	case s.Frozen:
 		if p.Halt == "" {
 			p.pause(codeFrozen, plain("the entries are frozen; 'gossip kv thaw' allows a resume"))
@@ -243,27 +284,36 @@ func (s *step) judge() {
 	}
 }
 
-// fail rolls back, or pauses. In an outage, a rollback would stop the only members that serve.
-// That of a repair changes no value.
+// fail reacts to a failure with a rollback or a pause. The option on-failure chooses between them,
+// except in the situations below.
 func (s *step) fail(cause text) {
-	p, pauses := &s.Decision.Progress, s.Plan.pauses()
-	switch repaired := s.repaired(*p, s.Members); {
+	p := &s.Decision.Progress
+	pauses := s.Plan.pauses()
+	repaired := s.repaired(*p, s.Members)
+	migrates := func(m Member) bool { return m.Up && s.Report(m.Name).Hold == HoldMigration }
+	switch {
 	case s.Plan.Kind() == kind.Repair:
+		// The rollback of a repair changes no value.
 		pauses = false
 	case len(repaired) > 0:
-		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) + " to a value that " + s.formerFault(repaired) +
+		// The candidate ends an outage, so a rollback would stop the only members that serve.
+		cause = cause.then(plain("; a rollback would return " + phrase.Some(repaired) +
+			" to a value that " + s.formerFault(repaired) +
 			" there; to go on, repair the failed member or stop its agent, and resume"))
 		pauses = true
-	case slices.ContainsFunc(s.Members, func(m Member) bool { return m.Up && s.Report(m.Name).Hold == HoldMigration }):
+	case slices.ContainsFunc(s.Members, migrates):
 		cause = cause.then(plain("; a rollback would stop a one-shot that still runs"))
 		pauses = true
 	case s.Plan.Kind().Restores():
+		// An undo is not rolled back once a member has passed its watch.
 		pauses = p.Proven
 	}
+
 	switch {
 	case !pauses:
 		p.conclude(api.RolloutRollingBack, cause)
 	case p.Halt == "" || p.Holds != nil:
+		// A failure replaces a pause that a resume would override, but not an earlier failure.
 		p.pause(codeFailed, cause)
 	}
 }
@@ -285,6 +335,7 @@ func (r Rollout) repaired(p Progress, members []Member) (names []string) {
 	return names
 }
 
+// formerFault describes what was wrong with the first repaired member before its change.
 func (s *step) formerFault(repaired []string) string {
 	if s.Report(repaired[0]).Down {
 		return "was critical"
@@ -292,18 +343,25 @@ func (s *step) formerFault(repaired []string) string {
 	return "failed many requests"
 }
 
+// failure describes the first member that fails the rollout, or returns an empty text. An undo or
+// repair goes on past members that report an error, but not past those that are lost.
 func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		class := classify(r, fine) // failErrors has the requests
+		class := classify(r, fine) // failErrors judges the requests
 		if class == worse && s.reported(r) && !s.Plan.Kind().Restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
 		}
-		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && class == stillCritical { // it has joined with an earlier release
+
+		// In a deploy, only a member that has joined with an earlier version of gossip reports
+		// this.
+		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && class == stillCritical {
 			return plain(m.Name + " failed: it stayed critical")
 		}
-		if s.out(m) || r.Phase == api.PhaseUpdated && !s.excused(m) {
-			if why := s.lost(m); why != "" {
+
+		mustAnswer := s.out(m) || (r.Phase == api.PhaseUpdated && !s.excused(m))
+		if mustAnswer {
+			if why := s.whyLost(m); why != "" {
 				return plain(m.Name + " failed: " + why)
 			}
 		}
@@ -311,29 +369,41 @@ func (s *step) failure() text {
 	return text{}
 }
 
-// rollBack returns the members within the limit. Members that do not come back healthy keep their
-// places, so that a stable value that no longer works does not take the rest down.
+// rollBack tells the next members to return to the stable value, within the limit of unavailable
+// members. Members that do not come back healthy keep counting against that limit, so that a stable
+// value that no longer works does not take the rest down.
 func (s *step) rollBack() {
 	p := &s.Decision.Progress
-	var worse, failed, due, broken []string
+	var harmful, failed, updated []string // still have the candidate, and return in this order
+	var broken []string                   // have returned, but do not work with the stable value
 	out := 0
 	for _, m := range s.Members {
-		switch r := s.Report(m.Name); {
+		r := s.Report(m.Name)
+		switch {
 		case s.out(m):
-			out += count(s.lost(m) == "")
-		case r.Phase == api.PhaseReturnFailed && s.Plan.Kind() == kind.Repair: // the others already run that value
-		case r.Phase == api.PhaseReturnFailed && (r.Broken || len(m.Serves) == 0) && !r.Down && !slices.Contains(s.Order.Excused, m.Name):
-			broken = append(broken, m.Name)
+			if s.whyLost(m) == "" {
+				out++
+			}
+		case r.Phase == api.PhaseReturnFailed:
+			// In a repair, this need not stop the others, which already run that value.
+			newlyDown := (r.Broken || len(m.Serves) == 0) && !r.Down
+			if newlyDown && s.Plan.Kind() != kind.Repair && !slices.Contains(s.Order.Excused, m.Name) {
+				broken = append(broken, m.Name)
+			}
 		case !m.Up:
+		// The member returns by itself when it is back.
 		case r.Phase == api.PhaseFailed && r.Broken, r.Phase == api.PhaseUpdated && m.Name == p.Blamed:
-			worse = append(worse, m.Name)
+			// Its checks or its requests fail.
+			harmful = append(harmful, m.Name)
 		case r.Phase == api.PhaseFailed:
 			failed = append(failed, m.Name)
 		case r.Phase == api.PhaseUpdated:
-			due = append(due, m.Name)
+			updated = append(updated, m.Name)
 		}
 	}
-	due = slices.Concat(worse, failed, due)
+
+	due := slices.Concat(harmful, failed, updated)
+
 	free := min(len(due), s.Plan.Limit-out-len(broken))
 	p.unpause()
 	switch {
@@ -341,8 +411,10 @@ func (s *step) rollBack() {
 		p.Return = append(p.Return, due[:free]...)
 		s.Confirm = due[:free]
 	case out > 0:
+		// Wait for the members that are changing.
 	case len(due) > 0:
-		p.pause(codeStableFails, plain("the rollback has stopped, because the stable value fails on "+phrase.Some(broken)+"; the cause was: ").then(p.cause()))
+		reason := "the rollback has stopped, because the stable value fails on " + phrase.Some(broken)
+		p.pause(codeStableFails, plain(reason+"; the cause was: ").then(p.cause()))
 	default:
 		s.end(api.RolloutRolledBack)
 	}
@@ -351,6 +423,8 @@ func (s *step) rollBack() {
 // maxErrors limits the errors of members in the last Progress.
 const maxErrors = 20
 
+// end gives the rollout its final state. The first call also copies the warnings and results of the
+// members into the progress, because the next rollout of the key replaces their reports.
 func (s *step) end(state api.RolloutState) {
 	p := &s.Decision.Progress
 	if p.Ended.IsZero() {
@@ -369,6 +443,7 @@ func (s *step) end(state api.RolloutState) {
 			}
 		}
 	}
+
 	p.State = state
 	p.Admit = nil
 	p.Return = nil

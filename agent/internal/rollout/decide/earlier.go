@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// stored returns the text of two fields of a record. Releases up to 0.4.0 write only the first, with
-// this wording for handlers.
+// stored returns the text that a record has in two fields: in full, and in its public form.
+// Versions up to 0.4.0 write only the first, so the details of a handler are found by their
+// wording.
 func stored(all, public string) text {
 	if before, _, found := strings.Cut(all, `handler "`); found && public == "" {
 		public = before + HandlerFailed
@@ -17,7 +18,7 @@ func stored(all, public string) text {
 // Awaited returns the other key that Progress.Waits names, or "".
 func (r Rollout) Awaited() string {
 	p := r.Current()
-	// Releases up to 0.4.0 write only this sentence.
+	// Versions up to 0.4.0 write only this sentence.
 	if key, found := strings.CutPrefix(p.Waits, "waiting for the rollout of "); found && p.WaitsFor == "" {
 		return strings.TrimSuffix(key, ", which changes the same members")
 	}

@@ -33,18 +33,23 @@ func (s *step) errorShare() (share float64, limited bool) {
 	return share, s.Plan.ErrorLimit() != "" && !accepted
 }
 
-// cannotWorsen reports whether the requests of a member never fail the rollout.
+// cannotWorsen reports whether a member served no clients before its change, so that its requests
+// never fail the rollout.
 func (s *step) cannotWorsen(name string) bool {
-	return s.Plan.isOutlier(name) || s.Plan.Kind() == kind.Undo && s.Report(name).Down
+	downBeforeUndo := s.Plan.Kind() == kind.Undo && s.Report(name).Down
+	return s.Plan.isOutlier(name) || downBeforeUndo
 }
 
 // finding is the class of the requests of one updated member, or of all together.
 type finding struct {
 	class
 	window
-	subject string
+	subject string // for messages: the name of the member, or "the updated members"
 	member  string // the one with the most errors
 }
+
+// isPooled reports whether the finding is about all updated members together.
+func (f finding) isPooled() bool { return f.subject != f.member }
 
 // findings has each updated member, and then all together: with little traffic, only these have
 // enough requests.
@@ -59,39 +64,55 @@ func (list findings) first(c class) (finding, bool) {
 
 func (list findings) pooled() finding { return list[len(list)-1] }
 
-// classifyRequests returns nil without an error limit. timedOut is that of evidence.
+// The arguments of classifyRequests.
+const (
+	beforeTimeout = false
+	afterTimeout  = true
+)
+
+// classifyRequests compares the failed requests of each updated member, and then of all together,
+// with those of the stable value. It returns nil without an error limit. timedOut means that the
+// wave cannot wait for further requests.
 func (s *step) classifyRequests(timedOut bool) (list findings) {
 	limit, limited := s.errorShare()
 	if !limited {
 		return nil
 	}
+
 	counts := &s.timers.errors
 	e := evidence{timedOut: timedOut}
-	e.watched = counts.doubt != nil && s.passed(counts.doubt.since, min(s.Plan.Watch(), s.Plan.Timeout()))
-	var pool []string
+	// Inconclusive errors start a second count, which must last for a watch to clear the members.
+	e.watched = counts.recount != nil && s.elapsed(counts.recount.since, min(s.Plan.Watch(), s.Plan.Timeout()))
+
+	var pool []string // the members that are also judged together
 	worst := ""
 	for _, m := range s.Members {
 		own := counts.updated[m.Name]
 		if own.Total == 0 {
 			continue
 		}
+
 		e.whole, e.fresh = counts.windows(s.Plan, m.Name)
 		if s.cannotWorsen(m.Name) {
-			e.whole.baseline = Responses{minRequests, minRequests} // it served no client before
+			// Compare it with a baseline in which all requests fail.
+			e.whole.baseline = Responses{Total: minRequests, Errors: minRequests}
 		} else {
 			pool = append(pool, m.Name)
 			if own.Errors > counts.updated[worst].Errors {
 				worst = m.Name
 			}
 		}
-		f := finding{e.classify(limit), e.whole, m.Name, m.Name}
-		if f.class == inDoubt && own.Errors < minErrors && !own.mostlyFail() {
+
+		f := finding{class: e.classify(limit), window: e.whole, subject: m.Name, member: m.Name}
+		if f.class == inconclusive && own.Errors < minErrors && !own.mostlyFail() {
 			f.class = fine // among many members, some always have a stray error
 		}
 		list = append(list, f)
 	}
+
 	e.whole, e.fresh = counts.windows(s.Plan, pool...)
-	return append(list, finding{e.classify(limit), e.whole, "the updated members", worst})
+	pooled := finding{class: e.classify(limit), window: e.whole, subject: "the updated members", member: worst}
+	return append(list, pooled)
 }
 
 // noteRequests keeps what the next decisions need: the members whose requests the candidate has
@@ -100,12 +121,14 @@ func (s *step) noteRequests(list findings) {
 	p := &s.Decision.Progress
 	for _, f := range list {
 		switch {
-		case f.class == inDoubt && f.own.Errors >= manyErrors:
-			s.timers.errors.beginDoubt(s.Now)
-		case f.subject != f.member:
+		case f.class == inconclusive && f.own.Errors >= manyErrors:
+			s.timers.errors.beginRecount(s.Now)
+		case f.isPooled():
+			// Only single members count as improved.
 		case f.class == better:
 			p.Improved = extend(p.Improved, f.member)
 		case f.class != fine && f.own.Errors >= several && 2*f.own.share() > f.baseline.share():
+			// The improvement has not lasted: the share of errors is over half of the former one.
 			p.Improved = slices.DeleteFunc(slices.Clone(p.Improved), func(name string) bool { return name == f.member })
 		}
 	}
@@ -115,11 +138,15 @@ func (s *step) noteRequests(list findings) {
 // Without a baseline, the errors of an undo may be those of the outage, so they only warn.
 func (s *step) failErrors(list findings) bool {
 	f, found := list.first(worse)
-	if !found || s.Plan.Kind() == kind.Undo && !f.hasBaseline() {
+	onlyWarns := s.Plan.Kind() == kind.Undo && !f.hasBaseline()
+	if !found || onlyWarns {
 		return s.failHangs()
 	}
-	cause := fmt.Sprintf("%s failed: %s, which is more than %s; %s", f.subject, f.describeOwn(), s.Plan.ErrorLimit(), f.describeBaseline())
-	s.blame(f.member, cause, list.pooled().own.Errors == list.pooled().own.Total)
+
+	cause := fmt.Sprintf("%s failed: %s, which is more than %s; %s",
+		f.subject, f.describeOwn(), s.Plan.ErrorLimit(), f.describeBaseline())
+	allFail := list.pooled().own.Errors == list.pooled().own.Total
+	s.blame(f.member, cause, allFail)
 	return true
 }
 
@@ -132,6 +159,7 @@ func (s *step) blame(member, cause string, allFail bool) {
 	case s.Plan.Kind() != kind.Undo:
 		s.fail(plain(cause))
 	case (allFail || !p.Proven) && len(s.repaired(*p, s.Members)) == 0:
+		// The undo has not shown that it works, and has repaired no member.
 		p.conclude(api.RolloutRollingBack, plain(cause))
 	default:
 		s.halt(cause+"; a resume continues despite failed requests", holdErrors)
@@ -141,12 +169,14 @@ func (s *step) blame(member, cause string, allFail bool) {
 // holdForLateCounts reports whether the watch goes on, because a slow load balancer has not yet given
 // two values for an updated member.
 func (s *step) holdForLateCounts() bool {
-	if _, limited := s.errorShare(); !limited || !s.LateCounts || s.urgent() {
+	if _, limited := s.errorShare(); !limited || !s.LateCounts || s.endsOutage() {
 		return false
 	}
+
 	for _, m := range s.Members {
 		_, counted := s.timers.errors.updated[m.Name]
-		if !counted && len(m.Serves) > 0 && s.Phase(m.Name) == api.PhaseUpdated && !s.passed(s.timers.watching, s.Plan.Watch()+s.Plan.Patience()) {
+		lacksCounts := !counted && len(m.Serves) > 0 && s.Phase(m.Name) == api.PhaseUpdated
+		if lacksCounts && !s.elapsed(s.timers.watching, s.Plan.Watch()+s.Plan.Patience()) {
 			s.wait(holdRequests, "waiting for the counters of a load balancer")
 			return true
 		}
@@ -157,27 +187,34 @@ func (s *step) holdForLateCounts() bool {
 // holdForErrors reports whether the errors of a wave fail it at the end of its watch, or prolong that.
 // A few errors are all that a broken release causes on a quiet site, and a scanner causes as many.
 func (s *step) holdForErrors() bool {
-	list := s.classifyRequests(false)
-	f, doubtful := list.first(inDoubt)
+	list := s.classifyRequests(beforeTimeout)
+	f, found := list.first(inconclusive)
 	switch {
-	case !doubtful:
+	case !found:
 		return false
-	case s.passed(s.timers.watching, s.Plan.Watch()+s.Plan.Timeout()):
-		return s.failErrors(s.classifyRequests(true))
+	case s.elapsed(s.timers.watching, s.Plan.Watch()+s.Plan.Timeout()):
+		return s.failErrors(s.classifyRequests(afterTimeout))
 	}
-	s.timers.errors.beginDoubt(s.Now)
+
+	s.timers.errors.beginRecount(s.Now)
 	s.wait(holdErrors, fmt.Sprintf("watching wave %d for up to %v more, because over %s of the requests to %s have failed",
 		s.Decision.Progress.Wave, s.Plan.Timeout(), s.Plan.ErrorLimit(), f.subject))
 	return true
 }
 
-// unjudged returns why the error limit cannot judge the present wave, or "".
-func (s *step) unjudged() string {
+// whyUntested returns why the error limit cannot judge the present wave, or "".
+func (s *step) whyUntested() string {
 	e := &s.timers.errors
-	switch _, limited := s.errorShare(); {
-	case !limited || sum(e.updated, slices.Collect(maps.Keys(e.updated))).Total >= minRequests:
+	_, limited := s.errorShare()
+	if !limited {
 		return ""
-	case s.Plan.Kind() == kind.Undo && (len(e.last) == 0 || s.urgent()): // it requires neither counters nor a watch
+	}
+
+	updated := slices.Collect(maps.Keys(e.updated))
+	switch {
+	case sum(e.updated, updated).Total >= minRequests:
+		return ""
+	case s.Plan.Kind() == kind.Undo && (len(e.last) == 0 || s.endsOutage()): // it requires neither counters nor a watch
 		return ""
 	case e.problem != "":
 		return e.problem
@@ -188,29 +225,38 @@ func (s *step) unjudged() string {
 // undecided returns the figures of errors that have not led to a verdict, or "".
 func (list findings) undecided() string {
 	for _, f := range list {
-		if f.class == inDoubt || f.class == worse {
+		if f.class == inconclusive || f.class == worse {
 			return f.describeOwn() + " on " + f.subject + ", which allows no verdict; " + f.describeBaseline()
 		}
 	}
 	return ""
 }
 
-// errorWarnings names the errors with which a wave has passed. It records that a wave was not judged,
-// and says so unless the plan has said that none will be.
+// errorWarnings returns the warnings about the errors with which a wave has passed. If the wave
+// could not be judged, it sets Progress.Untested, and also warns of that unless the plan already
+// has.
 func (s *step) errorWarnings() (warnings []string) {
-	p, list := &s.Decision.Progress, s.classifyRequests(false)
+	p := &s.Decision.Progress
+	list := s.classifyRequests(beforeTimeout)
+
+	// Name the errors that are above the limit, but no worse than with the stable value.
 	for _, f := range list {
+		if f.class != asBad || len(warnings) == maxErrors {
+			continue
+		}
 		switch {
-		case f.class != asBad || len(warnings) == maxErrors:
-		case f.subject != f.member:
-			warnings = append(warnings, fmt.Sprintf("in wave %d, %s (%.1f%%), but %s", p.Wave, f.describeOwn(), 100*f.own.share(), f.describeBaseline()))
+		case f.isPooled():
+			warnings = append(warnings, fmt.Sprintf("in wave %d, %s (%.1f%%), but %s",
+				p.Wave, f.describeOwn(), 100*f.own.share(), f.describeBaseline()))
 		case s.cannotWorsen(f.member):
 			warnings = append(warnings, "most requests to "+f.member+" fail, but it did not serve them before either")
 		}
 	}
-	why := cmp.Or(s.unjudgedStall(), list.undecided(), s.unjudged())
+
+	why := cmp.Or(s.whyStallUntested(), list.undecided(), s.whyUntested())
 	p.Untested = p.Untested || why != ""
-	if why == "" || s.Plan.Uncounted && s.timers.errors.problem != "" {
+	planHasWarned := s.Plan.Uncounted && s.timers.errors.problem != ""
+	if why == "" || planHasWarned {
 		return warnings
 	}
 	if s.Plan.Kind().Deploys() { // its user may not know the option
@@ -225,12 +271,14 @@ func (s *step) holdForRequests() bool {
 	if s.holdForAnswers() {
 		return true
 	}
-	why := s.unjudged()
+
+	why := s.whyUntested()
 	if why == "" || !s.Plan.RequiresCounts() || s.overrides(holdRequests) {
 		return false
 	}
+
 	reason := fmt.Sprintf("max-errors cannot judge wave %d: %s", s.Decision.Progress.Wave, why)
-	if s.passed(s.timers.watching, s.Plan.Timeout()) {
+	if s.elapsed(s.timers.watching, s.Plan.Timeout()) {
 		s.halt(reason+"; a resume continues without enough requests", holdRequests)
 	} else {
 		s.wait(holdRequests, "waiting, because "+reason)

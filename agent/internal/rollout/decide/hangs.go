@@ -24,12 +24,13 @@ const (
 	codeUnanswered = "unanswered-requests"
 )
 
-// Flow has the fields of api.BalancerResponses with Tracked.
+// Flow has a load balancer's counts for one member: the requests sent, the responses, the errors
+// among these, and the requests that still wait for a response.
 type Flow struct{ Sent, Total, Errors, Waiting uint64 }
 
 // tally has the requests between two reads.
 type tally struct {
-	counters        uint64
+	counters        uint64 // the number of counters that were added up
 	carried, sent   uint64 // those that waited at the first read, and those that came later
 	ended, answered uint64 // with any response, and with one that is no error
 	waiting         uint64 // at the second read
@@ -44,13 +45,14 @@ func between(first, second map[Counter]Flow, ids []Counter) (t tally) {
 		if !known || is.Sent < was.Sent || is.Total < was.Total || is.Errors < was.Errors {
 			continue
 		}
+
 		ended := is.Total - was.Total
 		t.counters++
-		t.carried = t.carried + was.Waiting
-		t.sent = t.sent + is.Sent - was.Sent
-		t.waiting = t.waiting + is.Waiting
-		t.ended = t.ended + ended
-		t.answered = t.answered + ended - min(ended, is.Errors-was.Errors)
+		t.carried += was.Waiting
+		t.sent += is.Sent - was.Sent
+		t.waiting += is.Waiting
+		t.ended += ended
+		t.answered += ended - min(ended, is.Errors-was.Errors)
 		t.everAnswered = t.everAnswered || is.Total > is.Errors
 	}
 	return t
@@ -60,22 +62,25 @@ func (t tally) requests() uint64 { return t.carried + t.sent }
 
 func (t tally) unanswered() uint64 { return t.requests() - min(t.requests(), t.answered) }
 
+// stalls reports whether some requests have no response, and under a tenth have a good one.
 func (t tally) stalls() bool { return t.ended < t.requests() && 10*t.answered < t.requests() }
 
 // stall has the requests since an updated member was last idle, or answered a tenth of them.
 type stall struct {
-	first             map[Counter]Flow
-	since, read       time.Time // of the first and the last read
-	sufficed          time.Time
-	own, stable       tally
-	answered, suspect bool // it has answered since its update; the stable members have done better
+	first       map[Counter]Flow
+	since, read time.Time // of the first and the last read
+	sufficed    time.Time // when there first were enough requests for a verdict
+	own, stable tally     // of this member, and of the members with the stable value
+	answered    bool      // it has answered a request since its update
+	suspect     bool      // the stable members have done better
 }
 
 // suffices reports whether there are enough requests for a verdict. A few are enough if they have ended
 // without an answer, and the stable members have answered nine tenths.
 func (st stall) suffices() bool {
-	return st.own.requests() >= minRequests ||
-		st.own.unanswered() >= st.own.waiting+minErrors && 10*st.stable.unanswered() <= st.stable.sent
+	severalAbandoned := st.own.unanswered() >= st.own.waiting+minErrors
+	stableAnswer := 10*st.stable.unanswered() <= st.stable.sent
+	return st.own.requests() >= minRequests || (severalAbandoned && stableAnswer)
 }
 
 // standsOut reports whether the stable members have answered over half of their new requests. The answers
@@ -86,11 +91,14 @@ func (st stall) suffices() bool {
 // many unanswered as each of the others.
 func (st stall) standsOut() bool {
 	open := st.stable.unanswered()
-	return (2*open < st.stable.sent || open == 0 && st.stable.everAnswered) &&
-		st.own.unanswered()*st.stable.counters >= 2*open*st.own.counters
+	mostAnswered := 2*open < st.stable.sent
+	noneWaiting := open == 0 && st.stable.everAnswered
+	twiceAsMany := st.own.unanswered()*st.stable.counters >= 2*open*st.own.counters
+	return (mostAnswered || noneWaiting) && twiceAsMany
 }
 
-// Track follows the open requests of the updated members. It keeps flows.
+// Track takes a new read of all counters, and records for each updated member since when it leaves
+// its requests unanswered. It keeps flows, so the caller must not modify that map.
 func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 	var stable []Counter
 	updated := map[string][]Counter{}
@@ -101,34 +109,45 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 			stable = append(stable, id)
 		}
 	}
+
 	if d.errors.stalls == nil {
 		d.errors.stalls = map[string]stall{}
 	}
 	stalls := d.errors.stalls
 	maps.DeleteFunc(stalls, func(name string, _ stall) bool { return r.Report(name).Phase != api.PhaseUpdated })
+
 	for name, ids := range updated {
 		st := stalls[name]
 		st.own = between(st.first, flows, ids)
 		if !st.own.stalls() {
+			// The member is idle or answers, so measure again from this read.
 			stalls[name] = stall{first: flows, since: now, answered: st.answered || st.own.answered > 0}
 			continue
 		}
-		st.read, st.stable = now, between(st.first, flows, stable)
+
+		st.read = now
+		st.stable = between(st.first, flows, stable)
 		if st.suffices() {
 			st.sufficed = cmp.Or(st.sufficed, now)
 		}
+
 		// Among many members that work, one always has a request in progress.
-		st.suspect = st.suspect || st.standsOut() && (!st.answered || st.own.requests() >= minErrors)
+		significant := !st.answered || st.own.requests() >= minErrors
+		if st.standsOut() && significant {
+			st.suspect = true
+		}
 		stalls[name] = st
 	}
 }
 
-// hangs goes by the times of the reads, so that a load balancer that falls silent causes no verdict.
+// hangs reports whether the stall is clear and long enough to fail the member. It goes by the times
+// of the reads, so that a load balancer that falls silent causes no verdict.
 func (st stall) hangs() bool {
-	return st.suffices() && st.standsOut() && st.read.Sub(st.since) >= hangTime && st.read.Sub(st.sufficed) >= burstTime
+	longEnough := st.read.Sub(st.since) >= hangTime && st.read.Sub(st.sufficed) >= burstTime
+	return st.suffices() && st.standsOut() && longEnough
 }
 
-// stalls returns those of the members by name, or none if nine tenths of the requests may fail.
+// stalls returns the stalls by member, or none if nine tenths of the requests may fail.
 func (s *step) stalls() map[string]stall {
 	if share, limited := s.errorShare(); !limited || share >= 0.9 {
 		return nil
@@ -141,8 +160,10 @@ func (s *step) failHangs() bool {
 	stalls := s.stalls()
 	for _, m := range s.Members {
 		if st := stalls[m.Name]; st.hangs() && !s.cannotWorsen(m.Name) {
-			s.blame(m.Name, fmt.Sprintf("%s failed: it hangs: it answered %d of %d requests in %v, while the others answered theirs",
-				m.Name, st.own.answered, st.own.requests(), st.read.Sub(st.since).Round(time.Second)), false)
+			cause := fmt.Sprintf("%s failed: it hangs: it answered %d of %d requests in %v, while the others answered theirs",
+				m.Name, st.own.answered, st.own.requests(), st.read.Sub(st.since).Round(time.Second))
+			const allFail = false // the other updated members may answer
+			s.blame(m.Name, cause, allFail)
 			return true
 		}
 	}
@@ -153,20 +174,31 @@ func (s *step) failHangs() bool {
 func (s *step) holdForAnswers() bool {
 	stalls := s.stalls()
 	for _, m := range s.Members {
-		if st := stalls[m.Name]; st.suspect && !s.cannotWorsen(m.Name) && !s.passed(st.since, maxHangWait) && !s.passed(s.timers.watching, s.Plan.Watch()+maxHangWait) {
-			s.wait(codeUnanswered, fmt.Sprintf("waiting, because %s answers under a tenth of its requests, unlike the others", m.Name))
+		st := stalls[m.Name]
+		if !st.suspect || s.cannotWorsen(m.Name) {
+			continue
+		}
+
+		waitedEnough := s.elapsed(st.since, maxHangWait) || s.elapsed(s.timers.watching, s.Plan.Watch()+maxHangWait)
+		if !waitedEnough {
+			s.wait(codeUnanswered,
+				fmt.Sprintf("waiting, because %s answers under a tenth of its requests, unlike the others", m.Name))
 			return true
 		}
 	}
 	return false
 }
 
-// unjudgedStall returns why it is not known whether a member without answers hangs, or "".
-func (s *step) unjudgedStall() string {
+// whyStallUntested returns why it is not known whether a member without answers hangs, or "".
+func (s *step) whyStallUntested() string {
 	stalls := s.stalls()
 	for _, m := range s.Members {
-		switch st := stalls[m.Name]; {
-		case !st.suspect && (st.own.requests() < minErrors || st.answered && st.read.Sub(st.since) < burstTime):
+		st := stalls[m.Name]
+		fewRequests := st.own.requests() < minErrors
+		shortBurst := st.answered && st.read.Sub(st.since) < burstTime
+		switch {
+		case !st.suspect && (fewRequests || shortBurst):
+			// A member that works has such open requests, too.
 		case st.stable.counters == 0:
 			return m.Name + " answered under a tenth of its requests, and no stable member is left to compare it with"
 		case !st.standsOut():

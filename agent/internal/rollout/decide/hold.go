@@ -30,8 +30,10 @@ const (
 // member can arrive before the end of its drain does.
 const capacityWait = 10 * time.Second
 
+// overrides reports whether an operator has accepted a hold, by a resume or with force.
 func (r Rollout) overrides(hold string) bool {
-	return slices.Contains(r.Order.Overrides, hold) || r.Plan.Options.Force && hold != holdApproval
+	forced := r.Plan.Options.Force && hold != holdApproval
+	return forced || slices.Contains(r.Order.Overrides, hold)
 }
 
 // AcceptsUnconfirmed reports whether members go on if load balancers do not confirm their drain.
@@ -44,6 +46,7 @@ func (s *step) halt(reason string, holds ...string) {
 	}
 }
 
+// holdForApproval pauses after the wave of the option pause-after, and reports whether it has.
 func (s *step) holdForApproval() bool {
 	wave := s.Plan.Options.PauseAfter
 	if wave == 0 || s.Decision.Progress.Wave < wave || s.overrides(holdApproval) {
@@ -53,15 +56,19 @@ func (s *step) holdForApproval() bool {
 	return true
 }
 
+// holdForMembers pauses the rollout if a member reports a hold.
 func (s *step) holdForMembers() {
 	for _, m := range s.Members {
 		switch r := s.Report(m.Name); {
 		case r.Hold == "" || !s.reported(r):
+			// The member has no hold, or only one from before the last resume.
 		case r.Hold == HoldMigration:
 			s.halt("on "+m.Name+", "+r.Error+"; the host keeps its old containers"+s.lockedOut()+
-				"; a resume waits for the one-shot again; an abort stops its container, but not a statement that it has sent to a database", r.Hold)
+				"; a resume waits for the one-shot again; "+
+				"an abort stops its container, but not a statement that it has sent to a database", r.Hold)
 		default:
-			s.halt(m.Name+" was not changed, because "+r.Error+"; a resume continues anyway, and may lose requests", r.Hold)
+			s.halt(m.Name+" was not changed, because "+r.Error+
+				"; a resume continues anyway, and may lose requests", r.Hold)
 		}
 	}
 }
@@ -80,6 +87,7 @@ func (s *step) lockedOut() string {
 	return "; the service is critical on " + phrase.Some(names) + ", so look for locks of the one-shot"
 }
 
+// guards reports whether the rollout must not drain the last server of a service.
 func (r Rollout) guards(service string) bool {
 	return r.Plan.Servers[service] > 1 && !r.Plan.Options.NoDrain && !r.overrides(HoldLast+service)
 }
@@ -92,12 +100,13 @@ func (r Rollout) Guarded() (services []string) {
 // Queued returns the services that this member cannot drain while their other instances are being updated.
 // Otherwise two updates at once could take a service's last instance.
 func (r Rollout) Queued(report Report) []string {
-	return slices.DeleteFunc(r.Plan.staggered(), func(name string) bool {
+	skipsQueue := func(name string) bool {
 		if report.Phase == api.PhaseReturnDraining {
 			return report.Broken
 		}
 		return report.Phase != api.PhaseDraining || r.overrides(HoldLast+name)
-	})
+	}
+	return slices.DeleteFunc(r.Plan.staggered(), skipsQueue)
 }
 
 // staggered returns the selected services that must keep an instance during the rollout. With -no-drain,
@@ -107,8 +116,10 @@ func (p *Plan) staggered() (services []string) {
 	for _, m := range p.Members {
 		planned += count(m.Wave > 0)
 	}
+
 	for name, servers := range p.Servers {
-		if !p.Options.NoDrain && (p.Limit < max(planned, servers) || planned == 1) {
+		allAtOnce := p.Limit >= max(planned, servers) && planned != 1
+		if !p.Options.NoDrain && !allAtOnce {
 			services = append(services, name)
 		}
 	}
@@ -117,20 +128,24 @@ func (p *Plan) staggered() (services []string) {
 
 // guarded returns the services of alone whose other servers have failed or left since the start. Draining
 // their last one would be an outage. Servers that this rollout has drained will return, so they count.
-func (s *step) guarded(alone []string, c census) []string {
+func (s *step) guarded(alone []string, c memberGroups) []string {
 	return slices.DeleteFunc(alone, func(name string) bool { return !s.guards(name) || c.drained[name] > 0 })
 }
 
+// holdForCapacity is for a next member that is the last server of some services. The rollout waits
+// for other servers, and pauses if none comes.
 func (s *step) holdForCapacity(services []string) {
-	reason := fmt.Sprintf("the next member is the last that serves %s; at the start there were %d, including any drained or in maintenance",
+	reason := fmt.Sprintf("the next member is the last that serves %s; "+
+		"at the start there were %d, including any drained or in maintenance",
 		phrase.Some(services), s.Plan.Servers[services[0]])
 	wait := capacityWait
 	if slices.ContainsFunc(services, func(name string) bool { return s.Updating[name] > 0 }) {
 		wait = max(wait, s.Plan.Timeout())
-		reason = reason + ", and others are being updated"
+		reason += ", and others are being updated"
 	}
-	s.timers.starved = cmp.Or(s.starved, s.Now)
-	if !s.passed(s.timers.starved, wait) {
+
+	s.timers.shortageSince = cmp.Or(s.shortageSince, s.Now)
+	if !s.elapsed(s.timers.shortageSince, wait) {
 		s.wait(codeLastInstance, "waiting, because "+reason)
 		return
 	}
@@ -144,10 +159,12 @@ func (s *step) holdForLeaves(left []string) bool {
 	if len(left) < 2 {
 		return false
 	}
+
 	reason := phrase.Some(left) + " have left or were stopped after their change"
-	if slices.ContainsFunc(left, func(name string) bool {
-		return !s.member(name).Up && !s.passed(s.timers.silent[name], s.Plan.Patience())
-	}) {
+	mayReturn := slices.ContainsFunc(left, func(name string) bool {
+		return !s.member(name).Up && !s.elapsed(s.timers.silent[name], s.Plan.Patience())
+	})
+	if mayReturn {
 		s.wait(codeLeft, "waiting, because "+reason)
 	} else {
 		s.halt(reason+"; resume if the candidate is not the cause", prefixed(holdLeft, left)...)
@@ -159,18 +176,22 @@ func (s *step) holdForLeaves(left []string) bool {
 // have time to pass, because the handler may have restarted them, too.
 func (s *step) holdForBystanders() bool {
 	var names, services []string
-	lasting := false
+	overdue := false
 	for _, b := range s.Bystanders {
 		if !s.overrides(holdBystander + b.Service) {
 			names = append(names, b.ID+" on "+b.Member)
 			services = extend(services, b.Service)
-			lasting = s.passed(s.timers.harmed[b], s.Plan.Patience()) || lasting
+			if s.elapsed(s.timers.criticalSince[b], s.Plan.Patience()) {
+				overdue = true
+			}
 		}
 	}
 	if len(names) == 0 {
 		return false
 	}
-	if reason := "services that are not selected have become critical after the change: " + phrase.Some(names); lasting {
+
+	reason := "services that are not selected have become critical after the change: " + phrase.Some(names)
+	if overdue {
 		s.halt(reason+"; abort, or resume if that is expected", prefixed(holdBystander, services)...)
 	} else {
 		s.wait(codeBystanders, "waiting, because "+reason)
@@ -178,7 +199,7 @@ func (s *step) holdForBystanders() bool {
 	return true
 }
 
-// bystanderWarnings names the first of those that an operator has accepted.
+// bystanderWarnings names a few critical instances of other services that an operator has accepted.
 func (s *step) bystanderWarnings() (list []string) {
 	const most = 5
 	for _, b := range s.Bystanders[:min(len(s.Bystanders), most)] {

@@ -20,9 +20,10 @@ type Host struct {
 	// for a recovery.
 	Done  bool
 	Error string
-	// PublicError is as in Report.
+	// PublicError replaces Error for clients that may not see handlers.
 	PublicError string
-	// Differs means that Error is an observation, which takes no member out of traffic.
+	// Differs means that Error comes from the installer, not a check, so the member keeps its
+	// traffic.
 	Differs bool
 	// The other results of the work have the meaning of the fields of Report.
 	Before                       *gate.Baseline
@@ -51,21 +52,24 @@ func Next(old Report, r Rollout, h Host) (next Report, wake time.Time) {
 	if h.Waited > 0 {
 		m.Deadline = m.Deadline.Add(h.Waited)
 	}
+
 	switch {
 	case m.returning():
 		m.stepBack()
 	case m.Phase == api.PhaseReturnFailed && h.Done && h.Error == "":
+		// The member has recovered after a failed rollback.
 		m.Phase = api.PhaseReturned
 		m.ReturnError = ""
 		m.PublicReturnError = ""
 		m.Broken = false
-	case r.Overwritten():
-		m.release()
+	case r.Overwritten(): // by the promotion, or by a plain write
+		m.stepAfterWrite()
 	case m.updating():
 		m.stepForward()
-	case m.Busy():
-		m.hold()
-	case m.admitted() && m.undone():
+	case m.Busy(): // it is updated, or has failed
+		m.stepAfterUpdate()
+	case m.admitted() && m.abandoned():
+		// The rollback began before the member did. It reports that it has nothing to undo.
 		m.Attempt = m.progress.Attempt
 		if m.Phase == api.PhaseWaiting {
 			m.Phase = api.PhaseReturned
@@ -81,12 +85,15 @@ const maxNotice = 2000
 
 // WithNotice appends the clauses that Notice lacks. Beyond maxNotice, the oldest give way.
 func (r Report) WithNotice(added string) Report {
-	const separator, omitted = "; ", "..."
+	const separator = "; "
+	const omitted = "..."
 	if r.Notice == "" || added == "" {
 		r.Notice += added
 	} else {
-		r.Notice = strings.Join(extend(strings.Split(r.Notice, separator), strings.Split(added, separator)...), separator)
+		clauses := extend(strings.Split(r.Notice, separator), strings.Split(added, separator)...)
+		r.Notice = strings.Join(clauses, separator)
 	}
+
 	if over := len(r.Notice) - maxNotice; over > 0 {
 		r.Notice = omitted + strings.ToValidUTF8(r.Notice[over+len(omitted):], "")
 	}
@@ -112,13 +119,17 @@ func Rebooted(old Report, plan *Plan, now time.Time) Report {
 	m.Stopped = false
 	switch {
 	case m.Phase == api.PhaseDraining && !m.Touched: // a drain fails until the agent has rejoined
-		m.rest(api.PhaseWaiting)
+		m.enterUndrained(api.PhaseWaiting)
 	case m.updating():
 		m.enter(m.Phase)
 	}
 	return m.Report
 }
 
+// member is the state machine of one member, for one step. Its methods change the Report.
+//
+// An update has the phases draining, applying, verifying, undraining and updated. A rollback, also
+// called a return, has return-draining, returning and returned.
 type member struct {
 	Report
 	rollout  Rollout
@@ -128,14 +139,19 @@ type member struct {
 	wake     time.Time
 }
 
-// undone reports whether the rollout will not be promoted.
-func (m *member) undone() bool {
+// abandoned reports whether the rollout will not be promoted.
+func (m *member) abandoned() bool {
 	return m.progress.State != api.RolloutRunning && m.progress.State != api.RolloutPromoted
 }
 
+// admitted reports whether the driver has admitted the member to an attempt that it has not begun.
+// An isolated member begins none.
 func (m *member) admitted() bool {
-	return !m.progress.State.Ended() && m.host.Isolated.IsZero() && slices.Contains(m.progress.Admit, m.host.Name) &&
-		(m.Phase == api.PhaseWaiting || m.Attempt < m.progress.Attempt)
+	if m.progress.State.Ended() || !m.host.Isolated.IsZero() {
+		return false
+	}
+	notBegun := m.Phase == api.PhaseWaiting || m.Attempt < m.progress.Attempt
+	return notBegun && slices.Contains(m.progress.Admit, m.host.Name)
 }
 
 func (m *member) enter(phase api.RolloutPhase) { m.enterFor(phase, m.timeOf(phase)) }
@@ -145,7 +161,8 @@ func (m *member) enterFor(phase api.RolloutPhase, limit time.Duration) {
 	m.Deadline = m.host.Now.Add(limit).UTC()
 }
 
-func (m *member) rest(phase api.RolloutPhase) {
+// enterUndrained enters a phase in which the member is not drained. It sets no new deadline.
+func (m *member) enterUndrained(phase api.RolloutPhase) {
 	m.Phase = phase
 	m.Drain = false
 }
@@ -192,40 +209,47 @@ func (m *member) note() {
 	m.Withheld = h.Withheld
 	m.Parts = h.Parts
 	if h.Before != nil {
-		m.Critical, m.Warning = h.Before.Has(service.Critical), h.Before.Has(service.Warning)
+		m.Critical = h.Before.Has(service.Critical)
+		m.Warning = h.Before.Has(service.Warning)
 	}
 }
 
+// stepForward is the step of a member in the middle of its update. It enters the next phase when
+// the work has succeeded, and leaves the update if the work has failed or the rollout is rolled
+// back.
 func (m *member) stepForward() {
 	h := m.host
 	switch {
 	case h.Done && h.Error != "" && m.retires():
+		// An operator has stopped the member, which is no failure of the candidate.
 		m.Retired = true
-		m.rest(api.PhaseUpdated)
+		m.enterUndrained(api.PhaseUpdated)
 	case h.Done && h.Error != "":
 		m.Error = h.Error
 		m.PublicError = h.PublicError
 		m.Hold = h.Hold
 		m.Attempt = m.progress.Attempt
+		// An isolated member always returns, because the candidate may have cut it off.
 		if m.Touched && m.keepsCandidate() && h.Isolated.IsZero() {
-			m.rest(api.PhaseFailed)
+			m.enterUndrained(api.PhaseFailed)
 		} else {
 			m.giveUp()
 		}
-	case m.undone():
+	case m.abandoned():
 		m.giveUp()
 	case !h.Done:
+		// The work of the phase still runs.
 	case m.Phase == api.PhaseDraining:
 		if !m.Touched {
 			m.note()
 		}
 		m.enter(api.PhaseApplying)
 	case m.Phase == api.PhaseApplying:
-		m.Phase = api.PhaseVerifying
+		m.Phase = api.PhaseVerifying // both phases share one deadline
 	case m.Phase == api.PhaseVerifying:
 		m.Unhealthy = h.Down
 		m.enter(api.PhaseUndraining)
-	default:
+	default: // the drain has ended
 		m.enter(api.PhaseUpdated)
 		m.Drain = false
 	}
@@ -239,7 +263,7 @@ func (m *member) retires() bool { return m.Touched && m.host.Withheld && !m.With
 func (m *member) giveUp() {
 	switch {
 	case !m.Touched:
-		m.rest(api.PhaseReturned)
+		m.enterUndrained(api.PhaseReturned)
 	case m.Phase == api.PhaseUndraining || m.Phase == api.PhaseDraining: // it may have traffic
 		m.enter(api.PhaseReturnDraining)
 	default:
@@ -247,7 +271,8 @@ func (m *member) giveUp() {
 	}
 }
 
-// beginReturn leaves scripts that run with the candidate the rest of their time.
+// beginReturn enters the phase returning. Handlers that still run with the candidate keep the rest
+// of their time.
 func (m *member) beginReturn() {
 	var rest time.Duration
 	if m.Phase == api.PhaseApplying && !m.host.Done {
@@ -256,17 +281,51 @@ func (m *member) beginReturn() {
 	m.enterFor(api.PhaseReturning, rest+m.plan.Timeout())
 }
 
-// hold is the step of a member whose update has ended, well or not, while the rollout goes on. Its checks
-// can still fail it. A failed member is drained only while it is broken, and another one serves.
-func (m *member) hold() {
-	switch h := m.host; {
-	case !h.Done:
+// stepAfterUpdate is the step of a member whose update has ended, well or not, and that still has
+// the candidate. The member stays as it is, begins its rollback, or tries again after a resume.
+func (m *member) stepAfterUpdate() {
+	if m.host.Done {
+		m.applyWatchResult()
+	}
+
+	// Until its rollback, a failed member is drained only while it is broken and another one
+	// serves.
+	mustReturn := m.Phase == api.PhaseFailed && !m.keepsCandidate()
+	m.Drain = mustReturn && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
+
+	switch {
+	case m.isolatedTooLong():
+		m.Error = cmp.Or(m.Error, "it lost contact with the cluster after the change")
+		m.Attempt = m.progress.Attempt
+		m.drainForReturn()
+	case m.abandoned() && m.mayReturn():
+		// The rollback has reached this member.
+		m.drainForReturn()
+	case mustReturn && m.plan.Kind().Restores() && !m.abandoned():
+		// An undo goes on past a failed member, which returns on its own.
+		m.drainForReturn()
+	case mustReturn && m.mayReturnWithoutDriver():
+		// The driver is lost, and cannot order the rollback.
+		m.drainForReturn()
+	case m.Phase == api.PhaseFailed && m.admitted() && !m.abandoned():
+		m.begin()
+	}
+}
+
+// applyWatchResult records a change in the health of an updated or failed member.
+func (m *member) applyWatchResult() {
+	h := m.host
+	switch {
 	case m.Phase == api.PhaseFailed:
 		m.Broken = h.Broken
-	case h.Error == "" || m.retires():
-		m.Retired = h.Error != ""
-		m.Unhealthy = m.Unhealthy && (m.Retired || h.Down) // a later pass is proof, too
+	case h.Error == "":
+		// The member passes. If it had stayed critical, a later pass proves the candidate, too.
+		m.Retired = false
+		m.Unhealthy = m.Unhealthy && h.Down
+	case m.retires():
+		m.Retired = true
 	default:
+		// The candidate has failed after the update.
 		m.Phase = api.PhaseFailed
 		m.Error = h.Error
 		m.Attempt = m.progress.Attempt
@@ -274,20 +333,14 @@ func (m *member) hold() {
 		m.Retired = false
 		m.host.Failed = h.Now
 	}
-	returns := m.Phase == api.PhaseFailed && !m.keepsCandidate()
-	m.Drain = returns && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
-	switch {
-	case m.cutOff():
-		m.Error = cmp.Or(m.Error, "it lost contact with the cluster after the change")
-		m.Attempt = m.progress.Attempt
-		fallthrough
-	case m.undone() && m.turn(), returns && m.plan.Kind().Restores() && !m.undone(), returns && m.orphanTurn():
-		m.Drain = !m.plan.Options.NoDrain
-		m.Broken = m.Broken || m.progress.Blamed == m.host.Name
-		m.enter(api.PhaseReturnDraining)
-	case m.Phase == api.PhaseFailed && m.admitted() && !m.undone():
-		m.begin()
-	}
+}
+
+// drainForReturn begins the rollback of a member whose update has ended. A member that the driver
+// blames for failed requests counts as broken.
+func (m *member) drainForReturn() {
+	m.Drain = !m.plan.Options.NoDrain
+	m.Broken = m.Broken || m.progress.Blamed == m.host.Name
+	m.enter(api.PhaseReturnDraining)
 }
 
 // replaceable reports whether each service of the member has another server that has not failed.
@@ -303,8 +356,9 @@ func (m *member) replaceable() bool {
 // settleTime is how long members that fail together need to learn of each other.
 const settleTime = 2 * time.Second
 
-// orphanTurn reports whether a failed member may return although its driver is lost. They take turns by name.
-func (m *member) orphanTurn() bool {
+// mayReturnWithoutDriver reports whether a failed member may return although its driver is lost.
+// They take turns by name.
+func (m *member) mayReturnWithoutDriver() bool {
 	if m.rollout.TakesTurns() || m.host.Up(m.rollout.Driver()) {
 		return false
 	}
@@ -315,9 +369,9 @@ func (m *member) orphanTurn() bool {
 	return m.ahead(func(r Report) bool { return r.Phase == api.PhaseFailed }) < m.plan.Limit
 }
 
-// cutOff reports whether the member has been isolated for too long, from a time when the change may
-// have been the cause. A later partition does not restart all members on one side.
-func (m *member) cutOff() bool {
+// isolatedTooLong reports whether the member has been isolated for too long, from a time when the
+// change may have been the cause. A later partition does not restart all members on one side.
+func (m *member) isolatedTooLong() bool {
 	since := m.host.Isolated
 	if since.IsZero() || since.After(m.Deadline.Add(maxPatience)) {
 		return false
@@ -333,8 +387,9 @@ func (m *member) cutOff() bool {
 // and take turns by name.
 func (r Rollout) TakesTurns() bool { return r.Current().State == api.RolloutRolledBack }
 
-// turn reports whether the member may now drain for its rollback, without exceeding -max-unavailable.
-func (m *member) turn() bool {
+// mayReturn reports whether the member may now drain for its rollback, without exceeding
+// -max-unavailable.
+func (m *member) mayReturn() bool {
 	if !m.rollout.TakesTurns() {
 		return slices.Contains(m.progress.Return, m.host.Name)
 	}
@@ -344,35 +399,45 @@ func (m *member) turn() bool {
 // ahead counts the members that are changing, and those with a smaller name that wait for their turn.
 func (m *member) ahead(waits func(Report) bool) (n int) {
 	for name, r := range m.rollout.Reports {
-		n += count(name != m.host.Name && r.ID == m.ID && (r.Changing() || waits(r) && name < m.host.Name) && m.host.Up(name))
+		if name == m.host.Name || r.ID != m.ID {
+			continue
+		}
+		goesFirst := r.Changing() || (waits(r) && name < m.host.Name)
+		if goesFirst && m.host.Up(name) {
+			n++
+		}
 	}
 	return n
 }
 
+// stepBack is the step of a member in the middle of its rollback.
 func (m *member) stepBack() {
 	switch {
 	case !m.host.Done:
+		// The work of the phase still runs.
 	case m.Phase == api.PhaseReturnDraining: // also if the drain has failed: the candidate must go
 		m.enter(api.PhaseReturning)
 	case m.host.Error != "":
 		m.ReturnError = m.host.Error
 		m.PublicReturnError = m.host.PublicError
 		m.Broken = m.host.Broken
-		m.rest(api.PhaseReturnFailed)
+		m.enterUndrained(api.PhaseReturnFailed)
 	default:
 		m.Broken = false
-		m.rest(api.PhaseReturned)
+		m.enterUndrained(api.PhaseReturned)
 	}
 }
 
-// release ends the part of a member after a promotion or a plain write. A member in the middle of its
-// update keeps the drain until its handlers have finished with the new stable value.
-func (m *member) release() {
+// stepAfterWrite ends the part of a member after a promotion or a plain write. A member in the
+// middle of its update keeps the drain until its handlers have finished with the new stable value.
+func (m *member) stepAfterWrite() {
 	switch {
 	case m.updating() && m.Touched:
 		m.beginReturn()
 	case m.Busy():
-		m.Before, m.Parts = nil, nil // they would go to all agents once more
-		m.rest(api.PhaseReturned)
+		// Drop the baseline, which would otherwise go to all agents once more.
+		m.Before = nil
+		m.Parts = nil
+		m.enterUndrained(api.PhaseReturned)
 	}
 }

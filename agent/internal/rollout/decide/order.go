@@ -27,26 +27,32 @@ func (r Rollout) Allows(action string) error {
 // retryable reports whether the rollout is paused only for holds that can end without an operator.
 func (r Rollout) retryable() bool {
 	p := r.Current()
-	return p.State == api.RolloutRunning && p.halted(r.Order) && len(p.Holds) > 0 && !r.needsApproval() && r.Order.Action != api.RolloutPause
+	onHold := p.State == api.RolloutRunning && p.halted(r.Order) && len(p.Holds) > 0
+	return onHold && !r.needsApproval() && r.Order.Action != api.RolloutPause
 }
 
-// NextOrder returns the order for a request that the agent by has received. To resume a rollback
-// continues the rollback.
+// NextOrder returns the order that results from an action of an operator. by is the agent that has
+// received the request. To resume a rollback continues the rollback.
 func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	o := r.Order
 	o.Driver = r.Driver()
-	switch action { // agents of earlier releases know only the other actions
+
+	// Earlier versions know only pause, resume and abort, so no other action is stored.
+	switch action {
 	case api.RolloutSkipWatch:
 		o.Skips = r.watchEnds()
 		return o
 	case api.RolloutRetry:
+		// A retry is a resume that accepts no cause of the pause.
 		o.Action = api.RolloutResume
 		o.By = by
-		o.Attempt = o.Attempt + 1
+		o.Attempt++
 		return o
 	case api.RolloutApprove:
 		action = api.RolloutResume
 	}
+
+	// An abort is final.
 	if o.Action != api.RolloutAbort {
 		o.Action = action
 		o.By = by
@@ -54,10 +60,19 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	if action == api.RolloutPause {
 		return o
 	}
-	if p := r.Current(); o.Action == api.RolloutResume && p.Seq == o.Seq {
-		o.Overrides = extend(o.Overrides, p.Holds...)
+
+	if o.Action == api.RolloutResume {
+		p := r.Current()
+		// Accept the causes of the pause, unless they are older than the previous order.
+		if p.Seq == o.Seq {
+			o.Overrides = extend(o.Overrides, p.Holds...)
+		}
+		if p.State == api.RolloutRunning {
+			o.Attempt++
+		}
 	}
-	o.Attempt += count(o.Action == api.RolloutResume && r.Current().State == api.RolloutRunning)
+
+	// Continue without the members that are down, or whose rollback has failed.
 	o.Excused = nil
 	for _, m := range members {
 		if !m.Up || r.Report(m.Name).Phase == api.PhaseReturnFailed {
@@ -69,12 +84,15 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 
 // Precedes reports whether the rollout of another key must wait for this one. Their gates would take
 // each other's restarts for failures, and together they would exceed their limits.
+// earlier means that this rollout was started first.
 func (r Rollout) Precedes(other Rollout, earlier bool) bool {
+	// The two conflict only if they share a service and a member. No service means all services.
 	a := r.Plan.Options.Service
 	b := other.Plan.Options.Service
 	if a != b && a != "" && b != "" {
 		return false
 	}
+
 	own := map[string]bool{}
 	for _, m := range r.Plan.Members {
 		own[m.Name] = m.Wave > 0
@@ -82,6 +100,8 @@ func (r Rollout) Precedes(other Rollout, earlier bool) bool {
 	if !slices.ContainsFunc(other.Plan.Members, func(m Planned) bool { return m.Wave > 0 && own[m.Name] }) {
 		return false
 	}
+
+	// A rollout that has admitted a member goes first.
 	if r.Begun() != other.Begun() {
 		return r.Begun()
 	}

@@ -15,20 +15,22 @@ type Selected struct {
 	Name    string
 	Group   string // its value of the tag By
 	Skip    string // why it cannot take part
-	Down    bool   // see Planned
+	Down    bool   // it is skipped only until it returns
 	Serves  int    // number of its selected services that get traffic
 	Passing int    // number of its checks that pass
-	Idle    bool   // see Report
+	Idle    bool   // it has no handler or template for the key
 	Notes   []string
 	// Last is its report of the rollout before, if it has one.
 	Last Report
 }
 
-// Arrange puts the members, sorted by name, into waves. The options must be complete.
+// Arrange returns a plan that puts the members into waves. selected must be sorted by name, and the
+// options must have their defaults.
 func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	if o.Repair { // its release is already approved, and it may have fewer waves
 		o.PauseAfter = 0
 	}
+
 	p := &Plan{Options: o, Holds: true}
 	var members []Selected
 	for _, m := range selected {
@@ -48,18 +50,25 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	if o.By != "" && !slices.ContainsFunc(members, func(m Selected) bool { return m.Group != "" }) {
 		return nil, fmt.Errorf("no selected member has the tag %q", o.By)
 	}
+
 	ends, limit, err := o.Sizes(len(members))
 	if err != nil {
 		return nil, err
 	}
-	p.Limit, p.Handled = limit, slices.ContainsFunc(members, func(m Selected) bool { return !m.Idle })
+	p.Limit = limit
+
+	// If no member has a handler or template, programs read the key by themselves, so none is idle.
+	p.Handled = slices.ContainsFunc(members, func(m Selected) bool { return !m.Idle })
 	for i := range members {
 		members[i].Idle = members[i].Idle && p.Handled
 	}
+
 	sortMembers(members)
 	if o.Deploy {
 		unrecoveredFirst(members)
 	}
+
+	// A new wave begins when the previous one is full, and with each group.
 	for i, m := range members {
 		if i == 0 || slices.Contains(ends, i) || m.Group != members[i-1].Group {
 			p.Waves++
@@ -77,7 +86,8 @@ func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
 	return p, nil
 }
 
-// Warn sets the warnings. readers are the members with a handler or template for the key.
+// Warn adds warnings if the selected members are not those that use the key. readers are all
+// members with a handler or template for the key.
 func (p *Plan) Warn(readers []string) {
 	selected := map[string]bool{}
 	var idle []string
@@ -88,15 +98,19 @@ func (p *Plan) Warn(readers []string) {
 		}
 	}
 	if len(idle) > 0 {
-		p.Warnings = append(p.Warnings, "selected members have no handler or template for the key, so nothing runs there: "+phrase.Some(idle))
+		p.Warnings = append(p.Warnings,
+			"selected members have no handler or template for the key, so nothing runs there: "+phrase.Some(idle))
 	}
+
 	others := slices.DeleteFunc(slices.Sorted(slices.Values(readers)), func(name string) bool { return selected[name] })
 	if len(others) > 0 {
-		p.Warnings = append(p.Warnings, "members that are not selected have a handler or template for the key, and get the value "+
-			"at the promotion, all at once and without a drain: "+phrase.Some(others))
+		p.Warnings = append(p.Warnings,
+			"members that are not selected have a handler or template for the key, and get the value "+
+				"at the promotion, all at once and without a drain: "+phrase.Some(others))
 	}
 	if len(others) == len(readers) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("no selected member reports a handler or template for %q; check the key", p.Key))
+		p.Warnings = append(p.Warnings,
+			fmt.Sprintf("no selected member reports a handler or template for %q; check the key", p.Key))
 	}
 }
 
@@ -106,13 +120,22 @@ func (p *Plan) Warn(readers []string) {
 // which nothing runs.
 func sortMembers(members []Selected) {
 	slices.SortStableFunc(members, func(a, b Selected) int {
-		return cmp.Or(cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), min(a.Serves, 1)-min(b.Serves, 1))
+		return cmp.Or(
+			cmp.Compare(a.Group, b.Group),
+			count(a.Idle)-count(b.Idle),             // idle members last
+			count(a.Serves > 0)-count(b.Serves > 0), // members that do not serve first
+		)
 	})
+
+	// Move the best canary of the first group to the front, unless only one member serves.
 	serving := 0
 	best := 0
 	for i, m := range members {
-		better := m.Serves > 0 && cmp.Or(m.Serves-members[best].Serves, m.Passing-members[best].Passing) > 0
-		serving += min(m.Serves, 1)
+		if m.Serves == 0 {
+			continue
+		}
+		serving++
+		better := cmp.Or(m.Serves-members[best].Serves, m.Passing-members[best].Passing) > 0
 		if better && !m.Idle && m.Group == members[0].Group {
 			best = i
 		}
@@ -129,24 +152,35 @@ func sortMembers(members []Selected) {
 func unrecoveredFirst(members []Selected) {
 	serving := 0
 	for _, m := range members {
-		serving += min(m.Serves, 1)
+		serving += count(m.Serves > 0)
 	}
+
+	// rank is 1 for a member that goes first, and otherwise 0. A group has its highest rank.
 	rank := func(m Selected) int {
 		failed := m.Last.Phase == api.PhaseReturnFailed
 		if m.Serves > 0 {
 			return count(failed && serving > 1)
 		}
-		return count(failed || m.Last.failed()) // in the second job it was critical before, so its rollback has passed
+		// If the job was already repeated, the member was critical before it. Its rollback has then
+		// passed, and only the failure of its update shows that it has not recovered.
+		return count(failed || m.Last.failed())
 	}
+
 	groups := map[string]int{}
 	for _, m := range members {
 		groups[m.Group] = max(groups[m.Group], rank(m))
 	}
 	slices.SortStableFunc(members, func(a, b Selected) int {
-		return cmp.Or(groups[b.Group]-groups[a.Group], cmp.Compare(a.Group, b.Group), count(a.Idle)-count(b.Idle), rank(b)-rank(a))
+		return cmp.Or(
+			groups[b.Group]-groups[a.Group],
+			cmp.Compare(a.Group, b.Group),
+			count(a.Idle)-count(b.Idle),
+			rank(b)-rank(a),
+		)
 	})
 }
 
+// count returns 1 for true, and 0 for false.
 func count(b bool) int {
 	if b {
 		return 1

@@ -17,7 +17,7 @@ const HandlerFailed = "a handler has not succeeded; to see why, use sudo, or a t
 var installer = regexp.MustCompile(`handler "(?:[^"\\]|\\.)* service install [^"]*" (failed: )?`)
 
 // WithoutInstaller removes the command of the handler that 'gossip service init' writes. The user has
-// never seen it. Records keep it, because releases up to 0.4.0 hide the output behind it.
+// never seen it. Records keep it, because versions up to 0.4.0 hide the output behind it.
 func WithoutInstaller(text string) string {
 	return installer.ReplaceAllStringFunc(text, func(found string) string {
 		if strings.HasSuffix(found, "failed: ") {
@@ -30,9 +30,10 @@ func WithoutInstaller(text string) string {
 // text is a sentence with all details, and its form for clients that may not see handlers.
 type text struct{ all, public string }
 
+// plain returns a text that all clients may see.
 func plain(s string) text { return text{s, s} }
 
-// fields is the reverse of stored.
+// fields returns the two fields for a record. public is empty if both forms are equal.
 func (t text) fields() (all, public string) {
 	if t.public == t.all {
 		return t.all, ""
@@ -46,6 +47,7 @@ func (r Report) failure() text       { return stored(r.Error, r.PublicError) }
 func (r Report) returnFailure() text { return stored(r.ReturnError, r.PublicReturnError) }
 func (p *Progress) cause() text      { return stored(p.Cause, p.PublicCause) }
 
+// conclude sets the state of the rollout, and its cause.
 func (p *Progress) conclude(state api.RolloutState, cause text) {
 	p.State = state
 	p.Cause, p.PublicCause = cause.fields()
@@ -62,17 +64,22 @@ func (p *Progress) unpause() { p.pause("", text{}) }
 
 // WithoutHandlers returns the records with the public forms of their texts.
 func (r Rollout) WithoutHandlers() Rollout {
-	r.Progress, r.Reports = maps.Clone(r.Progress), maps.Clone(r.Reports)
+	r.Progress = maps.Clone(r.Progress)
 	for driver, p := range r.Progress {
-		p.Cause, p.Halt, p.Results = p.cause().public, stored(p.Halt, p.PublicHalt).public, maps.Clone(p.Results)
+		p.Cause = p.cause().public
+		p.Halt = stored(p.Halt, p.PublicHalt).public
+		p.Results = maps.Clone(p.Results)
 		for name, result := range p.Results {
 			result.Error = stored(result.Error, result.PublicError).public
 			p.Results[name] = result
 		}
 		r.Progress[driver] = p
 	}
+
+	r.Reports = maps.Clone(r.Reports)
 	for name, report := range r.Reports {
-		report.Error, report.ReturnError = report.failure().public, report.returnFailure().public
+		report.Error = report.failure().public
+		report.ReturnError = report.returnFailure().public
 		r.Reports[name] = report
 	}
 	return r

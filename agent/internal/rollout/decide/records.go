@@ -44,7 +44,7 @@ type Plan struct {
 	Members  []Planned          `json:"members"`
 	Warnings []string           `json:"warnings,omitempty"`
 
-	// Holds means that the starter can pause for load balancers. Those of earlier releases cannot.
+	// Holds means that the starter can pause for load balancers. Earlier versions cannot.
 	Holds bool `json:"holds,omitempty"`
 	// Servers has the selected services, and how many nodes served each at the start, or were only
 	// out of traffic for an update or by an operator.
@@ -212,7 +212,7 @@ type Report struct {
 	Drain bool `json:"drain,omitempty"`
 	// Touched means that the member got the candidate.
 	Touched bool `json:"touched,omitempty"`
-	// Before has the checks before the change. Members of earlier releases have only Critical and
+	// Before has the checks before the change. Members with earlier versions have only Critical and
 	// Warning, which mean that any check had that status.
 	Before   *gate.Baseline `json:"before,omitempty"`
 	Critical bool           `json:"critical,omitempty"`
@@ -336,11 +336,15 @@ func (r Rollout) Current() Progress {
 	if !own {
 		p = Progress{State: api.RolloutRunning, Wave: 1}
 	}
+
 	for _, driver := range slices.Sorted(maps.Keys(r.Progress)) {
 		other := r.Progress[driver]
-		p.Wave, p.Warnings = max(p.Wave, other.Wave), extend(p.Warnings, other.Warnings...)
+		p.Wave = max(p.Wave, other.Wave)
+		p.Warnings = extend(p.Warnings, other.Warnings...)
 		p.Untested = p.Untested || other.Untested
 		p.Proven = p.Proven || other.Proven
+
+		// The most advanced state wins.
 		if slices.Index(stages, other.State) > slices.Index(stages, p.State) {
 			p.State = other.State
 			p.Cause = other.Cause
@@ -348,16 +352,24 @@ func (r Rollout) Current() Progress {
 			p.Ended = other.Ended
 			p.Results = other.Results
 		}
-		if !own || other.Seq > p.Seq { // these members may be on their way
-			p.Admit, p.Return, p.Attempt = union(p.Admit, other.Admit), union(p.Return, other.Return), max(p.Attempt, other.Attempt)
+
+		// If the present driver has recorded nothing, or lags behind, the members that the other
+		// has admitted may be changing.
+		if !own || other.Seq > p.Seq {
+			p.Admit = union(p.Admit, other.Admit)
+			p.Return = union(p.Return, other.Return)
+			p.Attempt = max(p.Attempt, other.Attempt)
 			p.Improved = extend(p.Improved, other.Improved...)
 		}
 	}
+
+	// The version of the key shows the end before any driver has recorded it.
 	switch {
 	case r.Stable == r.Plan.Version:
 		p.conclude(api.RolloutPromoted, text{})
 	case r.Overwritten() && !p.State.Ended():
-		p.conclude(api.RolloutSuperseded, plain("a write of the key on "+r.Writer+" has ended the rollout; all members get that value"))
+		p.conclude(api.RolloutSuperseded,
+			plain("a write of the key on "+r.Writer+" has ended the rollout; all members get that value"))
 	}
 	return p
 }

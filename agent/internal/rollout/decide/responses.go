@@ -25,8 +25,8 @@ func (r Responses) share() float64 { return api.RequestCount(r).Share() }
 
 func (r Responses) mostlyFail() bool { return r.Errors >= several && 2*r.Errors > r.Total }
 
-// NoteRequests records the responses of each member just before the rollout. The first member has no
-// other earlier counts, and it may be the only one.
+// NoteRequests records the responses of the members just before the rollout, as a baseline. The
+// first member to be updated has no other earlier counts, and it may be the only member.
 func (p *Plan) NoteRequests(recent map[string]Responses) {
 	failing := func(r Responses) bool { return r.Errors >= minErrors && r.mostlyFail() }
 	var all, working Responses
@@ -36,10 +36,14 @@ func (p *Plan) NoteRequests(recent map[string]Responses) {
 			working = working.plus(r)
 		}
 	}
+
+	// If the rest have too few requests, or many errors too, no member stands out.
 	if working.Total < minErrors || working.share() > degradedShare {
 		p.Requests = all
 		return
 	}
+
+	// Leave the failing members out, so that their errors excuse no release on the others.
 	p.Requests = working
 	for _, m := range p.Members {
 		if failing(recent[m.Name]) {
@@ -64,47 +68,51 @@ const earlierRequests = 200
 type errorCount struct {
 	wave, attempt int
 	last          map[Counter]reading
-	problem       string
+	problem       string // why counters are missing
 
 	updated map[string]Responses
 	// others are the responses of the unchanged members while a member was updated. The last wave
 	// leaves none, so recent and older have their latest responses of any time.
 	others, recent, older Responses
-	doubt                 *doubt
+	recount               *recount // nil until errors are inconclusive
 
 	stalls map[string]stall // of the updated members; see hangs.go
 }
 
-// doubt has the counts at the start of the fresh window.
-type doubt struct {
+// recount is a second count, which begins when errors are above the limit, but too few for a
+// verdict. It has the counts at its start; what is added to them is the fresh window.
+type recount struct {
 	since   time.Time
 	updated map[string]Responses
 	others  Responses
 }
 
-// begin starts again with each wave, so that a late break is not diluted. Members with too few
-// responses keep theirs, except for errors that were already judged.
+// begin resets the counts for a new wave or attempt, so that earlier successes do not dilute a late
+// failure. Members with too few responses keep theirs, except for errors that were already judged.
 func (e *errorCount) begin(wave, attempt int) {
 	if e.wave == wave && e.attempt == attempt {
 		return
 	}
+
 	resumed := e.attempt != attempt
 	if resumed {
 		clear(e.stalls)
 	}
 	maps.DeleteFunc(e.updated, func(_ string, r Responses) bool {
-		judged := resumed || e.doubt != nil && r.Errors < r.Total
-		return r.Total >= minRequests || r.Errors > 0 && judged
+		passedRecount := e.recount != nil && r.Errors < r.Total
+		errorsAccepted := r.Errors > 0 && (resumed || passedRecount)
+		return r.Total >= minRequests || errorsAccepted
 	})
+
 	e.wave = wave
 	e.attempt = attempt
 	e.others = Responses{}
-	e.doubt = nil
+	e.recount = nil
 }
 
-func (e *errorCount) beginDoubt(now time.Time) {
-	if e.doubt == nil {
-		e.doubt = &doubt{now, maps.Clone(e.updated), e.others}
+func (e *errorCount) beginRecount(now time.Time) {
+	if e.recount == nil {
+		e.recount = &recount{now, maps.Clone(e.updated), e.others}
 	}
 }
 
@@ -116,6 +124,7 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		e.updated = map[string]Responses{}
 		e.last = map[Counter]reading{}
 	}
+
 	var unchanged Responses
 	anyUpdated := false
 	for id, now := range counters {
@@ -125,8 +134,11 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		if now.Total < last.Total || now.Errors < last.Errors { // the load balancer has reloaded
 			last.Responses = Responses{}
 		}
-		switch added := now.minus(last.Responses); {
+
+		added := now.minus(last.Responses)
+		switch {
 		case phase != last.phase:
+			// This is the first reading in this phase, so the responses may be of either release.
 		case phase == api.PhaseUpdated:
 			e.updated[id.Member] = e.updated[id.Member].plus(added)
 			anyUpdated = true
@@ -134,6 +146,8 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 			unchanged = unchanged.plus(added)
 		}
 	}
+
+	// The responses of the unchanged members are the baseline.
 	if anyUpdated {
 		e.others = e.others.plus(unchanged)
 	}
@@ -159,11 +173,15 @@ func (e *errorCount) baseline(sameTime Responses, plan *Plan) Responses {
 	return earlier.plus(plan.Requests)
 }
 
-// windows returns the responses of some updated members together.
+// windows returns the responses of some updated members together: since the start of the wave, and
+// since the start of the second count, if there is one.
 func (e *errorCount) windows(plan *Plan, names ...string) (whole, fresh window) {
 	whole = window{sum(e.updated, names), e.baseline(e.others, plan)}
-	if d := e.doubt; d != nil {
-		fresh = window{whole.own.minus(sum(d.updated, names)), e.baseline(e.others.minus(d.others), plan)}
+	if d := e.recount; d != nil {
+		fresh = window{
+			own:      whole.own.minus(sum(d.updated, names)),
+			baseline: e.baseline(e.others.minus(d.others), plan),
+		}
 	}
 	return whole, fresh
 }

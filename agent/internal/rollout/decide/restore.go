@@ -24,27 +24,35 @@ func (s *step) onTrial() bool { return s.Plan.Kind().Restores() && !s.Decision.P
 // and returned would otherwise get the candidate at the promotion, without a drain.
 func (s *step) attempt() int { return s.Order.Attempt + count(s.Decision.Progress.Proven) }
 
-// setAside sorts a member that has failed.
-func (s *step) setAside(c *census, m Member) {
+// addFailed adds a member to the failed ones. After the trial, the member may also get another try,
+// and counts against the limit if its failure has taken it out of traffic.
+func (s *step) addFailed(c *memberGroups, m Member) {
 	r := s.Report(m.Name)
 	c.failed = append(c.failed, m.Name)
 	if s.onTrial() {
 		return
 	}
+
 	if !s.reported(r) {
 		c.again = append(c.again, m)
 	}
-	if r.Touched && !r.Down && !r.Withheld && (r.Broken || len(m.Serves) == 0) && !s.overrides(holdBroken+m.Name) {
+
+	servedBefore := r.Touched && !r.Down && !r.Withheld
+	downNow := r.Broken || len(m.Serves) == 0
+	if servedBefore && downNow && !s.overrides(holdBroken+m.Name) {
 		c.broken = append(c.broken, m.Name)
 	}
 }
 
-// failRestore reports whether the failures of members stop the rollout.
-func (s *step) failRestore(c census) bool {
+// failRestore fails an undo or repair that has passed nowhere, if no member is left or too many
+// have failed. It reports whether it has done so.
+func (s *step) failRestore(c memberGroups) bool {
 	exhausted := len(c.failed) > 0 && len(c.remaining) == 0 && c.out == 0 && !c.proven
-	if !exhausted && (!s.onTrial() || len(c.failed) < maxTrials) {
+	trialFailed := s.onTrial() && len(c.failed) >= maxTrials
+	if !exhausted && !trialFailed {
 		return false
 	}
+
 	cause := plain(c.failed[0] + " failed: ").then(s.Report(c.failed[0]).failure())
 	if len(c.failed) > 1 {
 		cause = cause.then(plain("; it has also failed on " + phrase.Some(c.failed[1:])))
@@ -58,9 +66,9 @@ func (s *step) failRestore(c census) bool {
 // already have its value: a pause would keep the next deploy waiting.
 func (s *step) holdForBroken(broken, updated []string) {
 	reason := "it has failed on " + phrase.Some(broken) + ", and no further member may be out of traffic"
-	s.timers.starved = cmp.Or(s.starved, s.Now)
+	s.timers.shortageSince = cmp.Or(s.shortageSince, s.Now)
 	switch {
-	case !s.passed(s.timers.starved, s.Plan.Patience()):
+	case !s.elapsed(s.timers.shortageSince, s.Plan.Patience()):
 		s.wait(codeBroken, "waiting for "+phrase.Some(broken)+" to serve again")
 	case s.Plan.Kind() != kind.Repair:
 		s.halt(reason+"; a resume continues with the others", prefixed(holdBroken, broken)...)
@@ -76,7 +84,7 @@ func (s *step) holdForBroken(broken, updated []string) {
 // keepsCandidate reports whether the member has the candidate after its own failure.
 func (m *member) keepsCandidate() bool {
 	switch {
-	case m.undone():
+	case m.abandoned():
 		return false
 	case m.Hold == HoldMigration: // its rollback would stop the migration
 		return true

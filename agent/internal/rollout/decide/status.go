@@ -9,31 +9,43 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// result returns what users see of a report. Its own phases stay those that earlier releases know.
+// result returns what users see of a report. Phases such as left and withdrawn are derived here,
+// because a stored report may have only the phases that earlier versions know.
 func (r Rollout) result(report Report, m Member, state api.RolloutState) Result {
 	result := report.result(state)
+	promoted := state == api.RolloutPromoted
+	hasGoodCandidate := report.Touched && report.Busy() && report.Error == ""
+	stoppedAfterUpdate := (m.Left && !report.updating()) || report.Retired
+	keyHasNoValue := r.Plan.Created == 0 && !r.Overwritten()
+
 	switch {
 	case report.Hold != "" && !report.Touched:
+		// A pause has stopped the member before its change.
 		return Result{Phase: api.PhaseWaiting}
-	case state == api.RolloutPromoted && report.failed() && r.Plan.Kind().Restores():
+	case promoted && report.failed() && r.Plan.Kind().Restores():
+		// An undo or repair is promoted despite failed members.
 		result.Phase = api.PhaseFailed
-	case state == api.RolloutPromoted && !report.Touched:
+	case promoted && !report.Touched:
+		// The member never had its turn.
 		return Result{Phase: api.PhaseWaiting}
-	case report.Touched && report.Busy() && report.Error == "" && (m.Left && !report.updating() || report.Retired),
-		report.Touched && m.Left && state == api.RolloutPromoted:
+	case hasGoodCandidate && stoppedAfterUpdate, promoted && report.Touched && m.Left:
 		result.Phase = api.PhaseLeft
 	case result.Phase == api.PhaseUpdated && report.Idle:
+		// The member has no handler or template for the key.
 		result.Phase = api.PhaseUnchanged
-	case result.Phase == api.PhaseReturned && report.Touched && r.Plan.Created == 0 && !r.Overwritten():
+	case result.Phase == api.PhaseReturned && report.Touched && keyHasNoValue:
+		// There was no stable value to return to.
 		result.Phase = api.PhaseWithdrawn
 	}
 	return result
 }
 
+// result returns the phase of a report, with the errors of its update and its rollback in one text.
 func (r Report) result(state api.RolloutState) Result {
 	if state == api.RolloutPromoted && r.Touched && r.Error == "" {
 		return Result{Phase: api.PhaseUpdated} // it has returned to the stable value, which is the candidate
 	}
+
 	why := r.failure()
 	if r.ReturnError != "" {
 		if why.all != "" {
@@ -55,6 +67,7 @@ func (r Rollout) Paused(lost string) string {
 func (r Rollout) paused(lost string) (code, reason string) {
 	switch p := r.Current(); {
 	case p.State.Ended():
+		// A rollout that has ended is never paused.
 	case p.halted(r.Order) && lost != "":
 		return p.HaltCode, p.Halt + "; " + lost
 	case lost != "":
@@ -67,6 +80,7 @@ func (r Rollout) paused(lost string) (code, reason string) {
 	return "", ""
 }
 
+// halted reports whether the driver has paused the rollout, and no newer order has ended that.
 func (p Progress) halted(o Order) bool { return p.Halt != "" && p.Seq == o.Seq }
 
 func (r Rollout) needsApproval() bool {
@@ -89,6 +103,7 @@ func (r Rollout) notices(members []Member) (list []string) {
 	for _, m := range members {
 		switch text := r.Report(m.Name).Notice; {
 		case text == "":
+			// The member has no warning.
 		case len(list) == maxErrors:
 			more++
 		default:
@@ -101,7 +116,8 @@ func (r Rollout) notices(members []Member) (list []string) {
 	return list
 }
 
-// Status describes a rollout. members are as in Cluster, and lost is as for Paused.
+// Status describes a rollout for clients. members are those of the plan and those that have joined
+// since. lost is why the driver cannot decide, or "".
 func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	plan := r.Plan
 	p := r.Current()
@@ -120,43 +136,61 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		Started:        plan.Started,
 		Ended:          p.Ended,
 		Warnings:       extend(plan.Warnings, p.Warnings...),
+		StartedOn:      plan.Starter,
+		StartedBy:      plan.Caller,
+		Services:       slices.Sorted(maps.Keys(plan.Servers)),
+		Blamed:         p.Blamed,
+		Untested:       p.Untested || plan.Uncounted,
 	}
 	s.Warnings = extend(s.Warnings, r.notices(members)...)
-	s.StartedOn, s.StartedBy, s.Services = plan.Starter, plan.Caller, slices.Sorted(maps.Keys(plan.Servers))
-	s.Blamed = p.Blamed
-	s.Untested = p.Untested || plan.Uncounted
-	if plan.Created != 0 {
+	hadValue := plan.Created != 0
+	if hadValue {
 		s.StableVersion = plan.Base
 	}
-	switch code, paused := r.paused(lost); {
+
+	code, paused := r.paused(lost)
+	switch {
 	case paused != "":
 		s.State = api.RolloutPaused
 		s.Code = code
 		s.Reason = paused
 		s.NeedsApproval = r.needsApproval()
-		s.NoDriver = r.Paused("") == ""
-		if p.State == api.RolloutRunning && plan.Created != 0 {
+		s.NoDriver = r.Paused("") == "" // the loss of the driver is the only cause
+		if p.State == api.RolloutRunning && hadValue {
 			s.Repaired = r.repaired(p, members)
 		}
 	case p.State.Ended():
 		s.Reason = p.Cause
 	case p.State == api.RolloutRunning && r.Order.Action == api.RolloutAbort:
+		// Show an abort at once, although the driver has not yet acted on it.
 		s.State = api.RolloutRollingBack
 		s.Reason = "aborted on " + r.Order.By
 	case p.Cause == "":
-		s.Code, s.WatchEnds = p.WaitsCode, r.watchEnds()
+		// The rollout runs, and may wait for something.
+		s.Code = p.WaitsCode
+		s.WatchEnds = r.watchEnds()
 	}
-	notes := map[string]string{}
-	listed := map[string]bool{}
+
+	r.addMembers(&s, p, members)
+	return s
+}
+
+// addMembers adds the members and their counts to a status. Members that the plan has skipped come
+// first, and are not counted.
+func (r Rollout) addMembers(s *api.Rollout, p Progress, members []Member) {
+	plan := r.Plan
+	notes := map[string]string{} // of each member that has a wave
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
 			notes[m.Name] = m.Note
 		}
 	}
+
+	listed := map[string]bool{}
 	for _, m := range members {
 		status := r.memberStatus(p, m, notes[m.Name])
 		if _, planned := notes[m.Name]; !planned && status.Phase == api.PhaseSkipped {
-			continue
+			continue // it came late, and has not taken part
 		}
 		listed[m.Name] = true
 		s.Members = append(s.Members, status)
@@ -165,8 +199,9 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 	}
 	s.Total = len(s.Members)
 	if p.State == api.RolloutPromoted && plan.Kind().Restores() {
-		addFailures(&s)
+		addFailures(s)
 	}
+
 	var skipped []api.RolloutMember
 	for _, m := range plan.Members {
 		if !listed[m.Name] {
@@ -174,27 +209,33 @@ func (r Rollout) Status(members []Member, lost string) api.Rollout {
 		}
 	}
 	s.Members = append(skipped, s.Members...)
-	return s
 }
 
+// memberStatus describes one member. note is its note in the plan, which a note about its present
+// state replaces.
 func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMember {
 	report := r.Report(m.Name)
 	result := r.result(report, m, p.State)
 	last, recorded := p.Results[m.Name]
 	switch {
 	case recorded && (report.Phase == api.PhaseWaiting || p.State == api.RolloutPromoted):
+		// Use the result from the end of the rollout, because the report may have changed since.
 		result = last
 	case result.Phase != api.PhaseWaiting:
+		// The member's own report has its phase.
 	case slices.Contains(p.Admit, m.Name) && !p.State.Ended():
+		// The member is admitted, but its first report has not arrived.
 		result.Phase = api.PhaseDraining
 	case !m.Up || p.State.Ended():
 		result.Phase = api.PhaseSkipped
 	}
+
 	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: result.Phase, Note: note, Error: result.Error}
 	if m.Up && report.Changing() && result.Phase == report.Phase {
 		s.Waits = report.Waits
 		s.Code = report.WaitsCode
 	}
+
 	switch {
 	case !m.Up && report.Busy() && !r.Overwritten():
 		s.Note = "does not answer, and may still have the candidate"
