@@ -17,15 +17,18 @@ import (
 // askOptions make a silent member take about two seconds.
 var askOptions = peer.Options{Tries: 2, Wait: 250 * time.Millisecond, Length: 300}
 
+// question is a direct request to another agent: about one rollout, about a key before the start of
+// a rollout, or about the releases that its host runs.
 type question struct {
 	Key     string `json:"key"`
 	ID      string `json:"id,omitempty"` // without it, the question is about a start
 	Service string `json:"service,omitempty"`
-	Watch   int64  `json:"watch,omitempty"` // see decide.Decision
-	Log     bool   `json:"log,omitempty"`   // see Manager.Log
+	Watch   int64  `json:"watch,omitempty"` // unless 0, the watch whose end the member must confirm
+	Log     bool   `json:"log,omitempty"`   // asks for the log of a failed deploy
 
 	// With Deploys, the question is instead what the member runs of these services. With Retry, it
-	// first repeats their failed handlers.
+	// first repeats their failed handlers. Repairs exempts the services that need a repair from
+	// that.
 	Deploys []string `json:"deploys,omitempty"`
 	Retry   bool     `json:"retry,omitempty"`
 	Repairs bool     `json:"repairs,omitempty"` // see api.DeployAnnounceRequest
@@ -33,38 +36,43 @@ type question struct {
 	replaces bool
 }
 
+// answer is the reply to a question. Each kind of question fills its own group of fields.
 type answer struct {
-	// The asking agent derives these two from the release of the member.
+	// The asking agent derives these two from the gossip version of the member.
 	Supported bool `json:"-"` // it takes part in rollouts
 	Gate      bool `json:"-"` // it uses package gate
 
+	// These answer a question about one rollout.
 	Order uint64           `json:"order,omitempty"` // decide.Order.Seq
 	Phase api.RolloutPhase `json:"phase,omitempty"`
 	// Failing means that the member is updated, but its checks lack a result or do not pass.
 	Failing bool `json:"failing,omitempty"`
-	// Waits is set if an observation is the cause of Failing. Settling is that of protocol.Report.
+	// Waits is set if an observation of the installer is the cause of Failing. Settling means that
+	// the workers have not yet run long enough without a crash.
 	Waits    wait      `json:"waits,omitzero"`
 	Settling bool      `json:"settling,omitempty"`
 	Log      logAnswer `json:"log,omitzero"`
-	// Stays means that its host does not shut down. Earlier releases cannot know that.
+	// Stays means that its host does not shut down. Earlier versions cannot know that.
 	Stays bool `json:"stays,omitempty"`
 
-	Stable    uint64 `json:"stable,omitempty"` // version of the key
-	Active    string `json:"active,omitempty"` // ID of a rollout of the key
-	Claim     string `json:"claim,omitempty"`
+	// These answer a question before a start.
+	Stable    uint64 `json:"stable,omitempty"`    // version of the key
+	Active    string `json:"active,omitempty"`    // ID of a rollout of the key
+	Claim     string `json:"claim,omitempty"`     // ID of a rollout of the key that it is about to start
 	Instances int    `json:"instances,omitempty"` // that are registered
 	Checks    int    `json:"checks,omitempty"`
 	Reads     bool   `json:"reads,omitempty"` // it has a handler or template for the key
-	// Files means that it keeps the previous release with files of each service. Releases up to 0.5.0 do not.
+	// Files means that it keeps the previous release with files of each service. Versions up to
+	// 0.5.0 do not.
 	Files bool `json:"files,omitempty"`
-	// Undos means that it keeps them beyond earlierUndoBytes. Releases up to 0.6.0 do not.
+	// Undos means that it keeps them beyond earlierUndoBytes. Versions up to 0.6.0 do not.
 	Undos bool `json:"undos,omitempty"`
-	// Template means that it has only a template. Releases up to 0.4.0 do not say so.
+	// Template means that it has only a template. Versions up to 0.4.0 do not say so.
 	Template bool `json:"template,omitempty"`
 	// Withheld means that an operator has taken one of the instances out of traffic.
 	Withheld bool `json:"withheld,omitempty"`
 
-	Deploys map[string]api.DeployHost `json:"deploys,omitempty"` // by service; earlier releases have none
+	Deploys map[string]api.DeployHost `json:"deploys,omitempty"` // by service; earlier versions have none
 }
 
 // Answer is the peer.Handler for peer.KindRollout.
@@ -76,35 +84,54 @@ func (m *Manager) Answer(_ string, body []byte, _ int) ([]byte, error) {
 	return json.Marshal(m.answer(q))
 }
 
+// answer returns the reply of this agent to a question.
 func (m *Manager) answer(q question) answer {
 	if len(q.Deploys) > 0 {
 		return m.answerDeploys(q)
 	}
+
+	// Read the claim before the records, because a claim ends after its plan is written.
 	m.mu.Lock()
-	a := answer{Supported: true, Gate: true, Claim: m.claims[q.Key]} // first: a claim ends after its plan is written
+	a := answer{Supported: true, Gate: true, Claim: m.claims[q.Key]}
 	m.mu.Unlock()
+
 	records, _ := m.loadOwn()
 	if q.ID != "" {
-		a.Stays = !m.stopping.Load()
-		if plan := records.plans[q.ID]; plan != nil {
-			r := records.rollout(plan, m.store)
-			report := r.Report(m.cfg.Self)
-			a.Order = r.Order.Seq
-			a.Phase = report.Phase
-			if q.Log && plan.Key == q.Key {
-				a.Log = m.answerLog(r)
-			} else if report.Phase == api.PhaseUpdated {
-				m.confirmWatch(plan, report, q.Watch, &a)
-			}
-		}
-		return a
+		m.answerRollout(q, records, &a)
+	} else {
+		m.answerStart(q, records, &a)
 	}
+	return a
+}
+
+// answerRollout adds the state of this member in the rollout q.ID to an answer.
+func (m *Manager) answerRollout(q question, records records, a *answer) {
+	a.Stays = !m.stopping.Load()
+	plan := records.plans[q.ID]
+	if plan == nil {
+		return
+	}
+
+	r := records.rollout(plan, m.store)
+	report := r.Report(m.cfg.Self)
+	a.Order = r.Order.Seq
+	a.Phase = report.Phase
+	if q.Log && plan.Key == q.Key {
+		a.Log = m.answerLog(r)
+	} else if report.Phase == api.PhaseUpdated {
+		m.confirmWatch(plan, report, q.Watch, a)
+	}
+}
+
+// answerStart adds what another agent needs to know of this one to plan a rollout of q.Key.
+func (m *Manager) answerStart(q question, records records, a *answer) {
 	if e := m.store.Get(q.Key); e != nil {
 		a.Stable = uint64(e.Version)
 	}
 	if r, err := m.find(records, q.Key, ""); err == nil && active(r) {
 		a.Active = r.Plan.ID
 	}
+
 	a.Reads = m.reads(q.Key)
 	a.Files = true
 	a.Undos = true
@@ -114,7 +141,6 @@ func (m *Manager) answer(q question) answer {
 		a.Checks += len(s.Checks)
 		a.Withheld = a.Withheld || s.Withheld
 	}
-	return a
 }
 
 // ask returns the answer of one member. ok is false if it is silent.
@@ -122,6 +148,7 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 	if member == m.cfg.Self {
 		return m.answer(q), true
 	}
+
 	text, _ := json.Marshal(q) // only strings
 	reply, err := m.cfg.Call(ctx, member, peer.KindRollout, text, askOptions)
 	if peer.Predates(reply, err) {
@@ -130,6 +157,7 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 	if err != nil || json.Unmarshal(reply.Body, &a) != nil {
 		return answer{}, false
 	}
+
 	a.Supported = true
 	a.Gate = true
 	return a, true
@@ -137,12 +165,16 @@ func (m *Manager) ask(ctx context.Context, member string, q question) (a answer,
 
 // askAll asks members at the same time, until all have answered or are silent, or until enough,
 // which may be nil, accepts the answers.
-func (m *Manager) askAll(ctx context.Context, members []string, q question, enough func(map[string]answer) bool) map[string]answer {
+func (m *Manager) askAll(
+	ctx context.Context, members []string, q question, enough func(map[string]answer) bool,
+) map[string]answer {
 	return m.askEach(ctx, members, func(string) question { return q }, enough)
 }
 
 // askEach is askAll with a question for each member.
-func (m *Manager) askEach(ctx context.Context, members []string, q func(member string) question, enough func(map[string]answer) bool) map[string]answer {
+func (m *Manager) askEach(
+	ctx context.Context, members []string, q func(member string) question, enough func(map[string]answer) bool,
+) map[string]answer {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	list := make([]answer, len(members))
 	answers := map[string]answer{}
@@ -163,18 +195,20 @@ const recentFailure = 30 * time.Second
 
 // A quorum shows that this agent is not in the smaller part of a partition.
 type quorum struct {
-	live  []string // to ask, with this agent
-	total int      // with those that have just failed
+	live  []string // the agents to ask, including this one
+	total int      // the number of voters, including those that have just failed
 }
 
 // newQuorum returns a random sample of at most limit gossip agents.
 func newQuorum(snap *view.Snapshot, limit int) (q quorum) {
 	voters := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
-		recent := m.Status == view.StatusFailed && time.Since(snap.Marks.Of(m.Name).Since) < recentFailure
-		return m.Name == snap.Local || !m.RunsGossip() || m.Status != view.StatusAlive && !recent
+		justFailed := m.Status == view.StatusFailed && time.Since(snap.Marks.Of(m.Name).Since) < recentFailure
+		counts := m.Status == view.StatusAlive || justFailed
+		return m.Name == snap.Local || !m.RunsGossip() || !counts
 	})
 	rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
 	voters = voters[:min(len(voters), limit-1)]
+
 	q = quorum{live: []string{snap.Local}, total: len(voters) + 1}
 	for _, m := range voters {
 		if m.Status == view.StatusAlive {

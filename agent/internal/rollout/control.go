@@ -24,7 +24,10 @@ var ErrChanged = errors.New("has changed in the meantime, so nothing was done; l
 
 // IsAction reports whether Control knows an action.
 func IsAction(action string) bool {
-	return slices.Contains([]string{api.RolloutPause, api.RolloutResume, api.RolloutRetry, api.RolloutApprove, api.RolloutSkipWatch, api.RolloutAbort}, action)
+	return slices.Contains([]string{
+		api.RolloutPause, api.RolloutResume, api.RolloutRetry,
+		api.RolloutApprove, api.RolloutSkipWatch, api.RolloutAbort,
+	}, action)
 }
 
 // find returns the rollout with an ID, or the newest of a key. One that has not ended goes first.
@@ -32,17 +35,25 @@ func (m *Manager) find(records records, key, id string) (decide.Rollout, error) 
 	if key == "" && id == "" {
 		return decide.Rollout{}, errors.New("name the key or the ID of a rollout")
 	}
+
 	list := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool {
-		return id != "" && r.Plan.ID != id || key != "" && r.Plan.Key != key
+		otherID := id != "" && r.Plan.ID != id
+		otherKey := key != "" && r.Plan.Key != key
+		return otherID || otherKey
 	})
 	if len(list) == 0 {
 		return decide.Rollout{}, fmt.Errorf("%w: %q; 'gossip rollout ls' lists all", ErrUnknown, cmp.Or(id, key))
 	}
-	return list[max(0, slices.IndexFunc(list, active))], nil
+
+	if at := slices.IndexFunc(list, active); at >= 0 {
+		return list[at], nil
+	}
+	return list[0], nil
 }
 
-// lost returns why the driver of a rollout cannot decide, as far as this agent knows.
-func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
+// whyDriverLost returns why the driver of a rollout cannot decide, as far as this agent knows, or
+// "".
+func (m *Manager) whyDriverLost(r decide.Rollout, snap *view.Snapshot) string {
 	if why := snap.Confidence.Distrust(); why != "" {
 		return why
 	}
@@ -52,20 +63,29 @@ func (m *Manager) lost(r decide.Rollout, snap *view.Snapshot) string {
 	return ""
 }
 
+// status describes a rollout with all details. Its revision is a hash of that description.
 func (m *Manager) status(r decide.Rollout, snap *view.Snapshot) api.Rollout {
-	lost := m.lost(r, snap)
+	lost := m.whyDriverLost(r, snap)
 	s := r.Status(members(r, snap), lost)
-	// These fields never change, and 0.3.0 lacks them. So an upgrade alone changes no revision.
+
+	// The hash omits fields that earlier versions lack, so that an upgrade changes no revision.
 	hashed := s
+	// Version 0.3.0 lacks these, which never change.
 	hashed.StartedOn = ""
 	hashed.StartedBy = ""
 	hashed.Services = nil
-	hashed.Code, hashed.Blamed, hashed.Untested = "", "", false // 0.5.0 lacks these, which change with Reason or Warnings
-	hashed.Repaired = nil                                       // 0.6.0 lacks it
+	// Version 0.5.0 lacks these, which change together with Reason or Warnings.
+	hashed.Code = ""
+	hashed.Blamed = ""
+	hashed.Untested = false
+	// Version 0.6.0 lacks this.
+	hashed.Repaired = nil
 	sum := fnv.New64a()
 	_ = json.NewEncoder(sum).Encode(hashed) // a hash accepts all writes
 	s.Revision = strconv.FormatUint(sum.Sum64(), 36)
-	if s.State.Ended() && s.Ended.IsZero() && lost == "" { // the key has changed, and the driver is about to record that
+
+	// A change of the key has ended the rollout, and the driver is about to record that.
+	if s.State.Ended() && s.Ended.IsZero() && lost == "" {
 		s.Ended = m.cfg.Now().UTC()
 	}
 	return s
@@ -78,13 +98,17 @@ type Viewer struct{ Handlers, Key func(key string) bool }
 func (m *Manager) statusFor(v Viewer, r decide.Rollout, snap *view.Snapshot) api.Rollout {
 	s := m.status(r, snap)
 	if v.Handlers == nil || !v.Handlers(r.Plan.Key) {
-		public := r.WithoutHandlers().Status(members(r, snap), m.lost(r, snap))
+		public := r.WithoutHandlers().Status(members(r, snap), m.whyDriverLost(r, snap))
 		s.Reason = public.Reason
 		s.Members = public.Members
 	}
-	if other := r.Awaited(); other != "" && s.Reason == r.Current().Waits && (v.Key == nil || !v.Key(other)) {
+
+	otherKey := r.Awaited()
+	namesOtherKey := otherKey != "" && s.Reason == r.Current().Waits
+	if namesOtherKey && (v.Key == nil || !v.Key(otherKey)) {
 		s.Reason = "waiting for the rollout of another key"
 	}
+
 	s.Reason = decide.WithoutInstaller(s.Reason)
 	for i, member := range s.Members {
 		s.Members[i].Error = decide.WithoutInstaller(member.Error)
@@ -92,33 +116,40 @@ func (m *Manager) statusFor(v Viewer, r decide.Rollout, snap *view.Snapshot) api
 	return s
 }
 
-// Status returns a rollout, at once or after its next change.
+// Status returns a rollout as soon as its revision differs from req.After, or when the wait ends.
 func (m *Manager) Status(ctx context.Context, req api.RolloutStatusRequest, v Viewer) (api.Rollout, error) {
 	if req.Wait <= 0 || req.Wait > api.MaxKVWait {
 		req.Wait = api.MaxKVWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, req.Wait)
 	defer cancel()
-	defer context.AfterFunc(m.life, cancel)()
+	stop := context.AfterFunc(m.life, cancel)
+	defer stop()
+
 	for {
 		if err := m.cfg.Entries.Ready(); err != nil {
 			return api.Rollout{}, err
 		}
+
 		records, changed := m.load()
 		snap, next := m.cfg.View.Watch()
 		r, err := m.find(records, req.Key, req.ID)
 		if err != nil {
 			return api.Rollout{}, err
 		}
-		if s := m.statusFor(v, r, snap); s.Revision != req.After || ctx.Err() != nil {
+
+		s := m.statusFor(v, r, snap)
+		if s.Revision != req.After || ctx.Err() != nil {
 			if req.Values {
 				s.Values = m.Values(s.ID)
 			}
 			if s.State == api.RolloutPromoted {
+				// Save the promotion before the client learns of it.
 				m.save(ctx)
 			}
 			return s, nil
 		}
+
 		select {
 		case <-changed:
 		case <-next:
@@ -188,28 +219,36 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 		return api.Rollout{}, err
 	}
 	req.ID = r.Plan.ID
+
+	// Ask a quorum, to rule out that this agent is isolated, and the driver, unless it is lost.
 	driver := r.Driver()
 	voters := newQuorum(snap, sampleSize)
 	asked := voters.live
-	if m.lost(r, snap) == "" {
+	if m.whyDriverLost(r, snap) == "" {
 		asked = append(asked, driver)
 	}
 	answers := m.askAll(ctx, asked, question{Key: r.Plan.Key, ID: req.ID}, func(answers map[string]answer) bool {
-		return voters.check(answers) == nil && (answers[driver].Supported || !slices.Contains(asked, driver))
+		awaitsDriver := slices.Contains(asked, driver) && !answers[driver].Supported
+		return voters.check(answers) == nil && !awaitsDriver
 	})
 	if err := errors.Join(ctx.Err(), voters.check(answers)); err != nil {
 		return api.Rollout{}, err
 	}
+
+	// The answers took time, so check again that the action is possible.
 	if r, snap, err = m.controllable(req); err != nil {
 		return api.Rollout{}, err
 	}
+
 	order := r.NextOrder(req.Action, m.cfg.Self, members(r, snap))
-	if r.Driver() == driver && !answers[driver].Supported {
+	driverSilent := r.Driver() == driver && !answers[driver].Supported
+	if driverSilent {
 		if req.Action == api.RolloutSkipWatch { // the next driver begins a new watch
 			return api.Rollout{}, fmt.Errorf("the driver %s does not answer; resume the rollout, so that this agent takes over", driver)
 		}
 		order.Driver = m.cfg.Self
 	}
+
 	if err := m.write(partKey(req.ID, partOrder), order); err != nil {
 		return api.Rollout{}, err
 	}
@@ -218,6 +257,7 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 	return m.Status(ctx, api.RolloutStatusRequest{ID: req.ID, Wait: time.Second}, v)
 }
 
+// controllable returns the rollout of a request, and an error unless its action is possible now.
 func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout, snap *view.Snapshot, err error) {
 	if snap, err = m.trustedView(); err != nil {
 		return r, nil, err
@@ -226,6 +266,7 @@ func (m *Manager) controllable(req api.RolloutControlRequest) (r decide.Rollout,
 	if r, err = m.find(records, req.Key, req.ID); err != nil {
 		return r, nil, err
 	}
+
 	err = r.Allows(req.Action)
 	if err == nil && req.Revision != "" && req.Revision != m.status(r, snap).Revision {
 		err = fmt.Errorf("the rollout of %q %w", r.Plan.Key, ErrChanged)

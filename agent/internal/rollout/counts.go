@@ -17,36 +17,45 @@ import (
 const (
 	// countPause is the time between two reads of the responses, for the option max-errors.
 	countPause = time.Second
-	// recentTime is the time that api.RequestsResponse covers. Its counts are up to recentLag old.
-	recentTime, recentLag = 15 * time.Second, 2 * time.Second
+	// recentTime is the time that api.RequestsResponse covers.
+	recentTime = 15 * time.Second
+	// recentLag is the maximum age of its counts.
+	recentLag = 2 * time.Second
 )
 
 // sample has the counters of the load balancers on one host.
 type sample struct {
 	host            string // "" if no host has a load balancer
 	responses       []balancer.Responses
-	problem         string
+	problem         string // why counters are missing
 	asked, answered time.Time
 	before          decide.Rollout // at the time of the question
 }
 
 // late reports whether the host has counters, and whether these or the next ones are slow to arrive.
 func (s sample) late(now time.Time) bool {
-	return len(s.responses) > 0 && (s.answered.Sub(s.asked) > countPause || now.Sub(s.answered) > 2*countPause)
+	slowAnswer := s.answered.Sub(s.asked) > countPause
+	nextOverdue := now.Sub(s.answered) > 2*countPause
+	return len(s.responses) > 0 && (slowAnswer || nextOverdue)
 }
 
-// count reads the responses of a service until the driver ends. A host that answers late delays no other.
-func (d *driver) count(plan *decide.Plan) {
+// pollCounters polls the response counters of a service on all hosts with a load balancer, and
+// queues them for the driver until that ends. A host that answers late delays no other.
+func (d *driver) pollCounters(plan *decide.Plan) {
 	service := plan.Options.Service
 	untilHostsChange := peer.Survey{
 		Again:  func(_, _ time.Duration) time.Duration { return countPause },
 		Enough: func(int) bool { return true },
 	}
+
 	for {
 		hosts := d.cfg.BalancerHosts(service)
 		if len(hosts) == 0 {
+			// An empty sample lets the driver report that no load balancer counts.
 			d.queueSample(d.run, sample{})
 		}
+
+		// Poll each host again and again. The first poll that sees other hosts ends all of them.
 		peer.AskAll(d.run, hosts, untilHostsChange, func(ctx context.Context, _ int, host string) (done bool) {
 			records, _ := d.load()
 			s := sample{host: host, asked: time.Now(), before: records.rollout(plan, d.store)}
@@ -57,6 +66,7 @@ func (d *driver) count(plan *decide.Plan) {
 			}
 			return !slices.Equal(hosts, d.cfg.BalancerHosts(service))
 		})
+
 		if life.Sleep(d.run, countPause) != nil {
 			return
 		}
@@ -70,17 +80,23 @@ func (d *driver) queueSample(ctx context.Context, s sample) {
 	}
 }
 
-// addSample passes the counters on to package decide.
+// addSample passes the counters of one host to the rule for failed requests, and the latest
+// counters of all hosts to the rule for requests that hang.
 func (d *driver) addSample(s sample, r decide.Rollout) {
 	counters := map[decide.Counter]decide.Responses{}
 	for _, c := range s.responses {
-		if s.before.Phase(c.Member) == r.Phase(c.Member) { // otherwise the counter may be of either release
-			counters[decide.Counter{Balancer: c.Balancer, Member: c.Member}] = decide.Responses{Total: c.Total, Errors: c.Errors}
+		// If the phase has changed during the read, the counter may be of either release.
+		if s.before.Phase(c.Member) == r.Phase(c.Member) {
+			id := decide.Counter{Balancer: c.Balancer, Member: c.Member}
+			counters[id] = decide.Responses{Total: c.Total, Errors: c.Errors}
 		}
 	}
+
+	// Keep the latest sample of each host that still has a load balancer.
 	hosts := d.cfg.BalancerHosts(r.Plan.Options.Service)
 	d.latest[s.host] = s
 	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
+
 	flows := map[decide.Counter]decide.Flow{}
 	counted := false
 	var problems []string
@@ -103,8 +119,9 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 	if !counted && problems == nil {
 		problems = []string{balancer.NoneCounts(r.Plan.Options.Service)}
 	}
-	d.timers.Count(r, counters, shorten(strings.Join(problems, "; ")))
-	d.timers.Track(r, flows, time.Now())
+
+	d.decider.Count(r, counters, shorten(strings.Join(problems, "; ")))
+	d.decider.Track(r, flows, time.Now())
 }
 
 // recentResponses returns the responses that each member has just given with the stable value.
@@ -117,12 +134,14 @@ func (m *Manager) recentResponses(ctx context.Context, plan *decide.Plan) map[st
 		sum.Errors += uint64(math.Round(requests * i.FailedShare))
 		recent[i.Node] = sum
 	}
+
 	// The errors of a release that was just replaced must not excuse the next one.
 	records, _ := m.load()
-	if slices.ContainsFunc(records.all(m.store), func(r decide.Rollout) bool {
+	justChanged := slices.ContainsFunc(records.all(m.store), func(r decide.Rollout) bool {
 		ended := r.Current().Ended
 		return r.Plan.Key == plan.Key && (ended.IsZero() || m.cfg.Now().Sub(ended) < recentTime+recentLag)
-	}) {
+	})
+	if justChanged {
 		maps.DeleteFunc(recent, func(_ string, r decide.Responses) bool { return r.Errors > 0 })
 	}
 	return recent

@@ -18,62 +18,84 @@ import (
 
 // This file has the rules for the plan of a deploy.
 
-// arrange is decide.Arrange, with the rules of api.RolloutOptions.Deploy. intended is the result of
-// countIntended.
-func (m *Manager) arrange(ctx context.Context, req Request, selected []decide.Selected, intended map[string]int) (*decide.Plan, error) {
+// arrange puts the selected members into waves. For a deploy, it first asks the hosts what they
+// run, refuses what cannot work, and adapts the options and members to their state. intended has,
+// for each service, the number of nodes that are meant to serve it.
+func (m *Manager) arrange(
+	ctx context.Context, req Request, selected []decide.Selected, intended map[string]int,
+) (*decide.Plan, error) {
 	o := req.Options
 	if !req.kind().Deploys() {
 		return decide.Arrange(o, selected)
 	}
+
+	// An undo is for emergencies, so of these checks only that of the keys can refuse it.
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
 	emergency := req.kind() == kind.Undo
-	if err := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkAgain(req.kind(), hosts)); err != nil && !emergency {
-		return nil, err
+	refused := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkReinstall(req.kind(), hosts))
+	if refused != nil && !emergency {
+		return nil, refused
 	}
 	next := bundle.IDOf(req.Value)
 	stable := releaseIn(m.store.Get(req.Key))
 	if err := checkKeys(o, hosts, next, stable); err != nil {
 		return nil, err
 	}
+
+	// Skip the hosts in maintenance, and count those that take part.
 	included := 0
 	for i, s := range selected {
 		if stable.Tag == "" { // nothing runs before the first release
 			selected[i].Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return note == noteCritical })
 		}
-		if slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name && h.State == api.HostMaintenance }) {
+		maintained := slices.ContainsFunc(hosts, func(h api.DeployHost) bool {
+			return h.Name == s.Name && h.State == api.HostMaintenance
+		})
+		if maintained {
 			selected[i].Skip = "is in maintenance"
 			selected[i].Down = true
 		} else if s.Skip == "" {
 			included++
 		}
 	}
-	if included == 1 && intended[o.Service] <= 1 { // the old release serves during the download
+
+	// The only host of a service is not drained, so the old release serves during the download.
+	if included == 1 && intended[o.Service] <= 1 {
 		o.NoDrain = true
 		o.Drain = nil
 	}
 	if req.kind() == kind.Repair {
 		o = forRepair(o, selected, hosts)
 	}
+
 	// Only the user knows how long the requests from another site take.
-	if warnings := m.cfg.FailoverWarnings(o.Service); len(warnings) > 0 && !o.NoDrain && !req.drainStated && !o.Force && !emergency {
+	warnings := m.cfg.FailoverWarnings(o.Service)
+	defaultDrain := !o.NoDrain && !req.drainStated
+	if len(warnings) > 0 && defaultDrain && !o.Force && !emergency {
 		return nil, errors.New(warnings[0])
 	}
+
 	m.addLastReports(req.Key, selected)
 	plan, err := decide.Arrange(o, selected)
 	if err != nil {
 		return nil, err
 	}
+
 	if emergency && next.Files != stable.Files {
-		plan.Warnings = append(plan.Warnings, "the undo also brings back the files of "+next.String()+", with their passwords")
+		plan.Warnings = append(plan.Warnings,
+			"the undo also brings back the files of "+next.String()+", with their passwords")
 	}
-	if e := m.store.Get(req.Key); (e == nil || e.Deleted) && next.Files == "" { // with files, the hosts restore their own
-		plan.Warnings = append(plan.Warnings, "the service "+o.Service+" has no earlier release, so a failure cannot be undone")
+	entry := m.store.Get(req.Key)
+	firstRelease := entry == nil || entry.Deleted
+	if firstRelease && next.Files == "" { // with files, the hosts restore their own
+		plan.Warnings = append(plan.Warnings,
+			"the service "+o.Service+" has no earlier release, so a failure cannot be undone")
 	}
 	return plan, nil
 }
 
-// forDeploy prepares the options of a request for Complete. The plan decides about the drain, also for
-// an undo that has the options of a time with one host.
+// forDeploy prepares the options of a deploy, before they get their defaults. It clears NoDrain,
+// which arrange decides: an undo may have inherited it from a time when the service had one host.
 func (req *Request) forDeploy() {
 	if req.kind().Deploys() {
 		req.Options.NoDrain = false
@@ -81,6 +103,7 @@ func (req *Request) forDeploy() {
 	}
 }
 
+// checkDeploy returns an error unless the key and the value are those of a release of the service.
 func checkDeploy(req Request) error {
 	if key := api.DeployKey(req.Options.Service); req.Key != key {
 		return fmt.Errorf("a deploy of %q changes the key %q, not %q", req.Options.Service, key, req.Key)
@@ -88,7 +111,7 @@ func checkDeploy(req Request) error {
 	return checkValue(req.Options.Service, req.Value)
 }
 
-// refusal returns why a service with these hosts cannot be deployed.
+// refusal returns why a service with these hosts cannot be deployed, or nil.
 func refusal(name string, hosts []api.DeployHost) error {
 	in := func(state api.HostState) (names []string) {
 		for _, h := range hosts {
@@ -98,18 +121,29 @@ func refusal(name string, hosts []api.DeployHost) error {
 		}
 		return names
 	}
+
+	old := in(api.HostOutdated)
+	unhandled := in(api.HostNoHandler)
+	unchecked := in(api.HostNoCheck)
+	anyIncluded := slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return !h.State.LeftOut() })
+
 	prepare := "'sudo gossip service init " + phrase.Argument(name, "NAME") + " -port PORT -check PATH -compose FILE'"
-	switch old, unhandled, unchecked := in(api.HostOutdated), in(api.HostNoHandler), in(api.HostNoCheck); {
+	switch {
 	case len(hosts) == 0:
-		return fmt.Errorf("no host has a service %q; check the name with 'gossip service ls -all', or run %s on its hosts", name, prepare)
+		return fmt.Errorf("no host has a service %q; check the name with 'gossip service ls -all', or run %s on its hosts",
+			name, prepare)
 	case len(old) > 0:
-		return fmt.Errorf("the agent is too old for deploys on %s; upgrade it, or use 'gossip rollout start'", phrase.Some(old))
+		return fmt.Errorf("the agent is too old for deploys on %s; upgrade it, or use 'gossip rollout start'",
+			phrase.Some(old))
 	case len(unhandled) > 0:
-		return fmt.Errorf("%s has no handler for %s on %s; run %s there", name, api.DeployKey(name), phrase.Some(unhandled), prepare)
+		return fmt.Errorf("%s has no handler for %s on %s; run %s there",
+			name, api.DeployKey(name), phrase.Some(unhandled), prepare)
 	case len(unchecked) > 0:
-		return fmt.Errorf("%s has no check on %s, so a broken release would pass; add one, or run %s there", name, phrase.Some(unchecked), prepare)
-	case !slices.ContainsFunc(hosts, func(h api.DeployHost) bool { return !h.State.LeftOut() }):
-		return fmt.Errorf("each host of %s is down or in maintenance; see 'gossip why -service %s'", name, phrase.Argument(name, "NAME"))
+		return fmt.Errorf("%s has no check on %s, so a broken release would pass; add one, or run %s there",
+			name, phrase.Some(unchecked), prepare)
+	case !anyIncluded:
+		return fmt.Errorf("each host of %s is down or in maintenance; see 'gossip why -service %s'",
+			name, phrase.Argument(name, "NAME"))
 	}
 	return nil
 }
@@ -120,7 +154,7 @@ func inMaintenance(i service.Instance) bool {
 	return i.WhyMaintenance() == service.ByOperator
 }
 
-// leftOut reports whether a deploy does not take a member in later. After its maintenance, it does.
+// leftOut reports whether a deploy skips a member for now, as all its instances are in maintenance.
 func leftOut(m *view.Member, o api.RolloutOptions) bool {
 	own, _ := instances(m, o)
 	return o.Deploy && !slices.ContainsFunc(own, func(c service.Candidate) bool { return !inMaintenance(c.Instance) })

@@ -13,42 +13,53 @@ import (
 
 // This file has the plans of restarts and repairs, which install the stable release again.
 
-// checkAgain returns why a restart or repair cannot start.
-func checkAgain(k kind.Kind, hosts []api.DeployHost) error {
+// checkReinstall returns why a restart or repair cannot start.
+func checkReinstall(k kind.Kind, hosts []api.DeployHost) error {
 	var unable []string
 	for _, h := range hosts {
 		if !h.Installer && !h.State.LeftOut() {
 			unable = append(unable, h.Name)
 		}
 	}
+
 	switch {
 	case k == kind.Restart && len(unable) > 0:
-		return fmt.Errorf("nothing would restart on %s; a restart requires gossip 0.6.0, and 'gossip service init' with -compose or -run", phrase.Some(unable))
+		return fmt.Errorf("nothing would restart on %s; "+
+			"a restart requires gossip 0.6.0, and 'gossip service init' with -compose or -run", phrase.Some(unable))
 	case k == kind.Repair && !slices.ContainsFunc(hosts, api.DeployHost.NeedsRepair):
 		return errors.New("no host needs a repair")
 	}
 	return nil
 }
 
-// forRepair skips the hosts that need no repair. The promotion runs the handlers of these, and only the
-// installer is known to do nothing then. So hosts with another handler take their turn.
+// forRepair marks the selected hosts that need no repair as skipped, and returns the options for
+// the rest. The promotion runs the handlers of skipped hosts without a drain, and only the
+// installer is known to do nothing then. So hosts with another handler are not skipped.
 func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.DeployHost) api.RolloutOptions {
 	included := 0
 	for i := range selected {
 		s := &selected[i]
-		s.Down = false
-		switch at := slices.IndexFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name }); {
-		case s.Skip != "":
-		case at >= 0 && hosts[at].Installer && !hosts[at].NeedsRepair():
-			s.Skip = "needs no repair"
-		case at >= 0 && repairCause(hosts[at]) != "":
-			s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+repairCause(hosts[at]))
-			fallthrough
-		default:
-			included++
+		s.Down = false // a skipped host does not join the repair when it returns
+		if s.Skip != "" {
+			continue
 		}
+
+		at := slices.IndexFunc(hosts, func(h api.DeployHost) bool { return h.Name == s.Name })
+		if at >= 0 {
+			host := hosts[at]
+			if host.Installer && !host.NeedsRepair() {
+				s.Skip = "needs no repair"
+				continue
+			}
+			if cause := repairCause(host); cause != "" {
+				s.Notes = slices.Insert(s.Notes, 0, "needed a repair: "+cause)
+			}
+		}
+		included++
 	}
-	if _, _, err := o.Sizes(included); err != nil { // the waves were chosen for all hosts
+
+	// The waves were chosen for all hosts, and may not fit the remaining ones.
+	if _, _, err := o.Sizes(included); err != nil {
 		o.Waves = api.DefaultRolloutWaves
 	}
 	o.MaxErrors = ""

@@ -20,7 +20,8 @@ import (
 func sameValue(a, b []byte) bool {
 	first, err := bundle.ParseHeader(a)
 	second, _ := bundle.ParseHeader(b)
-	return err == nil && first == second || bytes.Equal(a, b)
+	sameRelease := err == nil && first == second
+	return sameRelease || bytes.Equal(a, b)
 }
 
 // checkValue returns an error unless a value has the form of a release of a service.
@@ -43,8 +44,9 @@ func checkValue(service string, value []byte) error {
 func refusing(hosts []api.DeployHost, id bundle.ID) (names []string) {
 	for _, h := range hosts {
 		accepts := id.Files == ""
-		if t := h.Accepts; t != nil {
-			accepts = accepts && (t.AnyTag || t.Tag == id.Tag) || slices.Contains(t.Keys, id.Key())
+		if policy := h.Accepts; policy != nil {
+			acceptsTag := id.Files == "" && (policy.AnyTag || policy.Tag == id.Tag)
+			accepts = acceptsTag || slices.Contains(policy.Keys, id.Key())
 		}
 		if !accepts && !h.State.LeftOut() {
 			names = append(names, h.Name)
@@ -56,24 +58,34 @@ func refusing(hosts []api.DeployHost, id bundle.ID) (names []string) {
 // checkKeys returns an error unless the hosts can install both the candidate and the stable release.
 func checkKeys(o api.RolloutOptions, hosts []api.DeployHost, candidate, stable bundle.ID) error {
 	remedy := "run 'sudo gossip service init " + phrase.Argument(o.Service, "NAME") + " -key-file HOST-KEY' there"
-	switch forth, back := refusing(hosts, candidate), refusing(hosts, stable); {
-	case len(forth) > 0 && candidate.Files == "":
+	refuseCandidate := refusing(hosts, candidate)
+	refuseStable := refusing(hosts, stable)
+
+	switch {
+	case len(refuseCandidate) > 0 && candidate.Files == "":
 		return fmt.Errorf("%s has no files, but only signed releases are accepted on %s; deploy with -files and -key-file",
-			phrase.Release(candidate.Tag), phrase.Some(forth))
-	case len(forth) > 0:
-		return fmt.Errorf("the key %s of %s is missing on %s; %s", candidate.Key(), candidate, phrase.Some(forth), remedy)
-	case len(back) > 0 && stable.Files != "" && !o.Force:
-		return fmt.Errorf("a failure could not be rolled back, because the key %s of the present release %s is missing on %s; %s, or use -force",
-			stable.Key(), stable, phrase.Some(back), remedy)
+			phrase.Release(candidate.Tag), phrase.Some(refuseCandidate))
+	case len(refuseCandidate) > 0:
+		return fmt.Errorf("the key %s of %s is missing on %s; %s", candidate.Key(), candidate, phrase.Some(refuseCandidate), remedy)
+	case len(refuseStable) > 0 && stable.Files != "" && !o.Force:
+		return fmt.Errorf("a failure could not be rolled back, "+
+			"because the key %s of the present release %s is missing on %s; %s, or use -force",
+			stable.Key(), stable, phrase.Some(refuseStable), remedy)
 	}
 	return nil
 }
 
-// checkUndoable returns an error if the store could lose the value that an undo of a request needs.
-func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, members []*view.Member, answers map[string]answer) (warnings []string, _ error) {
+// checkUndoable returns an error if the store could lose the stable value, which an undo of the
+// request needs. It warns if the space for such values is nearly used up. Only the deploy of a
+// release with files is checked.
+func (r records) checkUndoable(
+	store kv.Reader, req Request, stable []byte, members []*view.Member, answers map[string]answer,
+) (warnings []string, _ error) {
 	if req.kind() != kind.Deploy || !bundle.Is(req.Value) {
 		return nil, nil
 	}
+
+	// A member before version 0.6.0 deletes such values by its own rule when it starts a rollout.
 	var old []string
 	for name, a := range answers {
 		if !a.Files {
@@ -81,14 +93,18 @@ func (r records) checkUndoable(store kv.Reader, req Request, stable []byte, memb
 		}
 	}
 	slices.Sort(old)
-	if len(old) > 0 { // each start of a rollout there deletes values by its own rule
+	if len(old) > 0 {
 		return nil, fmt.Errorf("releases with files require gossip 0.6.0 on all members; upgrade %s", phrase.Some(old))
 	}
-	space := newUndoSpace(r.undoBytes(store, ""), members, answers)
-	need := r.undoBytes(store, req.Key) + len(stable) + len(req.Value)
+
+	usedByAll := r.undoBytes(store, "")
+	usedByOtherKeys := r.undoBytes(store, req.Key)
+	space := newUndoSpace(usedByAll, members, answers)
+	need := usedByOtherKeys + len(stable) + len(req.Value)
 	if err := space.admit(need, req.Options.Force); err != nil {
 		return nil, err
 	}
+
 	space.used = need
 	for _, f := range space.examine() {
 		warnings = append(warnings, f.Text+"; "+f.Remedy)

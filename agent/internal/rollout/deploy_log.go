@@ -30,8 +30,10 @@ type logAnswer struct {
 func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (api.DeployLog, error) {
 	ctx, cancel := context.WithTimeout(ctx, logWait)
 	defer cancel()
+
 	for {
-		switch a, ok := m.ask(ctx, req.Host, question{Key: api.DeployKey(req.Service), ID: req.ID, Log: true}); {
+		a, ok := m.ask(ctx, req.Host, question{Key: api.DeployKey(req.Service), ID: req.ID, Log: true})
+		switch {
 		case !ok:
 			return api.DeployLog{}, fmt.Errorf("%.64q does not answer", req.Host)
 		case a.Log.Error != "":
@@ -45,17 +47,22 @@ func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (api.Deploy
 	}
 }
 
-// answerLog is the part of this agent in Log. The first question starts the request to the installer.
+// answerLog returns the log of a deploy that has failed on this host. The first question starts the
+// request to the installer, and the answers are Pending until that has ended.
 func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 	plan := r.Plan
-	if !m.observed(plan) || r.Report(m.cfg.Self).Error == "" && r.Current().Blamed != m.cfg.Self {
+	failedHere := r.Report(m.cfg.Self).Error != "" || r.Current().Blamed == m.cfg.Self
+	if !m.observed(plan) || !failedHere {
 		return logAnswer{}
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if last := m.logs[plan.Key]; last.id == plan.ID {
+	last := m.logs[plan.Key]
+	if last.id == plan.ID {
 		return last
-	} else if !last.Pending {
+	}
+	if !last.Pending {
 		m.logs[plan.Key] = logAnswer{id: plan.ID, Pending: true}
 		m.life.Go(func() { m.fetchLog(plan) })
 	}
@@ -68,6 +75,7 @@ func (m *Manager) fetchLog(plan *decide.Plan) {
 	if err != nil {
 		a.Error = err.Error()
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.logs[plan.Key] = a

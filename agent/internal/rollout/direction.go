@@ -22,12 +22,17 @@ const (
 func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	to, plan := direction(self, store, e)
 	env := []string{"GOSSIP_ROLLOUT=" + to}
-	if (to == "" || plan.Kind() == kind.Restart) && afterUndo(store, e) {
+
+	outsideRollout := to == ""
+	if (outsideRollout || plan.Kind() == kind.Restart) && afterUndo(store, e) {
 		env = append(env, protocol.EnvAfterUndo+"=true")
 	}
-	if to == "" || !plan.Kind().Deploys() {
+
+	// The remaining variables are for the installer of a deploy.
+	if outsideRollout || !plan.Kind().Deploys() {
 		return env
 	}
+
 	purpose := protocol.ForDeploy
 	switch {
 	case plan.Kind() == kind.Repair: // its rollback repeats the order, so it reverts no host
@@ -39,8 +44,11 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	case plan.Kind() == kind.Restart:
 		purpose = protocol.ForRestart
 	}
-	return append(env, protocol.EnvPurpose+"="+string(purpose), protocol.EnvRollout+"="+plan.ID,
-		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force), protocol.EnvTimeout+"="+plan.Timeout().String())
+	return append(env,
+		protocol.EnvPurpose+"="+string(purpose),
+		protocol.EnvRollout+"="+plan.ID,
+		protocol.EnvForce+"="+strconv.FormatBool(plan.Options.Force),
+		protocol.EnvTimeout+"="+plan.Timeout().String())
 }
 
 // afterUndo reports whether the undo of a deploy has brought the value of an entry. A host that installs it
@@ -49,6 +57,7 @@ func afterUndo(store kv.Reader, e *kv.Entry) bool {
 	if phrase.Service(e.Key) == "" {
 		return false
 	}
+
 	var entries []*kv.Entry
 	store.Each(prefix, "", func(record *kv.Entry) bool {
 		if id, _, _ := splitKey(record.Key); id != reports {
@@ -56,18 +65,24 @@ func afterUndo(store kv.Reader, e *kv.Entry) bool {
 		}
 		return true
 	})
-	all := slices.DeleteFunc(records{}.with(entries).all(store), func(r decide.Rollout) bool {
+
+	decoded := records{}.with(entries)
+	all := slices.DeleteFunc(decoded.all(store), func(r decide.Rollout) bool {
 		return r.Plan.Key != e.Key
 	})
 	plan := broughtBy(store, all, uint64(e.Version))
 	return plan != nil && plan.Kind() == kind.Undo
 }
 
+// direction returns toCandidate or toStable, and the plan, if a rollout is the reason why the
+// member self gets an entry. Otherwise it returns "" and nil.
 func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan) {
 	report := store.Get(reportKey(e.Key, self))
 	if report == nil {
 		return "", nil
 	}
+
+	// Decode only two records: the report of the member, and the plan that it names.
 	known := records{}.with([]*kv.Entry{report})
 	id := known.reports[slot(e.Key)][self].ID
 	if plan := store.Get(partKey(id, partPlan)); plan != nil {
@@ -76,15 +91,20 @@ func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan)
 	if known.plans[id] == nil {
 		return "", nil
 	}
+
 	r := known.rollout(known.plans[id], store)
-	switch own := r.Report(self); {
-	case !own.Touched:
+	own := r.Report(self)
+	returning := own.Phase == api.PhaseReturning || own.Phase == api.PhaseReturnFailed
+	switch {
+	case !own.Touched: // the member never got the candidate
 		return "", nil
 	case uint64(e.Version) == r.Plan.Version:
+		// The entry is the candidate. After the promotion it is an ordinary value, unless the
+		// member is still in the middle of its change.
 		if own.Changing() || !r.Overwritten() {
 			return toCandidate, r.Plan
 		}
-	case !r.Overwritten() && (own.Phase == api.PhaseReturning || own.Phase == api.PhaseReturnFailed):
+	case returning && !r.Overwritten():
 		return toStable, r.Plan
 	}
 	return "", nil

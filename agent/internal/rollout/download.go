@@ -22,7 +22,7 @@ const (
 
 var errSlowDownload = errors.New("the download of the images did not finish in time; check the registry, or raise -timeout")
 
-// download runs before the turn of this member.
+// download is a pull of images in the background, before the turn of this member.
 type download struct {
 	attempt int // after a pause, the tag may have another image, or the host may have lost it
 	cancel  context.CancelFunc
@@ -35,14 +35,19 @@ func (m *Manager) needsDownload(plan *decide.Plan) bool {
 	return plan.Kind() == kind.Deploy && m.observed(plan)
 }
 
-// dispatchDownloads starts and stops the downloads. The caller holds mu.
+// dispatchDownloads starts a download for each running deploy in which this member waits for its
+// turn, and cancels the downloads of other rollouts and earlier attempts. The caller holds mu.
 func (m *Manager) dispatchDownloads(all []decide.Rollout) {
 	before := m.downloads
 	m.downloads = map[string]*download{}
 	for _, r := range all {
-		switch id, p := r.Plan.ID, r.Current(); {
+		id := r.Plan.ID
+		p := r.Current()
+		switch {
 		case p.State != api.RolloutRunning:
+		// Its download, if any, is cancelled below.
 		case before[id] != nil && before[id].attempt == p.Attempt:
+			// Keep the download of this attempt.
 			m.downloads[id] = before[id]
 			delete(before, id)
 		case m.needsDownload(r.Plan) && m.waitsForTurn(r) && candidate(r.Plan, m.store) != nil:
@@ -55,13 +60,16 @@ func (m *Manager) dispatchDownloads(all []decide.Rollout) {
 			})
 		}
 	}
+
 	for _, d := range before {
 		d.cancel()
 	}
 }
 
+// waitsForTurn reports whether this member is in a wave of the plan, but is not yet admitted.
 func (m *Manager) waitsForTurn(r decide.Rollout) bool {
-	return r.Report(m.cfg.Self).Phase == api.PhaseWaiting && !slices.Contains(r.Current().Admit, m.cfg.Self) &&
+	return r.Report(m.cfg.Self).Phase == api.PhaseWaiting &&
+		!slices.Contains(r.Current().Admit, m.cfg.Self) &&
 		slices.ContainsFunc(r.Plan.Members, func(p decide.Planned) bool { return p.Name == m.cfg.Self && p.Wave > 0 })
 }
 
@@ -74,16 +82,20 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 	return m.cfg.Installs.Download(ctx, plan.Options.Service, order, e.Value)
 }
 
-// awaitDownload repeats a download that has failed, or has not begun. It leaves all errors but a missing
-// image and a refused release to the install, also that of an installer of 0.5.0, which has no downloads.
+// awaitDownload waits until this host has the images of a deploy. It fails the member only for a
+// missing image, a refused release or the timeout. It leaves all other errors to the install, also
+// that of an installer of version 0.5.0, which has no downloads.
 func (w *member) awaitDownload(phase context.Context) outcome {
 	if !w.needsDownload(w.plan) {
 		return outcome{}
 	}
+
 	ctx, cancel := context.WithTimeout(phase, w.plan.Timeout())
 	defer cancel()
-	w.news.wait(waitDownload, "it keeps serving until it has the images")
-	defer w.news.wait("", "")
+	w.notices.wait(waitDownload, "it keeps serving until it has the images")
+	defer w.notices.wait("", "")
+
+	// Wait for the download that began when this member saw the plan.
 	w.mu.Lock()
 	early := w.downloads[w.plan.ID]
 	w.mu.Unlock()
@@ -98,6 +110,8 @@ func (w *member) awaitDownload(phase context.Context) outcome {
 			return outcome{err: errSlowDownload}
 		}
 	}
+
+	// That download has failed, or there was none.
 	err := w.download(ctx, w.plan)
 	if _, missing := errors.AsType[protocol.MissingImageError](err); missing {
 		return outcome{decide.Host{PublicError: pullFailed}, err}

@@ -9,8 +9,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 )
 
-// Release 478d30e4 sends its questions as requests of peer.KindEntry for a key that begins with
-// askPrefix. Release 384c772 has no rollouts, and answers that it does not have such a key.
+// Version 0.3.0 sends its questions as requests of peer.KindEntry for a key that begins with
+// askPrefix. Version 0.2.0 has no rollouts, and answers that it does not have such a key.
 const askPrefix = prefix + "?"
 
 type earlierAnswer struct {
@@ -28,13 +28,13 @@ func (m *Manager) AnswerEntry(from string, body []byte, room int) ([]byte, error
 	if err := json.Unmarshal(text, &q); err != nil {
 		return nil, err
 	}
-	return json.Marshal(earlierAnswer{m.answer(q), true})
+	return json.Marshal(earlierAnswer{answer: m.answer(q), Rollouts: true})
 }
 
 // askEarlier is ask for a member with the capability peer.Before.
 func (m *Manager) askEarlier(ctx context.Context, member string, question []byte) (_ answer, ok bool) {
 	reply, err := m.cfg.Call(ctx, member, peer.KindEntry, append([]byte(askPrefix), question...), askOptions)
-	if peer.Predates(reply, err) { // release 28bc16d has no entries
+	if peer.Predates(reply, err) { // version 0.1.0 has no entries
 		return answer{}, true
 	}
 	var a earlierAnswer
@@ -45,8 +45,8 @@ func (m *Manager) askEarlier(ctx context.Context, member string, question []byte
 	return a.answer, true
 }
 
-// earlierGate is the note for a member whose release has rollouts, but not package gate.
-func earlierGate(o api.RolloutOptions) string {
+// earlierGateNote returns the note for a member whose version has rollouts, but not package gate.
+func earlierGateNote(o api.RolloutOptions) string {
 	note := "runs an earlier release, which does not judge single checks or pause for load balancers"
 	if len(o.IgnoreChecks) > 0 {
 		note += ", and cannot ignore a check"

@@ -33,30 +33,43 @@ func (w *member) withheld(r decide.Report) bool {
 	return len(list) > 0 && !slices.ContainsFunc(list, func(s registry.Service) bool { return !s.Withheld })
 }
 
-// watch returns when a check of an updated member stays worse, when a member that stayed critical
-// passes, or when a retired member passes again or gets traffic. After a restart, the checks have time
-// to pass first.
+// watch follows the checks of an updated member, and returns when its report must change:
+//
+//   - with an error, when a check stays worse than before the change;
+//   - without one, when a member passes that had stayed critical, or that was retired.
+//
+// A retired member is one that an operator has taken out of traffic and stopped. Its checks may
+// fail until it gets traffic again. restored means that the agent has restarted; the checks then
+// have time to pass first.
 func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outcome {
-	var grace <-chan time.Time
+	var grace <-chan time.Time // nil outside that time
 	if restored {
 		grace = time.After(w.plan.Patience())
 	}
-	worse := map[[2]string]int{} // runs, by instance and check, since all checks have passed
+
+	type checkID struct{ instance, name string }
+	worse := map[checkID]int{} // the number of worse runs since all checks last passed
 	for {
 		v, next := w.judge(w.plan, r)
-		switch withheld := w.withheld(r); {
-		case v.Err() == nil && (r.Retired || r.Unhealthy && v.Down == nil):
+		withheld := w.withheld(r)
+		recovered := r.Unhealthy && v.Down == nil
+		stillRetired := r.Retired && withheld
+		inGrace := grace != nil
+		switch {
+		case v.Err() == nil && (r.Retired || recovered):
 			return outcome{Host: decide.Host{Down: v.Down != nil}}
 		case v.Err() == nil:
 			grace = nil
 			clear(worse)
-		case v.Worse != nil && grace == nil && !(r.Retired && withheld):
-			check := [2]string{v.Worse.Instance, v.Worse.Check}
+		case v.Worse != nil && !inGrace && !stillRetired:
+			// Run the check again. The member fails when the check has no further try.
+			check := checkID{v.Worse.Instance, v.Worse.Check}
 			worse[check]++
 			if !w.cfg.Updater.Repeat(v.Worse, worse[check]) {
 				return outcome{err: v.Worse, Host: decide.Host{Withheld: withheld}}
 			}
 		}
+
 		select {
 		case <-next:
 		case <-grace:
@@ -67,18 +80,24 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outc
 	}
 }
 
-// watchFailed keeps the drain of a member that waits for its return. It returns when the member has
-// become broken, or has recovered.
+// watchFailed follows the checks of a failed member that waits for its rollback, and keeps it
+// drained if r.Drain is set. It returns when the member has become broken, or has recovered.
 func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
 	judge := func(gate.Stage) (gate.Verdict, <-chan struct{}) { return w.judge(w.plan, r) }
-	if r.Drain && w.open(ctx, r) == nil { // another update has the instances otherwise, and drains them
-		w.update.Evict()
-		judge = w.update.Judge
+	if r.Drain {
+		// If this fails, another update has the instances, and drains them.
+		if err := w.open(ctx, r); err == nil {
+			w.update.Evict()
+			judge = w.update.Judge
+		}
 	}
+
 	for {
 		v, next := judge(gate.Watched)
-		if r.Broken && v.Err() == nil || !r.Broken && v.Worse != nil {
-			return outcome{Host: decide.Host{Broken: !r.Broken}}
+		recovered := r.Broken && v.Err() == nil
+		newlyBroken := !r.Broken && v.Worse != nil
+		if recovered || newlyBroken {
+			return outcome{Host: decide.Host{Broken: newlyBroken}}
 		}
 		select {
 		case <-next:
@@ -91,15 +110,16 @@ func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
 // confirmWatch answers whether an updated member passes. At the end of a watch, its checks first run
 // again, and its installer looks again.
 func (m *Manager) confirmWatch(plan *decide.Plan, r decide.Report, watch int64, a *answer) {
-	sight := m.sightOf(plan.Key)
+	polls := m.pollStateOf(plan.Key)
 	m.watchMu.Lock()
-	if sight.ask(watch) {
+	if polls.request(watch) {
 		m.cfg.Updater.Recheck(selection(plan.Options, r), gate.Watched)
 	}
 	m.watchMu.Unlock()
+
 	v, _ := m.judge(plan, r)
 	a.Failing = v.Err() != nil
 	if watch != 0 && m.observed(plan) {
-		sight.answer(a)
+		polls.answer(a)
 	}
 }

@@ -24,7 +24,7 @@ func (m *Manager) Keys() map[string]string {
 }
 
 // Readers returns, for each key, the live members that have a handler or template for it. Members that
-// are silent, or whose release cannot answer, may have one, so they are included.
+// are silent, or whose version cannot answer, may have one, so they are included.
 func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]string {
 	var asked, unknown []string
 	for _, member := range m.cfg.View.Load().Members {
@@ -32,19 +32,24 @@ func (m *Manager) Readers(ctx context.Context, keys []string) map[string][]strin
 			asked = append(asked, member.Name)
 		}
 	}
+
 	readers := map[string][]string{}
 	for _, key := range keys {
 		answers := m.askAll(ctx, asked, question{Key: key}, nil)
-		var names []string
-		asked = slices.DeleteFunc(asked, func(name string) bool {
+		var names, answering []string
+		for _, name := range asked {
 			a := answers[name]
 			if !a.Supported {
 				unknown = append(unknown, name)
-			} else if a.Reads {
+				continue
+			}
+			answering = append(answering, name)
+			if a.Reads {
 				names = append(names, name)
 			}
-			return !a.Supported // each further question would take seconds
-		})
+		}
+
+		asked = answering // each further question to a silent member would take seconds
 		readers[key] = slices.Sorted(slices.Values(append(names, unknown...)))
 	}
 	return readers

@@ -22,19 +22,21 @@ const (
 	maxError = 750
 )
 
-// member is the part of this agent in one rollout.
+// member is the part of this agent in one rollout. It moves through the phases that package decide
+// chooses, and publishes each in its report. The work of a phase, such as a drain or a wait for
+// handlers, runs in a goroutine of its own.
 type member struct {
 	*Manager
 	plan      *decide.Plan
 	report    decide.Report
-	unsent    time.Time // when to write the report; zero if it is written
-	isolated  time.Time
-	failed    time.Time // see decide.Host
-	candidate *kv.Entry // that the readers see
+	reportDue time.Time // when to write the report; zero if it is written
+	isolated  time.Time // since when the agent has been isolated; zero if it is not
+	failed    time.Time // when the member entered the phase failed
+	candidate *kv.Entry // what handlers and templates see instead of the stable value, or nil
 
-	news   *news
-	untold time.Time // when to report a wait
-	told   int       // waits that were reported in this phase
+	notices       *pendingNotices
+	waitReportDue time.Time // when to report the present wait; zero if it is reported
+	waitsReported int       // the number of waits that were reported in this phase
 
 	// update and installed belong to the work while it runs.
 	installed time.Time // when the handlers last ended
@@ -43,23 +45,30 @@ type member struct {
 	result    chan outcome // of the work; nil if none runs
 }
 
-// takePart returns when this member neither has the candidate nor is admitted.
+// takePart runs this member through the phases of a rollout. It returns when the member neither has
+// the candidate nor is admitted. restored means that the agent has just started, and has found the
+// rollout in its saved store.
 func (m *Manager) takePart(r decide.Rollout, restored bool) {
 	w := &member{
 		Manager: m,
 		plan:    r.Plan,
 		report:  r.Report(m.cfg.Self),
 		failed:  m.cfg.Now(),
-		news:    &news{changed: make(chan struct{}, 1)},
+		notices: &pendingNotices{changed: make(chan struct{}, 1)},
 	}
-	defer m.forgetSight(r.Plan.Key)
+	defer m.forgetPollState(r.Plan.Key)
 	defer w.closeUpdate()
 	defer w.stopWork()
 	w.resume(r, restored)
-	for ended := (decide.Host{}); m.life.Err() == nil; {
+
+	var ended decide.Host // the result of work that has just ended, for one decision
+	for m.life.Err() == nil {
+		// Decode the reports of other members only if this one may have to take turns with them:
+		// after its own failure, or if it has missed the rollback.
 		records, changed := m.loadOwn()
 		r = w.rollout(records)
-		if r.TakesTurns() || w.report.Phase == api.PhaseFailed || ended.Error != "" {
+		hasFailed := w.report.Phase == api.PhaseFailed || ended.Error != ""
+		if r.TakesTurns() || hasFailed {
 			records, changed = m.load()
 			r = w.rollout(records)
 		}
@@ -67,44 +76,62 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 			w.suspend()
 			return
 		}
+
 		snap, next := m.cfg.View.WatchRoster()
 		if w.report.Phase == api.PhaseFailed { // only then do the instances of other members matter
 			snap, next = m.cfg.View.Watch()
 		}
+
 		report, wake := decide.Next(w.report, r, w.host(r, snap, ended))
-		ended = (decide.Host{})
+		ended = decide.Host{}
 		if report != w.report {
 			w.enter(report, r)
 			continue
 		}
-		w.show(r)
+
+		// The phase goes on. An abort kills the handlers that still run with the candidate, unless
+		// an old container is in its stop_grace_period.
+		w.exposeValue(r)
 		if w.report.Phase == api.PhaseReturning && r.Order.Action == api.RolloutAbort && !w.inGrace() {
 			w.killCandidate(errAborted)
 		}
-		if stored := r.Report(m.cfg.Self); w.unsent.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
-			w.unsent = m.cfg.Now().Add(resendPause) // a clone of this host has written it
-		}
-		w.tell()
-		if !w.unsent.IsZero() && !m.cfg.Now().Before(w.unsent) {
-			w.send()
-		}
+
+		w.sendIfDue(r)
+
+		// After a failed rollback, the work still waits for a recovery, until the key moves on.
 		recovering := w.result != nil && !w.outdated(r, records)
-		if !m.involved(r, w.report) && w.unsent.IsZero() && !recovering {
+		if !m.involved(r, w.report) && w.reportDue.IsZero() && !recovering {
 			return
 		}
+
 		select {
 		case o := <-w.result:
 			ended = w.ended(o)
 			w.result = nil
 		case <-changed:
 		case <-next:
-		case <-w.news.changed:
-		case <-after(m.cfg.Now(), wake, w.unsent, w.untold):
+		case <-w.notices.changed:
+		case <-after(m.cfg.Now(), wake, w.reportDue, w.waitReportDue):
 		case <-m.life.Done():
 		}
 	}
 }
 
+// sendIfDue writes the report if a delayed write is due. It also schedules a write for new waits
+// and warnings, and if the store has another phase for this member.
+func (w *member) sendIfDue(r decide.Rollout) {
+	stored := r.Report(w.cfg.Self)
+	if w.reportDue.IsZero() && w.report.Busy() && stored.Phase != w.report.Phase {
+		w.reportDue = w.cfg.Now().Add(resendPause) // a clone of this host has written it
+	}
+	w.scheduleNotices()
+
+	if !w.reportDue.IsZero() && !w.cfg.Now().Before(w.reportDue) {
+		w.send()
+	}
+}
+
+// rollout returns the state of this member's rollout. One without a plan counts as rolled back.
 func (w *member) rollout(records records) decide.Rollout {
 	r := records.rollout(w.plan, w.store)
 	if records.plans[w.plan.ID] == nil { // deleted while this member was away
@@ -119,15 +146,18 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 		w.report = decide.Rebooted(w.report, w.plan, w.cfg.Now())
 		w.send()
 	}
+
 	switch {
 	case !w.report.Busy():
-	case !restored: // it came from the other agents: this one has lost its data, and runs the stable value
+	// There is no phase to continue.
+	case !restored:
+		// The report came from other agents: this one has lost its data, and runs the stable value.
 		w.report = decide.Report{ID: w.plan.ID, Phase: api.PhaseWaiting}
 		w.send()
 	default:
 		w.report = decide.Restored(w.report, w.plan, w.cfg.Now())
-		w.show(r)
-		w.startWork(true)
+		w.exposeValue(r)
+		w.startWork(restored)
 	}
 }
 
@@ -141,7 +171,7 @@ func (w *member) ended(o outcome) decide.Host {
 	if _, ofHandler := errors.AsType[*entries.HandlerError](o.err); ofHandler {
 		h.PublicError = decide.HandlerFailed
 	}
-	if errors.Is(o.err, errCutOff) {
+	if errors.Is(o.err, errIsolated) {
 		h.Isolated = w.cfg.Now()
 	}
 	return h
@@ -154,15 +184,21 @@ func shorten(text string) string {
 	return text
 }
 
-// host adds the state of this agent to the outcome of the work.
+// host adds the state of this agent to h, the outcome of the work, for the next decision.
 func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) decide.Host {
-	h.Name, h.Now, h.Failed = w.cfg.Self, w.cfg.Now(), w.failed
+	h.Name = w.cfg.Self
+	h.Now = w.cfg.Now()
+	h.Failed = w.failed
 	h.Up = func(name string) bool {
 		m, ok := snap.Member(name)
 		return ok && up(m)
 	}
-	// With one other agent, the view never shows isolation.
-	if snap.Confidence.Distrust() == "" && (w.mayBeAlone(r) || len(peers(snap, 1)) > 0) {
+
+	// Track since when the agent is isolated. With one other agent, the view never shows
+	// isolation, so the lack of a peer counts, too.
+	trusted := snap.Confidence.Distrust() == ""
+	connected := trusted && (w.mayBeAlone(r) || len(peers(snap, 1)) > 0)
+	if connected {
 		w.isolated = time.Time{}
 	} else if w.isolated.IsZero() {
 		w.isolated = h.Now
@@ -170,12 +206,12 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 	if h.Isolated.IsZero() {
 		h.Isolated = w.isolated
 	}
+
 	h.Servers = func() map[string][]string {
 		others := map[string][]string{}
 		for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, w.report)) {
-			others[s.Name] = slices.DeleteFunc(servers(w.cfg.View.Load(), s.Name, w.plan.Options), func(name string) bool {
-				return name == w.cfg.Self
-			})
+			all := servers(w.cfg.View.Load(), s.Name, w.plan.Options)
+			others[s.Name] = slices.DeleteFunc(all, func(name string) bool { return name == w.cfg.Self })
 		}
 		return others
 	}
@@ -184,9 +220,12 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 
 // mayBeAlone reports whether an operator has started or resumed the rollout here without other agents.
 func (w *member) mayBeAlone(r decide.Rollout) bool {
-	return w.plan.Alone || r.Order.Driver == w.cfg.Self && len(r.Order.Excused) > 0 || r.Driver() == w.cfg.Self && w.plan.Starter != w.cfg.Self
+	resumedWithoutOthers := r.Order.Driver == w.cfg.Self && len(r.Order.Excused) > 0
+	tookOver := r.Driver() == w.cfg.Self && w.plan.Starter != w.cfg.Self
+	return w.plan.Alone || resumedWithoutOthers || tookOver
 }
 
+// peers returns the names of up to n random other gossip agents.
 func peers(snap *view.Snapshot, n int) (names []string) {
 	for _, m := range snap.RandomPeers(n, (*view.Member).RunsGossip) {
 		names = append(names, m.Name)
@@ -194,72 +233,95 @@ func peers(snap *view.Snapshot, n int) (names []string) {
 	return names
 }
 
-// enter begins a phase. The report is saved before the readers see a change, so that a restart
-// continues with the same value.
+// enter stops the work of the old phase, publishes the next report, and starts the work for that.
+// The report is saved before handlers and templates see another value, so that a restart continues
+// with the same value.
 func (w *member) enter(next decide.Report, r decide.Rollout) {
 	w.stopWork()
 	old := w.report
-	w.news.wait("", "")
-	w.report = w.news.withWarnings(next)
-	w.told = 0
-	// A member that has failed keeps its drain until it has returned.
-	held := old.Phase == api.PhaseFailed && (next.Phase == api.PhaseReturnDraining || next.Phase == api.PhaseFailed && next.Drain)
-	if !held && (!next.Changing() || next.Phase == api.PhaseReturnDraining || old.Phase == api.PhaseFailed) {
+	w.notices.wait("", "")
+	w.report = w.notices.withWarnings(next)
+	w.waitsReported = 0
+
+	if !keepsUpdate(old, next) {
 		w.closeUpdate()
 	}
 	if old.Phase != api.PhaseFailed {
 		w.failed = w.cfg.Now()
 	}
+
+	// Each report goes to all agents. So delay the phases that only inform operators, and the last
+	// report after a promotion, which all members would send at once.
 	var delay time.Duration
 	switch {
 	case next.Phase == api.PhaseDraining, next.Phase == api.PhaseVerifying, next.Phase == api.PhaseUndraining:
 		delay = reportDelay(w.plan)
 	case old.Phase == api.PhaseUpdated && r.Current().State == api.RolloutPromoted:
-		delay = releaseDelay(w.plan)
+		delay = finalReportDelay(w.plan)
 	}
 	if delay == 0 {
 		w.send()
-	} else if w.unsent.IsZero() {
-		w.unsent = w.cfg.Now().Add(delay)
+	} else if w.reportDue.IsZero() {
+		w.reportDue = w.cfg.Now().Add(delay)
 	}
 	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
 		w.save(w.life)
 	}
+
 	if next.Error != "" && old.Error == "" && next.Hold == "" {
 		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
 	}
 	w.cfg.Log.Debug("next phase of a rollout", "key", w.plan.Key, "phase", next.Phase)
-	w.show(r)
-	w.startWork(false)
+
+	w.exposeValue(r)
+	w.startWork(false) // the phase is new, not restored
 }
 
+// keepsUpdate reports whether the open update, and so its drain, lasts into the next phase.
+func keepsUpdate(old, next decide.Report) bool {
+	if old.Phase == api.PhaseFailed {
+		// A member that has failed keeps its drain until it has returned.
+		staysDrained := next.Phase == api.PhaseFailed && next.Drain
+		return staysDrained || next.Phase == api.PhaseReturnDraining
+	}
+
+	// The phases of one change share an update. The drain for a rollback begins a new one.
+	return next.Changing() && next.Phase != api.PhaseReturnDraining
+}
+
+// send writes the report. If that fails, it schedules another try.
 func (w *member) send() {
-	w.report = w.news.withWait(w.report)
-	w.unsent = time.Time{}
+	w.report = w.notices.withWait(w.report)
+	w.reportDue = time.Time{}
 	if err := w.write(reportKey(w.plan.Key, w.cfg.Self), w.report); err != nil {
 		w.cfg.Log.Error("cannot store the state of this member in a rollout", "key", w.plan.Key, "err", err)
-		w.unsent = w.cfg.Now().Add(resendPause)
+		w.reportDue = w.cfg.Now().Add(resendPause)
 	}
 }
 
-// show lets the readers of this agent see the value of the present phase.
-func (w *member) show(r decide.Rollout) {
-	switch wanted := w.report.HasCandidate() && !r.Overwritten(); {
+// exposeValue lets the readers of this agent see the value of the present phase.
+func (w *member) exposeValue(r decide.Rollout) {
+	wanted := w.report.HasCandidate() && !r.Overwritten()
+	switch {
 	case wanted && w.candidate == nil:
 		w.candidate = candidate(w.plan, w.store)
 	case !wanted && w.candidate != nil:
 		w.candidate = nil
-	case w.report.Touched && !wanted: // the store may have restored it
+	case w.report.Touched && !wanted:
+		// Clear the candidate anyway: the store may have restored it at the start of the agent.
 	default:
 		return
 	}
 	w.cfg.Entries.SetCandidate(w.plan.Key, w.candidate)
 }
 
+// startWork starts the work of the present phase, if it has any. restored means that the agent was
+// restarted in this phase.
 func (w *member) startWork(restored bool) {
 	if !w.report.Busy() && w.report.Phase != api.PhaseReturnFailed {
 		return
 	}
+
 	ctx, cancel := context.WithCancel(w.life)
 	result := make(chan outcome, 1)
 	report := w.report

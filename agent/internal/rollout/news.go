@@ -23,8 +23,9 @@ const (
 	waitWorkers  = "workers"
 )
 
-// news has what the work of a member reports to operators before it ends. Safe for concurrent use.
-type news struct {
+// pendingNotices passes waits and warnings from the goroutine that does the work of a phase to the
+// member's report, so that operators see them before the work ends. It is safe for concurrent use.
+type pendingNotices struct {
 	changed chan struct{}
 
 	mu       sync.Mutex
@@ -32,6 +33,7 @@ type news struct {
 	warnings []string
 }
 
+// signal wakes the receiver of a buffered channel without blocking.
 func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -40,7 +42,7 @@ func signal(c chan<- struct{}) {
 }
 
 // wait sets what the member waits for. Empty texts end the wait.
-func (n *news) wait(code, text string) {
+func (n *pendingNotices) wait(code, text string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if next := (wait{code, shorten(text)}); next != n.waits {
@@ -49,8 +51,8 @@ func (n *news) wait(code, text string) {
 	}
 }
 
-// warn ignores empty texts.
-func (n *news) warn(texts ...string) {
+// warn adds warnings. It ignores empty texts and duplicates.
+func (n *pendingNotices) warn(texts ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, text := range texts {
@@ -63,7 +65,7 @@ func (n *news) warn(texts ...string) {
 }
 
 // withWarnings moves the warnings into a report.
-func (n *news) withWarnings(r decide.Report) decide.Report {
+func (n *pendingNotices) withWarnings(r decide.Report) decide.Report {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, text := range n.warnings {
@@ -73,7 +75,8 @@ func (n *news) withWarnings(r decide.Report) decide.Report {
 	return r
 }
 
-func (n *news) withWait(r decide.Report) decide.Report {
+// withWait copies the present wait into a report.
+func (n *pendingNotices) withWait(r decide.Report) decide.Report {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r.WaitsCode = n.waits.Code
@@ -81,22 +84,24 @@ func (n *news) withWait(r decide.Report) decide.Report {
 	return r
 }
 
-// tell reports warnings at once, and a wait that lasts. Each report goes to all agents, and the output
-// of a check may differ in each run. So the delay doubles with each wait of a phase.
-func (w *member) tell() {
+// scheduleNotices schedules a report: at once for warnings, and after a delay for a wait. Each
+// report goes to all agents, and the output of a check may differ in each run. So the delay doubles
+// with each wait of a phase.
+func (w *member) scheduleNotices() {
 	now := w.cfg.Now()
-	if next := w.news.withWarnings(w.report); next != w.report {
+	if next := w.notices.withWarnings(w.report); next != w.report {
 		w.report = next
-		w.unsent = now
+		w.reportDue = now
 	}
+
 	switch {
-	case w.news.withWait(w.report) == w.report:
-		w.untold = time.Time{}
-	case w.untold.IsZero():
-		w.untold = now.Add(reportDelay(w.plan) << w.told)
-	case !now.Before(w.untold):
-		w.unsent = now
-		w.untold = time.Time{}
-		w.told = w.told + 1
+	case w.notices.withWait(w.report) == w.report: // the report has the present wait
+		w.waitReportDue = time.Time{}
+	case w.waitReportDue.IsZero():
+		w.waitReportDue = now.Add(reportDelay(w.plan) << w.waitsReported)
+	case !now.Before(w.waitReportDue):
+		w.reportDue = now
+		w.waitReportDue = time.Time{}
+		w.waitsReported++
 	}
 }

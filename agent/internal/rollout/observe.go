@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -14,8 +13,8 @@ import (
 
 // This file judges a member of a deploy by what its installer observes.
 
-// lookPause is the time between two looks while the installer does not report changes.
-const lookPause = 2 * time.Second
+// pollPause is the time between two polls of the installer while it does not report changes.
+const pollPause = 2 * time.Second
 
 // differsError means that a member does not run what it has installed.
 type differsError string
@@ -28,41 +27,47 @@ func (m *Manager) observed(plan *decide.Plan) bool {
 	return followed && plan.Kind().Deploys()
 }
 
-// look returns a new report, and a channel that is closed when the next may differ. The lasting
-// connection adds what needs a history. live is false if that connection has not seen the install.
-func (w *member) look(ctx context.Context) (r protocol.Report, changed <-chan struct{}, live bool) {
+// pollInstaller asks the installer for a new report, and returns it with a channel that is closed
+// when the next may differ. Findings that need a history, such as crashes, come from the permanent
+// connection to the installer. live is false if that connection has not seen the same install.
+func (w *member) pollInstaller(ctx context.Context) (r protocol.Report, changed <-chan struct{}, live bool) {
 	name := w.plan.Options.Service
-	lasting, _, changed := w.cfg.Installs.Report(name)
+	streamed, _, changed := w.cfg.Installs.Report(name)
 	r = w.cfg.Installs.Look(ctx, name)
-	live = r.Order == lasting.Order && r.Order.Release != ""
+
+	live = r.Order == streamed.Order && r.Order.Release != ""
 	if live {
-		r.Settling = lasting.Settling
-		if r.Observed.Failure() == nil && lasting.Observed.Failure() != nil {
-			r.Observed = lasting.Observed
+		r.Settling = streamed.Settling
+		if r.Observed.Failure() == nil && streamed.Observed.Failure() != nil {
+			r.Observed = streamed.Observed
 		}
 	}
+
 	if r.Order.Rollout == w.plan.ID {
-		w.news.warn(r.Warnings...)
+		w.notices.warn(r.Warnings...)
 	}
 	return r, changed, live
 }
 
-// noteParts returns the state of the containers before the drain. It waits for Docker, which answers
-// late while containers keep crashing.
+// noteParts returns the containers that are down before the drain, or nil if none is known to be.
+// It waits for Docker, which answers late while containers keep crashing.
 func (w *member) noteParts(ctx context.Context) *decide.Parts {
 	if !w.observed(w.plan) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, w.plan.Patience())
 	defer cancel()
-	defer w.news.wait("", "")
+	defer w.notices.wait("", "")
+
 	for {
 		report, _, changed := w.cfg.Installs.Report(w.plan.Options.Service)
 		unknown := report.Observed.Find(api.DifferenceUnknown)
-		if unknown == nil || report.Order.Release == "" {
+		nothingInstalled := report.Order.Release == ""
+		if unknown == nil || nothingInstalled {
 			return decide.NoteParts(report.Observed)
 		}
-		w.news.wait(string(unknown.Code), unknown.Text)
+		w.notices.wait(string(unknown.Code), unknown.Text)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -75,17 +80,23 @@ func (w *member) noteParts(ctx context.Context) *decide.Parts {
 func (w *member) compareParts(r decide.Report, now *api.Observation) (failure, tolerated *api.Difference) {
 	failure, tolerated = r.CompareParts(now)
 	if tolerated != nil {
-		w.news.warn(tolerated.Text + ", and did not run before the change either")
+		w.notices.warn(tolerated.Text + ", and did not run before the change either")
 	}
 	if failure == nil || !decide.MayLackDependency(now) {
 		return failure, tolerated
 	}
-	if records, _ := w.load(); w.rollout(records).AcceptsCrashes(now) {
-		w.news.warn("-force has accepted that " + failure.Text)
+
+	// Some containers crash while others run, so the cause may be a missing dependency.
+	records, _ := w.load()
+	if w.rollout(records).AcceptsCrashes(now) {
+		w.notices.warn("-force has accepted that " + failure.Text)
 		return nil, failure
 	}
-	if r.Phase == api.PhaseUpdated && !w.plan.Kind().Reinstalls() && w.plan.Created != 0 {
-		w.news.warn("if " + failure.Part + " also crashes after the rollback, as without its queue, repeat the command with -force")
+
+	hasEarlierRelease := !w.plan.Kind().Reinstalls() && w.plan.Created != 0
+	if r.Phase == api.PhaseUpdated && hasEarlierRelease {
+		w.notices.warn("if " + failure.Part +
+			" also crashes after the rollback, as without its queue, repeat the command with -force")
 	}
 	return failure, nil
 }
@@ -102,17 +113,21 @@ func difference(r protocol.Report, code api.DifferenceCode) string {
 }
 
 // whileRunning does the work of a phase, and ends it early if the member does not run its release. The
-// looks run beside the work, so that they never prolong a drain.
-func (w *member) whileRunning(phase context.Context, r decide.Report, restored bool, work func(context.Context) outcome) outcome {
+// polls run beside the work, so that they never prolong a drain.
+func (w *member) whileRunning(
+	phase context.Context, r decide.Report, restored bool, work func(context.Context) outcome,
+) outcome {
 	if !w.observed(w.plan) {
 		return work(phase)
 	}
+
 	ctx, cancel := context.WithCancelCause(phase)
-	var looking sync.WaitGroup
-	looking.Go(func() { cancel(w.observe(ctx, r, restored)) })
+	var polling sync.WaitGroup
+	polling.Go(func() { cancel(w.observe(ctx, r, restored)) })
 	o := work(ctx)
 	cancel(nil)
-	looking.Wait()
+	polling.Wait()
+
 	if err, differs := errors.AsType[differsError](context.Cause(ctx)); differs {
 		o.err = err
 		o.Differs = true
@@ -120,93 +135,106 @@ func (w *member) whileRunning(phase context.Context, r decide.Report, restored b
 	return o
 }
 
-// observe returns why the member fails, or the error of ctx. After a restart of the agent, which may
-// have been a boot, the containers have time to start.
+// observe polls the installer until it shows that the member does not run its release, and then
+// returns a differsError. Otherwise it ends with the error of ctx. It publishes each result for the
+// questions of the driver. restored means that the agent has restarted, maybe in a boot; the
+// containers then have time to start.
 func (w *member) observe(ctx context.Context, r decide.Report, restored bool) error {
-	sight := w.sightOf(w.plan.Key)
+	polls := w.pollStateOf(w.plan.Key)
 	start := time.Now()
-	for known := start; ; {
-		watch := sight.wanted()
-		report, changed, live := w.look(ctx)
+	lastKnown := start // when the installer last knew what runs
+	for {
+		watch := polls.requested()
+		report, changed, live := w.pollInstaller(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+
 		unknown := difference(report, api.DifferenceUnknown)
 		starting := difference(report, api.DifferenceStarting)
 		var waits wait
 		failure, tolerated := w.compareParts(r, report.Observed)
 		switch {
-		case w.withheld(r) && !r.Withheld: // an operator retires the host
+		case w.withheld(r) && !r.Withheld:
+			// An operator has taken the host out of traffic since the change, and may stop it.
 		case failure != nil && restored && time.Since(start) < w.plan.Patience():
 			waits = wait{string(failure.Code), failure.Text}
 		case failure != nil:
 			return differsError(failure.Text)
-		case unknown != "" && time.Since(known) >= w.plan.Timeout():
+		case unknown != "" && time.Since(lastKnown) >= w.plan.Timeout():
 			return differsError("it is not known what runs: " + unknown)
 		case unknown != "":
 			waits = wait{string(api.DifferenceUnknown), unknown}
 		case starting != "" && time.Since(start) < w.plan.Timeout():
 			waits = wait{string(api.DifferenceStarting), starting}
 		default:
-			w.news.warn(starting, difference(report, api.DifferenceTolerated))
+			w.notices.warn(starting, difference(report, api.DifferenceTolerated))
 		}
+
 		// A worker that keeps crashing never settles. The other workers still get their time.
 		settling := report.Settling && (tolerated == nil || time.Since(start) < w.plan.Patience())
-		sight.saw(watch, waits, settling)
+		polls.record(watch, waits, settling)
+
+		// Poll again after a pause if no change will be signalled, or if a time limit is running.
 		var again <-chan time.Time
-		if !live || waits != (wait{}) || settling && tolerated != nil {
-			again = time.After(lookPause)
+		limitRuns := waits != (wait{}) || (settling && tolerated != nil)
+		if !live || limitRuns {
+			again = time.After(pollPause)
 		}
 		select {
 		case <-changed:
 		case <-again:
-		case <-sight.asked:
+		case <-polls.asked:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		if unknown == "" {
-			known = time.Now()
+			lastKnown = time.Now()
 		}
 	}
 }
 
-// lookBack warns if a member that has returned does not run the stable release. That is no failure of
-// the rollback, because the member may have differed before.
-func (w *member) lookBack(ctx context.Context) {
+// warnIfStableDiffers warns if a member that has returned does not run the stable release. That is
+// no failure of the rollback, because the member may have differed before.
+func (w *member) warnIfStableDiffers(ctx context.Context) {
 	if !w.observed(w.plan) {
 		return
 	}
-	if r, _, _ := w.look(ctx); r.Observed.Failure() != nil {
-		w.news.warn("with the stable value: " + r.Observed.Failure().Text)
+	if r, _, _ := w.pollInstaller(ctx); r.Observed.Failure() != nil {
+		w.notices.warn("with the stable value: " + r.Observed.Failure().Text)
 	}
 }
 
-// A sight connects the looks of a member with the questions of its driver, which cannot wait for one.
-type sight struct {
-	asked chan struct{}
+// pollState has the result of a member's last poll of its installer. The answer to a question of
+// the driver cannot wait for a poll. So the first question requests one, and later ones read it
+// here.
+type pollState struct {
+	asked chan struct{} // signals a request for a poll
 
 	mu       sync.Mutex
 	watch    int64 // the last decide.Decision.Watch that the driver has asked about
-	seen     int64 // watch at the start of the last look
+	seen     int64 // watch at the start of the last poll
 	waits    wait
 	settling bool
 }
 
-func (m *Manager) sightOf(key string) *sight {
+func (m *Manager) pollStateOf(key string) *pollState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.sights[key] = cmp.Or(m.sights[key], &sight{asked: make(chan struct{}, 1)})
-	return m.sights[key]
+	if m.polls[key] == nil {
+		m.polls[key] = &pollState{asked: make(chan struct{}, 1)}
+	}
+	return m.polls[key]
 }
 
-func (m *Manager) forgetSight(key string) {
+func (m *Manager) forgetPollState(key string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.sights, key)
+	delete(m.polls, key)
 }
 
-// ask asks for a look, and reports whether the end of this watch is new.
-func (s *sight) ask(watch int64) bool {
+// request requests a poll for the end of a watch, and reports whether this is the first request.
+func (s *pollState) request(watch int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if watch == 0 || watch == s.watch {
@@ -217,13 +245,14 @@ func (s *sight) ask(watch int64) bool {
 	return true
 }
 
-func (s *sight) wanted() int64 {
+func (s *pollState) requested() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.watch
 }
 
-func (s *sight) saw(watch int64, waits wait, settling bool) {
+// record stores the result of a poll that began after the request for the given watch.
+func (s *pollState) record(watch int64, waits wait, settling bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen = watch
@@ -231,11 +260,12 @@ func (s *sight) saw(watch int64, waits wait, settling bool) {
 	s.settling = settling
 }
 
-// answer adds the last look to the answer about the end of a watch.
-func (s *sight) answer(a *answer) {
+// answer adds the last poll to the answer about the end of a watch.
+func (s *pollState) answer(a *answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a.Waits = s.waits
 	a.Settling = s.settling
-	a.Failing = a.Failing || s.seen != s.watch || s.waits != wait{}
+	pollPending := s.seen != s.watch
+	a.Failing = a.Failing || pollPending || s.waits != wait{}
 }

@@ -12,14 +12,22 @@ import (
 
 // reportDelay is how long a phase or a wait that only informs operators lasts before it is reported.
 func reportDelay(plan *decide.Plan) time.Duration {
-	const perMember, least, most = 50 * time.Millisecond, 300 * time.Millisecond, 3 * time.Second
+	const (
+		perMember = 50 * time.Millisecond
+		least     = 300 * time.Millisecond
+		most      = 3 * time.Second
+	)
 	return min(max(time.Duration(plan.Limit)*perMember, least), most)
 }
 
-// releaseDelay is how long a member waits with its last report after a promotion, which all members see at
-// the same time. The member begins no other rollout of the key meanwhile.
-func releaseDelay(plan *decide.Plan) time.Duration {
-	const atOnce, perMember, most = 10, 25 * time.Millisecond, 5 * time.Second
+// finalReportDelay is how long a member waits with its last report after a promotion, which all
+// members see at the same time. The member begins no other rollout of the key meanwhile.
+func finalReportDelay(plan *decide.Plan) time.Duration {
+	const (
+		atOnce    = 10 // so many members need no delay
+		perMember = 25 * time.Millisecond
+		most      = 5 * time.Second
+	)
 	if len(plan.Members) <= atOnce {
 		return 0
 	}
@@ -30,6 +38,10 @@ func releaseDelay(plan *decide.Plan) time.Duration {
 // decisionPause is the minimum time until the next decision of a driver. Members that finish meanwhile
 // share one record and one confirmation.
 func decisionPause(p decide.Progress) time.Duration {
-	const perMember, most = 10 * time.Millisecond, 500 * time.Millisecond
-	return min(time.Duration(max(len(p.Admit)+len(p.Return)-1, 0))*perMember, most)
+	const (
+		perMember = 10 * time.Millisecond
+		most      = 500 * time.Millisecond
+	)
+	further := max(len(p.Admit)+len(p.Return)-1, 0) // members that change, beyond the first
+	return min(time.Duration(further)*perMember, most)
 }

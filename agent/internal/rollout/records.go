@@ -45,11 +45,13 @@ func reportKey(key, member string) string {
 	return partKey(reports, slot(key)) + "/" + url.PathEscape(member)
 }
 
+// slot returns the short hash that stands for a key in the keys of records.
 func slot(key string) string {
 	sum := sha256.Sum256([]byte(key))
 	return hex.EncodeToString(sum[:8])
 }
 
+// splitKey splits the key of a record. For a report, id is the constant reports, and part the slot.
 func splitKey(key string) (id, part, member string) {
 	id, rest, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
 	part, member, _ = strings.Cut(rest, "/")
@@ -68,21 +70,25 @@ type records struct {
 // with returns the records after changes of entries. An entry that cannot be read counts as absent.
 func (r records) with(changes []*kv.Entry) records {
 	r = records{clone(r.plans), clone(r.orders), clone(r.progress), clone(r.reports)}
-	copied := map[string]bool{}
+	copied := map[string]bool{} // the inner maps that this call has cloned
 	for _, e := range changes {
-		switch id, part, member := splitKey(e.Key); {
+		id, part, member := splitKey(e.Key)
+		switch {
 		case id == reports:
 			setNested(r.reports, part, member, e, copied)
 		case part == partProgress:
 			setNested(r.progress, id, member, e, copied)
 		case part == partOrder:
-			if set(r.orders, id, e) {
+			decoded := set(r.orders, id, e)
+			if decoded {
 				order := r.orders[id]
 				order.Seq = uint64(e.Version)
 				r.orders[id] = order
 			}
 		case part == partPlan:
-			if set(r.plans, id, e) && (r.plans[id] == nil || r.plans[id].ID != id) {
+			// Drop a plan that is null, or that is stored under another ID than its own.
+			decoded := set(r.plans, id, e)
+			if decoded && (r.plans[id] == nil || r.plans[id].ID != id) {
 				delete(r.plans, id)
 			}
 		}
@@ -90,12 +96,15 @@ func (r records) with(changes []*kv.Entry) records {
 	return r
 }
 
+// clone is maps.Clone, but never returns nil.
 func clone[V any](m map[string]V) map[string]V {
 	out := make(map[string]V, len(m))
 	maps.Copy(out, m)
 	return out
 }
 
+// set decodes an entry into m[name]. If the entry is deleted or invalid, it removes the name
+// instead, and returns false.
 func set[V any](m map[string]V, name string, e *kv.Entry) bool {
 	var value V
 	if e.Deleted || json.Unmarshal(e.Value, &value) != nil {
@@ -106,6 +115,8 @@ func set[V any](m map[string]V, name string, e *kv.Entry) bool {
 	return true
 }
 
+// setNested is set for m[group]. It clones that map before its first change, because earlier values
+// of records share it.
 func setNested[V any](m map[string]map[string]V, group, name string, e *kv.Entry, copied map[string]bool) {
 	if !copied[group] || m[group] == nil {
 		m[group] = clone(m[group])
@@ -117,6 +128,7 @@ func setNested[V any](m map[string]map[string]V, group, name string, e *kv.Entry
 	}
 }
 
+// rollout combines the records of a plan with the present version of its key.
 func (r records) rollout(plan *decide.Plan, store kv.Reader) decide.Rollout {
 	out := decide.Rollout{
 		Plan:     plan,
@@ -141,6 +153,7 @@ func (r records) all(store kv.Reader) []decide.Rollout {
 	return list
 }
 
+// compareAge orders plans by their start, oldest first.
 func compareAge(a, b *decide.Plan) int {
 	return cmp.Or(cmp.Compare(a.Version, b.Version), cmp.Compare(a.ID, b.ID))
 }

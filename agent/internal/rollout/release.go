@@ -57,6 +57,7 @@ func Origin(list []api.Rollout, key string, version uint64) (promoted, later *ap
 		r.Values = nil
 		switch {
 		case r.Key != key:
+			// The list may have rollouts of other keys.
 		case r.State == api.RolloutPromoted && r.Version == version:
 			promoted = &r
 			later = nil

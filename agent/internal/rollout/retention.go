@@ -13,8 +13,8 @@ const (
 	maxPast      = 20
 	maxPastBytes = 4 << 20 // of the values of past rollouts, apart from those of records.undos
 	// An undo needs the last rollouts of its key, however many other keys have had one since. So
-	// keptPerKey of them stay beyond maxPast. Their records, and values up to smallValues, have
-	// maxKeptBytes: users must not lose the store to them.
+	// keptPerKey of them stay beyond maxPast. Their records, and values up to smallValues, may take
+	// maxKeptBytes in total, so that they do not fill the store.
 	keptPerKey   = 3
 	smallValues  = 4 << 10
 	maxKeptBytes = 4 << 20
@@ -22,56 +22,65 @@ const (
 	orphanAge = time.Hour
 )
 
-// stay says which entries of a past rollout stay.
-type stay struct{ records, values, reports bool }
+// retainedParts says which entries of a past rollout stay.
+type retainedParts struct{ records, values, reports bool }
 
-// retain returns what stays of each past rollout when another one starts.
-func (r records) retain(store kv.Reader) map[string]stay {
+// retain returns, by ID, what stays of each past rollout when another one starts. A rollout stays
+// if it is among the most recent, or if an undo may need it. Its values must also fit a budget.
+func (r records) retain(store kv.Reader) map[string]retainedParts {
 	past := slices.DeleteFunc(r.all(store), active)
 	type series struct { // restarts and repairs must not displace the deploy that an undo needs
 		key        string
 		reinstalls bool
 	}
-	stays := map[string]stay{}
+	retained := map[string]retainedParts{}
 	perKey := map[series]int{}
 	undos := r.undos(store)
-	var first, others []string // that claim maxPastBytes
+	// The values of these rollouts compete for maxPastBytes. Those that an undo may need go first.
+	var preferred, others []string
 	keptBytes := 0
+
 	for i, one := range past {
 		id := one.Plan.ID
-		recent := i < maxPast-1
+		recent := i < maxPast-1 // the new rollout takes one place
 		kind := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
 		perKey[kind]++
-		all, values := sizes(store, id)
-		kept := needed(one, perKey[kind], store)
-		small := values <= smallValues
-		if kept && !small {
-			all -= values
+
+		// The last rollouts of each key share maxKeptBytes. Large values do not count there.
+		size, valuesSize := sizes(store, id)
+		small := valuesSize <= smallValues
+		if !small {
+			size -= valuesSize
 		}
-		if kept {
-			keptBytes += all
+		kept := false
+		if needed(one, perKey[kind], store) {
+			keptBytes += size
+			kept = keptBytes <= maxKeptBytes
 		}
-		kept = kept && keptBytes <= maxKeptBytes
-		// After a restart or repair, an undo finds its deploy through that rollout.
+
+		// Keep the rollout that has written the present release with files. If it is a restart or
+		// repair, an undo finds its deploy through it.
 		present := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
-		stays[id] = stay{records: recent || kept || present, values: kept && small, reports: recent}
-		if undos[id] {
-			stays[id] = stay{records: true, values: true, reports: recent}
-		} else if kept && !small {
-			first = append(first, id)
-		} else if recent && !kept {
+		retained[id] = retainedParts{records: recent || kept || present, values: kept && small, reports: recent}
+		switch {
+		case undos[id]:
+			retained[id] = retainedParts{records: true, values: true, reports: recent}
+		case kept && !small:
+			preferred = append(preferred, id)
+		case recent && !kept:
 			others = append(others, id)
 		}
 	}
+
 	bytes := 0
-	for _, id := range slices.Concat(first, others) {
+	for _, id := range slices.Concat(preferred, others) {
 		_, values := sizes(store, id)
 		bytes += values
-		s := stays[id]
+		s := retained[id]
 		s.values = bytes <= maxPastBytes
-		stays[id] = s
+		retained[id] = s
 	}
-	return stays
+	return retained
 }
 
 // undos returns the IDs of the deploys that have brought the present releases with files. Their values
@@ -83,7 +92,8 @@ func (r records) undos(store kv.Reader) map[string]bool {
 		byKey[one.Plan.Key] = append(byKey[one.Plan.Key], one)
 	}
 	for key, all := range byKey {
-		if plan := broughtBy(store, all, all[0].Stable); plan != nil && plan.Kind().Deploys() && releaseIn(store.Get(key)).Files != "" {
+		plan := broughtBy(store, all, all[0].Stable)
+		if plan != nil && plan.Kind().Deploys() && releaseIn(store.Get(key)).Files != "" {
 			ids[plan.ID] = true
 		}
 	}
@@ -95,11 +105,14 @@ func (r records) undoBytes(store kv.Reader, except string) (sum int) {
 	undos := r.undos(store)
 	most := map[string]int{}
 	for _, one := range r.all(store) {
-		if p := one.Plan; p.Key != except && (undos[p.ID] || active(one) && p.Kind().Deploys()) {
+		p := one.Plan
+		deploying := active(one) && p.Kind().Deploys()
+		if p.Key != except && (undos[p.ID] || deploying) {
 			_, values := sizes(store, p.ID)
 			most[p.Key] = max(most[p.Key], values)
 		}
 	}
+
 	for _, values := range most {
 		sum += values
 	}
@@ -128,16 +141,20 @@ func isValue(part string) bool { return part == partCandidate || part == partSta
 
 // obsolete returns the deletions that keep the past rollouts within their limits.
 func (r records) obsolete(store kv.Reader, now time.Time) (writes []kv.Write) {
-	stays := r.retain(store)
+	retained := r.retain(store)
 	store.Each(prefix, "", func(e *kv.Entry) bool {
 		id, part, member := splitKey(e.Key)
 		report := id == reports
 		if report {
 			id = r.reports[part][member].ID
 		}
-		s, past := stays[id]
+
+		s, past := retained[id]
 		orphan := r.plans[id] == nil && now.Sub(e.Version.Time()) > orphanAge
-		if !e.Deleted && (orphan || past && (!s.records || report && !s.reports || isValue(part) && !s.values)) {
+		droppedReport := report && !s.reports
+		droppedValue := isValue(part) && !s.values
+		expired := past && (!s.records || droppedReport || droppedValue)
+		if !e.Deleted && (orphan || expired) {
 			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
 		}
 		return true

@@ -13,14 +13,15 @@ import (
 // An undo or a repair is promoted although its install has failed on a host. That host still serves,
 // and its agent repeats the install outside any rollout.
 
-// DrainForRetry drains this host if the handler with these variables is about to repeat such an install.
-// Call finish after the handler. A host that cannot be spared installs without a drain, because the
-// release must still arrive.
+// DrainForRetry drains this host if the handler with these variables is about to repeat the failed
+// install of a promoted undo or repair. Call finish after the handler. A host that cannot be spared
+// installs without a drain, because the release must still arrive.
 func (m *Manager) DrainForRetry(ctx context.Context, env []string) (finish func()) {
 	plan := m.failedInstall(env)
 	if plan == nil || plan.Options.NoDrain {
 		return func() {}
 	}
+
 	o := plan.Options
 	req := update.Request{
 		Service:      o.Service,
@@ -33,6 +34,7 @@ func (m *Manager) DrainForRetry(ctx context.Context, env []string) (finish func(
 	if o.Drain != nil {
 		req.Drain = time.Duration(*o.Drain)
 	}
+
 	u, err := m.cfg.Updater.Begin(ctx, req)
 	if err != nil {
 		m.cfg.Log.Warn("a failed install is repeated without a drain", "service", o.Service, "err", err)
@@ -52,9 +54,12 @@ func (m *Manager) failedInstall(env []string) *decide.Plan {
 		if !plan.Kind().Restores() || !slices.Contains(env, "GOSSIP_ENTRY_KEY="+plan.Key) || !m.observed(plan) {
 			continue
 		}
+
 		r := records.rollout(plan, m.store)
 		own := r.Report(m.cfg.Self)
-		if r.Stable == plan.Version && own.Error != "" && own.Phase != api.PhaseReturning && m.cfg.Entries.HandlerFailure(plan.Key) != "" {
+		promoted := r.Stable == plan.Version
+		failedHere := own.Error != "" && own.Phase != api.PhaseReturning
+		if promoted && failedHere && m.cfg.Entries.HandlerFailure(plan.Key) != "" {
 			return plan
 		}
 	}

@@ -28,32 +28,41 @@ func (w *member) killCandidate(cause error) {
 	}
 }
 
-// verifyReturn waits for the handlers and checks with the stable value. Handlers may exceed the
-// deadline: without the drain, they would restart the service in traffic.
+// verifyReturn completes the rollback of this member: it waits for the handlers and checks with the
+// stable value, and ends the drain. Handlers may exceed the deadline: without the drain, they would
+// restart the service in traffic.
 func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	left := r.Deadline.Sub(w.cfg.Now())
 	applying, cancel := context.WithCancel(phase)
 	defer cancel()
+
+	// Two timers limit the wait for the handlers. The first kills those that still run with the
+	// candidate, when only the timeout for the stable value is left. The second ends the wait.
 	stopKill := w.afterInstallTime(left-w.plan.Timeout(), func() { w.killCandidate(errOverdue) })
 	stopWait := w.afterInstallTime(max(left, 0)+w.plan.BalancerWait(), cancel)
 	err := w.awaitApplied(applying)
 	stopKill()
-	deadline := r.Deadline.Add(stopWait())
+	uncounted := stopWait() // the time of grace periods and migrations
+	deadline := r.Deadline.Add(uncounted)
 	if err != nil {
 		return err
 	}
+
+	// The checks get some time, even if the handlers have used up the deadline.
 	w.installed = time.Now()
 	ctx, cancel := context.WithTimeout(phase, max(w.plan.Patience(), deadline.Sub(w.cfg.Now())))
 	defer cancel()
 	if _, err := w.update.Verify(ctx); err != nil {
 		return err
 	}
+
+	// End the drain. From here on, problems are only warnings.
 	ctx, cancel = context.WithTimeout(phase, w.plan.BalancerWait())
 	defer cancel()
 	if err := w.update.Finish(ctx); err != nil {
-		w.news.warn("with the stable value: " + err.Error())
+		w.notices.warn("with the stable value: " + err.Error())
 	}
-	w.lookBack(phase)
+	w.warnIfStableDiffers(phase)
 	return nil
 }
 
@@ -65,7 +74,9 @@ func (w *member) awaitRecovery(phase context.Context, r decide.Report) error {
 		if err := life.Sleep(ctx, recoveryPoll); err != nil {
 			return err
 		}
-		if v, _ := w.judge(w.plan, r); w.cfg.Entries.Handled(w.plan.Key) && v.Err() == nil && w.recovered(ctx, r) {
+		verdict, _ := w.judge(w.plan, r)
+		looksHealthy := w.cfg.Entries.Handled(w.plan.Key) && verdict.Err() == nil
+		if looksHealthy && w.recovered(ctx, r) {
 			return nil
 		}
 	}

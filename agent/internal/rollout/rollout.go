@@ -48,7 +48,7 @@ type Config struct {
 	Updater *update.Updater
 	// Installs has what runs on this host.
 	Installs *follow.Installers
-	// Balanced is balancer.Balancers.Uses.
+	// Balanced reports whether a load balancer uses a service.
 	Balanced func(service string) bool
 	// Templates waits until the templates of this host have applied what the agent sees of a key.
 	Templates func(ctx context.Context, key string) error
@@ -76,17 +76,17 @@ type Manager struct {
 	life  *life.Group
 	store kv.Reader // the stable entries
 
-	mu      sync.Mutex
-	watcher *kv.Watcher
-	records records
-	unread  map[string]*kv.Entry // by key: reports of other members that are not in records yet
-	changed chan struct{}        // closed when the records, or the entries of their keys, change
-	ordered chan struct{}        // the same, but not for reports of other members
-	driving map[string]bool      // by ID
-	taking  map[string]bool      // by key: this member takes part
-	claims  map[string]string    // by key: the ID of a rollout that this agent is about to start
-	sights  map[string]*sight    // by key
-	logs    map[string]logAnswer // by key
+	mu         sync.Mutex
+	watcher    *kv.Watcher
+	records    records
+	unread     map[string]*kv.Entry  // by key: reports of other members that are not in records yet
+	changed    chan struct{}         // closed when the records, or the entries of their keys, change
+	ownChanged chan struct{}         // the same, but not for reports of other members
+	driving    map[string]bool       // by ID
+	taking     map[string]bool       // by key: this member takes part
+	claims     map[string]string     // by key: the ID of a rollout that this agent is about to start
+	polls      map[string]*pollState // by key
+	logs       map[string]logAnswer  // by key
 
 	downloads map[string]*download // by ID; mu protects it
 
@@ -100,28 +100,33 @@ type Manager struct {
 func Start(ctx context.Context, cfg Config) *Manager {
 	store := cfg.Entries.Stable()
 	m := &Manager{
-		cfg:     cfg,
-		life:    life.New(ctx),
-		store:   store,
-		watcher: store.Watch(""),
-		unread:  map[string]*kv.Entry{},
-		changed: make(chan struct{}),
-		ordered: make(chan struct{}),
-		driving: map[string]bool{},
-		taking:  map[string]bool{},
-		claims:  map[string]string{},
-		sights:  map[string]*sight{},
-		logs:    map[string]logAnswer{},
+		cfg:        cfg,
+		life:       life.New(ctx),
+		store:      store,
+		watcher:    store.Watch(""),
+		unread:     map[string]*kv.Entry{},
+		changed:    make(chan struct{}),
+		ownChanged: make(chan struct{}),
+		driving:    map[string]bool{},
+		taking:     map[string]bool{},
+		claims:     map[string]string{},
+		polls:      map[string]*pollState{},
+		logs:       map[string]logAnswer{},
 	}
+	// Of the reserved entries, only the records and the freeze concern rollouts.
 	m.watcher.Skip = func(key string) bool {
 		return kv.Reserved(key) && !strings.HasPrefix(key, prefix) && key != kv.FreezeKey
 	}
+
 	m.mu.Lock()
 	m.read()
-	m.dispatch(true)
+	m.dispatch(true) // these rollouts are restored from the saved store
 	m.mu.Unlock()
+
+	// Load the records after each change of the store, which dispatches new rollouts.
 	m.life.Go(func() {
-		for w := store.Watch(""); m.life.Err() == nil && w.Wait(m.life) == nil; {
+		w := store.Watch("")
+		for m.life.Err() == nil && w.Wait(m.life) == nil {
 			w.Continue(store.Changes())
 			m.loadOwn()
 		}
@@ -150,10 +155,10 @@ func (m *Manager) loadOwn() (records, <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.catchUp()
-	return m.records, m.ordered
+	return m.records, m.ownChanged
 }
 
-// catchUp reads the changes of the store, and tells those whom they concern. The caller holds mu.
+// catchUp reads the changes of the store, and wakes the goroutines concerned. The caller holds mu.
 func (m *Manager) catchUp() {
 	own, others := m.read()
 	if own || others {
@@ -161,37 +166,56 @@ func (m *Manager) catchUp() {
 		m.changed = make(chan struct{})
 	}
 	if own {
-		close(m.ordered)
-		m.ordered = make(chan struct{})
+		close(m.ownChanged)
+		m.ownChanged = make(chan struct{})
 		m.dispatch(false)
 	}
 }
 
-// read takes over the changes of the store. It reports whether there are reports of other members,
-// and whether anything else concerns a rollout.
+// read applies the changes of the store to the records. It only queues the reports of other
+// members, which load decodes on demand. others is true if such reports have changed, and own if
+// anything else has changed that concerns a rollout. The caller holds mu.
 func (m *Manager) read() (own, others bool) {
 	changes, all := m.watcher.Poll()
-	if all {
+	if all { // the watcher has returned the whole store
 		m.records = records{}
 		clear(m.unread)
 	}
-	var now []*kv.Entry
+
+	var toDecode []*kv.Entry
 	for _, e := range changes {
 		if !IsRecord(e.Key) {
-			own = own || e.Key == kv.FreezeKey || !kv.Reserved(e.Key) && (m.taking[e.Key] || m.planned(e.Key))
-		} else if id, _, member := splitKey(e.Key); id != reports || member == m.cfg.Self {
-			now = append(now, e)
-		} else if others = true; e.Deleted { // at once, so that unread does not grow with past rollouts
+			// Of the other entries, only the freeze and the keys with a rollout matter.
+			own = own || e.Key == kv.FreezeKey || m.hasRollout(e.Key)
+			continue
+		}
+
+		id, _, member := splitKey(e.Key)
+		foreignReport := id == reports && member != m.cfg.Self
+		if !foreignReport {
+			toDecode = append(toDecode, e)
+			continue
+		}
+
+		others = true
+		if e.Deleted {
+			// Apply a deletion at once, so that unread does not grow with past rollouts.
 			delete(m.unread, e.Key)
-			now = append(now, e)
+			toDecode = append(toDecode, e)
 		} else {
 			m.unread[e.Key] = e
 		}
 	}
-	if len(now) > 0 {
-		m.records = m.records.with(now)
+
+	if len(toDecode) > 0 {
+		m.records = m.records.with(toDecode)
 	}
-	return own || all || len(now) > 0, others
+	return own || all || len(toDecode) > 0, others
+}
+
+// hasRollout reports whether a key has a plan, or this member still takes part in a rollout of it.
+func (m *Manager) hasRollout(key string) bool {
+	return !kv.Reserved(key) && (m.taking[key] || m.planned(key))
 }
 
 func (m *Manager) planned(key string) bool {
@@ -203,25 +227,29 @@ func (m *Manager) planned(key string) bool {
 	return false
 }
 
-// dispatch starts a goroutine for each part that this agent has in a rollout. The caller holds mu.
+// dispatch starts a goroutine for each part that this agent has in a rollout, as its driver or as a
+// member, unless one runs. restored is true at the start of the agent. The caller holds mu.
 func (m *Manager) dispatch(restored bool) {
 	all := m.records.all(m.store)
 	m.dispatchDownloads(all)
 	for _, r := range all {
-		id, key, p := r.Plan.ID, r.Plan.Key, r.Current()
+		id := r.Plan.ID
+		key := r.Plan.Key
+		p := r.Current()
 		if r.Driver() == m.cfg.Self && p.Ended.IsZero() && !m.driving[id] {
 			m.driving[id] = m.life.Go(func() {
 				m.drive(id)
-				m.release(m.driving, id)
+				m.markEnded(m.driving, id)
 			})
 		}
+
 		// A member finishes with one rollout of a key before it takes part in the next.
 		last := r.Reports[m.cfg.Self]
 		occupied := last.ID != id && last.Busy() && m.records.plans[last.ID] != nil
 		if !m.taking[key] && !occupied && m.involved(r, r.Report(m.cfg.Self)) {
 			m.taking[key] = m.life.Go(func() {
 				m.takePart(r, restored)
-				m.release(m.taking, key)
+				m.markEnded(m.taking, key)
 			})
 		}
 	}
@@ -230,10 +258,13 @@ func (m *Manager) dispatch(restored bool) {
 // involved reports whether this member has work in a rollout.
 func (m *Manager) involved(r decide.Rollout, report decide.Report) bool {
 	p := r.Current()
-	return report.Busy() || !p.State.Ended() && slices.Contains(p.Admit, m.cfg.Self)
+	admitted := !p.State.Ended() && slices.Contains(p.Admit, m.cfg.Self)
+	return report.Busy() || admitted
 }
 
-func (m *Manager) release(running map[string]bool, name string) {
+// markEnded removes a goroutine that has ended from running, and starts those that had to wait for
+// it.
+func (m *Manager) markEnded(running map[string]bool, name string) {
 	m.loadOwn()
 	m.mu.Lock()
 	defer m.mu.Unlock()

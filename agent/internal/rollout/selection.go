@@ -19,8 +19,11 @@ func instances(m *view.Member, o api.RolloutOptions) (list []service.Candidate, 
 	selector := service.Selector{Name: o.Service, Tags: o.ServiceTags, MemberTags: o.Tags}
 	node := m.Node(view.Mark{})
 	list = selector.Append(nil, node, m.Registered)
-	selected = len(list) > 0 || o.Service == "" && selector.Matches(node, service.Instance{})
-	return list, selected && (len(o.Members) == 0 || slices.Contains(o.Members, m.Name))
+
+	// Without a service, the tags of a member select it even if it has no instance.
+	matches := len(list) > 0 || (o.Service == "" && selector.Matches(node, service.Instance{}))
+	named := len(o.Members) == 0 || slices.Contains(o.Members, m.Name)
+	return list, matches && named
 }
 
 // up reports whether a member can do its part. If Serf has replaced its agent, the member is alive
@@ -61,20 +64,25 @@ func countServers(snap *view.Snapshot, o api.RolloutOptions) map[string]int {
 // standbys, they show that the service is meant to survive an update.
 func countIntended(snap *view.Snapshot, o api.RolloutOptions, answers map[string]answer) map[string]int {
 	return countNodes(snap, o, func(c service.Candidate) bool {
-		// In the view, the drain of a standby for an update and await_entry_handlers look the same.
-		a := answers[c.Node.Name]
 		shutDown := c.Node.Status == api.StatusFailed && c.Instance.Drain
-		return usable(c) || shutDown || update.InProgress(c) || update.Withheld(c) && (a.Withheld || !a.Gate)
+		if usable(c) || shutDown || update.InProgress(c) {
+			return true
+		}
+
+		// In the view, the drain of a standby for an update and await_entry_handlers look like the
+		// work of an operator. So the member must confirm it, if it can.
+		a := answers[c.Node.Name]
+		return update.Withheld(c) && (a.Withheld || !a.Gate)
 	})
 }
 
 // countNodes counts the nodes with a matching instance, for all services that a rollout may concern.
 func countNodes(snap *view.Snapshot, o api.RolloutOptions, matches func(service.Candidate) bool) map[string]int {
 	counts := map[string]int{}
-	last := map[string]string{}
+	last := map[string]string{} // by service: the node that was counted last
 	for _, c := range snap.Candidates(service.Selector{Name: o.Service, Tags: o.ServiceTags}) {
 		if name := c.Instance.Name; matches(c) && last[name] != c.Node.Name {
-			counts[name] = counts[name] + 1
+			counts[name]++
 			last[name] = c.Node.Name
 		}
 	}
@@ -137,7 +145,10 @@ func unknownCheck(chosen []*view.Member, o api.RolloutOptions) string {
 			unknown = slices.DeleteFunc(unknown, func(name string) bool { return name == c.ID || name == c.Name })
 		}
 	}
-	return append(unknown, "")[0]
+	if len(unknown) == 0 {
+		return ""
+	}
+	return unknown[0]
 }
 
 // choose returns the members that the options select, or why there are none.
@@ -145,6 +156,8 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 	if o.Service != "" && len(snap.Candidates(service.Selector{Name: o.Service})) == 0 {
 		return nil, fmt.Errorf("unknown service %q: no member offers it", o.Service)
 	}
+
+	// A member that is named must exist. If it is alive, it must also match the other options.
 	for _, name := range o.Members {
 		m, ok := snap.Member(name)
 		if !ok {
@@ -154,21 +167,30 @@ func choose(snap *view.Snapshot, o api.RolloutOptions) (chosen []*view.Member, e
 			return nil, fmt.Errorf("member %q does not have the service or the tags", name)
 		}
 	}
+
 	for _, m := range snap.Members {
-		if _, selected := instances(m, o); selected && m.Status != view.StatusLeft || slices.Contains(o.Members, m.Name) {
+		_, selected := instances(m, o)
+		named := slices.Contains(o.Members, m.Name)
+		if named || (selected && m.Status != view.StatusLeft) {
 			chosen = append(chosen, m)
 		}
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("no member is selected: none of the %d members matches all of the service, its tags and the member tags", len(snap.Members))
+		return nil, fmt.Errorf("no member is selected: "+
+			"none of the %d members matches all of the service, its tags and the member tags", len(snap.Members))
 	}
 	return chosen, nil
 }
 
 const noteCritical = "was critical before"
 
-// describe adds what the members have answered. intended is the result of countIntended.
-func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, answers map[string]answer, intended map[string]int) (list []decide.Selected) {
+// describe returns what a plan needs to know of each chosen member: whether it can take part, how
+// healthy it is, and the notes for the operator. intended has, for each service, the number of
+// nodes that are meant to serve it.
+func describe(
+	snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions,
+	answers map[string]answer, intended map[string]int,
+) (list []decide.Selected) {
 	counts := countServers(snap, o)
 	for _, m := range chosen {
 		own, _ := instances(m, o)
@@ -181,7 +203,9 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 		if o.By != "" {
 			s.Group = m.Tags[o.By]
 		}
-		switch a, answered := answers[m.Name]; {
+
+		a, answered := answers[m.Name]
+		switch {
 		case m.Status != view.StatusAlive:
 			s.Skip = "is down"
 			s.Down = true
@@ -197,8 +221,9 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 		case a.Checks == 0:
 			s.Notes = append(s.Notes, "has no check")
 		}
-		if a := answers[m.Name]; a.Supported && !a.Gate {
-			s.Notes = append(s.Notes, earlierGate(o))
+
+		if a.Supported && !a.Gate {
+			s.Notes = append(s.Notes, earlierGateNote(o))
 		}
 		if ids, all := critical(own); all {
 			s.Notes = append(s.Notes, noteCritical)
@@ -206,24 +231,35 @@ func describe(snap *view.Snapshot, chosen []*view.Member, o api.RolloutOptions, 
 			s.Notes = append(s.Notes, "had critical instances before: "+strings.Join(ids, ", "))
 		}
 		only := slices.DeleteFunc(serves(own), func(name string) bool { return counts[name] > 1 })
-		if len(only) > 0 && o.Service != "" {
-			s.Notes = append(s.Notes, "is the only member that serves: its update interrupts the service")
-		} else if len(only) > 0 && !o.NoDrain {
-			s.Notes = append(s.Notes, "is the only member that serves "+strings.Join(only, ", ")+": its update interrupts that")
-		}
-		switch {
-		case len(only) == 0 || o.NoDrain:
-		case !o.Force && slices.ContainsFunc(only, func(name string) bool { return intended[name] > 1 }):
-			s.Notes = append(s.Notes, "the rollout pauses before that, unless a drain or maintenance of another member ends")
-		default:
-			s.Notes = append(s.Notes, "requests will fail meanwhile")
-		}
+		s.Notes = append(s.Notes, onlyServerNotes(only, o, intended)...)
 		list = append(list, s)
 	}
 	return list
 }
 
-// addLastReports sets decide.Selected.Last.
+// onlyServerNotes returns the notes for a member that is the only one to serve the given services.
+func onlyServerNotes(services []string, o api.RolloutOptions, intended map[string]int) (notes []string) {
+	if len(services) == 0 {
+		return nil
+	}
+
+	if o.Service != "" {
+		notes = append(notes, "is the only member that serves: its update interrupts the service")
+	} else if !o.NoDrain {
+		notes = append(notes, "is the only member that serves "+strings.Join(services, ", ")+": its update interrupts that")
+	}
+	if o.NoDrain {
+		return notes
+	}
+
+	othersIntended := slices.ContainsFunc(services, func(name string) bool { return intended[name] > 1 })
+	if othersIntended && !o.Force {
+		return append(notes, "the rollout pauses before that, unless a drain or maintenance of another member ends")
+	}
+	return append(notes, "requests will fail meanwhile")
+}
+
+// addLastReports gives each selected member its report from the previous rollout of the key.
 func (m *Manager) addLastReports(key string, selected []decide.Selected) {
 	records, _ := m.load()
 	last := records.reports[slot(key)]
@@ -236,7 +272,8 @@ func (m *Manager) addLastReports(key string, selected []decide.Selected) {
 // member and ID. The gate does not cover them, but the candidate may break them.
 type bystanders map[[2]string]bool
 
-// broken returns those on updated members that are critical now.
+// broken returns the instances of other services that passed before the update of their member, and
+// are critical now. For members that are not yet changed, it records in b which instances pass.
 func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view.Snapshot) (list []decide.Bystander) {
 	o := r.Plan.Options
 	for _, member := range members {
@@ -244,13 +281,21 @@ func (b bystanders) broken(r decide.Rollout, members []decide.Member, snap *view
 		if !ok || o.Service == "" || !up(m) || r.Report(m.Name).Stopped {
 			continue
 		}
+
 		report := r.Report(m.Name)
+		pausedBeforeChange := report.Hold != "" && !report.Touched
+		updated := report.Phase == api.PhaseUpdated && !report.Retired
 		for _, i := range m.Registered {
-			switch key := [2]string{m.Name, i.ID}; {
-			case i.Name == o.Service:
-			case r.Phase(m.Name) == api.PhaseWaiting || report.Hold != "" && !report.Touched:
+			if i.Name == o.Service {
+				continue // the gate covers the selected service
+			}
+
+			key := [2]string{m.Name, i.ID}
+			failing := i.Status == service.Critical && !i.Drain
+			switch {
+			case r.Phase(m.Name) == api.PhaseWaiting || pausedBeforeChange:
 				b[key] = i.Status == service.Passing || i.Status == service.Warning
-			case report.Phase == api.PhaseUpdated && !report.Retired && b[key] && i.Status == service.Critical && !i.Drain && !ignored(m, i, o):
+			case updated && b[key] && failing && !ignored(m, i, o):
 				list = append(list, decide.Bystander{Service: i.Name, ID: i.ID, Member: m.Name})
 			}
 		}
@@ -272,31 +317,40 @@ func ignored(m *view.Member, i service.Instance, o api.RolloutOptions) (found bo
 	return found
 }
 
-// members returns those of the plan, and after them those that have joined or returned since.
+// members returns the members of a rollout with their present state: first those of the plan, and
+// then those that have joined or returned since.
 func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
-	plan, p := r.Plan, r.Current()
+	plan := r.Plan
+	p := r.Current()
 	seen := map[string]bool{}
 	add := func(name string, wave int, idle bool) {
 		if seen[name] {
 			return
 		}
 		seen[name] = true
+
+		// A member that the cluster has forgotten counts as left.
 		member := decide.Member{Name: name, Wave: wave, Idle: idle, Left: true}
 		if m, ok := snap.Member(name); ok {
 			own, _ := instances(m, plan.Options)
-			member.Up, member.Left, member.Serves = up(m), m.Status == view.StatusLeft, serves(own)
-			member.Left = member.Left || !member.Up && r.Report(name).Stopped
+			member.Up = up(m)
+			shutDown := !member.Up && r.Report(name).Stopped
+			member.Left = m.Status == view.StatusLeft || shutDown
+			member.Serves = serves(own)
 			_, member.Critical = critical(own)
 		}
 		list = append(list, member)
 	}
+
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
 			add(m.Name, m.Wave, m.Idle)
 		} else if !m.Down {
-			seen[m.Name] = true
+			seen[m.Name] = true // it is skipped for good, and must not be added below
 		}
 	}
+
+	// Late members are those that the records name, and those that the options select by now.
 	late := slices.Concat(p.Admit, slices.Collect(maps.Keys(p.Results)))
 	for name, report := range r.Reports {
 		if report.ID == plan.ID && !seen[name] {
@@ -312,7 +366,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 	}
 	slices.Sort(late)
 	for _, name := range late {
-		add(name, plan.LateWave(), false)
+		add(name, plan.LateWave(), false) // only the plan knows which members are idle
 	}
 	return list
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -24,9 +23,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// A start waits this long for a concurrent one to give up, and for a newer version of the key.
 const (
-	claimWait  = 10 * time.Second
+	// claimWait is how long a start waits for a concurrent one to give up, or for a newer version
+	// of the key to arrive.
+	claimWait = 10 * time.Second
+	// planWait is how long a start that has given up waits for the plan of the concurrent one.
 	planWait   = time.Second
 	claimPause = 50 * time.Millisecond
 	// maxClaimPause limits the pause between two surveys, which doubles: each asks all agents.
@@ -56,13 +57,20 @@ func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if existing, found := m.existing(req); found {
 		return existing, nil
 	}
+
 	status, err := m.begin(ctx, req)
-	// The plan of a concurrent start follows its claim.
-	for until := time.Now().Add(planWait); err != nil; {
+
+	// The start may have lost to a concurrent one with the same value. The plan of that one arrives
+	// after its claim, so wait for it briefly.
+	until := time.Now().Add(planWait)
+	for err != nil {
 		if existing, found := m.existing(req); found {
 			return existing, nil
 		}
-		if !errors.Is(err, errConcurrent) || time.Now().After(until) || life.Sleep(ctx, claimPause) != nil {
+		if !errors.Is(err, errConcurrent) || time.Now().After(until) {
+			break
+		}
+		if life.Sleep(ctx, claimPause) != nil {
 			break
 		}
 	}
@@ -73,23 +81,33 @@ func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	records, _ := m.load()
 	r, err := m.find(records, req.Key, "")
-	// Hosts that a rollout has passed would miss the files of a later restart.
-	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil || req.kind() == kind.Restart {
+	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
 		return api.Rollout{}, false
 	}
+	// A restart joins no rollout: the hosts that this has passed would miss the restart's files.
+	if req.kind() == kind.Restart {
+		return api.Rollout{}, false
+	}
+
 	e := candidate(r.Plan, m.store)
 	s := m.statusFor(req.Viewer, r, m.cfg.View.Load())
-	if e == nil || !sameValue(e.Value, req.Value) || e.Flags != req.Flags || req.If != nil && *req.If != s.StableVersion {
+	sameCandidate := e != nil && sameValue(e.Value, req.Value) && e.Flags == req.Flags
+	versionMatches := req.If == nil || *req.If == s.StableVersion
+	if !sameCandidate || !versionMatches {
 		return api.Rollout{}, false
 	}
+
 	theirs, _ := json.Marshal(r.Plan.Options) // plain data
-	if own, _ := json.Marshal(req.Options); !slices.Equal(own, theirs) {
+	own, _ := json.Marshal(req.Options)
+	if !slices.Equal(own, theirs) {
 		s.Warnings = append(slices.Clip(s.Warnings), "the rollout keeps its own options, which differ; abort it to use others")
 	}
 	s.Existing = true
 	return s, true
 }
 
+// begin checks a request, asks all agents about its key, and builds the plan. It publishes the plan
+// unless the request is a dry run.
 func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	options := req.Options
 	if err := m.cfg.Entries.Admits(req.Key, req.Value); err != nil {
@@ -99,6 +117,7 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if err != nil {
 		return api.Rollout{}, err
 	}
+
 	chosen, err := choose(snap, options)
 	if err != nil {
 		return api.Rollout{}, err
@@ -106,11 +125,15 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if name := unknownCheck(chosen, options); name != "" && !options.Force {
 		return api.Rollout{}, fmt.Errorf("no selected member has a check %q to ignore; if the candidate adds it, use force", name)
 	}
+
+	// Check the limit of rollouts before all agents are asked: waiting deploys repeat the request.
 	records, _ := m.loadOwn()
-	if err := records.checkRunning(m.store, req); err != nil { // before the survey, because deploys repeat the request
+	if err := records.checkRunning(m.store, req); err != nil {
 		return api.Rollout{}, err
 	}
-	id := ""
+
+	// Claim the key, and make sure that no other agent has or starts a rollout of it.
+	id := "" // a dry run has no ID
 	if !req.DryRun {
 		if id, err = m.claim(req.Key); err != nil {
 			return api.Rollout{}, err
@@ -125,8 +148,10 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	if err != nil {
 		return api.Rollout{}, err
 	}
+
 	intended := countIntended(snap, options, answers)
-	plan, err := m.arrange(ctx, req, describe(snap, chosen, options, answers, intended), intended)
+	selected := describe(snap, chosen, options, answers, intended)
+	plan, err := m.arrange(ctx, req, selected, intended)
 	if err != nil {
 		return api.Rollout{}, err
 	}
@@ -135,16 +160,25 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 	plan.Flags = req.Flags
 	plan.Starter = m.cfg.Self
 	plan.Alone = len(answers) == 1
-	plan.Warn(slices.DeleteFunc(slices.Collect(maps.Keys(answers)), func(name string) bool {
-		return !answers[name].Reads
-	}))
-	plan.Undoes, plan.Caller, plan.Servers = req.Undoes, req.Caller, selectedServers(chosen, options, intended)
+	plan.Undoes = req.Undoes
+	plan.Caller = req.Caller
+	plan.Servers = selectedServers(chosen, options, intended)
+
+	var readers []string // the members with a handler or template for the key
+	for name, a := range answers {
+		if a.Reads {
+			readers = append(readers, name)
+		}
+	}
+	plan.Warn(readers)
 	away := m.awayWarnings(plan)
 	plan.Warnings = append(plan.Warnings, away...)
 	plan.Away = len(away) > 0
 	if err := m.checkTraffic(ctx, plan, snap, answers); err != nil {
 		return api.Rollout{}, err
 	}
+
+	// Record the entry that the rollout replaces.
 	var stable []byte
 	if e := m.store.Get(req.Key); e != nil {
 		plan.Base = uint64(e.Version)
@@ -155,8 +189,10 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 		}
 	}
 	if plan.Kind().Reinstalls() && !sameValue(stable, req.Value) {
-		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again", bundle.IDOf(req.Value), options.Service)
+		return api.Rollout{}, fmt.Errorf("%s is not the release of %s, so it cannot be installed again",
+			bundle.IDOf(req.Value), options.Service)
 	}
+
 	status, err := m.admit(req, plan, stable, snap, answers)
 	if err == nil && !req.DryRun {
 		m.save(ctx)
@@ -165,19 +201,25 @@ func (m *Manager) begin(ctx context.Context, req Request) (api.Rollout, error) {
 }
 
 // admit publishes a plan if it is within the limits, and the request is no dry run.
-func (m *Manager) admit(req Request, plan *decide.Plan, stable []byte, snap *view.Snapshot, answers map[string]answer) (api.Rollout, error) {
+func (m *Manager) admit(
+	req Request, plan *decide.Plan, stable []byte, snap *view.Snapshot, answers map[string]answer,
+) (api.Rollout, error) {
 	m.admitMu.Lock()
 	defer m.admitMu.Unlock()
+
 	records, _ := m.loadOwn()
 	warnings, err := records.checkUndoable(m.store, req, stable, snap.Members, answers)
 	if err = cmp.Or(err, records.checkRunning(m.store, req)); err != nil {
 		return api.Rollout{}, err
 	}
 	plan.Warnings = append(plan.Warnings, warnings...)
+
 	status := m.status(decide.Rollout{Plan: plan}, snap)
 	if req.If != nil && *req.If != status.StableVersion {
-		return api.Rollout{}, fmt.Errorf("%q has version %d, not %d; nothing was changed", req.Key, status.StableVersion, *req.If)
+		return api.Rollout{}, fmt.Errorf("%q has version %d, not %d; nothing was changed",
+			req.Key, status.StableVersion, *req.If)
 	}
+
 	if req.DryRun {
 		status.State = api.RolloutPlanned
 		status.Wave = 0
@@ -186,6 +228,7 @@ func (m *Manager) admit(req Request, plan *decide.Plan, stable []byte, snap *vie
 	if err := m.publish(plan, stable, req.Value); err != nil {
 		return api.Rollout{}, err
 	}
+	// Describe the plan again, because publish has given it a version and a start time.
 	return m.status(decide.Rollout{Plan: plan}, snap), nil
 }
 
@@ -206,7 +249,8 @@ func (m *Manager) awayWarnings(plan *decide.Plan) (list []string) {
 	for _, f := range m.cfg.Failovers() {
 		for name := range plan.Servers {
 			if strings.EqualFold(name, f.Service) {
-				list = append(list, fmt.Sprintf("the traffic of %s is in the site %s, so only checks test the candidate", f.Service, f.Site))
+				list = append(list, fmt.Sprintf(
+					"the traffic of %s is in the site %s, so only checks test the candidate", f.Service, f.Site))
 			}
 		}
 	}
@@ -224,13 +268,20 @@ func (m *Manager) trustedView() (*view.Snapshot, error) {
 // publish writes the entries of a new rollout, and deletes those of the oldest.
 func (m *Manager) publish(plan *decide.Plan, stable, value []byte) error {
 	records, _ := m.load()
-	values := []kv.Write{{Key: partKey(plan.ID, partStable), Value: stable}, {Key: partKey(plan.ID, partCandidate), Value: value}}
-	if err := m.cfg.Entries.WriteReserved(append(records.obsolete(m.store, m.cfg.Now()), values...)...); err != nil {
+	stableKey := partKey(plan.ID, partStable)
+	candidateKey := partKey(plan.ID, partCandidate)
+	writes := records.obsolete(m.store, m.cfg.Now())
+	writes = append(writes, kv.Write{Key: stableKey, Value: stable}, kv.Write{Key: candidateKey, Value: value})
+	if err := m.cfg.Entries.WriteReserved(writes...); err != nil {
 		return err
 	}
-	plan.Version, plan.Started = uint64(m.store.Get(values[1].Key).Version), m.cfg.Now().UTC()
+
+	plan.Version = uint64(m.store.Get(candidateKey).Version)
+	plan.Started = m.cfg.Now().UTC()
 	if err := m.write(partKey(plan.ID, partPlan), plan); err != nil {
-		undo := m.cfg.Entries.WriteReserved(kv.Write{Key: values[0].Key, Delete: true}, kv.Write{Key: values[1].Key, Delete: true})
+		undo := m.cfg.Entries.WriteReserved(
+			kv.Write{Key: stableKey, Delete: true},
+			kv.Write{Key: candidateKey, Delete: true})
 		return fmt.Errorf("cannot store the plan: %w", errors.Join(err, undo))
 	}
 	m.cfg.Log.Info("a rollout has started", "key", plan.Key, "id", plan.ID)
@@ -245,6 +296,7 @@ func (m *Manager) save(ctx context.Context) {
 	}
 }
 
+// claim reserves a key on this agent for a start, and returns the random ID of the new rollout.
 func (m *Manager) claim(key string) (id string, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -272,29 +324,37 @@ func concurrent(key, member string) error {
 // survey asks all gossip agents, and fails if one has a rollout of the key or is starting one. Each
 // starter claims the key before it asks, so of two at least one sees the other. The greater ID gives
 // up. The smaller one waits for that, because the other may have seen nothing.
+// id is the claim of this agent, or "" for a dry run.
 func (m *Manager) survey(ctx context.Context, id string, q question) (map[string]answer, error) {
-	for until, pause := time.Now().Add(claimWait), claimPause; ; pause = min(2*pause, maxClaimPause) {
+	until := time.Now().Add(claimWait)
+	for pause := claimPause; ; pause = min(2*pause, maxClaimPause) {
 		voters := newQuorum(m.cfg.View.Load(), math.MaxInt)
 		answers := m.askAll(ctx, voters.live, q, nil)
 		if err := errors.Join(ctx.Err(), voters.check(answers)); err != nil {
 			return nil, err
 		}
+
 		records, _ := m.load()
-		var pending error
+		var pending error // an obstacle that may go away, so the agents are asked again
 		for name, a := range answers {
 			plan := records.plans[a.Active]
+			bothClaim := a.Claim != "" && id != ""
+			planNotArrived := a.Active != "" && plan == nil
 			switch {
 			case q.replaces:
+				// This is the dry run of a deploy, which would abort the other rollout.
 			case plan != nil && active(records.rollout(plan, m.store)):
-				return nil, fmt.Errorf("rollout %s of %q has not ended; see 'gossip rollout status', or abort it", a.Active, q.Key)
-			case a.Claim != "" && id != "" && a.Claim < id:
+				return nil, fmt.Errorf("rollout %s of %q has not ended; see 'gossip rollout status', or abort it",
+					a.Active, q.Key)
+			case bothClaim && a.Claim < id:
 				return nil, concurrent(q.Key, name)
-			case a.Claim != "" && id != "" && a.Claim > id, a.Active != "" && plan == nil:
+			case bothClaim && a.Claim > id, planNotArrived:
 				pending = concurrent(q.Key, name)
 			case a.Stable > answers[m.cfg.Self].Stable:
 				pending = fmt.Errorf("%s has a newer version of %q than this agent; see 'gossip kv status'", name, q.Key)
 			}
 		}
+
 		if pending == nil {
 			return answers, nil
 		}

@@ -12,22 +12,34 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// checkTraffic refuses a plan that would lose requests, and adds the warnings about them.
-func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *view.Snapshot, answers map[string]answer) error {
+// checkTraffic refuses a plan that would lose requests, or that requires an error limit which no
+// load balancer can judge. It adds warnings for lesser problems, and notes the recent responses in
+// the plan, for comparison with those of the candidate.
+func (m *Manager) checkTraffic(
+	ctx context.Context, plan *decide.Plan, snap *view.Snapshot, answers map[string]answer,
+) error {
 	o := plan.Options
 	if list := unselected(plan, snap, answers); len(list) > 0 && !o.Force {
 		return fmt.Errorf("the selection leaves out instances that serve, and whose hosts have a handler for %q: %s. "+
-			"They would all get the value at the promotion, without a drain. Select them, and use pause-after to try one host first; or use force",
+			"They would all get the value at the promotion, without a drain. "+
+			"Select them, and use pause-after to try one host first; or use force",
 			plan.Key, phrase.Some(list))
 	}
-	if plan.ErrorLimit() != "" && plan.ID != "" { // a dry run judges no requests
+
+	dryRun := plan.ID == ""
+	if plan.ErrorLimit() != "" && !dryRun {
 		plan.NoteRequests(m.recentResponses(ctx, plan))
 	}
+
+	// An undo is for emergencies, and requires no counted requests.
 	if plan.ErrorLimit() != "" && !plan.Kind().Undoes() {
-		switch why := m.cfg.Uncounted(ctx, o.Service); {
+		why := m.cfg.Uncounted(ctx, o.Service)
+		switch {
 		case why == "":
+			// A load balancer counts the responses.
 		case plan.RequiresCounts():
-			return fmt.Errorf("max-errors cannot judge the release: %s; it requires HAProxy with gossip-lbsync, so set that up or omit max-errors", why)
+			return fmt.Errorf("max-errors cannot judge the release: %s; "+
+				"it requires HAProxy with gossip-lbsync, so set that up or omit max-errors", why)
 		case plan.Kind().Deploys():
 			plan.Warnings = append(plan.Warnings, "the error rate will not be tested: "+why)
 			plan.Uncounted = true
@@ -36,6 +48,7 @@ func (m *Manager) checkTraffic(ctx context.Context, plan *decide.Plan, snap *vie
 			plan.Uncounted = true
 		}
 	}
+
 	if !o.NoDrain {
 		for _, name := range slices.Sorted(maps.Keys(plan.Servers)) {
 			plan.Warnings = append(plan.Warnings, m.cfg.FailoverWarnings(name)...)
@@ -50,9 +63,12 @@ func unselected(plan *decide.Plan, snap *view.Snapshot, answers map[string]answe
 	for _, m := range plan.Members {
 		selected[m.Name] = true
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(plan.Servers)) {
 		for _, c := range snap.Candidates(service.Selector{Name: name}) {
-			if a := answers[c.Node.Name]; usable(c) && !selected[c.Node.Name] && a.Reads && !a.Template {
+			a := answers[c.Node.Name]
+			hasHandler := a.Reads && !a.Template
+			if usable(c) && !selected[c.Node.Name] && hasHandler {
 				list = append(list, name+" on "+c.Node.Name)
 			}
 		}

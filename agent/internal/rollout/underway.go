@@ -30,22 +30,30 @@ func (w *member) inGrace() bool {
 	return wait.Code == protocol.WaitGrace
 }
 
-// afterInstallTime is time.AfterFunc for a clock that stands still during a stop_grace_period. A migration
-// gives its time back when it ends, or the application would have none to start. The waits of the install
-// are reported meanwhile. stop returns the time that has not counted.
+// afterInstallTime calls expire when the install has used up the time left, and reports what the
+// install waits for meanwhile. Two kinds of waits are special:
+//
+//   - The stop_grace_period of a container never counts.
+//   - A migration counts while it runs, so it can exceed the limit. When it ends, its time is given
+//     back, or the application would have none to start.
+//
+// stop ends the timer, and returns the time spent in both kinds of waits.
 func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func() time.Duration) {
 	stopped := make(chan struct{})
 	result := make(chan time.Duration, 1)
 	go func() {
-		var excused, migrating time.Duration
-		for start, done := time.Now(), false; !done; {
+		var excused time.Duration   // extends the limit
+		var migrating time.Duration // spent in the migration that still runs
+		start := time.Now()
+		for done := false; !done; {
 			wait, changed := w.installWait()
-			w.news.wait(wait.Code, wait.Text)
+			w.notices.wait(wait.Code, wait.Text)
 			if wait.Code != protocol.WaitMigration {
 				excused += migrating
 				migrating = 0
 			}
-			var due <-chan time.Time
+
+			var due <-chan time.Time // never fires in a grace period
 			if wait.Code != protocol.WaitGrace {
 				due = time.After(time.Until(start.Add(left + excused)))
 			}
@@ -58,6 +66,7 @@ func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func(
 				expire()
 				done = true
 			}
+
 			switch wait.Code {
 			case protocol.WaitGrace:
 				excused += time.Since(since)
@@ -67,25 +76,31 @@ func (w *member) afterInstallTime(left time.Duration, expire func()) (stop func(
 		}
 		result <- excused + migrating
 	}()
+
 	return func() time.Duration {
 		close(stopped)
-		defer w.news.wait("", "")
+		defer w.notices.wait("", "")
 		return <-result
 	}
 }
 
-// apply waits for the handlers of the candidate, and stops them when their time has passed.
+// apply waits for the handlers of the candidate, and stops them when the time left has passed. If a
+// migration still runs then, the outcome pauses the rollout, because a rollback would stop it.
 func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
 	ctx, cancel := context.WithCancel(phase)
 	defer cancel()
 	stop := w.afterInstallTime(left, cancel)
 	o.err = w.awaitApplied(ctx)
 	o.Waited = stop()
-	if o.err == nil || ctx.Err() == nil || phase.Err() != nil {
+
+	timedOut := o.err != nil && ctx.Err() != nil && phase.Err() == nil
+	if !timedOut {
 		return o
 	}
+
 	w.killCandidate(errOverdue)
-	switch wait, _ := w.installWait(); {
+	wait, _ := w.installWait()
+	switch {
 	case wait.Code == protocol.WaitMigration && w.stillMigrates(phase):
 		o.err = errors.New(wait.Text + " after " + w.plan.Timeout().String())
 		o.Hold = decide.HoldMigration
@@ -98,7 +113,7 @@ func (w *member) apply(phase context.Context, left time.Duration) (o outcome) {
 // stillMigrates waits for a report from after the end of the handler. A migration has a container of its
 // own, and outlives the handler. If it has just ended, the install may have stopped the old containers.
 func (w *member) stillMigrates(phase context.Context) bool {
-	if life.Sleep(phase, lookPause) != nil {
+	if life.Sleep(phase, pollPause) != nil {
 		return false
 	}
 	wait, _ := w.installWait()

@@ -23,22 +23,34 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	if err != nil {
 		return Request{}, err
 	}
+
+	// last is the rollout that the user has in mind: one that has not ended, or else the newest
+	// that did more than install the release again.
 	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
 	if at := slices.IndexFunc(all, m.isStep); at >= 0 && !active(last) {
 		last = all[at]
 	}
+
+	// promoted has brought the present value. The ID of a later repair or restart stands for it.
 	promoted := broughtBy(m.store, all, last.Stable)
-	if promoted != nil && slices.ContainsFunc(all, func(r decide.Rollout) bool {
-		return r.Plan.ID == req.ID && r.Current().State == api.RolloutPromoted && broughtBy(m.store, all, r.Plan.Version) == promoted
-	}) {
-		req.ID = promoted.ID // the ID of a later repair or restart stands for it
+	standsForPromoted := func(r decide.Rollout) bool {
+		return r.Plan.ID == req.ID &&
+			r.Current().State == api.RolloutPromoted &&
+			broughtBy(m.store, all, r.Plan.Version) == promoted
 	}
-	if last.Plan.Kind() == kind.Restart && !active(last) && promoted != nil && req.ID == "" {
+	if promoted != nil && slices.ContainsFunc(all, standsForPromoted) {
+		req.ID = promoted.ID
+	}
+
+	// After a restart, the user must name the rollout, because an undo restores no edited files.
+	followsRestart := last.Plan.Kind() == kind.Restart && !active(last)
+	if followsRestart && promoted != nil && req.ID == "" {
 		return Request{}, m.afterRestart(all, promoted)
 	}
 	if err := undoable(last, promoted, req.ID); err != nil {
 		return Request{}, err
 	}
+
 	u := Request{
 		RolloutStartRequest: api.RolloutStartRequest{Key: req.Key, DryRun: req.DryRun, If: &last.Stable},
 		Undoes:              promoted.ID,
@@ -49,11 +61,13 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 	u.Options.PauseAfter = 0
 	u.Options.MaxErrors = ""
 	if u.kind() == kind.Undo {
-		// OnFailure is for agents up to 0.5.0, which would otherwise bring the bad release back.
+		// The undo of a deploy goes to all hosts of the service.
 		u.Options.Members = nil
 		u.Options.Tags = nil
+		// Agents up to version 0.5.0 would otherwise bring the bad release back after a failure.
 		u.Options.OnFailure = api.OnFailurePause
 	}
+
 	u.Value, u.Flags, err = m.valueBefore(all, promoted)
 	return u, err
 }
@@ -79,12 +93,17 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 	if !plan.Kind().Reinstalls() {
 		return plan
 	}
+
+	// A repair or restart has written this version. Find the value that it has installed again.
 	value := store.Get(plan.Key)
 	if uint64(value.Stamp().Version) != version {
 		value = candidate(plan, store)
 	}
+
+	// The last other promotion before it has brought that value, if their values are the same.
 	for _, r := range all[at:] {
-		if r.Plan.Kind().Reinstalls() || r.Plan.Version != plan.Base && r.Current().State != api.RolloutPromoted {
+		wasPromoted := r.Plan.Version == plan.Base || r.Current().State == api.RolloutPromoted
+		if r.Plan.Kind().Reinstalls() || !wasPromoted {
 			continue
 		}
 		if e := candidate(r.Plan, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
@@ -106,14 +125,17 @@ func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) erro
 	if id := bundle.IDOf(value); api.CheckRelease(id.Tag) == nil {
 		release = bundle.Name(id.Tag, id.Files)
 	}
-	return fmt.Errorf("%s; to undo the deploy before it and to install %s, repeat the command with -id %s", refusal, release, promoted.ID)
+	return fmt.Errorf("%s; to undo the deploy before it and to install %s, repeat the command with -id %s",
+		refusal, release, promoted.ID)
 }
 
-// undoable returns why the rollout that has brought the present value, which may be nil, cannot be
-// undone. A job that is repeated, or that undoes after any failure, must not bring another value.
+// undoable returns an error unless promoted can be undone. promoted has brought the present value,
+// and is nil if no such rollout is kept. last is the latest rollout of the key, and id the one that
+// the user has named, or "". A job that is repeated, or that undoes after any failure, must not
+// bring another value.
 func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 	key := last.Plan.Key
-	repeated := promoted != nil && last.Plan.Undoes == promoted.ID
+	repeated := promoted != nil && last.Plan.Undoes == promoted.ID // this undo was started before
 	switch {
 	case active(last) && !repeated:
 		return fmt.Errorf("rollout %s of %q has not ended; 'gossip rollout abort' undoes it", last.Plan.ID, key)
@@ -122,11 +144,14 @@ func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 	case id == promoted.ID, id == "" && repeated:
 		return nil
 	case id != "":
-		return fmt.Errorf("rollout %s has brought the present value of %q, not %.40q; nothing was changed", promoted.ID, key, id)
+		return fmt.Errorf("rollout %s has brought the present value of %q, not %.40q; nothing was changed",
+			promoted.ID, key, id)
 	case promoted.Kind().Undoes():
-		return fmt.Errorf("rollout %s of %q is already undone; to bring its value back, repeat the command with -id %s", promoted.Undoes, key, promoted.ID)
+		return fmt.Errorf("rollout %s of %q is already undone; "+
+			"to bring its value back, repeat the command with -id %s", promoted.Undoes, key, promoted.ID)
 	case last.Plan != promoted:
-		return fmt.Errorf("rollout %s of %q was not promoted, so there is nothing to undo; to undo the one before it, repeat the command with -id %s",
+		return fmt.Errorf("rollout %s of %q was not promoted, so there is nothing to undo; "+
+			"to undo the one before it, repeat the command with -id %s",
 			last.Plan.ID, key, promoted.ID)
 	}
 	return nil
@@ -142,6 +167,7 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 	case !sameValue(values.Stable, values.Candidate):
 		return values.Stable, plan.StableFlags, nil
 	}
+
 	// A repeated job has rolled the same value out again, which is no step to undo.
 	if before := broughtBy(m.store, all, plan.Base); before != nil {
 		return m.valueBefore(all, before)
@@ -150,7 +176,7 @@ func (m *Manager) valueBefore(all []decide.Rollout, plan *decide.Plan) (value []
 }
 
 // Repeating returns the request that rolls out the candidate of a past rollout again, with its
-// options except force, repair and restart. version is api.RolloutStartRequest.If.
+// options except force, repair and restart. version, unless nil, is the one that the key must have.
 func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	if err := m.cfg.Entries.Ready(); err != nil {
 		return Request{}, err
@@ -160,15 +186,18 @@ func (m *Manager) Repeating(key, id string, version *uint64) (Request, error) {
 	if err != nil {
 		return Request{}, err
 	}
+
 	e := candidate(r.Plan, m.store)
 	switch {
 	case active(r):
 		return Request{}, fmt.Errorf("rollout %s of %q has not ended", r.Plan.ID, r.Plan.Key)
-	case version != nil && *version != 0 && *version != r.Stable: // Begin checks it too, but names only the versions
+	case version != nil && *version != 0 && *version != r.Stable:
+		// Begin checks this too, but its error names only the versions.
 		return Request{}, fmt.Errorf("the value of %q %w", r.Plan.Key, ErrChanged)
 	case e == nil:
 		return Request{}, fmt.Errorf("the values of rollout %s are no longer kept; %s", r.Plan.ID, undoRemedy)
 	}
+
 	req := api.RolloutStartRequest{
 		Key:     e.Key,
 		Value:   e.Value,

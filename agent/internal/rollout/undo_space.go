@@ -25,7 +25,8 @@ const (
 
 const shrinkUndos = "make the files of the services smaller, or use 'gossip deploy NAME -retire'"
 
-// undoSpace decides whether undos fit.
+// undoSpace decides whether the store has room for the releases that undos need. The limit depends
+// on the gossip versions of all members.
 type undoSpace struct {
 	used    int      // bytes
 	earlier []string // members with earlierUndoBytes
@@ -35,10 +36,13 @@ type undoSpace struct {
 func newUndoSpace(used int, members []*view.Member, answers map[string]answer) undoSpace {
 	s := undoSpace{used: used}
 	for _, m := range members {
-		switch a, answered := answers[m.Name]; {
+		a, answered := answers[m.Name]
+		mayRunGossip := m.RunsGossip() || m.Restored()
+		inCluster := m.Status == view.StatusAlive || m.Status == view.StatusFailed
+		switch {
 		case answered && !a.Undos:
 			s.earlier = append(s.earlier, m.Name)
-		case !answered && (m.RunsGossip() || m.Restored()) && (m.Status == view.StatusAlive || m.Status == view.StatusFailed):
+		case !answered && mayRunGossip && inCluster:
 			s.unknown = append(s.unknown, m.Name)
 		}
 	}
@@ -51,19 +55,25 @@ func newUndoSpace(used int, members []*view.Member, answers map[string]answer) u
 // members have been upgraded. From then on, a host that is down must not stop deploys.
 func (s undoSpace) admit(need int, force bool) error {
 	refuse := func(limit int, remedy string) error {
-		return fmt.Errorf("there is no room for an undo: the present and previous releases of all services would exceed %d MiB; %s", limit>>20, remedy)
+		return fmt.Errorf("there is no room for an undo: "+
+			"the present and previous releases of all services would exceed %d MiB; %s", limit>>20, remedy)
 	}
-	switch raised := s.used > earlierUndoBytes; {
+
+	raised := s.used > earlierUndoBytes // all members had the higher limit at some time
+	switch {
 	case need > max(maxUndoBytes, s.used): // starts on several agents at once can exceed the limit
 		return refuse(maxUndoBytes, shrinkUndos)
 	case need <= earlierUndoBytes:
+		// This fits the limit of each version.
 	case len(s.earlier) > 0 && !raised:
 		return refuse(earlierUndoBytes, s.upgrade())
 	case len(s.earlier) > 0 && !force:
+		// A member with the lower limit has appeared since.
 		return refuse(earlierUndoBytes, s.upgrade()+", or use -force")
 	case len(s.unknown) > 0 && !raised:
-		return refuse(earlierUndoBytes, "more requires gossip 0.7.0 on all members, and there is no answer from "+phrase.Some(s.unknown)+
-			"; start the agent there, or use 'gossip force-leave' for a host that is gone")
+		return refuse(earlierUndoBytes,
+			"more requires gossip 0.7.0 on all members, and there is no answer from "+phrase.Some(s.unknown)+
+				"; start the agent there, or use 'gossip force-leave' for a host that is gone")
 	}
 	return nil
 }
@@ -86,6 +96,7 @@ func (s undoSpace) examine() []api.Finding {
 			result = "a rollout that starts on an earlier version of gossip deletes the oldest"
 		}
 	}
+
 	if !nearly(s.used, limit) {
 		return nil
 	}
@@ -94,7 +105,8 @@ func (s undoSpace) examine() []api.Finding {
 		Level:  api.LevelWarn,
 		Code:   codes.UndoSpace,
 		Remedy: remedy,
-		Text:   fmt.Sprintf("the releases that undos need take %.1f of %d MiB in the cluster; %s", float64(s.used)/(1<<20), limit>>20, result),
+		Text: fmt.Sprintf("the releases that undos need take %.1f of %d MiB in the cluster; %s",
+			float64(s.used)/(1<<20), limit>>20, result),
 	}}
 }
 
@@ -109,7 +121,10 @@ func (m *Manager) ExamineUndos(ctx context.Context) []api.Finding {
 	if !nearly(used, earlierUndoBytes) {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // silent members must not delay 'gossip status'
 	defer cancel()
-	return newUndoSpace(used, snap.Members, m.askAll(ctx, newQuorum(snap, math.MaxInt).live, question{}, nil)).examine()
+	agents := newQuorum(snap, math.MaxInt).live
+	answers := m.askAll(ctx, agents, question{}, nil)
+	return newUndoSpace(used, snap.Members, answers).examine()
 }

@@ -1,10 +1,8 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/api"
@@ -24,7 +22,7 @@ const (
 	forcedWait = 15 * time.Second
 )
 
-var errCutOff = errors.New("it cannot reach the cluster after the change")
+var errIsolated = errors.New("it cannot reach the cluster after the change")
 
 // outcome is the result of the work of a phase.
 type outcome struct {
@@ -50,8 +48,10 @@ func (w *member) work(phase context.Context, r decide.Report, restored bool) out
 	}
 }
 
-// drain notes the checks, and takes the member out of traffic. Each of its steps has its own limit.
+// drain prepares the change of this member: it notes the state of its checks and containers, and
+// takes it out of traffic. Each of the steps has its own time limit.
 func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
+	// The member keeps serving until it has all that the change needs.
 	o.err = w.awaitCandidate(phase)
 	if o.err != nil {
 		return o
@@ -61,6 +61,8 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	if o.err != nil {
 		return o
 	}
+
+	// Note the baseline, with which the member is compared after the change.
 	o.Parts = w.noteParts(phase)
 	o.err = w.open(phase, r)
 	if o.err != nil {
@@ -71,6 +73,8 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	o.Down = v.Down != nil
 	o.Withheld = w.withheld(r)
 	o.Idle = !w.reads(w.plan.Key)
+
+	// A lack of other instances, or of a confirmation by load balancers, only pauses the rollout.
 	o.err = w.update.Drain(phase)
 	if short, ok := errors.AsType[*update.ShortageError](o.err); ok {
 		o.Hold = decide.HoldLast + short.Service
@@ -80,31 +84,39 @@ func (w *member) drain(phase context.Context, r decide.Report) (o outcome) {
 	return o
 }
 
-// change is the work of the phases that follow a drain.
+// change does the work of the phases that follow the first drain: it applies and verifies the
+// candidate, ends the drain, or returns to the stable value.
 func (w *member) change(phase context.Context, r decide.Report, restored bool) (o outcome) {
+	// Drain for a rollback, or again if a restart of the agent has ended the drain.
 	if w.update == nil || r.Phase == api.PhaseReturnDraining {
 		o.err = w.open(phase, r)
-		if o.err == nil {
-			if r.Broken && r.Drain {
-				w.update.Evict()
-			}
-			o.err = w.update.Drain(phase)
+		if o.err != nil {
+			return o
 		}
+		if r.Broken && r.Drain {
+			w.update.Evict()
+		}
+		o.err = w.update.Drain(phase)
 		if o.err != nil {
 			return o
 		}
 	}
+
+	// These phases run handlers, which may start updates of their own. The time in which the
+	// handlers are busy with other keys does not count.
 	if r.Phase == api.PhaseApplying || r.Phase == api.PhaseReturning {
 		w.update.Share()
 		o.Waited = w.awaitTurn(phase)
 		r.Deadline = r.Deadline.Add(o.Waited)
 	}
+
 	left := r.Deadline.Sub(w.cfg.Now())
 	if r.Phase == api.PhaseVerifying {
 		left = max(left, min(resultWait, w.plan.Timeout()))
 	}
 	ctx, cancel := context.WithTimeout(phase, left)
 	defer cancel()
+
 	switch r.Phase {
 	case api.PhaseApplying:
 		queued := o.Waited
@@ -116,7 +128,10 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 			v, err := w.update.VerifyWith(ctx, w.plan.Recovery())
 			return outcome{decide.Host{Down: v.Down != nil}, err}
 		})
-		o.err = cmp.Or(w.contact(phase, r.Deadline), o.err)
+		// The loss of contact with the cluster takes precedence over the result of the checks.
+		if err := w.awaitContact(phase, r.Deadline); err != nil {
+			o.err = err
+		}
 	case api.PhaseUndraining:
 		o.err = w.update.Finish(ctx)
 	case api.PhaseReturning:
@@ -124,7 +139,10 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 		v, _ := w.update.Judge(gate.Watched)
 		o.Broken = o.err != nil && v.Worse != nil
 	default:
+		// The phase return-draining needs only the drain above.
 	}
+
+	// A check may fail because an operator has taken the host out of traffic, and stopped it.
 	if _, ofGate := errors.AsType[*gate.CheckError](o.err); ofGate {
 		o.Withheld = w.withheld(r)
 	}
@@ -136,8 +154,8 @@ func (w *member) awaitTurn(phase context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
 	defer cancel()
 	start := time.Now()
-	w.news.wait(waitHandlers, "its handler is busy with other keys")
-	defer w.news.wait("", "")
+	w.notices.wait(waitHandlers, "its handler is busy with other keys")
+	defer w.notices.wait("", "")
 	_ = w.cfg.Entries.AwaitHandlerTurn(ctx, w.plan.Key) // after that, the timeout of the rollout runs
 	return time.Since(start)
 }
@@ -148,8 +166,8 @@ func (w *member) awaitIdle(phase context.Context) {
 	ctx, cancel := context.WithTimeout(phase, decide.MaxQueueTime)
 	defer cancel()
 	w.awaitTurn(ctx)
-	w.news.wait(waitHandlers, "its handler still runs for an earlier value")
-	defer w.news.wait("", "")
+	w.notices.wait(waitHandlers, "its handler still runs for an earlier value")
+	defer w.notices.wait("", "")
 	_ = w.cfg.Entries.AwaitHandlerRuns(ctx, w.plan.Key) // as in awaitTurn
 }
 
@@ -189,6 +207,7 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	if w.update != nil {
 		return nil
 	}
+
 	o := w.plan.Options
 	records, _ := w.loadOwn()
 	req := update.Request{
@@ -204,7 +223,7 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 		Unconfirmed:     w.rollout(records).AcceptsUnconfirmed(),
 		Progress: func(text string, warning bool) {
 			if warning {
-				w.news.warn(text)
+				w.notices.warn(text)
 			}
 		},
 		Waiting: w.reportWait,
@@ -215,21 +234,30 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	if r.Touched {
 		req.Before = r.Baseline(w.plan)
 	}
-	if !slices.Contains([]api.RolloutPhase{api.PhaseDraining, api.PhaseFailed, api.PhaseReturnDraining}, r.Phase) {
+
+	switch r.Phase {
+	case api.PhaseDraining, api.PhaseFailed, api.PhaseReturnDraining:
+		// The drain precedes a change. Add the time in which other agents learn of it, while up to
+		// Limit drains begin, and as many end.
+		if o.Drain != nil && *o.Drain > 0 {
+			req.Drain = time.Duration(*o.Drain) + w.cfg.Entries.Replicator().SpreadTime(2*w.plan.Limit)
+		}
+	default:
+		// The value has changed already, so wait only briefly for the load balancers.
 		req.BalancerTimeout = min(w.plan.Timeout()/4, forcedWait)
-	} else if o.Drain != nil && *o.Drain > 0 { // as many drains end as begin
-		req.Drain = time.Duration(*o.Drain) + w.cfg.Entries.Replicator().SpreadTime(2*w.plan.Limit)
 	}
+
 	w.update, err = w.cfg.Updater.Open(ctx, req)
 	return err
 }
 
 // reportWait leaves out the output of checks just after an install, when those of a good release fail, too.
 func (w *member) reportWait(code, text string) {
-	if code == update.WaitChecks && w.observed(w.plan) && time.Since(w.installed) < min(w.plan.Timeout()/4, w.plan.Patience()) {
+	startupTime := min(w.plan.Timeout()/4, w.plan.Patience())
+	if code == update.WaitChecks && w.observed(w.plan) && time.Since(w.installed) < startupTime {
 		text = "it is starting"
 	}
-	w.news.wait(code, text)
+	w.notices.wait(code, text)
 }
 
 func (w *member) closeUpdate() {
@@ -239,10 +267,12 @@ func (w *member) closeUpdate() {
 	w.update = nil
 }
 
-// contact waits until another agent answers. Checks of the host itself pass without a network.
-func (w *member) contact(ctx context.Context, deadline time.Time) error {
+// awaitContact waits until another agent answers, unless this one is meant to be alone. The change
+// may have broken the network, and the checks of the host itself pass without one.
+func (w *member) awaitContact(ctx context.Context, deadline time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, max(deadline.Sub(w.cfg.Now()), contactWait))
 	defer cancel()
+
 	for {
 		records, _ := w.loadOwn()
 		snap := w.cfg.View.Load()
@@ -250,13 +280,18 @@ func (w *member) contact(ctx context.Context, deadline time.Time) error {
 		others := peers(snap, 3)
 		switch {
 		case snap.Confidence.Distrust() != "":
+			// The agent appears isolated, so keep waiting.
 		case len(others) == 0 && w.mayBeAlone(records.rollout(w.plan, w.store)):
 			return nil
-		case len(w.askAll(ctx, others, q, func(map[string]answer) bool { return true })) > 0:
-			return nil
+		default:
+			oneIsEnough := func(map[string]answer) bool { return true }
+			if answers := w.askAll(ctx, others, q, oneIsEnough); len(answers) > 0 {
+				return nil
+			}
 		}
+
 		if life.Sleep(ctx, retryPause) != nil {
-			return errCutOff
+			return errIsolated
 		}
 	}
 }
