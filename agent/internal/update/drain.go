@@ -21,9 +21,10 @@ func (u *Update) Drain(ctx context.Context) error {
 	if err := u.takeOut(ctx); err != nil {
 		return err
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.suspect = !u.req.NoDrain
+	u.unverified = !u.req.NoDrain
 	u.updater.cfg.Log.Info("an update of a service begins", "service", u.req.Service)
 	return nil
 }
@@ -32,57 +33,86 @@ func (u *Update) Drain(ctx context.Context) error {
 // load balancers also move sticky clients at once.
 func (u *Update) Evict() { u.lease.Evict() }
 
+// takeOut waits until enough other instances serve, starts the drain, and waits until the load
+// balancers and other clients have followed it. With Request.NoDrain, it does only the first step.
 func (u *Update) takeOut(ctx context.Context) error {
 	services := u.services()
 	if len(services) == 0 {
 		return nil
 	}
-	if !slices.ContainsFunc(services, func(s registry.Service) bool { return s.Leases < 2 || !s.Instance.Drain }) {
+
+	// The handler of a rollout can start an update of instances that the rollout has drained.
+	needsOwnDrain := slices.ContainsFunc(services, func(s registry.Service) bool {
+		return s.Leases < 2 || !s.Instance.Drain
+	})
+	if !needsOwnDrain {
 		u.report("a rollout has drained the instances, and ends that drain")
 		u.lease.Drain(true)
 		return nil
 	}
+
 	if why := u.updater.cfg.View.Load().Confidence.Distrust(); why != "" && !u.req.NoDrain {
 		if err := u.tolerate(fmt.Errorf("other members may not learn of the drain: %s", why)); err != nil {
 			return err
 		}
 	}
-	if err := u.awaitTurn(ctx); err != nil || u.req.NoDrain {
+	if err := u.awaitTurn(ctx); err != nil {
 		return err
 	}
+	if u.req.NoDrain {
+		return nil
+	}
+
+	// Clients of DNS and HTTP confirm nothing. They get a fixed time, unless no instance had
+	// traffic.
 	until := time.Now()
-	if slices.ContainsFunc(u.services(), func(s registry.Service) bool {
+	hasTraffic := slices.ContainsFunc(u.services(), func(s registry.Service) bool {
 		return s.Instance.KeepCritical || service.Critical.Worse(s.Instance.Status)
-	}) {
+	})
+	if hasTraffic {
 		until = until.Add(u.req.Drain)
 	}
+
 	least := u.minimums(u.services())
 	u.lease.Drain(true)
 	u.report("draining")
 	u.waits("", "")
 	return u.whileEnough(ctx, least, func(ctx context.Context) error {
-		if err := u.confirm(ctx, false); err != nil {
+		if err := u.confirm(ctx, outOfTraffic); err != nil {
 			return err
 		}
 		return life.Sleep(ctx, time.Until(until))
 	})
 }
 
-// confirm waits until the load balancers have stopped using the instances, or use those that serve.
+// The states of instances that confirm can wait for.
+const (
+	outOfTraffic = false
+	inTraffic    = true
+)
+
+// confirm waits until the load balancers have stopped using the instances, or with serving, until
+// they use those that can serve. A missing confirmation is an error, unless the request accepts it.
 func (u *Update) confirm(ctx context.Context, serving bool) error {
-	if u.updater.cfg.Confirm == nil || serving && u.updater.cfg.Registry.Closed() { // see Serving
+	if u.updater.cfg.Confirm == nil {
 		return nil
 	}
-	instances := map[string][]string{}
-	state := "gets no traffic"
+	// The instances of an agent that leaves get no traffic again. Serving reports that.
+	if serving && u.updater.cfg.Registry.Closed() {
+		return nil
+	}
+
+	instances := map[string][]string{} // IDs by service
 	for _, s := range u.services() {
 		if !serving || usable(s) {
 			instances[s.Name] = append(instances[s.Name], s.ID)
 		}
 	}
+	state := "gets no traffic"
 	if serving {
 		state = "is in use"
 	}
+
 	lenient := u.req.Force || u.req.Unconfirmed
 	names := slices.Sorted(maps.Keys(instances))
 	results, errs := u.ask(ctx, names, func(name string) balancer.Change {
@@ -90,13 +120,15 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 			Service:   name,
 			Instances: instances[name],
 			Serving:   serving,
-			Temporary: !serving && !u.lasting,
+			Temporary: !serving && !u.permanent,
 			SkipGone:  lenient,
 		}
 	})
+
 	for i, name := range names {
 		result := results[i]
 		err := errs[i]
+		// A load balancer that cannot answer may still send requests, which fails a drain.
 		if err == nil && len(result.Unconfirmed) > 0 && !serving && !lenient {
 			err = errors.New(strings.Join(result.Unconfirmed, "; "))
 			result.Unconfirmed = nil
@@ -108,8 +140,10 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 			u.report("%s", confirmation(result.Confirmed, name, state))
 			continue
 		}
+
 		err = fmt.Errorf("%w that %s %s: %w", ErrUnconfirmed, name, state, err)
-		if ctx.Err() != nil || !u.req.Force && (!u.req.Unconfirmed || serving) {
+		accepted := u.req.Force || (u.req.Unconfirmed && !serving)
+		if ctx.Err() != nil || !accepted {
 			return err
 		}
 		u.req.Force = true // the same load balancers will not confirm the end of the drain
@@ -118,12 +152,16 @@ func (u *Update) confirm(ctx context.Context, serving bool) error {
 	return nil
 }
 
-// ask asks the load balancers about all services at once.
-func (u *Update) ask(ctx context.Context, names []string, change func(name string) balancer.Change) ([]balancer.Result, []error) {
+// ask asks the load balancers about all named services at once. It returns a result and an error
+// for each name.
+func (u *Update) ask(
+	ctx context.Context, names []string, change func(name string) balancer.Change,
+) ([]balancer.Result, []error) {
 	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
 	defer cancel()
 	results := make([]balancer.Result, len(names))
 	errs := make([]error, len(names))
+
 	var asking sync.WaitGroup
 	waiting := make(chan string)
 	for i, name := range names {
@@ -135,6 +173,8 @@ func (u *Update) ask(ctx context.Context, names []string, change func(name strin
 		asking.Wait()
 		close(waiting)
 	}()
+
+	// Only this goroutine reports, so that the calls of Request.Progress do not overlap.
 	for text := range waiting {
 		u.report("waiting for the load balancer on %s", text)
 		u.waits(WaitBalancer, "the load balancer on "+text)
@@ -152,7 +192,8 @@ func confirmation(n int, name, state string) string {
 	return fmt.Sprintf("%d load balancers confirm that %s %s", n, name, state)
 }
 
-// Drain is Begin for the lasting drain of an operator. req.Service is an ID, or "" for all services.
+// Drain takes instances out of traffic until an operator ends that, with the same waits as Begin.
+// req.Service is an ID, or "" for all services.
 // After an error other than a failed save, the drain has not begun.
 func (up *Updater) Drain(ctx context.Context, req Request) error {
 	u, err := up.prepare(req, byID(req.Service))
@@ -163,7 +204,8 @@ func (up *Updater) Drain(ctx context.Context, req Request) error {
 		return err
 	}
 	defer u.Close()
-	u.lasting = true
+
+	u.permanent = true
 	u.lease.ForOperator()
 	if err := u.takeOut(ctx); err != nil {
 		return err
@@ -180,7 +222,7 @@ func (up *Updater) Resume(ctx context.Context, req Request) error {
 	if err := up.cfg.Registry.Drain(req.Service, false); err != nil {
 		return err
 	}
-	if err := u.confirm(ctx, true); err != nil {
+	if err := u.confirm(ctx, inTraffic); err != nil {
 		return err
 	}
 	return u.Serving()

@@ -25,7 +25,10 @@ func Select(name string, tags []string) Selection {
 // With adds the instances of a baseline, which may be nil: a change may have replaced their tags.
 func (selected Selection) With(before *gate.Baseline) Selection {
 	return func(s registry.Service) bool {
-		return selected(s) || before != nil && slices.ContainsFunc(before.Instances, func(n gate.Noted) bool { return n.ID == s.ID })
+		if selected(s) {
+			return true
+		}
+		return before != nil && slices.ContainsFunc(before.Instances, func(n gate.Noted) bool { return n.ID == s.ID })
 	}
 }
 
@@ -39,7 +42,8 @@ func (up *Updater) Observe(selected Selection) ([]gate.Instance, <-chan struct{}
 	return up.observe(selected, 0)
 }
 
-// observe is Observe for a caller that has own leases of the instances.
+// observe is Observe for a caller that holds a number of leases itself. Only an instance with more
+// leases than that counts as being changed by another update.
 func (up *Updater) observe(selected Selection, own int) (list []gate.Instance, next <-chan struct{}) {
 	all, node, next := up.cfg.Registry.Watch()
 	for _, s := range all {
@@ -90,18 +94,23 @@ func (up *Updater) RecheckFailed(selected Selection, ignore []string) {
 	up.eachFailed(selected, ignore, func(_ gate.Instance, c gate.Check) { up.cfg.Registry.Recheck(c.ID) })
 }
 
-// Repeat is Recheck for a check that has had some worse runs, and reports whether the caller must wait
-// for its next result. The first is always repeated, and further ones up to failures_before_critical.
-// It returns false for a check that the agent cannot run.
+// Repeat runs a check again that has been worse for the given number of runs, and reports whether
+// the caller must wait for its next result. The first such run is always repeated, and further ones
+// up to failures_before_critical. It returns false for a check that the agent cannot run.
 func (up *Updater) Repeat(worse *gate.CheckError, runs int) (open bool) {
 	for _, c := range up.cfg.Registry.Checks() {
+		if c.ServiceID != worse.Instance || cmp.Or(c.Name, c.ID) != worse.Check {
+			continue
+		}
+
+		belowThreshold := c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical
 		switch {
-		case c.ServiceID != worse.Instance || cmp.Or(c.Name, c.ID) != worse.Check:
 		case c.IsTTL():
 			return false
-		case !c.Raw.Worse(service.Passing): // it runs again or has passed, while its status may still be critical
+		case !c.Raw.Worse(service.Passing):
+			// The check already runs again or has passed, while its status may still be critical.
 			open = worse.Status != ""
-		case runs == 1 || c.Result.Status != service.Critical && runs < c.FailuresBeforeCritical:
+		case runs == 1 || belowThreshold:
 			up.cfg.Registry.Recheck(c.ID)
 			return true
 		default:

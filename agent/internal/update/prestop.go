@@ -29,6 +29,7 @@ const (
 func (up *Updater) PreStop(ctx context.Context, progress func(text string, warning bool)) error {
 	limited, cancel := context.WithTimeout(ctx, preStopTime)
 	defer cancel()
+
 	u, err := up.prepare(Request{Select: byID(""), Force: true, Progress: progress}, byID(""))
 	if err != nil {
 		return err
@@ -37,35 +38,43 @@ func (up *Updater) PreStop(ctx context.Context, progress func(text string, warni
 	if len(u.ids) == 0 {
 		return ctx.Err()
 	}
+
 	until := time.Now().Add(preStopDrain)
 	u.report("draining")
-	if err := u.confirm(limited, false); err != nil {
+	if err := u.confirm(limited, outOfTraffic); err != nil {
 		u.warn(err.Error())
 	}
 	return life.Sleep(ctx, time.Until(until))
 }
 
-// drainReplaceable returns the IDs that it has drained. The claim is never given up, so of hosts that
-// stop together, the last keeps its traffic.
+// drainReplaceable drains each instance as soon as another one can take its requests, and returns
+// the drained IDs. It never gives up its claim, so of hosts that stop together, the last keeps its
+// traffic.
 func (u *Update) drainReplaceable(ctx context.Context) (drained []string) {
 	ctx, cancel := context.WithTimeout(ctx, preStopWait)
 	defer cancel()
+
 	ticket := u.updater.claim(u.ids)
 	open := u.services()
-	for start := time.Now(); ; {
+	start := time.Now()
+	for {
 		var ids []string
 		var pending []registry.Service
 		for _, s := range open {
-			switch n := u.replacements(ctx, s, ticket); {
+			n := u.replacements(ctx, s, ticket)
+			switch {
 			case n.serving > 0:
 				ids = append(ids, s.ID)
 			case !usable(s):
+				// The instance has no traffic to lose.
 			case n.pending > 0 && ctx.Err() == nil:
+				// Another instance may soon return from its update.
 				pending = append(pending, s)
 			default:
 				u.warn(s.ID + " is not drained, because no other instance can take its requests")
 			}
 		}
+
 		if len(ids) > 0 {
 			u.updater.cfg.Registry.DrainUntilExit(ids)
 		}
@@ -88,6 +97,7 @@ func (u *Update) replacements(ctx context.Context, s registry.Service, ticket ui
 	if cfg.Parts == nil || !listed {
 		return n
 	}
+
 	for _, part := range cfg.Parts(s.Name) {
 		if n.serving > 0 && part.Has(service.Candidate{Node: self.Node(view.Mark{}), Instance: s.Instance}) {
 			n = u.countOthers(ctx, q, &part, 1)

@@ -31,6 +31,7 @@ const (
 	turnPause = 50 * time.Millisecond
 )
 
+// servingQuestion asks an agent how many of its instances stay in traffic during an update.
 type servingQuestion struct {
 	Service string `json:"service"` // name
 	Ticket  uint64 `json:"ticket"`
@@ -53,6 +54,7 @@ func (up *Updater) claim(ids []string) uint64 {
 	return up.clock
 }
 
+// grant puts the claim of an update whose turn has come ahead of all other claims.
 func (up *Updater) grant(ids []string) {
 	up.mu.Lock()
 	defer up.mu.Unlock()
@@ -69,20 +71,24 @@ func (up *Updater) unclaim(ids []string) {
 	}
 }
 
-// Answer is the handler of peer.KindServing.
+// Answer is the handler of peer.KindServing. It counts the instances of this agent that serve, and
+// that no update with an earlier ticket has claimed. The names of the agents break a tie.
 func (up *Updater) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q servingQuestion
 	if err := json.Unmarshal(body, &q); err != nil || q.Ticket > maxTicket {
 		return nil, errors.New("invalid question")
 	}
+
 	up.mu.Lock()
 	defer up.mu.Unlock()
 	up.clock = max(up.clock, q.Ticket)
+
 	var a servingAnswer
 	for _, s := range up.cfg.Registry.Services() {
 		ticket, claimed := up.claims[s.ID]
 		ahead := claimed && cmp.Or(cmp.Compare(ticket, q.Ticket), cmp.Compare(up.cfg.Self, from)) <= 0
-		if s.Name == q.Service && usable(s) && !ahead && (len(q.IDs) == 0 || slices.Contains(q.IDs, s.ID)) {
+		asked := s.Name == q.Service && (len(q.IDs) == 0 || slices.Contains(q.IDs, s.ID))
+		if asked && usable(s) && !ahead {
 			a.Serving++
 		}
 	}
@@ -102,33 +108,39 @@ func InProgress(c service.Candidate) bool {
 // Withheld reports whether an instance is drained or in maintenance, and not only for an update.
 func Withheld(c service.Candidate) bool {
 	state, _ := service.Classify(c.Node, c.Instance)
-	return state == service.StateMaintenance || state == service.StateDraining && c.Instance.Drain && !c.Instance.Updating
+	drained := state == service.StateDraining && c.Instance.Drain && !c.Instance.Updating
+	return state == service.StateMaintenance || drained
 }
 
 // others counts the other instances of a service.
 type others struct {
-	serving  int // and stay in traffic
+	serving  int // serve, and stay in traffic
 	pending  int // are out for an update that came first, or their agent does not answer
-	withheld int
-	exist    int
+	withheld int // are drained or in maintenance
+	exist    int // in any state
 }
 
-// awaitTurn is the rule for the start of every drain: it waits until enough other instances serve.
+// awaitTurn claims the instances, and waits until enough others serve. Each drain begins with it.
 func (u *Update) awaitTurn(ctx context.Context) error {
 	ticket := u.updater.claim(u.ids)
 	u.claimed.Store(true)
-	for start, first := time.Now(), true; ; first = false {
+
+	start := time.Now()
+	for first := true; ; first = false {
 		until, err := u.enough(ctx, ticket, start)
 		if err != nil && time.Now().Before(until) {
 			if first {
 				u.report("waiting, because %v", err)
 			}
 			u.waits(WaitTurn, err.Error())
-			if life.Sleep(ctx, min(max(pause(start), turnPause), time.Until(until))) != nil {
+			delay := max(pause(start), turnPause)
+			if life.Sleep(ctx, min(delay, time.Until(until))) != nil {
 				return err
 			}
 			continue
 		}
+
+		// The wait is over. Force accepts a shortage, unless the request has its own minimum.
 		if u.req.MinHealthy == 0 {
 			err = u.tolerate(err)
 		}
@@ -139,30 +151,41 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// enough returns an error if too few other instances serve, and until when a wait that began at start
-// may go on.
+// enough returns an error if too few other instances serve. until is then the time up to which the
+// caller may wait for them, or zero if waiting cannot help. start is when that wait began.
 func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (until time.Time, err error) {
 	isolated := u.updater.cfg.View.Load().Confidence.Distrust() != ""
 	for _, s := range u.services() {
 		required := u.minimum(s.Name)
 		turns := slices.Contains(u.req.TakeTurns, s.Name) && !isolated
-		if !usable(s) || required == 0 && !turns {
+		needsOthers := required > 0 || turns
+		if !usable(s) || !needsOthers {
 			continue
 		}
+
 		wanted := max(required, 1)
-		switch n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, nil, wanted); {
+		n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, nil, wanted)
+		switch {
 		case n.serving >= wanted:
+		// The service as a whole has enough instances.
 		case u.req.MinHealthy > 0:
+			// Waiting can only help if that many instances exist.
 			if n.exist >= wanted {
 				until = u.waitEnd
 			}
 			return until, fmt.Errorf("%w: %d of %d other instances of %s are healthy and not being updated, and the minimum is %d",
 				ErrTooFew, n.serving, n.exist, s.Name, wanted)
 		case n.pending > 0:
-			return u.waitEnd, &ShortageError{s.Name, fmt.Sprintf("the other instances of %s are being updated, or do not answer", s.Name)}
+			why := fmt.Sprintf("the other instances of %s are being updated, or do not answer", s.Name)
+			return u.waitEnd, &ShortageError{Service: s.Name, why: why}
 		case required > 0:
-			return start.Add(shortageTime), &ShortageError{s.Name, fmt.Sprintf("no other instance of %s serves", s.Name)}
+			// Wait only briefly, in case the view lacks the return of an instance.
+			why := fmt.Sprintf("no other instance of %s serves", s.Name)
+			return start.Add(shortageTime), &ShortageError{Service: s.Name, why: why}
+		default:
+			// The request only takes turns, and there is no other update to wait for.
 		}
+
 		if until, err = u.enoughInParts(ctx, s, ticket, start); err != nil {
 			return until, err
 		}
@@ -170,52 +193,70 @@ func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (un
 	return until, nil
 }
 
-// enoughInParts is enough for the backends that have an instance, but not its whole service. The only
-// server of a backend may be updated, and so may one whose others are standbys. An operator may drain all.
-func (u *Update) enoughInParts(ctx context.Context, s registry.Service, ticket uint64, start time.Time) (until time.Time, err error) {
+// enoughInParts applies the rule of the method enough to each backend of a load balancer that has
+// the instance s, but not its whole service. The only server of a backend may be updated, and so
+// may one whose others are standbys. An operator may drain all.
+func (u *Update) enoughInParts(
+	ctx context.Context, s registry.Service, ticket uint64, start time.Time,
+) (until time.Time, err error) {
 	cfg := u.updater.cfg
 	self, listed := cfg.View.Load().Member(cfg.Self)
-	if cfg.Parts == nil || !listed || u.before == nil {
+	byOperator := u.before == nil
+	if cfg.Parts == nil || !listed || byOperator {
 		return until, nil
 	}
+
 	for _, part := range cfg.Parts(s.Name) {
 		if !part.Has(service.Candidate{Node: self.Node(view.Mark{}), Instance: s.Instance}) {
 			continue
 		}
+
 		awaited := slices.Contains(u.awaited, part.Name)
-		switch n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, &part, 1); {
+		n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, &part, 1)
+		switch {
 		case n.serving > 0:
+			// The backend keeps a server.
 		case n.pending > 0:
 			if !awaited {
 				u.awaited = append(u.awaited, part.Name)
 			}
-			return u.waitEnd, &ShortageError{s.Name, fmt.Sprintf("the other instances of %s are being updated, or do not answer", part.Name)}
+			why := fmt.Sprintf("the other instances of %s are being updated, or do not answer", part.Name)
+			return u.waitEnd, &ShortageError{Service: s.Name, why: why}
 		case u.minimum(s.Name) > 0 && (awaited || n.withheld > 0):
-			return start.Add(shortageTime), &ShortageError{s.Name, fmt.Sprintf("no other instance of %s serves", part.Name)}
+			// The others are not just standbys: one has not returned from its update, or an
+			// operator has taken it out of traffic.
+			why := fmt.Sprintf("no other instance of %s serves", part.Name)
+			return start.Add(shortageTime), &ShortageError{Service: s.Name, why: why}
 		}
 	}
 	return until, nil
 }
 
-// countOthers stops asking when the wanted number of instances serve. Without a part, it counts in the
-// whole service.
+// countOthers counts the instances that are not part of this update: in one backend, or in the
+// whole service if part is nil. It begins with the view, and then asks the agents of the instances
+// until the wanted number is known to serve.
 func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balancer.Part, wanted int) (n others) {
 	cfg := u.updater.cfg
 	snap := cfg.View.Load()
+
 	listed := map[string][]string{} // IDs of usable registered instances, by member
 	for _, c := range snap.Candidates(service.Selector{Name: q.Service}) {
-		if c.Node.Name == cfg.Self && slices.Contains(u.ids, c.Instance.ID) || part != nil && !part.Has(c) {
+		own := c.Node.Name == cfg.Self && slices.Contains(u.ids, c.Instance.ID)
+		if own || (part != nil && !part.Has(c)) {
 			continue
 		}
 		n.exist++
 		m, _ := snap.Node(c.Node.Name)
-		switch state, _ := service.Classify(c.Node, c.Instance); {
+		state, _ := service.Classify(c.Node, c.Instance)
+		switch {
 		case InProgress(c):
 			n.pending++
 		case Withheld(c):
 			n.withheld++
 		case !state.Usable():
+			// The instance does not serve, and no end of an update will change that.
 		case m.External == nil && slices.ContainsFunc(m.Registered, c.Instance.Equal):
+			// An update may have just claimed it, so it is pending until its agent has answered.
 			listed[m.Name] = append(listed[m.Name], c.Instance.ID)
 			n.pending++
 		default: // external instances and those of tags have no updates
@@ -225,12 +266,14 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 	if n.serving >= wanted {
 		return n
 	}
+
 	members := slices.Collect(maps.Keys(listed)) // the random order spreads the load
 	confirmed := make([]int, len(members))
 	survey := peer.Survey{
 		AtOnce: askAtOnce,
 		Enough: func(i int) bool {
-			n.serving, n.pending = n.serving+confirmed[i], n.pending-confirmed[i]
+			n.serving += confirmed[i]
+			n.pending -= confirmed[i]
 			return n.serving >= wanted
 		},
 	}

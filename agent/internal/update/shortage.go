@@ -44,6 +44,7 @@ func (u *Update) minimums(services []registry.Service) map[string]int {
 	return least
 }
 
+// shortage returns an error if the view has fewer other serving instances than least requires.
 func (u *Update) shortage(snap *view.Snapshot, least map[string]int) error {
 	for name, minimum := range least {
 		serving := 0
@@ -54,44 +55,51 @@ func (u *Update) shortage(snap *view.Snapshot, least map[string]int) error {
 			}
 		}
 		if serving < minimum {
-			return &ShortageError{name, fmt.Sprintf("during the drain, the other instances of %s that serve fell to %d, and the minimum is %d",
-				name, serving, minimum)}
+			why := fmt.Sprintf("during the drain, the other instances of %s that serve fell to %d, and the minimum is %d",
+				name, serving, minimum)
+			return &ShortageError{Service: name, why: why}
 		}
 	}
 	return nil
 }
 
-// whileEnough calls wait, which may take a minute, and ends it early if too few other instances serve.
+// whileEnough calls wait, which may take a minute, and cancels it if too few other instances serve
+// for shortageTime. It succeeds once wait has, and there is no shortage. least has the minimum of
+// each service.
 func (u *Update) whileEnough(ctx context.Context, least map[string]int, wait func(context.Context) error) error {
 	if len(least) == 0 {
 		return wait(ctx)
 	}
+
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- wait(waiting) }()
-	var lasted <-chan time.Time
+
+	finished := false                  // wait has returned
+	var shortageTimer <-chan time.Time // runs during a shortage, and is nil otherwise
 	for {
 		snap, next := u.updater.cfg.View.Watch()
 		short := u.shortage(snap, least)
 		switch {
-		case short == nil && result == nil:
+		case short == nil && finished:
 			return nil
 		case short == nil:
-			lasted = nil
-		case lasted == nil:
-			lasted = time.After(shortageTime)
+			shortageTimer = nil
+		case shortageTimer == nil: // a shortage begins
+			shortageTimer = time.After(shortageTime)
 		}
+
 		select {
 		case err := <-result:
-			result = nil
+			finished = true
 			if err != nil {
 				return err
 			}
 		case <-next:
-		case <-lasted:
+		case <-shortageTimer:
 			cancel()
-			if result != nil {
+			if !finished {
 				<-result //nolint:errcheck // the wait was cancelled
 			}
 			return short

@@ -64,7 +64,7 @@ type Updater struct {
 
 	mu     sync.Mutex
 	clock  uint64            // Lamport clock of the tickets
-	claims map[string]uint64 // by ID of the instance; see quorum.go
+	claims map[string]uint64 // by ID of an instance: the ticket of the update that claims it
 }
 
 // New returns an Updater.
@@ -125,23 +125,23 @@ const (
 // Update is an update in progress. Close may be called from any goroutine, the other methods from
 // one at a time.
 type Update struct {
-	updater  *Updater
-	req      Request
-	selected Selection
-	ids      []string  // at the start
-	waitEnd  time.Time // of Request.Wait
-	lease    *registry.Lease
-	before   *gate.Baseline // nil for the drain of an operator
-	lasting  bool           // the drain stays until an operator ends it
+	updater   *Updater
+	req       Request
+	selected  Selection
+	ids       []string  // at the start
+	waitEnd   time.Time // of Request.Wait
+	lease     *registry.Lease
+	before    *gate.Baseline // nil for the drain of an operator
+	permanent bool           // the drain stays until an operator ends it
 
 	claimed  atomic.Bool // false if it shares the drain, and so the claim, of a rollout
 	verified bool        // the last Verify succeeded
-	replaced []string    // see gate.Verdict
+	replaced []string    // the IDs of instances that have registered again with another ID
 	awaited  []string    // the names of the parts in which it has waited for another update
 
-	mu      sync.Mutex
-	closed  bool
-	suspect bool // the instances are drained, and may have changed since their checks ran
+	mu         sync.Mutex
+	closed     bool
+	unverified bool // the instances are drained, and may have changed since their checks ran
 }
 
 // Begin is Open and Drain. After an error, the update is closed.
@@ -168,10 +168,11 @@ func (up *Updater) Open(ctx context.Context, req Request) (*Update, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := u.acquire(ctx); err != nil {
 		return nil, err
 	}
-	if err := u.note(ctx); err != nil {
+	if err := u.noteBaseline(ctx); err != nil {
 		u.Close()
 		return nil, err
 	}
@@ -183,13 +184,15 @@ func (up *Updater) prepare(req Request, selected Selection) (*Update, error) {
 	if req.MinHealthy < 0 || req.Wait < 0 || req.Drain < 0 || req.BalancerTimeout < 0 {
 		return nil, errors.New("the minimum of healthy instances and the times of an update must not be negative")
 	}
+
 	req.BalancerTimeout = cmp.Or(req.BalancerTimeout, DefaultBalancerTimeout)
 	u := &Update{updater: up, req: req, selected: selected, waitEnd: time.Now().Add(req.Wait)}
 	for _, s := range up.Services(selected) {
 		u.ids = append(u.ids, s.ID)
 	}
 	if len(u.ids) == 0 && req.Select == nil {
-		return nil, fmt.Errorf("%w: %q is not defined on this agent (services of tags cannot be updated)", ErrUnknownService, req.Service)
+		return nil, fmt.Errorf("%w: %q is not defined on this agent (services of tags cannot be updated)",
+			ErrUnknownService, req.Service)
 	}
 	return u, nil
 }
@@ -200,12 +203,19 @@ func (u *Update) Share() { u.lease.Share(true) }
 
 // acquire waits until no other update has the instances.
 func (u *Update) acquire(ctx context.Context) (err error) {
-	for start := time.Now(); ; {
+	start := time.Now()
+	for {
 		u.lease, err = u.updater.cfg.Registry.Lease(u.ids)
-		if err != nil {
-			u.waits(WaitUpdate, err.Error())
+		if err == nil {
+			return nil
 		}
-		if err == nil || !time.Now().Before(u.waitEnd) || life.Sleep(ctx, min(pause(start), time.Until(u.waitEnd))) != nil {
+
+		u.waits(WaitUpdate, err.Error())
+		if !time.Now().Before(u.waitEnd) {
+			return err
+		}
+		delay := min(pause(start), time.Until(u.waitEnd))
+		if life.Sleep(ctx, delay) != nil {
 			return err
 		}
 	}
@@ -220,7 +230,7 @@ func (u *Update) Close() {
 		return
 	}
 	u.closed = true
-	if u.suspect {
+	if u.unverified {
 		u.lease.Invalidate()
 	}
 	if u.claimed.Load() {

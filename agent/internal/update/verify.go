@@ -14,52 +14,63 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// has is the Selection of the update. Selected by ID, an instance is also followed to a new one.
+// has reports whether an instance belongs to the update. One that was selected by its ID still does
+// after it has registered with a new ID.
 func (u *Update) has(s registry.Service) bool {
-	return u.selected.With(u.before)(s) || u.req.Select == nil && slices.Contains(u.lease.IDs(), s.ID)
+	selected := u.selected.With(u.before)
+	if selected(s) {
+		return true
+	}
+	return u.req.Select == nil && slices.Contains(u.lease.IDs(), s.ID)
 }
 
 // Observe is Updater.Observe for the instances of the update.
 func (u *Update) Observe() ([]gate.Instance, <-chan struct{}) {
-	if u.req.Select == nil { // its lease may be the second one
+	if u.req.Select == nil {
+		// This update may run within that of a rollout, so no number of leases shows a conflict.
 		return u.updater.observe(u.has, math.MaxInt)
 	}
 	return u.updater.observe(u.has, 1)
 }
 
-// note records the checks before the change. Those that do not pass run again first, because an old
-// or missing result would excuse the change.
-func (u *Update) note(ctx context.Context) error {
+// noteBaseline records the checks before the change. Those that do not pass run again first,
+// because an old or missing result would excuse the change.
+func (u *Update) noteBaseline(ctx context.Context) error {
 	u.before = u.req.Before
 	if u.before != nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, u.req.BalancerTimeout)
 	defer cancel()
-	doubtful := func(c gate.Check) bool {
+	needsRecheck := func(c gate.Check) bool {
 		return !c.TTL && c.Status != service.Passing && !c.Is(u.req.IgnoreChecks)
 	}
 	u.updater.eachCheck(u.has, func(_ gate.Instance, c gate.Check) {
-		if doubtful(c) {
+		if needsRecheck(c) {
 			u.updater.cfg.Registry.Recheck(c.ID)
 		}
 	})
+
+	// Wait until each of them has a new result.
 	for {
 		list, next := u.Observe()
-		var open error
+		var missingResult error
 		for _, i := range list {
-			if at := slices.IndexFunc(i.Checks, func(c gate.Check) bool { return doubtful(c) && c.Last == "" }); at >= 0 {
-				open = fmt.Errorf("check %q has no result", i.Checks[at].Name)
+			at := slices.IndexFunc(i.Checks, func(c gate.Check) bool { return needsRecheck(c) && c.Last == "" })
+			if at >= 0 {
+				missingResult = fmt.Errorf("check %q has no result", i.Checks[at].Name)
 			}
 		}
-		if open == nil {
+		if missingResult == nil {
 			u.before = gate.Note(list, u.req.IgnoreChecks)
 			return nil
 		}
+
 		select {
 		case <-next:
 		case <-ctx.Done():
-			return open
+			return missingResult
 		}
 	}
 }
@@ -84,37 +95,43 @@ func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 	return u.VerifyWith(ctx, u.req.Patience)
 }
 
-// VerifyWith is Verify with another Request.Patience.
+// VerifyWith is Verify with another patience: the time to wait for checks that were critical
+// before, if they keep all instances out of traffic. With 0, no check may stay critical.
 func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.Verdict, error) {
 	u.verified = false
 	u.lease.Share(false)
 	u.updater.Recheck(u.has, gate.Changed)
+
 	start := time.Now()
 	retry := time.NewTimer(pause(start))
 	defer retry.Stop()
 	for {
 		v, next := u.Judge(gate.Changed)
 		err := unmet(v, patience)
-		hopes := v.Down != nil && time.Since(start) < patience
-		if ended := ctx.Err() != nil; ended || err == nil && !hopes {
+		awaitsRecovery := v.Down != nil && time.Since(start) < patience
+		passed := err == nil && !awaitsRecovery
+		if ctx.Err() != nil || passed {
 			u.verified = err == nil
 			u.replaced = v.Replaced
 			return v, err
 		}
+
 		if failed := cmp.Or(v.Worse, v.Critical()); failed != nil {
 			u.waits(WaitChecks, failed.Error())
 		}
 		select {
 		case <-next:
 		case <-retry.C:
-			u.retry(v, hopes || patience == 0)
+			includeCritical := awaitsRecovery || patience == 0
+			u.retry(v, includeCritical)
 			retry.Reset(pause(start))
 		case <-ctx.Done():
+			// The next round returns the last verdict.
 		}
 	}
 }
 
-// unmet adds Request.Patience to a verdict.
+// unmet returns the error of a verdict. Without patience, an excused critical check is one, too.
 func unmet(v gate.Verdict, patience time.Duration) error {
 	if critical := v.Critical(); v.Err() == nil && critical != nil && patience == 0 {
 		return critical
@@ -123,11 +140,13 @@ func unmet(v gate.Verdict, patience time.Duration) error {
 }
 
 // retry runs the checks that the update waits for. Others keep their interval: quick runs would
-// exhaust their thresholds.
-func (u *Update) retry(v gate.Verdict, critical bool) {
+// exhaust their thresholds. With includeCritical, it also waits for checks that were critical
+// before.
+func (u *Update) retry(v gate.Verdict, includeCritical bool) {
 	u.updater.eachFailed(u.has, u.before.Ignore, func(i gate.Instance, c gate.Check) {
 		excused := slices.ContainsFunc(v.Excused, func(f *gate.CheckError) bool {
-			return f.Instance == i.ID && f.Check == c.Name && !(critical && f.Status == service.Critical)
+			awaited := includeCritical && f.Status == service.Critical
+			return f.Instance == i.ID && f.Check == c.Name && !awaited
 		})
 		if !excused {
 			u.updater.cfg.Registry.RunNow(c.ID)
@@ -140,24 +159,28 @@ func (u *Update) retry(v gate.Verdict, critical bool) {
 // stay out; see Serving. Finish closes the update, also after an error.
 func (u *Update) Finish(ctx context.Context) error {
 	defer u.Close()
-	if v, _ := u.Judge(gate.Changed); !u.verified || unmet(v, u.req.Patience) != nil {
+
+	v, _ := u.Judge(gate.Changed)
+	if !u.verified || unmet(v, u.req.Patience) != nil {
 		if _, err := u.Verify(ctx); err != nil {
 			return err
 		}
 	}
+
 	u.mu.Lock()
 	closed := u.closed
-	u.suspect = false
+	u.unverified = false
 	u.mu.Unlock()
 	if closed {
 		return errors.New("the update has already ended")
 	}
-	u.lease.Undamp() // the failures were those of the version before
+
+	u.lease.Undamp() // the failures were those of the release before
 	u.lease.Drain(false)
 	if u.req.NoDrain {
 		return nil
 	}
-	return u.confirm(ctx, true)
+	return u.confirm(ctx, inTraffic)
 }
 
 // Serving returns why an instance of a finished update cannot take requests now, or nil. A handler
@@ -167,7 +190,8 @@ func (u *Update) Serving() error {
 		return errors.New("the agent leaves the cluster, so its instances get no traffic")
 	}
 	for _, s := range u.services() {
-		if !s.Withheld && (s.Leases > 0 || s.Instance.Status == service.Maintenance) {
+		heldByAgent := !s.Withheld && (s.Leases > 0 || s.Instance.Status == service.Maintenance)
+		if heldByAgent {
 			continue
 		}
 		if state, why := classify(s); !state.Usable() && !slices.Contains(u.replaced, s.ID) {

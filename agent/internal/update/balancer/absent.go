@@ -9,12 +9,12 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
-// presence answers question.Presence.
+// presence answers which gossip-lbsync processes of this agent are not connected.
 func (b *Balancers) presence() answer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var texts []string
-	for _, key := range b.remembered(api.BalancerQuestion{}) {
+	for _, key := range b.localKeys(api.BalancerQuestion{}) {
 		if d, gone := b.absence(key); gone {
 			texts = append(texts, absenceText(key, d))
 		}
@@ -24,7 +24,8 @@ func (b *Balancers) presence() answer {
 
 func absenceText(key string, d time.Duration) string {
 	_, name := splitKey(key)
-	return fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v", printable(name), d.Round(time.Second))
+	return fmt.Sprintf("gossip-lbsync (%s) has not been connected to its agent for %v",
+		printable(name), d.Round(time.Second))
 }
 
 func absenceRemedy(member string) string {

@@ -7,7 +7,8 @@
 // have confirmed. The agent of a load balancer passes each question on, and replies with the latest
 // answer. So no request waits.
 //
-// The entry also has the lasting problems of the load balancer, so that every agent can report them.
+// The entry also has the persistent problems of the load balancer, so that every agent can report
+// them.
 package balancer
 
 import (
@@ -36,7 +37,7 @@ const (
 	notAnswered = "gossip-lbsync has not answered"
 
 	// A load balancer whose process is gone stays known. Updates wait returnTime for it, which
-	// covers a restart. Templates, and the updates of release 478d30e4, wait blockTime.
+	// covers a restart. Templates, and the updates of version 0.3.0, wait blockTime.
 	returnTime = 15 * time.Second
 	blockTime  = 10 * time.Minute
 	// forgetTime ends the entries without services, and those of members that are gone.
@@ -79,16 +80,16 @@ type Balancers struct {
 	episodes  map[string]episodes    // by key
 	group     *life.Group            // of Watch
 	watching  bool                   // its goroutine runs
-	stopping  bool                   // see PreStop
+	stopping  bool                   // the host shuts down
 }
 
 // local is a load balancer that has announced itself since the start of this agent.
 type local struct {
 	announcement
-	questions chan api.BalancerQuestion // nil while its process is gone
-	gone      time.Time
-	answers   map[uint64]api.BalancerAnswer
-	recorded  int // answers and counters since answers was empty
+	questions chan api.BalancerQuestion     // nil while its process is gone
+	gone      time.Time                     // when its process disconnected
+	answers   map[uint64]api.BalancerAnswer // by ID of the question
+	recorded  int                           // answers and counters since answers was empty
 
 	reportID uint64 // of its questions with Report
 	report   []api.BalancerProblem
@@ -107,7 +108,7 @@ func (l *local) pass(q api.BalancerQuestion) {
 type announcement struct {
 	Services []string `json:"services"`
 	Entries  []string `json:"entries,omitempty"`
-	Counts   bool     `json:"counts,omitempty"` // see api.BalancerRequest
+	Counts   bool     `json:"counts,omitempty"` // it can count responses
 	Rates    bool     `json:"rates,omitempty"`
 	// Parts are backends with only some instances of a service.
 	Parts []api.BalancerPart `json:"parts,omitempty"`
@@ -116,7 +117,7 @@ type announcement struct {
 	WithoutFailover []string `json:"without_failover,omitempty"`
 	// Hosts are those of the last report. Without any, they are unknown.
 	Hosts []string `json:"hosts,omitempty"`
-	// Watched means that its agent maintains Problems. Earlier releases do not.
+	// Watched means that its agent maintains Problems. Earlier versions do not.
 	Watched  bool                  `json:"watched,omitempty"`
 	Problems []api.BalancerProblem `json:"problems,omitempty"`
 	// Outlives means that the process still ran when its agent left the cluster.
@@ -152,6 +153,9 @@ func New(cfg Config) *Balancers {
 		failovers: map[failover]time.Time{},
 		episodes:  map[string]episodes{},
 	}
+
+	// After each change of this agent's entries, write those of connected processes again, and
+	// forget the other processes if their entries were deleted.
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -175,6 +179,7 @@ func splitKey(key string) (node, name string) {
 	return node, name
 }
 
+// write stores an announcement, unless the entry already has that value.
 func (b *Balancers) write(key string, a announcement) error {
 	value, _ := json.Marshal(a)
 	if e := b.cfg.Store.Get(key); e != nil && slices.Equal(e.Value, value) {
@@ -199,7 +204,8 @@ func (b *Balancers) keys(prefix string, q api.BalancerQuestion) (keys []string) 
 func (b *Balancers) MayReplace(name string, sees func(service string) bool) error {
 	for _, service := range announcementOf(b.cfg.Store.Get(key(b.cfg.Self, name))).Services {
 		if !sees(service) {
-			return fmt.Errorf("a load balancer with this name has services outside the scope of the token; %s", forgetRemedy(b.cfg.Self))
+			return fmt.Errorf("a load balancer with this name has services outside the scope of the token; %s",
+				forgetRemedy(b.cfg.Self))
 		}
 	}
 	return nil
@@ -217,14 +223,17 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 		WithoutFailover: set(req.WithoutFailover),
 		Watched:         true,
 	}
-	if value, _ := json.Marshal(announced); req.Name == "" || len(value) > maxEntry {
-		return nil, nil, fmt.Errorf("a load balancer needs a name, and the names of its services and keys are limited to %d KiB", maxEntry>>10)
+	value, _ := json.Marshal(announced)
+	if req.Name == "" || len(value) > maxEntry {
+		return nil, nil, fmt.Errorf("a load balancer needs a name, "+
+			"and the names of its services and keys are limited to %d KiB", maxEntry>>10)
 	}
 	for _, part := range req.Parts {
 		if _, err := NewPart(b.cfg.Self, part); err != nil {
 			return nil, nil, err
 		}
 	}
+
 	b.buryOrphans()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -232,9 +241,12 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 	if l := b.local[own]; l != nil && l.questions != nil {
 		return nil, nil, fmt.Errorf("a load balancer with the name %q is already connected to this agent", req.Name)
 	}
-	if known := b.remembered(api.BalancerQuestion{}); len(known) >= maxBalancers && !slices.Contains(known, own) {
-		return nil, nil, fmt.Errorf("an agent has at most %d load balancers; stop one, and %s", maxBalancers, forgetRemedy(b.cfg.Self))
+	known := b.localKeys(api.BalancerQuestion{})
+	if len(known) >= maxBalancers && !slices.Contains(known, own) {
+		return nil, nil, fmt.Errorf("an agent has at most %d load balancers; stop one, and %s",
+			maxBalancers, forgetRemedy(b.cfg.Self))
 	}
+
 	announced.Problems = announcementOf(b.cfg.Store.Get(own)).Problems // a restart repairs nothing
 	if err := b.write(own, announced); err != nil {
 		return nil, nil, err
@@ -243,23 +255,27 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 		announcement: announced,
 		questions:    make(chan api.BalancerQuestion, 256),
 		answers:      map[uint64]api.BalancerAnswer{},
+		reportID:     rand.Uint64(),
 	}
-	b.local[own], l.reportID = l, rand.Uint64()
+	b.local[own] = l
 	l.askForReport()
 	b.wake()
-	return l.questions, func() {
+
+	detach = func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		l.questions = nil
 		l.answers = nil
 		l.gone = time.Now()
-		if len(l.Services)+len(l.Entries) == 0 { // see api.BalancerRequest
+		if len(l.Services)+len(l.Entries) == 0 { // it uses nothing, so no update needs to wait for it
 			b.drop(own)
 		}
 		b.publishShutdown()
-	}, nil
+	}
+	return l.questions, detach, nil
 }
 
+// set returns the names sorted, and without duplicates.
 func set(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // absence returns how long the process of a load balancer is gone. The caller holds mu.
@@ -273,19 +289,27 @@ func (b *Balancers) absence(key string) (d time.Duration, gone bool) {
 	return 0, false
 }
 
-// remembered is keys for the load balancers of this agent. It deletes the entries of mere templates
-// after forgetTime. One with services never expires, because its load balancer may still send
-// requests. The caller holds mu.
-func (b *Balancers) remembered(q api.BalancerQuestion) []string {
-	return slices.DeleteFunc(b.keys(key(b.cfg.Self, ""), q), func(key string) bool {
+// localKeys returns the keys of this agent's load balancers that a question concerns. It deletes
+// those that have only templates, if their process has been gone for forgetTime. One with services
+// never expires, because it may still send requests. The caller holds mu.
+func (b *Balancers) localKeys(q api.BalancerQuestion) []string {
+	all := b.keys(key(b.cfg.Self, ""), q)
+	kept := all[:0]
+	for _, key := range all {
 		if _, name := splitKey(key); name == "" {
-			return true
+			continue // this entry has the failovers, and is no load balancer
 		}
-		if d, _ := b.absence(key); d < forgetTime || len(announcementOf(b.cfg.Store.Get(key)).Services) > 0 {
-			return false
+
+		absent, _ := b.absence(key)
+		expired := absent >= forgetTime && len(announcementOf(b.cfg.Store.Get(key)).Services) == 0
+		if expired {
+			if deleted := b.drop(key); deleted {
+				continue
+			}
 		}
-		return b.drop(key)
-	})
+		kept = append(kept, key)
+	}
+	return kept
 }
 
 // drop deletes a load balancer of this agent, and reports whether that has worked. The caller holds mu.
@@ -315,7 +339,7 @@ func (b *Balancers) Leaving() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var errs []error
-	for _, key := range b.remembered(api.BalancerQuestion{}) {
+	for _, key := range b.localKeys(api.BalancerQuestion{}) {
 		a := announcementOf(b.cfg.Store.Get(key))
 		_, gone := b.absence(key)
 		if l := b.local[key]; l != nil {
@@ -349,12 +373,16 @@ func (b *Balancers) Record(a api.BalancerAnswer) error {
 	if l == nil || l.questions == nil {
 		return fmt.Errorf("no load balancer with the name %q is connected", a.Name)
 	}
+
+	// The periodic report of problems always has the same ID, and replaces the previous one.
 	if a.ID == l.reportID {
 		l.report = bounded(a.Problems.All())
 		l.reported = time.Now()
 		l.Hosts = boundedHosts(a.Hosts.All())
 		return nil
 	}
+
+	// Limit the memory: each answer counts, and so does each of its counters.
 	if l.recorded >= maxAnswers {
 		clear(l.answers) // open questions are repeated
 		l.recorded = 0
@@ -380,7 +408,8 @@ type question struct {
 	// Count asks for counters instead. Its answer is a list of counts.
 	Count bool `json:"count,omitempty"`
 	Rates bool `json:"rates,omitempty"` // with Count; see api.BalancerQuestion
-	// Presence only asks which processes are gone. It has no Service, so earlier releases reject it.
+	// Presence only asks which processes are gone. It has no Service, so earlier versions reject
+	// it.
 	Presence bool `json:"presence,omitempty"`
 	// Brief limits the wait for a process that is gone to returnTime, and asks for answer.Lost.
 	Brief bool `json:"brief,omitempty"`
@@ -399,12 +428,16 @@ type answer struct {
 	remark string // of a load balancer that is done
 }
 
-// Answer is the handler of peer.KindBalancer.
+// Answer is the handler of peer.KindBalancer. Another agent asks which processes are gone, for
+// counters, or whether the load balancers of this agent have followed a change of its instances.
 func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q question
-	if json.Unmarshal(body, &q) != nil || q.Service == "" && !q.Presence {
+	err := json.Unmarshal(body, &q)
+	lacksService := q.Service == "" && !q.Presence
+	if err != nil || lacksService {
 		return nil, errors.New("invalid question")
 	}
+
 	if q.Presence {
 		return json.Marshal(b.presence())
 	}
@@ -416,9 +449,12 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 			Rates:   q.Rates,
 		}))
 	}
+
+	// This agent must have the change before its load balancers can confirm it.
 	for _, message := range q.Entries {
 		b.cfg.Store.Receive(message)
 	}
+
 	ask := api.BalancerQuestion{ID: q.ID, Node: from, Service: q.Service, Serving: q.Serving, Temporary: q.Temporary}
 	for id, version := range q.Versions {
 		// An older version may be the drain of the update before.
@@ -431,13 +467,15 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 }
 
 // askLocal passes a question to the load balancers of this agent, and combines their latest answers.
-// See question.Brief.
+// The asker must also wait for a process that is gone. With brief, the answer is Lost when all such
+// processes have been gone for returnTime. Without it, each becomes a warning after blockTime.
 func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var blocked []string
+
+	var blocked []string // describes the processes that are gone, and still waited for
 	lost := true
-	for _, key := range b.remembered(q) {
+	for _, key := range b.localKeys(q) {
 		if d, gone := b.absence(key); gone {
 			text := absenceText(key, d)
 			if brief || d < blockTime {
@@ -448,6 +486,7 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 			}
 			continue
 		}
+
 		l := b.local[key]
 		latest := l.answers[q.ID]
 		if latest.Done {
@@ -464,6 +503,8 @@ func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 		}
 		l.pass(q)
 	}
+
+	// Name the processes that are gone only when all others are done.
 	if a.Waiting == "" && len(blocked) > 0 {
 		a.Waiting = printable(strings.Join(blocked, "; "))
 		a.Gone = true

@@ -20,7 +20,8 @@ import (
 
 const (
 	// The pause between two questions is a fortieth of the time so far, within these limits.
-	minPause, maxPause = 8 * time.Millisecond, 250 * time.Millisecond
+	minPause = 8 * time.Millisecond
+	maxPause = 250 * time.Millisecond
 	// reportAfter is when a wait is long enough to be reported.
 	reportAfter = 2 * time.Second
 	// entryRoom is the maximum size of an entry in a question. Larger ones are fetched.
@@ -62,14 +63,17 @@ func (b *Balancers) Confirm(ctx context.Context, c Change) (Result, error) {
 		Brief:     true,
 		Versions:  map[string]kv.Version{},
 	}
-	var entries [][]byte
+
+	var entries [][]byte // for agents that have missed the change
 	for _, id := range c.Instances {
 		e := b.cfg.Instance(b.cfg.Self, id)
 		if e == nil {
 			return Result{}, fmt.Errorf("the instance %s is not published", id)
 		}
-		q.Versions[id], entries = e.Version, append(entries, e.AppendMessage(nil, b.cfg.Self, entryRoom))
+		q.Versions[id] = e.Version
+		entries = append(entries, e.AppendMessage(nil, b.cfg.Self, entryRoom))
 	}
+
 	names := b.members(c.Service)
 	answers := b.await(ctx, names, q, entries, c)
 	result, err := combine(names, answers, c)
@@ -89,6 +93,8 @@ func (b *Balancers) members(service string) []string {
 	return set(names)
 }
 
+// combine merges the last answers of members, which are in the same order. The error names those
+// that have not confirmed, and are not lost.
 func combine(members []string, answers []answer, c Change) (r Result, err error) {
 	var missing []string
 	for i, a := range answers {
@@ -128,13 +134,14 @@ type wait struct {
 	reported time.Time // or the start
 }
 
-// await asks members until each is done, its load balancers are lost, or ctx ends. It returns their last
-// answers.
+// await asks members until each is done, its load balancers are lost, or ctx ends. It returns their
+// last answers, in the order of members. entries go to the members that have missed the change.
 func (b *Balancers) await(ctx context.Context, members []string, q question, entries [][]byte, c Change) []answer {
 	start := time.Now()
 	last := make([]answer, len(members))
 	waits := slices.Repeat([]wait{{present: start, reported: start}}, len(members))
 	var reporting sync.Mutex
+
 	open := peer.AskAll(ctx, members, peer.Survey{Again: pause}, func(ctx context.Context, i int, member string) bool {
 		w := &waits[i]
 		q := q
@@ -142,18 +149,27 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 			q.Entries = entries
 		}
 		a, silent := b.ask(ctx, member, q)
+
+		// A load balancer that cannot be reached is gone, and is lost when the wait for it ends.
 		if !a.Gone {
 			w.present = time.Now()
 		}
-		// A member that is alive may only have missed a request.
-		skip := (c.SkipGone || c.Serving) && (!silent || b.cfg.View.Load().Confidence.Isolated)
+		// Some changes skip that wait. But a silent member may only have missed a request, unless
+		// this agent is isolated.
+		needsNoWait := c.SkipGone || c.Serving
+		skip := needsNoWait && (!silent || b.cfg.View.Load().Confidence.Isolated)
 		a.Lost = a.Gone && (a.Lost || skip || time.Since(w.present) >= returnTime)
 		done := a.Waiting == "" || a.Lost
-		if done || ctx.Err() == nil || last[i].Waiting == "" {
+
+		// A request that ctx has interrupted must not replace the real reason for the wait.
+		interrupted := !done && ctx.Err() != nil
+		if !interrupted || last[i].Waiting == "" {
 			last[i] = a
 		}
 		w.behind = a.Behind
-		if !done && last[i].Waiting != w.reason && time.Since(w.reported) >= reportAfter {
+
+		newReason := !done && last[i].Waiting != w.reason
+		if newReason && time.Since(w.reported) >= reportAfter {
 			w.reason = last[i].Waiting
 			w.reported = time.Now()
 			reporting.Lock()
@@ -162,6 +178,8 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		}
 		return done
 	})
+
+	// At the deadline, the load balancers that are still gone are lost.
 	for _, i := range open {
 		last[i].Lost = last[i].Gone && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	}
@@ -187,7 +205,9 @@ func (b *Balancers) TemplatePrefixes() (prefixes []string) {
 // agent sees of it. It returns why a template has failed, or what is missing when ctx ends.
 func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 	var q api.BalancerQuestion
-	for start := time.Now(); ; {
+	start := time.Now()
+	for {
+		// Each version of the key needs a question with a new ID.
 		var version uint64
 		if e := b.cfg.Store.Get(key); e != nil && !e.Deleted {
 			version = uint64(e.Version)
@@ -195,7 +215,9 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 		if q.Key == "" || q.Version != version {
 			q = api.BalancerQuestion{ID: rand.Uint64(), Key: key, Version: version}
 		}
-		a := b.askLocal(q, false)
+
+		const brief = false // a process that is gone has blockTime to return
+		a := b.askLocal(q, brief)
 		switch {
 		case a.remark != "":
 			return errors.New("a template has failed: " + a.remark)
@@ -212,12 +234,13 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 
 // ask sends a question to a member. silent means that its agent may run, but has not answered.
 func (b *Balancers) ask(ctx context.Context, member string, q question) (a answer, silent bool) {
-	if b.off(member, q.Service) {
+	if b.off(member, q.Service) { // a host that was shut down sends no requests
 		return answer{}, false
 	}
 	if why, down := b.down(member, q.Service); down {
 		return answer{Waiting: why, Gone: why != ""}, false
 	}
+
 	err := b.call(ctx, member, q, &a)
 	if peer.Unsupported(err) {
 		return answer{Waiting: "its member now runs Serf or an earlier release", Gone: true, Lost: true}, false

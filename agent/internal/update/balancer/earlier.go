@@ -4,7 +4,8 @@ import "github.com/gossip/gossip/agent/api"
 
 const cannotCount = "gossip-lbsync is of an earlier release, which counts no responses"
 
-// tooOld returns why a load balancer of an earlier release cannot answer a question with Count, or "".
+// tooOld returns why a load balancer of an earlier version cannot answer a question with Count, or
+// "".
 func (a announcement) tooOld(rates bool) string {
 	switch {
 	case !a.Counts:
@@ -16,7 +17,7 @@ func (a announcement) tooOld(rates bool) string {
 }
 
 // tooOld returns why no load balancer of a member can answer a question with Count, or "". An agent of
-// release 478d30e4 would take the question for that of a drain.
+// version 0.3.0 would take the question for that of a drain.
 func (b *Balancers) tooOld(member string, q question) string {
 	why := cannotCount
 	for _, key := range b.keys(key(member, ""), api.BalancerQuestion{Service: q.Service}) {

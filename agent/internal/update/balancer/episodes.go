@@ -45,7 +45,7 @@ type episode struct {
 	first, last time.Time
 	total       time.Duration // for which it was present
 	present     bool
-	returns     int // after it was absent
+	returns     int // how often it came back after it was absent
 }
 
 // episodes decide which problems of a load balancer are published. The methods are pure.
@@ -74,42 +74,62 @@ func (list episodes) observe(problems []api.BalancerProblem, now time.Time) (nex
 		})
 		if at >= 0 {
 			next = append(next, e.seen(problems[at], now))
-		} else if e.present = false; e.Level == api.LevelFault && now.Sub(e.last) < graceTime {
+			continue
+		}
+
+		// The problem is absent. Remember a fault for graceTime, in case it returns.
+		e.present = false
+		if e.Level == api.LevelFault && now.Sub(e.last) < graceTime {
 			next = append(next, e)
 		}
 	}
+
+	// Begin an episode for each new problem.
 	for _, p := range problems {
-		if len(next) < 2*maxProblems && !slices.ContainsFunc(next, func(e episode) bool { return subjectOf(e.BalancerProblem) == subjectOf(p) }) {
+		known := slices.ContainsFunc(next, func(e episode) bool { return subjectOf(e.BalancerProblem) == subjectOf(p) })
+		if !known && len(next) < 2*maxProblems {
 			next = append(next, episode{BalancerProblem: p, first: now, last: now, present: true})
 		}
 	}
 	return next
 }
 
-// seen keeps the text if only numbers differ: each attempt of gossip-lbsync has other process IDs and
-// temporary files, and must not cause a write.
+// seen returns the episode after another observation of its problem. It keeps the old text if only
+// numbers differ: each attempt of gossip-lbsync has other process IDs and temporary files, and must
+// not cause a write.
 func (e episode) seen(p api.BalancerProblem, now time.Time) episode {
 	if e.present {
 		e.total += now.Sub(e.last)
 	} else {
-		e.total = e.total + reportInterval
-		e.returns = e.returns + 1
+		e.total += reportInterval
+		e.returns++
 	}
+
 	p.Text = strings.TrimPrefix(p.Text, flapPrefix)
-	if p.Level != api.LevelOK && p.Code == e.Code && slices.Equal(p.Services, e.Services) &&
-		slices.Equal(strings.FieldsFunc(p.Text, unicode.IsDigit), strings.FieldsFunc(e.Text, unicode.IsDigit)) {
+	sameProblem := p.Code == e.Code && slices.Equal(p.Services, e.Services)
+	if p.Level != api.LevelOK && sameProblem && equalExceptNumbers(p.Text, e.Text) {
 		p.Text = e.Text
 	}
-	e.BalancerProblem, e.last, e.present = p, now, true
+
+	e.BalancerProblem = p
+	e.last = now
+	e.present = true
 	return e
 }
 
-// lasting returns the problems to publish. A fault ends with its repair. If it has returned twice, it
-// stays until it was absent for graceTime, so that the result does not depend on the moment.
-func (list episodes) lasting() (problems []api.BalancerProblem) {
+func equalExceptNumbers(a, b string) bool {
+	return slices.Equal(strings.FieldsFunc(a, unicode.IsDigit), strings.FieldsFunc(b, unicode.IsDigit))
+}
+
+// persistent returns the problems to publish. A fault ends with its repair. If it has returned
+// twice, it stays until it was absent for graceTime, so that the result does not depend on the
+// moment.
+func (list episodes) persistent() (problems []api.BalancerProblem) {
 	for _, e := range list {
 		flaps := e.returns > 1
-		if e.last.Sub(e.first) < graceTime || e.total < flapTime || !e.present && !flaps {
+		tooShort := e.last.Sub(e.first) < graceTime || e.total < flapTime
+		repaired := !e.present && !flaps
+		if tooShort || repaired {
 			continue
 		}
 		if flaps {

@@ -38,17 +38,22 @@ func (h hostNames) lacking(member string) (p api.BalancerProblem, found bool) {
 		_, ok := slices.BinarySearch(h[member], name)
 		return ok
 	}
+
 	for _, other := range slices.Sorted(maps.Keys(h)) {
 		shared := slices.IndexFunc(h[other], has)
 		if shared < 0 {
 			continue
 		}
-		if missing := slices.DeleteFunc(slices.Clone(h[other]), has); len(missing) > 0 {
+
+		missing := slices.DeleteFunc(slices.Clone(h[other]), has)
+		if len(missing) > 0 {
+			text := fmt.Sprintf("it shares %s with %s, but lacks %s", h[other][shared], other, phrase.Some(missing))
 			return api.BalancerProblem{
-				Level:  api.LevelWarn,
-				Code:   codeLacksHost,
-				Text:   printable(fmt.Sprintf("it shares %s with %s, but lacks %s", h[other][shared], other, phrase.Some(missing))),
-				Remedy: "repeat the `gossip-lbsync init` commands of " + printable(other) + ", or these requests can fail after a failover",
+				Level: api.LevelWarn,
+				Code:  codeLacksHost,
+				Text:  printable(text),
+				Remedy: "repeat the `gossip-lbsync init` commands of " + printable(other) +
+					", or these requests can fail after a failover",
 			}, true
 		}
 	}

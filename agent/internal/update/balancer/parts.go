@@ -37,6 +37,8 @@ func NewPart(member string, announced api.BalancerPart) (Part, error) {
 		}
 		p.patterns[tag] = pattern
 	}
+
+	// The name lists all conditions that select the instances.
 	var conditions []string
 	for _, values := range []map[string]string{announced.Meta, announced.MemberTags, announced.MemberPatterns} {
 		for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -66,6 +68,7 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 		if why, down := b.down(member, name); down && why == "" { // removed with its member
 			continue
 		}
+
 		for _, announced := range announcementOf(b.cfg.Store.Get(key)).Parts {
 			id := fmt.Sprintf("%q", announced)
 			if announced.Service != name || seen[id] {

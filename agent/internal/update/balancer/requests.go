@@ -14,11 +14,13 @@ func (b *Balancers) Uses(service string) bool {
 	service = b.spelling(service)
 	return service != "" && slices.ContainsFunc(b.members(service), func(member string) bool {
 		why, down := b.down(member, service)
-		return !down || why != ""
+		removedWithMember := down && why == ""
+		return !removedWithMember
 	})
 }
 
 // spelling returns the name of a service as a load balancer has announced it, or "". Names ignore case.
+// An exact match takes precedence.
 func (b *Balancers) spelling(service string) (found string) {
 	for _, key := range b.keys(prefix, api.BalancerQuestion{}) {
 		for _, name := range announcementOf(b.cfg.Store.Get(key)).Services {
@@ -38,6 +40,7 @@ func (b *Balancers) Requests(ctx context.Context, service string) api.RequestsRe
 			Uncounted: "no load balancer uses " + printable(service),
 		}
 	}
+
 	answers, problem := b.survey(ctx, question{Service: b.spelling(service), Count: true, Rates: true})
 	var rates []api.InstanceRequests
 	for _, c := range answers {
@@ -52,12 +55,15 @@ func addRates(rates []api.InstanceRequests) []api.InstanceRequests {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.ID, b.ID))
 	}
 	slices.SortFunc(rates, order)
+
 	sums := []api.InstanceRequests{}
 	for _, r := range rates {
 		if len(sums) == 0 || order(sums[len(sums)-1], r) != 0 {
 			sums = append(sums, api.InstanceRequests{Node: r.Node, ID: r.ID})
 		}
-		if sum := &sums[len(sums)-1]; r.PerSecond > 0 {
+		if r.PerSecond > 0 {
+			// The share is a running mean, weighted by the rates.
+			sum := &sums[len(sums)-1]
 			sum.PerSecond += r.PerSecond
 			sum.FailedShare += (r.FailedShare - sum.FailedShare) * (r.PerSecond / sum.PerSecond)
 		}

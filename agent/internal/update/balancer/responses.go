@@ -68,7 +68,8 @@ func NoneCounts(service string) string { return "no load balancer counts the res
 // that has no server yet counts, as before the first release.
 func (b *Balancers) Uncounted(ctx context.Context, service string) string {
 	answers, problem := b.survey(ctx, question{Service: service, Count: true})
-	if slices.ContainsFunc(answers, func(c counts) bool { return len(c.Members) > 0 || c.Problem == "" || c.Pending }) {
+	mayCount := func(c counts) bool { return len(c.Members) > 0 || c.Problem == "" || c.Pending }
+	if slices.ContainsFunc(answers, mayCount) {
 		return ""
 	}
 	return cmp.Or(problem, NoneCounts(service))
@@ -80,13 +81,19 @@ func (b *Balancers) survey(ctx context.Context, q question) (all []counts, probl
 	return b.surveyOf(ctx, b.members(q.Service), q, countTime)
 }
 
-func (b *Balancers) surveyOf(ctx context.Context, members []string, q question, limit time.Duration) (all []counts, problem string) {
+// surveyOf asks members for the counters of their load balancers, until all have answered or the
+// limit has passed. problem is why counters are missing, or "".
+func (b *Balancers) surveyOf(
+	ctx context.Context, members []string, q question, limit time.Duration,
+) (all []counts, problem string) {
 	answers := make([][]counts, len(members))
 	q.ID = rand.Uint64()
-	peer.AskAll(ctx, members, peer.Survey{Timeout: limit, Again: pause}, func(ctx context.Context, i int, member string) (done bool) {
+	survey := peer.Survey{Timeout: limit, Again: pause}
+	peer.AskAll(ctx, members, survey, func(ctx context.Context, i int, member string) (done bool) {
 		answers[i], done = b.count(ctx, member, q, answers[i])
 		return done
 	})
+
 	var problems []string
 	for i, member := range members {
 		for _, c := range answers[i] {
@@ -101,19 +108,23 @@ func (b *Balancers) surveyOf(ctx context.Context, members []string, q question, 
 }
 
 // count asks a member, and reports whether all its load balancers have answered. last is the result of
-// the previous call.
+// the previous call, or nil. It is returned again if the member does not answer.
 func (b *Balancers) count(ctx context.Context, member string, q question, last []counts) (_ []counts, done bool) {
-	switch why, down := b.down(member, q.Service); {
+	why, down := b.down(member, q.Service)
+	switch {
 	case why != "" && !b.off(member, q.Service):
 		return []counts{{Problem: why}}, true
 	case down:
+		// The load balancer was removed or shut down with its host, so no counters are missing.
 		return nil, true
 	}
 	if why := b.tooOld(member, q); why != "" {
 		return []counts{{Problem: "its agent or " + why}}, true
 	}
+
 	var next []counts
-	switch err := b.call(ctx, member, q, &next); {
+	err := b.call(ctx, member, q, &next)
+	switch {
 	case err == nil:
 		return next, !slices.ContainsFunc(next, func(c counts) bool { return c.Pending })
 	case last == nil:
@@ -126,7 +137,8 @@ func (b *Balancers) count(ctx context.Context, member string, q question, last [
 func (b *Balancers) countLocal(q api.BalancerQuestion) (list []counts) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, key := range b.remembered(q) {
+
+	for _, key := range b.localKeys(q) {
 		var c counts
 		_, c.Name = splitKey(key)
 		switch l := b.local[key]; {

@@ -20,18 +20,20 @@ func (b *Balancers) PreStop() {
 	b.publishShutdown()
 }
 
-// publishShutdown does not wait for publishProblems, because the agent stops next. If a write is lost,
-// updates wait as after a crash. The caller holds mu.
+// publishShutdown marks the entries of processes that have stopped with the host. It does not leave
+// that to publishProblems, because the agent stops next. If a write is lost, updates wait as after
+// a crash. The caller holds mu.
 func (b *Balancers) publishShutdown() {
-	for _, key := range b.remembered(api.BalancerQuestion{}) {
-		if a := announcementOf(b.cfg.Store.Get(key)); b.shutsDown(key) {
+	for _, key := range b.localKeys(api.BalancerQuestion{}) {
+		a := announcementOf(b.cfg.Store.Get(key))
+		if b.shutsDown(key) {
 			a.ShutDown = true
 			_ = b.write(key, a)
 		}
 	}
 }
 
-// shutsDown returns announcement.ShutDown for a load balancer of this agent. The caller holds mu.
+// shutsDown reports whether a process is gone while the host shuts down. The caller holds mu.
 func (b *Balancers) shutsDown(key string) bool {
 	_, gone := b.absence(key)
 	return b.stopping && gone

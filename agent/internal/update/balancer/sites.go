@@ -23,8 +23,9 @@ const (
 	failoverTail = 30 * time.Second
 	// An entry is written again after failoverRenewal, and ignored after failoverLife. So it needs no
 	// timer, and ends if the link or the agent is lost.
-	failoverRenewal, failoverLife = time.Minute, 5 * time.Minute
-	maxSites                      = 64
+	failoverRenewal = time.Minute
+	failoverLife    = 5 * time.Minute
+	maxSites        = 64
 )
 
 // failover is a service that another site sends to this one.
@@ -35,16 +36,22 @@ func (b *Balancers) RecordFailovers(site string, services []string) {
 	if config.CheckDatacenter(site) != nil {
 		return
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
 	maps.DeleteFunc(b.failovers, func(_ failover, last time.Time) bool { return now.Sub(last) > failoverTail })
+
 	for _, name := range services[:min(len(services), api.MaxReportedFailovers)] {
+		// Beyond the limit, one wildcard for each site stands for its further services.
 		f := failover{site, name}
 		if _, known := b.failovers[f]; !known && len(b.failovers) >= api.MaxReportedFailovers {
 			f.service = api.AnyService
 		}
-		if _, known := b.failovers[f]; known || len(b.failovers) < api.MaxReportedFailovers+maxSites && validService(f.service) {
+
+		_, known := b.failovers[f]
+		hasRoom := len(b.failovers) < api.MaxReportedFailovers+maxSites
+		if known || (hasRoom && validService(f.service)) {
 			b.failovers[f] = now
 		}
 	}
@@ -52,7 +59,11 @@ func (b *Balancers) RecordFailovers(site string, services []string) {
 }
 
 func validService(name string) bool {
-	return name == api.AnyService || definition.Service{ID: "id", Name: name, Weights: definition.Weights{Passing: 1}}.Validate() == nil
+	if name == api.AnyService {
+		return true
+	}
+	example := definition.Service{ID: "id", Name: name, Weights: definition.Weights{Passing: 1}}
+	return example.Validate() == nil
 }
 
 // publishFailovers writes the entry if it is outdated. The next report repeats a write that has failed.
@@ -71,7 +82,10 @@ func (b *Balancers) publishFailovers() {
 		}
 		w.Value, _ = json.Marshal(a)
 	}
-	if w.Delete && !exists || exists && slices.Equal(e.Value, w.Value) && time.Since(e.Version.Time()) < failoverRenewal {
+
+	alreadyDeleted := w.Delete && !exists
+	upToDate := exists && slices.Equal(e.Value, w.Value) && time.Since(e.Version.Time()) < failoverRenewal
+	if alreadyDeleted || upToDate {
 		return
 	}
 	_ = b.cfg.Store.WriteReserved(w)
@@ -91,9 +105,11 @@ func (b *Balancers) FailoverWarnings(service string) (warnings []string) {
 		}
 		return true
 	})
+
 	for _, site := range set(sites) {
-		warnings = append(warnings, fmt.Sprintf("the site %s has failed over to %s in this site, and its load balancers cannot confirm "+
-			"a drain; set -drain to at least 5s plus the longest request", printable(site), service))
+		warnings = append(warnings, fmt.Sprintf(
+			"the site %s has failed over to %s in this site, and its load balancers cannot confirm "+
+				"a drain; set -drain to at least 5s plus the longest request", printable(site), service))
 	}
 	return warnings
 }

@@ -28,12 +28,12 @@ type State struct {
 	Node     string   `json:"node"`
 	Name     string   `json:"name"`
 	Services []string `json:"services"`
-	// Reports is false if gossip-lbsync or its agent is of an earlier release. Then Problems lacks those
-	// of the load balancer itself.
+	// Reports is false if gossip-lbsync or its agent is of an earlier version. Then Problems lacks
+	// those of the load balancer itself.
 	Reports  bool                  `json:"reports"`
 	Problems []api.BalancerProblem `json:"problems"`
 
-	watched bool
+	watched bool // its agent publishes its problems; earlier versions do not
 }
 
 // States returns the load balancers of the cluster, sorted by member. It asks no other agent. hasRule
@@ -44,9 +44,12 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 	for _, entry := range b.keys(prefix, api.BalancerQuestion{}) {
 		node, name := splitKey(entry)
 		why, down := b.down(node, "")
-		if name == "" || down && why == "" {
+		isBalancer := name != "" // the entry without a name has failovers
+		removedWithMember := down && why == ""
+		if !isBalancer || removedWithMember {
 			continue
 		}
+
 		a := announcementOf(b.cfg.Store.Get(entry))
 		s := State{
 			Node:     node,
@@ -56,6 +59,8 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 			watched:  a.Watched,
 			Problems: []api.BalancerProblem{},
 		}
+
+		// If its agent has been down for some time, report that instead of the published problems.
 		if down && time.Since(b.cfg.View.Load().Marks.Of(node).Since) >= graceTime {
 			s.Problems = append(s.Problems, api.BalancerProblem{
 				Level:  api.LevelFault,
@@ -68,7 +73,10 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 				s.Problems = append(s.Problems, withHost(p, node))
 			}
 		}
-		if ignored := slices.DeleteFunc(a.WithoutFailover, func(name string) bool { return !hasRule(name) }); len(ignored) > 0 {
+
+		// Warn of services that have a failover rule, but for which it has not enabled failover.
+		ignored := slices.DeleteFunc(a.WithoutFailover, func(name string) bool { return !hasRule(name) })
+		if len(ignored) > 0 {
 			s.Problems = append(s.Problems, withHost(api.BalancerProblem{
 				Services: ignored,
 				Level:    api.LevelWarn,
@@ -77,11 +85,14 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 				Remedy:   "set failover = true in that service block of gossip-lbsync, and reload gossip-lbsync",
 			}, node))
 		}
+
 		if !down && len(a.Hosts) > 0 {
 			hosts[node] = set(append(hosts[node], a.Hosts...))
 		}
 		list = append(list, s)
 	}
+
+	// Load balancers that share a host name usually replace each other, and need the same names.
 	for i, s := range list {
 		if p, found := hosts.lacking(s.Node); found {
 			list[i].Problems = append(s.Problems, withHost(p, s.Node))
@@ -101,9 +112,8 @@ func withHost(p api.BalancerProblem, node string) api.BalancerProblem {
 	return p
 }
 
-// Examine returns a finding for each problem in States.
+// Examine returns a finding for each problem of the load balancers. hasRule is as for States.
 func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bool) (found []api.Finding) {
-	var unwatched []string
 	add := func(node string, p api.BalancerProblem) {
 		f := api.Finding{
 			Check:  Check,
@@ -119,6 +129,8 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 			found = append(found, f)
 		}
 	}
+
+	var unwatched []string
 	for _, s := range b.States(hasRule) {
 		for _, p := range s.Problems {
 			add(s.Node, p)
@@ -127,6 +139,9 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 			unwatched = append(unwatched, s.Node)
 		}
 	}
+
+	// Agents of earlier versions publish no problems, so ask them whether gossip-lbsync is
+	// connected.
 	unwatched = set(unwatched)
 	for i, text := range b.askPresence(ctx, unwatched) {
 		if text != "" {
@@ -144,8 +159,8 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 // presenceTime limits askPresence. Members that do not answer have findings of their own.
 const presenceTime = time.Second
 
-// askPresence returns for each member which of its processes are gone, or "". Agents of earlier releases
-// do not publish that.
+// askPresence returns for each member which of its processes are gone, or "". Agents of earlier
+// versions do not publish that.
 func (b *Balancers) askPresence(ctx context.Context, members []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, presenceTime)
 	defer cancel()

@@ -19,8 +19,8 @@ const (
 	maxAffected    = 16 // services that a problem names
 )
 
-// Watch publishes the lasting problems of the load balancers of this agent until the group ends. An
-// agent without load balancers has no goroutine and no timer for it.
+// Watch publishes the persistent problems of the load balancers of this agent until the group ends.
+// An agent without load balancers has no goroutine and no timer for it.
 func (b *Balancers) Watch(g *life.Group) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -46,34 +46,41 @@ func (b *Balancers) wake() {
 func (b *Balancers) publishProblems() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	now := time.Now()
 	next := map[string]episodes{}
-	for _, key := range b.remembered(api.BalancerQuestion{}) {
+	for _, key := range b.localKeys(api.BalancerQuestion{}) {
+		// If the process has not connected since the start of the agent, only its entry is known.
 		a := announcementOf(b.cfg.Store.Get(key))
 		l := b.local[key]
 		if l != nil {
 			a = l.announcement
 			l.askForReport()
 		}
+
+		// Only problems that persist are published. After a restart, continue those of the entry.
 		known, ok := b.episodes[key]
 		if !ok {
 			known = resume(a.Problems, now)
 		}
-		next[key] = known.observe(l.problems(a.Problems, now), now)
-		a.Problems = next[key].lasting()
+		present := l.problems(a.Problems, now)
+		next[key] = known.observe(present, now)
+		a.Problems = next[key].persistent()
 		a.Watched = true
 		a.ShutDown = b.shutsDown(key)
+
 		if l != nil {
 			l.announcement = a
 		}
 		_ = b.write(key, a)
 	}
+
 	b.episodes = next
 	b.watching = len(next) > 0
 	return b.watching
 }
 
-// askForReport is pass for a question with Report. The caller holds mu.
+// askForReport asks the process for its problems, if it can report them. The caller holds mu.
 func (l *local) askForReport() {
 	if l.Reports {
 		l.pass(api.BalancerQuestion{ID: l.reportID, Report: true})
@@ -89,7 +96,7 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 		silence.Code = codeAbsent
 		silence.Text = "gossip-lbsync is not connected to its agent, so the load balancer follows no changes"
 		silence.Remedy = "start gossip-lbsync, and read its log if that fails"
-	case !l.Reports:
+	case !l.Reports: // an earlier version, which sends no reports
 		return nil
 	case now.Sub(l.reported) > reportLife:
 		silence.Code = codeSilent
@@ -98,13 +105,15 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 	default:
 		return l.report
 	}
+
 	if slices.ContainsFunc(published, func(p api.BalancerProblem) bool { return subjectOf(p) == subjectOf(silence) }) {
 		return []api.BalancerProblem{silence}
 	}
 	return append([]api.BalancerProblem{silence}, published...)
 }
 
-// bounded returns a report that is fit for an entry, with faults first.
+// bounded returns a report that is fit for an entry: with short, printable texts, and at most
+// maxProblems problems, faults first. It drops a list of services that is too long or invalid.
 func bounded(report []api.BalancerProblem) (list []api.BalancerProblem) {
 	for _, level := range []api.Level{api.LevelFault, api.LevelWarn, api.LevelOK} {
 		for _, p := range report {
@@ -119,7 +128,8 @@ func bounded(report []api.BalancerProblem) (list []api.BalancerProblem) {
 				Code:   printable(p.Code),
 				Node:   printable(p.Node),
 			}
-			if len(p.Services) <= maxAffected && !slices.ContainsFunc(p.Services, func(name string) bool { return !validService(name) }) {
+			invalid := func(name string) bool { return !validService(name) }
+			if len(p.Services) <= maxAffected && !slices.ContainsFunc(p.Services, invalid) {
 				kept.Services = set(p.Services)
 			}
 			list = append(list, kept)
