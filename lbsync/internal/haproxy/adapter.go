@@ -23,31 +23,32 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
 )
 
-// probe is the interval to check whether HAProxy is still the same process. The answer costs it 0.1
-// ms.
-const probe = 2 * time.Second
+// probeInterval is the interval to check whether HAProxy is still the same process. The answer
+// costs it 0.1 ms.
+const probeInterval = 2 * time.Second
 
-// Adapter implements adapter.Adapter.
+// Adapter keeps one HAProxy in sync, with as few reloads as possible. It renders the backends, and
+// compares them with the servers that the Runtime API reports. It implements adapter.Adapter.
 type Adapter struct {
 	*generic.Adapter
 	cfg    config.Target
 	socket *cli.Client // of the Runtime API; nil if not configured
 	memory adapter.Memory
 
-	slots    slots
-	busy     map[cli.Ref]bool // servers that had sessions at the last read
-	rendered parsed           // the last result of Render
-	pools    adapter.Pools    // its input
-	passed   string           // structure of the last file that passed Check
-	main     mainFile
-	learned  learned
-	manual   plan.Manual
-	bound    []netip.AddrPort // in the configuration when the running process was first seen
-	replaced string           // instance before the last reload
-	loaded   string           // instance after it
+	slots            slots
+	busy             map[cli.Ref]bool // servers that had sessions at the last read
+	rendered         parsed           // the last result of Render
+	pools            adapter.Pools    // its input
+	checkedStructure string           // structure of the last file that passed Check
+	main             mainFile
+	learned          learned
+	manual           plan.Manual
+	bound            []netip.AddrPort // bind addresses in the configuration when the running process was first seen
+	replacedWorker   string           // worker process (cli.Info.Instance) before the last reload
+	loadedWorker     string           // worker process after the last reload
 
-	old       []oldSessions
-	masterErr error // why the last read has not found the old workers
+	old       []oldSessions // sessions of former primaries in old workers
+	masterErr error         // why the last read has not found the old workers
 }
 
 // parsed is a generated file, parsed again.
@@ -60,8 +61,9 @@ type parsed struct {
 // New returns the adapter of an haproxy target. It reads only the template and the memory.
 func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 	a := &Adapter{cfg: cfg, memory: memory, main: mainFile{path: cfg.HAProxy.Main}}
+	builtin := func(pools adapter.Pools) []byte { return renderBackends(cfg, pools, &a.slots) }
 	var err error
-	if a.Adapter, err = generic.New(cfg, func(pools adapter.Pools) []byte { return write(cfg, pools, &a.slots) }); err != nil {
+	if a.Adapter, err = generic.New(cfg, builtin); err != nil {
 		return nil, err
 	}
 	if r := cfg.HAProxy.Runtime; r.Socket != "" {
@@ -76,20 +78,20 @@ func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 // Traits returns that servers can be changed without a reload if the Runtime API is configured.
 func (a *Adapter) Traits() adapter.Traits {
 	t := a.Adapter.Traits()
-	t.Runtime = a.socket != nil && slices.ContainsFunc(a.cfg.HAProxy.Backends, runtime)
+	t.Runtime = a.socket != nil && slices.ContainsFunc(a.cfg.HAProxy.Backends, changesAtRuntime)
 	if a.socket != nil {
-		t.Probe = probe
+		t.Probe = probeInterval
 	}
 	return t
 }
 
-// runtime reports whether the servers of a backend are changed without reloads.
-func runtime(b config.Backend) bool { return b.Servers != config.ServersFileOnly }
+// changesAtRuntime reports whether the servers of a backend are changed without reloads.
+func changesAtRuntime(b config.Backend) bool { return b.Servers != config.ServersFileOnly }
 
 // Render returns the file, from the template if there is one. Its structure is everything except
 // the servers that can be changed at runtime.
 func (a *Adapter) Render(pools adapter.Pools) (adapter.Rendered, error) {
-	out, err := a.Adapter.Render(a.assign(pools))
+	out, err := a.Adapter.Render(a.assignSlots(pools))
 	if err != nil {
 		return out, err
 	}
@@ -101,13 +103,15 @@ func (a *Adapter) Render(pools adapter.Pools) (adapter.Rendered, error) {
 	return out, nil
 }
 
-// assign assigns members to slots, and returns the pools with the slots, for templates.
-func (a *Adapter) assign(pools adapter.Pools) adapter.Pools {
+// assignSlots gives each member a slot, in the backends that have a fixed number of servers. If the
+// file has a template, it returns a copy of the pools in which each server has its slot number.
+func (a *Adapter) assignSlots(pools adapter.Pools) adapter.Pools {
 	out := pools
 	for _, be := range a.cfg.HAProxy.Backends {
 		if be.Servers != config.ServersSlots {
 			continue
 		}
+
 		set := pools.Services[be.Service]
 		var names []string
 		for _, s := range set.Servers {
@@ -117,6 +121,7 @@ func (a *Adapter) assign(pools adapter.Pools) adapter.Pools {
 		m.assign(names, be.Slots, func(slot int) bool {
 			return a.busy[cli.Ref{Backend: be.Name, Server: slotName(slot)}]
 		})
+
 		if a.Templated() {
 			set.Servers = slices.Clone(set.Servers)
 			for i := range set.Servers {
@@ -129,31 +134,39 @@ func (a *Adapter) assign(pools adapter.Pools) adapter.Pools {
 	return out
 }
 
+// parse parses a generated file, and hashes the parts of it that only a reload can change.
 func (a *Adapter) parse(text []byte) parsed {
 	managed := map[string]conf.Managed{}
 	for _, be := range a.cfg.HAProxy.Backends {
-		keep := map[string]conf.Keep{
-			config.ServersNamed: conf.KeepOptions,
-			config.ServersSlots: conf.KeepNames,
-		}[be.Servers]
+		keep := conf.KeepAll
+		switch be.Servers {
+		case config.ServersNamed:
+			keep = conf.KeepOptions
+		case config.ServersSlots:
+			keep = conf.KeepNames
+		}
 		managed[be.Name] = conf.Managed{Keep: keep, Options: strings.Fields(be.Options)}
 	}
 	sections := conf.Parse(string(text))
 	return parsed{text, sections, conf.Structure(sections, managed)}
 }
 
-// wanted returns the backends that use accepts, as they are in the last result of Render.
-func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, use func(config.Backend) bool) []plan.Backend {
+// wanted returns the desired state of the backends for which include is true. It reads them from
+// the last result of Render, with the lines that they inherit from the defaults section.
+func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, include func(config.Backend) bool) []plan.Backend {
 	var all []plan.Backend
 	for _, be := range a.cfg.HAProxy.Backends {
-		if !use(be) {
+		if !include(be) {
 			continue
 		}
 		for _, s := range a.rendered.sections {
 			if !s.IsBackend(be.Name) {
 				continue
 			}
+
 			s = s.Inherit(defaults)
+			// Sticky clients can begin requests until the drain ends, so these get another drain
+			// timeout before they are closed by force.
 			var grace time.Duration
 			if sticky(s) {
 				grace = pools.Services[be.Service].DrainTimeout
@@ -184,17 +197,21 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 	if a.cfg.Files[0].Check != nil {
 		return a.Adapter.Check(ctx, paths, cause)
 	}
+
 	text, err := os.ReadFile(paths[0])
 	if err != nil {
 		return err
 	}
-	same := bytes.Equal(text, a.rendered.text)
-	if same && !a.Templated() && a.rendered.structure == a.passed {
+	isLastRender := bytes.Equal(text, a.rendered.text)
+	if isLastRender && !a.Templated() && a.rendered.structure == a.checkedStructure {
 		return nil
 	}
+
+	// HAProxy warns if the server-state-file is missing, so provide an empty one.
 	state := statePath(a.cfg.Files[0].Dest)
 	if _, err := os.Stat(state); errors.Is(err, fs.ErrNotExist) {
-		if filepath.Dir(paths[0]) == filepath.Dir(a.cfg.Files[0].Dest) { // it will be installed
+		willBeInstalled := filepath.Dir(paths[0]) == filepath.Dir(a.cfg.Files[0].Dest)
+		if willBeInstalled {
 			err = a.saveState([]byte(noState))
 		} else {
 			err = useEmptyState(paths[0], text, state)
@@ -203,11 +220,12 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 			return err
 		}
 	}
+
 	if err := a.Run(ctx, 0, DefaultCheck(a.cfg.HAProxy.Main), paths[0], cause); err != nil {
 		return err
 	}
-	if same {
-		a.passed = a.rendered.structure
+	if isLastRender {
+		a.checkedStructure = a.rendered.structure
 	}
 	return nil
 }
@@ -222,7 +240,9 @@ func (a *Adapter) CheckInstalled(ctx context.Context, cause adapter.Cause) error
 	return a.Adapter.CheckInstalled(ctx, cause)
 }
 
-// Plan compares the file for the pools with the running HAProxy.
+// Plan compares the file for the pools with the running HAProxy. It returns the commands for the
+// Runtime API, and the reasons for a reload. The plan is empty if Read has not used the Runtime
+// API.
 func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan {
 	seen, ok := actual.Detail.(reading)
 	if !ok {
@@ -231,11 +251,14 @@ func (a *Adapter) Plan(pools adapter.Pools, actual adapter.Actual) adapter.Plan 
 	if _, err := a.Render(pools); err != nil {
 		return adapter.Plan{Reload: err.Error()} // package apply has already reported it
 	}
-	p := plan.Make(a.wanted(pools, seen.defaults, runtime), seen.servers, seen.known)
+
+	backends := a.wanted(pools, seen.defaults, changesAtRuntime)
+	p := plan.Make(backends, seen.servers, seen.known)
 	out := adapter.Plan{Reload: strings.Join(p.Reload, "; "), Remains: p.Remains}
 	if p.Soon {
-		out.Again = again
+		out.Again = retryInterval
 	}
+
 	for _, s := range p.Steps {
 		var texts []string
 		for _, c := range s.Commands {
@@ -259,9 +282,9 @@ type mainFile struct {
 	modified time.Time
 	// defaults applies to the backends of the generated file. HAProxy applies its default-server to
 	// servers in a file, but not to servers added at runtime.
-	defaults conf.Section
-	strict   bool // HAProxy does not start with warnings
-	binds    []netip.AddrPort
+	defaults    conf.Section
+	zeroWarning bool // HAProxy does not start with warnings
+	binds       []netip.AddrPort
 }
 
 // read updates the fields. Errors are reported by the check of the configuration.
@@ -274,9 +297,12 @@ func (m *mainFile) read() {
 	if err != nil {
 		return
 	}
+
 	sections := conf.Parse(string(text))
-	m.defaults, m.binds, m.modified = conf.Defaults(sections), conf.Binds(sections), info.ModTime()
-	m.strict = slices.ContainsFunc(sections, func(s conf.Section) bool {
+	m.defaults = conf.Defaults(sections)
+	m.binds = conf.Binds(sections)
+	m.modified = info.ModTime()
+	m.zeroWarning = slices.ContainsFunc(sections, func(s conf.Section) bool {
 		return s.Kind == "global" && s.Has("zero-warning")
 	})
 }

@@ -27,8 +27,9 @@ func serversIn(sections []conf.Section) map[cli.Ref]conf.Server {
 	return all
 }
 
-// resetManual starts to track the changes of a process of HAProxy. An earlier gossip-lbsync may have
-// changed the first process; the installed file shows how.
+// resetManual starts the tracking for keep_manual when a new process of HAProxy is seen. It derives
+// from the installed file which weights and states gossip-lbsync has set itself, so that these do
+// not count as manual changes.
 func (a *Adapter) resetManual(have plan.Actual) {
 	keep := a.cfg.HAProxy.Runtime.KeepManual
 	a.manual = plan.Manual{
@@ -40,16 +41,21 @@ func (a *Adapter) resetManual(have plan.Actual) {
 	if len(keep) == 0 {
 		return
 	}
+
 	text, _ := os.ReadFile(a.cfg.Files[0].Dest) // package apply reports errors
 	installed := serversIn(conf.Parse(string(text)))
-	first := a.learned.instance == ""
+	firstProcess := a.learned.instance == ""
 	for backend, servers := range have {
 		for name, got := range servers {
 			ref := cli.Ref{Backend: backend, Server: name}
-			// The file is written first, so a server with its initial weight may still need the change.
 			if s, ok := installed[ref]; !ok || s.Disabled {
-				a.manual.Weights[ref], a.manual.Parked[ref] = got.Weight, got.InMaint()
-			} else if first && got.Weight != got.Initial {
+				// The file takes the server out, so its weight and state are not manual.
+				a.manual.Weights[ref] = got.Weight
+				a.manual.Parked[ref] = got.InMaint()
+			} else if firstProcess && got.Weight != got.Initial {
+				// An earlier run of gossip-lbsync may have set the weight of the file. A server
+				// with its initial weight may still need that change, because the file is written
+				// first.
 				a.manual.Weights[ref] = s.Weight
 			}
 		}
@@ -58,11 +64,14 @@ func (a *Adapter) resetManual(have plan.Actual) {
 
 // trackManual records a step, so that its effect does not count as a manual change.
 func (a *Adapter) trackManual(step plan.Step, err error) {
-	switch m := a.manual; {
+	m := a.manual
+	switch {
 	case !m.KeepWeight && !m.KeepState:
+		// Without keep_manual, there is nothing to track.
 	case step.Kind == plan.Park, step.Kind == plan.Add && err != nil: // new servers start in maintenance
 		m.Parked[step.Ref] = true
 	case err != nil:
+		// Other failed steps are not recorded.
 	case step.Kind == plan.Weight:
 		m.Weights[step.Ref] = serversIn(a.rendered.sections)[step.Ref].Weight
 	case step.Kind == plan.Return:
@@ -83,6 +92,9 @@ func (a *Adapter) saveGlobalState(ctx context.Context) error {
 	if err != nil {
 		return a.writeGlobalState(noState) // without a worker, there is no state to keep
 	}
+
+	// The dump has the version line (noState), a header, and a row for each server. Each row is
+	// parsed as a dump of its own, so that its text can be kept unchanged.
 	wanted := serversIn(a.rendered.sections)
 	header, rows, _ := strings.Cut(strings.TrimPrefix(dump[0], noState), "\n")
 	var kept strings.Builder

@@ -80,39 +80,52 @@ func hasPair(words []string, key, value string) bool {
 // reloads checks the settings without which clients notice reloads.
 func (l *linter) reloads() {
 	if l.cfg.HAProxy.Runtime.Socket == "" {
-		l.add("there is no runtime block, so every change of members is a reload; add `runtime { socket = \"...\" }` with the path of a `stats socket ... level admin`")
+		l.add("there is no runtime block, so every change of members is a reload; " +
+			"add `runtime { socket = \"...\" }` with the path of a `stats socket ... level admin`")
 	}
 	if len(l.lines("global", "hard-stop-after")) == 0 {
-		l.add("the global section has no `hard-stop-after`, such as 1m: after a reload the old worker stays as long as its longest connection")
+		l.add("the global section has no `hard-stop-after`, such as 1m: " +
+			"after a reload the old worker stays as long as its longest connection")
 	}
+
 	idleClose := slices.ContainsFunc([]string{"defaults", "frontend", "listen"}, func(kind string) bool {
 		return len(l.lines(kind, "option", "idle-close-on-response")) > 0
 	})
-	if !idleClose && slices.ContainsFunc(l.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Mode == "http" }) {
+	hasHTTP := slices.ContainsFunc(l.cfg.HAProxy.Backends, func(b config.Backend) bool { return b.Mode == "http" })
+	if !idleClose && hasHTTP {
 		l.add("there is no `option idle-close-on-response` in defaults: a reload cuts clients that keep their connection")
 	}
+
 	exposed := slices.ContainsFunc(l.lines("global", "stats", "socket"), func(s conf.Line) bool {
 		return hasPair(s.Words, "expose-fd", "listeners")
 	})
 	if l.cfg.Reload.Master == "" && !exposed && len(l.lines("global", "master-worker")) == 0 {
-		l.add("no `stats socket` has `expose-fd listeners`: unless HAProxy runs in master-worker mode, a reload refuses connections for a moment")
+		l.add("no `stats socket` has `expose-fd listeners`: " +
+			"unless HAProxy runs in master-worker mode, a reload refuses connections for a moment")
 	}
 }
 
-// backend checks a backend for settings that HAProxy does not support at runtime.
+// backend checks a backend for settings that HAProxy does not support at runtime, for missing or
+// inherited health checks, and for conflicts with the main configuration.
 func (l *linter) backend(b config.Backend) {
 	if b.Servers == config.ServersNamed && !plan.Dynamic(strings.Fields(b.Balance), backendOf(b).Directive("hash-type")) {
-		l.add("backend %s: `balance %s` takes no servers at run time, so each new member is a reload; set servers = %q, or add the line `hash-type consistent` where it is a hash", b.Name, b.Balance, config.ServersSlots)
+		l.add("backend %s: `balance %s` takes no servers at run time, so each new member is a reload; "+
+			"set servers = %q, or add the line `hash-type consistent` where it is a hash",
+			b.Name, b.Balance, config.ServersSlots)
 	}
+
 	words := strings.Fields(b.Options)
 	if !slices.Contains(words, "check") {
-		l.add("backend %s: its options have no `check`, so HAProxy finds out about a dead server only by failed requests, and there is no probation", b.Name)
+		l.add("backend %s: its options have no `check`, "+
+			"so HAProxy finds out about a dead server only by failed requests, and there is no probation", b.Name)
 	}
 	for _, o := range words {
 		if b.Servers == config.ServersNamed && (o == "cookie" || o == "resolvers" || o == "track") {
-			l.add("backend %s: HAProxy before 3.0 takes no `%s` for servers that are added at run time, so each new member is a reload", b.Name, o)
+			l.add("backend %s: HAProxy before 3.0 takes no `%s` for servers that are added at run time, "+
+				"so each new member is a reload", b.Name, o)
 		}
 	}
+
 	for _, s := range l.main {
 		if s.IsBackend(b.Name) {
 			l.add("the main configuration has a %s %s, too; remove it there, it is written by gossip-lbsync", s.Kind, b.Name)
@@ -121,21 +134,32 @@ func (l *linter) backend(b config.Backend) {
 		}
 	}
 	l.inherited(b)
+
 	// HAProxy prefers a port in the state file, and would use the address that a server had before.
+	// That cannot happen if gossip-lbsync writes the state file: the global one with state_file, or
+	// one for the built-in backends with the Runtime API.
 	state := l.lines("global", "server-state-file")
-	if len(state) > 0 && l.cfg.HAProxy.StateFile == "" && len(l.lines("defaults", "load-server-state-from-file")) > 0 && (l.cfg.Files[0].Template != "" || l.cfg.HAProxy.Runtime.Socket == "") {
-		l.add("line %d: HAProxy prefers ports in `server-state-file` to those in its configuration; add `load-server-state-from-file none` to backend %s", state[0].Number, b.Name)
+	loadsGlobalState := len(state) > 0 && len(l.lines("defaults", "load-server-state-from-file")) > 0
+	if !loadsGlobalState || l.cfg.HAProxy.StateFile != "" {
+		return
+	}
+	hasOwnStateFile := l.cfg.Files[0].Template == "" && l.cfg.HAProxy.Runtime.Socket != ""
+	if !hasOwnStateFile {
+		l.add("line %d: HAProxy prefers ports in `server-state-file` to those in its configuration; "+
+			"add `load-server-state-from-file none` to backend %s", state[0].Number, b.Name)
 	}
 }
 
-// inherited names the health checks that a backend gets from the last defaults section. That section
-// may be meant for other backends, such as those of a database.
+// inherited warns of the health checks that a backend gets from the last defaults section. That
+// section may be meant for other backends, such as those of a database.
 func (l *linter) inherited(b config.Backend) {
 	defaults := conf.Defaults(l.main)
 	own := conf.Parse("backend x\n" + strings.Join(b.Lines, "\n") + "\ndefault-server " + b.Options)[0]
 	isCheck := func(line conf.Line) bool {
 		return len(line.Words) > 1 && line.Is("option") && slices.Contains(checkOptions, line.Words[1])
 	}
+
+	// Without its own check protocol, the backend gets the last one of the defaults.
 	var found []string
 	if !slices.ContainsFunc(own.Lines, isCheck) {
 		for _, line := range slices.Backward(defaults.Lines) {
@@ -145,11 +169,14 @@ func (l *linter) inherited(b config.Backend) {
 			}
 		}
 	}
+
+	// Add the check options of default-server that apply only because of the defaults.
 	for _, o := range conf.InheritedChecks(own.Inherit(defaults)) {
 		if !slices.Contains(conf.InheritedChecks(own), o) {
 			found = append(found, "default-server "+strings.Join(o.Words(), " "))
 		}
 	}
+
 	if len(found) > 0 {
 		l.add("backend %s inherits `%s` from the last defaults section; if that check is for other servers, set its own in lines",
 			b.Name, strings.Join(found, "` and `"))
@@ -158,7 +185,8 @@ func (l *linter) inherited(b config.Backend) {
 
 // checkOptions select the protocol of health checks. The last one applies.
 var checkOptions = []string{
-	"httpchk", "tcp-check", "external-check", "ldap-check", "mysql-check", "pgsql-check", "redis-check", "smtpchk", "spop-check", "ssl-hello-chk",
+	"httpchk", "tcp-check", "external-check", "ldap-check", "mysql-check",
+	"pgsql-check", "redis-check", "smtpchk", "spop-check", "ssl-hello-chk",
 }
 
 // backendOf parses the additional lines of a backend.

@@ -15,8 +15,8 @@ import (
 
 // While a master starts, it may accept a connection and never answer. Asking again helps.
 const (
-	askLimit   = time.Second
-	replyLimit = 10 * time.Second // the master answers after the reload
+	queryTimeout       = time.Second
+	reloadReplyTimeout = 10 * time.Second // the master answers after the reload
 )
 
 // Reload reloads HAProxy over its master socket. It returns when the reload has succeeded or
@@ -24,9 +24,13 @@ const (
 // reload.ErrNotRunning if nothing listens on the socket.
 func Reload(ctx context.Context, socket string) error {
 	// During another reload, such as that of certbot, the socket refuses connections for a moment.
-	for began := time.Now(); ; {
+	began := time.Now()
+	for {
 		err := reloadOnce(ctx, socket)
-		if !errors.Is(err, reload.ErrNotRunning) || time.Since(began) > askLimit || reload.Pause(ctx) != nil {
+		if !errors.Is(err, reload.ErrNotRunning) || time.Since(began) > queryTimeout {
+			return err
+		}
+		if ctxErr := reload.Pause(ctx); ctxErr != nil {
 			return err
 		}
 	}
@@ -37,6 +41,7 @@ func Reload(ctx context.Context, socket string) error {
 // HAProxy 2.7 and later report Success=1 or Success=0. Earlier versions close the connection
 // without an answer. Then the list of processes shows a new worker, or a higher number of failures.
 func reloadOnce(ctx context.Context, socket string) error {
+	// A master that is starting may not answer, so ask until it does.
 	before, err := processes(ctx, socket)
 	for errors.Is(err, cli.ErrSilent) {
 		if err := reload.Pause(ctx); err != nil {
@@ -47,9 +52,10 @@ func reloadOnce(ctx context.Context, socket string) error {
 	if err != nil {
 		return err
 	}
-	reply, err := cli.NewMaster(socket, replyLimit).Do(ctx, cli.Reload())
+
+	reply, err := cli.NewMaster(socket, reloadReplyTimeout).Do(ctx, cli.Reload())
 	if err != nil && !errors.Is(err, cli.ErrSilent) {
-		return running(err)
+		return wrapNotRunning(err)
 	}
 	switch {
 	case strings.Contains(reply, "Success=1"):
@@ -59,6 +65,8 @@ func reloadOnce(ctx context.Context, socket string) error {
 	case strings.TrimSpace(reply) != "":
 		return fmt.Errorf("haproxy's master answered to reload: %s", command.Reason(reply))
 	}
+
+	// There was no answer, so poll the list of processes.
 	for {
 		// While the master restarts, its socket may refuse connections or not answer.
 		now, err := processes(ctx, socket)
@@ -80,9 +88,9 @@ func reloadOnce(ctx context.Context, socket string) error {
 
 // processes returns the processes that the master reports.
 func processes(ctx context.Context, socket string) (cli.Processes, error) {
-	reply, err := cli.NewMaster(socket, askLimit).Do(ctx, cli.ShowProcesses())
+	reply, err := cli.NewMaster(socket, queryTimeout).Do(ctx, cli.ShowProcesses())
 	if err != nil {
-		return cli.Processes{}, running(err)
+		return cli.Processes{}, wrapNotRunning(err)
 	}
 	p, err := cli.ParseProcesses(reply)
 	if err != nil {
@@ -91,14 +99,15 @@ func processes(ctx context.Context, socket string) (cli.Processes, error) {
 	return p, nil
 }
 
-// foreign reports whether a process ID is not that of HAProxy here, as when it runs in a container.
-func foreign(pid int) bool {
+// isForeignPID reports whether a process ID is not that of HAProxy here, as when it runs in a
+// container.
+func isForeignPID(pid int) bool {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return !strings.HasPrefix(string(name), "haproxy")
 }
 
-// running adds reload.ErrNotRunning to cli.ErrNotRunning.
-func running(err error) error {
+// wrapNotRunning adds reload.ErrNotRunning to cli.ErrNotRunning.
+func wrapNotRunning(err error) error {
 	if errors.Is(err, cli.ErrNotRunning) {
 		return fmt.Errorf("%w: %w", reload.ErrNotRunning, err)
 	}

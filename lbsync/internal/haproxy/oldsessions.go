@@ -20,7 +20,7 @@ import (
 const (
 	sessionsPerLine = 100
 	// silentPause is the time between two questions to a worker that fails, each of which can delay a pass.
-	silentPause = 10 * askLimit
+	silentPause = 10 * queryTimeout
 )
 
 // oldServer is a server in an old worker. Its address identifies it, because slots are reused.
@@ -32,12 +32,21 @@ type oldServer struct {
 // oldSessions is what is known about the sessions of an oldServer.
 type oldSessions struct {
 	oldServer
-	count int
-	err   error
-	pause time.Time // nothing is sent before
+	count       int
+	err         error
+	pausedUntil time.Time // no command is sent before this time
 }
 
-// fenced returns the addresses at which a backend must have no sessions.
+// needsRecount reports whether to ask the worker again: if it had sessions, or if the pause after
+// an error has ended.
+func (o oldSessions) needsRecount() bool {
+	if o.err != nil {
+		return time.Now().After(o.pausedUntil)
+	}
+	return o.count > 0
+}
+
+// fenced returns the addresses of former primaries, at which a backend must have no sessions.
 func fenced(be config.Backend, pools adapter.Pools) []netip.AddrPort {
 	if be.Mode != "tcp" {
 		return nil
@@ -45,7 +54,7 @@ func fenced(be config.Backend, pools adapter.Pools) []netip.AddrPort {
 	return pools.Services[be.Service].Fenced
 }
 
-// fencedEndpoints returns those of all backends, as of the last Render.
+// fencedEndpoints returns the fenced addresses of all backends, as of the last Render.
 func (a *Adapter) fencedEndpoints() (list []plan.Endpoint) {
 	for _, be := range a.cfg.HAProxy.Backends {
 		for _, addr := range fenced(be, a.pools) {
@@ -55,8 +64,8 @@ func (a *Adapter) fencedEndpoints() (list []plan.Endpoint) {
 	return list
 }
 
-// readOldSessions counts the sessions to close. An old worker gets no new clients, so it is asked only
-// until it has none.
+// readOldSessions counts the sessions that each old worker has with each former primary. An old
+// worker gets no new clients, so it is asked only until it has none.
 func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 	var next []oldSessions
 	for _, endpoint := range a.fencedEndpoints() {
@@ -66,12 +75,12 @@ func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 			if at >= 0 {
 				o = a.old[at]
 			}
-			if at < 0 || o.err == nil && o.count > 0 || o.err != nil && time.Now().After(o.pause) {
+			if at < 0 || o.needsRecount() {
 				ids, err := a.sessionsOf(ctx, o.oldServer)
 				o.count = len(ids)
 				o.err = err
 				if err != nil {
-					o.pause = time.Now().Add(silentPause)
+					o.pausedUntil = time.Now().Add(silentPause)
 				}
 			}
 			next = append(next, o)
@@ -84,8 +93,10 @@ func (a *Adapter) oldIndex(s oldServer) int {
 	return slices.IndexFunc(a.old, func(o oldSessions) bool { return o.oldServer == s })
 }
 
+// sessionsOf returns the IDs of the sessions that an old worker has with a server. Sessions name
+// their server, so it first looks up the names that the address has in that worker.
 func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, err error) {
-	master := cli.NewMaster(a.cfg.Reload.Master, askLimit)
+	master := cli.NewMaster(a.cfg.Reload.Master, queryTimeout)
 	reply, err := master.Do(ctx, cli.ShowState(s.Backend).InWorker(s.pid))
 	if err != nil {
 		return nil, err
@@ -94,10 +105,14 @@ func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, er
 	if refused, ok := errors.AsType[*cli.RefusedError](err); ok && refused.Kind == cli.NoSuchBackend {
 		return nil, nil
 	}
-	servers = slices.DeleteFunc(servers, func(srv cli.ServerState) bool { return srv.Addr != s.Addr })
-	if len(servers) == 0 {
+	if err != nil {
 		return nil, err
 	}
+	servers = slices.DeleteFunc(servers, func(srv cli.ServerState) bool { return srv.Addr != s.Addr })
+	if len(servers) == 0 {
+		return nil, nil
+	}
+
 	if reply, err = master.Do(ctx, cli.ShowSessions().InWorker(s.pid)); err != nil {
 		return nil, err
 	}
@@ -108,22 +123,27 @@ func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, er
 	return ids, err
 }
 
-// planOldSessions adds to a plan what the last read has found.
+// planOldSessions adds commands that close the sessions that readOldSessions has found. While any
+// remain, or cannot be counted, the plan reports that, and asks for another pass soon.
 func (a *Adapter) planOldSessions(p *adapter.Plan, now time.Time) {
 	endpoints := a.fencedEndpoints()
 	if a.masterErr != nil && len(endpoints) > 0 {
 		p.Remains = append(p.Remains, "old workers may have sessions of a former primary: "+a.masterErr.Error())
-		p.Again = again
+		p.Again = retryInterval
 		return
 	}
+
 	for _, o := range a.old {
-		if o.count == 0 && o.err == nil || !slices.Contains(endpoints, o.Endpoint) {
+		allClosed := o.count == 0 && o.err == nil
+		stillFenced := slices.Contains(endpoints, o.Endpoint)
+		if allClosed || !stillFenced {
 			continue
 		}
+
 		what := fmt.Sprintf("sessions of backend %s to %s in old worker %d", o.Backend, o.Addr, o.pid)
 		if o.err != nil {
 			what += ": " + o.err.Error()
-		} else if now.After(o.pause) {
+		} else if now.After(o.pausedUntil) {
 			p.Commands = append(p.Commands, adapter.Command{
 				Verb:   string(plan.Kill),
 				Pool:   o.Backend,
@@ -133,28 +153,31 @@ func (a *Adapter) planOldSessions(p *adapter.Plan, now time.Time) {
 			})
 		}
 		p.Remains = append(p.Remains, what)
-		p.Again = again
+		p.Again = retryInterval
 	}
 }
 
-// closeOldSessions lists the sessions again, because an ID is a memory address that HAProxy reuses. It
-// ignores the replies: the worker exits with its last session, and the next read shows the result.
+// closeOldSessions closes the sessions that an old worker has with a server, and then starts a
+// short pause for that server. It lists the sessions again, because an ID is a memory address that
+// HAProxy reuses. It ignores the replies: the worker exits with its last session, and the next read
+// shows the result.
 func (a *Adapter) closeOldSessions(ctx context.Context, s oldServer) error {
 	defer func() {
 		if at := a.oldIndex(s); at >= 0 {
-			a.old[at].pause = time.Now().Add(calm)
+			a.old[at].pausedUntil = time.Now().Add(busyPause)
 		}
 	}()
+
 	ids, err := a.sessionsOf(ctx, s)
 	if err != nil {
 		return err
 	}
-	for some := range slices.Chunk(ids, sessionsPerLine) {
+	for batch := range slices.Chunk(ids, sessionsPerLine) {
 		var line []cli.Command
-		for _, id := range some {
+		for _, id := range batch {
 			line = append(line, cli.ShutdownSession(id).InWorker(s.pid))
 		}
-		if _, err := cli.NewMaster(a.cfg.Reload.Master, askLimit).Do(ctx, line...); err != nil {
+		if _, err := cli.NewMaster(a.cfg.Reload.Master, queryTimeout).Do(ctx, line...); err != nil {
 			return err
 		}
 	}

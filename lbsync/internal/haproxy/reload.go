@@ -23,9 +23,14 @@ import (
 func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	ctx, cancel := context.WithTimeout(ctx, a.cfg.Reload.Timeout)
 	defer cancel()
+
 	before := a.snapshot(ctx)
-	if before.instance != "" && before.instance == a.loaded {
-		if why := a.unread(ctx, before.servers); why != "" {
+	workerKnown := before.instance != ""
+
+	// Refuse a reload that cannot work. If the worker of the last reload has not read the generated
+	// file, the next worker will not read it either.
+	if workerKnown && before.instance == a.loadedWorker {
+		if why := a.whyUnread(ctx, before.servers); why != "" {
 			return fmt.Errorf("%w: %s", reload.ErrNotRead, why)
 		}
 	}
@@ -33,9 +38,12 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	if err := a.checkBinds(); err != nil {
 		return err
 	}
-	if before.instance != "" {
+
+	// Save the states of the servers for the new worker.
+	if workerKnown {
 		every := func(config.Backend) bool { return true }
-		if err := a.saveState(stateOf(a.wanted(adapter.Pools{}, a.main.defaults, every), before.servers)); err != nil {
+		backends := a.wanted(adapter.Pools{}, a.main.defaults, every)
+		if err := a.saveState(stateOf(backends, before.servers)); err != nil {
 			return err
 		}
 	}
@@ -43,15 +51,18 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	if err != nil {
 		return errors.Join(err, a.saveState([]byte(noState)))
 	}
+
 	if a.cfg.Reload.Master != "" {
 		err = Reload(ctx, a.cfg.Reload.Master)
 	} else {
 		err = a.Adapter.Reload(ctx, cause)
 	}
-	if err == nil && before.instance != "" {
+	if err == nil && workerKnown {
 		err = a.awaitWorker(ctx, before)
 	}
-	return errors.Join(err, a.saveState([]byte(noState)), a.writeGlobalState(noState)) // they would be outdated at the next start
+
+	// Empty both state files, which would be outdated at the next start.
+	return errors.Join(err, a.saveState([]byte(noState)), a.writeGlobalState(noState))
 }
 
 // binds returns the addresses in the configuration.
@@ -63,8 +74,12 @@ func (a *Adapter) binds() []netip.AddrPort {
 // after HAProxy has paused all its listeners and refused clients for seconds.
 func (a *Adapter) checkBinds() error {
 	for _, at := range a.binds() {
-		if len(a.bound) > 0 && !slices.Contains(a.bound, at) && errors.Is(bind(at), syscall.EADDRINUSE) {
-			return fmt.Errorf("haproxy was not reloaded, because that would fail: its configuration binds %s, where another program listens", at)
+		if len(a.bound) == 0 || slices.Contains(a.bound, at) {
+			continue // HAProxy itself may listen there
+		}
+		if err := bind(at); errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("haproxy was not reloaded, because that would fail: "+
+				"its configuration binds %s, where another program listens", at)
 		}
 	}
 	return nil
@@ -93,8 +108,8 @@ func (a *Adapter) awaitWorker(ctx context.Context, before snapshot) error {
 	for {
 		info, servers, err := a.readServers(ctx)
 		if err == nil && info.Instance != before.instance {
-			a.replaced = before.instance
-			a.loaded = info.Instance
+			a.replacedWorker = before.instance
+			a.loadedWorker = info.Instance
 			a.markDown(ctx, before.servers, servers)
 			return nil
 		}
@@ -114,16 +129,17 @@ func (a *Adapter) markDown(ctx context.Context, before, after plan.Actual) {
 			continue
 		}
 		for name, s := range after[be.Name] {
-			if s.Watched() && s.Up() && !s.InMaint() && !s.HealthKnown() && startsDown(before[be.Name], name, s.Addr) {
+			awaitsFirstCheck := s.Watched() && !s.HealthKnown()
+			countsAsUp := s.Up() && !s.InMaint()
+			if awaitsFirstCheck && countsAsUp && startsDown(before[be.Name], name, s.Addr) {
 				commands = append(commands, cli.On("set server", cli.Ref{Backend: be.Name, Server: name}, "health", "down"))
 			}
 		}
 	}
-	const some = 50 // per line
-	for len(commands) > 0 {
-		n := min(some, len(commands))
-		_ = a.socket.Change(ctx, commands[:n]...)
-		commands = commands[n:]
+
+	const commandsPerLine = 50
+	for line := range slices.Chunk(commands, commandsPerLine) {
+		_ = a.socket.Change(ctx, line...)
 	}
 }
 

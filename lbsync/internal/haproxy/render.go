@@ -19,9 +19,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
-// write returns a file with complete backends, because HAProxy does not accept a server line
-// without its section.
-func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
+// renderBackends renders the built-in file. It has complete backends, because HAProxy does not
+// accept a server line without its section.
+func renderBackends(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 	var b bytes.Buffer
 	b.WriteString("# Managed by gossip-lbsync. What is changed here by hand is lost.\n")
 	for _, be := range cfg.HAProxy.Backends {
@@ -29,15 +29,17 @@ func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 		fmt.Fprintf(&b, "\nbackend %s\n", be.Name)
 		fmt.Fprintf(&b, "    mode %s\n", be.Mode)
 		fmt.Fprintf(&b, "    balance %s\n", be.Balance)
+
 		// If a server fails between two checks, the request is repeated on another one.
 		b.WriteString("    option redispatch 1\n")
-		// Otherwise HAProxy uses only the first backup that is up. With several levels of backups
-		// this is required, because only one level may get traffic.
+		// Without allbackups, HAProxy uses only the first backup that is up. Several levels of
+		// backups require that behaviour, because only one level may get traffic.
 		if set.Levels() <= 2 {
 			b.WriteString("    option allbackups\n")
 		}
 		if cfg.HAProxy.Runtime.Socket != "" {
-			fmt.Fprintf(&b, "    load-server-state-from-file local\n    server-state-file-name %s\n", quote(statePath(cfg.Files[0].Dest)))
+			fmt.Fprintf(&b, "    load-server-state-from-file local\n    server-state-file-name %s\n",
+				quote(statePath(cfg.Files[0].Dest)))
 		}
 		if be.ConnectTimeout > 0 {
 			fmt.Fprintf(&b, "    timeout connect %dms\n", connectTimeout(be, set).Milliseconds())
@@ -45,32 +47,42 @@ func write(cfg config.Target, pools adapter.Pools, slots *slots) []byte {
 		for _, line := range be.Lines {
 			fmt.Fprintf(&b, "    %s\n", line)
 		}
-		cookies := cookies(be)
-		if be.Servers != config.ServersSlots {
-			servers := slices.Clone(set.Servers)
-			slices.SortStableFunc(servers, func(a, b pool.Server) int { return cmp.Compare(a.Level, b.Level) })
-			for _, s := range servers {
-				writeServer(&b, be, cookies, s.Name, s.ID, s)
-				b.WriteByte('\n')
-			}
-			continue
-		}
-		for i, member := range slots.of(be.Name).holders() {
-			id := uint32(i + 1) // at most some thousands
-			if s, ok := set.Server(member); ok {
-				writeServer(&b, be, cookies, slotName(i+1), id, s)
-				fmt.Fprintf(&b, " # %s\n", s.Name)
-				continue
-			}
-			writeServer(&b, be, cookies, slotName(i+1), id, pool.Server{
-				Addr:   placeholder.Addr(),
-				Port:   placeholder.Port(),
-				Weight: slotWeight,
-			})
-			b.WriteString(" disabled\n")
+
+		if be.Servers == config.ServersSlots {
+			writeSlots(&b, be, set, slots.of(be.Name))
+		} else {
+			writeNamedServers(&b, be, set)
 		}
 	}
 	return b.Bytes()
+}
+
+// writeNamedServers writes a server line for each member, in the order of their priority levels.
+func writeNamedServers(b *bytes.Buffer, be config.Backend, set pool.Service) {
+	withCookie := needsServerCookies(be)
+	servers := slices.Clone(set.Servers)
+	slices.SortStableFunc(servers, func(a, b pool.Server) int { return cmp.Compare(a.Level, b.Level) })
+	for _, s := range servers {
+		writeServer(b, be, withCookie, s.Name, s.ID, s)
+		b.WriteByte('\n')
+	}
+}
+
+// writeSlots writes a server line for each slot, with its member in a comment. An unused slot is a
+// disabled server with a placeholder address.
+func writeSlots(b *bytes.Buffer, be config.Backend, set pool.Service, slots *slotMap) {
+	withCookie := needsServerCookies(be)
+	unused := pool.Server{Addr: placeholder.Addr(), Port: placeholder.Port(), Weight: slotWeight}
+	for i, member := range slots.holders() {
+		id := uint32(i + 1) // at most some thousands
+		if s, ok := set.Server(member); ok {
+			writeServer(b, be, withCookie, slotName(i+1), id, s)
+			fmt.Fprintf(b, " # %s\n", s.Name)
+		} else {
+			writeServer(b, be, withCookie, slotName(i+1), id, unused)
+			b.WriteString(" disabled\n")
+		}
+	}
 }
 
 // SlowConnect is the shortest timeout for a TLS handshake, or a connection to another site.
@@ -92,10 +104,11 @@ var placeholder = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 1)
 // default weight of members.
 const slotWeight = 100
 
-// cookies reports whether each server needs its own value of the persistence cookie.
-func cookies(be config.Backend) bool {
+// needsServerCookies reports whether each server needs its own value of the persistence cookie.
+func needsServerCookies(be config.Backend) bool {
 	cookie := backendOf(be).Directive("cookie")
-	return be.Mode == "http" && len(cookie) > 0 && !slices.Contains(cookie, "dynamic") && !slices.Contains(strings.Fields(be.Options), "cookie")
+	hasStaticCookie := be.Mode == "http" && len(cookie) > 0 && !slices.Contains(cookie, "dynamic")
+	return hasStaticCookie && !slices.Contains(strings.Fields(be.Options), "cookie")
 }
 
 // quote formats one word of a configuration.
@@ -106,7 +119,9 @@ func quote(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-func writeServer(b *bytes.Buffer, be config.Backend, cookies bool, name string, id uint32, s pool.Server) {
+// writeServer writes a server line without its newline. With withCookie, the name of the server is
+// also the value of its persistence cookie.
+func writeServer(b *bytes.Buffer, be config.Backend, withCookie bool, name string, id uint32, s pool.Server) {
 	weight := s.Weight
 	if s.Draining() {
 		weight = 0 // existing sessions continue
@@ -115,7 +130,7 @@ func writeServer(b *bytes.Buffer, be config.Backend, cookies bool, name string, 
 	if be.Options != "" {
 		b.WriteString(" " + be.Options)
 	}
-	if cookies {
+	if withCookie {
 		b.WriteString(" cookie " + name)
 	}
 	if s.Backup {

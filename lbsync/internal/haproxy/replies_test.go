@@ -181,7 +181,7 @@ func TestExplain(t *testing.T) {
 		"L4CON":     "L4CON",
 		"":          "",
 	} {
-		if got := explain(found); got != want {
+		if got := explainCheck(found); got != want {
 			t.Errorf("%q: got %q, want %q", found, got, want)
 		}
 	}
@@ -193,7 +193,7 @@ func TestFailed(t *testing.T) {
 		"": false, "INI": false, "L4OK ((tcp-check))": false, "L7OK/200": false, "L4TOUT": true, "L7STS/503": true,
 		"L4CON (Connection refused at step 1 of tcp-check (connect))": true,
 	} {
-		if got := failed(found); got != want {
+		if got := checkFailed(found); got != want {
 			t.Errorf("%q: got %v", found, got)
 		}
 	}

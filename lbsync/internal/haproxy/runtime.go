@@ -19,19 +19,19 @@ import (
 )
 
 const (
-	again = 500 * time.Millisecond // interval to try to delete servers again
-	// calm is the time after which to try to delete a busy server again. Idle connections end
+	retryInterval = 500 * time.Millisecond // interval to try to delete servers again
+	// busyPause is the time after which to try to delete a busy server again. Idle connections end
 	// within 5 s.
-	calm = 400 * time.Millisecond
+	busyPause = 400 * time.Millisecond
 	// provenFor is how long the checks of a server that was taken out count when it returns.
 	provenFor = time.Minute
-	// tries is the number of unknown failures of a step before a reload.
-	tries = 2
+	// maxStepFailures is the number of unknown failures of a step before a reload.
+	maxStepFailures = 2
 	// mixedTries is the number of attempts while a replaced worker still answers.
 	mixedTries = 50
-	// perLine is the maximum number of backends in a request. Requesting all servers of HAProxy at
-	// once costs it 200 ms if there are 10,000.
-	perLine = 40
+	// backendsPerLine is the maximum number of backends in a request. Requesting all servers of
+	// HAProxy at once costs it 200 ms if there are 10,000.
+	backendsPerLine = 40
 )
 
 // reading is the state that Read returns for Plan.
@@ -42,20 +42,22 @@ type reading struct {
 	at       time.Time
 }
 
-// learned is what replies have shown about the running process.
+// learned is what earlier replies have shown about the running process. It keeps the next plan from
+// repeating commands that HAProxy refuses.
 type learned struct {
 	instance string
 	version  cli.Version
-	refused  map[string]bool // kept until the version changes
-	closed   map[string]bool
-	pinned   map[cli.Ref]bool
-	busy     map[cli.Ref]time.Time
-	failed   map[plan.Attempt]int
-	added    map[cli.Ref]bool // not up since
-	proven   map[plan.Endpoint]plan.Proof
+	refused  map[string]bool              // options refused for added servers; kept until the version changes
+	closed   map[string]bool              // backends whose balance algorithm accepts no new servers
+	pinned   map[cli.Ref]bool             // servers that cannot be deleted: the configuration refers to them
+	busy     map[cli.Ref]time.Time        // when a server that should be deleted last had connections
+	failed   map[plan.Attempt]int         // number of failures of each step
+	added    map[cli.Ref]bool             // servers that were added at runtime, and have not been up since
+	proven   map[plan.Endpoint]plan.Proof // servers that were healthy when they were taken out
 }
 
-// update resets the state if the process is a new one.
+// update forgets what was learned if the process is a new one. The refused options stay if it has
+// the same version of HAProxy.
 func (l *learned) update(info cli.Info) {
 	if info.Instance == l.instance {
 		return
@@ -98,7 +100,8 @@ func (l *learned) noteOutage(backend string) {
 	}
 }
 
-// known returns a copy for a plan.
+// known returns a copy of what was learned, for package plan. A server counts as busy only for a
+// short time, and a step as failed only after several failures.
 func (l *learned) known(now time.Time) plan.Known {
 	k := plan.Known{
 		Version: l.version,
@@ -111,22 +114,23 @@ func (l *learned) known(now time.Time) plan.Known {
 		Proven:  maps.Clone(l.proven),
 	}
 	for ref, since := range l.busy {
-		if now.Sub(since) < calm {
+		if now.Sub(since) < busyPause {
 			k.Busy[ref] = true
 		}
 	}
 	for attempt, n := range l.failed {
-		if n >= tries {
+		if n >= maxStepFailures {
 			k.Failed[attempt] = true
 		}
 	}
 	return k
 }
 
-// Read returns the servers from the Runtime API. Without it, it identifies the worker over the
-// master socket.
+// Read returns the state of the running HAProxy. With the Runtime API, that includes its servers.
+// Without it, Read reports which services have sticky clients. With a master socket, it also
+// reports the old workers.
 func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
-	out, err := a.read(ctx)
+	out, err := a.readWorker(ctx)
 	if a.socket == nil {
 		a.main.read()
 		for _, be := range a.cfg.HAProxy.Backends {
@@ -135,30 +139,35 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 			}
 		}
 	}
-	if err == nil && a.cfg.Reload.Master != "" {
-		var p cli.Processes
-		p, a.masterErr = processes(ctx, a.cfg.Reload.Master)
-		if a.masterErr == nil { // the master may be busy
-			if a.Traits().Runtime {
-				a.readOldSessions(ctx, p.Old)
-			}
-			out.OldWorkers = len(p.Old)
-			if !slices.ContainsFunc(p.Old, foreign) {
-				out.OldPIDs = p.Old
-			}
+	if err != nil || a.cfg.Reload.Master == "" {
+		return out, err
+	}
+
+	var procs cli.Processes
+	procs, a.masterErr = processes(ctx, a.cfg.Reload.Master)
+	if a.masterErr == nil { // an error does not fail the read, because the master may be busy
+		if a.Traits().Runtime {
+			a.readOldSessions(ctx, procs.Old)
+		}
+		out.OldWorkers = len(procs.Old)
+		if !slices.ContainsFunc(procs.Old, isForeignPID) { // the IDs of a container mean nothing here
+			out.OldPIDs = procs.Old
 		}
 	}
-	return out, err
+	return out, nil
 }
 
-func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
+// readWorker identifies the current worker by the best available means: the Runtime API, the master
+// socket, or the pid file. Only the Runtime API also reports the servers.
+func (a *Adapter) readWorker(ctx context.Context) (adapter.Actual, error) {
 	if a.socket == nil && a.cfg.Reload.Master == "" {
 		return a.Adapter.Read(ctx)
 	}
+
 	if a.socket == nil {
-		reply, err := cli.NewMaster(a.cfg.Reload.Master, askLimit).Do(ctx, cli.ShowWorkerInfo())
+		reply, err := cli.NewMaster(a.cfg.Reload.Master, queryTimeout).Do(ctx, cli.ShowWorkerInfo())
 		if err != nil {
-			return adapter.Actual{}, running(err)
+			return adapter.Actual{}, wrapNotRunning(err)
 		}
 		info, err := cli.ParseInfo(reply)
 		if errors.Is(err, cli.ErrFormat) { // the worker does not answer
@@ -167,10 +176,13 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 		}
 		return adapter.Actual{Instance: info.Instance, Started: info.Started, Version: info.Version.Text}, err
 	}
+
 	info, servers, err := a.servers(ctx)
 	if err != nil {
 		return adapter.Actual{}, err
 	}
+
+	// Bring what is known about the process up to date. A new process starts afresh.
 	a.main.read()
 	if info.Instance != a.learned.instance {
 		a.bound = a.binds()
@@ -179,9 +191,10 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	a.learned.update(info)
 	maps.DeleteFunc(a.learned.added, func(ref cli.Ref, _ bool) bool { return servers[ref.Backend][ref.Server].Up() })
 	a.learned.expire(servers, time.Now())
+
 	known := a.learned.known(time.Now())
 	return adapter.Actual{
-		Unread:   a.unread(ctx, servers),
+		Unread:   a.whyUnread(ctx, servers),
 		Instance: info.Instance,
 		Started:  info.Started,
 		Version:  info.Version.Text,
@@ -190,22 +203,26 @@ func (a *Adapter) read(ctx context.Context) (adapter.Actual, error) {
 	}, nil
 }
 
-// unread returns why HAProxy does not use the file; empty if it does, or if this is unknown.
-func (a *Adapter) unread(ctx context.Context, servers plan.Actual) string {
-	if !slices.ContainsFunc(a.cfg.HAProxy.Backends, func(b config.Backend) bool { return runtime(b) && servers[b.Name] == nil }) {
+// whyUnread returns why HAProxy does not use the file; empty if it does, or if this is unknown.
+func (a *Adapter) whyUnread(ctx context.Context, servers plan.Actual) string {
+	missing := func(b config.Backend) bool { return changesAtRuntime(b) && servers[b.Name] == nil }
+	if !slices.ContainsFunc(a.cfg.HAProxy.Backends, missing) {
 		return ""
 	}
+
 	replies, err := a.socket.Query(ctx, cli.ShowFiles())
 	if err != nil {
 		return ""
 	}
 	files := cli.ParseFiles(replies[0])
 	dest := a.cfg.Files[0].Dest
-	same := func(path string) bool { return filepath.Base(path) == filepath.Base(dest) } // the directory may differ in a container
+	// Compare only the names, because the directory may differ in a container.
+	same := func(path string) bool { return filepath.Base(path) == filepath.Base(dest) }
 	if len(files) == 0 || slices.ContainsFunc(files, same) {
 		return ""
 	}
-	return fmt.Sprintf("haproxy reads %s, but not %s; add `-f %[2]s` to its command line and restart it", strings.Join(files, " and "), dest)
+	return fmt.Sprintf("haproxy reads %s, but not %s; add `-f %[2]s` to its command line and restart it",
+		strings.Join(files, " and "), dest)
 }
 
 // errMixed means that two workers have answered.
@@ -216,8 +233,9 @@ var errMixed = errors.New("it was reloaded at the same time")
 func (a *Adapter) servers(ctx context.Context) (cli.Info, plan.Actual, error) {
 	for try := 1; ; try++ {
 		info, servers, err := a.readServers(ctx)
-		old := err == nil && info.Instance == a.replaced
-		if (!old && !errors.Is(err, errMixed)) || try == mixedTries {
+		fromOldWorker := err == nil && info.Instance == a.replacedWorker
+		retry := fromOldWorker || errors.Is(err, errMixed)
+		if !retry || try == mixedTries {
 			return info, servers, err
 		}
 		if err := reload.Pause(ctx); err != nil {
@@ -226,12 +244,14 @@ func (a *Adapter) servers(ctx context.Context) (cli.Info, plan.Actual, error) {
 	}
 }
 
-// readServers is one attempt of servers.
+// readServers makes one attempt to read the servers of all backends: first their states and
+// connections, and then their statistics. It fails with errMixed if different workers answer.
 func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error) {
 	var names []string // also for backends that change by reloads: their health is used, too
 	for _, be := range a.cfg.HAProxy.Backends {
 		names = append(names, be.Name)
 	}
+
 	all := plan.Actual{}
 	info, replies, err := a.ask(ctx, names, func(name string) []cli.Command {
 		return []cli.Command{cli.ShowState(name), cli.ShowConn(name)}
@@ -239,8 +259,9 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 	if err != nil {
 		return info, nil, err
 	}
+
 	ids := map[string]int{}
-	var some []string // backends with servers
+	var withServers []string
 	for _, name := range names {
 		backend, err := parseBackend(replies[name])
 		if err != nil {
@@ -253,22 +274,24 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 			ids[name] = s.BackendID
 		}
 		if len(backend) > 0 {
-			some = append(some, name)
+			withServers = append(withServers, name)
 		}
 	}
-	if len(some) == 0 {
+	if len(withServers) == 0 {
 		return info, all, nil
 	}
-	same, replies, err := a.ask(ctx, some, func(name string) []cli.Command {
+
+	// Statistics are requested by the numbers of the backends, which only the first replies have.
+	statInfo, replies, err := a.ask(ctx, withServers, func(name string) []cli.Command {
 		return []cli.Command{cli.ShowStat(ids[name])}
 	})
 	if err != nil {
 		return info, nil, err
 	}
-	if same.Instance != info.Instance {
+	if statInfo.Instance != info.Instance {
 		return info, nil, a.mixed()
 	}
-	for _, name := range some {
+	for _, name := range withServers {
 		if err := addStat(all[name], replies[name][0]); err != nil {
 			return info, nil, fmt.Errorf("haproxy at %s: backend %s: %w", a.cfg.HAProxy.Runtime.Socket, name, err)
 		}
@@ -280,40 +303,44 @@ func (a *Adapter) mixed() error {
 	return fmt.Errorf("haproxy at %s: %w", a.cfg.HAProxy.Runtime.Socket, errMixed)
 }
 
-// ask sends the commands for each name, several on a line, and verifies that the same process
-// answers all of them.
+// ask sends the commands for each named backend, and returns the process and the replies by
+// backend. It sends several backends on a line, and at least one line. Each line begins with "show
+// info", to verify that the same process answers all of them.
 func (a *Adapter) ask(ctx context.Context, names []string, commands func(string) []cli.Command) (cli.Info, map[string][]string, error) {
 	var info cli.Info
 	all := make(map[string][]string, len(names))
 	for first := true; first || len(names) > 0; first = false {
-		some := names[:min(perLine, len(names))]
-		names = names[len(some):]
+		batch := names[:min(backendsPerLine, len(names))]
+		names = names[len(batch):]
 		line := []cli.Command{cli.ShowInfo()}
-		for _, name := range some {
+		for _, name := range batch {
 			line = append(line, commands(name)...)
 		}
 		replies, err := a.socket.Query(ctx, line...)
 		if err != nil {
-			return info, nil, running(err)
+			return info, nil, wrapNotRunning(err)
 		}
-		now, err := cli.ParseInfo(replies[0])
+
+		answering, err := cli.ParseInfo(replies[0])
 		if err != nil {
 			return info, nil, fmt.Errorf("haproxy at %s: %w", a.cfg.HAProxy.Runtime.Socket, err)
 		}
-		if !first && now.Instance != info.Instance {
+		if !first && answering.Instance != info.Instance {
 			return info, nil, a.mixed()
 		}
-		info = now
-		each := (len(replies) - 1) / max(1, len(some))
-		for i, name := range some {
-			all[name] = replies[1+i*each : 1+(i+1)*each]
+		info = answering
+
+		// After the reply to "show info", each backend has the same number of replies.
+		perBackend := (len(replies) - 1) / max(1, len(batch))
+		for i, name := range batch {
+			all[name] = replies[1+i*perBackend : 1+(i+1)*perBackend]
 		}
 	}
 	return info, all, nil
 }
 
-// parseBackend combines the states and connections of the servers of a backend. It returns nil if
-// the backend does not exist.
+// parseBackend combines the replies to "show servers state" and "show servers conn", in this order,
+// into the servers of a backend. It returns nil if the backend does not exist.
 func parseBackend(replies []string) (map[string]plan.Server, error) {
 	states, err := cli.ParseServersState(replies[0])
 	var refused *cli.RefusedError
@@ -323,10 +350,12 @@ func parseBackend(replies []string) (map[string]plan.Server, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	servers := make(map[string]plan.Server, len(states))
 	for i, s := range states {
 		servers[s.Name] = plan.Server{ServerState: s, Order: i}
 	}
+
 	conns, err := cli.ParseServersConn(replies[1])
 	if err != nil {
 		return nil, err
@@ -362,19 +391,22 @@ func addStat(servers map[string]plan.Server, reply string) error {
 	return nil
 }
 
-// describe returns the servers by the names of the members.
+// describe converts the servers of HAProxy to the form that all adapters report, sorted by backend
+// and name. A slot gets the name of its member, and unused slots are left out. It also records the
+// slots with sessions in a.busy, so that no other member gets them.
 func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 	a.busy = map[cli.Ref]bool{}
 	var out []adapter.ActualServer
 	for _, be := range a.cfg.HAProxy.Backends {
+		usesSlots := be.Servers == config.ServersSlots
 		var members map[int]string
-		if be.Servers == config.ServersSlots {
+		if usesSlots {
 			members = a.slots.of(be.Name).members()
 		}
 		sticky := a.sticky(be.Name)
 		for _, s := range servers[be.Name] {
 			name := s.Name
-			if members != nil {
+			if usesSlots {
 				name = members[slotNumber(s.Name)]
 				if s.Used > 0 {
 					a.busy[cli.Ref{Backend: be.Name, Server: s.Name}] = true
@@ -383,9 +415,10 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 					continue // an unused slot
 				}
 			}
+
 			sessions := s.Used
 			if sticky {
-				sessions = -1
+				sessions = -1 // unknown: sticky clients may return to a server without sessions
 			}
 			out = append(out, adapter.ActualServer{
 				Pool:     be.Name,
@@ -399,14 +432,15 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 				Out:      s.InMaint(),
 				Sessions: sessions,
 				InFlight: s.Used,
-				Found:    explain(s.Found),
+				Found:    explainCheck(s.Found),
 				For:      s.Since,
-				Failing:  health(s) == adapter.Down && failed(s.Found),
-				Counters: counters(s, members != nil),
+				Failing:  health(s) == adapter.Down && checkFailed(s.Found),
+				Counters: counters(s, usesSlots),
 				Slow:     a.slow(be, s),
 			})
 		}
 	}
+
 	slices.SortFunc(out, func(a, b adapter.ActualServer) int {
 		return strings.Compare(a.Pool+"\x00"+a.Name, b.Pool+"\x00"+b.Name)
 	})
@@ -416,37 +450,42 @@ func (a *Adapter) describe(servers plan.Actual) []adapter.ActualServer {
 // slow reports whether a check that only connects has passed after more than connect_timeout.
 func (a *Adapter) slow(be config.Backend, s plan.Server) bool {
 	status := plan.CheckStatus(s.Found)
-	return be.ConnectTimeout > 0 && (status == "L4OK" || status == "L6OK") &&
-		s.Took > be.ConnectTimeout && s.Took > connectTimeout(be, a.pools.Services[be.Service])
+	onlyConnected := status == "L4OK" || status == "L6OK"
+	if !onlyConnected || be.ConnectTimeout <= 0 || s.Took <= be.ConnectTimeout {
+		return false
+	}
+	// With TLS or servers of another site, the timeout in the file can be above the configured one.
+	return s.Took > connectTimeout(be, a.pools.Services[be.Service])
 }
 
 // counters converts the statistics of a server. A retry on another server counts as a redispatch, and
-// with retry-on also as a retry.
-func counters(s plan.Server, slot bool) adapter.Counters {
+// with retry-on also as a retry. If the server is a slot, its counters include earlier members.
+func counters(s plan.Server, isSlot bool) adapter.Counters {
 	r := s.Requests
 	if !r.HTTP {
 		return adapter.Counters{}
 	}
 	return adapter.Counters{
-		ID:         s.Name,
-		Shared:     slot,
-		Attempts:   r.Sessions - int64(s.Open),
-		Retried:    max(r.Retries, r.Redispatches),
-		Answered:   r.Responses,
-		Failed:     r.Status5xx,
-		Refused:    r.ConnectErrors,
-		Faults:     r.ResponseErrors,
-		Aborts:     r.Aborts,
-		Open:       int64(s.Open),
-		Assigned:   r.Sessions,
-		Interim:    r.Informational,
-		Abandoned:  r.ClientAborts,
-		Unanswered: r.Sessions - int64(s.Open) - r.Responses - r.Informational - r.ConnectErrors - r.Retries - r.Redispatches,
+		ID:        s.Name,
+		Shared:    isSlot,
+		Attempts:  r.Sessions - int64(s.Open),
+		Retried:   max(r.Retries, r.Redispatches),
+		Answered:  r.Responses,
+		Failed:    r.Status5xx,
+		Refused:   r.ConnectErrors,
+		Faults:    r.ResponseErrors,
+		Aborts:    r.Aborts,
+		Open:      int64(s.Open),
+		Assigned:  r.Sessions,
+		Interim:   r.Informational,
+		Abandoned: r.ClientAborts,
+		Unanswered: r.Sessions - int64(s.Open) - r.Responses - r.Informational -
+			r.ConnectErrors - r.Retries - r.Redispatches,
 	}
 }
 
-// explain adds why a server is down although its last check passed.
-func explain(found string) string {
+// explainCheck adds why a server is down although its last check passed.
+func explainCheck(found string) string {
 	switch status := plan.CheckStatus(found); {
 	case strings.HasSuffix(status, "OK"):
 		return found + ", waiting for more checks to pass (rise)"
@@ -456,8 +495,8 @@ func explain(found string) string {
 	return found
 }
 
-// failed reports whether the result of a check is a failure.
-func failed(found string) bool {
+// checkFailed reports whether the result of a check is a failure.
+func checkFailed(found string) bool {
 	status := plan.CheckStatus(found)
 	return slices.ContainsFunc([]string{"ERR", "TOUT", "CON", "RSP", "STS"}, func(end string) bool {
 		return strings.HasSuffix(status, end)
@@ -484,25 +523,31 @@ func (a *Adapter) Apply(ctx context.Context, commands []adapter.Command, done fu
 			done(c, a.closeOldSessions(ctx, old)) // a reload would not help, so the pass goes on
 			continue
 		}
+
 		step, ok := c.Detail.(plan.Step)
 		if !ok {
 			return fmt.Errorf("command %q is not from a plan for haproxy", c.Text)
 		}
-		err := a.do(ctx, step)
+		err := a.applyStep(ctx, step)
 		a.trackManual(step, err)
 		done(c, err)
-		if err != nil && !a.learn(step, err) {
+		if err == nil {
+			continue
+		}
+		if knownReason := a.learn(step, err); !knownReason {
 			return err
 		}
 	}
 	return nil
 }
 
-// do sends the commands of a step.
-func (a *Adapter) do(ctx context.Context, step plan.Step) error {
+// applyStep sends the commands of a step. After a success, it records the effects that later plans
+// must know.
+func (a *Adapter) applyStep(ctx context.Context, step plan.Step) error {
 	if err := a.socket.Change(ctx, step.Commands...); err != nil {
-		return running(err)
+		return wrapNotRunning(err)
 	}
+
 	l := &a.learned
 	delete(l.failed, step.Attempt)
 	switch step.Kind {
@@ -530,6 +575,7 @@ func (a *Adapter) learn(step plan.Step, err error) bool {
 	if !errors.As(err, &refused) {
 		return false // it is unknown whether the command was executed
 	}
+
 	switch refused.Kind {
 	case cli.Busy:
 		l.busy[step.Ref] = time.Now()
@@ -538,7 +584,7 @@ func (a *Adapter) learn(step plan.Step, err error) bool {
 	case cli.StaticBackend:
 		l.closed[step.Backend] = true
 	case cli.StaticWeight:
-		l.failed[step.Attempt] = tries
+		l.failed[step.Attempt] = maxStepFailures // a retry cannot succeed, so reload at once
 	case cli.KeywordRefused:
 		l.refused[refused.Keyword()] = true
 	case cli.NoSuchServer, cli.NoSuchBackend, cli.Exists:

@@ -48,30 +48,34 @@ func (s *slots) of(backend string) *slotMap {
 
 // assign assigns a slot to each member, and frees the slots of all others. It prefers slots that
 // were never used, then the slot that has been free for the longest time. It does not use slots
-// with sessions of the last member. If there are too few slots, it doubles them. The names are
-// sorted.
-func (m *slotMap) assign(names []string, least int, busy func(slot int) bool) {
-	m.Size = max(m.Size, least)
-	used := map[int]bool{}
+// with sessions of the last member. If there are too few slots, it grows them to twice the number
+// of members. The names must be sorted.
+func (m *slotMap) assign(names []string, minSize int, busy func(slot int) bool) {
+	m.Size = max(m.Size, minSize)
+
+	// Free the slots of members that are gone, and collect all slots that ever had a member.
+	everUsed := map[int]bool{}
 	for _, name := range slices.Sorted(maps.Keys(m.Held)) {
 		slot := m.Held[name]
 		if _, in := slices.BinarySearch(names, name); !in {
 			delete(m.Held, name)
 			m.Freed = append(m.Freed, freedSlot{slot, name})
 		}
-		used[slot] = true
+		everUsed[slot] = true
 	}
 	for _, f := range m.Freed {
-		used[f.Slot] = true
+		everUsed[f.Slot] = true
 	}
-	next := 1
+
+	next := 1 // candidate for a slot that was never used
 	for _, name := range names {
 		if m.Held[name] != 0 {
 			continue
 		}
-		for used[next] && next <= m.Size {
+		for everUsed[next] && next <= m.Size {
 			next++
 		}
+
 		slot := next
 		if next > m.Size {
 			i := slices.IndexFunc(m.Freed, func(f freedSlot) bool { return !busy(f.Slot) })
@@ -79,10 +83,12 @@ func (m *slotMap) assign(names []string, least int, busy func(slot int) bool) {
 				slot = m.Freed[i].Slot
 				m.Freed = slices.Delete(m.Freed, i, i+1)
 			} else {
-				m.Size = max(m.Size+1, (2*len(names)+growBy-1)/growBy*growBy)
+				// Grow to a multiple of growBy. The member gets the first of the new slots.
+				doubled := (2*len(names) + growBy - 1) / growBy * growBy
+				m.Size = max(m.Size+1, doubled)
 			}
 		}
-		used[slot] = true
+		everUsed[slot] = true
 		m.Held[name] = slot
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gossip/gossip/lbsync/internal/atomicfile"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/cli"
+	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 	"github.com/gossip/gossip/lbsync/internal/haproxy/plan"
 )
 
@@ -16,8 +17,11 @@ import (
 // generated backends load the states of their servers from a file (server-state-file-name), which
 // is written before a reload.
 
-// opRunning is the srv_op_state of a server with traffic.
-const opRunning = 2
+// Values of srv_op_state.
+const (
+	opDown    = 0
+	opRunning = 2 // the server gets traffic
+)
 
 // noState is a server-state-file without servers: only the version of the format.
 const noState = "1\n"
@@ -53,48 +57,65 @@ func stateOf(backends []plan.Backend, have plan.Actual) []byte {
 	var b bytes.Buffer
 	b.WriteString(noState)
 	for _, be := range backends {
-		id := 0
+		backendID := 0 // each server of the backend reports the same one
 		for _, s := range have[be.Name] {
-			id = s.BackendID
+			backendID = s.BackendID
 		}
 		for _, want := range be.Servers {
-			got, known := have[be.Name][want.Name]
-			known = known && got.Addr == want.Addr
-			if want.Disabled || want.Opaque || !want.Checked() || !be.Probation && !known {
-				continue // the configuration decides
-			}
-			op := opRunning
-			result := 0
-			admin := 0
-			weight := want.Weight
-			if startsDown(have[be.Name], want.Name, want.Addr) {
-				op = 0
-			}
-			if known {
-				result = got.CheckResult
-				if got.Stopping() {
-					op = got.Op
-				}
-			}
-			if want.Agent() && got.AgentChecked() && want.Weight > 0 && got.Initial == want.Weight { // keep the state set by the agent
-				admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
-				weight = got.Weight
-			}
-			if known && be.KeepsWeight(want, got) {
-				weight = got.Weight
-			}
-			if known && be.KeepsState(want) {
-				admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
-			}
-			// be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state srv_uweight srv_iweight
-			// srv_time_since_last_change srv_check_status srv_check_result srv_check_health srv_check_state
-			// srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord; with a check status of 0
-			// HAProxy would never check the server
-			fmt.Fprintf(&b, "%d %s %d %s %s %d %d %d %d %d 1 %d 0 0 0 0 1 - %d -\n", id, be.Name, want.ID, want.Name, want.Addr.Addr(),
-				op, admin, weight, want.Weight, int(got.Since.Seconds()), result, want.Addr.Port())
+			writeStateRow(&b, be, backendID, want, have[be.Name])
 		}
 	}
 	return b.Bytes()
+}
+
+// writeStateRow writes the row of one server, unless it should start as its configuration says.
+// have has the servers of its backend in the running worker.
+func writeStateRow(b *bytes.Buffer, be plan.Backend, backendID int, want conf.Server, have map[string]plan.Server) {
+	if want.Disabled || want.Opaque || !want.Checked() {
+		return
+	}
+	got, exists := have[want.Name]
+	known := exists && got.Addr == want.Addr
+	if !known && !be.Probation {
+		return // a new server that may get traffic at once
+	}
+
+	// Carry over the health.
+	op := opRunning
+	if startsDown(have, want.Name, want.Addr) {
+		op = opDown
+	}
+	result := 0
+	if known {
+		result = got.CheckResult
+		if got.Stopping() {
+			op = got.Op
+		}
+	}
+
+	// Keep the state and weight that an agent-check has set, or an operator with keep_manual.
+	admin := 0
+	weight := want.Weight
+	agentDecides := want.Agent() && got.AgentChecked() && want.Weight > 0
+	if agentDecides && got.Initial == want.Weight {
+		admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
+		weight = got.Weight
+	}
+	if known && be.KeepsWeight(want, got) {
+		weight = got.Weight
+	}
+	if known && be.KeepsState(want) {
+		admin = got.Admin & (cli.AdminMaint | cli.AdminDrain)
+	}
+
+	// The columns are: be_id be_name srv_id srv_name srv_addr srv_op_state srv_admin_state
+	// srv_uweight srv_iweight srv_time_since_last_change srv_check_status srv_check_result
+	// srv_check_health srv_check_state srv_agent_state bk_f_forced_id srv_f_forced_id srv_fqdn
+	// srv_port srvrecord. The check status is 1, because with 0 HAProxy would never check the
+	// server.
+	fmt.Fprintf(b, "%d %s %d %s %s %d %d %d %d %d 1 %d 0 0 0 0 1 - %d -\n",
+		backendID, be.Name, want.ID, want.Name, want.Addr.Addr(),
+		op, admin, weight, want.Weight, int(got.Since.Seconds()), result, want.Addr.Port())
 }
 
 // saveState writes the server-state-file. HAProxy prints warnings if it is missing, and for each
@@ -105,7 +126,7 @@ func (a *Adapter) saveState(data []byte) error {
 		return nil
 	}
 	a.main.read()
-	if a.main.strict {
+	if a.main.zeroWarning {
 		data = []byte(noState)
 	}
 	path := statePath(a.cfg.Files[0].Dest)

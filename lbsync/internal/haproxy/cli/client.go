@@ -41,15 +41,15 @@ const (
 type Client struct {
 	network, address string
 	timeout          time.Duration
-	// hangUp closes the sending half of the connection after the line. Only then does a master
+	// halfClose closes the sending half of the connection after the line. Only then does a master
 	// close the connection after its answer.
-	hangUp bool
+	halfClose bool
 }
 
 // NewMaster returns a client of a master socket.
 func NewMaster(address string, timeout time.Duration) *Client {
 	c := New(address, timeout)
-	c.hangUp = true
+	c.halfClose = true
 	return c
 }
 
@@ -73,28 +73,32 @@ func (c *Client) Do(ctx context.Context, commands ...Command) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	var dialer net.Dialer
 	conn, err := dialer.DialContext(ctx, c.network, c.address)
 	if err != nil {
-		return "", c.failed(err)
+		return "", c.wrapError(err)
 	}
 	defer func() { _ = conn.Close() }()
+
+	// When ctx ends, a deadline in the past interrupts the write or read.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	if _, err := io.WriteString(conn, line+"\n"); err != nil {
-		return "", c.failed(err)
+		return "", c.wrapError(err)
 	}
-	if half, ok := conn.(interface{ CloseWrite() error }); ok && c.hangUp {
+	if half, ok := conn.(interface{ CloseWrite() error }); ok && c.halfClose {
 		if err := half.CloseWrite(); err != nil {
-			return "", c.failed(err)
+			return "", c.wrapError(err)
 		}
 	}
+
 	reply, err := io.ReadAll(io.LimitReader(conn, maxReply+1))
 	switch {
 	case err != nil:
-		return "", c.failed(err)
+		return "", c.wrapError(err)
 	case len(reply) > maxReply:
 		return "", fmt.Errorf("haproxy at %s: %w: more than %d bytes", c.address, ErrSilent, maxReply)
 	case len(reply) == 0:
@@ -103,8 +107,8 @@ func (c *Client) Do(ctx context.Context, commands ...Command) (string, error) {
 	return string(reply), nil
 }
 
-// failed adds the kind of an error.
-func (c *Client) failed(err error) error {
+// wrapError wraps a network error in ErrNotRunning, ErrDenied or ErrSilent.
+func (c *Client) wrapError(err error) error {
 	kind := ErrSilent
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
@@ -129,18 +133,21 @@ func (c *Client) Query(ctx context.Context, commands ...Command) ([]string, erro
 }
 
 // Change sends commands and returns the first failure: a *RefusedError, or an error of Do. HAProxy
-// also executes the commands after a failed one. Only the last may be DelServer, and only the first
-// WaitRemovable.
+// also executes the commands after a failed one. Only the last may be "del server", and only the
+// first WaitRemovable.
 func (c *Client) Change(ctx context.Context, commands ...Command) error {
 	reply, err := c.Do(ctx, commands...)
 	if err != nil {
 		return err
 	}
+
 	replies := Split(reply)
-	if len(replies) > 0 && commands[0].verb == verbWait { // its reply varies, and the next command shows the result
+	if len(replies) > 0 && commands[0].verb == verbWait {
+		// Skip the reply to "wait", which varies. The one command after it shows the result.
 		commands = commands[1:]
 		replies = replies[len(replies)-1:]
 	}
+
 	for i, command := range commands {
 		if i >= len(replies) {
 			return fmt.Errorf("haproxy at %s: %w: %d replies to %d commands", c.address, ErrSilent, len(replies), len(commands))

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -77,19 +78,22 @@ func names(name string) []string {
 	if name == "" {
 		return nil
 	}
-	return []string{checked(name)}
+	return []string{markInvalid(name)}
 }
 
 // ref returns BACKEND/SERVER, or an invalid word if one of the names is invalid.
-func (r Ref) ref() string { return checked(r.Backend) + "/" + checked(r.Server) }
+func (r Ref) ref() string { return markInvalid(r.Backend) + "/" + markInvalid(r.Server) }
 
-func checked(name string) string {
+// markInvalid returns a valid name unchanged, and for any other a NUL byte, which build rejects.
+func markInvalid(name string) string {
 	if !Name(name) {
 		return "\x00"
 	}
 	return name
 }
 
+// build joins a verb, names that went through markInvalid, and further words. If one of them is
+// invalid, the command carries an error, which is returned when it is sent.
 func build(verb string, names []string, words ...string) Command {
 	c := Command{verb: verb}
 	for _, n := range names {
@@ -102,7 +106,7 @@ func build(verb string, names []string, words ...string) Command {
 			c.err = fmt.Errorf("%s: %q cannot be sent to haproxy's socket", verb, w)
 		}
 	}
-	c.text = strings.Join(append(append([]string{verb}, names...), words...), " ")
+	c.text = strings.Join(slices.Concat([]string{verb}, names, words), " ")
 	return c
 }
 
@@ -111,7 +115,9 @@ func Name(text string) bool {
 	for i := range len(text) {
 		switch c := text[i]; {
 		case '0' <= c && c <= '9', 'A' <= c && c <= 'Z', 'a' <= c && c <= 'z':
+			// Letters and digits are valid.
 		case c == '_', c == '.', c == ':', c == '-':
+			// So is this punctuation.
 		default:
 			return false
 		}

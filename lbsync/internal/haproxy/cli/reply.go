@@ -84,11 +84,11 @@ type RefusedError struct {
 }
 
 func (r *RefusedError) Error() string {
-	return fmt.Sprintf("haproxy answered to %q: %s", r.Command.String(), r.said())
+	return fmt.Sprintf("haproxy answered to %q: %s", r.Command.String(), r.shortReply())
 }
 
-// said returns the reply on one line, shortened.
-func (r *RefusedError) said() string {
+// shortReply returns the reply on one line, shortened.
+func (r *RefusedError) shortReply() string {
 	text := strings.Join(strings.FieldsFunc(r.Reply, func(c rune) bool { return c <= ' ' || c == 0x7f }), " ")
 	if len(text) > 300 {
 		text = strings.ToValidUTF8(text[:300], "") + " ..."

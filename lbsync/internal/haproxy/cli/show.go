@@ -16,9 +16,9 @@ var ErrFormat = errors.New("haproxy's answer has an unknown form")
 // Bits of ServerState.Admin. A server that is `disabled` in the configuration keeps that bit after
 // it was enabled, so test the bits instead of comparing values.
 const (
-	AdminMaint = 0x01 // put in maintenance
-	AdminDrain = 0x08 // drained
-	adminOther = 0x02 | 0x20 | 0x40
+	AdminMaint = 0x01               // put in maintenance
+	AdminDrain = 0x08               // drained
+	adminOther = 0x02 | 0x20 | 0x40 // in maintenance for another reason
 )
 
 // ServerState is a row of `show servers state`.
@@ -54,8 +54,8 @@ func (s ServerState) HealthKnown() bool { return s.Watched() && s.CheckResult >=
 // Up reports whether the server is healthy.
 func (s ServerState) Up() bool { return s.Op != 0 && !s.Stopping() }
 
-// Stopping reports whether a check has asked HAProxy to send no new clients to the server (http-check disable-on-404).
-// Clients that a cookie sends there still reach it.
+// Stopping reports whether a check has asked HAProxy to send no new clients to the server
+// (http-check disable-on-404). Clients that a cookie sends there still reach it.
 func (s ServerState) Stopping() bool { return s.Op == 3 }
 
 // InMaint reports whether the server is in maintenance for any reason.
@@ -70,14 +70,16 @@ type row struct {
 	fields  []string
 }
 
-// rows parses a table: a header that begins with "# ", and rows that may be shorter than it. It
-// fails if one of the columns is missing.
-func rows(command, text string, split func(string) []string, columns ...string) ([]row, error) {
+// parseTable parses a table: a header that begins with "# ", and rows that may be shorter than it.
+// It fails if one of the columns is missing. split divides a line into fields, and command is for
+// errors.
+func parseTable(command, text string, split func(string) []string, columns ...string) ([]row, error) {
 	first, rest, _ := strings.Cut(text, "\n")
 	names, ok := strings.CutPrefix(first, "# ")
 	if !ok {
 		return nil, fmt.Errorf("%w: %s begins with %.40q", ErrFormat, command, first)
 	}
+
 	index := map[string]int{}
 	for i, name := range split(strings.TrimSpace(names)) {
 		if _, ok := index[name]; !ok {
@@ -89,6 +91,7 @@ func rows(command, text string, split func(string) []string, columns ...string) 
 			return nil, fmt.Errorf("%w: %s has no column %s", ErrFormat, command, name)
 		}
 	}
+
 	var all []row
 	for line := range strings.Lines(rest) {
 		line = strings.TrimSpace(line)
@@ -121,11 +124,14 @@ func ParseServersState(reply string) ([]ServerState, error) {
 		}
 		return nil, fmt.Errorf("%w: show servers state begins with %.40q", ErrFormat, version)
 	}
-	table, err := rows("show servers state", rest, strings.Fields, "be_name", "srv_id", "be_id", "srv_name", "srv_addr", "srv_port",
+
+	table, err := parseTable("show servers state", rest, strings.Fields,
+		"be_name", "srv_id", "be_id", "srv_name", "srv_addr", "srv_port",
 		"srv_op_state", "srv_admin_state", "srv_uweight", "srv_iweight")
 	if err != nil {
 		return nil, err
 	}
+
 	var all []ServerState
 	for _, r := range table {
 		s := ServerState{
@@ -140,6 +146,7 @@ func ParseServersState(reply string) ([]ServerState, error) {
 			CheckResult: r.number("srv_check_result"),
 			Agent:       r.number("srv_agent_state"),
 		}
+
 		id, err := strconv.ParseUint(r.get("srv_id"), 10, 32)
 		if err != nil || s.Name == "" {
 			return nil, fmt.Errorf("%w: show servers state has the row %.80q", ErrFormat, r.fields)
@@ -163,7 +170,7 @@ type ServerConn struct {
 
 // ParseServersConn parses `show servers conn`.
 func ParseServersConn(reply string) ([]ServerConn, error) {
-	table, err := rows("show servers conn", reply, strings.Fields, "bkname/svname", "used_cur")
+	table, err := parseTable("show servers conn", reply, strings.Fields, "bkname/svname", "used_cur")
 	if err != nil {
 		return nil, err
 	}
@@ -208,10 +215,12 @@ type Requests struct {
 	ClientAborts          int64
 }
 
+// requests returns the HTTP counters in a row of `show stat`. Only servers in mode http have them.
 func requests(r row) Requests {
 	if r.get("hrsp_5xx") == "" {
 		return Requests{}
 	}
+
 	sum := func(columns ...string) (total int64) {
 		for _, column := range columns {
 			n, _ := strconv.ParseInt(r.get(column), 10, 64)
@@ -236,10 +245,11 @@ func requests(r row) Requests {
 
 // ParseStat parses `show stat`.
 func ParseStat(reply string) ([]ServerStat, error) {
-	table, err := rows("show stat", reply, fields, "pxname", "svname", "scur", "status", "bck")
+	table, err := parseTable("show stat", reply, splitCSV, "pxname", "svname", "scur", "status", "bck")
 	if err != nil {
 		return nil, err
 	}
+
 	var all []ServerStat
 	for _, r := range table {
 		s := ServerStat{
@@ -249,7 +259,7 @@ func ParseStat(reply string) ([]ServerStat, error) {
 			Queued:   r.number("qcur"),
 			Status:   r.get("status"),
 			Cookie:   r.get("cookie"),
-			Check:    check(r),
+			Check:    lastCheck(r),
 			Since:    time.Duration(r.number("lastchg")) * time.Second,
 			Connects: r.number("connect"),
 			Reused:   r.number("reuse"),
@@ -264,8 +274,9 @@ func ParseStat(reply string) ([]ServerStat, error) {
 	return all, nil
 }
 
-// check returns the result of the last check. HAProxy writes a star before it while a check runs.
-func check(r row) string {
+// lastCheck returns the result of the last check. HAProxy writes a star before it while a check
+// runs.
+func lastCheck(r row) string {
 	text := strings.TrimPrefix(r.get("check_status"), "* ")
 	if code := r.get("check_code"); code != "" && code != "0" {
 		text += "/" + code
@@ -276,11 +287,12 @@ func check(r row) string {
 	return text
 }
 
-// fields splits a line of comma-separated values, of which some are quoted.
-func fields(line string) []string {
+// splitCSV splits a line of comma-separated values, of which some are quoted.
+func splitCSV(line string) []string {
 	if !strings.Contains(line, `"`) {
 		return strings.Split(line, ",")
 	}
+
 	var out []string
 	quoted := false
 	start := 0
@@ -329,7 +341,7 @@ func (v Version) AtLeast(major, minor int) bool {
 // ParseInfo parses `show info`.
 func ParseInfo(reply string) (Info, error) {
 	now := time.Now()
-	start := ""
+	startSuffix := ""
 	var info Info
 	for line := range strings.Lines(reply) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -340,9 +352,10 @@ func ParseInfo(reply string) (Info, error) {
 		case "Start_time_sec":
 			if at, ok := parseUnix(value); ok {
 				info.Started = at
-				start = fmt.Sprintf("@%d", at.Unix())
+				startSuffix = fmt.Sprintf("@%d", at.Unix())
 			}
 		case "Uptime_sec": // for versions without a start time
+			// Round towards the past: Started must not be later than the real start.
 			whole, _, _ := strings.Cut(value, ".")
 			if n, err := strconv.Atoi(whole); err == nil && n >= 0 && info.Started.IsZero() {
 				info.Started = now.Add(-time.Duration(n+1) * time.Second).Truncate(time.Second)
@@ -351,7 +364,8 @@ func ParseInfo(reply string) (Info, error) {
 			info.Version = ParseVersion(value)
 		}
 	}
-	info.Instance = fmt.Sprint(info.PID) + start
+
+	info.Instance = fmt.Sprint(info.PID) + startSuffix
 	if info.PID <= 0 || info.Version.Major == 0 {
 		return info, fmt.Errorf("%w: show info says %.80q", ErrFormat, reply)
 	}
@@ -398,11 +412,12 @@ func (p Processes) Has(pid int) bool {
 	return slices.Contains(p.Workers, pid) || slices.Contains(p.Old, pid)
 }
 
-// ParseProcesses parses `show proc` of a master socket.
+// ParseProcesses parses `show proc` of a master socket. The reply has a line "PID TYPE ..." for
+// each process, below headings such as "# old workers". It must include the master.
 func ParseProcesses(reply string) (Processes, error) {
 	var p Processes
-	master := false
-	section := &p.Workers
+	sawMaster := false
+	section := &p.Workers // the list for the current heading; nil if its lines are ignored
 	for line := range strings.Lines(reply) {
 		line = strings.TrimSpace(line)
 		switch {
@@ -413,6 +428,7 @@ func ParseProcesses(reply string) (Processes, error) {
 		case strings.HasPrefix(line, "# "):
 			section = nil // programs, and sections of later versions
 		}
+
 		words := strings.Fields(line)
 		if len(words) < 2 {
 			continue
@@ -423,7 +439,7 @@ func ParseProcesses(reply string) (Processes, error) {
 		}
 		switch words[1] {
 		case "master":
-			master = true
+			sawMaster = true
 			if _, rest, ok := strings.Cut(line, "[failed:"); ok {
 				text, _, _ := strings.Cut(rest, "]")
 				if n, err := strconv.Atoi(strings.TrimSpace(text)); err == nil {
@@ -436,7 +452,8 @@ func ParseProcesses(reply string) (Processes, error) {
 			}
 		}
 	}
-	if !master {
+
+	if !sawMaster {
 		return p, fmt.Errorf("%w: it is not that of a master to show proc: %.80q", ErrFormat, reply)
 	}
 	return p, nil

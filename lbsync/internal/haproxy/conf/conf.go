@@ -79,7 +79,9 @@ func Parse(text string) []Section {
 		if len(line.Words) == 0 {
 			continue
 		}
-		if kinds[line.Words[0]] && !indented(raw, line.Words[0]) {
+
+		if kinds[line.Words[0]] && !isDirective(raw, line.Words[0]) {
+			// The heading of a section is: KIND [NAME] [from DEFAULTS].
 			s := Section{Kind: line.Words[0]}
 			rest := line.Words[1:]
 			if len(rest) > 0 && rest[0] != "from" {
@@ -92,6 +94,7 @@ func Parse(text string) []Section {
 			all = append(all, s)
 			continue
 		}
+
 		if len(all) > 0 {
 			last := &all[len(all)-1]
 			last.Lines = append(last.Lines, line)
@@ -100,18 +103,22 @@ func Parse(text string) []Section {
 	return all
 }
 
-// indented reports whether a word is a directive with the name of a section, such as `cache` in a
-// rule. HAProxy decides by the word alone, and no other name of a section is also a directive.
-func indented(raw, word string) bool {
-	return (word == "cache" || word == "ring" || word == "acme") && raw != "" && (raw[0] == ' ' || raw[0] == '\t')
+// isDirective reports whether the first word of a line is a directive although it is also the
+// keyword of a section. Only three words can be both, and they count as directives if the line is
+// indented. For all other keywords, the word alone decides, as in HAProxy.
+func isDirective(raw, word string) bool {
+	ambiguous := word == "cache" || word == "ring" || word == "acme"
+	isIndented := strings.HasPrefix(raw, " ") || strings.HasPrefix(raw, "\t")
+	return ambiguous && isIndented
 }
 
-// split splits a line into words as HAProxy does.
+// split splits a line into words as HAProxy does. A backslash escapes the next character, text in
+// single quotes is literal, and $ in double quotes begins an environment variable.
 func split(raw string) Line {
 	var line Line
 	var word strings.Builder
 	inWord := false
-	double := false
+	inDoubleQuotes := false
 	flush := func() {
 		if inWord {
 			line.Words = append(line.Words, word.String())
@@ -119,6 +126,7 @@ func split(raw string) Line {
 		word.Reset()
 		inWord = false
 	}
+
 	for i := 0; i < len(raw); i++ {
 		c := raw[i]
 		switch {
@@ -127,12 +135,12 @@ func split(raw string) Line {
 			word.WriteByte(raw[i])
 			inWord = true
 		case c == '"':
-			double = !double
+			inDoubleQuotes = !inDoubleQuotes
 			inWord = true
-		case c == '$' && double:
+		case c == '$' && inDoubleQuotes:
 			line.Opaque = true
 			word.WriteByte(c)
-		case double:
+		case inDoubleQuotes:
 			word.WriteByte(c)
 		case c == '\'':
 			inWord = true
@@ -187,13 +195,16 @@ func Servers(backend Section) []Server {
 		case l.Is("default-server"):
 			defaults = append(defaults, l.Words[1:]...)
 		case l.Is("server") && len(l.Words) >= 3:
-			all = append(all, server(l, defaults))
+			all = append(all, parseServer(l, defaults))
 		}
 	}
 	return all
 }
 
-func server(l Line, defaults []string) Server {
+// parseServer parses the line "server NAME ADDRESS OPTIONS...". defaults has the options of
+// default-server, which those of the line override. A server whose address, id or weight cannot be
+// parsed is Opaque.
+func parseServer(l Line, defaults []string) Server {
 	s := Server{Name: l.Words[1], Weight: 1, Comment: l.Comment, Opaque: l.Opaque}
 	addr, err := netip.ParseAddrPort(l.Words[2])
 	if err != nil || addr.Port() == 0 {
@@ -201,7 +212,8 @@ func server(l Line, defaults []string) Server {
 	} else {
 		s.Addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	}
-	for _, o := range options(append(slices.Clone(defaults), l.Words[3:]...)) {
+
+	for _, o := range options(slices.Concat(defaults, l.Words[3:])) {
 		switch o.Name {
 		case "id":
 			id, err := strconv.ParseUint(o.Value, 10, 31)
@@ -276,24 +288,39 @@ func Binds(sections []Section) []netip.AddrPort {
 				continue
 			}
 			for text := range strings.SplitSeq(l.Words[1], ",") {
-				if family, rest, ok := strings.Cut(text, "@"); ok {
-					text = rest
-					if !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
-						continue
-					}
-				}
-				if i := strings.LastIndexByte(text, ':'); i == 0 || text[:max(i, 0)] == "*" {
-					text = "0.0.0.0" + text[i:]
-				} else if i > 0 && strings.Contains(text[:i], ":") && text[0] != '[' {
-					text = "[" + text[:i] + "]" + text[i:]
-				}
-				if at, err := netip.ParseAddrPort(text); err == nil && at.Port() != 0 {
+				if at, ok := parseBind(text); ok {
 					all = append(all, at)
 				}
 			}
 		}
 	}
 	return all
+}
+
+// parseBind parses one address of a bind line, such as ":80", "*:80", ":::80" or
+// "ipv4@10.0.0.1:80". It returns false for all but TCP addresses with one port.
+func parseBind(text string) (netip.AddrPort, bool) {
+	if family, rest, ok := strings.Cut(text, "@"); ok {
+		if !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family) {
+			return netip.AddrPort{}, false
+		}
+		text = rest
+	}
+
+	colon := strings.LastIndexByte(text, ':')
+	if colon < 0 {
+		return netip.AddrPort{}, false
+	}
+	host := text[:colon]
+	switch {
+	case host == "" || host == "*":
+		host = "0.0.0.0"
+	case strings.Contains(host, ":") && host[0] != '[': // IPv6 without brackets
+		host = "[" + host + "]"
+	}
+
+	at, err := netip.ParseAddrPort(host + text[colon:])
+	return at, err == nil && at.Port() != 0
 }
 
 // Keep says which parts of a server line require a reload.
@@ -319,32 +346,37 @@ func Structure(sections []Section, managed map[string]Managed) string {
 	h := sha256.New()
 	for _, s := range sections {
 		_, _ = fmt.Fprintf(h, "%q %q %q\n", s.Kind, s.Name, s.From)
-		var how Managed
+
+		how := Managed{Keep: KeepAll}
 		if s.Kind == "backend" || s.Kind == "listen" {
 			how = managed[s.Name]
 		}
-		var options []string
+		var serverForms []string
 		if how.Keep != KeepAll {
-			options = []string{structure(Line{Words: append([]string{"server", "", "127.0.0.1:1"}, how.Options...)}, KeepOptions)}
+			// A dummy server makes the configured options count even if the backend is empty.
+			dummy := Line{Words: append([]string{"server", "", "127.0.0.1:1"}, how.Options...)}
+			serverForms = []string{serverStructure(dummy, KeepOptions)}
 		}
 		for _, l := range s.Lines {
 			if !l.Is("server") || how.Keep == KeepAll || len(l.Words) < 3 {
 				_, _ = fmt.Fprintf(h, " %q\n", l.Words)
 				continue
 			}
-			options = append(options, structure(l, how.Keep))
+			serverForms = append(serverForms, serverStructure(l, how.Keep))
 		}
-		slices.Sort(options)
-		for _, o := range slices.Compact(options) {
+
+		// Hash each distinct form of a server once, so that their number and order do not matter.
+		slices.Sort(serverForms)
+		for _, o := range slices.Compact(serverForms) {
 			_, _ = fmt.Fprintf(h, " servers %s\n", o)
 		}
 	}
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// structure returns the part of a server line that requires a reload.
-func structure(l Line, keep Keep) string {
-	s := server(l, nil)
+// serverStructure returns the part of a server line that requires a reload.
+func serverStructure(l Line, keep Keep) string {
+	s := parseServer(l, nil)
 	switch {
 	case s.Opaque:
 		return fmt.Sprintf("%q", l.Words)

@@ -5,8 +5,8 @@ import "slices"
 // Option is a keyword of a server line with its value, if it has one.
 type Option struct{ Name, Value string }
 
-// valued are the keywords of a server line with a value, up to HAProxy 3.4.
-var valued = map[string]bool{
+// takesValue are the keywords of a server line with a value, up to HAProxy 3.4.
+var takesValue = map[string]bool{
 	"addr":                 true,
 	"agent-addr":           true,
 	"agent-inter":          true,
@@ -86,7 +86,7 @@ func options(words []string) []Option {
 	var all []Option
 	for i := 0; i < len(words); i++ {
 		o := Option{Name: words[i]}
-		if valued[o.Name] && i+1 < len(words) {
+		if takesValue[o.Name] && i+1 < len(words) {
 			i++
 			o.Value = words[i]
 		}
@@ -97,7 +97,7 @@ func options(words []string) []Option {
 
 // Words returns the option as in the file.
 func (o Option) Words() []string {
-	if valued[o.Name] {
+	if takesValue[o.Name] {
 		return []string{o.Name, o.Value}
 	}
 	return []string{o.Name}

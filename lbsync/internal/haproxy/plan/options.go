@@ -11,8 +11,8 @@ import (
 // these options for an added server.
 var resolving = []string{"init-addr", "resolvers", "resolve-net", "resolve-opts", "resolve-prefer"}
 
-// cancels are options with the option that each of them turns off. An added server has neither, and
-// HAProxy refuses most of the first for it.
+// cancels maps each option that turns another one off to that other option. An added server gets
+// neither of the two: HAProxy refuses most of these keys for it.
 var cancels = map[string]string{
 	"no-check":                "check",
 	"no-ssl":                  "ssl",
@@ -32,21 +32,7 @@ var cancels = map[string]string{
 // conf.Servers has applied, and with defaults that depend on other options. It does neither for an
 // added server.
 func runtimeOptions(s conf.Server, known Known) []conf.Option {
-	var all []conf.Option
-	plainCheck := false // checks do not follow ssl
-	for _, o := range s.Options {
-		plainCheck = o.Name == "no-check-ssl" || plainCheck && o.Name != "check-ssl"
-		off, ok := cancels[o.Name]
-		if o == (conf.Option{Name: "port", Value: "0"}) {
-			off = o.Name
-			ok = true
-		}
-		if ok {
-			all = slices.DeleteFunc(all, func(o conf.Option) bool { return o.Name == off })
-		} else if !slices.Contains(resolving, o.Name) {
-			all = append(all, o)
-		}
-	}
+	all, plainCheck := effectiveOptions(s.Options)
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(all, func(o conf.Option) bool { return slices.Contains(names, o.Name) })
 	}
@@ -72,7 +58,7 @@ func runtimeOptions(s conf.Server, known Known) []conf.Option {
 	if limit, ok := s.Option("maxconn"); ok { // otherwise the limit depends on the load of the backend
 		add("minconn", limit.Value)
 	}
-	if !known.pools() {
+	if !known.keepsIdleConns() { // otherwise each request opens a new connection
 		add("pool-purge-delay", "5s")
 		add("pool-max-conn", "-1")
 	}
@@ -80,6 +66,31 @@ func runtimeOptions(s conf.Server, known Known) []conf.Option {
 		add("cookie", s.Cookie)
 	}
 	return all
+}
+
+// effectiveOptions returns the options without those for host names, those that turn an earlier one
+// off, and those that were turned off. plainCheck reports that no-check-ssl is in effect, so that
+// checks use no TLS even with the option ssl.
+func effectiveOptions(options []conf.Option) (all []conf.Option, plainCheck bool) {
+	for _, o := range options {
+		switch o.Name {
+		case "no-check-ssl":
+			plainCheck = true
+		case "check-ssl":
+			plainCheck = false
+		}
+
+		turnsOff := cancels[o.Name]
+		if o.Name == "port" && o.Value == "0" {
+			turnsOff = "port"
+		}
+		if turnsOff != "" {
+			all = slices.DeleteFunc(all, func(earlier conf.Option) bool { return earlier.Name == turnsOff })
+		} else if !slices.Contains(resolving, o.Name) {
+			all = append(all, o)
+		}
+	}
+	return all, plainCheck
 }
 
 // words returns the address and the options of the command that adds the server.

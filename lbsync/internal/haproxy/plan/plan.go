@@ -89,12 +89,12 @@ type Attempt struct {
 // Dynamic reports whether servers can be added with checks, and deleted.
 func (k Known) Dynamic() bool { return k.Version.AtLeast(2, 6) }
 
-// pools reports whether added servers keep idle connections by default. Earlier versions open one
-// connection for each request.
-func (k Known) pools() bool { return k.Version.AtLeast(3, 0) }
+// keepsIdleConns reports whether added servers keep idle connections by default. Earlier versions
+// open one connection for each request.
+func (k Known) keepsIdleConns() bool { return k.Version.AtLeast(3, 0) }
 
-// waits reports whether there is a command that waits until a server can be deleted.
-func (k Known) waits() bool { return k.Version.AtLeast(3, 0) }
+// hasWaitCommand reports whether there is a command that waits until a server can be deleted.
+func (k Known) hasWaitCommand() bool { return k.Version.AtLeast(3, 0) }
 
 // Server is what HAProxy reports of a server.
 type Server struct {
@@ -151,42 +151,45 @@ type Plan struct {
 	Soon bool
 }
 
-// Make returns a plan.
+// Make returns the plan that changes the servers that HAProxy has into the wanted ones.
 func Make(want []Backend, have Actual, known Known) Plan {
-	m := maker{known: known}
+	m := planner{known: known}
 	for _, b := range want {
 		servers, ok := have[b.Name]
 		if !ok {
 			m.reload("backend %s is new", b.Name)
 			continue
 		}
-		m.backend(b, servers)
+		m.planBackend(b, servers)
 	}
 	slices.SortStableFunc(m.Steps, func(a, b Step) int { return rank[a.Kind] - rank[b.Kind] })
 	return m.Plan
 }
 
+// rank is the position of each kind of step in a plan.
 var rank = map[Kind]int{Weight: 0, Move: 0, Return: 0, Add: 1, Park: 2, Kill: 3, Delete: 4, Tidy: 5}
 
-type maker struct {
+// planner collects the steps of a plan, one backend after another.
+type planner struct {
 	Plan
-	known Known
-	reserve
+	known   Known
+	reserve // of the current backend
 }
 
 // maxClauses limits the number of reasons, and of remaining servers.
 const maxClauses = 5
 
-func clause(list *[]string, format string, args ...any) {
+// addClause appends a formatted text to a list, unless the list is full.
+func addClause(list *[]string, format string, args ...any) {
 	if len(*list) < maxClauses {
 		*list = append(*list, fmt.Sprintf(format, args...))
 	}
 }
 
-func (m *maker) reload(format string, args ...any) { clause(&m.Reload, format, args...) }
+func (m *planner) reload(format string, args ...any) { addClause(&m.Reload, format, args...) }
 
 // step adds a step, or requires a reload if the step failed too often.
-func (m *maker) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
+func (m *planner) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
 	a := Attempt{ref, kind}
 	if m.known.Failed[a] {
 		m.reload("HAProxy repeatedly failed to apply %q to %s at run time", kind, ref)
@@ -195,49 +198,26 @@ func (m *maker) step(kind Kind, ref cli.Ref, commands ...cli.Command) {
 	m.Steps = append(m.Steps, Step{Attempt: a, Commands: commands, Outage: !m.staying})
 }
 
-func (m *maker) backend(b Backend, have map[string]Server) {
-	if why := misplaced(b, have); why != "" {
+// planBackend plans the changes of one backend: first for the servers in the file, and then for
+// those that only the running HAProxy has.
+func (m *planner) planBackend(b Backend, have map[string]Server) {
+	if why := misplacedBackup(b, have); why != "" {
 		m.reload("%s", why)
 	}
+
 	m.reserve = reserveOf(b, have)
 	handover := promotes(b, have)
 	wanted := make(map[string]bool, len(b.Servers))
 	for _, want := range b.Servers {
 		wanted[want.Name] = true
-		ref := cli.Ref{Backend: b.Name, Server: want.Name}
-		got, ok := have[want.Name]
-		if handover && ok && b.yields(want) {
+		if _, exists := have[want.Name]; handover && exists && b.yields(want) {
+			// A backup is promoted, which requires a reload. Until then, weight 0 for the backups
+			// of the file sends the traffic to the promoted server.
 			want.Weight = 0
 		}
-		switch {
-		case want.Opaque:
-			if !ok {
-				m.reload("%s is no plain address", ref)
-			}
-		case want.Disabled && want.Weight == 0 && ok && got.Addr == want.Addr: // critical; sessions may finish
-			m.park(ref, got)
-			if got.Used > 0 && slices.Contains(b.Fenced, got.Addr) {
-				m.remains(b, ref, got)
-			}
-		case !ok:
-			m.add(b, ref, want)
-		case got.ID != want.ID && want.ID != 0:
-			m.reload("%s has id %d, not %d", ref, got.ID, want.ID)
-		case got.Backup != want.Backup:
-			m.reload("%s changes between server and backup", ref)
-			if b.yields(want) && got.Weight != want.Weight {
-				m.weigh(b, ref, want, got)
-			}
-		case got.Cookie != want.Cookie && !b.DynamicCookie && !want.Disabled:
-			m.reload("%s has cookie %q, not %q", ref, got.Cookie, want.Cookie)
-		case m.known.Added[ref] && stuck(want, got, have):
-			m.reload("%s was added at run time and fails its checks (%s), which others pass", ref, got.Found)
-		case want.Disabled:
-			m.retire(b, ref, want, got)
-		default:
-			m.keep(b, ref, want, got)
-		}
+		m.planServer(b, want, have)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(have)) {
 		if wanted[name] {
 			continue
@@ -251,14 +231,55 @@ func (m *maker) backend(b Backend, have map[string]Server) {
 	}
 }
 
-// misplaced returns which backup would be used before one of an earlier level, as a clause. HAProxy
-// puts added servers last.
-func misplaced(b Backend, have map[string]Server) string {
+// planServer plans the changes for one server of the file. have has the running servers of its
+// backend.
+func (m *planner) planServer(b Backend, want conf.Server, have map[string]Server) {
+	ref := cli.Ref{Backend: b.Name, Server: want.Name}
+	got, exists := have[want.Name]
+	critical := want.Disabled && want.Weight == 0 // an unused slot is disabled, too, but has a weight
+
+	switch {
+	case want.Opaque:
+		// Its line has variables or no IP address, so it can be neither compared nor added.
+		if !exists {
+			m.reload("%s is no plain address", ref)
+		}
+	case !exists:
+		m.add(b, ref, want)
+	case critical && got.Addr == want.Addr:
+		// Its sessions may finish, unless it is a former primary.
+		m.park(ref, got)
+		if got.Used > 0 && slices.Contains(b.Fenced, got.Addr) {
+			m.handleOpenSessions(b, ref, got)
+		}
+	case got.ID != want.ID && want.ID != 0:
+		m.reload("%s has id %d, not %d", ref, got.ID, want.ID)
+	case got.Backup != want.Backup:
+		m.reload("%s changes between server and backup", ref)
+		// The reload may have to wait, so a demoted server gets its weight at once.
+		if b.yields(want) && got.Weight != want.Weight {
+			m.setWeight(b, ref, want, got)
+		}
+	case got.Cookie != want.Cookie && !b.DynamicCookie && !want.Disabled:
+		m.reload("%s has cookie %q, not %q", ref, got.Cookie, want.Cookie)
+	case m.known.Added[ref] && stuck(want, got, have):
+		m.reload("%s was added at run time and fails its checks (%s), which others pass", ref, got.Found)
+	case want.Disabled:
+		m.freeSlot(b, ref, want, got)
+	default:
+		m.update(b, ref, want, got)
+	}
+}
+
+// misplacedBackup returns a reason for a reload if the backups would not be in the order of the
+// file, and otherwise "". The order matters if HAProxy uses only the first backup that is up. It
+// puts added servers last, so a missing backup cannot be added before an existing one.
+func misplacedBackup(b Backend, have map[string]Server) string {
 	if !b.Ordered || b.Fixed {
 		return ""
 	}
-	last := -1
-	missing := ""
+	last := -1    // position of the previous backup in the running HAProxy
+	missing := "" // an earlier backup that has yet to be added
 	for _, want := range b.Servers {
 		if !want.Backup {
 			continue
@@ -278,8 +299,9 @@ func misplaced(b Backend, have map[string]Server) string {
 	return ""
 }
 
-// add adds a new server.
-func (m *maker) add(b Backend, ref cli.Ref, want conf.Server) {
+// add plans to add and enable a server, or a reload if that is impossible at runtime. The server
+// gets no traffic until its check passes, unless it returns from an outage of the backend.
+func (m *planner) add(b Backend, ref cli.Ref, want conf.Server) {
 	options := runtimeOptions(want, m.known)
 	if why := m.cannotAdd(b, want, options); why != "" {
 		m.reload("%s: %s", ref, why)
@@ -288,15 +310,17 @@ func (m *maker) add(b Backend, ref cli.Ref, want conf.Server) {
 	if want.Disabled {
 		return // an unused slot
 	}
+
 	commands := []cli.Command{cli.On("add server", ref, words(want, options)...)}
 	if want.Checked() {
 		commands = append(commands, cli.On("enable health", ref)) // its check does not run otherwise
 	}
 	commands = append(commands, cli.On("enable server", ref))
 	if want.Agent() {
-		commands = append(commands, cli.On("enable agent", ref), cli.On("set server", ref, "agent", "up")) // its check does not run otherwise
+		// Its agent check does not run otherwise.
+		commands = append(commands, cli.On("enable agent", ref), cli.On("set server", ref, "agent", "up"))
 	}
-	if !m.rescues(b, want) {
+	if !m.skipsProbation(b, want) {
 		commands = append(commands, b.probation(ref, want)...)
 	}
 	if b.DynamicCookie { // computes all cookies again, because HAProxy before 3.0 gives an added server none
@@ -306,7 +330,7 @@ func (m *maker) add(b Backend, ref cli.Ref, want conf.Server) {
 }
 
 // cannotAdd returns why adding a server requires a reload; empty if it does not.
-func (m *maker) cannotAdd(b Backend, want conf.Server, options []conf.Option) string {
+func (m *planner) cannotAdd(b Backend, want conf.Server, options []conf.Option) string {
 	switch {
 	case b.Fixed:
 		return "there are too few slots"
@@ -317,6 +341,7 @@ func (m *maker) cannotAdd(b Backend, want conf.Server, options []conf.Option) st
 	case b.External && want.Checked():
 		return "haproxy runs external checks only for servers in its file"
 	}
+
 	for _, o := range options {
 		if m.known.Refused[o.Name] {
 			return fmt.Sprintf("option %q is refused at run time", o.Name)
@@ -333,47 +358,63 @@ func (m *maker) cannotAdd(b Backend, want conf.Server, options []conf.Option) st
 	return ""
 }
 
-// keep corrects the address, weight and state of a server. With an agent check, the agent on the server
-// decides about weight and state. The agent check of a drained server is stopped, so that the agent
-// cannot enable it again.
-func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
-	agent := want.Agent() && want.Weight > 0
-	if agent && got.Initial != want.Weight { // the agent reports percentages of the initial weight
+// update corrects the weight, address and state of a server that stays in its backend. The weight
+// is one step, and all the rest another.
+//
+// "Agent" means HAProxy's agent-check here: while it runs, a program on the server decides about
+// weight and state.
+func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
+	wantAgent := want.Agent() && want.Weight > 0
+	if wantAgent && got.Initial != want.Weight { // the agent reports percentages of the initial weight
 		m.reload("%s: with agent-check, haproxy takes weight %d only from its file", ref, want.Weight)
 		return
 	}
-	free := !agent || !got.AgentChecked()
+	agentDecides := wantAgent && got.AgentChecked()
+
+	// Stop the agent check of a drained server, so that the agent cannot enable it again.
 	var commands []cli.Command
-	if want.Agent() && !agent && got.AgentChecked() {
+	if want.Agent() && want.Weight <= 0 && got.AgentChecked() {
 		commands = append(commands, cli.On("disable agent", ref))
 	}
-	if got.Weight != want.Weight && free && !b.KeepsWeight(want, got) {
-		m.weigh(b, ref, want, got, commands...)
-		commands = nil
+	if got.Weight != want.Weight && !agentDecides && !b.KeepsWeight(want, got) {
+		m.setWeight(b, ref, want, got, commands...)
+		commands = nil // they are part of the step for the weight
 	}
-	out := got.Admin&(cli.AdminMaint|cli.AdminDrain) != 0 && free && !b.KeepsState(want)
+
+	takenOut := got.Admin&(cli.AdminMaint|cli.AdminDrain) != 0
+	setReady := takenOut && !agentDecides && !b.KeepsState(want)
 	moves := got.Addr != want.Addr
-	kind := Return
 	probation := b.probation(ref, want)
+
+	// At a new address, a server gets no traffic until its check passes. So the last one with
+	// traffic waits for another server, or moves without a probation if none is expected.
 	if moves && len(probation) > 0 && serves(got) {
-		now, checked := m.spare()
-		if !now {
-			clause(&m.Remains, "%s keeps its old address until another server is up", ref)
+		moveNow, withProbation := m.requestMove()
+		if !moveNow {
+			addClause(&m.Remains, "%s keeps its old address until another server is up", ref)
 			m.Soon = true
 			moves = false
 		}
-		if !checked {
+		if !withProbation {
 			probation = nil
 		}
 	}
-	if m.rescues(b, want) {
+
+	// After an outage of the backend, a server that was healthy before gets traffic at once.
+	if m.skipsProbation(b, want) {
 		probation = nil
-		if !moves && !got.Up() && got.Admin&cli.AdminDrain == 0 && !got.InMaint() && got.NotFailing() {
-			// Unlike "health up", this lets a single failed check take the server out again.
+		enabled := !got.Draining() && !got.InMaint()
+		onProbation := enabled && !got.Up() && got.NotFailing()
+		if onProbation && !moves {
+			// "maint" and then "ready" mark it as up. Unlike "health up", this lets a single failed
+			// check take the server out again.
 			commands = append(commands, cli.On("set server", ref, "state", "maint"))
-			out = true
+			setReady = true
 		}
 	}
+
+	// The step counts as a Move only if it enables nothing.
+	kind := Return
 	if moves {
 		commands = append(commands, cli.SetAddr(ref, want.Addr))
 		kind = Move
@@ -383,37 +424,47 @@ func (m *maker) keep(b Backend, ref cli.Ref, want conf.Server, got Server) {
 		commands = append(commands, cli.On("enable health", ref))
 		kind = Return
 	}
-	if out {
+	if setReady {
 		commands = append(commands, cli.On("set server", ref, "state", "ready"))
 		kind = Return
 	}
-	if agent && free {
+	if wantAgent && !got.AgentChecked() {
 		commands = append(commands, cli.On("enable agent", ref), cli.On("set server", ref, "agent", "up"))
 		kind = Return
 	}
 	if len(commands) == 0 {
 		return
 	}
-	if (moves || got.InMaint()) && (out || !got.InMaint()) {
+
+	// In these two cases, HAProxy would count the server as up before it has passed a check.
+	leavesMaint := got.InMaint() && setReady
+	movesOutsideMaint := !got.InMaint() && moves
+	if leavesMaint || movesOutsideMaint {
 		commands = append(commands, probation...)
 	}
 	m.step(kind, ref, commands...)
 }
 
-func (m *maker) weigh(b Backend, ref cli.Ref, want conf.Server, got Server, before ...cli.Command) {
+// setWeight adds a step that runs the commands in before, and then sets the weight. A static
+// algorithm accepts only 0% and 100% of the initial weight, so any other weight requires a reload.
+func (m *planner) setWeight(b Backend, ref cli.Ref, want conf.Server, got Server, before ...cli.Command) {
 	command := cli.On("set server", ref, "weight", strconv.Itoa(want.Weight))
 	if b.Static {
 		if want.Weight != 0 && want.Weight != got.Initial {
 			m.reload("%s: the balance algorithm takes no weight %d at run time", ref, want.Weight)
 			return
 		}
-		command = cli.On("set server", ref, "weight", map[bool]string{false: "0%", true: "100%"}[want.Weight != 0])
+		share := "100%"
+		if want.Weight == 0 {
+			share = "0%"
+		}
+		command = cli.On("set server", ref, "weight", share)
 	}
 	m.step(Weight, ref, append(before, command)...)
 }
 
 // park puts a server into maintenance, and stops its agent check.
-func (m *maker) park(ref cli.Ref, got Server) {
+func (m *planner) park(ref cli.Ref, got Server) {
 	var commands []cli.Command
 	if got.AgentChecked() {
 		commands = append(commands, cli.On("disable agent", ref))
@@ -424,18 +475,20 @@ func (m *maker) park(ref cli.Ref, got Server) {
 	if len(commands) == 0 {
 		return
 	}
+
 	n := len(m.Steps)
 	m.step(Park, ref, commands...)
-	if len(m.Steps) > n && got.Up() && got.NotFailing() {
+	added := len(m.Steps) > n // false if the step has failed too often
+	if added && got.Up() && got.NotFailing() {
 		m.Steps[n].Healthy = got.Addr
 	}
 }
 
-// retire disables a server that is now an unused slot.
-func (m *maker) retire(b Backend, ref cli.Ref, want conf.Server, got Server) {
+// freeSlot disables a server that is now an unused slot.
+func (m *planner) freeSlot(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	m.park(ref, got)
 	if got.Used > 0 {
-		m.remains(b, ref, got)
+		m.handleOpenSessions(b, ref, got)
 		return
 	}
 	if got.Addr != want.Addr {
@@ -443,35 +496,39 @@ func (m *maker) retire(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	}
 }
 
-// remove deletes a server after its drain.
-func (m *maker) remove(b Backend, ref cli.Ref, got Server) {
+// remove puts a server that the file lacks into maintenance. It also deletes the server if it has
+// no connections, and HAProxy can delete it at runtime.
+func (m *planner) remove(b Backend, ref cli.Ref, got Server) {
 	m.park(ref, got)
 	switch {
 	case got.Used > 0:
-		m.remains(b, ref, got)
+		m.handleOpenSessions(b, ref, got)
 		return
 	case !m.known.Dynamic(), m.known.Pinned[ref]:
-		clause(&m.Remains, "%s stays in maintenance until the next reload", ref)
+		addClause(&m.Remains, "%s stays in maintenance until the next reload", ref)
 		return
 	case m.known.Busy[ref]:
-		clause(&m.Remains, "%s: idle connections", ref)
+		addClause(&m.Remains, "%s: idle connections", ref)
 		m.Soon = true
 		return
 	}
+
 	commands := []cli.Command{cli.On("del server", ref)}
-	if m.known.waits() {
+	if m.known.hasWaitCommand() {
 		commands = slices.Insert(commands, 0, cli.WaitRemovable(ref, 100))
 	}
 	m.step(Delete, ref, commands...)
 }
 
-// remains reports a server that still has sessions, and ends them if required.
-func (m *maker) remains(b Backend, ref cli.Ref, got Server) {
-	overdue := b.Grace == 0 || got.InMaint() && got.Since > b.Grace
-	if (b.Force && overdue || slices.Contains(b.Fenced, got.Addr)) && !m.known.Busy[ref] {
+// handleOpenSessions reports a server that still has sessions, and ends them if required.
+func (m *planner) handleOpenSessions(b Backend, ref cli.Ref, got Server) {
+	overdue := b.Grace == 0 || (got.InMaint() && got.Since > b.Grace)
+	forced := b.Force && overdue
+	formerPrimary := slices.Contains(b.Fenced, got.Addr)
+	if (forced || formerPrimary) && !m.known.Busy[ref] {
 		m.step(Kill, ref, cli.On("shutdown sessions server", ref))
 	}
-	clause(&m.Remains, "%s: %d sessions", ref, got.Used)
+	addClause(&m.Remains, "%s: %d sessions", ref, got.Used)
 	m.Soon = true
 }
 

@@ -35,13 +35,18 @@ func (s Server) NotFailing() bool {
 	return status == "" || status == "INI" || strings.HasSuffix(status, "OK")
 }
 
-// rescues reports whether a returning server skips its probation, because clients would get errors
-// otherwise. A rolling restart of agents takes each server out for a moment, and can reach the last
-// one while all others are still on probation. The other servers of that outage skip it, too: the first
-// one could not take all traffic.
-func (m *maker) rescues(b Backend, want conf.Server) bool {
+// skipsProbation reports whether a returning server skips its probation, because clients would get
+// errors otherwise. A rolling restart of agents takes each server out for a moment, and can reach
+// the last one while all others are still on probation. The other servers of that outage skip it,
+// too: the first one could not take all traffic.
+func (m *planner) skipsProbation(b Backend, want conf.Server) bool {
 	proof, proven := m.known.Proven[Endpoint{b.Name, want.Addr}]
-	return proven && (!m.staying || proof.Outage) && b.Probation && want.Checked() && !want.Agent() && want.Weight > 0
+	outage := !m.staying || proof.Outage
+	if !proven || !outage {
+		return false
+	}
+	hasProbation := b.Probation && want.Checked()
+	return hasProbation && !want.Agent() && want.Weight > 0
 }
 
 // patience is the time that a server may need to pass its checks, as a multiple of CheckTime.
@@ -51,9 +56,12 @@ const patience = 20
 // another server passes them. Then HAProxy may treat it differently from servers in its file, and a
 // reload helps. If nothing listens on its port, a reload does not help.
 func stuck(want conf.Server, got Server, others map[string]Server) bool {
-	if got.Up() || got.InMaint() || !got.Watched() || strings.HasPrefix(got.Found, "L4CON") || got.Since < patience*CheckTime(want) {
+	failsChecks := got.Watched() && !got.Up() && !got.InMaint()
+	nothingListens := strings.HasPrefix(got.Found, "L4CON")
+	if !failsChecks || nothingListens || got.Since < patience*CheckTime(want) {
 		return false
 	}
+
 	for _, o := range others {
 		if o.HealthKnown() && o.Up() {
 			return true
@@ -62,35 +70,43 @@ func stuck(want conf.Server, got Server, others map[string]Server) bool {
 	return false
 }
 
-// reserve has the servers that get requests while others are on probation. If all servers change
+// reserve counts the servers that get requests while others are on probation. If all servers change
 // their ports at the same time, they move one after another.
 type reserve struct {
-	serving int
+	serving int  // number of servers that get requests
 	staying bool // a server that gets requests keeps them after this plan
 	coming  bool // another server is expected to pass its checks soon
 }
 
+// serves reports whether a server can get new requests.
 func serves(s Server) bool {
 	return s.Up() && !s.InMaint() && !s.ServerState.Draining() && s.Weight > 0
 }
 
+// reserveOf counts the servers of a backend that get requests, and finds out whether any will
+// later.
 func reserveOf(b Backend, have map[string]Server) (r reserve) {
 	for _, want := range b.Servers {
 		got, ok := have[want.Name]
+		wantsTraffic := !want.Disabled && want.Weight > 0
 		if ok && serves(got) {
 			r.serving++
-			r.staying = r.staying || !want.Disabled && want.Weight > 0
+			r.staying = r.staying || wantsTraffic
 		}
-		fresh := !ok || !got.Up() && !got.InMaint() && got.Since < patience*CheckTime(want)
-		r.coming = r.coming || fresh && !want.Disabled && want.Weight > 0
+
+		down := ok && !got.Up() && !got.InMaint()
+		mayPassSoon := down && got.Since < patience*CheckTime(want)
+		if wantsTraffic && (!ok || mayPassSoon) {
+			r.coming = true
+		}
 	}
 	return r
 }
 
-// spare reports whether a server that gets requests may move to another address now, and whether it
-// may be on probation there. The last one may not, because clients would get errors until its check
-// passes.
-func (r *reserve) spare() (now, probation bool) {
+// requestMove reports whether a server that gets requests may move to another address now, and
+// whether it may be on probation there. The last one may not, because clients would get errors
+// until its check passes. A server that goes on probation is taken out of the reserve.
+func (r *reserve) requestMove() (now, probation bool) {
 	switch {
 	case r.serving > 1:
 		r.serving--
