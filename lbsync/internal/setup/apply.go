@@ -20,7 +20,7 @@ import (
 
 // apply makes the changes. Each step registers how to undo it.
 func (r *run) apply(ctx context.Context) error {
-	if r.load {
+	if r.mustLoad {
 		if err := r.install(ctx); err != nil {
 			return err
 		}
@@ -28,7 +28,8 @@ func (r *run) apply(ctx context.Context) error {
 	if err := r.startDaemon(ctx); err != nil {
 		return err
 	}
-	for _, u := range []unit{r.unit, r.service} {
+
+	for _, u := range []unit{r.unit, r.daemonUnit} {
 		if !u.disabled {
 			continue
 		}
@@ -37,44 +38,53 @@ func (r *run) apply(ctx context.Context) error {
 		}
 		r.onFailure(func() error { return r.systemctl(context.WithoutCancel(ctx), "disable", u.name) })
 	}
-	return remove(r.unloaded())
+	return remove(r.unloadedMarker())
 }
 
-// install writes the files, and makes the load balancer load them.
+// install writes the files, and makes the load balancer load them. The order is such that the load
+// balancer can start after each file. Functions for onFailure run in reverse order, so one that is
+// registered before a write runs after that file has been restored.
 func (r *run) install(ctx context.Context) error {
-	always := context.WithoutCancel(ctx)
+	undoCtx := context.WithoutCancel(ctx)
 	if err := r.markUnloaded(); err != nil {
 		return err
 	}
-	for _, c := range append([]change{r.own}, r.balancer...) {
+	for _, c := range append([]change{r.daemonConfig}, r.balancer...) {
 		safefile.RemoveLeftovers(c.path) // of a run that was killed
 	}
+
+	// Write the files that the others refer to, and check the rest before it is in place.
 	if err := r.write(r.support...); err != nil {
 		return err
 	}
 	if err := r.checkStaged(ctx); err != nil {
 		return err
 	}
-	if r.daemon && r.own.due() {
-		r.onFailure(func() error { return r.reloadDaemon(always) })
+
+	// Write the configuration of gossip-lbsync, and the file that is generated from it.
+	if r.daemonRuns && r.daemonConfig.differs() {
+		r.onFailure(func() error { return r.reloadDaemon(undoCtx) })
 	}
-	if err := r.write(r.own); err != nil {
+	if err := r.write(r.daemonConfig); err != nil {
 		return err
 	}
 	if err := r.generate(ctx); err != nil {
 		return err
 	}
+
+	// Write the configuration of the load balancer, and load it. After a failure, the load balancer
+	// must return to the restored files, if it may have seen the new ones.
 	loaded := false
-	r.onFailure(func() error { // after the files below are restored
+	r.onFailure(func() error {
 		switch {
 		case !loaded:
 			return nil
-		case r.running == nil:
-			return r.systemctl(always, "stop", r.unit.name)
+		case r.runningArgv == nil: // it did not run before
+			return r.systemctl(undoCtx, "stop", r.unit.name)
 		case r.restart: // after failed starts, systemd refuses further ones
-			return errors.Join(r.systemctl(always, "reset-failed", r.unit.name), r.activate(always))
+			return errors.Join(r.systemctl(undoCtx, "reset-failed", r.unit.name), r.activate(undoCtx))
 		}
-		return r.activate(always)
+		return r.activate(undoCtx)
 	})
 	if err := r.write(slices.Concat(r.balancer, r.obsolete)...); err != nil {
 		return err
@@ -86,21 +96,26 @@ func (r *run) install(ctx context.Context) error {
 	return r.activate(ctx)
 }
 
+// markUnloaded creates the marker file that shows a later run that the load balancer may not have
+// loaded its files.
 func (r *run) markUnloaded() error {
-	switch err := safefile.Create(r.unloaded(), nil, 0o644); {
-	case err == nil:
-		r.onFailure(func() error { return remove(r.unloaded()) })
-	case !errors.Is(err, fs.ErrExist):
+	err := safefile.Create(r.unloadedMarker(), nil, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return nil // an interrupted run has left it
+	}
+	if err != nil {
 		return err
 	}
+	r.onFailure(func() error { return remove(r.unloadedMarker()) })
 	return nil
 }
 
-// checkStaged validates the changes before they are made.
+// checkStaged validates the changes before they are made, with temporary files for the new
+// contents.
 func (r *run) checkStaged(ctx context.Context) error {
 	staged := map[string]string{}
 	for _, c := range append([]change{r.generated}, r.balancer...) {
-		if !c.due() || c.next == nil {
+		if !c.differs() || c.next == nil {
 			continue
 		}
 		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
@@ -113,6 +128,7 @@ func (r *run) checkStaged(ctx context.Context) error {
 		defer s.Discard()
 		staged[c.path] = s.Path()
 	}
+
 	if err := r.check(ctx, staged); err != nil {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
@@ -121,26 +137,30 @@ func (r *run) checkStaged(ctx context.Context) error {
 
 // generate writes the file of the target, or waits until the running gossip-lbsync has done that.
 func (r *run) generate(ctx context.Context) error {
-	if !r.follows {
+	if !r.daemonHasTarget {
 		return r.write(r.generated)
 	}
 	if err := r.reloadDaemon(ctx); err != nil {
 		return err
 	}
+
 	return r.await(ctx, func(ctx context.Context) error {
-		if c, err := edit(r.files, r.generated.path); err != nil || !slices.Contains(r.names(c.old), r.Name) {
-			return errors.Join(fmt.Errorf("the running gossip-lbsync has not added %s to %s; does it read %s?", r.Name, r.generated.path, r.Config), err, r.inSync(ctx))
+		c, err := readForEdit(r.files, r.generated.path)
+		if err != nil || !slices.Contains(r.backendNames(c.old), r.Name) {
+			notAdded := fmt.Errorf("the running gossip-lbsync has not added %s to %s; does it read %s?",
+				r.Name, r.generated.path, r.Config)
+			return errors.Join(notAdded, err, r.checkInSync(ctx))
 		}
-		if r.verb() != "reload" {
+		if r.loadVerb() != "reload" {
 			return nil
 		}
-		return r.inSync(ctx) // two reloads at the same time would lose the states of the servers
+		return r.checkInSync(ctx) // two reloads at the same time would lose the states of the servers
 	})
 }
 
 // activate makes the load balancer load its files.
 func (r *run) activate(ctx context.Context) error {
-	if verb := r.verb(); verb != "reload" {
+	if verb := r.loadVerb(); verb != "reload" {
 		return r.systemctl(ctx, verb, r.unit.name)
 	}
 	if err := r.reload(ctx, adapter.Cause{Reason: "init has changed its configuration"}); err != nil {
@@ -149,7 +169,8 @@ func (r *run) activate(ctx context.Context) error {
 	return nil
 }
 
-// reload reloads as gossip-lbsync does: with a proof, and HAProxy keeps the states of its servers.
+// reload reloads the load balancer through its adapter, as gossip-lbsync does. So the reload is
+// verified, and HAProxy keeps the states of its servers.
 func (r *run) reload(ctx context.Context, cause adapter.Cause) error {
 	if r.Kind == config.KindNginx {
 		a, err := nginx.New(r.target)
@@ -165,18 +186,21 @@ func (r *run) reload(ctx context.Context, cause adapter.Cause) error {
 	return a.ReloadInstalled(ctx, cause)
 }
 
-// startDaemon makes gossip-lbsync follow the target.
+// startDaemon makes gossip-lbsync keep the target in sync: it reloads a running one that lacks the
+// target, or starts its service. It fails if the started service cannot write a valid file.
 func (r *run) startDaemon(ctx context.Context) error {
 	switch {
-	case r.daemon && !r.follows:
+	case r.daemonRuns && !r.daemonHasTarget:
 		return r.reloadDaemon(ctx)
-	case r.daemon || !r.service.found:
-		return nil
+	case r.daemonRuns || !r.daemonUnit.found:
+		return nil // it has the target already, or there is no service to start
 	}
+
 	r.onFailure(func() error { return r.systemctl(context.WithoutCancel(ctx), "stop", ownUnit) })
 	if err := r.systemctl(ctx, "start", ownUnit); err != nil {
 		return err
 	}
+
 	status, _ := r.status(ctx) // awaitServing reports an error
 	for _, t := range status.Targets {
 		if t.Target == r.target.ID() && (t.State == reconcile.Rejected || t.State == reconcile.IOErr) {
@@ -202,6 +226,7 @@ func (r *run) systemctl(ctx context.Context, verb, name string) error {
 	return nil
 }
 
+// onFailure registers a function for rollBack.
 func (r *run) onFailure(undo func() error) { r.undo = append(r.undo, undo) }
 
 // errRestore means that a file still has its new content.

@@ -24,11 +24,12 @@ type change struct {
 	old, next []byte
 	mode      fs.FileMode // of a new file; 0 means 0644
 	link      bool        // the content is the target of a symbolic link, which is created or deleted
-	hideCopy  bool        // a program reads all visible files of the directory
+	hideCopy  bool        // hide the backup, because a program reads all visible files of the directory
 }
 
-// edit begins a change of a file.
-func edit(files fs.FS, path string) (change, error) {
+// readForEdit reads a file, which may be missing, into a change whose old and new contents are
+// equal.
+func readForEdit(files fs.FS, path string) (change, error) {
 	data, err := fs.ReadFile(files, inFS(path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -40,14 +41,14 @@ func edit(files fs.FS, path string) (change, error) {
 	case bytes.IndexByte(data, 0) >= 0:
 		return change{}, fmt.Errorf("%s is not in UTF-8; save it in that encoding", path)
 	}
-	data = append([]byte{}, data...)
+	data = append([]byte{}, data...) // not nil, even if the file is empty
 	return change{path: path, old: data, next: data}, nil
 }
 
 // inFS returns the name of an absolute path in a file system for the root directory.
 func inFS(path string) string { return strings.TrimPrefix(filepath.Clean(path), "/") }
 
-func (c change) due() bool { return !bytes.Equal(c.old, c.next) }
+func (c change) differs() bool { return !bytes.Equal(c.old, c.next) }
 
 // insert adds lines at an offset, with the line ends that the file has.
 func (c *change) insert(at int, lines string) {
@@ -93,6 +94,7 @@ func (r *run) write(changes ...change) error {
 	return nil
 }
 
+// writeLink creates or deletes a symbolic link, and registers how to undo that.
 func (r *run) writeLink(c change) error {
 	set := func(target []byte) error {
 		if target == nil {
@@ -100,6 +102,7 @@ func (r *run) writeLink(c change) error {
 		}
 		return os.Symlink(string(target), c.path)
 	}
+
 	if err := r.mkdir(filepath.Dir(c.path)); err != nil {
 		return err
 	}
@@ -115,16 +118,17 @@ func (r *run) writeLink(c change) error {
 	return nil
 }
 
-// writeFile makes a change, after it has saved a copy of the old file. The name of the copy matches
-// neither *.cfg nor *.conf, and it is not executable, because certbot would run it.
+// writeFile creates, replaces or deletes a file, and registers how to undo that. It first saves a
+// backup of an existing file. It fails if the file has changed since the plan was made.
 func (r *run) writeFile(c change) error {
-	if !c.due() {
+	if !c.differs() {
 		return nil
 	}
-	if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
+	if now, err := readForEdit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
 		return errors.Join(fmt.Errorf("another program has just changed %s; run the command again", c.path), err)
 	}
-	if c.old == nil {
+
+	if c.old == nil { // a new file
 		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
 			return err
 		}
@@ -136,45 +140,58 @@ func (r *run) writeFile(c change) error {
 		})
 		return safefile.Write(c.path, c.next, safefile.Options{NewMode: cmp.Or(c.mode, 0o644)})
 	}
+
 	info, err := os.Stat(c.path)
 	if err != nil {
 		return err
 	}
-	stem := c.path + "." + time.Now().Format("20060102-150405")
-	if c.hideCopy {
-		stem = filepath.Join(filepath.Dir(stem), "."+filepath.Base(stem))
-	}
-	saved := stem + ".bak"
-	for n := 2; ; n++ {
-		err = safefile.Create(saved, c.old, info.Mode().Perm()&^0o111)
-		if !errors.Is(err, fs.ErrExist) {
-			break
-		}
-		saved = fmt.Sprintf("%s-%d.bak", stem, n)
-	}
+	saved, err := c.saveBackup(info.Mode().Perm())
 	if err != nil {
 		return fmt.Errorf("cannot keep a copy of %s: %w", c.path, err)
 	}
 	r.copies = append(r.copies, saved)
+
 	r.onFailure(func() error {
-		if now, err := edit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
+		// If the write below has failed, the file may still have its old content.
+		if now, err := readForEdit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
 			if err := safefile.Write(c.path, c.old, safefile.Options{NewMode: info.Mode().Perm()}); err != nil {
 				return fmt.Errorf("%w %s from %s: %w", errRestore, c.path, saved, err)
 			}
 		}
 		return remove(saved)
 	})
+
 	if c.next == nil {
 		return remove(c.path)
 	}
 	return safefile.Write(c.path, c.next, safefile.Options{})
 }
 
+// saveBackup writes the old content to a new file, and returns its path. The name matches neither
+// *.cfg nor *.conf, and the file is not executable, because certbot would run it.
+func (c change) saveBackup(perm fs.FileMode) (string, error) {
+	stem := c.path + "." + time.Now().Format("20060102-150405")
+	if c.hideCopy {
+		stem = filepath.Join(filepath.Dir(stem), "."+filepath.Base(stem))
+	}
+
+	path := stem + ".bak"
+	for n := 2; ; n++ {
+		err := safefile.Create(path, c.old, perm&^0o111)
+		if !errors.Is(err, fs.ErrExist) {
+			return path, err
+		}
+		path = fmt.Sprintf("%s-%d.bak", stem, n)
+	}
+}
+
 // mkdir creates a directory and its parents, if they are missing.
 func (r *run) mkdir(dir string) error {
 	err := os.Mkdir(dir, 0o755)
-	if errors.Is(err, fs.ErrNotExist) && r.mkdir(filepath.Dir(dir)) == nil {
-		err = os.Mkdir(dir, 0o755)
+	if errors.Is(err, fs.ErrNotExist) {
+		if parentErr := r.mkdir(filepath.Dir(dir)); parentErr == nil {
+			err = os.Mkdir(dir, 0o755)
+		}
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return nil

@@ -15,8 +15,9 @@ const certDir = "lbsync-certs"
 
 func isOwnList(path string) bool { return filepath.Base(filepath.Dir(path)) == certDir }
 
-// entry returns the index of the line of a name in a crt-list, or -1, and the path in that line.
-func entry(list change, host string) (int, string) {
+// crtListEntry returns the index of the line of a name in a crt-list, or -1, and the path in that
+// line.
+func crtListEntry(list change, host string) (int, string) {
 	for i, line := range list.lines() {
 		if words := strings.Fields(line); len(words) > 1 && words[0][0] != '#' && slices.Contains(words[1:], host) {
 			return i, words[0]
@@ -27,7 +28,7 @@ func entry(list change, host string) (int, string) {
 
 // listed returns the files that a crt-list has for a name.
 func (f facts) listed(list change, host string) keyPair {
-	_, path := entry(list, host)
+	_, path := crtListEntry(list, host)
 	if path == "" {
 		return keyPair{}
 	}
@@ -47,13 +48,15 @@ func (h *haproxyPlanner) listCertificates(old, next frontend) error {
 	if next.crtList == "" {
 		return nil
 	}
-	list, err := edit(h.files, next.crtList)
+	list, err := readForEdit(h.files, next.crtList)
 	if err != nil {
 		return err
 	}
+
+	// Drop the line and the links of each name that loses its certificate, or gets another one.
 	var unlinked []change
 	for _, r := range slices.Concat(old.routes, next.routes) {
-		i, path := entry(list, r.host)
+		i, path := crtListEntry(list, r.host)
 		if i < 0 || h.listed(list, r.host) == next.route(r.host).cert {
 			continue
 		}
@@ -64,19 +67,23 @@ func (h *haproxyPlanner) listCertificates(old, next frontend) error {
 			}
 		}
 	}
+
+	// Add a line and links for each name with HTTPS that the list lacks.
 	for _, r := range next.routes {
-		if i, _ := entry(list, r.host); i >= 0 || !r.secure() {
+		if i, _ := crtListEntry(list, r.host); i >= 0 || !r.secure() {
 			continue
 		}
-		path := unused(filepath.Join(filepath.Dir(list.path), r.host), func(stem string) bool {
-			return h.exists(stem+".pem") || h.exists(stem+".pem.key")
-		}) + ".pem"
+		taken := func(stem string) bool { return h.exists(stem+".pem") || h.exists(stem+".pem.key") }
+		path := freeName(filepath.Join(filepath.Dir(list.path), r.host), taken) + ".pem"
 		h.support = append(h.support, change{path: path, next: []byte(r.cert.chain), link: true})
 		if r.cert.key != r.cert.chain {
 			h.support = append(h.support, change{path: path + ".key", next: []byte(r.cert.key), link: true})
 		}
 		list.insert(len(list.next), path+" "+r.host+"\n")
 	}
+
+	// Write the list, or delete it if it is empty. If the main file still refers to a list that
+	// would be empty, the old list and its links stay.
 	switch {
 	case len(list.next) > 0:
 		h.support = append(h.support, list)

@@ -11,8 +11,9 @@ import (
 // This file has the settings of a new service. They are written out, and are not the defaults of
 // package config, so that an upgrade does not change existing services.
 
-// serviceBlock removes a dead host within 3 s after it has left DNS. The wait begins after the
-// grace, and nginx then needs a reload.
+// serviceBlock returns the service block for the configuration of gossip-lbsync. Its settings
+// remove a dead host within 3 s after it has left DNS. The wait begins after the grace, and nginx
+// then needs a reload.
 //
 // The drain outlasts Debian's "timeout server" of 50 s, because clients repeat a POST that is cut on
 // a kept connection. Twice its time, as for sticky sessions, fits into api.DefaultBalancerTimeout.
@@ -30,8 +31,9 @@ func serviceBlock(name, mode string) string {
 `, name, drain)
 }
 
-// backendBlock repeats a request only if it has not reached a server, so that one bad request does
-// not hit all servers. Its check replaces that of the defaults section, which may be for a database.
+// backendBlock returns the backend block for a target of HAProxy. Its settings repeat a request
+// only if it has not reached a server, so that one bad request does not hit all servers. Its check
+// replaces that of the defaults section, which may be for a database.
 //
 //   - A request to a dead host moves on after 2 s. A full link has round trips of up to 0.8 s, and
 //     a timeout below that fails every new connection.
@@ -41,18 +43,22 @@ func backendBlock(r Request, defaults conf.Section) (string, error) {
 	return backendBlockWith(r, defaults, "2s", 3)
 }
 
+// backendBlockWith is backendBlock with the two values that differ between versions of gossip. Its
+// default-server line cancels the check options and the PROXY protocol of the defaults section.
 func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, retries int) (string, error) {
 	reset, err := resetChecks(r, defaults)
 	if err != nil {
 		return "", err
 	}
 	reset = append(reset, cancelInherited(defaults, proxyProtocol)...)
+
 	var mode, forward string
 	if r.Mode == modeTCP {
 		mode = "    mode    = \"tcp\"\n"
 	} else if defaults.Has("option", "forwardfor") { // it would add a second address
 		forward = ` "option forwardfor if-none",`
 	}
+
 	return fmt.Sprintf(`  backend %q {
     service = %q
 %s    options = "check inter 2s downinter 200ms rise 1"
@@ -73,12 +79,14 @@ func resetChecks(r Request, defaults conf.Section) ([]string, error) {
 	for _, o := range conf.InheritedChecks(defaults) {
 		switch o.Name {
 		case "port":
+			// The line always resets the port.
 		case "check-ssl", "agent-check":
 			reset = append(reset, "no-"+o.Name)
 		case "observe":
 			reset = append(reset, "observe none")
 		default:
-			return nil, fmt.Errorf("backend %s would inherit `default-server %s` from the last defaults section of haproxy, and cannot reset it; "+
+			return nil, fmt.Errorf("backend %s would inherit `default-server %s` from the last defaults section "+
+				"of haproxy, and cannot reset it; "+
 				"move it to the backends that need it", r.Name, strings.Join(o.Words(), " "))
 		}
 	}
@@ -105,8 +113,9 @@ func cancelInherited(defaults conf.Section, options []string) (words []string) {
 	return words
 }
 
-// upstreamBlock never lets nginx mark a server as down. nginx repeats a request that fails on the
-// other servers, so one bad request would mark them all.
+// upstreamBlock returns the upstream block for a target of nginx. It never lets nginx mark a server
+// as down: nginx repeats a failed request on the other servers, so one bad request would mark them
+// all.
 func upstreamBlock(r Request) string {
 	return fmt.Sprintf(`  upstream %q {
     service   = %q

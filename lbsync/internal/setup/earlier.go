@@ -13,7 +13,8 @@ import (
 const earlierSiteMark = mark + " You may edit this file."
 
 func (fe frontend) earlierText() string {
-	return fmt.Sprintf("%s\nfrontend %s\n    mode http\n%s    default_backend %s\n", mark, fe.name, bindLines(fe.plain, ""), fe.fallback)
+	return fmt.Sprintf("%s\nfrontend %s\n    mode http\n%s    default_backend %s\n",
+		mark, fe.name, bindLines(fe.plain, ""), fe.fallback)
 }
 
 func (s site) earlierText() string {

@@ -66,36 +66,44 @@ func (f front) route(host string) route {
 	return route{}
 }
 
-// with adds a request. An option that the request lacks takes nothing away, so that an earlier
-// command is safe to repeat.
+// with returns the routing of the port after a request has been added. A request without host names
+// becomes the fallback. It fails if another backend has the fallback or one of the names. An option
+// that the request lacks takes nothing away, so that an earlier command is safe to repeat.
 func (f front) with(r Request, cert keyPair) (front, error) {
 	f.routes = slices.Clone(f.routes)
 	f.trusted = union(f.trusted, r.TrustedProxies)
+
 	if len(r.Hosts) == 0 {
 		if f.fallback != "" && f.fallback != r.Name {
-			return f, fmt.Errorf("%s uses port %d already; give %s a name with -host, or choose another -listen", f.fallback, r.at.Port(), r.Service)
+			return f, fmt.Errorf("%s uses port %d already; give %s a name with -host, or choose another -listen",
+				f.fallback, r.at.Port(), r.Service)
 		}
 		f.fallback = r.Name
 	}
+
 	for _, host := range r.Hosts {
 		next := route{host, r.Name, cert}
-		switch i := slices.IndexFunc(f.routes, func(o route) bool { return o.host == host }); {
+		i := slices.IndexFunc(f.routes, func(o route) bool { return o.host == host })
+		switch {
 		case i < 0:
 			f.routes = append(f.routes, next)
 		case f.routes[i].backend != r.Name:
-			return f, fmt.Errorf("%s gets the requests for %s; first run: gossip-lbsync init %[3]s -service %[1]s -host %[2]s -remove", f.routes[i].backend, host, r.Kind)
-		case next.secure():
+			return f, fmt.Errorf("%s gets the requests for %s; "+
+				"first run: gossip-lbsync init %[3]s -service %[1]s -host %[2]s -remove",
+				f.routes[i].backend, host, r.Kind)
+		case next.secure(): // without -cert, the name keeps its certificate
 			f.routes[i] = next
 		}
 	}
 	return f, nil
 }
 
-// without removes what a request names, except for what the user has edited. The host name of the
-// fallback is "".
+// without returns the routing of the port without what a removal names. A route stays if edited
+// reports that the user has changed it. For the fallback, edited gets the host name "".
 func (f front) without(r Request, edited func(host string) bool) front {
 	goes := func(o route) bool {
-		return o.backend == r.Name && (len(r.Hosts) == 0 || slices.Contains(r.Hosts, o.host)) && !edited(o.host)
+		selected := o.backend == r.Name && (len(r.Hosts) == 0 || slices.Contains(r.Hosts, o.host))
+		return selected && !edited(o.host)
 	}
 	f.routes = slices.DeleteFunc(slices.Clone(f.routes), goes)
 	if goes(route{backend: f.fallback}) {

@@ -267,12 +267,12 @@ func TestLastRemovalStopsDaemon(t *testing.T) {
 	h := history{t, "haproxy", files{mainFile: debianMain}}
 	h.apply(api)
 	p, err := h.plan(Request{Service: "api", Remove: true})
-	if err != nil || string(p.own.next) != "source \"gossip\" {}\n" {
+	if err != nil || string(p.daemonConfig.next) != "source \"gossip\" {}\n" {
 		t.Fatalf("got %+v, %v", p, err)
 	}
-	p.own.path = lbtest.Write(t, t.TempDir(), "lbsync.hcl", string(p.own.old))
+	p.daemonConfig.path = lbtest.Write(t, t.TempDir(), "lbsync.hcl", string(p.daemonConfig.old))
 	var verbs []string
-	r := run{plan: p, facts: facts{files: os.DirFS("/")}, daemon: true, service: unit{found: true, pid: 7}}
+	r := run{plan: p, facts: facts{files: os.DirFS("/")}, daemonRuns: true, daemonUnit: unit{found: true, pid: 7}}
 	r.Systemctl = func(_ context.Context, args ...string) (string, error) {
 		verbs = append(verbs, args[0])
 		return "", nil

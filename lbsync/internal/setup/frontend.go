@@ -13,16 +13,16 @@ import (
 // frontend is a frontend of HAProxy that init has written.
 type frontend struct {
 	front
-	name       string
-	plain, tls []netip.AddrPort
-	crtList    string // path of the file that has the certificate of each name
-	named      bool   // it routes by host names
-	tcp        bool
-	tcplog     bool // in the place of an inherited httplog
-	idleClose  bool
-	passing    bool // forwarding headers of all clients pass
-	earlier    bool // of 0.5.0
-	span       span // in the main file
+	name          string
+	plain, tls    []netip.AddrPort
+	crtList       string // path of the file that has the certificate of each name
+	named         bool   // it routes by host names
+	tcp           bool
+	tcplog        bool // in the place of an inherited httplog
+	idleClose     bool // it has the option idle-close-on-response
+	passesHeaders bool // forwarding headers of all clients pass
+	legacy        bool // it has the form of version 0.5.0
+	span          span // in the main file
 }
 
 const (
@@ -45,13 +45,15 @@ func (fe frontend) rule(host string) string {
 	return "use_backend " + r.backend + " if " + r.condition()
 }
 
+// text returns the section as init writes it, without edits of the user.
 func (fe frontend) text() string {
-	if fe.earlier {
+	if fe.legacy {
 		return fe.earlierText()
 	}
+
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	fmt.Fprintf(&b, "%s\nfrontend %s\n", markOf(fe.passing), fe.name)
+	fmt.Fprintf(&b, "%s\nfrontend %s\n", markOf(fe.passesHeaders), fe.name)
 	if fe.tcp {
 		b.WriteString("    mode tcp\n" + bindLines(fe.plain, ""))
 		if fe.tcplog {
@@ -60,11 +62,16 @@ func (fe frontend) text() string {
 		line("%s", fe.rule(""))
 		return b.String()
 	}
-	b.WriteString("    mode http\n" + bindLines(fe.plain, "") + bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
+
+	b.WriteString("    mode http\n")
+	b.WriteString(bindLines(fe.plain, ""))
+	b.WriteString(bindLines(fe.tls, " ssl crt-list "+fe.crtList+" alpn h2,http/1.1"))
 	if fe.idleClose {
 		line("option %s", idleClose)
 	}
 	line("option forwardfor if-none")
+
+	// Trusted proxies keep their forwarding headers, and get a path for their probes.
 	var unlessTrusted string
 	for _, network := range fe.trusted {
 		line("acl trusted_proxy src %s", network)
@@ -73,18 +80,23 @@ func (fe frontend) text() string {
 		unlessTrusted = " unless trusted_proxy"
 		line("http-request return status 200 if { path %s }", healthPath)
 	}
+
+	// Append the client to X-Forwarded-For if headers pass, or else delete all forwarding headers.
 	// Both patterns also match underscores, which many applications read as hyphens.
-	if fe.passing {
+	if fe.passesHeaders {
 		line("http-request del-header '^x([^-]forwarded.|.forwarded[^-])for$' -m reg")
 		// add-header would add a second line, and many applications read only the first.
 		line(`http-request set-header X-Forwarded-For "%%[req.fhdr(x-forwarded-for,-1)], %%[src]" if { req.hdr(x-forwarded-for) -m found }`)
 	} else {
 		line("http-request del-header '^(x.forwarded..*|forwarded|x.real.ip)$' -m reg%s", unlessTrusted)
 	}
-	// forwardfor alone may inherit another header, or an exception.
+	// Set the headers that are missing. "option forwardfor" is not enough, because it may inherit
+	// another header name, or an exception.
 	line("http-request set-header X-Forwarded-For %%[src] unless { req.hdr(x-forwarded-for) -m found }")
 	line("http-request set-header X-Forwarded-Proto https if { ssl_fc } !{ req.hdr(x-forwarded-proto) -m found }")
 	line("http-request set-header X-Forwarded-Proto http unless { req.hdr(x-forwarded-proto) -m found }")
+
+	// Route by host name. ACME challenges are not redirected to HTTPS, but go to certbot.
 	if fe.named {
 		line("http-request %s req.fhdr(host),field(1,:),rtrim(.),lower", setHost)
 		line("acl challenge path_beg %s", challengePath)
@@ -105,14 +117,15 @@ func (fe frontend) text() string {
 
 // localText returns the section of localBackend.
 func (fe frontend) localText(port uint16, defaults conf.Section) string {
+	unwanted := append([]string{"ssl", "agent-check"}, proxyProtocol...)
+	options := append([]string{"no-check"}, cancelInherited(defaults, unwanted)...)
 	return fmt.Sprintf(`%s
 backend %s
     mode http
     retries 0
     http-request return status 404 unless { path_beg %s }
     server certbot 127.0.0.1:%d %s
-`, mark, fe.localBackend(), challengePath, port,
-		strings.Join(append([]string{"no-check"}, cancelInherited(defaults, append([]string{"ssl", "agent-check"}, proxyProtocol...))...), " "))
+`, mark, fe.localBackend(), challengePath, port, strings.Join(options, " "))
 }
 
 func bindLines(list []netip.AddrPort, options string) (lines string) {
@@ -126,13 +139,16 @@ func bindLines(list []netip.AddrPort, options string) (lines string) {
 	return lines
 }
 
-// frontends returns the frontends of init in a file. Those of 0.5.0 count only without edits.
+// frontends returns the frontends that init has written into a file. It recognises them by the
+// comment above their heading. Those of version 0.5.0 count only without edits.
 func (f facts) frontends(main change) (all []frontend) {
 	lines := main.lines()
 	for _, s := range conf.Parse(string(main.next)) {
 		if s.Kind != "frontend" || len(s.Lines) == 0 {
 			continue
 		}
+
+		// Search upwards from the first directive for the index of the heading.
 		head := s.Lines[0].Number - 1
 		for head > 0 && !sameLine(lines[head], "frontend "+s.Name) {
 			head--
@@ -140,29 +156,38 @@ func (f facts) frontends(main change) (all []frontend) {
 		if head == 0 || !strings.HasPrefix(lines[head-1], mark) {
 			continue
 		}
+
 		fe := f.readFrontend(s)
 		fe.span = span{head - 1, s.Lines[len(s.Lines)-1].Number}
-		fe.passing = sameLine(lines[head-1], passingMark)
-		fe.earlier = !sameLine(lines[head-1], markOf(fe.passing))
-		if !fe.earlier || fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0 {
-			all = append(all, fe)
+		fe.passesHeaders = sameLine(lines[head-1], passingMark)
+		fe.legacy = !sameLine(lines[head-1], markOf(fe.passesHeaders))
+		if fe.legacy {
+			unedited := fe.fallback != "" && len(main.edits(fe.span, fe.text())) == 0
+			if !unedited {
+				continue
+			}
 		}
+		all = append(all, fe)
 	}
 	return all
 }
 
+// readFrontend is the reverse of frontend.text: it reads the settings back from a section, and the
+// certificates from its crt-list. It ignores lines of other forms, which the user has added.
 func (f facts) readFrontend(s conf.Section) frontend {
 	fe := frontend{
-		name:   s.Name,
-		named:  s.Has("http-request", setHost),
-		tcp:    s.Has("mode", modeTCP),
-		tcplog: s.Has("option", "tcplog"),
+		name:      s.Name,
+		named:     s.Has("http-request", setHost),
+		tcp:       s.Has("mode", modeTCP),
+		tcplog:    s.Has("option", "tcplog"),
+		idleClose: s.Has("option", idleClose),
 	}
-	fe.idleClose = s.Has("option", idleClose)
+
 	for _, l := range s.Lines {
-		at := conf.Binds([]conf.Section{{Lines: []conf.Line{l}}})
+		at := conf.Binds([]conf.Section{{Lines: []conf.Line{l}}}) // empty unless this is a bind line
 		switch w := l.Words; {
 		case len(w) < 2 || w[1] == fe.localBackend():
+			// Lines without arguments, and rules for the local backend, hold no setting.
 		case l.Is("bind") && isOwnList(option(w, "crt-list")):
 			fe.tls = append(fe.tls, at...)
 			fe.crtList = option(w, "crt-list")
@@ -174,12 +199,14 @@ func (f facts) readFrontend(s conf.Section) frontend {
 			fe.fallback = w[1]
 		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):
 			// An earlier rule for the same name is one of the user, for some of its paths.
-			fe.routes = slices.DeleteFunc(fe.routes, func(r route) bool { return r.host == w[7] })
-			fe.routes = append(fe.routes, route{host: w[7], backend: w[1]})
+			host := w[7]
+			fe.routes = slices.DeleteFunc(fe.routes, func(r route) bool { return r.host == host })
+			fe.routes = append(fe.routes, route{host: host, backend: w[1]})
 		}
 	}
+
 	if fe.crtList != "" {
-		list, _ := edit(f.files, fe.crtList) // the check of HAProxy reports an error
+		list, _ := readForEdit(f.files, fe.crtList) // the check of HAProxy reports an error
 		for i, r := range fe.routes {
 			fe.routes[i].cert = f.listed(list, r.host)
 		}

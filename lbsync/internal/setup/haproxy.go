@@ -32,8 +32,11 @@ type haproxyPlanner struct {
 	main change
 }
 
+// planHAProxy plans the changes that add the service to HAProxy, or remove it. It writes nothing.
 func planHAProxy(f facts) (*plan, error) {
-	h := &haproxyPlanner{facts: f, argv: f.running}
+	h := &haproxyPlanner{facts: f, argv: f.runningArgv}
+
+	// Find the command line of the next start. Without systemd, it is that of the running process.
 	var err error
 	if f.unit.found {
 		if h.env, err = readEnvironment(f.files, f.unit); err != nil {
@@ -41,22 +44,25 @@ func planHAProxy(f facts) (*plan, error) {
 		}
 		h.argv = h.env.argv()
 	}
-	for _, path := range sources(slices.Concat(h.argv, f.running)) {
+	for _, path := range sources(slices.Concat(h.argv, f.runningArgv)) {
 		if !filepath.IsAbs(path) {
 			return nil, fmt.Errorf("haproxy is started with the relative path %s; use an absolute one", path)
 		}
 	}
+
+	// The main file is the first one that is not generated.
 	paths := slices.DeleteFunc(h.configFiles(""), func(path string) bool { return filepath.Base(path) == haproxyFile })
 	if len(paths) == 0 {
 		return nil, fmt.Errorf("the command line of haproxy has no configuration file: %s", strings.Join(h.argv, " "))
 	}
-	if h.main, err = edit(f.files, paths[0]); err != nil {
+	if h.main, err = readForEdit(f.files, paths[0]); err != nil {
 		return nil, err
 	}
 	if h.main.old == nil {
 		return nil, fmt.Errorf("%s, the configuration of haproxy, does not exist", h.main.path)
 	}
-	h.names = func(text []byte) (names []string) {
+
+	h.backendNames = func(text []byte) (names []string) {
 		for _, s := range conf.Parse(string(text)) {
 			names = append(names, s.Name)
 		}
@@ -71,24 +77,31 @@ func planHAProxy(f facts) (*plan, error) {
 			return nil, err
 		}
 	}
+
 	h.balancer = append(slices.Clone(h.env.files), h.main)
-	h.check = func(ctx context.Context, staged map[string]string) error {
-		argv := []string{"haproxy", "-c"}
-		for _, path := range h.configFiles(h.generated.path) {
-			argv = append(argv, "-f", cmp.Or(staged[path], path))
-		}
-		env := command.Environment{Variables: os.Environ()}
-		if f.unit.found { // the variables of the shell would hide a variable that the unit lacks
-			env = h.env.variables()
-			env.Variables = append(env.Variables, "PATH="+os.Getenv("PATH"))
-		}
-		_, err := env.Run(ctx, f.Timeout, argv)
-		return err
-	}
+	h.check = h.checkConfig
 	return &h.plan, nil
 }
 
-// haproxyKnows asks the program, because its version does not show which options were backported.
+// checkConfig runs "haproxy -c" with the files of the next start. staged maps a path to a temporary
+// file that is checked in its place.
+func (h *haproxyPlanner) checkConfig(ctx context.Context, staged map[string]string) error {
+	argv := []string{"haproxy", "-c"}
+	for _, path := range h.configFiles(h.generated.path) {
+		argv = append(argv, "-f", cmp.Or(staged[path], path))
+	}
+
+	env := command.Environment{Variables: os.Environ()}
+	if h.unit.found { // the variables of the shell would hide a variable that the unit lacks
+		env = h.env.variables()
+		env.Variables = append(env.Variables, "PATH="+os.Getenv("PATH"))
+	}
+	_, err := env.Run(ctx, h.Timeout, argv)
+	return err
+}
+
+// haproxyKnows reports whether the installed HAProxy accepts an option in a frontend. It asks the
+// program, because its version does not show which options were backported.
 func haproxyKnows(ctx context.Context, limit time.Duration, option string) bool {
 	file, err := os.CreateTemp("", "gossip-lbsync-haproxy-*")
 	if err != nil {
@@ -119,18 +132,21 @@ func sources(argv []string) (paths []string) {
 // reads reports whether HAProxy with this command line reads a file.
 func reads(argv []string, path string) bool {
 	paths := sources(argv)
-	return slices.Contains(paths, path) || slices.Contains(paths, filepath.Dir(path)) && readInDirectory(filepath.Base(path))
+	byDirectory := slices.Contains(paths, filepath.Dir(path)) && readInDirectory(filepath.Base(path))
+	return byDirectory || slices.Contains(paths, path)
 }
 
 func readInDirectory(name string) bool { return strings.HasSuffix(name, ".cfg") && name[0] != '.' }
 
-// configFiles returns the files that HAProxy reads at its next start, if the file planned exists by then.
+// configFiles returns the files that HAProxy reads at its next start, in order, with directories
+// expanded. planned is a file that will exist by then, or "".
 func (h *haproxyPlanner) configFiles(planned string) (all []string) {
 	for _, path := range sources(h.argv) {
 		if !h.isDir(path) {
 			all = append(all, path)
 			continue
 		}
+
 		var paths []string
 		entries, _ := fs.ReadDir(h.files, inFS(path)) // the check reports an error
 		for _, e := range entries {
@@ -153,7 +169,7 @@ func (h *haproxyPlanner) sections(except string) (all []conf.Section, err error)
 		if path == except {
 			continue
 		}
-		c, err := edit(h.files, path)
+		c, err := readForEdit(h.files, path)
 		if err != nil {
 			return nil, err
 		}
@@ -162,8 +178,10 @@ func (h *haproxyPlanner) sections(except string) (all []conf.Section, err error)
 	return all, nil
 }
 
-// describeTarget also returns the path of a Runtime API, if HAProxy has none.
-func (h *haproxyPlanner) describeTarget() (t newTarget, newSocket string, err error) {
+// describeTarget returns the target that gossip-lbsync needs for this HAProxy. If HAProxy has no
+// Runtime API yet, newSocket is the path of the socket to add.
+func (h *haproxyPlanner) describeTarget() (t targetSpec, newSocket string, err error) {
+	// Prefer a directory that HAProxy reads for the generated file, which avoids a restart.
 	dir := filepath.Dir(h.main.path)
 	if i := slices.IndexFunc(sources(h.argv), h.isDir); i >= 0 {
 		dir = sources(h.argv)[i]
@@ -173,21 +191,25 @@ func (h *haproxyPlanner) describeTarget() (t newTarget, newSocket string, err er
 	if err != nil {
 		return t, "", err
 	}
+
 	socket, exists := h.socket(sections)
 	if !exists {
 		newSocket = socket
 	}
-	how, err := h.reloadSetting(sections)
+	reloadSetting, err := h.reloadSetting(sections)
 	var unit string
 	if h.unit.found && h.unit.name != config.KindHAProxy {
 		unit = fmt.Sprintf("  unit   = %s\n", hclText(h.unit.name))
 	}
-	return newTarget{
-		is: func(t config.Target) bool {
+	settings := fmt.Sprintf("  config = %s\n%s  runtime { socket = %s }\n  reload { %s }\n",
+		hclText(h.main.path), unit+h.fileBlock(dest), hclText(socket), reloadSetting)
+
+	return targetSpec{
+		matches: func(t config.Target) bool {
 			return t.HAProxy != nil && (t.HAProxy.Main == h.main.path || reads(h.argv, t.Files[0].Dest))
 		},
-		settings: fmt.Sprintf("  config = %s\n%s  runtime { socket = %s }\n  reload { %s }\n", hclText(h.main.path), unit+h.fileBlock(dest), hclText(socket), how),
-		member:   func(existing string) (string, error) { return h.newBackend(cmp.Or(existing, dest)) },
+		settings:    settings,
+		memberBlock: func(existing string) (string, error) { return h.newBackend(cmp.Or(existing, dest)) },
 	}, newSocket, err
 }
 
@@ -197,17 +219,21 @@ func (h *haproxyPlanner) addBackend() error {
 	if err != nil {
 		return err
 	}
-	if err := h.extend(h.facts, t); err != nil {
+	if err := h.addToConfig(h.facts, t); err != nil {
 		return err
 	}
 	if err := h.renewBackend(); err != nil {
 		return err
 	}
+
+	// An existing target may name another socket, or none.
 	if socket != "" && h.target.HAProxy.Runtime.Socket == socket {
 		h.main.add(fmt.Sprintf("%s\nglobal\n    stats socket %s mode 600 level admin\n", mark, socket))
 	}
+
+	// With a Runtime API, the generated backends load a server-state-file, which must exist.
 	path, empty := haproxy.EmptyState(h.generated.path)
-	state, err := edit(h.files, path)
+	state, err := readForEdit(h.files, path)
 	if state.old == nil && h.target.HAProxy.Runtime.Socket != "" {
 		state.next = empty
 		h.support = []change{state}
@@ -226,47 +252,54 @@ func (h *haproxyPlanner) newBackend(dest string) (string, error) {
 			return "", fmt.Errorf("haproxy has a %s %s already; choose another name with -name", s.Kind, h.Name)
 		}
 	}
-	defaults := h.inherited(dest)
+	defaults := h.inheritedDefaults(dest)
 	h.needsHTTP = h.Mode != modeTCP && !inherits(defaults, "ssl") && !inherits(defaults, "proto")
 	return backendBlock(h.Request, defaults)
 }
 
-// inherited returns the defaults of the backends in a generated file.
-func (h *haproxyPlanner) inherited(dest string) conf.Section {
+// inheritedDefaults returns the defaults of the backends in a generated file.
+func (h *haproxyPlanner) inheritedDefaults(dest string) conf.Section {
 	var before []conf.Section
 	for _, path := range h.configFiles(dest) {
 		if path == dest {
 			break
 		}
-		c, _ := edit(h.files, path) // describeTarget has read it
+		c, _ := readForEdit(h.files, path) // describeTarget has read it
 		before = append(before, conf.Parse(string(c.old))...)
 	}
 	return conf.Defaults(before)
 }
 
-// renewBackend gives an unedited backend of 0.5.0 the timeout for WebSockets, when it gets a name.
+// renewBackend gives an unedited backend of version 0.5.0 the timeout for WebSockets, when it gets
+// a host name.
 func (h *haproxyPlanner) renewBackend() error {
-	reset, _ := resetChecks(h.Request, h.inherited(h.generated.path))
-	s, ok := h.own.find(earlierBackendBlock(h.Request, reset))
+	reset, _ := resetChecks(h.Request, h.inheritedDefaults(h.generated.path))
+	s, ok := h.daemonConfig.find(earlierBackendBlock(h.Request, reset))
 	h.renewsBackend = ok && len(h.Hosts) > 0
 	if !h.renewsBackend {
 		return nil
 	}
-	h.own.replace(s, linesOf(renewedBackendBlock(h.Request, reset)))
+	h.daemonConfig.replace(s, linesOf(renewedBackendBlock(h.Request, reset)))
 	return h.parse(h.facts, h.target.Name)
 }
 
 // checkMode returns an error if an existing backend has another mode than the request requires.
 func (h *haproxyPlanner) checkMode() error {
 	backends := h.target.HAProxy.Backends
-	mode := backends[slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })].Mode
+	i := slices.IndexFunc(backends, func(b config.Backend) bool { return b.Name == h.Name })
+	mode := backends[i].Mode
 	h.tcp = mode == modeTCP
-	if cmp.Or(h.Mode, mode) != mode || h.tcp && !h.onlyPort() {
+
+	otherMode := h.Mode != "" && h.Mode != mode
+	hasHTTPOptions := !h.onlyPort()
+	if otherMode || (h.tcp && hasHTTPOptions) {
 		return fmt.Errorf("backend %s has the mode %s; first run init with -remove, or choose another name with -name", h.Name, mode)
 	}
 	return nil
 }
 
+// removeBackend plans a removal: first of the routes in the frontends, and then of the backend in
+// the configuration of gossip-lbsync. It plans nothing if no target has the backend.
 func (h *haproxyPlanner) removeBackend() error {
 	t, _, err := h.describeTarget()
 	if err != nil {
@@ -278,22 +311,27 @@ func (h *haproxyPlanner) removeBackend() error {
 	if err := h.removeRoutes(); err != nil {
 		return err
 	}
-	users, err := h.users()
+
+	users, err := h.backendUsers()
 	if err != nil {
 		return err
 	}
-	r, defaults := h.Request, h.inherited(h.generated.path)
+
+	// Only an unedited block is removed, so list each form that a version of init may have written.
+	r := h.Request
+	defaults := h.inheritedDefaults(h.generated.path)
 	reset, _ := resetChecks(r, defaults) // with such defaults, init has not written the block
-	members := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
-	for _, r.Mode = range []string{modeHTTP, modeTCP} {
+	forms := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
+	for _, mode := range []string{modeHTTP, modeTCP} {
+		r.Mode = mode
 		if block, err := backendBlock(r, defaults); err == nil {
-			members = append(members, block)
+			forms = append(forms, block)
 		}
 		if block, err := shortTimeoutBackendBlock(r, defaults); err == nil {
-			members = append(members, block)
+			forms = append(forms, block)
 		}
 	}
-	return h.retract(h.facts, t, members, users)
+	return h.removeFromConfig(h.facts, t, forms, users)
 }
 
 // fileBlock returns the file block of a new target. The default check reads only the main file,
@@ -303,7 +341,7 @@ func (h *haproxyPlanner) fileBlock(dest string) string {
 	if !slices.Contains(paths, dest) {
 		paths = append(paths, dest)
 	}
-	if len(paths) == 2 {
+	if len(paths) == 2 { // only the main file and the generated one
 		return fmt.Sprintf("  file { dest = %s }\n", hclText(dest))
 	}
 	paths[slices.Index(paths, dest)] = config.CandidateArg
@@ -335,18 +373,24 @@ func (h *haproxyPlanner) socket(sections []conf.Section) (path string, exists bo
 
 // reloadSetting returns a way to reload that works both for the running process and after a restart.
 func (h *haproxyPlanner) reloadSetting(sections []conf.Section) (string, error) {
-	shared := func(name string) string {
+	// stablePath returns the path in an option, if it is absolute, and the same in both command
+	// lines.
+	stablePath := func(name string) string {
 		value, _, _ := strings.Cut(option(h.argv, name), ",")
-		if !filepath.IsAbs(value) || h.running != nil && option(h.running, name) != option(h.argv, name) {
+		differs := h.runningArgv != nil && option(h.runningArgv, name) != option(h.argv, name)
+		if differs || !filepath.IsAbs(value) {
 			return ""
 		}
 		return value
 	}
+
 	master := slices.Contains(h.argv, "-W") || slices.Contains(h.argv, "-Ws") ||
 		slices.ContainsFunc(sections, func(s conf.Section) bool { return s.Kind == "global" && s.Has("master-worker") })
-	switch pidFile := cmp.Or(h.PIDFile, shared("-p")); {
-	case shared("-S") != "":
-		return "master = " + hclText(shared("-S")), nil
+	masterSocket := stablePath("-S")
+	pidFile := cmp.Or(h.PIDFile, stablePath("-p"))
+	switch {
+	case masterSocket != "":
+		return "master = " + hclText(masterSocket), nil
 	case master && pidFile != "":
 		return "pid_file = " + hclText(pidFile), nil
 	case h.unit.found:
@@ -359,16 +403,19 @@ func hasClients(s conf.Section) bool {
 	return s.Kind == "frontend" || s.Kind == "listen" || s.Kind == "log-forward"
 }
 
-// addFile makes HAProxy read the generated file.
+// addFile makes HAProxy read the generated file, if necessary by adding -f to the options of its
+// unit. A running HAProxy then needs a restart, which requires -restart if it has other frontends.
 func (h *haproxyPlanner) addFile() error {
 	dest := h.generated.path
 	sections, err := h.sections(dest)
 	if err != nil {
 		return err
 	}
+
 	if !reads(h.argv, dest) {
 		if !h.unit.found {
-			return fmt.Errorf("haproxy would not read %s; restart it with an additional `-f DIRECTORY`, and run the command again", dest)
+			return fmt.Errorf("haproxy would not read %s; restart it with an additional `-f DIRECTORY`, "+
+				"and run the command again", dest)
 		}
 		if !cli.Word(dest) {
 			return fmt.Errorf("the path %q would need quotes; choose another directory with -dir", dest)
@@ -378,12 +425,19 @@ func (h *haproxyPlanner) addFile() error {
 		}
 		h.argv = h.env.argv()
 		if !reads(h.argv, dest) {
-			return fmt.Errorf("cannot add `-f %s` to the command line of %s; add it by hand, and run the command again", dest, h.unit.name)
+			return fmt.Errorf("cannot add `-f %s` to the command line of %s; add it by hand, and run the command again",
+				dest, h.unit.name)
 		}
 	}
-	h.restart = h.running != nil && !reads(h.running, dest)
-	if i := slices.IndexFunc(sections, func(s conf.Section) bool { return hasClients(s) && !h.wanted(s) }); i >= 0 && h.restart && !h.Restart {
-		return fmt.Errorf("haproxy needs one restart to read %s, which closes the connections of %s %s; when that is acceptable, add -restart",
+
+	h.restart = h.runningArgv != nil && !reads(h.runningArgv, dest)
+	if !h.restart || h.Restart {
+		return nil // no restart is needed, or the user allows it
+	}
+	otherFrontend := func(s conf.Section) bool { return hasClients(s) && !h.servesRequest(s) }
+	if i := slices.IndexFunc(sections, otherFrontend); i >= 0 {
+		return fmt.Errorf("haproxy needs one restart to read %s, which closes the connections of %s %s; "+
+			"when that is acceptable, add -restart",
 			dest, sections[i].Kind, sections[i].Name)
 	}
 	return nil

@@ -23,6 +23,7 @@ func blank(line string) bool { return strings.TrimSpace(line) == "" }
 
 // align returns for each line of a its index in b, or -1, by a longest common subsequence.
 func align(a, b []string) []int {
+	// common[i][j] is the length of the longest common subsequence of a[i:] and b[j:].
 	common := make([][]int, len(a)+1)
 	common[len(a)] = make([]int, len(b)+1)
 	for i := range slices.Backward(a) {
@@ -34,13 +35,16 @@ func align(a, b []string) []int {
 			}
 		}
 	}
+
+	// Follow the table from the start, and pair the equal lines.
 	at := slices.Repeat([]int{-1}, len(a))
-	for i, j := 0, 0; i < len(a) && j < len(b); {
+	var i, j int
+	for i < len(a) && j < len(b) {
 		switch {
 		case sameLine(a[i], b[j]):
 			at[i] = j
-			i = i + 1
-			j = j + 1
+			i++
+			j++
 		case common[i+1][j] >= common[i][j+1]:
 			i++
 		default:
@@ -61,36 +65,51 @@ func (c change) edits(s span, written string) (edited []string) {
 	return edited
 }
 
-// merge applies the difference between two texts of init to a span, and keeps the edits of the user.
+// merge is a three-way merge. The span has the text that init has written, with edits of the user.
+// merge applies the difference between written and wanted to it, and keeps the edits. It fails if
+// it must replace a line that the user has changed or deleted.
 func (c *change) merge(s span, written, wanted string) error {
 	have := c.lines()[s.from:s.to]
 	old := linesOf(written)
 	next := linesOf(wanted)
+
+	// Find each old line in the file and in the wanted text. One more entry stands for the end of
+	// the texts, so that the loop also copies what follows the last old line.
 	inHave := append(align(old, have), len(have))
 	inNext := append(align(old, next), len(next))
+
 	var result []string
-	var missing string // a line that must go, and that the user has changed
-	h := 0
-	n := 0
+	var havePos, nextPos int // the first lines that are not handled yet
+	var conflict string      // a line that init drops here, and that the user has changed
 	for i := range inHave {
-		if inHave[i] >= 0 {
-			result = append(result, have[h:inHave[i]]...)
-			h = inHave[i] + 1
+		userKeeps := inHave[i] >= 0
+		initKeeps := inNext[i] >= 0
+
+		// Copy the lines that the user has added before this one.
+		if userKeeps {
+			result = append(result, have[havePos:inHave[i]]...)
+			havePos = inHave[i] + 1
 		}
-		if inNext[i] < 0 {
-			if inHave[i] < 0 {
-				missing = strings.TrimSpace(old[i])
+		if !initKeeps {
+			if !userKeeps {
+				conflict = strings.TrimSpace(old[i])
 			}
 			continue
 		}
-		added := next[n:inNext[i]]
-		if missing != "" && len(added) > 0 {
-			return fmt.Errorf("init must replace `%s` in %s, but that line was edited; restore it, or make the change by hand", missing, c.path)
+
+		// Copy the lines that init adds before this one. They replace those that it has just
+		// dropped.
+		added := next[nextPos:inNext[i]]
+		if conflict != "" && len(added) > 0 {
+			return fmt.Errorf("init must replace `%s` in %s, but that line was edited; "+
+				"restore it, or make the change by hand", conflict, c.path)
 		}
 		result = append(result, added...)
-		n = inNext[i] + 1
-		missing = ""
-		if i < len(old) && inHave[i] >= 0 {
+		nextPos = inNext[i] + 1
+		conflict = ""
+
+		// Copy the line itself, with the spacing that it has in the file.
+		if userKeeps && i < len(old) {
 			result = append(result, have[inHave[i]])
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/served"
 )
 
-// Certified reads the endpoints of a target from the configuration of its load balancer. It returns
-// none if it cannot read that.
+// Certified reads the HTTPS endpoints of a target from the configuration of its load balancer. It
+// returns none if it cannot read that.
 func Certified(ctx context.Context, t config.Target) (all []served.Endpoint) {
 	eachName(ctx, t, func(r route, tls []netip.AddrPort) {
 		if r.secure() && len(tls) > 0 {
@@ -27,6 +27,9 @@ func HostNames(ctx context.Context, t config.Target) (names []string) {
 	return names
 }
 
+// eachName calls visit for each host name that init has routed to a backend or upstream of the
+// target. tls has the HTTPS addresses of its frontend or site. An unreadable configuration has no
+// names.
 func eachName(ctx context.Context, t config.Target, visit func(r route, tls []netip.AddrPort)) {
 	f := facts{files: os.DirFS("/")}
 	add := func(r route, tls []netip.AddrPort) {
@@ -34,9 +37,10 @@ func eachName(ctx context.Context, t config.Target, visit func(r route, tls []ne
 			visit(r, tls)
 		}
 	}
+
 	switch {
 	case t.HAProxy != nil:
-		main, _ := edit(f.files, t.HAProxy.Main)
+		main, _ := readForEdit(f.files, t.HAProxy.Main)
 		for _, fe := range f.frontends(main) {
 			for _, r := range fe.routes {
 				add(r, fe.tls)

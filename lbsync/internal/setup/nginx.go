@@ -23,7 +23,10 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 	if _, err := exec.LookPath("nginx"); err != nil {
 		return "", errors.New("nginx is not in PATH; use sudo, or link it into /usr/local/sbin")
 	}
-	out, err := os.CreateTemp("", "gossip-lbsync-nginx-*") // command.Run keeps only the end of its output
+
+	// Let a shell redirect the dump to a file, because command.Run keeps only the end of the
+	// output.
+	out, err := os.CreateTemp("", "gossip-lbsync-nginx-*")
 	if err != nil {
 		return "", err
 	}
@@ -31,24 +34,28 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 		_ = out.Close()
 		_ = os.Remove(out.Name())
 	}()
+
 	argv := []string{"sh", "-c", `exec "$@" >"$0"`, out.Name(), "nginx", "-T", "-q"}
 	if main != "" {
 		argv = append(argv, "-c", main)
 	}
-	if said, err := command.Run(ctx, limit, argv); err != nil {
-		if strings.Contains(said, "Permission denied") {
+	if output, err := command.Run(ctx, limit, argv); err != nil {
+		if strings.Contains(output, "Permission denied") {
 			return "", fmt.Errorf("nginx -T: %w", fs.ErrPermission)
 		}
-		return "", fmt.Errorf("nginx -T: %s", cmp.Or(command.Reason(said), err.Error()))
+		return "", fmt.Errorf("nginx -T: %s", cmp.Or(command.Reason(output), err.Error()))
 	}
 	text, err := os.ReadFile(out.Name())
 	return string(text), err
 }
 
-// planNginx plans for nginx, which gets two kinds of new files: the upstreams, and sites. The files
-// of the user stay as they are.
+// planNginx plans the changes that add the service to nginx, or remove it. nginx gets two kinds of
+// new files: the upstreams, and sites. The files of the user stay as they are. dump is dumpNginx,
+// except in tests.
 func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Duration, string) (string, error)) (*plan, error) {
-	argv := strings.Fields(strings.Join(f.running, " ")) // nginx has one title in the place of its arguments
+	// Read the configuration that the command line names. A running nginx has one title in the
+	// place of its arguments, so split that into words.
+	argv := strings.Fields(strings.Join(f.runningArgv, " "))
 	if f.unit.found {
 		env, err := readEnvironment(f.files, f.unit)
 		if err != nil {
@@ -56,8 +63,8 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		}
 		argv = env.argv()
 	}
-	main := option(argv, "-c")
-	text, err := dump(ctx, f.Timeout, main)
+	mainFlag := option(argv, "-c")
+	text, err := dump(ctx, f.Timeout, mainFlag)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the present configuration: %w", err)
 	}
@@ -65,66 +72,85 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	if len(files) == 0 {
 		return nil, errors.New("nginx -T has printed no configuration")
 	}
+
+	mainPath := files[0]
+	mainDir := filepath.Dir(mainPath)
+
+	// Describe the target that gossip-lbsync needs for this nginx.
 	pidFile := cmp.Or(f.PIDFile, f.unit.pidFile, strings.Join(arguments(all, "pid"), ""))
 	if !filepath.IsAbs(pidFile) {
-		return nil, fmt.Errorf("the PID file of nginx is unknown; set `pid` to an absolute path in %s", files[0])
+		return nil, fmt.Errorf("the PID file of nginx is unknown; set `pid` to an absolute path in %s", mainPath)
 	}
-	dir := cmp.Or(f.Dir, filepath.Join(filepath.Dir(files[0]), "conf.d"))
-	p := &plan{names: func(text []byte) []string {
+	dir := cmp.Or(f.Dir, filepath.Join(mainDir, "conf.d"))
+	p := &plan{backendNames: func(text []byte) []string {
 		all, _ := parseNginx(string(text))
 		return arguments(all, "upstream")
 	}}
-	target := newTarget{
-		is: func(t config.Target) bool {
-			return t.Nginx != nil && t.Nginx.Section == config.SectionHTTP && (t.Nginx.Main == main || t.Nginx.Main == files[0])
+	target := targetSpec{
+		matches: func(t config.Target) bool {
+			forHTTP := t.Nginx != nil && t.Nginx.Section == config.SectionHTTP
+			return forHTTP && (t.Nginx.Main == mainFlag || t.Nginx.Main == mainPath)
 		},
 		settings: fmt.Sprintf("  config = %s\n  file { dest = %s }\n  reload { pid_file = %s }\n",
-			hclText(files[0]), hclText(filepath.Join(dir, "lbsync.conf")), hclText(pidFile)),
-		member: func(string) (string, error) {
+			hclText(mainPath), hclText(filepath.Join(dir, "lbsync.conf")), hclText(pidFile)),
+		memberBlock: func(string) (string, error) {
 			p.needsHTTP = true
 			return upstreamBlock(f.Request), nil
 		},
 	}
-	enabled := func(pattern string) bool { return strings.HasSuffix(pattern, "sites-enabled/*") }
-	if f.Dir == "" && slices.ContainsFunc(arguments(all, "include"), enabled) { // Debian reads it after conf.d
-		dir = filepath.Join(filepath.Dir(files[0]), "sites-enabled")
-	}
-	// unread returns an error if nginx would ignore a planned file.
-	unread := func(patterns []string) error {
-		for _, c := range append([]change{p.generated}, p.balancer...) {
-			deleted := c.old != nil && c.next == nil
-			if !deleted && !includes(patterns, filepath.Dir(files[0]), c.path) {
-				return fmt.Errorf("nginx does not read %s; include it in the http section of %s, or choose another directory with -dir", c.path, files[0])
-			}
-		}
-		return nil
-	}
+
+	// After the files are written, nginx must accept them, and list them in its dump.
+
 	p.check = func(ctx context.Context, staged map[string]string) error {
 		if staged != nil { // nginx reads files only at their places
 			return nil
 		}
-		text, err := dump(ctx, f.Timeout, main)
+		text, err := dump(ctx, f.Timeout, mainFlag)
 		if err != nil {
 			return err
 		}
-		_, now := parseNginx(text)
-		return unread(now)
+		_, filesRead := parseNginx(text)
+		return p.checkIncluded(filesRead, mainPath)
 	}
+
 	if f.Remove {
 		return p, p.removeUpstream(f, target, all)
 	}
-	if err := p.extend(f, target); err != nil {
+
+	if err := p.addToConfig(f, target); err != nil {
 		return nil, err
 	}
-	is := func(name string) bool { return strings.EqualFold(name, f.Name) }
-	if !slices.Contains(p.names(p.generated.old), f.Name) && (slices.ContainsFunc(arguments(all, "upstream"), is) || proxiesTo(all, f.Name)) {
+	sameName := func(name string) bool { return strings.EqualFold(name, f.Name) }
+	isNew := !slices.Contains(p.backendNames(p.generated.old), f.Name)
+	nameInUse := slices.ContainsFunc(arguments(all, "upstream"), sameName) || proxiesTo(all, f.Name)
+	if isNew && nameInUse {
 		return nil, fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
 	}
-	if err := p.sitesAt(f, all, dir).add(); err != nil {
+
+	// The sites of init must be read last. Debian reads sites-enabled after conf.d.
+	siteDir := dir
+	isSitesEnabled := func(pattern string) bool { return strings.HasSuffix(pattern, "sites-enabled/*") }
+	if f.Dir == "" && slices.ContainsFunc(arguments(all, "include"), isSitesEnabled) {
+		siteDir = filepath.Join(mainDir, "sites-enabled")
+	}
+	if err := p.sitesAt(f, all, siteDir).add(); err != nil {
 		return nil, err
 	}
-	p.allowLongNames(f, all, dir)
-	return p, unread(slices.Concat(files, arguments(all, "include")))
+	p.allowLongNames(f, all, siteDir)
+	return p, p.checkIncluded(slices.Concat(files, arguments(all, "include")), mainPath)
+}
+
+// checkIncluded returns an error if nginx would ignore a planned file. patterns are the paths and
+// include patterns that nginx reads.
+func (p *plan) checkIncluded(patterns []string, mainPath string) error {
+	for _, c := range append([]change{p.generated}, p.balancer...) {
+		deleted := c.old != nil && c.next == nil
+		if !deleted && !includes(patterns, filepath.Dir(mainPath), c.path) {
+			return fmt.Errorf("nginx does not read %s; include it in the http section of %s, "+
+				"or choose another directory with -dir", c.path, mainPath)
+		}
+	}
+	return nil
 }
 
 // includes reports whether a path matches one of the arguments of include, which are relative to dir.
@@ -139,7 +165,9 @@ func includes(patterns []string, dir, path string) bool {
 	})
 }
 
-func (p *plan) removeUpstream(f facts, t newTarget, all []directive) error {
+// removeUpstream plans a removal: first of the sites, and then of the upstream in the configuration
+// of gossip-lbsync. It plans nothing if no target has the upstream.
+func (p *plan) removeUpstream(f facts, t targetSpec, all []directive) error {
 	if err := p.findTarget(f, t); err != nil || p.target.Kind == "" {
 		return err
 	}
@@ -147,11 +175,11 @@ func (p *plan) removeUpstream(f facts, t newTarget, all []directive) error {
 	if err != nil {
 		return err
 	}
-	return p.retract(f, t, []string{upstreamBlock(f.Request)}, users)
+	return p.removeFromConfig(f, t, []string{upstreamBlock(f.Request)}, users)
 }
 
-// passes returns the directives that can send requests to an upstream.
-func passes(all []directive) (found []directive) {
+// passDirectives returns the directives that can send requests to an upstream.
+func passDirectives(all []directive) (found []directive) {
 	for _, module := range []string{"proxy", "fastcgi", "grpc", "memcached", "scgi", "uwsgi"} {
 		found = append(found, findAll(all, module+"_pass")...)
 	}

@@ -16,16 +16,21 @@ type directive struct {
 }
 
 var (
+	// nginxToken matches a comment, one of ; { }, a quoted text, or a word.
 	nginxToken = regexp.MustCompile(`(?s)#[^\n]*|[;{}]|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|(?:\$\{|\\.|[^\s;{])+`)
-	nginxFile  = regexp.MustCompile(`^# configuration file (.*):$`)
+	// nginxFile matches the comment with which "nginx -T" begins each file.
+	nginxFile = regexp.MustCompile(`^# configuration file (.*):$`)
 )
 
-// parseNginx reads a valid configuration, or the output of "nginx -T". It also returns the files in that.
+// parseNginx parses a valid configuration, or the output of "nginx -T". For the latter, it also
+// returns the paths of the files, and the directives of all files are at the top level.
 func parseNginx(text string) (all []directive, files []string) {
 	tokens := nginxToken.FindAllString(text, -1)
 	file := ""
-	var block func() []directive
-	block = func() (all []directive) {
+
+	// parseBlock consumes the tokens up to the closing brace of a block, or up to the end.
+	var parseBlock func() []directive
+	parseBlock = func() (all []directive) {
 		var words []string
 		for len(tokens) > 0 {
 			token := tokens[0]
@@ -33,7 +38,8 @@ func parseNginx(text string) (all []directive, files []string) {
 			switch token[0] {
 			case '#':
 				if m := nginxFile.FindStringSubmatch(token); m != nil {
-					file, words = m[1], nil // without the messages before the first file
+					file = m[1]
+					words = nil // drop the messages that nginx prints before the first file
 					files = append(files, file)
 				}
 			case '}':
@@ -41,7 +47,7 @@ func parseNginx(text string) (all []directive, files []string) {
 			case ';', '{':
 				d := directive{file: file, words: words}
 				if token == "{" {
-					d.block = block()
+					d.block = parseBlock()
 				}
 				if words != nil {
 					all = append(all, d)
@@ -53,7 +59,9 @@ func parseNginx(text string) (all []directive, files []string) {
 		}
 		return all
 	}
-	return block(), files
+
+	all = parseBlock()
+	return all, files
 }
 
 // findAll returns the directives of that name, at any depth.
@@ -75,16 +83,20 @@ func arguments(list []directive, name string) (all []string) {
 	return all
 }
 
-// addresses returns the TCP addresses of a server block.
+// addresses returns the TCP addresses of a server block. Without a listen directive, and without an
+// include that may have one, that is nginx's default, port 80.
 func addresses(server directive) (all []netip.AddrPort) {
 	listens := findAll(server.block, "listen")
 	if len(listens) == 0 && len(findAll(server.block, "include")) == 0 {
 		return []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 80)}
 	}
+
 	for _, d := range listens {
 		if len(d.words) < 2 || slices.Contains(d.words, "udp") || slices.Contains(d.words, "quic") {
 			continue
 		}
+
+		// The argument is ADDRESS:PORT, only a port, or only an address.
 		text := strings.NewReplacer("*:", "0.0.0.0:", "localhost", "127.0.0.1").Replace(d.words[1])
 		if _, err := strconv.Atoi(text); err == nil {
 			text = "0.0.0.0:" + text

@@ -19,12 +19,12 @@ const mark = "# Added by gossip-lbsync init."
 // facts is what a plan is made from.
 type facts struct {
 	Request
-	files   fs.FS     // the root directory
-	unit    unit      // of the load balancer; zero without systemd
-	running []string  // its command line; nil if it does not run
-	ipv6    bool      // the host has it
-	cert    keyPair   // of the request
-	http2   http2Form // of the installed nginx
+	files       fs.FS     // the root directory
+	unit        unit      // of the load balancer; zero without systemd
+	runningArgv []string  // its command line; nil if it does not run
+	ipv6        bool      // the host has it
+	cert        keyPair   // of the request
+	http2       http2Form // of the installed nginx
 
 	tlsPort, certbotPort uint16
 	// knowsOption reports whether the installed HAProxy has an option of a frontend.
@@ -51,17 +51,17 @@ func (f facts) addresses() []netip.AddrPort {
 
 // plan is the changes of a request, in an order in which the load balancer can start after each.
 type plan struct {
-	own       change   // the configuration of gossip-lbsync
-	generated change   // the file of the target; the planners set only its old content
-	support   []change // files that the others refer to
-	balancer  []change // the configuration of the load balancer
-	obsolete  []change // files that it no longer refers to
-	notes     []string // for the user
+	daemonConfig change   // the configuration of gossip-lbsync
+	generated    change   // the file of the target; the planners set only its old content
+	support      []change // files that the others refer to
+	balancer     []change // the configuration of the load balancer
+	obsolete     []change // files that it no longer refers to
+	notes        []string // for the user
 
-	front front            // of the port, after the changes
-	tls   []netip.AddrPort // where it has HTTPS
-	opens []netip.AddrPort // those of tls that are new
-	tcp   bool             // the backend has that mode
+	front  front            // of the port, after the changes
+	tls    []netip.AddrPort // where it has HTTPS
+	newTLS []netip.AddrPort // those of tls that are new
+	tcp    bool             // the backend has that mode
 
 	needsHTTP     bool // the backend is new, and sends plain HTTP
 	renewsBackend bool // the settings of an existing backend change
@@ -71,47 +71,47 @@ type plan struct {
 	target config.Target
 	// restart means that the running process cannot load the files by a reload.
 	restart bool
-	// listens means that the configuration of the load balancer has the address already.
-	listens bool
+	// alreadyListens means that the configuration of the load balancer has the address already.
+	alreadyListens bool
 	// addsIPv6 means that the configuration gets the same port on IPv6, which it does not have yet.
 	addsIPv6 bool
 	// check validates the configuration. staged has a temporary file for each path that is not
 	// written yet.
 	check func(ctx context.Context, staged map[string]string) error
-	// names returns the backends or upstreams in a generated file.
-	names func(text []byte) []string
+	// backendNames returns the backends or upstreams in a generated file.
+	backendNames func(text []byte) []string
 }
 
+// changes returns the files whose content changes.
 func (p *plan) changes() []change {
-	return slices.DeleteFunc(slices.Concat([]change{p.own}, p.support, []change{p.generated}, p.balancer, p.obsolete), func(c change) bool {
-		return !c.due()
-	})
+	all := slices.Concat([]change{p.daemonConfig}, p.support, []change{p.generated}, p.balancer, p.obsolete)
+	return slices.DeleteFunc(all, func(c change) bool { return !c.differs() })
 }
 
 func (p *plan) note(format string, args ...any) {
 	p.notes = append(p.notes, fmt.Sprintf(format, args...))
 }
 
-// newTarget describes a target that the configuration may lack.
-type newTarget struct {
-	is       func(config.Target) bool // reports whether a target is for the same load balancer
+// targetSpec describes a target that the configuration may lack.
+type targetSpec struct {
+	matches  func(config.Target) bool // reports whether a target is for the same load balancer
 	settings string                   // lines of the block
-	// member returns the backend or upstream block, for the generated file of an existing target,
-	// or for "".
-	member func(dest string) (string, error)
+	// memberBlock returns the backend or upstream block. dest is the generated file of an existing
+	// target, or "" for a new target.
+	memberBlock func(dest string) (string, error)
 }
 
-func (t newTarget) block(kind, name, member string) string {
+func (t targetSpec) block(kind, name, member string) string {
 	return fmt.Sprintf("target %q %q {\n%s%s}\n", kind, name, t.settings, member)
 }
 
-// extend adds the service to the configuration of gossip-lbsync, with all that it needs there. A
-// load balancer gets only one target, because a reload keeps the server states of only one.
-func (p *plan) extend(f facts, t newTarget) (err error) {
-	if p.own, err = edit(f.files, f.Config); err != nil {
+// addToConfig adds the service to the configuration of gossip-lbsync, with all that it needs there.
+// A load balancer gets only one target, because a reload keeps the server states of only one.
+func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
+	if p.daemonConfig, err = readForEdit(f.files, f.Config); err != nil {
 		return err
 	}
-	blocks, err := config.Outline(f.Config, p.own.old)
+	blocks, err := config.Outline(f.Config, p.daemonConfig.old)
 	if err != nil {
 		return err
 	}
@@ -120,60 +120,71 @@ func (p *plan) extend(f facts, t newTarget) (err error) {
 			return b.Type == kind && (labels == nil || slices.Equal(b.Labels, labels))
 		})
 	}
+
+	// Find the targets for this load balancer. A configuration without any target cannot be parsed.
 	var targets []config.Target
 	if find("target") >= 0 {
-		cfg, err := config.Parse(f.Config, p.own.old)
+		cfg, err := config.Parse(f.Config, p.daemonConfig.old)
 		if err != nil {
 			return err
 		}
-		targets = slices.DeleteFunc(cfg.Targets, func(o config.Target) bool { return !t.is(o) })
+		targets = slices.DeleteFunc(cfg.Targets, func(o config.Target) bool { return !t.matches(o) })
 	}
-	// Prefer the target that has the backend.
-	i := max(0, slices.IndexFunc(targets, func(o config.Target) bool { return serviceOf(o, f.Name) != "" }))
+
+	// Add the backend to an existing target. Prefer the one that has it already, and else the
+	// first.
 	name := "edge"
 	if len(targets) > 0 {
-		name = targets[i].Name
-		switch service := serviceOf(targets[i], f.Name); {
+		target := targets[0]
+		hasBackend := func(o config.Target) bool { return serviceOf(o, f.Name) != "" }
+		if i := slices.IndexFunc(targets, hasBackend); i >= 0 {
+			target = targets[i]
+		}
+		name = target.Name
+
+		switch service := serviceOf(target, f.Name); {
 		case service != "" && service != f.Service:
 			return fmt.Errorf("%s uses the name %s for service %s; choose another with -name", f.Config, f.Name, service)
-		case targets[i].Files[0].Template != "":
-			return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand", targets[i].ID(), f.Config)
-		case targets[i].Reload.Timeout == 0:
-			return fmt.Errorf("target %s in %s has no reload block; add one", targets[i].ID(), f.Config)
-		case service == "":
-			member, err := t.member(targets[i].Files[0].Dest)
+		case target.Files[0].Template != "":
+			return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand",
+				target.ID(), f.Config)
+		case target.Reload.Timeout == 0:
+			return fmt.Errorf("target %s in %s has no reload block; add one", target.ID(), f.Config)
+		case service == "": // the target lacks the backend
+			block, err := t.memberBlock(target.Files[0].Dest)
 			if err != nil {
 				return err
 			}
-			p.own.insert(blocks[find("target", f.Kind, name)].End, member)
+			p.daemonConfig.insert(blocks[find("target", f.Kind, name)].End, block)
 		}
 	}
+
+	// Append the blocks that are missing.
 	if find("source") < 0 {
-		p.own.add("source \"gossip\" {}\n")
+		p.daemonConfig.add("source \"gossip\" {}\n")
 	}
 	if find("service", f.Service) < 0 {
-		p.own.add(serviceBlock(f.Service, f.Mode))
+		p.daemonConfig.add(serviceBlock(f.Service, f.Mode))
 	}
 	if len(targets) == 0 {
-		name = unused(name, func(name string) bool { return find("target", f.Kind, name) >= 0 })
-		member, err := t.member("")
+		name = freeName(name, func(name string) bool { return find("target", f.Kind, name) >= 0 })
+		block, err := t.memberBlock("")
 		if err != nil {
 			return err
 		}
-		p.own.add(t.block(f.Kind, name, member))
+		p.daemonConfig.add(t.block(f.Kind, name, block))
 	}
 	return p.parse(f, name)
 }
 
 // parse reads the planned configuration of gossip-lbsync, and the file of the target with that name.
 func (p *plan) parse(f facts, name string) (err error) {
-	if p.cfg, err = config.Parse(f.Config, p.own.next); err != nil {
+	if p.cfg, err = config.Parse(f.Config, p.daemonConfig.next); err != nil {
 		return err
 	}
-	p.target = p.cfg.Targets[slices.IndexFunc(p.cfg.Targets, func(o config.Target) bool {
-		return o.Kind == f.Kind && o.Name == name
-	})]
-	if p.generated, err = edit(f.files, p.target.Files[0].Dest); err != nil {
+	i := slices.IndexFunc(p.cfg.Targets, func(o config.Target) bool { return o.Kind == f.Kind && o.Name == name })
+	p.target = p.cfg.Targets[i]
+	if p.generated, err = readForEdit(f.files, p.target.Files[0].Dest); err != nil {
 		return err
 	}
 	return p.checkGenerated(f)
@@ -185,9 +196,10 @@ func (p *plan) checkGenerated(f facts) error {
 	if first, _, _ := bytes.Cut(c.old, []byte("\n")); len(c.old) > 0 && !bytes.Contains(first, []byte("gossip-lbsync")) {
 		return fmt.Errorf("%s was not written by gossip-lbsync; rename it, or choose another directory with -dir", c.path)
 	}
-	for _, name := range p.names(c.old) {
+	for _, name := range p.backendNames(c.old) {
 		if serviceOf(p.target, name) == "" {
-			return fmt.Errorf("%s has servers for %s, which %s lacks, so they would be lost; restore that file, or delete %[2]s from the configuration of %[4]s",
+			return fmt.Errorf("%s has servers for %s, which %s lacks, so they would be lost; "+
+				"restore that file, or delete %[2]s from the configuration of %[4]s",
 				c.path, name, f.Config, f.Kind)
 		}
 	}
@@ -213,8 +225,8 @@ func serviceOf(t config.Target, name string) string {
 	return ""
 }
 
-// unused returns the name, with a number if it is taken.
-func unused(name string, taken func(string) bool) string {
+// freeName returns the name, with a number if it is taken.
+func freeName(name string, taken func(string) bool) string {
 	free := name
 	for n := 2; taken(free); n++ {
 		free = fmt.Sprintf("%s-%d", name, n)

@@ -111,7 +111,7 @@ func (c planCase) plan(t *testing.T, have files) (*plan, error) {
 		t.Fatal(err)
 	}
 	if !c.stopped {
-		f.running = env.argv()
+		f.runningArgv = env.argv()
 	}
 	if r.Kind == "nginx" {
 		return planNginx(t.Context(), f, func(context.Context, time.Duration, string) (string, error) { return dump, nil })

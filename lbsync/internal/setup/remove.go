@@ -13,61 +13,79 @@ import (
 
 // findTarget reads the configuration of gossip-lbsync for a removal. The target stays zero if none
 // has the backend.
-func (p *plan) findTarget(f facts, t newTarget) (err error) {
-	if p.own, err = edit(f.files, f.Config); err != nil {
+func (p *plan) findTarget(f facts, t targetSpec) (err error) {
+	if p.daemonConfig, err = readForEdit(f.files, f.Config); err != nil {
 		return err
 	}
-	blocks, err := config.Outline(f.Config, p.own.old)
+	blocks, err := config.Outline(f.Config, p.daemonConfig.old)
 	if err != nil || !slices.ContainsFunc(blocks, func(b config.Block) bool { return b.Type == "target" }) {
 		return err
 	}
-	if p.cfg, err = config.Parse(f.Config, p.own.old); err != nil {
+
+	if p.cfg, err = config.Parse(f.Config, p.daemonConfig.old); err != nil {
 		return err
 	}
 	for _, target := range p.cfg.Targets {
-		if t.is(target) && serviceOf(target, f.Name) == f.Service {
+		if t.matches(target) && serviceOf(target, f.Name) == f.Service {
 			p.target = target
-			p.generated, err = edit(f.files, target.Files[0].Dest)
+			p.generated, err = readForEdit(f.files, target.Files[0].Dest)
 			break
 		}
 	}
 	return err
 }
 
-// retract removes the blocks of the service from the configuration of gossip-lbsync, unless the load
-// balancer still has users of them. members has the forms in which init writes the backend or upstream.
-func (p *plan) retract(f facts, t newTarget, members, users []string) error {
+// removeFromConfig plans to remove the backend or upstream from the configuration of gossip-lbsync
+// and from the generated file, and the service block if nothing else uses it. forms has the texts
+// that init may have written for the backend or upstream; a block that equals none was edited, and
+// stays. users has the lines of the load balancer that still send requests there. If there are any,
+// nothing is removed.
+func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) error {
 	if len(users) > 0 {
 		p.note("%s can still get requests from:\n  %s", f.Name, strings.Join(users, "\n  "))
 		return nil
 	}
-	last := p.target.HAProxy != nil && len(p.target.HAProxy.Backends) == 1 || p.target.Nginx != nil && len(p.target.Nginx.Upstreams) == 1
-	if !slices.ContainsFunc(members, func(member string) bool {
-		if last { // a target cannot be empty
-			return p.own.cutText(t.block(f.Kind, p.target.Name, member))
+
+	// A target cannot be empty, so it goes with its last backend or upstream.
+	lastBackend := p.target.HAProxy != nil && len(p.target.HAProxy.Backends) == 1
+	lastUpstream := p.target.Nginx != nil && len(p.target.Nginx.Upstreams) == 1
+	last := lastBackend || lastUpstream
+	removed := false
+	for _, form := range forms {
+		if last {
+			removed = p.daemonConfig.cutText(t.block(f.Kind, p.target.Name, form))
+		} else {
+			removed = p.cutBackendBlock(form)
 		}
-		return p.cutMember(member)
-	}) {
-		p.note("Left %s in target %s of %s, because it was edited. Delete it there, and reload gossip-lbsync.", f.Name, p.target.ID(), f.Config)
+		if removed {
+			break
+		}
+	}
+	if !removed {
+		p.note("Left %s in target %s of %s, because it was edited. Delete it there, and reload gossip-lbsync.",
+			f.Name, p.target.ID(), f.Config)
 		return nil
 	}
 	p.dropsTarget = last
+
 	var remaining []config.Target
 	if !p.stopsDaemon() {
-		cfg, err := config.Parse(f.Config, p.own.next)
+		cfg, err := config.Parse(f.Config, p.daemonConfig.next)
 		if err != nil {
 			return err
 		}
 		remaining = cfg.Targets
 	}
 	used := slices.ContainsFunc(remaining, func(t config.Target) bool { return slices.Contains(t.Services, f.Service) })
-	blocks := []string{serviceBlock(f.Service, modeHTTP), serviceBlock(f.Service, modeTCP), earlierServiceBlock(f.Service)}
-	if !used && !slices.ContainsFunc(blocks, p.own.cutText) {
-		p.note("Left the block of service %s in %s, because it was edited.", f.Service, f.Config)
+	if !used {
+		p.cutServiceBlock(f)
 	}
-	// The file stays even without paragraphs, because the command line of HAProxy may have it.
-	paragraphs := slices.DeleteFunc(bytes.Split(bytes.TrimSpace(p.generated.old), []byte("\n\n")), func(text []byte) bool {
-		return slices.Equal(p.names(text), []string{f.Name})
+
+	// The generated file has a paragraph for each backend or upstream. The file stays even without
+	// any, because the command line of HAProxy may name it.
+	paragraphs := bytes.Split(bytes.TrimSpace(p.generated.old), []byte("\n\n"))
+	paragraphs = slices.DeleteFunc(paragraphs, func(text []byte) bool {
+		return slices.Equal(p.backendNames(text), []string{f.Name})
 	})
 	if len(p.generated.old) > 0 {
 		p.generated.next = append(bytes.Join(paragraphs, []byte("\n\n")), '\n')
@@ -75,15 +93,29 @@ func (p *plan) retract(f facts, t newTarget, members, users []string) error {
 	return nil
 }
 
-// cutMember removes a block from the target. Another target may have the same one.
-func (p *plan) cutMember(member string) bool {
-	blocks, _ := config.Outline(p.own.path, p.own.next) // findTarget has read it
+// cutServiceBlock removes the block of the service, unless it was edited.
+func (p *plan) cutServiceBlock(f facts) {
+	forms := []string{serviceBlock(f.Service, modeHTTP), serviceBlock(f.Service, modeTCP), earlierServiceBlock(f.Service)}
+	for _, form := range forms {
+		if removed := p.daemonConfig.cutText(form); removed {
+			return
+		}
+	}
+	p.note("Left the block of service %s in %s, because it was edited.", f.Service, f.Config)
+}
+
+// cutBackendBlock removes a backend or upstream block, and reports whether it has found it. It
+// searches only the target of the plan, because another target may have the same block.
+func (p *plan) cutBackendBlock(member string) bool {
+	blocks, _ := config.Outline(p.daemonConfig.path, p.daemonConfig.next) // findTarget has read it
 	from := 0
 	for _, b := range blocks {
-		body := change{next: p.own.next[from:b.End]}
-		if b.Type == "target" && slices.Equal(b.Labels, []string{p.target.Kind, p.target.Name}) && body.cutText(member) {
-			p.own.next = slices.Concat(p.own.next[:from], body.next, p.own.next[b.End:])
-			return true
+		if b.Type == "target" && slices.Equal(b.Labels, []string{p.target.Kind, p.target.Name}) {
+			body := change{next: p.daemonConfig.next[from:b.End]}
+			if removed := body.cutText(member); removed {
+				p.daemonConfig.next = slices.Concat(p.daemonConfig.next[:from], body.next, p.daemonConfig.next[b.End:])
+				return true
+			}
 		}
 		from = b.End
 	}
@@ -97,33 +129,40 @@ func (p *plan) noteEdits(what string, edits []string) {
 	p.note("Left %s, because of these edited lines:\n  %s", what, strings.Join(edits, "\n  "))
 }
 
-// remove executes a request with -remove.
+// remove executes a request with -remove: it prints the plan, applies it, and undoes it after a
+// failure.
 func (r *run) remove(ctx context.Context) error {
 	if r.target.Kind == "" {
 		r.say("Nothing to change: %s does not put %s in front of service %s under the name %s.", r.Config, r.Kind, r.Service, r.Name)
 		return nil
 	}
+
 	if err := r.findDaemon(ctx); err != nil {
 		return err
 	}
-	if r.stopsDaemon() && r.daemon && r.service.pid == 0 {
-		return fmt.Errorf("%s is the last service, and gossip-lbsync cannot run without one; stop gossip-lbsync, and run the command again", r.Service)
+	runsOutsideSystemd := r.daemonRuns && r.daemonUnit.pid == 0
+	if r.stopsDaemon() && runsOutsideSystemd {
+		return fmt.Errorf("%s is the last service, and gossip-lbsync cannot run without one; "+
+			"stop gossip-lbsync, and run the command again", r.Service)
 	}
-	r.load = len(r.changes()) > 0 || r.exists(r.unloaded())
+
+	// The marker file means that an interrupted run may have written changes without loading them.
+	r.mustLoad = len(r.changes()) > 0 || r.exists(r.unloadedMarker())
 	var steps []string
-	if r.load {
+	if r.mustLoad {
 		steps = append(steps, "write the files")
 	}
-	if r.load && r.running != nil {
+	if r.mustLoad && r.runningArgv != nil {
 		steps = append(steps, "reload "+r.Kind)
 	}
-	if r.stopsDaemon() && r.service.found {
+	if r.stopsDaemon() && r.daemonUnit.found {
 		steps = append(steps, "stop and disable "+ownUnit)
 	}
 	r.show(steps)
-	if r.DryRun || !r.load {
+	if r.DryRun || !r.mustLoad {
 		return nil
 	}
+
 	if err := r.uninstall(ctx); err != nil {
 		return r.rollBack(err)
 	}
@@ -134,7 +173,8 @@ func (r *run) remove(ctx context.Context) error {
 	return nil
 }
 
-// withdraw only warns, because a removal also works on a host whose agent is gone.
+// withdraw reports to the cluster that this load balancer is gone, so that deploys do not wait for
+// it. A failure is only a warning, because a removal also works on a host whose agent is gone.
 func (r *run) withdraw(ctx context.Context) {
 	if err := source.Withdraw(ctx, r.cfg); err != nil {
 		r.say("Warning: deploys may still wait for this load balancer: %v\n"+
@@ -142,23 +182,25 @@ func (r *run) withdraw(ctx context.Context) {
 	}
 }
 
-// uninstall writes in the reverse order of install: first the routes go, then their backend.
+// uninstall applies a removal, in the reverse order of install: first the routes go, then their
+// backend. It reloads the load balancer if that runs. Each step registers how to undo it.
 func (r *run) uninstall(ctx context.Context) error {
-	always := context.WithoutCancel(ctx)
+	undoCtx := context.WithoutCancel(ctx)
 	if err := r.markUnloaded(); err != nil {
 		return err
 	}
+
 	loaded := false
-	r.onFailure(func() error { // after the files below are restored
+	r.onFailure(func() error { // runs after the files below are restored, and loads them again
 		if !loaded {
 			return nil
 		}
-		return r.activate(always)
+		return r.activate(undoCtx)
 	})
 	if err := r.write(slices.Concat(r.balancer, r.support, r.obsolete)...); err != nil {
 		return err
 	}
-	if !r.follows {
+	if !r.daemonHasTarget { // otherwise the running gossip-lbsync owns the generated file
 		if err := r.write(r.generated); err != nil {
 			return err
 		}
@@ -166,7 +208,8 @@ func (r *run) uninstall(ctx context.Context) error {
 	if err := r.check(ctx, nil); err != nil {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
-	loaded = r.running != nil
+
+	loaded = r.runningArgv != nil
 	if loaded {
 		if err := r.activate(ctx); err != nil {
 			return err
@@ -175,31 +218,28 @@ func (r *run) uninstall(ctx context.Context) error {
 	if err := r.releaseBackend(ctx); err != nil {
 		return err
 	}
-	return remove(r.unloaded())
+	return remove(r.unloadedMarker())
 }
 
-// releaseBackend makes gossip-lbsync forget the backend or upstream.
+// releaseBackend writes the configuration of gossip-lbsync without the backend or upstream. It
+// reloads gossip-lbsync, or stops it if no target remains. It returns when the generated file is up
+// to date.
 func (r *run) releaseBackend(ctx context.Context) error {
-	always := context.WithoutCancel(ctx)
-	if !r.own.due() {
+	undoCtx := context.WithoutCancel(ctx)
+	if !r.daemonConfig.differs() {
 		return nil
 	}
-	for _, step := range []struct {
-		due        bool
-		verb, undo string
-	}{{r.service.found && !r.service.disabled, "disable", "enable"}, {r.service.pid != 0, "stop", "start"}} {
-		if step.due && r.stopsDaemon() {
-			r.onFailure(func() error { return r.systemctl(always, step.undo, ownUnit) })
-			if err := r.systemctl(ctx, step.verb, ownUnit); err != nil {
-				return err
-			}
+	if r.stopsDaemon() {
+		if err := r.stopDaemonUnit(ctx); err != nil {
+			return err
 		}
 	}
-	reloads := r.daemon && !r.stopsDaemon()
+
+	reloads := r.daemonRuns && !r.stopsDaemon()
 	if reloads {
-		r.onFailure(func() error { return r.reloadDaemon(always) })
+		r.onFailure(func() error { return r.reloadDaemon(undoCtx) }) // runs after the file is restored
 	}
-	if err := r.write(r.own); err != nil {
+	if err := r.write(r.daemonConfig); err != nil {
 		return err
 	}
 	if reloads {
@@ -207,22 +247,41 @@ func (r *run) releaseBackend(ctx context.Context) error {
 			return err
 		}
 	}
-	if !r.follows {
-		return nil
+
+	if !r.daemonHasTarget {
+		return nil // uninstall has written the generated file
 	}
 	return r.await(ctx, func(ctx context.Context) error {
-		c, err := edit(r.files, r.generated.path)
+		c, err := readForEdit(r.files, r.generated.path)
 		switch {
 		case err != nil:
 			return err
 		case r.dropsTarget:
+			// gossip-lbsync has dropped the target, so it will not update this file.
 			c.next = r.generated.next
 			return r.write(c)
-		case slices.Contains(r.names(c.old), r.Name):
+		case slices.Contains(r.backendNames(c.old), r.Name):
 			return fmt.Errorf("the running gossip-lbsync has not removed %s from %s; see: gossip-lbsync status", r.Name, c.path)
-		case r.running == nil:
-			return nil
+		case r.runningArgv == nil:
+			return nil // the load balancer does not run, so it cannot get in sync
 		}
-		return r.inSync(ctx)
+		return r.checkInSync(ctx)
 	})
+}
+
+// stopDaemonUnit disables and stops the service of gossip-lbsync, and registers how to undo that.
+func (r *run) stopDaemonUnit(ctx context.Context) error {
+	undoCtx := context.WithoutCancel(ctx)
+	if r.daemonUnit.found && !r.daemonUnit.disabled {
+		r.onFailure(func() error { return r.systemctl(undoCtx, "enable", ownUnit) })
+		if err := r.systemctl(ctx, "disable", ownUnit); err != nil {
+			return err
+		}
+	}
+
+	if r.daemonUnit.pid == 0 {
+		return nil
+	}
+	r.onFailure(func() error { return r.systemctl(undoCtx, "start", ownUnit) })
+	return r.systemctl(ctx, "stop", ownUnit)
 }

@@ -59,8 +59,9 @@ func (r *Request) Check() error {
 		return errors.New("-cert requires -host, the name for which the certificate is used")
 	case r.Service == "" && (r.Remove || len(r.Hosts) > 0):
 		return errors.New("init requires -service")
-	case r.Service == "" || r.Listen == "" && !r.Remove:
-		return fmt.Errorf("init requires -service and -listen, for example: gossip-lbsync init %s -service web -listen :80", r.Kind)
+	case r.Service == "" || (r.Listen == "" && !r.Remove):
+		return fmt.Errorf("init requires -service and -listen, for example: "+
+			"gossip-lbsync init %s -service web -listen :80", r.Kind)
 	case r.Restart && r.Kind != config.KindHAProxy:
 		return errors.New("-restart has no effect on nginx")
 	case r.TakeOver && r.Kind != config.KindNginx:
@@ -68,22 +69,27 @@ func (r *Request) Check() error {
 	case r.PIDFile != "" && (r.Unit != "" || r.Restart):
 		return errors.New("-unit and -restart require systemd, which is not used with -pid-file")
 	}
+
 	r.Name = cmp.Or(r.Name, r.Service)
 	r.Unit = cmp.Or(r.Unit, r.Kind)
-	for _, flag := range [][2]string{{"service", r.Service}, {"name", r.Name}} {
-		if err := config.CheckLabel(flag[1]); err != nil {
-			return fmt.Errorf("-%s %w", flag[0], err)
-		}
+	if err := config.CheckLabel(r.Service); err != nil {
+		return fmt.Errorf("-service %w", err)
 	}
-	text := cmp.Or(r.Listen, ":80")
+	if err := config.CheckLabel(r.Name); err != nil {
+		return fmt.Errorf("-name %w", err)
+	}
+
+	text := cmp.Or(r.Listen, ":80") // only a removal can lack -listen here
 	if strings.HasPrefix(text, ":") {
 		text = "0.0.0.0" + text
 	}
 	var err error
 	r.at, err = netip.ParseAddrPort(text)
-	if err != nil || r.at.Port() == 0 || r.at.Addr().Zone() != "" || r.at.Addr().Is4In6() {
+	plainIP := r.at.Addr().Zone() == "" && !r.at.Addr().Is4In6()
+	if err != nil || r.at.Port() == 0 || !plainIP {
 		return fmt.Errorf("-listen is %q; want :PORT or IP:PORT, such as :80", r.Listen)
 	}
+
 	for _, path := range []*string{&r.Config, &r.PIDFile, &r.Dir, &r.Cert, &r.CertKey} {
 		if *path == "" {
 			continue
@@ -95,6 +101,7 @@ func (r *Request) Check() error {
 	return cmp.Or(r.checkProtocol(), r.checkNames())
 }
 
+// checkProtocol returns an error if the flags for the mode and for HTTPS contradict other flags.
 func (r *Request) checkProtocol() error {
 	switch {
 	case r.Mode != "" && r.Mode != modeHTTP && r.Mode != modeTCP:
@@ -119,10 +126,12 @@ func (r *Request) checkNames() error {
 	for _, given := range r.Hosts {
 		host := strings.ToLower(strings.TrimSuffix(given, "."))
 		if len(host) > 253 || !hostPattern.MatchString(host) {
-			return fmt.Errorf("-host is %q; want one name such as shop.example.com, in ASCII, and without a scheme, port or wildcard", given)
+			return fmt.Errorf("-host is %q; want one name such as shop.example.com, "+
+				"in ASCII, and without a scheme, port or wildcard", given)
 		}
 		hosts = append(hosts, host)
 	}
+
 	for _, given := range r.TrustedProxies {
 		network, _ := netip.ParsePrefix(given)
 		if addr, err := netip.ParseAddr(given); err == nil {
@@ -133,20 +142,25 @@ func (r *Request) checkNames() error {
 		}
 		networks = append(networks, network.Masked().String())
 	}
-	r.Hosts = union(nil, hosts)
+	r.Hosts = union(nil, hosts) // without duplicates
 	r.TrustedProxies = networks
+
 	for _, path := range []string{r.Cert, r.CertKey} {
 		if strings.ContainsAny(path, ` "'\$`) || strings.ContainsFunc(path, unicode.IsControl) {
 			return fmt.Errorf("the path %q has a space, quote, backslash, $ or control character; rename it", path)
 		}
-		if r.PIDFile == "" && (strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/")) {
-			return fmt.Errorf("%s is in a folder that systemd cleans, and %s cannot start without it; move it to /etc/ssl/private", path, r.Kind)
+		usesSystemd := r.PIDFile == ""
+		temporary := strings.HasPrefix(path, "/tmp/") || strings.HasPrefix(path, "/var/tmp/")
+		if usesSystemd && temporary {
+			return fmt.Errorf("%s is in a folder that systemd cleans, and %s cannot start without it; "+
+				"move it to /etc/ssl/private", path, r.Kind)
 		}
 	}
 	return nil
 }
 
-// onlyPort reports whether any frontend or site that passes the port to the backend fulfills the request.
+// onlyPort reports whether the request has neither host names nor trusted proxies. Then any
+// frontend or site that passes the port to the backend fulfills it.
 func (r *Request) onlyPort() bool { return len(r.Hosts)+len(r.TrustedProxies) == 0 }
 
 // selects reports whether a removal applies to a frontend or site with these addresses.

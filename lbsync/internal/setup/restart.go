@@ -41,40 +41,53 @@ func serviceFacts(ctx context.Context, t config.Target) facts {
 	r := run{Host: Host{Systemctl: Systemctl}}
 	r.files = os.DirFS("/")
 	r.Timeout = 5 * time.Second
-	r.unit, _ = r.lookUp(ctx, cmp.Or(t.HAProxy.Unit, config.KindHAProxy))
-	r.running, _ = commandLine(ctx, r.unit.pid)
+	r.unit, _ = r.readUnit(ctx, cmp.Or(t.HAProxy.Unit, config.KindHAProxy))
+	r.runningArgv, _ = commandLine(ctx, r.unit.pid)
 	return r.facts
 }
 
 func (f facts) variables(t config.Target) command.Environment {
 	env, err := readEnvironment(f.files, f.unit)
+	if err != nil {
+		return command.Environment{}
+	}
+
+	// If the target names no unit, the default one may belong to another HAProxy.
 	next := env.argv()
-	if err != nil || t.HAProxy.Unit == "" && !reads(next, t.HAProxy.Main) && !reads(next, filepath.Clean(t.Files[0].Dest)) {
+	if t.HAProxy.Unit == "" && !reads(next, t.HAProxy.Main) && !reads(next, filepath.Clean(t.Files[0].Dest)) {
 		return command.Environment{}
 	}
 	return env.variables()
 }
 
+// omissions returns the generated files that the next start of the unit would not read. A target
+// belongs to the unit if the running process reads its generated file, or the next one its main
+// file.
 func (f facts) omissions(targets []config.Target) (found []Omission) {
 	env, err := readEnvironment(f.files, f.unit)
 	next := env.argv()
 	if err != nil || len(sources(next)) == 0 { // a script may add the files
 		return nil
 	}
+
 	where := "its command line"
 	if name, file := env.optionsVariable(); name != "" {
 		where = name + " in " + file.path
 	}
+
 	for _, t := range targets {
 		if t.HAProxy == nil {
 			continue
 		}
 		dest := filepath.Clean(t.Files[0].Dest)
-		if inUse := reads(f.running, dest); !reads(next, dest) && (inUse || reads(next, t.HAProxy.Main)) {
+		inUse := reads(f.runningArgv, dest)
+		belongsToUnit := inUse || reads(next, t.HAProxy.Main)
+		if belongsToUnit && !reads(next, dest) {
 			found = append(found, Omission{
 				InUse: inUse,
 				Text: fmt.Sprintf(
-					"target %s: the next start of the service %s would not read %s; repeat your `gossip-lbsync init` command, or add `-f %[3]s` to %s",
+					"target %s: the next start of the service %s would not read %s; "+
+						"repeat your `gossip-lbsync init` command, or add `-f %[3]s` to %s",
 					t.ID(), f.unit.name, dest, where),
 			})
 		}

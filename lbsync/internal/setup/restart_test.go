@@ -26,7 +26,7 @@ func TestOmissions(t *testing.T) {
 	} {
 		f := facts{files: fstest.MapFS{inFS(envFile): {Data: []byte(c.env)}}, unit: parseUnit("haproxy", c.unit)}
 		if c.inUse {
-			f.running = []string{"haproxy", "-f", mainFile, "-f", dest}
+			f.runningArgv = []string{"haproxy", "-f", mainFile, "-f", dest}
 		}
 		got := f.omissions([]config.Target{{}, {HAProxy: &config.HAProxy{Main: c.main}, Files: []config.File{{Dest: dest}}}})
 		if (len(got) > 0) != c.want || c.want && (got[0].InUse != c.inUse || !strings.HasSuffix(got[0].Text, dest+"` to EXTRAOPTS in "+envFile)) {

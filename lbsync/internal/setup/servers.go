@@ -35,7 +35,7 @@ func (r *run) await(ctx context.Context, test func(context.Context) error) error
 		if err == nil {
 			return nil
 		}
-		if last == nil || ctx.Err() == nil {
+		if last == nil || ctx.Err() == nil { // prefer an error that the timeout has not caused
 			last = err
 		}
 		select {
@@ -46,50 +46,56 @@ func (r *run) await(ctx context.Context, test func(context.Context) error) error
 	}
 }
 
-// render asks the agent for the servers, and plans the generated file if it lacks the service. An
-// agent that has just joined gets the time to learn of instances.
-func (r *run) render(ctx context.Context) error {
+// planGenerated asks the agent for the servers, and plans the generated file if the backend is new
+// or gets new settings. It fails unless this host can reach an instance, which must answer HTTP if
+// the backend requires that. It retries for the settle time, so that an agent that has just joined
+// can learn of instances.
+func (r *run) planGenerated(ctx context.Context) error {
 	cfg := *r.cfg
 	cfg.Targets = []config.Target{r.target}
-	patience := min(cfg.Source.Settle, r.Timeout)
-	deadline := time.Now().Add(patience)
+	maxWait := min(cfg.Source.Settle, r.Timeout)
+	deadline := time.Now().Add(maxWait)
+
 	for first := true; ; first = false {
 		report, err := r.Preview(ctx, &cfg)
 		if err != nil {
 			return err
 		}
-		st := report.Services[slices.IndexFunc(report.Services, func(s decide.Status) bool {
-			return s.Service.Name == r.Service
-		})]
-		o := report.Targets[0]
+		i := slices.IndexFunc(report.Services, func(s decide.Status) bool { return s.Service.Name == r.Service })
+		st := report.Services[i]
+		outcome := report.Targets[0]
+
+		var notReady error // a problem that may end by itself
 		switch {
 		case len(st.Service.Ready()) == 0:
-			err = noInstances(st)
-		case o.Err != nil:
-			return o.Err
-		case o.Skipped != "":
-			err = fmt.Errorf("target %s cannot be changed now: %s", o.ID, o.Skipped)
+			notReady = noInstances(st)
+		case outcome.Err != nil:
+			return outcome.Err
+		case outcome.Skipped != "":
+			notReady = fmt.Errorf("target %s cannot be changed now: %s", outcome.ID, outcome.Skipped)
 		default:
-			err = reachable(ctx, st.Service)
+			notReady = checkReachable(ctx, st.Service)
 		}
-		if err == nil {
-			if r.renewsBackend || !slices.Contains(r.names(r.generated.old), r.Name) {
-				r.generated.next = o.New[0]
+
+		if notReady == nil {
+			if r.renewsBackend || !slices.Contains(r.backendNames(r.generated.old), r.Name) {
+				r.generated.next = outcome.New[0]
 			}
 			if r.needsHTTP {
-				return r.speaksHTTP(ctx, st.Service)
+				return r.checkSpeaksHTTP(ctx, st.Service)
 			}
 			return nil
 		}
+
 		if time.Now().After(deadline) {
-			return err
+			return notReady
 		}
 		if first {
-			r.say("Waiting up to %v for instances of service %s.", patience, r.Service)
+			r.say("Waiting up to %v for instances of service %s.", maxWait, r.Service)
 		}
 		select {
 		case <-ctx.Done():
-			return err
+			return notReady
 		case <-time.After(5 * pause):
 		}
 	}
@@ -103,10 +109,11 @@ func noInstances(st decide.Status) error {
 	return fmt.Errorf("service %s has no instance that can take requests; %s", st.Service.Name, strings.Join(reasons, "\n"))
 }
 
-// reachable returns an error unless a server of the service accepts a connection.
-func reachable(ctx context.Context, s pool.Service) (err error) {
+// checkReachable returns an error unless a server of the service accepts a connection.
+func checkReachable(ctx context.Context, s pool.Service) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectLimit)
 	defer cancel()
+
 	servers := s.Ready()
 	results := make(chan error, len(servers))
 	for _, server := range servers {
@@ -118,6 +125,7 @@ func reachable(ctx context.Context, s pool.Service) (err error) {
 			results <- err
 		}()
 	}
+
 	for range servers {
 		if err = <-results; err == nil {
 			return nil
@@ -152,7 +160,10 @@ func inUse(at netip.AddrPort) (bool, error) {
 // hasIPv6 reports whether IPv6 is on. The host may get its public address later.
 func hasIPv6() bool {
 	l, err := net.Listen("tcp6", "[::1]:0")
-	return err == nil && l.Close() == nil
+	if err != nil {
+		return false
+	}
+	return l.Close() == nil
 }
 
 // inUseOnIPv6 reports whether a program listens on the port at an IPv6 address.
@@ -179,17 +190,19 @@ func (r *run) status(ctx context.Context) (reconcile.Status, error) {
 	return control.Ask[reconcile.Status](ctx, r.cfg.StateDir, control.Status, control.Subject{})
 }
 
-// inSync returns an error unless the running gossip-lbsync has updated the load balancer. The
+// checkInSync returns an error unless the running gossip-lbsync has updated the load balancer. The
 // outage of another service is no obstacle.
-func (r *run) inSync(ctx context.Context) error {
+func (r *run) checkInSync(ctx context.Context) error {
 	status, err := r.status(ctx)
 	if err != nil {
 		return err
 	}
 	for _, t := range status.Targets {
-		switch {
-		case t.Target != r.target.ID():
-		case t.State == reconcile.InSync || t.State == reconcile.Outage || t.State == reconcile.Isolated:
+		if t.Target != r.target.ID() {
+			continue
+		}
+		switch t.State {
+		case reconcile.InSync, reconcile.Outage, reconcile.Isolated:
 			return nil
 		default:
 			return fmt.Errorf("target %s: %s: %s", t.Target, t.State, cmp.Or(t.Error, t.Waits))

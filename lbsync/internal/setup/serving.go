@@ -20,28 +20,10 @@ import (
 // awaitServing waits until a request through the load balancer reaches a server. If none does, the
 // changes stay: they are valid, and to undo them could need another restart.
 func (r *run) awaitServing(ctx context.Context) error {
-	err := r.await(ctx, func(ctx context.Context) error {
-		if r.daemon || r.service.found {
-			if err := r.inSync(ctx); err != nil {
-				return err
-			}
-		}
-		switch {
-		case r.tcp:
-			return staysOpen(ctx, local(r.at))
-		case len(r.Hosts) == 0:
-			return r.answers(ctx, "")
-		}
-		for _, host := range r.Hosts {
-			if err := r.answers(ctx, host); err != nil {
-				return err
-			}
-		}
-		return r.servesCertificate(ctx)
-	})
-	if err != nil {
+	if err := r.await(ctx, r.checkServing); err != nil {
 		return fmt.Errorf("%s is set up, but does not serve %s yet: %w\n%s", r.Kind, r.Service, err, r.remedy())
 	}
+
 	if len(r.Hosts) == 0 {
 		r.say("%s serves %s at %s.", r.Kind, r.Service, r.Listen)
 	}
@@ -50,6 +32,29 @@ func (r *run) awaitServing(ctx context.Context) error {
 		r.say("%s serves %s at %s.", r.Kind, r.Service, url)
 	}
 	return nil
+}
+
+// checkServing tests once that gossip-lbsync has updated the load balancer, if it is expected to
+// run. It then tests that the port, or each host name, answers with the right certificate.
+func (r *run) checkServing(ctx context.Context) error {
+	if r.daemonRuns || r.daemonUnit.found {
+		if err := r.checkInSync(ctx); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case r.tcp:
+		return checkStaysOpen(ctx, local(r.at))
+	case len(r.Hosts) == 0:
+		return r.checkAnswers(ctx, "")
+	}
+	for _, host := range r.Hosts {
+		if err := r.checkAnswers(ctx, host); err != nil {
+			return err
+		}
+	}
+	return r.checkServedCertificate(ctx)
 }
 
 // url returns what clients use for a name, and where this host reaches it.
@@ -68,7 +73,9 @@ func (r *run) url(host string) (string, netip.AddrPort) {
 	return strings.TrimSuffix(fmt.Sprintf("%s://%s:%d", scheme, host, at.Port()), usual), at
 }
 
-func (r *run) answers(ctx context.Context, host string) error {
+// checkAnswers sends a request through the load balancer, for a host name or for "". The statuses
+// 502 to 504 are errors, because the load balancer sends them if it reaches no server.
+func (r *run) checkAnswers(ctx context.Context, host string) error {
 	url, at := r.url(host)
 	status, err := head(ctx, url, at.String())
 	if status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout {
@@ -86,21 +93,22 @@ func head(ctx context.Context, url, address string) (status int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	resp, err := (&http.Transport{
+	transport := &http.Transport{
 		DisableKeepAlives: true,
 		TLSClientConfig:   served.Unverified(req.URL.Hostname()),
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
-	}).RoundTrip(req)
+	}
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return 0, err
 	}
 	return resp.StatusCode, resp.Body.Close()
 }
 
-// servesCertificate returns an error if a name gets another certificate than that of -cert.
-func (r *run) servesCertificate(ctx context.Context) error {
+// checkServedCertificate returns an error if a name gets another certificate than that of -cert.
+func (r *run) checkServedCertificate(ctx context.Context) error {
 	if r.chain == nil {
 		return nil
 	}
@@ -116,8 +124,9 @@ func (r *run) servesCertificate(ctx context.Context) error {
 	return nil
 }
 
-// staysOpen tests a TCP frontend. If its backend has no server, HAProxy closes a connection at once.
-func staysOpen(ctx context.Context, at netip.AddrPort) error {
+// checkStaysOpen tests a TCP frontend. If its backend has no server, HAProxy closes a connection at
+// once.
+func checkStaysOpen(ctx context.Context, at netip.AddrPort) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {
 		return err
@@ -130,8 +139,9 @@ func staysOpen(ctx context.Context, at netip.AddrPort) error {
 	return nil
 }
 
-// speaksHTTP returns an error if each server rejects the protocol. A slow server may still speak it.
-func (r *run) speaksHTTP(ctx context.Context, s pool.Service) (err error) {
+// checkSpeaksHTTP returns an error if each server rejects the protocol. A slow server may still
+// speak it.
+func (r *run) checkSpeaksHTTP(ctx context.Context, s pool.Service) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectLimit)
 	defer cancel()
 	for _, server := range s.Ready() {
@@ -160,5 +170,6 @@ func (f facts) remedy() string {
 	if f.Kind == config.KindNginx {
 		boolean = "httpd_can_network_connect"
 	}
-	return fmt.Sprintf("SELinux may forbid the connections of %s; allow them with: setsebool -P %s 1\notherwise, %s", f.Kind, boolean, general)
+	return fmt.Sprintf("SELinux may forbid the connections of %s; allow them with: setsebool -P %s 1\notherwise, %s",
+		f.Kind, boolean, general)
 }

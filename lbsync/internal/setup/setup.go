@@ -57,13 +57,13 @@ type run struct {
 	facts
 	Host
 	*plan
-	service unit                // of gossip-lbsync; zero if none reads the configuration
-	daemon  bool                // gossip-lbsync runs
-	follows bool                // it runs, and writes the generated file
-	load    bool                // the load balancer must load its files
-	chain   []*x509.Certificate // of the request
-	copies  []string
-	undo    []func() error
+	daemonUnit      unit                // of gossip-lbsync; zero if none reads the configuration
+	daemonRuns      bool                // gossip-lbsync runs
+	daemonHasTarget bool                // it runs, and writes the generated file
+	mustLoad        bool                // the load balancer must load its files
+	chain           []*x509.Certificate // of the request
+	copies          []string            // paths of the backups that were saved
+	undo            []func() error      // run in reverse order after a failure
 }
 
 // Run executes a request that has passed its Check.
@@ -80,6 +80,8 @@ func Run(ctx context.Context, req Request, host Host) error {
 	return r.run(ctx)
 }
 
+// run makes the plan, prints it, applies it, and waits until the service is served. If a change
+// fails, it undoes all. A lock keeps two runs from changing files at the same time.
 func (r *run) run(ctx context.Context) error {
 	if !r.DryRun {
 		lock, err := filelock.Open(filepath.Join(r.RunDir, "gossip-lbsync-init.lock"))
@@ -91,12 +93,14 @@ func (r *run) run(ctx context.Context) error {
 		}
 		defer func() { _ = lock.Release() }()
 	}
+
 	if err := r.makePlan(ctx); err != nil {
 		return err
 	}
 	if r.Remove {
 		return r.remove(ctx)
 	}
+
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
@@ -104,14 +108,16 @@ func (r *run) run(ctx context.Context) error {
 	if r.DryRun {
 		return nil
 	}
+
 	if err := r.apply(ctx); err != nil {
 		return r.rollBack(err)
 	}
 	r.showCopies()
+
 	if err := r.awaitServing(ctx); err != nil {
 		return err
 	}
-	if !r.daemon && !r.service.found {
+	if !r.daemonRuns && !r.daemonUnit.found {
 		r.say("To keep its servers up to date, run: gossip-lbsync run -config %s", r.Config)
 	}
 	return nil
@@ -119,11 +125,15 @@ func (r *run) run(ctx context.Context) error {
 
 func (r *run) say(format string, args ...any) { fmt.Fprintf(r.Out, format+"\n", args...) }
 
-// unloaded is the path of a file that exists while the load balancer may lack written changes.
-func (r *run) unloaded() string {
+// unloadedMarker is the path of a file that exists while the load balancer may lack written
+// changes.
+func (r *run) unloadedMarker() string {
 	return filepath.Join(r.RunDir, "gossip-lbsync-init-"+r.Kind+".unloaded")
 }
 
+// makePlan reads the certificate, the units and the configuration, and sets r.plan. For a
+// certificate of certbot, the plan includes the hook that reloads the load balancer after a
+// renewal.
 func (r *run) makePlan(ctx context.Context) (err error) {
 	if r.Cert != "" && !r.Remove {
 		if r.cert, r.chain, err = r.readCertificate(time.Now()); err != nil {
@@ -133,6 +143,7 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 	if err := r.inspect(ctx); err != nil {
 		return err
 	}
+
 	if r.Kind == config.KindHAProxy {
 		r.knowsOption = func(name string) bool { return haproxyKnows(ctx, r.Timeout, name) }
 		r.plan, err = planHAProxy(r.facts)
@@ -143,60 +154,82 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	r.noteRenewal(r.facts)
 	hook, err := r.renewalHook(r.cert)
 	r.support = append(r.support, hook)
 	return err
 }
 
-// prepare finds all obstacles that can be found without a change.
+// prepare finds all obstacles that can be found without a change, such as a port in use or a
+// service without instances. It also plans the generated file, and decides whether the load
+// balancer must load its files.
 func (r *run) prepare(ctx context.Context) error {
 	used, err := inUse(r.at)
 	if err != nil {
 		return err
 	}
-	if used && (!r.listens || r.running == nil) {
+	balancerHasPort := r.alreadyListens && r.runningArgv != nil
+	if used && !balancerHasPort {
 		return fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. Stop it, or choose another -listen", r.at.Port())
 	}
 	if r.addsIPv6 && inUseOnIPv6(r.at.Port()) {
-		return fmt.Errorf("port %d is in use on IPv6; `ss -ltnp` shows the program. Stop it, or use -listen %s for IPv4 only", r.at.Port(), r.at)
+		return fmt.Errorf("port %d is in use on IPv6; `ss -ltnp` shows the program. "+
+			"Stop it, or use -listen %s for IPv4 only", r.at.Port(), r.at)
 	}
-	for _, at := range r.opens {
-		if used, err := inUse(at); used || err != nil {
-			return cmp.Or(err, fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. Stop it, or choose another address with -listen", at.Port()))
+	for _, at := range r.newTLS {
+		tlsUsed, err := inUse(at)
+		if err != nil {
+			return err
+		}
+		if tlsUsed {
+			return fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. "+
+				"Stop it, or choose another address with -listen", at.Port())
 		}
 	}
+
 	if err := r.checkChain(ctx, nil); err != nil {
 		return err
 	}
 	if err := r.findDaemon(ctx); err != nil {
 		return err
 	}
-	if err := r.render(ctx); err != nil {
+	if err := r.planGenerated(ctx); err != nil {
 		return err
 	}
-	_, err = os.Stat(r.unloaded())
-	r.load = err == nil || len(r.changes()) > 0 || r.restart || !used || r.servesCertificate(ctx) != nil
+
+	// Even without changes, the load balancer may be behind its files: a run was interrupted, it
+	// does not listen on the port, or it still serves another certificate.
+	_, err = os.Stat(r.unloadedMarker())
+	interrupted := err == nil
+	r.mustLoad = len(r.changes()) > 0 || r.restart || interrupted || !used
+	if !r.mustLoad {
+		certErr := r.checkServedCertificate(ctx)
+		r.mustLoad = certErr != nil
+	}
 	return nil
 }
 
+// findDaemon finds out whether gossip-lbsync runs, and whether it has the target.
 func (r *run) findDaemon(ctx context.Context) error {
 	status, err := r.status(ctx)
-	r.daemon = err == nil
+	r.daemonRuns = err == nil
 	switch {
-	case r.daemon || r.DryRun:
+	case r.daemonRuns || r.DryRun:
+		// It has answered, or nothing will be changed.
 	case !errors.Is(err, control.ErrNotRunning):
 		return err
 	case record.Owned(r.cfg.StateDir):
 		return fmt.Errorf("state directory %s: %w, which does not answer", r.cfg.StateDir, record.ErrLocked)
 	}
-	r.follows = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool {
+	r.daemonHasTarget = slices.ContainsFunc(status.Targets, func(t reconcile.TargetStatus) bool {
 		return t.Target == r.target.ID()
 	})
 	return nil
 }
 
-// inspect finds the units and the running load balancer.
+// inspect finds the command line of the running load balancer, by -pid-file or else by systemd.
+// With systemd, it also reads the units of the load balancer and of gossip-lbsync.
 func (r *run) inspect(ctx context.Context) (err error) {
 	var pid int
 	if r.PIDFile != "" {
@@ -206,26 +239,28 @@ func (r *run) inspect(ctx context.Context) (err error) {
 		}
 		pid = p.PID
 	} else {
-		if r.unit, err = r.lookUp(ctx, r.Unit); err != nil {
+		if r.unit, err = r.readUnit(ctx, r.Unit); err != nil {
 			return fmt.Errorf("%w; without systemd, start %s and use -pid-file", err, r.Kind)
 		}
 		if !r.unit.found {
 			return fmt.Errorf("systemd has no service %s, or it is masked; install %s, or use -unit or -pid-file", r.Unit, r.Kind)
 		}
-		if r.service, err = r.lookUp(ctx, ownUnit); err != nil {
+		if r.daemonUnit, err = r.readUnit(ctx, ownUnit); err != nil {
 			return err
 		}
-		if !slices.Contains(r.service.start, r.Config) {
-			r.service = unit{}
+		if !slices.Contains(r.daemonUnit.start, r.Config) {
+			r.daemonUnit = unit{} // that service reads another configuration, so leave it alone
 		}
 		pid = r.unit.pid
 	}
-	r.running, err = commandLine(ctx, pid)
+
+	r.runningArgv, err = commandLine(ctx, pid)
 	return err
 }
 
-// commandLine returns nil for the PID 0. HAProxy executes itself again after each start and reload, and has
-// no command line for that moment.
+// commandLine returns the arguments of a process, or nil for the PID 0. It retries for a second,
+// because HAProxy executes itself again after each start and reload, and has no command line for
+// that moment.
 func commandLine(ctx context.Context, pid int) ([]string, error) {
 	if pid == 0 {
 		return nil, nil
@@ -243,17 +278,17 @@ func commandLine(ctx context.Context, pid int) ([]string, error) {
 	return nil, fmt.Errorf("the process %d has no command line, so it has probably ended; start the load balancer", pid)
 }
 
-func (r *run) lookUp(ctx context.Context, name string) (unit, error) {
+func (r *run) readUnit(ctx context.Context, name string) (unit, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	text, err := r.Systemctl(ctx, "show", "-p", unitProperties, "--", name)
 	return parseUnit(name, text), err
 }
 
-// verb returns how the load balancer loads its files.
-func (r *run) verb() string {
+// loadVerb returns how the load balancer loads its files.
+func (r *run) loadVerb() string {
 	switch {
-	case r.running == nil:
+	case r.runningArgv == nil:
 		return "start"
 	case r.restart:
 		return "restart"
@@ -263,13 +298,13 @@ func (r *run) verb() string {
 
 // steps returns what apply does after it has written the files.
 func (r *run) steps() (steps []string) {
-	if r.load {
-		steps = append(steps, r.verb()+" "+r.Kind)
+	if r.mustLoad {
+		steps = append(steps, r.loadVerb()+" "+r.Kind)
 	}
-	if r.service.found && r.service.pid == 0 {
+	if r.daemonUnit.found && r.daemonUnit.pid == 0 {
 		steps = append(steps, "start "+ownUnit)
 	}
-	for _, u := range []unit{r.unit, r.service} {
+	for _, u := range []unit{r.unit, r.daemonUnit} {
 		if u.disabled {
 			steps = append(steps, "enable "+u.name)
 		}

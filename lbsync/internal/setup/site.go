@@ -15,31 +15,37 @@ type site struct {
 	route
 	inherited
 	buffering
-	file       change
-	plain, tls []netip.AddrPort
-	trusted    []string
-	http2      http2Form
-	certbot    uint16 // port for challenges
-	passing    bool   // forwarding headers of all clients pass
-	earlier    bool   // of 0.5.0
+	file          change
+	plain, tls    []netip.AddrPort
+	trusted       []string
+	http2         http2Form
+	certbot       uint16 // port for challenges
+	passesHeaders bool   // forwarding headers of all clients pass
+	legacy        bool   // it has the form of version 0.5.0
 }
 
 // claimedHeaders are removed unless a trusted proxy sends them. nginx cannot remove by a pattern.
 var claimedHeaders = []string{"Forwarded", "X-Real-IP", "X-Forwarded-Host", "X-Forwarded-Port", "X-Forwarded-Prefix",
 	"X-Forwarded-Protocol", "X-Forwarded-Scheme", "X-Forwarded-Ssl"}
 
-// trustVariable is unique, because geo defines a variable for all sites.
+// trustVariable returns the variable of nginx that is 1 for requests from a trusted proxy. Each
+// site has its own name for it, because geo defines a variable for all sites.
 func (s site) trustVariable() string {
 	return fmt.Sprintf("$lbsync_trusted_%08x", crc32.ChecksumIEEE([]byte(filepath.Base(s.file.path))))
 }
 
+// text returns the file as init writes it, without edits of the user.
 func (s site) text() string {
-	if s.earlier {
+	if s.legacy {
 		return s.earlierText()
 	}
+
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
-	b.WriteString(markOf(s.passing) + "\n")
+	b.WriteString(markOf(s.passesHeaders) + "\n")
+
+	// geo sets trustVariable by the address of the connection. It reads $remote_addr by default,
+	// which the realip module may have taken from a header.
 	if len(s.trusted) > 0 {
 		variables := s.trustVariable()
 		if s.realIP {
@@ -47,6 +53,7 @@ func (s site) text() string {
 		}
 		fmt.Fprintf(&b, "geo %s {\n    %s 1;\n}\n", variables, strings.Join(s.trusted, " 1;\n    "))
 	}
+
 	options := " ssl"
 	if s.http2 == http2Option {
 		options += " http2"
@@ -64,10 +71,11 @@ func (s site) text() string {
 		line(`ssl_certificate "%s";`, s.cert.chain)
 		line(`ssl_certificate_key "%s";`, s.cert.key)
 	}
+
 	if len(s.trusted) > 0 {
 		line("location = %s { return 200; }", healthPath)
 	}
-	if s.host != "" || s.backend == "" {
+	if s.host != "" || s.backend == "" { // a service that takes all names also gets the ACME challenges
 		line("location ^~ %s { proxy_pass http://127.0.0.1:%d; }", challengePath, s.certbot)
 	}
 	if s.backend == "" {
@@ -79,32 +87,43 @@ func (s site) text() string {
 	return b.String() + "}\n"
 }
 
+// writeHeaders writes the lines that decide which forwarding headers the service gets. Those of the
+// request are replaced or removed, unless the site lets them pass, or they come from a trusted
+// proxy.
 func (s site) writeHeaders(line func(string, ...any)) {
-	if s.passing {
+	if s.passesHeaders {
 		line("set $lbsync_for $proxy_add_x_forwarded_for;")
-		// As one line, merge must replace it, and so refuses an edit that would keep the header.
+		// Keep this on one line. To protect the port later, merge must then replace the line, and
+		// refuses if the user has edited it, which would let the header still pass.
 		line("set $lbsync_proto $scheme; if ($http_x_forwarded_proto) { set $lbsync_proto $http_x_forwarded_proto; }")
 	} else {
 		line("set $lbsync_for $remote_addr;")
 		line("set $lbsync_proto $scheme;")
 	}
+
+	// Take the value of the request if the proxy is trusted and the header is not empty. nginx has
+	// no "and", so both are joined into one text for the test.
 	if len(s.trusted) > 0 {
 		for _, name := range []string{"for", "proto"} {
 			line(`set $lbsync_claim "%s:$http_x_forwarded_%s";`, s.trustVariable(), name)
 			line(`if ($lbsync_claim ~ "^1:(?<lbsync_value>.+)") { set $lbsync_%s $lbsync_value; }`, name)
 		}
 	}
+
 	line("proxy_set_header Host $http_host;")
 	line("proxy_set_header X-Forwarded-For $lbsync_for;")
 	line("proxy_set_header X-Forwarded-Proto $lbsync_proto;")
 	s.removeUnderscores(line, "X-Forwarded-For", "X-Forwarded-Proto")
-	if s.passing {
+	if s.passesHeaders {
 		return
 	}
+
+	// Remove the other forwarding headers. nginx omits a header whose value is empty.
 	s.removeUnderscores(line, claimedHeaders...)
 	for _, header := range claimedHeaders {
 		value := `""`
-		if name := strings.ToLower(strings.ReplaceAll(header, "-", "_")); len(s.trusted) > 0 {
+		if len(s.trusted) > 0 {
+			name := strings.ToLower(strings.ReplaceAll(header, "-", "_"))
 			value = "$lbsync_" + name
 			line(`set %s ""; if (%s) { set %[1]s $http_%[3]s; }`, value, s.trustVariable(), name)
 		}
@@ -112,8 +131,10 @@ func (s site) writeHeaders(line func(string, ...any)) {
 	}
 }
 
-// writeProxy gives WebSockets a location of their own. With their timeout, other requests to a frozen
-// host would wait for an hour.
+// writeProxy writes the settings and locations that pass requests to the upstream. WebSockets get a
+// location of their own: with their timeout, other requests to a frozen host would wait for an
+// hour. Server-sent events get one without buffering. The status 418 only serves to jump to these
+// locations.
 func (s site) writeProxy(line func(string, ...any)) {
 	line(`set $lbsync_upgrade ""; set $lbsync_connection ""; # lets nginx reuse connections`)
 	line(`if ($http_upgrade ~* "^websocket$") { set $lbsync_upgrade websocket; set $lbsync_connection upgrade; }`)
@@ -126,6 +147,7 @@ func (s site) writeProxy(line func(string, ...any)) {
 	if s.largeHeaders {
 		line(largeHeadersLine)
 	}
+
 	line("# Add settings and access rules here. In `location /`, they would not apply to WebSockets.")
 	line("location / {")
 	if s.secure() && s.host != "" {
@@ -159,42 +181,63 @@ func servers(all []directive) []directive {
 
 // sites returns the sites of init in a configuration. Those of 0.5.0 count only without edits.
 func (f facts) sites(all []directive) (found []site) {
-	for _, server := range slices.CompactFunc(servers(all), func(a, b directive) bool { return a.file == b.file }) {
-		file, err := edit(f.files, filepath.Clean(server.file))
+	firstOfEachFile := slices.CompactFunc(servers(all), func(a, b directive) bool { return a.file == b.file })
+	for _, server := range firstOfEachFile {
+		file, err := readForEdit(f.files, filepath.Clean(server.file))
 		if err != nil || !strings.HasPrefix(string(file.old), mark) {
 			continue
 		}
-		if s := f.readSite(file, server); !s.earlier || len(s.edits()) == 0 {
+		if s := f.readSite(file, server); !s.legacy || len(s.edits()) == 0 {
 			found = append(found, s)
 		}
 	}
 	return found
 }
 
+// firstArgument returns the first argument of the directives of that name, or "".
+func firstArgument(list []directive, name string) string {
+	if all := arguments(list, name); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// readSite is the reverse of site.text: it reads the settings back from a file of init and its
+// server block. The comment in the first line shows which form the site has.
 func (f facts) readSite(file change, server directive) site {
-	first := func(list []directive, name string) string { return append(arguments(list, name), "")[0] }
-	s := site{file: file, certbot: f.certbotPort, passing: sameLine(file.lines()[0], passingMark)}
-	s.earlier = !sameLine(file.lines()[0], markOf(s.passing))
-	s.host = first(server.block, "server_name")
-	s.cert = keyPair{first(server.block, "ssl_certificate"), first(server.block, "ssl_certificate_key")}
+	firstLine := file.lines()[0]
+	s := site{file: file, certbot: f.certbotPort, passesHeaders: sameLine(firstLine, passingMark)}
+	s.legacy = !sameLine(firstLine, markOf(s.passesHeaders))
+	s.host = firstArgument(server.block, "server_name")
+	s.cert = keyPair{
+		chain: firstArgument(server.block, "ssl_certificate"),
+		key:   firstArgument(server.block, "ssl_certificate_key"),
+	}
+
 	for _, d := range server.block {
-		switch at := addresses(directive{block: []directive{d}}); {
+		switch {
 		case slices.Equal(d.words, []string{"location", "/"}):
-			s.backend = hostOf(first(d.block, "proxy_pass"))
+			s.backend = hostOf(firstArgument(d.block, "proxy_pass"))
 		case slices.Equal(d.words, []string{"http2", "on"}):
 			s.http2 = http2Directive
-		case d.words[0] != "listen":
-		case slices.Contains(d.words, "ssl"):
-			s.tls = append(s.tls, at...)
-			if slices.Contains(d.words, "http2") {
-				s.http2 = http2Option
+		case d.words[0] == "listen":
+			at := addresses(directive{block: []directive{d}})
+			if slices.Contains(d.words, "ssl") {
+				s.tls = append(s.tls, at...)
+				if slices.Contains(d.words, "http2") {
+					s.http2 = http2Option
+				}
+			} else {
+				s.plain = append(s.plain, at...)
 			}
-		default:
-			s.plain = append(s.plain, at...)
 		}
 	}
+
 	all, _ := parseNginx(string(file.old))
-	s.inherited, s.buffering = writtenFor(all), bufferingOf(file)
+	s.inherited = writtenFor(all)
+	s.buffering = bufferingOf(file)
+
+	// The trusted networks are the lines "NETWORK 1;" in the geo block, outside the server block.
 	for _, geo := range findAll(all, "geo") {
 		for _, d := range geo.block {
 			if slices.Contains(geo.words, s.trustVariable()) && slices.Equal(d.words[1:], []string{"1"}) {

@@ -60,9 +60,12 @@ func installedHTTP2(ctx context.Context, limit time.Duration) http2Form {
 	return http2FormOf(version)
 }
 
-// http2FormOf takes the output of "nginx -v".
+// http2FormOf returns the form for the version in the output of "nginx -v".
 func http2FormOf(output string) http2Form {
-	_, number, _ := strings.Cut(output[max(0, strings.Index(output, "nginx version")):], "/")
+	if i := strings.Index(output, "nginx version"); i >= 0 {
+		output = output[i:]
+	}
+	_, number, _ := strings.Cut(output, "/")
 	v := make([]int, 3)
 	if _, err := fmt.Sscanf(number, "%d.%d.%d", &v[0], &v[1], &v[2]); err == nil && slices.Compare(v, []int{1, 25, 1}) >= 0 {
 		return http2Directive
@@ -74,7 +77,7 @@ func http2FormOf(output string) http2Form {
 // and nginx warns if they differ in it.
 func (n *sitePlanner) newHTTP2(s site) http2Form {
 	switch {
-	case !s.secure() || !n.alone(s.tls):
+	case !s.secure() || !n.noOtherSitesAt(s.tls):
 		return http2Off
 	case slices.ContainsFunc(n.own, func(o site) bool { return o.http2 == http2Option }):
 		return http2Option
@@ -90,16 +93,18 @@ const (
 // isLongName reports whether a name exceeds the usual bucket of 64 bytes.
 func isLongName(name string) bool { return len(name) > 46 }
 
-// allowLongNames plans a file of its own, because the setting is for all sites.
+// allowLongNames raises nginx's limit if a host name needs that, and the user has not set it. The
+// setting gets a file of its own, because it is for all sites.
 func (p *plan) allowLongNames(f facts, all []directive, dir string) {
 	if !slices.ContainsFunc(f.Hosts, isLongName) || len(findAll(all, bucketSetting)) > 0 || len(p.balancer) == 0 {
 		return
 	}
-	stem := unused(filepath.Join(dir, "lbsync-long-names"), func(stem string) bool { return f.exists(stem + ".conf") })
+	stem := freeName(filepath.Join(dir, "lbsync-long-names"), func(stem string) bool { return f.exists(stem + ".conf") })
 	p.balancer = slices.Insert(p.balancer, 0, change{path: stem + ".conf", next: []byte(longNamesText)})
 }
 
-// dropLongNames deletes that file with the last long name, which may be one of the user.
+// dropLongNames deletes the file of allowLongNames if no site keeps a long name, also no site of
+// the user.
 func (p *plan) dropLongNames(f facts, all []directive) {
 	for _, d := range findAll(all, "server_name") {
 		if !p.deletes(d.file) && slices.ContainsFunc(d.words, isLongName) {
@@ -107,7 +112,7 @@ func (p *plan) dropLongNames(f facts, all []directive) {
 		}
 	}
 	for _, d := range findAll(all, bucketSetting) {
-		if c, err := edit(f.files, filepath.Clean(d.file)); err == nil && string(c.old) == longNamesText {
+		if c, err := readForEdit(f.files, filepath.Clean(d.file)); err == nil && string(c.old) == longNamesText {
 			c.next = nil
 			c.hideCopy = true
 			p.obsolete = append(p.obsolete, c)

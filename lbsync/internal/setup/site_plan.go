@@ -16,14 +16,16 @@ type sitePlanner struct {
 	facts
 	*plan
 	inherited
-	buffering        // of new sites
-	dir       string // for new sites
-	own       []site
-	old       front       // of own
-	others    []directive // all other server blocks
-	address   []netip.AddrPort
+	buffering                  // of new sites
+	dir       string           // for new sites
+	own       []site           // the sites of init on the port
+	old       front            // their routes, before the changes
+	others    []directive      // all other server blocks
+	address   []netip.AddrPort // where they listen for plain HTTP; nil until it is known
 }
 
+// sitesAt returns a planner for the address of the request. It separates the sites of init on that
+// port from all other server blocks, and collects their routes and addresses. dir is for new sites.
 func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 	n := &sitePlanner{
 		facts:     f,
@@ -33,12 +35,14 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 		dir:       dir,
 		others:    servers(all),
 	}
+
 	for _, s := range f.sites(all) {
-		onlyTLS := len(s.plain) == 0 && s.backend == "" && slices.Contains(s.tls, netip.AddrPortFrom(f.at.Addr(), f.tlsPort))
-		if !slices.Contains(s.plain, f.at) && (!onlyTLS || !strings.HasPrefix(filepath.Base(s.file.path), n.stem(route{}))) {
+		if !n.isOnPort(s) {
 			continue
 		}
-		n.own, n.old.trusted = append(n.own, s), union(n.old.trusted, s.trusted)
+
+		n.own = append(n.own, s)
+		n.old.trusted = union(n.old.trusted, s.trusted)
 		n.others = slices.DeleteFunc(n.others, func(d directive) bool { return filepath.Clean(d.file) == s.file.path })
 		if s.host != "" {
 			n.old.routes = append(n.old.routes, s.route)
@@ -55,31 +59,47 @@ func (p *plan) sitesAt(f facts, all []directive, dir string) *sitePlanner {
 	return n
 }
 
-// stem begins the name of a new file. Of the sites with a regular expression the first wins, so those
-// of init must be the last.
+// isOnPort reports whether a site of init belongs to the address of the request.
+func (n *sitePlanner) isOnPort(s site) bool {
+	if slices.Contains(s.plain, n.at) {
+		return true
+	}
+
+	// The site that answers unknown names with 404 may listen only for HTTPS. Then the name of its
+	// file shows to which port it belongs.
+	onlyTLS := len(s.plain) == 0 && slices.Contains(s.tls, netip.AddrPortFrom(n.at.Addr(), n.tlsPort))
+	return onlyTLS && s.backend == "" && strings.HasPrefix(filepath.Base(s.file.path), n.stem(route{}))
+}
+
+// stem returns the name of a new file, without its extension. It begins with zz, because the sites
+// of init must be read last: of the sites with a regular expression, the first wins.
 func (n *sitePlanner) stem(r route) string {
 	return fmt.Sprintf("zz-%s-%d", cmp.Or(r.host, r.backend, "unknown-names"), n.at.Port())
 }
 
-// sharing returns the other sites that can get connections for an address.
-func (n *sitePlanner) sharing(list ...netip.AddrPort) []directive {
-	return slices.DeleteFunc(slices.Clone(n.others), func(s directive) bool {
-		return !slices.ContainsFunc(addresses(s), func(o netip.AddrPort) bool {
-			return slices.ContainsFunc(list, func(at netip.AddrPort) bool {
-				return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at)
-			})
+// otherSitesAt returns the other sites that can get connections for an address.
+func (n *sitePlanner) otherSitesAt(list ...netip.AddrPort) []directive {
+	overlapsList := func(o netip.AddrPort) bool {
+		return slices.ContainsFunc(list, func(at netip.AddrPort) bool {
+			return o.Addr().Is4() == at.Addr().Is4() && overlap(o, at)
 		})
+	}
+	return slices.DeleteFunc(slices.Clone(n.others), func(s directive) bool {
+		return !slices.ContainsFunc(addresses(s), overlapsList)
 	})
 }
 
-// alone reports whether only sites of init need requests at the addresses.
-func (n *sitePlanner) alone(list []netip.AddrPort) bool {
-	return !slices.ContainsFunc(n.sharing(list...), func(s directive) bool { return !onlyWelcomes(n.files, s) })
+// noOtherSitesAt reports whether the addresses have no other sites, apart from Debian's welcome
+// page.
+func (n *sitePlanner) noOtherSitesAt(list []netip.AddrPort) bool {
+	return !slices.ContainsFunc(n.otherSitesAt(list...), func(s directive) bool { return !isWelcomePage(n.files, s) })
 }
 
-// usable drops IPv6 if other sites have only IPv4. There, a new site would get the requests for their names.
-func (n *sitePlanner) usable(list []netip.AddrPort) []netip.AddrPort {
-	if len(n.sharing(list[0])) > 0 && len(n.sharing(list[1:]...)) == 0 {
+// usableAddresses returns the addresses for a new site, of which the second is that for IPv6. It
+// drops IPv6 if other sites have only IPv4, because the new site would get the requests for their
+// names there.
+func (n *sitePlanner) usableAddresses(list []netip.AddrPort) []netip.AddrPort {
+	if len(n.otherSitesAt(list[0])) > 0 && len(n.otherSitesAt(list[1:]...)) == 0 {
 		return list[:1]
 	}
 	return list
@@ -87,52 +107,65 @@ func (n *sitePlanner) usable(list []netip.AddrPort) []netip.AddrPort {
 
 // add plans the sites that the request lacks.
 func (n *sitePlanner) add() (err error) {
-	n.listens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
+	// A request for only a port is fulfilled by a site of the user that sends it to the upstream.
+	n.alreadyListens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
 		return slices.Contains(addresses(s), n.at) && proxiesTo(s.block, n.Name)
 	})
-	if n.listens {
+	if n.alreadyListens {
 		return nil
 	}
-	n.listens = n.address != nil || len(n.sharing(n.at)) > 0
+
+	n.alreadyListens = n.address != nil || len(n.otherSitesAt(n.at)) > 0
 	if n.front, err = n.old.with(n.Request, n.cert); err != nil {
 		return err
 	}
+	// A repeated request with -host or -trusted-proxy goes on, because it adapts the sites to
+	// changed settings of nginx.
 	if n.front.equal(n.old) && n.onlyPort() {
 		return nil
 	}
+
+	// Choose the addresses for the first site of the port, and for its first certificate.
 	if n.address == nil {
-		n.address = n.usable(n.addresses())
-		n.addsIPv6 = len(n.address) > 1 && len(n.sharing(n.address[1])) == 0
+		n.address = n.usableAddresses(n.addresses())
+		n.addsIPv6 = len(n.address) > 1 && len(n.otherSitesAt(n.address[1])) == 0
 	}
 	if n.tls == nil && n.front.secure() {
-		n.tls = n.usable(withPort(n.address, n.tlsPort))
-		n.opens = slices.DeleteFunc(slices.Clone(n.tls), func(at netip.AddrPort) bool { return len(n.sharing(at)) > 0 })
+		n.tls = n.usableAddresses(withPort(n.address, n.tlsPort))
+		n.newTLS = slices.DeleteFunc(slices.Clone(n.tls), func(at netip.AddrPort) bool { return len(n.otherSitesAt(at)) > 0 })
 	}
+
 	if err := n.checkSharing(); err != nil {
 		return err
 	}
-	return n.write(n.front)
+	return n.planFiles(n.front)
 }
 
 // checkSharing returns an error if new sites would change what other sites get.
 func (n *sitePlanner) checkSharing() error {
-	for _, at := range n.address {
-		for _, s := range n.sharing(at) {
-			if err := mayShare(n.facts, s, at); err != nil && n.front.fallback != n.old.fallback {
-				return err
+	// A new service for all names takes requests from the other sites on the port.
+	if n.front.fallback != n.old.fallback {
+		for _, at := range n.address {
+			for _, s := range n.otherSitesAt(at) {
+				if err := checkSharedPort(n.facts, s, at); err != nil {
+					return err
+				}
 			}
 		}
 	}
+
+	// Check each name at the addresses where it is new.
 	for _, r := range n.front.routes {
+		before := n.old.route(r.host)
 		var list []netip.AddrPort
-		if n.old.route(r.host).host == "" {
+		if before.host == "" {
 			list = n.address
 		}
-		if r.secure() && !n.old.route(r.host).secure() {
+		if r.secure() && !before.secure() {
 			list = slices.Concat(list, n.tls)
 		}
 		for _, at := range list {
-			if err := n.mayAddName(r, at); err != nil {
+			if err := n.checkNewName(r, at); err != nil {
 				return err
 			}
 		}
@@ -140,14 +173,16 @@ func (n *sitePlanner) checkSharing() error {
 	return nil
 }
 
-// mayAddName returns an error unless a site with a name fits beside the other sites at an address.
-func (n *sitePlanner) mayAddName(r route, at netip.AddrPort) error {
-	sharing := n.sharing(at)
+// checkNewName returns an error unless a site with a name fits beside the other sites at an
+// address.
+func (n *sitePlanner) checkNewName(r route, at netip.AddrPort) error {
+	sharing := n.otherSitesAt(at)
 	if len(sharing) == 0 {
 		return nil
 	}
+
 	var options []string
-	keepsDefault := false // without default_server, the first site gets all unknown names
+	keepsDefault := false // another site still gets the unknown names
 	for _, s := range sharing {
 		names := arguments(s.block, "server_name")
 		if slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, r.host) }) {
@@ -157,15 +192,30 @@ func (n *sitePlanner) mayAddName(r route, at netip.AddrPort) error {
 			return fmt.Errorf("a site in %s uses port %d on another address; set -listen to that address", s.file, at.Port())
 		}
 		options = append(options, listenOptions(s, at)...)
+
+		// Without default_server, unknown names go to a site that matches all names, or else to the
+		// first site. Included files are read in the order of their names.
+		matchesAll := slices.Contains(names, "~^")
 		included := filepath.Dir(s.file) != filepath.Dir(n.target.Nginx.Main)
-		keepsDefault = keepsDefault || slices.Contains(names, "~^") || included && s.file < filepath.Join(n.dir, n.stem(r))
+		readEarlier := included && s.file < filepath.Join(n.dir, n.stem(r))
+		if matchesAll || readEarlier {
+			keepsDefault = true
+		}
 	}
+
+	// The options of listen apply to all sites at the address.
 	has := func(word string) bool { return slices.Contains(options, word) }
-	switch secure := slices.Contains(n.tls, at); {
-	case has("proxy_protocol") || has("ssl") != secure || has("http2") && !secure:
-		return fmt.Errorf("a site in %s uses port %d with another protocol; choose another -listen", sharing[0].file, at.Port())
-	case !keepsDefault && !has("default_server") && !has("default") && !n.TakeOver:
-		return fmt.Errorf("the site in %s would lose the requests for unknown names; add default_server to its listen for port %d, or use -take-over", sharing[0].file, at.Port())
+	secure := slices.Contains(n.tls, at)
+	plainHTTP2 := has("http2") && !secure
+	otherProtocol := has("proxy_protocol") || has("ssl") != secure || plainHTTP2
+	hasDefaultServer := has("default_server") || has("default")
+	switch {
+	case otherProtocol:
+		return fmt.Errorf("a site in %s uses port %d with another protocol; choose another -listen",
+			sharing[0].file, at.Port())
+	case !keepsDefault && !hasDefaultServer && !n.TakeOver:
+		return fmt.Errorf("the site in %s would lose the requests for unknown names; "+
+			"add default_server to its listen for port %d, or use -take-over", sharing[0].file, at.Port())
 	}
 	return nil
 }
@@ -180,51 +230,66 @@ func listenOptions(server directive, at netip.AddrPort) (words []string) {
 	return words
 }
 
-// wantedSites returns a site for each name, and one for all other names.
+// wantedSites returns a site for each name, and if needed a catch-all site for all other names.
+// That passes them to the fallback backend, or answers 404 if there is none.
 func (n *sitePlanner) wantedSites(next front) (all []site) {
-	rest := site{route: route{backend: next.fallback}}
-	exists := slices.ContainsFunc(n.own, func(s site) bool { return s.host == "" && s.backend == "" && s.plain != nil })
-	if next.fallback != "" || !next.empty() && (exists || n.alone(n.address) || n.TakeOver) {
-		rest.plain = n.address
+	catchAll := site{route: route{backend: next.fallback}}
+	if next.fallback != "" {
+		catchAll.plain = n.address
+	} else if !next.empty() {
+		// A new site for 404 must not take unknown names from other sites, except with -take-over.
+		exists := slices.ContainsFunc(n.own, func(s site) bool { return s.host == "" && s.backend == "" && s.plain != nil })
+		if exists || n.noOtherSitesAt(n.address) || n.TakeOver {
+			catchAll.plain = n.address
+		}
 	}
+
 	byName := func(a, b route) int { return strings.Compare(a.host, b.host) }
 	for _, r := range slices.SortedFunc(slices.Values(next.routes), byName) {
 		s := site{route: r, plain: n.address}
 		if r.secure() {
 			s.tls = n.tls
-			if !rest.secure() && n.alone(n.tls) {
-				rest.tls = n.tls
-				rest.cert = r.cert
+			// Unless other sites have HTTPS, the catch-all site gets it, with the first
+			// certificate.
+			if !catchAll.secure() && n.noOtherSitesAt(n.tls) {
+				catchAll.tls = n.tls
+				catchAll.cert = r.cert
 			}
 		}
 		all = append(all, s)
 	}
-	if rest.plain != nil || rest.tls != nil {
-		all = append(all, rest)
+	if catchAll.plain != nil || catchAll.tls != nil {
+		all = append(all, catchAll)
 	}
 	return all
 }
 
-// write plans the files for the new state of the port.
-func (n *sitePlanner) write(next front) error {
-	left := slices.Clone(n.own)
+// planFiles plans the files for the new routes of the port: it creates or updates each wanted site,
+// and deletes the other sites of init, unless they were edited.
+func (n *sitePlanner) planFiles(next front) error {
+	unmatched := slices.Clone(n.own)
 	for _, s := range n.wantedSites(next) {
-		s.trusted, s.certbot, s.http2 = next.trusted, n.certbotPort, n.newHTTP2(s)
-		s.inherited, s.buffering = n.inherited, n.buffering
-		i := slices.IndexFunc(left, func(o site) bool { return o.host == s.host && o.backend == s.backend })
+		s.trusted = next.trusted
+		s.certbot = n.certbotPort
+		s.http2 = n.newHTTP2(s)
+		s.inherited = n.inherited
+		s.buffering = n.buffering
+
+		i := slices.IndexFunc(unmatched, func(o site) bool { return o.host == s.host && o.backend == s.backend })
 		if i < 0 {
-			s.passing = next.onlyPort()
+			s.passesHeaders = next.onlyPort() // without names and trusted proxies, forwarding headers pass
 			if err := n.create(s); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := n.update(left[i], s, next); err != nil {
+		if err := n.update(unmatched[i], s, next); err != nil {
 			return err
 		}
-		left = slices.Delete(left, i, i+1)
+		unmatched = slices.Delete(unmatched, i, i+1)
 	}
-	for _, s := range left {
+
+	for _, s := range unmatched {
 		switch edits := s.edits(); {
 		case len(edits) == 0:
 			s.file.next = nil
@@ -233,7 +298,9 @@ func (n *sitePlanner) write(next front) error {
 		case n.Remove:
 			n.noteEdits(s.file.path, edits)
 		default:
-			return fmt.Errorf("%s gets all other names on port %d, and was edited; delete it, or use -host", s.file.path, n.at.Port())
+			// A new service for all names must replace the site that answers 404.
+			return fmt.Errorf("%s gets all other names on port %d, and was edited; delete it, or use -host",
+				s.file.path, n.at.Port())
 		}
 	}
 	return nil
@@ -242,7 +309,9 @@ func (n *sitePlanner) write(next front) error {
 // create plans a new site. If its service has got these requests through the site for all names, it
 // gets the edits of that site, because they may be access rules.
 func (n *sitePlanner) create(s site) error {
-	s.file.path = unused(filepath.Join(n.dir, n.stem(s.route)), func(stem string) bool { return n.exists(stem + ".conf") }) + ".conf"
+	taken := func(stem string) bool { return n.exists(stem + ".conf") }
+	s.file.path = freeName(filepath.Join(n.dir, n.stem(s.route)), taken) + ".conf"
+
 	text := s.text()
 	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == "" && o.backend == s.backend })
 	if i >= 0 && len(n.own[i].edits()) > 0 {
@@ -254,40 +323,57 @@ func (n *sitePlanner) create(s site) error {
 		text = string(edited.next)
 		n.note("%s has a copy of your edits in %s.", s.file.path, edited.path)
 	}
+
 	s.file.add(text)
 	n.balancer = append(n.balancer, s.file)
 	return nil
 }
 
-// update plans the change of an existing site.
+// update plans the change of the existing site old to the wanted site s, and keeps the edits of the
+// user. next has the new routes of the port.
 func (n *sitePlanner) update(old, s site, next front) error {
+	// An existing site keeps its file, addresses and buffering. Forwarding headers pass until a
+	// name or trusted proxy is added to the port.
 	s.file = old.file
 	s.plain = old.plain
-	if !old.earlier {
+	if !old.legacy {
 		s.buffering = old.buffering
 	}
-	s.passing = old.passing && (next.onlyPort() || n.Remove)
+	s.passesHeaders = old.passesHeaders && (next.onlyPort() || n.Remove)
+
 	// The site for other names borrows the certificate of a name, unless the user has given it one.
-	has := func(f front) bool {
+	usesOldCert := func(f front) bool {
 		return slices.ContainsFunc(f.routes, func(r route) bool { return r.cert == old.cert })
 	}
-	if s.host == "" && old.secure() && (has(next) || !has(n.old)) {
-		s.cert = old.cert
+	if s.host == "" && old.secure() {
+		stillBorrowed := usesOldCert(next)
+		fromUser := !usesOldCert(n.old)
+		if stillBorrowed || fromUser {
+			s.cert = old.cert
+		}
 	}
+
+	// Keep the HTTPS addresses, and the way in which HTTP/2 is turned on.
 	if s.secure() && old.secure() {
 		s.tls = old.tls
 		s.http2 = old.http2
 	}
-	if !old.secure() && old.http2 == http2Directive { // a line of the user
+	if !old.secure() && old.http2 == http2Directive { // without HTTPS, the user has added that line
 		s.http2 = old.http2
 	}
-	if s.text() == old.text() || old.earlier && n.Remove {
+
+	if s.text() == old.text() {
 		return nil
 	}
-	if old.earlier || old.passing && !s.passing {
+	if old.legacy && n.Remove {
+		return nil // a removal does not convert a site of version 0.5.0
+	}
+
+	stopsPassing := old.passesHeaders && !s.passesHeaders
+	if old.legacy || stopsPassing {
 		n.noteHeaders(old.backend, next)
 	}
-	if old.earlier {
+	if old.legacy { // such a site counts as one of init only without edits
 		s.file.replace(s.file.whole(), linesOf(s.text()))
 	} else if err := s.file.merge(s.file.whole(), old.text(), s.text()); err != nil {
 		return err
@@ -303,37 +389,51 @@ func (p *plan) removeSites(f facts, all []directive) (users []string, err error)
 	var routes []route
 	sites := f.sites(all)
 	for _, s := range sites {
-		if s.backend != f.Name || len(s.plain) == 0 || !f.selects(s.plain) || slices.Contains(done, s.plain[0]) {
+		selected := s.backend == f.Name && len(s.plain) > 0 && f.selects(s.plain)
+		if !selected || slices.Contains(done, s.plain[0]) {
 			continue
 		}
-		port := f
-		port.at = s.plain[0]
-		p.tls = nil
 		done = append(done, s.plain...)
-		n := p.sitesAt(port, all, filepath.Dir(s.file.path))
-		next := n.old.without(f.Request, func(host string) bool {
-			own := n.own[slices.IndexFunc(n.own, func(o site) bool { return o.host == host && o.backend == f.Name })]
-			edits := own.edits()
-			if len(edits) > 0 {
-				p.noteEdits(own.file.path, edits)
-			}
-			return len(edits) > 0
-		})
-		if err := n.write(next); err != nil {
+
+		// Plan all sites on the port of this one together.
+		portFacts := f
+		portFacts.at = s.plain[0]
+		p.tls = nil // sitesAt sets it for this port
+		n := p.sitesAt(portFacts, all, filepath.Dir(s.file.path))
+		next := n.old.without(f.Request, n.noteIfEdited)
+		if err := n.planFiles(next); err != nil {
 			return nil, err
 		}
+
 		routes = append(routes, n.old.routes...)
 	}
+
 	p.dropLongNames(f, all)
-	if !slices.ContainsFunc(sites, func(s site) bool { return s.host != "" && s.secure() && !p.deletes(s.file.path) }) {
+	keepsCertificate := func(s site) bool { return s.host != "" && s.secure() && !p.deletes(s.file.path) }
+	if !slices.ContainsFunc(sites, keepsCertificate) {
 		p.dropHooks(f, routes)
 	}
-	for _, d := range passes(all) {
-		if host := hostOf(d.words[1]); !p.deletes(d.file) && (host == "" || strings.EqualFold(host, f.Name)) {
+
+	for _, d := range passDirectives(all) {
+		host := hostOf(d.words[1]) // "" for a variable, which may name any upstream
+		mayUseService := host == "" || strings.EqualFold(host, f.Name)
+		if mayUseService && !p.deletes(d.file) {
 			users = union(users, []string{d.file + ": " + strings.Join(d.words, " ")})
 		}
 	}
 	return users, nil
+}
+
+// noteIfEdited reports whether the user has edited the service's site for a host name. If so, it
+// adds a note that the site stays.
+func (n *sitePlanner) noteIfEdited(host string) bool {
+	i := slices.IndexFunc(n.own, func(o site) bool { return o.host == host && o.backend == n.Name })
+	edits := n.own[i].edits()
+	if len(edits) == 0 {
+		return false
+	}
+	n.noteEdits(n.own[i].file.path, edits)
+	return true
 }
 
 // deletes reports whether the plan deletes a file of the load balancer.
@@ -343,8 +443,8 @@ func (p *plan) deletes(path string) bool {
 	})
 }
 
-// mayShare returns an error unless the new site may use the port of another one.
-func mayShare(f facts, s directive, at netip.AddrPort) error {
+// checkSharedPort returns an error unless the new site may use the port of another one.
+func checkSharedPort(f facts, s directive, at netip.AddrPort) error {
 	taken := fmt.Sprintf("a site in %s uses port %d already; choose another -listen", s.file, at.Port())
 	pattern := func(name string) bool { return strings.HasPrefix(name, "~") }
 	special := func(word string) bool { return word == "ssl" || word == "http2" || word == "proxy_protocol" }
@@ -355,24 +455,30 @@ func mayShare(f facts, s directive, at netip.AddrPort) error {
 		return errors.New(taken + ". Its server_name has a regular expression, so -take-over cannot tell which requests remain")
 	case slices.ContainsFunc(listenOptions(s, at), special):
 		return errors.New(taken + ". Its options of listen would also apply to the new site, so -take-over cannot share the port")
-	case f.TakeOver || onlyWelcomes(f.files, s):
+	case f.TakeOver || isWelcomePage(f.files, s):
 		return nil
 	}
-	return fmt.Errorf("%s. With -take-over, that site keeps only the requests for its server_name, and %s gets all others", taken, f.Service)
+	return fmt.Errorf("%s. With -take-over, that site keeps only the requests for its server_name, "+
+		"and %s gets all others", taken, f.Service)
 }
 
-// onlyWelcomes reports whether a site can serve nothing but Debian's welcome page.
-func onlyWelcomes(files fs.FS, s directive) bool {
-	var static func(list []directive) bool
-	static = func(list []directive) bool {
-		return !slices.ContainsFunc(list, func(d directive) bool {
-			return !slices.Contains([]string{"listen", "root", "index", "server_name", "location", "try_files"}, d.words[0]) || !static(d.block)
-		})
-	}
+// isWelcomePage reports whether a site can serve nothing but Debian's welcome page.
+func isWelcomePage(files fs.FS, s directive) bool {
 	roots := arguments(s.block, "root")
-	if !static(s.block) || len(roots) != 1 {
+	if !onlyStatic(s.block) || len(roots) != 1 {
 		return false
 	}
 	entries, err := fs.ReadDir(files, inFS(roots[0]))
 	return err == nil && len(entries) == 1 && entries[0].Name() == "index.nginx-debian.html"
+}
+
+// onlyStatic reports whether the directives, at any depth, do no more than serve files.
+func onlyStatic(list []directive) bool {
+	static := []string{"listen", "root", "index", "server_name", "location", "try_files"}
+	for _, d := range list {
+		if !slices.Contains(static, d.words[0]) || !onlyStatic(d.block) {
+			return false
+		}
+	}
+	return true
 }

@@ -27,7 +27,7 @@ type unit struct {
 	disabled bool // it does not start at boot, and can be enabled
 	pid      int  // 0 if it does not run
 	pidFile  string
-	start    []string // with variables
+	start    []string // the command line, with unexpanded variables
 	env      map[string]string
 	envFiles []string
 }
@@ -38,7 +38,8 @@ const unitProperties = "LoadState,UnitFileState,MainPID,PIDFile,ExecStart,Enviro
 func parseUnit(name, text string) unit {
 	u := unit{name: name, env: map[string]string{}}
 	for line := range strings.Lines(text) {
-		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); key {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch key {
 		case "LoadState":
 			u.found = value == "loaded"
 		case "UnitFileState":
@@ -47,7 +48,7 @@ func parseUnit(name, text string) unit {
 			u.pid, _ = strconv.Atoi(value)
 		case "PIDFile":
 			u.pidFile = value
-		case "ExecStart":
+		case "ExecStart": // { path=... ; argv[]=COMMAND LINE ; ignore_errors=... }
 			_, value, _ = strings.Cut(value, "argv[]=")
 			value, _, _ = strings.Cut(value, " ; ignore_errors=")
 			u.start = strings.Fields(value)
@@ -80,6 +81,7 @@ var (
 	escape            = strings.NewReplacer(`"`, `\"`, `\`, `\\`, `$`, `\$`, "`", "\\`")
 )
 
+// unquote removes the quotes and escapes of a value.
 func unquote(text string) string {
 	return quotedPattern.ReplaceAllStringFunc(text, func(part string) string {
 		switch part[0] {
@@ -92,6 +94,7 @@ func unquote(text string) string {
 	})
 }
 
+// words splits a text at white space outside quotes, and unquotes each word.
 func words(text string) []string {
 	all := wordPattern.FindAllString(text, -1)
 	for i := range all {
@@ -109,7 +112,7 @@ type environment struct {
 func readEnvironment(files fs.FS, u unit) (environment, error) {
 	e := environment{unit: u}
 	for _, path := range u.envFiles {
-		c, err := edit(files, path)
+		c, err := readForEdit(files, path)
 		if err != nil {
 			return e, err
 		}
@@ -135,7 +138,9 @@ func (e environment) lookup(name string) (value string, file int) {
 func assignments(text []byte) map[string]string {
 	all := map[string]string{}
 	for _, m := range assignmentPattern.FindAllStringSubmatch(lineEnds.Replace(string(text)), -1) {
-		all[m[1]] = unquote(strings.TrimSpace(m[2])) + escapedPattern.ReplaceAllString(strings.TrimSpace(m[3]), "$1")
+		quotedStart := unquote(strings.TrimSpace(m[2]))
+		rest := escapedPattern.ReplaceAllString(strings.TrimSpace(m[3]), "$1")
+		all[m[1]] = quotedStart + rest
 	}
 	return all
 }
@@ -148,11 +153,14 @@ func (e environment) variables() (env command.Environment) {
 	for _, c := range e.files {
 		maps.Copy(all, assignments(c.next))
 	}
+
+	// os.Expand only serves to find the names in the command line.
 	public := map[string]bool{}
 	os.Expand(strings.Join(e.unit.start, " "), func(name string) string {
 		public[name] = true
 		return ""
 	})
+
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if public[name] {
 			env.Variables = append(env.Variables, name+"="+all[name])
@@ -163,7 +171,8 @@ func (e environment) variables() (env command.Environment) {
 	return env
 }
 
-// argv returns the command line of the next start.
+// argv returns the command line of the next start. As in systemd, $NAME is split into words, and
+// ${NAME} is not.
 func (e environment) argv() []string {
 	get := func(name string) string {
 		value, _ := e.lookup(name)
@@ -188,7 +197,7 @@ func (e *environment) optionsVariable() (name string, file *change) {
 			continue
 		}
 		_, i := e.lookup(name)
-		if i < 0 {
+		if i < 0 { // no file sets it, so use the first that exists, or else the first
 			i = max(0, slices.IndexFunc(e.files, func(c change) bool { return c.old != nil }))
 		}
 		return name, &e.files[i]
@@ -200,9 +209,11 @@ func (e *environment) optionsVariable() (name string, file *change) {
 func (e *environment) addOptions(options string) error {
 	name, file := e.optionsVariable()
 	if name == "" {
-		return fmt.Errorf("the unit %s has no file for EXTRAOPTS or OPTIONS; add `%s` to its command line, and run the command again", e.unit.name, options)
+		return fmt.Errorf("the unit %s has no file for EXTRAOPTS or OPTIONS; "+
+			"add `%s` to its command line, and run the command again", e.unit.name, options)
 	}
 	value, _ := e.lookup(name)
-	file.add(fmt.Sprintf("%s\n%s=\"%s\"\n", mark, name, escape.Replace(strings.TrimSpace(value+" "+options))))
+	value = strings.TrimSpace(value + " " + options)
+	file.add(fmt.Sprintf("%s\n%s=\"%s\"\n", mark, name, escape.Replace(value)))
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 func Unused(ctx context.Context, t config.Target) []string {
 	switch {
 	case t.Files[0].Template != "":
+		// With a template, this cannot be known.
 	case t.HAProxy != nil:
 		return serviceFacts(ctx, t).unusedBackends(t)
 	case t.Nginx != nil:
@@ -25,26 +26,32 @@ func Unused(ctx context.Context, t config.Target) []string {
 	return nil
 }
 
+// unusedBackends returns the backends of the target that no rule in the files of the running
+// HAProxy selects. It returns none if that process does not read the generated file, or if not all
+// of its files can be found and read.
 func (f facts) unusedBackends(t config.Target) (unused []string) {
 	relative := func(path string) bool { return !filepath.IsAbs(path) }
-	if !reads(f.running, filepath.Clean(t.Files[0].Dest)) || slices.ContainsFunc(sources(f.running), relative) {
+	if !reads(f.runningArgv, filepath.Clean(t.Files[0].Dest)) || slices.ContainsFunc(sources(f.runningArgv), relative) {
 		return nil
 	}
-	sections, err := (&haproxyPlanner{facts: f, argv: f.running}).sections("")
+	planner := &haproxyPlanner{facts: f, argv: f.runningArgv}
+	sections, err := planner.sections("")
 	if err != nil {
 		return nil
 	}
+
 	used := map[string]bool{}
 	for _, s := range sections {
 		for _, line := range s.Lines {
 			if len(line.Words) > 1 && (line.Is("use_backend") || line.Is("default_backend")) {
 				if strings.ContainsAny(line.Words[1], "%$") {
-					return nil
+					return nil // the name is computed, so any backend may be used
 				}
 				used[line.Words[1]] = true
 			}
 		}
 	}
+
 	for _, b := range t.HAProxy.Backends {
 		if !used[b.Name] {
 			unused = append(unused, b.Name)
@@ -53,11 +60,12 @@ func (f facts) unusedBackends(t config.Target) (unused []string) {
 	return unused
 }
 
-// unusedUpstreams takes the output of "nginx -T".
+// unusedUpstreams returns the upstreams of the target that no directive in the output of "nginx -T"
+// uses.
 func unusedUpstreams(text string, t config.Target) (unused []string) {
 	all, _ := parseNginx(text)
 	used := map[string]bool{}
-	for _, d := range passes(all) {
+	for _, d := range passDirectives(all) {
 		used[strings.ToLower(hostOf(d.words[1]))] = true
 	}
 	for _, u := range t.Nginx.Upstreams {

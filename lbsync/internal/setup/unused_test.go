@@ -25,7 +25,7 @@ func TestUnusedBackends(t *testing.T) {
 		"a relative path": {append([]string{"haproxy", "-f", "a.cfg"}, all[1:]...), "", "", ""},
 		"it does not run": {nil, "", "", ""},
 	} {
-		f := facts{running: c.running, files: fstest.MapFS{inFS(mainFile): {Data: []byte(c.main)}, inFS(other + "/a.cfg"): {Data: []byte(c.other)}}}
+		f := facts{runningArgv: c.running, files: fstest.MapFS{inFS(mainFile): {Data: []byte(c.main)}, inFS(other + "/a.cfg"): {Data: []byte(c.other)}}}
 		if got := strings.Join(f.unusedBackends(target), " "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
