@@ -180,8 +180,9 @@ func (d *daemon) reload(ctx context.Context) (untried []string, err error) {
 	return untried, err
 }
 
-// awaitNewConfig handles signals and reload requests until it has loaded a valid new configuration. It
-// returns that configuration, and the channel for the result of the reload. Both are nil if ctx ends.
+// awaitNewConfig handles signals and reload requests until it has loaded a valid new configuration.
+// It returns that configuration, and the channel for the result of the reload. Both are nil if ctx
+// ends.
 func (d *daemon) awaitNewConfig(ctx context.Context, signals <-chan os.Signal) (*config.Config, chan<- error) {
 	for {
 		result := make(chan<- error, 1) // after a signal, the result is not read
@@ -249,8 +250,8 @@ func (d *daemon) tryTemplates(cfg *config.Config) error {
 		case errors.As(currentErr, new(render.NameError)):
 			return currentErr
 		case sampleErr != nil && currentErr != nil:
-			// A valid template may fail for the samples, which have no tags, so both runs must fail.
-			// It may also lack input or an entry that has not been read yet.
+			// A valid template may fail for the samples, which have no tags, so both runs must
+			// fail. It may also lack input or an entry that has not been read yet.
 			if complete && len(t.Traits().Entries) == 0 {
 				return currentErr
 			}
@@ -259,8 +260,8 @@ func (d *daemon) tryTemplates(cfg *config.Config) error {
 	return nil
 }
 
-// switchConfig makes cfg the current configuration, and creates its loop. After an error, the daemon
-// still has its old configuration and its old connections to the agent.
+// switchConfig makes cfg the current configuration, and creates its loop. After an error, the
+// daemon still has its old configuration and its old connections to the agent.
 func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 	targets, err := newTargets(cfg, d.store)
 	if err != nil {

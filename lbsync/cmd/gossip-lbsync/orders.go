@@ -79,8 +79,9 @@ func status(ctx context.Context, in invocation) (int, error) {
 	return exitOK, nil
 }
 
-// recordedStatus builds the status from the state directory, for when gossip-lbsync does not run. It has
-// the last recorded servers, and the one fault "lbsync-down". The states of targets are unknown.
+// recordedStatus builds the status from the state directory, for when gossip-lbsync does not run.
+// It has the last recorded servers, and the one fault "lbsync-down". The states of targets are
+// unknown.
 func recordedStatus(in invocation) (reconcile.Status, error) {
 	store := record.Peek(in.cfg.StateDir)
 	loop, err := reconcile.New(reconcile.Options{Config: in.cfg, Store: store})
@@ -257,8 +258,8 @@ func why(ctx context.Context, in invocation) (int, error) {
 	return write(in.stdout, whyText(w, time.Now()))
 }
 
-// whyText formats the answer of "why" for a terminal: whether the member gets traffic, the rule that
-// decides it, and the details that are known.
+// whyText formats the answer of "why" for a terminal: whether the member gets traffic, the rule
+// that decides it, and the details that are known.
 func whyText(w decide.Why, now time.Time) string {
 	var b strings.Builder
 	where := "gets no traffic from"

@@ -111,13 +111,15 @@ func preview(ctx context.Context, in invocation) (reconcile.Report, error) {
 	return report, err
 }
 
-// progress returns a function that prints a line on w, such as a warning or what a command waits for.
+// progress returns a function that prints a line on w, such as a warning or what a command waits
+// for.
 func progress(w io.Writer) func(string) {
 	return func(text string) { _, _ = fmt.Fprintln(w, text) }
 }
 
-// runPass compares all targets once with the members of the agent, or of the file in -from. The mode
-// says what it may change. It also returns the loop, so that the caller can ask about its decisions.
+// runPass compares all targets once with the members of the agent, or of the file in -from. The
+// mode says what it may change. It also returns the loop, so that the caller can ask about its
+// decisions.
 func runPass(ctx context.Context, in invocation, store *record.Store, mode reconcile.Mode) (*reconcile.Loop, reconcile.Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, in.opt.timeout)
 	defer cancel()
@@ -300,7 +302,8 @@ type checkResult struct {
 	Errors   []string `json:"errors"`
 }
 
-// errorLines splits the text of an error into lines. The result is never nil, so that JSON has a list.
+// errorLines splits the text of an error into lines. The result is never nil, so that JSON has a
+// list.
 func errorLines(err error) []string {
 	out := []string{}
 	if err != nil {

@@ -32,8 +32,8 @@ func writeJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// reportText formats a report for a terminal: the changes of each service, and then the commands for each
-// target. A preview also has the diffs of the files that it would write.
+// reportText formats a report for a terminal: the changes of each service, and then the commands
+// for each target. A preview also has the diffs of the files that it would write.
 func reportText(r reconcile.Report) string {
 	var b strings.Builder
 	for _, st := range r.Services {
@@ -64,8 +64,8 @@ func reportText(r reconcile.Report) string {
 	return b.String()
 }
 
-// writeServiceChanges prints a summary of a service, and a line for each server that is added (+), updated (~),
-// removed (-), held (!) or ignored (?).
+// writeServiceChanges prints a summary of a service, and a line for each server that is added (+),
+// updated (~), removed (-), held (!) or ignored (?).
 func writeServiceChanges(b *strings.Builder, st decide.Status) {
 	if st.Waiting != "" {
 		fmt.Fprintf(b, "service %s  waiting: %s\n", st.Service.Name, st.Waiting)

@@ -18,8 +18,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/render"
 )
 
-// probeInterval is the interval between two reads of the pid file. Without them, a stopped nginx would be
-// noticed only at the next resync, and its start only at the next retry.
+// probeInterval is the interval between two reads of the pid file. Without them, a stopped nginx
+// would be noticed only at the next resync, and its start only at the next retry.
 const probeInterval = 2 * time.Second
 
 // Adapter implements adapter.Adapter.

@@ -23,6 +23,7 @@ func Certificate(t testing.TB, key crypto.Signer, expiry time.Time, names ...str
 			t.Fatal(err)
 		}
 	}
+
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: names[0]},
 		DNSNames:  names,
@@ -34,5 +35,8 @@ func Certificate(t testing.TB, key crypto.Signer, expiry time.Time, names ...str
 	if err := errors.Join(certErr, keyErr); err != nil {
 		t.Fatal(err)
 	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+
+	certBlock := &pem.Block{Type: "CERTIFICATE", Bytes: der}
+	keyBlock := &pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}
+	return string(pem.EncodeToMemory(certBlock)), string(pem.EncodeToMemory(keyBlock))
 }

@@ -70,22 +70,15 @@ func Start(t testing.TB, argv ...string) *Process {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Process = cmd.Process
 	go func() {
 		defer close(p.done)
 		_ = cmd.Wait() // how it ends is up to the test
 	}()
+
 	t.Cleanup(func() {
-		// Again and again: a master that is just loading its configuration misses a signal.
-		for range 10 {
-			_ = p.Signal(syscall.SIGTERM) // it may have ended
-			select {
-			case <-p.done:
-			case <-time.After(500 * time.Millisecond):
-				continue
-			}
-			break
-		}
+		p.terminate()
 		_ = p.Kill() // it may have ended
 		<-p.done
 		if t.Failed() {
@@ -93,6 +86,19 @@ func Start(t testing.TB, argv ...string) *Process {
 		}
 	})
 	return p
+}
+
+// terminate sends SIGTERM until the process has ended, for at most five seconds. One signal is not
+// enough: a master that is just loading its configuration misses it.
+func (p *Process) terminate() {
+	for range 10 {
+		_ = p.Signal(syscall.SIGTERM) // it may have ended
+		select {
+		case <-p.done:
+			return
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
 }
 
 // Write collects the program's output.
@@ -176,6 +182,7 @@ func HAProxyWith(t testing.TB, lines func(*Balancer) HAProxyLines) *Balancer {
 	b := newBalancer(t, "haproxy.cfg", "web.cfg")
 	b.Socket = filepath.Join(b.Dir, "master.sock")
 	b.Admin = filepath.Join(b.Dir, "admin.sock")
+
 	more := lines(b)
 	Write(t, b.Dir, "haproxy.cfg", fmt.Sprintf(`global
     hard-stop-after 10s
@@ -196,8 +203,9 @@ frontend www
     %s
 `, b.Admin, more.Global, more.Defaults, b.Addr, more.Frontend))
 	Write(t, b.Dir, "web.cfg", "backend web\n    "+more.Backend+"\n")
+
 	b.Process = Start(t, program, "-W", "-S", b.Socket, "-p", b.PIDFile, "-f", b.Main, "-f", b.Dest)
-	b.up(t)
+	b.awaitReady(t)
 	return b
 }
 
@@ -227,8 +235,9 @@ http {
 }
 `, b.Dir, b.Addr))
 	Write(t, b.Dir, "web.conf", "upstream web { server 127.0.0.1:1 down; }\n")
+
 	b.Process = Start(t, program, "-p", b.Dir, "-c", b.Main)
-	b.up(t)
+	b.awaitReady(t)
 	return b
 }
 
@@ -244,14 +253,18 @@ func newBalancer(t testing.TB, main, dest string) *Balancer {
 	}
 }
 
-func (b *Balancer) up(t testing.TB) {
+// awaitReady waits until the load balancer accepts connections and has written its pid file, and
+// until its master socket answers, if it has one.
+func (b *Balancer) awaitReady(t testing.TB) {
 	t.Helper()
 	Eventually(t, func() error {
 		select {
 		case <-b.Done():
 			t.Fatalf("it ended: %s", b.Output())
 		default:
+			// It still runs.
 		}
+
 		conn, err := net.Dial("tcp", b.Addr)
 		if err != nil {
 			return err
@@ -262,7 +275,8 @@ func (b *Balancer) up(t testing.TB) {
 		if err := conn.Close(); err != nil || b.Socket == "" {
 			return err
 		}
-		// A master that has not answered yet would miss a signal, too.
+
+		// A master that has not answered yet would miss a signal.
 		conn, err = net.Dial("unix", b.Socket)
 		if err != nil {
 			return err
@@ -315,7 +329,7 @@ func Web(t testing.TB, name string) *httptest.Server {
 type Load struct {
 	OK, Failed atomic.Int64
 	mu         sync.Mutex
-	first      error
+	firstErr   error
 	stop       context.CancelFunc
 	wg         sync.WaitGroup
 }
@@ -335,24 +349,19 @@ func StartLoad(t testing.TB, addr string) *Load {
 		l.wg.Go(func() {
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
-				resp, err := client.Post("http://"+addr+"/", "text/plain", strings.NewReader("x"))
-				if err == nil {
-					_, err = io.Copy(io.Discard, resp.Body)
-					_ = resp.Body.Close()
-					if err == nil && resp.StatusCode != http.StatusOK {
-						err = fmt.Errorf("status %s", resp.Status)
-					}
-				}
+				err := post(client, addr)
+
 				if err == nil {
 					l.OK.Add(1)
 				} else {
 					l.Failed.Add(1)
 					l.mu.Lock()
-					if l.first == nil {
-						l.first = err
+					if l.firstErr == nil {
+						l.firstErr = err
 					}
 					l.mu.Unlock()
 				}
+
 				select {
 				case <-time.After(4 * time.Millisecond):
 				case <-ctx.Done():
@@ -360,8 +369,23 @@ func StartLoad(t testing.TB, addr string) *Load {
 			}
 		})
 	}
+
 	t.Cleanup(func() { _ = l.Stop() }) // the test looked at the error if it cared
 	return l
+}
+
+// post sends one POST request and reads the response. Any status but 200 is an error.
+func post(client *http.Client, addr string) error {
+	resp, err := client.Post("http://"+addr+"/", "text/plain", strings.NewReader("x"))
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, resp.Body)
+	_ = resp.Body.Close()
+	if err == nil && resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("status %s", resp.Status)
+	}
+	return err
 }
 
 // Stop stops the clients and returns their first error.
@@ -370,5 +394,5 @@ func (l *Load) Stop() error {
 	l.wg.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.first
+	return l.firstErr
 }

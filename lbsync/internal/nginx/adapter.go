@@ -21,8 +21,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/reload"
 )
 
-// handOver is how long old workers may take to stop accepting connections.
-const handOver = 10 * time.Second
+// handoverTimeout is how long old workers may take to stop accepting connections.
+const handoverTimeout = 10 * time.Second
 
 // Adapter implements adapter.Adapter.
 type Adapter struct {
@@ -46,17 +46,22 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 	if f.Check != nil {
 		return a.Adapter.Check(ctx, paths, cause)
 	}
-	if n.Precheck == config.PrecheckMount || n.Precheck == config.PrecheckAuto && mountable() {
+
+	auto := n.Precheck == config.PrecheckAuto
+	if n.Precheck == config.PrecheckMount || (auto && mountable()) {
 		err := CheckMounted(ctx, f.Timeout, n.Main, f.Dest, paths[0])
 		if err == nil && !a.included {
-			err = included(ctx, f.Timeout, n.Main, f.Dest)
+			// The check proves nothing if nginx does not read the file.
+			err = checkIncluded(ctx, f.Timeout, n.Main, f.Dest)
 			a.included = err == nil
 		}
-		if n.Precheck == config.PrecheckMount || !errors.Is(err, errNoMount) {
+		fallBack := auto && errors.Is(err, errNoMount)
+		if !fallBack {
 			return err
 		}
 	}
-	if n.Precheck == config.PrecheckNone || a.Templated() && n.Precheck == config.PrecheckAuto {
+
+	if n.Precheck == config.PrecheckNone || (auto && a.Templated()) {
 		return nil
 	}
 	return CheckAlone(ctx, f.Timeout, n.Section, paths[0])
@@ -79,7 +84,7 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	}
 	workers, err := reload.Children(a.cfg.Reload.PIDFile)
 	for _, pid := range workers {
-		if retired(pid) {
+		if isShuttingDown(pid) {
 			actual.OldWorkers++
 			actual.OldPIDs = append(actual.OldPIDs, pid)
 		}
@@ -87,8 +92,8 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	return actual, err
 }
 
-// retired reports whether a worker takes no new connections, as its process title says.
-func retired(pid int) bool {
+// isShuttingDown reports whether a worker takes no new connections, as its process title says.
+func isShuttingDown(pid int) bool {
 	title, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return err == nil && bytes.Contains(title, []byte("is shutting down"))
 }
@@ -98,34 +103,38 @@ func retired(pid int) bool {
 // new workers, the error has the messages from its log.
 func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	path := a.errorLog(ctx)
-	mark := size(path)
+	logEnd := size(path)
 	before, err := reload.Children(a.cfg.Reload.PIDFile)
 	if err != nil && a.cfg.Reload.PIDFile != "" {
 		return err
 	}
+
 	err = a.Adapter.Reload(ctx, cause)
 	if err == nil {
-		a.handedOver(ctx, before)
+		a.awaitHandover(ctx, before)
 		return nil
 	}
 	if errors.Is(err, reload.ErrNotRunning) {
 		return err
 	}
-	if said := emergencies(path, mark); said != "" {
-		return fmt.Errorf("%w: %s", err, said)
+	if messages := emergencies(path, logEnd); messages != "" {
+		return fmt.Errorf("%w: %s", err, messages)
 	}
 	return err
 }
 
-// handedOver waits until the old workers take no new connections. nginx tells them 0.1 s after
+// awaitHandover waits until the old workers take no new connections. nginx tells them 0.1 s after
 // the start of the new ones.
-func (a *Adapter) handedOver(ctx context.Context, before []int) {
-	ctx, cancel := context.WithTimeout(ctx, handOver)
+func (a *Adapter) awaitHandover(ctx context.Context, before []int) {
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	for {
 		now, err := reload.Children(a.cfg.Reload.PIDFile)
-		still := func(pid int) bool { return slices.Contains(now, pid) && !retired(pid) }
-		if err != nil || !slices.ContainsFunc(before, still) || reload.Pause(ctx) != nil {
+		stillAccepts := func(pid int) bool { return slices.Contains(now, pid) && !isShuttingDown(pid) }
+		if err != nil || !slices.ContainsFunc(before, stillAccepts) {
+			return
+		}
+		if err := reload.Pause(ctx); err != nil {
 			return
 		}
 	}
@@ -136,7 +145,7 @@ var errorLogPattern = regexp.MustCompile(`(?m)^\s*error_log\s+"?([^\s;"]+)`)
 
 // errorLog returns the path of nginx's error log; empty if it is not a file.
 func (a *Adapter) errorLog(ctx context.Context) string {
-	b := built(ctx)
+	b := installedBuild(ctx)
 	main := a.cfg.Nginx.Main
 	path := b.errorLog
 	if main == "" {
@@ -161,7 +170,8 @@ func size(path string) int64 {
 	return info.Size()
 }
 
-// emergencies returns the messages of level emerg after the mark, on one line.
+// emergencies returns the messages of level emerg in a log, from the byte offset mark on, as one
+// line.
 func emergencies(path string, mark int64) string {
 	f, err := os.Open(path)
 	if err != nil {
@@ -169,11 +179,11 @@ func emergencies(path string, mark int64) string {
 	}
 	defer func() { _ = f.Close() }()
 	text, _ := io.ReadAll(io.NewSectionReader(f, mark, command.MaxOutput))
-	said := command.Reason(string(text))
-	if !strings.Contains(said, "[emerg]") {
+	messages := command.Reason(string(text))
+	if !strings.Contains(messages, "[emerg]") {
 		return ""
 	}
-	return said
+	return messages
 }
 
 // Lint warns if a reload cannot be verified.

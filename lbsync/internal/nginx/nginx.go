@@ -23,7 +23,9 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 		if up.Method != "" { // must be before keepalive
 			fmt.Fprintf(&b, "    %s;\n", up.Method)
 		}
-		// nginx requires at least one server that is not a backup.
+
+		// nginx requires at least one server that is not a backup. If only backups can take
+		// requests, they are written as ordinary servers.
 		onlyBackups := !slices.ContainsFunc(set.Servers, func(s pool.Server) bool { return !s.Backup && !s.Draining() })
 		for _, s := range set.Servers {
 			fmt.Fprintf(&b, "    server %s weight=%d", s.HostPort(), s.Weight)
@@ -44,6 +46,7 @@ func Render(upstreams []config.Upstream, pools adapter.Pools) []byte {
 			// nginx refuses an upstream without servers.
 			b.WriteString("    server 127.0.0.1:1 down; # there are none\n")
 		}
+
 		for _, line := range up.Lines {
 			fmt.Fprintf(&b, "    %s\n", line)
 		}

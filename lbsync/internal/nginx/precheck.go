@@ -27,18 +27,20 @@ func CheckAlone(ctx context.Context, limit time.Duration, section, candidate str
 		return fmt.Errorf("nginx check: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	candidate, err = filepath.Abs(candidate)
 	if err != nil {
 		return fmt.Errorf("nginx check: %w", err)
 	}
 	module := ""
 	if section == config.SectionStream {
-		module = built(ctx).streamModule
+		module = installedBuild(ctx).streamModule
 	}
 	main := filepath.Join(dir, "nginx.conf")
 	if err := os.WriteFile(main, []byte(wrapper(dir, section, module, candidate)), 0o600); err != nil {
 		return fmt.Errorf("nginx check: %w", err)
 	}
+
 	_, err = command.Run(ctx, limit, []string{"nginx", "-t", "-q", "-p", dir, "-c", main})
 	return err
 }
@@ -70,7 +72,8 @@ func quote(path string) string {
 var errNoMount = errors.New("the new file cannot be mounted over the old one; that requires root")
 
 // mountScript mounts the new file over the old one, and runs the rest of its arguments. If there is
-// no old file, it mounts a copy of the directory with the new file.
+// no old file, it mounts a copy of the directory with the new file. It exits with 99 if it cannot
+// mount.
 const mountScript = `candidate=$1 dest=$2 copy=$3; shift 3
 if [ -e "$dest" ]; then
 	mount --bind "$candidate" "$dest" || exit 99
@@ -88,7 +91,9 @@ func CheckMounted(ctx context.Context, limit time.Duration, main, dest, candidat
 		return fmt.Errorf("nginx check: %w", err)
 	}
 	defer func() { _ = os.RemoveAll(copied) }()
-	argv := append([]string{"unshare", "-m", "--", "sh", "-c", mountScript, "sh", candidate, dest, copied}, DefaultInstalled(main)...)
+
+	argv := []string{"unshare", "-m", "--", "sh", "-c", mountScript, "sh", candidate, dest, copied}
+	argv = append(argv, DefaultInstalled(main)...)
 	_, err = command.Environment{Variables: os.Environ(), Name: "nginx"}.Run(ctx, limit, argv)
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 99 {
@@ -97,8 +102,9 @@ func CheckMounted(ctx context.Context, limit time.Duration, main, dest, candidat
 	return err
 }
 
-// included returns an error if nginx does not read dest: it would then accept any content there.
-func included(ctx context.Context, limit time.Duration, main, dest string) error {
+// checkIncluded returns an error if nginx does not read dest: it would then accept any content
+// there.
+func checkIncluded(ctx context.Context, limit time.Duration, main, dest string) error {
 	bad, err := os.CreateTemp("", "gossip-lbsync-nginx-*")
 	if err != nil {
 		return fmt.Errorf("nginx check: %w", err)
@@ -108,11 +114,12 @@ func included(ctx context.Context, limit time.Duration, main, dest string) error
 	if err := errors.Join(err, bad.Close()); err != nil {
 		return fmt.Errorf("nginx check: %w", err)
 	}
-	if CheckMounted(ctx, limit, main, dest, bad.Name()) != nil {
-		return nil
+
+	if err := CheckMounted(ctx, limit, main, dest, bad.Name()); err != nil {
+		return nil // nginx rejects the invalid content, so it reads dest
 	}
 	if main == "" {
-		main = built(ctx).main
+		main = installedBuild(ctx).main
 	}
 	return fmt.Errorf("nginx does not read %s; include it in the section for it in %s", dest, main)
 }
@@ -141,8 +148,8 @@ type build struct {
 	streamModule string // module for the stream section; empty if it is built in or missing
 }
 
-// built returns the options of the installed nginx; empty if they are unknown.
-func built(ctx context.Context) build {
+// installedBuild returns the options of the installed nginx; empty if they are unknown.
+func installedBuild(ctx context.Context) build {
 	out, err := command.Run(ctx, versionLimit, []string{"nginx", "-V"})
 	if err != nil {
 		return build{}
@@ -155,6 +162,7 @@ var (
 	optionPattern  = regexp.MustCompile(`--([a-z-]+)=(\S+)`)
 )
 
+// parseBuild parses the output of "nginx -V".
 func parseBuild(text string) build {
 	var b build
 	if m := versionPattern.FindStringSubmatch(text); m != nil {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -24,7 +23,7 @@ import (
 type Adapter struct {
 	*generic.Adapter
 	cfg    config.Target
-	stats  string
+	stats  string // host:port of the statistics; empty if not configured
 	memory adapter.Memory
 	names  ringNames
 }
@@ -32,8 +31,9 @@ type Adapter struct {
 // New returns the adapter of a twemproxy target. It reads only the template and the memory.
 func New(cfg config.Target, memory adapter.Memory) (*Adapter, error) {
 	a := &Adapter{cfg: cfg, stats: cfg.Twemproxy.Stats, memory: memory}
+	builtin := func(pools adapter.Pools) []byte { return renderPools(cfg.Twemproxy.Pools, pools, a.names) }
 	var err error
-	if a.Adapter, err = generic.New(cfg, func(pools adapter.Pools) []byte { return write(cfg.Twemproxy.Pools, pools, a.names) }); err != nil {
+	if a.Adapter, err = generic.New(cfg, builtin); err != nil {
 		return nil, err
 	}
 	if _, err := memory.Load(&a.names); err != nil {
@@ -59,6 +59,7 @@ func (a *Adapter) Adopt(ctx context.Context, files [][]byte, pools adapter.Pools
 	if err != nil {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	lookup := func(host string) []string {
@@ -68,6 +69,7 @@ func (a *Adapter) Adopt(ctx context.Context, files [][]byte, pools adapter.Pools
 		addrs, _ := net.DefaultResolver.LookupHost(ctx, host) // a name without address is not a member
 		return addrs
 	}
+
 	for _, p := range a.cfg.Twemproxy.Pools {
 		for _, o := range old.Pools {
 			if o.Name == p.Name {
@@ -80,9 +82,10 @@ func (a *Adapter) Adopt(ctx context.Context, files [][]byte, pools adapter.Pools
 // Replace returns an error if pools or settings of an adopted file would be lost, or if keys would
 // move to other servers.
 func (a *Adapter) Replace(files, rendered [][]byte) error {
-	if err := lost(files[0], rendered[0]); err != nil {
+	if err := checkNothingLost(files[0], rendered[0]); err != nil {
 		return fmt.Errorf("%s is not replaced: %w", a.cfg.Files[0].Dest, err)
 	}
+
 	old, _ := Parse(files[0]) // an invalid file has no working pools
 	next, err := Parse(rendered[0])
 	if err != nil {
@@ -90,18 +93,30 @@ func (a *Adapter) Replace(files, rendered [][]byte) error {
 	}
 	for _, o := range old.Pools {
 		i := slices.IndexFunc(next.Pools, func(n Pool) bool { return n.Name == o.Name || n.Listen == o.Listen })
-		c := slices.IndexFunc(a.cfg.Twemproxy.Pools, func(c config.Pool) bool {
-			return i >= 0 && c.Name == next.Pools[i].Name
-		})
-		if i < 0 || c >= 0 && a.cfg.Twemproxy.Pools[c].MoveKeys {
+		if i < 0 {
+			continue // missing pools were checked above
+		}
+		replacement := next.Pools[i]
+		if a.mayMoveKeys(replacement.Name) {
 			continue
 		}
-		if share := moved(o, next.Pools[i]); share > 0 {
-			return fmt.Errorf("pool %q: about %.0f %% of the keys would move to other servers, because %s; fix this, or set move_keys = true in the pool to accept it",
-				o.Name, max(100*share, 1), reasons(o, next.Pools[i]))
+		if share := movedShare(o, replacement); share > 0 {
+			return fmt.Errorf("pool %q: about %.0f %% of the keys would move to other servers, because %s; "+
+				"fix this, or set move_keys = true in the pool to accept it",
+				o.Name, max(100*share, 1), moveReasons(o, replacement))
 		}
 	}
 	return nil
+}
+
+// mayMoveKeys reports whether the configuration sets move_keys for a pool.
+func (a *Adapter) mayMoveKeys(pool string) bool {
+	for _, p := range a.cfg.Twemproxy.Pools {
+		if p.Name == pool {
+			return p.MoveKeys
+		}
+	}
+	return false
 }
 
 // CheckInstalled saves the names of adopted servers, and runs the configured check.
@@ -125,9 +140,10 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 	if err != nil {
 		return err
 	}
-	if err := a.free(ctx, next); err != nil {
+	if err := a.checkListenFree(ctx, next); err != nil {
 		return err
 	}
+
 	if a.cfg.Files[0].Check != nil {
 		return a.Adapter.Check(ctx, paths, cause)
 	}
@@ -139,8 +155,8 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 	return err
 }
 
-// free returns an error if another program uses a new listen address.
-func (a *Adapter) free(ctx context.Context, next File) error {
+// checkListenFree returns an error if another program uses a new listen address.
+func (a *Adapter) checkListenFree(ctx context.Context, next File) error {
 	if len(a.cfg.Reload.Command) == 0 {
 		return nil // nutcracker may run on another host
 	}
@@ -182,21 +198,23 @@ func (a *Adapter) installed() (File, error) {
 // Read identifies the running nutcracker by its start time, if the statistics are configured.
 func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 	if a.stats == "" {
-		return adapter.Actual{Exposed: a.exposed()}, a.silent(ctx)
+		return adapter.Actual{Exposed: a.exposed()}, a.checkAccepting(ctx)
 	}
-	s, err := a.running(ctx)
+	s, err := a.runningStats(ctx)
 	if err != nil {
 		return adapter.Actual{}, err
 	}
 	return adapter.Actual{Instance: s.instance(), Version: s.Version, Exposed: a.exposed()}, nil
 }
 
-// running reads the statistics. The error wraps reload.ErrNotRunning if nutcracker does not run.
-func (a *Adapter) running(ctx context.Context) (Stats, error) {
+// runningStats reads the statistics. The error wraps reload.ErrNotRunning if nutcracker does not
+// run.
+func (a *Adapter) runningStats(ctx context.Context) (Stats, error) {
 	s, err := ReadStats(ctx, a.stats)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		if addr := a.accepts(ctx); addr != "" {
-			return Stats{}, fmt.Errorf("nutcracker accepts clients on %s, but has no statistics on %s; fix stats in the restart block, or nutcracker's flags -a and -s", addr, a.stats)
+		if addr := a.acceptingAddr(ctx); addr != "" {
+			return Stats{}, fmt.Errorf("nutcracker accepts clients on %s, but has no statistics on %s; "+
+				"fix stats in the restart block, or nutcracker's flags -a and -s", addr, a.stats)
 		}
 		return Stats{}, fmt.Errorf("%w: nothing answers at %s", reload.ErrNotRunning, a.stats)
 	}
@@ -206,18 +224,19 @@ func (a *Adapter) running(ctx context.Context) (Stats, error) {
 	return s, nil
 }
 
-// silent returns reload.ErrNotRunning if no pool accepts clients. It is used without statistics.
-func (a *Adapter) silent(ctx context.Context) error {
+// checkAccepting returns reload.ErrNotRunning if no pool accepts clients. It is used without
+// statistics.
+func (a *Adapter) checkAccepting(ctx context.Context) error {
 	f, _ := a.installed()
-	if len(f.Pools) == 0 || len(a.cfg.Reload.Command) == 0 || a.accepts(ctx) != "" {
+	if len(f.Pools) == 0 || len(a.cfg.Reload.Command) == 0 || a.acceptingAddr(ctx) != "" {
 		return nil
 	}
 	return fmt.Errorf("%w: nothing accepts clients at %s", reload.ErrNotRunning, f.Pools[0].Listen)
 }
 
-// accepts returns the first listen address of the installed file that accepts connections; empty
-// if there is none.
-func (a *Adapter) accepts(ctx context.Context) string {
+// acceptingAddr returns the first listen address of the installed file that accepts connections;
+// empty if there is none.
+func (a *Adapter) acceptingAddr(ctx context.Context) string {
 	f, _ := a.installed()
 	for _, p := range f.Pools {
 		if dial(ctx, p.Network, p.Listen) == nil {
@@ -244,38 +263,42 @@ func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	before, err := a.distinct(ctx)
+	before, err := a.currentInstance(ctx)
 	if err != nil && !errors.Is(err, reload.ErrNotRunning) {
 		return err
 	}
 	if _, err := command.Run(ctx, r.Timeout, r.Command, a.Environment(0, cause)...); err != nil {
 		return err
 	}
-	var why error // the last problem before the timeout
+
+	// Poll until the restart is verified. A problem after the deadline may only be the timeout
+	// itself, so report the last one before it.
+	var lastProblem error
 	for {
-		now := a.unverified(ctx, want, before)
-		if now == nil {
+		problem := a.verifyRestart(ctx, want, before)
+		if problem == nil {
 			return nil
 		}
-		if deadline, _ := ctx.Deadline(); why == nil || time.Now().Before(deadline) {
-			why = now
+		if deadline, _ := ctx.Deadline(); lastProblem == nil || time.Now().Before(deadline) {
+			lastProblem = problem
 		}
 		if reload.Pause(ctx) != nil {
-			return fmt.Errorf("%s succeeded, but after %v: %w", r.Command[0], r.Timeout, why)
+			return fmt.Errorf("%s succeeded, but after %v: %w", r.Command[0], r.Timeout, lastProblem)
 		}
 	}
 }
 
-// distinct returns the Instance of the running nutcracker. If nutcracker has just started, it
-// waits up to a second, so that a new process gets another Instance.
-func (a *Adapter) distinct(ctx context.Context) (string, error) {
+// currentInstance returns the Instance of the running nutcracker. If nutcracker has just started,
+// it waits up to a second, so that a new process gets another Instance.
+func (a *Adapter) currentInstance(ctx context.Context) (string, error) {
 	if a.stats == "" {
 		return "", nil
 	}
 	for {
-		s, err := a.running(ctx)
+		s, err := a.runningStats(ctx)
 		if err != nil {
 			return "", err
 		}
@@ -288,8 +311,9 @@ func (a *Adapter) distinct(ctx context.Context) (string, error) {
 	}
 }
 
-// unverified returns why the restart is not verified yet.
-func (a *Adapter) unverified(ctx context.Context, want File, before string) error {
+// verifyRestart returns nil if the restart is verified, and otherwise why it is not. before
+// identifies the process that ran before the restart.
+func (a *Adapter) verifyRestart(ctx context.Context, want File, before string) error {
 	if a.stats != "" {
 		s, err := ReadStats(ctx, a.stats)
 		if err != nil {
@@ -314,35 +338,49 @@ func (a *Adapter) unverified(ctx context.Context, want File, before string) erro
 func (a *Adapter) Lint() []string {
 	var advice []string
 	if text := a.exposed(); text != "" {
-		advice = append(advice, "it "+text+`; set mode = "0640" and group = "nutcracker" in the file block, and give both to an existing file`)
+		advice = append(advice, "it "+text+`; set mode = "0640" and group = "nutcracker" in the file block, `+
+			`and give both to an existing file`)
 	}
 	for _, p := range a.cfg.Twemproxy.Pools {
 		if p.Distribution != "ketama" && !a.Templated() {
-			advice = append(advice, fmt.Sprintf("pool %q: distribution %s moves nearly all keys when a server is added or removed; ketama moves only the keys of that server", p.Name, p.Distribution))
+			advice = append(advice, fmt.Sprintf("pool %q: distribution %s moves nearly all keys "+
+				"when a server is added or removed; ketama moves only the keys of that server",
+				p.Name, p.Distribution))
 		}
 		if p.Address == config.AddressDNS {
-			advice = append(advice, fmt.Sprintf(`pool %q: with address = "dns", nutcracker stops serving all pools if it must reconnect while the agent's DNS does not answer; use "ip" unless addresses change often`, p.Name))
+			advice = append(advice, fmt.Sprintf(`pool %q: with address = "dns", nutcracker stops serving all pools `+
+				`if it must reconnect while the agent's DNS does not answer; `+
+				`use "ip" unless addresses change often`, p.Name))
 		}
 	}
+
 	host, port, err := net.SplitHostPort(a.stats)
-	if err != nil {
+	if err != nil { // the statistics are not configured
 		if len(a.cfg.Reload.Command) > 0 {
 			advice = append(advice, "set stats in the restart block, to verify what nutcracker has loaded")
 		}
 		return advice
 	}
-	ip, err := netip.ParseAddr(host)
-	public := host != "localhost" && (err != nil || !ip.IsLoopback())
-	if !public {
-		// This loopback address answers only if nutcracker listens on all addresses.
-		ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
-		defer cancel()
-		public = host != "127.7.7.7" && dial(ctx, "tcp", net.JoinHostPort("127.7.7.7", port)) == nil
-	}
-	if public {
-		advice = append(advice, fmt.Sprintf("the statistics of nutcracker on port %s are open to the network; start it with %s", port, strings.Join([]string{"-a", "127.0.0.1", "-s", port}, " ")))
+	if isPublic(host, port) {
+		advice = append(advice, fmt.Sprintf("the statistics of nutcracker on port %s are open to the network; "+
+			"start it with %s", port, "-a 127.0.0.1 -s "+port))
 	}
 	return advice
+}
+
+// isPublic reports whether the statistics at this address are also reachable from the network.
+func isPublic(host, port string) bool {
+	ip, err := netip.ParseAddr(host)
+	loopback := host == "localhost" || (err == nil && ip.IsLoopback())
+	if !loopback {
+		return true
+	}
+
+	// Another loopback address answers only if nutcracker listens on all addresses.
+	const otherLoopback = "127.7.7.7"
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	return host != otherLoopback && dial(ctx, "tcp", net.JoinHostPort(otherLoopback, port)) == nil
 }
 
 var (

@@ -7,5 +7,5 @@ import (
 
 // Render returns the configuration file.
 func Render(pools []config.Pool, services adapter.Pools) []byte {
-	return write(pools, services, ringNames{})
+	return renderPools(pools, services, ringNames{})
 }

@@ -9,9 +9,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// lost returns an error that names the pools and settings of an adopted file that the next file
-// lacks. It prints no values, because redis_auth is a password.
-func lost(adopted, next []byte) error {
+// checkNothingLost returns an error that names the pools and settings of an adopted file that the
+// next file lacks. It prints no values, because redis_auth is a password.
+func checkNothingLost(adopted, next []byte) error {
 	var before, after map[string]map[string]yaml.Node
 	if err := yaml.Unmarshal(adopted, &before); err != nil {
 		return fmt.Errorf("cannot read the pools of the existing file; correct or delete it: %s", yamlPlace(err))
@@ -19,6 +19,7 @@ func lost(adopted, next []byte) error {
 	if err := yaml.Unmarshal(next, &after); err != nil {
 		return err
 	}
+
 	var problems []string
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		old := before[name]
@@ -27,6 +28,7 @@ func lost(adopted, next []byte) error {
 			problems = append(problems, fmt.Sprintf("pool %q would be deleted: add a pool block for it", name))
 			continue
 		}
+
 		var keys []string
 		for _, key := range slices.Sorted(maps.Keys(old)) {
 			// The check of moved keys covers the settings that place keys.
@@ -35,12 +37,15 @@ func lost(adopted, next []byte) error {
 			}
 		}
 		if len(keys) > 0 {
-			problems = append(problems, fmt.Sprintf("pool %q would lose %s: add this to settings of the pool block", name, strings.Join(keys, ", ")))
+			problems = append(problems, fmt.Sprintf("pool %q would lose %s: add this to settings of the pool block",
+				name, strings.Join(keys, ", ")))
 		}
 		if old["redis"].Value == "true" && pool["redis"].Value == "false" {
-			problems = append(problems, fmt.Sprintf("pool %q would no longer speak Redis: set redis = true in the pool block", name))
+			problems = append(problems, fmt.Sprintf("pool %q would no longer speak Redis: "+
+				"set redis = true in the pool block", name))
 		}
 	}
+
 	if len(problems) == 0 {
 		return nil
 	}

@@ -40,18 +40,13 @@ func Parse(text []byte) (File, error) {
 	if doc.Kind == 0 || doc.Content[0].Kind != yaml.MappingNode || len(doc.Content[0].Content) == 0 {
 		return File{}, errors.New("the file has no pools")
 	}
+
 	var f File
 	pools := doc.Content[0].Content // names and settings in turn
 	for i := 0; i < len(pools); i += 2 {
 		p, err := parsePool(pools[i].Value, pools[i+1])
-		for _, o := range f.Pools {
-			switch {
-			case err != nil:
-			case o.Name == p.Name:
-				err = errors.New("duplicate pool")
-			case o.Listen == p.Listen:
-				err = fmt.Errorf("same listen address as pool %q: %s", o.Name, p.Listen)
-			}
+		if err == nil {
+			err = f.checkUnique(p)
 		}
 		if err != nil {
 			return File{}, fmt.Errorf("line %d: pool %q: %w", pools[i].Line, pools[i].Value, err)
@@ -61,6 +56,19 @@ func Parse(text []byte) (File, error) {
 	return f, nil
 }
 
+// checkUnique returns an error if the file already has a pool with the name or listen address of p.
+func (f File) checkUnique(p Pool) error {
+	for _, other := range f.Pools {
+		if other.Name == p.Name {
+			return errors.New("duplicate pool")
+		}
+		if other.Listen == p.Listen {
+			return fmt.Errorf("same listen address as pool %q: %s", other.Name, p.Listen)
+		}
+	}
+	return nil
+}
+
 // settings are those of a pool that this package needs.
 type settings struct {
 	Listen, Hash, Distribution string
@@ -68,14 +76,17 @@ type settings struct {
 	Servers                    []string
 }
 
+// parsePool reads and validates one pool, with nutcracker's defaults for missing settings.
 func parsePool(name string, body *yaml.Node) (Pool, error) {
 	s := settings{Hash: "fnv1a_64", Distribution: "ketama"}
-	if err := body.Decode(&s); err != nil { // its text has Go types, and may have the password
+	if err := body.Decode(&s); err != nil {
+		// Report only the line of the error: its text has Go types, and may have the password.
 		if strings.Contains(err.Error(), "already") {
 			return Pool{}, fmt.Errorf("%s: the pool already has this setting", yamlPlace(err))
 		}
 		return Pool{}, fmt.Errorf("want settings with one value each, and servers as a list of texts: %s", yamlPlace(err))
 	}
+
 	p := Pool{Name: name, Hash: s.Hash, HashTag: s.HashTag, Distribution: s.Distribution}
 	switch {
 	case name == "":
@@ -89,6 +100,7 @@ func parsePool(name string, body *yaml.Node) (Pool, error) {
 	if p.Network, p.Listen, err = parseListen(s.Listen); err != nil {
 		return p, fmt.Errorf("listen address %q: %w", s.Listen, err)
 	}
+
 	names := map[string]bool{}
 	for _, text := range s.Servers {
 		srv, err := parseServer(text)
@@ -124,12 +136,16 @@ func parseServer(text string) (Server, error) {
 	if err != nil || s.Weight < 1 || addr == "" {
 		return s, errors.New("want host:port:weight name, with a weight above 0")
 	}
+
 	if !strings.HasPrefix(addr, "/") {
 		if s.Addr, s.Port, err = hostPort(addr); err != nil {
 			return s, err
 		}
 	}
-	if s.Name == "" { // as nutcracker does: libmemcached leaves out the default port
+
+	// Without a name, nutcracker uses the address. Like libmemcached, it leaves out the default
+	// port.
+	if s.Name == "" {
 		s.Name = addr
 		if s.Port == 11211 {
 			s.Name = s.Addr
@@ -141,7 +157,9 @@ func parseServer(text string) (Server, error) {
 func hostPort(text string) (string, int, error) {
 	host, port, found := cutLast(text, ":")
 	n, err := strconv.ParseUint(port, 10, 16)
-	if !found || err != nil || host == "" || n == 0 || strings.Contains(host, "[") {
+	validHost := host != "" && !strings.Contains(host, "[")
+	validPort := found && err == nil && n != 0
+	if !validHost || !validPort {
 		return "", 0, errors.New("want host:port with a port from 1 to 65535, and no brackets")
 	}
 	return host, int(n), nil

@@ -25,8 +25,8 @@ import (
 // Nothing listens on the port, so that clients get an error at once.
 const placeholder = "127.0.0.1:1:1 there-are-none"
 
-// write returns the configuration file.
-func write(pools []config.Pool, services adapter.Pools, names ringNames) []byte {
+// renderPools returns the configuration file.
+func renderPools(pools []config.Pool, services adapter.Pools, names ringNames) []byte {
 	var b bytes.Buffer
 	b.WriteString("# Managed by gossip-lbsync. What is changed here by hand is lost.\n")
 	for _, p := range pools {
@@ -42,11 +42,13 @@ func write(pools []config.Pool, services adapter.Pools, names ringNames) []byte 
 		for _, key := range slices.Sorted(maps.Keys(p.Settings)) {
 			set(key, p.Settings[key])
 		}
+
 		b.WriteString("  servers:\n")
 		// Draining servers stay in the file, so that a member that returns in time still has its keys.
 		servers := services.Services[p.Service].Servers
 		for _, s := range servers {
-			fmt.Fprintf(&b, "  - %s\n", scalar(fmt.Sprintf("%s:%d:%d %s", address(p, s), s.Port, s.Weight, names.of(p.Name, s.Name))))
+			server := fmt.Sprintf("%s:%d:%d %s", address(p, s), s.Port, s.Weight, names.of(p.Name, s.Name))
+			fmt.Fprintf(&b, "  - %s\n", scalar(server))
 		}
 		if len(servers) == 0 {
 			fmt.Fprintf(&b, "  - %s\n", scalar(placeholder))
@@ -75,12 +77,26 @@ func address(p config.Pool, s pool.Server) string {
 
 // scalar formats a YAML scalar, with quotes if necessary.
 func scalar(text string) string {
-	plain := text != "" && strings.IndexFunc(text, func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("_./: -", r))
-	}) < 0
-	if plain && !strings.Contains(text, ": ") && !strings.HasSuffix(text, ":") && !strings.HasSuffix(text, " ") &&
-		!strings.ContainsRune(" :-.", rune(text[0])) {
+	if !needsQuotes(text) {
 		return text
 	}
 	return strconv.QuoteToASCII(text) // a subset of what YAML has in double quotes
+}
+
+// needsQuotes reports whether YAML might misread the text without quotes.
+func needsQuotes(text string) bool {
+	if text == "" {
+		return true
+	}
+	for _, r := range text {
+		letter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+		digit := '0' <= r && r <= '9'
+		if !letter && !digit && !strings.ContainsRune("_./: -", r) {
+			return true
+		}
+	}
+
+	looksLikeKey := strings.Contains(text, ": ") || strings.HasSuffix(text, ":")
+	specialStart := strings.ContainsRune(" :-.", rune(text[0]))
+	return looksLikeKey || specialStart || strings.HasSuffix(text, " ")
 }

@@ -36,15 +36,19 @@ func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup
 	taken := func(name string) bool {
 		return slices.ContainsFunc(members, func(m pool.Server) bool { return r.of(p.Name, m.Name) == name })
 	}
+
 	for _, m := range members {
 		if _, ok := known[m.Name]; ok {
 			continue
 		}
 		for _, s := range old.Servers {
-			if s.Port != int(m.Port) || s.Name == m.Name || taken(s.Name) ||
-				s.Addr != m.Addr.String() && !slices.Contains(lookup(s.Addr), m.Addr.String()) {
+			if s.Name == m.Name || taken(s.Name) {
+				continue // a member has this name on the ring already
+			}
+			if !s.hasAddressOf(m, lookup) {
 				continue
 			}
+
 			if known == nil {
 				known = map[string]string{}
 				if r.Pools == nil {
@@ -56,6 +60,16 @@ func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup
 			break
 		}
 	}
+}
+
+// hasAddressOf reports whether a server in a file has the port of a member, and its IP address or a
+// host name that resolves to it.
+func (s Server) hasAddressOf(member pool.Server, lookup func(host string) []string) bool {
+	if s.Port != int(member.Port) {
+		return false
+	}
+	ip := member.Addr.String()
+	return s.Addr == ip || slices.Contains(lookup(s.Addr), ip)
 }
 
 // point is the end of a part of the ring, with its server.
@@ -70,9 +84,11 @@ func ring(servers []Server) []point {
 	for _, s := range servers {
 		total += s.Weight
 	}
+
 	var points []point
 	for i, s := range servers {
 		share := float32(s.Weight) / float32(total)
+		// A server of average weight gets 160 points, four from each of its n MD5 sums.
 		// The single precision and the order of the operations affect the result.
 		n := math.Floor(float64(float32(float64(share*160/4*float32(len(servers))) + 0.0000000001)))
 		for j := range int(n) {
@@ -122,20 +138,22 @@ func sameServer(a, b Server) bool {
 	return a.Addr == b.Addr && a.Port == b.Port
 }
 
-// moved returns the share of keys that have another server in the new pool than in the old one.
-func moved(old, next Pool) float64 {
+// movedShare estimates the share of keys that have another server in the new pool than in the old
+// one. It places random hashes, with a fixed seed.
+func movedShare(old, next Pool) float64 {
 	before := placer(old)
 	after := placer(next)
 	if before == nil || after == nil {
-		return 0 // random
+		return 0 // with the distribution "random", keys have no fixed server
 	}
+
 	random := rand.New(rand.NewPCG(1, 1))
 	n := 0
 	for range samples {
 		hash := random.Uint32()
 		other := hash
 		if old.Hash != next.Hash || old.HashTag != next.HashTag {
-			other = random.Uint32()
+			other = random.Uint32() // the same key gets an unrelated hash
 		}
 		if !sameServer(old.Servers[before(hash)], next.Servers[after(other)]) {
 			n++
@@ -147,16 +165,19 @@ func moved(old, next Pool) float64 {
 // maxReasons limits how many differences an error lists.
 const maxReasons = 5
 
-// reasons returns why keys have other servers, as clauses.
-func reasons(old, next Pool) string {
+// moveReasons returns why keys have other servers, as clauses.
+func moveReasons(old, next Pool) string {
 	var out []string
-	for _, s := range []struct{ what, old, next string }{
-		{"hash", old.Hash, next.Hash}, {"hash_tag", old.HashTag, next.HashTag}, {"distribution", old.Distribution, next.Distribution}} {
-		if s.old != s.next {
-			out = append(out, fmt.Sprintf("%s is %q, and was %q", s.what, s.next, s.old))
+	compare := func(setting, was, is string) {
+		if was != is {
+			out = append(out, fmt.Sprintf("%s is %q, and was %q", setting, is, was))
 		}
 	}
-	weights := false
+	compare("hash", old.Hash, next.Hash)
+	compare("hash_tag", old.HashTag, next.HashTag)
+	compare("distribution", old.Distribution, next.Distribution)
+
+	weightsDiffer := false
 	for _, o := range old.Servers {
 		i := slices.IndexFunc(next.Servers, func(n Server) bool { return sameServer(o, n) })
 		if i < 0 {
@@ -164,7 +185,8 @@ func reasons(old, next Pool) string {
 		} else if n := next.Servers[i]; n.Name != o.Name {
 			out = append(out, fmt.Sprintf("server %q is now called %q", o.Name, n.Name))
 		} else if o.Weight*next.Servers[0].Weight != n.Weight*old.Servers[0].Weight {
-			weights = true
+			// Only the proportions matter, so weights are compared relative to the first server.
+			weightsDiffer = true
 		}
 	}
 	for _, n := range next.Servers {
@@ -172,9 +194,10 @@ func reasons(old, next Pool) string {
 			out = append(out, fmt.Sprintf("server %q is new", n.Name))
 		}
 	}
-	if weights {
+	if weightsDiffer {
 		out = append(out, "weights differ")
 	}
+
 	if n := len(out) - maxReasons; n > 0 {
 		out = append(out[:maxReasons], fmt.Sprintf("and %d more differences", n))
 	}

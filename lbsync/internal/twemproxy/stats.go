@@ -58,9 +58,12 @@ func ParseStats(text []byte) (Stats, error) {
 	if err := json.Unmarshal(text, &all); err != nil {
 		return Stats{}, fmt.Errorf("the statistics are not a JSON object: %w", err)
 	}
-	if err := json.Unmarshal(text, &head); err != nil || head.Service != "nutcracker" || head.Uptime == nil || head.Timestamp == nil {
+	err := json.Unmarshal(text, &head)
+	hasTimes := head.Uptime != nil && head.Timestamp != nil
+	if err != nil || head.Service != "nutcracker" || !hasTimes {
 		return Stats{}, fmt.Errorf("these are not the statistics of nutcracker")
 	}
+
 	s := Stats{
 		Version: head.Version,
 		Started: *head.Timestamp - *head.Uptime,
@@ -68,20 +71,26 @@ func ParseStats(text []byte) (Stats, error) {
 		Pools:   map[string][]string{},
 	}
 	for name, raw := range all {
-		var pool map[string]json.RawMessage
-		if json.Unmarshal(raw, &pool) != nil || pool == nil {
+		pool, ok := asObject(raw)
+		if !ok {
 			continue // a general value
 		}
 		servers := map[string]bool{}
 		for key, raw := range pool {
-			var server map[string]json.RawMessage
-			if json.Unmarshal(raw, &server) == nil && server != nil {
+			if _, ok := asObject(raw); ok {
 				servers[key] = true
 			}
 		}
 		s.Pools[name] = slices.Sorted(maps.Keys(servers))
 	}
 	return s, nil
+}
+
+// asObject returns the fields of a JSON object, and false for any other value.
+func asObject(raw json.RawMessage) (map[string]json.RawMessage, bool) {
+	var fields map[string]json.RawMessage
+	err := json.Unmarshal(raw, &fields)
+	return fields, err == nil && fields != nil
 }
 
 // instance identifies the process by its start time, which has a resolution of one second. Only
