@@ -100,7 +100,6 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	}
 
 	// After the files are written, nginx must accept them, and list them in its dump.
-
 	p.check = func(ctx context.Context, staged map[string]string) error {
 		if staged != nil { // nginx reads files only at their places
 			return nil
