@@ -80,7 +80,8 @@ type Adapter interface {
 
 // Adopter is implemented by adapters that use the content of files that another program wrote.
 type Adopter interface {
-	// Adopt reads unrecorded files before Render; nil if a file does not exist.
+	// Adopt is called before Render with the content of files of which gossip-lbsync has no record.
+	// An element of files is nil if that file does not exist.
 	Adopt(ctx context.Context, files [][]byte, pools Pools)
 	// Replace returns why the rendered files must not replace files that another program wrote.
 	Replace(files, rendered [][]byte) error
@@ -135,7 +136,8 @@ type Actual struct {
 	// Unread says that the load balancer does not use the file of the target, and what to do;
 	// otherwise empty.
 	Unread string
-	// Exposed says, as a predicate, that all users can read a password in the file; otherwise empty.
+	// Exposed warns that all users can read a password in the file; otherwise it is empty. The text
+	// is a sentence without its subject.
 	Exposed string
 	// OldWorkers is the number of processes that finish old connections after a reload.
 	OldWorkers int
@@ -150,7 +152,7 @@ type Actual struct {
 	Servers []ActualServer
 	// Sticky are the services whose draining servers keep their clients, if Servers cannot show that.
 	Sticky []string
-	// Detail is the adapter's own, for Plan.
+	// Detail is private data of the adapter, which Read passes to Plan.
 	Detail any
 }
 
@@ -189,7 +191,8 @@ type ActualServer struct {
 // Counters are the statistics of an HTTP server since the load balancer has added it. The zero value
 // means that it has none.
 type Counters struct {
-	// ID identifies them in a process. With Shared, they include servers that had the ID before.
+	// ID identifies the counters within a process of the load balancer. If Shared is set, they
+	// include the counts of servers that had the ID before.
 	ID     string
 	Shared bool
 
@@ -206,8 +209,9 @@ type Counters struct {
 	Aborts int64
 	// Abandoned are the Aborts by clients.
 	Abandoned int64
-	// Unanswered is at most the number of attempts that have ended without a response, a refusal or a
-	// retry. It falls while Open ones have a response, as streams do.
+	// Unanswered is a lower bound for the attempts that have ended without a response, a refusal or
+	// a retry. Open counts the attempts in progress. Unanswered falls while open attempts already
+	// have a response, as streams do.
 	Unanswered, Open int64
 }
 
@@ -233,7 +237,7 @@ type Command struct {
 	Pool   string
 	Server string // the name in the load balancer
 	Text   string // the command for logs; has no secrets
-	Detail any    // the adapter's own, for Apply
+	Detail any    // private data of the adapter, which Plan passes to Apply
 }
 
 // Memory stores a value of an adapter in the state directory, such as the assignment of slots.

@@ -1,4 +1,4 @@
-// Package adapters knows which adapter drives a target of which kind.
+// Package adapters selects the adapter for each kind of target.
 package adapters
 
 import (

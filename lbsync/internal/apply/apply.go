@@ -79,11 +79,12 @@ type Updater struct {
 	now     func() time.Time
 	// restored means that the last reload failed, and that the old files are back.
 	restored bool
-	// running is the hash of the structure that the load balancer has loaded; empty if unknown.
-	running  string
-	slowDisk func(time.Duration, RuntimeUpdate) // may be nil
-	// recheck enables checks of unchanged files. accepted means that the last check has passed.
-	recheck, accepted bool
+	// runningStructure is the hash of the structure that the load balancer has loaded; empty if
+	// unknown.
+	runningStructure string
+	slowDisk         func(time.Duration, RuntimeUpdate) // set by OnSlowDisk; may be nil
+	recheck          bool                               // passes also check unchanged files, until a check has passed
+	checkPassed      bool                               // the last check of the files has passed
 }
 
 // New returns the updater of a target.
@@ -124,23 +125,26 @@ func (t *Updater) Plan(ctx context.Context, pools adapter.Pools) (Result, error)
 	if err != nil {
 		return Result{}, err
 	}
+
 	traits := t.adapter.Traits()
-	p.res.Wrote = p.write
+	p.result.Wrote = p.filesDiffer
 	if p.readErr == nil && traits.Runtime {
 		plan := t.adapter.Plan(pools, p.actual)
 		for _, c := range plan.Commands {
-			p.res.Commands = append(p.res.Commands, Done{Command: c})
+			p.result.Commands = append(p.result.Commands, Done{Command: c})
 		}
-		p.res.Reason = plan.Reload
+		p.result.Reason = plan.Reload
 	}
+
+	// A reload for the files takes precedence over one for a change of servers.
 	if need := p.needsLoad(); need.Due() {
-		p.res.Reason = need.Text
+		p.result.Reason = need.Text
 	}
 	if !traits.Reloads {
-		p.res.Reason = ""
+		p.result.Reason = ""
 	}
-	p.res.Reloaded = p.res.Reason != ""
-	return p.res, nil
+	p.result.Reloaded = p.result.Reason != ""
+	return p.result, nil
 }
 
 // Permission is called before each reload. If the reload is allowed, it returns a function to call
@@ -180,83 +184,94 @@ type Done struct {
 
 // pass is one run of Apply or Plan.
 type pass struct {
-	t        *Updater
-	pools    adapter.Pools
-	rec      record.Applied
-	rendered adapter.Rendered
-	old      [][]byte
-	write    bool // the files differ
-	actual   adapter.Actual
-	readErr  error
-	loaded   loaded
-	unsaved  bool          // rec was changed and not saved
-	waited   time.Duration // for the disk
-	res      Result
+	updater     *Updater
+	pools       adapter.Pools
+	record      record.Applied // working copy of the target's record
+	rendered    adapter.Rendered
+	old         [][]byte       // the files at the start of the pass; nil for a missing file
+	filesDiffer bool           // the rendered files differ from the old ones
+	actual      adapter.Actual // result of the last read of the load balancer
+	readErr     error          // error of that read
+	loaded      loaded
+	unsaved     bool          // record was changed and not saved
+	waited      time.Duration // for the disk
+	result      Result
 }
 
 // loaded identifies, by hashes, what the running process has loaded; empty if unknown.
 type loaded struct{ bytes, structure string }
 
+// begin starts a pass. It reads the record, the files and the running load balancer, and renders
+// the new files. It does not install them.
 func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error) {
-	p := &pass{t: t, pools: pools}
+	p := &pass{updater: t, pools: pools}
 	err := p.onDisk(p.load)
 	if err != nil {
 		return nil, err
 	}
-	if a, ok := t.adapter.(adapter.Adopter); ok && (len(p.rec.Written) == 0 || p.foreign()) {
-		a.Adopt(ctx, asText(p.old), p.pools)
+
+	// Some adapters take over data from files that gossip-lbsync has no record of.
+	adopter, canAdopt := t.adapter.(adapter.Adopter)
+	if canAdopt && (len(p.record.Written) == 0 || p.hasForeignFile()) {
+		adopter.Adopt(ctx, asText(p.old), p.pools)
 	}
 	if p.rendered, err = t.adapter.Render(p.pools); err != nil {
 		return nil, t.fail(StageRender, err)
 	}
-	p.res.Hash = hashAll(p.rendered.Files)
-	p.write = missing(p.old) || hashAll(p.old) != p.res.Hash
-	p.res.Old = p.old
-	p.res.New = p.rendered.Files
-	p.look(ctx)
+
+	p.result.Hash = hashAll(p.rendered.Files)
+	p.filesDiffer = anyMissing(p.old) || hashAll(p.old) != p.result.Hash
+	p.result.Old = p.old
+	p.result.New = p.rendered.Files
+
+	p.readBalancer(ctx)
 	if p.readErr != nil {
-		p.res.Unseen = p.readErr.Error()
+		p.result.Unseen = p.readErr.Error()
 	}
-	p.loaded = p.known()
-	t.running = p.loaded.structure
-	if p.foreign() {
-		t.running = ""
+	p.loaded = p.findLoaded()
+	t.runningStructure = p.loaded.structure
+	if p.hasForeignFile() {
+		t.runningStructure = ""
 	}
 	return p, nil
 }
 
 // load reads the record and the files.
 func (p *pass) load() (err error) {
-	if p.rec, err = p.t.store.Target(p.t.ID()); err != nil {
-		return p.t.fail(StageState, err)
+	if p.record, err = p.updater.store.Target(p.updater.ID()); err != nil {
+		return p.updater.fail(StageState, err)
 	}
-	if p.old, err = p.t.read(); err != nil {
-		return p.t.fail(StageWrite, err)
+	if p.old, err = p.updater.read(); err != nil {
+		return p.updater.fail(StageWrite, err)
 	}
 	return nil
 }
 
-// look reads the state of the load balancer.
-func (p *pass) look(ctx context.Context) {
-	p.actual, p.readErr = p.t.adapter.Read(ctx)
-	p.res.Seen = p.readErr == nil
-	if p.res.Seen {
-		p.res.Actual = p.actual
+// readBalancer reads the state of the load balancer.
+func (p *pass) readBalancer(ctx context.Context) {
+	p.actual, p.readErr = p.updater.adapter.Read(ctx)
+	p.result.Seen = p.readErr == nil
+	if p.result.Seen {
+		p.result.Actual = p.actual
 	}
 }
 
-// known returns what the running process has loaded.
-func (p *pass) known() loaded {
-	rec := p.rec
+// findLoaded returns what the running process has loaded, or the zero value if that is unknown.
+func (p *pass) findLoaded() loaded {
+	rec := p.record
 	switch {
 	case p.readErr == nil && p.actual.Instance != rec.Instance:
 		// The process is new. If it started after the files were written, it has loaded them.
-		later := rec.SeenAfterWrite
+		startedAfterWrite := rec.SeenAfterWrite
 		if !p.actual.Started.IsZero() {
-			later = !rec.WroteAt.IsZero() && p.actual.Started.After(rec.WroteAt)
+			startedAfterWrite = !rec.WroteAt.IsZero() && p.actual.Started.After(rec.WroteAt)
 		}
-		if p.actual.Instance == "" || !later ||
-			len(rec.Written) != 1 || hashAll(p.old) != rec.Written[0] {
+		if p.actual.Instance == "" || !startedAfterWrite {
+			return loaded{}
+		}
+
+		filesAsWritten := len(rec.Written) == 1 && hashAll(p.old) == rec.Written[0]
+		if !filesAsWritten {
 			return loaded{}
 		}
 		return loaded{bytes: rec.Written[0], structure: rec.Structure}
@@ -267,6 +282,7 @@ func (p *pass) known() loaded {
 	}
 }
 
+// structure returns the hash of those parts of the new files that only a reload can apply.
 func (p *pass) structure() string { return hashText(p.rendered.Structure) }
 
 // Apply makes one pass. If permission is nil, it only writes the files. Once it has replaced files,
@@ -277,7 +293,9 @@ func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Per
 	if err != nil {
 		return Result{}, err
 	}
-	if t.restored && p.write && permission != nil {
+
+	retriesFailedReload := t.restored && p.filesDiffer && permission != nil
+	if retriesFailedReload {
 		err = p.retry(ctx, permission)
 	} else {
 		err = p.run(ctx, permission)
@@ -285,122 +303,156 @@ func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Per
 	if p.unsaved {
 		err = errors.Join(err, p.save())
 	}
-	if t.recheck && !t.accepted && !p.write {
+	if t.recheck && !t.checkPassed && !p.filesDiffer {
 		err = errors.Join(p.checkUnchanged(ctx), err)
 	}
-	p.res.Took = t.now().Sub(start)
-	return p.res, err
+
+	p.result.Took = t.now().Sub(start)
+	return p.result, err
 }
 
+// run installs the new files if they differ, and then updates the running load balancer.
 func (p *pass) run(ctx context.Context, permission Permission) error {
-	if p.write {
+	if p.filesDiffer {
 		if err := p.install(ctx); err != nil {
 			return p.withoutFile(ctx, permission, err)
 		}
-		p.res.Wrote = true
-		ctx = context.WithoutCancel(ctx)
+		p.result.Wrote = true
+		ctx = context.WithoutCancel(ctx) // the files are replaced, so the pass must complete
 	}
 	if err := ctx.Err(); err != nil {
-		return p.t.fail(StageRead, err)
+		return p.updater.fail(StageRead, err)
 	}
-	if !p.write || !p.serversOnly() { // the next pass checks this after a change of servers
-		if err := p.t.outdated(); err != nil {
+
+	// Look for containers that still have an old file. A pass that only changes servers leaves that
+	// to the next pass.
+	changedOnlyServers := p.filesDiffer && p.serversOnly()
+	if !changedOnlyServers {
+		if err := p.updater.checkStaleMounts(); err != nil {
 			return err
 		}
 	}
-	traits := p.t.adapter.Traits()
+
+	// Without a permission function, the caller only asks for the files. A program that watches its
+	// files needs nothing else, so its pass goes on to record them as loaded.
+	traits := p.updater.adapter.Traits()
 	if permission == nil && (traits.Reloads || traits.Runtime) {
 		return nil
 	}
 	return p.converge(ctx, permission)
 }
 
-// converge updates the running load balancer to match the files.
+// converge updates the running load balancer to match the files: first with the Runtime API, and
+// then by a reload if one is needed. A postponed reload is no error; it is reported in the result.
 func (p *pass) converge(ctx context.Context, permission Permission) error {
-	traits := p.t.adapter.Traits()
+	traits := p.updater.adapter.Traits()
 	if errors.Is(p.readErr, reload.ErrNotRunning) && traits.Runtime {
-		return p.t.fail(StageRead, p.readErr) // HAProxy loads the files when it starts
+		return p.updater.fail(StageRead, p.readErr) // HAProxy loads the files when it starts
 	}
+
 	need := p.needsLoad()
-	var trouble error
+	var runtimeErr error
 	if traits.Runtime && p.readErr == nil {
-		plan, err := p.applyPlans(ctx)
-		switch {
-		case err != nil:
-			trouble = p.t.fail(StageRuntime, err)
-			need = Need{Reason: Refused, Text: "the Runtime API refused a change"}
-			if p.res.Wrote && traits.Reloads {
-				trouble = errors.Join(trouble, p.keepFallback())
-				p.unsaved = true
-			}
-		case !need.Due():
-			need = planned(plan)
-			if need.Due() && p.res.Wrote {
-				trouble = p.keepFallback()
-				p.unsaved = true
-			}
-		}
+		need, runtimeErr = p.changeServers(ctx, traits, need)
 	}
-	if need.Due() && traits.Reloads {
+
+	switch {
+	case need.Due() && traits.Reloads:
+		// A successful reload also applies what has failed at runtime, so runtimeErr is dropped
+		// then.
 		if err := p.reload(ctx, permission, need); err != nil {
-			var deferred *reload.WaitError
-			if errors.As(err, &deferred) {
-				p.res.Waits = deferred.Why
-				p.res.Again = deferred.Again
-				return trouble
+			var postponed *reload.WaitError
+			if errors.As(err, &postponed) {
+				p.result.Waits = postponed.Why
+				p.result.Again = postponed.Again
+				return runtimeErr
 			}
-			return errors.Join(trouble, err)
+			return errors.Join(runtimeErr, err)
 		}
-		trouble = nil
-	} else if need.Due() && traits.Runtime {
-		return errors.Join(trouble, p.t.fail(StageReload, fmt.Errorf("a reload is required because %s; add a reload block", need.Text)))
+	case need.Due() && traits.Runtime:
+		err := fmt.Errorf("a reload is required because %s; add a reload block", need.Text)
+		return errors.Join(runtimeErr, p.updater.fail(StageReload, err))
+	case runtimeErr != nil:
+		return runtimeErr
 	}
-	if trouble == nil && traits.Runtime && p.readErr != nil {
-		trouble = p.t.fail(StageRead, p.readErr)
+
+	if traits.Runtime && p.readErr != nil {
+		return p.updater.fail(StageRead, p.readErr)
 	}
-	if trouble != nil {
-		return trouble
+	return p.recordLoaded()
+}
+
+// changeServers updates the servers with the Runtime API. need is the reload that the files
+// require. It returns the reload that is required afterwards, also if there is an error.
+//
+// A pass that expects no reload installs its files without saving the old ones. So if a reload
+// turns out to be required, changeServers saves them as the fallback.
+func (p *pass) changeServers(ctx context.Context, traits adapter.Traits, need Need) (Need, error) {
+	plan, err := p.applyPlans(ctx)
+	if err != nil {
+		err = p.updater.fail(StageRuntime, err)
+		if p.result.Wrote && traits.Reloads {
+			err = errors.Join(err, p.keepFallback())
+			p.unsaved = true
+		}
+		return Need{Reason: Refused, Text: "the Runtime API refused a change"}, err
 	}
-	return p.verified()
+	if need.Due() {
+		return need, nil
+	}
+
+	need = needOfPlan(plan)
+	if need.Due() && p.result.Wrote {
+		err = p.keepFallback()
+		p.unsaved = true
+	}
+	return need, err
 }
 
 // maxPlans limits the plans in a pass. Each plan starts from the state after the previous one,
 // because some changes take several steps.
 const maxPlans = 10
 
-// applyPlans applies plans until there is nothing left to do. A plan that repeats is tried once
-// more. It returns the last plan.
+// applyPlans plans and sends commands until there is nothing left to do, and returns the last plan.
+// A failed command does not end it, because each plan starts from the actual state. If the same
+// plan comes up again, it is tried once more before applyPlans gives up.
 func (p *pass) applyPlans(ctx context.Context) (adapter.Plan, error) {
-	var err error
-	last := ""
+	var err error // of the last plan that was sent
+	last := ""    // the commands of that plan
 	repeated := 0
 	for range maxPlans {
-		plan := p.t.adapter.Plan(p.pools, p.actual)
-		p.remains(plan)
+		plan := p.updater.adapter.Plan(p.pools, p.actual)
+		p.reportRemains(plan)
 		if len(plan.Commands) == 0 {
 			return plan, nil
 		}
-		if text := texts(plan.Commands); text != last {
+
+		if text := joinCommands(plan.Commands); text != last {
 			last = text
 			repeated = 0
-		} else if repeated++; repeated > 1 {
+		} else {
+			repeated++
+		}
+		if repeated > 1 {
 			break
 		}
-		err = p.t.adapter.Apply(ctx, plan.Commands, func(c adapter.Command, err error) {
-			p.res.Commands = append(p.res.Commands, Done{c, err})
+
+		err = p.updater.adapter.Apply(ctx, plan.Commands, func(c adapter.Command, err error) {
+			p.result.Commands = append(p.result.Commands, Done{c, err})
 		})
-		p.look(ctx)
+		p.readBalancer(ctx)
 		if p.readErr != nil {
 			return adapter.Plan{}, p.readErr
 		}
 	}
+
 	if err == nil {
 		err = fmt.Errorf("commands succeed but have no effect: %s", last)
 	}
 	return adapter.Plan{}, err
 }
 
-func texts(commands []adapter.Command) string {
+func joinCommands(commands []adapter.Command) string {
 	var all []string
 	for _, c := range commands {
 		all = append(all, c.Text)
@@ -408,38 +460,49 @@ func texts(commands []adapter.Command) string {
 	return strings.Join(all, "; ")
 }
 
-func (p *pass) remains(plan adapter.Plan) {
-	p.res.Remains = plan.Remains
-	p.res.Again = time.Time{}
+// reportRemains copies into the result what the plan cannot do yet, and when to try again.
+func (p *pass) reportRemains(plan adapter.Plan) {
+	p.result.Remains = plan.Remains
+	p.result.Again = time.Time{}
 	if plan.Again > 0 {
-		p.res.Again = p.t.now().Add(plan.Again)
+		p.result.Again = p.updater.now().Add(plan.Again)
 	}
 }
 
-// verified records that the load balancer has loaded the files.
-func (p *pass) verified() error {
-	want := p.rec
-	want.Loaded, want.LoadedStructure = p.res.Hash, p.structure()
-	want.Fallback, p.t.restored, p.t.running = false, false, p.structure()
-	want.Services = p.t.cfg.Services
+// recordLoaded records that the load balancer has loaded the files.
+func (p *pass) recordLoaded() error {
+	structure := p.structure()
+	p.updater.restored = false
+	p.updater.runningStructure = structure
+
+	want := p.record
+	want.Loaded = p.result.Hash
+	want.LoadedStructure = structure
+	want.Fallback = false
+	want.Services = p.updater.cfg.Services
 	if p.readErr == nil {
 		want.Instance = p.actual.Instance
 		want.SeenAfterWrite = p.actual.Instance != ""
 	}
-	if len(want.Written) != 1 || want.Written[0] != p.res.Hash { // written by a process that was killed
-		want.Written, want.Structure, want.WroteAt = []string{p.res.Hash}, p.structure(), p.t.now()
+
+	// A gossip-lbsync that was killed may have written the files without completing the record.
+	if len(want.Written) != 1 || want.Written[0] != p.result.Hash {
+		want.Written = []string{p.result.Hash}
+		want.Structure = structure
+		want.WroteAt = p.updater.now()
 	}
-	if want.Equal(p.rec) {
+
+	if want.Equal(p.record) {
 		return nil
 	}
-	p.rec = want
+	p.record = want
 	return p.save()
 }
 
 func (p *pass) save() error {
 	p.unsaved = false
-	if err := p.onDisk(func() error { return p.t.store.SaveTarget(p.t.ID(), p.rec) }); err != nil {
-		return p.t.fail(StageState, err)
+	if err := p.onDisk(func() error { return p.updater.store.SaveTarget(p.updater.ID(), p.record) }); err != nil {
+		return p.updater.fail(StageState, err)
 	}
 	return nil
 }

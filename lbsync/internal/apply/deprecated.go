@@ -13,8 +13,12 @@ func (p *pass) withoutFile(ctx context.Context, permission Permission, failure e
 	var failed *Error
 	unwritable := errors.As(failure, &failed) && (failed.Stage == StageWrite || failed.Stage == StageState) &&
 		!errors.Is(failure, errForeign)
-	h := p.t.cfg.HAProxy
-	if h == nil || !h.Runtime.WithoutFile || !unwritable || permission == nil || ctx.Err() != nil || !p.serversOnly() {
+	h := p.updater.cfg.HAProxy
+	enabled := h != nil && h.Runtime.WithoutFile
+	if !enabled || !unwritable {
+		return failure
+	}
+	if permission == nil || ctx.Err() != nil || !p.serversOnly() {
 		return failure
 	}
 	plan, err := p.applyPlans(ctx)
@@ -22,7 +26,7 @@ func (p *pass) withoutFile(ctx context.Context, permission Permission, failure e
 		err = fmt.Errorf("a reload is required because %s; it waits for the file", plan.Reload)
 	}
 	if err != nil {
-		return errors.Join(failure, p.t.fail(StageRuntime, err))
+		return errors.Join(failure, p.updater.fail(StageRuntime, err))
 	}
 	return fmt.Errorf("%w; the servers were changed at runtime only (without_file)", failure)
 }

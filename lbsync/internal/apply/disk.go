@@ -19,49 +19,65 @@ const (
 // that is not safe.
 type RuntimeUpdate func(context.Context, adapter.Pools) (Result, error)
 
-// OnSlowDisk sets a function that a pass calls regularly, on its own goroutine, while it waits for a
-// slow disk. waited is the sum for the pass.
+// OnSlowDisk sets a function that a pass calls regularly while it waits for a slow disk. f runs on
+// the goroutine of the pass. waited is how long the pass has waited for the disk in total.
 func (t *Updater) OnSlowDisk(f func(waited time.Duration, update RuntimeUpdate)) { t.slowDisk = f }
 
-// onDisk reads or writes files with op, which must not use the adapter.
+// onDisk runs op, which reads or writes files. Once the pass has waited diskPatience in total,
+// onDisk calls the function of OnSlowDisk every diskPoll. That runs beside op, so op must not use
+// the adapter.
 func (p *pass) onDisk(op func() error) error {
-	if p.t.slowDisk == nil {
+	if p.updater.slowDisk == nil {
 		return op()
 	}
+
 	start := time.Now()
 	done := make(chan error, 1)
 	go func() { done <- op() }()
-	for pause := diskPatience - p.waited; ; pause = 0 {
+
+	pause := max(diskPatience-p.waited, diskPoll)
+	for {
 		select {
 		case err := <-done:
 			p.waited += time.Since(start)
 			return err
-		case <-time.After(max(pause, diskPoll)):
-			p.t.slowDisk(p.waited+time.Since(start), p.aheadOfFile)
+		case <-time.After(pause):
+			p.updater.slowDisk(p.waited+time.Since(start), p.aheadOfFile)
+			pause = diskPoll
 		}
 	}
 }
 
-// aheadOfFile is a RuntimeUpdate. The rest of the pass keeps its servers, although it writes older ones.
+// aheadOfFile is the RuntimeUpdate of a pass that waits for the disk. It does nothing if a
+// configured check could still reject the file, or if the pools require a reload.
 func (p *pass) aheadOfFile(ctx context.Context, pools adapter.Pools) (Result, error) {
-	t := p.t
-	mayRefuse := func(f config.File) bool { return len(f.Check)+len(f.Installed) > 0 }
-	if !t.adapter.Traits().Runtime || t.running == "" || slices.ContainsFunc(t.cfg.Files, mayRefuse) {
+	t := p.updater
+	hasChecks := func(f config.File) bool { return len(f.Check)+len(f.Installed) > 0 }
+	if !t.adapter.Traits().Runtime || t.runningStructure == "" || slices.ContainsFunc(t.cfg.Files, hasChecks) {
 		return Result{}, nil
 	}
-	if rendered, err := t.adapter.Render(pools); err != nil || hashText(rendered.Structure) != t.running {
+	rendered, err := t.adapter.Render(pools)
+	if err != nil {
 		return Result{}, err
 	}
-	ahead := &pass{t: t, pools: pools}
-	ahead.look(ctx)
+	if hashText(rendered.Structure) != t.runningStructure {
+		return Result{}, nil
+	}
+
+	ahead := &pass{updater: t, pools: pools}
+	ahead.readBalancer(ctx)
 	if ahead.readErr != nil {
 		return Result{}, ahead.readErr
 	}
-	_, err := ahead.applyPlans(ctx)
+	_, err = ahead.applyPlans(ctx)
+
+	// The waiting pass still writes the older servers into the file. It takes over the newer pools,
+	// so that it does not revert them at runtime.
 	p.pools = pools
-	p.res.Commands = append(p.res.Commands, ahead.res.Commands...)
+	p.result.Commands = append(p.result.Commands, ahead.result.Commands...)
 	if ahead.readErr == nil && ahead.actual.Instance == p.actual.Instance {
-		p.actual, p.res.Actual = ahead.actual, ahead.actual
+		p.actual = ahead.actual
+		p.result.Actual = ahead.actual
 	}
-	return ahead.res, err
+	return ahead.result, err
 }

@@ -29,7 +29,9 @@ func (t *Updater) Unrecorded() (bool, error) {
 	if err != nil {
 		return false, t.fail(StageWrite, err)
 	}
-	return len(rec.Written) == 0 && slices.ContainsFunc(old, func(data []byte) bool { return len(data) > 0 }), nil
+
+	hasContent := slices.ContainsFunc(old, func(data []byte) bool { return len(data) > 0 })
+	return len(rec.Written) == 0 && hasContent, nil
 }
 
 // Services returns the names of the services that the files were last written for.
@@ -56,14 +58,17 @@ func (t *Updater) Check(ctx context.Context, pools adapter.Pools, dir string) er
 	if err != nil {
 		return t.fail(StageRender, err)
 	}
+
 	var paths []string
 	for i, data := range rendered.Files {
-		path := filepath.Join(dir, fmt.Sprintf("%s-%s-%d%s", t.cfg.Kind, t.cfg.Name, i, filepath.Ext(t.cfg.Files[i].Dest)))
+		name := fmt.Sprintf("%s-%s-%d%s", t.cfg.Kind, t.cfg.Name, i, filepath.Ext(t.cfg.Files[i].Dest))
+		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			return t.fail(StageCheck, err)
 		}
 		paths = append(paths, path)
 	}
+
 	if err := t.adapter.Check(ctx, paths, adapter.Cause{Hash: hashAll(rendered.Files)}); err != nil {
 		return t.fail(StageCheck, err)
 	}
@@ -74,28 +79,32 @@ func (t *Updater) Check(ctx context.Context, pools adapter.Pools, dir string) er
 // a check that rejects every file would go unnoticed until a server must be removed.
 func (t *Updater) CheckUnchanged() { t.recheck = true }
 
+// checkUnchanged runs both checks of the adapter on the files that are already installed.
 func (p *pass) checkUnchanged(ctx context.Context) error {
 	var paths []string
-	for _, f := range p.t.cfg.Files {
+	for _, f := range p.updater.cfg.Files {
 		paths = append(paths, f.Dest)
 	}
-	err := p.t.adapter.Check(ctx, paths, p.cause(Need{}))
+	err := p.updater.adapter.Check(ctx, paths, p.cause(Need{}))
 	if err == nil {
-		err = p.t.adapter.CheckInstalled(ctx, p.cause(Need{}))
+		err = p.updater.adapter.CheckInstalled(ctx, p.cause(Need{}))
 	}
-	p.t.accepted = err == nil
+	p.updater.checkPassed = err == nil
 	if err != nil {
-		return p.t.fail(StageCheck, err)
+		return p.updater.fail(StageCheck, err)
 	}
 	return nil
 }
 
-// install checks and writes the new files, or keeps the old ones.
+// install replaces the files by the rendered ones, and records that. It checks the new files before
+// and after the replacement. If a check or a write fails, the old files stay or are restored.
 func (p *pass) install(ctx context.Context) error {
-	t := p.t
+	t := p.updater
 	if err := p.mayWrite(); err != nil {
 		return t.fail(StageWrite, err)
 	}
+
+	// A container that has mounted the file itself would reload the old content.
 	if !p.serversOnly() {
 		for _, f := range t.cfg.Files {
 			if err := atomicfile.Mounted(f.Dest); err != nil && !f.InPlace {
@@ -103,6 +112,8 @@ func (p *pass) install(ctx context.Context) error {
 			}
 		}
 	}
+
+	// Write temporary files beside the old ones.
 	var staged []*atomicfile.Staged
 	defer func() {
 		for _, s := range staged {
@@ -123,13 +134,15 @@ func (p *pass) install(ctx context.Context) error {
 		staged = append(staged, s)
 		paths = append(paths, s.Path())
 	}
-	t.accepted = false
+
+	t.checkPassed = false
 	if err := t.adapter.Check(ctx, paths, p.cause(Need{})); err != nil {
 		return t.fail(StageCheck, err)
 	}
 	if err := ctx.Err(); err != nil {
 		return t.fail(StageWrite, err)
 	}
+
 	if err := p.beforeRename(); err != nil {
 		return err
 	}
@@ -139,17 +152,14 @@ func (p *pass) install(ctx context.Context) error {
 		}
 	}
 	if err := t.adapter.CheckInstalled(context.WithoutCancel(ctx), p.cause(Need{})); err != nil {
-		failure := p.undo(t.fail(StageCheck, err))
-		if p.res.RolledBack && !missing(p.old) {
-			if err := t.adapter.CheckInstalled(context.WithoutCancel(ctx), adapter.Cause{Hash: hashAll(p.old)}); err != nil {
-				failure = errors.Join(failure, t.fail(StageCheck, fmt.Errorf("the check also fails with the old file, so that this change is not the cause: %w", err)))
-			}
-		}
-		return failure
+		return p.undoRejected(ctx, err)
 	}
-	t.accepted = true
-	p.rec.Written, p.rec.Structure, p.rec.WroteAt = []string{p.res.Hash}, p.structure(), t.now()
-	p.rec.Services = t.cfg.Services
+
+	t.checkPassed = true
+	p.record.Written = []string{p.result.Hash}
+	p.record.Structure = p.structure()
+	p.record.WroteAt = t.now()
+	p.record.Services = t.cfg.Services
 	if !t.adapter.Traits().Runtime {
 		p.recordInstance(ctx)
 	}
@@ -160,9 +170,25 @@ func (p *pass) install(ctx context.Context) error {
 	return p.save()
 }
 
-// outdated returns an error if a container uses an old version of a mounted file. Reloads do not
-// help then.
-func (t *Updater) outdated() error {
+// undoRejected restores the old files after the check of the whole configuration has failed with
+// checkErr. It checks the old files, too, so that the error shows if the cause lies elsewhere.
+func (p *pass) undoRejected(ctx context.Context, checkErr error) error {
+	failure := p.undo(p.updater.fail(StageCheck, checkErr))
+	if !p.result.RolledBack || anyMissing(p.old) {
+		return failure
+	}
+
+	err := p.updater.adapter.CheckInstalled(context.WithoutCancel(ctx), adapter.Cause{Hash: hashAll(p.old)})
+	if err != nil {
+		err = fmt.Errorf("the check also fails with the old file, so that this change is not the cause: %w", err)
+		return errors.Join(failure, p.updater.fail(StageCheck, err))
+	}
+	return failure
+}
+
+// checkStaleMounts returns an error if a container uses an old version of a mounted file. Reloads
+// do not help then.
+func (t *Updater) checkStaleMounts() error {
 	for _, f := range t.cfg.Files {
 		var mounted *atomicfile.MountedError
 		if errors.As(atomicfile.Mounted(f.Dest), &mounted) && mounted.Stale {
@@ -172,20 +198,22 @@ func (t *Updater) outdated() error {
 	return nil
 }
 
-// recordInstance records the running process after the files were written.
+// recordInstance records which process runs after the files were written, or that none runs. Any
+// other process that a later pass finds has then started with the new files.
 func (p *pass) recordInstance(ctx context.Context) {
 	before := p.actual.Instance
-	p.look(context.WithoutCancel(ctx))
+	p.readBalancer(context.WithoutCancel(ctx))
 	if p.readErr != nil && !errors.Is(p.readErr, reload.ErrNotRunning) {
 		return
 	}
+
 	if p.actual.Instance != before { // the new process may have loaded the old files
 		p.loaded = loaded{}
-		p.rec.Loaded = ""
-		p.rec.LoadedStructure = ""
+		p.record.Loaded = ""
+		p.record.LoadedStructure = ""
 	}
-	p.rec.Instance = p.actual.Instance
-	p.rec.SeenAfterWrite = p.actual.Instance != "" || p.readErr != nil
+	p.record.Instance = p.actual.Instance
+	p.record.SeenAfterWrite = p.actual.Instance != "" || p.readErr != nil
 }
 
 func options(f config.File) atomicfile.Options {
@@ -200,48 +228,50 @@ func (p *pass) beforeRename() error {
 			return err
 		}
 	}
-	p.rec.Loaded = p.loaded.bytes
-	p.rec.LoadedStructure = p.loaded.structure
+
+	p.record.Loaded = p.loaded.bytes
+	p.record.LoadedStructure = p.loaded.structure
 	if p.readErr == nil {
-		p.rec.Instance = p.actual.Instance
+		p.record.Instance = p.actual.Instance
 	}
-	p.rec.Written = []string{hashAll(p.old), p.res.Hash}
-	p.rec.WroteAt = time.Time{}
-	p.rec.SeenAfterWrite = false
+	p.record.Written = []string{hashAll(p.old), p.result.Hash}
+	p.record.WroteAt = time.Time{}
+	p.record.SeenAfterWrite = false
 	return p.save()
 }
 
 // serversOnly reports whether only servers change, so that no reload should be needed.
 func (p *pass) serversOnly() bool {
-	return p.t.adapter.Traits().Runtime && p.readErr == nil && p.loaded.structure == p.structure()
+	return p.updater.adapter.Traits().Runtime && p.readErr == nil && p.loaded.structure == p.structure()
 }
 
 // keepFallback saves the old files, to restore them if the reload fails. Files that are already
 // saved are kept: they are known to work.
 func (p *pass) keepFallback() error {
-	if p.rec.Fallback || !p.t.adapter.Traits().Reloads {
+	if p.record.Fallback || !p.updater.adapter.Traits().Reloads {
 		return nil
 	}
-	if err := p.onDisk(func() error { return p.t.store.SaveFallback(p.t.ID(), p.old) }); err != nil {
-		return p.t.fail(StageState, err)
+	if err := p.onDisk(func() error { return p.updater.store.SaveFallback(p.updater.ID(), p.old) }); err != nil {
+		return p.updater.fail(StageState, err)
 	}
-	p.rec.Fallback = true
+	p.record.Fallback = true
 	return nil
 }
 
 // undo restores the old files and returns the failure.
 func (p *pass) undo(failure error) error {
 	if err := p.restore(p.old); err != nil {
-		return errors.Join(failure, p.t.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
+		return errors.Join(failure, p.updater.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
 	}
-	p.res.RolledBack = true
+	p.result.RolledBack = true
 	return failure
 }
 
 func (p *pass) restore(files [][]byte) error {
-	return p.onDisk(func() error { return p.t.restore(files) })
+	return p.onDisk(func() error { return p.updater.restore(files) })
 }
 
+// restore writes back the content of the files. It removes each file whose content is nil.
 func (t *Updater) restore(files [][]byte) error {
 	var errs []error
 	for i, data := range files {
@@ -258,32 +288,40 @@ func (t *Updater) restore(files [][]byte) error {
 // errForeign means that another program wrote a file.
 var errForeign = errors.New("was not written by gossip-lbsync")
 
-// mayWrite returns an error if another program wrote a file.
+// mayWrite returns an error if the pass would replace a file that another program wrote, unless
+// adopt is set. Even then, an adapter.Adopter can refuse.
 func (p *pass) mayWrite() error {
-	if slices.Contains(p.rec.Written, hashAll(p.old)) {
+	if slices.Contains(p.record.Written, hashAll(p.old)) {
 		return nil
 	}
+
 	for i, old := range p.old {
-		f := p.t.cfg.Files[i]
-		if len(old) > 0 && !f.Adopt && !managed(old) && !bytes.Equal(old, p.rendered.Files[i]) {
+		f := p.updater.cfg.Files[i]
+		foreign := len(old) > 0 && !f.Adopt && !managed(old)
+		if foreign && !bytes.Equal(old, p.rendered.Files[i]) {
 			return fmt.Errorf("%s %w; set adopt = true to replace it, or choose another dest", f.Dest, errForeign)
 		}
 	}
-	if a, ok := p.t.adapter.(adapter.Adopter); ok && p.foreign() {
+
+	if a, ok := p.updater.adapter.(adapter.Adopter); ok && p.hasForeignFile() {
 		return a.Replace(asText(p.old), p.rendered.Files)
 	}
 	return nil
 }
 
-// foreign reports whether another program wrote one of the files.
-func (p *pass) foreign() bool {
-	return !slices.Contains(p.rec.Written, hashAll(p.old)) && slices.ContainsFunc(p.old, func(old []byte) bool { return len(old) > 0 && !managed(old) })
+// hasForeignFile reports whether another program wrote one of the files.
+func (p *pass) hasForeignFile() bool {
+	if slices.Contains(p.record.Written, hashAll(p.old)) {
+		return false
+	}
+	return slices.ContainsFunc(p.old, func(old []byte) bool { return len(old) > 0 && !managed(old) })
 }
 
 // managed reports whether the first line names gossip-lbsync, as in all files with a built-in
 // format.
 func managed(data []byte) bool {
-	line, _, _ := bytes.Cut(asText([][]byte{data})[0], []byte("\n"))
+	text := asText([][]byte{data})[0]
+	line, _, _ := bytes.Cut(text, []byte("\n"))
 	return bytes.Contains(line, []byte("gossip-lbsync"))
 }
 
@@ -335,6 +373,6 @@ func asText(files [][]byte) [][]byte {
 	return texts
 }
 
-func missing(files [][]byte) bool {
+func anyMissing(files [][]byte) bool {
 	return slices.ContainsFunc(files, func(data []byte) bool { return data == nil })
 }

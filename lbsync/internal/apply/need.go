@@ -35,14 +35,14 @@ func (n Need) Due() bool { return n.Reason != "" }
 
 // needsLoad returns why the load balancer must load its files.
 func (p *pass) needsLoad() Need {
-	runtime := p.t.adapter.Traits().Runtime
+	runtime := p.updater.adapter.Traits().Runtime
 	switch {
 	case errors.Is(p.readErr, reload.ErrNotRunning):
 		return Need{Reason: Stopped, Text: "it does not run"}
-	case p.loaded.bytes == p.res.Hash:
-		return Need{}
+	case p.loaded.bytes == p.result.Hash:
+		return Need{} // it has loaded exactly these files
 	case runtime && p.readErr == nil && p.loaded.structure == p.structure():
-		return Need{}
+		return Need{} // only servers differ, and the Runtime API changes those
 	case p.loaded.bytes == "":
 		return Need{Reason: Unknown, Text: "it may not have loaded the current file"}
 	case runtime && p.readErr != nil:
@@ -54,8 +54,8 @@ func (p *pass) needsLoad() Need {
 	}
 }
 
-// planned returns the reason for a reload in a plan.
-func planned(plan adapter.Plan) Need {
+// needOfPlan returns the reason for a reload in a plan.
+func needOfPlan(plan adapter.Plan) Need {
 	if plan.Reload == "" {
 		return Need{}
 	}
@@ -64,5 +64,5 @@ func planned(plan adapter.Plan) Need {
 
 // cause returns the values for the environment variables of checks and commands.
 func (p *pass) cause(need Need) adapter.Cause {
-	return adapter.Cause{Hash: p.res.Hash, Reason: need.Text}
+	return adapter.Cause{Hash: p.result.Hash, Reason: need.Text}
 }

@@ -13,44 +13,47 @@ import (
 // reload reloads the load balancer and verifies the result. If that fails, it restores the files
 // that were loaded before.
 func (p *pass) reload(ctx context.Context, permission Permission, need Need) error {
-	done, err := p.ask(ctx, permission, need)
+	done, err := p.askPermission(ctx, permission, need)
 	if err != nil {
 		return err
 	}
-	if err := p.t.adapter.Reload(ctx, p.cause(need)); err != nil {
+	if err := p.updater.adapter.Reload(ctx, p.cause(need)); err != nil {
 		err = p.reloadFailed(ctx, err)
 		done(err)
 		return err
 	}
 	done(nil)
-	p.res.Reloaded = true
-	p.res.Reason = need.Text
-	p.loaded = loaded{p.res.Hash, p.structure()}
-	p.look(ctx)
-	p.rec.Instance = p.actual.Instance
-	if err := p.verified(); err != nil {
+
+	p.result.Reloaded = true
+	p.result.Reason = need.Text
+	p.loaded = loaded{p.result.Hash, p.structure()}
+	p.readBalancer(ctx)
+	p.record.Instance = p.actual.Instance
+	if err := p.recordLoaded(); err != nil {
 		return err
 	}
-	if !p.t.adapter.Traits().Runtime {
+
+	// With a Runtime API, compare the servers of the new process with the pools, and correct them.
+	if !p.updater.adapter.Traits().Runtime {
 		return nil
 	}
 	if p.readErr != nil {
-		return p.t.fail(StageVerify, p.readErr)
+		return p.updater.fail(StageVerify, p.readErr)
 	}
 	plan, err := p.applyPlans(ctx)
 	if err == nil && plan.Reload != "" {
 		err = fmt.Errorf("another reload is required after a reload, because %s", plan.Reload)
 	}
 	if err != nil {
-		return p.t.fail(StageVerify, err)
+		return p.updater.fail(StageVerify, err)
 	}
 	return nil
 }
 
-// ask asks for permission to load the new files.
-func (p *pass) ask(ctx context.Context, permission Permission, need Need) (done func(error), err error) {
-	need.Content = p.res.Hash
-	if p.t.adapter.Traits().Runtime {
+// askPermission asks for permission to load the new files.
+func (p *pass) askPermission(ctx context.Context, permission Permission, need Need) (done func(error), err error) {
+	need.Content = p.result.Hash
+	if p.updater.adapter.Traits().Runtime {
 		need.Content = p.structure()
 	}
 	return permission(ctx, need)
@@ -64,81 +67,94 @@ func (p *pass) retry(ctx context.Context, permission Permission) error {
 	if !need.Due() || need.Reason == Stopped {
 		return p.run(ctx, permission)
 	}
-	done, refusal := p.ask(ctx, permission, need)
-	used := false
-	answer := func(context.Context, Need) (func(error), error) {
-		used = true
-		return done, refusal
+
+	// Ask before anything is installed. The later steps get this answer instead of asking again.
+	done, permissionErr := p.askPermission(ctx, permission, need)
+	answerUsed := false
+	sameAnswer := func(context.Context, Need) (func(error), error) {
+		answerUsed = true
+		return done, permissionErr
 	}
-	if refusal != nil {
-		return p.converge(ctx, answer)
+	if permissionErr != nil {
+		return p.converge(ctx, sameAnswer) // only changes servers
 	}
-	err := p.run(ctx, answer)
-	if !used {
-		done(err)
+
+	err := p.run(ctx, sameAnswer)
+	if !answerUsed {
+		done(err) // the pass has ended before the reload, so return the permission
 	}
 	return err
 }
 
-// reloadFailed restores the files that were loaded before.
+// reloadFailed restores the files that were loaded before a failed reload, and returns the error of
+// the pass. The new files stay if the load balancer does not run or has not read them. If the
+// reload was a restart, reloadFailed also starts the load balancer again.
 func (p *pass) reloadFailed(ctx context.Context, cause error) error {
-	failure := p.t.fail(StageReload, cause)
+	failure := p.updater.fail(StageReload, cause)
 	if errors.Is(cause, reload.ErrNotRunning) || errors.Is(cause, reload.ErrNotRead) {
 		return failure // keep the files for the next start
 	}
+
 	// The reload may still succeed later, so the loaded files are unknown.
-	p.rec.Loaded = ""
-	p.rec.LoadedStructure = ""
-	p.rec.Instance = ""
-	p.rec.SeenAfterWrite = false
-	p.t.running = ""
-	if p.rec.Fallback {
-		files, err := p.t.store.Fallback(p.t.ID())
+	p.record.Loaded = ""
+	p.record.LoadedStructure = ""
+	p.record.Instance = ""
+	p.record.SeenAfterWrite = false
+	p.updater.runningStructure = ""
+
+	if p.record.Fallback {
+		files, err := p.updater.store.Fallback(p.updater.ID())
 		if err == nil {
 			err = p.restore(files)
 		}
 		if err != nil {
-			failure = errors.Join(failure, p.t.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
+			failure = errors.Join(failure, p.updater.fail(StageWrite, fmt.Errorf("cannot restore the old file: %w", err)))
 		} else {
-			p.rec.Fallback = false
-			p.rec.WroteAt = time.Time{}
-			p.rec.Written = []string{hashAll(files), p.res.Hash}
-			p.res.Wrote = false
-			p.res.RolledBack = true
-			p.t.restored = true
+			p.record.Fallback = false
+			p.record.WroteAt = time.Time{}
+			p.record.Written = []string{hashAll(files), p.result.Hash}
+			p.result.Wrote = false
+			p.result.RolledBack = true
+			p.updater.restored = true
 		}
 	}
+
 	failure = errors.Join(failure, p.save())
-	if p.t.adapter.Traits().Disruptive != "" {
+	if p.updater.adapter.Traits().Disruptive != "" {
 		failure = errors.Join(failure, p.startAgain(ctx))
 	}
 	return failure
 }
 
-// startAgain starts the load balancer with the restored files if a failed restart has stopped
-// it. It returns an error if the load balancer still does not run.
+// startAgain starts the load balancer with the restored files if a failed restart has stopped it,
+// or has left a new process. It returns an error if the load balancer still does not run.
 func (p *pass) startAgain(ctx context.Context) error {
 	before := p.actual.Instance
-	p.look(ctx)
+	p.readBalancer(ctx)
 	down := errors.Is(p.readErr, reload.ErrNotRunning)
-	another := p.readErr == nil && p.actual.Instance != before
+	replaced := p.readErr == nil && p.actual.Instance != before
+
+	old, filesErr := p.updater.read()
+	haveOldFiles := p.result.RolledBack && filesErr == nil && !anyMissing(old)
+
 	var failure error
-	if old, err := p.t.read(); p.res.RolledBack && (down || another) && err == nil && !missing(old) {
+	if haveOldFiles && (down || replaced) {
 		hash := hashAll(old)
-		err := p.t.adapter.Reload(ctx, adapter.Cause{Hash: hash, Reason: "the restart with a newer file failed"})
-		p.look(ctx)
+		err := p.updater.adapter.Reload(ctx, adapter.Cause{Hash: hash, Reason: "the restart with a newer file failed"})
+		p.readBalancer(ctx)
 		if err == nil {
-			p.rec.Written = []string{hash}
-			p.rec.WroteAt = time.Time{}
-			p.rec.Loaded = hash
-			p.rec.Instance = p.actual.Instance
-			p.rec.SeenAfterWrite = p.actual.Instance != ""
+			p.record.Written = []string{hash}
+			p.record.WroteAt = time.Time{}
+			p.record.Loaded = hash
+			p.record.Instance = p.actual.Instance
+			p.record.SeenAfterWrite = p.actual.Instance != ""
 			return p.save()
 		}
-		failure = p.t.fail(StageReload, fmt.Errorf("cannot start it with the old file: %w", err))
+		failure = p.updater.fail(StageReload, fmt.Errorf("cannot start it with the old file: %w", err))
 	}
+
 	if errors.Is(p.readErr, reload.ErrNotRunning) {
-		failure = errors.Join(failure, p.t.fail(StageRead, p.readErr))
+		failure = errors.Join(failure, p.updater.fail(StageRead, p.readErr))
 	}
 	return failure
 }

@@ -32,8 +32,8 @@ type Staged struct {
 	opts Options
 }
 
-// Stage is safefile.Stage. It removes temporary files of crashed processes, so only one process may
-// stage a file at a time. Call Commit or Discard afterwards.
+// Stage writes the new content of dest into a temporary file. Call Commit or Discard afterwards. It
+// removes temporary files of crashed processes, so only one process may stage a file at a time.
 func Stage(dest string, data []byte, opts Options) (*Staged, error) {
 	safefile.RemoveLeftovers(dest)
 	file, err := safefile.Stage(dest, data, safefile.Options{NewMode: 0o644, Mode: opts.Mode, Chown: opts.chown})
@@ -49,7 +49,10 @@ func Obstacle(dest string, opts Options) error {
 	if _, _, err := opts.owner(0, 0); err != nil {
 		return fmt.Errorf("cannot set the owner of %s: %w", dest, err)
 	}
-	if info, err := os.Stat(filepath.Dir(dest)); errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+
+	info, err := os.Stat(filepath.Dir(dest))
+	notDirectory := err == nil && !info.IsDir()
+	if errors.Is(err, fs.ErrNotExist) || notDirectory {
 		return fmt.Errorf("the directory %s of %s does not exist", filepath.Dir(dest), filepath.Base(dest))
 	}
 	return nil
@@ -73,12 +76,15 @@ func (s *Staged) Rename() error {
 		s.Discard()
 		return fmt.Errorf("cannot keep a backup: %w", err)
 	}
+
+	// A file that does not exist yet cannot be overwritten, so it is created by the rename below.
 	if s.opts.InPlace {
 		if err := s.overwrite(); !errors.Is(err, fs.ErrNotExist) {
 			s.Discard()
 			return err
 		}
 	}
+
 	err := s.file.Rename()
 	if errors.Is(err, syscall.EBUSY) {
 		err = fmt.Errorf("%w: it is a mount point; mount its directory instead, or set allow_inplace = true", err)
@@ -95,6 +101,7 @@ func (s *Staged) overwrite() error {
 	return errors.Join(s.fill(f), f.Close())
 }
 
+// fill gives the open file f the configured owner and mode, and the new content.
 func (s *Staged) fill(f *os.File) error {
 	if err := s.opts.chown(f); err != nil {
 		return fmt.Errorf("cannot set the owner of the file: %w", err)
@@ -108,6 +115,7 @@ func (s *Staged) fill(f *os.File) error {
 			return err
 		}
 	}
+
 	if _, err := f.Write(s.data); err != nil {
 		return err
 	}
@@ -122,6 +130,7 @@ func (s *Staged) backup() error {
 	if _, err := os.Stat(s.file.Target()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+
 	name := func(i int) string { return fmt.Sprintf("%s.%d", s.file.Target(), i) }
 	for i := s.opts.Backups; i > 1; i-- {
 		if err := safefile.Rename(name(i-1), name(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -131,7 +140,8 @@ func (s *Staged) backup() error {
 	if err := os.Remove(name(1)); err != nil && !errors.Is(err, fs.ErrNotExist) { // exists if Backups is 1
 		return err
 	}
-	if os.Link(s.file.Target(), name(1)) == nil {
+
+	if err := os.Link(s.file.Target(), name(1)); err == nil {
 		return nil
 	}
 	return copyFile(s.file.Target(), name(1)) // if hard links are not possible, for example for a mount point

@@ -14,7 +14,9 @@ type MountedError struct {
 func (e *MountedError) Error() string {
 	process := fmt.Sprintf("process %d (%s)", e.PID, e.Program)
 	if e.Stale {
-		return fmt.Sprintf("%s still has an old version of %s, because the file itself is mounted into its container; mount the directory instead, and restart the container", process, e.Path)
+		return fmt.Sprintf("%s still has an old version of %s, because the file itself is mounted "+
+			"into its container; mount the directory instead, and restart the container", process, e.Path)
 	}
-	return fmt.Sprintf("%s would never see a new %s, because the file itself is mounted into its container; mount the directory instead, or set allow_inplace = true", process, e.Path)
+	return fmt.Sprintf("%s would never see a new %s, because the file itself is mounted "+
+		"into its container; mount the directory instead, or set allow_inplace = true", process, e.Path)
 }

@@ -11,33 +11,41 @@ import (
 // Mounted returns a *MountedError if another process has mounted the file itself. It can only
 // inspect processes with the permissions of this one, and in the same container.
 func Mounted(path string) error {
-	real, err := filepath.EvalSymlinks(path)
+	resolved, err := filepath.EvalSymlinks(path)
 	if err == nil {
-		real, err = filepath.Abs(real)
+		resolved, err = filepath.Abs(resolved)
 	}
 	if err != nil {
 		return nil //nolint:nilerr // a file that does not exist is not mounted
 	}
+
+	// A mount names its source by the device and the path within that file system.
 	own := mountsOf("self")
-	device, inside := locate(own, real)
+	device, inside := locate(own, resolved)
 	entries, err := os.ReadDir("/proc")
 	if device == "" || err != nil {
 		return nil //nolint:nilerr // without /proc, mounts are unknown
 	}
+
+	// Inspect one process of each mount namespace.
 	seen := map[string]bool{}
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
-			continue
+			continue // not a process
 		}
 		namespace, err := os.Readlink("/proc/" + e.Name() + "/ns/mnt")
 		if err != nil || seen[namespace] {
 			continue
 		}
 		seen[namespace] = true
+
 		for _, m := range mountsOf(e.Name()) {
+			// The kernel adds this suffix if the mounted file has been replaced or removed.
 			root, stale := strings.CutSuffix(m.root, "//deleted")
-			if m.device != device || root != inside || m.point == real {
+			sameFile := m.device == device && root == inside
+			ownPath := m.point == resolved // mounted at the path that this process writes
+			if !sameFile || ownPath {
 				continue
 			}
 			comm, _ := os.ReadFile("/proc/" + e.Name() + "/comm") // empty if the process has ended
@@ -61,7 +69,8 @@ func mountsOf(pid string) (all []mount) {
 	return all
 }
 
-// locate returns the device of a path, and the path in its file system.
+// locate returns the device of a path, and the path within its file system. It uses the mount with
+// the longest mount point above the path.
 func locate(mounts []mount, path string) (device, inside string) {
 	longest := -1
 	for _, m := range mounts {

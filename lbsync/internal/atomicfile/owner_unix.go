@@ -20,8 +20,11 @@ func (o Options) chown(f *os.File) error {
 		return nil
 	}
 	uid, gid, err := o.owner(int(have.Uid), int(have.Gid))
-	if err != nil || uid == int(have.Uid) && gid == int(have.Gid) {
+	if err != nil {
 		return err
+	}
+	if uid == int(have.Uid) && gid == int(have.Gid) {
+		return nil
 	}
 	return f.Chown(uid, gid)
 }
@@ -30,32 +33,36 @@ func (o Options) chown(f *os.File) error {
 func (o Options) owner(uid, gid int) (int, int, error) {
 	var err error
 	if o.User != "" {
-		if uid, err = id(o.User, func(name string) (string, error) {
-			u, err := user.Lookup(name)
-			if err != nil {
-				return "", err
-			}
-			return u.Uid, nil
-		}); err != nil {
+		if uid, err = numericID(o.User, lookupUID); err != nil {
 			return 0, 0, err
 		}
 	}
 	if o.Group != "" {
-		if gid, err = id(o.Group, func(name string) (string, error) {
-			g, err := user.LookupGroup(name)
-			if err != nil {
-				return "", err
-			}
-			return g.Gid, nil
-		}); err != nil {
+		if gid, err = numericID(o.Group, lookupGID); err != nil {
 			return 0, 0, err
 		}
 	}
 	return uid, gid, nil
 }
 
-// id returns the number of a user or group, given by name or number.
-func id(text string, lookup func(string) (string, error)) (int, error) {
+func lookupUID(name string) (string, error) {
+	u, err := user.Lookup(name)
+	if err != nil {
+		return "", err
+	}
+	return u.Uid, nil
+}
+
+func lookupGID(name string) (string, error) {
+	g, err := user.LookupGroup(name)
+	if err != nil {
+		return "", err
+	}
+	return g.Gid, nil
+}
+
+// numericID returns the number of a user or group, given by name or number.
+func numericID(text string, lookup func(string) (string, error)) (int, error) {
 	if n, err := strconv.ParseUint(text, 10, 31); err == nil {
 		return int(n), nil
 	}

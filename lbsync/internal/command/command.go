@@ -43,14 +43,16 @@ type Environment struct {
 // minSecret is the length from which a value is hidden. Shorter ones also match ordinary words.
 const minSecret = 6
 
-// hide replaces secrets, because HAProxy quotes the words that it rejects.
+// hide replaces the secrets in the output by $KEY, because HAProxy quotes the words that it
+// rejects.
 func (e Environment) hide(out string) string {
-	var pairs []string
 	value := func(s string) string {
 		_, value, _ := strings.Cut(s, "=")
 		return value
 	}
 	longestFirst := func(a, b string) int { return len(value(b)) - len(value(a)) }
+
+	var pairs []string
 	for _, s := range slices.SortedStableFunc(slices.Values(e.Secrets), longestFirst) {
 		if key, value, _ := strings.Cut(s, "="); len(value) >= minSecret {
 			pairs = append(pairs, value, "$"+key)
@@ -61,26 +63,30 @@ func (e Environment) hide(out string) string {
 
 // Run is like the function Run, but the program gets only the variables and secrets of e.
 func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string) (string, error) {
-	named := limit
-	if deadline, ok := ctx.Deadline(); ok { // the time of the caller may end first
-		named = min(limit, max(0, time.Until(deadline)).Round(100*time.Millisecond))
+	// The error for a timeout names the time that the program really had: ctx may end first.
+	effectiveLimit := limit
+	if deadline, ok := ctx.Deadline(); ok {
+		remaining := max(0, time.Until(deadline))
+		effectiveLimit = min(limit, remaining.Round(100*time.Millisecond))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+
 	p, err := subprocess.Start(ctx, argv, slices.Concat(e.Variables, e.Secrets), nil, MaxOutput)
 	var out string
 	if err == nil {
 		err = p.Wait()
 		grace, cancel := context.WithTimeout(context.Background(), outputGrace)
 		defer cancel()
-		end, _ := p.Output(grace)
-		out = e.hide(string(end))
+		tail, _ := p.Output(grace)
+		out = e.hide(string(tail))
 		// A balancer that the program has started in the background must be able to print as long as it runs.
 		go p.Follow(context.Background())
 	}
+
 	if ctxErr := ctx.Err(); ctxErr != nil && err != nil {
 		if errors.Is(ctxErr, context.DeadlineExceeded) {
-			return out, fmt.Errorf("%s: took longer than %v: %w", argv[0], named, ctxErr)
+			return out, fmt.Errorf("%s: took longer than %v: %w", argv[0], effectiveLimit, ctxErr)
 		}
 		return out, fmt.Errorf("%s: %w", argv[0], ctxErr)
 	}
@@ -89,8 +95,8 @@ func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string
 	}
 	if err != nil {
 		name := cmp.Or(e.Name, argv[0])
-		if said := Reason(out); said != "" {
-			return out, fmt.Errorf("%s: %w: %s", name, err, said)
+		if reason := Reason(out); reason != "" {
+			return out, fmt.Errorf("%s: %w: %s", name, err, reason)
 		}
 		return out, fmt.Errorf("%s: %w", name, err)
 	}
@@ -99,20 +105,22 @@ func (e Environment) Run(ctx context.Context, limit time.Duration, argv []string
 
 // Reason shortens output to one line: the errors of HAProxy or nginx, or else all lines.
 func Reason(output string) string {
-	var marked, all []string
+	isSpaceOrControl := func(r rune) bool { return r <= ' ' || r == 0x7f }
+	var alerts, all []string
 	for line := range strings.Lines(output) {
-		line = strings.Join(strings.FieldsFunc(line, func(r rune) bool { return r <= ' ' || r == 0x7f }), " ")
+		line = strings.Join(strings.FieldsFunc(line, isSpaceOrControl), " ")
 		if line == "" {
 			continue
 		}
 		all = append(all, line)
 		if strings.Contains(line, "[ALERT]") || strings.Contains(line, "[emerg]") {
-			marked = append(marked, line)
+			alerts = append(alerts, line)
 		}
 	}
-	if len(marked) > 0 {
-		all = marked
+	if len(alerts) > 0 {
+		all = alerts
 	}
+
 	text := strings.Join(all, "; ")
 	if len(text) > maxReason {
 		text = strings.ToValidUTF8(text[:maxReason], "") + " ..."

@@ -10,12 +10,17 @@ import (
 const version = 1
 
 // encode returns a record as JSON. A struct gets the field "format". Lists and maps get no marker,
-// which also means version 1, because earlier releases would read it as an element.
+// which also means format 1, because earlier versions would read it as an element.
 func encode(v any) ([]byte, error) {
 	data, err := json.MarshalIndent(v, "", "  ")
-	if err != nil || reflect.Indirect(reflect.ValueOf(v)).Kind() != reflect.Struct {
+	if err != nil {
 		return data, err
 	}
+	if reflect.Indirect(reflect.ValueOf(v)).Kind() != reflect.Struct {
+		return data, nil
+	}
+
+	// Insert the field after the opening brace.
 	separator := ","
 	if string(data) == "{}" {
 		separator = "\n"

@@ -65,20 +65,26 @@ type Applied struct {
 
 // Equal reports whether both are equal.
 func (t Applied) Equal(o Applied) bool {
-	return slices.Equal(t.Written, o.Written) && t.WroteAt.Equal(o.WroteAt) && t.SeenAfterWrite == o.SeenAfterWrite && t.Structure == o.Structure && t.Loaded == o.Loaded &&
-		t.LoadedStructure == o.LoadedStructure && t.Instance == o.Instance && t.Fallback == o.Fallback && slices.Equal(t.Services, o.Services)
+	sameWritten := slices.Equal(t.Written, o.Written) && t.Structure == o.Structure && t.WroteAt.Equal(o.WroteAt)
+	sameLoaded := t.Loaded == o.Loaded && t.LoadedStructure == o.LoadedStructure
+	sameProcess := t.Instance == o.Instance && t.SeenAfterWrite == o.SeenAfterWrite
+	if !sameWritten || !sameLoaded || !sameProcess {
+		return false
+	}
+	return t.Fallback == o.Fallback && slices.Equal(t.Services, o.Services)
 }
 
 // Open locks the directory, and creates it if necessary. The error is ErrLocked if another
-// process uses it.
+// process uses it. Open removes leftover temporary files, and renames damaged records.
 func Open(dir string) (*Store, error) {
-	f, err := own(dir)
-	for range 10 { // Owned locks it for a moment
+	// Try a few times, because another process takes the lock for a moment when it calls Owned.
+	f, err := lockDirectory(dir)
+	for range 10 {
 		if !errors.Is(err, ErrLocked) {
 			break
 		}
 		time.Sleep(10 * time.Millisecond)
-		f, err = own(dir)
+		f, err = lockDirectory(dir)
 	}
 	if errors.Is(err, ErrLocked) {
 		return nil, fmt.Errorf("state directory %s: %w; stop that process, or use another state_dir", dir, err)
@@ -86,17 +92,18 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state directory: %w; set state_dir to a directory that this user can write to", err)
 	}
+
 	safefile.RemoveLeftovers(dir)
 	s := &Store{dir: dir, lock: f, held: map[string]*filelock.Lock{}}
-	if err := s.salvage(); err != nil {
+	if err := s.renameDamaged(); err != nil {
 		return nil, errors.Join(fmt.Errorf("state directory: %w", err), s.Close())
 	}
 	return s, nil
 }
 
-// own creates and locks the directory. Only this user can read it, because files may contain
-// secrets.
-func own(dir string) (*filelock.Lock, error) {
+// lockDirectory creates and locks the directory. Only this user can read it, because files may
+// contain secrets.
+func lockDirectory(dir string) (*filelock.Lock, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -118,13 +125,14 @@ func Owned(dir string) bool {
 	return errors.Is(err, ErrLocked)
 }
 
-// keep creates and locks the directory again if it was removed.
-func (s *Store) keep() error {
+// ensureLocked creates and locks the directory again if it was removed.
+func (s *Store) ensureLocked() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lock == nil {
 		return errors.New("opened read-only")
 	}
+
 	mine, err := s.lock.Stat()
 	if err != nil {
 		return err
@@ -132,7 +140,8 @@ func (s *Store) keep() error {
 	if now, err := os.Stat(filepath.Join(s.dir, lockName)); err == nil && os.SameFile(mine, now) {
 		return nil
 	}
-	f, err := own(s.dir)
+
+	f, err := lockDirectory(s.dir)
 	if err != nil {
 		return fmt.Errorf("the directory was removed: %w", err)
 	}
@@ -141,18 +150,21 @@ func (s *Store) keep() error {
 	return nil
 }
 
-// salvage renames damaged records, for example after a power failure, so that the process can
+// renameDamaged renames damaged records, for example after a power failure, so that the process can
 // start. If a record has a newer format, it fails and renames nothing.
-func (s *Store) salvage() error {
+func (s *Store) renameDamaged() error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range entries {
 		name, ok := strings.CutSuffix(e.Name(), ".json")
 		if !ok || strings.HasPrefix(name, ".") {
 			continue
 		}
+
+		// Decode the record into its real type, so that wrong types count as damage, too.
 		kind, _, _ := strings.Cut(name, "-")
 		var v any
 		switch kind {
@@ -167,13 +179,17 @@ func (s *Store) salvage() error {
 		default:
 			v = &json.RawMessage{}
 		}
-		switch _, err := s.Load(name, v); { // other errors are reported on use
-		case errors.As(err, new(*format.NewerError)):
+
+		_, err := s.Load(name, v)
+		if _, newer := errors.AsType[*format.NewerError](err); newer {
 			return err
-		case errors.As(err, new(*unreadableError)):
+		}
+		// Other errors are reported when the record is used.
+		if _, damaged := errors.AsType[*unreadableError](err); damaged {
 			s.damaged = append(s.damaged, filepath.Join(s.dir, e.Name()))
 		}
 	}
+
 	for _, path := range s.damaged {
 		if err := safefile.Rename(path, path+".damaged"); err != nil {
 			return err
@@ -208,13 +224,15 @@ func (s *Store) Lock(dests ...string) error {
 	if s.dry {
 		return nil
 	}
+
 	taken := map[string]*filelock.Lock{}
 	for _, dest := range dests {
-		real := filelock.Resolve(dest)
-		if s.held[real] != nil || taken[real] != nil {
+		resolved := filelock.Resolve(dest)
+		if s.held[resolved] != nil || taken[resolved] != nil {
 			continue
 		}
-		f, err := lockFile(filepath.Join(filepath.Dir(real), "."+filepath.Base(real)+".lock"))
+		lockPath := filepath.Join(filepath.Dir(resolved), "."+filepath.Base(resolved)+".lock")
+		f, err := lockFile(lockPath)
 		if errors.Is(err, ErrLocked) {
 			for _, f := range taken {
 				_ = f.Release()
@@ -222,9 +240,10 @@ func (s *Store) Lock(dests ...string) error {
 			return fmt.Errorf("%s: %w; stop that process, or use another dest", dest, err)
 		}
 		if err == nil { // ignore other errors: writing the file reports them
-			taken[real] = f
+			taken[resolved] = f
 		}
 	}
+
 	maps.Copy(s.held, taken)
 	return nil
 }
@@ -235,10 +254,10 @@ func (s *Store) Keep(dests ...string) {
 	for _, dest := range dests {
 		kept[filelock.Resolve(dest)] = true
 	}
-	for real, f := range s.held {
-		if !kept[real] {
+	for resolved, f := range s.held {
+		if !kept[resolved] {
 			_ = f.Release()
-			delete(s.held, real)
+			delete(s.held, resolved)
 		}
 	}
 }
@@ -340,21 +359,30 @@ func (e *unreadableError) Unwrap() error { return e.err }
 // Save saves a record.
 func (s *Store) Save(name string, v any) error { return s.saveAs(name, v, 0o644) }
 
+// saveAs replaces a record atomically, and gives its file the mode. It does nothing in a dry run.
 func (s *Store) saveAs(name string, v any, mode fs.FileMode) error {
 	if s.dry {
 		return nil
 	}
+
 	data, err := encode(v)
 	if err != nil {
 		return fmt.Errorf("state: %w", err)
 	}
-	if err := s.keep(); err != nil {
+	if err := s.ensureLocked(); err != nil {
 		return fmt.Errorf("state directory %s: %w", s.dir, err)
 	}
-	staged, err := atomicfile.Stage(filepath.Join(s.dir, name+".json"), append(data, '\n'), atomicfile.Options{Mode: mode})
-	if err == nil && name == Overrides { // only the operator could repeat them
+
+	path := filepath.Join(s.dir, name+".json")
+	staged, err := atomicfile.Stage(path, append(data, '\n'), atomicfile.Options{Mode: mode})
+	if err != nil {
+		return fmt.Errorf("state: %w", err)
+	}
+
+	if name == Overrides {
+		// Orders must survive a crash of the machine, because only the operator could repeat them.
 		err = errors.Join(staged.Commit(), safefile.SyncDir(filepath.Clean(s.dir)))
-	} else if err == nil {
+	} else {
 		// After a crash of the machine, an old record may be back. Then the load balancer has
 		// crashed, too, and has a new process, whose state counts as unknown. So do not delay the
 		// update of servers for a sync to disk.

@@ -17,17 +17,20 @@ func children(pid int) (map[int]bool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list processes: %w", err)
 	}
+
 	out := map[int]bool{}
 	for _, e := range entries {
 		child, err := strconv.Atoi(e.Name())
 		if err != nil {
-			continue
+			continue // not a process
 		}
 		stat, err := os.ReadFile("/proc/" + e.Name() + "/stat")
 		if err != nil {
 			continue // it has ended
 		}
-		if state, parent, ok := parseStat(stat); ok && parent == pid && state != 'Z' {
+		state, parent, ok := parseStat(stat)
+		zombie := state == 'Z'
+		if ok && parent == pid && !zombie {
 			out[child] = true
 		}
 	}
@@ -56,6 +59,7 @@ func handles(pid int, signal string) bool {
 	if err != nil {
 		return true
 	}
+
 	var masks uint64
 	found := false
 	for line := range bytes.Lines(status) {
@@ -66,18 +70,20 @@ func handles(pid int, signal string) bool {
 			if err != nil {
 				return true
 			}
-			masks = masks | mask
+			masks |= mask
 			found = true
 		}
 	}
-	return !found || masks&(1<<(signals[signal]-1)) != 0
+
+	signalBit := uint64(1) << (signals[signal] - 1)
+	return !found || masks&signalBit != 0
 }
 
 // ticksPerSecond is USER_HZ, which is 100 on all architectures that Go supports.
 const ticksPerSecond = 100
 
 // startOf returns when the process started: in ticks since the start of the system, and as a time
-// that is not too late.
+// that is never later than the real start.
 func startOf(pid int) (uint64, time.Time, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,6 +92,8 @@ func startOf(pid int) (uint64, time.Time, error) {
 	if err != nil {
 		return 0, time.Time{}, err
 	}
+
+	// Skip the name of the program, which is in parentheses and may contain spaces.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 20 {
 		return 0, time.Time{}, fmt.Errorf("%w: /proc/%d/stat is short", ErrUnknown, pid)
@@ -94,6 +102,7 @@ func startOf(pid int) (uint64, time.Time, error) {
 	if err != nil {
 		return 0, time.Time{}, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
+
 	text, err := os.ReadFile("/proc/uptime")
 	if err != nil {
 		return 0, time.Time{}, fmt.Errorf("%w: %w", ErrUnknown, err)
@@ -103,8 +112,10 @@ func startOf(pid int) (uint64, time.Time, error) {
 	if err != nil {
 		return 0, time.Time{}, fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	// Both times are rounded down to hundredths of a second: subtract two, so that the result is
-	// not too late.
-	age := time.Duration((up - float64(ticks)/ticksPerSecond + 2.0/ticksPerSecond) * float64(time.Second))
+
+	// The uptime and the start are both rounded down to ticks. Add two ticks to the age, so that
+	// the result is not too late.
+	seconds := up - float64(ticks)/ticksPerSecond + 2.0/ticksPerSecond
+	age := time.Duration(seconds * float64(time.Second))
 	return ticks, time.Now().Add(-age), nil
 }

@@ -4,7 +4,7 @@ package reload
 
 import "time"
 
-func children(int) (map[int]bool, error) { return nil, errNoProof }
+func children(int) (map[int]bool, error) { return nil, errCannotListChildren }
 
 func handles(int, string) bool { return true }
 

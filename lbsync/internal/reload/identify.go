@@ -23,7 +23,7 @@ type Process struct {
 func Identify(pidFile, signal string) (Process, error) {
 	pid, err := readPID(pidFile)
 	if err == nil {
-		err = familiar(pid, pidFile, signal)
+		err = checkHandlesSignal(pid, pidFile, signal)
 	}
 	if err != nil {
 		return Process{}, err
@@ -48,7 +48,7 @@ func Children(pidFile string) ([]int, error) {
 		return nil, err
 	}
 	set, err := children(pid)
-	if errors.Is(err, errNoProof) {
+	if errors.Is(err, errCannotListChildren) {
 		return nil, nil
 	}
 	return slices.Sorted(maps.Keys(set)), err

@@ -28,8 +28,8 @@ type WaitError struct {
 
 func (w *WaitError) Error() string { return w.Why }
 
-// errNoProof means that this system cannot list the children of a process.
-var errNoProof = errors.New("cannot list child processes on this system")
+// errCannotListChildren means that this system cannot list the children of a process.
+var errCannotListChildren = errors.New("cannot list child processes on this system")
 
 // Pause waits between two checks of a load balancer that reloads. The error is that of ctx.
 func Pause(ctx context.Context) error {
@@ -48,7 +48,7 @@ func Signal(ctx context.Context, pidFile, signal string) error {
 	return Verified(ctx, pidFile, func(ctx context.Context) error {
 		pid, err := readPID(pidFile)
 		if err == nil {
-			err = familiar(pid, pidFile, signal)
+			err = checkHandlesSignal(pid, pidFile, signal)
 		}
 		if err != nil {
 			return err
@@ -58,51 +58,57 @@ func Signal(ctx context.Context, pidFile, signal string) error {
 }
 
 // Verified calls trigger and waits until the process in pidFile has a new child, or ctx ends.
+// On a system that cannot list child processes, it only calls trigger.
 func Verified(ctx context.Context, pidFile string, trigger func(context.Context) error) error {
 	pid, err := readPID(pidFile)
 	if err != nil {
 		return err
 	}
 	before, err := children(pid)
-	if errors.Is(err, errNoProof) {
+	if errors.Is(err, errCannotListChildren) {
 		return trigger(ctx)
 	}
 	if err != nil {
 		return err
 	}
+
 	if err := trigger(ctx); err != nil {
 		return err
 	}
-	seen := 0 // count a worker only if it is still there at the next check
+
+	// A new worker counts only if there is one at two checks in a row.
+	foundBefore := false
 	for {
 		now, err := children(pid)
 		if err != nil {
 			return err
 		}
-		fresh := false
+		found := false
 		for child := range now {
-			fresh = fresh || !before[child]
+			found = found || !before[child]
 		}
-		if !fresh {
-			seen = 0
-		} else if seen++; seen >= 2 {
+		if found && foundBefore {
 			return nil
 		}
+		foundBefore = found
+
 		if err := Pause(ctx); err != nil {
-			return fmt.Errorf("process %d started no new worker, so that the new configuration is not loaded; see its log: %w", pid, err)
+			return fmt.Errorf("process %d started no new worker, "+
+				"so that the new configuration is not loaded; see its log: %w", pid, err)
 		}
 	}
 }
 
-// familiar returns an error if the signal would end the process.
-func familiar(pid int, pidFile, signal string) error {
+// checkHandlesSignal returns an error if the signal would end the process.
+func checkHandlesSignal(pid int, pidFile, signal string) error {
 	if signal == "" || handles(pid, signal) {
 		return nil
 	}
 	return fmt.Errorf("%w: process %d in %s is another program, because %s would end it", ErrNotRunning, pid, pidFile, signal)
 }
 
-// readPID reads the ID of a running process.
+// readPID reads the ID of a running process from a PID file. The error wraps ErrNotRunning if the
+// file is missing or empty, or the process has ended.
 func readPID(path string) (int, error) {
 	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -111,6 +117,7 @@ func readPID(path string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+
 	text := strings.TrimSpace(string(data))
 	if text == "" { // nginx -t leaves an empty file behind
 		return 0, fmt.Errorf("%w: %s is empty", ErrNotRunning, path)
