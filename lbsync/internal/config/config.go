@@ -52,7 +52,8 @@ type Service struct {
 	Wait  Wait
 	Guard Guard
 	Drain Drain
-	// TCP means that a load balancer passes whole connections to it, as to a database, and no ring uses it.
+	// TCP means that a load balancer passes whole connections to the service, as to a database, and
+	// that no pool of twemproxy uses it.
 	TCP bool
 	// Redis means that a pool of twemproxy with redis = true uses it.
 	Redis bool
@@ -62,7 +63,8 @@ type Service struct {
 type Drain struct {
 	Timeout time.Duration `hcl:"timeout" range:"0s 24h"`
 	Force   bool          `hcl:"force"` // end the remaining sessions after that
-	// Interrupted replaces Timeout, unless it is 0, for a server on a ring that is critical or updates.
+	// Interrupted replaces Timeout for a server of a twemproxy pool that is critical or is being
+	// updated. If it is 0, Timeout applies.
 	Interrupted time.Duration
 }
 

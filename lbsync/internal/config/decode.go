@@ -42,14 +42,15 @@ type block struct {
 //	Timeout time.Duration `hcl:"timeout" range:"100ms 1h"`     also for int
 //
 // A missing attribute leaves the value of its field, which is the default. Nested structs belong
-// to the same block, unless their tag is "-". blocks are the nested blocks, as "type" or "type label". Any other
-// content is an error.
+// to the same block, unless their tag is "-". blocks are the allowed nested blocks, as "type" or
+// "type label". Any other content is an error. A missing required attribute is reported at at.
 func (d *decoder) read(body hcl.Body, at hcl.Range, blocks []string, structs ...any) block {
-	schema := &hcl.BodySchema{}
 	var fields []field
 	for _, s := range structs {
 		fields = append(fields, fieldsOf(reflect.ValueOf(s).Elem())...)
 	}
+
+	schema := &hcl.BodySchema{}
 	for _, f := range fields {
 		schema.Attributes = append(schema.Attributes, hcl.AttributeSchema{Name: f.name})
 	}
@@ -57,6 +58,7 @@ func (d *decoder) read(body hcl.Body, at hcl.Range, blocks []string, structs ...
 		words := strings.Fields(name)
 		schema.Blocks = append(schema.Blocks, hcl.BlockHeaderSchema{Type: words[0], LabelNames: words[1:]})
 	}
+
 	content, diags := body.Content(schema)
 	d.diags = append(d.diags, diags...)
 	b := block{d: d, at: at, blocks: map[string]hcl.Blocks{}}
@@ -64,6 +66,7 @@ func (d *decoder) read(body hcl.Body, at hcl.Range, blocks []string, structs ...
 		b.attrs = content.Attributes
 		b.blocks = content.Blocks.ByType()
 	}
+
 	for _, f := range fields {
 		if b.has(f.name) {
 			b.set(f)
@@ -81,12 +84,14 @@ type field struct {
 	value reflect.Value
 }
 
+// fieldsOf returns the fields of a struct that have an hcl tag, including those of nested structs.
 func fieldsOf(v reflect.Value) []field {
 	var all []field
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		switch name := f.Tag.Get("hcl"); {
 		case name == "-":
+			// The field is filled elsewhere, for example from its own block.
 		case name != "":
 			all = append(all, field{name, f.Tag, v.Field(i)})
 		case f.Type.Kind() == reflect.Struct:
@@ -96,7 +101,8 @@ func fieldsOf(v reflect.Value) []field {
 	return all
 }
 
-// set sets a field to the value of its attribute.
+// set decodes the attribute of a field according to the field's type and tags, and assigns it. It
+// reports invalid values to the decoder.
 func (b block) set(f field) {
 	switch p := f.value.Addr().Interface().(type) {
 	case *bool:
@@ -119,7 +125,7 @@ func (b block) set(f field) {
 		*p = uint16(b.integer(f)) //nolint:gosec // its range is that of a port
 	case *time.Duration:
 		*p = b.duration(f)
-	case *float64:
+	case *float64: // a percentage, unless the tag has a range
 		if f.tag.Get("range") == "" {
 			*p = b.percent(f.name)
 		} else {
@@ -139,6 +145,7 @@ func (b block) set(f field) {
 	}
 }
 
+// fault records an error at a place in the configuration. Decoding continues.
 func (d *decoder) fault(at hcl.Range, format string, args ...any) {
 	d.diags = append(d.diags, &hcl.Diagnostic{
 		Severity: hcl.DiagError,
@@ -170,7 +177,8 @@ func (b block) single(name string) (*hcl.Block, bool) {
 	return all[0], true
 }
 
-// nested decodes the only block of the type, if there is one.
+// nested decodes the only block of the type into settings, and returns it. If there is none, it
+// returns b, so that errors are reported at the enclosing block.
 func (b block) nested(name string, settings any) block {
 	if blk, ok := b.single(name); ok {
 		return b.d.read(blk.Body, blk.DefRange, nil, settings)
@@ -214,7 +222,9 @@ func typeName(t cty.Type) string {
 // directivePattern matches the words of one directive.
 var directivePattern = regexp.MustCompile(`^[^;{}#\r\n]*$`)
 
-// text returns a string without control characters in a format. It returns false after an error.
+// text returns a string attribute, validated and normalized according to format, which is the "as"
+// tag of its field. No format allows control characters. It returns false if there is no usable
+// string; most values that only violate their format are reported and still returned.
 func (b block) text(name, format string) (string, bool) {
 	v, ok := b.value(name, cty.String)
 	if !ok {
@@ -225,6 +235,7 @@ func (b block) text(name, format string) (string, bool) {
 		b.fault(name, "%s has a control character at position %d", name, i+1)
 		return "", false
 	}
+
 	switch format {
 	case "path": // relative to the directory of the configuration file
 		return b.absolute(name, s), true
@@ -237,19 +248,19 @@ func (b block) text(name, format string) (string, bool) {
 		return b.socket(name, s)
 	case "listen": // on loopback if there is no host
 		host, port, err := net.SplitHostPort(s)
-		if s != "" && (err != nil || !isPort(port) && port != "0") {
+		valid := err == nil && (isPort(port) || port == "0")
+		if s != "" && !valid {
 			b.fault(name, "%s is %q; want host:port, such as \"127.0.0.1:9479\"", name, s)
 		}
 		if host == "" && s != "" {
 			s = net.JoinHostPort("127.0.0.1", port)
 		}
 	case "agent": // host:port, tls://host:port or unix:///path
-		_, port, err := net.SplitHostPort(strings.TrimPrefix(s, "tls://"))
-		if !strings.HasPrefix(s, "unix:///") && (err != nil || !isPort(port)) {
+		if !strings.HasPrefix(s, "unix:///") && !isHostPort(strings.TrimPrefix(s, "tls://")) {
 			b.fault(name, "%s is %q; want host:port such as \"127.0.0.1:7373\", tls://host:port or unix:///path", name, s)
 		}
 	case "hostport":
-		if _, port, err := net.SplitHostPort(s); s != "" && (err != nil || !isPort(port)) {
+		if s != "" && !isHostPort(s) {
 			b.fault(name, "%s is %q; want host:port, such as \"127.0.0.1:22222\"", name, s)
 		}
 	case "secret": // the content of a file
@@ -259,6 +270,11 @@ func (b block) text(name, format string) (string, bool) {
 }
 
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
+
+func isHostPort(s string) bool {
+	_, port, err := net.SplitHostPort(s)
+	return err == nil && isPort(port)
+}
 
 func isPort(s string) bool {
 	n, err := strconv.ParseUint(s, 10, 16)
@@ -277,6 +293,7 @@ func (b block) absolute(name, path string) string {
 	return filepath.Join(dir, path)
 }
 
+// secret returns the content of the file at path, without surrounding white space.
 func (b block) secret(name, path string) (string, bool) {
 	if path == "" {
 		return "", true
@@ -291,33 +308,40 @@ func (b block) secret(name, path string) (string, bool) {
 	return secret, true
 }
 
-// socket returns host:port or a path for the address of a socket in any notation of HAProxy.
+// socket returns host:port or an absolute path for the address s of a socket. s may use any
+// notation of HAProxy: with a family, as in "unix@PATH" or "tcp://HOST:PORT", or without one.
 func (b block) socket(name, s string) (string, bool) {
-	family, rest, ok := strings.Cut(s, "@")
-	if !ok {
-		family, rest, ok = strings.Cut(s, "://")
+	family, address, hasFamily := strings.Cut(s, "@")
+	if !hasFamily {
+		family, address, hasFamily = strings.Cut(s, "://")
 	}
-	host, port, err := net.SplitHostPort(rest)
-	tcp := err == nil && isPort(port)
+	if !hasFamily {
+		address = s
+	}
+	host, port, err := net.SplitHostPort(address)
+	hasPort := err == nil && isPort(port)
+
 	switch {
-	case !ok:
-		host, port, err = net.SplitHostPort(s)
-		if err != nil || !isPort(port) || strings.Contains(s, "/") {
-			return b.absolute(name, s), true
+	case !hasFamily:
+		isPath := !hasPort || strings.Contains(address, "/")
+		if isPath {
+			return b.absolute(name, address), true
 		}
-	case family == "unix" && rest != "":
-		return b.absolute(name, rest), true
-	case !tcp || !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family):
+	case family == "unix" && address != "":
+		return b.absolute(name, address), true
+	case !hasPort || !slices.Contains([]string{"ipv4", "ipv6", "tcp", "tcp4", "tcp6"}, family):
 		b.fault(name, "%s is %q; want the path of a socket, or host:port", name, s)
 		return "", false
 	}
+
 	if host == "" || host == "*" {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port), true
 }
 
-// duration returns a time. Some settings also accept "never".
+// duration returns a duration, and reports one outside the range of the field. A field with the tag
+// "never" also accepts that word, which means Forever.
 func (b block) duration(f field) time.Duration {
 	s, _ := b.text(f.name, "")
 	if s == "never" && f.tag.Get("never") != "" {
@@ -328,6 +352,7 @@ func (b block) duration(f field) time.Duration {
 		b.fault(f.name, "%s is %q; want a time such as \"500ms\", \"10s\" or \"2m\"", f.name, s)
 		return 0
 	}
+
 	from, to, _ := strings.Cut(f.tag.Get("range"), " ")
 	low, errLow := time.ParseDuration(from)
 	high, errHigh := time.ParseDuration(to)
@@ -340,17 +365,21 @@ func (b block) duration(f field) time.Duration {
 	return d
 }
 
+// integer returns a whole number within the range of the field, or 0 after an error.
 func (b block) integer(f field) int {
 	v, ok := b.value(f.name, cty.Number)
 	if !ok {
 		return 0
 	}
+
 	var low, high int64
 	if _, err := fmt.Sscan(f.tag.Get("range"), &low, &high); err != nil {
 		panic("config: range of " + f.name)
 	}
-	n, acc := v.AsBigFloat().Int64()
-	if acc != 0 || n < low || n > high {
+
+	n, accuracy := v.AsBigFloat().Int64()
+	exact := accuracy == 0
+	if !exact || n < low || n > high {
 		b.fault(f.name, "%s must be a whole number from %d to %d", f.name, low, high)
 		return 0
 	}
@@ -362,7 +391,8 @@ func (b block) percent(name string) float64 {
 	s, _ := b.text(name, "")
 	digits, ok := strings.CutSuffix(s, "%")
 	n, err := strconv.ParseFloat(digits, 64)
-	if !ok || err != nil || math.IsNaN(n) || n <= 0 || n > 100 {
+	wellFormed := ok && err == nil && !math.IsNaN(n)
+	if !wellFormed || n <= 0 || n > 100 {
 		b.fault(name, "%s is %q; want a share above 0%% and up to 100%%, such as \"34%%\"", name, s)
 	}
 	return n / 100
@@ -383,6 +413,7 @@ func (b block) list(name string) []string {
 	if !ok {
 		return nil
 	}
+
 	out := []string{}
 	for _, e := range v.AsValueSlice() {
 		if e.IsNull() {

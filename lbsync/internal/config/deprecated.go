@@ -49,7 +49,8 @@ func (b block) flap() Flap {
 		return Flap{}
 	}
 	f := Flap{HalfLife: time.Minute, Suppress: 3, Reuse: 1, Max: 10 * time.Minute}
-	if flap := b.nested("flap", &f); f.Reuse >= f.Suppress {
+	flap := b.nested("flap", &f)
+	if f.Reuse >= f.Suppress {
 		flap.fault("reuse", "reuse is %v; it must be less than suppress, %v", f.Reuse, f.Suppress)
 	}
 	return f
@@ -78,11 +79,13 @@ func (cfg *Config) Deprecations() []string {
 			out = append(out, fmt.Sprintf("%s: %s is deprecated; %s", where, setting, advice))
 		}
 	}
+
 	for _, s := range cfg.Services {
 		add(s.Guard.Flap != Flap{}, "service "+s.Name, "flap", "gossip agents detect flapping members")
 	}
 	for _, t := range cfg.Targets {
-		if h, where := t.HAProxy, "target "+t.ID(); h != nil {
+		if h := t.HAProxy; h != nil {
+			where := "target " + t.ID()
 			add(h.StateFile != "", where, "state_file", "generated backends have their own state file")
 			add(len(h.Runtime.KeepManual) > 0, where, "keep_manual", "use the commands drain and hold")
 			add(h.Runtime.WithoutFile, where, "without_file", "a reload loses changes that are not in the file")

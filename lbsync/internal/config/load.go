@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -26,10 +25,11 @@ const labelRule = "up to 63 letters, digits, and _ . - beginning with a letter o
 // one configuration. Names that end in .json are JSON, all others HCL. The error has a line for
 // each problem with file and line number.
 func Load(paths ...string) (*Config, error) {
-	files, err := list(paths)
+	files, err := expandDirectories(paths)
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
+
 	var all []text
 	var errs []error
 	for _, path := range files {
@@ -42,6 +42,7 @@ func Load(paths ...string) (*Config, error) {
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
+
 	cfg, err := parse(all)
 	if cfg != nil && len(paths) > 0 {
 		cfg.File = strings.Join(paths, " ")
@@ -49,8 +50,8 @@ func Load(paths ...string) (*Config, error) {
 	return cfg, err
 }
 
-// list replaces directories by the files in them.
-func list(paths []string) ([]string, error) {
+// expandDirectories replaces directories by the files in them.
+func expandDirectories(paths []string) ([]string, error) {
 	var out []string
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -58,6 +59,7 @@ func list(paths []string) ([]string, error) {
 			out = append(out, path) // reading it reports the error
 			continue
 		}
+
 		entries, err := os.ReadDir(path)
 		if err != nil {
 			return nil, err
@@ -80,7 +82,9 @@ func list(paths []string) ([]string, error) {
 // are not.
 func isConfig(path string) bool {
 	name := filepath.Base(path)
-	if strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$") || !isJSON(name) && !strings.EqualFold(filepath.Ext(name), ".hcl") {
+	hidden := strings.HasPrefix(name, ".") || strings.HasPrefix(name, "~$")
+	knownFormat := isJSON(name) || strings.EqualFold(filepath.Ext(name), ".hcl")
+	if hidden || !knownFormat {
 		return false
 	}
 	info, err := os.Stat(path)
@@ -95,28 +99,32 @@ type text struct {
 	src  []byte
 }
 
+// parse parses the files, and decodes them together as one configuration. If files have syntax
+// errors, it returns the first error of each, and decodes nothing.
 func parse(texts []text) (*Config, error) {
 	parser := hclparse.NewParser()
 	var files []*hcl.File
 	var errs []error
 	for _, t := range texts {
-		if err := cmp.Or(checkNesting(t), checkEncoding(t)); err != nil {
+		if err := checkBeforeParsing(t); err != nil {
 			errs = append(errs, err)
 			continue
 		}
+
 		read := parser.ParseHCL
 		if isJSON(t.path) {
 			read = parser.ParseJSON
 		}
 		file, diags := read(t.src, t.path)
 		if diags.HasErrors() {
-			errs = append(errs, describe(first(diags))) // further errors are caused by the first one
+			errs = append(errs, describe(firstError(diags))) // further errors are caused by the first one
 		}
 		files = append(files, file)
 	}
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
+
 	d := &decoder{}
 	cfg := d.config(hcl.MergeFiles(files), texts[0].path)
 	if d.diags.HasErrors() {
@@ -125,8 +133,8 @@ func parse(texts []text) (*Config, error) {
 	return cfg, nil
 }
 
-// first returns the first of the errors.
-func first(diags hcl.Diagnostics) hcl.Diagnostics {
+// firstError returns the first of the errors.
+func firstError(diags hcl.Diagnostics) hcl.Diagnostics {
 	for _, d := range diags {
 		if d.Severity == hcl.DiagError {
 			return hcl.Diagnostics{d}
@@ -144,6 +152,7 @@ func describe(diags hcl.Diagnostics) error {
 			errs = append(errs, diag)
 			continue
 		}
+
 		text := one.Summary
 		if one.Detail != "" {
 			text = strings.TrimSuffix(one.Summary, ".") + ": " + one.Detail
@@ -157,6 +166,8 @@ func describe(diags hcl.Diagnostics) error {
 	return errors.Join(errs...)
 }
 
+// config decodes the top level of the merged files, and checks the rules that span several blocks.
+// Errors without a place of their own are reported at the start of the file path.
 func (d *decoder) config(body hcl.Body, path string) *Config {
 	top := hcl.Range{Filename: path, Start: hcl.InitialPos, End: hcl.InitialPos}
 	cfg := &Config{File: path, StateDir: "/var/lib/gossip-lbsync"}
@@ -167,70 +178,88 @@ func (d *decoder) config(body hcl.Body, path string) *Config {
 	} else {
 		d.fault(top, "missing source block; add: source \"gossip\" { address = %q }", api.DefaultAddr)
 	}
+
 	for _, blk := range b.blocks["service"] {
 		s := d.service(blk)
-		if i := slices.IndexFunc(cfg.Services, func(o Service) bool { return o.Name == s.Name }); i >= 0 {
+		if slices.ContainsFunc(cfg.Services, func(other Service) bool { return other.Name == s.Name }) {
 			d.fault(blk.DefRange, "duplicate service %q", s.Name)
 		}
 		cfg.Services = append(cfg.Services, s)
 	}
+
 	if len(b.blocks["target"]) == 0 {
 		d.fault(top, "missing target block; add one of kind \"haproxy\", \"nginx\", \"twemproxy\" or \"template\"")
 	}
 	for _, blk := range b.blocks["target"] {
 		t := d.target(blk, cfg.Services)
-		for _, o := range cfg.Targets {
-			if o.ID() == t.ID() {
-				d.fault(blk.DefRange, "duplicate target %q %q", t.Kind, t.Name)
-			}
-			for _, f := range t.Files {
-				if f.Dest != "" && slices.ContainsFunc(o.Files, func(other File) bool { return other.Dest == f.Dest }) {
-					d.fault(blk.DefRange, "target %s writes %s, but target %s writes it too", t.ID(), f.Dest, o.ID())
-				}
-			}
-		}
+		d.checkConflicts(t, cfg.Targets, blk.DefRange)
 		cfg.Targets = append(cfg.Targets, t)
 	}
-	d.overwrites(cfg, b.blocks["target"])
-	cfg.setGraces()
-	d.failovers(cfg, b.blocks["target"])
-	d.ownChecks(cfg, b.blocks["service"])
+
+	d.checkOverwrites(cfg, b.blocks["target"])
+	cfg.setDefaultsFromTargets()
+	d.checkFailovers(cfg, b.blocks["target"])
+	d.checkKeepWhileUp(cfg, b.blocks["service"])
 	return cfg
 }
 
-// failovers reports targets that cannot follow the failover of a service.
-func (d *decoder) failovers(cfg *Config, blocks hcl.Blocks) {
-	for i, t := range cfg.Targets {
-		for _, s := range cfg.Services {
-			switch r := t.Reload; {
-			case !s.Spec.Failover || !slices.Contains(t.Services, s.Name):
-			case t.Twemproxy != nil:
-				d.fault(blocks[i].DefRange, "service %q has failover, but twemproxy has no backups: other sites would always get keys", s.Name)
-			case t.HAProxy != nil && t.HAProxy.Runtime.Socket != "" && r.Master == "" && len(r.Command) == 0 && r.PIDFile == "":
-				d.fault(blocks[i].DefRange, "service %q has failover, and HAProxy changes backups only by a reload; add a reload block", s.Name)
+// checkConflicts reports each earlier target that has the same ID as t, or writes one of its files.
+func (d *decoder) checkConflicts(t Target, earlier []Target, at hcl.Range) {
+	for _, other := range earlier {
+		if other.ID() == t.ID() {
+			d.fault(at, "duplicate target %q %q", t.Kind, t.Name)
+		}
+		for _, f := range t.Files {
+			sameDest := func(o File) bool { return o.Dest == f.Dest }
+			if f.Dest != "" && slices.ContainsFunc(other.Files, sameDest) {
+				d.fault(at, "target %s writes %s, but target %s writes it too", t.ID(), f.Dest, other.ID())
 			}
 		}
 	}
 }
 
-// ownChecks reports services with keep_while_up for which no load balancer reports health checks.
-func (d *decoder) ownChecks(cfg *Config, blocks hcl.Blocks) {
-	for i, s := range cfg.Services {
-		checks := func(t Target) bool {
-			return t.HAProxy != nil && t.HAProxy.Runtime.Socket != "" && slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool {
-				return b.Service == s.Name && slices.Contains(strings.Fields(b.Options), "check")
-			})
+// checkFailovers reports targets that cannot follow the failover of a service.
+func (d *decoder) checkFailovers(cfg *Config, blocks hcl.Blocks) {
+	for i, t := range cfg.Targets {
+		canReload := t.Reload.Master != "" || len(t.Reload.Command) > 0 || t.Reload.PIDFile != ""
+		for _, s := range cfg.Services {
+			if !s.Spec.Failover || !slices.Contains(t.Services, s.Name) {
+				continue
+			}
+			switch {
+			case t.Twemproxy != nil:
+				d.fault(blocks[i].DefRange, "service %q has failover, but twemproxy has no backups: "+
+					"other sites would always get keys", s.Name)
+			case t.hasRuntimeAPI() && !canReload:
+				d.fault(blocks[i].DefRange, "service %q has failover, and HAProxy changes backups only by a reload; "+
+					"add a reload block", s.Name)
+			}
 		}
-		if s.Guard.KeepWhileUp && !slices.ContainsFunc(cfg.Targets, checks) {
+	}
+}
+
+func (t Target) hasRuntimeAPI() bool { return t.HAProxy != nil && t.HAProxy.Runtime.Socket != "" }
+
+// checkKeepWhileUp reports services with keep_while_up for which no load balancer reports health
+// checks.
+func (d *decoder) checkKeepWhileUp(cfg *Config, blocks hcl.Blocks) {
+	for i, s := range cfg.Services {
+		checksService := func(b Backend) bool {
+			return b.Service == s.Name && slices.Contains(strings.Fields(b.Options), "check")
+		}
+		reportsChecks := func(t Target) bool {
+			return t.hasRuntimeAPI() && slices.ContainsFunc(t.HAProxy.Backends, checksService)
+		}
+		if s.Guard.KeepWhileUp && !slices.ContainsFunc(cfg.Targets, reportsChecks) {
 			d.fault(blocks[i].DefRange, "service %q has keep_while_up, but no load balancer reports health checks of it; "+
 				"that requires HAProxy with a runtime block, and check in the options of the backend", s.Name)
 		}
 	}
 }
 
-// overwrites reports targets that write a file twice, or a file that a target reads.
-func (d *decoder) overwrites(cfg *Config, blocks hcl.Blocks) {
-	read := map[string]string{}
+// checkOverwrites reports targets that write a file twice, or a file that a target reads.
+func (d *decoder) checkOverwrites(cfg *Config, blocks hcl.Blocks) {
+	read := map[string]string{} // what each file that is read is used for, by path
 	for _, t := range cfg.Targets {
 		for _, f := range t.Files {
 			read[f.Template] = "a template"
@@ -243,6 +272,7 @@ func (d *decoder) overwrites(cfg *Config, blocks hcl.Blocks) {
 			read[t.Nginx.Main] = "nginx's main file"
 		}
 	}
+
 	for i, t := range cfg.Targets {
 		written := map[string]bool{}
 		for _, f := range t.Files {

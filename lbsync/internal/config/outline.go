@@ -2,7 +2,6 @@ package config
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 
 	"github.com/hashicorp/hcl/v2"
@@ -23,13 +22,14 @@ func Outline(path string, src []byte) ([]Block, error) {
 	if isJSON(path) {
 		return nil, fmt.Errorf("%s is JSON, and only HCL can be edited", path)
 	}
-	if err := cmp.Or(checkNesting(text{path, src}), checkEncoding(text{path, src})); err != nil {
+	if err := checkBeforeParsing(text{path, src}); err != nil {
 		return nil, err
 	}
 	file, diags := hclsyntax.ParseConfig(src, path, hcl.InitialPos)
 	if diags.HasErrors() {
-		return nil, describe(first(diags))
+		return nil, describe(firstError(diags))
 	}
+
 	var all []Block
 	for _, b := range file.Body.(*hclsyntax.Body).Blocks {
 		all = append(all, Block{b.Type, b.Labels, b.CloseBraceRange.Start.Byte})

@@ -13,23 +13,30 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/desired"
 )
 
+// source decodes the source block, which says how to reach the agent.
 func (d *decoder) source(blk *hcl.Block) Source {
 	if blk.Labels[0] != "gossip" {
 		d.fault(blk.LabelRanges[0], "unknown source %q; want \"gossip\"", blk.Labels[0])
 	}
+
 	src := Source{
 		Address: api.DefaultAddr,
 		Timeout: 10 * time.Second,
 		Resync:  30 * time.Second, // changes by other programs remain that long
 		Settle:  10 * time.Second, // after that, an agent that has just started knows all members
 	}
-	if b := d.read(blk.Body, blk.DefRange, nil, &src); src.Key != "" {
+	b := d.read(blk.Body, blk.DefRange, nil, &src)
+
+	// The key is read again for each connection, which is only possible with a regular file.
+	if src.Key != "" {
 		path, _ := b.text("key_file", "path")
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			src.KeyFile = path
 		}
 	}
-	if src.CA+src.ClientCert+src.ClientKey != "" && !strings.HasPrefix(src.Address, "tls://") {
+
+	hasTLSFiles := src.CA != "" || src.ClientCert != "" || src.ClientKey != ""
+	if hasTLSFiles && !strings.HasPrefix(src.Address, "tls://") {
 		d.fault(blk.DefRange, "TLS files are set, but the address %s does not begin with tls://", src.Address)
 	}
 	if (src.ClientCert == "") != (src.ClientKey == "") {
@@ -41,6 +48,8 @@ func (d *decoder) source(blk *hcl.Block) Source {
 // unset marks a time whose default depends on other settings.
 const unset = -1
 
+// service decodes a service block with its nested blocks. The defaults of failed_grace and
+// drain.timeout depend on the targets, so they stay unset until setDefaultsFromTargets.
 func (d *decoder) service(blk *hcl.Block) Service {
 	name := d.label(blk, 0)
 	s := Service{
@@ -61,6 +70,7 @@ func (d *decoder) service(blk *hcl.Block) Service {
 		},
 		Drain: Drain{Timeout: unset},
 	}
+
 	var own struct {
 		Failover bool `hcl:"failover"`
 	}
@@ -70,14 +80,18 @@ func (d *decoder) service(blk *hcl.Block) Service {
 	}
 	s.Spec.Failover = own.Failover
 	if own.Failover && s.Spec.Published == "" {
-		b.fault("failover", "failover requires the name of a service, because sites share only services; set service in the select block")
+		b.fault("failover", "failover requires the name of a service, because sites share only services; "+
+			"set service in the select block")
 	}
+
 	b.nested("endpoint", &s.Spec)
 	if g, ok := b.single("guard"); ok {
 		guard := d.read(g.Body, g.DefRange, []string{"flap"}, &s.Guard)
-		s.Guard.Flap, s.Guard.ObeyDrains = guard.flap(), !guard.has("min_servers")
+		s.Guard.Flap = guard.flap()
+		s.Guard.ObeyDrains = !guard.has("min_servers")
 	}
 	b.nested("drain", &s.Drain)
+
 	wait := b.nested("wait", &s.Wait)
 	longest := max(s.Wait.Add, s.Wait.Leave, s.Wait.Fail)
 	if s.Wait.Max == unset {
@@ -96,8 +110,10 @@ func (d *decoder) selection(blk *hcl.Block, spec *desired.Spec) {
 	}
 	b := d.read(blk.Body, blk.DefRange, nil, &sel)
 	if sel.Service == "" && len(sel.Tags) == 0 {
-		d.fault(blk.DefRange, "empty select block: set service or tags, or remove the block to select the members that publish %q", spec.Name)
+		d.fault(blk.DefRange, "empty select block: set service or tags, "+
+			"or remove the block to select the members that publish %q", spec.Name)
 	}
+
 	spec.Published = sel.Service
 	for key, value := range sel.Tags {
 		m := desired.Match{Key: key, Exact: value}
@@ -113,12 +129,15 @@ func (d *decoder) selection(blk *hcl.Block, spec *desired.Spec) {
 	slices.SortFunc(spec.Tags, func(a, b desired.Match) int { return strings.Compare(a.Key, b.Key) })
 }
 
-// setGraces sets the defaults of failed_grace and drain.timeout. In a pool of twemproxy, a missing
-// server costs cache misses, and moving its keys costs more. So these pools keep servers for longer.
-func (cfg *Config) setGraces() {
+// setDefaultsFromTargets sets the defaults of failed_grace and drain.timeout. In a pool of
+// twemproxy, a missing server costs cache misses, and moving its keys costs more. So these pools
+// keep servers for longer. It also records how the targets use each service, in Spec.Ring, Redis
+// and TCP.
+func (cfg *Config) setDefaultsFromTargets() {
 	for i := range cfg.Services {
 		s := &cfg.Services[i]
-		grace, drain := 10*time.Second, 30*time.Second // a slow member is back after 10 s
+		grace := 10 * time.Second // a slow member is back after 10 s
+		drain := 30 * time.Second
 		for _, t := range cfg.Targets {
 			if t.Twemproxy == nil {
 				continue
@@ -128,13 +147,16 @@ func (cfg *Config) setGraces() {
 					continue
 				}
 				s.Spec.Ring = true
-				grace, drain = max(grace, 10*time.Minute), 2*time.Minute // a host can reboot without a restart of twemproxy
+				// With these times, a host can reboot without a restart of twemproxy.
+				grace = max(grace, 10*time.Minute)
+				drain = 2 * time.Minute
 				if p.Redis {
 					s.Redis = true
 					grace = Forever
 				}
 			}
 		}
+
 		if s.Guard.FailedGrace == unset {
 			s.Guard.FailedGrace = grace
 		}
@@ -144,10 +166,12 @@ func (cfg *Config) setGraces() {
 				s.Drain.Interrupted = max(drain, s.Guard.FailedGrace)
 			}
 		}
+
 		s.TCP = !s.Spec.Ring && slices.ContainsFunc(cfg.Targets, func(t Target) bool { return t.passesTCP(s.Name) })
 	}
 }
 
+// passesTCP reports whether the target passes whole TCP connections to the service.
 func (t Target) passesTCP(service string) bool {
 	if t.HAProxy != nil {
 		return slices.ContainsFunc(t.HAProxy.Backends, func(b Backend) bool {

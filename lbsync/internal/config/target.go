@@ -11,7 +11,8 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/haproxy/conf"
 )
 
-// targetDecoder decodes a target block.
+// targetDecoder decodes a target block. Its methods read the embedded block, fill the embedded
+// Target, and report errors to the decoder.
 type targetDecoder struct {
 	*decoder
 	block
@@ -19,15 +20,17 @@ type targetDecoder struct {
 	Target
 }
 
+// target decodes a target block of any kind. services are the services that it may use.
 func (d *decoder) target(blk *hcl.Block, services []Service) Target {
 	t := &targetDecoder{decoder: d, services: services, Target: Target{Kind: blk.Labels[0], Name: d.label(blk, 1)}}
-	var template struct {
-		Services []string `hcl:"services"`
-	}
+
+	// read decodes what all kinds have, and the settings of one kind. blocks are the nested blocks
+	// that this kind allows besides "file".
 	read := func(settings any, blocks ...string) {
 		t.block = d.read(blk.Body, blk.DefRange, append(blocks, "file"), &t.Target, settings)
 		t.files()
 	}
+
 	switch t.Kind {
 	case KindHAProxy:
 		t.HAProxy = &HAProxy{}
@@ -45,14 +48,19 @@ func (d *decoder) target(blk *hcl.Block, services []Service) Target {
 		t.restart()
 		t.twemproxy()
 	case KindTemplate:
+		var template struct {
+			Services []string `hcl:"services"`
+		}
 		read(&template, "reload")
 		t.reload()
 		for _, name := range template.Services {
 			t.use(name, t.where("services"), "services")
 		}
 	default:
-		d.fault(blk.LabelRanges[0], "unknown target kind %q; want %q, %q, %q or %q", t.Kind, KindHAProxy, KindNginx, KindTwemproxy, KindTemplate)
+		d.fault(blk.LabelRanges[0], "unknown target kind %q; want %q, %q, %q or %q",
+			t.Kind, KindHAProxy, KindNginx, KindTwemproxy, KindTemplate)
 	}
+
 	slices.Sort(t.Services)
 	t.Services = slices.Compact(t.Services)
 	return t.Target
@@ -83,6 +91,7 @@ func (t *targetDecoder) each(kind string, decode func(blk *hcl.Block) (service s
 	}
 }
 
+// files decodes the file blocks. Only a template target may have more than one.
 func (t *targetDecoder) files() {
 	for i, blk := range t.blocks["file"] {
 		if i > 0 && t.Kind != KindTemplate {
@@ -93,7 +102,8 @@ func (t *targetDecoder) files() {
 		if t.Kind == KindTemplate && f.Template == "" {
 			b.fault("template", "template is missing")
 		}
-		if len(f.Check) > 0 && !strings.Contains(strings.Join(f.Check, "\x00"), CandidateArg) {
+		hasCandidate := func(arg string) bool { return strings.Contains(arg, CandidateArg) }
+		if len(f.Check) > 0 && !slices.ContainsFunc(f.Check, hasCandidate) {
 			b.fault("check", "check does not use the new file; add %s as its path, or use check_installed", CandidateArg)
 		}
 		t.Files = append(t.Files, f)
@@ -103,23 +113,27 @@ func (t *targetDecoder) files() {
 	}
 }
 
+// reload decodes the optional reload block. It must select one way to reload: HAProxy's master
+// socket, a command, or a signal to the process in pid_file.
 func (t *targetDecoder) reload() {
 	blk, ok := t.single("reload")
 	if !ok {
 		return
 	}
-	signal := "HUP"
+
+	defaultSignal := "HUP"
 	ways := "command or pid_file"
 	r := Reload{Timeout: 30 * time.Second, MinInterval: time.Second, Burst: 1, Group: defaultGroup}
 	switch t.Kind {
 	case KindHAProxy:
-		signal = "USR2"
+		defaultSignal = "USR2"
 		ways = "master, command or pid_file"
 	case KindNginx:
 		r.Timeout = 5 * time.Second // it starts new workers at once, or tries for 2.5 s to listen
 	}
+
 	b := t.read(blk.Body, blk.DefRange, nil, &r)
-	byPID := len(r.Command) == 0 && r.PIDFile != ""
+	bySignal := len(r.Command) == 0 && r.PIDFile != ""
 	switch {
 	case r.Master != "" && t.Kind != KindHAProxy:
 		b.fault("master", "master is only for haproxy; set command or pid_file")
@@ -127,11 +141,12 @@ func (t *targetDecoder) reload() {
 		t.decoder.fault(blk.DefRange, "empty reload block: set %s", ways)
 	case r.Master != "" && (len(r.Command) > 0 || r.PIDFile != ""):
 		t.decoder.fault(blk.DefRange, "reload has master and command or pid_file; use only one")
-	case r.Signal != "" && !byPID:
+	case r.Signal != "" && !bySignal:
 		b.fault("signal", "signal has no effect without pid_file or with command")
-	case r.Signal == "" && byPID:
-		r.Signal = signal
+	case r.Signal == "" && bySignal:
+		r.Signal = defaultSignal
 	}
+
 	r.Group = t.group(b, r.Group)
 	t.Reload = r
 }
@@ -154,48 +169,63 @@ func (t *targetDecoder) group(b block, g Group) Group {
 	return g
 }
 
+// haproxy decodes the runtime block and the backends of an haproxy target.
 func (t *targetDecoder) haproxy() {
 	h := t.HAProxy
-	if h.Main == "" && len(t.Files) > 0 && t.Files[0].Check == nil {
-		t.decoder.fault(t.at, "target %s needs config, the path of the main haproxy.cfg, to check a candidate together with it; or file { check = [...] }", t.ID())
+	usesDefaultCheck := len(t.Files) > 0 && t.Files[0].Check == nil
+	if h.Main == "" && usesDefaultCheck {
+		t.decoder.fault(t.at, "target %s needs config, the path of the main haproxy.cfg, "+
+			"to check a candidate together with it; or file { check = [...] }", t.ID())
 	}
-	servers := ServersFileOnly
+
+	defaultServers := ServersFileOnly
 	if _, ok := t.single("runtime"); ok {
-		servers = ServersNamed
+		defaultServers = ServersNamed
 		h.Runtime.Timeout = 2 * time.Second
-		t.nested("runtime", &h.Runtime).checkKeepManual(h.Runtime.KeepManual)
+		runtime := t.nested("runtime", &h.Runtime)
+		runtime.checkKeepManual(h.Runtime.KeepManual)
 	}
+
 	t.each("backend", func(blk *hcl.Block) string {
-		be := Backend{
-			Name:      blk.Labels[0],
-			Mode:      "http",
-			Balance:   "roundrobin",
-			Options:   "check",
-			Servers:   servers,
-			Slots:     10,
-			Probation: true,
-		}
-		b := t.read(blk.Body, blk.DefRange, nil, &be)
-		for _, line := range be.Lines {
-			if word, _, _ := strings.Cut(strings.TrimSpace(line), " "); conf.IsSection(word) {
-				b.fault("lines", "lines: %q starts another section; move it to the main file", line)
-			}
-			if be.ConnectTimeout > 0 && (conf.Line{Words: strings.Fields(line)}).Is("timeout", "connect") {
-				b.fault("lines", "lines: %q conflicts with connect_timeout; remove one of them", line)
-			}
-		}
-		if be.Servers != ServersFileOnly && servers == ServersFileOnly {
-			b.fault("servers", "servers = %q needs the Runtime API; add: runtime { socket = \"...\" }", be.Servers)
-		}
-		if be.Servers != ServersSlots {
-			be.Slots = 0
-			if b.has("slots") {
-				b.fault("slots", "slots has no effect without servers = %q", ServersSlots)
-			}
-		}
-		h.Backends = append(h.Backends, be)
-		return be.Service
+		backend := t.backend(blk, defaultServers)
+		h.Backends = append(h.Backends, backend)
+		return backend.Service
 	})
+}
+
+// backend decodes a backend block. defaultServers is the default of its setting "servers", which is
+// ServersFileOnly if the target has no Runtime API.
+func (t *targetDecoder) backend(blk *hcl.Block, defaultServers string) Backend {
+	be := Backend{
+		Name:      blk.Labels[0],
+		Mode:      "http",
+		Balance:   "roundrobin",
+		Options:   "check",
+		Servers:   defaultServers,
+		Slots:     10,
+		Probation: true,
+	}
+	b := t.read(blk.Body, blk.DefRange, nil, &be)
+
+	for _, line := range be.Lines {
+		if word, _, _ := strings.Cut(strings.TrimSpace(line), " "); conf.IsSection(word) {
+			b.fault("lines", "lines: %q starts another section; move it to the main file", line)
+		}
+		if be.ConnectTimeout > 0 && (conf.Line{Words: strings.Fields(line)}).Is("timeout", "connect") {
+			b.fault("lines", "lines: %q conflicts with connect_timeout; remove one of them", line)
+		}
+	}
+
+	if be.Servers != ServersFileOnly && defaultServers == ServersFileOnly {
+		b.fault("servers", "servers = %q needs the Runtime API; add: runtime { socket = \"...\" }", be.Servers)
+	}
+	if be.Servers != ServersSlots {
+		be.Slots = 0
+		if b.has("slots") {
+			b.fault("slots", "slots has no effect without servers = %q", ServersSlots)
+		}
+	}
+	return be
 }
 
 func (t *targetDecoder) nginx() {
@@ -216,6 +246,7 @@ func (t *targetDecoder) restart() {
 	if !ok {
 		return
 	}
+
 	r := struct {
 		Command     []string      `hcl:"command" as:"command"`
 		Stats       string        `hcl:"stats" as:"hostport"`
@@ -231,6 +262,7 @@ func (t *targetDecoder) restart() {
 	if len(r.Command) == 0 {
 		t.decoder.fault(blk.DefRange, "restart needs command, such as [\"systemctl\", \"restart\", \"nutcracker\"]")
 	}
+
 	t.Twemproxy.Stats = r.Stats
 	t.Reload = Reload{
 		Command:     r.Command,

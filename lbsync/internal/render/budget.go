@@ -29,11 +29,11 @@ const (
 
 // budget ends an execution with few, but expensive steps: those on large texts and lists.
 type budget struct {
-	base, limit time.Duration // of processor time
+	base, limit time.Duration // processor time: without any input, and for this execution
 	start       time.Time
 	before      time.Duration // threadTime at the start
-	next        time.Duration // after start: the limit cannot be reached earlier
-	made        int64         // bytes in the results of functions
+	nextCheck   time.Duration // elapsed time before which no limit can be reached
+	resultBytes int64         // bytes in the results of functions
 	heap        int64         // liveHeap at the start
 }
 
@@ -44,28 +44,30 @@ func (b *budget) begin(items int64, entries []api.Entry) {
 		limit += time.Duration(len(e.Value)) * byteTime
 	}
 	limit = min(limit.Round(time.Millisecond), maxTime)
-	*b = budget{base: b.base, limit: limit, next: limit, start: time.Now(), before: threadTime(), heap: liveHeap()}
+	*b = budget{base: b.base, limit: limit, nextCheck: limit, start: time.Now(), before: threadTime(), heap: liveHeap()}
 }
 
-// lateness returns which time is over, as a clause; empty if none is.
-func (b *budget) lateness() string {
+// exceededTime returns which time limit the execution has exceeded, as a clause; empty if none. It
+// reads the processor time only when enough time has elapsed to reach the limit.
+func (b *budget) exceededTime() string {
 	elapsed := time.Since(b.start)
-	if elapsed < b.next {
+	if elapsed < b.nextCheck {
 		return ""
 	}
 	if elapsed > maxTime {
 		return fmt.Sprintf("it runs for more than %v", maxTime)
 	}
+
 	left := b.limit - (threadTime() - b.before)
 	if left < 0 {
 		return fmt.Sprintf("it uses the processor for more than %v", b.limit)
 	}
-	b.next = min(elapsed+left, maxTime)
+	b.nextCheck = min(elapsed+left, maxTime)
 	return ""
 }
 
-// guard makes the functions fail when the budget is spent. They panic, because not all of them return
-// an error; text/template reports both alike.
+// guard wraps each function so that it fails when the budget of time or memory is spent. The
+// wrappers panic, because not all functions return an error; text/template reports both alike.
 func (b *budget) guard(funcs template.FuncMap) template.FuncMap {
 	guarded := template.FuncMap{}
 	for name, f := range funcs {
@@ -74,16 +76,20 @@ func (b *budget) guard(funcs template.FuncMap) template.FuncMap {
 		if inner.Type().IsVariadic() {
 			call = inner.CallSlice
 		}
+
 		guarded[name] = reflect.MakeFunc(inner.Type(), func(args []reflect.Value) []reflect.Value {
+			// Many large arguments, as for print, could fill the memory within a single call.
 			if inner.Type().IsVariadic() && textSize(args[len(args)-1]) > 2*MaxSize {
 				panic(errTooLarge)
 			}
 			results := call(args)
-			b.made += textSize(results[0])
-			if b.made > maxKept && liveHeap()-b.heap > maxKept {
+
+			// Results may be garbage already. So their sum only decides when to look at the heap.
+			b.resultBytes += textSize(results[0])
+			if b.resultBytes > maxKept && liveHeap()-b.heap > maxKept {
 				panic(endless(fmt.Sprintf("it keeps more than %d MiB of text", maxKept>>20)))
 			}
-			if cause := b.lateness(); cause != "" {
+			if cause := b.exceededTime(); cause != "" {
 				panic(endless(cause))
 			}
 			return results
@@ -92,7 +98,7 @@ func (b *budget) guard(funcs template.FuncMap) template.FuncMap {
 	return guarded
 }
 
-// textSize returns about the bytes of a text or list.
+// textSize returns the approximate size of a text or list in bytes, and 0 for other values.
 func textSize(v reflect.Value) (n int64) {
 	switch v.Kind() {
 	case reflect.String:
@@ -127,7 +133,11 @@ func (b *budget) regexMatch(pattern, text string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if literal, complete := re.LiteralPrefix(); len(text) < 1<<10 || complete && literal == pattern {
+
+	// A short text or a plain literal is matched quickly, and needs no time limit.
+	literal, complete := re.LiteralPrefix()
+	plainLiteral := complete && literal == pattern
+	if len(text) < 1<<10 || plainLiteral {
 		return re.MatchString(text), nil
 	}
 	return re.MatchReader(&timedReader{strings.NewReader(text), b}), nil // guard reports an early end
@@ -140,7 +150,8 @@ type timedReader struct {
 }
 
 func (r *timedReader) ReadRune() (c rune, size int, err error) {
-	if r.text.Len()%64 < 4 && r.budget.lateness() != "" { // a character has up to 4 bytes
+	checkDue := r.text.Len()%64 < 4 // about every 64 bytes; a character has up to 4
+	if checkDue && r.budget.exceededTime() != "" {
 		return 0, 0, io.EOF
 	}
 	return r.text.ReadRune()

@@ -23,6 +23,7 @@ func (t *Template) entryFuncs() template.FuncMap {
 		}
 		return string(t.entries[i].Value), true
 	}
+
 	return template.FuncMap{
 		// entry KEY: the value, or an error if the key does not exist.
 		"entry": func(key string) (string, error) {
@@ -75,38 +76,46 @@ func (t *Template) Prefixes() (prefixes []string) {
 func (t *Template) Reads() []adapter.Read { return t.reads }
 
 // findReads finds the calls of entryFuncs in the template, so that gossip-lbsync follows only the
-// entries that it needs.
+// entries that it needs. It returns an error if a key has no constant beginning.
 func findReads(t *template.Template) ([]adapter.Read, error) {
 	var found []adapter.Read
 	for _, tmpl := range t.Templates() {
 		if tmpl.Tree == nil {
 			continue
 		}
+
 		var unknown *parse.CommandNode
 		eachPipe(reflect.ValueOf(tmpl.Root), func(pipe *parse.PipeNode) {
 			for i, c := range pipe.Cmds {
-				switch function(c) {
-				case "entry", "entryOr", "entries":
-				default:
+				name := function(c)
+				if name != "entry" && name != "entryOr" && name != "entries" {
 					continue
 				}
+
+				// The key is the first argument, or else the result of the previous command of the
+				// pipe.
 				key := &parse.CommandNode{Args: c.Args[1:]}
 				if len(key.Args) == 0 && i > 0 {
 					key = pipe.Cmds[i-1]
 				}
-				text, ok := beginning(key)
+				text, ok := constantPrefix(key)
 				if !ok {
 					unknown = c
 				}
+
+				// A computed key can be any key with that beginning.
 				constant := ok && key.Args[0].Type() == parse.NodeString
-				if read := (adapter.Read{Key: text, Prefix: !constant || function(c) == "entries"}); !slices.Contains(found, read) {
+				read := adapter.Read{Key: text, Prefix: !constant || name == "entries"}
+				if !slices.Contains(found, read) {
 					found = append(found, read)
 				}
 			}
 		})
+
 		if unknown != nil {
 			at, _ := tmpl.ErrorContext(unknown)
-			return nil, fmt.Errorf("template: %s: %s: the key must begin with a text in quotes, such as (print \"app/\" .Node.Name)", at, unknown)
+			return nil, fmt.Errorf("template: %s: %s: the key must begin with a text in quotes, "+
+				"such as (print \"app/\" .Node.Name)", at, unknown)
 		}
 	}
 	return found, nil
@@ -120,8 +129,9 @@ func function(c *parse.CommandNode) string {
 	return ""
 }
 
-// beginning returns the constant beginning of the text that a command returns.
-func beginning(c *parse.CommandNode) (string, bool) {
+// constantPrefix returns the constant beginning of the text that a command returns, and false if it
+// finds none. It understands a text in quotes, parentheses, print and printf.
+func constantPrefix(c *parse.CommandNode) (string, bool) {
 	if len(c.Args) == 0 {
 		return "", false
 	}
@@ -129,11 +139,13 @@ func beginning(c *parse.CommandNode) (string, bool) {
 	case *parse.StringNode:
 		return first.Text, true
 	case *parse.PipeNode:
-		return beginning(first.Cmds[len(first.Cmds)-1])
+		return constantPrefix(first.Cmds[len(first.Cmds)-1])
 	}
-	if format := function(c); (format == "print" || format == "printf") && len(c.Args) > 1 {
-		text, ok := beginning(&parse.CommandNode{Args: c.Args[1:]})
-		if format == "printf" {
+
+	name := function(c)
+	if (name == "print" || name == "printf") && len(c.Args) > 1 {
+		text, ok := constantPrefix(&parse.CommandNode{Args: c.Args[1:]})
+		if name == "printf" {
 			text, _, _ = strings.Cut(text, "%")
 		}
 		return text, ok && text != ""
@@ -141,7 +153,8 @@ func beginning(c *parse.CommandNode) (string, bool) {
 	return "", false
 }
 
-// eachPipe calls f for each pipe in a node of a template.
+// eachPipe calls f for each pipe in a node of a template, at any depth. It walks the exported
+// fields by reflection, so it needs no case for each type of node.
 func eachPipe(node reflect.Value, f func(*parse.PipeNode)) {
 	switch node.Kind() {
 	case reflect.Pointer, reflect.Interface:

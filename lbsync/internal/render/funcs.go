@@ -66,9 +66,11 @@ var servers = template.FuncMap{
 	},
 	// where KEY VALUE SERVERS: the servers with this name, addr, state, family or tag; whereNot:
 	// all others.
-	"where": func(key, value string, list []pool.Server) []pool.Server { return where(key, value, list, true) },
+	"where": func(key, value string, list []pool.Server) []pool.Server {
+		return slices.DeleteFunc(slices.Clone(list), func(s pool.Server) bool { return field(s, key) != value })
+	},
 	"whereNot": func(key, value string, list []pool.Server) []pool.Server {
-		return where(key, value, list, false)
+		return slices.DeleteFunc(slices.Clone(list), func(s pool.Server) bool { return field(s, key) == value })
 	},
 	// withTag TAG SERVERS: the servers whose instance has the tag.
 	"withTag": func(tag string, list []pool.Server) []pool.Server {
@@ -134,10 +136,6 @@ func field(s pool.Server, key string) string {
 	default:
 		return tag(s, key, "")
 	}
-}
-
-func where(key, value string, list []pool.Server, want bool) []pool.Server {
-	return slices.DeleteFunc(slices.Clone(list), func(s pool.Server) bool { return (field(s, key) == value) != want })
 }
 
 func groupBy(key string, list []pool.Server) []Group {
@@ -241,19 +239,25 @@ var numbers = template.FuncMap{
 	// scale FROM TO N: N converted from the range 0 to FROM to the range 0 to TO, at least 1 unless
 	// N is 0.
 	"scale": func(from, to, n any) (int64, error) {
-		f, err := whole(from)
-		if err == nil && f <= 0 {
-			err = errors.New("scale: FROM must be above 0")
+		oldMax, fromErr := whole(from)
+		if fromErr == nil && oldMax <= 0 {
+			fromErr = errors.New("scale: FROM must be above 0")
 		}
-		t, err2 := whole(to)
-		v, err3 := whole(n)
-		if err := errors.Join(err, err2, err3); err != nil || v <= 0 {
+		newMax, toErr := whole(to)
+		value, valueErr := whole(n)
+		if err := errors.Join(fromErr, toErr, valueErr); err != nil {
 			return 0, err
 		}
-		return max(1, (v*t+f/2)/f), nil
+
+		if value <= 0 {
+			return 0, nil
+		}
+		rounded := (value*newMax + oldMax/2) / oldMax
+		return max(1, rounded), nil
 	},
 }
 
+// binary turns an operation on two integers into a function that accepts whole numbers of any type.
 func binary(f func(a, b int64) (int64, error)) func(a, b any) (int64, error) {
 	return func(a, b any) (int64, error) {
 		x, err := whole(a)
@@ -281,21 +285,22 @@ var quoting = template.FuncMap{
 	"quote":     func(text string) (string, error) { return bound(strconv.Quote(text)) },
 	// haTok TEXT: a word for HAProxy without quotes; an error if it needs them.
 	"haTok": func(text string) (string, error) {
-		if text == "" || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'\#$;{}`, r) }) {
+		needsQuotes := func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'\#$;{}`, r) }
+		if text == "" || strings.ContainsFunc(text, needsQuotes) {
 			return "", fmt.Errorf("haTok: %q is not a plain word", text)
 		}
 		return text, nil
 	},
 	// haQuote TEXT: a word for HAProxy in single quotes.
 	"haQuote": func(text string) (string, error) {
-		if control(text) {
+		if hasControl(text) {
 			return "", fmt.Errorf("haQuote: %q has a control character", text)
 		}
 		return bound("'" + strings.ReplaceAll(text, "'", `'\''`) + "'")
 	},
 	// ngxQuote TEXT: a word for nginx in quotes. A dollar sign would begin a variable.
 	"ngxQuote": func(text string) (string, error) {
-		if control(text) || strings.Contains(text, "$") {
+		if hasControl(text) || strings.Contains(text, "$") {
 			return "", fmt.Errorf("ngxQuote: %q has a control character or a dollar sign", text)
 		}
 		return bound(`"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(text) + `"`)
@@ -310,7 +315,7 @@ func toJSON(v any) (string, error) {
 	return bound(string(out))
 }
 
-func control(text string) bool {
+func hasControl(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f })
 }
 

@@ -41,33 +41,39 @@ func bound(text string) (string, error) {
 // printf is fmt.Sprintf within MaxSize. Widths and repeated arguments can make a short format fill the
 // memory, so they are estimated first.
 func printf(format string, args ...any) (string, error) {
-	var size, longest, widest int64
+	var longest int64 // size of the largest argument
+	var widest int64  // largest width that an argument can give to "*"
 	for _, arg := range args {
 		longest = max(longest, textSize(reflect.ValueOf(arg)))
 		if n, ok := arg.(int); ok {
 			widest = max(widest, min(int64(n), MaxSize), min(-int64(n), MaxSize))
 		}
 	}
+
+	// Add up what the verbs can produce beyond one copy of each argument.
+	var size int64
+	var number int64 // the width, precision or index that is being read
 	inVerb := false
-	number := int64(0)
 	for _, c := range []byte(format) {
 		if inVerb && c >= '0' && c <= '9' {
 			number = min(10*number+int64(c-'0'), MaxSize)
 			continue
 		}
-		size = size + number
+		size += number
 		number = 0
+
 		switch {
-		case inVerb && c == '[':
+		case inVerb && c == '[': // an index, as in %[1]s, can repeat any argument
 			size += longest
-		case inVerb && c == '*':
+		case inVerb && c == '*': // the width is an argument
 			size += widest
-		case c == '%':
+		case c == '%': // begins a verb, or ends "%%"
 			inVerb = !inVerb
-		default:
+		default: // flags continue a verb, and any other character ends it
 			inVerb = inVerb && strings.IndexByte("+-# .]", c) >= 0
 		}
 	}
+
 	if size > 4*MaxSize {
 		return "", errTooLarge
 	}
@@ -76,7 +82,9 @@ func printf(format string, args ...any) (string, error) {
 
 // checkActions refuses a text for which the parser would exhaust the memory.
 func checkActions(name, text string) error {
-	for size, rest := 0, text; size <= maxActions; {
+	size := 0
+	rest := text
+	for size <= maxActions {
 		_, after, found := strings.Cut(rest, "{{")
 		if !found {
 			return nil
@@ -93,16 +101,20 @@ var controlPattern = regexp.MustCompile(`\{\{-?\s*(else\s+)?(if|range|with|block
 // checkNesting refuses a text that would overflow the stack of the parser.
 func checkNesting(name, text string) error {
 	var outer []int // the depth before each open action; "else if" nests, but shares its end
-	for depth, at := 0, 0; ; {
+	depth := 0
+	at := 0
+	for {
 		m := controlPattern.FindStringSubmatchIndex(text[at:])
 		if m == nil {
 			return nil
 		}
+		afterElse := m[2] >= 0
 		word := text[at+m[4] : at+m[5]]
 		at += m[1]
+
 		switch {
 		case word != "end":
-			if m[2] < 0 {
+			if !afterElse {
 				outer = append(outer, depth)
 			}
 			depth++
@@ -111,7 +123,8 @@ func checkNesting(name, text string) error {
 			outer = outer[:len(outer)-1]
 		}
 		if depth > maxNesting {
-			return fmt.Errorf("template: %s:%d: actions are nested more than %d deep", name, 1+strings.Count(text[:at], "\n"), maxNesting)
+			line := 1 + strings.Count(text[:at], "\n")
+			return fmt.Errorf("template: %s:%d: actions are nested more than %d deep", name, line, maxNesting)
 		}
 	}
 }
@@ -125,51 +138,72 @@ type checkpoint struct {
 	depth int // at the start of a template, 1 plus its nesting; the negative at its end
 }
 
+// addCheckpoints inserts a checkpoint at the start and the end of each template, and at the start
+// of each loop body. It returns them by the address of their text.
 func addCheckpoints(t *template.Template) map[*byte]checkpoint {
 	all := map[*byte]checkpoint{}
-	mark := func(c checkpoint) parse.Node {
-		text := []byte{0}
-		all[&text[0]] = c
-		return &parse.TextNode{NodeType: parse.NodeText, Text: text}
-	}
 	for _, tmpl := range t.Templates() {
 		if tmpl.Tree == nil {
 			continue
 		}
-		depth := 0
-		deepest := 0
-		var steps func(*parse.ListNode) int
-		steps = func(list *parse.ListNode) (n int) {
-			if list == nil {
-				return 0
-			}
-			depth++
-			deepest = max(deepest, depth)
-			defer func() { depth-- }()
-			for _, node := range list.Nodes {
-				switch node := node.(type) {
-				case *parse.IfNode:
-					n += commands(node.Pipe) + max(steps(node.List), steps(node.ElseList))
-				case *parse.WithNode:
-					n += commands(node.Pipe) + max(steps(node.List), steps(node.ElseList))
-				case *parse.RangeNode:
-					n += commands(node.Pipe) + steps(node.ElseList)
-					node.List.Nodes = slices.Insert(node.List.Nodes, 0, mark(checkpoint{tmpl, node.Pipe, 1 + steps(node.List), 0}))
-				default:
-					n += commands(node)
-				}
-			}
-			return n
-		}
+
+		w := checkpointWalker{tmpl: tmpl, checkpoints: all}
 		root := tmpl.Root
-		cost := 1 + steps(root)
-		first := checkpoint{tmpl, &parse.TextNode{Pos: root.Pos}, cost, deepest}
-		last := checkpoint{depth: -deepest}
-		root.Nodes = slices.Concat([]parse.Node{mark(first)}, root.Nodes, []parse.Node{mark(last)})
+		steps := w.walk(root, 1)
+
+		// A call of the template adds its deepest nesting to the depth, and its end subtracts it
+		// again.
+		start := &parse.TextNode{Pos: root.Pos} // only gives errors a position
+		enter := w.marker(checkpoint{tmpl: tmpl, node: start, steps: 1 + steps, depth: w.deepest})
+		leave := w.marker(checkpoint{depth: -w.deepest})
+		root.Nodes = slices.Concat([]parse.Node{enter}, root.Nodes, []parse.Node{leave})
 	}
 	return all
 }
 
+// checkpointWalker inserts the checkpoints into the loops of one template.
+type checkpointWalker struct {
+	tmpl        *template.Template
+	checkpoints map[*byte]checkpoint
+	deepest     int // the deepest nesting that walk has seen
+}
+
+// marker registers a checkpoint, and returns the text node whose output triggers it.
+func (w *checkpointWalker) marker(c checkpoint) parse.Node {
+	text := []byte{0}
+	w.checkpoints[&text[0]] = c
+	return &parse.TextNode{NodeType: parse.NodeText, Text: text}
+}
+
+// walk returns how many commands one run of a list executes at most; depth is the nesting of the
+// list. The bodies of loops are not included: each gets a checkpoint that counts its commands in
+// each iteration.
+func (w *checkpointWalker) walk(list *parse.ListNode, depth int) (steps int) {
+	if list == nil {
+		return 0
+	}
+	w.deepest = max(w.deepest, depth)
+
+	inner := depth + 1
+	for _, node := range list.Nodes {
+		switch node := node.(type) {
+		case *parse.IfNode:
+			steps += commands(node.Pipe) + max(w.walk(node.List, inner), w.walk(node.ElseList, inner))
+		case *parse.WithNode:
+			steps += commands(node.Pipe) + max(w.walk(node.List, inner), w.walk(node.ElseList, inner))
+		case *parse.RangeNode:
+			steps += commands(node.Pipe) + w.walk(node.ElseList, inner)
+			bodySteps := w.walk(node.List, inner)
+			marker := w.marker(checkpoint{tmpl: w.tmpl, node: node.Pipe, steps: 1 + bodySteps})
+			node.List.Nodes = slices.Insert(node.List.Nodes, 0, marker)
+		default:
+			steps += commands(node)
+		}
+	}
+	return steps
+}
+
+// commands counts the commands in a node, at any depth.
 func commands(node parse.Node) (n int) {
 	eachPipe(reflect.ValueOf(node), func(pipe *parse.PipeNode) { n += len(pipe.Cmds) })
 	return n
@@ -199,6 +233,7 @@ func (t *Template) newOutput(data Data) *output {
 	}
 }
 
+// Write adds p to the result, unless it is the text of a checkpoint. Its error ends the execution.
 func (o *output) Write(p []byte) (int, error) {
 	if len(p) == 1 {
 		if c, ok := o.checkpoints[&p[0]]; ok {
@@ -211,19 +246,22 @@ func (o *output) Write(p []byte) (int, error) {
 	return o.text.Write(p)
 }
 
+// pass counts a checkpoint that the execution has reached. It returns an error if the depth, the
+// steps or the time exceed their limit.
 func (o *output) pass(c checkpoint) error {
-	o.steps = o.steps + c.steps
-	o.depth = o.depth + c.depth
+	o.steps += c.steps
+	o.depth += c.depth
+
 	var cause string
 	switch {
-	case c.depth < 0:
+	case c.depth < 0: // the end of a template
 		return nil
 	case o.depth > maxNesting:
 		cause = fmt.Sprintf("templates call each other more than %d deep", maxNesting)
 	case o.steps > o.limit:
 		cause = fmt.Sprintf("it takes more than %d steps", o.limit)
 	default:
-		cause = o.budget.lateness()
+		cause = o.budget.exceededTime()
 		if cause == "" {
 			return nil
 		}

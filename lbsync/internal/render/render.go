@@ -43,6 +43,7 @@ func NewData(cfg config.Target, pools adapter.Pools) Data {
 		Vars:     cfg.Vars,
 		entries:  pools.Entries,
 	}
+
 	switch cfg.Kind {
 	case config.KindHAProxy:
 		for _, b := range cfg.HAProxy.Backends {
@@ -83,6 +84,8 @@ func Load(path string) (*Template, error) {
 // directory.
 func Parse(name, text string) (*Template, error) { return newTemplate(name, text, ".") }
 
+// newTemplate parses a template, and prepares it for the limits of an execution. The function file
+// reads from dir.
 func newTemplate(name, text, dir string) (*Template, error) {
 	if err := checkActions(name, text); err != nil {
 		return nil, err
@@ -90,13 +93,20 @@ func newTemplate(name, text, dir string) (*Template, error) {
 	if err := checkNesting(name, text); err != nil {
 		return nil, err
 	}
+
 	t := &Template{budget: budget{base: baseTime}}
 	funcs := Funcs(dir)
 	funcs["regexMatch"] = t.budget.regexMatch
+	empty := template.New(name).
+		Option("missingkey=error").
+		Funcs(t.budget.guard(funcs)).
+		Funcs(t.budget.guard(t.entryFuncs()))
+
 	var err error
-	if t.tmpl, err = template.New(name).Option("missingkey=error").Funcs(t.budget.guard(funcs)).Funcs(t.budget.guard(t.entryFuncs())).Parse(text); err != nil {
+	if t.tmpl, err = empty.Parse(text); err != nil {
 		return nil, err // says "template: name:line: what" itself
 	}
+
 	t.reads, err = findReads(t.tmpl)
 	t.checkpoints = addCheckpoints(t.tmpl)
 	return t, err
@@ -108,6 +118,7 @@ func (t *Template) Execute(data Data) ([]byte, error) {
 	t.entries = data.entries
 	runtime.LockOSThread() // for threadTime
 	defer runtime.UnlockOSThread()
+
 	out := t.newOutput(data)
 	if err := t.tmpl.Execute(out, data); err != nil {
 		text := typeNames.Replace(err.Error())
@@ -116,6 +127,7 @@ func (t *Template) Execute(data Data) ([]byte, error) {
 		}
 		return nil, errors.New(text)
 	}
+
 	text := out.text.Bytes()
 	if len(text) > 0 && text[len(text)-1] != '\n' {
 		text = append(text, '\n')
@@ -134,8 +146,22 @@ var unknownName = regexp.MustCompile(`>: can't evaluate field |at <\$?\.(Vars|Se
 
 // typeNames replaces the Go types in errors of text/template by the terms of the manual.
 var typeNames = strings.NewReplacer(
-	"[]pool.Server", "list of servers", "pool.Server", "server", "pool.Service", "service", "pool.Node", "node", "pool.State", "text",
-	"adapter.Services", "services", "render.Data", "template data", "[]render.", "list of ", "render.Backend", "Backend",
-	"render.Group", "Group", "render.Entry", "Entry", "struct { Kind string; Name string }", "target", "netip.Addr", "address",
-	"map[string]string", "map of strings", "[]string", "list of strings", "interface {}", "value", "type uint16", "type number", "type uint32", "type number",
+	"[]pool.Server", "list of servers",
+	"pool.Server", "server",
+	"pool.Service", "service",
+	"pool.Node", "node",
+	"pool.State", "text",
+	"adapter.Services", "services",
+	"render.Data", "template data",
+	"[]render.", "list of ",
+	"render.Backend", "Backend",
+	"render.Group", "Group",
+	"render.Entry", "Entry",
+	"struct { Kind string; Name string }", "target",
+	"netip.Addr", "address",
+	"map[string]string", "map of strings",
+	"[]string", "list of strings",
+	"interface {}", "value",
+	"type uint16", "type number",
+	"type uint32", "type number",
 )
