@@ -22,9 +22,9 @@ const (
 // further change of a kind restarts the wait of that kind. The shortest wait applies the changes.
 // No change waits longer than the maximum. The zero value is ready to use.
 type debounce struct {
-	first   time.Time // of the pending changes; zero if there are none
-	last    [changeKinds]time.Time
-	pending [changeKinds]string
+	first   time.Time              // of the pending changes; zero if there are none
+	last    [changeKinds]time.Time // when each kind last had a further change
+	pending [changeKinds]string    // the argument of the last call of due
 }
 
 // due returns when to apply the pending changes, and false if there are none. pending describes the
@@ -46,6 +46,7 @@ func (d *debounce) due(now time.Time, wait config.Wait, pending [changeKinds]str
 		}
 		due = Earlier(due, d.last[k].Add(waits[k]))
 	}
+
 	if due.IsZero() {
 		d.reset()
 		return time.Time{}, false
@@ -58,7 +59,8 @@ func (d *debounce) reset() { *d = debounce{} }
 // urgentWait collects the changes of updates that one event has started.
 const urgentWait = 20 * time.Millisecond
 
-// shorten returns the waits for a service whose server is being updated.
+// shorten limits the waits for additions and drains to urgentWait if urgent is set, which means
+// that an update of a server waits for the load balancers.
 func shorten(wait config.Wait, urgent bool) config.Wait {
 	if urgent {
 		wait.Add = min(wait.Add, urgentWait)

@@ -85,10 +85,10 @@ type Status struct {
 	Gen           uint64       // increases with each change of Service
 	Known         bool
 	Changed       bool             // this step changed the traffic
-	Moved         bool             // this step changed something to save
-	SaveNow       bool             // this step changed something else that a crash must not lose
+	Moved         bool             // this step changed an instance, so the state must be saved
+	SaveNow       bool             // this step changed other state that a crash must not lose
 	Interrupted   []string         // servers that are out of service, but on a ring; sorted
-	Lost          bool             // no server is left, and the agent has forgotten the failed member of one
+	Lost          bool             // no server is left, and the agent has forgotten a failed member that had one
 	Before        pool.Service     // before this step
 	Added         []string         // by this step, sorted
 	Updated       []string         // with another address, port, weight, priority or tags
@@ -120,7 +120,8 @@ func New(services []config.Service, initial map[string]Initial) *Decider {
 	return d
 }
 
-// Known returns the known services.
+// Known returns the status of each service that has servers from a decision or from the saved
+// state.
 func (d *Decider) Known() []Status {
 	var sets []Status
 	for _, s := range d.services {
@@ -144,7 +145,7 @@ func (d *Decider) service(name string) *service {
 // Kept returns the state of a service to save.
 func (d *Decider) Kept(name string) Kept {
 	s := d.service(name)
-	k := Kept{Instances: s.list(), Window: s.window.Spent(), Selection: s.proven, Roles: s.roles}
+	k := Kept{Instances: s.list(), Window: s.window.Spent(), Selection: s.provenSelection, Roles: s.roles}
 	if s.cfg.Spec.Ring {
 		k.HighWeights = s.cfg.Spec.HighWeights
 	}

@@ -19,8 +19,9 @@ func (s *service) suppression(i *tracked) (string, time.Time) {
 
 // drainTimeouts counts the servers that are removed with sessions, for a deprecated metric.
 func (m moves) drainTimeouts(facts Facts) (n int) {
-	for _, m := range m {
-		if m.State == pool.Draining && m.to == pool.Removing && !m.Ask.Dead() && facts.Servers[m.Server.Name].Sessions > 0 {
+	for _, move := range m {
+		drainEnds := move.State == pool.Draining && move.to == pool.Removing
+		if drainEnds && !move.Ask.Dead() && facts.Servers[move.Server.Name].Sessions > 0 {
 			n++
 		}
 	}

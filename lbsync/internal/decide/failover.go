@@ -13,7 +13,7 @@ type Failover struct {
 	Warning string `json:"warning,omitempty"` // why a failover is not possible
 }
 
-// failover returns nil for a service without failover.
+// failover returns the failover status, or nil for a service without failover.
 func (s *service) failover(view View, want desired.Result) *Failover {
 	if !s.cfg.Spec.Failover {
 		return nil
@@ -52,9 +52,11 @@ func (r route) bypasses(srv pool.Server) bool { return r.known && srv.Site != r.
 // otherwise a large site would allow the removal of all local servers.
 func (r route) standby(srv pool.Server) bool { return srv.Site != "" && r.bypasses(srv) }
 
-// demote returns a server that is no longer selected. If failed_grace or a guard keeps it, it may still
-// pass the checks of the load balancer, and must not take traffic from the selected site. It also gives
-// up a third level, with which HAProxy would use only one backup until the server is gone.
+// demote adjusts a server that is not selected any more, and whose site does not have the traffic.
+// kept means that failed_grace or a guard keeps it. Such a server may still pass the checks of the
+// load balancer, so it becomes a backup and takes no traffic from the selected site. Each backup
+// moves to level 1, because with a third level HAProxy would use only one backup until the server
+// is gone.
 func (r route) demote(srv pool.Server, kept bool) pool.Server {
 	if r.bypasses(srv) && (kept || srv.Backup) {
 		srv.Backup = true
@@ -67,7 +69,9 @@ func (r route) demote(srv pool.Server, kept bool) pool.Server {
 // agent also drops a site that the gateways cannot reach, which the load balancer may still do.
 func (s *service) lastResort(r route, i *tracked) bool {
 	dropped := i.Ask == instance.Left || i.Ask == instance.Vanished
-	return dropped && !r.known && i.Server.Site != "" && i.Traffic() && s.cfg.Spec.Failover && !s.cfg.Guard.AllowEmpty
+	servesRemotely := i.Server.Site != "" && i.Traffic()
+	needsServer := !r.known && s.cfg.Spec.Failover && !s.cfg.Guard.AllowEmpty
+	return dropped && servesRemotely && needsServer
 }
 
 // switchesSite reports whether the traffic moves to another site. That does not wait for more changes.

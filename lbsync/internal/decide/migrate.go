@@ -10,15 +10,16 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
-// migrate completes a state that release 28bc16d saved, so that it gives the same twemproxy ring.
-// Its servers have no Member. Later releases can have some of these, too: servers that have been
-// failed since the upgrade.
+// migrate completes a state that version 0.1.0 saved, so that it gives the same twemproxy ring. In
+// such a state, no server has a Member. A state of a later version stays as it is, although it can
+// have some servers without a Member, too: those that have been failed since the upgrade.
 func (k Kept) migrate(cfg config.Service) Kept {
-	some := func(f func(instance.Instance) bool) bool { return slices.ContainsFunc(k.Instances, f) }
-	if some(func(i instance.Instance) bool { return i.Server.Member != "" }) {
+	hasMember := func(i instance.Instance) bool { return i.Server.Member != "" }
+	if slices.ContainsFunc(k.Instances, hasMember) {
 		return k
 	}
-	ready := some(func(i instance.Instance) bool { return i.Traffic() })
+
+	anyHasTraffic := slices.ContainsFunc(k.Instances, func(i instance.Instance) bool { return i.Traffic() })
 	k.Instances = slices.Clone(k.Instances)
 	for n := range k.Instances {
 		i := &k.Instances[n]
@@ -27,11 +28,12 @@ func (k Kept) migrate(cfg config.Service) Kept {
 		if i.Server.Backup {
 			i.Server.Level = 1
 		}
+
 		if cfg.Spec.Ring && i.Server.Weight == pool.MaxWeight {
-			k.HighWeights = desired.WeightsCap
+			k.HighWeights = desired.WeightsCap // version 0.1.0 capped high weights
 		}
-		if cfg.Spec.Ring && ready && i.State == pool.Draining {
-			i.State = pool.Removing // that release has already taken it off the ring
+		if cfg.Spec.Ring && anyHasTraffic && i.State == pool.Draining {
+			i.State = pool.Removing // version 0.1.0 has already taken it off the ring
 		}
 	}
 	return k

@@ -53,12 +53,14 @@ type OverrideList []Override
 
 // Live returns the orders that have not ended.
 func (l OverrideList) Live(at time.Time) OverrideList {
-	return slices.DeleteFunc(append(OverrideList{}, l...), func(o Override) bool { return !at.Before(o.Until) })
+	orders := append(OverrideList{}, l...) // a copy that is never nil
+	return slices.DeleteFunc(orders, func(o Override) bool { return !at.Before(o.Until) })
 }
 
 // Add adds an order, and replaces one of the same kind for the same object.
 func (l OverrideList) Add(o Override) (OverrideList, error) {
-	out := append(slices.DeleteFunc(slices.Clone(l), o.same), o)
+	out := slices.DeleteFunc(slices.Clone(l), o.same)
+	out = append(out, o)
 	if len(out) > MaxOverrides {
 		return l, fmt.Errorf("too many overrides (%d); end some with resume", MaxOverrides)
 	}
@@ -68,8 +70,10 @@ func (l OverrideList) Add(o Override) (OverrideList, error) {
 // Resume ends the orders for a service, one of its members, or a target, and returns their
 // number.
 func (l OverrideList) Resume(service, member, target string) (OverrideList, int) {
+	hasSubject := service != "" || target != ""
 	out := slices.DeleteFunc(slices.Clone(l), func(o Override) bool {
-		return (service != "" || target != "") && o.Service == service && o.Target == target && (member == "" || o.Member == member)
+		memberMatches := member == "" || o.Member == member
+		return hasSubject && o.Service == service && o.Target == target && memberMatches
 	})
 	return out, len(l) - len(out)
 }
@@ -89,8 +93,9 @@ func (l OverrideList) Services(at time.Time) (map[string]Overrides, time.Time) {
 			next = o.Until
 		}
 		if o.Service == "" {
-			continue
+			continue // an order for a target
 		}
+
 		s := out[o.Service]
 		switch o.Kind {
 		case Ack:

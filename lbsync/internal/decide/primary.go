@@ -18,13 +18,16 @@ const (
 	// maxOverlap is how long two primaries may both pass their checks. A failover tool promotes
 	// before it demotes, and a hanging agent takes seconds to fail. After that, they are equals.
 	maxOverlap = time.Minute
-	maxFormer  = 8
+	maxFormer  = 8 // number of former primaries that are remembered
 )
 
-// Roles are saved, because gossip-lbsync may restart during or after a change of primary.
+// Roles records which server of a TCP service is the primary, which servers can replace it, and
+// which were replaced. Roles are saved, because gossip-lbsync may restart during or after a change
+// of primary.
 type Roles struct {
 	Primary Role `json:"primary,omitzero"` // the last server that served alone
-	// Standbys have been critical beside Primary. The values are the members of these servers.
+	// Standbys are the servers that have been critical beside Primary, as a replica is. It maps
+	// their names to their members.
 	Standbys map[string]string `json:"standbys,omitempty"`
 	Former   []Role            `json:"former,omitempty"` // replaced primaries, the oldest first
 }
@@ -42,8 +45,9 @@ type Role struct {
 // fenced reports whether a former primary must have no sessions.
 func (r Role) fenced() bool { return r.Overlap.IsZero() && r.DrainEnd.IsZero() }
 
-// overlaps notes that the server serves beside another, and returns false after maxOverlap.
-func (r *Role) overlaps(at time.Time) bool {
+// recordOverlap records that the server serves beside another one. It reports whether that has
+// lasted for less than maxOverlap.
+func (r *Role) recordOverlap(at time.Time) (recent bool) {
 	r.Overlap = Earlier(r.Overlap, at)
 	return at.Before(r.Overlap.Add(maxOverlap))
 }
@@ -58,38 +62,54 @@ func (r Roles) equal(o Roles) bool {
 	return r.Primary == o.Primary && maps.Equal(r.Standbys, o.Standbys) && slices.Equal(r.Former, o.Former)
 }
 
+// fences reports whether the server is a former primary that must have no sessions.
 func (r Roles) fences(server string) bool {
 	return slices.ContainsFunc(r.Former, func(f Role) bool { return f.Name == server && f.fenced() })
 }
 
-// next returns the roles after an observation. It does not change the maps and slices of r.
+// next returns the roles that follow from the servers in want. trusted says whether the list of
+// members is trusted, and drain is how long a replaced primary may finish its sessions. It does not
+// change the maps and slices of r.
 func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.Duration) Roles {
 	serving := slices.DeleteFunc(slices.Clone(want.Servers), func(s desired.Server) bool {
 		return !s.Healthy() || s.Backup
 	})
 	primary, _ := want.Server(r.Primary.Name)
+
 	switch {
 	case len(serving) == 0:
+		// An outage, or the gap within a failover: remember the primary.
 		r.Primary.Overlap = time.Time{}
 	case len(serving) > 1:
-		if !primary.Healthy() || !r.Primary.overlaps(at) {
+		// The primary keeps its role only for a short overlap. Otherwise the servers are equals.
+		keepsRole := false
+		if primary.Healthy() {
+			keepsRole = r.Primary.recordOverlap(at)
+		}
+		if !keepsRole {
 			r.Primary = Role{}
 		}
 	case serving[0].Name == r.Primary.Name:
+		// The primary serves alone. Update its address, and end any overlap.
 		r.Primary = roleOf(serving[0])
 	default:
-		if r.Standbys[serving[0].Name] != "" && !primary.Healthy() {
+		// Another server serves alone. That is a change of primary only if it was a standby.
+		wasStandby := r.Standbys[serving[0].Name] != ""
+		if wasStandby && !primary.Healthy() {
 			old := r.Primary
 			old.Overlap = time.Time{}
 			old.DrainEnd = at.Add(drain)
 			r.Former = append(slices.Clone(r.Former), old)
 		}
+
+		// The server is the new primary, unless a held server still shares the traffic.
 		r.Primary = Role{}
 		r.Standbys = nil
 		if !r.holdsOthers(want) {
 			r.Primary = roleOf(serving[0])
 		}
 	}
+
 	r.Standbys = r.nextStandbys(want, trusted)
 	r.Former = r.nextFormer(at, want)
 	return r
@@ -106,17 +126,25 @@ func (r Roles) holdsOthers(want desired.Result) bool {
 	})
 }
 
+// nextStandbys returns the servers that can replace the primary: those that a check rejects now,
+// and earlier standbys that have neither become backups nor gone for good.
 func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string {
 	if r.Primary.Name == "" {
 		return nil
 	}
+
 	standbys := map[string]string{}
 	for name, member := range r.Standbys {
 		srv, offered := want.Server(name)
-		if offered && !srv.Backup || !offered && (!trusted || want.Members[member] == instance.Failed) {
+		stays := !srv.Backup
+		if !offered {
+			stays = !trusted || want.Members[member] == instance.Failed // it may return
+		}
+		if stays {
 			standbys[name] = member
 		}
 	}
+
 	for _, srv := range want.Servers {
 		if srv.Declines() && srv.Name != r.Primary.Name {
 			standbys[srv.Name] = srv.Member
@@ -125,19 +153,25 @@ func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string
 	return standbys
 }
 
-// nextFormer keeps a former primary that passes again for maxOverlap, because a paused agent returns
-// with its old results. Sessions that begin in that moment must be closed, too.
+// nextFormer returns the former primaries that are still remembered, at most maxFormer. One that
+// passes its checks again is remembered for maxOverlap, because a paused agent returns with its old
+// results. Sessions that begin in that moment must be closed, too.
 func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 	for _, f := range r.Former {
-		switch srv, _ := want.Server(f.Name); {
+		srv, _ := want.Server(f.Name)
+		switch {
 		case srv.Healthy():
 			f.DrainEnd = time.Time{}
-			if f.Name == r.Primary.Name || !f.overlaps(at) {
-				continue
+			if f.Name == r.Primary.Name {
+				continue // it is the primary again
+			}
+			if recent := f.recordOverlap(at); !recent {
+				continue // it has become an equal of the others
 			}
 		case !f.Overlap.IsZero() && !srv.Declines():
-			continue
+			continue // it had passed again, and has stopped for another reason than its role
 		case f.lost(want) || !at.Before(f.DrainEnd):
+			// It is critical or has failed, or its drain is over: fence it.
 			f.Overlap = time.Time{}
 			f.DrainEnd = time.Time{}
 		}
@@ -157,15 +191,21 @@ func (r Roles) deadline() (next time.Time) {
 	return next
 }
 
-// followPrimary updates the roles. In its result, former primaries are critical, so that no hold and no
-// guard keeps them.
+// followPrimary updates the roles of a TCP service. It returns want with the fenced former
+// primaries marked as critical, so that no hold and no guard keeps them.
 func (s *service) followPrimary(at time.Time, view View, want desired.Result) desired.Result {
 	if !s.cfg.TCP {
 		return want
 	}
-	next := s.roles.next(at, want, view.Distrust == "", s.cfg.Drain.Timeout)
-	s.unsaved = s.unsaved || !next.equal(s.roles)
+
+	trusted := view.Distrust == ""
+	next := s.roles.next(at, want, trusted, s.cfg.Drain.Timeout)
+	if !next.equal(s.roles) {
+		s.unsaved = true
+	}
 	s.roles = next
+
+	// A hold of the agent or keep_critical may have selected a fenced server. Then select again.
 	spec := s.cfg.Spec
 	for _, srv := range want.Servers {
 		if srv.Selected() && s.roles.fences(srv.Name) {
@@ -175,6 +215,8 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 	if len(spec.Fenced) > 0 {
 		want = desired.Evaluate(spec, view.Members)
 	}
+
+	// Also mark the fenced servers that their members do not offer any more.
 	for _, f := range s.roles.Former {
 		if f.fenced() {
 			want.Unfit[f.Name] = instance.Critical
@@ -183,18 +225,26 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 	return want
 }
 
-// fencedAddresses returns pool.Service.Fenced. It leaves out a server that an operator holds, and an
-// address that another server has taken.
+// fencedAddresses returns the addresses of the former primaries whose sessions must be closed. It
+// leaves out a server that an operator holds, and an address that another server has taken.
 func (s *service) fencedAddresses() (list []netip.AddrPort) {
 	for _, f := range s.roles.Former {
-		inUse := !f.fenced()
-		for name, i := range s.instances {
-			same := netip.AddrPortFrom(i.Server.Addr, i.Server.Port) == f.Addr
-			inUse = inUse || same && (i.Traffic() || i.State.In() && !s.roles.fences(name))
-		}
-		if !inUse {
+		if f.fenced() && !s.addressInUse(f.Addr) {
 			list = append(list, f.Addr)
 		}
 	}
 	return list
+}
+
+// addressInUse reports whether a server at addr has traffic, or drains without being fenced.
+func (s *service) addressInUse(addr netip.AddrPort) bool {
+	for name, i := range s.instances {
+		if netip.AddrPortFrom(i.Server.Addr, i.Server.Port) != addr {
+			continue
+		}
+		if i.Traffic() || (i.State.In() && !s.roles.fences(name)) {
+			return true
+		}
+	}
+	return false
 }

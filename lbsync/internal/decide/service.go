@@ -17,25 +17,29 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/pool"
 )
 
-// service is the state of one service.
+// service decides which servers the load balancers get for one service. It tracks each server
+// between steps, because a removal depends on history: grace times, drains, and recent removals.
+//
+// In this file, the "ask" of a server is what its member asks for or reports, such as traffic, a
+// drain, or that it has failed. A "ring" is a pool of twemproxy, in which each change moves keys.
 type service struct {
-	cfg       config.Service
-	rules     instance.Rules
-	instances map[string]*tracked
-	set       pool.Service // built from instances
-	gen       uint64       // of set
-	known     bool
-	unsure    string
-	selection string // of cfg
-	proven    string // see Kept.Selection
-	roles     Roles
-	unsaved   bool // see Status.SaveNow
-	changes   debounce
-	window    guard.Window
-	heldSince map[string]time.Time
-	released  map[string]bool // servers that the agent holds, but whose removal was allowed
-	damped    int             // flapping servers without traffic, in the last step
-	status    Status          // of the last step
+	cfg             config.Service
+	rules           instance.Rules
+	instances       map[string]*tracked // by the name of the server
+	set             pool.Service        // the servers for the load balancers, built from instances
+	gen             uint64              // generation of set
+	known           bool                // set is the result of a decision, or of the saved state
+	whyNotEmpty     string              // why a first set without servers must not be applied; "" allows it
+	selection       string              // hash of the settings in cfg that select instances
+	provenSelection string              // the last selection that found an instance; empty if unknown
+	roles           Roles
+	unsaved         bool // state has changed that a crash must not lose
+	changes         debounce
+	window          guard.Window         // counts recent removals for max_removal
+	heldSince       map[string]time.Time // since when the removal of each server is held
+	released        map[string]bool      // servers that the agent holds, but whose removal was allowed
+	damped          int                  // flapping servers without traffic, in the last step
+	status          Status               // of the last step
 }
 
 // tracked is an instance and the generation of its last change.
@@ -44,29 +48,32 @@ type tracked struct {
 	gen uint64
 }
 
+// newService returns a service that continues from the saved state in in.Last.
 func newService(cfg config.Service, in Initial) *service {
 	in.Last = in.Last.migrate(cfg)
 	cfg.Spec.HighWeights = cmp.Or(cfg.Spec.HighWeights, in.Last.HighWeights)
+
 	g := cfg.Guard
 	s := &service{
-		cfg:       cfg,
-		known:     in.Known,
-		unsure:    in.Unsure,
-		gen:       1,
-		instances: map[string]*tracked{},
+		cfg:         cfg,
+		known:       in.Known,
+		whyNotEmpty: in.Unsure,
+		gen:         1,
+		instances:   map[string]*tracked{},
 		rules: instance.Rules{
 			FailedGrace:  g.FailedGrace,
 			DrainTimeout: cfg.Drain.Timeout,
 			Interrupted:  cfg.Drain.Interrupted,
 			Flap:         instance.Flap(g.Flap),
 		},
-		window:    guard.Window{Length: g.Window, Ratio: g.MaxRemoval},
-		heldSince: map[string]time.Time{},
-		released:  map[string]bool{},
-		status:    Status{Waiting: "no members received yet"},
+		window:          guard.Window{Length: g.Window, Ratio: g.MaxRemoval},
+		heldSince:       map[string]time.Time{},
+		released:        map[string]bool{},
+		status:          Status{Waiting: "no members received yet"},
+		selection:       cfg.Spec.Selection(),
+		provenSelection: in.Last.Selection,
 	}
-	s.selection = cfg.Spec.Selection()
-	s.proven = in.Last.Selection
+
 	if cfg.TCP {
 		s.roles = in.Last.Roles
 	}
@@ -75,22 +82,33 @@ func newService(cfg config.Service, in Initial) *service {
 		s.instances[i.Server.Name] = &tracked{i, s.gen}
 	}
 	if g.AllowEmpty {
-		s.unsure = ""
+		s.whyNotEmpty = ""
 	}
+
 	s.set = s.build("")
 	return s
 }
 
-func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
-	s.cfg.Spec.Drained = view.Overrides[s.cfg.Name].Drain
+// step makes one decision for the service. It computes what the members ask for, lets the guards
+// limit the removals, and commits the changes whose waiting time is over. With immediately, changes
+// do not wait. It also returns when to decide again without an event; zero means never.
+func (s *service) step(at time.Time, view View, immediately bool) (Status, time.Time) {
+	over := view.Overrides[s.cfg.Name]
+	facts := view.Facts[s.cfg.Name]
+
+	// Find the servers that the members offer, and whether a missing one can be believed.
+	s.cfg.Spec.Drained = over.Drain
 	want := desired.Evaluate(s.cfg.Spec, view.Members)
 	s.damped = want.Damped
 	if view.Distrust == "" {
-		view.Distrust = cmp.Or(s.forgotten(want), s.unmatched(want))
+		view.Distrust = s.distrustIfForgotten(want)
 	}
+	if view.Distrust == "" {
+		view.Distrust = s.distrustIfUnmatched(want)
+	}
+	trusted := view.Distrust == ""
 	want = s.followPrimary(at, view, want)
-	over := view.Overrides[s.cfg.Name]
-	facts := view.Facts[s.cfg.Name]
+
 	st := Status{
 		Service:  s.set,
 		Gen:      s.gen,
@@ -99,11 +117,14 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		Refused:  want.Rejected,
 		Failover: s.failover(view, want),
 	}
-	if !s.known && len(want.Servers) == 0 && view.Distrust == "" && s.unsure != "" {
-		st.Waiting = "no member offers it, and " + s.unsure
+	startsEmpty := !s.known && len(want.Servers) == 0
+	if startsEmpty && trusted && s.whyNotEmpty != "" {
+		st.Waiting = "no member offers it, and " + s.whyNotEmpty
 		return st, time.Time{}
 	}
-	s.updateAsks(at, want, view.Distrust == "")
+
+	// Decide which servers may have traffic.
+	s.updateAsks(at, want, trusted)
 	s.updateInterrupted(at, want)
 	route := routeOf(want)
 	decision := s.applyGuard(at, view, want, route, over, facts)
@@ -111,8 +132,10 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		st.Waiting = decision.Reason
 		return st, view.Until
 	}
-	if len(want.Servers) > 0 && s.proven != s.selection {
-		s.proven = s.selection
+
+	// Remember that this selection finds instances, so it is not misspelled.
+	if len(want.Servers) > 0 && s.provenSelection != s.selection {
+		s.provenSelection = s.selection
 		s.unsaved = true
 	}
 	st.Held = decision.Held
@@ -120,21 +143,24 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		st.HeldSet = SetHash(st.Held)
 	}
 
+	// Changes that affect the load balancers wait for further changes. The first decision and a
+	// switch to another site do not.
 	next := s.plan(at, decision, want, route, facts)
 	st.report(next)
-	due, gathers := s.changes.due(at, shorten(s.cfg.Wait, view.Urgent[s.cfg.Name]), next.kinds())
-	if !gathers {
-		s.changes.reset()
-	}
-	if gathers && s.known && !now && at.Before(due) && !s.switchesSite(route) {
+	waits := shorten(s.cfg.Wait, view.Urgent[s.cfg.Name])
+	due, hasChanges := s.changes.due(at, waits, next.kinds())
+	mayWait := hasChanges && s.known && !immediately
+	if mayWait && at.Before(due) && !s.switchesSite(route) {
+		// Commit only the changes that do not affect the load balancers.
 		next.setPending(at)
-		next = next.internal() // changes without effect on load balancers
+		next = next.internal()
 		st.Added = nil
 		st.Updated = nil
 		st.Removed = nil
 		st.Pending = true
 		st.Due = due
-	} else if gathers || !s.known {
+	} else if hasChanges || !s.known {
+		// Commit all changes, and count the removals of failed servers towards max_removal.
 		st.Caused = s.changes.first
 		if st.Caused.IsZero() {
 			st.Caused = at
@@ -143,14 +169,15 @@ func (s *service) step(at time.Time, view View, now bool) (Status, time.Time) {
 		s.window.Spend(at, decision.size, decision.Failed)
 		st.AckSpent = decision.acked
 	}
+
 	st.DrainTimeouts = next.drainTimeouts(facts)
 	s.commit(at, next, &st, decision.Reason)
-	return st, s.wake(at, view, st)
+	return st, s.nextDeadline(at, view, st)
 }
 
-// forgotten returns why servers that the agent does not know must not be removed, as a clause.
-// An agent that restarted without a snapshot knows no other members until it joins again.
-func (s *service) forgotten(want desired.Result) string {
+// distrustIfForgotten returns why servers that the agent does not know must not be removed, as a
+// clause. An agent that restarted without a snapshot knows no other members until it joins again.
+func (s *service) distrustIfForgotten(want desired.Result) string {
 	alive := want.Alive
 	lost := 0
 	all := 0
@@ -163,22 +190,25 @@ func (s *service) forgotten(want desired.Result) string {
 			lost++
 		}
 	}
+
 	if !guard.Isolated(alive, lost) {
 		return ""
 	}
-	return fmt.Sprintf("the agent does not know %d of %d servers any more, although they did not fail or leave, and sees %d alive members; it has probably restarted or left the cluster", lost, all, alive)
+	return fmt.Sprintf("the agent does not know %d of %d servers any more, although they did not fail or leave, "+
+		"and sees %d alive members; it has probably restarted or left the cluster", lost, all, alive)
 }
 
-// unmatched returns why no server must be removed after a change of the configuration, as a clause.
-// A selection that has never found an instance is probably misspelled.
-func (s *service) unmatched(want desired.Result) string {
-	if !s.known || len(want.Servers) > 0 || s.proven == "" || s.proven == s.selection {
+// distrustIfUnmatched returns why no server must be removed after a change of the configuration, as
+// a clause. A selection that has never found an instance is probably misspelled.
+func (s *service) distrustIfUnmatched(want desired.Result) string {
+	if !s.known || len(want.Servers) > 0 || s.provenSelection == "" || s.provenSelection == s.selection {
 		return ""
 	}
 	return "no member offers the service since its configuration changed; check select, tags, meta and endpoint"
 }
 
-// updateAsks updates what each server asks for.
+// updateAsks records what each server asks for, and starts to track new servers. trusted says
+// whether the list of members is trusted; only then does a failure count as a flap.
 func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 	for _, srv := range want.Servers {
 		i := s.instances[srv.Name]
@@ -186,43 +216,61 @@ func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 			i = &tracked{Instance: instance.Instance{Server: srv.Server, Since: at}}
 			s.instances[srv.Name] = i
 		}
-		i.CountFlap(at, srv.Ask, trusted && !srv.Held(), s.rules.Flap)
+		failureCounts := trusted && !srv.Held()
+		i.CountFlap(at, srv.Ask, failureCounts, s.rules.Flap)
 		i.SetAsk(at, srv.Ask)
 	}
+
+	// Update the servers that no member offers any more.
 	for name, i := range s.instances {
 		if _, ok := want.Server(name); ok {
 			continue
 		}
-		ask, known := want.Members[i.Server.Member]
-		if !known {
-			ask = instance.Vanished
-			if i.Ask == instance.Left { // removed from the member list
-				ask = instance.Left
-			}
-		}
-		if i.Traffic() {
-			ask = cmp.Or(want.Unfit[name], ask)
-		}
-		if s.cfg.Spec.Ring && ask.Dead() && s.cfg.Spec.Drains(i.Server) {
-			ask = instance.Drains // force-leave cannot remove a member that the agents have forgotten
-		}
+		ask := s.askOfAbsent(name, i, want)
 		i.CountFlap(at, ask, trusted, s.rules.Flap)
 		i.SetAsk(at, ask)
 		if slices.Contains(want.Replaced, name) {
-			i.Expel()
+			i.Expel() // another member has its address, so there is nothing to drain
 		}
 	}
+}
+
+// askOfAbsent returns why a tracked server is missing from want.Servers.
+func (s *service) askOfAbsent(name string, i *tracked, want desired.Result) instance.Ask {
+	ask, known := want.Members[i.Server.Member]
+	if !known {
+		ask = instance.Vanished
+		if i.Ask == instance.Left { // it had left before the agent removed it from the member list
+			ask = instance.Left
+		}
+	}
+
+	// A critical check or maintenance overrides the status of the member: no guard may delay it.
+	if unfit := want.Unfit[name]; unfit != "" && i.Traffic() {
+		ask = unfit
+	}
+
+	// An operator's drain takes a failed server off its ring, because force-leave cannot remove a
+	// member that the agents have forgotten.
+	if s.cfg.Spec.Ring && ask.Dead() && s.cfg.Spec.Drains(i.Server) {
+		ask = instance.Drains
+	}
+	return ask
 }
 
 // updateInterrupted marks the servers of a ring that are expected to return.
 func (s *service) updateInterrupted(at time.Time, want desired.Result) {
 	for name, i := range s.instances {
-		interrupted := i.Ask.Dead()
+		outOfService := i.Ask.Dead()
 		if srv, offered := want.Server(name); offered {
-			interrupted = srv.Interrupted()
+			outOfService = srv.Interrupted()
 		}
-		interrupted = interrupted && s.cfg.Spec.Ring && i.State.In() && !s.cfg.Spec.Drains(i.Server)
-		s.unsaved = s.unsaved || interrupted != i.Interrupted
+		onRing := s.cfg.Spec.Ring && i.State.In()
+		interrupted := outOfService && onRing && !s.cfg.Spec.Drains(i.Server)
+
+		if interrupted != i.Interrupted {
+			s.unsaved = true
+		}
 		i.SetInterrupted(at, interrupted, s.rules)
 	}
 }
@@ -230,9 +278,9 @@ func (s *service) updateInterrupted(at time.Time, want desired.Result) {
 // decision is the result of package guard.
 type decision struct {
 	guard.Decision
-	size    int // servers before the decision
-	acked   bool
-	standby []string // stay or are added, besides Apply
+	size    int      // number of servers with traffic before the decision, without standby sites
+	acked   bool     // an operator's ack has allowed the held removals
+	standby []string // servers of sites without traffic that stay or are added, besides Apply
 }
 
 // releasable reports whether an ack can allow removals. It cannot end a hold of an operator, or
@@ -242,88 +290,137 @@ func (v decision) releasable() bool {
 	return len(v.Held) > 0 && len(v.Apply) > 1 && !slices.ContainsFunc(v.Held, byOperator)
 }
 
-// applyGuard asks package guard which servers may have traffic. Those of working stay in any case.
-func (s *service) applyGuard(at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts) decision {
-	working := s.working(view, want, facts)
-	r := guard.Request{
+// applyGuard decides which servers may have traffic. It first applies all guards. If an operator's
+// ack or apply_after allows some of the removals that they hold, it decides again with these
+// allowed. An operator's hold stops all removals.
+func (s *service) applyGuard(
+	at time.Time, view View, want desired.Result, route route, over Overrides, facts Facts,
+) decision {
+	working := s.holdsByEvidence(view, want, facts) // servers of failed members that may still work
+	in := s.guardInput(at, view, route)
+	s.window.Refund(in.size)
+	in.request.Budget = s.window.Budget(at, in.size)
+	trusted := in.request.Distrust == ""
+
+	// decide runs package guard, and then the rules that use the health checks of the load
+	// balancers.
+	decide := func(request guard.Request, released []string) guard.Decision {
+		d := decideWithHolds(request, working, released)
+		d.Removed = append(d.Removed, in.unguarded...)
+		slices.Sort(d.Removed)
+		d = s.holdUntilServing(at, d, facts, released)
+		d = s.removeDown(d, facts, trusted)
+		return s.holdStarting(at, d, want, facts, released)
+	}
+
+	result := decision{Decision: decide(in.request, nil), size: in.size, standby: in.standby}
+	if over.Hold != "" {
+		return result.hold(over.Hold)
+	}
+
+	s.trackHeld(at, result.Held)
+	released, acked := s.allowedRemovals(at, result.Held, over.Ack)
+	result.acked = acked
+	if len(released) == 0 {
+		return result
+	}
+
+	// Allowed removals count as announced, and ignore min_servers. The last server still stays,
+	// unless allow_empty is set and all of these removals really were announced.
+	relaxed := in.request
+	relaxed.Min = 1
+	for _, name := range released {
+		relaxed.Left[name] = true
+		s.released[name] = true
+		if !s.instances[name].Ask.Announced() {
+			relaxed.AllowEmpty = false
+		}
+	}
+	result.Decision = decide(relaxed, released)
+	return result
+}
+
+// guardInput is a request to package guard, and the servers that bypass it.
+type guardInput struct {
+	request   guard.Request
+	unguarded []string // lose their traffic, whatever package guard decides
+	standby   []string // stay or are added as backups in a site without traffic
+	size      int      // number of servers with traffic, without standby sites
+}
+
+// guardInput sorts the instances into a request to package guard. The caller sets its Budget.
+func (s *service) guardInput(at time.Time, view View, route route) guardInput {
+	in := guardInput{request: guard.Request{
 		Known:    s.known,
 		Distrust: view.Distrust,
 		Left:     map[string]bool{},
 		Policy:   guard.Policy{Min: s.cfg.Guard.MinServers, AllowEmpty: s.cfg.Guard.AllowEmpty},
-	}
-	var unguarded, standby []string
-	size := 0
+	}}
+	request := &in.request
+
 	for name, i := range s.instances {
+		// Guards do not count the servers of another site that has no traffic. Otherwise a large
+		// site would allow the removal of all local servers. Only a distrusted view holds them.
 		if route.standby(i.Server) {
-			if i.Wanted(at, s.rules) || i.Traffic() && !i.Ask.Announced() && view.Distrust != "" {
-				standby = append(standby, name)
+			heldByDistrust := i.Traffic() && !i.Ask.Announced() && view.Distrust != ""
+			if i.Wanted(at, s.rules) || heldByDistrust {
+				in.standby = append(in.standby, name)
 			} else if i.Traffic() {
-				unguarded = append(unguarded, name)
+				in.unguarded = append(in.unguarded, name)
 			}
 			continue
 		}
+
 		if i.Traffic() {
-			size++
-		}
-		if i.Traffic() && s.ignoresMinimum(i) {
-			unguarded = append(unguarded, name)
-		} else if i.Traffic() {
-			r.Current = append(r.Current, name)
-		}
-		if i.Wanted(at, s.rules) {
-			r.Wanted = append(r.Wanted, name)
-		}
-		if s.lastResort(route, i) {
-			r.Distrust = cmp.Or(r.Distrust, "no site has another server, and perhaps only the link to the other site has failed")
-		} else if i.Ask.Announced() {
-			r.Left[name] = true
-		}
-	}
-	decide := func(released []string) guard.Decision {
-		d := decideWith(r, working, released)
-		d.Removed = append(d.Removed, unguarded...)
-		slices.Sort(d.Removed)
-		d = s.removeDown(s.holdUntilServing(at, d, facts, released), facts, r.Distrust == "")
-		return s.holdStarting(at, d, want, facts, released)
-	}
-	v := decision{size: size, standby: standby}
-	s.window.Refund(size)
-	r.Budget = s.window.Budget(at, v.size)
-	v.Decision = decide(nil)
-	if over.Hold != "" {
-		return v.hold(over.Hold)
-	}
-	s.trackHeld(at, v.Held)
-	var release []string // held removals that are allowed, except for the last server
-	if over.Ack != "" && len(v.Held) > 0 && SetHash(v.Held) == over.Ack {
-		v.acked = true
-		for _, h := range v.Held {
-			release = append(release, h.Name)
-		}
-	} else if limit := s.cfg.Guard.ApplyAfter; limit > 0 {
-		for _, h := range v.Held {
-			if !at.Before(s.heldSince[h.Name].Add(limit)) {
-				release = append(release, h.Name)
+			in.size++
+			if s.ignoresMinimum(i) {
+				in.unguarded = append(in.unguarded, name)
+			} else {
+				request.Current = append(request.Current, name)
 			}
 		}
+		if i.Wanted(at, s.rules) {
+			request.Wanted = append(request.Wanted, name)
+		}
+
+		// An announced removal is believed, except for the last servers of a site that the agent
+		// has dropped: the load balancer may still reach them.
+		if s.lastResort(route, i) {
+			request.Distrust = cmp.Or(request.Distrust,
+				"no site has another server, and perhaps only the link to the other site has failed")
+		} else if i.Ask.Announced() {
+			request.Left[name] = true
+		}
 	}
-	if len(release) == 0 {
-		return v
+	return in
+}
+
+// allowedRemovals returns the held servers that may be removed nevertheless. If ack is the hash of
+// exactly this set, these are all of them, and acked is true. Otherwise they are the servers that
+// have been held for apply_after.
+func (s *service) allowedRemovals(at time.Time, held []guard.Held, ack string) (names []string, acked bool) {
+	acked = ack != "" && len(held) > 0 && SetHash(held) == ack
+	limit := s.cfg.Guard.ApplyAfter
+	for _, h := range held {
+		expired := limit > 0 && !at.Before(s.heldSince[h.Name].Add(limit))
+		if acked || expired {
+			names = append(names, h.Name)
+		}
 	}
-	for _, name := range release {
-		r.Left[name] = true
-		s.released[name] = true
-	}
-	r.Min, r.AllowEmpty = 1, s.cfg.Guard.AllowEmpty && !slices.ContainsFunc(release, func(name string) bool { return !s.instances[name].Ask.Announced() })
-	v.Decision = decide(release)
-	return v
+	return names, acked
 }
 
 // ignoresMinimum reports whether a server loses its traffic even if too few others remain. The
 // minimum protects against a wrong view of members, not against what an instance says of itself.
 func (s *service) ignoresMinimum(i *tracked) bool {
-	spec := s.cfg.Spec
-	return i.Ask.Unfit() || i.Ask == instance.Drains && s.cfg.Guard.ObeyDrains && !spec.Ring && !spec.Drains(i.Server)
+	if i.Ask.Unfit() {
+		return true
+	}
+
+	// A drain is held only by an explicit min_servers, on a ring, or if `gossip-lbsync drain`
+	// ordered it.
+	drainsItself := i.Ask == instance.Drains && !s.cfg.Spec.Drains(i.Server)
+	return drainsItself && s.cfg.Guard.ObeyDrains && !s.cfg.Spec.Ring
 }
 
 // keepsWeights reports whether the server that sets the scale of the weights is down, but still on
@@ -357,7 +454,7 @@ func (v decision) hold(why string) decision {
 		v.Held = append(v.Held, guard.Held{Name: name, Reason: why, Rule: guard.RuleOperator})
 		v.Apply = append(v.Apply, name)
 	}
-	slices.SortFunc(v.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+	sortHeld(v.Held)
 	slices.Sort(v.Apply)
 	if len(v.Held) > 0 {
 		v.Reason = why
@@ -367,29 +464,39 @@ func (v decision) hold(why string) decision {
 	return v
 }
 
+func sortHeld(held []guard.Held) {
+	slices.SortFunc(held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+}
+
 // move is a change of an instance.
 type move struct {
-	*tracked
-	to     pool.State
-	server pool.Server
-	kind   changeKind
-	notice bool
-	why    string // of a removal
+	*tracked                     // the instance, still in its old state
+	to               pool.State  // its next state
+	server           pool.Server // its next address, weight and other data
+	kind             changeKind  // selects the waiting time, if the move affects the load balancers
+	affectsBalancers bool        // the load balancers must follow this move
+	why              string      // why the server loses its traffic; empty if it does not
 }
 
 type moves []move
 
-// plan returns the changes of all instances.
-func (s *service) plan(at time.Time, v decision, want desired.Result, route route, facts Facts) moves {
-	keep := make(map[string]bool, len(v.Apply))
-	for _, name := range slices.Concat(v.Apply, v.standby) {
+// plan returns a move for each instance that the decision changes, sorted by name. The moves take
+// effect in commit. Only the data of servers that no load balancer has is updated at once.
+func (s *service) plan(at time.Time, decided decision, want desired.Result, route route, facts Facts) moves {
+	keep := make(map[string]bool, len(decided.Apply))
+	for _, name := range slices.Concat(decided.Apply, decided.standby) {
 		keep[name] = true
 	}
+
 	var out moves
 	keepWeights := s.keepsWeights(want)
 	for _, name := range slices.Sorted(maps.Keys(s.instances)) {
 		i := s.instances[name]
-		m := move{tracked: i, server: i.Server, to: i.Next(at, keep[name], facts.of(name, i.gen), s.rules)}
+		to := i.Next(at, keep[name], facts.of(name, i.gen), s.rules)
+		m := move{tracked: i, server: i.Server, to: to}
+
+		// A selected server gets the current data of its member. Any other keeps its last data, but
+		// becomes a backup if another site has the traffic.
 		if srv, ok := want.Server(name); ok && srv.Selected() {
 			m.server = srv.Server
 			if keepWeights && i.State.In() {
@@ -398,47 +505,60 @@ func (s *service) plan(at time.Time, v decision, want desired.Result, route rout
 		} else if i.Traffic() {
 			m.server = route.demote(m.server, keep[name])
 		}
+		// Once a draining server is critical, it stays so until the drain ends.
 		m.server.Critical = m.to == pool.Draining && (i.Ask == instance.Critical || i.Server.Critical)
-		traffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect
-		switch {
-		case !traffic && i.Traffic() && i.Ask.Unfit(), m.server.Critical && !i.Server.Critical:
-			m.notice = true
-			m.kind = changeUnfit
-		case traffic && !i.Traffic(), traffic && !m.server.Equal(i.Server):
-			m.notice = true
-			m.kind = changeAdd
-		case !traffic && i.Traffic() && i.Ask.Announced(), i.State == pool.Draining && m.to != pool.Draining:
-			m.notice = true
-			m.kind = changeLeave
-		case !traffic && i.Traffic():
-			m.notice = true
-			m.kind = changeFail
-		}
-		if !traffic && i.Traffic() {
-			m.why = string(i.Ask)
-			if m.to == pool.Suppressed {
-				m.why = whySuppressed
-			}
-		}
-		if m.to != i.State || m.notice {
+
+		m.classify()
+		if m.to != i.State || m.affectsBalancers {
 			out = append(out, m)
-		} else if !traffic && !i.Traffic() && i.State != pool.Draining && !m.server.Equal(i.Server) {
+		} else if !i.State.In() && !m.server.Equal(i.Server) {
 			i.Server = m.server // no load balancer has it
 		}
 	}
 	return out
 }
 
+// classify sets whether the move affects the load balancers, its kind, and the reason of a removal.
+func (m *move) classify() {
+	old := m.tracked
+	getsTraffic := m.to == pool.Probation || m.to == pool.Active || m.to == pool.Suspect
+	losesTraffic := old.Traffic() && !getsTraffic
+	addedOrChanged := getsTraffic && (!old.Traffic() || !m.server.Equal(old.Server))
+	becomesCritical := m.server.Critical && !old.Server.Critical
+	drainEnds := old.State == pool.Draining && m.to != pool.Draining
+
+	switch {
+	case losesTraffic && old.Ask.Unfit(), becomesCritical:
+		m.kind = changeUnfit
+	case addedOrChanged:
+		m.kind = changeAdd
+	case losesTraffic && old.Ask.Announced(), drainEnds:
+		m.kind = changeLeave
+	case losesTraffic:
+		m.kind = changeFail
+	default:
+		return // nothing changes for the load balancers
+	}
+	m.affectsBalancers = true
+
+	if losesTraffic {
+		m.why = string(old.Ask)
+		if m.to == pool.Suppressed {
+			m.why = whySuppressed
+		}
+	}
+}
+
 // internal returns the moves without effect on load balancers.
 func (m moves) internal() moves {
-	return slices.DeleteFunc(m, func(m move) bool { return m.notice })
+	return slices.DeleteFunc(m, func(m move) bool { return m.affectsBalancers })
 }
 
 // setPending sets new servers to pending.
 func (m moves) setPending(at time.Time) {
-	for _, m := range m {
-		if m.notice && (m.State == instance.Out || m.State == pool.Suppressed) {
-			m.Enter(at, pool.Pending)
+	for _, move := range m {
+		if move.affectsBalancers && (move.State == instance.Out || move.State == pool.Suppressed) {
+			move.Enter(at, pool.Pending)
 		}
 	}
 }
@@ -446,9 +566,10 @@ func (m moves) setPending(at time.Time) {
 // kinds describes the moves of each kind for debounce.
 func (m moves) kinds() [changeKinds]string {
 	var out [changeKinds]strings.Builder
-	for _, m := range m {
-		if m.notice {
-			fmt.Fprintf(&out[m.kind], "%s %s %s %d %d;", m.server.Name, m.to, m.server.HostPort(), m.server.Weight, m.server.Level)
+	for _, move := range m {
+		if move.affectsBalancers {
+			srv := move.server
+			fmt.Fprintf(&out[move.kind], "%s %s %s %d %d;", srv.Name, move.to, srv.HostPort(), srv.Weight, srv.Level)
 		}
 	}
 	var texts [changeKinds]string
@@ -462,7 +583,8 @@ func (m moves) kinds() [changeKinds]string {
 func (st *Status) report(next moves) {
 	for _, m := range next {
 		switch {
-		case !m.notice:
+		case !m.affectsBalancers:
+			// Only changes for the load balancers are reported.
 		case m.why != "":
 			st.Removed = append(st.Removed, desired.Reason{Member: m.server.Name, Reason: m.why})
 		case m.kind == changeAdd && m.Traffic():
@@ -473,26 +595,31 @@ func (st *Status) report(next moves) {
 	}
 }
 
-// commit applies the moves.
+// commit applies the moves to the instances, builds a new generation of the set if anything in it
+// has changed, and completes the status. holdReason says why removals are held; empty if none are.
 func (s *service) commit(at time.Time, next moves, st *Status, holdReason string) {
 	for _, m := range next {
-		if m.notice {
+		if m.affectsBalancers {
 			st.Changed = true
 		}
 		m.Server = m.server
 		m.Enter(at, m.to)
 		m.gen = s.gen + 1
 	}
+
+	// The first decision counts as a change, even without moves.
 	st.Moved = len(next) > 0 || !s.known
 	st.Changed = st.Changed || !s.known
 	st.SaveNow = s.unsaved
 	s.unsaved = false
 	st.Lost = s.forget(at)
 	s.known = true
+
 	if st.Moved || s.set.HoldReason != holdReason || !slices.Equal(s.set.Fenced, s.fencedAddresses()) {
 		s.gen++
 		s.set = s.build(holdReason)
 	}
+
 	st.Service = s.set
 	st.Gen = s.gen
 	st.Known = true
@@ -503,14 +630,16 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	}
 }
 
-// forget deletes the instances that no longer matter, and returns Status.Lost. A service without servers
-// keeps its failed ones. Otherwise its outage would look like a service that was never deployed, as soon as
-// the agents forget these members.
+// forget deletes the instances that do not matter any more. A service without servers keeps its
+// failed local ones. Otherwise its outage would look like a service that was never deployed, as
+// soon as the agents forget these members. lost reports whether the agent has forgotten the member
+// of such a server.
 func (s *service) forget(at time.Time) (lost bool) {
 	empty := true
 	for _, i := range s.instances {
 		empty = empty && !i.Traffic()
 	}
+
 	for name, i := range s.instances {
 		if empty && i.Ask.Dead() && i.Server.Site == "" {
 			lost = lost || i.Ask == instance.Vanished
@@ -541,6 +670,7 @@ func (s *service) build(holdReason string) pool.Service {
 	return set
 }
 
+// list returns all instances, sorted by name.
 func (s *service) list() []instance.Instance {
 	out := make([]instance.Instance, 0, len(s.instances))
 	for _, i := range s.instances {
@@ -550,27 +680,33 @@ func (s *service) list() []instance.Instance {
 	return out
 }
 
-// wake returns when a decision can change without an event; zero means never.
-func (s *service) wake(at time.Time, view View, st Status) time.Time {
+// nextDeadline returns when a decision can change without an event; zero means never.
+func (s *service) nextDeadline(at time.Time, view View, st Status) time.Time {
 	next := Earlier(st.Due, s.roles.deadline())
 	for _, i := range s.instances {
 		next = Earlier(next, i.Deadline(at, s.rules))
 	}
+	if len(st.Held) == 0 {
+		return next
+	}
+
+	// A live server waits for other servers to come up at most for the drain timeout.
 	for _, h := range st.Held {
-		if i := s.instances[h.Name]; h.Rule == RuleServing && !i.Ask.Dead() {
+		i := s.instances[h.Name]
+		if h.Rule == RuleServing && !i.Ask.Dead() {
 			next = Earlier(next, i.AskSince.Add(s.rules.DrainTimeout))
 		}
 	}
-	if len(st.Held) > 0 {
-		next = Earlier(next, view.Until)
-		if ends := s.window.Ends(); ends.After(at) {
-			next = Earlier(next, ends)
-		}
-		for _, first := range s.heldSince {
-			if limit := s.cfg.Guard.ApplyAfter; limit > 0 {
-				if end := first.Add(limit); end.After(at) {
-					next = Earlier(next, end)
-				}
+
+	// Other holds can end with the distrust, with the window of max_removal, or after apply_after.
+	next = Earlier(next, view.Until)
+	if ends := s.window.Ends(); ends.After(at) {
+		next = Earlier(next, ends)
+	}
+	if limit := s.cfg.Guard.ApplyAfter; limit > 0 {
+		for _, since := range s.heldSince {
+			if end := since.Add(limit); end.After(at) {
+				next = Earlier(next, end)
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package decide
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gossip/gossip/agent/guard"
@@ -15,7 +14,8 @@ import (
 // RuleServing holds a removal until enough other servers are up.
 const RuleServing guard.Rule = "not_up"
 
-// serves reports whether a server is up according to the load balancers.
+// serves reports whether a server is up according to the load balancers. If none reports its
+// health, a server with traffic counts as up once its probation is over.
 func (f Facts) serves(name string, state pool.State) bool {
 	if fact := f.Servers[name]; fact.HealthKnown {
 		return fact.Up && !fact.Down
@@ -23,55 +23,76 @@ func (f Facts) serves(name string, state pool.State) bool {
 	return state == pool.Active || state == pool.Suspect
 }
 
-// down returns 1 if a server is not up, and else 0.
-func down(facts Facts, i *tracked) int {
-	if facts.serves(i.Server.Name, i.State) {
-		return 0
+// servingFirst returns a copy of names in which the servers that are up come first.
+func (s *service) servingFirst(names []string, facts Facts) []string {
+	var up, down []string
+	for _, name := range names {
+		if facts.serves(name, s.instances[name].State) {
+			up = append(up, name)
+		} else {
+			down = append(down, name)
+		}
 	}
-	return 1
+	return append(up, down...)
+}
+
+// countServing counts the named servers that are up, and those that are expected to be up soon:
+// they are about to be added, or have been on probation for less than the drain timeout.
+func (s *service) countServing(at time.Time, names []string, facts Facts) (up, soon int) {
+	for _, name := range names {
+		i := s.instances[name]
+		recentlyAdded := i.State == pool.Probation && at.Before(i.Since.Add(s.rules.DrainTimeout))
+		switch {
+		case facts.serves(name, i.State):
+			up++
+		case i.Ask == instance.Wants && (!i.Traffic() || recentlyAdded):
+			soon++
+		}
+	}
+	return up, soon
+}
+
+// holdExpired reports whether a server has asked for its removal for the drain timeout or longer.
+func (s *service) holdExpired(at time.Time, i *tracked) bool {
+	return !at.Before(i.AskSince.Add(s.rules.DrainTimeout))
 }
 
 // holdUntilServing holds removals while too few other servers are up, because a new server gets no
 // requests before its health check passes. A server that leaves stays until its replacement is up,
 // at most for the drain timeout. A server that failed according to gossip, but passes
 // the checks of the load balancer, stays if min_servers requires it. It does not hold unfit
-// servers, or those in released.
+// servers, or those in released, whose removal an ack or apply_after allows.
 func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, released []string) guard.Decision {
 	if !facts.Checked || d.Wait {
 		return d
 	}
-	up := 0
-	soon := 0
-	for _, name := range d.Apply {
-		switch i := s.instances[name]; {
-		case facts.serves(name, i.State):
-			up++
-		case i.Ask == instance.Wants && (!i.Traffic() || i.State == pool.Probation && at.Before(i.Since.Add(s.rules.DrainTimeout))):
-			soon++
-		}
+
+	up, soon := s.countServing(at, d.Apply, facts)
+	minimum := 0 // if the guards have allowed an empty set
+	if len(d.Apply) > 0 {
+		existing := len(d.Apply) + len(d.Removed)
+		minimum = min(max(s.cfg.Guard.MinServers, 1), existing)
 	}
-	least := min(max(s.cfg.Guard.MinServers, 1), len(d.Apply)+len(d.Removed))
-	if len(d.Apply) == 0 {
-		least = 0 // an empty set is allowed
-	}
-	enough := max(up+soon, least)
-	candidates := slices.Clone(d.Removed)
-	slices.SortStableFunc(candidates, func(a, b string) int { // servers that are up first
-		return cmp.Compare(down(facts, s.instances[a]), down(facts, s.instances[b]))
-	})
-	for _, name := range candidates {
+	expected := max(up+soon, minimum)
+
+	for _, name := range s.servingFirst(d.Removed, facts) {
 		i := s.instances[name]
-		need := enough
-		serves := down(facts, i) == 0
+		serves := facts.serves(name, i.State)
+
+		var required int // servers that must be up before this one goes
 		switch {
-		case i.Ask.Dead() && serves:
-			need = least
-		case i.Ask.Dead(), i.Ask.Unfit(), !at.Before(i.AskSince.Add(s.rules.DrainTimeout)):
-			need = 0
+		case i.Ask.Dead() && serves: // its member has failed, but it still works
+			required = minimum
+		case i.Ask.Dead(), i.Ask.Unfit(), s.holdExpired(at, i): // it cannot serve, or has waited enough
+			required = 0
+		default: // it leaves, and waits for its replacement
+			required = expected
 		}
-		if up >= need || slices.Contains(released, name) {
+		if up >= required || slices.Contains(released, name) {
 			continue
 		}
+
+		// Turn the removal into a hold. It then does not count towards max_removal.
 		if serves {
 			up++
 		}
@@ -83,23 +104,32 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 		d.Held = append(d.Held, guard.Held{Name: name, Reason: "other servers are not up yet", Rule: RuleServing})
 		d.Reason = "removals wait until other servers are up"
 	}
+
 	slices.Sort(d.Apply)
-	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+	sortHeld(d.Held)
 	return d
 }
 
 // holdStarting holds the working servers whose agents have just started, while they outnumber the other
 // working servers, and at most for the drain timeout. Each agent begins with a short maintenance, so
 // agents that start together would leave no server. It gives traffic to no server that had none.
-func (s *service) holdStarting(at time.Time, d guard.Decision, want desired.Result, facts Facts, released []string) guard.Decision {
-	starting := slices.DeleteFunc(slices.Clone(d.Removed), func(name string) bool {
+// It does not hold the servers in released, whose removal an ack or apply_after allows.
+func (s *service) holdStarting(
+	at time.Time, d guard.Decision, want desired.Result, facts Facts, released []string,
+) guard.Decision {
+	var starting []string
+	for _, name := range d.Removed {
 		srv, _ := want.Server(name)
 		i := s.instances[name]
-		return !srv.Starting() || !facts.serves(name, i.State) || !at.Before(i.AskSince.Add(s.rules.DrainTimeout)) || slices.Contains(released, name)
-	})
+		worksWhileStarting := srv.Starting() && facts.serves(name, i.State)
+		if worksWhileStarting && !s.holdExpired(at, i) && !slices.Contains(released, name) {
+			starting = append(starting, name)
+		}
+	}
 	if d.Wait || len(starting) == 0 {
 		return d
 	}
+
 	up := 0
 	for _, name := range d.Apply {
 		if i := s.instances[name]; i.Ask == instance.Wants && i.Traffic() && facts.serves(name, i.State) {
@@ -109,6 +139,7 @@ func (s *service) holdStarting(at time.Time, d guard.Decision, want desired.Resu
 	if up >= len(starting) {
 		return d
 	}
+
 	d.Removed = slices.DeleteFunc(d.Removed, func(name string) bool { return slices.Contains(starting, name) })
 	d.Apply = append(d.Apply, starting...)
 	d.Reason = cmp.Or(d.Reason, "removals wait until other servers are up")
@@ -119,29 +150,36 @@ func (s *service) holdStarting(at time.Time, d guard.Decision, want desired.Resu
 			Rule:   RuleServing,
 		})
 	}
+
 	slices.Sort(d.Apply)
-	slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+	sortHeld(d.Held)
 	return d
 }
 
 // removeDown ends the holds of max_removal and min_servers for servers that no member offers, once they
 // fail the checks of all load balancers. Such a hold saves no request, and what passes the check later
-// can be another host, or a former primary.
+// can be another host, or a former primary. No hold ends unless the list of members is trusted.
 func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.Decision {
 	if !trusted {
 		return d
 	}
-	d.Held = slices.DeleteFunc(d.Held, func(h guard.Held) bool {
+
+	stillHeld := d.Held[:0]
+	for _, h := range d.Held {
 		ask := s.instances[h.Name].Ask
 		fact := facts.Servers[h.Name]
 		gone := ask.Dead() || ask == instance.Left || ask == instance.Withdrew
-		if h.Rule != guard.RuleBudget && h.Rule != guard.RuleFloor || !gone || !fact.Down || fact.Up {
-			return false
+		heldByLimit := h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor
+		downEverywhere := fact.Down && !fact.Up
+		if !heldByLimit || !gone || !downEverywhere {
+			stillHeld = append(stillHeld, h)
+			continue
 		}
 		d.Apply = slices.DeleteFunc(d.Apply, func(name string) bool { return name == h.Name })
 		d.Removed = append(d.Removed, h.Name)
-		return true
-	})
+	}
+	d.Held = stillHeld
+
 	slices.Sort(d.Removed)
 	if len(d.Held) == 0 && !d.Wait {
 		d.Reason = ""

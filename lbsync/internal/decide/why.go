@@ -31,28 +31,32 @@ type Why struct {
 // service.
 func (d *Decider) Why(name, member string) (Why, bool) {
 	if s := d.service(name); s != nil {
-		return s.observed(s.why(member, d.view, s.status), d.view.Facts[name]), true
+		w := s.why(member, d.view, s.status)
+		return s.correctByFacts(w, d.view.Facts[name]), true
 	}
 	return Why{}, false
 }
 
-// observed corrects the explanation of a server with traffic by what the load balancers do with it.
-func (s *service) observed(w Why, facts Facts) Why {
+// correctByFacts corrects the explanation of a server with traffic by what the load balancers do
+// with it.
+func (s *service) correctByFacts(w Why, facts Facts) Why {
 	if w.State != pool.Active && w.State != pool.Suspect {
 		return w
 	}
+
 	srv, _ := s.set.Server(w.Member)
 	better := func(o pool.Server) bool { return o.Level < srv.Level && facts.serves(o.Name, o.State) }
-	switch fact := facts.Servers[w.Member]; {
+	fact := facts.Servers[w.Member]
+	switch {
 	case fact.Disabled:
 		w.In = false
 		w.Rule = "the load balancer has it in maintenance or drains it, although " + w.Rule
-	case fact.Down && !fact.Up:
+	case fact.Down && !fact.Up: // in all load balancers that check it
 		w.In = false
 		w.Rule = "it fails the health check of the load balancer, although " + w.Rule
 	case srv.Backup && s.cfg.Spec.Ring:
 		w.Rule += ", but twemproxy has no backups"
-	case slices.ContainsFunc(s.set.Ready(), better):
+	case slices.ContainsFunc(s.set.Ready(), better): // an idle backup: a server of a better level is up
 		w.In = false
 		if s.status.Failover != nil && s.status.Failover.Site != srv.Site {
 			w.Rule += "; " + siteName(s.status.Failover.Site) + " has the traffic"
@@ -65,6 +69,8 @@ func (s *service) observed(w Why, facts Facts) Why {
 	return w
 }
 
+// why explains what the last step, with its view and status, has decided about a server. member is
+// the name of the server, or that of a member with only one server.
 func (s *service) why(member string, view View, st Status) Why {
 	w := Why{Service: s.cfg.Name, Member: member, State: "out"}
 	if names := s.serversOf(member, view); len(names) == 1 {
@@ -74,7 +80,8 @@ func (s *service) why(member string, view View, st Status) Why {
 		w.Rule = "it has several servers; name one of them: " + strings.Join(names, ", ")
 		return w
 	}
-	i := s.instances[member]
+
+	i := s.instances[member] // nil if the service does not track such a server
 	if i != nil {
 		w.In = i.Traffic()
 		w.Since = i.Since
@@ -82,9 +89,12 @@ func (s *service) why(member string, view View, st Status) Why {
 		w.AskSince = i.AskSince
 		w.FlapPoints = i.Points
 		if i.State != instance.Out {
-			w.State, w.Address = i.State, i.Server.HostPort()
+			w.State = i.State
+			w.Address = i.Server.HostPort()
 		}
 	}
+
+	// The first reason that applies is the explanation.
 	if st.Waiting != "" {
 		w.Rule = "waiting: " + st.Waiting
 		return w
@@ -100,13 +110,15 @@ func (s *service) why(member string, view View, st Status) Why {
 		return w
 	}
 	if s.roles.fences(member) {
-		w.Rule = "another instance has replaced it as the only one; it gets no traffic until its agent reports that it can serve"
+		w.Rule = "another instance has replaced it as the only one; " +
+			"it gets no traffic until its agent reports that it can serve"
 		return w
 	}
 	if i == nil || i.State == instance.Out {
 		w.Rule = desired.Explain(s.cfg.Spec, view.Members, member)
 		return w
 	}
+
 	w.Rule, w.Until = s.rule(i, view)
 	if st.Pending && i.State == pool.Pending {
 		w.Until = st.Due
@@ -115,6 +127,7 @@ func (s *service) why(member string, view View, st Status) Why {
 }
 
 // serversOf returns the servers with the name, or else those of the member with the name, sorted.
+// If there are none, it returns the name itself.
 func (s *service) serversOf(name string, view View) []string {
 	found := map[string]bool{}
 	add := func(srv pool.Server) {
@@ -128,44 +141,57 @@ func (s *service) serversOf(name string, view View) []string {
 	for _, srv := range desired.Evaluate(s.cfg.Spec, view.Members).Servers {
 		add(srv.Server)
 	}
+
 	if found[name] || len(found) == 0 {
 		return []string{name}
 	}
 	return slices.Sorted(maps.Keys(found))
 }
 
-// rule returns why an instance is in its state, and until when.
-func (s *service) rule(i *tracked, view View) (string, time.Time) {
-	cause := "the member " + string(i.Ask)
-	switch dropped := i.Ask == instance.Left || i.Ask == instance.Vanished; {
+// cause returns, as a clause, what the member of an instance or an operator has done to it.
+func (s *service) cause(i *tracked, view View) string {
+	dropped := i.Ask == instance.Left || i.Ask == instance.Vanished
+	switch {
 	case dropped && i.Server.Site != "":
-		cause = desired.Dropped
-	case !dropped && i.Ask != instance.Failed:
-		cause = desired.Explain(s.cfg.Spec, view.Members, i.Server.Name)
-		if s.cfg.Spec.Drains(i.Server) {
-			cause = "an operator drains it"
-		}
+		return desired.Dropped
+	case dropped || i.Ask == instance.Failed:
+		return "the member " + string(i.Ask)
+	case s.cfg.Spec.Drains(i.Server):
+		return "an operator drains it"
+	default:
+		return desired.Explain(s.cfg.Spec, view.Members, i.Server.Name)
 	}
+}
+
+// rule returns why an instance is in its state, and until when; zero if the state has no deadline.
+func (s *service) rule(i *tracked, view View) (string, time.Time) {
+	cause := s.cause(i, view)
+
 	switch i.State {
 	case pool.Pending:
 		return "it will be added after a short delay (wait)", time.Time{}
 	case pool.Probation:
 		return "it was added, but has not passed a health check yet, or some load balancer does not have it yet", time.Time{}
 	case pool.Suspect:
-		return fmt.Sprintf("%s; it stays for failed_grace (%v), and the health checks of the load balancer decide", cause, s.rules.FailedGrace), i.AskSince.Add(s.rules.FailedGrace)
+		text := fmt.Sprintf("%s; it stays for failed_grace (%v), and the health checks of the load balancer decide",
+			cause, s.rules.FailedGrace)
+		return text, i.AskSince.Add(s.rules.FailedGrace)
 	case pool.Draining:
 		if i.Ask.Dead() {
-			return fmt.Sprintf("%s during a drain; it keeps its place for failed_grace (%v)", cause, s.rules.FailedGrace), i.DrainEnd(s.rules)
+			text := fmt.Sprintf("%s during a drain; it keeps its place for failed_grace (%v)", cause, s.rules.FailedGrace)
+			return text, i.DrainEnd(s.rules)
 		}
 		if i.Interrupted && s.rules.Interrupted > 0 {
 			return cause + "; it keeps its place on the ring for failed_grace", i.DrainEnd(s.rules)
 		}
-		return fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout), i.DrainEnd(s.rules)
+		text := fmt.Sprintf("%s; it gets no new connections and is removed when its sessions end, "+
+			"at the latest after drain.timeout (%v)", cause, s.rules.DrainTimeout)
+		return text, i.DrainEnd(s.rules)
 	case pool.Suppressed:
 		return s.suppression(i)
 	case pool.Removing:
 		return "it was removed, but some load balancer still has it", time.Time{}
-	default:
+	default: // active
 		if i.Ask != instance.Wants {
 			return cause + "; it will be removed after a short delay (wait)", time.Time{}
 		}

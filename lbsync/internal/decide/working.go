@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/gossip/gossip/agent/guard"
 	"github.com/gossip/gossip/lbsync/internal/desired"
@@ -14,21 +13,32 @@ import (
 // RuleWhileUp holds the server of a failed member that passes the check of a load balancer.
 const RuleWhileUp guard.Rule = "keep_while_up"
 
-// working returns the servers of failed members that stay on the evidence of the agent, or of a load
-// balancer. It needs no saved state, so a restart of either program ends no hold.
-func (s *service) working(view View, want desired.Result, facts Facts) (held []guard.Held) {
+// holdsByEvidence returns the servers of failed members that stay because they may still work: the
+// agent holds them on the evidence of its probes, or keep_while_up is set and they have not failed
+// the check of a load balancer. It needs no saved state, so a restart of either program ends no
+// hold.
+func (s *service) holdsByEvidence(view View, want desired.Result, facts Facts) (held []guard.Held) {
 	byAgent := func(name string) bool {
 		srv, ok := want.Server(name)
 		return ok && view.Measured && srv.Held()
 	}
+
+	// The permission to remove a server lasts only as long as the agent's hold.
 	maps.DeleteFunc(s.released, func(name string, _ bool) bool { return !byAgent(name) })
+
 	route := routeOf(want)
 	for name, i := range s.instances {
+		// Only failed members need a hold, and guards ignore the sites that have no traffic.
+		if !i.Ask.Dead() || route.standby(i.Server) {
+			continue
+		}
+
+		removedByPermission := s.released[name] && !i.Traffic()
+		keepWhileUp := s.cfg.Guard.KeepWhileUp && i.Traffic() && i.Server.Site == ""
 		switch {
-		case !i.Ask.Dead(), route.standby(i.Server):
-		case byAgent(name) && (i.Traffic() || !s.released[name]):
+		case byAgent(name) && !removedByPermission:
 			held = append(held, guard.Held{Name: name, Reason: "the agent holds it", Rule: guard.RuleView})
-		case s.cfg.Guard.KeepWhileUp && i.Traffic() && i.Server.Site == "" && mayBeUp(facts.Servers[name]) && !replaced(want, i):
+		case keepWhileUp && mayBeUp(facts.Servers[name]) && !replaced(want, i):
 			held = append(held, guard.Held{
 				Name:   name,
 				Reason: "it has not failed the health check of the load balancer",
@@ -39,7 +49,8 @@ func (s *service) working(view View, want desired.Result, facts Facts) (held []g
 	return held
 }
 
-// mayBeUp is also true while no load balancer has reported, as after a restart.
+// mayBeUp reports whether a load balancer has the server as up, or none has reported yet, as after
+// a restart.
 func mayBeUp(f instance.Fact) bool { return f.Up || !f.HealthKnown }
 
 // replaced reports whether a live member has the address and port of a server, and so answers its check.
@@ -49,25 +60,29 @@ func replaced(want desired.Result, i *tracked) bool {
 	})
 }
 
-// decideWith is guard.Decide, and holds the servers of working that are not in released. They use none
-// of max_removal.
-func decideWith(r guard.Request, working []guard.Held, released []string) guard.Decision {
-	var held []guard.Held
+// decideWithHolds runs guard.Decide with additional holds: the servers in working stay, unless
+// their removal is allowed by released. Package guard sees them as wanted, so they use none of
+// max_removal.
+func decideWithHolds(r guard.Request, working []guard.Held, released []string) guard.Decision {
+	// A failed server is wanted anyway during failed_grace, so it is not reported as held yet.
 	inGrace := make(map[string]bool, len(r.Wanted))
 	for _, name := range r.Wanted {
 		inGrace[name] = true
 	}
-	r.Wanted = slices.Clip(r.Wanted)
+
+	var held []guard.Held
+	r.Wanted = slices.Clip(r.Wanted) // append must not write into the caller's array
 	for _, h := range working {
 		if !inGrace[h.Name] && !slices.Contains(released, h.Name) {
 			held = append(held, h)
 			r.Wanted = append(r.Wanted, h.Name)
 		}
 	}
+
 	d := guard.Decide(r)
 	if len(held) > 0 && !d.Wait {
 		d.Held = append(d.Held, held...)
-		slices.SortFunc(d.Held, func(a, b guard.Held) int { return strings.Compare(a.Name, b.Name) })
+		sortHeld(d.Held)
 		d.Reason = cmp.Or(d.Reason, "servers of failed members stay while they may work")
 	}
 	return d

@@ -18,8 +18,8 @@ func (s Server) Healthy() bool {
 // FailsCheck reports whether a check is critical, also during a drain or with keep_critical.
 func (s Server) FailsCheck() bool { return s.decision.Instance.Status == service.Critical }
 
-// Declines reports whether a check rejects the server, as that of a role rejects a replica. Overload
-// and updates do not count.
+// Declines reports whether a check rejects the server, as the check for the primary role rejects a
+// replica. A check that times out (overload) or fails during a drain (an update) does not count.
 func (s Server) Declines() bool {
 	i := s.decision.Instance
 	return s.FailsCheck() && !i.Drain && !i.TimedOut
@@ -27,7 +27,12 @@ func (s Server) Declines() bool {
 
 // Interrupted reports whether the server is out of service although no operator has taken it out.
 func (s Server) Interrupted() bool {
+	if !s.Alive() {
+		return true // even with a drain: a host that shuts down drains first
+	}
+
 	i := s.decision.Instance
-	ordered := i.Drain && !i.Updating || i.Weight == 0 || i.WhyMaintenance() == service.ByOperator
-	return !s.Alive() || !s.Healthy() && !ordered // a host that shuts down drains first
+	drainedByOperator := i.Drain && !i.Updating
+	takenOut := drainedByOperator || i.Weight == 0 || i.WhyMaintenance() == service.ByOperator
+	return !s.Healthy() && !takenOut
 }

@@ -144,7 +144,8 @@ func (s Server) Starting() bool {
 // Result is the result of Evaluate.
 type Result struct {
 	Servers []Server // sorted by name
-	// Members is what the absence of a server means, by the name of its member.
+	// Members has an entry for each member, by name. It says why a server of that member would be
+	// missing from Servers: the member has withdrawn it, has left, or has failed.
 	Members  map[string]instance.Ask
 	Alive    int      // members, without external nodes
 	Rejected []Reason // selected instances with invalid data, sorted
@@ -169,65 +170,83 @@ func (r Result) Server(name string) (Server, bool) {
 
 func byName(a, b api.Member) int { return strings.Compare(a.Name, b.Name) }
 
-// Evaluate computes the servers of a service. The order of the members does not matter.
+// Evaluate computes the servers of a service. It makes a server of each valid instance that is not
+// down, and then decides which of them get traffic, at which level and with which weight. The order
+// of the members does not matter.
 func Evaluate(spec Spec, members []api.Member) Result {
 	if !slices.IsSortedFunc(members, byName) {
 		members = slices.Clone(members)
 		slices.SortFunc(members, byName)
 	}
+
 	res := Result{Members: make(map[string]instance.Ask, len(members)), Unfit: map[string]instance.Ask{}}
-	rivals := spellings(members)
-	names := map[string]bool{}
-	taken := takenAddresses(spec, members)
+	variants := caseVariants(members)
+	usedNames := map[string]bool{}
+	addressTaken := takenAddresses(spec, members)
 	for _, m := range members {
-		res.Members[m.Name] = absence(m)
+		res.Members[m.Name] = absenceReason(m)
 		if m.Status == api.StatusAlive && !m.External {
 			res.Alive++
 		}
-		replaced := taken(m)
-		if m.Status != api.StatusAlive && !m.Held && !replaced && len(m.Registered) == 0 {
-			continue // its tags need not be read: they have no checks
+
+		replaced := addressTaken(m)
+		down := m.Status != api.StatusAlive && !m.Held
+		if down && !replaced && len(m.Registered) == 0 {
+			continue // it has no server, and no unfit instance: services in tags have no checks
 		}
+
 		offered, err := offers(spec, m)
 		if err != nil && m.Status == api.StatusAlive {
 			res.Rejected = append(res.Rejected, Reason{m.Name, err.Error()})
 		}
 		for _, i := range offered {
 			name := serverName(m, i)
-			if slices.Contains(spec.Fenced, name) {
+			// Record the instances that no guard may keep, even if they become no server below.
+			if slices.Contains(spec.Fenced, name) { // a former primary
 				i.Status = service.Critical
 				i.KeepCritical = false
 			}
 			if ask := unfit(i); ask != "" {
 				res.Unfit[name] = ask
 			}
-			if replaced && i.Address == "" {
-				res.Unfit[name], res.Replaced = instance.Critical, append(res.Replaced, name)
+			if replaced && i.Address == "" { // its requests would go to the member that took the address
+				res.Unfit[name] = instance.Critical
+				res.Replaced = append(res.Replaced, name)
 				continue
 			}
+
 			if state, _ := service.Classify(m.Node(), i); state == service.StateDown {
 				continue
 			}
+
 			s, err := endpoint(spec, m, i)
-			if err == nil && (names[name] || name != m.Name && known(members, name)) {
-				err = fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
+			if err == nil {
+				nameOfOtherMember := name != m.Name && hasMember(members, name)
+				if usedNames[name] || nameOfOtherMember {
+					err = fmt.Errorf("another member or instance has the name %s; change the id of the instance", name)
+				}
 			}
 			if err != nil {
 				res.Rejected = append(res.Rejected, Reason{name, err.Error()})
 				continue
 			}
+
+			// The DNS name of a local member leads to the server only if both have the same
+			// address.
 			if s.Addr == address(m) && m.Site == "" {
-				s.DNSLabel, _ = zone.NodeLabel(m.Name, rivals[strings.ToLower(m.Name)])
+				s.DNSLabel, _ = zone.NodeLabel(m.Name, variants[strings.ToLower(m.Name)])
 			}
-			names[name] = true
+			usedNames[name] = true
 			res.Servers = append(res.Servers, s)
 		}
 	}
+
 	res.selectTraffic(spec)
 	res.dropLaterSites()
 	res.rejectDuplicates()
 	res.setLevels()
 	res.setWeights(spec)
+
 	slices.SortFunc(res.Servers, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortStableFunc(res.Rejected, func(a, b Reason) int { return strings.Compare(a.Member, b.Member) })
 	return res
@@ -236,7 +255,7 @@ func Evaluate(spec Spec, members []api.Member) Result {
 // takenAddresses returns a function that reports whether a member has failed, and a live one without the
 // service has its gossip address. No guard may keep such a server: another program can have its port.
 func takenAddresses(spec Spec, members []api.Member) func(api.Member) bool {
-	var owners map[netip.AddrPort]*api.Member
+	var owners map[netip.AddrPort]*api.Member // live members by gossip address; built on first use
 	return func(m api.Member) bool {
 		if m.Status != api.StatusFailed || m.External {
 			return false
@@ -249,6 +268,7 @@ func takenAddresses(spec Spec, members []api.Member) func(api.Member) bool {
 				}
 			}
 		}
+
 		owner := owners[netip.AddrPortFrom(address(m), m.Port)]
 		if owner == nil {
 			return false
@@ -258,8 +278,8 @@ func takenAddresses(spec Spec, members []api.Member) func(api.Member) bool {
 	}
 }
 
-// absence returns what it means if a member has no server.
-func absence(m api.Member) instance.Ask {
+// absenceReason returns what it means if a member has no server.
+func absenceReason(m api.Member) instance.Ask {
 	switch m.Status {
 	case api.StatusAlive:
 		return instance.Withdrew
@@ -269,25 +289,32 @@ func absence(m api.Member) instance.Ask {
 	return instance.Failed
 }
 
-// known reports whether there is a member with this name. The members are sorted.
-func known(members []api.Member, name string) bool {
+// hasMember reports whether there is a member with this name. The members are sorted.
+func hasMember(members []api.Member, name string) bool {
 	_, ok := slices.BinarySearchFunc(members, api.Member{Name: name}, byName)
 	return ok
 }
 
-// spellings returns the names that differ only in upper and lower case, by the name in lower
+// caseVariants returns the names that differ only in upper and lower case, by the name in lower
 // case. Members that left are not in DNS.
-func spellings(members []api.Member) map[string][]string {
+func caseVariants(members []api.Member) map[string][]string {
+	// Collect the names with capitals first. Usually there are none, and nothing is allocated.
 	var out map[string][]string
-	for _, capitals := range []bool{true, false} { // fast if no name has capitals, as usual
-		for _, m := range members {
-			lower := strings.ToLower(m.Name)
-			if m.Status == api.StatusLeft || (lower != m.Name) != capitals || !capitals && out[lower] == nil {
-				continue
-			}
-			if out == nil {
-				out = map[string][]string{}
-			}
+	for _, m := range members {
+		lower := strings.ToLower(m.Name)
+		if m.Status == api.StatusLeft || lower == m.Name {
+			continue
+		}
+		if out == nil {
+			out = map[string][]string{}
+		}
+		out[lower] = append(out[lower], m.Name)
+	}
+
+	// Add the names in lower case that collide with one of them.
+	for _, m := range members {
+		lower := strings.ToLower(m.Name)
+		if m.Status != api.StatusLeft && lower == m.Name && out[lower] != nil {
 			out[lower] = append(out[lower], m.Name)
 		}
 	}
@@ -309,9 +336,11 @@ func Node(members []api.Member, name string) pool.Node {
 // offers returns the instances of the service on a member. The error means that the member offers it
 // with invalid tags.
 func offers(spec Spec, m api.Member) ([]service.Instance, error) {
-	if m.Site != "" && !spec.Failover || differing(spec.Tags, m.Tags) != "" {
+	unusedSite := m.Site != "" && !spec.Failover
+	if unusedSite || tagMismatch(spec.Tags, m.Tags) != "" {
 		return nil, nil
 	}
+
 	instances, err := published(spec, m)
 	if len(instances) == 0 && spec.Published == "" && !m.External { // the tags of the member are enough
 		instances = []service.Instance{{Weight: service.DefaultWeight, Status: service.Passing}}
@@ -322,6 +351,8 @@ func offers(spec Spec, m api.Member) ([]service.Instance, error) {
 }
 
 // published returns the instances that the member publishes under the name of the service.
+// It returns an error only if the member tries to publish the service in its tags, but these are
+// invalid.
 func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	name := cmp.Or(spec.Published, spec.Name)
 	// Each service reads each member, so the instances of other services must not be copied and sorted.
@@ -332,24 +363,32 @@ func published(spec Spec, m api.Member) ([]service.Instance, error) {
 		}
 	}
 	instances, err := service.Instances(m.Tags, registered)
+
 	// As in DNS, the case of a role does not matter. The exact name has priority, because both
 	// instances would have the name of the member.
 	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
 	role := m.Tags["role"]
 	instances = slices.DeleteFunc(instances, func(i service.Instance) bool {
-		return i.Name != name && (exact || i.Name != role || !strings.EqualFold(role, name))
+		matchesByRole := !exact && i.Name == role && strings.EqualFold(role, name)
+		return i.Name != name && !matchesByRole
 	})
+	if err == nil || len(instances) > 0 || spec.Published == "" {
+		return instances, nil
+	}
+
+	// The invalid tags may belong to another service.
 	_, tagged := m.Tags[service.TagPrefix+name]
-	if err == nil || len(instances) > 0 || spec.Published == "" || !tagged && !strings.EqualFold(role, name) {
+	if !tagged && !strings.EqualFold(role, name) {
 		return instances, nil
 	}
 	return nil, errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 }
 
-// differing returns how the tags of a member differ from those that are required, as a clause.
-func differing(required []Match, tags map[string]string) string {
+// tagMismatch returns how the tags of a member differ from those that are required, as a clause.
+func tagMismatch(required []Match, tags map[string]string) string {
 	for _, match := range required {
-		switch value, ok := tags[match.Key]; {
+		value, ok := tags[match.Key]
+		switch {
 		case !ok:
 			return fmt.Sprintf("select requires tag %s, which the member does not have", match.Key)
 		case match.Pattern != nil && !match.Pattern.MatchString(value):
@@ -361,12 +400,15 @@ func differing(required []Match, tags map[string]string) string {
 	return ""
 }
 
-// serverName returns the name of an instance in load balancers. Characters of the ID that names must
-// not have become "_". Then, or if it is too long, the name ends with its hash.
+// serverName returns the name of an instance in load balancers: NODE, then -ID if the instance has
+// its own ID, then .SITE in another site. Characters of the ID that names must not have become "_".
+// If that happens, or if the name is too long, a hash of the original name is added before the
+// site.
 func serverName(m api.Member, i service.Instance) string {
 	if i.ID == i.Name && m.Site == "" {
 		return m.Name
 	}
+
 	id := ""
 	if i.ID != i.Name {
 		id = "-" + i.ID
@@ -379,12 +421,14 @@ func serverName(m api.Member, i service.Instance) string {
 		}
 		return '_'
 	}, id)
+
 	if len(name)+len(site) <= maxNameLen && safe == name {
 		return name + site
 	}
 	sum := sha256.Sum256([]byte(name))
-	end := "-" + hex.EncodeToString(sum[:6]) + site
-	return safe[:min(len(safe), max(maxNameLen-len(end), 0))] + end
+	suffix := "-" + hex.EncodeToString(sum[:6]) + site
+	room := max(maxNameLen-len(suffix), 0)
+	return safe[:min(len(safe), room)] + suffix
 }
 
 // address returns the address of a member; invalid if it has none.

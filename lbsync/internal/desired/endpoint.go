@@ -16,9 +16,13 @@ import (
 // operators to the instance, so that they count in the decision about traffic.
 func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error) {
 	s.Server = pool.Server{Name: serverName(m, i), Member: m.Name, Site: m.Site, Port: i.Port}
-	if err := cmp.Or(checkName(s.Name), checkMember(m)); err != nil {
+	if err := checkName(s.Name); err != nil {
 		return s, err
 	}
+	if err := checkMember(m); err != nil {
+		return s, err
+	}
+
 	if s.Addr, err = serverAddress(spec, m, i); err != nil {
 		return s, err
 	}
@@ -45,13 +49,15 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 		}
 		i.Weight = uint16(weight)
 	}
+
 	i.Drain = i.Drain || spec.Drains(s.Server)
 	for key, value := range spec.DrainTags {
 		if got, ok := m.Tags[key]; ok && got == value {
 			i.Drain = true
-			i.Updating = false
+			i.Updating = false // the tag drains it, whether or not an update does
 		}
 	}
+
 	s.decision.Candidate = service.Candidate{Node: m.Node(), Instance: i}
 	s.Tags = safeTags(m.Tags)
 	s.Meta = safeTags(i.Meta)
@@ -62,7 +68,9 @@ func endpoint(spec Spec, m api.Member, i service.Instance) (s Server, err error)
 // Drains reports whether an operator drains the server.
 func (spec Spec) Drains(s pool.Server) bool { return spec.Drained[s.Name] || spec.Drained[s.Member] }
 
-// serverAddress returns where the requests of an instance go. A host name gives its first address.
+// serverAddress returns where the requests of an instance go: to the address in address_tag, or
+// else to that of the instance, or else to that of its member. A host name gives its first resolved
+// address.
 func serverAddress(spec Spec, m api.Member, i service.Instance) (netip.Addr, error) {
 	if text, tagged := m.Tags[spec.AddressTag]; tagged && spec.AddressTag != "" {
 		addr, err := netip.ParseAddr(text)
@@ -71,12 +79,14 @@ func serverAddress(spec Spec, m api.Member, i service.Instance) (netip.Addr, err
 		}
 		return addr.Unmap(), nil
 	}
+
 	if i.Address == "" {
 		if addr := address(m); addr.IsValid() {
 			return addr, nil
 		}
 		return netip.Addr{}, fmt.Errorf("its address has %d bytes", len(m.Addr))
 	}
+
 	for _, text := range append([]string{i.Address}, i.Resolved...) {
 		if addr, err := netip.ParseAddr(text); err == nil {
 			return addr.Unmap(), nil

@@ -13,12 +13,16 @@ import (
 // Explain returns why a member or server gets requests or not, as a clause.
 func Explain(spec Spec, members []api.Member, name string) string {
 	res := Evaluate(spec, members)
+
+	// Find the member. One of another site can be given as NODE@SITE, or by the name of its server,
+	// NODE.SITE. From here on, name is that of the server.
 	i := slices.IndexFunc(members, func(m api.Member) bool { return m.Name == name })
 	if i < 0 {
 		i = slices.IndexFunc(members, func(m api.Member) bool { return nodeName(m)+siteSuffix(m) == name })
 	} else {
 		name = nodeName(members[i]) + siteSuffix(members[i])
 	}
+
 	for _, r := range res.Rejected {
 		if r.Member == name {
 			return "its data is invalid: " + r.Reason
@@ -27,6 +31,8 @@ func Explain(spec Spec, members []api.Member, name string) string {
 	if s, ok := res.Server(name); ok {
 		return s.explain()
 	}
+
+	// There is no such server. Find the first requirement that the member does not meet.
 	if i < 0 {
 		return "the agent knows no member of this name"
 	}
@@ -39,13 +45,15 @@ func Explain(spec Spec, members []api.Member, name string) string {
 	case m.Status != api.StatusAlive:
 		return "the member is " + m.Status
 	}
-	if why := differing(spec.Tags, m.Tags); why != "" {
+	if why := tagMismatch(spec.Tags, m.Tags); why != "" {
 		return why
 	}
 	if instances, _ := published(spec, m); len(instances) > 0 {
-		return "the service block requires " + spec.Filter.selector().Missing(m.Node(), instances[0]) + ", which its instance does not have"
+		missing := spec.Filter.selector().Missing(m.Node(), instances[0])
+		return "the service block requires " + missing + ", which its instance does not have"
 	}
-	return fmt.Sprintf("it has no service %s: define it on its agent, or set the tags role=%[1]s and port=N, or svc:%[1]s=N", cmp.Or(spec.Published, spec.Name))
+	return fmt.Sprintf("it has no service %s: define it on its agent, "+
+		"or set the tags role=%[1]s and port=N, or svc:%[1]s=N", cmp.Or(spec.Published, spec.Name))
 }
 
 // explain returns why the server gets requests or not, as a clause.
@@ -54,7 +62,9 @@ func (s Server) explain() string {
 	if s.decision.Instance.Output != "" {
 		output = fmt.Sprintf(": %q", s.decision.Instance.Output)
 	}
-	switch d := s.decision; {
+
+	d := s.decision
+	switch {
 	case d.State == service.StateDraining:
 		return "it drains, by an order or a tag on its host, or its weight is 0"
 	case d.State == service.StateCritical && d.Traffic == service.TrafficNone:

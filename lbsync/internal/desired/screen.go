@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 )
 
 // maxNameLen is Serf's limit for node names.
@@ -19,8 +20,10 @@ func checkName(name string) error {
 		return fmt.Errorf("its name has %d characters; the limit is %d", len(name), maxNameLen)
 	}
 	for i := range len(name) {
-		if c := name[i]; !nameByte(c) || i == 0 && !alnum(c) {
-			return fmt.Errorf("its name has %q at position %d; names may have letters, digits and _ . : - and begin with a letter or digit", name[i:i+1], i+1)
+		c := name[i]
+		if !nameByte(c) || (i == 0 && !alnum(c)) {
+			return fmt.Errorf("its name has %q at position %d; "+
+				"names may have letters, digits and _ . : - and begin with a letter or digit", name[i:i+1], i+1)
 		}
 	}
 	return nil
@@ -53,18 +56,18 @@ func safeTags(tags map[string]string) map[string]string {
 
 func safeText(text string) bool {
 	for i := range len(text) {
-		switch c := text[i]; {
-		case alnum(c):
-		case c == '_', c == '.', c == ':', c == '-', c == '/', c == '+', c == '=', c == ',', c == '@', c == '%':
-		default:
+		if c := text[i]; !alnum(c) && strings.IndexByte("_.:-/+=,@%", c) < 0 {
 			return false
 		}
 	}
 	return true
 }
 
-func nameByte(c byte) bool { return alnum(c) || c == '_' || c == '.' || c == ':' || c == '-' }
+func nameByte(c byte) bool { return alnum(c) || strings.IndexByte("_.:-", c) >= 0 }
 
 func alnum(c byte) bool {
-	return '0' <= c && c <= '9' || 'A' <= c && c <= 'Z' || 'a' <= c && c <= 'z'
+	digit := '0' <= c && c <= '9'
+	upper := 'A' <= c && c <= 'Z'
+	lower := 'a' <= c && c <= 'z'
+	return digit || upper || lower
 }

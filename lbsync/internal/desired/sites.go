@@ -1,7 +1,6 @@
 package desired
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -36,7 +35,10 @@ func checkMember(m api.Member) error {
 	if m.Site == "" {
 		return checkName(m.Name)
 	}
-	return cmp.Or(checkName(nodeName(m)), checkName(m.Site))
+	if err := checkName(nodeName(m)); err != nil {
+		return err
+	}
+	return checkName(m.Site)
 }
 
 // Site returns the site whose servers get the traffic, where "" is this one. ok is false if no server
@@ -52,24 +54,30 @@ func (r Result) Site() (site string, ok bool) {
 // dropLaterSites keeps the backups of only one other site: the first that has a selected instance and
 // not the traffic. The nodes of later sites count as left, as if the agent had dropped them.
 func (r *Result) dropLaterSites() {
-	var active string
-	var next *Server
-	if i := slices.IndexFunc(r.Servers, func(s Server) bool { return s.decision.Traffic == service.TrafficActive }); i >= 0 {
-		active = r.Servers[i].Site
+	var activeSite string
+	hasTraffic := func(s Server) bool { return s.decision.Traffic == service.TrafficActive }
+	if i := slices.IndexFunc(r.Servers, hasTraffic); i >= 0 {
+		activeSite = r.Servers[i].Site
 	}
-	standby := func(s Server) bool { return s.Selected() && s.Site != "" && s.Site != active }
+
+	// The standby server with the best priority is in the next site of the failover rule.
+	standby := func(s Server) bool { return s.Selected() && s.Site != "" && s.Site != activeSite }
+	var next *Server
 	for _, s := range r.Servers {
 		if standby(s) && (next == nil || s.priority() < next.priority()) {
 			next = &s
 		}
 	}
-	r.Servers = slices.DeleteFunc(r.Servers, func(s Server) bool {
-		later := standby(s) && s.Site != next.Site
-		if later {
+
+	kept := r.Servers[:0]
+	for _, s := range r.Servers {
+		if standby(s) && s.Site != next.Site {
 			r.Members[s.Member] = instance.Left
+			continue
 		}
-		return later
-	})
+		kept = append(kept, s)
+	}
+	r.Servers = kept
 }
 
 // Remote returns the number of selected servers in other sites.

@@ -14,11 +14,14 @@ import (
 
 // This file expresses the result of service.Select in the terms of load balancers.
 
+// selectTraffic lets service.Select decide which servers get traffic, and sets the Ask of each
+// server from that decision.
 func (r *Result) selectTraffic(spec Spec) {
 	candidates := make([]service.Candidate, len(r.Servers))
 	for i, s := range r.Servers {
 		candidates[i] = s.decision.Candidate
 	}
+
 	for i, d := range service.Select(candidates) {
 		s := &r.Servers[i]
 		s.decision = d
@@ -33,7 +36,7 @@ func (r *Result) selectTraffic(spec Spec) {
 			if spec.Ring {
 				s.Ask = instance.Failed // it keeps its keys for failed_grace
 			}
-		default:
+		default: // not selected, because it is critical, is in maintenance, or drains
 			s.Ask = cmp.Or(unfit(d.Instance), instance.Drains)
 		}
 	}
@@ -42,7 +45,10 @@ func (r *Result) selectTraffic(spec Spec) {
 // unfit returns Critical, Maintained or "". It ignores a drain and the status of the member,
 // because guards may delay these, but never the result of a check.
 func unfit(i service.Instance) instance.Ask {
-	switch state, _ := service.Classify(service.Node{Status: api.StatusAlive}, service.Instance{Status: i.Status, Weight: 1}); state {
+	aliveNode := service.Node{Status: api.StatusAlive}
+	statusOnly := service.Instance{Status: i.Status, Weight: 1}
+	state, _ := service.Classify(aliveNode, statusOnly)
+	switch state {
 	case service.StateCritical:
 		return instance.Critical
 	case service.StateMaintenance:
@@ -55,12 +61,15 @@ func unfit(i service.Instance) instance.Ask {
 // best priority.
 func (r *Result) rejectDuplicates() {
 	slices.SortStableFunc(r.Servers, func(a, b Server) int { return cmp.Compare(a.priority(), b.priority()) })
+
 	owners := map[netip.AddrPort]string{}
 	kept := r.Servers[:0]
 	for _, s := range r.Servers {
-		if at := netip.AddrPortFrom(s.Addr, s.Port); s.Ask == instance.Wants {
+		if s.Ask == instance.Wants {
+			at := netip.AddrPortFrom(s.Addr, s.Port)
 			if other, taken := owners[at]; taken {
-				r.Rejected = append(r.Rejected, Reason{s.Name, fmt.Sprintf("member %s has the same address and port %s", other, at)})
+				why := fmt.Sprintf("member %s has the same address and port %s", other, at)
+				r.Rejected = append(r.Rejected, Reason{s.Name, why})
 				continue
 			}
 			owners[at] = s.Name
@@ -82,6 +91,7 @@ func (r *Result) setLevels() {
 	}
 	slices.Sort(levels)
 	levels = slices.Compact(levels)
+
 	for i := range r.Servers {
 		if s := &r.Servers[i]; s.Selected() {
 			s.Level = slices.Index(levels, s.priority())
@@ -97,23 +107,27 @@ func (r *Result) setWeights(spec Spec) {
 	if spec.Ring {
 		group = func(Server) uint16 { return 0 }
 	}
-	top := map[uint16]uint32{}
+
+	top := map[uint16]uint32{} // the highest share of each group
 	for _, s := range r.Servers {
 		if s.Selected() || spec.Ring {
 			top[group(s)] = max(top[group(s)], s.share(spec))
 		}
 	}
+
 	for i, s := range r.Servers {
 		weight := s.share(spec) * pool.MaxWeight / max(top[group(s)], pool.MaxWeight)
 		r.Servers[i].Weight = uint16(min(max(weight, 1), pool.MaxWeight))
 	}
 }
 
+// share returns the weight of the server before it is scaled.
 func (s Server) share(spec Spec) uint32 {
-	switch i := s.decision.Instance; {
+	i := s.decision.Instance
+	switch {
 	case spec.HighWeights == WeightsCap:
 		return min(i.Share(), pool.MaxWeight)
-	case spec.HighWeights == "" && spec.Ring: // earlier agents publish only this; keys must not move
+	case spec.HighWeights == "" && spec.Ring: // agents of earlier versions publish only Weight; keys must not move
 		return uint32(i.Weight)
 	default:
 		return i.Share()

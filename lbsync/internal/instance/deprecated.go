@@ -22,18 +22,25 @@ type flaps struct {
 	Distrusted bool `json:"doubtful,omitempty"`
 }
 
-// CountFlap updates the points. Call it before SetAsk.
+// CountFlap lets the points decay, adds one if the server returns after a failure, and starts or
+// ends the suppression. ask is the new value, and i.Ask the old one, so call it before SetAsk.
+// trusted says whether ask comes from a trusted list of members.
 func (i *Instance) CountFlap(at time.Time, ask Ask, trusted bool, f Flap) {
 	if f.HalfLife == 0 {
 		i.flaps = flaps{}
 		return
 	}
-	i.Points *= math.Exp2(-float64(max(at.Sub(i.PointsAt), 0)) / float64(f.HalfLife))
+
+	elapsed := max(at.Sub(i.PointsAt), 0)
+	i.Points *= math.Exp2(-float64(elapsed) / float64(f.HalfLife))
 	i.PointsAt = at
-	if i.Ask.Dead() && ask == Wants && !i.Distrusted {
+
+	failureConfirmed := i.Ask.Dead() && !i.Distrusted
+	if failureConfirmed && ask == Wants {
 		i.Points++
 	}
-	i.Distrusted = !trusted && ask.Dead() && (i.Distrusted || !i.Ask.Dead())
+	i.Distrusted = ask.Dead() && !trusted && !failureConfirmed
+
 	switch {
 	case i.Suppressed.IsZero():
 		if i.Points >= f.Suppress {
@@ -41,7 +48,7 @@ func (i *Instance) CountFlap(at time.Time, ask Ask, trusted bool, f Flap) {
 		}
 	case i.Points < f.Reuse:
 		i.Suppressed = time.Time{}
-	case !at.Before(i.Suppressed.Add(f.Max)):
+	case !at.Before(i.Suppressed.Add(f.Max)): // suppressed for the maximum time
 		i.Points = 0
 		i.Suppressed = time.Time{}
 	}
@@ -60,5 +67,6 @@ func (i *Instance) SuppressedUntil(f Flap) time.Time {
 
 // HasFlapHistory reports whether the instance has points, or gets one if it returns now.
 func (i *Instance) HasFlapHistory(at time.Time, f Flap) bool {
-	return f.HalfLife > 0 && (i.Points >= 0.1 || i.Ask.Dead() && at.Before(i.AskSince.Add(f.Max)))
+	failedRecently := i.Ask.Dead() && at.Before(i.AskSince.Add(f.Max))
+	return f.HalfLife > 0 && (i.Points >= 0.1 || failedRecently)
 }

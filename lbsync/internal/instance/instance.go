@@ -96,14 +96,17 @@ func (i *Instance) Traffic() bool {
 // SetAsk records what the member asks for now.
 func (i *Instance) SetAsk(at time.Time, ask Ask) {
 	if i.State == pool.Draining && i.Ask.Dead() && !ask.Dead() {
-		i.Since = at // after a boot, the agent can return before its service
+		i.Since = at // restart the drain: after a boot, the agent can return before its service
 	}
 	if ask != i.Ask {
-		i.Ask, i.AskSince, i.expelled = ask, at, ask == Left && i.Ask == Failed
+		i.expelled = i.Ask == Failed && ask == Left // as after force-leave
+		i.Ask = ask
+		i.AskSince = at
 	}
 }
 
-// SetInterrupted sets Interrupted. A drain that follows gets its whole time: it may be that of a reboot.
+// SetInterrupted sets Interrupted. If an interruption ends while the server still drains, the drain
+// timeout starts again, because that drain may belong to a reboot.
 func (i *Instance) SetInterrupted(at time.Time, interrupted bool, rules Rules) {
 	if i.State == pool.Draining && i.Interrupted && !interrupted && rules.Interrupted > 0 {
 		i.Since = at
@@ -112,7 +115,11 @@ func (i *Instance) SetInterrupted(at time.Time, interrupted bool, rules Rules) {
 }
 
 // Expel ends a drain, because another member has the address of the server.
-func (i *Instance) Expel() { i.expelled = i.expelled || i.State == pool.Draining }
+func (i *Instance) Expel() {
+	if i.State == pool.Draining {
+		i.expelled = true
+	}
+}
 
 // DrainEnd returns when a draining server is removed at the latest. A host that reboots first drains and
 // then fails. It keeps its place as long as after a crash, because a removal moves the keys of a cache.
@@ -126,7 +133,8 @@ func (i *Instance) DrainEnd(rules Rules) time.Time {
 	return i.Since.Add(rules.DrainTimeout)
 }
 
-// Wanted reports whether the instance should have traffic: its member asks for it, or failed less than FailedGrace ago.
+// Wanted reports whether the instance should have traffic: its member asks for it, or failed less
+// than FailedGrace ago.
 func (i *Instance) Wanted(at time.Time, rules Rules) bool {
 	if i.Ask == Wants {
 		return !i.suppressed()
@@ -142,14 +150,17 @@ func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.St
 	if i.suppressed() && i.State != pool.Draining {
 		return pool.Suppressed
 	}
+
 	switch i.State {
 	case pool.Probation, pool.Active, pool.Suspect:
 		if i.Ask.Dead() || i.expelled {
-			return pool.Removing
+			return pool.Removing // there is nothing to drain
 		}
 		return pool.Draining
 	case pool.Draining:
-		if i.expelled || !at.Before(i.DrainEnd(rules)) || (fact.InSync && fact.Sessions == 0) {
+		idle := fact.InSync && fact.Sessions == 0
+		timedOut := !at.Before(i.DrainEnd(rules))
+		if i.expelled || timedOut || idle {
 			return pool.Removing
 		}
 		return pool.Draining
@@ -165,6 +176,7 @@ func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.St
 
 // kept returns the state of a server with traffic.
 func (i *Instance) kept(fact Fact) pool.State {
+	appliedWithoutChecks := fact.InSync && !fact.HealthKnown
 	switch {
 	case !i.Traffic():
 		return pool.Probation
@@ -172,7 +184,7 @@ func (i *Instance) kept(fact Fact) pool.State {
 		return pool.Suspect
 	case i.State == pool.Suspect:
 		return pool.Active
-	case i.State == pool.Probation && (fact.Up || fact.InSync && !fact.HealthKnown):
+	case i.State == pool.Probation && (fact.Up || appliedWithoutChecks):
 		return pool.Active
 	default:
 		return i.State
@@ -206,6 +218,7 @@ func (i *Instance) Deadline(at time.Time, rules Rules) time.Time {
 			next = t
 		}
 	}
+
 	if i.Ask.Dead() && i.Traffic() {
 		add(i.AskSince.Add(rules.FailedGrace))
 	}

@@ -92,9 +92,14 @@ func (s Server) Draining() bool { return s.State == Draining }
 
 // Equal reports whether all fields are equal.
 func (s Server) Equal(o Server) bool {
-	return s.Name == o.Name && s.Member == o.Member && s.ID == o.ID && s.Slot == o.Slot && s.Addr == o.Addr && s.Port == o.Port &&
-		s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level && s.State == o.State && s.DNSLabel == o.DNSLabel &&
-		s.Site == o.Site && s.Critical == o.Critical && maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
+	sameName := s.Name == o.Name && s.Member == o.Member && s.Site == o.Site && s.DNSLabel == o.DNSLabel
+	samePlace := s.ID == o.ID && s.Slot == o.Slot && s.Addr == o.Addr && s.Port == o.Port
+	sameShare := s.Weight == o.Weight && s.Backup == o.Backup && s.Level == o.Level
+	sameState := s.State == o.State && s.Critical == o.Critical
+	if !sameName || !samePlace || !sameShare || !sameState {
+		return false
+	}
+	return maps.Equal(s.Tags, o.Tags) && maps.Equal(s.Meta, o.Meta) && slices.Equal(s.ServiceTags, o.ServiceTags)
 }
 
 // Node is the member on the host of gossip-lbsync. The zero value means unknown. Its name and
