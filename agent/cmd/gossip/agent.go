@@ -34,9 +34,10 @@ import (
 )
 
 const (
-	// leaveSpare is how long a leave on a signal may take beside the two broadcast timeouts in it. Serf gives up after 3 s
-	// (Serf reference 3.5), so that a busy host's agent seems to have failed.
-	leaveSpare = 5 * time.Second
+	// leaveMargin is the time that a leave on a signal may take in addition to its two broadcast
+	// timeouts. Serf gives up after 3 s (Serf reference 3.5), so the agent of a busy host seems to
+	// have failed.
+	leaveMargin = 5 * time.Second
 	// stopTimeout is the time limit for stopping the agent after a leave, or without one.
 	stopTimeout = 5 * time.Second
 	// handlerWait is how long a stop by systemd waits for handlers. TimeoutStopSec of the unit must
@@ -93,12 +94,12 @@ entry:PREFIX.`,
 type process struct {
 	*cli
 	src     *config.Source
-	cfg     config.Config // in use now
+	cfg     config.Config // the settings in use; a reload replaces them
 	agent   *agent.Agent
 	signals chan os.Signal
 	reloads reloads
 
-	notifying sync.Mutex
+	notifying sync.Mutex               // guards notifier
 	notifier  func(state string) error // nil unless systemd watches this process
 }
 
@@ -108,71 +109,67 @@ func loadConfig(src *config.Source) (cfg config.Config, warnings []string, err e
 	return cfg, warnings, err
 }
 
-// accepted returns the settings as the agent uses them. The agent reports an invitation that cannot be read.
-func accepted(cfg config.Config) config.Config {
+// withInvitation returns the settings as the agent uses them, with the invitation applied. It
+// ignores an invitation that cannot be read, because the agent reports that.
+func withInvitation(cfg config.Config) config.Config {
 	cfg, _, _ = config.Accept(cfg)
 	return cfg
 }
 
+// runAgent runs an agent until it must stop. With check, it only validates the configuration.
 func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) error {
 	subprocess.RelaxTimers()
 	if os.Getenv("GOGC") == "" {
-		defer collectGarbage()()
+		restoreCollector := collectGarbage()
+		defer restoreCollector()
 	}
+
 	p := &process{cli: c, src: src, signals: make(chan os.Signal, 8), reloads: make(reloads)}
 	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(p.signals)
-	machine := host.From(ctx)
-	machine.OwnsProcess = true
-	if c.getenv("NOTIFY_SOCKET") != "" {
-		sockets, err := fdstore.Take()
-		if err != nil {
-			p.complain("service manager: %w", err)
-		}
-		machine.Inherited = sockets
-		machine.Store = fdstore.Put
-	}
-	if c.supervised() {
-		p.notifier, _ = fdstore.OpenNotifier() // if this fails, so does the report of readiness
-	}
-	if p.notifier != nil {
-		machine.Feed = p.feedWatchdog
-		machine.Exit = p.exitHung
-	}
-	ctx = host.With(ctx, machine)
+	ctx = p.withServiceManager(ctx)
 
 	src.Invitation = config.Secret(c.getenv(config.InvitationVariable))
 	if text, set := os.LookupEnv(config.InvitationVariable); set && text == "" {
-		return fatal("", errors.New(config.InvitationVariable+" is empty, so the agent would start a cluster of its own; set or remove it"))
+		return fatal("", errors.New(config.InvitationVariable+" is empty, "+
+			"so the agent would start a cluster of its own; set or remove it"))
 	}
 	_ = os.Unsetenv(config.InvitationVariable) // handlers and checks inherit the environment
+
 	cfg, files, warnings, err := src.Load()
 	if check {
-		changed, denied := p.useServiceRights(ctx, files)
-		if denied != nil {
-			return fatal("", denied)
+		// Root can read files that the service cannot, so load them again as the user of the
+		// service.
+		changed, rightsErr := p.useServiceRights(ctx, files)
+		if rightsErr != nil {
+			return fatal("", rightsErr)
 		}
 		if changed {
 			cfg, files, warnings, err = src.Load()
 		}
 		p.listFiles(files)
 	}
+
 	for _, w := range warnings {
-		p.say("%s", w)
+		p.printStatus("%s", w)
 	}
 	if err != nil {
-		return p.refuse(err)
+		return p.reportConfigErrors(err)
 	}
 	if cfg.DataDir == "" && !cfg.DataDirSet && cfg.SnapshotPath == "" {
-		p.say("Warning: this agent will not remember its cluster after a restart, because this user has no home directory (set -data-dir)")
+		p.printStatus("Warning: this agent will not remember its cluster after a restart, " +
+			"because this user has no home directory (set -data-dir)")
 	}
-	p.cfg = accepted(cfg)
+	p.cfg = withInvitation(cfg)
+
+	// From here on, the output passes through a queue, so a slow reader cannot block the agent.
 	logqueue.SurviveBrokenPipe()
 	out := logqueue.NewOutput(c.stdout, warningLine(cfg.LogFormat))
 	defer out.Close(logWait)
 	p.cli = &cli{stdin: c.stdin, stdout: out, stderr: c.stderr, getenv: c.getenv}
+
 	if !check {
-		p.say("Starting gossip agent...")
+		p.printStatus("Starting gossip agent...")
 	}
 	p.agent, err = agent.New(cfg, agent.Options{
 		LogOutput: p.logOutput(),
@@ -183,44 +180,75 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if err != nil {
 		return fatal("Failed to setup the gossip agent: ", err)
 	}
-	measure := telemetry.Config{
+
+	metricsConfig := telemetry.Config{
 		StatsiteAddr: cfg.StatsiteAddr,
 		StatsdAddr:   cfg.StatsdAddr,
 		Dump:         p.stderr,
 		Log:          p.agent.Logger("metrics"),
 	}
 	if check {
-		if err := (config.Errors{measure.Validate(), p.agent.Check(ctx)}); cmp.Or(err...) != nil {
-			return p.refuse(err)
+		errs := config.Errors{metricsConfig.Validate(), p.agent.Check(ctx)}
+		if errors.Join(errs...) != nil {
+			return p.reportConfigErrors(errs)
 		}
-		p.say("The configuration is valid")
+		p.printStatus("The configuration is valid")
 		return nil
 	}
-	figures, err := telemetry.Start(measure)
+
+	metrics, err := telemetry.Start(metricsConfig)
 	if err != nil {
 		return fatal("", err)
 	}
-	defer figures.Stop()
+	defer metrics.Stop()
+
 	if err := p.start(ctx); err != nil {
 		return err
 	}
 	p.banner()
 	p.agent.ReleaseLog()
 	if err := systemd.Notify(systemd.Ready); err != nil {
-		p.complain("%w", err)
+		p.printError("%w", err)
 	}
 	if c.ready != nil {
 		c.ready(p.signals)
 	}
-	return p.end(p.wait(ctx))
+
+	result := p.wait(ctx)
+	return p.end(result)
+}
+
+// withServiceManager returns a context whose host lets the agent own the process. Under systemd,
+// the host also has the sockets of the previous run, and the watchdog.
+func (p *process) withServiceManager(ctx context.Context) context.Context {
+	machine := host.From(ctx)
+	machine.OwnsProcess = true
+
+	if p.getenv("NOTIFY_SOCKET") != "" {
+		sockets, err := fdstore.Take()
+		if err != nil {
+			p.printError("service manager: %w", err)
+		}
+		machine.Inherited = sockets
+		machine.Store = fdstore.Put
+	}
+
+	if p.supervised() {
+		p.notifier, _ = fdstore.OpenNotifier() // if this fails, so does the report of readiness
+	}
+	if p.notifier != nil {
+		machine.Feed = p.feedWatchdog
+		machine.Exit = p.exitHung
+	}
+	return host.With(ctx, machine)
 }
 
 func (p *process) listFiles(files []config.File) {
 	for _, f := range files {
 		if f.Skipped == "" {
-			p.say("Read %s", quoted(clean(f.Path)))
+			p.printStatus("Read %s", quoted(clean(f.Path)))
 		} else {
-			p.say("Skipped %s: %s", quoted(clean(f.Path)), f.Skipped)
+			p.printStatus("Skipped %s: %s", quoted(clean(f.Path)), f.Skipped)
 		}
 	}
 }
@@ -234,16 +262,17 @@ func (p *process) useServiceRights(ctx context.Context, files []config.File) (bo
 	}
 	name, err := setup.BecomeServiceUser(ctx, paths)
 	if name != "" {
-		p.say("Checking as the user %s", name)
+		p.printStatus("Checking as the user %s", name)
 	}
 	return name != "", err
 }
 
-// refuse reports each error of a configuration on its own line. It returns the last one.
-func (p *process) refuse(err error) (last error) {
+// reportConfigErrors prints each error of a configuration on its own line, except the last one. It
+// returns that error, which is printed when the command exits.
+func (p *process) reportConfigErrors(err error) (last error) {
 	list, ok := errors.AsType[config.Errors](err)
 	if !ok {
-		return fatal("", p.locate(err))
+		return fatal("", p.addTagOrigins(err))
 	}
 	for _, err := range list {
 		if err == nil {
@@ -252,13 +281,13 @@ func (p *process) refuse(err error) (last error) {
 		if last != nil {
 			fmt.Fprintln(p.stderr, oneLine(last))
 		}
-		last = p.refuse(err)
+		last = p.reportConfigErrors(err)
 	}
 	return last
 }
 
-// locate adds to an error about the size of the tags where they are set.
-func (p *process) locate(err error) error {
+// addTagOrigins adds the places where tags are set to an error about their size. Other errors stay.
+func (p *process) addTagOrigins(err error) error {
 	if errors.Is(err, wire.ErrTagsTooLong) {
 		if origins := p.src.TagOrigins(); origins != "" {
 			return fmt.Errorf("%w (%s)", err, origins)
@@ -267,11 +296,11 @@ func (p *process) locate(err error) error {
 	return err
 }
 
-// say prints a status message.
-func (p *process) say(format string, args ...any) { _ = p.printf("==> "+format+"\n", args...) }
+// printStatus prints a status message.
+func (p *process) printStatus(format string, args ...any) { _ = p.printf("==> "+format+"\n", args...) }
 
-// complain prints an error that does not end the agent.
-func (p *process) complain(format string, args ...any) {
+// printError prints an error that does not end the agent.
+func (p *process) printError(format string, args ...any) {
 	fmt.Fprintln(p.stderr, oneLine(fmt.Errorf("==> "+format, args...)))
 }
 
@@ -328,8 +357,8 @@ func (p *process) await(result <-chan error) (sig os.Signal, err error) {
 	}
 }
 
-// begin runs a step.
-func begin(step func() error) <-chan error {
+// startStep runs a step in a goroutine, and returns the channel for its result.
+func startStep(step func() error) <-chan error {
 	result := make(chan error, 1)
 	go func() { result <- step() }()
 	return result
@@ -339,11 +368,12 @@ func begin(step func() error) <-chan error {
 func (p *process) start(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	started := begin(func() error { return p.agent.Start(ctx) })
+
+	started := startStep(func() error { return p.agent.Start(ctx) })
 	sig, err := p.await(started)
 	switch {
 	case sig != nil:
-		p.say("Caught signal: %v", sig)
+		p.printStatus("Caught signal: %v", sig)
 		cancel()
 		if <-started == nil { // the start was complete before the signal took effect
 			return p.end(errStopped)
@@ -352,7 +382,7 @@ func (p *process) start(ctx context.Context) error {
 	case errors.Is(err, agent.ErrSyslog):
 		return fatal("", err)
 	case err != nil:
-		return fatal("Failed to start the gossip agent: ", p.locate(err))
+		return fatal("Failed to start the gossip agent: ", p.addTagOrigins(err))
 	}
 	return nil
 }
@@ -363,18 +393,21 @@ func (p *process) banner() {
 		{"Node name", quoted(p.cfg.NodeName)},
 		{"Bind addr", quoted(p.agent.BindAddr())},
 	}
-	if told := p.agent.GossipAddr(); p.cfg.Advertise != "" || told != p.agent.BindAddr() { // for example, if it listens on 0.0.0.0
-		rows = append(rows, [2]string{"Advertise addr", quoted(told)})
+	// The addresses differ, for example, if the agent listens on 0.0.0.0.
+	if advertised := p.agent.GossipAddr(); p.cfg.Advertise != "" || advertised != p.agent.BindAddr() {
+		rows = append(rows, [2]string{"Advertise addr", quoted(advertised)})
 	}
 	rows = append(rows, [2]string{"RPC addr", quoted(p.agent.RPCAddr())})
+
 	dns, waiting := p.agent.DNSAddrs()
 	for i, addr := range dns {
 		dns[i] = quoted(addr)
 	}
+	hasKey := p.cfg.EncryptKey != "" || p.cfg.KeyringFile != ""
 	rows = append(rows,
 		[2]string{"DNS addr", cmp.Or(dnsAddrsText(dns, waiting), "off")},
 		[2]string{"Web page", cmp.Or(p.agent.WebPage(), "off")},
-		[2]string{"Encrypted", fmt.Sprint((p.cfg.EncryptKey != "" || p.cfg.KeyringFile != "") && !p.cfg.AcceptsPlaintext())},
+		[2]string{"Encrypted", fmt.Sprint(hasKey && !p.cfg.AcceptsPlaintext())},
 		[2]string{"Snapshot", fmt.Sprint(p.agent.HasSnapshot())},
 		[2]string{"Profile", p.cfg.Profile},
 		[2]string{"Message Compression Enabled", fmt.Sprint(p.cfg.EnableCompression)},
@@ -382,20 +415,23 @@ func (p *process) banner() {
 	if p.cfg.Discover != "" {
 		rows = append(rows, [2]string{"mDNS cluster", p.cfg.Discover})
 	}
-	p.say("gossip agent running!")
+
+	p.printStatus("gossip agent running!")
 	for _, row := range rows {
 		_ = p.printf("    %28s %s\n", row[0]+":", row[1])
 	}
+
 	if len(p.cfg.StartJoin) > 0 {
-		p.say("Joining cluster...(replay: %v)", p.cfg.ReplayOnJoin)
+		p.printStatus("Joining cluster...(replay: %v)", p.cfg.ReplayOnJoin)
 		if n := p.agent.JoinedAtStart(); n > 0 {
 			_ = p.printf("    Join completed. Synced with %d initial agents\n", n)
 		} else {
 			_ = p.printf("    No member answers yet. The agent keeps trying\n")
 		}
 	}
+
 	_ = p.printf("\n")
-	p.say("Log data will now stream in as it occurs:")
+	p.printStatus("Log data will now stream in as it occurs:")
 	_ = p.printf("\n")
 }
 
@@ -408,20 +444,24 @@ func (p *process) wait(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+
 		case <-p.agent.Done():
 			switch err := p.agent.Err(); {
 			case errors.Is(err, cluster.ErrNameTaken) && !config.Invited(p.cfg):
-				// The exit code is 0, as in Serf. A service manager would otherwise restart the agent
-				// forever, and each run would disturb the owner of the name. An invited agent waits in its next run.
-				p.complain("Error: %w", err)
+				// The exit code is 0, as in Serf. A service manager would otherwise restart the
+				// agent forever, and each run would disturb the owner of the name. An invited agent
+				// may be restarted, because it waits for the name in its next run.
+				p.printError("Error: %w", err)
 			case err != nil:
 				return fatal("", err)
 			}
 			return nil
+
 		case reply := <-p.reloads:
 			reply <- p.reload()
+
 		case sig := <-p.signals:
-			p.say("Caught signal: %v", sig)
+			p.printStatus("Caught signal: %v", sig)
 			var graceful bool
 			switch sig {
 			case syscall.SIGHUP:
@@ -432,6 +472,8 @@ func (p *process) wait(ctx context.Context) error {
 			default:
 				graceful = p.cfg.LeaveOnTerminate
 			}
+
+			// Only a stop by systemd waits for running handlers.
 			if p.getenv("NOTIFY_SOCKET") != "" {
 				p.awaitHandlers(ctx)
 			}
@@ -443,15 +485,17 @@ func (p *process) wait(ctx context.Context) error {
 	}
 }
 
-// awaitHandlers keeps the whole agent running meanwhile, because handlers may use it. A second
-// signal ends the wait.
+// awaitHandlers waits up to handlerWait for the running handlers. The whole agent keeps running
+// meanwhile, because handlers may use it. A second signal, other than SIGHUP, ends the wait.
 func (p *process) awaitHandlers(ctx context.Context) {
 	if !p.agent.HandlersBusy() {
 		return
 	}
-	p.say("Waiting up to %v for handlers...", handlerWait)
+
+	p.printStatus("Waiting up to %v for handlers...", handlerWait)
 	ctx, cancel := context.WithTimeout(ctx, handlerWait)
 	defer cancel()
+
 	for p.agent.HandlersBusy() {
 		select {
 		case <-ctx.Done():
@@ -463,18 +507,21 @@ func (p *process) awaitHandlers(ctx context.Context) {
 				return
 			}
 		case <-time.After(20 * time.Millisecond):
+			// Look at the handlers again.
 		}
 	}
 }
 
 // leave leaves the cluster. It ends early after a time limit or a second signal.
 func (p *process) leave(ctx context.Context) error {
-	p.say("Gracefully shutting down agent...")
-	ctx, cancel := context.WithTimeout(ctx, 2*p.cfg.BroadcastTimeout+leaveSpare)
+	p.printStatus("Gracefully shutting down agent...")
+	ctx, cancel := context.WithTimeout(ctx, 2*p.cfg.BroadcastTimeout+leaveMargin)
 	defer cancel()
-	sig, err := p.await(begin(func() error { return p.agent.Leave(ctx) }))
+
+	left := startStep(func() error { return p.agent.Leave(ctx) })
+	sig, err := p.await(left)
 	if err != nil {
-		p.complain("Error: could not leave gracefully: %w", err)
+		p.printError("Error: could not leave gracefully: %w", err)
 	}
 	if err != nil || sig != nil {
 		return errSilent
@@ -482,40 +529,49 @@ func (p *process) leave(ctx context.Context) error {
 	return nil
 }
 
-// reload reads files and flags again. After a refusal, the old settings remain.
-func (p *process) reload() reloaded {
-	p.say("Reloading configuration...")
+// reload reads files and flags again, and applies them. After an error, the old settings remain,
+// unless the agent reports that it has applied a part of the new ones (config.ErrOthersApplied).
+func (p *process) reload() reloadResult {
+	p.printStatus("Reloading configuration...")
 	cfg, warnings, err := loadConfig(p.src)
 	for _, w := range warnings {
-		p.say("%s", w)
+		p.printStatus("%s", w)
 	}
-	resp := api.ReloadResponse{Restart: p.cfg.Kept(accepted(cfg)), Warnings: warnings}
+
+	resp := api.ReloadResponse{Restart: p.cfg.Kept(withInvitation(cfg)), Warnings: warnings}
 	if err == nil {
 		cfg, err = p.agent.Reload(cfg)
 	}
+
 	if errors.Is(err, config.ErrOthersApplied) {
 		p.cfg = cfg
-		p.complain("Failed to reload configs: %w", err)
-		return reloaded{err: err}
+		p.printError("Failed to reload configs: %w", err)
+		return reloadResult{err: err}
 	}
 	if err != nil {
-		err = p.locate(err)
-		p.complain("Failed to reload configs: %w (the old ones stay)", err)
-		return reloaded{err: fmt.Errorf("%w (the agent keeps its old configuration)", err)}
+		err = p.addTagOrigins(err)
+		p.printError("Failed to reload configs: %w (the old ones stay)", err)
+		return reloadResult{err: fmt.Errorf("%w (the agent keeps its old configuration)", err)}
 	}
+
 	p.cfg = cfg
-	return reloaded{resp: resp}
+	return reloadResult{resp: resp}
 }
 
-// end stops the agent and returns result, or the error of the stop if result is nil. Another signal ends the wait.
+// end stops the agent and returns result, or the error of the stop if result is nil.
+// Another signal ends the wait.
 func (p *process) end(result error) error {
 	defer subprocess.Abandon()
-	if result == nil { // a slow disk must not turn a leave into a failure, and so into a restart
+	if result == nil {
+		// Turn the watchdog off: a slow disk must not turn a leave into a failure, and so into a
+		// restart.
 		p.feedWatchdog(0)
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
-	if _, err := p.await(begin(func() error { return p.agent.Stop(ctx) })); err != nil && result == nil {
+	stopped := startStep(func() error { return p.agent.Stop(ctx) })
+	if _, err := p.await(stopped); err != nil && result == nil {
 		return fatal("", err)
 	}
 	return result

@@ -13,7 +13,13 @@ import (
 // NOTIFY_SOCKET would not be restarted.
 func (c *cli) supervised() bool {
 	pid := c.getenv("SYSTEMD_EXEC_PID") // since systemd 248
-	return c.getenv("NOTIFY_SOCKET") != "" && (pid == strconv.Itoa(os.Getpid()) || pid == "" && os.Getppid() == 1)
+	if c.getenv("NOTIFY_SOCKET") == "" {
+		return false
+	}
+	if pid == "" {
+		return os.Getppid() == 1
+	}
+	return pid == strconv.Itoa(os.Getpid())
 }
 
 // feedWatchdog restarts systemd's watchdog with a limit; 0 turns it off for the rest of this run.
@@ -29,10 +35,12 @@ func (p *process) feedWatchdog(limit time.Duration) {
 	}
 }
 
-// exitHung does not stop the agent, which would wait for the blocked part.
+// exitHung ends the process when the agent hangs. It does not stop the agent first, because that
+// would wait for the blocked part.
 func (p *process) exitHung(hang error) {
+	// Exit even if one of the next calls blocks.
 	time.AfterFunc(logWait, func() { os.Exit(1) })
-	p.complain("Exiting, because %w", hang)
+	p.printError("Exiting, because %w", hang)
 	subprocess.Abandon()
 	os.Exit(1)
 }

@@ -48,20 +48,22 @@ earlier values, and a freeze.`,
 				case args[0] == "-" && c.terminal:
 					return usagef("a backup has secrets, and standard output is a terminal; name a file")
 				}
+
 				return rpc.with(ctx, func(cl *client.Client) error {
 					f, agent, err := c.takeBackup(ctx, cl, *stale, *wait)
-					if err == nil {
-						err = c.saveBackup(args[0], f, func(last *backup.File) error {
-							return f.CheckReplace(last, agent, func(e api.Entry) bool {
-								return hasHistory(ctx, cl, e.Key)
-							})
-						})
-					}
 					if err != nil {
 						return failed("Nothing was saved", err)
 					}
+
+					storeHasHad := func(e api.Entry) bool { return hasHistory(ctx, cl, e.Key) }
+					mayReplace := func(last *backup.File) error { return f.CheckReplace(last, agent, storeHasHad) }
+					if err := c.saveBackup(args[0], f, mayReplace); err != nil {
+						return failed("Nothing was saved", err)
+					}
+
 					if len(f.Entries)+len(f.Tokens) == 0 {
-						c.warnAbout([]string{"the cluster has no entries and no tokens; if it was lost and founded again, keep your earlier backups"})
+						c.warnAbout([]string{"the cluster has no entries and no tokens; " +
+							"if it was lost and founded again, keep your earlier backups"})
 					}
 					if args[0] == "-" {
 						return nil
@@ -77,16 +79,23 @@ earlier values, and a freeze.`,
 func describeAgent(ctx context.Context, cl *client.Client) (api.BackupResponse, error) {
 	agent, err := cl.Backup(ctx, api.BackupRequest{})
 	if errors.Is(err, client.ErrUnsupported) {
-		err = fmt.Errorf("%w: it runs Serf or an earlier release; upgrade and restart it, or use 'gossip kv export' and 'gossip kv import'", err)
+		err = fmt.Errorf("%w: it runs Serf or an earlier release; "+
+			"upgrade and restart it, or use 'gossip kv export' and 'gossip kv import'", err)
 	}
 	return agent, err
 }
 
-func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wait time.Duration) (*backup.File, api.BackupResponse, error) {
+// takeBackup reads a backup from the agent. It also returns the agent's description of itself.
+// Unless stale is set, it waits up to wait for members that differ, and fails if data may be
+// missing.
+func (c *cli) takeBackup(
+	ctx context.Context, cl *client.Client, stale bool, wait time.Duration,
+) (*backup.File, api.BackupResponse, error) {
 	agent, err := describeAgent(ctx, cl)
 	if err != nil {
 		return nil, agent, err
 	}
+
 	f := &backup.File{
 		Time:       time.Now().UTC().Truncate(time.Second),
 		Node:       agent.Node,
@@ -95,27 +104,15 @@ func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wai
 		Keys:       agent.Keys,
 		FileTokens: agent.FileTokens,
 	}
-	if !stale {
-		err = c.awaitMembers(ctx, cl, wait)
+	if err := c.fillBackup(ctx, cl, f, agent, wait); err != nil {
+		if !stale {
+			err = fmt.Errorf("the agent may lack data: %w; -stale saves what it has in a new file", err)
+		}
+		return nil, agent, err
 	}
-	if err == nil && !stale && agent.TokensFileError != "" {
-		err = errors.New(agent.TokensFileError)
-	}
-	if err == nil {
-		f.Entries, err = c.readEntries(ctx, cl, "", stale)
-	}
-	if err == nil {
-		f.Tokens, err = cl.TokenExport(ctx, api.TokenExportRequest{Stale: stale})
-	}
-	if err == nil {
-		err = readVersions(ctx, cl, f)
-	}
-	if err != nil && !stale {
-		err = fmt.Errorf("the agent may lack data: %w; -stale saves what it has in a new file", err)
-	}
-	if err == nil {
-		agent, err = describeAgent(ctx, cl) // a store that was blank may have taken the ID of its cluster
-	}
+
+	// Ask again: a store that was blank may have taken the ID of its cluster meanwhile.
+	agent, err = describeAgent(ctx, cl)
 	if err != nil {
 		return nil, agent, err
 	}
@@ -124,7 +121,33 @@ func (c *cli) takeBackup(ctx context.Context, cl *client.Client, stale bool, wai
 	return f, agent, err
 }
 
-// readVersions completes a backup that has its entries and tokens.
+// fillBackup adds the entries, the tokens and their versions to f. Unless f may be stale, it first
+// checks that the agent has all data.
+func (c *cli) fillBackup(
+	ctx context.Context, cl *client.Client, f *backup.File, agent api.BackupResponse, wait time.Duration,
+) (err error) {
+	if !f.Stale {
+		if err := c.awaitMembers(ctx, cl, wait); err != nil {
+			return err
+		}
+		if agent.TokensFileError != "" {
+			return errors.New(agent.TokensFileError)
+		}
+	}
+
+	f.Entries, err = c.readEntries(ctx, cl, "", f.Stale)
+	if err != nil {
+		return err
+	}
+	f.Tokens, err = cl.TokenExport(ctx, api.TokenExportRequest{Stale: f.Stale})
+	if err != nil {
+		return err
+	}
+	return readVersions(ctx, cl, f)
+}
+
+// readVersions adds the versions of protections and tokens to a backup that has its entries and
+// tokens.
 func readVersions(ctx context.Context, cl *client.Client, f *backup.File) error {
 	var reserved []api.Entry
 	for _, prefix := range []string{kv.ProtectPrefix, kv.TokenPrefix} {
@@ -142,6 +165,7 @@ func readVersions(ctx context.Context, cl *client.Client, f *backup.File) error 
 // savedMembers is the number of addresses at which a rebuild looks for the cluster first.
 const savedMembers = 32
 
+// liveAddresses returns the gossip addresses of up to savedMembers live members, sorted.
 func liveAddresses(ctx context.Context, cl *client.Client) (addrs []string, _ error) {
 	members, err := cl.Members(ctx)
 	for _, m := range members {
@@ -153,8 +177,9 @@ func liveAddresses(ctx context.Context, cl *client.Client) (addrs []string, _ er
 	return addrs, err
 }
 
-// awaitMembers returns an error unless each live member with the store of the agent has had the same
-// entries during the call.
+// awaitMembers waits until each live member has had the same entries as the agent at some moment of
+// the call. It fails after wait, or if the agent is isolated. Members that have another store, or
+// cannot save their entries, only cause a warning.
 func (c *cli) awaitMembers(ctx context.Context, cl *client.Client, wait time.Duration) error {
 	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Wait: wait, Once: true})
 	if err != nil {
@@ -163,26 +188,29 @@ func (c *cli) awaitMembers(ctx context.Context, cl *client.Client, wait time.Dur
 	if status.Isolated != "" {
 		return errors.New(status.Isolated)
 	}
-	var differing, strangers, unsaved []string
+
+	var differing, withOtherStore, unsaved []string
 	for _, m := range status.Members {
 		switch {
 		case m.OtherStore != nil || m.Conflict != "":
-			strangers = append(strangers, m.Name)
+			withOtherStore = append(withOtherStore, m.Name)
 		case m.Status != api.KVSame && m.Status != api.KVUnknown:
 			differing = append(differing, m.Name)
 		case m.Unsaved != "":
 			unsaved = append(unsaved, m.Name)
 		}
 	}
-	if len(strangers) > 0 {
-		c.warnAbout([]string{"these members have another store, see 'gossip doctor': " + phrase.Some(strangers)})
+
+	if len(withOtherStore) > 0 {
+		c.warnAbout([]string{"these members have another store, see 'gossip doctor': " + phrase.Some(withOtherStore)})
 	}
 	if len(unsaved) > 0 {
 		c.warnAbout([]string{"these members cannot save entries on their disks, see 'gossip doctor': " + phrase.Some(unsaved)})
 	}
 	if len(differing) > 0 {
+		slices.Sort(differing)
 		return fmt.Errorf("after %v, these members have other entries or do not answer: %s (see 'gossip kv verify')",
-			wait, phrase.Some(slices.Sorted(slices.Values(differing))))
+			wait, phrase.Some(differing))
 	}
 	return nil
 }
@@ -193,6 +221,8 @@ func hasHistory(ctx context.Context, cl *client.Client, key string) bool {
 	return err == nil && len(history) > 0
 }
 
+// saveBackup writes f to path, or to standard output for "-". If path has a backup already, an
+// error of mayReplace keeps it.
 func (c *cli) saveBackup(path string, f *backup.File, mayReplace func(last *backup.File) error) error {
 	text, err := f.Encode()
 	if err != nil {
@@ -210,7 +240,8 @@ func (c *cli) saveBackup(path string, f *backup.File, mayReplace func(last *back
 	return safefile.Write(path, text, safefile.Options{Mode: 0o600})
 }
 
-// checkLastBackup returns an error if what is at path must not be replaced.
+// checkLastBackup returns an error if what is at path must not be replaced. mayReplace decides
+// about a valid backup.
 func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	info, err := os.Stat(path)
 	switch {
@@ -221,6 +252,7 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	case !info.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file; name a file, or - for standard output", path)
 	}
+
 	in, err := os.Open(path)
 	if err != nil {
 		return fmt.Errorf("cannot compare with the last backup: %w", err)
@@ -231,14 +263,18 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	if err == nil {
 		last, err = backup.Parse(text)
 	}
+
 	switch {
 	case err == nil:
 		err = mayReplace(last)
-	case !errors.As(err, new(*versions.NewerError)) && !errors.As(err, new(*fs.PathError)):
-		return nil // it cannot be restored
+	case errors.As(err, new(*versions.NewerError)), errors.As(err, new(*fs.PathError)):
+	// A newer version wrote the file, or it cannot be read. It may be a valid backup, so it stays.
+	default:
+		return nil // the file cannot be restored, so nothing is lost with it
 	}
 	if err != nil {
-		return fmt.Errorf("%s stays as it is: %w; if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
+		return fmt.Errorf("%s stays as it is: %w; "+
+			"if the cluster was lost, run 'gossip restore'; otherwise name another file", path, err)
 	}
 	return nil
 }

@@ -33,11 +33,11 @@ const exitNoCommand = 127
 
 // command is one command of the program.
 type command struct {
-	name     string // with the name of its parent, such as "dns export"
-	was      string // last word of the name in earlier releases, which still works
-	args     string // arguments in the usage line; with onlyOptions, others are rejected
-	synopsis string // one line for the list of commands
-	help     string // paragraphs for its own help
+	name       string // with the name of its parent, such as "dns export"
+	formerName string // last word of the name in earlier versions, which still works
+	args       string // arguments in the usage line; with onlyOptions, others are rejected
+	synopsis   string // one line for the list of commands
+	help       string // paragraphs for its own help
 	// setup defines the flags and returns the action. nil means that the command only groups those
 	// in subs.
 	setup func(c *cli, fs *flag.FlagSet) action
@@ -85,7 +85,7 @@ func (c *cli) run(ctx context.Context, args []string) int {
 	case cmd != nil:
 		return c.runCommand(ctx, cmd, rest, help)
 	case name != "":
-		fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help')\n", noCommand("", commands(), name))
+		fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help')\n", unknownCommandText("", commands(), name))
 		return exitNoCommand
 	case help:
 		return c.exit(helpCommand(), writeUsage(c.stdout))
@@ -94,36 +94,39 @@ func (c *cli) run(ctx context.Context, args []string) int {
 	return exitNoCommand
 }
 
-// choose finds the command in a command line, and returns its arguments. The command is nil if
-// there is none of the name.
+// choose finds the command or subcommand in a command line. It returns its name, its arguments, and
+// whether the user asks for help. If the name is missing or unknown, cmd is nil.
 func (c *cli) choose(args []string) (cmd *command, name string, rest []string, help bool) {
-	args, version, help := general(args)
+	args, version, help := cutHelpAndVersion(args)
 	if version {
 		return versionCommand(), "version", nil, false
 	}
+
 	name, rest = c.pick(args, commands())
 	cmd = find(commands(), name)
 	if cmd == nil {
 		return nil, name, rest, help
 	}
+
 	if len(cmd.subs) > 0 {
-		below, others := c.pick(rest, slices.Concat(cmd.subs, []*command{cmd}))
-		if below == "" {
-			below = impliedSubcommand(cmd, others)
+		// The parent is a candidate, too, so that its flags may precede the subcommand.
+		subName, subArgs := c.pick(rest, slices.Concat(cmd.subs, []*command{cmd}))
+		if subName == "" {
+			subName = impliedSubcommand(cmd, subArgs)
 		}
-		if sub := find(cmd.subs, below); sub != nil {
+		if sub := find(cmd.subs, subName); sub != nil {
 			cmd = sub
-			rest = others
+			rest = subArgs
 		}
 	}
 	return cmd, cmd.name, rest, help
 }
 
-// general removes -h and -v, in all spellings, from a command line. As in Serf, -h may be anywhere
-// before "--". After an argument of the command, -v is not special: otherwise "event deploy -v"
-// would print the version, and the user would think that it deployed.
-func general(args []string) (rest []string, version, help bool) {
-	words := 0
+// cutHelpAndVersion removes -h and -v, in all spellings, from a command line. As in Serf, -h may be
+// anywhere before "--". After an argument of the command, -v is not special: otherwise "event
+// deploy -v" would print the version, and the user would think that it deployed.
+func cutHelpAndVersion(args []string) (rest []string, version, help bool) {
+	words := 0 // arguments so far that are no flags; the first is the command
 	for i, arg := range args {
 		switch {
 		case arg == "--":
@@ -142,39 +145,55 @@ func general(args []string) (rest []string, version, help bool) {
 	return rest, version, help
 }
 
-// pick removes the name of a command from args. Flags of that command may precede it.
+// pick finds the name of a command in args, and returns it and the other arguments. Flags may
+// precede the name, and only the flags of cmds show which words are their values. The name is "" if
+// args has only flags.
 func (c *cli) pick(args []string, cmds []*command) (name string, rest []string) {
 	if len(args) == 0 {
 		return "", nil
 	}
-	i := 0
-	if strings.HasPrefix(args[0], "-") {
-		all := flag.NewFlagSet("", flag.ContinueOnError)
-		for _, cmd := range cmds {
-			fs, _ := cmd.prepare(c)
-			if own := flags.First(fs, args); own >= 0 && slices.Contains(cmd.spellings(), args[own]) && definesAll(fs, args[:own]) {
-				return args[own], slices.Concat(args[:own], args[own+1:]) // other commands may read these flags differently
-			}
-			fs.VisitAll(func(f *flag.Flag) {
-				if all.Lookup(f.Name) == nil {
-					all.Var(f.Value, f.Name, "")
-				}
-			})
-		}
-		i = flags.First(all, args)
-	}
+	i := c.commandIndex(args, cmds)
 	if i < 0 {
 		return "", args
 	}
 	return args[i], slices.Concat(args[:i], args[i+1:])
 }
 
+// commandIndex returns the position of the command's name in args, or -1. args must not be empty.
+func (c *cli) commandIndex(args []string, cmds []*command) int {
+	if !strings.HasPrefix(args[0], "-") {
+		return 0
+	}
+
+	allFlags := flag.NewFlagSet("", flag.ContinueOnError)
+	for _, cmd := range cmds {
+		// Try each command with its own flags, because others may read the same flags differently.
+		fs, _ := cmd.prepare(c)
+		i := flags.First(fs, args)
+		if i >= 0 && slices.Contains(cmd.spellings(), args[i]) && definesAll(fs, args[:i]) {
+			return i
+		}
+
+		fs.VisitAll(func(f *flag.Flag) {
+			if allFlags.Lookup(f.Name) == nil {
+				allFlags.Var(f.Value, f.Name, "")
+			}
+		})
+	}
+
+	// No command fits. Take the first word that is neither a flag nor the value of a known flag.
+	return flags.First(allFlags, args)
+}
+
 // definesAll reports whether fs has each flag in args.
 func definesAll(fs *flag.FlagSet, args []string) bool {
-	return !slices.ContainsFunc(args, func(arg string) bool {
+	for _, arg := range args {
 		name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		return strings.HasPrefix(arg, "-") && fs.Lookup(name) == nil
-	})
+		if strings.HasPrefix(arg, "-") && fs.Lookup(name) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // prepare defines the flags of a command and returns its action.
@@ -184,9 +203,11 @@ func (cmd *command) prepare(c *cli) (*flag.FlagSet, action) {
 	if cmd.setup != nil {
 		return fs, cmd.setup(c, fs)
 	}
+
+	// A command that only groups others runs if the subcommand is unknown or missing.
 	return fs, func(_ context.Context, args []string) error {
 		if len(args) > 0 {
-			fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help %s')\n", noCommand(cmd.name, cmd.subs, args[0]), cmd.name)
+			fmt.Fprintf(c.stderr, "gossip: %s (see 'gossip help %s')\n", unknownCommandText(cmd.name, cmd.subs, args[0]), cmd.name)
 			return codeError(exitNoCommand)
 		}
 		if err := cmd.writeHelp(c.stderr, fs); err != nil {
@@ -196,17 +217,21 @@ func (cmd *command) prepare(c *cli) (*flag.FlagSet, action) {
 	}
 }
 
+// runCommand parses and checks the arguments, runs the command, and returns the exit code. With
+// help, it prints the help of the command instead.
 func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help bool) int {
 	fs, act := cmd.prepare(c)
 	if help {
 		return c.exit(cmd, cmd.writeHelp(c.stdout, fs))
 	}
+
 	words, err := flags.Parse(fs, protectPayload(fs, args))
 	if err != nil {
-		return c.exit(cmd, usagef("%s", flagFault(fs, err, words)))
+		return c.exit(cmd, usagef("%s", explainFlagError(fs, err, words)))
 	}
 	if cmd.args == onlyOptions && !cmd.lenient && len(words) > 0 {
-		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], cmp.Or(suggestCommand(cmd.subs, words[0]), cmd.advice)))
+		hint := cmp.Or(suggestCommand(cmd.subs, words[0]), cmd.advice)
+		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], hint))
 	}
 	if err := c.checkEmpty(emptyRules[cmd.name], fs, words); err != nil {
 		return c.exit(cmd, err)
@@ -216,6 +241,7 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 			c.warnf("%s", text)
 		}
 	}
+
 	if !cmd.signals {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -228,7 +254,9 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 // detachedValues describes the arguments that look like the value of the flag before them, as in
 // "-wait 1m" and "-coalesce false". Such flags take a value only after "=".
 func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
-	for rest, first := args, true; ; first = false {
+	rest := args
+	for position := 0; ; position++ {
+		// Find the next argument that is neither a flag nor the value of one.
 		i := flags.First(fs, rest)
 		if i < 0 {
 			return warnings
@@ -236,24 +264,42 @@ func detachedValues(fs *flag.FlagSet, args []string) (warnings []string) {
 		before := rest[:i]
 		word := rest[i]
 		rest = rest[i+1:]
-		if i == 0 || flags.First(fs, append(slices.Clone(before[:i-1]), "word")) != i-1 {
-			continue // no flag precedes it, but an argument or the value of a flag
-		}
-		f := fs.Lookup(strings.TrimLeft(before[i-1], "-"))
+
+		f := trailingFlag(fs, before)
 		if f == nil {
 			continue
 		}
-		_, optional := f.Value.(*optionalDuration)
-		d, _ := time.ParseDuration(word)
-		if word == "true" || word == "false" || optional && d > 0 && !first { // checkWait rejects the first
-			warnings = append(warnings, fmt.Sprintf("%q is used as an argument, not as the value of -%s; for that, write -%s=%s", word, f.Name, f.Name, word))
+
+		// A duration as the first argument needs no warning, because checkWait rejects it.
+		_, takesDuration := f.Value.(*optionalDuration)
+		duration, _ := time.ParseDuration(word)
+		detachedDuration := takesDuration && duration > 0 && position > 0
+		if word == "true" || word == "false" || detachedDuration {
+			warnings = append(warnings, fmt.Sprintf(
+				"%q is used as an argument, not as the value of -%s; for that, write -%s=%s",
+				word, f.Name, f.Name, word))
 		}
 	}
 }
 
-// flagFault rewrites an error of package flag so that it suggests a solution. words are the
+// trailingFlag returns the flag that the last word of options names, or nil.
+func trailingFlag(fs *flag.FlagSet, options []string) *flag.Flag {
+	last := len(options) - 1
+	if last < 0 {
+		return nil
+	}
+
+	// If a plain word in its place would not be an argument, the last word is the value of a flag.
+	withPlainWord := append(slices.Clone(options[:last]), "word")
+	if flags.First(fs, withPlainWord) != last {
+		return nil
+	}
+	return fs.Lookup(strings.TrimLeft(options[last], "-"))
+}
+
+// explainFlagError rewrites an error of package flag so that it suggests a solution. words are the
 // arguments before the flag.
-func flagFault(fs *flag.FlagSet, err error, words []string) string {
+func explainFlagError(fs *flag.FlagSet, err error, words []string) string {
 	text := err.Error()
 	if similar := flags.SuggestFlag(err, flagNames(fs)); similar != "" {
 		return text + similar
@@ -261,10 +307,14 @@ func flagFault(fs *flag.FlagSet, err error, words []string) string {
 	if strings.HasPrefix(text, "flag provided but not defined") && len(words) > 0 {
 		return text + `; write "--" before arguments that begin with "-"`
 	}
+
+	// For a bad boolean, number or duration, package flag only reports "parse error". Name the form
+	// that is expected. Flags of other types have their own texts.
 	if value, ok := strings.CutPrefix(text, "invalid boolean value "); ok {
 		text = "invalid value " + strings.Replace(value, " for -", " for flag -", 1)
 		text = strings.Replace(text, ": parse error", ": want true or false", 1)
 	}
+
 	fs.VisitAll(func(f *flag.Flag) {
 		getter, ok := f.Value.(flag.Getter)
 		if before, found := strings.CutSuffix(text, " -"+f.Name+": parse error"); found && ok {
@@ -274,7 +324,7 @@ func flagFault(fs *flag.FlagSet, err error, words []string) string {
 			}
 		}
 	})
-	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1) // other flags have their own texts
+	return strings.Replace(text, ": parse error", ": want a duration such as 30s", 1)
 }
 
 func flagNames(fs *flag.FlagSet) (names []string) {
@@ -290,11 +340,14 @@ func (c *cli) exit(cmd *command, err error) int {
 	case err == nil:
 		return 0
 	case errors.Is(err, errSilent):
+		// The command has printed its own message.
 	case errors.As(err, &code):
 		return int(code)
 	case errors.As(err, &usage):
 		fmt.Fprintf(c.stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.name, oneLine(err), cmd.name)
 	case c.terminal, refusesToken(err) && !slices.Contains(serfCommands, cmd.name):
+		// Scripts match Serf's text for a failed connection. It is replaced only on a terminal, and
+		// if the token is refused for a command that Serf does not have.
 		fmt.Fprintln(c.stderr, withoutSerf(err))
 	default:
 		fmt.Fprintln(c.stderr, oneLine(err))
@@ -302,7 +355,8 @@ func (c *cli) exit(cmd *command, err error) int {
 	return 1
 }
 
-// failed adds Serf's text to an error, if there is one.
+// failed puts what, such as Serf's text for the failure, before an error. An empty what adds
+// nothing.
 func failed(what string, err error) error {
 	if what == "" {
 		return err
@@ -311,13 +365,13 @@ func failed(what string, err error) error {
 }
 
 // oneLine joins the lines of an error. It can contain the output of a handler, or other text of users.
-func oneLine(err error) string { return harmless(strings.Join(strings.Fields(err.Error()), " ")) }
+func oneLine(err error) string { return escapeControls(strings.Join(strings.Fields(err.Error()), " ")) }
 
 // printf writes to standard output. Pipes and files get the exact bytes.
 func (c *cli) printf(format string, args ...any) error {
 	text := fmt.Sprintf(format, args...)
 	if c.terminal {
-		text = harmless(text)
+		text = escapeControls(text)
 	}
 	_, err := io.WriteString(c.stdout, text)
 	return err
@@ -325,10 +379,10 @@ func (c *cli) printf(format string, args ...any) error {
 
 // warnf prints a warning to standard error.
 func (c *cli) warnf(format string, args ...any) {
-	fmt.Fprintf(c.stderr, "Warning: %s\n", harmless(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(c.stderr, "Warning: %s\n", escapeControls(fmt.Sprintf(format, args...)))
 }
 
 // notef prints a hint to standard error, so that the output for programs stays the same.
 func (c *cli) notef(format string, args ...any) {
-	fmt.Fprintf(c.stderr, "Note: %s\n", harmless(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(c.stderr, "Note: %s\n", escapeControls(fmt.Sprintf(format, args...)))
 }

@@ -45,7 +45,8 @@ import' reads the file.`,
 				return r.run(ctx, "Error adopting the store", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.ClusterAdopt(ctx, *req)
 					if req.Check {
-						return resp, storesText(resp.Own, resp.Other) + "This agent would put its entries into a file, and take the other store.\n", err
+						const plan = "This agent would put its entries into a file, and take the other store.\n"
+						return resp, storesText(resp.Own, resp.Other) + plan, err
 					}
 					return resp, clean(resp.String()) + "\n", err
 				})
@@ -93,7 +94,8 @@ both sides with 'gossip kv export -stale' first.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			req := clusterFlags(fs)
-			fs.BoolVar(&req.Force, "force", false, "merge even if a store is frozen or has an unfinished rollout, or a protected key would change")
+			fs.BoolVar(&req.Force, "force", false,
+				"merge even if a store is frozen or has an unfinished rollout, or a protected key would change")
 			yes := fs.Bool("yes", false, "merge without asking")
 			return func(ctx context.Context, _ []string) error {
 				return r.run(ctx, "Error merging the stores", func(cl *client.Client) (any, string, error) {
@@ -104,6 +106,8 @@ both sides with 'gossip kv export -stale' first.`,
 	}
 }
 
+// mergeStores merges two stores, and returns the response and its text. Unless yes is set or the
+// request is only a check, it first shows the changes and asks the user.
 func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.ClusterRequest, yes bool) (any, string, error) {
 	if yes || req.Check {
 		resp, err := cl.ClusterMerge(ctx, req)
@@ -112,6 +116,7 @@ func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.Cluste
 		}
 		return resp, mergeText(resp) + clean(resp.String()) + "\n", err
 	}
+
 	plan, err := cl.ClusterMerge(ctx, api.ClusterRequest{Node: req.Node, Check: true})
 	if err != nil {
 		return nil, "", err
@@ -119,6 +124,8 @@ func (c *cli) mergeStores(ctx context.Context, cl *client.Client, req api.Cluste
 	if !c.confirm(ctx, mergeText(plan)+"Merge? [y/N] ") {
 		return nil, "", errors.New("nothing was merged; answer y, or use -yes")
 	}
+
+	// Name the store of the plan, so that only the store that the user has seen is merged.
 	resp, err := cl.ClusterMerge(ctx, api.ClusterRequest{
 		Node:  plan.Other.Member,
 		Store: plan.Other.ID,
@@ -148,21 +155,23 @@ func (c *cli) confirm(ctx context.Context, question string) bool {
 }
 
 func storesText(own, other api.Store) string {
-	return fmt.Sprintf("This agent has the store %s.\n%s has the store %s.\n", clean(own.String()), clean(other.Member), clean(other.String()))
+	return fmt.Sprintf("This agent has the store %s.\n%s has the store %s.\n",
+		clean(own.String()), clean(other.Member), clean(other.String()))
 }
 
+// mergeText lists both stores, the keys that a merge changes in each, and the warnings.
 func mergeText(r api.ClusterMergeResponse) string {
 	var text strings.Builder
 	text.WriteString(storesText(r.Own, r.Other))
-	for _, side := range []struct {
-		name    string
-		changes []api.KeyChange
-	}{{"the store of " + clean(r.Other.Member), r.There}, {"the store of this agent", r.Here}} {
-		fmt.Fprintf(&text, "Keys that change in %s: %d\n", side.name, len(side.changes))
-		for _, change := range side.changes {
+
+	writeChanges := func(store string, changes []api.KeyChange) {
+		fmt.Fprintf(&text, "Keys that change in %s: %d\n", store, len(changes))
+		for _, change := range changes {
 			fmt.Fprintf(&text, "  %-8s  %s\n", clean(change.Change), clean(change.Key))
 		}
 	}
+	writeChanges("the store of "+clean(r.Other.Member), r.There)
+	writeChanges("the store of this agent", r.Here)
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(&text, "Warning: %s.\n", clean(warning))
 	}

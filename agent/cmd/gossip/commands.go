@@ -47,9 +47,8 @@ func (cmd *command) lastName() string { return cmd.name[strings.LastIndex(cmd.na
 
 // spellings returns the words that select the command. The help lists the first.
 func (cmd *command) spellings() []string {
-	return slices.DeleteFunc([]string{cmd.lastName(), longNames[cmd.lastName()], cmd.was}, func(word string) bool {
-		return word == ""
-	})
+	words := []string{cmd.lastName(), longNames[cmd.lastName()], cmd.formerName}
+	return slices.DeleteFunc(words, func(word string) bool { return word == "" })
 }
 
 // spelled returns the full name with another last word.
@@ -86,8 +85,9 @@ func suggestCommand(list []*command, word string) string {
 	return flags.Suggest(word, names)
 }
 
-// noCommand describes a word that selects nothing in a list. parent is "" for the first level.
-func noCommand(parent string, list []*command, word string) string {
+// unknownCommandText describes a word that selects nothing in a list. parent is "" for the first
+// level.
+func unknownCommandText(parent string, list []*command, word string) string {
 	return fmt.Sprintf("there is no command %q%s", strings.TrimSpace(parent+" "+word), suggestCommand(list, word))
 }
 

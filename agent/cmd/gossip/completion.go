@@ -98,46 +98,58 @@ var flagSources = map[string][]source{
 // complete returns what the last word of a command line can be, as far as it is known. Without a
 // result, shells complete the names of files.
 func (c *cli) complete(ctx context.Context, words []string) []string {
-	cmd := &command{subs: commands()}
 	last := words[len(words)-1]
+
+	// Follow the complete words down to the command or subcommand.
+	cmd := &command{subs: commands()}
 	name := ""
 	for len(words) > 1 {
 		next := find(cmd.subs, words[0])
 		if next == nil {
 			break
 		}
-		cmd, name, words = next, listedName(cmd.subs, words[0]), words[1:]
-		if name == "help" {
+		name = listedName(cmd.subs, words[0])
+		cmd = next
+		words = words[1:]
+		if name == "help" { // its arguments are commands
 			cmd.subs = commands()
 		}
 	}
 	fs, _ := cmd.prepare(c)
-	return flags.Complete(fs, words, func(before []string) []string {
+
+	completeArgument := func(before []string) []string {
 		found := slices.Clone(cmd.words)
 		if len(before) == 0 {
 			for _, sub := range cmd.subs {
 				found = append(found, sub.lastName())
 			}
 		}
-		if len(before) == 0 || strings.Contains(cmd.args, "...") || name == "rtt" {
+		takesSeveralNames := strings.Contains(cmd.args, "...") || name == "rtt"
+		if len(before) == 0 || takesSeveralNames {
 			found = append(found, c.askNames(ctx, fs, argumentSources[name], last)...)
 		}
 		return found
-	}, func(f *flag.Flag) []string {
+	}
+
+	completeFlagValue := func(f *flag.Flag) []string {
+		// A placeholder such as "text|json" lists the values, unless it has capitals, as in NAME.
 		arg, _ := placeholder(f)
-		if strings.Contains(arg, "|") && arg == strings.ToLower(arg) { // capitals stand for something else
+		if strings.Contains(arg, "|") && arg == strings.ToLower(arg) {
 			return strings.Split(arg, "|")
 		}
 		if name == "agent" { // its flags name what does not exist yet
 			return nil
 		}
 		return c.askNames(ctx, fs, flagSources[f.Name+" "+arg], "")
-	})
+	}
+
+	return flags.Complete(fs, words, completeArgument, completeFlagValue)
 }
 
 // listedName returns the name in the help of the command that a word selects.
 func listedName(list []*command, word string) string {
-	return list[slices.IndexFunc(list, func(cmd *command) bool { return slices.Contains(cmd.spellings(), word) })].name
+	i := slices.IndexFunc(list, func(cmd *command) bool { return slices.Contains(cmd.spellings(), word) })
+	return list[i].name
 }
 
 // askNames asks the agent that the parsed flags and the environment name. Errors are not shown,
@@ -146,9 +158,12 @@ func (c *cli) askNames(ctx context.Context, fs *flag.FlagSet, sources []source, 
 	if len(sources) == 0 || fs.Lookup("rpc-addr") == nil {
 		return nil
 	}
+
+	// Copy the flags of the connection from those that the user has typed so far.
 	own := flag.NewFlagSet("", flag.ContinueOnError)
 	rpc := c.rpcFlags(own)
 	fs.Visit(func(f *flag.Flag) { _ = own.Set(f.Name, f.Value.String()) })
+
 	_ = rpc.with(ctx, func(cl *client.Client) error {
 		for _, list := range sources {
 			names = append(names, list(ctx, cl, prefix)...)

@@ -41,34 +41,47 @@ A token for the deploys of one service:
   gossip token new -level write -key deploy/web/release ci-web`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
+
+			// Take over some flags of 'rollout start'. Two of them get a help text for deploys.
 			all := flag.NewFlagSet("", flag.ContinueOnError)
 			options := rolloutFlags(all)
 			for _, name := range deployOptions {
 				fs.Var(all.Lookup(name).Value, name, all.Lookup(name).Usage)
 			}
-			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, and to wait for a start (default 2m)"
-			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, and require HAProxy to count them (default 5% where it does)"
+			fs.Lookup("timeout").Usage = "`TIME`: maximum time for the handlers and checks of one member, " +
+				"and to wait for a start (default 2m)"
+			fs.Lookup("max-errors").Usage = "`N%`: fail above this share of failed requests, " +
+				"and require HAProxy to count them (default 5% where it does)"
+
 			req := client.DeployRequest{SudoUser: c.getenv("SUDO_USER")}
 			fs.BoolVar(&options.Force, "force", false, "continue where the deploy would refuse or pause to protect traffic")
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
 			fs.BoolVar(&req.Undo, "undo", false, "return to the previous release")
-			fs.StringVar(&req.UndoID, "id", "", "`ID`: with -undo, the deploy to undo; required after a rollback, a restart or another undo")
-			fs.BoolVar(&options.Restart, "restart", false, "install the present release again, to apply changed files on the hosts")
-			fs.StringVar(&req.FilesDir, "files", "", "`DIR`: encrypt and sign the files in this folder, and make them part of the release")
+			fs.StringVar(&req.UndoID, "id", "",
+				"`ID`: with -undo, the deploy to undo; required after a rollback, a restart or another undo")
+			fs.BoolVar(&options.Restart, "restart", false,
+				"install the present release again, to apply changed files on the hosts")
+			fs.StringVar(&req.FilesDir, "files", "",
+				"`DIR`: encrypt and sign the files in this folder, and make them part of the release")
 			keyFile := fs.String("key-file", "", "`FILE`: deploy key of 'gossip service keygen', or - for standard input")
 			retire := fs.Bool("retire", false, "delete the release of a service that no host has")
+
 			return func(ctx context.Context, args []string) error {
 				if err := checkDeployLine(fs, args, req.Undo, options.Restart, *retire); err != nil {
 					return err
 				}
-				req.Service, req.Options = args[0], *options
-				if len(args) == 2 {
+
+				req.Service = args[0]
+				req.Options = *options
+				switch {
+				case len(args) == 2:
 					req.Release = args[1]
-				} else if *retire {
+				case *retire:
 					return r.retire(ctx, req.Service)
-				} else if !req.Undo && !options.Restart {
+				case !req.Undo && !options.Restart: // only a service is named
 					return r.showDeploys(ctx, req.Service)
 				}
+
 				if *keyFile != "" {
 					var err error
 					if req.Key, err = c.readKeyFile(*keyFile); err != nil {
@@ -87,21 +100,26 @@ A token for the deploys of one service:
 // checkDeployLine rejects options that would have no effect. With an unset variable in place of the
 // release, they would otherwise make a job succeed that has deployed nothing.
 func checkDeployLine(fs *flag.FlagSet, args []string, undo, restart, retire bool) (err error) {
+	hasRelease := len(args) == 2
 	switch {
 	case len(args) == 0 || len(args) > 2:
 		return usagef("name a service and a release")
-	case len(args) == 2 && undo:
+	case hasRelease && undo:
 		return usagef("give a release or -undo, not both")
-	case (restart || retire) && (len(args) == 2 || undo), restart && retire:
+	case (restart || retire) && (hasRelease || undo), restart && retire:
 		return usagef("give only one of a release, -undo, -restart and -retire")
 	}
+
+	installs := hasRelease || undo || restart
 	fs.Visit(func(f *flag.Flag) {
-		switch pace := slices.Contains(deployOptions, f.Name); {
+		rolloutOption := slices.Contains(deployOptions, f.Name)
+		onlyForInstalls := rolloutOption || slices.Contains([]string{"force", "dry-run", "files", "key-file"}, f.Name)
+		switch {
 		case f.Name == "id" && !undo:
 			err = usagef("-id requires -undo")
-		case pace && undo:
+		case rolloutOption && undo:
 			err = usagef("-undo has the options of the deploy that it undoes; omit -%s", f.Name)
-		case len(args) == 1 && !undo && !restart && (pace || slices.Contains([]string{"force", "dry-run", "files", "key-file"}, f.Name)):
+		case onlyForInstalls && !installs:
 			err = usagef("-%s requires a release", f.Name)
 		}
 	})
@@ -118,7 +136,7 @@ func (r request) showDeploys(ctx context.Context, service string) error {
 			return nil, "", errors.New(s.Refusal)
 		}
 		if *r.format == formatText {
-			fmt.Fprint(r.cli.stderr, unseenText(s.Hosts), otherKeysText(s))
+			fmt.Fprint(r.cli.stderr, unobservedText(s.Hosts), otherKeysText(s))
 		}
 		return s, deployStatusText(s), nil
 	})
@@ -126,7 +144,8 @@ func (r request) showDeploys(ctx context.Context, service string) error {
 
 func (r request) retire(ctx context.Context, service string) error {
 	return r.run(ctx, "Error retiring the service", func(cl *client.Client) (any, string, error) {
-		return map[string]any{"ok": true, "service": service}, "Deleted the release of " + clean(service) + ".\n", cl.DeployRetire(ctx, service)
+		err := cl.DeployRetire(ctx, service)
+		return map[string]any{"ok": true, "service": service}, "Deleted the release of " + clean(service) + ".\n", err
 	})
 }
 
@@ -137,14 +156,17 @@ type deployReport struct {
 	Error string `json:"error,omitempty"`
 }
 
+// deploy runs a deploy, and prints its progress and result. JSON is also printed after a failure.
 func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
+	// Connect once beforehand, because the errors of withAgent name the remedy.
 	cfg, err := r.config()
 	if err == nil {
-		err = withAgent(ctx, cfg, func(*client.Client) error { return nil }) // its errors name the remedy
+		err = withAgent(ctx, cfg, func(*client.Client) error { return nil })
 	}
 	if err != nil {
 		return errors.New(withoutSerf(err))
 	}
+
 	if *r.format == formatText {
 		display := &deployDisplay{cli: r.cli, service: req.Service, release: req.Release}
 		req.Note = display.note
@@ -152,19 +174,8 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 		req.Compared = func(changes []client.FileChange) { display.changes = changes }
 	}
 	result, err := client.Deploy(ctx, cfg, req)
-	switch name := phrase.Argument(req.Service, "NAME"); {
-	case err != nil && ctx.Err() != nil:
-		err = fmt.Errorf("interrupted, but a deploy that has started continues; repeat the command to follow it, or see 'gossip deploy %s'", name)
-	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
-		err = withAuthHint(err, cfg)
-	case errors.Is(err, client.ErrAuth):
-		hint := "use " + hintsFor(runtime.GOOS).sudo + "-token-file with a token of"
-		if cfg.AuthKey != "" {
-			hint = "the token is valid, but may not deploy " + name + "; create another with"
-		}
-		err = fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME'; agents before 0.7.0 also require -service %s)",
-			err, hint, phrase.Argument(api.DeployKey(req.Service), "KEY"), name)
-	}
+	err = explainDeployError(ctx, err, cfg, req.Service)
+
 	report := deployReport{OK: err == nil, DeployResult: result}
 	text := ""
 	if err == nil {
@@ -172,9 +183,11 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 	} else {
 		report.Error = err.Error()
 	}
-	if unprinted := r.cli.print(*r.format, report, text); err == nil {
-		return unprinted
+	printErr := r.cli.print(*r.format, report, text)
+	if err == nil {
+		return printErr
 	}
+
 	if errors.Is(err, client.ErrNeedsApproval) {
 		fmt.Fprintln(r.cli.stderr, "Paused: "+oneLine(err))
 		return errNeedsApproval
@@ -184,4 +197,25 @@ func (r request) deploy(ctx context.Context, req client.DeployRequest) error {
 		return errSilent
 	}
 	return failed("Error", err)
+}
+
+// explainDeployError adds the remedy to the error of a deploy that was interrupted or lacks rights.
+// It returns other errors and nil as they are.
+func explainDeployError(ctx context.Context, err error, cfg client.Config, service string) error {
+	name := phrase.Argument(service, "NAME")
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("interrupted, but a deploy that has started continues; "+
+			"repeat the command to follow it, or see 'gossip deploy %s'", name)
+	case errors.Is(err, api.ErrInvalidToken): // it has expired or was revoked during the deploy
+		return withAuthHint(err, cfg)
+	case errors.Is(err, client.ErrAuth):
+		hint := "use " + hintsFor(runtime.GOOS).sudo + "-token-file with a token of"
+		if cfg.AuthKey != "" {
+			hint = "the token is valid, but may not deploy " + name + "; create another with"
+		}
+		return fmt.Errorf("%w (%s 'gossip token new -level write -key %s NAME'; agents before 0.7.0 also require -service %s)",
+			err, hint, phrase.Argument(api.DeployKey(service), "KEY"), name)
+	}
+	return err
 }

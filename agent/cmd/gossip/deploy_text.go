@@ -27,17 +27,23 @@ func (d *deployDisplay) note(text string) {
 	if d.progress != nil {
 		d.progress.drawn = 0 // the next state must not erase the note
 	}
-	_ = d.cli.printf("%s\n", clean(strings.ToUpper(text[:1])+text[1:])) // the result counts, and it is printed separately
+	// An error of the output is ignored: only the result counts, and it is printed separately.
+	_ = d.cli.printf("%s\n", clean(strings.ToUpper(text[:1])+text[1:]))
 }
 
+// show prints a new state of a deploy. Before its first state, the requested deploy also gets its
+// plan.
 func (d *deployDisplay) show(one api.Deploy) {
 	if one.ID != d.id {
-		d.id, d.progress = one.ID, newProgress(d.cli.stdout, d.cli.getenv)
+		d.id = one.ID
+		d.progress = newProgress(d.cli.stdout, d.cli.getenv)
 		d.progress.warned = one.Warnings
-		if d.release == "" || one.Release == d.release && one.State != api.RolloutRollingBack {
+		installsOwnRelease := one.Release == d.release && one.State != api.RolloutRollingBack
+		if d.release == "" || installsOwnRelease {
 			_ = d.cli.printf("%s", deployPlanText(d.service, one)+fileChangesText(d.changes))
 		}
 	}
+
 	one.Members = slices.Clone(one.Members)
 	for i, m := range one.Members {
 		if m.Phase == api.PhaseWithdrawn && one.Files != "" {
@@ -64,6 +70,9 @@ func deployPlanText(service string, d api.Deploy) string {
 		fmt.Fprintf(&b, " (ID %s)", clean(d.ID))
 	}
 	b.WriteString("\n")
+
+	// Sort the members into their waves. Wave 0 has those that are left out; a repair does not list
+	// them.
 	waves := make([][]string, d.Waves+1)
 	var notes []string
 	for _, m := range d.Members {
@@ -79,9 +88,11 @@ func deployPlanText(service string, d api.Deploy) string {
 			waves[m.Wave] = append(waves[m.Wave], clean(m.Name))
 		}
 	}
+
 	for i, names := range waves[1:] {
 		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))
 	}
+
 	for _, text := range d.Warnings {
 		notes = append(notes, "Warning: "+clean(text))
 	}
@@ -99,7 +110,8 @@ func fileChangesText(changes []client.FileChange) string {
 	return b.String()
 }
 
-// deployResultText is the end of a deploy that has succeeded.
+// deployResultText returns the last lines of a deploy that has succeeded. The result has no rollout
+// if the service had the release already.
 func deployResultText(r client.DeployResult, dryRun bool) string {
 	service := clean(r.Service)
 	release := shortRelease(r.Release, r.Files)
@@ -107,14 +119,17 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	case dryRun && r.Rollout == nil:
 		return fmt.Sprintf("Dry run: %s is already the release of %s, so the deploy would only check its hosts.\n", release, service)
 	case dryRun:
-		return deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release, Files: r.Files}) + fileChangesText(r.Changes) + "Dry run: nothing was changed.\n"
+		plan := deployPlanText(r.Service, api.Deploy{Rollout: *r.Rollout, Release: r.Release, Files: r.Files})
+		return plan + fileChangesText(r.Changes) + "Dry run: nothing was changed.\n"
 	}
+
 	var leftOut []string
 	for _, h := range r.Hosts {
 		if h.State.LeftOut() {
 			leftOut = append(leftOut, fmt.Sprintf("%s (%s)", clean(h.Name), h.State))
 		}
 	}
+
 	hosts := counted(len(r.Hosts)-len(leftOut), "host")
 	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
 	if r.Rollout == nil {
@@ -133,7 +148,7 @@ func deployLogText(log api.DeployLog) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "The end of the log on %s:\n", clean(log.Host))
 	for line := range strings.Lines(log.Text) {
-		fmt.Fprintf(&b, "  %s\n", harmless(strings.TrimRight(line, "\r\n")))
+		fmt.Fprintf(&b, "  %s\n", escapeControls(strings.TrimRight(line, "\r\n")))
 	}
 	if log.File != "" {
 		fmt.Fprintf(&b, "For more, read %s on %s as root.\n", clean(log.File), clean(log.Host))
@@ -141,7 +156,9 @@ func deployLogText(log api.DeployLog) string {
 	return b.String()
 }
 
-// hostRow shows the release that is seen, in place of the one that was installed.
+// hostRow returns the name, release and state of a host. If the host has observed what runs, the
+// row has that release instead of the one that was installed. The state gets the first detail
+// available.
 func hostRow(h api.DeployHost) []string {
 	release := h.Release
 	detail := h.Detail
@@ -154,17 +171,21 @@ func hostRow(h api.DeployHost) []string {
 			detail = cmp.Or(detail, o.Differences[0].Text)
 		}
 	}
+
 	if drift := h.Drift(); len(drift) > 0 {
 		detail = cmp.Or(detail, drift[0].Text)
 	}
+
 	if release != h.Release || h.State == api.HostFailed || h.State == api.HostInstalling {
-		h.Files = "" // it may have others
+		h.Files = "" // the host may have other files than those of its last install
 	}
-	return []string{clean(h.Name), shortRelease(release, h.Files), clean(strings.TrimSuffix(string(h.State)+": "+detail, ": "))}
+	state := strings.TrimSuffix(string(h.State)+": "+detail, ": ")
+	return []string{clean(h.Name), shortRelease(release, h.Files), clean(state)}
 }
 
-// unseenText names the hosts without an observation. It is for standard error, because scripts read the table.
-func unseenText(hosts []api.DeployHost) string {
+// unobservedText names the ready hosts that do not observe what runs. It is for standard error,
+// because scripts read the table.
+func unobservedText(hosts []api.DeployHost) string {
 	var names []string
 	for _, h := range hosts {
 		if h.Observed == nil && h.Release != "" && h.State == api.HostReady {
@@ -177,23 +198,33 @@ func unseenText(hosts []api.DeployHost) string {
 	return "What runs is not known on " + clean(phrase.Some(names)) + "; the table has the last install.\n"
 }
 
-// deployStatusText is the output of 'deploy NAME'.
+// deployStatusText returns the output of 'deploy NAME': the release, the hosts, and the last
+// deploys.
 func deployStatusText(s api.DeployStatus) string {
 	const mostDeploys = 5
-	text := fmt.Sprintf("The release of %s is %s.\n", clean(s.Service), cmp.Or(clean(bundle.ID{Tag: s.Release, Files: s.Files}.String()), "not set"))
+	release := bundle.ID{Tag: s.Release, Files: s.Files}.String()
+	text := fmt.Sprintf("The release of %s is %s.\n", clean(s.Service), cmp.Or(clean(release), "not set"))
 	if s.Refusal != "" {
 		text += "A deploy would be refused: " + clean(s.Refusal) + ".\n"
 	}
+
 	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
-	var anyTag, lastTag []string
+	var anyTag, lastTag []string // hosts that accept all unsigned tags, or only their last one
 	for _, h := range s.Hosts {
 		rows = append(rows, hostRow(h))
-		if a := h.Accepts; a != nil && a.AnyTag || a == nil && s.Files != "" && h.State != api.HostDown {
+		switch {
+		case h.Accepts == nil:
+			// The release is signed, but a host that is up reports no restriction.
+			if s.Files != "" && h.State != api.HostDown {
+				anyTag = append(anyTag, h.Name)
+			}
+		case h.Accepts.AnyTag:
 			anyTag = append(anyTag, h.Name)
-		} else if a != nil && a.Tag != "" {
+		case h.Accepts.Tag != "":
 			lastTag = append(lastTag, h.Name)
 		}
 	}
+
 	if len(s.Hosts) > 0 {
 		text += "\n" + columns(rows) + "\n"
 	}
@@ -201,31 +232,43 @@ func deployStatusText(s api.DeployStatus) string {
 		text += "Unsigned tags are still accepted on " + clean(phrase.Some(anyTag)) + ".\n"
 	}
 	if len(lastTag) > 0 {
-		text += "The last unsigned tag is still accepted on " + clean(phrase.Some(lastTag)) + ", until the next release with files.\n"
+		text += "The last unsigned tag is still accepted on " + clean(phrase.Some(lastTag)) +
+			", until the next release with files.\n"
 	}
+
 	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
 	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
-		result := string(d.State)
-		if d.State == api.RolloutPromoted {
-			result = "deployed"
-		} else if d.State == api.RolloutRolledBack && len(d.ReturnFailed) > 0 {
-			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
-		}
-		switch kind.OfRollout(d.Rollout) {
-		case kind.Undo, kind.PlainUndo:
-			result += " (undo)"
-		case kind.Restart:
-			result += " (restart)"
-		case kind.Repair:
-			result += " (repair)"
-		}
-		rows = append(rows, []string{
-			clean(d.ID), shortRelease(d.Release, d.Files), d.Started.Format(time.RFC3339), clean(cmp.Or(d.StartedBy, d.StartedOn)),
-			clean(strings.TrimSuffix(result+": "+d.Reason, ": ")),
-		})
+		rows = append(rows, deployRow(d))
 	}
 	if len(s.Deploys) > 0 {
 		text += "\n" + columns(rows) + "\n"
 	}
 	return text
+}
+
+// deployRow returns the row of a deploy in the table of the last deploys.
+func deployRow(d api.Deploy) []string {
+	result := string(d.State)
+	if d.State == api.RolloutPromoted {
+		result = "deployed"
+	} else if d.State == api.RolloutRolledBack && len(d.ReturnFailed) > 0 {
+		result = "rollback failed on " + phrase.Some(d.ReturnFailed)
+	}
+
+	switch kind.OfRollout(d.Rollout) {
+	case kind.Undo, kind.PlainUndo:
+		result += " (undo)"
+	case kind.Restart:
+		result += " (restart)"
+	case kind.Repair:
+		result += " (repair)"
+	}
+
+	return []string{
+		clean(d.ID),
+		shortRelease(d.Release, d.Files),
+		d.Started.Format(time.RFC3339),
+		clean(cmp.Or(d.StartedBy, d.StartedOn)),
+		clean(strings.TrimSuffix(result+": "+d.Reason, ": ")),
+	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/flags"
 )
 
-// This file has command lines and JSON fields of release 28bc16d. They are deprecated.
+// This file has command lines and JSON fields of version 0.1.0. They are deprecated.
 
 // impliedSubcommand returns the subcommand for options without one, or "".
 func impliedSubcommand(cmd *command, options []string) string {
@@ -31,7 +31,8 @@ func commandAsMember(ctx context.Context, cl *client.Client, fs *flag.FlagSet) [
 	if !ok {
 		return nil
 	}
-	members, _ := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Name: word, NoServices: true}) // the next request reports a failure
+	// If this request fails, the next one reports the failure.
+	members, _ := cl.MembersFiltered(ctx, api.MembersFilteredRequest{Name: word, NoServices: true})
 	return memberNames(members)
 }
 
@@ -40,8 +41,13 @@ var optionLike = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 // protectPayload puts "--" before a payload such as -1 at the end of "event" or "query". A word
 // that looks like an option stays one: a mistyped -wait must not send an event.
 func protectPayload(fs *flag.FlagSet, args []string) []string {
+	if fs.Name() != "event" && fs.Name() != "query" {
+		return args
+	}
+
+	// The payload is the last word, directly after the name.
 	last := len(args) - 1
-	if fs.Name() != "event" && fs.Name() != "query" || last < 1 || flags.First(fs, args) != last-1 {
+	if last < 1 || flags.First(fs, args) != last-1 {
 		return args
 	}
 	if payload := args[last]; !strings.HasPrefix(payload, "-") || payload == "--" || optionLike().MatchString(payload) {

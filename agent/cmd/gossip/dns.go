@@ -76,7 +76,7 @@ const (
 // zoneSource has the source of the members, and the settings of the zone.
 type zoneSource struct {
 	rpc      *rpcOptions
-	members  string // a file
+	members  string // path of -members-file; if empty, the members come from an agent
 	node     string
 	settings *config.Source
 }
@@ -89,7 +89,8 @@ func dnsSetting(key string) bool {
 // zoneFlags defines the flags of a source, with those of the settings that are wanted.
 func zoneFlags(c *cli, fs *flag.FlagSet, wanted func(key string) bool) *zoneSource {
 	s := &zoneSource{rpc: c.rpcFlags(fs)}
-	fs.StringVar(&s.members, "members-file", "", "`FILE`: read the members from the output of 'gossip members -format json', not from an agent")
+	fs.StringVar(&s.members, "members-file", "",
+		"`FILE`: read the members from the output of 'gossip members -format json', not from an agent")
 	fs.StringVar(&s.node, "node", "", "`NAME`: name of the member on this host, for the SOA record")
 	s.settings = config.Flags(fs, wanted)
 	return s
@@ -114,16 +115,18 @@ func (s *zoneSource) load(c *cli) (config.Config, client.Config, error) {
 	return cfg, agent, nil
 }
 
-// serveDNS answers until ctx ends.
+// serveDNS serves the zone until ctx ends. It keeps a mirror of the members, and reloads on SIGHUP.
 func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 	// Register at the start, because an unhandled SIGHUP ends the process.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	defer signal.Stop(hangup)
+
 	cfg, agent, err := src.load(c)
 	if err != nil {
 		return err
 	}
+
 	level, err := logs.ParseLevel(cfg.LogLevel)
 	if err != nil {
 		return err
@@ -141,6 +144,7 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 		FlapHalfLife: cfg.FlapHalfLife,
 		Log:          log,
 	})
+
 	settings, err := dnsbridge.Settings(cfg, productVersion())
 	if err != nil {
 		return err
@@ -148,17 +152,21 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 	settings.Ready = m.Ready
 	settings.Server.NotReady = notReady
 	settings.Log = log
-	if settings.Server.Addr, settings.Server.TLSAddr, err = cfg.DNSListen(); err != nil {
+	settings.Server.Addr, settings.Server.TLSAddr, err = cfg.DNSListen()
+	if err != nil {
 		return err
 	}
 	if settings.Server.Addr == "" {
 		return usagef("-dns-addr must say where to listen")
 	}
+
 	bridge, err := dnsbridge.New(settings, m.Store())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = bridge.Close() }() // if an error occurs before the end
+
+	// follow keeps the mirror up to date, from the file or from the agent, until its context ends.
 	var follow func(context.Context)
 	if src.members != "" {
 		file := mirror.Open(src.members)
@@ -180,11 +188,14 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 			running.Wait()
 		}
 	}
+
 	if err := bridge.Start(); err != nil {
 		return err
 	}
 	from := cmp.Or(src.members, agent.Addr)
-	_ = c.printf("==> Serving DNS at %s for %s, from %s\n", dnsAddrsText(bridge.Addrs(), bridge.Waiting()), cfg.DNSZone, from) // the output does not matter
+	addrs := dnsAddrsText(bridge.Addrs(), bridge.Waiting())
+	_ = c.printf("==> Serving DNS at %s for %s, from %s\n", addrs, cfg.DNSZone, from) // serve even without output
+
 	var running sync.WaitGroup
 	running.Go(func() {
 		onHangup(ctx, hangup, func() {
@@ -200,6 +211,7 @@ func (c *cli) serveDNS(ctx context.Context, src *zoneSource) error {
 			log.Info("configuration reloaded")
 		})
 	})
+
 	follow(ctx)
 	running.Wait()
 	return bridge.Close()
@@ -232,6 +244,7 @@ func (c *cli) reloadDNS(src *zoneSource, cfg config.Config, bridge *dnsbridge.Br
 	if err != nil {
 		return cfg, err
 	}
+
 	next := cfg.Reload(read)
 	settings, err := dnsbridge.Settings(next, productVersion())
 	if err != nil {
@@ -242,9 +255,10 @@ func (c *cli) reloadDNS(src *zoneSource, cfg config.Config, bridge *dnsbridge.Br
 		return cfg, err
 	}
 	commit()
-	kept := slices.DeleteFunc(cfg.Kept(read), func(key string) bool { return !dnsSetting(key) })
-	if len(kept) > 0 {
-		log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(kept, ", "))
+
+	needRestart := slices.DeleteFunc(cfg.Kept(read), func(key string) bool { return !dnsSetting(key) })
+	if len(needRestart) > 0 {
+		log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(needRestart, ", "))
 	}
 	return next, nil
 }

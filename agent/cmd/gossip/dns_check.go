@@ -34,15 +34,18 @@ Exit codes:
     4   a resolver in resolv.conf does not forward the zone to the agent
     5   all resolvers work, but the system's own lookup fails`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			where := dnsWhereFlags(c, fs)
+			where := dnsTargetFlags(c, fs)
 			form := formatFlag(fs)
-			resolvConf := fs.String("resolv-conf", dnspath.ResolvConf(runtime.GOOS), "`FILE`: file that lists the resolvers of this host (default /etc/resolv.conf)")
+			resolvConf := fs.String("resolv-conf", dnspath.ResolvConf(runtime.GOOS),
+				"`FILE`: file that lists the resolvers of this host (default /etc/resolv.conf)")
 			host := fs.String("name", "", "`NAME`: name in the zone to look up (default: the zone's primary server)")
+
 			return func(ctx context.Context, args []string) error {
 				server, zone, err := where.find(ctx)
 				if err != nil {
 					return err
 				}
+
 				cfg := dnspath.Config{
 					Server: server,
 					Zone:   strings.TrimSuffix(zone, ".") + ".",
@@ -56,10 +59,12 @@ Exit codes:
 				if cfg.Resolvers, err = dnspath.Resolvers(*resolvConf); err != nil {
 					cfg.Unknown = oneLine(err)
 				}
+
 				ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 				defer cancel()
 				cfg.Global = dnspath.GlobalServers(ctx)
 				findings, code := dnspath.Check(ctx, cfg)
+
 				value := map[string]any{
 					"healthy":  code == dnspath.CodeOK,
 					"code":     code,

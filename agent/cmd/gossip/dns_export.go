@@ -29,13 +29,15 @@ ZONE.
 The members come from a running agent or from -members-file. The DNS settings come from the flags
 and -config-file, not from the agent.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			src := zoneFlags(c, fs, func(key string) bool {
-				return slices.Contains([]string{"dns_zone", "dns_node_ttl", "dns_service_ttl", "dns_negative_ttl", "dns_services", "dns_reverse"}, key)
-			})
+			zoneSettings := []string{
+				"dns_zone", "dns_node_ttl", "dns_service_ttl", "dns_negative_ttl", "dns_services", "dns_reverse",
+			}
+			src := zoneFlags(c, fs, func(key string) bool { return slices.Contains(zoneSettings, key) })
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
 					return usagef("name one zone, or none")
 				}
+
 				z, err := src.build(ctx, c)
 				if err != nil {
 					return err
@@ -57,6 +59,7 @@ func (s *zoneSource) build(ctx context.Context, c *cli) (*zone.Zone, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list []api.Member
 	if s.members != "" {
 		list, err = mirror.Open(s.members).Read()
@@ -66,6 +69,7 @@ func (s *zoneSource) build(ctx context.Context, c *cli) (*zone.Zone, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	m := mirror.New(mirror.Config{Local: cmp.Or(s.node, anyAlive(list))})
 	m.Show(list)
 	settings, err := dnsbridge.Settings(cfg, productVersion())
@@ -75,8 +79,8 @@ func (s *zoneSource) build(ctx context.Context, c *cli) (*zone.Zone, error) {
 	return dnsbridge.Build(settings, m.Store())
 }
 
-// ask lists the members of an agent that has joined its cluster, and sets node to the agent's own
-// member.
+// ask returns the members and external nodes of an agent. It fails if the agent has not joined its
+// cluster. If s.node is empty, it becomes the name of the agent.
 func (s *zoneSource) ask(ctx context.Context, c *cli, agent client.Config) (list []api.Member, err error) {
 	err = withAgent(ctx, agent, func(cl *client.Client) error {
 		stats, err := cl.Stats(ctx)
@@ -90,9 +94,12 @@ func (s *zoneSource) ask(ctx context.Context, c *cli, agent client.Config) (list
 			c.notef("the agent appears isolated from its cluster (%s), so members may be missing", stats["view"]["evidence"])
 		}
 		s.node = cmp.Or(s.node, stats["agent"]["name"])
-		if err = cl.CheckServices(ctx, access.All); err == nil {
-			list, _, err = cl.Nodes(ctx)
+
+		// A token with a scope would get only a part of the zone.
+		if err := cl.CheckServices(ctx, access.All); err != nil {
+			return failed("Error retrieving members", err)
 		}
+		list, _, err = cl.Nodes(ctx)
 		if err != nil {
 			return failed("Error retrieving members", err)
 		}

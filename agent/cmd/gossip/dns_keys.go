@@ -22,9 +22,12 @@ func dnsKeygenCommand() *command {
 agents and servers of the zone need the same key.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			form := formatFlag(fs)
-			zone := fs.String("dns-zone", config.DefaultDNSZone, "`ZONE`: zone that the key signs (default "+config.DefaultDNSZone+")")
-			algorithm := fs.String("algorithm", "ecdsap256sha256", "`ecdsap256sha256|ed25519`: algorithm; all resolvers support the default, ecdsap256sha256")
+			zone := fs.String("dns-zone", config.DefaultDNSZone,
+				"`ZONE`: zone that the key signs (default "+config.DefaultDNSZone+")")
+			algorithm := fs.String("algorithm", "ecdsap256sha256",
+				"`ecdsap256sha256|ed25519`: algorithm; all resolvers support the default, ecdsap256sha256")
 			dir := fs.String("dir", ".", "`DIR`: directory for the files (default: the working directory)")
+
 			return func(_ context.Context, args []string) error {
 				a, err := dnssec.ParseAlgorithm(*algorithm)
 				if err != nil {
@@ -34,13 +37,15 @@ agents and servers of the zone need the same key.`,
 				if err != nil {
 					return err
 				}
+
 				base, err := key.Save(*dir)
-				if err == nil {
-					err = safefile.SyncDir(base)
-				}
 				if err != nil {
 					return err
 				}
+				if err := safefile.SyncDir(base); err != nil {
+					return err
+				}
+
 				if *form == formatJSON {
 					return c.printJSON(map[string]any{
 						"file":      base,
@@ -71,26 +76,29 @@ The zone 'gossip.' has no parent zone. To make resolvers trust its key, use 'gos
 				if len(args) == 0 {
 					return usagef("name a key file, as -dns-dnssec-key takes it")
 				}
+
 				list := []map[string]any{}
 				for _, file := range args {
 					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
 					if err != nil {
 						return err
 					}
-					f := strings.Fields(key.Anchor())
+					anchorFields := strings.Fields(key.Anchor())
 					list = append(list, map[string]any{
 						"zone":      key.Zone(),
 						"tag":       key.Tag(),
 						"algorithm": key.Algorithm().String(),
-						"digest":    f[3],
+						"digest":    anchorFields[3],
 						"ds":        key.DS(),
 					})
 				}
+
 				if *form == formatJSON {
 					return c.printJSON(list)
 				}
 				for _, key := range list {
-					if err := c.printf("%s\n", strings.Join(strings.Fields(fmt.Sprint(key["ds"])), " ")); err != nil {
+					fields := strings.Fields(fmt.Sprint(key["ds"])) // printed with single spaces between them
+					if err := c.printf("%s\n", strings.Join(fields, " ")); err != nil {
 						return err
 					}
 				}

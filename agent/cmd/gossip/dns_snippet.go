@@ -28,24 +28,28 @@ func dnsSnippetCommand() *command {
 for HAProxy, so that it finds servers by DNS. The zone and the DNS address come from the running
 agent, unless you set the flags.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			where := dnsWhereFlags(c, fs)
+			where := dnsTargetFlags(c, fs)
 			var keys stringList
 			fs.Var(&keys, "dnssec-key", "`FILE`: DNSSEC key of the zone, for resolvers to trust; may be repeated")
 			var others stringList
 			fs.Var(&others, "also", "`IP:PORT`: DNS address of another agent, used if the first one is down; may be repeated")
 			service := fs.String("service", "web", "`NAME`: service for HAProxy's configuration (default web)")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 {
 					return usagef("name one of %s", kinds)
 				}
+
 				server, zone, err := where.find(ctx)
 				if err != nil {
 					return err
 				}
 				addr, err := netip.ParseAddrPort(server)
 				if err != nil {
-					return fmt.Errorf("-dns-addr %q must be an IP address with a port: a resolver cannot look up its own servers", server)
+					return fmt.Errorf("-dns-addr %q must be an IP address with a port: "+
+						"a resolver cannot look up its own servers", server)
 				}
+
 				params := dnssnippet.Params{Zone: zone, Addr: addr, Service: *service}
 				for _, text := range others {
 					other, err := netip.ParseAddrPort(text)
@@ -54,6 +58,7 @@ agent, unless you set the flags.`,
 					}
 					params.Others = append(params.Others, other)
 				}
+
 				for _, file := range keys {
 					key, err := dnssec.LoadPublicWith(textfile.ReadFile, file)
 					if err != nil {
@@ -64,6 +69,7 @@ agent, unless you set the flags.`,
 					}
 					params.Anchor = append(params.Anchor, key.Anchor())
 				}
+
 				text, err := dnssnippet.Render(args[0], params)
 				if err != nil {
 					return err
@@ -74,16 +80,17 @@ agent, unless you set the flags.`,
 	}
 }
 
-// dnsWhere has the flags for the address and the zone of a DNS server.
-type dnsWhere struct {
+// dnsTarget has the flags for the address and the zone of a DNS server.
+type dnsTarget struct {
 	cli        *cli
 	rpc        *rpcOptions
 	addr, zone string
 }
 
-func dnsWhereFlags(c *cli, fs *flag.FlagSet) *dnsWhere {
-	w := &dnsWhere{cli: c, rpc: c.rpcFlags(fs)}
-	fs.StringVar(&w.addr, "dns-addr", "", "`HOST:PORT`: DNS address of the agent (default $GOSSIP_DNS_ADDR, else the address that the agent reports)")
+func dnsTargetFlags(c *cli, fs *flag.FlagSet) *dnsTarget {
+	w := &dnsTarget{cli: c, rpc: c.rpcFlags(fs)}
+	fs.StringVar(&w.addr, "dns-addr", "",
+		"`HOST:PORT`: DNS address of the agent (default $GOSSIP_DNS_ADDR, else the address that the agent reports)")
 	fs.StringVar(&w.zone, "dns-zone", "", "`ZONE`: zone of the agent (default: the zone that the agent reports)")
 	return w
 }
@@ -91,9 +98,10 @@ func dnsWhereFlags(c *cli, fs *flag.FlagSet) *dnsWhere {
 // askTimeout is the time limit for the agent's answer.
 const askTimeout = 3 * time.Second
 
-// find returns the address and the zone: those of the flags, of the agent, or else the defaults,
-// with a note.
-func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
+// find returns the address and the zone of the DNS server. What the flags and the environment do
+// not set comes from the agent. If the agent cannot report it, find prints a note and uses the
+// defaults.
+func (w *dnsTarget) find(ctx context.Context) (addr, zone string, err error) {
 	addr = cmp.Or(w.addr, w.cli.getenv("GOSSIP_DNS_ADDR"))
 	zone = w.zone
 	if addr == "" || zone == "" {
@@ -105,6 +113,7 @@ func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
 		addr = cmp.Or(addr, askedAddr, config.DefaultDNSAddr)
 		zone = cmp.Or(zone, askedZone, config.DefaultDNSZone)
 	}
+
 	server, err := config.Reachable(addr)
 	if err != nil {
 		err = fmt.Errorf("-dns-addr %q is not HOST:PORT: %w", addr, err)
@@ -112,18 +121,21 @@ func (w *dnsWhere) find(ctx context.Context) (addr, zone string, err error) {
 	return server, zone, err
 }
 
-// ask asks the agent.
-func (w *dnsWhere) ask(ctx context.Context) (addr, zone string, err error) {
+// ask reads the DNS address and the zone from the statistics of the agent.
+func (w *dnsTarget) ask(ctx context.Context) (addr, zone string, err error) {
 	cfg, err := w.rpc.config()
 	if err != nil {
 		return "", "", err
 	}
+
 	err = withAgentFor(ctx, cfg, askTimeout, func(ctx context.Context, cl *client.Client) error {
 		stats, err := cl.Stats(ctx)
 		if err != nil {
 			return err
 		}
-		addr, zone = stats["dns"]["addr"], stats["dns"]["zone"]
+
+		addr = stats["dns"]["addr"]
+		zone = stats["dns"]["zone"]
 		if waiting := stats["dns"]["waiting_for"]; addr == "" && waiting != "" {
 			return fmt.Errorf("its DNS server waits for %s", waiting)
 		}

@@ -32,8 +32,10 @@ Run it as root on the host of the agent, which may hang or be stopped.`,
 			r := c.requestFlags(fs)
 			bug := bugReport{request: r}
 			fs.StringVar(&bug.file, "report", "", "`FILE`: write a file for a bug report")
-			fs.StringVar(&bug.configDir, "config-dir", "", "`DIR`: settings of the agent, for -report (default /etc/gossip/agent.d)")
+			fs.StringVar(&bug.configDir, "config-dir", "",
+				"`DIR`: settings of the agent, for -report (default /etc/gossip/agent.d)")
 			fs.StringVar(&bug.dataDir, "data-dir", "", "`DIR`: data_dir of the agent, for -report (default: as in its settings)")
+
 			return func(ctx context.Context, args []string) error {
 				switch {
 				case bug.file != "" && len(args) > 0:
@@ -46,6 +48,7 @@ Run it as root on the host of the agent, which may hang or be stopped.`,
 				if len(args) > 1 {
 					return usagef("name one member, or none to test all")
 				}
+
 				return r.run(ctx, "Error asking agent", func(cl *client.Client) (any, string, error) {
 					report, err := examine(ctx, r, cl, strings.Join(args, ""))
 					if err == nil && !report.Healthy {
@@ -70,13 +73,15 @@ func examine(ctx context.Context, r request, cl *client.Client, node string) (re
 	if err != nil || node != "" {
 		return report, err
 	}
+
 	cfg, err := r.config()
 	if err != nil {
 		return report, err
 	}
 	facts, err := readStatus(ctx, cfg, statusTimeout)
 	report.Attention = facts.problems()
-	report.Healthy = report.Healthy && problems.Level(report.Attention, true) != api.LevelFault
+	const factsComplete = true // only a fault counts here, so parts that were not read do not matter
+	report.Healthy = report.Healthy && problems.Level(report.Attention, factsComplete) != api.LevelFault
 	return report, err
 }
 
@@ -96,7 +101,8 @@ func doctorText(resp api.DoctorResponse) string {
 		if m.Serf {
 			note = ", which runs Serf and is tested from outside"
 		}
-		fmt.Fprintf(&b, "%s (%s, %s)%s\n%s\n", clean(m.Node), clean(m.Addr), clean(m.Status), note, indent(findingsText(m.Findings)))
+		fmt.Fprintf(&b, "%s (%s, %s)%s\n%s\n",
+			clean(m.Node), clean(m.Addr), clean(m.Status), note, indent(findingsText(m.Findings)))
 	}
 	b.WriteString("\n")
 	for _, line := range resp.Verdict {

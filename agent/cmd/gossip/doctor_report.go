@@ -30,17 +30,28 @@ type bugReport struct {
 	agent                    client.Config
 }
 
-// write reads all sections at once, and gives up on those that wait for the agent or a disk.
+// write writes the report to its file. It reads all sections concurrently, and gives up on those
+// that wait too long for the agent or a disk. A section that cannot be read is noted, and is no
+// error.
 func (b *bugReport) write(ctx context.Context) (err error) {
 	if b.agent, err = b.config(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout+2*time.Second)
 	defer cancel()
+
 	sections := []struct {
 		name string
 		read func(context.Context) (string, error)
-	}{{"status", b.status}, {"settings", b.settings}, {"log", b.log}, {"journal", readJournal}, {"stacks", b.stacks}}
+	}{
+		{"status", b.status},
+		{"settings", b.settings},
+		{"log", b.log},
+		{"journal", readJournal},
+		{"stacks", b.stacks},
+	}
+
+	// Each channel has room for both the result and the timeout. The first to arrive counts.
 	answers := make([]chan answer[string], len(sections))
 	for i, s := range sections {
 		answers[i] = make(chan answer[string], 2)
@@ -50,6 +61,7 @@ func (b *bugReport) write(ctx context.Context) (err error) {
 			answers[i] <- answer[string]{text, err}
 		}()
 	}
+
 	text := fmt.Appendf(nil, "gossip %s %s, %s, %s/%s\n%s\n", productVersion(), buildinfo.Read(version, commit).Commit,
 		runtime.Version(), runtime.GOOS, runtime.GOARCH, time.Now().Format(time.RFC3339))
 	unread := map[string]string{}
@@ -62,6 +74,7 @@ func (b *bugReport) write(ctx context.Context) (err error) {
 		}
 		text = fmt.Appendf(text, "\n== %s ==\n%s", s.name, a.value)
 	}
+
 	if err := safefile.Write(b.file, text, safefile.Options{Mode: 0o600}); err != nil {
 		return failed("Error writing the report", err)
 	}
@@ -69,17 +82,20 @@ func (b *bugReport) write(ctx context.Context) (err error) {
 		"Wrote "+clean(b.file)+". It has names and addresses of hosts and services, so read it before you share it.\n")
 }
 
-// status leaves out deployed values, and the texts of problems, which quote checks and handlers.
+// status returns the section with the status of the cluster, as JSON. It leaves out deployed
+// values, and the texts of problems, which quote checks and handlers.
 func (b *bugReport) status(ctx context.Context) (string, error) {
 	facts, err := readStatus(ctx, b.agent, statusTimeout)
 	if err != nil {
 		return "", err
 	}
+
 	r := facts.report()
 	attention := []string{}
 	for _, p := range r.Attention {
 		attention = append(attention, string(p.Level)+" "+p.Code)
 	}
+
 	text, err := json.MarshalIndent(map[string]any{
 		"level":     r.Level,
 		"cluster":   r.Cluster,
@@ -125,33 +141,44 @@ func (b *bugReport) log(ctx context.Context) (string, error) {
 	return redact(text.String(), harmlessLog), err
 }
 
-// readJournal returns the end of the log, also of earlier runs.
+// readJournal returns the end of the log in systemd's journal, also of earlier runs.
 func readJournal(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "journalctl", "--unit=gossip.service", "--output=cat", "--lines=3000").Output()
 	return redact(string(out), harmlessLog), err
 }
 
+// stacks returns the redacted stacks that agents have saved after a crash or a hang, in the folders
+// of the data directory. After an error, it continues, and also returns what it could read.
 func (b *bugReport) stacks(context.Context) (text string, err error) {
 	cfg, _ := b.load() // the section of the settings has the error
+	// Unless a flag or a setting names the data directory, try the usual places.
 	dirs := slices.Compact([]string{"/var/lib/gossip", config.DefaultDataDir()})
 	if dir := cmp.Or(b.dataDir, cfg.DataDir); dir != "" {
 		dirs = []string{dir}
 	}
+
 	for _, dir := range dirs {
-		folders, unread := os.ReadDir(dir)
-		if len(dirs) == 1 || !errors.Is(unread, fs.ErrNotExist) {
-			err = cmp.Or(err, unread)
+		folders, listErr := os.ReadDir(dir)
+		unusedPlace := len(dirs) > 1 && errors.Is(listErr, fs.ErrNotExist)
+		if err == nil && !unusedPlace {
+			err = listErr
 		}
+
 		for _, folder := range folders {
 			for _, name := range []string{selfcheck.CrashFile, selfcheck.StacksFile} {
 				path := filepath.Join(dir, folder.Name(), name)
-				info, unread := os.Lstat(path) // root must not follow a link that the agent's user has made
-				if errors.Is(unread, fs.ErrPermission) {
-					err = unread
-				} else if unread == nil && info.Mode().IsRegular() && info.Size() > 0 {
-					saved, unread := os.ReadFile(path)
-					text += path + ", " + info.ModTime().Format(time.RFC3339) + "\n" + redact(string(saved), harmlessStacks)
-					err = cmp.Or(err, unread)
+				info, statErr := os.Lstat(path) // root must not follow a link that the agent's user has made
+				if errors.Is(statErr, fs.ErrPermission) {
+					err = statErr
+				}
+				if statErr != nil || !info.Mode().IsRegular() || info.Size() <= 0 {
+					continue
+				}
+
+				saved, readErr := os.ReadFile(path)
+				text += path + ", " + info.ModTime().Format(time.RFC3339) + "\n" + redact(string(saved), harmlessStacks)
+				if err == nil {
+					err = readErr
 				}
 			}
 		}

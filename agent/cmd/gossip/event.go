@@ -27,8 +27,10 @@ exit code is 1. An isolated agent does not send the event. Members that run Serf
 results. They are listed as unknown.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			coalesce := fs.Bool("coalesce", true, "if several events with this name arrive within a second, run handlers only for the last one (default true)")
+			coalesce := fs.Bool("coalesce", true,
+				"if several events with this name arrive within a second, run handlers only for the last one (default true)")
 			wait := waitFlag(fs)
+
 			return func(ctx context.Context, args []string) error {
 				name, payload, err := nameAndPayload("an event", args)
 				if err != nil {
@@ -37,11 +39,14 @@ results. They are listed as unknown.`,
 				if err := checkWait(*wait, name, "event"); err != nil {
 					return err
 				}
+
 				return r.run(ctx, "Error sending event", func(cl *client.Client) (any, string, error) {
 					sent := fmt.Sprintf("Event '%s' dispatched! Coalescing enabled: %v\n", name, *coalesce)
 					if *wait == 0 {
-						return map[string]any{"event": name, "coalesce": *coalesce}, sent, cl.UserEvent(ctx, name, payload, *coalesce)
+						err := cl.UserEvent(ctx, name, payload, *coalesce)
+						return map[string]any{"event": name, "coalesce": *coalesce}, sent, err
 					}
+
 					resp, err := cl.EventReceipts(ctx, api.EventReceiptsRequest{
 						Name:     name,
 						Payload:  payload,
@@ -55,6 +60,7 @@ results. They are listed as unknown.`,
 					if err == nil && !resp.OK {
 						err = errSilent
 					}
+
 					value := struct {
 						Event    string `json:"event"`
 						Coalesce bool   `json:"coalesce"`
@@ -74,7 +80,10 @@ func handled(resp api.EventReceiptsResponse) bool {
 }
 
 // optionalDuration is a flag with an optional value: -wait, -wait=30s.
-type optionalDuration struct{ d, alone time.Duration }
+type optionalDuration struct {
+	d     time.Duration // 0 if the flag is not given
+	alone time.Duration // what the flag means without a value
+}
 
 func (o *optionalDuration) String() string { return "" }
 
@@ -131,10 +140,11 @@ var receiptWords = map[string]string{
 	api.ReceiptUnknown:    "no result: runs Serf or another version of gossip",
 }
 
+// receiptsText returns a table with the result of each member, and a summary.
 func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 	var rows [][]string
-	got := 0
-	told := 0
+	received := 0
+	expected := 0 // members that should have received the event, and can report it
 	unknown := 0
 	for _, r := range resp.Receipts {
 		rows = append(rows, []string{clean(r.Node), clean(r.Status), shortDuration(r.Took), receiptDetail(r)})
@@ -142,24 +152,28 @@ func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 		case api.ReceiptUnknown:
 			unknown++
 		case api.ReceiptGone:
+		// The member has left in the meantime, so it does not count.
 		case api.ReceiptMissing, api.ReceiptSilent, api.ReceiptDied:
-			told++
-			if len(r.Handlers) > 0 { // it had reported them before
-				got++
+			expected++
+			if len(r.Handlers) > 0 { // it had reported its handlers before, so it had the event
+				received++
 			}
 		default:
-			told++
+			// Each other status that this program knows means that the event has arrived.
+			expected++
 			if receiptWords[r.Status] != "" {
-				got++
+				received++
 			}
 		}
 	}
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", st.table(rows, "MEMBER", "STATUS", "TIME", "DETAILS"))
 	if len(resp.Down) > 0 {
 		fmt.Fprintf(&b, "Down before the event, and not counted: %s\n", clean(strings.Join(resp.Down, ", ")))
 	}
-	fmt.Fprintf(&b, "%d of %d members received it", got, told)
+
+	fmt.Fprintf(&b, "%d of %d members received it", received, expected)
 	if unknown > 0 {
 		fmt.Fprintf(&b, ", %d unknown", unknown)
 	}
@@ -174,31 +188,32 @@ func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 // receiptDetail describes the result of one member: the handlers that failed or have not finished,
 // and how many succeeded.
 func receiptDetail(r api.EventReceipt) string {
-	var bad []string
-	well := 0
+	var problems []string
+	successes := 0
 	for _, h := range r.Handlers {
 		switch h.State {
 		case api.HandlerOK:
-			well++
+			successes++
 		case api.HandlerFailed:
 			text := fmt.Sprintf("%s: %s after %s", clean(h.Command), clean(cmp.Or(h.Error, "failed")), shortDuration(h.Took))
 			if h.Output != "" {
 				text += ": " + clean(h.Output)
 			}
-			bad = append(bad, text)
+			problems = append(problems, text)
 		default:
-			bad = append(bad, fmt.Sprintf("%s: %s", clean(h.Command), clean(h.State)))
+			problems = append(problems, fmt.Sprintf("%s: %s", clean(h.Command), clean(h.State)))
 		}
 	}
 	if r.More > 0 {
-		bad = append(bad, fmt.Sprintf("and %d more", r.More))
+		problems = append(problems, fmt.Sprintf("and %d more", r.More))
 	}
+
 	text := cmp.Or(receiptWords[r.Status], "the result cannot be read; upgrade this program and its agent")
-	if well > 0 {
-		text += fmt.Sprintf("; %s", succeeded(well))
+	if successes > 0 {
+		text += fmt.Sprintf("; %s", succeeded(successes))
 	}
-	if len(bad) > 0 {
-		text += "; " + strings.Join(bad, "; ")
+	if len(problems) > 0 {
+		text += "; " + strings.Join(problems, "; ")
 	}
 	return text
 }

@@ -47,7 +47,9 @@ the one with the most. Sites that are not up are skipped.
 			r := c.requestFlags(fs)
 			to := fs.String("to", "", "`SITE,...|nearest`: sites in their order, or all sites by their round trip")
 			minimum := fs.Int("min-healthy", 1, "`N`: healthy instances that a site needs (default 1)")
-			after := fs.Duration("return-after", 30*time.Second, "`TIME`: how long this site must have enough before traffic returns (default 30s)")
+			after := fs.Duration("return-after", 30*time.Second,
+				"`TIME`: how long this site must have enough before traffic returns (default 30s)")
+
 			return func(ctx context.Context, args []string) error {
 				switch {
 				case len(args) != 1 || args[0] == "":
@@ -57,6 +59,7 @@ the one with the most. Sites that are not up are skipped.
 				case *minimum < 1:
 					return usagef("-min-healthy must be at least 1")
 				}
+
 				sites, err := parseSites(*to)
 				if err != nil {
 					return err
@@ -67,14 +70,15 @@ the one with the most. Sites that are not up are skipped.
 					MinHealthy:  *minimum,
 					ReturnAfter: api.Duration(*after),
 				}
+
 				return r.run(ctx, "Error setting the rule", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.FailoverSet(ctx, rule)
-					if err == nil && resp.Check != nil {
-						c.warnAbout(resp.Check.Problems)
-					} else if err == nil && len(resp.Unknown) > 0 { // from an earlier release
-						c.warnAbout([]string{failover.MissingProblem(resp.Unknown)})
-					}
 					if err == nil {
+						if resp.Check != nil {
+							c.warnAbout(resp.Check.Problems)
+						} else if len(resp.Unknown) > 0 { // an earlier version only reports unknown sites
+							c.warnAbout([]string{failover.MissingProblem(resp.Unknown)})
+						}
 						c.warnOfUnknownService(ctx, cl, args[0])
 					}
 					return resp, fmt.Sprintf("%s fails over to %s\n", clean(resp.Rule.Service), ruleSites(resp.Rule)), err
@@ -89,7 +93,8 @@ the one with the most. Sites that are not up are skipped.
 func (c *cli) warnOfUnknownService(ctx context.Context, cl *client.Client, name string) {
 	nodes, _, err := cl.Nodes(ctx)
 	names := serviceNames(decideServices(nodes, ""))
-	if err == nil && name != api.AnyService && !slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) }) {
+	known := slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
+	if err == nil && name != api.AnyService && !known {
 		c.warnf("the rule is set, but this site has no service %q%s", name, flags.Suggest(name, names))
 	}
 }
@@ -115,11 +120,12 @@ func ruleSites(rule api.FailoverRule) string {
 
 func failoverListCommand() *command {
 	return &command{
-		name:     "failover ls",
-		was:      "list",
-		args:     onlyOptions,
-		synopsis: "List the rules, and the services that are in another site",
-		help:     "List the rules, and the services whose clients this agent sends to another site now.\nIf a rule has problems, print a warning.",
+		name:       "failover ls",
+		formerName: "list",
+		args:       onlyOptions,
+		synopsis:   "List the rules, and the services that are in another site",
+		help: "List the rules, and the services whose clients this agent sends to another site now.\n" +
+			"If a rule has problems, print a warning.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, _ []string) error {
@@ -141,8 +147,10 @@ func (st style) failoverText(resp api.FailoverListResponse) string {
 	}
 	var rows [][]string
 	for _, rule := range resp.Rules {
-		rows = append(rows, []string{clean(rule.Service), ruleSites(rule), strconv.Itoa(rule.MinHealthy), time.Duration(rule.ReturnAfter).String()})
+		returnAfter := time.Duration(rule.ReturnAfter).String()
+		rows = append(rows, []string{clean(rule.Service), ruleSites(rule), strconv.Itoa(rule.MinHealthy), returnAfter})
 	}
+
 	var b strings.Builder
 	b.WriteString(st.table(rows, "SERVICE", "TO", "MIN HEALTHY", "RETURN AFTER") + "\n")
 	for i, f := range resp.Active {
@@ -183,10 +191,13 @@ If a rule has a fault, the exit code is 1.`,
 	}
 }
 
+// failoverCheckText returns a table with a row for each service of each rule, followed by the
+// problems. A rule without services gets one row.
 func (st style) failoverCheckText(resp api.FailoverCheckResponse) string {
 	if len(resp.Checks) == 0 {
 		return "There are no failover rules.\n"
 	}
+
 	var rows [][]string
 	var problems strings.Builder
 	for _, check := range resp.Checks {
@@ -196,13 +207,15 @@ func (st style) failoverCheckText(resp api.FailoverCheckResponse) string {
 		}
 		for _, f := range check.Services {
 			rows = append(rows, []string{
-				rule, clean(f.Service), string(check.Level), clean(cmp.Or(f.Site, "-")), strconv.Itoa(f.Healthy), strconv.Itoa(f.LocalHealthy),
+				rule, clean(f.Service), string(check.Level),
+				clean(cmp.Or(f.Site, "-")), strconv.Itoa(f.Healthy), strconv.Itoa(f.LocalHealthy),
 			})
 		}
 		for _, problem := range check.Problems {
 			fmt.Fprintf(&problems, "%s: %s\n", rule, clean(problem))
 		}
 	}
+
 	text := st.table(rows, "RULE", "SERVICE", "RESULT", "NEXT SITE", "HEALTHY THERE", "HEALTHY HERE") + "\n"
 	if problems.Len() > 0 {
 		text += "\n" + problems.String()
@@ -220,6 +233,7 @@ func activeFailover(ctx context.Context, cl *client.Client, name string) (*api.F
 	if err != nil || stats["gossip"][api.StatSites] == "" { // Serf closes the connection on unknown commands
 		return nil, err
 	}
+
 	resp, err := cl.FailoverList(ctx)
 	if _, refused := errors.AsType[*client.RemoteError](err); refused {
 		return nil, nil // the agent has no rules before it has joined, and a token may see none
@@ -232,11 +246,11 @@ func activeFailover(ctx context.Context, cl *client.Client, name string) (*api.F
 
 func failoverRemoveCommand() *command {
 	return &command{
-		name:     "failover rm",
-		was:      "delete",
-		args:     "[options] service|'*'",
-		synopsis: "Delete the rule of a service",
-		help:     "Delete the rule of a service. Its clients then get the local instances, unless there is a rule for '*'.",
+		name:       "failover rm",
+		formerName: "delete",
+		args:       "[options] service|'*'",
+		synopsis:   "Delete the rule of a service",
+		help:       "Delete the rule of a service. Its clients then get the local instances, unless there is a rule for '*'.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
@@ -244,7 +258,8 @@ func failoverRemoveCommand() *command {
 					return usagef("name one service, or '*' in quotes")
 				}
 				return r.run(ctx, "Error deleting the rule", func(cl *client.Client) (any, string, error) {
-					return map[string]string{"service": args[0]}, "Deleted the rule for " + clean(args[0]) + "\n", cl.FailoverDelete(ctx, args[0])
+					err := cl.FailoverDelete(ctx, args[0])
+					return map[string]string{"service": args[0]}, "Deleted the rule for " + clean(args[0]) + "\n", err
 				})
 			}
 		},

@@ -14,26 +14,29 @@ const (
 	// agents have less than 1 MiB of live data, but Go lets any heap grow to 4 MiB, scaled by this
 	// value. In a cluster of 30, it saves 2 of 16 MiB, without measurable processor time.
 	gcPercent = 50
-	// An agent is busy from a collection within busyGC of the last one, until one takes longer than
-	// calmGC to come. A small heap may then grow by busyRoom, but by at most maxGCPercent.
-	busyGC, calmGC = time.Second, 20 * time.Second
-	busyRoom       = 6 << 20
-	maxGCPercent   = 250
+	// An agent becomes busy when two collections are less than busyGC apart, and stays busy until
+	// two are calmGC apart. While it is busy, a small heap may grow by busyRoom, but by at most
+	// maxGCPercent.
+	busyGC       = time.Second
+	calmGC       = 20 * time.Second
+	busyRoom     = 6 << 20
+	maxGCPercent = 250
 	// A large heap may grow by largeRoom, but by at least minGCPercent.
 	largeRoom    = 32 << 20
 	minGCPercent = 15
 	// When the live heap has shrunk by shrinkage, as after a join, free memory is returned at once.
 	// Go would keep a tenth of the heap.
 	shrinkage = 8 << 20
-	// So it is when the live heap has grown by largeRoom, and no collection follows for afterGrowth. An
-	// agent at rest would keep the garbage of its join for minutes.
+	// Free memory is also returned when the live heap has grown by largeRoom, and no collection
+	// follows for afterGrowth. An agent at rest would keep the garbage of its join for minutes.
 	afterGrowth = 2 * time.Second
 	// startGCPercent applies for startGCTime. An agent that joins receives much data at once,
 	// and would collect garbage all the time while others wait for it.
 	startGCPercent = 400
 	startGCTime    = 10 * time.Second
-	// startGCHeap is the size of the heap that ends startGCTime early: an agent that receives a large key-value store would take
-	// five times its size.
+	// startGCHeap is the size of the heap that ends startGCTime early: an agent that receives a
+	// large key-value store would take five times its size. The heap is measured every
+	// startGCCheck.
 	startGCHeap  = 20 << 20
 	startGCCheck = 200 * time.Millisecond
 )
@@ -42,20 +45,25 @@ const (
 // stop at the end.
 func collectGarbage() (stop func()) {
 	debug.SetGCPercent(startGCPercent)
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		for began := time.Now(); time.Since(began) < startGCTime && heapBytes("/memory/classes/heap/objects:bytes") < startGCHeap; {
+		// Wait for the end of the start.
+		began := time.Now()
+		for time.Since(began) < startGCTime && heapBytes("/memory/classes/heap/objects:bytes") < startGCHeap {
 			select {
 			case <-time.After(startGCCheck):
 			case <-ctx.Done():
 				return
 			}
 		}
+
 		debug.SetGCPercent(gcPercent)
 		debug.FreeOSMemory()
 		followHeap(ctx)
 	})
+
 	return func() {
 		cancel()
 		running.Wait()
@@ -68,20 +76,29 @@ func heapBytes(metric string) uint64 {
 	return sample[0].Value.Uint64()
 }
 
-// followHeap adjusts the garbage collector after each collection, until ctx ends.
+// followHeap adjusts the garbage collector after each collection, until ctx ends. It also returns
+// free memory to the operating system after the live heap has grown or shrunk a lot.
 func followHeap(ctx context.Context) {
-	var peak, beforeGrowth uint64
-	for percent, busy := gcPercent, false; ; {
+	var beforeGrowth uint64 // the live heap when free memory was last returned
+	var peak uint64         // the largest live heap since then
+	percent := gcPercent
+	busy := false
+	for {
+		// The cleanup of an unreachable object signals the next collection.
 		began := time.Now()
 		collected := make(chan struct{})
 		runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, collected)
-		var grown <-chan time.Time
+
+		var grown <-chan time.Time // nil, and so never ready, unless the heap has grown a lot
 		if peak > beforeGrowth+largeRoom {
 			grown = time.After(afterGrowth)
 		}
+
 		select {
 		case <-collected:
+		// Adjust the collector below.
 		case <-grown:
+			// The agent has come to rest after the growth.
 			debug.FreeOSMemory()
 			peak = heapBytes("/gc/heap/live:bytes")
 			beforeGrowth = peak
@@ -89,12 +106,16 @@ func followHeap(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		busy = time.Since(began) < busyGC || busy && time.Since(began) < calmGC
+
+		busy = time.Since(began) < busyGC || (busy && time.Since(began) < calmGC)
 		live := heapBytes("/gc/heap/live:bytes")
 		if next := heapGrowth(live, busy); next != percent {
 			percent = next
 			debug.SetGCPercent(percent)
 		}
+
+		// If the heap has shrunk, return the memory, but not while collections follow each other
+		// quickly.
 		peak = max(peak, live)
 		if peak-live > shrinkage && time.Since(began) >= busyGC {
 			peak = live

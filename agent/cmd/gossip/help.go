@@ -19,11 +19,12 @@ func helpCommand() *command {
 				if len(args) == 0 {
 					return writeUsage(c.stdout)
 				}
+
 				cmd := &command{subs: commands()}
 				for _, word := range args {
 					next := find(cmd.subs, word)
 					if next == nil {
-						return usagef("%s", noCommand(cmd.name, cmd.subs, word))
+						return usagef("%s", unknownCommandText(cmd.name, cmd.subs, word))
 					}
 					cmd = next
 				}
@@ -55,14 +56,17 @@ New users start with the guide: /usr/share/doc/gossip/docs/guide/README.md
 
 // writeHelp writes the help of a command.
 func (cmd *command) writeHelp(w io.Writer, fs *flag.FlagSet) error {
-	if _, err := fmt.Fprintf(w, "Usage: %s\n\n%s\n", strings.TrimSpace("gossip "+cmd.name+" "+cmd.args), indent(cmd.help)); err != nil {
+	usage := strings.TrimSpace("gossip " + cmd.name + " " + cmd.args)
+	if _, err := fmt.Fprintf(w, "Usage: %s\n\n%s\n", usage, indent(cmd.help)); err != nil {
 		return err
 	}
-	if cmd.was != "" && cmd.was != cmd.lastName() {
-		if _, err := fmt.Fprintf(w, "\nEarlier name, which still works: gossip %s\n", cmd.spelled(cmd.was)); err != nil {
+
+	if cmd.formerName != "" && cmd.formerName != cmd.lastName() {
+		if _, err := fmt.Fprintf(w, "\nEarlier name, which still works: gossip %s\n", cmd.spelled(cmd.formerName)); err != nil {
 			return err
 		}
 	}
+
 	if len(cmd.subs) > 0 {
 		var rows [][]string
 		for _, s := range cmd.subs {
@@ -72,6 +76,7 @@ func (cmd *command) writeHelp(w io.Writer, fs *flag.FlagSet) error {
 			return err
 		}
 	}
+
 	options := cmd.options
 	if options == nil {
 		options = printOptions

@@ -22,6 +22,7 @@ func hintsFor(goos string) hints {
 			adminGroup: "if the agent has admin_group, use sudo, or join that group and log in again; otherwise ",
 		}
 	}
+
 	h := hints{
 		init:  "gossip init -no-start -config-dir DIR",
 		join:  "gossip join -no-start -config-dir DIR",

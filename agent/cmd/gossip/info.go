@@ -44,22 +44,31 @@ func statsText(stats api.Stats) string {
 	return b.String()
 }
 
-// statsJSON returns statistics with numbers as numbers, where the agent sends text. "true" and "false" stay text, since scripts
-// for Serf compare with that.
+// statsJSON returns statistics with numbers as numbers, where the agent sends text. "true" and
+// "false" stay text, since scripts for Serf compare with that.
 func statsJSON(stats api.Stats) map[string]map[string]any {
 	out := map[string]map[string]any{}
 	for section, values := range stats {
 		out[section] = map[string]any{}
 		for key, value := range values {
 			out[section][key] = value
-			text := section == "tags" || section == "event_handlers" || key == "name" || key == "cluster" ||
-				section == "gossip" && key == "version"
-			if !text && number().MatchString(value) {
+			if !isTextStat(section, key) && number().MatchString(value) {
 				out[section][key] = json.Number(value)
 			}
 		}
 	}
 	return out
+}
+
+// isTextStat reports whether a value of the statistics is text, even if it looks like a number.
+func isTextStat(section, key string) bool {
+	switch {
+	case section == "tags", section == "event_handlers":
+		return true
+	case key == "name", key == "cluster":
+		return true
+	}
+	return section == "gossip" && key == "version"
 }
 
 var number = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^-?(0|[1-9][0-9]*)(\.[0-9]+)?$`) })

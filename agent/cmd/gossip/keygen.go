@@ -7,7 +7,7 @@ import (
 	"flag"
 )
 
-// keySize is what keygen makes, for AES-256.
+// keySize is the length of a new key in bytes, for AES-256.
 const keySize = 32
 
 func keygenCommand() *command {

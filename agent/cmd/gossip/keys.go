@@ -11,7 +11,7 @@ import (
 	"github.com/gossip/gossip/agent/client"
 )
 
-// keyOperation is one of the things that keys can do, in Serf's words.
+// keyOperation is a change that 'gossip keys' can make. Its messages are those of Serf.
 type keyOperation struct {
 	flag, help          string
 	command             string // of the RPC protocol
@@ -20,12 +20,33 @@ type keyOperation struct {
 }
 
 var keyOperations = []keyOperation{
-	{"install", "`KEY`: install this key on all members, so that they can decrypt with it",
-		api.CommandInstallKey, "Installing key on all members...", "Successfully installed key!", "Error installing key", (*client.Client).InstallKey},
-	{"use", "`KEY`: make all members encrypt with this key; install it first",
-		api.CommandUseKey, "Changing primary key on all members...", "Successfully changed primary key!", "Error changing primary key", (*client.Client).UseKey},
-	{"remove", "`KEY`: remove this key from all members; it must not be the primary key",
-		api.CommandRemoveKey, "Removing key on all members...", "Successfully removed key!", "Error removing key", (*client.Client).RemoveKey},
+	{
+		flag:    "install",
+		help:    "`KEY`: install this key on all members, so that they can decrypt with it",
+		command: api.CommandInstallKey,
+		start:   "Installing key on all members...",
+		done:    "Successfully installed key!",
+		failed:  "Error installing key",
+		call:    (*client.Client).InstallKey,
+	},
+	{
+		flag:    "use",
+		help:    "`KEY`: make all members encrypt with this key; install it first",
+		command: api.CommandUseKey,
+		start:   "Changing primary key on all members...",
+		done:    "Successfully changed primary key!",
+		failed:  "Error changing primary key",
+		call:    (*client.Client).UseKey,
+	},
+	{
+		flag:    "remove",
+		help:    "`KEY`: remove this key from all members; it must not be the primary key",
+		command: api.CommandRemoveKey,
+		start:   "Removing key on all members...",
+		done:    "Successfully removed key!",
+		failed:  "Error removing key",
+		call:    (*client.Client).RemoveKey,
+	},
 }
 
 func keysCommand() *command {
@@ -60,8 +81,10 @@ If a member reports an error or does not answer, the exit code is 1.`,
 			}
 			list := fs.Bool("list", false, "list the keys and how many members have each")
 			force := fs.Bool("force", false, forceKeysUsage)
+
 			return func(ctx context.Context, args []string) error {
-				var chosen []int
+				// Without a subcommand, exactly one of Serf's options must select the operation.
+				var chosen []int // indexes of keyOperations
 				for i, key := range keys {
 					if key != "" {
 						chosen = append(chosen, i)
@@ -77,6 +100,7 @@ If a member reports an error or does not answer, the exit code is 1.`,
 				case n > 1:
 					return usagef("only one of -install, -use, -remove, or -list allowed")
 				}
+
 				return r.with(ctx, func(cl *client.Client) error {
 					if *list {
 						return c.listKeys(ctx, cl, *r.format)
@@ -113,6 +137,8 @@ func keysListCommand() *command {
 	}
 }
 
+// keysChangeCommand returns the subcommand of 'gossip keys' that runs op with the key in its
+// argument.
 func keysChangeCommand(name string, op keyOperation, synopsis string) *command {
 	return &command{
 		name:     "keys " + name,
@@ -170,6 +196,7 @@ func (c *cli) listKeys(ctx context.Context, cl *client.Client, form format) erro
 	if err := c.keyStart(form, "Asking all members for installed keys..."); err != nil {
 		return err
 	}
+
 	resp, err := cl.ListKeys(ctx)
 	var rows [][]string
 	for _, key := range slices.Sorted(maps.Keys(resp.Keys)) {
@@ -182,6 +209,7 @@ func (c *cli) listKeys(ctx context.Context, cl *client.Client, form format) erro
 		}
 		rows = append(rows, row)
 	}
+
 	text := fmt.Sprintf("==> Keys gathered, listing cluster keys...\n\n%s\n", c.table(rows, "KEY", "MEMBERS", "USE"))
 	return c.keyResult(form, "Failed to gather member keys", resp, nil, err, text)
 }
@@ -193,7 +221,8 @@ func (c *cli) keyStart(form format, start string) error {
 	return c.printf("==> %s\n", start)
 }
 
-// keyResult prints the answers of the members: text after a success, otherwise the members that have a problem.
+// keyResult prints the result of an operation on keys. If err is nil, it prints text. Otherwise it
+// lists the members that have a problem, and returns err with fault as its prefix.
 func (c *cli) keyResult(form format, fault string, resp api.KeyResponse, risks []api.KeyRisk, err error, text string) error {
 	if err != nil {
 		var rows [][]string
@@ -210,9 +239,12 @@ func (c *cli) keyResult(form format, fault string, resp api.KeyResponse, risks [
 			text = columns(rows) + "\n"
 		}
 	}
-	perr := c.print(form, newKeysJSON(resp, risks, err), text)
-	if perr == nil && err != nil {
+
+	if printErr := c.print(form, newKeysJSON(resp, risks, err), text); printErr != nil {
+		return printErr
+	}
+	if err != nil {
 		return failed(fault, err)
 	}
-	return perr
+	return nil
 }

@@ -20,34 +20,46 @@ type keyChange struct {
 	force bool
 }
 
-// run installs a key and then looks for members without it. It looks before it uses or removes a key: a member that loses
-// contact then cannot be repaired from here.
+// run makes the change and prints its result. An install checks the members afterwards. The other
+// changes check them first, because a member that loses contact cannot be repaired from here.
 func (k *keyChange) run(ctx context.Context) error {
 	if err := k.cli.keyStart(k.form, k.op.start); err != nil {
 		return err
 	}
+
 	var (
 		resp  api.KeyResponse
 		risks []api.KeyRisk
 		err   error
 	)
 	if k.op.command == api.CommandInstallKey {
-		resp, err = k.op.call(k.cl, ctx, k.key)
-		if err == nil || resp.NumResp < resp.NumNodes {
-			var missing error
-			risks, missing = k.check(ctx)
-			if missing != nil && resp.NumErr == 0 {
-				err = nil // that members did not answer; now they have names
-			}
-			err = errors.Join(err, missing)
+		resp, risks, err = k.install(ctx)
+	} else {
+		risks, err = k.check(ctx)
+		if err == nil {
+			resp, err = k.op.call(k.cl, ctx, k.key)
 		}
-	} else if risks, err = k.check(ctx); err == nil {
-		resp, err = k.op.call(k.cl, ctx, k.key)
 	}
 	return k.cli.keyResult(k.form, k.op.failed, resp, risks, err, fmt.Sprintf("==> %s\n", k.op.done))
 }
 
-// check returns an error if members have a problem with the change. With -force, and if it is not certain, it warns.
+// install installs the key, and then looks for members that do not have it.
+func (k *keyChange) install(ctx context.Context) (api.KeyResponse, []api.KeyRisk, error) {
+	resp, err := k.op.call(k.cl, ctx, k.key)
+	answersMissing := resp.NumResp < resp.NumNodes
+	if err != nil && !answersMissing {
+		return resp, nil, err
+	}
+
+	risks, checkErr := k.check(ctx)
+	if checkErr != nil && resp.NumErr == 0 {
+		err = nil // it only reports that members did not answer, and checkErr names them
+	}
+	return resp, risks, errors.Join(err, checkErr)
+}
+
+// check asks which members have a problem with the change. A problem that is certain is an error,
+// or with -force a warning. Members that cannot report whether they save keys only cause a warning.
 func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 	risks, err := k.cl.CheckKey(ctx, k.op.command, k.key)
 	if err != nil && k.force {
@@ -57,6 +69,7 @@ func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var certain, unknown []string
 	reasons := map[string]bool{}
 	for _, r := range risks {
@@ -70,6 +83,7 @@ func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 			k.warnf("%s %s", clean(r.Member), clean(r.Text))
 		}
 	}
+
 	if len(certain) > 0 && !k.force {
 		return risks, errors.New(k.refusal(certain, reasons))
 	}
@@ -93,7 +107,8 @@ func (k *keyChange) refusal(members []string, reasons map[string]bool) string {
 		text = "these members do not have the key, all others do: " + names + "."
 	}
 	for _, advice := range []struct{ reason, text string }{
-		{api.KeyMemberAbsent, "Wait until failed members are back, then install the key again; or run 'gossip force-leave NAME' if they will not return."},
+		{api.KeyMemberAbsent, "Wait until failed members are back, then install the key again; " +
+			"or run 'gossip force-leave NAME' if they will not return."},
 		{api.KeyMissing, "Install the key again with -install."},
 		{api.KeyInUse, "Change the primary key with -use first."},
 		{api.KeyNotSaved, "Start members that have no keyring file with -keyring-file (see 'gossip keys init -h')."},

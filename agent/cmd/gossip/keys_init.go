@@ -40,6 +40,8 @@ with -keyring-file instead of -encrypt.`,
 	}
 }
 
+// initKeyring creates a keyring file with one key, unless the file exists. If key is "", it
+// generates one; if it is "-", it reads it from standard input.
 func (c *cli) initKeyring(path, key string) error {
 	switch key {
 	case "":
@@ -51,12 +53,16 @@ func (c *cli) initKeyring(path, key string) error {
 		}
 		key = strings.TrimSpace(string(text))
 	}
+
 	if key == "" {
 		return failed("Error creating keyring file", errors.New("the key on standard input is empty"))
 	}
-	if _, err := (config.Config{EncryptKey: config.Secret(key)}).SecretKey(); err != nil {
+	// Validate the key as an agent would.
+	cfg := config.Config{EncryptKey: config.Secret(key)}
+	if _, err := cfg.SecretKey(); err != nil {
 		return failed("Error creating keyring file", err)
 	}
+
 	text, err := json.MarshalIndent([]string{key}, "", "  ")
 	if err != nil {
 		return err

@@ -65,6 +65,7 @@ A running rollout of the key is named on standard error.`,
 				if len(args) != 1 {
 					return usagef("name one key")
 				}
+
 				return r.run(ctx, "Error reading entry", func(cl *client.Client) (any, string, error) {
 					e, ok, err := cl.KVGet(ctx, args[0])
 					if e.Protected && c.terminal {
@@ -73,11 +74,12 @@ A running rollout of the key is named on standard error.`,
 					if err != nil {
 						return nil, "", err
 					}
+
 					if !ok {
 						err = c.noKey(ctx, cl, args[0])
 					}
-					if e.Rollout != "" || !ok {
-						c.noteRollouts(ctx, cl, args[0], false, e.Version)
+					if e.Rollout != "" || !ok { // a rollout may be creating the key that is missing
+						c.noteRollouts(ctx, cl, args[0], matchExactKey, e.Version)
 					}
 					return e, string(e.Value), err
 				})
@@ -112,22 +114,28 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 			r := c.requestFlags(fs)
 			o := kvWriteFlags(fs)
 			protect := fs.Bool("protect", false, "let only rollouts change the key from now on, as 'gossip kv protect' does")
+
 			return func(ctx context.Context, args []string) error {
-				if err := checkWait(*o.wait, append(args, "")[0], "key"); err != nil {
+				if err := checkWait(*o.wait, argumentAt(args, 0), "key"); err != nil {
 					return err
 				}
 				if len(args) == 0 || len(args) > 2 {
 					return usagef("give a key and a value, @FILE, or -")
 				}
-				value, err := c.readValue(append(args, "")[1])
+
+				value, err := c.readValue(argumentAt(args, 1))
 				if err != nil {
 					return err
 				}
 				if len(args) == 1 && strings.Contains(args[0], "=") {
 					c.warnf("the key is %q, and its value is empty; put a space between the key and the value", args[0])
-				} else if len(args) == 1 && redirected(c.stdin) { // reading it would take the input of a loop
-					c.warnf("the value is empty, because standard input is read only with -, as in 'gossip kv put %s -'", phrase.Argument(args[0], "KEY"))
+				} else if len(args) == 1 && redirected(c.stdin) {
+					// The input is not read without -, because it may be that of a loop in a
+					// script.
+					c.warnf("the value is empty, because standard input is read only with -, as in 'gossip kv put %s -'",
+						phrase.Argument(args[0], "KEY"))
 				}
+
 				write := api.KVWrite{Key: args[0], Value: value, If: *o.version, Protect: *protect}
 				return r.run(ctx, "Error writing entry", func(cl *client.Client) (any, string, error) {
 					return c.kvPut(ctx, cl, write, o)
@@ -137,19 +145,29 @@ value, or if this agent is isolated. Members that run Serf are ignored.`,
 	}
 }
 
+// argumentAt returns args[i], or "" if there are too few arguments.
+func argumentAt(args []string, i int) string {
+	if i < len(args) {
+		return args[i]
+	}
+	return ""
+}
+
 // kvPut is kvWrite with a warning for an empty value, which is what a failed command in a pipe leaves.
 func (c *cli) kvPut(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (any, string, error) {
 	var old api.Entry
 	if len(write.Value) == 0 {
 		old, _, _ = cl.KVGet(ctx, write.Key) // the write may work even if this fails
 	}
+
 	resp, err := c.kvChange(ctx, cl, write, o)
 	if err != nil {
 		return nil, "", err
 	}
+
 	if old.Size > 0 && len(resp.Unchanged) == 0 {
 		undo := "gossip kv rollback"
-		if write.Protect || len(resp.Warnings)+len(resp.Superseded) > 0 { // a key of rollouts
+		if write.Protect || len(resp.Warnings)+len(resp.Superseded) > 0 { // rollouts manage this key
 			undo = "gossip rollout start"
 		}
 		c.warnf("an empty value has replaced %d bytes; to undo that, run '%s' for %q", old.Size, undo, write.Key)
@@ -205,7 +223,7 @@ func inputName(arg string) string {
 // kvWriteOptions are the options of commands that change a key.
 type kvWriteOptions struct {
 	wait    *time.Duration
-	version **uint64
+	version **uint64 // *version is nil without -if-version
 	force   *bool
 }
 
@@ -224,7 +242,9 @@ func (c *cli) warnUnsaved(reason string) {
 }
 
 // kvWrite changes entries and, with -wait, waits for all members. text is empty if nothing was changed.
-func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (value any, text string, err error) {
+func (c *cli) kvWrite(
+	ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions,
+) (value any, text string, err error) {
 	resp, err := c.kvChange(ctx, cl, write, o)
 	if err != nil {
 		return nil, "", err
@@ -235,7 +255,8 @@ func (c *cli) kvWrite(ctx context.Context, cl *client.Client, write api.KVWrite,
 // prefixTimeout limits the deletion of a prefix, which can have all keys of the store.
 const prefixTimeout = 2 * time.Minute
 
-// explainUnanswered adds to the error of a write without an answer that the agent does not undo it.
+// explainUnanswered adds to the error of a write without an answer that the write may still take
+// effect. It returns other errors and nil as they are.
 func explainUnanswered(err error, write api.KVWrite) error {
 	if !errors.Is(err, client.ErrClosed) && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 		return err
@@ -244,9 +265,12 @@ func explainUnanswered(err error, write api.KVWrite) error {
 	if write.Prefix {
 		what = "deleted all these keys"
 	}
-	return fmt.Errorf("%w; the agent may have %s, or may still do so; check with 'gossip kv ls %s'", err, what, phrase.Argument(write.Key, "KEY"))
+	return fmt.Errorf("%w; the agent may have %s, or may still do so; check with 'gossip kv ls %s'",
+		err, what, phrase.Argument(write.Key, "KEY"))
 }
 
+// kvChange sends one write and prints its warnings. With -wait, it writes only if the agent knows
+// its cluster.
 func (c *cli) kvChange(ctx context.Context, cl *client.Client, write api.KVWrite, o kvWriteOptions) (api.KVWriteResponse, error) {
 	if *o.wait != 0 {
 		if err := kvKnowsCluster(ctx, cl); err != nil {
@@ -258,6 +282,7 @@ func (c *cli) kvChange(ctx context.Context, cl *client.Client, write api.KVWrite
 		ctx, cancel = context.WithTimeout(ctx, prefixTimeout)
 		defer cancel()
 	}
+
 	resp, err := cl.KVChange(ctx, api.KVWriteRequest{Writes: []api.KVWrite{write}, Force: *o.force})
 	c.warnUnsaved(resp.Unsaved)
 	c.warnSuperseded(resp.Superseded)
@@ -266,22 +291,23 @@ func (c *cli) kvChange(ctx context.Context, cl *client.Client, write api.KVWrite
 }
 
 // kvResult describes a write that has succeeded. Unless wait is 0, it waits for all members.
-func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite, resp api.KVWriteResponse, wait time.Duration) (
-	value any, text string, err error,
-) {
+func (c *cli) kvResult(
+	ctx context.Context, cl *client.Client, write api.KVWrite, resp api.KVWriteResponse, wait time.Duration,
+) (value any, text string, err error) {
 	switch {
 	case len(resp.Unchanged) > 0:
 		text = fmt.Sprintf("Unchanged: %s has this value, version %d\n", clean(write.Key), resp.Entries[0].Version)
-		if c.noteRollouts(ctx, cl, write.Key, false, 0) {
+		hasRollout := c.noteRollouts(ctx, cl, write.Key, matchExactKey, noVersionShown)
+		if hasRollout {
 			wait = 0 // members with the candidate would never confirm this value
 		}
-	case len(resp.Entries) == 0 && !write.Prefix:
+	case len(resp.Entries) == 0 && !write.Prefix: // the key to delete does not exist
 		if strings.HasSuffix(write.Key, "/") {
 			c.notef("to delete all keys that begin with %q, add -recursive", write.Key)
 		}
 		return resp, "", c.noKey(ctx, cl, write.Key)
 	case write.Prefix:
-		c.warnOfNeighbours(write.Key, resp.Entries)
+		c.warnOutsideFolder(write.Key, resp.Entries)
 		text = fmt.Sprintf("Deleted %d entries\n", len(resp.Entries))
 	case write.Delete:
 		text = fmt.Sprintf("Deleted %s\n", clean(write.Key))
@@ -294,6 +320,9 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 	if wait == 0 || len(resp.Entries) == 0 {
 		return resp, text, nil
 	}
+
+	// For one key, wait for its version and its handlers. For a prefix, wait until the stores are
+	// equal.
 	written := resp.Entries[0]
 	req := api.KVStatusRequest{Key: write.Key, Wait: wait, Handled: true, Version: written.Version}
 	if write.Prefix {
@@ -303,21 +332,28 @@ func (c *cli) kvResult(ctx context.Context, cl *client.Client, write api.KVWrite
 	if err != nil {
 		return nil, text, fmt.Errorf("the change was made, but the members could not be compared: %w", err)
 	}
-	if now := status.Entry; !write.Prefix && (now == nil || now.Version != written.Version || now.Writer != written.Writer) {
-		status.OK = false
-		return status, text + replacedText(now), errSilent
+
+	if !write.Prefix {
+		current := status.Entry
+		replaced := current == nil || current.Version != written.Version || current.Writer != written.Writer
+		if replaced {
+			status.OK = false
+			return status, text + replacedText(current), errSilent
+		}
 	}
+
+	handlerRan := slices.ContainsFunc(status.Members, func(m api.KVMember) bool { return len(m.Handlers) > 0 })
 	if !status.OK {
 		err = errSilent
-	} else if !write.Prefix && !slices.ContainsFunc(status.Members, func(m api.KVMember) bool { return len(m.Handlers) > 0 }) {
+	} else if !write.Prefix && !handlerRan {
 		c.notef("no member has run a handler for %q", write.Key)
 	}
 	return status, text + c.kvStatusText(req.Key, status), err
 }
 
-// warnOfNeighbours names the deleted keys that a user who meant a folder does not expect: the prefix
-// app also matches app2/a.
-func (c *cli) warnOfNeighbours(prefix string, deleted []api.Entry) {
+// warnOutsideFolder names the deleted keys that a user who meant a folder does not expect: the
+// prefix app also matches app2/a.
+func (c *cli) warnOutsideFolder(prefix string, deleted []api.Entry) {
 	folder := strings.TrimSuffix(prefix, "/") + "/"
 	var others []string
 	for _, e := range deleted {
@@ -326,7 +362,8 @@ func (c *cli) warnOfNeighbours(prefix string, deleted []api.Entry) {
 		}
 	}
 	if len(others) > 0 && len(others) < len(deleted) {
-		c.warnf("keys outside %q were deleted, too: %s; 'gossip kv rollback KEY' restores one", folder, strings.Join(others, ", "))
+		c.warnf("keys outside %q were deleted, too: %s; 'gossip kv rollback KEY' restores one",
+			folder, strings.Join(others, ", "))
 	}
 }
 
@@ -363,10 +400,11 @@ func kvRemoveCommand() *command {
 	}
 }
 
-// versionFlag defines -if-version. The pointer it returns is nil if the flag is not given.
+// versionFlag defines -if-version. Its result points to nil if the flag is not given.
 func versionFlag(fs *flag.FlagSet) **uint64 {
 	var version *uint64
-	fs.Func("if-version", "`VERSION`: change the key only if it has this version on this agent; 0: only if it does not exist", func(text string) error {
+	const usage = "`VERSION`: change the key only if it has this version on this agent; 0: only if it does not exist"
+	fs.Func("if-version", usage, func(text string) error {
 		v, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			return errors.New("want a number, as 'gossip kv ls' shows it")
@@ -391,16 +429,22 @@ standard error.`,
 				if len(args) > 1 {
 					return usagef("give one prefix, or none to list all keys")
 				}
+
 				return r.run(ctx, "Error listing entries", func(cl *client.Client) (any, string, error) {
-					entries, err := cl.KVList(ctx, strings.Join(args, ""), *r.format == formatJSON)
+					prefix := argumentAt(args, 0)
+					withValues := *r.format == formatJSON
+					entries, err := cl.KVList(ctx, prefix, withValues)
 					if entries == nil {
 						entries = []api.Entry{}
 					}
+
 					if err == nil && len(entries) == 0 && len(args) > 0 {
 						c.notef("no key begins with %q", args[0])
 					}
-					if err == nil { // the list lacks a key that a rollout creates
-						c.noteRollouts(ctx, cl, strings.Join(args, ""), true, 0)
+					if err == nil {
+						// Always ask for rollouts, because the list lacks a key that a rollout
+						// creates.
+						c.noteRollouts(ctx, cl, prefix, matchKeyPrefix, noVersionShown)
 						c.noteScope(ctx, cl, "keys")
 					}
 					return entries, c.entriesText(entries), err
@@ -448,35 +492,10 @@ with this prefix. -format json also prints the values.`,
 				if len(args) > 1 {
 					return usagef("give one prefix, or none to watch all keys")
 				}
-				var known map[string]api.Entry // without values
+
 				err := r.with(ctx, func(cl *client.Client) error {
 					c.noteScope(ctx, cl, "keys")
-					return cl.KVWatch(ctx, strings.Join(args, ""), func(entries []api.Entry, all bool) (err error) {
-						first := known == nil // the first call has the existing entries
-						if first {
-							known = map[string]api.Entry{}
-						} else if all {
-							if entries, err = addDeletions(ctx, cl, known, entries); err != nil {
-								return err
-							}
-						}
-						for _, e := range entries {
-							old := known[e.Key]
-							known[e.Key] = api.Entry{Version: e.Version, Writer: e.Writer, Deleted: e.Deleted}
-							if first || old.Version == e.Version && old.Writer == e.Writer && old.Deleted == e.Deleted {
-								continue
-							}
-							if *r.format == formatJSON {
-								err = c.printLine(e)
-							} else {
-								err = c.printf("%s", style{}.entriesText([]api.Entry{e})) // a header would not fit later lines
-							}
-							if err != nil {
-								return err
-							}
-						}
-						return nil
-					})
+					return c.printChanges(ctx, cl, argumentAt(args, 0), *r.format)
 				})
 				if errors.Is(err, context.Canceled) { // interrupted
 					return nil
@@ -487,12 +506,53 @@ with this prefix. -format json also prints the values.`,
 	}
 }
 
-// addDeletions adds the keys that were deleted while the agent had too many changes to report each one. entries are all that exist.
-func addDeletions(ctx context.Context, cl *client.Client, known map[string]api.Entry, entries []api.Entry) ([]api.Entry, error) {
+// printChanges prints a line for each change of a key with the prefix, until the watch ends.
+func (c *cli) printChanges(ctx context.Context, cl *client.Client, prefix string, form format) error {
+	known := map[string]api.Entry{} // without values
+	started := false
+	return cl.KVWatch(ctx, prefix, func(entries []api.Entry, all bool) (err error) {
+		// The first call has the existing entries, which are no changes. A later call with all
+		// entries means that the agent had too many changes to report each one.
+		first := !started
+		started = true
+		if all && !first {
+			if entries, err = addDeletions(ctx, cl, known, entries); err != nil {
+				return err
+			}
+		}
+
+		for _, e := range entries {
+			old := known[e.Key]
+			known[e.Key] = api.Entry{Version: e.Version, Writer: e.Writer, Deleted: e.Deleted}
+			unchanged := old.Version == e.Version && old.Writer == e.Writer && old.Deleted == e.Deleted
+			if first || unchanged {
+				continue
+			}
+
+			if form == formatJSON {
+				err = c.printLine(e)
+			} else {
+				// The plain style has no header, which would not fit later lines.
+				err = c.printf("%s", style{}.entriesText([]api.Entry{e}))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// addDeletions adds the known keys that were deleted while the agent had too many changes to report
+// each one. entries must be all that exist. The result is sorted by version.
+func addDeletions(
+	ctx context.Context, cl *client.Client, known map[string]api.Entry, entries []api.Entry,
+) ([]api.Entry, error) {
 	exists := make(map[string]bool, len(entries))
 	for _, e := range entries {
 		exists[e.Key] = true
 	}
+
 	for key, old := range known {
 		if exists[key] || old.Deleted {
 			continue
@@ -501,12 +561,17 @@ func addDeletions(ctx context.Context, cl *client.Client, known map[string]api.E
 		if err != nil {
 			return nil, err
 		}
-		if len(history) > 0 && history[0].Deleted {
+
+		switch {
+		case len(history) > 0 && history[0].Deleted: // the newest version is a tombstone
 			entries = append(entries, history[0])
-		} else if len(history) == 0 || history[0].Version <= old.Version { // gone without a tombstone
+		case len(history) == 0 || history[0].Version <= old.Version: // gone without a tombstone
 			entries = append(entries, api.Entry{Key: key, Time: time.Now(), Deleted: true})
+		default:
+			// The key has been written again meanwhile.
 		}
 	}
+
 	sort.Slice(entries, func(i, j int) bool { return entries[i].Version < entries[j].Version })
 	return entries, nil
 }

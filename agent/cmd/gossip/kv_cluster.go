@@ -52,15 +52,21 @@ that run Serf are ignored.`,
 	}
 }
 
+// kvStatus compares one key on all members, or without a key all entries, and prints the result.
 func (r request) kvStatus(ctx context.Context, req api.KVStatusRequest) error {
 	return r.run(ctx, "Error comparing members", func(cl *client.Client) (any, string, error) {
 		resp, err := cl.KVStatus(ctx, req)
-		switch {
-		case err == nil && req.Key != "" && resp.Entry == nil && resp.Rollout == nil && !resp.Protected:
-			err = fmt.Errorf("there is no key %q on this agent ('gossip kv ls' lists all)", req.Key)
-		case err == nil && (!resp.OK || req.Key != "" && resp.Entry == nil):
-			err = errSilent
+		if err == nil {
+			// A key without a value is still shown if it has a rollout or is protected.
+			noValue := req.Key != "" && resp.Entry == nil
+			switch {
+			case noValue && resp.Rollout == nil && !resp.Protected:
+				err = fmt.Errorf("there is no key %q on this agent ('gossip kv ls' lists all)", req.Key)
+			case noValue || !resp.OK:
+				err = errSilent
+			}
 		}
+
 		text := r.cli.kvStatusText(req.Key, resp)
 		if resp.Protected {
 			text += protectedText(req.Key)
@@ -78,56 +84,86 @@ var kvStatusWords = map[string]string{
 	api.KVUnknown: "no entries: runs Serf or another version of gossip",
 }
 
+// kvStatusText returns a table with the status of each member, and a summary. If key is "", the
+// response compares all entries.
 func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	var rows [][]string
-	same := 0
-	other := 0
-	failed := 0
-	unfinished := 0
+	var counts kvStatusCounts
 	for _, m := range resp.Members {
 		if m.Candidate { // its status and handlers are about the stable value
-			other = other + 1
+			counts.other++
 			rows = append(rows, []string{clean(m.Name), "candidate", "has the candidate of the rollout"})
 			continue
 		}
-		detail := kvStatusWords[m.Status]
-		if resp.Rollout != nil && m.Status == api.KVSame {
-			detail = "does not have the candidate"
-		}
-		switch {
-		case m.Status == api.KVSame && m.Conflict == "":
-			same++
-		case m.Status == api.KVUnknown:
-		default:
-			other++
-		}
-		if key == "" && m.Digest != "" {
-			detail = fmt.Sprintf("%s: %d entries, digest %s", detail, m.Entries, clean(m.Digest))
-		}
-		if m.OtherStore != nil || m.Conflict != "" {
-			detail += "; its store is in conflict with another one, see 'gossip doctor'"
-		}
-		for _, h := range m.Handlers {
-			switch h.State {
-			case "done":
-			case "failed":
-				failed++
-			default:
-				unfinished++
-			}
-			detail += fmt.Sprintf("; handler %s: %s", clean(h.Command), clean(h.State))
-			if h.Output != "" {
-				detail += fmt.Sprintf(" (%s)", clean(h.Output))
-			}
-		}
-		if rest, ok := strings.CutPrefix(detail, kvStatusWords[api.KVSame]); ok && st.terminal { // it repeats the status
-			detail = cmp.Or(strings.TrimLeft(rest, ":; "), "-")
-		}
-		rows = append(rows, []string{clean(m.Name), m.Status, detail})
+		counts.add(m)
+		rows = append(rows, []string{clean(m.Name), m.Status, st.kvMemberDetail(key, m, resp.Rollout)})
 	}
-	what := "the same entries"
+
+	summary := kvStatusSummary(key, resp, counts)
+	return fmt.Sprintf("%s\n%s\n", st.table(rows, "MEMBER", "STATUS", "DETAILS"), summary)
+}
+
+// kvStatusCounts has the numbers for the summary of a comparison.
+type kvStatusCounts struct {
+	same, other        int // members
+	failed, unfinished int // handlers
+}
+
+// add counts a member and its handlers.
+func (counts *kvStatusCounts) add(m api.KVMember) {
+	switch {
+	case m.Status == api.KVSame && m.Conflict == "":
+		counts.same++
+	case m.Status == api.KVUnknown:
+	// The member has no entries, for example because it runs Serf, so it does not count.
+	default:
+		counts.other++
+	}
+
+	for _, h := range m.Handlers {
+		if h.State == "failed" {
+			counts.failed++
+		} else if h.State != "done" {
+			counts.unfinished++
+		}
+	}
+}
+
+// kvMemberDetail describes the status and the handlers of a member that has no candidate. rollout
+// is the unfinished rollout of the key, or nil.
+func (st style) kvMemberDetail(key string, m api.KVMember, rollout *api.Rollout) string {
+	detail := kvStatusWords[m.Status]
+	if rollout != nil && m.Status == api.KVSame {
+		detail = "does not have the candidate"
+	}
+	if key == "" && m.Digest != "" {
+		detail = fmt.Sprintf("%s: %d entries, digest %s", detail, m.Entries, clean(m.Digest))
+	}
+	if m.OtherStore != nil || m.Conflict != "" {
+		detail += "; its store is in conflict with another one, see 'gossip doctor'"
+	}
+
+	for _, h := range m.Handlers {
+		detail += fmt.Sprintf("; handler %s: %s", clean(h.Command), clean(h.State))
+		if h.Output != "" {
+			detail += fmt.Sprintf(" (%s)", clean(h.Output))
+		}
+	}
+
+	// On a terminal, leave out the words that only repeat the status.
+	if rest, ok := strings.CutPrefix(detail, kvStatusWords[api.KVSame]); ok && st.terminal {
+		detail = cmp.Or(strings.TrimLeft(rest, ":; "), "-")
+	}
+	return detail
+}
+
+// kvStatusSummary returns the lines below the table: how many members agree with this agent, and
+// what limits that result.
+func kvStatusSummary(key string, resp api.KVStatusResponse, counts kvStatusCounts) string {
+	var what string
 	switch {
 	case key == "":
+		what = "the same entries"
 	case resp.Entry == nil:
 		what = "no value of " + clean(key)
 	case resp.Rollout != nil:
@@ -135,23 +171,26 @@ func (st style) kvStatusText(key string, resp api.KVStatusResponse) string {
 	default:
 		what = "this version of " + clean(key)
 	}
-	what = fmt.Sprintf("%d of %d members have %s", same, same+other, what)
-	if failed > 0 {
-		what += fmt.Sprintf("; %d handlers failed", failed)
+
+	text := fmt.Sprintf("%d of %d members have %s", counts.same, counts.same+counts.other, what)
+	if counts.failed > 0 {
+		text += fmt.Sprintf("; %d handlers failed", counts.failed)
 	}
-	if unfinished > 0 {
-		what += fmt.Sprintf("; %d handlers have not finished", unfinished)
+	if counts.unfinished > 0 {
+		text += fmt.Sprintf("; %d handlers have not finished", counts.unfinished)
 	}
+
 	if r := resp.Rollout; r != nil {
-		what += fmt.Sprintf("\nThe rollout %s has not ended (%s); see 'gossip rollout status %s'", clean(r.ID), rolloutHeadline(*r), phrase.Argument(key, "KEY"))
+		text += fmt.Sprintf("\nThe rollout %s has not ended (%s); see 'gossip rollout status %s'",
+			clean(r.ID), rolloutHeadline(*r), phrase.Argument(key, "KEY"))
 	}
 	if len(resp.Failed) > 0 {
-		what += "\nFailed members, which get changes when they return: " + clean(strings.Join(resp.Failed, ", "))
+		text += "\nFailed members, which get changes when they return: " + clean(strings.Join(resp.Failed, ", "))
 	}
 	if resp.Isolated != "" {
-		what += "\nThis agent is isolated, so the result may be incomplete: " + clean(resp.Isolated)
+		text += "\nThis agent is isolated, so the result may be incomplete: " + clean(resp.Isolated)
 	}
-	return fmt.Sprintf("%s\n%s\n", st.table(rows, "MEMBER", "STATUS", "DETAILS"), what)
+	return text
 }
 
 func kvFreezeCommand() *command {
@@ -167,7 +206,8 @@ their services.`,
 			reason := fs.String("reason", "", "`TEXT`: reason, shown when a write is rejected")
 			return func(ctx context.Context, _ []string) error {
 				return rpc.with(ctx, func(cl *client.Client) error {
-					if err := cl.KVFreeze(ctx, true, *reason); err != nil {
+					const frozen = true
+					if err := cl.KVFreeze(ctx, frozen, *reason); err != nil {
 						return failed("Error stopping writes", err)
 					}
 					return c.confirmFreeze(ctx, cl, "All agents reject writes until 'gossip kv thaw'")
@@ -187,7 +227,8 @@ func kvThawCommand() *command {
 			rpc := c.rpcFlags(fs)
 			return func(ctx context.Context, _ []string) error {
 				return rpc.with(ctx, func(cl *client.Client) error {
-					if err := cl.KVFreeze(ctx, false, ""); err != nil {
+					const frozen = false
+					if err := cl.KVFreeze(ctx, frozen, ""); err != nil {
 						return failed("Error allowing writes", err)
 					}
 					return c.confirmFreeze(ctx, cl, "All agents accept writes again")
@@ -200,7 +241,8 @@ func kvThawCommand() *command {
 // freezeWait is how long the members may take to learn of a freeze or its end.
 const freezeWait = 5 * time.Second
 
-// confirmFreeze prints text when all live members have the state of this agent.
+// confirmFreeze waits until all live members have learned of a freeze or its end, and then prints
+// text. Otherwise it returns an error.
 func (c *cli) confirmFreeze(ctx context.Context, cl *client.Client, text string) error {
 	status, err := cl.KVStatus(ctx, api.KVStatusRequest{Key: kv.FreezeKey, Wait: freezeWait})
 	if err != nil {
@@ -209,6 +251,7 @@ func (c *cli) confirmFreeze(ctx context.Context, cl *client.Client, text string)
 	if status.Isolated != "" {
 		return fmt.Errorf("the change was made, but may not have reached the other members: %s", clean(status.Isolated))
 	}
+
 	var behind []string
 	for _, m := range status.Members {
 		if m.Status != api.KVSame && m.Status != api.KVUnknown {

@@ -46,7 +46,7 @@ to an empty file, only its owner can read it afterwards. For a backup, use 'goss
 					return usagef("give one prefix, or none to export all entries")
 				}
 				return rpc.with(ctx, func(cl *client.Client) error {
-					return c.kvExport(ctx, cl, strings.Join(args, ""), *stale)
+					return c.kvExport(ctx, cl, argumentAt(args, 0), *stale)
 				})
 			}
 		},
@@ -64,6 +64,7 @@ func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, st
 	if len(entries) == 0 && prefix != "" {
 		c.notef("no key begins with %q", prefix)
 	}
+
 	c.protectOutput()
 	if err := export.Write(c.stdout, slices.Values(entries)); err != nil {
 		return failed("Error writing the export", err)
@@ -71,7 +72,9 @@ func (c *cli) kvExport(ctx context.Context, cl *client.Client, prefix string, st
 	return nil
 }
 
-// readEntries returns the entries of an export, and then the marks of keys without a value.
+// readEntries returns the entries for an export or a backup. Protected keys without a value follow
+// at the end, as entries that are both Protected and Deleted. Unless stale is set, it fails if the
+// agent may lack entries.
 func (c *cli) readEntries(ctx context.Context, cl *client.Client, prefix string, stale bool) (entries []api.Entry, err error) {
 	progress := progressLog{out: c.stderr, last: time.Now()} // a quick backup by cron prints nothing
 	for page, err := range cl.KVExport(ctx, prefix, stale) {
@@ -81,16 +84,19 @@ func (c *cli) readEntries(ctx context.Context, cl *client.Client, prefix string,
 		entries = append(entries, page...)
 		progress.printf("Read %d entries\n", len(entries))
 	}
-	if err := kvKnowsCluster(ctx, cl); err != nil && !stale { // earlier agents do not check that
+
+	if err := kvKnowsCluster(ctx, cl); err != nil && !stale { // agents of earlier versions do not check this
 		return nil, err
 	}
+
 	protected, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: prefix, Stale: true})
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
 		return nil, err
 	}
-	listed := entries
+	listed := entries // the sorted part, without the keys that are appended below
+	compareKey := func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }
 	for _, key := range protected {
-		if _, found := slices.BinarySearchFunc(listed, key, func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }); !found {
+		if _, found := slices.BinarySearchFunc(listed, key, compareKey); !found {
 			entries = append(entries, api.Entry{Key: key, Protected: true, Deleted: true})
 		}
 	}
@@ -104,8 +110,14 @@ func (c *cli) protectOutput() {
 	if !ok || runtime.GOOS == "windows" {
 		return
 	}
+
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || info.Size() > 0 || info.Mode()&0o077 == 0 {
+	if err != nil {
+		return
+	}
+	isEmptyFile := info.Mode().IsRegular() && info.Size() <= 0
+	othersHaveAccess := info.Mode()&0o077 != 0
+	if !isEmptyFile || !othersHaveAccess {
 		return
 	}
 	if err := f.Chmod(info.Mode() &^ 0o077); err != nil {

@@ -29,22 +29,26 @@ them, and 'gossip kv rollback' restores one. On a terminal, each line has the st
 			r := c.requestFlags(fs)
 			version := fs.Uint64("version", 0, "`VERSION`: print the value of this version")
 			values := fs.Bool("values", false, "show the start of each value; on a terminal, -values=false hides it")
-			*values = c.terminal
+			*values = c.terminal // the default, since the flags are parsed later
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 {
 					return usagef("name one key")
 				}
+
 				return r.run(ctx, "Error reading history", func(cl *client.Client) (any, string, error) {
 					entries, err := cl.KVHistory(ctx, args[0])
 					if err != nil {
 						return nil, "", err
 					}
+
 					if len(entries) == 0 && *version == 0 {
 						c.notef("%v", c.noKey(ctx, cl, args[0]))
 					}
-					if len(entries) == 0 || entries[0].Rollout != "" {
-						c.noteRollouts(ctx, cl, args[0], false, 0)
+					if len(entries) == 0 || entries[0].Rollout != "" { // a rollout may be creating a missing key
+						c.noteRollouts(ctx, cl, args[0], matchExactKey, noVersionShown)
 					}
+
 					if *version == 0 {
 						return entries, c.versionsText(entries, *values), nil
 					}
@@ -84,15 +88,17 @@ func findVersion(history []api.Entry, key string, version uint64) (api.Entry, er
 	i := slices.IndexFunc(history, func(e api.Entry) bool { return e.Version == version })
 	switch {
 	case i < 0:
-		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q; 'gossip kv history' lists those that it keeps", version, key)
+		return api.Entry{}, fmt.Errorf("this agent has no version %d of %q; 'gossip kv history' lists those that it keeps",
+			version, key)
 	case history[i].Deleted:
 		return api.Entry{}, fmt.Errorf("version %d of %q is a deletion, and has no value", version, key)
 	}
 	return history[i], nil
 }
 
-// kvEarlier returns the present entry of a key, without a version if the key does not exist, and an
-// earlier one. Version 0 selects the newest that has another value.
+// kvEarlier returns the present entry of a key and an earlier one from its history. If the key does
+// not exist, present has no version. If version is 0, earlier is the newest entry with another
+// value.
 func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint64) (present, earlier api.Entry, err error) {
 	present, exists, err := cl.KVGetStable(ctx, key)
 	if err != nil {
@@ -102,11 +108,20 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 	if err != nil {
 		return present, earlier, err
 	}
-	others := slices.DeleteFunc(slices.Clone(history), func(e api.Entry) bool {
-		return e.Deleted || exists && e.Flags == present.Flags && bytes.Equal(e.Value, present.Value)
-	})
+
+	// These are the versions with another value than the present one, newest first.
+	var others []api.Entry
+	for _, e := range history {
+		sameAsPresent := exists && e.Flags == present.Flags && bytes.Equal(e.Value, present.Value)
+		if !e.Deleted && !sameAsPresent {
+			others = append(others, e)
+		}
+	}
+
 	switch {
-	case version != 0: // others first, because a value that lost a conflict can have the present version
+	case version != 0:
+		// Search the others first, because a value that lost a conflict can have the present
+		// version.
 		earlier, err = findVersion(append(others, history...), key, version)
 	case len(others) > 0 && missesVersion(history, others[0]):
 		err = fmt.Errorf("this agent has missed a version of %q after %s; try another member, or choose one with -version",
@@ -125,10 +140,20 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 
 // missesVersion reports whether a history lacks a version that is newer than e.
 func missesVersion(history []api.Entry, e api.Entry) bool {
-	return slices.ContainsFunc(history, func(later api.Entry) bool {
-		return later.Previous > e.Version && (later.Deleted || later.Previous >= later.Created) && // the history has no earlier tombstones
-			!slices.ContainsFunc(history, func(other api.Entry) bool { return other.Version == later.Previous })
-	})
+	for _, later := range history {
+		if later.Previous <= e.Version {
+			continue
+		}
+
+		// A version from before the key was created again is a tombstone, which no history keeps.
+		if !later.Deleted && later.Previous < later.Created {
+			continue
+		}
+		if !slices.ContainsFunc(history, func(other api.Entry) bool { return other.Version == later.Previous }) {
+			return true
+		}
+	}
+	return false
 }
 
 func kvRollbackCommand() *command {
@@ -152,22 +177,27 @@ If the key changes in the meantime, nothing is written, and the exit code is 1.`
 				if err := checkWait(*o.wait, args[0], "key"); err != nil {
 					return err
 				}
+
 				return r.run(ctx, "Error restoring entry", func(cl *client.Client) (any, string, error) {
 					present, e, err := kvEarlier(ctx, cl, args[0], *version)
 					if err != nil {
 						return nil, "", err
 					}
+
 					write := api.KVWrite{
 						Key:   e.Key,
 						Value: e.Value,
 						Flags: e.Flags,
-						If:    cmp.Or(*o.version, &present.Version),
+						If:    cmp.Or(*o.version, &present.Version), // by default, the key must not change meanwhile
 					}
 					value, text, err := c.kvWrite(ctx, cl, write, o)
+
 					if errors.Is(err, api.ErrProtected) {
-						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out", err, phrase.Argument(e.Key, "KEY"))
+						err = fmt.Errorf("%w; 'gossip rollout undo %s' rolls the previous value out",
+							err, phrase.Argument(e.Key, "KEY"))
 					}
-					if text != "" && strings.HasPrefix(e.Key, external.Prefix) {
+					written := text != ""
+					if written && strings.HasPrefix(e.Key, external.Prefix) {
 						c.warnf("only this entry was restored; the node, services and checks below %s%s/ are separate entries",
 							external.Prefix, clean(external.NodeOf(e.Key)))
 					}
@@ -204,12 +234,14 @@ that input would change. Equal values print nothing. The exit code is 0 in both 
 			r := c.requestFlags(fs)
 			version := fs.Uint64("version", 0, "`VERSION`: compare with this version of 'gossip kv history'")
 			return func(ctx context.Context, args []string) error {
-				if len(args) == 0 || len(args) > 2 || len(args) == 2 && !isInput(args[1]) {
+				keyAndInput := len(args) == 2 && isInput(args[1])
+				if len(args) != 1 && !keyAndInput {
 					return usagef("name one key, and optionally @FILE or -")
 				}
+
 				return r.run(ctx, "Error comparing values", func(cl *client.Client) (any, string, error) {
-					d, err := c.kvDiff(ctx, cl, args[0], append(args, "")[1], *version)
-					c.noteRollouts(ctx, cl, args[0], false, 0)
+					d, err := c.kvDiff(ctx, cl, args[0], argumentAt(args, 1), *version)
+					c.noteRollouts(ctx, cl, args[0], matchExactKey, noVersionShown)
 					return d, d.Diff, err
 				})
 			}
@@ -217,6 +249,8 @@ that input would change. Equal values print nothing. The exit code is 0 in both 
 	}
 }
 
+// kvDiff compares an earlier value of a key with the present one. With an input, it compares the
+// present value, or that of version, with the input.
 func (c *cli) kvDiff(ctx context.Context, cl *client.Client, key, input string, version uint64) (d kvDifference, err error) {
 	var from, to api.Entry
 	if input != "" && version == 0 {

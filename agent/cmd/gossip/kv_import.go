@@ -35,17 +35,23 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 			o := importOptions{force: forceFlag(fs)}
 			o.check = fs.Bool("check", false, "only list what would change, and check the input and the room in the store")
 			o.skipProtected = fs.Bool("skip-protected", false, "leave the values of protected keys unchanged, also with -force")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
 					return usagef("give one file, or none for standard input")
 				}
-				input := append(args, "-")[0]
+				input := "-"
+				if len(args) == 1 {
+					input = args[0]
+				}
 				entries, err := c.readExport(input)
 				if err != nil {
 					return failed(nothingImported, err)
 				}
+
+				// The plan gets a connection of its own, because an agent closes the connection
+				// after a command that it does not know.
 				var plan importPlan
-				// An agent closes the connection after a command that it does not know.
 				err = rpc.with(ctx, func(cl *client.Client) (err error) {
 					if plan, err = c.planImport(ctx, cl, entries, o); err != nil {
 						return failed(nothingImported, err)
@@ -57,12 +63,16 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 					return errors.New("the input is valid, but the agent is too old to check the room in its store")
 				case errors.Is(err, client.ErrUnsupported):
 					c.warnf("the agent is too old to check the room in its store before the import")
-					plan = importPlan{writes: entries, blind: true}
+					plan = importPlan{writes: entries, cannotCompare: true}
 				case err != nil:
 					return err
 				}
-				if err := c.reviewImport(plan, input, o); err != nil || *o.check {
+
+				if err := c.reviewImport(plan, input, o); err != nil {
 					return err
+				}
+				if *o.check {
+					return nil
 				}
 				return rpc.with(ctx, func(cl *client.Client) error { return c.kvImport(ctx, cl, plan, o) })
 			}
@@ -70,6 +80,7 @@ has a handler or template for it. If the import is interrupted, run it again.`,
 	}
 }
 
+// importOptions are the options of an import. 'gossip restore' also uses them.
 type importOptions struct {
 	force, check, skipProtected *bool
 	keepRollouts                bool // a key with a running rollout counts as protected
@@ -93,7 +104,8 @@ func (c *cli) readExport(arg string) ([]api.Entry, error) { return parseInput(c,
 
 // parseInput reads an export or a backup from FILE, @FILE, or with - from standard input.
 func parseInput[T any](c *cli, arg string, parse func([]byte) (T, error)) (result T, err error) {
-	in, name := c.stdin, inputName(arg)
+	in := c.stdin
+	name := inputName(arg)
 	if arg != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -102,12 +114,14 @@ func parseInput[T any](c *cli, arg string, parse func([]byte) (T, error)) (resul
 		defer func() { _ = f.Close() }()
 		in = f
 	}
+
 	limit := maxPipedImport
 	if f, ok := in.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			limit = maxImport
 		}
 	}
+
 	text, err := textfile.Read(in, limit)
 	if err == nil {
 		result, err = parse(text)
@@ -140,19 +154,20 @@ func batches(entries []api.Entry) iter.Seq[[]api.Entry] {
 	}
 }
 
-// importPlan is what an import does.
+// importPlan is what an import or a restore would do, so that it can be shown or refused before the
+// first write. The "mark" of a key is its protection, which lets only rollouts change it.
 type importPlan struct {
 	// writes are in the order in which they fit: first those that free room. An entry that is Deleted
 	// sets only the mark if it is Protected, and otherwise deletes the key.
-	writes    []api.Entry
-	rows      [][]string // describe the changes
-	equal     int
-	changed   []string // keys whose values change
-	protected []string // keys that differ, and that only a rollout should change
-	readers   []string // members that would act on those of them that only the input protects
-	rolledOut []string // keys that change, and have had rollouts, but have no mark
-	running   []string // keys that change during their rollouts
-	blind     bool     // the agent cannot compare entries
+	writes        []api.Entry
+	rows          [][]string // describe the changes
+	equal         int        // number of entries that need no write
+	changed       []string   // keys whose values change
+	protected     []string   // keys that differ, and that only a rollout should change
+	readers       []string   // members that would act on those of them that only the input protects
+	rolledOut     []string   // keys that change, and have had rollouts, but have no mark
+	running       []string   // keys that change during their rollouts
+	cannotCompare bool       // the agent cannot compare entries
 	// versions, unless nil, has the version that each key must still have; 0 if it must not exist.
 	versions map[string]uint64
 }
@@ -160,103 +175,138 @@ type importPlan struct {
 // onlyMark reports whether an entry stands for the mark of a key without a value.
 func onlyMark(e api.Entry) bool { return e.Deleted && e.Protected }
 
-// add decides about one entry, and reports whether it is written. readers is from api.KVRoomResponse.
+// add decides about one entry of the input, records the decision, and reports whether the caller
+// must write the entry. change is the agent's comparison with its store. If only the input protects
+// the key, readers are the members that would act on it (see api.KVRoomResponse).
 func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o importOptions) bool {
+	// Find out what happens to the value.
 	what := change.Change
 	if onlyMark(e) {
 		what = ""
 	} else if e.Deleted {
 		what = api.KeyDeleted
 	}
+
+	sameValue := what == ""
+	addsMark := e.Protected && !change.Protected
+	keepsRollout := o.keepRollouts && change.Rollout != ""
 	switch {
-	case what == "" && (!e.Protected || change.Protected):
+	case sameValue && !addsMark:
 		p.equal++
 		return false
-	case what == "":
+	case sameValue:
 		what = "marked"
-	case change.Protected || len(readers) > 0 || o.keepRollouts && change.Rollout != "":
+	case change.Protected || len(readers) > 0 || keepsRollout:
+		// Only a rollout should make this change.
 		p.readers = append(p.readers, readers...)
 		p.protected = append(p.protected, e.Key)
 		if *o.skipProtected {
 			what = "skipped"
 		}
 	}
-	switch {
-	case what == "skipped" || what == "marked":
-	case change.Rollout != "":
-		p.running = append(p.running, e.Key)
-	case change.RolledOut && !change.Protected:
-		p.rolledOut = append(p.rolledOut, e.Key)
-	}
+
+	// If the value changes, note whether that ends a rollout, or concerns a key that has had
+	// rollouts.
 	if what != "skipped" && what != "marked" {
+		if change.Rollout != "" {
+			p.running = append(p.running, e.Key)
+		} else if change.RolledOut && !change.Protected {
+			p.rolledOut = append(p.rolledOut, e.Key)
+		}
 		p.changed = append(p.changed, e.Key)
 	}
+
 	row := []string{what, clean(e.Key)}
 	if state := keyState(e.Protected || change.Protected, change.Rollout); state != "" {
 		row = append(row, state)
 	}
 	p.rows = append(p.rows, row)
-	if what == "skipped" && e.Protected && !change.Protected { // the rollout that follows sets no mark
+
+	// A skipped key still gets its mark, because the rollout that follows sets none.
+	if what == "skipped" && addsMark {
 		p.writes = append(p.writes, api.Entry{Key: e.Key, Protected: true, Deleted: true})
 	}
 	return what != "skipped"
 }
 
+// entrySizes describes entries so that the agent can compare them without their values.
+func entrySizes(entries []api.Entry) []api.KVSize {
+	sizes := make([]api.KVSize, len(entries))
+	for i, e := range entries {
+		sum := sha256.Sum256(e.Value)
+		sizes[i] = api.KVSize{
+			Key:     e.Key,
+			Size:    len(e.Value),
+			Sum:     hex.EncodeToString(sum[:]),
+			Flags:   e.Flags,
+			Protect: e.Protected && !e.Deleted,
+		}
+	}
+	return sizes
+}
+
 // planImport compares the entries with the store, and checks that the agent has room for them.
-func (c *cli) planImport(ctx context.Context, cl *client.Client, entries []api.Entry, o importOptions) (plan importPlan, err error) {
-	var growing []api.Entry
-	var need int64
+func (c *cli) planImport(
+	ctx context.Context, cl *client.Client, entries []api.Entry, o importOptions,
+) (plan importPlan, err error) {
+	var growing []api.Entry // these are written last, after the entries that free room
+	var need int64          // bytes by which the store grows in total
 	for batch := range batches(entries) {
-		req := api.KVRoomRequest{Force: *o.force, Sizes: make([]api.KVSize, len(batch))}
-		for i, e := range batch {
-			sum := sha256.Sum256(e.Value)
-			req.Sizes[i] = api.KVSize{
-				Key:     e.Key,
-				Size:    len(e.Value),
-				Sum:     hex.EncodeToString(sum[:]),
-				Flags:   e.Flags,
-				Protect: e.Protected && !e.Deleted,
-			}
-		}
-		resp, err := cl.KVRoom(ctx, req)
-		if err == nil && len(resp.Growth) != len(batch) {
-			err = errors.New("the agent's answer is incomplete")
-		}
+		resp, err := cl.KVRoom(ctx, api.KVRoomRequest{Force: *o.force, Sizes: entrySizes(batch)})
 		if err != nil {
 			return plan, err
 		}
-		plan.blind = len(resp.Changes) != len(batch)
+		if len(resp.Growth) != len(batch) {
+			return plan, errors.New("the agent's answer is incomplete")
+		}
+
+		// An agent of an earlier version reports no changes. Then all entries are written.
+		plan.cannotCompare = len(resp.Changes) != len(batch)
 		for i, e := range batch {
+			if !plan.cannotCompare {
+				mustWrite := plan.add(e, resp.Changes[i], resp.Readers[e.Key], o)
+				if !mustWrite {
+					continue
+				}
+			}
+
 			switch growth := resp.Growth[i]; {
-			case !plan.blind && !plan.add(e, resp.Changes[i], resp.Readers[e.Key], o):
 			case onlyMark(e):
 				plan.writes = append(plan.writes, e)
 			case growth > 0:
 				growing = append(growing, e)
-				need = need + int64(growth)
+				need += int64(growth)
 			default:
 				plan.writes = append(plan.writes, e)
-				need = need + int64(growth)
+				need += int64(growth)
 			}
 		}
 	}
+
+	// A request without entries only asks for the free room, and whether the store is complete.
 	room, err := cl.KVRoom(ctx, api.KVRoomRequest{Force: *o.force})
-	if err == nil && len(growing) > 0 && need > room.Free {
-		err = fmt.Errorf("the entries need %d bytes, and the store has %d free, apart from the room of deleted keys; raise kv_limit on all agents by at least %d",
-			need, room.Free, (need-room.Free+1<<20-1)>>20)
-	}
-	if err == nil && room.Incomplete != "" && !*o.force && slices.ContainsFunc(entries, isProtected) {
-		err = fmt.Errorf("the input has protected keys, and the agent may lack their present values: %s", room.Incomplete)
-	}
 	if err != nil {
 		return plan, err
 	}
+	if len(growing) > 0 && need > room.Free {
+		const mib = 1 << 20
+		missingMiB := (need - room.Free + mib - 1) / mib
+		return plan, fmt.Errorf("the entries need %d bytes, and the store has %d free, apart from the room of deleted keys; "+
+			"raise kv_limit on all agents by at least %d", need, room.Free, missingMiB)
+	}
+
+	if room.Incomplete != "" && !*o.force && slices.ContainsFunc(entries, isProtected) {
+		return plan, fmt.Errorf("the input has protected keys, and the agent may lack their present values: %s", room.Incomplete)
+
+	}
+
 	if room.Incomplete != "" && !o.founding {
 		c.warnf("the room was checked only against the entries of this agent: %s", clean(room.Incomplete))
 		if plan.equal > 0 {
 			c.warnf("skipped entries may have newer values on other members; import again when this agent has all entries")
 		}
 	}
+
 	plan.writes = append(plan.writes, growing...)
 	return plan, nil
 }
@@ -265,19 +315,24 @@ func isProtected(e api.Entry) bool { return e.Protected }
 
 // reviewImport returns why a plan must not be carried out. With -check, it prints the plan.
 func (c *cli) reviewImport(plan importPlan, input string, o importOptions) error {
-	if plan.blind {
+	if plan.cannotCompare {
 		if *o.skipProtected || slices.ContainsFunc(plan.writes, isProtected) {
 			return failed(nothingImported, errors.New("the agent is too old for protected keys; upgrade it, or use another agent"))
 		}
 		c.warnf("the agent is too old to compare entries; an import also writes equal ones, and their handlers run")
 	}
+
 	if *o.check && len(plan.rows) > 0 {
 		if err := c.printf("%s\n", c.table(plan.rows, "CHANGE", "KEY", "STATE")); err != nil {
 			return err
 		}
 	}
-	if err := c.reviewProtected(plan, o, importWords, input); err != nil || !*o.check {
+
+	if err := c.reviewProtected(plan, o, importWords, input); err != nil {
 		return err
+	}
+	if !*o.check {
+		return nil
 	}
 	return c.printf("%d entries can be imported%s\n", len(plan.writes), plan.equalText())
 }
@@ -289,30 +344,48 @@ type planWords struct {
 	list          string // selects the entries for jq
 }
 
-var importWords = planWords{"import", nothingImported, api.ErrProtected.Error(), ".[]"}
+var importWords = planWords{
+	verb:    "import",
+	nothing: nothingImported,
+	held:    api.ErrProtected.Error(),
+	list:    ".[]",
+}
 
-// reviewProtected warns about keys of rollouts. It returns an error if the options do not allow the plan.
+// reviewProtected refuses a plan that changes protected keys, unless the options skip or force
+// them. It also warns about changes of other keys that have or have had rollouts.
 func (c *cli) reviewProtected(plan importPlan, o importOptions, words planWords, input string) error {
-	switch keys := phrase.Quoted(plan.protected); {
+	keys := phrase.Quoted(plan.protected)
+	switch {
 	case len(plan.protected) == 0:
+		// No protected key differs.
 	case *o.skipProtected:
 		c.warnf("skipping protected keys that differ: %s\n%s", keys, rolloutAdvice(plan.protected[0], words.list, input))
 	case !*o.force:
 		fmt.Fprintf(c.stderr, "%s: %s: %s\n", words.nothing, words.held, keys)
-		if names := slices.Compact(slices.Sorted(slices.Values(plan.readers))); len(names) > 0 {
-			fmt.Fprintf(c.stderr, "These members have a handler or template for such a key, or do not answer: %s\n", clean(phrase.Some(names)))
+		names := sortedUnique(plan.readers)
+		if len(names) > 0 {
+			fmt.Fprintf(c.stderr, "These members have a handler or template for such a key, or do not answer: %s\n",
+				clean(phrase.Some(names)))
 		}
 		fmt.Fprintf(c.stderr, "To %s the other keys, add -skip-protected. With -force, all members get all changes at once.\n%s\n",
 			words.verb, rolloutAdvice(plan.protected[0], words.list, input))
 		return errSilent
 	}
+
 	if len(plan.rolledOut) > 0 {
 		c.warnAbout([]string{backend.RolledOutWarning(plan.rolledOut)})
 	}
 	if len(plan.running) > 0 {
-		c.warnAbout([]string{"the " + words.verb + " ends the rollout of " + phrase.Quoted(plan.running) + "; all members get the change at once"})
+		c.warnAbout([]string{"the " + words.verb + " ends the rollout of " + phrase.Quoted(plan.running) +
+			"; all members get the change at once"})
 	}
 	return nil
+}
+
+// sortedUnique returns a sorted copy of a list, without duplicates.
+func sortedUnique(list []string) []string {
+	sorted := slices.Sorted(slices.Values(list))
+	return slices.Compact(sorted)
 }
 
 // rolloutAdvice returns the command that rolls out a value of an export or a backup.
@@ -323,7 +396,8 @@ func rolloutAdvice(key, list, input string) string {
 	}
 	return strings.Join([]string{
 		"To roll out the value that the input has for such a key, run:",
-		fmt.Sprintf(`  jq -r --arg key %s '%s | select(.key == $key).value' %s | base64 -d > value`, phrase.Argument(key, "KEY"), list, file),
+		fmt.Sprintf(`  jq -r --arg key %s '%s | select(.key == $key).value' %s | base64 -d > value`,
+			phrase.Argument(key, "KEY"), list, file),
 		fmt.Sprintf("  gossip rollout start %s @value -service NAME", phrase.Argument(key, "KEY")),
 	}, "\n")
 }
@@ -344,12 +418,14 @@ func (c *cli) kvImport(ctx context.Context, cl *client.Client, plan importPlan, 
 	return c.printf("Imported %d entries%s\n", len(plan.writes), plan.equalText())
 }
 
-// writePlan carries out a plan. unsaved is as in api.KVWriteResponse.
+// writePlan carries out a plan in batches, and prints each warning once at the end. If the agent
+// has sent the changes on but cannot save them on its disk, unsaved is the reason.
 func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan, o importOptions) (unsaved string, err error) {
 	progress := progressLog{out: c.stderr}
 	done := 0
 	var warnings []string
-	defer func() { c.warnAbout(slices.Compact(slices.Sorted(slices.Values(warnings)))) }()
+	defer func() { c.warnAbout(sortedUnique(warnings)) }()
+
 	for batch := range batches(plan.writes) {
 		resp, err := plan.writeBatch(ctx, cl, batch, api.KVWriteRequest{Force: *o.force, Warned: plan.rolledOut})
 		if !o.founding {
@@ -358,6 +434,7 @@ func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan,
 		if err != nil {
 			return "", failed(fmt.Sprintf("Error after %d of %d entries, at key %q", done, len(plan.writes), batch[0].Key), err)
 		}
+
 		c.warnSuperseded(resp.Superseded)
 		unsaved = resp.Unsaved // a save includes all earlier changes
 		done += len(batch)
@@ -370,7 +447,9 @@ func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan,
 
 // writeBatch adds the values and deletions to req and sends it. Then it writes the marks of keys without
 // a value.
-func (p *importPlan) writeBatch(ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+func (p *importPlan) writeBatch(
+	ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest,
+) (api.KVWriteResponse, error) {
 	for _, e := range batch {
 		w := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected, Delete: e.Deleted}
 		if p.versions != nil {
@@ -380,6 +459,7 @@ func (p *importPlan) writeBatch(ctx context.Context, cl *client.Client, batch []
 			req.Writes = append(req.Writes, w)
 		}
 	}
+
 	resp, err := writeWhenAllowed(ctx, cl, req)
 	for _, e := range batch {
 		if onlyMark(e) && err == nil {

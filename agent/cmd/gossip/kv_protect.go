@@ -22,13 +22,14 @@ exist. 'gossip kv unprotect' removes the mark.`,
 			list := fs.Bool("list", false, "list the protected keys; KEY is an optional prefix")
 			return func(ctx context.Context, args []string) error {
 				if !*list {
-					return r.kvProtect(ctx, args, false)
+					return r.kvProtect(ctx, args, addProtection)
 				}
+
 				if len(args) > 1 {
 					return usagef("give one prefix, or none to list all protected keys")
 				}
 				return r.run(ctx, "Error listing protected keys", func(cl *client.Client) (any, string, error) {
-					keys, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: strings.Join(args, "")})
+					keys, err := cl.KVProtected(ctx, api.KVProtectedRequest{Prefix: argumentAt(args, 0)})
 					var text strings.Builder
 					for _, key := range keys {
 						text.WriteString(clean(key) + "\n")
@@ -48,11 +49,18 @@ func kvUnprotectCommand() *command {
 		help:     "Remove the mark of 'gossip kv protect'. The value stays.",
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			return func(ctx context.Context, args []string) error { return r.kvProtect(ctx, args, true) }
+			return func(ctx context.Context, args []string) error { return r.kvProtect(ctx, args, removeProtection) }
 		},
 	}
 }
 
+// Values for the argument remove of kvProtect.
+const (
+	addProtection    = false
+	removeProtection = true
+)
+
+// kvProtect protects the key in args, or removes its protection.
 func (r request) kvProtect(ctx context.Context, args []string, remove bool) error {
 	if len(args) != 1 || args[0] == "" {
 		return usagef("name one key")
@@ -92,15 +100,23 @@ func keyState(protected bool, rollout string) string {
 	return strings.Join(parts, ", ")
 }
 
+// Values for the arguments prefix and shown of noteRollouts.
+const (
+	matchExactKey  = false
+	matchKeyPrefix = true
+	noVersionShown = 0
+)
+
 // noteRollouts prints the unfinished rollouts of a key or a prefix to standard error. shown is the
 // version that the command prints, or 0. It must be the last request, because an agent without
 // rollouts closes the connection.
 func (c *cli) noteRollouts(ctx context.Context, cl *client.Client, key string, prefix bool, shown uint64) (found bool) {
 	only := key
 	if prefix {
-		only = ""
+		only = "" // list the rollouts of all keys, and filter them below
 	}
 	list, _ := cl.RolloutList(ctx, only) // the command has its result without them
+
 	for _, r := range list {
 		if r.State.Ended() || !strings.HasPrefix(r.Key, key) {
 			continue

@@ -25,8 +25,9 @@ func (c *cli) main(args []string) int {
 	if len(args) == 0 || args[0] != "agent" {
 		return c.run(context.Background(), args)
 	}
-	switch err := svc.Run(serviceName, windowsService{*c, args}); {
-	case errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT):
+	err := svc.Run(serviceName, windowsService{*c, args})
+	switch {
+	case errors.Is(err, windows.ERROR_FAILED_SERVICE_CONTROLLER_CONNECT): // not started as a service
 		return c.run(context.Background(), args)
 	case err != nil:
 		fmt.Fprintln(c.stderr, "gossip agent: cannot run as a service:", err)
@@ -41,25 +42,35 @@ type windowsService struct {
 	args []string
 }
 
-// Execute runs the agent and returns its exit code.
-func (s windowsService) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (ownCode bool, code uint32) {
+// Execute runs the agent and returns its exit code. ownCode tells the service manager that the code
+// is not one of Windows.
+func (s windowsService) Execute(
+	_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status,
+) (ownCode bool, code uint32) {
 	status <- svc.Status{State: svc.StartPending, WaitHint: pendingMillis}
 	if log, err := eventlog.Open(serviceName); err == nil { // the agent also runs without a log
 		defer func() { _ = log.Close() }()
-		s.cli.stdout, s.cli.stderr = eventWriter{log, false}, eventWriter{log, true}
+		s.cli.stdout = eventWriter{log: log}
+		s.cli.stderr = eventWriter{log: log, stderr: true}
 	}
-	ready, exit := make(chan chan<- os.Signal), make(chan int)
+
+	ready := make(chan chan<- os.Signal)
+	exit := make(chan int)
 	s.cli.ready = func(signals chan<- os.Signal) { ready <- signals }
 	go func() { exit <- s.cli.run(context.Background(), s.args) }()
 
-	var signals chan<- os.Signal
+	var signals chan<- os.Signal // nil until the agent has started
 	var pending []os.Signal
 	for {
+		// A send on a nil channel is never selected. So signals stay pending until the agent has
+		// started.
 		var deliver chan<- os.Signal
 		var next os.Signal
 		if len(pending) > 0 {
-			deliver, next = signals, pending[0]
+			deliver = signals
+			next = pending[0]
 		}
+
 		select {
 		case signals = <-ready:
 			status <- svc.Status{

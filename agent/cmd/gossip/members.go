@@ -34,20 +34,25 @@ Regular expressions must match the whole value.`,
 			detailed := fs.Bool("detailed", false, "also show versions, services, and why a member is not alive or not used")
 			name := fs.String("name", "", "`REGEXP`: show only members with these names")
 			role := fs.String("role", "", "deprecated: use -tag role=`REGEXP`")
-			status := fs.String("status", "", "`REGEXP`: show only members with these statuses: "+strings.Join(memberStatuses, ", "))
+			status := fs.String("status", "",
+				"`REGEXP`: show only members with these statuses: "+strings.Join(memberStatuses, ", "))
 			fs.Var(tags, "tag", "`KEY=REGEXP`: show only members with this tag; if repeated, all must match")
+
 			return func(ctx context.Context, names []string) error {
 				if *role != "" {
 					fmt.Fprintln(c.stderr, "Deprecation warning: 'Role' has been replaced with 'Tags'")
 					tags["role"] = *role
 				}
+
 				return r.with(ctx, func(cl *client.Client) error {
 					req := api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name, NoServices: !*detailed}
-					return r.showMembers(ctx, cl, req, append(commandAsMember(ctx, cl, fs), names...))
+					names = append(commandAsMember(ctx, cl, fs), names...)
+					return r.showMembers(ctx, cl, req, names)
 				})
 			}
 		},
 	}
+
 	cmd.subs = []*command{asList(cmd, "List the members; this is the default"), membersRemoveCommand()}
 	return cmd
 }
@@ -62,6 +67,7 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 	if err != nil {
 		return failed("Error retrieving members", err)
 	}
+
 	known := memberNames(members)
 	members, missing := selectMembers(members, names)
 	var versions map[string]string
@@ -69,15 +75,18 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 		c.noteScope(ctx, cl, "services")
 		versions = c.askVersions(ctx, cl, members)
 	}
+
 	switch {
 	case *r.format == formatJSON:
 		err = c.printJSON(membersJSON(members, detailed, versions))
 	case len(members) == 0 && len(names) > 0:
+		// None of the named members exists. The error below reports that.
 	case detailed:
 		err = c.printf("%s\n", c.detailsText(members, versions, time.Now()))
 	default:
 		err = c.printf("%s\n", c.membersText(members))
 	}
+
 	if len(known) == 0 {
 		c.noteNoMatch(ctx, cl, req)
 	}
@@ -91,9 +100,16 @@ func (r request) showMembers(ctx context.Context, cl *client.Client, req api.Mem
 // noteNoMatch explains why no member matches a request. Scripts get a note only for a probable mistake:
 // an empty list is an ordinary result for them, and Serf adds nothing to it.
 func (c *cli) noteNoMatch(ctx context.Context, cl *client.Client, req api.MembersFilteredRequest) {
-	if status, err := regexp.Compile("^(?:" + req.Status + ")$"); err == nil && req.Status != "" && !slices.ContainsFunc(memberStatuses, status.MatchString) {
+	status, err := regexp.Compile("^(?:" + req.Status + ")$")
+	if err == nil && req.Status != "" && !slices.ContainsFunc(memberStatuses, status.MatchString) {
 		c.notef("there is no status %q; the statuses are %s", req.Status, strings.Join(memberStatuses, ", "))
-	} else if (req.Name != "" || len(req.Tags) > 0) && (c.terminal || matchesInPart(ctx, cl, req)) {
+		return
+	}
+
+	if req.Name == "" && len(req.Tags) == 0 {
+		return
+	}
+	if c.terminal || matchesInPart(ctx, cl, req) {
 		c.notef("no member matches; each expression must match a whole value")
 	}
 }
@@ -137,7 +153,8 @@ func listMembers(ctx context.Context, cl *client.Client) ([]api.Member, error) {
 	return cl.MembersFiltered(ctx, api.MembersFilteredRequest{NoServices: true})
 }
 
-// selectMembers sorts members by name. If names are given, it returns those members only, and the names that none of them has.
+// selectMembers sorts members by name. If names are given, it returns those members only,
+// and the names that none of them has.
 func selectMembers(members []api.Member, names []string) (selected []api.Member, missing []string) {
 	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
 	if len(names) == 0 {
@@ -165,12 +182,14 @@ func (c *cli) askVersions(ctx context.Context, cl *client.Client, members []api.
 	if len(members) == 0 {
 		return nil
 	}
+
 	var req api.VersionsRequest
 	if len(members) <= maxAsked {
 		for _, m := range members {
 			req.Nodes = append(req.Nodes, m.Name)
 		}
 	}
+
 	resp, err := cl.Versions(ctx, req)
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
 		c.warnf("cannot read the versions: %s", oneLine(err))
@@ -196,12 +215,13 @@ func (st style) detailsText(members []api.Member, versions map[string]string, no
 	rows := make([][]string, len(members))
 	for i, m := range members {
 		var details []string
-		if why := reason(m, now); why != "" {
+		if why := memberReason(m, now); why != "" {
 			details = append(details, clean(why))
 		}
 		for _, instance := range m.Registered {
 			details = append(details, serviceState(instance, now))
 		}
+
 		version := clean(versions[m.Name])
 		row := memberCells(m)
 		if st.terminal {
@@ -222,16 +242,17 @@ func (st style) detailsText(members []api.Member, versions map[string]string, no
 	return st.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS", "VERSION", "PROTOCOL", "DETAILS")
 }
 
-// reason explains why a member is not alive, or is left out of answers. It is "" if there is
+// memberReason explains why a member is not alive, or is left out of answers. It is "" if there is
 // nothing to explain, and for Serf agents.
-func reason(m api.Member, now time.Time) string {
+func memberReason(m api.Member, now time.Time) string {
 	if m.Damped {
 		back := time.Unix(int64(m.Until), 0).Sub(now)
 		return "suppressed: " + m.Note + ", back in " + roughly(back)
 	}
 	var b strings.Builder
 	if m.Since != 0 {
-		b.WriteString(m.Status + " " + roughly(now.Sub(time.Unix(int64(m.Since), 0))) + " ago")
+		age := now.Sub(time.Unix(int64(m.Since), 0))
+		b.WriteString(m.Status + " " + roughly(age) + " ago")
 	}
 	if m.Note != "" {
 		b.WriteString(": " + m.Note)
@@ -261,6 +282,8 @@ func utc(seconds uint64) time.Time {
 	return time.Unix(int64(seconds), 0).UTC()
 }
 
+// membersJSON returns the output of -format json. Only with detailed does it have more fields than
+// Serf's.
 func membersJSON(members []api.Member, detailed bool, versions map[string]string) any {
 	list := []client.ListedMember{}
 	for _, m := range members {
@@ -271,6 +294,7 @@ func membersJSON(members []api.Member, detailed bool, versions map[string]string
 		j.Protocol.Max = m.DelegateMax
 		j.Protocol.Min = m.DelegateMin
 		j.Protocol.Version = m.DelegateCur
+
 		if detailed {
 			j.Damped = m.Damped
 			j.Note = m.Note

@@ -29,13 +29,16 @@ port. The join succeeds if at least one member is reached. If both sides already
 entries merge, and the newer write of each key wins. Only -format, -replay, and the options for RPC and
 tokens apply.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
+			// The flags that are defined first apply only to an invitation.
 			opts := c.setupFlags(fs)
 			forInvitation := map[string]bool{}
 			fs.VisitAll(func(f *flag.Flag) { forInvitation[f.Name] = true })
+
 			r := c.requestFlags(fs)
 			replay := fs.Bool("replay", false, "deliver past user events")
+
 			return func(ctx context.Context, addrs []string) error {
-				misplaced := ""
+				misplaced := "" // a given flag that requires an invitation
 				fs.Visit(func(f *flag.Flag) {
 					if forInvitation[f.Name] {
 						misplaced = f.Name
@@ -49,6 +52,7 @@ tokens apply.`,
 				case misplaced != "":
 					return usagef("-%s needs a whole invitation as the argument", misplaced)
 				}
+
 				if len(addrs) == 0 || slices.Contains(addrs, "") {
 					return usagef("at least one address to join must be specified")
 				}
@@ -57,7 +61,8 @@ tokens apply.`,
 					value := map[string]any{"joined": resp.Num}
 					text := fmt.Sprintf("Successfully joined cluster by contacting %d nodes.\n", resp.Num)
 					if resp.Entries != "" {
-						value["entries"], text = resp.Entries, text+clean(resp.Entries)+"\n"
+						value["entries"] = resp.Entries
+						text = text + clean(resp.Entries) + "\n"
 					}
 					return value, text, err
 				})
@@ -78,7 +83,8 @@ func leaveCommand() *command {
 			return func(ctx context.Context, args []string) error {
 				return r.run(ctx, "Error leaving", func(cl *client.Client) (any, string, error) {
 					c.warnOfLastCopy(ctx, cl)
-					return map[string]bool{"left": true}, "Graceful leave complete\n", cl.Leave(ctx)
+					err := cl.Leave(ctx)
+					return map[string]bool{"left": true}, "Graceful leave complete\n", err
 				})
 			}
 		},
@@ -103,6 +109,7 @@ seconds, and the command warns. To keep a host out, see "Shut out a host" in doc
 				if len(args) == 0 || args[0] == "" {
 					return usagef("a node name must be specified to force leave")
 				}
+
 				return r.run(ctx, "Error force leaving", func(cl *client.Client) (any, string, error) {
 					m, err := findMember(ctx, cl, args[0])
 					if err != nil {
@@ -112,7 +119,9 @@ seconds, and the command warns. To keep a host out, see "Shut out a host" in doc
 						c.warnf("%q is alive, so it will rejoin, and get each new key; run 'gossip leave' on its host, "+
 							`or see "Shut out a host" in docs/SECURITY.md`, m.Name)
 					}
-					return map[string]any{"node": args[0], "pruned": *prune}, "", cl.ForceLeave(ctx, args[0], *prune)
+
+					err = cl.ForceLeave(ctx, args[0], *prune)
+					return map[string]any{"node": args[0], "pruned": *prune}, "", err
 				})
 			}
 		},
@@ -130,17 +139,22 @@ reconnect. To delete a live member, run 'gossip leave' on its host first.`,
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
 				return r.with(ctx, func(cl *client.Client) error {
+					// If a member is named like this subcommand, the line keeps its meaning of
+					// earlier versions.
 					if named := commandAsMember(ctx, cl, fs); len(named) > 0 {
-						c.notef("a member is named %q, so this command lists members; to delete one, run 'gossip force-leave -prune'", named[0])
+						c.notef("a member is named %q, so this command lists members; "+
+							"to delete one, run 'gossip force-leave -prune'", named[0])
 						return r.showMembers(ctx, cl, api.MembersFilteredRequest{NoServices: true}, append(named, args...))
 					}
+
 					if len(args) != 1 || args[0] == "" {
 						return usagef("name one member")
 					}
 					if err := removeMember(ctx, cl, args[0]); err != nil {
 						return failed("Error deleting the member", err)
 					}
-					return c.print(*r.format, map[string]any{"node": args[0], "pruned": true}, "Deleted the member "+clean(args[0])+"\n")
+					value := map[string]any{"node": args[0], "pruned": true}
+					return c.print(*r.format, value, "Deleted the member "+clean(args[0])+"\n")
 				})
 			}
 		},
@@ -155,7 +169,8 @@ func removeMember(ctx context.Context, cl *client.Client, name string) error {
 	if m.Status == api.StatusAlive {
 		return fmt.Errorf("%q is alive, and would rejoin; run 'gossip leave' on its host first", name)
 	}
-	return cl.ForceLeave(ctx, name, true)
+	const prune = true
+	return cl.ForceLeave(ctx, name, prune)
 }
 
 // findMember returns the member of that name, or an error for the user.
@@ -180,6 +195,7 @@ func (c *cli) warnOfLastCopy(ctx context.Context, cl *client.Client) {
 		count[m.Status]++
 	}
 	if count[api.StatusAlive] == 1 && count[api.StatusFailed] > 0 {
-		c.warnAbout([]string{"all other members have failed, so they may lack the latest entries; keep the data_dir of this agent, and start it when they are back"})
+		c.warnAbout([]string{"all other members have failed, so they may lack the latest entries; " +
+			"keep the data_dir of this agent, and start it when they are back"})
 	}
 }

@@ -25,7 +25,8 @@ func monitorCommand() *command {
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			rpc := c.rpcFlags(fs)
 			form := formatFlag(fs)
-			level := fs.String("log-level", "info", "`LEVEL`: minimum level of the log lines: trace, debug, info, warn or err; does not change the agent's own log (default info)")
+			level := fs.String("log-level", "info", "`LEVEL`: minimum level of the log lines: trace, debug, info, warn or err; "+
+				"does not change the agent's own log (default info)")
 			return func(ctx context.Context, _ []string) error {
 				return rpc.with(ctx, func(cl *client.Client) error {
 					return c.monitor(ctx, cl, *level, *form)
@@ -35,6 +36,8 @@ func monitorCommand() *command {
 	}
 }
 
+// monitor prints log lines and events as they arrive, until the user interrupts it or the agent
+// closes the connection.
 func (c *cli) monitor(ctx context.Context, cl *client.Client, level string, form format) error {
 	events, err := cl.Stream(ctx, "*")
 	if err != nil {
@@ -44,12 +47,14 @@ func (c *cli) monitor(ctx context.Context, cl *client.Client, level string, form
 	if err != nil {
 		return failed("Error starting monitor", err)
 	}
-	var lost uint64
+
+	var lost uint64 // dropped events that have been reported
 	for {
 		if n := events.Dropped(); n > lost {
 			fmt.Fprintf(c.stderr, "%d events are missing here: they arrived faster than this program printed them\n", n-lost)
 			lost = n
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil // interrupted by the user
@@ -106,7 +111,7 @@ func eventText(e api.Event) string {
 		switch v := values[key].(type) {
 		case string:
 			fmt.Fprintf(&b, "\t%s: %q\n", key, v)
-		case []map[string]any:
+		case []map[string]any: // the members of a member event
 			fmt.Fprintf(&b, "\t%s:\n", key)
 			e, _ := e.(*api.MemberEventRecord)
 			for line := range strings.Lines(style{}.membersText(e.Members)) {

@@ -42,7 +42,8 @@ func ownInstanceIDs(ctx context.Context, cl *client.Client, _ string) []string {
 }
 
 func keyNames(ctx context.Context, cl *client.Client, prefix string) (keys []string) {
-	entries, _ := cl.KVList(ctx, prefix, false)
+	const withValues = false
+	entries, _ := cl.KVList(ctx, prefix, withValues)
 	for _, e := range entries {
 		keys = append(keys, e.Key)
 	}

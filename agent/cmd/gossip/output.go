@@ -27,6 +27,7 @@ func columns(rows [][]string) string {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
 	}
+
 	var b strings.Builder
 	for _, row := range rows {
 		for i, cell := range row {
@@ -40,7 +41,7 @@ func columns(rows [][]string) string {
 	return strings.TrimSpace(b.String())
 }
 
-// style is how output looks. The zero value is for programs, and does not change between releases.
+// style is how output looks. The zero value is for programs, and does not change between versions.
 type style struct {
 	terminal bool // a person reads it
 }
@@ -54,8 +55,8 @@ func (st style) table(rows [][]string, header ...string) string {
 	return columns(append([][]string{header[:min(len(header), len(longest))]}, rows...))
 }
 
-// clean makes a name or tag fit for one cell of a terminal: control characters, which a member could put into its
-// tags, are shown and not obeyed.
+// clean prepares a name or tag for one cell of a table. It escapes control characters, which a
+// member could put into its tags, so that the terminal does not act on them.
 func clean(text string) string {
 	if strings.ContainsFunc(text, unicode.IsControl) {
 		text = escape(text, func(string) bool { return false })
@@ -63,8 +64,8 @@ func clean(text string) string {
 	return strings.TrimSpace(text)
 }
 
-// harmless escapes what could control a terminal. Tabs and line ends stay.
-func harmless(text string) string {
+// escapeControls escapes what could control a terminal. Tabs and line ends stay.
+func escapeControls(text string) string {
 	return escape(text, func(rest string) bool {
 		return rest[0] == '\t' || rest[0] == '\n' || strings.HasPrefix(rest, "\r\n")
 	})
@@ -76,7 +77,9 @@ func escape(text string, keep func(rest string) bool) string {
 	var b strings.Builder
 	for text != "" {
 		r, size := utf8.DecodeRuneInString(text)
-		if char := text[:size]; (unicode.IsControl(r) || r == utf8.RuneError && size == 1) && !keep(text) {
+		char := text[:size]
+		invalid := r == utf8.RuneError && size == 1
+		if (unicode.IsControl(r) || invalid) && !keep(text) {
 			b.WriteString(strings.Trim(strconv.Quote(char), `"`))
 		} else {
 			b.WriteString(char)
@@ -104,7 +107,7 @@ func (c *cli) printJSON(v any) error {
 	return c.printf("%s\n", text)
 }
 
-// print writes value as JSON or text as it is.
+// print writes value if the format is JSON, and otherwise text.
 func (c *cli) print(f format, value any, text string) error {
 	if f == formatJSON {
 		return c.printJSON(value)

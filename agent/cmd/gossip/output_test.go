@@ -153,7 +153,7 @@ func TestWaiting(t *testing.T) {
 		if tc.responses {
 			types = append(types, api.QueryRecordResponse)
 		}
-		w, over := newWaiting(members, tc.req, types...), false
+		w, over := expectAnswers(members, tc.req, types...), false
 		for _, answer := range strings.Fields(tc.answers) {
 			if over {
 				t.Errorf("%s: over before %s", name, answer)
@@ -162,7 +162,7 @@ func TestWaiting(t *testing.T) {
 			if strings.HasSuffix(answer, "+") {
 				r.Type = api.QueryRecordAck
 			}
-			over = w.last(r)
+			over = w.remove(r)
 		}
 		if over != tc.over {
 			t.Errorf("%s: over is %v", name, over)
@@ -172,14 +172,14 @@ func TestWaiting(t *testing.T) {
 
 func TestReachVerdict(t *testing.T) {
 	t.Parallel()
-	r := reach{Duplicates: []string{"dup"}}
-	r.judge(map[string]bool{"a": true, "b": true, "dup": true}, map[string]bool{"a": true, "z": true, "dup": true})
+	r := reachabilityResult{Duplicates: []string{"dup"}}
+	r.compare(map[string]bool{"a": true, "b": true, "dup": true}, map[string]bool{"a": true, "z": true, "dup": true})
 	if r.OK || !slices.Equal(r.Missing, []string{"b"}) || !slices.Equal(r.Unexpected, []string{"z"}) {
 		t.Errorf("%+v", r)
 	}
 	golden(t, "reachability.golden", r.verdict())
-	var ok reach
-	ok.judge(map[string]bool{"a": true}, map[string]bool{"a": true})
+	var ok reachabilityResult
+	ok.compare(map[string]bool{"a": true}, map[string]bool{"a": true})
 	if !ok.OK || ok.verdict() != "Successfully contacted all live nodes\n" {
 		t.Errorf("%+v %q", ok, ok.verdict())
 	}
@@ -205,7 +205,7 @@ func TestResolveNames(t *testing.T) {
 		"n. is not in a zone of the DNS server at s:1 (REFUSED): Not Authoritative; name its zone with -dns-zone": {Rcode: "REFUSED", Reason: "Not Authoritative"},
 		"the DNS server at s:1 cannot answer for n. (SERVFAIL): Not Ready":                                        {Rcode: "SERVFAIL", Reason: "Not Ready"},
 	} {
-		if err := negative("n.", "A", "s:1", a); err == nil || err.Error() != want {
+		if err := emptyAnswerError("n.", "A", "s:1", a); err == nil || err.Error() != want {
 			t.Errorf(" got %v\nwant %s", err, want)
 		}
 	}

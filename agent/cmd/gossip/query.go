@@ -37,9 +37,11 @@ For the whole value, write 'role=^web$'.`,
 			var relay uint8
 			fs.Var(&nodes, "node", "`NAME,...`: query only these members; may be repeated")
 			fs.Var(tags, "tag", "`KEY=REGEXP`: query only members with this tag; if repeated, all must match")
-			timeout := fs.Duration("timeout", 0, "`TIME`: maximum time to wait for answers (default: depends on the size of the cluster)")
+			timeout := fs.Duration("timeout", 0,
+				"`TIME`: maximum time to wait for answers (default: depends on the size of the cluster)")
 			noAck := fs.Bool("no-ack", false, "do not ask for acknowledgements")
-			fs.Func("relay-factor", "`N`: number of other members that also relay each answer, 0 to 255 (default 0)", func(v string) error {
+			const relayUsage = "`N`: number of other members that also relay each answer, 0 to 255 (default 0)"
+			fs.Func("relay-factor", relayUsage, func(v string) error {
 				n, err := strconv.ParseUint(v, 10, 8)
 				if err != nil {
 					return errors.New("Relay factor must be between 0 and 255") //nolint:staticcheck // Serf's words
@@ -47,6 +49,7 @@ For the whole value, write 'role=^web$'.`,
 				relay = uint8(n)
 				return nil
 			})
+
 			return func(ctx context.Context, args []string) error {
 				name, payload, err := nameAndPayload("a query", args)
 				if err != nil {
@@ -55,11 +58,13 @@ For the whole value, write 'role=^web$'.`,
 				if *timeout < 0 {
 					return usagef("-timeout must not be negative")
 				}
-				for _, tag := range slices.Sorted(maps.Keys(tags)) { // members that cannot read it would just be silent
+				// Check the expressions here, because members would just not answer an invalid one.
+				for _, tag := range slices.Sorted(maps.Keys(tags)) {
 					if _, err := regexp.Compile(tags[tag]); err != nil {
 						return usagef("-tag %s: %v", tag, err)
 					}
 				}
+
 				req := api.QueryRequest{
 					FilterNodes: nodes,
 					FilterTags:  tags,
@@ -83,46 +88,52 @@ type queryResult struct {
 	Reasons   map[string]string `json:",omitempty"` // why members have not responded
 }
 
+// query sends a query and prints the answers: text as they arrive, or JSON at the end. It lists the
+// members first, to know which answers to expect, and to warn about mistakes in the filters.
 func (c *cli) query(ctx context.Context, cl *client.Client, req api.QueryRequest, form format) error {
 	members, err := listMembers(ctx, cl)
 	if err != nil {
 		return failed("Error sending query", err)
 	}
 	req.FilterNodes = splitNodes(req.FilterNodes, memberNames(members))
-	waiting := newWaiting(members, req, api.QueryRecordAck, api.QueryRecordResponse)
+	waiting := expectAnswers(members, req, api.QueryRecordAck, api.QueryRecordResponse)
 	c.noteUnasked(members, req)
 	for _, text := range partialMatches(members, req) {
 		c.warnf("%s", text)
 	}
+
 	stream, err := cl.Query(ctx, req)
 	if err != nil {
 		return failed("Error sending query", err)
 	}
-	printf := c.printf
+
+	progressf := c.printf
 	if form == formatJSON {
-		printf = func(string, ...any) error { return nil }
+		progressf = func(string, ...any) error { return nil }
 	}
-	if err := printf("Query '%s' dispatched\n", req.Name); err != nil {
+	if err := progressf("Query '%s' dispatched\n", req.Name); err != nil {
 		return err
 	}
+
 	result := queryResult{Acks: []string{}, Responses: map[string]string{}, Reasons: map[string]string{}}
 	responses := 0
-	err = answers(ctx, stream, waiting, func(r api.QueryRecord) error {
+	err = forEachAnswer(ctx, stream, waiting, func(r api.QueryRecord) error {
 		switch r.Type {
 		case api.QueryRecordAck:
 			result.Acks = append(result.Acks, r.From)
-			return printf("Ack from '%s'\n", clean(r.From))
+			return progressf("Ack from '%s'\n", clean(r.From))
 		case api.QueryRecordSilent:
 			result.Reasons[r.From] = string(r.Payload)
 			return nil
 		}
 		result.Responses[r.From] = string(r.Payload)
 		responses++
-		return printf("Response from '%s': %s\n", clean(r.From), strings.TrimSuffix(string(r.Payload), "\n"))
+		return progressf("Response from '%s': %s\n", clean(r.From), strings.TrimSuffix(string(r.Payload), "\n"))
 	})
 	if err != nil {
 		return err
 	}
+
 	if form == formatJSON {
 		slices.Sort(result.Acks)
 		return c.printJSON(result)
@@ -157,7 +168,11 @@ func (c *cli) noteUnasked(members []api.Member, req api.QueryRequest) {
 			c.notef("there is no member %q, so it cannot answer%s", name, flags.Suggest(name, known))
 		}
 	}
-	if len(req.FilterTags) > 0 && !slices.ContainsFunc(members, func(m api.Member) bool { return req.Selects(m.Name, m.Tags) }) {
+
+	anySelected := func() bool {
+		return slices.ContainsFunc(members, func(m api.Member) bool { return req.Selects(m.Name, m.Tags) })
+	}
+	if len(req.FilterTags) > 0 && !anySelected() {
 		c.notef("no member matches -tag %s", pairs(req.FilterTags))
 	}
 }
@@ -176,7 +191,7 @@ func reasonsText(reasons map[string]string) string {
 	return strings.Join(lines, "")
 }
 
-// someNames returns the first of the sorted names, in quotes.
+// someNames returns the first ten of the sorted names, in quotes.
 func someNames(names []string) string {
 	const most = 10
 	slices.Sort(names)
@@ -187,8 +202,9 @@ func someNames(names []string) string {
 	return text
 }
 
-// partialMatches describes the values of tags that the query selects, although an expression matches
-// only a part of them. With ^ or $, that is intended.
+// partialMatches returns a warning for each -tag that selects live members although it matches only
+// a part of their value, as role=web does for webproxy. If the expression has ^ or $, that is
+// intended.
 func partialMatches(members []api.Member, req api.QueryRequest) (warnings []string) {
 	for _, tag := range slices.Sorted(maps.Keys(req.FilterTags)) {
 		expr := req.FilterTags[tag]
@@ -196,25 +212,31 @@ func partialMatches(members []api.Member, req api.QueryRequest) (warnings []stri
 		if err != nil || strings.HasPrefix(expr, "^") || strings.HasSuffix(expr, "$") {
 			continue
 		}
+
 		values := map[string]bool{}
 		for _, m := range members {
-			if value := m.Tags[tag]; m.Status == api.StatusAlive && !whole.MatchString(value) && req.Selects(m.Name, m.Tags) {
+			value := m.Tags[tag]
+			if m.Status == api.StatusAlive && !whole.MatchString(value) && req.Selects(m.Name, m.Tags) {
 				values[value] = true
 			}
 		}
+
 		if strings.Contains(expr, "|") {
-			expr = "(" + expr + ")"
+			expr = "(" + expr + ")" // so that the suggested ^ and $ apply to all alternatives
 		}
 		if len(values) > 0 {
-			warnings = append(warnings, fmt.Sprintf("-tag %s=%s also selects members with the value %s; for whole values, write -tag '%s=^%s$'",
-				tag, req.FilterTags[tag], someNames(slices.Collect(maps.Keys(values))), tag, expr))
+			examples := someNames(slices.Collect(maps.Keys(values)))
+			warnings = append(warnings, fmt.Sprintf(
+				"-tag %s=%s also selects members with the value %s; for whole values, write -tag '%s=^%s$'",
+				tag, req.FilterTags[tag], examples, tag, expr))
 		}
 	}
 	return warnings
 }
 
-// answers calls f for each ack and response, until all expected ones have arrived or the query ends.
-func answers(ctx context.Context, stream *client.QueryStream, waiting waiting, f func(api.QueryRecord) error) error {
+// forEachAnswer calls f for each ack and response, until all expected ones have arrived or the
+// query ends.
+func forEachAnswer(ctx context.Context, stream *client.QueryStream, waiting expectedAnswers, f func(api.QueryRecord) error) error {
 	defer func() { _ = stream.Close() }()
 	for {
 		select {
@@ -227,19 +249,24 @@ func answers(ctx context.Context, stream *client.QueryStream, waiting waiting, f
 			if !ok || r.Type == api.QueryRecordDone {
 				return nil
 			}
-			if err := f(r); err != nil || waiting.last(r) {
+
+			if err := f(r); err != nil {
 				return err
+			}
+			if wasLast := waiting.remove(r); wasLast {
+				return nil
 			}
 		}
 	}
 }
 
-// waiting has the answers that are still expected, by type and member.
-type waiting map[[2]string]bool
+// expectedAnswers has the answers that are still expected, by type and member.
+type expectedAnswers map[[2]string]bool
 
-// newWaiting expects answers of these types from all live members that match the request (Serf reference 1.6).
-func newWaiting(members []api.Member, req api.QueryRequest, types ...string) waiting {
-	w := waiting{}
+// expectAnswers expects answers of these types from all live members that match the request (Serf
+// reference 1.6).
+func expectAnswers(members []api.Member, req api.QueryRequest, types ...string) expectedAnswers {
+	w := expectedAnswers{}
 	for _, m := range members {
 		matches := m.Status == api.StatusAlive && req.Selects(m.Name, m.Tags)
 		for _, t := range types {
@@ -251,9 +278,9 @@ func newWaiting(members []api.Member, req api.QueryRequest, types ...string) wai
 	return w
 }
 
-// last removes an answer and reports whether it was the last one. If no answer was expected, the list of members may be old, so
-// there is no last one.
-func (w waiting) last(r api.QueryRecord) bool {
+// remove removes an answer and reports whether it was the last one. If no answer was expected, the
+// list of members may be old, so there is no last one.
+func (w expectedAnswers) remove(r api.QueryRecord) bool {
 	key := [2]string{r.Type, r.From}
 	expected := w[key]
 	delete(w, key)

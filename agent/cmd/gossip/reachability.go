@@ -46,8 +46,8 @@ func reachabilityCommand() *command {
 	}
 }
 
-// reach is the result of a reachability test, and the output of -format json.
-type reach struct {
+// reachabilityResult is the result of a reachability test, and the output of -format json.
+type reachabilityResult struct {
 	Members    int      `json:"members"`
 	Live       int      `json:"live"`
 	Acks       []string `json:"acks"`       // members that answered, in order
@@ -59,20 +59,22 @@ type reach struct {
 	OK         bool     `json:"ok"`
 }
 
+// reachability pings all members, compares the answers with the list of live members, and prints
+// the result. It fails if they differ.
 func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, verbose bool) error {
 	members, err := listMembers(ctx, cl)
 	if err != nil {
 		return failed("Error getting members", err)
 	}
-	req := api.QueryRequest{Name: pingQuery, RequestAck: true}
 	live := map[string]bool{}
 	for _, m := range members {
 		if m.Status == api.StatusAlive {
 			live[m.Name] = true
 		}
 	}
+
 	// Empty lists, so that JSON shows [] and not null.
-	r := reach{
+	r := reachabilityResult{
 		Members:    len(members),
 		Live:       len(live),
 		Acks:       []string{},
@@ -86,13 +88,15 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 			return err
 		}
 	}
+
+	req := api.QueryRequest{Name: pingQuery, RequestAck: true}
 	seen := map[string]bool{}
 	start := time.Now()
 	stream, err := cl.Query(ctx, req)
 	if err != nil {
 		return failed("Error sending query", err)
 	}
-	err = answers(ctx, stream, newWaiting(members, req, api.QueryRecordAck), func(rec api.QueryRecord) error {
+	err = forEachAnswer(ctx, stream, expectAnswers(members, req, api.QueryRecordAck), func(rec api.QueryRecord) error {
 		if rec.Type != api.QueryRecordAck {
 			return nil
 		}
@@ -114,26 +118,25 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 	if err != nil {
 		return err
 	}
+
 	r.Seconds = time.Since(start).Seconds()
-	r.judge(live, seen)
-	if !text {
-		err = c.printJSON(r)
-	} else {
-		if verbose {
-			if err := c.printf("Query time: %0.2f sec, time to last response: %0.2f sec\n", r.Seconds, r.Last); err != nil {
-				return err
-			}
+	r.compare(live, seen)
+	if text && verbose {
+		if err := c.printf("Query time: %0.2f sec, time to last response: %0.2f sec\n", r.Seconds, r.Last); err != nil {
+			return err
 		}
-		err = c.printf("%s", r.verdict())
 	}
-	if err == nil && !r.OK {
-		err = errSilent
+	if err := c.print(form, r, r.verdict()); err != nil {
+		return err
 	}
-	return err
+	if !r.OK {
+		return errSilent
+	}
+	return nil
 }
 
-// judge compares the live members with those that answered.
-func (r *reach) judge(live, seen map[string]bool) {
+// compare compares the live members with those that answered.
+func (r *reachabilityResult) compare(live, seen map[string]bool) {
 	for _, name := range slices.Sorted(maps.Keys(live)) {
 		if !seen[name] {
 			r.Missing = append(r.Missing, name)
@@ -148,10 +151,11 @@ func (r *reach) judge(live, seen map[string]bool) {
 }
 
 // verdict returns the result as text.
-func (r *reach) verdict() string {
+func (r *reachabilityResult) verdict() string {
 	if r.OK {
 		return "Successfully contacted all live nodes\n"
 	}
+
 	var b strings.Builder
 	section := func(names []string, title, note string) {
 		if len(names) == 0 {
@@ -163,6 +167,7 @@ func (r *reach) verdict() string {
 		}
 		b.WriteString(note + "\n")
 	}
+
 	for _, name := range r.Duplicates {
 		fmt.Fprintf(&b, "Duplicate response from '%s'\n", clean(name))
 	}

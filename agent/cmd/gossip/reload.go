@@ -37,17 +37,17 @@ settings that require a restart are named in a warning. A token needs the level 
 }
 
 // reloads passes the requests of clients to the goroutine that also handles SIGHUP.
-type reloads chan chan<- reloaded
+type reloads chan chan<- reloadResult
 
-// reloaded is the result of a reload.
-type reloaded struct {
+// reloadResult is the result of a reload.
+type reloadResult struct {
 	resp api.ReloadResponse
 	err  error
 }
 
 // Reload implements agent.Reloader.
 func (requests reloads) Reload(ctx context.Context) (api.ReloadResponse, error) {
-	reply := make(chan reloaded, 1)
+	reply := make(chan reloadResult, 1)
 	select {
 	case requests <- reply:
 		r := <-reply

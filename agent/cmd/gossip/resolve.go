@@ -25,13 +25,16 @@ TTL, type and data.
 For names that begin with an underscore, the default type is SRV. For others, it is A.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			form := formatFlag(fs)
-			addr := fs.String("dns-addr", "", "`HOST:PORT`: DNS address of the agent (default $GOSSIP_DNS_ADDR, else "+config.DefaultDNSAddr+")")
+			addr := fs.String("dns-addr", "",
+				"`HOST:PORT`: DNS address of the agent (default $GOSSIP_DNS_ADDR, else "+config.DefaultDNSAddr+")")
 			zone := fs.String("dns-zone", config.DefaultDNSZone, "`ZONE`: zone of the agent (default "+config.DefaultDNSZone+")")
 			short := fs.Bool("short", false, "show only the data")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) < 1 || len(args) > 2 {
 					return usagef("one name must be specified, with an optional type after it")
 				}
+
 				name := qualify(args[0], *zone)
 				qtype := "A"
 				if strings.HasPrefix(name, "_") {
@@ -40,11 +43,13 @@ For names that begin with an underscore, the default type is SRV. For others, it
 				if len(args) == 2 {
 					qtype = strings.ToUpper(args[1])
 				}
+
 				server := cmp.Or(*addr, c.getenv("GOSSIP_DNS_ADDR"), config.DefaultDNSAddr)
 				answer, err := dnsclient.Lookup(ctx, server, name, qtype)
 				if err != nil {
 					return failed("Error resolving "+name, err)
 				}
+
 				value := struct {
 					Name string `json:"name"`
 					Type string `json:"type"`
@@ -56,7 +61,7 @@ For names that begin with an underscore, the default type is SRV. For others, it
 				if len(answer.Records) > 0 && answer.Reason != "" {
 					c.notef("%s", answer.Reason)
 				}
-				return negative(name, qtype, server, answer)
+				return emptyAnswerError(name, qtype, server, answer)
 			}
 		},
 	}
@@ -68,7 +73,10 @@ func qualify(name, zone string) string {
 		return name
 	}
 	zone = strings.Trim(zone, ".")
-	if lower := strings.ToLower(name); zone == "" || lower == strings.ToLower(zone) || strings.HasSuffix(lower, "."+strings.ToLower(zone)) {
+	lowerName := strings.ToLower(name)
+	lowerZone := strings.ToLower(zone)
+	inZone := lowerName == lowerZone || strings.HasSuffix(lowerName, "."+lowerZone)
+	if zone == "" || inZone {
 		return name + "."
 	}
 	return name + "." + zone + "."
@@ -92,8 +100,8 @@ func (st style) resolveText(answer dnsclient.Answer, short bool) string {
 	return st.table(rows, "NAME", "TTL", "TYPE", "DATA") + "\n"
 }
 
-// negative returns an error that explains an answer without records.
-func negative(name, qtype, server string, answer dnsclient.Answer) error {
+// emptyAnswerError returns an error that explains an answer without records.
+func emptyAnswerError(name, qtype, server string, answer dnsclient.Answer) error {
 	reason := ""
 	if answer.Reason != "" {
 		reason = ": " + answer.Reason
@@ -102,11 +110,13 @@ func negative(name, qtype, server string, answer dnsclient.Answer) error {
 	case len(answer.Records) > 0:
 		return nil
 	case answer.Rcode == "NXDOMAIN":
-		return fmt.Errorf("%s does not exist (NXDOMAIN)%s; names are NODE.node or SERVICE.service, see 'gossip members'", name, reason)
+		return fmt.Errorf("%s does not exist (NXDOMAIN)%s; names are NODE.node or SERVICE.service, see 'gossip members'",
+			name, reason)
 	case answer.Rcode == "NOERROR":
 		return fmt.Errorf("%s exists but has no %s record%s", name, qtype, reason)
 	case answer.Rcode == "REFUSED":
-		return fmt.Errorf("%s is not in a zone of the DNS server at %s (REFUSED)%s; name its zone with -dns-zone", name, server, reason)
+		return fmt.Errorf("%s is not in a zone of the DNS server at %s (REFUSED)%s; name its zone with -dns-zone",
+			name, server, reason)
 	}
 	return fmt.Errorf("the DNS server at %s cannot answer for %s (%s)%s", server, name, answer.Rcode, reason)
 }

@@ -18,19 +18,25 @@ import (
 
 const nothingRestored = "Nothing was restored"
 
-var restoreWords = planWords{"restore", nothingRestored, "these keys differ, and are protected or have a running rollout", ".entries[]"}
+var restoreWords = planWords{
+	verb:    "restore",
+	nothing: nothingRestored,
+	held:    "these keys differ, and are protected or have a running rollout",
+	list:    ".entries[]",
+}
 
-// restore is one run of the command.
+// restore is one run of 'gossip restore'. The cluster either runs, or is lost. In the second case,
+// a new agent "waits" for its cluster, and the restore founds that with the entries of the backup.
 type restore struct {
 	*cli
 	importOptions
-	input string
+	input string // path of the backup, or "-"
 	file  *backup.File
-	host  *setup.Options
+	host  *setup.Options // for a host that has never had an agent
 
 	selection                             backup.Selection
 	yes, remove, otherCluster, fileTokens bool
-	found                                 bool
+	found                                 bool // -found: a waiting agent may found the cluster
 	rebuilt                               bool // this run has set up the host
 	wait                                  time.Duration
 }
@@ -54,9 +60,11 @@ the versions of the backup.
 
 To test a backup, run 'gossip init test' on a spare host, and then this command with -other-cluster.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
-			r, rpc := &restore{cli: c}, c.rpcFlags(fs)
+			r := &restore{cli: c}
+			rpc := c.rpcFlags(fs)
 			r.flags(fs)
 			r.hostFlags(fs)
+
 			return func(ctx context.Context, args []string) (err error) {
 				if len(args) != 1 {
 					return usagef("name one file")
@@ -65,12 +73,15 @@ To test a backup, run 'gossip init test' on a spare host, and then this command 
 				if r.input == "-" && !r.yes && !*r.check {
 					return usagef("standard input has the backup, so it cannot have the answer; add -check or -yes")
 				}
-				if r.file, err = parseInput(c, r.input, backup.Parse); err == nil {
-					err = r.selection.Check(r.file)
-				}
+
+				r.file, err = parseInput(c, r.input, backup.Parse)
 				if err != nil {
 					return failed(nothingRestored, err)
 				}
+				if err := r.selection.Check(r.file); err != nil {
+					return failed(nothingRestored, err)
+				}
+
 				if err := c.printf("%s", r.headline()); err != nil {
 					return err
 				}
@@ -80,19 +91,27 @@ To test a backup, run 'gossip init test' on a spare host, and then this command 
 	}
 }
 
+// flags defines the options that apply to each restore.
 func (r *restore) flags(fs *flag.FlagSet) {
 	r.importOptions = importOptions{
-		force:         fs.Bool("force", false, "write even if the store is frozen, or a key is protected or has a running rollout; found even if other hosts may still run"),
-		check:         fs.Bool("check", false, "show all that would change, and change nothing"),
-		skipProtected: fs.Bool("skip-protected", false, "leave keys unchanged that are protected or have a running rollout, also with -force"),
-		keepRollouts:  true,
+		force: fs.Bool("force", false, "write even if the store is frozen, or a key is protected "+
+			"or has a running rollout; found even if other hosts may still run"),
+		check: fs.Bool("check", false, "show all that would change, and change nothing"),
+		skipProtected: fs.Bool("skip-protected", false,
+			"leave keys unchanged that are protected or have a running rollout, also with -force"),
+		keepRollouts: true,
 	}
+
 	fs.BoolVar(&r.yes, "yes", false, "restore without asking")
-	fs.BoolVar(&r.remove, "delete", false, "also delete the keys, external services and failover rules that are not in the backup")
-	fs.BoolVar(&r.otherCluster, "other-cluster", false, "accept a backup of another cluster, without its tokens unless you select them")
-	fs.BoolVar(&r.fileTokens, "file-tokens", false, "make tokens of the cluster from those that the agent's tokens_file no longer has")
+	fs.BoolVar(&r.remove, "delete", false,
+		"also delete the keys, external services and failover rules that are not in the backup")
+	fs.BoolVar(&r.otherCluster, "other-cluster", false,
+		"accept a backup of another cluster, without its tokens unless you select them")
+	fs.BoolVar(&r.fileTokens, "file-tokens", false,
+		"make tokens of the cluster from those that the agent's tokens_file no longer has")
 	fs.BoolVar(&r.found, "found", false, "if the agent is invited and waits for its cluster, found that with the backup")
 	fs.DurationVar(&r.wait, "wait", time.Minute, "`TIME`: maximum time to wait for the other members (default 1m)")
+
 	limit := func(name string, list *[]string, usage string) {
 		fs.Func(name, usage+"; may be repeated", func(text string) error {
 			*list = append(*list, text)
@@ -103,22 +122,31 @@ func (r *restore) flags(fs *flag.FlagSet) {
 		})
 	}
 	limit("key", &r.selection.Keys, "`KEY`: restore only this key")
-	limit("key-prefix", &r.selection.Prefixes, "`PREFIX`: restore only the keys that begin with PREFIX; _token/ selects the tokens")
+	limit("key-prefix", &r.selection.Prefixes,
+		"`PREFIX`: restore only the keys that begin with PREFIX; _token/ selects the tokens")
 }
 
+// run restores through a running agent: it makes a plan, shows it, asks, and then writes it.
 func (r *restore) run(ctx context.Context, cl *client.Client) error {
 	plan, err := r.plan(ctx, cl)
 	if err != nil {
 		return failed(nothingRestored, err)
 	}
-	if err := r.review(plan); err != nil || *r.check {
+	if err := r.review(plan); err != nil {
 		return err
 	}
-	if !r.yes && (plan.count() > 0 || plan.agent.Waiting) {
+	if *r.check {
+		return nil
+	}
+
+	// A waiting agent founds the cluster, even if there is nothing to write.
+	hasEffect := plan.count() > 0 || plan.agent.Waiting
+	if hasEffect && !r.yes {
 		if err := r.ask(ctx, cl, plan); err != nil {
 			return failed(nothingRestored, err)
 		}
 	}
+
 	if plan.agent.Waiting {
 		if err := r.beginFounding(ctx, cl); err != nil {
 			return failed(nothingRestored, err)
@@ -130,9 +158,10 @@ func (r *restore) run(ctx context.Context, cl *client.Client) error {
 	return r.printCounts("Restored " + plan.countText() + plan.equalText())
 }
 
-// printCounts keeps the plural for 1 in a pipe, where scripts match it.
+// printCounts prints a line with numbers of entries. A terminal gets the singular for 1. A pipe
+// keeps the plural, because scripts match it.
 func (r *restore) printCounts(line string) error {
-	line = " " + line
+	line = " " + line // so that a number at the start also follows a space
 	if r.terminal {
 		line = strings.NewReplacer(" 1 entries", " 1 entry", " 1 are equal, and stay", " 1 is equal, and stays").Replace(line)
 	}
@@ -167,27 +196,37 @@ func (r *restore) beginFounding(ctx context.Context, cl *client.Client) error {
 	return err
 }
 
-// write returns when the plan is saved, and the live members have it.
+// write carries out a plan, and founds the cluster if the agent waits for it. It returns when the
+// changes are saved, and the live members have them.
 func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan) error {
 	if plan.keepsVersions {
+		// A rebuild writes entries, protections and tokens with their versions. Only deletions
+		// remain.
 		if err := r.writeVersions(ctx, cl, plan); err != nil {
 			return err
 		}
 		plan.writes = slices.DeleteFunc(slices.Clone(plan.writes), func(e api.Entry) bool {
 			return !e.Deleted || e.Protected
 		})
-	} else if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
-		return failed("Error restoring the tokens", err)
+	} else {
+		if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
+			return failed("Error restoring the tokens", err)
+		}
 	}
+
 	if plan.agent.Waiting {
 		plan.versions = nil // an agent that is not ready refuses conditions
 	}
 	if _, err := r.writePlan(ctx, cl, plan.importPlan, plan.options); err != nil {
 		return err
 	}
-	if _, err := cl.Backup(ctx, api.BackupRequest{Saved: true}); err != nil { // also what an earlier run has written
+
+	// This request fails unless the store is saved, including what an earlier run has written.
+	if _, err := cl.Backup(ctx, api.BackupRequest{Saved: true}); err != nil {
 		return failed("The entries were written, but are not saved", err)
 	}
+
+	// The cluster is founded only after the writes, so that no client sees half of the entries.
 	if plan.agent.Waiting {
 		if _, err := cl.ClusterFound(ctx, api.ClusterFoundRequest{Force: *r.force}); err != nil {
 			return failed("Error founding the cluster", err)
@@ -195,6 +234,7 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 		r.notef("a backup has no services or tags of hosts, so set them up again on each new host")
 		r.notef("join these hosts last: load balancers, and agents that other sites connect to")
 	}
+
 	if plan.agent.Volatile {
 		r.warnAbout([]string{"this agent has no data_dir, so it has the entries only in memory"})
 	}
@@ -210,6 +250,7 @@ func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan res
 	if err != nil {
 		return failed("Error restoring the tokens", err)
 	}
+
 	progress := progressLog{out: r.stderr}
 	done := 0
 	var newer []string
@@ -224,6 +265,7 @@ func (r *restore) writeVersions(ctx context.Context, cl *client.Client, plan res
 			progress.printf("Wrote %d of %d records\n", done, len(entries))
 		}
 	}
+
 	if len(newer) > 0 {
 		r.warnAbout([]string{"the agent has newer versions of these keys, which stay: " + phrase.Quoted(newer)})
 	}

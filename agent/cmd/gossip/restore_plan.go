@@ -42,31 +42,48 @@ func (p restorePlan) countText() string {
 
 // equals reports whether two plans replace the same versions, with the same effects.
 func (p restorePlan) equals(other restorePlan) bool {
-	return reflect.DeepEqual([]any{p.rows, p.tokens.rows, p.handlers}, []any{other.rows, other.tokens.rows, other.handlers}) &&
-		p.agent.Waiting == other.agent.Waiting &&
-		!slices.ContainsFunc(p.writes, func(e api.Entry) bool { return p.versions[e.Key] != other.versions[e.Key] })
+	samePreview := reflect.DeepEqual(p.rows, other.rows) &&
+		reflect.DeepEqual(p.tokens.rows, other.tokens.rows) &&
+		reflect.DeepEqual(p.handlers, other.handlers)
+	if !samePreview || p.agent.Waiting != other.agent.Waiting {
+		return false
+	}
+
+	for _, e := range p.writes {
+		if p.versions[e.Key] != other.versions[e.Key] {
+			return false
+		}
+	}
+	return true
 }
 
-// plan compares the backup with the cluster.
+// plan compares the backup with the cluster, and changes nothing. It fails if the options do not
+// allow a restore into this cluster.
 func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, err error) {
 	if p.agent, err = describeAgent(ctx, cl); err != nil {
 		return p, err
 	}
 	p.options = r.importOptions
-	if p.agent.Waiting {
+	if p.agent.Waiting { // the agent is invited and has not reached its cluster, so the restore founds it
 		if err := r.checkFounding(); err != nil {
 			return p, err
 		}
-		p.options.founding, p.options.force = true, new(true) // there is no release that a rollout could replace
+		p.options.founding = true
+		p.options.force = new(true) // there is no release that a rollout could replace
 	}
+
 	// The versions are read before the comparison, so a write fails if its key changes after that.
-	present, err := r.readEntries(ctx, cl, "", p.agent.Waiting)
+	allowStale := p.agent.Waiting
+	present, err := r.readEntries(ctx, cl, "", allowStale)
 	if err != nil {
 		return p, fmt.Errorf("the agent may lack data: %w", err)
 	}
+
+	// Keys that only the cluster has are deleted with -delete, and otherwise kept. Protections are
+	// kept.
 	entries := r.selection.Of(r.file.Entries)
-	others := r.file.Lacks(present)
-	for _, e := range r.selection.Of(others) {
+	onlyInCluster := r.file.Lacks(present)
+	for _, e := range r.selection.Of(onlyInCluster) {
 		if r.remove {
 			entries = append(entries, api.Entry{Key: e.Key, Deleted: true})
 		} else {
@@ -76,6 +93,7 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	for _, key := range r.file.Unprotected(r.selection.Of(present)) {
 		p.kept = append(p.kept, []string{"kept", clean(key), "its protection, which is not in the backup"})
 	}
+
 	if p.importPlan, err = r.planImport(ctx, cl, entries, p.options); err != nil {
 		return p, err
 	}
@@ -83,17 +101,25 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	for _, e := range present {
 		p.versions[e.Key] = e.Version
 	}
+
+	// Refuse the backup of another cluster. For that, it matters whether this store has data of its
+	// own.
 	replaces := slices.ContainsFunc(p.changed, func(key string) bool { return p.versions[key] != 0 })
-	if err := r.file.CheckTarget(p.agent, len(others) == 0 && !replaces); err != nil && !r.otherCluster {
+	allInBackup := len(onlyInCluster) == 0 && !replaces
+	if err := r.file.CheckTarget(p.agent, allInBackup); err != nil && !r.otherCluster {
 		return p, fmt.Errorf("%w; to restore it here, add -other-cluster", err)
 	}
+
 	if p.tokens, err = r.planTokens(ctx, cl, p.agent); err != nil {
 		return p, err
 	}
+	// -found is for a lost cluster, so it must not change one that runs.
 	if r.found && !isNew(p.agent) && p.count() > 0 {
 		return p, errClusterRuns
 	}
 	p.keepsVersions = r.rebuilds(p.agent) && p.agent.KeepsVersions
+
+	// Find the handlers that the changes would run.
 	if len(p.changed) == 0 {
 		return p, nil
 	}
@@ -111,13 +137,15 @@ func (r *restore) isForeign(agent api.BackupResponse) bool {
 	return r.otherCluster && !slices.Contains(agent.Stores, r.file.Store)
 }
 
+// rebuilds reports whether the restore creates the cluster of the backup anew.
 func (r *restore) rebuilds(agent api.BackupResponse) bool { return isNew(agent) && !r.isForeign(agent) }
 
 const foundingRisk = "Each host of the new cluster runs its entry handlers for the restored keys.\n" +
 	"If old hosts still run, this host joins them when it reaches them. What you write here then replaces their values.\n" +
 	"To test a backup, use 'gossip init test' and 'gossip restore -other-cluster' instead.\n"
 
-// A cluster contacts the addresses of its former members, so it can reach a new agent before the restore.
+// errClusterRuns ends a rebuild if the cluster still exists. A cluster contacts the addresses of
+// its former members, so it can reach a new agent before the restore.
 var errClusterRuns = errors.New("the cluster is not lost: this agent is its member, and has entries that differ from the backup; " +
 	"to replace them, run 'gossip restore' without -found")
 
@@ -137,26 +165,34 @@ func (r *restore) checkFounding() error {
 
 // handlerRows has a row for each handler that runs for some of the keys, with its members.
 func handlerRows(readers []api.KVReader, keys []string) (rows [][]string) {
-	members := map[[2]string][]string{}
-	matched := map[string]string{}
+	members := map[[2]string][]string{} // by the command of the handler and the text of its keys
+	matched := map[string]string{}      // the text of the matching keys, by the prefixes of a handler
 	for _, reader := range readers {
 		id := fmt.Sprintf("%q", reader.Prefixes)
 		if _, known := matched[id]; !known { // most members have the same handlers
-			matched[id] = phrase.Some(slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
-				return !kvhandler.RunsFor(reader.Prefixes, key)
-			}))
+			var matching []string
+			for _, key := range keys {
+				if kvhandler.RunsFor(reader.Prefixes, key) {
+					matching = append(matching, key)
+				}
+			}
+			matched[id] = phrase.Some(matching)
 		}
 		if matched[id] == "" {
 			continue
 		}
+
 		group := [2]string{reader.Command, matched[id]}
 		if reader.Command == "" {
 			group[0] = "templates of gossip-lbsync"
 		}
 		members[group] = append(members[group], reader.Member)
 	}
-	for _, group := range slices.SortedFunc(maps.Keys(members), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
-		rows = append(rows, []string{clean(group[0]), "for " + clean(group[1]), "on " + clean(strings.Join(slices.Compact(members[group]), ", "))})
+
+	groups := slices.SortedFunc(maps.Keys(members), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
+	for _, group := range groups {
+		names := strings.Join(slices.Compact(members[group]), ", ")
+		rows = append(rows, []string{clean(group[0]), "for " + clean(group[1]), "on " + clean(names)})
 	}
 	return rows
 }
@@ -180,32 +216,40 @@ func (r *restore) review(p restorePlan) error {
 			fmt.Fprintf(&text, "  and %d more; -check lists all\n", len(rows)-len(shown))
 		}
 	}
+
 	section("Changes", p.rows)
 	section("Tokens", p.tokens.rows)
 	section("Only in the cluster (-delete deletes keys)", p.kept)
 	section("Handlers that will run", p.handlers)
+
 	switch {
 	case len(p.unknown) > 0:
 		fmt.Fprintf(&text, "Handlers may also run on these members, which are down, do not answer, or run an earlier release: %s\n",
 			clean(phrase.Some(p.unknown)))
-	case len(p.handlers) == 0 && !p.agent.Waiting: // see foundingRisk
+	case len(p.handlers) == 0 && !p.agent.Waiting: // after a founding, the hosts that join run their handlers
 		text.WriteString("No handler will run.\n")
 	}
 	if !slices.EqualFunc(r.file.Keys, p.agent.Keys, bytes.Equal) {
-		text.WriteString("The cluster keeps its gossip keys, which differ from those of the backup. Make a new backup afterwards.\n")
+		text.WriteString("The cluster keeps its gossip keys, which differ from those of the backup. " +
+			"Make a new backup afterwards.\n")
 	}
-	if p.agent.Waiting && !r.rebuilt {
+	if p.agent.Waiting && !r.rebuilt { // a rebuild has printed this already
 		text.WriteString("This agent will found the cluster.\n" + foundingRisk)
 	}
 	if err := r.printf("%s", text.String()); err != nil {
 		return err
 	}
+
 	r.warnAbout(p.tokens.warnings)
 	if r.rebuilds(p.agent) && !p.keepsVersions {
-		r.warnf("this agent is too old to keep the versions of the backup; if old hosts return, the backup overwrites their newer values")
+		r.warnf("this agent is too old to keep the versions of the backup; " +
+			"if old hosts return, the backup overwrites their newer values")
 	}
-	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil || !*r.check {
+	if err := r.reviewProtected(p.importPlan, p.options, restoreWords, r.input); err != nil {
 		return err
+	}
+	if !*r.check {
+		return nil
 	}
 	return r.printCounts(p.countText() + " can be restored" + p.equalText())
 }

@@ -35,23 +35,29 @@ func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 		return err
 	}
 	run := func(cl *client.Client) error { return r.run(ctx, cl) }
-	named := rpc.namedAddr() != ""
-	ownDirs := r.host.ConfigDir+r.host.DataDir != ""
-	if !ownDirs && (named || agentListens(ctx, cfg)) {
+
+	// Unless the user names the directories of an agent, use the one that is named or that listens.
+	addrGiven := rpc.namedAddr() != ""
+	dirsGiven := r.host.ConfigDir != "" || r.host.DataDir != ""
+	if !dirsGiven && (addrGiven || agentListens(ctx, cfg)) {
 		return withAgent(ctx, cfg, run)
 	}
+
+	// The files of this host show whether it has an agent, and how to reach it.
 	occupied, agent, err := setup.Occupied(ctx, *r.host)
 	switch {
 	case err != nil:
 		return failed(nothingRestored, fmt.Errorf("no agent answers, and this host cannot be examined: %w", err))
 	case !occupied:
 		return r.rebuild(ctx)
-	case !named:
+	case !addrGiven:
 		cfg.Addr = agent.Addr
 		cfg.AuthKey = cmp.Or(cfg.AuthKey, agent.AuthKey)
 	}
+
 	if !agentListens(ctx, cfg) {
-		return failed(nothingRestored, fmt.Errorf("this host has an agent, but it does not answer at %s; start it, and run the command again", cfg.Addr))
+		return failed(nothingRestored, fmt.Errorf("this host has an agent, but it does not answer at %s; "+
+			"start it, and run the command again", cfg.Addr))
 	}
 	return withAgent(ctx, cfg, run)
 }
@@ -65,6 +71,7 @@ func agentListens(ctx context.Context, cfg client.Config) bool {
 	return err == nil || errors.Is(err, client.ErrAuth)
 }
 
+// errOnlyChecked stops a rebuild with -check before it changes the host.
 var errOnlyChecked = errors.New("only checked")
 
 // rebuild sets this host up with the identity in the backup, and restores into its new agent.
@@ -75,17 +82,22 @@ func (r *restore) rebuild(ctx context.Context) error {
 		return err
 	}
 	opts.Token = "" // the new agent knows no token of the cluster yet
+
 	switch {
 	case opts.DNS && opts.NoStart:
 		return usagef("-dns needs a running agent, so it does not work with -no-start")
 	case r.otherCluster:
-		return failed(nothingRestored, errors.New("-other-cluster needs a cluster, and this host has no agent; run 'gossip init NAME' first"))
+		return failed(nothingRestored, errors.New("-other-cluster needs a cluster, and this host has no agent; "+
+			"run 'gossip init NAME' first"))
 	case len(f.Keys) == 0:
-		return failed(nothingRestored, errors.New("no agent runs on this host, and only an encrypted cluster can be set up from its backup; "+
+		return failed(nothingRestored, errors.New("no agent runs on this host, "+
+			"and only an encrypted cluster can be set up from its backup; "+
 			"start the new agents with their former settings, and run the command again"))
 	case !r.selection.All():
 		return failed(nothingRestored, errPartialFounding)
 	}
+
+	// Set the host up, after the user has agreed.
 	lost := setup.Lost{
 		Invitation: invitation.Invitation{Cluster: f.Cluster, Key: f.Keys[0], Store: f.Store, Seeds: f.Seeds},
 		MoreKeys:   f.Keys[1:],
@@ -111,20 +123,27 @@ func (r *restore) rebuild(ctx context.Context) error {
 		return r.printf("%sThen restore the entries, and found the cluster:\n\n    gossip restore -found -config-dir %s %s\n\n",
 			startHint(result, backup.Name(f.Cluster)), phrase.Argument(result.ConfigDir, "DIR"), phrase.Argument(r.input, "FILE"))
 	}
-	for until := time.Now().Add(opts.Timeout); !agentListens(ctx, result.Agent) && time.Now().Before(until); {
+
+	// Wait for the new agent. If it does not come up, the connection below reports that.
+	deadline := time.Now().Add(opts.Timeout)
+	for !agentListens(ctx, result.Agent) && time.Now().Before(deadline) {
 		if err := life.Sleep(ctx, 50*time.Millisecond); err != nil {
 			break
 		}
 	}
+
+	// The user has agreed to found the cluster, so the restore does not ask again.
 	r.yes = true
 	r.found = true
 	r.rebuilt = true
-	switch err := withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) }); {
+	err = withAgent(ctx, result.Agent, func(cl *client.Client) error { return r.run(ctx, cl) })
+	switch {
 	case errors.Is(err, errClusterRuns):
 		return fmt.Errorf("%w; to remove this host, run 'gossip leave'", err)
 	case err != nil:
 		return fmt.Errorf("%w. This host is set up; to continue, run 'gossip restore -found FILE'", err)
 	}
+
 	if opts.DNS {
 		if _, err := setup.Run(ctx, result.Invitation, opts); err != nil {
 			return failed("The cluster is restored, but DNS is not set up", err)

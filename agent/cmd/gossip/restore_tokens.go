@@ -24,27 +24,38 @@ var tokenDetails = map[string]string{
 	api.TokenNameTaken:    "another token has its name, and stays",
 }
 
-// planTokens compares the tokens. The cluster remembers its revocations, but a tokens_file does not. So
-// a token that is missing there returns only into a new cluster without such a file, or on request.
+// planTokens compares the tokens of the backup with those of the cluster. A backup has tokens of
+// the cluster, and those of the agent's tokens_file. The cluster remembers its revocations, but
+// such a file does not, so a token that the file lacks may be revoked. It is restored, as a token
+// of the cluster, only with -file-tokens, or into a new cluster without such a file.
 func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.BackupResponse) (p tokenPlan, err error) {
 	if !r.selection.Has(kv.TokenPrefix) {
 		return p, nil
 	}
-	if r.isForeign(agent) && r.selection.All() && !r.fileTokens { // the clients of production would get access
+
+	// Another cluster gets the tokens only on request, because the clients of production would get
+	// access.
+	if r.isForeign(agent) && r.selection.All() && !r.fileTokens {
+		const detail = "it is of another cluster; -key-prefix " + kv.TokenPrefix + " restores the tokens"
 		for _, name := range access.RecordNames(slices.Concat(r.file.Tokens, r.file.FileTokens)) {
-			p.rows = append(p.rows, []string{"skipped", clean(name), "it is of another cluster; -key-prefix " + kv.TokenPrefix + " restores the tokens"})
+			p.rows = append(p.rows, []string{"skipped", clean(name), detail})
 		}
 		return p, nil
 	}
+
+	// Choose the records to import.
 	present, err := cl.TokenExport(ctx, api.TokenExportRequest{Stale: agent.Waiting})
 	if err != nil {
 		return p, err
 	}
-	missing := without(r.file.FileTokens, agent.FileTokens, present)
+	missingFileTokens := without(r.file.FileTokens, agent.FileTokens, present)
 	p.records = r.file.Tokens
-	if r.fileTokens || isNew(agent) && agent.TokensFile == "" {
-		p.records = slices.Concat(p.records, missing)
+	newWithoutFile := isNew(agent) && agent.TokensFile == ""
+	if r.fileTokens || newWithoutFile {
+		p.records = slices.Concat(p.records, missingFileTokens)
 	}
+
+	// Ask the agent what their import would change.
 	resp, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: p.records, DryRun: true})
 	if err != nil {
 		return p, err
@@ -52,22 +63,26 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 	converted := access.RecordNames(without(p.records, r.file.Tokens))
 	added := false
 	for _, c := range resp.Changes {
-		detail, unchanged := tokenDetails[c.Change]
+		detail, writesNothing := tokenDetails[c.Change]
 		if c.Change == api.TokenAdded && slices.Contains(converted, c.Name) {
 			detail = "from tokens_file; as a token of the cluster, it is valid on all hosts"
 		}
 		p.rows = append(p.rows, []string{c.Change, clean(c.Name), detail})
 		added = added || c.Change == api.TokenAdded
-		if !unchanged {
+		if !writesNothing {
 			p.changes++
 		}
 	}
-	for _, name := range access.RecordNames(without(missing, p.records)) {
-		p.rows = append(p.rows, []string{"skipped", clean(name), "the tokens_file of this agent lacks it, so it may be revoked; see -file-tokens"})
+
+	// List the tokens that the restore leaves alone.
+	for _, name := range access.RecordNames(without(missingFileTokens, p.records)) {
+		const detail = "the tokens_file of this agent lacks it, so it may be revoked; see -file-tokens"
+		p.rows = append(p.rows, []string{"skipped", clean(name), detail})
 	}
 	for _, name := range access.RecordNames(without(present, r.file.Tokens, r.file.FileTokens)) {
 		p.rows = append(p.rows, []string{"kept", clean(name), "not in the backup"})
 	}
+
 	if added {
 		p.warnings = append(p.warnings, "this store knows no revocation of the added tokens; if you have revoked one since "+
 			r.file.Date()+", run 'gossip token rm' again")

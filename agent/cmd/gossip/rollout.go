@@ -67,13 +67,14 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	duration := func(name, usage string, set func(api.Duration)) {
 		fs.Func(name, "`TIME`: "+usage, func(text string) error {
 			d, err := time.ParseDuration(text)
-			if err != nil || d == 0 && name == "timeout" {
+			if err != nil || (d == 0 && name == "timeout") {
 				return errors.New("want a duration such as 30s")
 			}
 			set(api.Duration(d))
 			return nil
 		})
 	}
+
 	fs.StringVar(&o.Service, "service", "", "`NAME`: select the members with this service; drain and check only it")
 	fs.Var((*stringList)(&o.ServiceTags), "service-tag", "`TAG`: select instances with this tag; may be repeated")
 	fs.Var(tagMap(o.Tags), "tag", "`KEY=VALUE`: select members with this tag; may be repeated")
@@ -84,13 +85,17 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 		o.Members = append(o.Members, strings.Split(text, ",")...)
 		return nil
 	})
-	fs.StringVar(&o.Waves, "waves", "", "`LIST`: cumulative numbers or percentages of members (default "+api.DefaultRolloutWaves+")")
-	fs.StringVar(&o.MaxUnavailable, "max-unavailable", "", "`N|N%`: members that change at once, at least 1 (default "+api.DefaultRolloutMaxUnavailable+")")
+
+	fs.StringVar(&o.Waves, "waves", "",
+		"`LIST`: cumulative numbers or percentages of members (default "+api.DefaultRolloutWaves+")")
+	fs.StringVar(&o.MaxUnavailable, "max-unavailable", "",
+		"`N|N%`: members that change at once, at least 1 (default "+api.DefaultRolloutMaxUnavailable+")")
 	fs.StringVar(&o.By, "by", "", "`TAG`: finish one value of this member tag at a time")
 	fs.StringVar(&o.OnFailure, "on-failure", "", "`rollback|pause`: what follows a failure (default rollback)")
 	fs.BoolVar(&o.NoDrain, "no-drain", false, "keep members in traffic, for changes without a restart")
 	fs.Var((*stringList)(&o.IgnoreChecks), "ignore-check", ignoreCheckUsage)
-	fs.Func("pause-after", "`N`: wait for 'gossip rollout resume' after wave N; the exit code is then 2", func(text string) (err error) {
+	const pauseUsage = "`N`: wait for 'gossip rollout resume' after wave N; the exit code is then 2"
+	fs.Func("pause-after", pauseUsage, func(text string) (err error) {
 		o.PauseAfter, err = strconv.Atoi(text)
 		if err != nil || o.PauseAfter < 1 {
 			return errors.New("want the number of a wave, from 1")
@@ -99,6 +104,7 @@ func rolloutFlags(fs *flag.FlagSet) *api.RolloutOptions {
 	})
 	fs.StringVar(&o.MaxErrors, "max-errors", "", "`N%`: fail if HAProxy counts a larger share of errors for updated members")
 	fs.BoolVar(&o.Force, "force", false, forceRolloutUsage)
+
 	duration("watch", "time for which updated members must stay healthy after each wave (default 10s)", func(d api.Duration) {
 		o.Watch = &d
 	})
@@ -131,6 +137,7 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 			options := rolloutFlags(fs)
 			detach := detachFlag(fs)
 			dryRun := fs.Bool("dry-run", false, "print the plan and change nothing")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 2 {
 					return usagef("give a key and a value, @FILE, or -")
@@ -138,16 +145,18 @@ after that promotion. The agent drives the rollout, so it continues if this comm
 				if options.Service == "" && len(options.Tags) == 0 && len(options.Members) == 0 {
 					return usagef("no member is selected: use -service, -tag or -node")
 				}
+
 				value, err := c.readValue(args[1])
-				switch {
-				case err != nil:
+				if err != nil {
 					return err
-				case len(value) > 0:
-				case strings.HasPrefix(args[1], "@"):
-					c.warnf("the file %s is empty", inputName(args[1]))
-				default: // an unset variable, or a failed command in a pipe
-					return usagef("the value is empty; if that is intended, give @%s", os.DevNull)
 				}
+				if len(value) == 0 {
+					if !strings.HasPrefix(args[1], "@") { // an unset variable, or a failed command in a pipe
+						return usagef("the value is empty; if that is intended, give @%s", os.DevNull)
+					}
+					c.warnf("the file %s is empty", inputName(args[1]))
+				}
+
 				req := api.RolloutStartRequest{
 					Key:      args[0],
 					Value:    value,
@@ -181,6 +190,7 @@ except -pause-after and -max-errors. To end a rollout that still runs, use 'goss
 			fs.StringVar(&req.ID, "id", "", "`ID`: the rollout to undo; required after a rollback or another undo")
 			fs.BoolVar(&req.Force, "force", false, forceRolloutUsage)
 			fs.BoolVar(&req.DryRun, "dry-run", false, "print the plan and change nothing")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
 					return usagef("name one key, or the ID of a rollout")
@@ -203,6 +213,8 @@ except -pause-after and -max-errors. To end a rollout that still runs, use 'goss
 	}
 }
 
+// rolloutControlCommand returns a subcommand that sends one order to a running rollout, and then
+// follows it. name is the action in the API, except for rolloutPromote.
 func rolloutControlCommand(name, synopsis, help string) *command {
 	return &command{
 		name:     "rollout " + name,
@@ -211,11 +223,12 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 		help:     help,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
-			detach := new(true)
-			goal := api.RolloutPromoted
+			detach := new(true) // a pause always returns at once
 			if name != api.RolloutPause {
 				detach = detachFlag(fs)
 			}
+
+			goal := api.RolloutPromoted
 			order := name
 			switch name {
 			case api.RolloutAbort:
@@ -223,6 +236,7 @@ func rolloutControlCommand(name, synopsis, help string) *command {
 			case rolloutPromote:
 				order = api.RolloutApprove
 			}
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) != 1 || args[0] == "" {
 					return usagef("name the key or the ID of the rollout")
@@ -255,13 +269,16 @@ func findRollout(ctx context.Context, cl *client.Client, name, flagID string) (a
 // nameRollout returns the key and the ID that an argument and -id select. The argument is a key,
 // unless it is the ID of a rollout, and no rollout has it as its key.
 func nameRollout(ctx context.Context, cl *client.Client, name, flagID string) (key, id string, err error) {
-	if flagID != "" || strings.Trim(name, "0123456789abcdef") != "" {
+	mayBeID := strings.Trim(name, "0123456789abcdef") == ""
+	if flagID != "" || !mayBeID {
 		return name, flagID, nil
 	}
+
 	list, err := cl.RolloutList(ctx, "")
 	if _, refused := errors.AsType[*client.RemoteError](err); refused && !errors.Is(err, client.ErrUnsupported) {
 		return name, "", nil // the request for the key reports its own result
 	}
+
 	i := slices.IndexFunc(list, func(r api.Rollout) bool { return r.ID == name })
 	if i < 0 || slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Key == name }) {
 		return name, "", err
@@ -281,8 +298,8 @@ With -follow, the exit code is 0 only after the promotion.`,
 			follow := fs.Bool("follow", false, "show the progress until the rollout ends or is paused")
 			id := fs.String("id", "", "`ID`: show this rollout of 'gossip rollout ls'")
 			return func(ctx context.Context, args []string) error {
-				name := strings.Join(args, "")
-				if len(args) > 1 || name+*id == "" {
+				name := argumentAt(args, 0)
+				if len(args) > 1 || (name == "" && *id == "") {
 					return usagef("name one key or ID; 'gossip rollout ls' lists all rollouts")
 				}
 				return r.rollout(ctx, rolloutCall{
@@ -310,7 +327,7 @@ last 20, and the last 3 of each key.`,
 					return usagef("give one key, or none to list all rollouts")
 				}
 				return r.run(ctx, "Error listing rollouts", func(cl *client.Client) (any, string, error) {
-					list, err := cl.RolloutList(ctx, strings.Join(args, ""))
+					list, err := cl.RolloutList(ctx, argumentAt(args, 0))
 					return api.RolloutListResponse{Rollouts: append([]api.Rollout{}, list...)}, rolloutListText(list), err
 				})
 			}
@@ -320,23 +337,29 @@ last 20, and the last 3 of each key.`,
 
 // rolloutCall is a request whose response is a rollout.
 type rolloutCall struct {
-	fault  string
+	fault  string // prefix of errors
 	send   func(*client.Client) (api.Rollout, error)
 	intro  func(api.Rollout) string // printed in place of the status, and before the progress
 	follow bool
 	goal   api.RolloutState // for exit code 0 after following
 }
 
+// rollout sends a request and prints the rollout in its response. With call.follow, it then follows
+// it.
 func (r request) rollout(ctx context.Context, call rolloutCall) error {
-	quiet := call.follow && *r.format == formatJSON // the only output is the last state
+	// When a rollout is followed as JSON, its last state must be the only output. So the first
+	// response is printed as an empty text.
+	quiet := call.follow && *r.format == formatJSON
 	if quiet {
 		r.format = new(formatText)
 	}
+
 	var first api.Rollout
 	err := r.run(ctx, call.fault, func(cl *client.Client) (_ any, text string, err error) {
 		first, err = call.send(cl)
 		switch {
 		case err != nil || quiet:
+			// There is nothing to print.
 		case call.intro != nil:
 			text = call.intro(first)
 		case !call.follow:
@@ -344,38 +367,47 @@ func (r request) rollout(ctx context.Context, call rolloutCall) error {
 		}
 		return first, text, err
 	})
-	switch {
-	case err != nil || !call.follow:
+	if err != nil || !call.follow {
 		return err
-	case quiet:
+	}
+
+	if quiet {
 		return r.followRollout(ctx, first, call.goal, nil)
 	}
 	display := newProgress(r.cli.stdout, r.cli.getenv)
 	if call.intro != nil {
-		display.warned = first.Warnings
+		display.warned = first.Warnings // the intro has printed them
 	}
 	return r.followRollout(ctx, first, call.goal, display)
 }
 
-// followRollout shows the progress, or without a display only the last state as JSON.
+// followRollout shows the progress of a rollout until it ends or is paused. If display is nil, it
+// prints only the last state, as JSON. It fails unless the rollout reaches goal.
 func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.RolloutState, display *progress) error {
 	cfg, err := r.config()
 	if err != nil {
 		return err
 	}
+
 	var show func(api.Rollout)
 	if display != nil {
 		show = display.show
 	}
 	last, err := client.FollowRollout(ctx, cfg, first.ID, show)
-	switch id := phrase.Argument(first.ID, "ID"); {
+	id := phrase.Argument(first.ID, "ID")
+	switch {
 	case ctx.Err() != nil:
-		return fmt.Errorf("interrupted, but the rollout continues; see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", id)
+		return fmt.Errorf("interrupted, but the rollout continues; "+
+			"see 'gossip rollout status -follow %s' and 'gossip rollout abort %[1]s'", id)
 	case err != nil:
 		return fmt.Errorf("%w; run 'gossip rollout status %s' on another agent", err, id)
-	case display == nil:
-		err = r.cli.printJSON(last)
 	}
+
+	var printErr error
+	if display == nil {
+		printErr = r.cli.printJSON(last)
+	}
+
 	text, ok := rolloutResult(last, goal)
 	switch {
 	case last.NeedsApproval:
@@ -387,7 +419,7 @@ func (r request) followRollout(ctx context.Context, first api.Rollout, goal api.
 	case display != nil:
 		return r.cli.printf("%s", text)
 	}
-	return err
+	return printErr
 }
 
 func (c *cli) warnSuperseded(keys []string) {

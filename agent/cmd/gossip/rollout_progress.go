@@ -22,11 +22,11 @@ type progress struct {
 	start           time.Time
 	size            func() (columns, rows int) // of the terminal; 0 if unknown
 
-	phases   map[string]api.RolloutPhase
-	waits    map[string]string // by member: the last that was printed
-	warned   []string          // that were printed
-	headline string
-	drawn    int // lines that the next call replaces
+	phases   map[string]api.RolloutPhase // the phase of each member in the previous state
+	waits    map[string]string           // what each member waited for in the previous state
+	warned   []string                    // the warnings that were printed
+	headline string                      // the step in the previous state
+	drawn    int                         // lines that the next call replaces
 }
 
 const (
@@ -38,17 +38,20 @@ const (
 
 // The ANSI sequences that progress uses.
 const (
-	ansiRed, ansiGreen, ansiYellow, ansiReset = "\x1b[31m", "\x1b[32m", "\x1b[33m", "\x1b[0m"
+	ansiRed    = "\x1b[31m"
+	ansiGreen  = "\x1b[32m"
+	ansiYellow = "\x1b[33m"
+	ansiReset  = "\x1b[0m"
 
-	ansiNoWrap, ansiWrap = "\x1b[?7l", "\x1b[?7h"
-	ansiEraseUp          = "\x1b[%dA\r\x1b[J"
+	ansiNoWrap  = "\x1b[?7l"
+	ansiWrap    = "\x1b[?7h"
+	ansiEraseUp = "\x1b[%dA\r\x1b[J"
 )
 
 func newProgress(out io.Writer, getenv func(string) string) *progress {
 	p := &progress{out: out, start: time.Now(), phases: map[string]api.RolloutPhase{}, waits: map[string]string{}}
 	p.size = func() (int, int) { return 0, 0 }
-	// The console of Windows obeys the sequences only on request.
-	if f, ok := out.(*os.File); ok && getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || getenv("WT_SESSION") != "") {
+	if f, ok := out.(*os.File); ok && supportsANSI(getenv) {
 		p.terminal = isTerminal(f)
 		p.size = func() (int, int) { return terminalSize(f) }
 	}
@@ -56,54 +59,49 @@ func newProgress(out io.Writer, getenv func(string) string) *progress {
 	return p
 }
 
+// supportsANSI reports whether a terminal with this environment obeys ANSI sequences. The console
+// of Windows obeys them only on request, so there only Windows Terminal counts.
+func supportsANSI(getenv func(string) string) bool {
+	if getenv("TERM") == "dumb" {
+		return false
+	}
+	return runtime.GOOS != "windows" || getenv("WT_SESSION") != ""
+}
+
+// show prints what has changed since the previous state of the rollout. On a terminal, it also
+// replaces the lines of the members in progress, and the bar.
 func (p *progress) show(r api.Rollout) {
 	var b strings.Builder
 	if p.drawn > 0 {
 		fmt.Fprintf(&b, ansiEraseUp, p.drawn)
 	}
-	width := 0
-	for _, m := range r.Members {
-		width = max(width, utf8.RuneCountInString(clean(m.Name)))
-	}
-	over := r.State.Ended() || r.State == api.RolloutPaused && !r.NoDriver
+
+	// After this state, the command stops following, and prints the result.
+	over := r.State.Ended() || (r.State == api.RolloutPaused && !r.NoDriver)
 	clock := fmt.Sprintf("%6.1fs  ", time.Since(p.start).Seconds())
-	var live []string
 	var changes strings.Builder
-	for _, m := range r.Members {
-		if r.Reason == m.Name+" failed: "+m.Error {
-			m.Error = "" // the headline and the result have it
-		}
-		old, known := p.phases[m.Name]
-		news := m.Waits != "" && m.Waits != p.waits[m.Name]
-		p.phases[m.Name] = m.Phase
-		p.waits[m.Name] = m.Waits
-		switch {
-		case p.terminal && inProgress(m.Phase) && !over:
-			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
-		case m.Phase == old && !news, m.Phase == api.PhaseWaiting, m.Phase == api.PhaseSkipped && (!known || over):
-		default:
-			changes.WriteString(clock + p.memberLine(m, width) + "\n")
-		}
-	}
+	live := p.writeMembers(&changes, r, clock, over)
 	for _, text := range r.Warnings {
 		if !slices.Contains(p.warned, text) {
 			changes.WriteString(clock + "Warning: " + clean(p.unprinted(text)) + "\n")
 			p.warned = append(slices.Clip(p.warned), text)
 		}
 	}
-	// A new wave or a rollback explains the changes of members, and a wait follows from them.
+
+	// A new wave or a rollback explains the changes of members, so its headline comes before them.
+	// A wait follows from them, so it comes after them; a terminal shows it only beside the bar.
 	headline := stepText(r)
-	waits := r.State == api.RolloutRunning && r.Reason != ""
-	if waits {
-		b.WriteString(changes.String())
-	}
-	if headline != p.headline && !over && (!waits || !p.terminal) {
+	announce := headline != p.headline && !over
+	p.headline = headline
+	waiting := r.State == api.RolloutRunning && r.Reason != ""
+	if announce && !waiting {
 		b.WriteString(clock + headline + "\n")
 	}
-	p.headline = headline
-	if !waits {
-		b.WriteString(changes.String())
+	b.WriteString(changes.String())
+	if announce && waiting && !p.terminal {
+		b.WriteString(clock + headline + "\n")
 	}
+
 	p.drawn = 0
 	if p.terminal && !over {
 		p.draw(&b, r, live)
@@ -111,7 +109,43 @@ func (p *progress) show(r api.Rollout) {
 	_, _ = io.WriteString(p.out, b.String()) // the result counts, and it is printed separately
 }
 
-// unprinted shortens the warning of a member that has added to its last one.
+// writeMembers writes a line for each member that has changed since the previous state. On a
+// terminal, it returns the lines of the members in progress instead, to be redrawn, unless the
+// rollout is over.
+func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock string, over bool) (live []string) {
+	width := 0
+	for _, m := range r.Members {
+		width = max(width, utf8.RuneCountInString(clean(m.Name)))
+	}
+
+	for _, m := range r.Members {
+		if r.Reason == m.Name+" failed: "+m.Error {
+			m.Error = "" // the headline and the result have it
+		}
+
+		oldPhase, seenBefore := p.phases[m.Name]
+		newWait := m.Waits != "" && m.Waits != p.waits[m.Name]
+		p.phases[m.Name] = m.Phase
+		p.waits[m.Name] = m.Waits
+
+		switch {
+		case p.terminal && inProgress(m.Phase) && !over:
+			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
+		case m.Phase == oldPhase && !newWait:
+		// The member has not changed.
+		case m.Phase == api.PhaseWaiting:
+		// Its turn has not come yet.
+		case m.Phase == api.PhaseSkipped && (!seenBefore || over):
+		// It was skipped from the start or at the end, and not during the rollout.
+		default:
+			changes.WriteString(clock + p.memberLine(m, width) + "\n")
+		}
+	}
+	return live
+}
+
+// unprinted returns the new part of a warning. If "web-1: a" was printed, "web-1: a; b" becomes
+// "web-1: b".
 func (p *progress) unprinted(warning string) string {
 	for _, printed := range slices.Backward(p.warned) {
 		if rest, ok := strings.CutPrefix(warning, printed+"; "); ok {
@@ -138,16 +172,19 @@ func (p *progress) draw(b *strings.Builder, r api.Rollout, live []string) {
 	width, height := p.size()
 	room := maxLive
 	if height > 0 {
-		room = min(room, height-2)
+		room = min(room, height-2) // the bar and the cursor need a line each
 	}
 	if room <= 0 {
 		live = nil
 	} else if len(live) > room {
 		live = append(live[:room-1], fmt.Sprintf("         and %d more", len(live)-room+1))
 	}
+
 	done := barWidth * r.Updated / max(r.Total, 1)
-	bar := fmt.Sprintf("[%s%s] %d/%d  %s", strings.Repeat("#", done), strings.Repeat("-", barWidth-done), r.Updated, r.Total, stepText(r))
+	bar := fmt.Sprintf("[%s%s] %d/%d  %s",
+		strings.Repeat("#", done), strings.Repeat("-", barWidth-done), r.Updated, r.Total, stepText(r))
 	live = append(live, bar)
+
 	for i, line := range live {
 		live[i] = fitLine(line, width)
 	}
@@ -157,22 +194,25 @@ func (p *progress) draw(b *strings.Builder, r api.Rollout, live []string) {
 
 // fitLine shortens a line to a number of columns, and keeps its colors. 0 means no limit.
 func fitLine(line string, width int) string {
-	cut := 0
-	used := 0
-	escape := false
+	cut := 0  // the last byte offset at which the ellipsis still fits
+	used := 0 // columns so far
+	inSequence := false
 	for i, r := range line {
-		if escape || r == '\x1b' {
-			escape = r != 'm'
+		// A color sequence runs from ESC to "m", and takes no column.
+		if inSequence || r == '\x1b' {
+			inSequence = r != 'm'
 			continue
 		}
+
 		if used <= width-len(ellipsis) {
 			cut = i
 		}
 		used++
 		if unicode.In(r, unicode.Han, unicode.Hangul, unicode.Hiragana, unicode.Katakana) {
-			used++
+			used++ // these characters are two columns wide
 		}
 	}
+
 	if width == 0 || used <= width {
 		return line
 	}
@@ -189,7 +229,7 @@ func (p *progress) memberLine(m api.RolloutMember, width int) string {
 	}
 	if m.Waits != "" {
 		phase += ", waiting: " + clean(m.Waits)
-	} else if m.Error != "" || m.Note != "" && !inProgress(m.Phase) {
+	} else if m.Error != "" || (m.Note != "" && !inProgress(m.Phase)) {
 		phase += ": " + memberDetail(m)
 	}
 	return fmt.Sprintf("  %-*s  %s", width, clean(m.Name), phase)
@@ -207,7 +247,8 @@ func phaseColor(m api.RolloutMember) string {
 
 func inProgress(phase api.RolloutPhase) bool {
 	switch phase {
-	case api.PhaseDraining, api.PhaseApplying, api.PhaseVerifying, api.PhaseUndraining, api.PhaseReturnDraining, api.PhaseReturning:
+	case api.PhaseDraining, api.PhaseApplying, api.PhaseVerifying, api.PhaseUndraining,
+		api.PhaseReturnDraining, api.PhaseReturning:
 		return true
 	default:
 		return false

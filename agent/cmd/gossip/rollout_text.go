@@ -17,6 +17,8 @@ func planText(r api.Rollout) string {
 	for _, text := range r.Warnings {
 		notes = append(notes, []string{"Warning:", clean(text)})
 	}
+
+	// Sort the members into their waves. Wave 0 has those that are skipped.
 	waves := make([][]string, r.Waves+1)
 	for _, m := range r.Members {
 		if m.Wave == 0 {
@@ -31,6 +33,7 @@ func planText(r api.Rollout) string {
 	if len(notes) > 0 {
 		b.WriteString(columns(notes) + "\n\n")
 	}
+
 	fmt.Fprintf(&b, "Rollout of %s to %s, at most %d at once", clean(r.Key), counted(r.Total, "member"), r.MaxUnavailable)
 	if r.StableVersion == 0 {
 		b.WriteString(" (a new key)")
@@ -42,17 +45,20 @@ func planText(r api.Rollout) string {
 	for i, names := range waves[1:] {
 		fmt.Fprintf(&b, "  wave %d: %s\n", i+1, strings.Join(names, " "))
 	}
+
 	o := r.Options
 	drain := "no drain"
 	if o.Drain != nil && !o.NoDrain {
 		drain = "drain " + time.Duration(*o.Drain).String()
 	}
 	if o.Watch != nil {
-		fmt.Fprintf(&b, "  %s, timeout %v, watch %v, on failure %s\n", drain, time.Duration(o.Timeout), time.Duration(*o.Watch), o.OnFailure)
+		fmt.Fprintf(&b, "  %s, timeout %v, watch %v, on failure %s\n",
+			drain, time.Duration(o.Timeout), time.Duration(*o.Watch), o.OnFailure)
 	}
 	if text := gateText(o); text != "" {
 		fmt.Fprintf(&b, "  %s\n", clean(text))
 	}
+
 	if r.State == api.RolloutPlanned {
 		return b.String() + "Dry run: nothing was changed\n"
 	}
@@ -124,6 +130,7 @@ func rolloutText(r api.Rollout) string {
 		}
 		rows = append(rows, row)
 	}
+
 	headline := rolloutHeadline(r)
 	for _, text := range r.Warnings {
 		headline += "\nWarning: " + clean(text)
@@ -145,7 +152,8 @@ func rolloutListText(list []api.Rollout) string {
 	}
 	rows := [][]string{{"ID", "KEY", "STARTED", "STATE", "UPDATED", "REASON"}}
 	for _, r := range list {
-		row := []string{clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), string(r.State), fmt.Sprintf("%d/%d", r.Updated, r.Total)}
+		updated := fmt.Sprintf("%d/%d", r.Updated, r.Total)
+		row := []string{clean(r.ID), clean(r.Key), r.Started.Format(time.RFC3339), string(r.State), updated}
 		if r.Reason != "" {
 			row = append(row, clean(r.Reason))
 		}
@@ -154,31 +162,41 @@ func rolloutListText(list []api.Rollout) string {
 	return columns(rows) + "\n"
 }
 
-// rolloutResult describes the last state. ok means that it is the goal, and that no member has
-// failed in a promoted rollout, or failed to return.
+// rolloutResult describes the last state of a rollout, and lists the members that did not end as
+// the others did. ok means that the state is the goal, and that no member has failed, or failed to
+// return.
 func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) {
 	key := clean(r.Key)
 	switch r.State {
 	case api.RolloutPromoted:
-		text = fmt.Sprintf("Promoted: %s has the new value; %d of %s updated", key, r.Updated, counted(r.Total, "member")) + unchangedText(r)
+		text = fmt.Sprintf("Promoted: %s has the new value; %d of %s updated",
+			key, r.Updated, counted(r.Total, "member")) + unchangedText(r)
 	case api.RolloutRolledBack:
 		text = fmt.Sprintf("Rolled back: %s keeps its stable value\nCause: %s", key, clean(r.Reason))
 		if r.StableVersion == 0 {
-			text = fmt.Sprintf("Not promoted: %s has no stable value to return to; roll out one that works\nCause: %s", key, clean(r.Reason))
+			text = fmt.Sprintf("Not promoted: %s has no stable value to return to; roll out one that works\nCause: %s",
+				key, clean(r.Reason))
 		}
 	case api.RolloutPaused:
-		// With the key, a late approval would reach the rollout that has replaced this one.
-		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'", clean(r.Reason), phrase.Argument(r.ID, "ID"))
+		// Name the ID. With the key, a late approval would reach the rollout that has replaced this
+		// one.
+		text = fmt.Sprintf("Paused: %s\nRun 'gossip rollout resume %s' or 'gossip rollout abort %[2]s'",
+			clean(r.Reason), phrase.Argument(r.ID, "ID"))
 	default:
 		text = fmt.Sprintf("Not promoted: %s", clean(r.Reason))
 	}
+
 	ok = r.State == goal
 	for _, m := range r.Members {
-		left := r.State == api.RolloutRolledBack && m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped
-		if left || r.State == api.RolloutPromoted && (m.Phase != api.PhaseUpdated || m.Note != "") {
-			text += fmt.Sprintf("\n  %s: %s", clean(m.Name), strings.TrimSuffix(string(m.Phase)+"; "+memberDetail(m), "; "))
+		notReturned := r.State == api.RolloutRolledBack && m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped
+		plainlyUpdated := m.Phase == api.PhaseUpdated && m.Note == ""
+		if notReturned || (r.State == api.RolloutPromoted && !plainlyUpdated) {
+			state := strings.TrimSuffix(string(m.Phase)+"; "+memberDetail(m), "; ")
+			text += fmt.Sprintf("\n  %s: %s", clean(m.Name), state)
 		}
-		ok = ok && !left && m.Phase != api.PhaseFailed
+		if notReturned || m.Phase == api.PhaseFailed {
+			ok = false
+		}
 	}
 	return text + "\n", ok
 }

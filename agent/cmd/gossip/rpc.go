@@ -26,8 +26,8 @@ type request struct {
 // requestFlags defines -rpc-addr, -rpc-auth and -format.
 func (c *cli) requestFlags(fs *flag.FlagSet) request { return request{c.rpcFlags(fs), formatFlag(fs)} }
 
-// run connects to the agent, calls f and prints what it returns, as JSON or as text. Errors begin with fault. If f returns
-// errSilent, the exit code is 1 after the output.
+// run connects to the agent, calls f and prints what it returns, as JSON or as text. Errors begin
+// with fault. If f returns errSilent, the exit code is 1 after the output.
 func (r request) run(ctx context.Context, fault string, f func(*client.Client) (value any, text string, err error)) error {
 	return r.with(ctx, func(cl *client.Client) error {
 		value, text, err := f(cl)
@@ -37,7 +37,11 @@ func (r request) run(ctx context.Context, fault string, f func(*client.Client) (
 		case err != nil && !errors.Is(err, errSilent):
 			return failed(fault, err)
 		}
-		return cmp.Or(r.cli.print(*r.format, value, text), err)
+
+		if printErr := r.cli.print(*r.format, value, text); printErr != nil {
+			return printErr
+		}
+		return err
 	})
 }
 
@@ -53,8 +57,10 @@ func (c *cli) rpcFlags(fs *flag.FlagSet) *rpcOptions {
 	o := &rpcOptions{cli: c}
 	fs.StringVar(&o.addr, "rpc-addr", "", "`HOST:PORT`: RPC address, also ssh://HOST, tls://HOST:PORT or unix://PATH "+
 		"(default $GOSSIP_RPC_ADDR, $SERF_RPC_ADDR, else "+api.DefaultAddr+")")
-	fs.StringVar(&o.auth, "rpc-auth", "", "`TOKEN`: token for the RPC of the agent (default $GOSSIP_RPC_AUTH, else $SERF_RPC_AUTH)")
-	fs.StringVar(&o.tokenFile, "token-file", "", "`FILE`: file with the token, which keeps it out of the list of processes (default $GOSSIP_TOKEN_FILE)")
+	fs.StringVar(&o.auth, "rpc-auth", "",
+		"`TOKEN`: token for the RPC of the agent (default $GOSSIP_RPC_AUTH, else $SERF_RPC_AUTH)")
+	fs.StringVar(&o.tokenFile, "token-file", "",
+		"`FILE`: file with the token, which keeps it out of the list of processes (default $GOSSIP_TOKEN_FILE)")
 	fs.StringVar(&o.tokenFile, "rpc-auth-file", "", "`FILE`: same as -token-file")
 	return o
 }
@@ -71,18 +77,26 @@ func (o *rpcOptions) config() (client.Config, error) {
 		Addr:    cmp.Or(o.namedAddr(), api.DefaultAddr),
 		AuthKey: cmp.Or(o.auth, env("GOSSIP_RPC_AUTH"), env("SERF_RPC_AUTH")),
 	}
+
+	// A token file overrides the token of the environment, but not -rpc-auth.
 	if path := cmp.Or(o.tokenFile, env("GOSSIP_TOKEN_FILE")); path != "" && o.auth == "" {
 		token, err := textfile.ReadFile(path)
 		cfg.AuthKey = strings.TrimSpace(string(token))
 		if cfg.AuthKey == "" {
-			return cfg, fmt.Errorf("cannot read the token: %w", cmp.Or(err, fmt.Errorf("%s is empty", path)))
+			if err == nil {
+				err = fmt.Errorf("%s is empty", path)
+			}
+			return cfg, fmt.Errorf("cannot read the token: %w", err)
 		}
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
+
+		// A regular file can be read again. A pipe cannot, so its token is kept for the next call.
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 			cfg.AuthKeyFile = path
 		} else {
 			o.auth = cfg.AuthKey
 		}
 	}
+
 	if strings.HasPrefix(cfg.Addr, "tls://") {
 		cfg.TLS = client.TLSFiles{
 			CA:   env("GOSSIP_CA_FILE"),
@@ -90,6 +104,8 @@ func (o *rpcOptions) config() (client.Config, error) {
 			Key:  env("GOSSIP_CLIENT_KEY_FILE"),
 		}
 	}
+
+	// Report an invalid SSH address or invalid TLS files before any connection.
 	if overSSH(cfg.Addr) {
 		_, _, _, err := client.ParseSSHAddr(cfg.Addr)
 		return cfg, err
@@ -101,9 +117,13 @@ func (o *rpcOptions) config() (client.Config, error) {
 func overSSH(addr string) bool { return strings.HasPrefix(addr, "ssh://") }
 
 // serfDialFault is Serf's text, which client libraries match. A terminal shows dialFault instead.
-const serfDialFault, dialFault = "Error connecting to Serf agent", "Error connecting to the agent"
+const (
+	serfDialFault = "Error connecting to Serf agent"
+	dialFault     = "Error connecting to the agent"
+)
 
-// serfCommands print Serf's text into a pipe also if the agent has answered, and refuses the token.
+// serfCommands are the commands that Serf has, too. Into a pipe, they print serfDialFault even if
+// the agent was reached and has refused the token.
 var serfCommands = strings.Fields("event force-leave info join keys leave members monitor query reachability rtt tags")
 
 func refusesToken(err error) bool {
@@ -118,7 +138,7 @@ func withoutSerf(err error) string {
 	return strings.Replace(oneLine(err), serfDialFault, dialFault, 1)
 }
 
-// dialAgent connects to the agent.
+// dialAgent connects to the agent. Its errors name a remedy.
 func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 	cl, err := client.Dial(ctx, cfg)
 	switch {
@@ -126,15 +146,19 @@ func dialAgent(ctx context.Context, cfg client.Config) (*client.Client, error) {
 		return cl, nil
 	case errors.Is(err, client.ErrAuth):
 		err = withAuthHint(err, cfg)
-	case errors.Is(err, api.ErrTokenUnchecked): // it names the remedy
+	case errors.Is(err, api.ErrTokenUnchecked):
+		// This error names its remedy already.
 	case errors.As(err, new(*net.AddrError)):
 		err = fmt.Errorf("%w (write -rpc-addr or GOSSIP_RPC_ADDR as HOST:PORT)", err)
 	case overSSH(cfg.Addr):
-		err = fmt.Errorf("%w (check that ssh can log in there and forward TCP, and that the agent listens on %s)", err, api.DefaultAddr)
+		err = fmt.Errorf("%w (check that ssh can log in there and forward TCP, and that the agent listens on %s)",
+			err, api.DefaultAddr)
 	case strings.HasPrefix(cfg.Addr, "tls://"):
-		err = fmt.Errorf("%w (check rpc_tls_addr of the agent, GOSSIP_CA_FILE, GOSSIP_CLIENT_CERT_FILE and GOSSIP_CLIENT_KEY_FILE)", err)
+		err = fmt.Errorf("%w (check rpc_tls_addr of the agent, "+
+			"GOSSIP_CA_FILE, GOSSIP_CLIENT_CERT_FILE and GOSSIP_CLIENT_KEY_FILE)", err)
 	default:
-		err = fmt.Errorf("%w (is a gossip or Serf agent running there? Set another address with -rpc-addr or GOSSIP_RPC_ADDR)", err)
+		err = fmt.Errorf("%w (is a gossip or Serf agent running there? "+
+			"Set another address with -rpc-addr or GOSSIP_RPC_ADDR)", err)
 	}
 	return nil, failed(serfDialFault, err)
 }
@@ -148,14 +172,15 @@ func (o *rpcOptions) with(ctx context.Context, f func(*client.Client) error) err
 	return withAgent(ctx, cfg, f)
 }
 
-// withAgent connects, calls f and closes the connection. An agent that requires a token rejects
-// only the first command.
+// withAgent connects, calls f and closes the connection. If a token is missing, the agent rejects
+// not the connection but the first command, so such an error of f also gets a hint.
 func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) error) error {
 	cl, err := dialAgent(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = cl.Close() }() // nothing is left unsaid
+	defer func() { _ = cl.Close() }()
+
 	err = f(cl)
 	if errors.Is(err, client.ErrAuth) {
 		return withAuthHint(err, cfg)
@@ -163,8 +188,11 @@ func withAgent(ctx context.Context, cfg client.Config, f func(*client.Client) er
 	return err
 }
 
-// withAgentFor is withAgent with a time limit. Over SSH it begins after the login, which can ask a person.
-func withAgentFor(ctx context.Context, cfg client.Config, limit time.Duration, f func(context.Context, *client.Client) error) error {
+// withAgentFor is withAgent with a time limit. Over SSH, the limit begins only after the login,
+// which may prompt the user.
+func withAgentFor(
+	ctx context.Context, cfg client.Config, limit time.Duration, f func(context.Context, *client.Client) error,
+) error {
 	if !overSSH(cfg.Addr) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
@@ -180,7 +208,8 @@ func withAgentFor(ctx context.Context, cfg client.Config, limit time.Duration, f
 // withAuthHint adds the cause to a refusal. The protocol has only Serf's two texts, which scripts match.
 func withAuthHint(err error, cfg client.Config) error {
 	var hint string
-	switch refusal, _ := errors.AsType[*client.RemoteError](err); {
+	refusal, _ := errors.AsType[*client.RemoteError](err)
+	switch {
 	case cfg.AuthKey == "" && overSSH(cfg.Addr):
 		hint = "give a token whose level allows this, with -token-file or GOSSIP_TOKEN_FILE, or log in as a member of admin_group"
 	case cfg.AuthKey == "":

@@ -23,6 +23,7 @@ sent. If you give one name, the second member is the agent itself.`,
 				if len(nodes) < 1 || len(nodes) > 2 {
 					return usagef("one or two node names must be specified")
 				}
+
 				return r.run(ctx, "", func(cl *client.Client) (any, string, error) {
 					if len(nodes) == 1 {
 						stats, err := cl.Stats(ctx)
@@ -31,7 +32,8 @@ sent. If you give one name, the second member is the agent itself.`,
 						}
 						nodes = append(nodes, stats["agent"]["name"])
 					}
-					rtt, err := estimate(ctx, cl, nodes[0], nodes[1])
+
+					rtt, err := estimateRTT(ctx, cl, nodes[0], nodes[1])
 					ms := rtt.Seconds() * 1000
 					return map[string]any{"from": nodes[0], "to": nodes[1], "rtt_ms": ms},
 						fmt.Sprintf("Estimated %s <-> %s rtt: %.3f ms\n", clean(nodes[0]), clean(nodes[1]), ms), err
@@ -41,8 +43,8 @@ sent. If you give one name, the second member is the agent itself.`,
 	}
 }
 
-// estimate asks for both coordinates and returns the time between them.
-func estimate(ctx context.Context, cl *client.Client, from, to string) (time.Duration, error) {
+// estimateRTT asks for both coordinates and returns the time between them.
+func estimateRTT(ctx context.Context, cl *client.Client, from, to string) (time.Duration, error) {
 	var coords [2]coordinate.Coordinate
 	for i, node := range []string{from, to} {
 		got, ok, err := cl.Coordinate(ctx, node)
@@ -53,9 +55,11 @@ func estimate(ctx context.Context, cl *client.Client, from, to string) (time.Dur
 			//nolint:staticcheck // Serf's words
 			return 0, fmt.Errorf("Could not find a coordinate for node %q (see 'gossip members')", node)
 		}
+
 		c := &coords[i]
 		if len(got.Vec) != len(c.Vec) {
-			return 0, fmt.Errorf("the coordinate of node %q has %d dimensions and not %d: it cannot be compared", node, len(got.Vec), len(c.Vec))
+			return 0, fmt.Errorf("the coordinate of node %q has %d dimensions and not %d: it cannot be compared",
+				node, len(got.Vec), len(c.Vec))
 		}
 		copy(c.Vec[:], got.Vec)
 		c.Error = got.Error

@@ -67,30 +67,39 @@ Use it for a managed database, for example. It needs an address, and has no chec
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			external := externalFlag(fs)
+
+			// The flags so far also apply to a file. Those that follow describe the service.
 			common := map[string]bool{}
 			fs.VisitAll(func(f *flag.Flag) { common[f.Name] = true })
-			fields := map[string]any{}
 			fs.String("name", "", "`NAME`: name of the service")
 			fs.String("id", "", "`ID`: ID of the instance, if the host has several instances of the service (default: the name)")
 			fs.String("address", "", "`ADDRESS`: address of the service (default: the address of the member)")
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
 			var tags stringList
 			fs.Var(&tags, "tag", "`TAG`: tag of the instance; may be repeated")
-			checkHTTP := fs.String("check-http", "", "`URL`: check this URL, or this path at the address of the service; a status of 2xx is healthy")
-			checkTCP := fs.String("check-tcp", "", "`[HOST:]PORT`: check this port, by default at the address of the service; an accepted connection is healthy")
+			checkHTTP := fs.String("check-http", "",
+				"`URL`: check this URL, or this path at the address of the service; a status of 2xx is healthy")
+			checkTCP := fs.String("check-tcp", "",
+				"`[HOST:]PORT`: check this port, by default at the address of the service; an accepted connection is healthy")
 			interval := fs.Duration("interval", 10*time.Second, "`TIME`: time between two checks (default 10s)")
+
 			return func(ctx context.Context, args []string) error {
-				described := false
+				// These three flags become fields of the definition only if they are given.
+				fields := map[string]any{}
+				describedByFlags := false
 				fs.Visit(func(f *flag.Flag) {
-					described = described || !common[f.Name]
+					if !common[f.Name] {
+						describedByFlags = true
+					}
 					if f.Name == "name" || f.Name == "id" || f.Name == "address" {
 						fields[f.Name] = f.Value.String()
 					}
 				})
-				if len(args) > 1 || len(args) == 1 && described {
+				if len(args) > 1 || (len(args) == 1 && describedByFlags) {
 					return usagef("describe the service either in one file or with options")
 				}
-				var object any = fields
+
+				var object any
 				failure := "Error registering service"
 				if len(args) == 1 {
 					failure += " from " + inputName(args[0])
@@ -106,6 +115,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 					if len(tags) > 0 {
 						fields["tags"] = tags
 					}
+
 					var checks []any
 					if *checkHTTP != "" {
 						checks = append(checks, map[string]any{"http": *checkHTTP, "interval": interval.String()})
@@ -116,7 +126,9 @@ Use it for a managed database, for example. It needs an address, and has no chec
 					if checks != nil {
 						fields["checks"] = checks
 					}
+					object = fields
 				}
+
 				definition, err := json.Marshal(object)
 				if err != nil {
 					return err
@@ -130,6 +142,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 						c.warnRegistered(resp, err)
 						return resp, fmt.Sprintf("Registered %s on the external node %s\n", clean(resp.ID), clean(*external)), err
 					}
+
 					resp, err := cl.ServiceRegister(ctx, api.ServiceRegisterRequest{
 						Definition:    definition,
 						ReplaceChecks: true,
@@ -142,24 +155,26 @@ Use it for a managed database, for example. It needs an address, and has no chec
 	}
 }
 
-// readDefinition reads a service from a configuration file in HCL, or from JSON with or without the outer "service".
+// readDefinition reads a service from a configuration file in HCL, or from JSON with or
+// without the outer "service".
 func (c *cli) readDefinition(path string) (any, error) {
 	if config.IsHCL(path) {
 		file := config.Default()
-		err := config.Load(&file, path)
-		if err == nil && (len(file.Services) != 1 || len(file.Checks) > 0) {
-			err = oneService(path)
-		}
-		if err != nil {
+		if err := config.Load(&file, path); err != nil {
 			return nil, err
+		}
+		if len(file.Services) != 1 || len(file.Checks) > 0 {
+			return nil, oneService(path)
 		}
 		return file.Services[0], nil
 	}
+
 	in, err := c.openInput(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = in.Close() }()
+
 	var object map[string]any
 	text, err := textfile.Read(in, textfile.MaxSize)
 	if err == nil {
@@ -180,10 +195,10 @@ func oneService(path string) error {
 
 func serviceRemoveCommand() *command {
 	return &command{
-		name:     "service rm",
-		was:      "deregister",
-		args:     "[options] id",
-		synopsis: "Delete a registered service",
+		name:       "service rm",
+		formerName: "deregister",
+		args:       "[options] id",
+		synopsis:   "Delete a registered service",
 		help: `Delete a service that was registered at run time, and its checks. To delete a service of a
 configuration file, edit the file and reload the agent.
 
@@ -196,10 +211,11 @@ With -external, delete an external service, or without an ID the node with all i
 					return r.run(ctx, "Error deregistering service", func(cl *client.Client) (any, string, error) {
 						return deregisterExternal(ctx, cl, api.ExternalDeregisterRequest{
 							Node: *external,
-							ID:   strings.Join(args, ""),
+							ID:   argumentAt(args, 0),
 						})
 					})
 				}
+
 				if len(args) != 1 {
 					return usagef("name one service by its ID")
 				}
@@ -232,7 +248,8 @@ With -wait, the command returns when the service gets no traffic (on), or when t
 it again (off). If 'on -wait' fails, the service is not drained.`, "draining", "accepting new clients")
 }
 
-// serviceSwitch returns the command maintenance or drain.
+// serviceSwitch returns the command 'service maintenance' or 'service drain'. on and off describe
+// the two states in its output.
 func serviceSwitch(name, synopsis, help, on, off string) *command {
 	return &command{
 		name:     "service " + name,
@@ -253,10 +270,14 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				fs.BoolVar(&wait, "wait", false, "wait until the load balancers have followed")
 				drainFlags(fs, &waiting, "with -wait: ")
 			}
+
 			return func(ctx context.Context, args []string) error {
-				if n := len(args); n == 0 || n > 2 || args[n-1] != "on" && args[n-1] != "off" {
+				n := len(args)
+				valid := (n == 1 || n == 2) && (args[n-1] == "on" || args[n-1] == "off")
+				if !valid {
 					return usagef("write on or off, behind the ID of a service or alone")
 				}
+
 				req := api.ServiceMaintenanceRequest{
 					On:     args[len(args)-1] == "on",
 					Drain:  name == "drain",
@@ -272,13 +293,14 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 				if req.On {
 					state = on
 				}
+
 				if req.Drain {
 					if err := checkWaitFlags(fs, wait, waiting); err != nil {
 						return err
 					}
 				}
 				return r.run(ctx, "Error changing service", func(cl *client.Client) (any, string, error) {
-					if err := c.order(ctx, cl, req, wait, waiting); err != nil {
+					if err := c.switchService(ctx, cl, req, wait, waiting); err != nil {
 						return nil, "", err
 					}
 					return switchResult(ctx, cl, req, name, what+" "+state+"\n")
@@ -288,9 +310,11 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 	}
 }
 
-// switchResult returns the state after an order. success is the text if the services
-// have the state that the operator expects.
-func switchResult(ctx context.Context, cl *client.Client, req api.ServiceMaintenanceRequest, order, success string) (any, string, error) {
+// switchResult returns the state of the services after an order, which is "maintenance" or "drain".
+// The text is success, unless services still get no traffic after "off".
+func switchResult(
+	ctx context.Context, cl *client.Client, req api.ServiceMaintenanceRequest, order, success string,
+) (any, string, error) {
 	list, err := ownServices(ctx, cl)
 	if err != nil {
 		return nil, "", fmt.Errorf("the change was made, but its result cannot be read: %w", err)
@@ -320,7 +344,8 @@ check becomes critical. 'gossip service show -format json ID' lists the IDs of c
 				}
 				req := api.CheckUpdateRequest{ID: args[0], Status: service.Status(args[1]), Output: *output}
 				return r.run(ctx, "Error updating check", func(cl *client.Client) (any, string, error) {
-					return req, fmt.Sprintf("%s is %s\n", clean(args[0]), clean(args[1])), cl.CheckUpdate(ctx, req)
+					err := cl.CheckUpdate(ctx, req)
+					return req, fmt.Sprintf("%s is %s\n", clean(args[0]), clean(args[1])), err
 				})
 			}
 		},
@@ -352,6 +377,7 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 				return nil
 			})
 			expression := fs.String("filter", "", "`EXPRESSION`: list only the instances that match")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) > 1 {
 					return usagef("give one name, or none to list all services")
@@ -360,8 +386,10 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 				if err != nil {
 					return usagef("-filter: %v", err)
 				}
+
 				return r.run(ctx, "Error listing services", func(cl *client.Client) (any, string, error) {
-					var list []memberService
+					// A name outside the scope of the token must be an error, and not an empty
+					// list.
 					err := cl.CheckServices(ctx, args...)
 					if err == nil && datacenter != "" && len(args) > 0 {
 						err = cl.CheckSite(ctx, datacenter, args...)
@@ -369,15 +397,20 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 					if err != nil {
 						return nil, "", err
 					}
+
 					if len(args) == 0 {
 						c.noteScope(ctx, cl, "services")
 					}
-					if *all || datacenter != "" {
+
+					var list []memberService
+					allMembers := *all || datacenter != ""
+					if allMembers {
 						list, err = c.allServices(ctx, cl, datacenter)
 					} else {
 						list, err = ownServices(ctx, cl)
 					}
-					name := strings.Join(args, "")
+
+					name := argumentAt(args, 0)
 					shown := []memberService{}
 					for _, s := range list {
 						matches, err := selected.Match(s.selectors())
@@ -388,8 +421,10 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 							shown = append(shown, s)
 						}
 					}
-					if err == nil && len(shown) == 0 && name+*expression != "" {
-						c.notef("%s", noInstanceText(ctx, cl, name, list, *all || datacenter != ""))
+
+					filtered := name != "" || *expression != ""
+					if err == nil && filtered && len(shown) == 0 {
+						c.notef("%s", noInstanceText(ctx, cl, name, list, allMembers))
 					}
 					return shown, c.servicesText(shown), err
 				})
@@ -398,8 +433,8 @@ are Service, ID, Address, Port, Tags, Meta, Status, State and Traffic, and with 
 	}
 }
 
-// noInstanceText explains why 'service ls' shows none of the instances in a list. Unless it has all
-// instances, it has those of the agent.
+// noInstanceText explains why 'service ls' shows none of the instances in a list. all means that
+// the list has the instances of all members, and not only those of the agent.
 func noInstanceText(ctx context.Context, cl *client.Client, name string, list []memberService, all bool) string {
 	names := serviceNames(list)
 	if name == "" || slices.Contains(names, name) {
@@ -415,6 +450,8 @@ func noInstanceText(ctx context.Context, cl *client.Client, name string, list []
 	return fmt.Sprintf("there is no service %q on this agent%s", name, flags.Suggest(name, names))
 }
 
+// servicesText returns a table of instances. Those of the agent's own list have no Node, and get no
+// column for the member.
 func (st style) servicesText(list []memberService) string {
 	if len(list) == 0 {
 		return ""
@@ -430,6 +467,7 @@ func (st style) servicesText(list []memberService) string {
 		}
 		rows[i] = row
 	}
+
 	header := []string{"MEMBER", "SERVICE", "ID", "ADDRESS", "TAGS", "STATUS", "OUTPUT"}
 	if list[0].Node == "" {
 		header = header[1:]
@@ -437,7 +475,8 @@ func (st style) servicesText(list []memberService) string {
 	return st.table(rows, header...) + "\n"
 }
 
-// serviceState describes the state of a service, such as "web: critical for 12s: Service 'web' check: connection refused".
+// serviceState describes the state of a service, such as
+// "web: critical for 12s: Service 'web' check: connection refused".
 func serviceState(i service.Instance, now time.Time) string {
 	text := clean(i.ID) + ": " + string(i.Status)
 	if !i.Since.IsZero() {
@@ -472,37 +511,46 @@ no traffic, or its checks time out, the exit code is 1.`,
 				if len(args) != 1 {
 					return usagef("name one service by its ID")
 				}
+
 				return r.run(ctx, "Error showing service", func(cl *client.Client) (any, string, error) {
 					services, err := cl.Services(ctx)
 					if err != nil {
 						return nil, "", err
 					}
-					if i := slices.IndexFunc(services, func(s api.LocalService) bool { return s.ID == args[0] }); i >= 0 {
-						decided, err := decideOwn(ctx, cl, services)
-						if err != nil {
-							return nil, "", err
-						}
-						if decided[i].Traffic != service.TrafficActive || decided[i].TimedOut {
-							err = errSilent
-						}
-						return services[i], c.serviceText(decided[i], services[i]), err
+					i := slices.IndexFunc(services, func(s api.LocalService) bool { return s.ID == args[0] })
+					if i < 0 {
+						c.noteScope(ctx, cl, "services")
+						return nil, "", fmt.Errorf("there is no service %q on this agent%s ('gossip service ls' lists all)",
+							args[0], flags.Suggest(args[0], instanceIDs(services)))
 					}
-					c.noteScope(ctx, cl, "services")
-					return nil, "", fmt.Errorf("there is no service %q on this agent%s ('gossip service ls' lists all)", args[0], flags.Suggest(args[0], instanceIDs(services)))
+
+					// decided has the same services in the same order, with the traffic that each
+					// gets.
+					decided, err := decideOwn(ctx, cl, services)
+					if err != nil {
+						return nil, "", err
+					}
+					if decided[i].Traffic != service.TrafficActive || decided[i].TimedOut {
+						err = errSilent
+					}
+					return services[i], c.serviceText(decided[i], services[i]), err
 				})
 			}
 		},
 	}
 }
 
+// serviceText returns the output of 'service show': the instance, and each check with its output.
 func (st style) serviceText(s memberService, local api.LocalService) string {
 	var b strings.Builder
 	b.WriteString(st.servicesText([]memberService{s}))
 	if keep := time.Duration(local.KeepCriticalFor); s.KeepCritical && keep > 0 {
-		fmt.Fprintf(&b, "keep_critical: %v; until %s it gets traffic if no other instance can serve\n", keep, clock(s.Since.Add(keep)))
+		fmt.Fprintf(&b, "keep_critical: %v; until %s it gets traffic if no other instance can serve\n",
+			keep, clock(s.Since.Add(keep)))
 	} else if keep > 0 {
 		fmt.Fprintf(&b, "keep_critical: %v\n", keep)
 	}
+
 	for _, c := range local.Checks {
 		since := "has not run yet"
 		if !c.Since.IsZero() {

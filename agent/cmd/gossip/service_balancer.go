@@ -25,7 +25,8 @@ as soon as it is connected to its agent.`,
 				}
 				return r.run(ctx, "Error forgetting load balancers", func(cl *client.Client) (any, string, error) {
 					resp, err := cl.BalancerForget(ctx, args[0])
-					return resp, fmt.Sprintf("Forgot the load balancers on %s: %s\n", clean(args[0]), clean(strings.Join(resp.Names, ", "))), err
+					names := clean(strings.Join(resp.Names, ", "))
+					return resp, fmt.Sprintf("Forgot the load balancers on %s: %s\n", clean(args[0]), names), err
 				})
 			}
 		},

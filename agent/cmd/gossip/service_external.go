@@ -28,5 +28,6 @@ func deregisterExternal(ctx context.Context, cl *client.Client, req api.External
 		what = clean(req.ID) + " on " + what
 	}
 	req.MustExist = true
-	return map[string]string{"node": req.Node, "id": req.ID}, "Deregistered " + what + "\n", cl.ExternalDeregister(ctx, req)
+	err := cl.ExternalDeregister(ctx, req)
+	return map[string]string{"node": req.Node, "id": req.ID}, "Deregistered " + what + "\n", err
 }

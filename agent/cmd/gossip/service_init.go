@@ -47,61 +47,60 @@ To give the service tags or further checks, define it in a file, and use only -c
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			o := setup.ServiceOptions{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}
 			form := formatFlag(fs)
+
 			port := fs.Uint("port", 0, "`PORT`: port of the service")
-			fs.StringVar(&o.Check, "check", "", "`PATH`: check this path by HTTP, such as /health, or https://NAME/health (default: only connect to the port)")
-			fs.BoolVar(&o.Worker, "worker", false, "set up a service without a port; its check is that its containers or its unit run")
+			fs.StringVar(&o.Check, "check", "",
+				"`PATH`: check this path by HTTP, such as /health, or https://NAME/health (default: only connect to the port)")
+			fs.BoolVar(&o.Worker, "worker", false,
+				"set up a service without a port; its check is that its containers or its unit run")
 			var files stringList
 			fs.Var(&files, "compose", "`FILE`: Compose file in which an image has the tag ${RELEASE}; may be repeated")
 			fs.StringVar(&o.Program, "run", "", "`PROGRAM`: run this as root to install a release, which is its argument")
-			fs.StringVar(&o.Unit, "unit", "", "`NAME`: with -run or -dir: systemd unit that an install restarts, and that must keep running")
+			fs.StringVar(&o.Unit, "unit", "",
+				"`NAME`: with -run or -dir: systemd unit that an install restarts, and that must keep running")
 			folderFlags(fs, &o.Dir, &o.FileMode)
 			keyFile := fs.String("key-file", "", "`FILE`: add this host key, for releases with files; - is standard input")
 			fs.StringVar(&o.RemoveKey, "remove-key", "", "`ID`: remove this host key")
-			fs.BoolVar(&o.Force, "force", false, "accept that an install changes the mounts, environment or name of a running Compose project")
-			fs.BoolVar(&o.Reinstall, "reinstall", false, "install the release again on this host; for all hosts, use 'gossip deploy NAME -restart'")
+
+			fs.BoolVar(&o.Force, "force", false,
+				"accept that an install changes the mounts, environment or name of a running Compose project")
+			fs.BoolVar(&o.Reinstall, "reinstall", false,
+				"install the release again on this host; for all hosts, use 'gossip deploy NAME -restart'")
 			fs.BoolVar(&o.Remove, "remove", false, "remove the service, its handler and its keys; its programs keep running")
-			minHealthy := fs.Int("min-healthy", 0, "`N`: number of other instances that must serve during an install (default: three quarters of all, at least 1)")
-			fs.DurationVar(&o.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: maximum time of an install, with the wait for other hosts (default 10m)")
+			minHealthy := fs.Int("min-healthy", 0,
+				"`N`: number of other instances that must serve during an install (default: three quarters of all, at least 1)")
+			fs.DurationVar(&o.Timeout, "timeout", api.DefaultUpdateTimeout,
+				"`TIME`: maximum time of an install, with the wait for other hosts (default 10m)")
+
 			fs.BoolVar(&o.DryRun, "dry-run", false, "print the files and change nothing")
 			fs.BoolVar(&o.NoStart, "no-start", false, "only write the files")
-			fs.BoolVar(&o.NoWait, "no-wait", false, "let the agent install the release of a new instance, and repeat that until it succeeds")
+			fs.BoolVar(&o.NoWait, "no-wait", false,
+				"let the agent install the release of a new instance, and repeat that until it succeeds")
 			fs.StringVar(&o.ConfigDir, "config-dir", "", "`DIR`: directory for the settings (default /etc/gossip/agent.d)")
 			fs.StringVar(&o.UnitDir, "unit-dir", "", "`DIR`: directory for the systemd units (default /etc/systemd/system)")
+
 			return func(ctx context.Context, args []string) error {
 				if len(files) > 0 {
 					o.Compose = files[0]
 					o.Overrides = files[1:]
 				}
+				// Without the flag, MinHealthy stays nil, which selects the default.
 				fs.Visit(func(f *flag.Flag) {
 					if f.Name == "min-healthy" {
 						o.MinHealthy = minHealthy
 					}
 				})
-				switch {
-				case len(args) != 1:
+
+				if len(args) != 1 {
 					return usagef("give the service one name, such as web")
-				case *port > math.MaxUint16:
-					return usagef("-port must be from 1 to 65535")
-				case o.Compose != "" && o.Program != "":
-					return usagef("-compose and -run exclude each other")
-				case o.Remove && (*port != 0 || o.Check+o.Compose+o.Program+o.Unit+o.Dir+o.RemoveKey+*keyFile != "" || o.Worker || o.Reinstall):
-					return usagef("-remove takes only the name of the service")
-				case o.Unit != "" && o.Program+o.Dir == "":
-					return usagef("-unit needs -run or -dir")
-				case o.Dir != "" && (o.Compose != "" || o.Program+o.Unit == ""):
-					return usagef("-dir needs -unit or -run; with -compose, the files go into the folder of the Compose file")
-				case o.FileMode != 0 && o.Dir == "":
-					return usagef("-file-mode needs -dir")
-				case o.RemoveKey != "" && o.NoStart:
-					return usagef("-remove-key needs a running agent, so it does not work with -no-start")
-				case o.Worker && (*port != 0 || o.Check != ""):
-					return usagef("a worker has no port; leave out -worker, or -port and -check")
-				case o.Reinstall && o.NoStart:
-					return usagef("-reinstall needs a running agent, so it does not work with -no-start")
-				case o.Timeout <= 0 || *minHealthy < 0:
-					return usagef("-timeout must be positive, and -min-healthy must not be negative")
 				}
-				cfg, err := (&rpcOptions{cli: c}).config()
+				if err := checkServiceInitOptions(o, *port, *keyFile, *minHealthy); err != nil {
+					return err
+				}
+
+				// This command has no flags for RPC, so the token comes from the environment.
+				rpc := &rpcOptions{cli: c}
+				cfg, err := rpc.config()
 				if err != nil {
 					return err
 				}
@@ -111,6 +110,7 @@ To give the service tags or further checks, define it in a file, and use only -c
 				if o.Key, err = c.readHostKey(*keyFile, o.Name); err != nil {
 					return err
 				}
+
 				result, err := setup.Service(ctx, o)
 				if err != nil {
 					return failed("Error setting up the service", err)
@@ -128,6 +128,40 @@ To give the service tags or further checks, define it in a file, and use only -c
 	}
 }
 
+// checkServiceInitOptions rejects options of 'service init' that are out of range, exclude each
+// other, or need another option.
+func checkServiceInitOptions(o setup.ServiceOptions, port uint, keyFile string, minHealthy int) error {
+	hasPortOrCheck := port != 0 || o.Check != ""
+	hasUnitOrProgram := o.Unit != "" || o.Program != ""
+	setsInstaller := o.Compose != "" || o.Dir != "" || hasUnitOrProgram
+	describesService := hasPortOrCheck || o.Worker || setsInstaller
+	changesKeys := o.RemoveKey != "" || keyFile != ""
+
+	switch {
+	case port > math.MaxUint16:
+		return usagef("-port must be from 1 to 65535")
+	case o.Compose != "" && o.Program != "":
+		return usagef("-compose and -run exclude each other")
+	case o.Remove && (describesService || changesKeys || o.Reinstall):
+		return usagef("-remove takes only the name of the service")
+	case o.Unit != "" && o.Program == "" && o.Dir == "":
+		return usagef("-unit needs -run or -dir")
+	case o.Dir != "" && (o.Compose != "" || !hasUnitOrProgram):
+		return usagef("-dir needs -unit or -run; with -compose, the files go into the folder of the Compose file")
+	case o.FileMode != 0 && o.Dir == "":
+		return usagef("-file-mode needs -dir")
+	case o.RemoveKey != "" && o.NoStart:
+		return usagef("-remove-key needs a running agent, so it does not work with -no-start")
+	case o.Worker && hasPortOrCheck:
+		return usagef("a worker has no port; leave out -worker, or -port and -check")
+	case o.Reinstall && o.NoStart:
+		return usagef("-reinstall needs a running agent, so it does not work with -no-start")
+	case o.Timeout <= 0 || minHealthy < 0:
+		return usagef("-timeout must be positive, and -min-healthy must not be negative")
+	}
+	return nil
+}
+
 func folderFlags(fs *flag.FlagSet, dir *string, mode *os.FileMode) {
 	fs.StringVar(dir, "dir", "", "`DIR`: write the files of a release here, and then restart -unit, or run the program of -run")
 	fs.Func("file-mode", "`MODE`: with -dir: mode of new files (default 600)", func(text string) (err error) {
@@ -137,12 +171,14 @@ func folderFlags(fs *flag.FlagSet, dir *string, mode *os.FileMode) {
 }
 
 func hostKeysText(o setup.ServiceOptions, r setup.ServiceResult) string {
-	if o.Remove || len(r.Keys) == 0 && !r.KeysChanged {
+	if o.Remove || (len(r.Keys) == 0 && !r.KeysChanged) {
 		return ""
 	}
 	return "Keys: " + cmp.Or(strings.Join(r.Keys, ", "), "none, so this host accepts each tag") + "\n"
 }
 
+// serviceInitText describes what 'service init' has done or would do, and the next step. r.Instance
+// is nil if no agent reports the instance yet, as with -no-start.
 func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	var b strings.Builder
 	switch {
@@ -169,22 +205,28 @@ func serviceInitText(o setup.ServiceOptions, r setup.ServiceResult) string {
 	case r.Instance == nil:
 		return fmt.Sprintf("%s is set up. When the agent has joined its cluster, it gets traffic while its check passes.\n", o.Name)
 	}
+
 	name := o.Name
 	if r.Release != "" {
 		name += " " + clean(r.ID().String())
 	}
-	if state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance); state.Usable() {
+	state, why := service.Classify(service.Node{Status: api.StatusAlive}, r.Instance.Instance)
+	switch {
+	case state.Usable():
 		fmt.Fprintf(&b, "%s is set up, and passes its check.\n", name)
-	} else if r.Worker && r.Release == "" {
+	case r.Worker && r.Release == "": // without a release, the worker has nothing to run yet
 		fmt.Fprintf(&b, "%s is set up.\n", name)
-	} else if r.Worker {
+	case r.Worker:
 		fmt.Fprintf(&b, "%s is set up, but does not pass its check yet: %s\n", name, clean(cmp.Or(r.Instance.Output, why)))
-	} else {
+	default:
 		fmt.Fprintf(&b, "%s is set up, but gets no traffic yet: %s\n", name, clean(why))
 	}
-	if r.Deploys && r.Release == "" && len(r.Keys) > 0 {
-		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE -files DIR -key-file %[1]s.deploy-key\n", o.Name)
-	} else if r.Deploys && r.Release == "" {
+
+	awaitsFirstDeploy := r.Deploys && r.Release == ""
+	if awaitsFirstDeploy && len(r.Keys) > 0 {
+		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE -files DIR -key-file %[1]s.deploy-key\n",
+			o.Name)
+	} else if awaitsFirstDeploy {
 		fmt.Fprintf(&b, "When all its hosts are set up, run: gossip deploy %s RELEASE\n", o.Name)
 	}
 	return b.String()
@@ -208,49 +250,66 @@ answers one request on that socket, as root.`,
 			fs.StringVar(&spec.Unit, "unit", "", "`NAME`: systemd unit that the program restarts")
 			fs.StringVar(&spec.Program, "run", "", "`PROGRAM`: program that installs a release")
 			folderFlags(fs, &spec.Dir, &spec.FileMode)
+
 			return func(ctx context.Context, args []string) error {
-				if len(args) != 1 || *port > math.MaxUint16 || spec.Compose != "" && spec.Program != "" {
+				bothInstallers := spec.Compose != "" && spec.Program != ""
+				if len(args) != 1 || *port > math.MaxUint16 || bothInstallers {
 					return usagef("name one service, and at most one of -compose and -run")
 				}
+
 				spec.Service = args[0]
 				spec.Port = uint16(*port)
-				if spec.Source() != "" {
-					var err error
-					if spec.Project, err = install.New(spec).SavedProject(); err != nil {
-						return err
-					}
-					return install.New(spec).Serve(ctx, c.stdin, c.stdout)
+				if spec.Source() == "" { // without options, this is the entry handler of the agent
+					return c.handleRelease(ctx, spec.Service)
 				}
-				return c.handleRelease(ctx, spec.Service)
+
+				// This is the installer, which runs as root. The name of its Compose project is not
+				// an option, but saved in a file, so read that first.
+				project, err := install.New(spec).SavedProject()
+				if err != nil {
+					return err
+				}
+				spec.Project = project
+				return install.New(spec).Serve(ctx, c.stdin, c.stdout)
 			}
 		},
 	}
 }
 
-// handleRelease ignores longer keys that the prefix of the handler also matches. A deletion counts
-// only in a rollback, which withdraws the first release.
+// handleRelease is the entry handler for the release of a service. It passes the value on standard
+// input, and the order in the environment, to the socket of the installer.
 func (c *cli) handleRelease(ctx context.Context, name string) error {
 	key := c.getenv("GOSSIP_ENTRY_KEY")
 	if key == "" {
 		return usagef("only the agent runs this command; use 'gossip deploy'")
 	}
+
 	order := protocol.Order{
-		Purpose: protocol.Purpose(c.getenv(protocol.EnvPurpose)),
-		Rollout: c.getenv(protocol.EnvRollout),
+		Purpose:   protocol.Purpose(c.getenv(protocol.EnvPurpose)),
+		Rollout:   c.getenv(protocol.EnvRollout),
+		Force:     c.getenv(protocol.EnvForce) == "true",
+		AfterUndo: c.getenv(protocol.EnvAfterUndo) == "true",
 	}
-	order.Force = c.getenv(protocol.EnvForce) == "true"
-	order.AfterUndo = c.getenv(protocol.EnvAfterUndo) == "true"
 	order.Timeout, _ = time.ParseDuration(c.getenv(protocol.EnvTimeout)) // it is not set outside a deploy
 	deleted := c.getenv("GOSSIP_ENTRY_DELETED") == "true"
-	if key != api.DeployKey(name) || deleted && order.Purpose != protocol.ForRollback {
-		return nil
+
+	if key != api.DeployKey(name) {
+		return nil // the prefix of the handler also matches longer keys
 	}
 	if deleted {
+		// A deletion counts only in a rollback, which withdraws the first release.
+		if order.Purpose != protocol.ForRollback {
+			return nil
+		}
 		return protocol.Request(ctx, protocol.SocketPath(name), order, nil)
 	}
+
 	value, err := io.ReadAll(io.LimitReader(c.stdin, bundle.MaxValue+1))
-	if err != nil || len(value) == 0 { // an empty value must not count as a deletion
-		return cmp.Or(err, api.CheckRelease(""))
+	if err != nil {
+		return err
+	}
+	if len(value) == 0 {
+		return api.CheckRelease("") // an empty value is an invalid release, and must not count as a deletion
 	}
 	return protocol.Request(ctx, protocol.SocketPath(name), order, value)
 }

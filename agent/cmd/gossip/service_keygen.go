@@ -29,6 +29,7 @@ of the service. The host key can only verify and read them. Give it to 'gossip s
 				if len(args) != 1 {
 					return usagef("name one service, such as web")
 				}
+
 				name := args[0]
 				deploy := name + ".deploy-key"
 				host := name + ".host-key"
@@ -36,19 +37,24 @@ of the service. The host key can only verify and read them. Give it to 'gossip s
 				if err != nil {
 					return failed("Error creating the keys", err)
 				}
-				return c.print(*form, map[string]string{
+
+				value := map[string]string{
 					"service":         name,
 					"key":             id,
 					"deploy_key_file": deploy,
 					"host_key_file":   host,
-				},
-					fmt.Sprintf("Created the key %s. Keep both files secret.\n%s is for 'gossip deploy -key-file'.\n%s is for 'gossip service init -key-file' on each host.\n", id, deploy, host))
+				}
+				text := fmt.Sprintf("Created the key %s. Keep both files secret.\n"+
+					"%s is for 'gossip deploy -key-file'.\n"+
+					"%s is for 'gossip service init -key-file' on each host.\n", id, deploy, host)
+				return c.print(*form, value, text)
 			}
 		},
 	}
 }
 
-// createKeys writes both files or none.
+// createKeys generates a key for a service, and writes its two forms to the paths deploy and host.
+// It writes both files or none.
 func createKeys(service, deploy, host string) (id string, err error) {
 	if err := setup.CheckServiceName(service); err != nil {
 		return "", err
@@ -57,6 +63,7 @@ func createKeys(service, deploy, host string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	if err = safefile.Create(deploy, []byte(key.Text()), 0o600); err == nil {
 		if err = safefile.Create(host, []byte(key.Host().Text()), 0o600); err != nil {
 			_ = os.Remove(deploy)
@@ -68,7 +75,7 @@ func createKeys(service, deploy, host string) (id string, err error) {
 	return key.Host().ID(), err
 }
 
-// readHostKey returns nil without a path.
+// readHostKey reads the host key of a service from a file. It returns nil if path is empty.
 func (c *cli) readHostKey(path, service string) (*bundle.HostKey, error) {
 	if path == "" {
 		return nil, nil

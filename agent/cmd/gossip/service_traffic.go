@@ -36,14 +36,34 @@ type serviceSelectors struct {
 }
 
 func (s memberService) selectors() serviceSelectors {
-	return serviceSelectors{s.Node, s.Name, s.ID, s.Address, int(s.Port), s.Tags, s.Meta, string(s.Status), string(s.State), string(s.Traffic)}
+	return serviceSelectors{
+		Node:    s.Node,
+		Service: s.Name,
+		ID:      s.ID,
+		Address: s.Address,
+		Port:    int(s.Port),
+		Tags:    s.Tags,
+		Meta:    s.Meta,
+		Status:  string(s.Status),
+		State:   string(s.State),
+		Traffic: string(s.Traffic),
+	}
 }
 
 // decideServices returns the instances of a service, or with an empty name all, sorted by member.
 func decideServices(members []api.Member, name string) []memberService {
 	list := []memberService{}
-	for _, d := range service.SelectEach(api.Candidates(members, service.Selector{Name: name})) {
-		list = append(list, memberService{d.Node.Name, d.Node.Status, d.Node.External, d.Instance, d.State, d.Traffic, d.Reason})
+	candidates := api.Candidates(members, service.Selector{Name: name})
+	for _, d := range service.SelectEach(candidates) {
+		list = append(list, memberService{
+			Node:       d.Node.Name,
+			NodeStatus: d.Node.Status,
+			External:   d.Node.External,
+			Instance:   d.Instance,
+			State:      d.State,
+			Traffic:    d.Traffic,
+			Reason:     d.Reason,
+		})
 	}
 	slices.SortStableFunc(list, func(a, b memberService) int { return strings.Compare(a.Node, b.Node) })
 	return list
@@ -66,8 +86,8 @@ func ownServices(ctx context.Context, cl *client.Client) ([]memberService, error
 	return decideOwn(ctx, cl, own)
 }
 
-// decideOwn returns the traffic of the agent's services, sorted by ID like them. They replace those
-// in the list of members, which shows a change a moment later.
+// decideOwn returns the agent's own services with the traffic that each gets, sorted by ID as own
+// is. The traffic also depends on the instances of the other members.
 func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) ([]memberService, error) {
 	stats, err := cl.Stats(ctx)
 	if err != nil {
@@ -77,7 +97,10 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 	if err != nil {
 		return nil, err
 	}
-	self := api.Member{Status: api.StatusAlive} // the only member without a name
+
+	// The list of members shows a change only a moment later. So replace the agent's member by one
+	// that has the services in own.
+	self := api.Member{Status: api.StatusAlive}
 	for _, s := range own {
 		self.Registered = append(self.Registered, s.Instance)
 	}
@@ -85,6 +108,8 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 		self.Status = members[i].Status
 		members = slices.Delete(members, i, i+1)
 	}
+
+	// Only self has no name, so its instances are sorted first.
 	list := decideServices(append(members, self), "")[:len(own)]
 	for i := range list {
 		list[i].NodeStatus = ""
@@ -106,6 +131,7 @@ func (s memberService) status() string {
 	if s.State == service.StateDown {
 		return "node " + cmp.Or(s.NodeStatus, api.StatusLeaving)
 	}
+
 	text := clean(string(s.Status))
 	switch {
 	case s.Drain || s.State == service.StateDraining:
@@ -113,6 +139,8 @@ func (s memberService) status() string {
 	case s.State == service.StateHeld || s.State == service.StateFlapping:
 		text += ", " + string(s.State)
 	}
+
+	// Name the traffic only where the state would suggest something else.
 	switch {
 	case s.Traffic == service.TrafficBackup:
 		text += ", backup"
@@ -132,8 +160,9 @@ func (s memberService) explanation() string {
 	return clean(problems.Explain(d))
 }
 
-// stillOutText explains each service that gets no traffic after a drain or maintenance has ended. id
-// is that of the order; "" means all services.
+// stillOutText explains each service that gets no traffic after a drain or maintenance has ended.
+// order is "drain" or "maintenance", and id is the service that the user has named; "" means all
+// services.
 func stillOutText(list []memberService, id, order string) string {
 	var b strings.Builder
 	for _, s := range list {
@@ -141,11 +170,17 @@ func stillOutText(list []memberService, id, order string) string {
 			continue
 		}
 		fmt.Fprintf(&b, "%s still gets no traffic: %s\n", clean(s.ID), s.explanation())
-		switch ordered := order == "drain" && s.Drain || order == "maintenance" && s.Status == service.Maintenance; {
-		case s.Status == service.Maintenance && s.WhyMaintenance() != service.ByOperator: // no command ends it
-		case ordered && id != "":
+
+		// A service and its node are switched separately, so the other switch may still be on.
+		stillDrained := order == "drain" && s.Drain
+		stillInMaintenance := order == "maintenance" && s.Status == service.Maintenance
+		stillOn := stillDrained || stillInMaintenance
+		switch {
+		case s.Status == service.Maintenance && s.WhyMaintenance() != service.ByOperator:
+		// No operator has ordered this maintenance, so no command ends it.
+		case stillOn && id != "":
 			fmt.Fprintf(&b, "This applies to the whole node. To end it, run 'gossip service %s off'.\n", order)
-		case ordered:
+		case stillOn:
 			fmt.Fprintf(&b, "To end it, run 'gossip service %s %s off'.\n", order, clean(s.ID))
 		}
 	}
@@ -161,7 +196,8 @@ type serviceReport struct {
 	Warnings  []string        `json:"warnings,omitempty"` // about addresses
 }
 
-// explainService returns errSilent if no member offers the service, and no other site serves it.
+// explainService reads the report of a service. It returns errSilent if no member offers the
+// service, and no other site serves it.
 func explainService(ctx context.Context, cl *client.Client, name string) (serviceReport, error) {
 	if err := cl.CheckServices(ctx, name); err != nil {
 		return serviceReport{}, err
@@ -180,6 +216,8 @@ func explainService(ctx context.Context, cl *client.Client, name string) (servic
 	return r, err
 }
 
+// text returns the output of 'gossip why' for a service: a summary, notes, and a row for each
+// instance.
 func (r serviceReport) text(st style) string {
 	note := ""
 	if f := r.Failover; f != nil {
@@ -192,14 +230,16 @@ func (r serviceReport) text(st style) string {
 		note += "This may be wrong: " + clean(r.Distrust) + ".\n"
 	}
 	if len(r.Instances) == 0 {
-		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s", clean(r.Service), note)
+		return fmt.Sprintf("No member offers a service %s ('gossip service ls -all' lists all services).\n%s",
+			clean(r.Service), note)
 	}
+
 	active := 0
 	rows := make([][]string, len(r.Instances))
 	for i, s := range r.Instances {
 		traffic := "no traffic"
 		if s.Traffic == service.TrafficActive {
-			active = active + 1
+			active++
 			traffic = "gets traffic"
 		}
 		rows[i] = []string{s.host(), clean(s.ID), endpoint(s.Instance), traffic, s.explanation()}
@@ -223,10 +263,12 @@ If an agent does not confirm, the exit code is 1.`,
 				if len(args) > 1 {
 					return usagef("name one member, or none for this agent")
 				}
+
 				return r.run(ctx, "Error clearing damping", func(cl *client.Client) (any, string, error) {
-					resp, err := cl.Undamp(ctx, api.UndampRequest{Node: strings.Join(args, "")})
+					resp, err := cl.Undamp(ctx, api.UndampRequest{Node: argumentAt(args, 0)})
 					var b strings.Builder
-					fmt.Fprintf(&b, "Cleared the damping of %s on %d of %d agents\n", clean(resp.Node), resp.Cleared, resp.Cleared+len(resp.Errors))
+					fmt.Fprintf(&b, "Cleared the damping of %s on %d of %d agents\n",
+						clean(resp.Node), resp.Cleared, resp.Cleared+len(resp.Errors))
 					for _, name := range slices.Sorted(maps.Keys(resp.Errors)) {
 						fmt.Fprintf(&b, "%s: %s\n", clean(name), clean(resp.Errors[name]))
 						err = errSilent

@@ -15,10 +15,14 @@ import (
 // drainFlags defines the options of 'service update' and 'service drain -wait'. note begins their help.
 func drainFlags(fs *flag.FlagSet, req *api.ServiceUpdateRequest, note string) {
 	fs.IntVar(&req.MinHealthy, "min-healthy", 1, "`N`: "+note+"number of other instances that must serve (default 1)")
-	fs.DurationVar(&req.Wait, "min-healthy-timeout", time.Minute, "`TIME`: "+note+"maximum wait for these instances; 0 refuses at once (default 1m)")
-	fs.DurationVar(&req.Drain, "drain", time.Second, "`TIME`: "+note+"minimum time of the drain, for clients of DNS and HTTP (default 1s)")
-	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultBalancerTimeout, "`TIME`: "+note+"maximum wait for the load balancers (default 2m)")
-	fs.DurationVar(&req.Timeout, "timeout", api.DefaultUpdateTimeout, "`TIME`: "+note+"maximum time of all steps together (default 10m)")
+	fs.DurationVar(&req.Wait, "min-healthy-timeout", time.Minute,
+		"`TIME`: "+note+"maximum wait for these instances; 0 refuses at once (default 1m)")
+	fs.DurationVar(&req.Drain, "drain", time.Second,
+		"`TIME`: "+note+"minimum time of the drain, for clients of DNS and HTTP (default 1s)")
+	fs.DurationVar(&req.BalancerTimeout, "balancer-timeout", api.DefaultBalancerTimeout,
+		"`TIME`: "+note+"maximum wait for the load balancers (default 2m)")
+	fs.DurationVar(&req.Timeout, "timeout", api.DefaultUpdateTimeout,
+		"`TIME`: "+note+"maximum time of all steps together (default 10m)")
 	fs.BoolVar(&req.Force, "force", false, note+"continue if load balancers do not confirm, or the agent appears isolated")
 }
 
@@ -49,11 +53,15 @@ func checkWaitFlags(fs *flag.FlagSet, wait bool, req api.ServiceUpdateRequest) (
 	return err
 }
 
-// order starts or ends a drain or maintenance.
-func (c *cli) order(ctx context.Context, cl *client.Client, order api.ServiceMaintenanceRequest, wait bool, req api.ServiceUpdateRequest) error {
+// switchService starts or ends a drain or maintenance. With wait, it sends a drain as an update
+// with the options in req, which returns when the load balancers have followed.
+func (c *cli) switchService(
+	ctx context.Context, cl *client.Client, order api.ServiceMaintenanceRequest, wait bool, req api.ServiceUpdateRequest,
+) error {
 	if !wait {
 		return cl.ServiceMaintenance(ctx, order)
 	}
+
 	req.Service = order.ID
 	req.Action = api.UpdateResume
 	if order.On {
@@ -70,8 +78,11 @@ type updateResult struct {
 	Warnings []string     `json:"warnings"`
 }
 
-// updateService carries out a request, and prints its progress to standard error.
-func (c *cli) updateService(ctx context.Context, cl *client.Client, req api.ServiceUpdateRequest, change func(context.Context) error) (updateResult, error) {
+// updateService carries out a request, and prints its progress to standard error. change runs the
+// user's command; it is nil if the request only starts or ends a drain.
+func (c *cli) updateService(
+	ctx context.Context, cl *client.Client, req api.ServiceUpdateRequest, change func(context.Context) error,
+) (updateResult, error) {
 	result := updateResult{Service: req.Service, Warnings: []string{}}
 	start := time.Now()
 	err := cl.ServiceUpdate(ctx, req, change, func(r api.ServiceUpdateRecord) {
@@ -107,10 +118,12 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 			r := c.requestFlags(fs)
 			var req api.ServiceUpdateRequest
 			drainFlags(fs, &req, "")
-			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout, "`TIME`: maximum wait for passing checks after the command (default 1m)")
+			fs.DurationVar(&req.CheckTimeout, "check-timeout", api.DefaultStepTimeout,
+				"`TIME`: maximum wait for passing checks after the command (default 1m)")
 			var ignored stringList
 			fs.Var(&ignored, "ignore-check", ignoreCheckUsage)
 			fs.BoolVar(&req.NoDrain, "no-drain", false, "leave the instances in traffic, as for a graceful reload")
+
 			return func(ctx context.Context, args []string) error {
 				if len(args) < 2 || args[0] == "" {
 					return usagef("give the name or ID of a service, then -- and a command")
@@ -121,16 +134,20 @@ again. If the agent is lost, the drain ends and the command is stopped.`,
 				if req.CheckTimeout <= 0 {
 					return usagef("-check-timeout must be more than 0")
 				}
-				req.Service, req.IgnoreChecks = args[0], api.ListOf(ignored...)
+
+				req.Service = args[0]
+				req.IgnoreChecks = api.ListOf(ignored...)
 				const fault = "Error updating service"
 				if _, err := exec.LookPath(args[1]); err != nil {
 					return failed(fault, fmt.Errorf("%w; nothing was changed", err))
 				}
+
 				return r.run(ctx, fault, func(cl *client.Client) (any, string, error) {
 					result, err := c.updateService(ctx, cl, req, func(ctx context.Context) error {
 						return c.runChange(ctx, args[1:], *r.format)
 					})
-					return result, fmt.Sprintf("%s is updated and serves (%v)\n", clean(req.Service), time.Duration(result.Took)), err
+					text := fmt.Sprintf("%s is updated and serves (%v)\n", clean(req.Service), time.Duration(result.Took))
+					return result, text, err
 				})
 			}
 		},
@@ -146,12 +163,15 @@ func (c *cli) runChange(ctx context.Context, argv []string, f format) error {
 	cmd.Stderr = c.stderr
 	cmd.WaitDelay = api.UpdateGrace / 2
 	if f == formatJSON {
-		cmd.Stdout = c.stderr
+		cmd.Stdout = c.stderr // standard output must have only the JSON
 	}
+
 	fmt.Fprintf(c.stderr, "running %s\n", clean(argv[0]))
-	switch survivors, err := runAttached(ctx, cmd); {
+	survivors, err := runAttached(ctx, cmd)
+	switch {
 	case len(survivors) > 0:
-		return fmt.Errorf("%s was stopped, but the processes %v still run; end them as root: %w", argv[0], survivors, context.Cause(ctx))
+		return fmt.Errorf("%s was stopped, but the processes %v still run; end them as root: %w",
+			argv[0], survivors, context.Cause(ctx))
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s was stopped: %w", argv[0], context.Cause(ctx))
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay): // programs in the background may keep its output open

@@ -13,25 +13,27 @@ import (
 )
 
 // runAttached runs a command that must not outlive this process, because the drain does not. When
-// ctx ends, it also stops the programs that the command has started, and returns those that survive.
+// ctx ends, it stops the command. Without a terminal, it also stops the programs that the command
+// has started, and returns those that survive.
 func runAttached(ctx context.Context, cmd *exec.Cmd) (survivors []int, err error) {
-	// In a group of its own, the command could not ask for a password on the terminal.
-	tty, err := os.Open("/dev/tty")
-	group := err != nil
-	if !group {
-		_ = tty.Close()
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: group}
+	// The command gets a process group of its own only if there is no terminal, because in that
+	// group it could not ask for a password.
+	ownGroup := !hasControllingTerminal()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: ownGroup}
+
+	// If this process is killed, the watchdog stops the command. Without a shell for it, the kernel
+	// does.
 	watchdog, err := startWatchdog()
 	if err == nil {
 		defer watchdog.dismiss()
-	} else { // there is no shell
+	} else {
 		runtime.LockOSThread() // the kernel sends Pdeathsig when the thread ends
 		defer runtime.UnlockOSThread()
 		cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	}
+
 	cmd.Cancel = func() error {
-		if !group {
+		if !ownGroup {
 			return cmd.Process.Signal(syscall.SIGTERM) // SIGKILL follows after WaitDelay
 		}
 		tree := proctree.New(ctx, cmd.Process.Pid)
@@ -42,17 +44,29 @@ func runAttached(ctx context.Context, cmd *exec.Cmd) (survivors []int, err error
 		survivors = tree.Survivors()
 		return nil
 	}
+
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	if target := cmd.Process.Pid; watchdog != nil {
-		if group {
-			target = -target
+	if watchdog != nil {
+		target := cmd.Process.Pid
+		if ownGroup {
+			target = -target // kill reads a negative ID as a process group
 		}
 		fmt.Fprintln(watchdog.orders, target)
 	}
+
 	err = cmd.Wait()
 	return survivors, err
+}
+
+func hasControllingTerminal() bool {
+	tty, err := os.Open("/dev/tty")
+	if err != nil {
+		return false
+	}
+	_ = tty.Close()
+	return true
 }
 
 // A watchdog is a shell that sends SIGTERM to a process when this one is killed. The kernel does that

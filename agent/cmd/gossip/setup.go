@@ -28,8 +28,10 @@ again changes nothing. Without systemd or root, add -no-start, and run 'gossip a
 // setupFlags defines the options of a command that sets up this host.
 func (c *cli) setupFlags(fs *flag.FlagSet) *setup.Options {
 	o := &setup.Options{Note: func(text string) { fmt.Fprintln(c.stderr, oneLine(errors.New(text))) }}
-	fs.StringVar(&o.ConfigDir, "config-dir", "", "`DIR`: directory for the settings and the invitation (default /etc/gossip/agent.d)")
-	fs.StringVar(&o.DataDir, "data-dir", "", "`DIR`: data directory of the agent (default: that of the settings, or of the agent)")
+	fs.StringVar(&o.ConfigDir, "config-dir", "",
+		"`DIR`: directory for the settings and the invitation (default /etc/gossip/agent.d)")
+	fs.StringVar(&o.DataDir, "data-dir", "",
+		"`DIR`: data directory of the agent (default: that of the settings, or of the agent)")
 	fs.StringVar(&o.Node, "node", "", "`NAME`: name of this member (default: the host name)")
 	fs.StringVar(&o.Bind, "bind", "", "`ADDRESS`: address on which the agent listens for other members (default: all)")
 	fs.StringVar(&o.Advertise, "advertise", "", "`ADDRESS`: address at which other members reach this host, if it has several")
@@ -38,7 +40,8 @@ func (c *cli) setupFlags(fs *flag.FlagSet) *setup.Options {
 	fs.BoolVar(&o.Move, "move", false, "if this host belongs to another cluster, leave that and keep a copy of its entries")
 	fs.BoolVar(&o.NoStart, "no-start", false, "only write the files")
 	fs.BoolVar(&o.NoWait, "no-wait", false, "start the agent, but wait neither for a seed nor until it is ready")
-	fs.DurationVar(&o.Timeout, "timeout", setup.DefaultTimeout, "`TIME`: maximum wait for a seed, and then for the agent (default 1m)")
+	fs.DurationVar(&o.Timeout, "timeout", setup.DefaultTimeout,
+		"`TIME`: maximum wait for a seed, and then for the agent (default 1m)")
 	return o
 }
 
@@ -47,7 +50,8 @@ func completeSetup(o *setup.Options, rpc *rpcOptions) error {
 	if o.Timeout <= 0 {
 		return usagef("-timeout must be positive; to return at once, use -no-wait")
 	}
-	if slices.ContainsFunc(append([]string{o.ConfigDir, o.DataDir, o.Node, o.Bind, o.Advertise}, o.Seeds...), invitation.Is) {
+	values := append([]string{o.ConfigDir, o.DataDir, o.Node, o.Bind, o.Advertise}, o.Seeds...)
+	if slices.ContainsFunc(values, invitation.Is) {
 		return usagef("an option has an invitation as its value")
 	}
 	cfg, err := rpc.config()
@@ -77,6 +81,7 @@ That command contains the key, so keep it secret. Run init on one host only.
 				if err := completeSetup(opts, &rpcOptions{cli: c}); err != nil {
 					return err
 				}
+
 				result, err := setup.Init(ctx, args[0], *opts)
 				if err != nil {
 					return failed("Error founding the cluster", err)
@@ -87,6 +92,8 @@ That command contains the key, so keep it secret. Run init on one host only.
 	}
 }
 
+// printFounded reports that this host has founded a cluster, with the command for other hosts. That
+// command has the secret invitation, so it is left out if the output goes to systemd's journal.
 func (c *cli) printFounded(form format, result setup.Result, opts setup.Options) error {
 	value := setupJSON(result)
 	name := clean(result.Invitation.Cluster)
@@ -99,11 +106,13 @@ func (c *cli) printFounded(form format, result setup.Result, opts setup.Options)
 	if c.writesToJournal() {
 		return c.print(form, value, text+"'gossip invite' prints the invitation for other hosts.\n")
 	}
+
 	secret, err := result.Invitation.Encode()
 	if err != nil {
 		return err
 	}
 	value["invitation"] = secret
+
 	hint := hintsFor(runtime.GOOS)
 	join := hint.join
 	if opts.DNS {
@@ -113,7 +122,8 @@ func (c *cli) printFounded(form format, result setup.Result, opts setup.Options)
 	return c.print(form, value, text+"On every other host, run:\n\n    "+join+hint.input+secret+"\n\n")
 }
 
-// writesToJournal reports whether systemd logs standard output. Terminals can inherit the variable.
+// writesToJournal reports whether systemd logs standard output. JOURNAL_STREAM alone does not prove
+// that, because terminals can inherit it.
 func (c *cli) writesToJournal() bool {
 	out, ok := c.stdout.(*os.File)
 	if !ok || c.getenv("JOURNAL_STREAM") == "" {
@@ -128,17 +138,19 @@ func setupJSON(result setup.Result) map[string]any {
 }
 
 func startHint(result setup.Result, cluster string) string {
-	return fmt.Sprintf("This host is set up for %s. Start its agent:\n\n    gossip agent -config-dir %s\n\n", cluster, phrase.Argument(result.ConfigDir, "DIR"))
+	return fmt.Sprintf("This host is set up for %s. Start its agent:\n\n    gossip agent -config-dir %s\n\n",
+		cluster, phrase.Argument(result.ConfigDir, "DIR"))
 }
 
-// namesInvitation reports whether the arguments of join are no addresses.
+// namesInvitation reports whether the arguments of join give an invitation instead of addresses.
 func namesInvitation(args []string) bool {
 	return slices.ContainsFunc(args, func(arg string) bool {
 		return arg == "-" || strings.HasPrefix(arg, "@") || invitation.Is(arg)
 	})
 }
 
-// readInvitation accepts several arguments, because a terminal may have broken the line.
+// readInvitation parses the invitation in the arguments, in @FILE, or for - on standard input. It
+// joins several arguments, because a terminal may have broken the line.
 func (c *cli) readInvitation(args []string) (invitation.Invitation, error) {
 	text := strings.Join(args, "")
 	switch {
@@ -165,7 +177,8 @@ func (c *cli) readInvitation(args []string) (invitation.Invitation, error) {
 	return invitation.Parse(text)
 }
 
-// joinInvited is "gossip join INVITATION".
+// joinInvited runs "gossip join INVITATION": it sets this host up as a member, and prints the
+// result.
 func (r request) joinInvited(ctx context.Context, args []string, opts *setup.Options) error {
 	const fault = "Error joining the cluster"
 	if err := completeSetup(opts, r.rpcOptions); err != nil {
@@ -175,11 +188,13 @@ func (r request) joinInvited(ctx context.Context, args []string, opts *setup.Opt
 	if err != nil {
 		return failed(fault, err)
 	}
+
 	opts.NeedPeer = true
 	result, err := setup.Run(ctx, inv, *opts)
 	if err != nil {
 		return failed(fault, err)
 	}
+
 	name := clean(inv.Cluster)
 	if name == "" {
 		name = "the cluster"
@@ -209,12 +224,16 @@ agents with it, and run 'gossip cluster found' on one of them. Each run makes an
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			r := c.requestFlags(fs)
 			var seeds stringList
-			fs.Var(&seeds, "seed", "`SEED`: seed for the invitation, in any form of retry_join; may be repeated (default: the agent chooses)")
-			var name *string // an empty name must not print the invitation of a running cluster
+			fs.Var(&seeds, "seed",
+				"`SEED`: seed for the invitation, in any form of retry_join; may be repeated (default: the agent chooses)")
+			// name is nil without -new. An empty name must not print the invitation of a running
+			// cluster.
+			var name *string
 			fs.Func("new", "`NAME`: make the invitation of a new cluster with this name; requires -seed", func(text string) error {
 				name = &text
 				return nil
 			})
+
 			return func(ctx context.Context, _ []string) error {
 				if name != nil {
 					return r.inviteNew(*name, seeds)
@@ -228,7 +247,8 @@ agents with it, and run 'gossip cluster found' on one of them. Each run makes an
 	}
 }
 
-// inviteNew is "gossip invite -new".
+// inviteNew runs "gossip invite -new": it prints the invitation of a new cluster, and needs no
+// agent.
 func (r request) inviteNew(name string, seeds []string) error {
 	switch {
 	case slices.ContainsFunc(append([]string{name}, seeds...), invitation.Is):
@@ -243,6 +263,7 @@ func (r request) inviteNew(name string, seeds []string) error {
 			return usagef("-seed: %v", err)
 		}
 	}
+
 	inv, err := invitation.New(name, seeds)
 	if err != nil {
 		return usagef("%v", err)

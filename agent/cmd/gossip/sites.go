@@ -46,23 +46,26 @@ If a failover rule has problems, print a warning. If a site is not up, the exit 
 	return cmd
 }
 
+// sitesText returns a table of the sites, followed by their problems.
 func (st style) sitesText(resp api.SitesResponse) string {
 	if len(resp.Sites) == 0 {
 		return fmt.Sprintf("This is the site %s. No gateway follows another one.\n", clean(resp.Datacenter))
 	}
+
 	var rows [][]string
 	var problems strings.Builder
 	for _, site := range resp.Sites {
 		age := "-"
 		roundTrip := "-"
-		gateways := []string{}
-		explained := false
 		if site.Age != nil {
 			age = time.Duration(*site.Age).Round(time.Second).String()
 		}
 		if site.RoundTrip > 0 {
 			roundTrip = time.Duration(site.RoundTrip).Round(100 * time.Microsecond).String()
 		}
+
+		gateways := []string{}
+		explained := false // the problems of gateways replace that of the site
 		for _, g := range site.Gateways {
 			if g.Writing {
 				gateways = append(gateways, clean(g.Node)+"*")
@@ -78,10 +81,13 @@ func (st style) sitesText(resp api.SitesResponse) string {
 			fmt.Fprintf(&problems, "%s: %s\n", clean(site.Name), clean(site.Problem))
 		}
 		problems.WriteString(addressProblems(site))
+
 		rows = append(rows, []string{
-			clean(site.Name), string(site.State), age, strconv.Itoa(site.Instances), roundTrip, cmp.Or(strings.Join(gateways, ","), "-"),
+			clean(site.Name), string(site.State), age, strconv.Itoa(site.Instances), roundTrip,
+			cmp.Or(strings.Join(gateways, ","), "-"),
 		})
 	}
+
 	text := st.table(rows, "SITE", "STATE", "AGE", "INSTANCES", "ROUND TRIP", "GATEWAYS") + "\n"
 	if problems.Len() > 0 {
 		text += "\n" + problems.String()
@@ -91,10 +97,10 @@ func (st style) sitesText(resp api.SitesResponse) string {
 
 func sitesRemoveCommand() *command {
 	return &command{
-		name:     "sites rm",
-		was:      "forget",
-		args:     "[options] site",
-		synopsis: "Delete the copy of a site whose gateways are gone",
+		name:       "sites rm",
+		formerName: "forget",
+		args:       "[options] site",
+		synopsis:   "Delete the copy of a site whose gateways are gone",
 		help: `Delete a site on all members. This is needed only if a gateway was shut down for good. Otherwise
 remove the block from the configuration of each gateway, and reload: the last one deletes the copy.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
@@ -105,7 +111,8 @@ remove the block from the configuration of each gateway, and reload: the last on
 				}
 				name := strings.ToLower(args[0])
 				return r.run(ctx, "Error deleting the site", func(cl *client.Client) (any, string, error) {
-					return map[string]string{"site": name}, "Deleted the site " + clean(name) + "\n", cl.SiteForget(ctx, name)
+					err := cl.SiteForget(ctx, name)
+					return map[string]string{"site": name}, "Deleted the site " + clean(name) + "\n", err
 				})
 			}
 		},

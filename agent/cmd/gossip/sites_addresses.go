@@ -30,7 +30,8 @@ cluster then replace the copy, and the other gateways follow.`,
 				name := strings.ToLower(args[0])
 				return r.run(ctx, "Error accepting the site", func(cl *client.Client) (any, string, error) {
 					text := "Accepted the new cluster of " + clean(name) + "; 'gossip sites' shows when its copy is complete\n"
-					return map[string]string{"site": name}, text, cl.SiteAccept(ctx, name)
+					err := cl.SiteAccept(ctx, name)
+					return map[string]string{"site": name}, text, err
 				})
 			}
 		},
@@ -56,7 +57,8 @@ func addressProblems(site api.Site) string {
 func tokenWarnings(sites []api.Site) (list []string) {
 	for _, site := range sites {
 		for _, gateway := range site.Tokenless {
-			list = append(list, fmt.Sprintf("%s: gateway %s: the link has no token, so it copies all services; to limit that, set token_file", site.Name, gateway))
+			list = append(list, fmt.Sprintf("%s: gateway %s: the link has no token, so it copies all services; "+
+				"to limit that, set token_file", site.Name, gateway))
 		}
 	}
 	return list
@@ -66,20 +68,24 @@ func refusedText(r api.RefusedInstances) string {
 	if r.Count == 1 {
 		return clean(fmt.Sprintf("%s on %s gets no traffic: %s; %s", r.Service, r.Node, r.Reason, wanRemedy))
 	}
-	return clean(fmt.Sprintf("%d instances of %s get no traffic, such as on %s: %s; %s", r.Count, r.Service, r.Node, r.Reason, wanRemedy))
+	return clean(fmt.Sprintf("%d instances of %s get no traffic, such as on %s: %s; %s",
+		r.Count, r.Service, r.Node, r.Reason, wanRemedy))
 }
 
-// addressWarnings returns the instances of a service that clients cannot use because of their address,
-// in this site and in others.
+// addressWarnings describes the instances of a service that clients cannot use because of their
+// address, in this site and in others.
 func addressWarnings(ctx context.Context, cl *client.Client, members []api.Member, name string) (warnings []string, _ error) {
 	for _, m := range members {
 		host, _ := netip.AddrFromSlice(m.Addr) // none for an external node with a host name
 		for _, i := range m.Registered {
 			if i.Name == name && !m.External && view.HostOnly(host, &i) {
-				warnings = append(warnings, fmt.Sprintf("%s on %s has a loopback address, so only clients on that host can use it", i.ID, m.Name))
+				warnings = append(warnings, fmt.Sprintf(
+					"%s on %s has a loopback address, so only clients on that host can use it", i.ID, m.Name))
 			}
 		}
 	}
+
+	// Add the instances of other sites that were refused, if the agent knows sites.
 	stats, err := cl.Stats(ctx)
 	if err != nil || stats["gossip"][api.StatSites] == "" { // Serf closes the connection on unknown commands
 		return warnings, err

@@ -40,6 +40,7 @@ Exit codes:
 			r := c.requestFlags(fs)
 			all := fs.Bool("all", false, "do not shorten lists and texts")
 			timeout := fs.Duration("timeout", statusTimeout, "`TIME`: maximum time to wait for the agent (default 10s)")
+
 			return func(ctx context.Context, _ []string) error {
 				if *timeout <= 0 {
 					return usagef("-timeout must be above 0")
@@ -48,19 +49,30 @@ Exit codes:
 				if err != nil {
 					return err
 				}
+
 				facts, err := readStatus(ctx, cfg, *timeout)
-				if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.As(err, new(*net.AddrError)) {
+				op, isNetError := errors.AsType[*net.OpError](err)
+				noAgent := isNetError && op.Op == "dial" && !errors.As(err, new(*net.AddrError))
+				if noAgent {
 					fmt.Fprintf(c.stderr, "%s\n%s", withoutSerf(err), hintsFor(runtime.GOOS).noAgent())
 					return errSilent
 				}
 				if err != nil {
 					return err
 				}
+
 				report := facts.report()
 				if err := c.print(*r.format, report, report.text(time.Now(), *all)); err != nil {
 					return err
 				}
-				return map[api.Level]error{api.LevelFault: errSilent, api.LevelUnknown: errIncomplete}[report.Level]
+				switch report.Level {
+				case api.LevelFault:
+					return errSilent
+				case api.LevelUnknown:
+					return errIncomplete
+				default:
+					return nil
+				}
 			}
 		},
 	}
@@ -79,7 +91,7 @@ type statusFacts struct {
 	versions answer[api.VersionsResponse]
 	doctor   answer[api.DoctorResponse]
 	stores   answer[problems.Stores]
-	rollouts answer[[]api.Rollout] // newest first; those that have not ended have their values, and a last rollback its members
+	rollouts answer[[]api.Rollout] // newest first, with the details of readRollouts
 	deployed answer[[]api.Entry]   // a key without a value is Deleted
 	deploys  answer[[]api.DeployStatus]
 	sites    answer[api.SitesResponse]
@@ -88,6 +100,7 @@ type statusFacts struct {
 	uncounted []string // deployed services whose load balancers count no requests
 }
 
+// ask calls f with a connection, and returns its result. After an error, the value is zero.
 func ask[T any](ctx context.Context, cfg *statusConfig, f func(*client.Client) (T, error)) (a answer[T]) {
 	err := cfg.with(ctx, func(cl *client.Client) (err error) {
 		a.value, err = f(cl)
@@ -99,12 +112,14 @@ func ask[T any](ctx context.Context, cfg *statusConfig, f func(*client.Client) (
 	return a
 }
 
-// readStatus fails only if the agent does not answer its first request.
+// readStatus collects the facts for a status. It fails only if the agent does not answer the first
+// request. The errors of all others are part of the facts.
 func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f statusFacts, err error) {
 	err = withAgentFor(ctx, cfg, limit, func(ctx context.Context, cl *client.Client) (err error) {
 		if f.stats, err = statsOrHang(ctx, cfg, cl); err != nil {
 			return failed("Error asking agent", err)
 		}
+
 		rest := &statusConfig{Config: cfg}
 		if overSSH(cfg.Addr) {
 			rest.shared = cl
@@ -116,7 +131,8 @@ func readStatus(ctx context.Context, cfg client.Config, limit time.Duration) (f 
 	return f, err
 }
 
-// readRest adds all other answers to the statistics.
+// readRest reads all facts but the statistics, which f must have already. The requests run
+// concurrently, unless they share one connection over SSH.
 func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	asking := requestGroup{serial: cfg.shared != nil}
 	asking.Go(func() {
@@ -140,9 +156,13 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 			if err != nil {
 				return problems.Stores{}, err
 			}
+
+			// If the digest has changed meanwhile, the store is being written, so members may
+			// differ.
 			after, err := cl.Stats(ctx)
 			busy := after["kv"]["digest"] != f.stats["kv"]["digest"]
-			return problems.Stores{KVStatusResponse: resp, Busy: busy, Plain: readPlain(ctx, cl, resp.Members)}, err
+			plain := readPlain(ctx, cl, resp.Members)
+			return problems.Stores{KVStatusResponse: resp, Busy: busy, Plain: plain}, err
 		})
 	})
 	asking.Go(func() {
@@ -155,45 +175,53 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 		f.deploys = ask(ctx, cfg, func(cl *client.Client) ([]api.DeployStatus, error) { return cl.DeployList(ctx) })
 		f.uncounted = readUncounted(ctx, cfg, f.deploys.value)
 	})
+
 	f.rollouts = ask(ctx, cfg, func(cl *client.Client) ([]api.Rollout, error) { return readRollouts(ctx, cl) })
 	f.deployed = readDeployed(ctx, cfg, f.rollouts)
 	asking.Wait()
 }
 
-// readUncounted delays the status no longer than the stores do. Without an answer by then, the requests
-// of a service are not known to be counted.
+// readUncounted returns the services whose load balancers count no requests. So that it does not
+// delay the status, it waits no longer than the comparison of the stores does. A service without an
+// answer by then is also returned, because its requests are not known to be counted.
 func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) []string {
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
-	const atOnce = 8 // connections
-	names := make([]string, len(services))
+
+	const atOnce = 8                       // connections
+	names := make([]string, len(services)) // each goroutine sets its own element, or leaves it empty
 	asking := requestGroup{serial: cfg.shared != nil}
-	places := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, atOnce)
 	for i, s := range services {
 		if !s.Balanced {
 			continue
 		}
-		places <- struct{}{}
+		slots <- struct{}{}
 		asking.Go(func() {
-			defer func() { <-places }()
+			defer func() { <-slots }()
 			a := ask(ctx, cfg, func(cl *client.Client) (api.RequestsResponse, error) {
 				return cl.Requests(ctx, api.RequestsRequest{Service: s.Service})
 			})
-			if a.err != nil || a.value.Uncounted != "" && len(a.value.Instances) == 0 {
+			noneCounted := a.value.Uncounted != "" && len(a.value.Instances) == 0
+			if a.err != nil || noneCounted {
 				names[i] = s.Service
 			}
 		})
 	}
+
 	asking.Wait()
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
+// readRollouts lists all rollouts, newest first. Those that have not ended get their members and
+// values. If the latest rollout of a key was rolled back, it gets its members.
 func readRollouts(ctx context.Context, cl *client.Client) ([]api.Rollout, error) {
 	list, err := cl.RolloutList(ctx, "")
 	listed := map[string]bool{}
 	for i := 0; i < len(list) && err == nil; i++ {
 		r := list[i]
-		if !r.State.Ended() || r.State == api.RolloutRolledBack && !listed[r.Key] {
+		latestRolledBack := r.State == api.RolloutRolledBack && !listed[r.Key]
+		if !r.State.Ended() || latestRolledBack {
 			list[i], err = cl.RolloutStatus(ctx, api.RolloutStatusRequest{
 				Key:    r.Key,
 				ID:     r.ID,
@@ -210,10 +238,11 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 	if rollouts.err != nil {
 		return answer[[]api.Entry]{err: rollouts.err}
 	}
+
 	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) {
 		return cl.KVProtected(ctx, api.KVProtectedRequest{})
 	})
-	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // release 478d30e4 has only rollouts
+	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // version 0.3.0 has only rollouts
 		return answer[[]api.Entry]{err: protected.err}
 	}
 	keys := protected.value
@@ -221,6 +250,7 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 		keys = append(keys, r.Key)
 	}
 	slices.Sort(keys)
+
 	return ask(ctx, cfg, func(cl *client.Client) (list []api.Entry, _ error) {
 		for _, key := range slices.Compact(keys) {
 			e, ok, err := cl.KVGetStable(ctx, key)

@@ -16,7 +16,8 @@ type statusConfig struct {
 	shared *client.Client // nil without SSH
 }
 
-// with calls f with a connection.
+// with calls f with a new connection, or over SSH with the shared one. It replaces the shared
+// connection if that has been closed.
 func (s *statusConfig) with(ctx context.Context, f func(*client.Client) error) (err error) {
 	cl := s.shared
 	if cl == nil || cl.Err() != nil {
@@ -27,6 +28,7 @@ func (s *statusConfig) with(ctx context.Context, f func(*client.Client) error) (
 	if s.shared != nil {
 		s.shared = cl
 	}
+
 	err = f(cl)
 	if s.shared == nil || errors.Is(err, client.ErrUnsupported) {
 		_ = cl.Close()

@@ -11,12 +11,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// statsOrHang returns the statistics. They can wait for a blocked part, which the doctor names at once.
+// statsOrHang returns the statistics of the agent. If the agent hangs, that request can wait for
+// the blocked part. So after 2 s, a second connection asks the doctor, which names a hang at once.
+// That finding is then the error.
 func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api.Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	hang := make(chan error, 1)
-	defer time.AfterFunc(2*time.Second, func() {
+	timer := time.AfterFunc(2*time.Second, func() {
 		a := ask(ctx, &statusConfig{Config: cfg}, func(cl *client.Client) (api.DoctorResponse, error) {
 			return cl.Doctor(ctx, api.DoctorRequest{Node: " "}) // no member, so that a slow agent tests nothing
 		})
@@ -24,7 +27,8 @@ func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api
 			hang <- errors.New(own[0].Text + "; " + own[0].Remedy)
 			cancel()
 		}
-	}).Stop()
+	})
+	defer timer.Stop()
 	stats, err := cl.Stats(ctx)
 	if len(hang) > 0 {
 		return nil, <-hang

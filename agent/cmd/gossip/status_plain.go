@@ -8,7 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/client"
 )
 
-// readPlain returns problems.Stores.Plain. A key that cannot be examined is not plain.
+// readPlain returns problems.Stores.Plain: for each key that is the only one whose handler fails on
+// a member, whether it is a plain key.
 func readPlain(ctx context.Context, cl *client.Client, members []api.KVMember) map[string]bool {
 	plain := map[string]bool{}
 	for _, m := range members {
@@ -19,6 +20,8 @@ func readPlain(ctx context.Context, cl *client.Client, members []api.KVMember) m
 	return plain
 }
 
+// isPlainKey reports whether a key exists, has no rollouts, and is not protected. A key that cannot
+// be examined is not plain.
 func isPlainKey(ctx context.Context, cl *client.Client, key string) bool {
 	if _, exists, err := cl.KVGetStable(ctx, key); err != nil || !exists { // an agent may have shortened the key
 		return false

@@ -34,9 +34,15 @@ type statusReport struct {
 
 // The keys of statusReport.Unread. The last three have no field: they only add to Attention.
 const (
-	partMembers, partVersions, partServices = "members", "versions", "services"
-	partDeployed, partRollouts, partSites   = "deployed", "rollouts", "sites"
-	partAgent, partEntries, partFailover    = "agent", "entries", "failover"
+	partMembers  = "members"
+	partVersions = "versions"
+	partServices = "services"
+	partDeployed = "deployed"
+	partRollouts = "rollouts"
+	partSites    = "sites"
+	partAgent    = "agent"
+	partEntries  = "entries"
+	partFailover = "failover"
 )
 
 type clusterStatus struct {
@@ -55,7 +61,7 @@ type serviceStatus struct {
 	States    map[service.State]int `json:"states"`
 	// RequestsFail means that a load balancer reports failing requests, whatever the checks say.
 	RequestsFail bool `json:"requests_fail,omitempty"`
-	Uncounted    bool `json:"uncounted,omitempty"` // see statusFacts
+	Uncounted    bool `json:"uncounted,omitempty"` // its load balancers count no requests
 }
 
 // troubled returns how many instances may not serve their clients.
@@ -96,12 +102,12 @@ func (f statusFacts) report() statusReport {
 	r.addServices(f)
 	r.addRollouts(f)
 	r.addDeployed(f)
-	if r.read(partSites, f.sites.err) {
+	if r.checkRead(partSites, f.sites.err) {
 		r.Sites = append([]api.Site{}, f.sites.value.Sites...)
 	}
-	r.read(partFailover, f.failover.err)
-	r.readStores(f)
-	r.read(partAgent, f.doctor.err)
+	r.checkRead(partFailover, f.failover.err)
+	r.checkStores(f)
+	r.checkRead(partAgent, f.doctor.err)
 	r.Level = problems.Level(r.Attention, len(r.Unread) == 0)
 	return r
 }
@@ -119,8 +125,9 @@ func (f statusFacts) problems() []problems.Problem {
 	})
 }
 
-// read reports whether a part has been read. Otherwise it records the reason.
-func (r *statusReport) read(part string, err error) bool {
+// checkRead reports whether a part has been read, which means that err is nil. Otherwise it records
+// the reason in Unread.
+func (r *statusReport) checkRead(part string, err error) bool {
 	switch {
 	case err == nil:
 		return true
@@ -136,10 +143,17 @@ func (r *statusReport) read(part string, err error) bool {
 	return false
 }
 
+// noteIncomplete records why a part is incomplete, unless it has a reason already.
+func (r *statusReport) noteIncomplete(part, reason string) {
+	if r.Unread[part] == "" {
+		r.Unread[part] = reason
+	}
+}
+
 // noteScope records that a part has only the "services" or "keys" of the token.
 func (r *statusReport) noteScope(part string, f statusFacts, kind string) {
 	if names := f.stats[api.StatsScope][kind]; names != "" {
-		r.Unread[part] = cmp.Or(r.Unread[part], "the token may read only these "+kind+": "+names)
+		r.noteIncomplete(part, "the token may read only these "+kind+": "+names)
 	}
 }
 
@@ -155,14 +169,17 @@ func (r *statusReport) addCluster(f statusFacts) {
 	}
 }
 
+// addMembers counts the members by status, and the live ones by version. External nodes do not
+// count.
 func (r *statusReport) addMembers(f statusFacts) {
-	if !r.read(partMembers, f.nodes.err) {
-		r.read(partVersions, f.nodes.err)
+	if !r.checkRead(partMembers, f.nodes.err) {
+		r.checkRead(partVersions, f.nodes.err) // without the members, their versions are missing, too
 		return
 	}
 	if distrust := f.nodes.value.Confidence.Distrust(); distrust != "" {
 		r.Unread[partMembers] = distrust
 	}
+
 	r.Members = map[string]int{}
 	versions := map[string]int{}
 	for _, m := range f.nodes.value.Members {
@@ -174,15 +191,21 @@ func (r *statusReport) addMembers(f statusFacts) {
 			versions[cmp.Or(f.versions.value.Versions[m.Name], "unknown")]++
 		}
 	}
-	if r.read(partVersions, f.versions.err) {
+
+	if r.checkRead(partVersions, f.versions.err) {
 		r.Versions = versions
 	}
 }
 
+// addServices counts the instances of each service by state, and sorts services with problems
+// first.
 func (r *statusReport) addServices(f statusFacts) {
-	if !r.read(partServices, f.nodes.err) {
+	if !r.checkRead(partServices, f.nodes.err) {
 		return
 	}
+
+	// Record why the list may be incomplete. An agent that is not in sync with its cluster lists
+	// nothing.
 	if c := f.nodes.value.Confidence; c.Distrust() != "" {
 		r.Unread[partServices] = c.Distrust()
 		if !c.Synced {
@@ -191,16 +214,19 @@ func (r *statusReport) addServices(f statusFacts) {
 	}
 	r.noteScope(partServices, f, "services")
 	if f.stats["kv"] == nil {
-		r.Unread[partServices] = cmp.Or(r.Unread[partServices], "this agent knows only the services in tags")
+		r.noteIncomplete(partServices, "this agent knows only the services in tags")
 	} else if f.stats["gossip"][api.StatExternal] == "" {
-		r.Unread[partServices] = cmp.Or(r.Unread[partServices], "this agent knows no external services")
+		r.noteIncomplete(partServices, "this agent knows no external services")
 	}
+
+	// A deployed service that has no host is listed, too, without instances.
 	instances := problems.Instances(f.nodes.value.Members)
 	for _, s := range f.deploys.value {
 		if _, listed := instances[s.Service]; !listed && problems.WithoutHosts(s) {
 			instances[s.Service] = nil
 		}
 	}
+
 	r.Services = []serviceStatus{}
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
 		s := serviceStatus{Name: name, Instances: len(instances[name]), States: map[service.State]int{}}
@@ -212,20 +238,29 @@ func (r *statusReport) addServices(f statusFacts) {
 		}
 		s.Uncounted = slices.Contains(f.uncounted, name)
 		s.RequestsFail = slices.ContainsFunc(r.Attention, func(p problems.Problem) bool {
-			return strings.EqualFold(p.Subject, name) && (p.Code == api.CodeRequestsFail || p.Code == api.CodeManyRequestsFail || p.Code == api.CodeInstanceRequestsFail)
+			return strings.EqualFold(p.Subject, name) && reportsFailingRequests(p)
 		})
 		r.Services = append(r.Services, s)
 	}
+
+	// First come the services without an available instance, then those with the most troubled
+	// ones.
 	slices.SortStableFunc(r.Services, func(a, b serviceStatus) int {
-		return cmp.Or(min(a.Available, 1)-min(b.Available, 1), b.troubled()-a.troubled())
+		byAnyAvailable := min(a.Available, 1) - min(b.Available, 1)
+		return cmp.Or(byAnyAvailable, b.troubled()-a.troubled())
 	})
 }
 
+func reportsFailingRequests(p problems.Problem) bool {
+	return p.Code == api.CodeRequestsFail || p.Code == api.CodeManyRequestsFail || p.Code == api.CodeInstanceRequestsFail
+}
+
 func (r *statusReport) addRollouts(f statusFacts) {
-	if !r.read(partRollouts, f.rollouts.err) {
+	if !r.checkRead(partRollouts, f.rollouts.err) {
 		return
 	}
 	r.noteScope(partRollouts, f, "keys")
+
 	r.Rollouts = []runningRollout{}
 	for _, listed := range f.rollouts.value {
 		if listed.State.Ended() {
@@ -240,14 +275,17 @@ func (r *statusReport) addRollouts(f statusFacts) {
 	}
 }
 
+// addDeployed lists the keys that are protected or have rollouts, with the latest change first.
+// Each gets the rollout of its value, a later rollout, and the hosts that do not run it.
 func (r *statusReport) addDeployed(f statusFacts) {
-	if !r.read(partDeployed, f.deployed.err) {
+	if !r.checkRead(partDeployed, f.deployed.err) {
 		return
 	}
-	if !errors.Is(f.deploys.err, client.ErrUnsupported) { // an earlier release has no deploys
-		r.read(partDeployed, f.deploys.err)
+	if !errors.Is(f.deploys.err, client.ErrUnsupported) { // an earlier version has no deploys
+		r.checkRead(partDeployed, f.deploys.err)
 	}
 	r.noteScope(partDeployed, f, "keys")
+
 	r.Deployed = []deployedValue{}
 	for _, e := range f.deployed.value {
 		d := deployedValue{
@@ -260,6 +298,7 @@ func (r *statusReport) addDeployed(f statusFacts) {
 		if !e.Deleted {
 			d.Size = new(len(e.Value))
 		}
+
 		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
 		if d.Later != nil && d.Later.State == api.RolloutRolledBack {
 			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
@@ -267,22 +306,29 @@ func (r *statusReport) addDeployed(f statusFacts) {
 		}
 		for _, s := range f.deploys.value {
 			if api.DeployKey(s.Service) == e.Key {
-				d.Differs, d.NoHosts = problems.Differing(s), problems.WithoutHosts(s)
+				d.Differs = problems.Differing(s)
+				d.NoHosts = problems.WithoutHosts(s)
 			}
 		}
-		if d.Size != nil || d.Later != nil && !problems.Retired(f.rollouts.value, e.Key) {
+
+		// A key without a value is shown only for the sake of a rollout, and not after it was
+		// retired.
+		hasValue := d.Size != nil
+		if hasValue || (d.Later != nil && !problems.Retired(f.rollouts.value, e.Key)) {
 			r.Deployed = append(r.Deployed, d)
 		}
 	}
+
 	slices.SortStableFunc(r.Deployed, func(a, b deployedValue) int { return b.Time.Compare(a.Time) })
 }
 
-func (r *statusReport) readStores(f statusFacts) {
-	if !r.read(partEntries, f.stores.err) {
+// checkStores records why the comparison of the stores is missing or incomplete.
+func (r *statusReport) checkStores(f statusFacts) {
+	if !r.checkRead(partEntries, f.stores.err) {
 		return
 	}
-	if errors.Is(f.versions.err, client.ErrUnsupported) { // release 384c772 compares only the digests
-		r.read(partEntries, f.versions.err)
+	if errors.Is(f.versions.err, client.ErrUnsupported) { // version 0.2.0 compares only the digests
+		r.checkRead(partEntries, f.versions.err)
 	}
 	if silent := f.stores.value.Silent(); len(silent) > 0 {
 		r.Unread[partEntries] = "no answer from " + phrase.Some(silent)

@@ -55,7 +55,7 @@ func TestStatusOfALargeClusterIsOneScreenOfText(t *testing.T) {
 		}
 	}
 	for _, text := range []string{text, r.text(time.Now(), true)} {
-		if text != harmless(text) || strings.Contains(text, "\nNothing") {
+		if text != escapeControls(text) || strings.Contains(text, "\nNothing") {
 			t.Errorf("the text of members controls the screen:\n%.2000q", text)
 		}
 	}

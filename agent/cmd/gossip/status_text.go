@@ -16,49 +16,43 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Limits that keep the status on one screen: rows of a list, and characters of a text.
+// Limits that keep the status on one screen.
 const (
-	statusServices, statusFindings, statusRows = 5, 5, 3
-	statusName, statusLine                     = 40, 106
+	statusServices = 5   // rows of services
+	statusFindings = 5   // problems that need attention
+	statusRows     = 3   // rows of each other list
+	statusName     = 40  // characters of a name
+	statusLine     = 106 // characters of a line
 )
 
 // screen writes a statusReport.
 type screen struct {
 	strings.Builder
-	unread map[string]string
-	all    bool
+	unread map[string]string // why a part is missing or incomplete
+	all    bool              // do not shorten lists and texts
 }
 
+// text returns the screen of 'gossip status'. With all, lists and texts are not shortened.
 func (r statusReport) text(now time.Time, all bool) string {
 	s := &screen{unread: r.Unread, all: all}
 	s.section("Cluster", s.cluster(r.Cluster))
-	s.section("Members", s.qualified(partMembers, s.counts(r.Members, "%[2]d %[1]s"))...)
-	s.section("Versions", cmp.Or(s.counts(r.Versions, "%s on %d"), "unknown; this agent: "+s.name(r.Cluster.Version)))
-	listSection(s, "Services", partServices, r.Services, statusServices, "gossip service ls -all", func(v serviceStatus) []string {
-		others := map[string]int{}
-		for state, n := range v.States {
-			if state != service.StateServing {
-				others[string(state)] = n
-			}
-		}
-		notes := s.counts(others, "%[2]d %[1]s")
-		if v.RequestsFail {
-			notes += ", requests fail"
-		} else if v.Uncounted {
-			notes += ", requests not counted"
-		}
-		return []string{s.name(v.Name), fmt.Sprintf("%d of %d available", v.Available, v.Instances), strings.TrimPrefix(notes, ", ")}
-	})
+	members := s.counts(r.Members, "%[2]d %[1]s")
+	s.section("Members", s.withUnreadReason(partMembers, members)...)
+	versions := s.counts(r.Versions, "%s on %d")
+	s.section("Versions", cmp.Or(versions, "unknown; this agent: "+s.name(r.Cluster.Version)))
+
+	listSection(s, "Services", partServices, r.Services, statusServices, "gossip service ls -all", s.serviceRow)
 	listSection(s, "Deployed", partDeployed, r.Deployed, statusRows, "gossip status -all", func(d deployedValue) []string {
-		return []string{s.name(cmp.Or(phrase.Service(d.Key), d.Key)), s.name(valueText(d)), deployedText(d, now)}
+		return []string{s.serviceOrKey(d.Key), s.name(valueText(d)), deployedText(d, now)}
 	})
 	listSection(s, "Rollouts", partRollouts, r.Rollouts, statusRows, "gossip rollout ls", func(v runningRollout) []string {
-		return []string{s.name(cmp.Or(phrase.Service(v.Key), v.Key)), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
+		return []string{s.serviceOrKey(v.Key), s.name(cmp.Or(v.Candidate, "(new value)")), rolloutHeadline(v.Rollout)}
 	})
 	listSection(s, "Sites", partSites, r.Sites, statusRows, "gossip sites", func(v api.Site) []string {
 		return []string{s.name(v.Name), clean(string(v.State)), counted(v.Instances, "instance")}
 	})
 	s.unchecked()
+
 	switch {
 	case len(r.Attention) > 0:
 		s.attention(r.Attention)
@@ -70,9 +64,36 @@ func (r statusReport) text(now time.Time, all bool) string {
 	return s.String()
 }
 
-// fit makes a text harmless, and shortens it to one line.
+// serviceRow returns the name of a service, its available instances, and notes: the states of those
+// that do not serve, and what load balancers report.
+func (s *screen) serviceRow(v serviceStatus) []string {
+	notServing := map[string]int{}
+	for state, n := range v.States {
+		if state != service.StateServing {
+			notServing[string(state)] = n
+		}
+	}
+
+	notes := s.counts(notServing, "%[2]d %[1]s")
+	if v.RequestsFail {
+		notes += ", requests fail"
+	} else if v.Uncounted {
+		notes += ", requests not counted"
+	}
+
+	available := fmt.Sprintf("%d of %d available", v.Available, v.Instances)
+	return []string{s.name(v.Name), available, strings.TrimPrefix(notes, ", ")}
+}
+
+// serviceOrKey returns the name of the service if key has its release, and otherwise the key.
+func (s *screen) serviceOrKey(key string) string {
+	return s.name(cmp.Or(phrase.Service(key), key))
+}
+
+// fit escapes the control characters of a text, and shortens it to most characters unless s.all is
+// set.
 func (s *screen) fit(text string, most int) string {
-	runes := []rune(harmless(clean(text)))
+	runes := []rune(escapeControls(clean(text)))
 	if s.all || len(runes) <= most {
 		return string(runes)
 	}
@@ -88,8 +109,8 @@ func (s *screen) section(label string, lines ...string) {
 	}
 }
 
-// qualified adds to the lines of a part why it is missing or incomplete.
-func (s *screen) qualified(part, lines string) []string {
+// withUnreadReason adds to the lines of a part why it is missing or incomplete.
+func (s *screen) withUnreadReason(part, lines string) []string {
 	switch reason := s.unread[part]; {
 	case reason == "":
 		return strings.Split(cmp.Or(lines, "none"), "\n")
@@ -100,6 +121,8 @@ func (s *screen) qualified(part, lines string) []string {
 	}
 }
 
+// listSection writes a section with a row for each item. After most rows, it names the command that
+// lists the others, unless only one is left.
 func listSection[T any](s *screen, label, part string, items []T, most int, command string, row func(T) []string) {
 	var rows [][]string
 	more := ""
@@ -110,7 +133,7 @@ func listSection[T any](s *screen, label, part string, items []T, most int, comm
 		}
 		rows = append(rows, row(item))
 	}
-	s.section(label, s.qualified(part, columns(rows)+more)...)
+	s.section(label, s.withUnreadReason(part, columns(rows)+more)...)
 }
 
 // counts lists the largest numbers first. The format gets the name and its number.
@@ -137,6 +160,7 @@ func (s *screen) cluster(c clusterStatus) string {
 	if c.Datacenter != "" {
 		text += ", site " + s.name(c.Datacenter)
 	}
+
 	text += "; the agent " + s.name(c.Agent)
 	switch {
 	case c.Ready == nil:
@@ -157,9 +181,12 @@ func valueText(d deployedValue) string {
 	return cmp.Or(d.Value, "("+counted(*d.Size, "byte")+")")
 }
 
-func deployedText(d deployedValue, now time.Time) string {
-	var parts []string
-	if r := d.Promoted; r != nil && r.Options.Deploy {
+// originTexts describes how and when a key got its value: by a deploy, another rollout, or a plain
+// write.
+func originTexts(d deployedValue, now time.Time) (parts []string) {
+	r := d.Promoted
+	switch {
+	case r != nil && r.Options.Deploy:
 		verb := "deployed "
 		switch kind.OfRollout(*r) {
 		case kind.Restart:
@@ -167,35 +194,53 @@ func deployedText(d deployedValue, now time.Time) string {
 		case kind.Repair:
 			verb = "repaired "
 		}
-		parts = append(parts, verb+agoText(now.Sub(r.Ended))) // its number of hosts lacks those added since
-		// An undo or a repair is promoted although hosts have failed.
+		// The number of hosts is left out, because it lacks those that were added since.
+		parts = append(parts, verb+agoText(now.Sub(r.Ended)))
+
+		// An undo or a repair is promoted although hosts have failed. It then has a code and a
+		// reason.
 		if r.Code != "" {
 			parts = append(parts, r.Reason)
 		}
-	} else if r != nil {
+
+	case r != nil:
 		target := ""
 		if r.Options.Service != "" {
 			target = " of " + r.Options.Service
 		} else if len(r.Options.Tags) > 0 {
 			target = " with " + pairs(r.Options.Tags)
 		}
-		parts = append(parts, fmt.Sprintf("rolled out to %d of %s%s %s", r.Updated, counted(r.Total, "member"), target, agoText(now.Sub(r.Ended))))
-	} else if d.Size != nil {
+		parts = append(parts, fmt.Sprintf("rolled out to %d of %s%s %s",
+			r.Updated, counted(r.Total, "member"), target, agoText(now.Sub(r.Ended))))
+
+	case d.Size != nil: // the key has a value, but not from a rollout
 		parts = append(parts, "written for all members "+agoText(now.Sub(d.Time)))
 	}
+	return parts
+}
+
+// deployedText returns the last column for a deployed value: its origin, the hosts that do not run
+// it, and the state of a later rollout.
+func deployedText(d deployedValue, now time.Time) string {
+	parts := originTexts(d, now)
+
 	if d.NoHosts {
 		parts = append(parts, "no host")
 	} else if len(d.Differs) > 0 {
 		parts = append(parts, "differs on "+phrase.Some(d.Differs))
 	}
+
 	if d.Later != nil {
 		later := "later rollout: "
-		result := string(d.Later.State)
-		if phrase.Service(d.Key) != "" && d.Size == nil {
+		isRelease := phrase.Service(d.Key) != ""
+		hasValue := d.Size != nil
+		if isRelease && !hasValue {
 			later = "first deploy: "
-		} else if phrase.Service(d.Key) != "" {
+		} else if isRelease {
 			later = "later deploy: "
 		}
+
+		result := string(d.Later.State)
 		if len(d.ReturnFailed) > 0 {
 			result = "rollback failed on " + phrase.Some(d.ReturnFailed)
 		}
@@ -228,6 +273,7 @@ func (s *screen) unchecked() {
 			parts[reason] = append(parts[reason], part)
 		}
 	}
+
 	for i, reason := range reasons {
 		reasons[i] = strings.Join(parts[reason], ", ") + ": " + reason
 	}
@@ -241,11 +287,12 @@ func (s *screen) attention(list []problems.Problem) {
 			fmt.Fprintf(s, "  %d more: gossip status -all\n", len(list)-i)
 			break
 		}
+
 		most := 2 * statusLine
 		if f.Check == balancer.Check { // its cause is at the end
 			most *= 2
 		}
 		fmt.Fprintf(s, "  %-7s %s\n", s.name(string(f.Level)), s.fit(f.Text, most))
-		fmt.Fprintf(s, "%10s-> %s\n", "", harmless(clean(cmp.Or(f.Remedy, "run `gossip doctor`"))))
+		fmt.Fprintf(s, "%10s-> %s\n", "", escapeControls(clean(cmp.Or(f.Remedy, "run `gossip doctor`"))))
 	}
 }

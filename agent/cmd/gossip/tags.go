@@ -27,11 +27,12 @@ func tagsCommand() *command {
 			del := stringList{}
 			fs.Var(set, "set", "`KEY=VALUE`: tag to create or change; may be repeated")
 			fs.Var(&del, "delete", "`KEY`: tag to delete; may be repeated")
+
 			return func(ctx context.Context, _ []string) error {
 				if len(set) == 0 && len(del) == 0 {
 					return usagef("give a command: ls, set or rm")
 				}
-				return r.changeTags(ctx, set, del, false)
+				return r.changeTags(ctx, set, del, noteMissingTags)
 			}
 		},
 	}
@@ -77,7 +78,7 @@ func tagsSetCommand() *command {
 				if len(set) == 0 {
 					return usagef("give at least one KEY=VALUE")
 				}
-				return r.changeTags(ctx, set, stringList{}, true)
+				return r.changeTags(ctx, set, stringList{}, refuseMissingTags)
 			}
 		},
 	}
@@ -95,7 +96,7 @@ func tagsRemoveCommand() *command {
 				if len(args) == 0 {
 					return usagef("name at least one tag")
 				}
-				return r.changeTags(ctx, tagMap{}, args, true)
+				return r.changeTags(ctx, tagMap{}, args, refuseMissingTags)
 			}
 		},
 	}
@@ -107,6 +108,12 @@ func ownTags(ctx context.Context, cl *client.Client) (map[string]string, error) 
 	maps.Copy(tags, stats["tags"])
 	return tags, err
 }
+
+// Values for the argument strict of changeTags.
+const (
+	noteMissingTags   = false
+	refuseMissingTags = true
+)
 
 // changeTags sets and deletes tags. A missing tag is an error if strict, and otherwise gets a note.
 func (r request) changeTags(ctx context.Context, set tagMap, del stringList, strict bool) error {
@@ -123,6 +130,8 @@ func (r request) changeTags(ctx context.Context, set tagMap, del stringList, str
 				r.cli.notef("%v", missing)
 			}
 		}
-		return map[string]any{"set": set, "deleted": del}, "Successfully updated agent tags\n", cl.UpdateTags(ctx, set, del)
+
+		err := cl.UpdateTags(ctx, set, del)
+		return map[string]any{"set": set, "deleted": del}, "Successfully updated agent tags\n", err
 	})
 }

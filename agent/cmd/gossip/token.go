@@ -38,18 +38,20 @@ member.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			o := c.tokenFlags(fs)
 			return func(ctx context.Context, _ []string) error {
-				return o.run(ctx, "Error listing tokens", func(file string) (any, string, error) {
+				inFile := func(file string) (any, string, error) {
 					tokens, err := access.ReadFile(file)
 					return api.TokenListResponse{
 						Cluster: []api.Token{},
 						File:    access.Describe(tokens),
 					}, c.fileTokensText(tokens), err
-				}, func(cl *client.Client) (any, string, error) {
+				}
+				inCluster := func(cl *client.Client) (any, string, error) {
 					resp, err := cl.TokenList(ctx)
 					c.warnAbout(resp.Warnings)
 					rows := slices.Concat(c.tokenRows(resp.Cluster, "cluster"), c.tokenRows(resp.File, "file"))
 					return resp, c.tokenTable(rows, "NAME", "LEVEL", "SOURCE", "CREATED", "CREATED BY", "EXPIRES", "SCOPE"), err
-				})
+				}
+				return o.run(ctx, "Error listing tokens", inFile, inCluster)
 			}
 		},
 	}
@@ -57,10 +59,11 @@ member.`,
 
 func (c *cli) tokenRows(tokens []api.Token, source string) (rows [][]string) {
 	for _, described := range tokens {
-		t, _ := access.Described(described) // a level of a later release is shown as text
+		t, _ := access.Described(described) // a level of a later version is shown as text
 		row := []string{clean(t.Name), clean(described.Level), source}
 		switch {
-		case !c.terminal: // scripts count the columns
+		case !c.terminal:
+			// Scripts count the columns, so they do not get those about the creation.
 		case described.Created.IsZero():
 			row = append(row, "-", "-")
 		default:
@@ -109,13 +112,14 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 	if err != nil {
 		at, err = time.Parse(time.DateOnly, text)
 	}
-	if d, notDuration := time.ParseDuration(text); notDuration == nil {
+	if d, durationErr := time.ParseDuration(text); durationErr == nil {
 		at = now.Add(d)
 		err = nil
 	}
 	if err != nil {
 		return at, errors.New("use a duration such as 720h, a date such as 2030-01-31, or a time such as 2030-01-31T12:00:00Z")
 	}
+
 	at = at.Truncate(time.Second)
 	if !at.After(now) {
 		return at, errors.New("that time is not in the future")
@@ -142,12 +146,14 @@ With -key, -key-prefix, -service or -event, the token has its level only for the
 list the members. An agent of an earlier release rejects a token with a limit that it does not know.`,
 		setup: func(c *cli, fs *flag.FlagSet) action {
 			o := c.tokenFlags(fs)
-			name := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")
+			levelName := fs.String("level", access.Read.String(), "`LEVEL`: access of the client: read, write or operate (default read)")
+
 			var token access.Token
 			var scope access.Scope
 			limit := func(flag string, list *[]string, usage string) {
 				fs.Func(flag, usage+"; may be repeated", func(name string) error {
-					*list, token.Scope = append(*list, name), &scope
+					*list = append(*list, name)
+					token.Scope = &scope // without any of these flags, the token has no scope
 					return scope.Validate()
 				})
 			}
@@ -159,23 +165,31 @@ list the members. An agent of an earlier release rejects a token with a limit th
 				token.Expires, err = parseExpiry(text, time.Now())
 				return err
 			})
+
 			return func(ctx context.Context, args []string) error {
-				level, err := access.ParseLevel(*name)
+				level, err := access.ParseLevel(*levelName)
 				switch {
 				case len(args) != 1:
 					return usagef("name the token")
 				case err != nil || level == access.None:
-					return usagef("-level is %q, but must be read, write or operate", *name)
+					return usagef("-level is %q, but must be read, write or operate", *levelName)
 				}
 				token.Name = args[0]
 				token.Level = level
-				return o.run(ctx, "Error creating the token", func(file string) (any, string, error) {
+
+				inFile := func(file string) (any, string, error) {
 					secret, err := access.AddToken(file, token)
 					return api.TokenResponse{Secret: secret}, secret + "\n", err
-				}, func(cl *client.Client) (any, string, error) {
+				}
+				inCluster := func(cl *client.Client) (any, string, error) {
 					resp, err := cl.TokenNew(ctx, token.Describe())
-					return resp, resp.Secret + "\n", cmp.Or(err, c.reportToken(resp, "The token is stored, but may not work everywhere"))
-				})
+					incompleteErr := c.reportToken(resp, "The token is stored, but may not work everywhere")
+					if err == nil {
+						err = incompleteErr
+					}
+					return resp, resp.Secret + "\n", err
+				}
+				return o.run(ctx, "Error creating the token", inFile, inCluster)
 			}
 		},
 	}
@@ -194,15 +208,22 @@ confirmed that, the exit code is 1. Run the command again to repeat the check.`,
 				if len(args) != 1 {
 					return usagef("name the token")
 				}
-				return o.run(ctx, "Error revoking the token", func(file string) (any, string, error) {
+
+				inFile := func(file string) (any, string, error) {
 					return api.TokenResponse{}, "", access.Remove(file, args[0])
-				}, func(cl *client.Client) (any, string, error) {
+				}
+				inCluster := func(cl *client.Client) (any, string, error) {
 					resp, err := cl.TokenRemove(ctx, api.TokenRemoveRequest{Name: args[0]})
-					if err = cmp.Or(err, c.reportToken(resp, "The revocation is stored, but the token may still work")); err != nil {
+					incompleteErr := c.reportToken(resp, "The revocation is stored, but the token may still work")
+					if err == nil {
+						err = incompleteErr
+					}
+					if err != nil {
 						return resp, "", err
 					}
 					return resp, clean(args[0]) + " is revoked on all live members\n", nil
-				})
+				}
+				return o.run(ctx, "Error revoking the token", inFile, inCluster)
 			}
 		},
 	}
@@ -233,9 +254,12 @@ func (c *cli) tokenFlags(fs *flag.FlagSet) *tokenOptions {
 	return o
 }
 
-// run is request.run, unless the options name a file.
+// run calls inFile if -tokens-file or GOSSIP_TOKENS_FILE names a file, and otherwise inCluster with
+// a connection to the agent. It prints the result. -rpc-addr overrides the variable.
 func (o *tokenOptions) run(
-	ctx context.Context, fault string, inFile func(path string) (any, string, error), inCluster func(*client.Client) (any, string, error),
+	ctx context.Context, fault string,
+	inFile func(path string) (any, string, error),
+	inCluster func(*client.Client) (any, string, error),
 ) error {
 	path := o.cli.getenv("GOSSIP_TOKENS_FILE")
 	switch {
@@ -249,6 +273,7 @@ func (o *tokenOptions) run(
 	case path == "" || o.addr != "":
 		return o.request.run(ctx, fault, inCluster)
 	}
+
 	value, text, err := inFile(path)
 	if err != nil {
 		return err

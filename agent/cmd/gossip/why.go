@@ -36,6 +36,7 @@ exit code is 1.`,
 				if len(args) != 1 || args[0] == "" {
 					return usagef("name one member or service")
 				}
+
 				return r.run(ctx, "Error asking agent", func(cl *client.Client) (any, string, error) {
 					if *onlyService {
 						report, err := explainRequests(ctx, cl, args[0])
@@ -65,6 +66,8 @@ func (c *cli) explainName(ctx context.Context, cl *client.Client, name string, a
 // clock writes a time of this host.
 func clock(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") }
 
+// whyText returns the output of 'gossip why' for a member: its present state, its history, and the
+// agents that this history comes from. all means that the other agents were asked, too.
 func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Time) string {
 	var b strings.Builder
 	node = clean(node)
@@ -81,6 +84,7 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 			fmt.Fprintf(&b, "; steady members are preferred for another %s", shortDuration(max(0, resp.Until.Sub(now))))
 		}
 		b.WriteString("\n")
+
 		if resp.Serf {
 			b.WriteString("It runs Serf.\n")
 		}
@@ -96,12 +100,15 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 	default:
 		fmt.Fprintf(&b, "No member %s is known, and there is no history of it ('gossip members' lists all members).\n", node)
 	}
+
 	for _, w := range resp.Observers {
 		if w.Flaps > 0 {
 			fmt.Fprintf(&b, "%s saw it fail and return %s since %s.\n", clean(w.Node), times(w.Flaps), clock(w.Began))
 		}
 	}
-	if rows := whyRows(all, resp.Entries); len(rows) > 0 {
+
+	rows := whyRows(all, resp.Entries)
+	if len(rows) > 0 {
 		header := []string{"TIME", "GAP", "EVENT", "DETAILS"}
 		if all {
 			header = slices.Insert(header, 3, "SEEN BY")
@@ -122,26 +129,28 @@ func times(n int) string {
 // observersText lists the agents without a history, and when the histories of the others begin.
 func observersText(resp api.WhyResponse) string {
 	var b strings.Builder
-	asked := 0
-	var began time.Time
+	answered := 0
+	var began time.Time // the latest start of a history; since then, all are complete
 	for _, w := range resp.Observers {
 		if w.Error != "" {
 			fmt.Fprintf(&b, "no history from %s: %s\n", clean(w.Node), clean(w.Error))
 			continue
 		}
-		asked++
+		answered++
 		if w.Began.After(began) {
 			began = w.Began
 		}
 	}
+
 	if resp.Dropped > 0 {
 		fmt.Fprintf(&b, "%d older entries are not shown\n", resp.Dropped)
 	}
 	switch {
-	case asked == 1:
+	case answered == 1:
 		fmt.Fprintf(&b, "history of %s, since %s\n", clean(resp.Observers[0].Node), clock(began))
-	case asked > 1:
-		fmt.Fprintf(&b, "history of %d agents, complete since %s; times are by the clock of the first agent\n", asked, clock(began))
+	case answered > 1:
+		fmt.Fprintf(&b, "history of %d agents, complete since %s; times are by the clock of the first agent\n",
+			answered, clock(began))
 	}
 	if b.Len() > 0 {
 		return "\n" + b.String()
@@ -152,34 +161,43 @@ func observersText(resp api.WhyResponse) string {
 // sameMoment is the maximum time between observations of the same event by several agents.
 const sameMoment = 2 * time.Second
 
-// sighting is an event that one or more agents observed.
-type sighting struct {
+// observedEvent is an event that one or more agents observed.
+type observedEvent struct {
 	api.WhyEntry
-	by []string
+	by []string // the agents that observed it
+}
+
+// sameEvent reports whether e is another agent's observation of this event. Entries that stand for
+// several repetitions are never combined.
+func (s *observedEvent) sameEvent(e api.WhyEntry) bool {
+	sameContent := s.Kind == e.Kind && s.LTime == e.LTime && s.Text == e.Text
+	if !sameContent || s.Count != 1 || e.Count != 1 {
+		return false
+	}
+	return e.Time.Sub(s.Time) <= sameMoment && !slices.Contains(s.by, e.By)
 }
 
 // whyRows returns a row for each event. Observations of the same event by several agents are one row.
+// With all, each row also names the agents that observed it.
 func whyRows(all bool, entries []api.WhyEntry) [][]string {
-	var sightings []*sighting
+	var events []*observedEvent
 	for _, e := range entries {
-		i := slices.IndexFunc(sightings, func(s *sighting) bool {
-			return s.Kind == e.Kind && s.LTime == e.LTime && s.Text == e.Text && s.Count == 1 && e.Count == 1 &&
-				e.Time.Sub(s.Time) <= sameMoment && !slices.Contains(s.by, e.By)
-		})
+		i := slices.IndexFunc(events, func(s *observedEvent) bool { return s.sameEvent(e) })
 		if i >= 0 {
-			sightings[i].by = append(sightings[i].by, e.By)
-			if e.Last.After(sightings[i].Last) {
-				sightings[i].Last = e.Last
+			events[i].by = append(events[i].by, e.By)
+			if e.Last.After(events[i].Last) {
+				events[i].Last = e.Last
 			}
 			continue
 		}
-		sightings = append(sightings, &sighting{e, []string{e.By}})
+		events = append(events, &observedEvent{e, []string{e.By}})
 	}
+
 	var rows [][]string
-	for i, s := range sightings {
+	for i, s := range events {
 		gap := ""
 		if i > 0 {
-			gap = "+" + shortDuration(s.Time.Sub(sightings[i-1].Time))
+			gap = "+" + shortDuration(s.Time.Sub(events[i-1].Time))
 		}
 		row := []string{clock(s.Time), gap, s.Kind}
 		if all {
@@ -204,7 +222,7 @@ func observerNames(by []string) string {
 	return text
 }
 
-func whyDetail(s *sighting) string {
+func whyDetail(s *observedEvent) string {
 	parts := []string{}
 	if s.Text != "" {
 		parts = append(parts, clean(s.Text))

@@ -15,7 +15,8 @@ type requestsReport struct {
 	Requests *api.RequestsResponse `json:"requests,omitempty"` // nil without a load balancer, and with an earlier agent
 }
 
-// explainRequests is explainService with the requests. An earlier agent then closes the connection.
+// explainRequests is explainService with the requests. It must be the last use of cl, because an
+// agent of an earlier version closes the connection.
 func explainRequests(ctx context.Context, cl *client.Client, name string) (r requestsReport, err error) {
 	r.serviceReport, err = explainService(ctx, cl, name)
 	if err != nil || len(r.Instances) == 0 {
@@ -31,12 +32,14 @@ func explainRequests(ctx context.Context, cl *client.Client, name string) (r req
 	return r, err
 }
 
+// text returns the report of the service, followed by the rate and the failures of each instance.
 func (r requestsReport) text(st style) string {
 	text := r.serviceReport.text(st)
 	if r.Requests == nil {
 		return text
 	}
-	counted := map[[2]string][]string{}
+
+	counted := map[[2]string][]string{} // the cells of each instance, by its member and ID
 	for _, i := range r.Requests.Instances {
 		failed := "-"
 		if i.PerSecond > 0 {
@@ -47,6 +50,7 @@ func (r requestsReport) text(st style) string {
 	if len(counted) == 0 && r.Requests.Uncounted != "" {
 		return text + "\nRequests are not counted: " + clean(r.Requests.Uncounted) + ".\n"
 	}
+
 	var rows [][]string
 	for _, s := range r.Instances {
 		cells := counted[[2]string{s.Node, s.ID}]
