@@ -81,6 +81,7 @@ func Listen(stateDir string, loop func() *reconcile.Loop, reload func() ([]strin
 		_ = l.Close()
 		return nil, fmt.Errorf("control socket: %w", err)
 	}
+
 	mux := http.NewServeMux()
 	handle(mux, Status, func(Subject) (reconcile.Status, error) { return loop().Status(), nil })
 	handle(mux, Why, func(s Subject) (decide.Why, error) { return loop().Why(s.Service, s.Member) })
@@ -102,6 +103,7 @@ const (
 // Subject is what a request is about.
 type Subject struct{ Service, Member, Target string }
 
+// handle registers f for POST requests to a path. Its argument and its answer are JSON.
 func handle[In, Out any](mux *http.ServeMux, request string, f func(In) (Out, error)) {
 	mux.HandleFunc("POST "+request, func(w http.ResponseWriter, r *http.Request) {
 		var in In
@@ -124,6 +126,7 @@ func ListenTCP(addr string, loop func() *reconcile.Loop, registry prometheus.Gat
 	if err != nil {
 		return nil, fmt.Errorf("cannot serve metrics: %w; set http to another address", err)
 	}
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, loop().Status()) })
 	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
@@ -164,6 +167,7 @@ func Ask[T any](ctx context.Context, stateDir, request string, argument any) (an
 			DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path(stateDir))
+				// A denied permission or an ended context does not show that no process listens.
 				if err != nil && !errors.Is(err, os.ErrPermission) && ctx.Err() == nil {
 					err = fmt.Errorf("%w: %w", ErrNotRunning, err)
 				}
@@ -171,6 +175,7 @@ func Ask[T any](ctx context.Context, stateDir, request string, argument any) (an
 			},
 		},
 	}
+
 	body, err := json.Marshal(argument)
 	if err != nil {
 		return answer, err
@@ -179,14 +184,17 @@ func Ask[T any](ctx context.Context, stateDir, request string, argument any) (an
 	if err != nil {
 		return answer, err
 	}
+
 	resp, err := client.Do(req)
 	if err != nil {
 		return answer, errors.Unwrap(err) // without the invented URL
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	if resp.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
 		return answer, errors.New(strings.TrimSpace(string(text)))
 	}
-	return answer, json.NewDecoder(resp.Body).Decode(&answer)
+	err = json.NewDecoder(resp.Body).Decode(&answer)
+	return answer, err
 }

@@ -29,13 +29,13 @@ import (
 )
 
 const (
-	within   = 500 * time.Millisecond // for answers; doubled for each missing answer
-	minAgain = 500 * time.Millisecond // between questions, doubled up to
-	maxAgain = 2 * time.Second
-	stale    = 15 * time.Second // a request ends if it is not renewed
-	misses   = 3                // missing answers until a process is forgotten
-	maxClock = 1 << 62          // higher values are invalid
-	retry    = 2 * time.Second  // between attempts to serve
+	answerTimeout   = 500 * time.Millisecond // time for answers; doubled for each missing answer
+	minPause        = 500 * time.Millisecond // first pause between questions; doubled for each further one
+	maxPause        = 2 * time.Second        // longest pause between questions
+	requestLifetime = 15 * time.Second       // a request ends if it is not renewed
+	maxMisses       = 3                      // missing answers until a process is forgotten
+	maxClock        = 1 << 62                // higher values are invalid
+	retry           = 2 * time.Second        // between attempts to serve
 )
 
 // Messenger sends queries to every other gossip-lbsync; source.Peers implements it.
@@ -74,16 +74,16 @@ type Permits struct {
 type group struct {
 	clock    uint64
 	requests map[string]*request // by target
-	heard    map[string]int      // number of missing answers, by process
+	misses   map[string]int      // number of missing answers, by process
 }
 
 // request is a target that reloads or waits.
 type request struct {
-	ticket  uint64
-	busy    bool
-	renewed time.Time
-	tries   int
-	silent  time.Time // since when only missing answers prevent the reload; zero if others do
+	ticket      uint64
+	reloading   bool // the target has the permit
+	renewed     time.Time
+	tries       int       // how often it had to wait
+	silentSince time.Time // since when only missing answers prevent the reload; zero if others do
 }
 
 // New returns Permits for the groups. Call Run to answer others. The logger is optional.
@@ -93,7 +93,7 @@ func New(peers Messenger, groups []string, log *slog.Logger) *Permits {
 	}
 	p := &Permits{peers: peers, log: log, id: strconv.FormatUint(rand.Uint64(), 36), groups: map[string]*group{}}
 	for _, name := range groups {
-		p.groups[name] = &group{requests: map[string]*request{}, heard: map[string]int{}}
+		p.groups[name] = &group{requests: map[string]*request{}, misses: map[string]int{}}
 	}
 	return p
 }
@@ -122,7 +122,7 @@ func (p *Permits) Acquire(ctx context.Context, cfg config.Group, target string) 
 	if err != nil {
 		return nil, err
 	}
-	replies, askErr := p.peers.Ask(ctx, data, p.within(cfg.Name))
+	replies, askErr := p.peers.Ask(ctx, data, p.answerTimeout(cfg.Name))
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
@@ -134,39 +134,49 @@ func (p *Permits) request(name, target string) question {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.groups[name]
-	c := g.requests[target]
-	if c == nil || time.Since(c.renewed) > stale {
+	req := g.requests[target]
+	if req == nil || time.Since(req.renewed) > requestLifetime {
 		g.clock++
-		c = &request{ticket: g.clock}
-		g.requests[target] = c
+		req = &request{ticket: g.clock}
+		g.requests[target] = req
 	}
-	c.renewed = time.Now()
-	return question{name, p.id, target, c.ticket}
+	req.renewed = time.Now()
+	return question{name, p.id, target, req.ticket}
 }
 
-// within returns how long to wait for answers. A process that did not answer may only be slow,
-// and gets more time.
-func (p *Permits) within(name string) time.Duration {
+// answerTimeout returns how long to wait for answers. A process that did not answer may only be
+// slow, and gets more time.
+func (p *Permits) answerTimeout(name string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	silences := 0
-	for _, n := range p.groups[name].heard {
+	for _, n := range p.groups[name].misses {
 		silences = max(silences, n)
 	}
-	return within << silences
+	return answerTimeout << silences
 }
 
+// decide evaluates the replies to the question q; askErr is set if it could not be asked. If the
+// target may reload, decide returns the function that releases the permit. Otherwise it returns a
+// *reload.WaitError.
 func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr error) (func(), error) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.groups[q.Group]
-	c := g.requests[q.Name]
+	req := g.requests[q.Name]
+
+	// Count the targets that reload or have a lower ticket, in this process and in the others.
 	ahead := g.ahead(q, p.id, now)
 	answered := map[string]bool{}
 	for _, data := range replies {
 		var a answer
-		if json.Unmarshal(data, &a) != nil || a.ID == p.id || a.ID == "" || answered[a.ID] || a.Ahead < 0 || a.Clock > maxClock {
+		if err := json.Unmarshal(data, &a); err != nil {
+			continue
+		}
+		valid := a.ID != "" && a.Ahead >= 0 && a.Clock <= maxClock
+		alreadyCounted := a.ID == p.id || answered[a.ID]
+		if !valid || alreadyCounted {
 			continue
 		}
 		answered[a.ID] = true
@@ -175,53 +185,58 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 	}
 	silent := 0
 	if askErr == nil {
-		silent = g.listen(answered)
+		silent = g.countSilent(answered)
 	}
+
 	wait := func(why string) (func(), error) {
-		pause := min(minAgain<<min(c.tries, 10), maxAgain)
-		c.tries++
+		pause := min(minPause<<min(req.tries, 10), maxPause)
+		req.tries++
 		return nil, &reload.WaitError{Why: why, Again: now.Add(pause - rand.N(pause/4))}
 	}
 	if ahead >= cfg.AtOnce {
-		c.silent = time.Time{}
+		req.silentSince = time.Time{}
 		return wait(fmt.Sprintf("%d reload or are ahead (at_once is %d)", ahead, cfg.AtOnce))
 	}
+
+	// Processes that do not answer may be reloading. Wait for them until patience is over, or for
+	// ever with on_silence = "wait".
 	if askErr != nil || ahead+silent >= cfg.AtOnce {
-		if c.silent.IsZero() {
-			c.silent = now
+		if req.silentSince.IsZero() {
+			req.silentSince = now
 		}
 		why := fmt.Sprintf("%d may reload, but do not answer", silent)
 		if askErr != nil {
 			why = "cannot ask them: " + askErr.Error()
 		}
-		if cfg.OnSilence == "wait" || now.Before(c.silent.Add(cfg.Patience)) {
+		if cfg.OnSilence == "wait" || now.Before(req.silentSince.Add(cfg.Patience)) {
 			return wait(why)
 		}
 		p.log.Warn("reloading without a permit, because patience is over", "target", q.Name, "group", q.Group, "reason", why)
 	}
-	c.busy = true
+
+	req.reloading = true
 	return sync.OnceFunc(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if g.requests[q.Name] == c {
+		if g.requests[q.Name] == req {
 			delete(g.requests, q.Name)
 		}
 	}), nil
 }
 
-// listen counts the processes that answered before and do not answer now, and forgets those with
-// too many missing answers.
-func (g *group) listen(answered map[string]bool) (silent int) {
+// countSilent counts the processes that answered before and do not answer now, and forgets those
+// with too many missing answers.
+func (g *group) countSilent(answered map[string]bool) (silent int) {
 	for id := range answered {
-		g.heard[id] = 0
+		g.misses[id] = 0
 	}
-	for id := range g.heard {
+	for id := range g.misses {
 		if answered[id] {
 			continue
 		}
-		g.heard[id]++
-		if g.heard[id] > misses {
-			delete(g.heard, id)
+		g.misses[id]++
+		if g.misses[id] > maxMisses {
+			delete(g.misses, id)
 			continue
 		}
 		silent++
@@ -229,16 +244,19 @@ func (g *group) listen(answered map[string]bool) (silent int) {
 	return silent
 }
 
-// ahead counts the requests of this process that are ahead of a question.
+// ahead counts the requests of this process, which has the given id, that are ahead of a question.
+// It also deletes the requests that were not renewed.
 func (g *group) ahead(q question, id string, now time.Time) (n int) {
-	for name, c := range g.requests {
+	for name, req := range g.requests {
+		order := cmp.Or(cmp.Compare(req.ticket, q.Ticket), cmp.Compare(id, q.ID), cmp.Compare(name, q.Name))
 		switch {
 		case q.ID == id && q.Name == name:
-		case c.busy:
+			// A request is not ahead of itself.
+		case req.reloading:
 			n++
-		case now.Sub(c.renewed) > stale:
+		case now.Sub(req.renewed) > requestLifetime:
 			delete(g.requests, name)
-		case cmp.Or(cmp.Compare(c.ticket, q.Ticket), cmp.Compare(id, q.ID), cmp.Compare(name, q.Name)) < 0:
+		case order < 0:
 			n++
 		}
 	}
@@ -248,9 +266,13 @@ func (g *group) ahead(q question, id string, now time.Time) (n int) {
 // answer answers a question of another process.
 func (p *Permits) answer(data []byte) []byte {
 	var q question
-	if err := json.Unmarshal(data, &q); err != nil || q.ID == p.id || q.ID == "" || q.Ticket > maxClock {
+	if err := json.Unmarshal(data, &q); err != nil {
 		return nil
 	}
+	if q.ID == p.id || q.ID == "" || q.Ticket > maxClock {
+		return nil
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := p.groups[q.Group]

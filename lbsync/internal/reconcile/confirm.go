@@ -18,7 +18,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
-// This file tells updates of services whether the load balancers have followed their drain, or its end.
+// An update of a service drains an instance, changes it, and ends the drain. After the start and
+// the end of the drain, its agent asks whether the load balancers have followed. This file answers
+// that.
 
 const (
 	// An update repeats its question several times a second. After questionLife it has ended.
@@ -27,9 +29,10 @@ const (
 	urgentRead = 15 * time.Millisecond
 )
 
-// question is an open question of an update.
+// question remembers the progress of an answer while an update repeats its question. A generation
+// is a number that increases with each change of the servers of a service.
 type question struct {
-	first, last time.Time
+	first, last time.Time               // when it was asked
 	gens        map[string]uint64       // by service: the first generation with the change
 	removed     map[string]uint64       // by service: the first generation in which no cookie leads to the servers
 	closed      map[[2]string]time.Time // by target and service: since when no new request reaches the servers
@@ -42,25 +45,32 @@ type verdict struct {
 	warning string
 }
 
+// add merges another verdict into v. The first reason to wait and the first warning are kept.
 func (v *verdict) add(other verdict) {
 	v.waits = cmp.Or(v.waits, other.waits)
 	v.warning = cmp.Or(v.warning, other.warning)
 }
 
-// announcement returns the services and keys of the targets. The state directory identifies the process.
+// announcement returns what the agent must know to send its questions here: the services and keys
+// that the targets use. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
 	req := api.BalancerRequest{Name: l.cfg.StateDir, Counts: true, Rates: true, Reports: true}
 	for _, s := range l.cfg.Services {
-		if len(l.workersOf(s.Name)) > 0 {
-			req.Services = append(req.Services, source.Published(s))
-			if part, partial := s.Spec.Part(source.Published(s)); partial {
-				req.Parts = append(req.Parts, part)
-			}
-			if !s.Spec.Failover && slices.ContainsFunc(l.workersOf(s.Name), (*worker).canFailOver) {
-				req.WithoutFailover = append(req.WithoutFailover, source.Published(s))
-			}
+		workers := l.workersOf(s.Name)
+		if len(workers) == 0 {
+			continue
+		}
+
+		published := source.Published(s)
+		req.Services = append(req.Services, published)
+		if part, partial := s.Spec.Part(published); partial {
+			req.Parts = append(req.Parts, part)
+		}
+		if !s.Spec.Failover && slices.ContainsFunc(workers, (*worker).canFailOver) {
+			req.WithoutFailover = append(req.WithoutFailover, published)
 		}
 	}
+
 	for _, w := range l.workers {
 		req.Entries = append(req.Entries, w.Traits().Entries...)
 	}
@@ -76,7 +86,8 @@ func (l *Loop) workersOf(service string) []*worker {
 	})
 }
 
-// Answer answers a question of the agent.
+// Answer answers a question of the agent. It asks for the current problems (Report), for counts or
+// rates of requests (Count), or else for the confirmation of a change.
 func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 	if q.Report {
 		return api.BalancerAnswer{
@@ -89,6 +100,7 @@ func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 		a.Done, a.Text = l.Confirm(q)
 		return a
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if q.Rates {
@@ -97,9 +109,11 @@ func (l *Loop) Answer(q api.BalancerQuestion) (a api.BalancerAnswer) {
 	return l.countResponses(q.Service, l.question(q.ID, time.Now()))
 }
 
-// question returns an open question, which may be new. The caller holds mu.
+// question returns the open question with the ID, and creates it if it is new. It also deletes the
+// questions that have ended. The caller holds mu.
 func (l *Loop) question(id uint64, now time.Time) *question {
 	maps.DeleteFunc(l.questions, func(_ uint64, open *question) bool { return now.Sub(open.last) > questionLife })
+
 	open := l.questions[id]
 	if open == nil {
 		open = &question{
@@ -115,21 +129,26 @@ func (l *Loop) question(id uint64, now time.Time) *question {
 	return open
 }
 
-// Confirm is Answer for a change of instances or of an entry; see api.BalancerAnswer.
+// Confirm reports whether all load balancers have followed a change of instances or of an entry. If
+// not, text says what they wait for. Otherwise it is a warning, the error of a template, or empty.
 func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	open := l.question(q.ID, now)
 	if q.Key != "" {
 		return l.confirmEntry(q, open)
 	}
+
 	var all verdict
 	for _, s := range l.cfg.Services {
 		if source.Published(s) != q.Service || len(l.workersOf(s.Name)) == 0 {
 			continue
 		}
-		if l.shared.hurry(s.Name, now.Add(questionLife)) {
+		// While the update waits, the service gets shorter waits and more frequent reads.
+		newlyUrgent := l.shared.markUrgent(s.Name, now.Add(questionLife))
+		if newlyUrgent {
 			l.Resync()
 		}
 		all.add(l.confirmService(s, q, open))
@@ -137,54 +156,94 @@ func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 	return all.waits == "", cmp.Or(all.waits, all.warning)
 }
 
-// confirmService is Confirm for one service. The caller holds mu.
-func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *question) (v verdict) {
+// confirmService follows the change of a question through one service block: it must have reached
+// the list of members, then the decider, and then each target. The change is the end of a drain if
+// q.Serving is set, and otherwise its start. The caller holds mu.
+func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *question) verdict {
 	at := slices.IndexFunc(l.view.Members, func(m api.Member) bool { return m.Name == q.Node })
-	if !l.view.Connected || at < 0 || !shows(l.view.Members[at], q) {
+	if !l.view.Connected || at < 0 || !showsChange(l.view.Members[at], q) {
 		return verdict{waits: "gossip-lbsync has not received the change"}
 	}
+	member := l.view.Members[at]
 	st := l.decider.Status(s.Name)
 	if !st.Known {
 		return verdict{waits: "service " + s.Name + " waits: " + st.Waiting}
 	}
+
 	// A cache that returns soon stays on its ring. Otherwise its keys move twice, and old values return.
 	keepsKeys := s.Spec.Ring && q.Temporary && s.Drain.Timeout > 0
-	onlyRings := !slices.ContainsFunc(l.workersOf(s.Name), func(w *worker) bool { return w.Config().Twemproxy == nil })
-	var servers []pool.Server
-	for _, name := range desired.ServerNames(s.Spec, l.view.Members[at], q.Instances) {
-		srv, listed := st.Service.Server(name)
-		used := listed && (!srv.Draining() || s.Spec.Ring && !q.Serving && !keepsKeys) // a draining server stays on a ring
-		srv.Name = name
-		if used == q.Serving || keepsKeys && onlyRings {
-			servers = append(servers, srv)
-		} else {
-			v.add(l.undecided(s, name, q.Serving && damped(s.Spec, l.view.Members[at], name)))
-		}
-	}
+
+	servers, v := l.decidedServers(s, q, member, keepsKeys)
 	if v.waits != "" || len(servers) == 0 {
-		delete(open.gens, s.Name)
-		delete(open.removed, s.Name)
-		maps.DeleteFunc(open.closed, func(key [2]string, _ time.Time) bool { return key[1] == s.Name })
+		open.reset(s.Name)
 		return v
 	}
+
+	// Remember the first generations that the targets must reach. Cookies still lead clients to a
+	// draining server, unless it is critical.
 	open.gens[s.Name] = cmp.Or(open.gens[s.Name], st.Gen)
-	if !slices.ContainsFunc(servers, func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }) {
+	keepsStickyClients := func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }
+	if !slices.ContainsFunc(servers, keepsStickyClients) {
 		open.removed[s.Name] = cmp.Or(open.removed[s.Name], st.Gen)
 	}
+
 	for _, w := range l.workersOf(s.Name) {
 		target := targetState{w.snapshot(), l.shared.observedOf(w.ID())}
-		v.add(l.reach(open, s.Name, target.unchecked(s.Name, servers), q.Serving))
+
+		// Test connections stand in for the health checks that the load balancer lacks.
+		unchecked := target.unchecked(s.Name, servers)
+		v.add(l.testConnections(open, s.Name, unchecked, q.Serving))
+
 		if keepsKeys && w.Config().Twemproxy != nil {
-			v.add(verdict{warning: servers[0].Name + " keeps its keys in twemproxy, so requests for them fail while it is stopped"})
-		} else if one, final := target.applied(s.Name, open.gens[s.Name]); final {
-			v.add(one)
-		} else if q.Serving {
+			warning := servers[0].Name + " keeps its keys in twemproxy, so requests for them fail while it is stopped"
+			v.add(verdict{warning: warning})
+			continue
+		}
+		if notApplied, final := target.applied(s.Name, open.gens[s.Name]); final {
+			v.add(notApplied)
+			continue
+		}
+		if q.Serving {
 			v.add(target.uses(s.Name, servers))
 		} else {
-			v.add(open.drained(time.Now(), target, s, withAddresses(servers, s.Spec, l.view.Members[at])))
+			v.add(open.drained(time.Now(), target, s, withAddresses(servers, s.Spec, member)))
 		}
 	}
 	return v
+}
+
+// decidedServers returns the servers of a question for which the decider has made the change, and a
+// verdict for the others. A server that was already removed has only its name. keepsKeys means that
+// a drained server is meant to stay on the ring of twemproxy. The caller holds mu.
+func (l *Loop) decidedServers(
+	s config.Service, q api.BalancerQuestion, member api.Member, keepsKeys bool,
+) (servers []pool.Server, v verdict) {
+	set := l.decider.Status(s.Name).Service
+	onlyRings := !slices.ContainsFunc(l.workersOf(s.Name), func(w *worker) bool { return w.Config().Twemproxy == nil })
+	nothingToChange := keepsKeys && onlyRings
+	// A draining server stays on a ring, so a lasting drain is complete only when the server is
+	// removed.
+	mustLeaveRing := s.Spec.Ring && !q.Serving && !keepsKeys
+
+	for _, name := range desired.ServerNames(s.Spec, member, q.Instances) {
+		srv, listed := set.Server(name)
+		srv.Name = name
+		inUse := listed && (!srv.Draining() || mustLeaveRing)
+		if inUse == q.Serving || nothingToChange {
+			servers = append(servers, srv)
+			continue
+		}
+		flapping := q.Serving && damped(s.Spec, member, name)
+		v.add(l.whyUndecided(s, name, flapping))
+	}
+	return servers, v
+}
+
+// reset forgets the progress of the question for a service.
+func (q *question) reset(service string) {
+	delete(q.gens, service)
+	delete(q.removed, service)
+	maps.DeleteFunc(q.closed, func(key [2]string, _ time.Time) bool { return key[1] == service })
 }
 
 // withAddresses completes the servers that were already removed from their service.
@@ -193,20 +252,23 @@ func withAddresses(servers []pool.Server, spec desired.Spec, m api.Member) []poo
 	for i, s := range servers {
 		if !s.Addr.IsValid() {
 			at := desired.AddressOf(spec, m, s.Name)
-			servers[i].Addr, servers[i].Port = at.Addr(), at.Port()
+			servers[i].Addr = at.Addr()
+			servers[i].Port = at.Port()
 		}
 	}
 	return servers
 }
 
-// drained waits until no new request reaches the servers, and then up to drain.timeout for the requests
-// in progress. Clients with a cookie are moved only after drain.timeout, so both times can add up.
+// drained returns the verdict of a target on a drain. The update must wait until no new request
+// reaches the servers, and then up to drain.timeout for the requests in progress. Clients with a
+// cookie are moved only after drain.timeout, so both times can add up.
 func (q *question) drained(now time.Time, t targetState, s config.Service, servers []pool.Server) verdict {
 	key := [2]string{t.status.Target, s.Name}
 	if why := t.reaches(s.Name, servers, q.removed[s.Name]); why != "" {
 		delete(q.closed, key)
 		return verdict{waits: why}
 	}
+
 	if q.closed[key].IsZero() {
 		q.closed[key] = now
 	}
@@ -217,8 +279,9 @@ func (q *question) drained(now time.Time, t targetState, s config.Service, serve
 	return verdict{waits: busy}
 }
 
-// shows reports whether the instances of a member have the drain that a question is about.
-func shows(m api.Member, q api.BalancerQuestion) bool {
+// showsChange reports whether the instances of a member have begun or ended their drain, as a
+// question expects.
+func showsChange(m api.Member, q api.BalancerQuestion) bool {
 	for _, id := range q.Instances {
 		if !slices.ContainsFunc(m.Registered, func(i service.Instance) bool { return i.ID == id && i.Drain != q.Serving }) {
 			return false
@@ -234,9 +297,10 @@ func damped(spec desired.Spec, m api.Member, server string) bool {
 	})
 }
 
-// undecided explains why a server does not have the state that its instance asks for. The caller
-// holds mu.
-func (l *Loop) undecided(s config.Service, server string, flapping bool) verdict {
+// whyUndecided explains why a server does not have the state that its instance asks for. The update
+// must wait, except for a flapping server, which only causes a warning. flapping means that the
+// server should serve again, but the agents report it as flapping. The caller holds mu.
+func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verdict {
 	st := l.decider.Status(s.Name)
 	for _, h := range st.Held {
 		if h.Name == server {
@@ -248,17 +312,22 @@ func (l *Loop) undecided(s config.Service, server string, flapping bool) verdict
 			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
 		}
 	}
+
 	// A flapping server can serve, and is used if others fail. The decider may have forgotten it.
 	unused := verdict{warning: server + " gets no traffic, because it is flapping"}
 	if flapping && !st.Pending {
 		return unused
 	}
+
 	for _, i := range l.decider.Kept(s.Name).Instances {
+		if i.Server.Name != server || i.Traffic() {
+			continue
+		}
 		switch {
-		case i.Server.Name != server || i.Traffic():
 		case i.Ask == instance.Flaps, i.State == pool.Suppressed:
 			return unused
 		case i.Ask == instance.Wants:
+			// It only waits to be added, which the text below says.
 		case i.State == pool.Draining && i.Ask == instance.Drains && s.Spec.Ring:
 			return verdict{waits: server + " stays on the ring of twemproxy until drain.timeout"}
 		default:
@@ -274,9 +343,12 @@ type targetState struct {
 	observed
 }
 
-// applied returns final unless the load balancer runs with a generation of a service, or a later one.
+// applied checks that the load balancer runs with generation gen of a service, or a later one. If
+// it does not, final is true, and v is the whole answer for this target. Otherwise the caller goes
+// on to check the servers.
 func (t targetState) applied(service string, gen uint64) (v verdict, final bool) {
-	switch s := t.status; {
+	s := t.status
+	switch {
 	case s.State == Down:
 		return verdict{warning: s.Target + " does not run"}, true
 	case t.gens[service] >= gen && !t.stale:
@@ -299,15 +371,19 @@ func (t targetState) actualOf(service string, servers []pool.Server) []adapter.A
 // has taken them out, or 0.
 func (t targetState) reaches(service string, servers []pool.Server, removed uint64) string {
 	const sticky = " gets the clients with a cookie or an entry in a stick table until drain.timeout"
-	if slices.Contains(t.actual.Sticky, service) && (removed == 0 || t.gens[service] < removed) {
+	removalApplied := removed != 0 && t.gens[service] >= removed
+	if slices.Contains(t.actual.Sticky, service) && !removalApplied {
 		return t.status.Target + ": " + servers[0].Name + sticky
 	}
+
 	for _, a := range t.actualOf(service, servers) {
-		switch where := t.status.Target + ": " + a.Pool + "/" + a.Name; {
+		where := t.status.Target + ": " + a.Pool + "/" + a.Name
+		switch {
 		case a.Out:
+			// A server in maintenance gets no requests.
 		case !a.Draining:
 			return where + " gets new requests"
-		case a.Sessions < 0:
+		case a.Sessions < 0: // unknown, because sticky clients may return
 			return where + sticky
 		}
 	}
@@ -327,15 +403,19 @@ func (t targetState) busy(service string, servers []pool.Server) string {
 	return ""
 }
 
+// oldWorkersMayUse reports whether an old worker is connected to the server, or that is unknown.
 func (t targetState) oldWorkersMayUse(s pool.Server) bool {
 	return t.actual.OldPeers == nil || !s.Addr.IsValid() || t.actual.OldPeers[netip.AddrPortFrom(s.Addr, s.Port)]
 }
 
-// uses waits until servers are enabled and pass the checks of the load balancer.
+// uses returns the verdict of a target on the end of a drain. The update must wait until the
+// servers are enabled and pass the checks of the load balancer. Backups after the first level are
+// not awaited.
 func (t targetState) uses(service string, servers []pool.Server) verdict {
 	used := slices.DeleteFunc(slices.Clone(servers), func(s pool.Server) bool { return s.Level > 1 })
 	for _, a := range t.actualOf(service, used) {
-		switch where := t.status.Target + ": " + a.Pool + "/" + a.Name; {
+		where := t.status.Target + ": " + a.Pool + "/" + a.Name
+		switch {
 		case a.Draining || a.Out:
 			return verdict{waits: where + " is disabled"}
 		case a.Health == adapter.Down:
@@ -345,8 +425,8 @@ func (t targetState) uses(service string, servers []pool.Server) verdict {
 	return verdict{}
 }
 
-// hurry marks a service as urgent until a time. It reports whether that is new.
-func (b *sharedState) hurry(service string, until time.Time) bool {
+// markUrgent marks a service as urgent until a time. It reports whether that is new.
+func (b *sharedState) markUrgent(service string, until time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	was := time.Now().Before(b.urgent[service])
@@ -375,13 +455,15 @@ func (b *sharedState) observedOf(id string) observed {
 	return b.targets[id]
 }
 
-// shareActual adds the connections of old workers. Without them, a drain waits for all old workers.
+// shareActual passes a read of the load balancer to the loop. It adds the connections of old
+// workers, because without them a drain waits for all old workers.
 func (w *worker) shareActual(actual adapter.Actual) {
 	actual.OldPeers, _ = w.sockets.Peers(actual.OldPIDs)
 	w.loop.shared.updateActual(w.ID(), actual)
 }
 
-// updateActual is updateHealth that also stores the sessions.
+// updateActual stores a read of the load balancer, including its sessions. It wakes the loop only
+// if the health of a server has changed.
 func (b *sharedState) updateActual(id string, actual adapter.Actual) {
 	b.updateHealth(id, actual)
 	b.mu.Lock()

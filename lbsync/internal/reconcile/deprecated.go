@@ -15,12 +15,14 @@ import (
 func (w *worker) preview(ctx context.Context, o desiredState) {
 	res, err := w.Plan(ctx, o.pools())
 	w.instance = res.Actual.Instance
+
 	text := Outcome{Files: w.Config().Files, Result: res, Planned: true}.String()
 	if err != nil {
 		text = "fail: " + err.Error()
 	} else if res.Idle() {
 		text = "do nothing"
 	}
+
 	w.changes.log("dry run", text+res.Hash, func() { w.log.Info("dry run", "would", text) })
 	w.set(func(s *TargetStatus) {
 		s.enter(Waiting)
@@ -61,17 +63,20 @@ func (l *Loop) countDeprecated(view client.View, statuses []decide.Status) {
 	}
 }
 
-// pass counts a pass. If its input was already applied, it has reverted changes of another program.
+// pass counts a pass that failed at the stage, if it is not empty. applied means that an earlier
+// pass had already applied the same input. Any change then reverts that of another program, and
+// counts as drift.
 func (m deprecatedMetrics) pass(id string, res apply.Result, stage apply.Stage, applied bool) {
 	target := prometheus.Labels{"target": id}
 	m.passTime.With(target).Observe(res.Took.Seconds())
-	m.renderErrors.With(target).Add(truth(stage == apply.StageRender))
-	m.checkFailures.With(target).Add(truth(stage == apply.StageCheck))
-	m.rollbacks.With(target).Add(truth(res.RolledBack))
-	m.drift.WithLabelValues(id, "file").Add(truth(applied && res.Wrote))
-	m.drift.WithLabelValues(id, "runtime").Add(truth(applied) * float64(len(res.Commands)))
+	m.renderErrors.With(target).Add(boolToFloat(stage == apply.StageRender))
+	m.checkFailures.With(target).Add(boolToFloat(stage == apply.StageCheck))
+	m.rollbacks.With(target).Add(boolToFloat(res.RolledBack))
+	m.drift.WithLabelValues(id, "file").Add(boolToFloat(applied && res.Wrote))
+	m.drift.WithLabelValues(id, "runtime").Add(boolToFloat(applied) * float64(len(res.Commands)))
+
 	if res.Hash != "" {
-		replace(m.hash, target, "hash", map[string]int{fmt.Sprintf("%.12s", res.Hash): 1})
+		replaceGauges(m.hash, target, "hash", map[string]int{fmt.Sprintf("%.12s", res.Hash): 1})
 	}
 	if res.Seen {
 		servers := map[string]int{}
@@ -80,6 +85,6 @@ func (m deprecatedMetrics) pass(id string, res apply.Result, stage apply.Stage, 
 				servers[s.Service]++
 			}
 		}
-		replace(m.actual, target, "service", servers)
+		replaceGauges(m.actual, target, "service", servers)
 	}
 }

@@ -60,7 +60,7 @@ func (s *saver) retry() {
 	}
 }
 
-// enqueue requires mu.
+// enqueue adds a record to the queue, and starts its write if no other runs. The caller holds mu.
 func (s *saver) enqueue(name string, v any) *saving {
 	r := &saving{name: name, value: v, done: make(chan struct{})}
 	s.queue = append(s.queue, r)
@@ -76,6 +76,7 @@ func (s *saver) startFirst() {
 	s.since = time.Now()
 	go func() {
 		r.err = s.write(r.name, r.value)
+
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.failed = slices.DeleteFunc(s.failed, r.sameRecord)
@@ -124,16 +125,19 @@ const savePause = 10 * time.Second
 
 // keepSaving repeats failed writes until ctx ends, and then once more.
 func (s *saver) keepSaving(ctx context.Context) {
-	for ended := false; !ended; s.retry() {
+	for {
 		select {
 		case <-time.After(savePause):
+			s.retry()
 		case <-ctx.Done():
-			ended = true
+			s.retry()
+			return
 		}
 	}
 }
 
-// awaitOrder returns the result of saving the order of an operator.
+// awaitOrder waits until the order of an operator is saved. In a running loop, the order is already
+// in effect, so it waits at most diskStall.
 func (l *Loop) awaitOrder(r *saving) error {
 	var stall <-chan time.Time
 	if l.runs.Load() { // otherwise only the disk gives the order an effect
@@ -155,27 +159,28 @@ func (l *Loop) Stalled() error {
 	return nil
 }
 
-// followDuringWrites lets the running load balancer follow the servers while a pass waits for the disk.
-// Their generations do not count as applied: a restart of the load balancer would undo them.
+// followDuringWrites registers a callback for passes that wait for a slow disk. The callback
+// reports a disk that hangs, and keeps changing the servers of the running load balancer. These
+// changes do not count as applied, because a restart of the load balancer would undo them.
 func (w *worker) followDuringWrites(ctx context.Context) {
-	var gens map[string]uint64
-	var updated time.Time
+	var gens map[string]uint64 // the generations of the last update
+	var updated time.Time      // and its time
 	w.OnSlowDisk(func(waited time.Duration, update apply.RuntimeUpdate) {
-		if waited >= diskStall && !w.stalled.Swap(true) {
-			w.log.Error("not in sync", "error", errDiskStall)
-			w.loop.metrics.inSync.set(w.ID(), false)
-			w.set(func(s *TargetStatus) {
-				s.enter(IOErr)
-				s.Error = errDiskStall.Error()
-			})
+		if waited >= diskStall {
+			w.reportStall()
 		}
-		o, _ := w.loop.shared.watch(w.Updater)
-		due := !maps.Equal(o.gens(), gens) || time.Since(updated) >= maxWatch
-		if !due || ctx.Err() != nil || o.waits != "" || !w.loop.heldUntil(w.ID()).IsZero() {
+
+		input, _ := w.loop.shared.watch(w.Updater)
+		due := !maps.Equal(input.gens(), gens) || time.Since(updated) >= maxWatch
+		if !due || ctx.Err() != nil || input.waits != "" {
 			return
 		}
-		res, err := update(ctx, o.pools())
-		gens = o.gens()
+		if onHold := !w.loop.heldUntil(w.ID()).IsZero(); onHold {
+			return
+		}
+
+		res, err := update(ctx, input.pools())
+		gens = input.gens()
 		updated = time.Now()
 		if res.Seen {
 			w.shareActual(res.Actual)
@@ -183,5 +188,18 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 		if err == nil && len(res.Commands) > 0 { // the pass reports errors that last
 			w.log.Warn("the disk is slow; servers were changed ahead of the file", "commands", len(res.Commands))
 		}
+	})
+}
+
+// reportStall marks the target as failed because its disk hangs. It does so once in a pass.
+func (w *worker) reportStall() {
+	if reported := w.stalled.Swap(true); reported {
+		return
+	}
+	w.log.Error("not in sync", "error", errDiskStall)
+	w.loop.metrics.inSync.set(w.ID(), false)
+	w.set(func(s *TargetStatus) {
+		s.enter(IOErr)
+		s.Error = errDiskStall.Error()
 	})
 }

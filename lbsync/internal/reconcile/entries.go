@@ -30,19 +30,20 @@ func (c common) equal(o common) bool {
 // Later, while it is not trusted, no key disappears and no value is replaced by an older one,
 // unless the agent reports that as a change. An isolated member does so when it undoes a rollout.
 func (l *Loop) updateEntries(distrust string) {
-	now, _ := l.entries.Watch()
+	current, _ := l.entries.Watch()
 	switch {
-	case now.Unknown != "":
-		l.common.waits = now.Unknown
+	case current.Unknown != "":
+		l.common.waits = current.Unknown
 	case distrust == "":
-		l.common.entries = now.Entries
+		l.common.entries = current.Entries
 		l.common.waits = ""
-	case l.common.waits != "":
+	case l.common.waits != "": // no trusted entries are in use
 		l.common.waits = "the entries of the agent may be incomplete: " + distrust
 	default:
-		l.common.entries = newest(unconfirmed(l.common.entries, l.lastEntries, now), now.Entries)
+		kept := unconfirmed(l.common.entries, l.lastEntries, current)
+		l.common.entries = newest(kept, current.Entries)
 	}
-	l.lastEntries = now
+	l.lastEntries = current
 }
 
 // unconfirmed returns the entries that the agent has not had during its present connection.
@@ -54,28 +55,37 @@ func unconfirmed(entries []api.Entry, last, now source.EntryList) []api.Entry {
 
 // versionOf returns the version of a key in a sorted list, or 0.
 func versionOf(entries []api.Entry, key string) uint64 {
-	if i, ok := slices.BinarySearchFunc(entries, key, func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }); ok {
+	byKey := func(e api.Entry, key string) int { return strings.Compare(e.Key, key) }
+	if i, ok := slices.BinarySearchFunc(entries, key, byKey); ok {
 		return entries[i].Version
 	}
 	return 0
 }
 
-// confirmEntry answers the question of a rollout about a key. With done, text is why a template has
-// failed. The caller holds mu.
+// confirmEntry answers the question of a rollout whether each target that reads a key has applied
+// its new version. If done is false, text says what to wait for. If a target has refused the new
+// value, done is true, and text is the error. The caller holds mu.
 func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, text string) {
+	coversKey := func(prefix string) bool { return strings.HasPrefix(q.Key, prefix) }
 	for _, w := range l.workers {
-		if !slices.ContainsFunc(w.Traits().Entries, func(prefix string) bool { return strings.HasPrefix(q.Key, prefix) }) {
+		if !slices.ContainsFunc(w.Traits().Entries, coversKey) {
 			continue
 		}
 		input, _ := l.shared.watch(w.Updater)
 		if input.waits != "" || versionOf(input.common.entries, q.Key) != q.Version {
 			return false, cmp.Or(input.waits, "gossip-lbsync has not received the change")
 		}
-		open.gens[""] = cmp.Or(open.gens[""], input.commonGen)
+
+		// The target must reach the first generation of the common input that had this version.
+		required := cmp.Or(open.gens[commonKey], input.commonGen)
+		open.gens[commonKey] = required
+
 		s, refused := w.lastPass()
+		applied := l.shared.observedOf(w.ID()).gens[commonKey]
 		switch {
-		case l.shared.observedOf(w.ID()).gens[""] >= open.gens[""]:
-		case refused.text != "" && refused.gen >= open.gens[""]:
+		case applied >= required:
+		// This target is done.
+		case refused.text != "" && refused.gen >= required:
 			return true, refused.text
 		default:
 			text = s.Target + ": " + cmp.Or(s.Waits, s.Error, "it has not applied the change")
@@ -107,7 +117,12 @@ func (l *Loop) readEntries(ctx context.Context) {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { l.entries.Run(ctx, l.cfg.Source) })
-	for list, changed := l.entries.Watch(); list.Unknown != ""; list, changed = l.entries.Watch() {
+
+	for {
+		list, changed := l.entries.Watch()
+		if list.Unknown == "" {
+			return
+		}
 		select {
 		case <-changed:
 		case <-ctx.Done():

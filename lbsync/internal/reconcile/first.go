@@ -19,14 +19,18 @@ func (l *Loop) FirstPasses(ctx context.Context) (untried []string, err error) {
 	for !l.triedAll() && ctx.Err() == nil {
 		<-tick.C
 	}
+
 	var errs []error
 	for _, w := range l.workers {
 		switch s := w.snapshot(); s.State {
 		case BadTmpl, Rejected, IOErr:
 			errs = append(errs, errors.New(s.Error))
 		case Waiting, OnHold:
-			untried = append(untried, fmt.Sprintf("target %s has not tried the new configuration (%s: %s); see status later", s.Target, s.State, cmp.Or(s.Waits, "its update still runs")))
+			why := cmp.Or(s.Waits, "its update still runs")
+			untried = append(untried, fmt.Sprintf(
+				"target %s has not tried the new configuration (%s: %s); see status later", s.Target, s.State, why))
 		default:
+			// In the other states, the target has accepted its new files.
 		}
 	}
 	return untried, errors.Join(errs...)
@@ -37,15 +41,17 @@ func (l *Loop) Started() bool {
 	return !slices.ContainsFunc(l.workers, func(w *worker) bool { return w.snapshot().State == Waiting })
 }
 
-// triedAll reports whether no target has a pass ahead for what the agent has sent.
+// triedAll reports whether each target is on hold, or has made a pass with what the agent has sent.
 func (l *Loop) triedAll() bool {
 	l.mu.Lock()
 	decided := !l.view.Updated.IsZero()
 	l.mu.Unlock()
+
 	for _, w := range l.workers {
 		input, _ := l.shared.watch(w.Updater)
 		w.mu.Lock()
-		done := w.status.State == OnHold || decided && maps.Equal(w.tried, input.gens())
+		triedInput := decided && maps.Equal(w.triedGens, input.gens())
+		done := triedInput || w.status.State == OnHold
 		w.mu.Unlock()
 		if !done {
 			return false

@@ -20,18 +20,21 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 		}
 		initial[s.Name] = in
 	}
-	var inUse []string
-	replaced := make([]string, len(targets))
+
+	// Compare the services that the files were written for with those that are configured.
+	var writtenServices []string             // services that the present files have
+	replaced := make([]string, len(targets)) // by target: a service with servers that it drops, or ""
 	for i, t := range targets {
 		before, err := t.Services()
 		if err != nil {
 			return nil, err
 		}
-		inUse = append(inUse, before...)
+		writtenServices = append(writtenServices, before...)
 		if replaced[i], err = l.dropped(before, t.Config().Services); err != nil {
 			return nil, err
 		}
 	}
+
 	for i, t := range targets {
 		unrecorded, err := t.Unrecorded()
 		if err != nil {
@@ -39,12 +42,16 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 		}
 		for _, name := range t.Config().Services {
 			in := initial[name]
+			isNew := len(in.Last.Instances) == 0 && !slices.Contains(writtenServices, name)
 			switch {
 			case unrecorded && !in.Known:
+				// The state was lost, or another program wrote the file.
 				in.Unsure = fmt.Sprintf("%s exists, but its servers are not recorded", t.Config().Files[0].Dest)
-			case replaced[i] != "" && len(in.Last.Instances) == 0 && !slices.Contains(inUse, name):
+			case replaced[i] != "" && isNew:
+				// A new service takes the place of one with servers, so its name may be misspelled.
 				in.Known = false
-				in.Unsure = fmt.Sprintf("target %s would lose the servers of service %s; correct the name, or set guard.allow_empty", t.ID(), replaced[i])
+				in.Unsure = fmt.Sprintf("target %s would lose the servers of service %s; "+
+					"correct the name, or set guard.allow_empty", t.ID(), replaced[i])
 			}
 			initial[name] = in
 		}

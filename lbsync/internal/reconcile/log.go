@@ -13,9 +13,12 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/decide"
 )
 
-// changeLog logs the changes of services, and each lasting condition only once.
+// changeLog keeps the log free of repeats. The loop sees the same conditions in each step, so
+// changeLog remembers the last text of each, by key, and logs only when it changes.
 type changeLog struct{ last map[string]string }
 
+// status logs what a decision has changed for a service: its servers, and each condition that has
+// begun, changed or ended.
 func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 	log = log.With("service", st.Service.Name)
 	if len(st.Added)+len(st.Updated)+len(st.Removed) > 0 {
@@ -23,15 +26,18 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 		for _, r := range st.Removed {
 			removed = append(removed, r.Member+" ("+r.Reason+")")
 		}
-		log.Info("servers changed", "ready", len(st.Service.Ready()), "added", words(st.Added), "updated", words(st.Updated), "removed", words(removed))
+		log.Info("servers changed", "ready", len(st.Service.Ready()),
+			"added", words(st.Added), "updated", words(st.Updated), "removed", words(removed))
 	}
+
 	if st.Waiting != "" {
 		t.log(st.Service.Name+" waiting", st.Waiting, func() {
 			log.Info("waiting before the first update", "reason", st.Waiting)
 		})
 	} else {
-		t.log(st.Service.Name+" waiting", "", nil)
+		t.log(st.Service.Name+" waiting", "", nil) // the end of the wait is not logged
 	}
+
 	if f := st.Failover; f != nil {
 		t.log(st.Service.Name+" site", f.Site, func() {
 			log.Warn("the traffic moves to another site", "site", cmp.Or(f.Site, "(local)"))
@@ -44,6 +50,7 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 			}
 		})
 	}
+
 	var held []string
 	for _, h := range st.Held {
 		held = append(held, h.Name)
@@ -51,6 +58,7 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 	if len(held) > 0 {
 		reason := st.Held[0].Reason
 		t.log(st.Service.Name+" held", fmt.Sprint(held), func() {
+			// Waiting for new servers to come up is routine. Any other hold is a warning.
 			if slices.ContainsFunc(st.Held, func(h guard.Held) bool { return h.Rule != decide.RuleServing }) {
 				log.Warn("removals are held", "held", words(held), "reason", reason)
 			} else {
@@ -60,6 +68,7 @@ func (t *changeLog) status(log *slog.Logger, st decide.Status) {
 	} else {
 		t.log(st.Service.Name+" held", "", func() { log.Info("no removals are held any more") })
 	}
+
 	var refused []string
 	for _, r := range st.Refused {
 		refused = append(refused, fmt.Sprintf("%q: %s", r.Member, r.Reason))

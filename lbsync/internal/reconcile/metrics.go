@@ -34,26 +34,41 @@ type Metrics struct {
 // NewMetrics registers the metrics.
 func NewMetrics() *Metrics {
 	m := &Metrics{Registry: prometheus.NewRegistry()}
+
 	m.sourceUp = m.gauge("lbsync_source_up", "Whether the agent is connected.")
 	m.isolated = m.gauge("lbsync_source_isolated", "1 while the agent reports that it is isolated.")
 	m.members = m.gauge("lbsync_members", "Members that the agent knows.", "status")
+
 	m.servers = m.gauge("lbsync_servers", "Servers of a service by state.", "service", "state")
 	m.desired = m.gauge("lbsync_desired_servers", "Servers that should get traffic.", "service")
-	m.held = m.gauge("lbsync_held_removals", "Held removals by reason: view, max_removal, min_servers, not_up, keep_while_up or operator.", "service", "reason")
-	m.refused = m.gauge("lbsync_members_refused", "Selected members that are ignored because their data is invalid.", "service")
-	m.failover = m.gauge("lbsync_failover_active", "1 while another site has the traffic of a service with failover.", "service")
-	m.remote = m.gauge("lbsync_remote_servers", "Servers in other sites of a service with failover, including backups.", "service")
-	m.serving = m.gauge("lbsync_up_servers", "Servers that get traffic according to the load balancer.", "target", "service")
-	m.inSync.desc = prometheus.NewDesc("lbsync_in_sync", "1 if the load balancer is in sync and each backend has a working server.", []string{"target"}, nil)
+	m.held = m.gauge("lbsync_held_removals",
+		"Held removals by reason: view, max_removal, min_servers, not_up, keep_while_up or operator.", "service", "reason")
+	m.refused = m.gauge("lbsync_members_refused",
+		"Selected members that are ignored because their data is invalid.", "service")
+	m.failover = m.gauge("lbsync_failover_active",
+		"1 while another site has the traffic of a service with failover.", "service")
+	m.remote = m.gauge("lbsync_remote_servers",
+		"Servers in other sites of a service with failover, including backups.", "service")
+
+	m.serving = m.gauge("lbsync_up_servers",
+		"Servers that get traffic according to the load balancer.", "target", "service")
+	m.inSync.desc = prometheus.NewDesc("lbsync_in_sync",
+		"1 if the load balancer is in sync and each backend has a working server.", []string{"target"}, nil)
 	m.Registry.MustRegister(&m.inSync)
 	m.lastSuccess = m.gauge("lbsync_last_success_timestamp_seconds", "Unix time of the last successful pass.", "target")
 	m.oldWorkers = m.gauge("lbsync_old_workers", "Processes that finish what they had before a reload.", "target")
 	m.passes = m.counter("lbsync_passes_total", "Passes by result.", "target", "result")
-	m.applied = m.seconds("lbsync_event_to_applied_seconds", "Time from a change of members to the load balancer that has it, including waits.", "target")
-	m.commands = m.counter("lbsync_runtime_commands_total", "Runtime commands sent to the load balancer.", "target", "verb", "result")
+	m.applied = m.seconds("lbsync_event_to_applied_seconds",
+		"Time from a change of members to the load balancer that has it, including waits.", "target")
+	m.commands = m.counter("lbsync_runtime_commands_total",
+		"Runtime commands sent to the load balancer.", "target", "verb", "result")
 	m.reloads = m.counter("lbsync_reloads_total", "Reloads.", "target", "result", "reason")
-	m.requests = m.counter("lbsync_requests_total", "Requests to servers, without open and abandoned ones. Only HAProxy counts them.", "target", "service")
-	m.failedRequests = m.counter("lbsync_failed_requests_total", "Requests to servers that got 5xx or no answer.", "target", "service")
+
+	m.requests = m.counter("lbsync_requests_total",
+		"Requests to servers, without open and abandoned ones. Only HAProxy counts them.", "target", "service")
+	m.failedRequests = m.counter("lbsync_failed_requests_total",
+		"Requests to servers that got 5xx or no answer.", "target", "service")
+
 	m.deprecated = newDeprecatedMetrics(m)
 	return m
 }
@@ -91,7 +106,8 @@ func (m *Metrics) Forget(label, value string) {
 	}
 }
 
-// syncGauge is lbsync_in_sync. It asks the saver when it is read, because saves fail and hang between passes.
+// syncGauge collects lbsync_in_sync. It is 0 for all targets while the state cannot be saved. It
+// asks the saver at each scrape, because saves also fail and hang between passes.
 type syncGauge struct {
 	desc    *prometheus.Desc
 	targets sync.Map // ID → bool
@@ -106,13 +122,13 @@ func (g *syncGauge) Collect(out chan<- prometheus.Metric) {
 	s := g.saver.Load()
 	saved := s == nil || s.fault() == nil
 	for target, inSync := range g.targets.Range {
-		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, truth(saved && inSync.(bool)), target.(string))
+		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, boolToFloat(saved && inSync.(bool)), target.(string))
 	}
 }
 
-// replace sets a gauge for each value of the label key, and deletes its other values. rest are the
-// other labels.
-func replace(g *prometheus.GaugeVec, rest prometheus.Labels, key string, values map[string]int) {
+// replaceGauges sets a gauge for each value of the label key, and deletes its other values. rest
+// are the other labels.
+func replaceGauges(g *prometheus.GaugeVec, rest prometheus.Labels, key string, values map[string]int) {
 	g.DeletePartialMatch(rest)
 	for value, n := range values {
 		labels := prometheus.Labels{key: value}
@@ -122,33 +138,38 @@ func replace(g *prometheus.GaugeVec, rest prometheus.Labels, key string, values 
 }
 
 func (m *Metrics) agent(view client.View) {
-	m.sourceUp.WithLabelValues().Set(truth(view.Connected))
-	m.isolated.WithLabelValues().Set(truth(source.Isolation(view) != ""))
+	m.sourceUp.WithLabelValues().Set(boolToFloat(view.Connected))
+	m.isolated.WithLabelValues().Set(boolToFloat(source.Isolation(view) != ""))
 	count := map[string]int{}
 	for _, member := range view.Members {
 		if !member.External {
 			count[member.Status]++
 		}
 	}
-	replace(m.members, nil, "status", count)
+	replaceGauges(m.members, nil, "status", count)
 }
 
+// service sets the gauges of a service from a decision. Servers are counted only once they are
+// known.
 func (m *Metrics) service(st decide.Status) {
 	name := st.Service.Name
-	of := prometheus.Labels{"service": name}
+	labels := prometheus.Labels{"service": name}
+
 	held := map[string]int{}
 	for _, h := range st.Held {
 		held[string(h.Rule)]++
 	}
-	replace(m.held, of, "reason", held)
+	replaceGauges(m.held, labels, "reason", held)
 	m.refused.WithLabelValues(name).Set(float64(len(st.Refused)))
+
 	if f := st.Failover; f != nil {
-		m.failover.With(of).Set(truth(f.Site != ""))
-		m.remote.With(of).Set(float64(f.Remote))
+		m.failover.With(labels).Set(boolToFloat(f.Site != ""))
+		m.remote.With(labels).Set(float64(f.Remote))
 	} else {
-		m.failover.Delete(of)
-		m.remote.Delete(of)
+		m.failover.Delete(labels)
+		m.remote.Delete(labels)
 	}
+
 	if !st.Known {
 		return
 	}
@@ -160,11 +181,12 @@ func (m *Metrics) service(st decide.Status) {
 			ready++
 		}
 	}
-	replace(m.servers, of, "state", states)
+	replaceGauges(m.servers, labels, "state", states)
 	m.desired.WithLabelValues(name).Set(float64(ready))
 }
 
-// pass counts a pass that failed at the stage, if it is not empty.
+// pass counts a pass of the target id, and its commands. stage is the step at which the pass has
+// failed; it is empty after a success.
 func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 	result := "ok"
 	switch {
@@ -173,6 +195,7 @@ func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 	case res.Waits != "":
 		result = "waits"
 	}
+
 	m.passes.WithLabelValues(id, result).Inc()
 	m.inSync.set(id, result == "ok")
 	if result == "ok" {
@@ -181,6 +204,7 @@ func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 	if res.Seen {
 		m.oldWorkers.WithLabelValues(id).Set(float64(res.Actual.OldWorkers))
 	}
+
 	for _, c := range res.Commands {
 		outcome := "ok"
 		if c.Err != nil {
@@ -192,7 +216,7 @@ func (m *Metrics) pass(id string, res apply.Result, stage apply.Stage) {
 
 // up sets the number of working servers by service.
 func (m *Metrics) up(id string, servers map[string]int) {
-	replace(m.serving, prometheus.Labels{"target": id}, "service", servers)
+	replaceGauges(m.serving, prometheus.Labels{"target": id}, "service", servers)
 }
 
 // count adds the new requests of the servers of a service.
@@ -203,7 +227,7 @@ func (m *Metrics) count(id, service string, servers requests.Counts) {
 	}
 }
 
-func truth(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

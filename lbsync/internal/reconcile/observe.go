@@ -24,30 +24,37 @@ const (
 	certificateInterval = time.Minute
 )
 
-// observe records the symptoms that a load balancer does not report itself, until ctx ends. It changes
-// no traffic.
+// observe looks for problems that nginx and HAProxy do not report themselves, until ctx ends:
+// servers that accept no connection, certificates that expire, and unused backends. It changes no
+// traffic.
 func (w *worker) observe(ctx context.Context) {
 	cfg := w.Config()
-	if cfg.Nginx == nil && cfg.HAProxy == nil || w.loop.dryRun {
+	supported := cfg.Nginx != nil || cfg.HAProxy != nil
+	if !supported || w.loop.dryRun {
 		return
 	}
+
 	var certificates certificateWatch
-	for examined := ""; ; {
+	examined := "" // the processes whose routes were last read
+	for {
 		select {
 		case <-time.After(testInterval):
 		case <-ctx.Done():
 			return
 		}
+
 		// Servers in the section stream may use UDP, or block clients that send nothing, as MySQL does.
 		if cfg.Nginx != nil && cfg.Nginx.Section == config.SectionHTTP {
 			w.testServers(ctx)
 		}
-		now := w.processes()
+
+		// The processes change with each reload, and only then can the routes change.
+		processes := w.processes()
 		if w.loop.certified != nil {
-			w.readCertificates(ctx, &certificates, now)
+			w.readCertificates(ctx, &certificates, processes)
 		}
-		if now != examined {
-			examined = now
+		if processes != examined {
+			examined = processes
 			w.readRoutes(ctx)
 		}
 	}
@@ -80,28 +87,34 @@ func (l *Loop) seenHostNames() (names []string) {
 
 // certificateWatch is the state of readCertificates.
 type certificateWatch struct {
-	processes string
+	processes string // those for which endpoints was read
 	endpoints []served.Endpoint
 	last      served.Certificates
-	read      time.Time
+	read      time.Time // when last was read
 }
 
-// readCertificates takes the names from the files only after they were loaded. Files that the load
-// balancer rejects are a common reason for an old certificate, and must not hide it.
+// readCertificates records whether the load balancer serves a certificate that must be renewed. It
+// reads the certificates after each reload, and otherwise once in certificateInterval.
+//
+// It takes the host names from the files only after a reload. Files that the load balancer rejects
+// are a common reason for an old certificate, and must not hide it.
 func (w *worker) readCertificates(ctx context.Context, c *certificateWatch, processes string) {
 	if processes != c.processes {
-		c.processes, c.endpoints = processes, w.loop.certified(ctx, w.Config())
+		c.processes = processes
+		c.endpoints = w.loop.certified(ctx, w.Config())
 	} else if time.Since(c.read) < certificateInterval {
 		return
 	}
 	c.last = c.last.Read(ctx, c.endpoints)
 	c.read = time.Now()
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen.expiring = c.last.Due(c.read)
 }
 
-// processes changes whenever the load balancer loads its files. nginx then keeps its master process.
+// processes returns a text that changes whenever the load balancer loads its files. It includes the
+// workers, because nginx keeps its master process in a reload.
 func (w *worker) processes() string {
 	workers, _ := reload.Children(w.Config().Reload.PIDFile)
 	w.mu.Lock()
@@ -109,20 +122,25 @@ func (w *worker) processes() string {
 	return fmt.Sprint(w.seen.instance, workers)
 }
 
+// testServers connects to each server that should get traffic. It records the services of which no
+// server, or only some, accept the connection.
 func (w *worker) testServers(ctx context.Context) {
 	o, _ := w.loop.shared.watch(w.Updater)
 	unreachable := map[string]string{}
 	failing := map[string]string{}
 	for name, e := range o.sets {
 		servers := e.set.Ready()
-		switch errs := connectToEach(ctx, servers); len(errs) {
+		errs := connectToEach(ctx, servers)
+		switch len(errs) {
 		case 0:
+			// All servers accept connections, or there are none.
 		case len(servers):
 			unreachable[name] = "no server accepts a connection: " + errs[0].Error()
 		default:
 			failing[name] = errs[0].Error()
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.seen.unreachable = unreachable
@@ -145,7 +163,12 @@ func connectToEach(ctx context.Context, servers []pool.Server) (all []error) {
 			})
 		}
 		dials.Wait()
-		all = append(all, slices.DeleteFunc(errs, func(err error) bool { return err == nil })...)
+
+		for _, err := range errs {
+			if err != nil {
+				all = append(all, err)
+			}
+		}
 	}
 	return all
 }

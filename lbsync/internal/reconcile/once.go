@@ -81,7 +81,8 @@ type Outcome struct {
 	Outage   error // the target is up to date, but no server of a service can take requests
 }
 
-// String summarizes the changes.
+// String summarizes in one line what the pass did or would do, and any outage or isolation. For a
+// target that failed or was skipped, it says only that.
 func (o Outcome) String() string {
 	write := "wrote"
 	reload := "reloaded"
@@ -89,6 +90,7 @@ func (o Outcome) String() string {
 		write = "write"
 		reload = "reload"
 	}
+
 	var words []string
 	if o.Wrote {
 		for _, f := range o.Files {
@@ -102,6 +104,7 @@ func (o Outcome) String() string {
 	if o.Reloaded {
 		words = append(words, reload+" because "+o.Reason)
 	}
+
 	switch {
 	case o.Err != nil:
 		return "failed"
@@ -132,6 +135,8 @@ const (
 // was done.
 func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Report, error) {
 	defer l.saver.flush()
+
+	// Collect the input: members, addresses of host names, entries, and the health of the servers.
 	settle := l.cfg.Source.Settle
 	if mode == Preview {
 		settle = 0
@@ -142,9 +147,11 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	}
 	l.resolveHosts(ctx, view)
 	l.readEntries(ctx)
-	l.read(ctx)
+	l.readBalancers(ctx)
+
+	const immediately = true // a single pass cannot wait for more changes
 	l.mu.Lock()
-	statuses, _ := l.decide(view, settle, true)
+	statuses, _ := l.decide(view, settle, immediately)
 	l.shared.setCommon(l.common)
 	l.mu.Unlock()
 	for _, st := range statuses {
@@ -152,18 +159,20 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 			l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})
 		}
 	}
+
 	report := Report{Services: statuses}
-	var unsaved error // the targets are updated all the same
+	var saveErr error // fails each target, but does not prevent its update
 	if mode != Preview {
 		if err := l.saveOnce(statuses, progress); err != nil {
 			return report, err
 		}
-		unsaved = l.saver.fault()
+		saveErr = l.saver.fault()
 	}
+
 	for _, w := range l.workers {
 		o := l.once(ctx, w, mode, progress)
-		if o.Err == nil && unsaved != nil {
-			o.Err = fmt.Errorf("target %s: %w", o.ID, unsaved)
+		if o.Err == nil && saveErr != nil {
+			o.Err = fmt.Errorf("target %s: %w", o.ID, saveErr)
 		}
 		o.Isolated = source.Isolation(view) != ""
 		report.Targets = append(report.Targets, o)
@@ -171,7 +180,9 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	return report, nil
 }
 
-// saveOnce saves the decisions, and reports what an operator should know.
+// saveOnce saves the decisions, and reports empty services and held removals to progress. It
+// returns an error only if it cannot save that an ack was used; other failed writes show in
+// saver.fault.
 func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 	defer l.saver.flush()
 	for _, st := range statuses {
@@ -184,6 +195,7 @@ func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 		for _, h := range st.Held {
 			progress(fmt.Sprintf("service %s: held: %s: %s", st.Service.Name, h.Name, h.Reason))
 		}
+
 		l.save(st)
 		if st.AckSpent {
 			saved := l.setOverrides(l.overrides.Spent(st.Service.Name))
@@ -196,7 +208,8 @@ func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 	return nil
 }
 
-// once updates a target, unless a service is unknown or the target is on hold.
+// once updates a target as far as the mode allows, unless its input is incomplete or it is on hold.
+// It plans first, so that it can report to progress what it is about to do.
 func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(string)) Outcome {
 	desired, _ := l.shared.watch(w.Updater)
 	pools := desired.pools()
@@ -207,11 +220,13 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 	if o.Skipped != "" {
 		return o
 	}
+
 	o.Result, o.Err = w.Plan(ctx, pools)
 	if o.Err != nil || mode == Preview {
 		return o
 	}
-	var permission apply.Permission
+
+	var permission apply.Permission // stays nil in the mode Write, so that only files are written
 	if mode == Apply {
 		permission = w.permission(ctx)
 	} else {
@@ -221,6 +236,7 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 	if !o.Idle() {
 		progress("target " + o.ID + ": " + o.String())
 	}
+
 	o.Planned = false
 	o.Result, o.Err = l.applyAll(ctx, w, pools, permission, progress)
 	if o.Err == nil && mode == Apply {
@@ -229,9 +245,12 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 	return o
 }
 
-// applyAll repeats the update of a target until no reload is postponed, or ctx ends.
-func (l *Loop) applyAll(ctx context.Context, w *worker, pools adapter.Pools, permission apply.Permission, progress func(string)) (apply.Result, error) {
-	said := ""
+// applyAll repeats the update of a target until no reload is postponed, or ctx ends. The result is
+// that of the last pass, with the writes and commands of all passes.
+func (l *Loop) applyAll(
+	ctx context.Context, w *worker, pools adapter.Pools, permission apply.Permission, progress func(string),
+) (apply.Result, error) {
+	reported := ""
 	var total apply.Result
 	for {
 		res, err := w.Apply(ctx, pools, permission)
@@ -241,20 +260,21 @@ func (l *Loop) applyAll(ctx context.Context, w *worker, pools adapter.Pools, per
 		if err != nil || res.Waits == "" {
 			return total, err
 		}
-		if res.Waits != said {
-			said = res.Waits
-			progress("target " + w.ID() + ": the reload waits for " + said)
+
+		if res.Waits != reported {
+			reported = res.Waits
+			progress("target " + w.ID() + ": the reload waits for " + reported)
 		}
 		select {
 		case <-ctx.Done():
-			return total, fmt.Errorf("target %s: the reload still waits for %s: %w", w.ID(), said, ctx.Err())
+			return total, fmt.Errorf("target %s: the reload still waits for %s: %w", w.ID(), reported, ctx.Err())
 		case <-time.After(time.Until(res.Again)):
 		}
 	}
 }
 
-// read reads the health of servers from the load balancers, because removals depend on it.
-func (l *Loop) read(ctx context.Context) {
+// readBalancers reads the health of servers from the load balancers, because removals depend on it.
+func (l *Loop) readBalancers(ctx context.Context) {
 	for _, w := range l.workers {
 		if actual, err := w.Read(ctx); err == nil {
 			l.shared.report(w.ID(), observed{runtime: w.Traits().Runtime, actual: actual})
@@ -267,7 +287,9 @@ func (l *Loop) read(ctx context.Context) {
 func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(string)) (client.View, error) {
 	agent := l.cfg.Source.Address
 	var cause error // of the last failed attempt
-	waiting := sync.OnceFunc(func() {
+
+	// Each of the two messages is printed at most once.
+	reportWaiting := sync.OnceFunc(func() {
 		text := "waiting"
 		if deadline, ok := ctx.Deadline(); ok {
 			text += fmt.Sprintf(" up to %v", time.Until(deadline).Round(100*time.Millisecond))
@@ -278,9 +300,10 @@ func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(st
 		}
 		progress(text)
 	})
-	settling := sync.OnceFunc(func() {
+	reportSettling := sync.OnceFunc(func() {
 		progress(fmt.Sprintf("connected to %s; waiting %v for a complete list of members", agent, settle))
 	})
+
 	late := time.After(silence)
 	for {
 		view, changed := l.source.Watch()
@@ -288,27 +311,30 @@ func (l *Loop) await(ctx context.Context, settle time.Duration, progress func(st
 		switch {
 		case view.Connected:
 			_, until := source.Trust(view, l.failures, settle, time.Now())
-			if until.IsZero() {
+			if until.IsZero() { // the time to settle is over
 				return view, nil
 			}
-			settling()
+			reportSettling()
 			settled = time.After(time.Until(until))
 		case errors.Is(view.Err, client.ErrAuth):
 			return view, fmt.Errorf("%w at %s: %w; %s", ErrRefused, agent, view.Err, keyRemedy)
 		case view.Err != nil && (cause == nil || !errors.Is(view.Err, context.DeadlineExceeded)):
+			// Keep the newest error, but do not let a timeout hide an earlier cause.
 			cause = view.Err
-			waiting()
+			reportWaiting()
 		}
+
 		select {
 		case <-changed:
 		case <-settled:
 		case <-late:
 			if !view.Connected {
-				waiting()
+				reportWaiting()
 			}
 		case <-ctx.Done():
 			if view.Connected {
-				return view, fmt.Errorf("the list of members was not complete in time: %w; increase -timeout, or lower source.settle", ctx.Err())
+				return view, fmt.Errorf("the list of members was not complete in time: %w; "+
+					"increase -timeout, or lower source.settle", ctx.Err())
 			}
 			err := fmt.Errorf("%w at %s", ErrUnreachable, agent)
 			if cause != nil {

@@ -19,69 +19,94 @@ const minDownLogged = 30 * time.Second
 
 // serverHealth summarizes what a load balancer reports about its servers.
 type serverHealth struct {
-	outage string         // backends without a working server; empty if there are none
-	down   []string       // servers that are down, with the failed check
-	long   string         // servers that are down for minDownLogged or longer
-	up     map[string]int // number of working servers by service
+	outage   string         // backends without a working server; empty if there are none
+	down     []string       // servers that are down, with the failed check
+	longDown string         // servers that are down for minDownLogged or longer
+	up       map[string]int // number of working servers by service
 	// unserved has the services with a backend without a working server, and the first failed check.
 	unserved map[string]string
-	failing  map[string]string    // by service: its first server that fails its check
-	slow     map[string]api.Level // by service: a fault if all working servers of a backend are Slow, a warning if some are
+	failing  map[string]string // by service: its first server that fails its check
+	// slow has the services with servers that need longer than connect_timeout to connect. The
+	// level is a fault if that applies to all working servers of a backend, and otherwise a
+	// warning.
+	slow map[string]api.Level
 }
 
+// healthOf summarizes the servers of a load balancer, which are sorted by pool.
 func healthOf(servers []adapter.ActualServer) serverHealth {
-	t := serverHealth{
+	health := serverHealth{
 		up:       map[string]int{},
 		unserved: map[string]string{},
 		failing:  map[string]string{},
 		slow:     map[string]api.Level{},
 	}
-	var outages, long []string
-	for len(servers) > 0 {
-		name := servers[0].Pool
-		service := servers[0].Service
-		up := 0
-		down := []string{}
-		slow := 0
-		for ; len(servers) > 0 && servers[0].Pool == name; servers = servers[1:] {
-			s := servers[0]
-			t.up[s.Service] += 0
+
+	var outages, longDown []string
+	for _, backend := range splitByPool(servers) {
+		name := backend[0].Pool
+		service := backend[0].Service
+
+		var up, slow int
+		var down []string
+		for _, s := range backend {
+			health.up[s.Service] += 0 // a service without working servers needs an entry, too
 			switch {
 			case s.Out, s.Draining:
+			// A disabled server counts neither as up nor as down.
 			case s.Health == adapter.Down:
 				text := fmt.Sprintf("%s/%s is down", name, s.Name)
 				if s.Found != "" {
 					text += ": " + s.Found
 				}
 				down = append(down, text)
-				if s.Failing {
-					t.failing[service] = cmp.Or(t.failing[service], text)
+				if s.Failing { // not merely on probation
+					health.failing[service] = cmp.Or(health.failing[service], text)
 				}
 				if s.For >= minDownLogged {
-					long = append(long, s.Pool+"/"+s.Name)
+					longDown = append(longDown, s.Pool+"/"+s.Name)
 				}
-			default:
+			default: // up, or not checked
 				up++
-				t.up[s.Service]++
+				health.up[s.Service]++
 				if s.Slow {
 					slow++
 				}
 			}
 		}
-		t.down = append(t.down, down...)
+		health.down = append(health.down, down...)
+
 		if slow > 0 && slow == up {
-			t.slow[service] = api.LevelFault
+			health.slow[service] = api.LevelFault
 		} else if slow > 0 {
-			t.slow[service] = cmp.Or(t.slow[service], api.LevelWarn)
+			health.slow[service] = cmp.Or(health.slow[service], api.LevelWarn) // keep the fault of another backend
 		}
+
 		if up == 0 {
 			outages = append(outages, "no server of backend "+name+" takes traffic")
-			t.unserved[service] = append(down, "all servers of backend "+name+" are disabled")[0]
+			if len(down) > 0 {
+				health.unserved[service] = down[0]
+			} else {
+				health.unserved[service] = "all servers of backend " + name + " are disabled"
+			}
 		}
 	}
-	t.outage = strings.Join(outages, "; ")
-	t.long = strings.Join(long, " ")
-	return t
+
+	health.outage = strings.Join(outages, "; ")
+	health.longDown = strings.Join(longDown, " ")
+	return health
+}
+
+// splitByPool cuts a list of servers that is sorted by pool into one list for each pool.
+func splitByPool(servers []adapter.ActualServer) (pools [][]adapter.ActualServer) {
+	for len(servers) > 0 {
+		n := 1
+		for n < len(servers) && servers[n].Pool == servers[0].Pool {
+			n++
+		}
+		pools = append(pools, servers[:n])
+		servers = servers[n:]
+	}
+	return pools
 }
 
 // isBalancer reports whether the target is a load balancer. A template may be for any program.
@@ -91,13 +116,20 @@ func isBalancer(cfg config.Target) bool {
 
 // emptyOf lists the services without servers: their clients get errors. It omits services that
 // may be empty, and template targets, which need not be load balancers.
-func emptyOf(o desiredState, cfg config.Target, services []config.Service) string {
+func emptyOf(input desiredState, cfg config.Target, services []config.Service) string {
 	if !isBalancer(cfg) {
 		return ""
 	}
+
 	var clauses []string
 	for _, s := range services {
-		if e, ok := o.sets[s.Name]; ok && !s.Guard.AllowEmpty && (len(e.set.Servers) == 0 || cfg.Nginx != nil && len(e.set.Ready()) == 0) {
+		e, used := input.sets[s.Name]
+		if !used || s.Guard.AllowEmpty {
+			continue
+		}
+		// nginx marks draining servers as down, and does not report that itself.
+		allDrainInNginx := cfg.Nginx != nil && len(e.set.Ready()) == 0
+		if len(e.set.Servers) == 0 || allDrainInNginx {
 			clauses = append(clauses, noServers(s.Name))
 		}
 	}
@@ -106,16 +138,18 @@ func emptyOf(o desiredState, cfg config.Target, services []config.Service) strin
 
 // outageOf returns an error if a load balancer has a service for which no server can take
 // requests. It omits services that may be empty. Servers on probation count as working.
-func outageOf(o desiredState, cfg config.Target, services []config.Service, actual adapter.Actual) error {
+func outageOf(input desiredState, cfg config.Target, services []config.Service, actual adapter.Actual) error {
 	if !isBalancer(cfg) {
 		return nil
 	}
+
 	var errs []error
 	for _, s := range services {
-		e, ok := o.sets[s.Name]
+		e, ok := input.sets[s.Name]
 		if !ok || s.Guard.AllowEmpty {
 			continue
 		}
+
 		servers := e.set.Ready()
 		if cfg.Twemproxy != nil { // draining servers stay on the ring
 			servers = e.set.Servers
@@ -125,10 +159,12 @@ func outageOf(o desiredState, cfg config.Target, services []config.Service, actu
 				return a.Service == s.Name && a.Name == srv.Name && a.Failing
 			})
 		}
+
 		if len(servers) == 0 {
 			errs = append(errs, fmt.Errorf("target %s: outage: %s", cfg.ID(), noServers(s.Name)))
 		} else if !slices.ContainsFunc(servers, works) {
-			errs = append(errs, fmt.Errorf("target %s: outage: all servers of service %s fail the health checks of the load balancer", cfg.ID(), s.Name))
+			errs = append(errs, fmt.Errorf("target %s: outage: all servers of service %s "+
+				"fail the health checks of the load balancer", cfg.ID(), s.Name))
 		}
 	}
 	return errors.Join(errs...)
@@ -138,42 +174,46 @@ func noServers(service string) string {
 	return fmt.Sprintf("service %s has no servers (`gossip-lbsync why %[1]s MEMBER` gives the reason)", service)
 }
 
-// updateOutage reports an outage if no server of a backend works although the load balancer is
-// in sync.
+// updateOutage updates the status, the metrics and the log with the health of the servers. A target
+// that is in sync enters the state Outage while a backend has no working server, or a service has
+// no servers at all. Any other state stays.
 func (w *worker) updateOutage(actual adapter.Actual) {
-	t := healthOf(actual.Servers)
-	if w.empty != "" {
-		t.outage = strings.Trim(w.empty+"; "+t.outage, "; ")
+	health := healthOf(actual.Servers)
+	if w.emptyServices != "" {
+		health.outage = strings.Trim(w.emptyServices+"; "+health.outage, "; ")
 	}
 	unchecked := isBalancer(w.Config()) && !slices.ContainsFunc(actual.Servers, func(s adapter.ActualServer) bool {
 		return s.Health != adapter.HealthUnknown
 	})
+
 	w.set(func(s *TargetStatus) {
 		s.Unchecked = unchecked
-		s.Down = t.down
-		if s.State == InSync && t.outage != "" {
+		s.Down = health.down
+		if s.State == InSync && health.outage != "" {
 			s.enter(Outage)
-		} else if s.State == Outage && t.outage == "" {
+		} else if s.State == Outage && health.outage == "" {
 			s.enter(InSync)
 		}
 		if s.State == Outage {
-			s.Error = t.outage
+			s.Error = health.outage
 		} else if s.State == InSync {
 			s.Error = ""
 		}
 		w.loop.metrics.inSync.set(w.ID(), s.State == InSync)
 	})
-	w.loop.metrics.up(w.ID(), t.up)
-	w.changes.log("outage", t.outage, func() {
-		if t.outage != "" {
-			w.log.Error("outage: clients get errors", "reason", t.outage, "servers", strings.Join(t.down, "; "))
+	w.loop.metrics.up(w.ID(), health.up)
+
+	w.changes.log("outage", health.outage, func() {
+		if health.outage != "" {
+			w.log.Error("outage: clients get errors", "reason", health.outage, "servers", strings.Join(health.down, "; "))
 		} else {
 			w.log.Info("end of the outage")
 		}
 	})
-	w.changes.log("down", t.long, func() {
-		if t.long != "" {
-			w.log.Warn("servers fail the health checks of the load balancer, but their members are alive", "servers", strings.Join(t.down, "; "))
+	w.changes.log("down", health.longDown, func() {
+		if health.longDown != "" {
+			w.log.Warn("servers fail the health checks of the load balancer, but their members are alive",
+				"servers", strings.Join(health.down, "; "))
 		}
 	})
 }

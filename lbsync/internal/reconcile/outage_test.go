@@ -42,9 +42,9 @@ func TestTrouble(t *testing.T) {
 		want    serverHealth
 	}{
 		{"none", nil, serverHealth{up: map[string]int{}, unserved: served, failing: served}},
-		{"one down", []adapter.ActualServer{up, down}, serverHealth{down: text, long: "web/b", up: map[string]int{"web": 1}, unserved: served, failing: unserved}},
-		{"none up", []adapter.ActualServer{down, drains}, serverHealth{outage: "no server of backend web takes traffic", down: text, long: "web/b", up: map[string]int{"web": 0}, unserved: unserved, failing: unserved}},
-		{"two backends", []adapter.ActualServer{down, api}, serverHealth{outage: "no server of backend web takes traffic", down: text, long: "web/b", up: map[string]int{"web": 1}, unserved: unserved, failing: unserved}},
+		{"one down", []adapter.ActualServer{up, down}, serverHealth{down: text, longDown: "web/b", up: map[string]int{"web": 1}, unserved: served, failing: unserved}},
+		{"none up", []adapter.ActualServer{down, drains}, serverHealth{outage: "no server of backend web takes traffic", down: text, longDown: "web/b", up: map[string]int{"web": 0}, unserved: unserved, failing: unserved}},
+		{"two backends", []adapter.ActualServer{down, api}, serverHealth{outage: "no server of backend web takes traffic", down: text, longDown: "web/b", up: map[string]int{"web": 1}, unserved: unserved, failing: unserved}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -19,7 +19,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/source"
 )
 
-// This file decides what is a fault or a warning, for 'status -check' and for the agent.
+// This file decides what is a fault or a warning, for 'status -check' and for the agent. Texts are
+// first built as predicates, such as "does not run". The name of the target is then put in front of
+// them.
 
 // The values of api.BalancerProblem.Code, besides those for requests.
 const (
@@ -51,20 +53,23 @@ type symptoms struct {
 	unused      []string             // backends or upstreams to which nothing sends requests
 	hostNames   []string             // that it passes to services
 	expiring    string               // describes a certificate that must be renewed
-	slow        map[string]api.Level // see serverHealth
-	exposed     string               // see adapter.Actual
-	instance    string               // see adapter.Actual
+	slow        map[string]api.Level // a fault if all servers exceed connect_timeout, a warning if some do
+	exposed     string               // warns that all users can read a password in the file, as a predicate
+	instance    string               // identifies the process of the load balancer
 }
 
-// noteRead records the result of reading the load balancer.
+// noteRead updates the request counters and the symptoms with the result of reading the load
+// balancer. Of all errors, only a timeout and a missing process count as "down".
 func (w *worker) noteRead(actual adapter.Actual, err error) {
 	w.noteCounters(actual, err)
+
 	down := ""
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		down = "does not answer: " + err.Error()
 	} else if errors.Is(err, reload.ErrNotRunning) {
 		down = notRunning(err.Error())
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	health := healthOf(actual.Servers)
@@ -73,7 +78,7 @@ func (w *worker) noteRead(actual adapter.Actual, err error) {
 	w.seen.instance = actual.Instance
 	w.seen.slow = health.slow
 	w.seen.exposed = actual.Exposed
-	if w.Config().Nginx == nil {
+	if w.Config().Nginx == nil { // nginx has no health checks, so testServers sets this for it
 		w.seen.failing = health.failing
 	}
 }
@@ -89,9 +94,9 @@ func notRunning(cause string) string {
 type targetFacts struct {
 	status TargetStatus
 	symptoms
-	balancer bool // see isBalancer
-	ring     bool // it is twemproxy
-	unsaved  error
+	balancer bool  // it is HAProxy, nginx or twemproxy, not a template
+	ring     bool  // it is twemproxy
+	unsaved  error // why the state cannot be saved
 	services []serviceFacts
 }
 
@@ -111,17 +116,20 @@ func (l *Loop) Problems() []api.BalancerProblem {
 	return l.problems()
 }
 
-// problems is Problems. The caller holds mu.
+// problems returns a fault if the agent is not connected, and then the problems of each target and
+// of its requests. The list is never nil. The caller holds mu.
 func (l *Loop) problems() []api.BalancerProblem {
 	list := []api.BalancerProblem{}
 	if !l.view.Connected {
+		cause := cmp.Or(l.view.Err, errors.New("not connected yet"))
 		list = append(list, api.BalancerProblem{
 			Level:  api.LevelFault,
 			Code:   codeNoMembers,
 			Remedy: "start the agent, or correct the source block of gossip-lbsync",
-			Text:   fmt.Sprint("gossip-lbsync gets no members from its agent: ", cmp.Or(l.view.Err, errors.New("not connected yet"))),
+			Text:   fmt.Sprint("gossip-lbsync gets no members from its agent: ", cause),
 		})
 	}
+
 	for _, w := range l.workers {
 		w.mu.Lock()
 		t := targetFacts{
@@ -134,11 +142,14 @@ func (l *Loop) problems() []api.BalancerProblem {
 		t.unsaved = l.saver.fault()
 		for _, s := range l.cfg.Services {
 			if slices.Contains(w.Config().Services, s.Name) {
-				t.services = append(t.services, serviceFacts{s, l.decider.Status(s.Name), func() bool {
-					return offered(l.view.Members, source.Published(s))
-				}})
+				t.services = append(t.services, serviceFacts{
+					Service: s,
+					Status:  l.decider.Status(s.Name),
+					offered: func() bool { return offered(l.view.Members, source.Published(s)) },
+				})
 			}
 		}
+
 		list = append(list, t.problems()...)
 		for _, s := range t.services {
 			list = append(list, l.requestProblems(w, s.Service)...)
@@ -147,14 +158,18 @@ func (l *Loop) problems() []api.BalancerProblem {
 	return list
 }
 
+// offered reports whether any instance of a published service should get traffic.
 func offered(members []api.Member, name string) bool {
-	return slices.ContainsFunc(service.Select(api.Candidates(members, service.Selector{Name: name})), func(d service.Decision) bool {
+	candidates := api.Candidates(members, service.Selector{Name: name})
+	return slices.ContainsFunc(service.Select(candidates), func(d service.Decision) bool {
 		return d.Traffic != service.TrafficNone
 	})
 }
 
+// problems returns at most one fault, and one warning or note. A problem that names no services
+// concerns all services of the target.
 func (t targetFacts) problems() (list []api.BalancerProblem) {
-	for _, p := range []api.BalancerProblem{t.fault(), t.remark()} {
+	for _, p := range []api.BalancerProblem{t.fault(), t.warning()} {
 		if p.Text == "" {
 			continue
 		}
@@ -175,7 +190,8 @@ const (
 	raiseTimeout = "raise connect_timeout in the backend block of gossip-lbsync, and run `gossip-lbsync reload`"
 )
 
-// fault returns the worst fault, with a predicate as its text, or nothing.
+// fault returns the worst fault of the target; the cases are in that order. Its Text is a
+// predicate, and is empty if there is no fault.
 func (t targetFacts) fault() api.BalancerProblem {
 	const retry = "correct the cause, and run `gossip-lbsync reload`"
 	p := api.BalancerProblem{Level: api.LevelFault}
@@ -183,12 +199,13 @@ func (t targetFacts) fault() api.BalancerProblem {
 	unserved, why := t.outage()
 	other := t.serviceFault()
 	s.Error = strings.TrimPrefix(s.Error, "target "+s.Target+": ")
+
 	switch {
-	case t.down != "":
+	case t.down != "": // found by a read between passes
 		p.Code = codeDown
 		p.Text = t.down
 		p.Remedy = "start or restart the load balancer, and read its log if that fails"
-	case s.State == Down:
+	case s.State == Down: // found by the last pass
 		p.Code = codeDown
 		p.Text = notRunning(s.Error)
 		p.Remedy = "start or restart the load balancer, and read its log if that fails"
@@ -219,7 +236,8 @@ func (t targetFacts) fault() api.BalancerProblem {
 	return p
 }
 
-// serviceFault returns the first fault that only one service has, or nothing.
+// serviceFault returns the first fault that concerns a single service of the target, or the zero
+// value.
 func (t targetFacts) serviceFault() api.BalancerProblem {
 	for _, s := range t.services {
 		name := source.Published(s.Service)
@@ -231,8 +249,10 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 			p.Text = "needs longer than connect_timeout to connect to each server of " + name + ", although their checks pass"
 		case t.ring && s.Redis && len(s.Interrupted) > 0:
 			p.Code = codeShardDown
-			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s", name, strings.Join(s.Interrupted, ", "))
-			p.Remedy = fmt.Sprintf("change nothing, but start Redis and the agent of %[2]s; to give up its keys, run `gossip-lbsync drain %[1]s %[2]s` on each proxy", s.Name, s.Interrupted[0])
+			p.Text = fmt.Sprintf("keeps keys of %s on a server that is critical, failed or updating: %s",
+				name, strings.Join(s.Interrupted, ", "))
+			p.Remedy = fmt.Sprintf("change nothing, but start Redis and the agent of %[2]s; "+
+				"to give up its keys, run `gossip-lbsync drain %[1]s %[2]s` on each proxy", s.Name, s.Interrupted[0])
 		case t.balancer && s.Lost && !s.Guard.AllowEmpty:
 			p.Code = codeNoServer
 			p.Text = "has no working server for " + name + ": its last members have failed"
@@ -250,17 +270,23 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 func (t targetFacts) outage() (services []string, why string) {
 	causes := map[string]string{}
 	for _, s := range t.services {
-		cause := cmp.Or(t.unserved[s.Name], t.unreachable[s.Name])
-		switch {
-		case !t.balancer || !s.Known:
-		case len(s.Status.Service.Ready()) > 0 || s.Spec.Ring && len(s.Status.Service.Servers) > 0:
-			if cause != "" {
+		if !t.balancer || !s.Known {
+			continue
+		}
+
+		set := s.Status.Service
+		onRing := s.Spec.Ring && len(set.Servers) > 0 // draining servers stay on a ring
+		if len(set.Ready()) > 0 || onRing {
+			// The service has servers, but the load balancer may be unable to use any of them.
+			if cause := cmp.Or(t.unserved[s.Name], t.unreachable[s.Name]); cause != "" {
 				causes[source.Published(s.Service)] = cause
 			}
-		case !s.Guard.AllowEmpty && s.offered():
+		} else if !s.Guard.AllowEmpty && s.offered() {
+			// The cluster has a usable instance, but the service has no server for it.
 			causes[source.Published(s.Service)] = noServers(s.Name)
 		}
 	}
+
 	services = slices.Sorted(maps.Keys(causes))
 	if len(services) > 0 {
 		why = causes[services[0]]
@@ -268,14 +294,15 @@ func (t targetFacts) outage() (services []string, why string) {
 	return services, why
 }
 
-// remark returns a warning or a note, with a predicate as its text, or nothing.
-func (t targetFacts) remark() api.BalancerProblem {
+// warning returns the first warning that applies, or a note if the target is on hold. Its Text is a
+// predicate, and is empty if there is nothing to report.
+func (t targetFacts) warning() api.BalancerProblem {
 	p := api.BalancerProblem{Level: api.LevelWarn, Code: codeOutOfSync, Remedy: seeStatus}
 	s := t.status
 	switch {
 	case s.State == OnHold:
 		return api.BalancerProblem{Level: api.LevelOK, Code: codeOnHold, Text: "is on hold " + s.Waits}
-	case s.State == Degraded && t.down == "":
+	case s.State == Degraded && t.down == "": // a load balancer that is down is a fault instead
 		p.Text = "is out of sync: " + strings.TrimPrefix(s.Error, "target "+s.Target+": ")
 	case s.State == Due:
 		p.Text = "is out of sync, because its reload waits for " + s.Waits
@@ -289,36 +316,53 @@ func (t targetFacts) remark() api.BalancerProblem {
 		p.Code = codeUnsaved
 		p.Text = "cannot save its state: " + t.unsaved.Error()
 	}
-	code := t.fault().Code
-	explained := code != "" && code != codeExpires
-	for _, svc := range t.services {
-		at := slices.IndexFunc(svc.Held, func(h guard.Held) bool {
-			return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor
-		})
-		if p.Text == "" && at >= 0 {
-			p.Code = codeHeld
-			p.Text = fmt.Sprintf("is out of sync, because the removal of %s is held: %s", svc.Held[at].Name, svc.Held[at].Reason)
-			p.Services = []string{source.Published(svc.Service)}
-		}
-		if cause := t.failing[svc.Name]; p.Text == "" && cause != "" && !explained {
-			p.Code = codeUnusable
-			p.Text = "cannot use a server that passes its own checks: " + cause
-			p.Services = []string{source.Published(svc.Service)}
-			p.Remedy = "test whether that host can connect to the instance"
-		}
-		if name := source.Published(svc.Service); p.Text == "" && t.slow[svc.Name] == api.LevelWarn {
-			p.Code = codeSlow
-			p.Services = []string{name}
-			p.Remedy = raiseTimeout
-			p.Text = "needs longer than connect_timeout to connect to some servers of " + name + ", although their checks pass"
-		}
+	if p.Text != "" {
+		return p
 	}
-	if p.Text == "" && t.exposed != "" {
+
+	if warning, ok := t.serviceWarning(); ok {
+		return warning
+	}
+	if t.exposed != "" {
 		p.Code = codeExposed
 		p.Text = t.exposed
 		p.Remedy = "run `chgrp nutcracker` and `chmod 640` on that file; gossip-lbsync keeps both"
 	}
 	return p
+}
+
+// serviceWarning returns the first warning that concerns a single service of the target.
+func (t targetFacts) serviceWarning() (api.BalancerProblem, bool) {
+	// Any fault but an expiring certificate already explains why a server cannot be used.
+	code := t.fault().Code
+	explainedByFault := code != "" && code != codeExpires
+	heldByLimit := func(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor }
+
+	for _, s := range t.services {
+		name := source.Published(s.Service)
+		p := api.BalancerProblem{Level: api.LevelWarn, Services: []string{name}}
+		firstHeld := slices.IndexFunc(s.Held, heldByLimit)
+		switch {
+		case firstHeld >= 0:
+			held := s.Held[firstHeld]
+			p.Code = codeHeld
+			p.Text = fmt.Sprintf("is out of sync, because the removal of %s is held: %s", held.Name, held.Reason)
+			p.Remedy = seeStatus
+		case t.failing[s.Name] != "" && !explainedByFault:
+			p.Code = codeUnusable
+			p.Text = "cannot use a server that passes its own checks: " + t.failing[s.Name]
+			p.Remedy = "test whether that host can connect to the instance"
+		case t.slow[s.Name] == api.LevelWarn:
+			p.Code = codeSlow
+			p.Text = "needs longer than connect_timeout to connect to some servers of " + name +
+				", although their checks pass"
+			p.Remedy = raiseTimeout
+		default:
+			continue
+		}
+		return p, true
+	}
+	return api.BalancerProblem{}, false
 }
 
 // Fault returns the faults as an error, or nil.

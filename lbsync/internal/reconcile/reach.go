@@ -28,6 +28,11 @@ type dial struct {
 	err     error
 }
 
+// retryDue reports whether the last attempt has failed, and the pause after it is over.
+func (d *dial) retryDue() bool {
+	return d.err != nil && !d.running && time.Since(d.ended) > dialPause
+}
+
 // unchecked returns the servers for which the load balancer has no health check.
 func (t targetState) unchecked(service string, servers []pool.Server) []pool.Server {
 	return slices.DeleteFunc(slices.Clone(servers), func(s pool.Server) bool {
@@ -37,21 +42,27 @@ func (t targetState) unchecked(service string, servers []pool.Server) []pool.Ser
 	})
 }
 
-// reach notes before an update whether servers accept connections, and afterwards waits until they do
-// again. The caller holds mu.
-func (l *Loop) reach(open *question, service string, servers []pool.Server, serving bool) (v verdict) {
+// testConnections connects to servers in the background. Before an update (serving is false), that
+// only records which of them accept connections. Afterwards (serving is true), the verdict makes
+// the update wait until those accept connections again. The caller holds mu.
+func (l *Loop) testConnections(open *question, service string, servers []pool.Server, serving bool) (v verdict) {
 	maps.DeleteFunc(l.accepted, func(_ [2]string, at time.Time) bool { return time.Since(at) > acceptedLife })
+
 	for _, s := range servers {
 		key := [2]string{service, s.Name}
-		if !s.Addr.IsValid() || serving && l.accepted[key].IsZero() {
+		acceptedBefore := !l.accepted[key].IsZero()
+		if !s.Addr.IsValid() || (serving && !acceptedBefore) {
 			continue
 		}
+
 		d := open.dials[key]
-		if d == nil || serving && d.err != nil && !d.running && time.Since(d.ended) > dialPause {
+		if d == nil || (serving && d.retryDue()) {
 			d = l.dial(open, key, s.HostPort())
 		}
+
 		switch {
 		case !serving:
+			// A drain does not wait for the result.
 		case d.ended.IsZero():
 			v.add(verdict{waits: s.Name + " has not accepted a connection yet"})
 		case d.err != nil:
@@ -61,7 +72,8 @@ func (l *Loop) reach(open *question, service string, servers []pool.Server, serv
 	return v
 }
 
-// dial starts an attempt. The caller holds mu.
+// dial starts an attempt to connect to addr. The result of the previous attempt stays until this
+// one has ended. The caller holds mu.
 func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
 	if open.dials[key] == nil {
 		open.dials[key] = &dial{}
@@ -72,7 +84,7 @@ func (l *Loop) dial(open *question, key [2]string, addr string) *dial {
 		conn, err := net.DialTimeout("tcp", addr, dialTimeout)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		*d = (dial{ended: time.Now(), err: err})
+		*d = dial{ended: time.Now(), err: err}
 		if err == nil {
 			_ = conn.Close()
 			l.accepted[key] = d.ended

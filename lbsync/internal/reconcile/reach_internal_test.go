@@ -22,7 +22,7 @@ func TestServerMustAcceptConnectionsAsBefore(t *testing.T) {
 		t.Helper()
 		for until := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 			l.mu.Lock()
-			v := l.reach(l.question(id, time.Now()), "web", []pool.Server{{Name: server, Addr: addr.Addr(), Port: addr.Port()}}, serving)
+			v := l.testConnections(l.question(id, time.Now()), "web", []pool.Server{{Name: server, Addr: addr.Addr(), Port: addr.Port()}}, serving)
 			ok := done(v)
 			if l.mu.Unlock(); ok {
 				return

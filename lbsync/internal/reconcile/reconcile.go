@@ -7,7 +7,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +101,7 @@ type Loop struct {
 	common    common
 	failures  source.Failures
 	view      client.View
-	turned    time.Time
+	lastStep  time.Time                    // when the loop last ran
 	took      time.Duration                // duration of the last decision
 	unsaved   map[string]bool              // services with changes since they were last saved
 	questions map[uint64]*question         // of updates, by ID
@@ -125,11 +124,12 @@ func New(o Options) (*Loop, error) {
 		hostNames: o.HostNames,
 		shared:    newSharedState(),
 		woken:     make(chan struct{}, 1),
-		turned:    time.Now(),
+		lastStep:  time.Now(),
 		unsaved:   map[string]bool{},
 		questions: map[uint64]*question{},
 		responses: map[string]map[string]totals{},
 		accepted:  map[[2]string]time.Time{},
+		common:    common{waits: "the agent was not reached yet"},
 	}
 	l.saver.write = l.write
 	if l.log == nil {
@@ -138,10 +138,11 @@ func New(o Options) (*Loop, error) {
 	if l.metrics == nil {
 		l.metrics = NewMetrics()
 	}
+
+	// Load the saved state.
 	if _, err := l.store.Load(record.Overrides, &l.overrides); err != nil {
 		return nil, err
 	}
-	l.common.waits = "the agent was not reached yet"
 	if _, err := l.store.Load(record.Node, &l.common.node); err != nil {
 		return nil, err
 	}
@@ -152,10 +153,13 @@ func New(o Options) (*Loop, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Create a worker for each target, and collect the keys that their templates read.
 	var prefixes []string
 	var reads []adapter.Read
 	for _, t := range o.Targets {
-		prefixes, reads = append(prefixes, t.Traits().Entries...), append(reads, t.Traits().Reads...)
+		prefixes = append(prefixes, t.Traits().Entries...)
+		reads = append(reads, t.Traits().Reads...)
 		l.workers = append(l.workers, l.newWorker(t))
 	}
 	l.entries = source.NewEntries(prefixes, reads...)
@@ -167,7 +171,9 @@ func New(o Options) (*Loop, error) {
 // maxPause limits the pause after a decision.
 const maxPause = 100 * time.Millisecond
 
-// Run follows the members until ctx ends. Failed targets are tried again.
+// Run starts the workers of the targets, and then makes a decision after each change, until ctx
+// ends. Failed targets are tried again. Before it returns, it waits for the workers and saves the
+// state.
 func (l *Loop) Run(ctx context.Context) {
 	l.runs.Store(true)
 	l.metrics.inSync.saver.Store(&l.saver)
@@ -175,6 +181,7 @@ func (l *Loop) Run(ctx context.Context) {
 	for _, st := range l.decider.Known() { // finish an interrupted update even if the agent is down
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen})
 	}
+
 	var workers sync.WaitGroup
 	for _, w := range l.workers {
 		workers.Go(func() { w.follow(ctx) })
@@ -199,12 +206,15 @@ func (l *Loop) Run(ctx context.Context) {
 		_, entriesChanged := l.entries.Watch()
 		changes.agent(l.log, view)
 		again := l.step(view, &changes)
+
 		// During many events, decisions use at most a tenth of a CPU core.
 		select {
 		case <-time.After(min(9*l.took, maxPause)):
 		case <-ctx.Done():
 			return
 		}
+
+		// Wait for an event, the next deadline of the decider, or the resync.
 		wait := l.cfg.Source.Resync
 		if !again.IsZero() {
 			wait = min(wait, max(time.Until(again), 0))
@@ -228,21 +238,25 @@ func (l *Loop) resolveHosts(ctx context.Context, view client.View) {
 	l.hosts.Resolve(ctx, l.wake)
 }
 
-// step makes one decision. It returns when to decide again without an event; zero means at the
-// next resync.
+// step makes one decision, passes it to the targets, and saves it. It returns when to decide
+// again without an event; zero means at the next resync.
 func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.turned = now
+
+	l.lastStep = now
 	l.view = view
 	l.metrics.agent(view)
 	if view.Updated.IsZero() { // no members yet
 		return time.Time{}
 	}
-	statuses, again := l.decide(view, l.cfg.Source.Settle, false)
+
+	const immediately = false // let changes wait for further ones
+	statuses, again := l.decide(view, l.cfg.Source.Settle, immediately)
 	l.countDeprecated(view, statuses)
 	l.took = time.Since(now)
+
 	l.shared.setCommon(l.common)
 	for _, st := range statuses {
 		changes.status(l.log, st)
@@ -271,23 +285,29 @@ func (l *Loop) updateNode(view client.View) {
 }
 
 // decide makes a decision with the view, the orders of operators and the state of the load balancers.
-// With immediately, it does not wait for more changes. It returns
-// when a decision can change without an event. The caller holds mu.
+// settle is how long a new connection is not trusted. With immediately, it does not wait for more
+// changes. It also returns when a decision can change without an event. The caller holds mu.
 func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) ([]decide.Status, time.Time) {
 	now := time.Now()
 	l.updateNode(view)
+
+	// Whether the view is trusted depends on the history of failed members, so that is saved.
 	failures := l.failures.Update(view, now)
 	if l.failures == nil || !maps.Equal(failures, l.failures) {
 		l.saver.save(record.View, failures)
 	}
 	l.failures = failures
 	distrust, until := source.Trust(view, failures, settle, now)
-	if source.Measured(view) { // its probes say nothing about entries
-		l.updateEntries(cmp.Or(distrust, source.Isolation(view)))
-	} else {
-		l.updateEntries(distrust)
+
+	// An isolated agent that probes its instances is trusted with members. But its probes say
+	// nothing about entries.
+	entriesDistrust := distrust
+	if distrust == "" && source.Measured(view) {
+		entriesDistrust = source.Isolation(view)
 	}
-	overrides, ends := l.overrides.Services(now)
+	l.updateEntries(entriesDistrust)
+
+	overrides, overrideEnd := l.overrides.Services(now)
 	statuses, again := l.decider.Step(now, decide.View{
 		Members:   l.hosts.Complete(view.Members),
 		Distrust:  distrust,
@@ -299,11 +319,13 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 		Unnamed:   source.Unnamed(view),
 		Measured:  source.Measured(view),
 	}, immediately)
-	return statuses, decide.Earlier(decide.Earlier(again, ends), until)
+	again = decide.Earlier(again, overrideEnd)
+	return statuses, decide.Earlier(again, until)
 }
 
-// save saves a service if its traffic changed, or with SaveNow. Other changes of its state are saved with the next one,
-// or by flush. If that fails, the load balancers are updated all the same. The caller holds mu.
+// save saves a service if its traffic changed, or with SaveNow. Other changes of its state are
+// saved with the next one, or by flush. If that fails, the load balancers are updated all the same.
+// The caller holds mu.
 func (l *Loop) save(st decide.Status) {
 	name := st.Service.Name
 	l.unsaved[name] = l.unsaved[name] || st.Moved
@@ -335,7 +357,8 @@ func (l *Loop) flush() {
 	}
 }
 
-// permit asks for permission to reload from the group of the target.
+// permit asks the group of the target for permission to reload, and returns the function that gives
+// it back. Each error is a *reload.WaitError.
 func (l *Loop) permit(ctx context.Context, t Updater) (func(), error) {
 	group := t.Config().Reload.Group
 	if l.permits == nil || group.Name == "" {
@@ -369,21 +392,24 @@ func (l *Loop) wake() {
 	}
 }
 
+// heldUntil returns when an operator's hold of the target ends; zero if there is none.
 func (l *Loop) heldUntil(target string) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.overrides.Held(target, time.Now())
 }
 
-// Override applies and saves an order of an operator.
+// Override validates, applies and saves an order of an operator.
 func (l *Loop) Override(o decide.Override) error {
 	if err := l.Check(o); err != nil {
 		return err
 	}
+
 	l.mu.Lock()
 	list, err := l.overrides.Live(time.Now()).Add(o)
 	switch {
 	case err != nil:
+		// The list is full, so the order is refused below.
 	case o.Kind == decide.Ack:
 		err = l.checkAck(o)
 	case o.Kind == decide.Drain && !o.Ahead:
@@ -395,6 +421,7 @@ func (l *Loop) Override(o decide.Override) error {
 	}
 	saved := l.setOverrides(list)
 	l.mu.Unlock()
+
 	l.log.Warn("override", "order", o.String())
 	l.Resync()
 	return l.awaitOrder(saved)
@@ -403,7 +430,8 @@ func (l *Loop) Override(o decide.Override) error {
 // checkAck returns an error if an ack does not name the removals that are held now. Before
 // the first decision, any ack is accepted. The caller holds mu.
 func (l *Loop) checkAck(o decide.Override) error {
-	switch st := l.decider.Status(o.Service); {
+	st := l.decider.Status(o.Service)
+	switch {
 	case st.Waiting != "", st.HeldSet == o.Set:
 		return nil
 	case st.HeldSet == "":
@@ -436,7 +464,7 @@ func (l *Loop) Check(o decide.Override) error {
 	}
 }
 
-// Resume ends overrides; see decide.OverrideList.Resume.
+// Resume ends the orders for a service, one of its members, or a target, and returns their number.
 func (l *Loop) Resume(service, member, target string) (int, error) {
 	l.mu.Lock()
 	list, n := l.overrides.Live(time.Now()).Resume(service, member, target)
@@ -450,6 +478,7 @@ func (l *Loop) Resume(service, member, target string) (int, error) {
 	}
 	saved := l.setOverrides(list)
 	l.mu.Unlock()
+
 	l.log.Warn("overrides ended", "service", service, "member", member, "target", target, "count", n)
 	l.Resync()
 	return n, l.awaitOrder(saved)

@@ -24,13 +24,17 @@ type recent struct {
 // requestProblems returns the fault or the warnings for the requests of a service. The agent stores
 // their texts, so these have no measured numbers. The caller holds mu.
 func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.BalancerProblem) {
-	r, name := w.recent[s.Name], source.Published(s)
+	r := w.recent[s.Name]
 	if r == nil {
 		return nil
 	}
+
+	name := source.Published(s)
 	p := api.BalancerProblem{Target: w.ID(), Services: []string{name}}
-	p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; `gossip why -service %[1]s` shows each instance", name)
-	outage, servers := r.Judge(time.Now())
+	p.Remedy = fmt.Sprintf("read the logs of %s, and test what it depends on; "+
+		"`gossip why -service %[1]s` shows each instance", name)
+
+	outage, outliers := r.Judge(time.Now())
 	if outage {
 		p.Level = api.LevelFault
 		p.Code = api.CodeRequestsFail
@@ -40,26 +44,34 @@ func (l *Loop) requestProblems(w *worker, s config.Service) (list []api.Balancer
 		}
 		return append(list, p)
 	}
-	if r.Degraded(time.Now(), servers) {
+
+	if r.Degraded(time.Now(), outliers) {
 		p.Level = api.LevelWarn
 		p.Code = api.CodeManyRequestsFail
 		p.Text = fmt.Sprintf("%s gets 5xx or no answer for over a tenth of the requests to %s", w.ID(), name)
 		list = append(list, p)
 	}
-	for _, server := range servers {
-		if srv, listed := l.decider.Status(s.Name).Service.Server(server); listed && !srv.Draining() {
+
+	// Name each server that fails much more often than the others, unless it has lost its traffic.
+	for _, server := range outliers {
+		srv, listed := l.decider.Status(s.Name).Service.Server(server)
+		if listed && !srv.Draining() {
 			p.Level = api.LevelWarn
 			p.Code = api.CodeInstanceRequestsFail
 			p.Node = srv.Member
-			p.Text = fmt.Sprintf("%s gets 5xx or no answer for over 5%% of the requests to %s on %s", w.ID(), name, srv.Member)
-			p.Remedy = fmt.Sprintf("read the log of %s on %s; `gossip why -service %[1]s` shows each instance", name, srv.Member)
+			p.Text = fmt.Sprintf("%s gets 5xx or no answer for over 5%% of the requests to %s on %s",
+				w.ID(), name, srv.Member)
+			p.Remedy = fmt.Sprintf("read the log of %s on %s; `gossip why -service %[1]s` shows each instance",
+				name, srv.Member)
 			list = append(list, p)
 		}
 	}
 	return list
 }
 
-// rates answers a question with Rates from the last reads. The caller holds mu.
+// rates returns the requests per second and the share of failures of each local instance of a
+// published service, for each target. It uses the last reads, and leaves out targets without
+// counters. The caller holds mu.
 func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 	var list []api.InstanceRequests
 	for s, w := range l.targetsOf(service) {
@@ -67,13 +79,17 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 		if r == nil || w.sample.err != nil {
 			continue
 		}
+
+		allBackendsCount := w.sample.missing[s.Name] == ""
 		for _, m := range l.view.Members {
 			if m.Site != "" {
 				continue
 			}
 			for server, id := range desired.InstanceIDs(s.Spec, m) {
-				// An instance that is not in the backend gets no requests.
-				if _, counted := r.last[server]; counted || w.sample.missing[s.Name] == "" {
+				// If all backends have counters, a server without any is in none of them. Its rate
+				// is then 0. Otherwise its rate is unknown.
+				_, counted := r.last[server]
+				if counted || allBackendsCount {
 					perSecond, failed := r.Rate(now, server)
 					list = append(list, api.InstanceRequests{
 						Node:        m.Name,

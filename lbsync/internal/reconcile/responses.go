@@ -30,30 +30,34 @@ type totals struct {
 // sample is the last read of the counters of a target.
 type sample struct {
 	err      error
-	instance string
-	servers  map[sampled]reading
+	instance string // identifies the process of the load balancer
+	servers  map[counterKey]reading
 	missing  map[string]string    // by service: a pool that has no counters
-	waiting  map[[2]string]uint64 // by service and member; see reading
+	waiting  map[[2]string]uint64 // by service and member: requests that may await their response
 }
 
-type sampled struct{ pool, server, id string }
+// counterKey identifies the counters of a server in a sample.
+type counterKey struct{ pool, server, id string }
 
 // reading is the last read of a server.
 type reading struct {
 	adapter.Counters
 	explained int64 // of its unanswered attempts: those that were counted as errors, or were abandoned
-	// waiting is at least the number of requests that await their response. HAProxy only has the open
-	// sessions, which include streams and WebSockets.
+	// waiting is an upper bound for the number of requests that await their response. HAProxy only
+	// has the open sessions, which include streams and WebSockets.
 	waiting int64
 }
 
 // baseline returns the reading of a server whose earlier requests do not count.
 func baseline(c adapter.Counters) reading {
-	return reading{c, c.Unanswered + c.Open, max(0, min(c.Unanswered+c.Open, c.Open))}
+	// Each open attempt may lack a response, too.
+	mostUnanswered := c.Unanswered + c.Open
+	return reading{Counters: c, explained: mostUnanswered, waiting: max(0, min(mostUnanswered, c.Open))}
 }
 
-// advance returns the responses and errors that clients got since the last read, and the requests that
-// they sent.
+// advance replaces the reading of a server by its current counters. It returns the responses and
+// errors that clients got since the last read, and the number of requests that they sent. inUse
+// means that the server neither drains nor is in maintenance.
 //
 // A request that gets 502 or 504 has no counter of its own. In HAProxy 2.6, Faults counts a reset
 // twice, and also counts clients that give up and bodies that break off. So only faults that no
@@ -63,34 +67,65 @@ func baseline(c adapter.Counters) reading {
 // counter. 3.0 counts an abort by the server, as 2.6 does after a reset. So such a request is an
 // unanswered attempt that no client has abandoned. It does not count on a server that is out of
 // traffic, whose sessions may have been ended on purpose.
-func (r *reading) advance(is adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
-	was := *r
-	if is.Assigned < was.Assigned || is.Answered < was.Answered || is.Failed < was.Failed || is.Refused < was.Refused || is.Faults < was.Faults {
-		was = reading{} // the server was added again
+func (r *reading) advance(cur adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
+	prev := *r
+	if countersRestarted(prev.Counters, cur) {
+		prev = reading{}
 	}
-	answered := is.Answered - was.Answered
-	refused := is.Refused - was.Refused
-	unanswered := is.Attempts - was.Attempts - (is.Retried - was.Retried) - answered - refused
-	aborts := max(0, is.Aborts-was.Aborts)
-	broken := max(0, min(is.Faults-was.Faults-aborts, unanswered))
-	failed := is.Failed - was.Failed
-	explained := was.explained + broken + max(0, is.Abandoned-was.Abandoned)
+
+	// The increases since the last read.
+	assigned := cur.Assigned - prev.Assigned          // attempts that have begun
+	ended := cur.Attempts - prev.Attempts             // attempts that have ended
+	retried := cur.Retried - prev.Retried             // attempts that were repeated, unnoticed by the client
+	answered := cur.Answered - prev.Answered          // final responses
+	failed := cur.Failed - prev.Failed                // those of them with a status 5xx
+	interim := cur.Interim - prev.Interim             // responses with a status 1xx
+	refused := cur.Refused - prev.Refused             // requests that got no connection
+	faults := cur.Faults - prev.Faults                // errors while a response was awaited or read
+	aborts := max(0, cur.Aborts-prev.Aborts)          // transfers that either side broke off
+	abandoned := max(0, cur.Abandoned-prev.Abandoned) // those that the client broke off
+
+	// Count the requests that got 502 or 504.
+	endedWithoutResult := ended - retried - answered - refused
+	broken := max(0, min(faults-aborts, endedWithoutResult))
+
+	// Add those on reused connections that the server has closed: the unanswered attempts that
+	// nothing else explains.
+	explained := prev.explained + broken + abandoned
 	if inUse {
-		broken += max(0, is.Unanswered-explained)
+		broken += max(0, cur.Unanswered-explained)
 	}
-	total := answered + refused + broken
-	// A retry on the same server may count without a new assignment.
-	begun := max(0, is.Assigned-was.Assigned-(is.Retried-was.Retried), total-was.waiting)
+	completed := answered + refused + broken
+
+	// Count the new requests. A retry on the same server may count without a new assignment, so at
+	// least those have begun that are complete now and were not waiting before.
+	begun := max(0, assigned-retried, completed-prev.waiting)
+
 	// A status 1xx is the response to an upgrade, unless a final response has followed.
-	total += max(0, min(is.Interim-was.Interim, was.waiting+begun-total))
-	// An abort after the response explains nothing, so it must not hide later errors.
-	explained = min(max(explained, is.Unanswered), is.Unanswered+is.Open)
-	*r = reading{is, explained, max(0, min(was.waiting+begun-total, is.Open))}
-	return api.RequestCount{Total: uint64(total), Errors: uint64(failed + refused + broken)}, uint64(begun)
+	waiting := prev.waiting + begun - completed
+	upgrades := max(0, min(interim, waiting))
+	completed += upgrades
+	waiting -= upgrades
+
+	// All unanswered attempts so far are dealt with. But no more can be explained than may exist:
+	// an abort after the response explains nothing, and must not hide later errors.
+	explained = max(explained, cur.Unanswered)
+	explained = min(explained, cur.Unanswered+cur.Open)
+
+	*r = reading{Counters: cur, explained: explained, waiting: max(0, min(waiting, cur.Open))}
+	return api.RequestCount{Total: uint64(completed), Errors: uint64(failed + refused + broken)}, uint64(begun)
 }
 
-// counts reports whether the load balancer can have counters.
-func (w *worker) counts() bool {
+// countersRestarted reports whether a counter has fallen, which means that the server was added
+// again.
+func countersRestarted(before, after adapter.Counters) bool {
+	fewerRequests := after.Assigned < before.Assigned || after.Answered < before.Answered
+	fewerErrors := after.Failed < before.Failed || after.Refused < before.Refused || after.Faults < before.Faults
+	return fewerRequests || fewerErrors
+}
+
+// hasCounters reports whether the load balancer can have counters.
+func (w *worker) hasCounters() bool {
 	cfg := w.Config().HAProxy
 	return cfg != nil && cfg.Runtime.Socket != ""
 }
@@ -99,10 +134,14 @@ func (w *worker) counts() bool {
 func (w *worker) readCounters(ctx context.Context) {
 	started := time.Now()
 	w.noteCounters(w.Read(ctx))
+
+	// Drop a request that arrived during the read. If this read does not answer its question, the
+	// question is repeated.
 	select {
-	case <-w.count: // a question that this read does not answer is repeated
+	case <-w.count:
 	default:
 	}
+
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
 	w.counted = started
@@ -110,22 +149,26 @@ func (w *worker) readCounters(ctx context.Context) {
 
 // noteCounters adds the new requests of a read to the totals, the recent requests and the metrics.
 func (w *worker) noteCounters(actual adapter.Actual, err error) {
-	if !w.counts() {
+	if !w.hasCounters() {
 		return
 	}
+
 	w.loop.mu.Lock()
 	defer w.loop.mu.Unlock()
 	w.sample.err = err
 	if err != nil {
 		return
 	}
+
 	before := w.sample
 	w.sample = sample{
 		instance: actual.Instance,
-		servers:  map[sampled]reading{},
+		servers:  map[counterKey]reading{},
 		missing:  map[string]string{},
 		waiting:  map[[2]string]uint64{},
 	}
+
+	// Group the servers by service, and note the backends that have no counters.
 	servers := map[string][]adapter.ActualServer{}
 	for _, srv := range actual.Servers {
 		if srv.Counters.ID == "" {
@@ -134,6 +177,7 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 			servers[srv.Service] = append(servers[srv.Service], srv)
 		}
 	}
+
 	for _, s := range w.loop.cfg.Services {
 		if slices.Contains(w.Config().Services, s.Name) {
 			w.countService(s, servers[s.Name], before)
@@ -141,12 +185,13 @@ func (w *worker) noteCounters(actual adapter.Actual, err error) {
 	}
 }
 
-// countService is noteCounters for the servers of one service. The caller holds mu.
+// countService counts the requests that the servers of one service have handled since the sample
+// before. It adds them to the totals of their members, the recent requests and the metrics, and
+// stores the new readings in w.sample. The caller holds loop.mu.
 func (w *worker) countService(s config.Service, servers []adapter.ActualServer, before sample) {
 	l := w.loop
 	now := time.Now()
-	counts := requests.Counts{}
-	members := map[string]string{}
+	members := map[string]string{} // by server
 	for _, i := range l.decider.Kept(s.Name).Instances {
 		members[i.Server.Name] = i.Server.Member
 	}
@@ -155,36 +200,50 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		sums = map[string]totals{}
 		l.responses[source.Published(s)] = sums
 	}
-	var failed, unconnected int64
+
+	counts := requests.Counts{} // new requests by server
+	var failed int64
+	var unconnected int64 // requests that got no connection to a server that passes its check
 	for _, srv := range servers {
-		key := sampled{srv.Pool, srv.Name, srv.Counters.ID}
+		key := counterKey{srv.Pool, srv.Name, srv.Counters.ID}
 		last, known := before.servers[key]
-		// The counters of a process that is read for the first time may be of any age.
-		if before.instance != w.sample.instance || !known && srv.Counters.Shared {
+		// The counters of a process that is read for the first time may be of any age. So may those
+		// that a new server has taken over from an earlier one.
+		newProcess := before.instance != w.sample.instance
+		inherited := !known && srv.Counters.Shared
+		if newProcess || inherited {
 			last = baseline(srv.Counters)
 		}
+
 		if srv.Health == adapter.Up {
 			unconnected += max(0, srv.Counters.Refused-last.Refused)
 		}
-		got, sent := last.advance(srv.Counters, !srv.Draining && !srv.Out)
+		inUse := !srv.Draining && !srv.Out
+		got, sent := last.advance(srv.Counters, inUse)
 		failed += int64(got.Errors)
-		w.sample.servers[key], counts[srv.Name] = last, counts[srv.Name].Add(got)
+		w.sample.servers[key] = last
+		counts[srv.Name] = counts[srv.Name].Add(got)
+
 		if member := members[srv.Name]; member != "" {
 			t := sums[member]
 			t.Node = member
-			t.Total = t.Total + got.Total
-			t.Errors = t.Errors + got.Errors
-			t.Sent = t.Sent + sent
+			t.Total += got.Total
+			t.Errors += got.Errors
+			t.Sent += sent
 			t.seen = now
 			sums[member] = t
 			w.sample.waiting[[2]string{s.Name, member}] += uint64(last.waiting)
 		}
 	}
 	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })
-	r := cmp.Or(w.recent[s.Name], &recent{})
+
+	r := w.recent[s.Name]
+	if r == nil {
+		r = &recent{}
+	}
 	r.Add(now, counts)
 	if failed > 0 {
-		r.unconnected = 2*unconnected > failed
+		r.unconnected = 2*unconnected > failed // most failures were of this kind
 	}
 	l.metrics.count(w.ID(), s.Name, counts)
 	r.last = counts
@@ -211,7 +270,7 @@ func (l *Loop) targetsOf(published string) iter.Seq2[config.Service, *worker] {
 func (l *Loop) uncounted(service string) (why string) {
 	for s, w := range l.targetsOf(service) {
 		switch {
-		case !w.counts():
+		case !w.hasCounters():
 			why = cmp.Or(why, w.ID()+" counts no responses: that requires HAProxy with a runtime block")
 		case w.sample.err != nil:
 			why = w.ID() + ": " + w.sample.err.Error()
@@ -224,29 +283,31 @@ func (l *Loop) uncounted(service string) (why string) {
 	return why
 }
 
-// countResponses answers a question with Count, after each target has been read for it. The caller
-// holds mu.
+// countResponses returns the totals of each member for a published service. They must not be older
+// than the question. So it first asks the workers for a new read, and answers "not done" until all
+// have made it; the agent repeats the question. The caller holds mu.
 func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer {
 	done := true
 	for _, w := range l.targetsOf(service) {
-		if w.counts() && w.counted.Before(open.first) {
+		if w.hasCounters() && w.counted.Before(open.first) {
 			done = false
 			select {
 			case w.count <- struct{}{}:
-			default:
+			default: // a read is already requested
 			}
 		}
 	}
 	if !done {
 		return api.BalancerAnswer{}
 	}
+
 	var list []api.BalancerResponses
 	for _, member := range slices.Sorted(maps.Keys(l.responses[service])) {
 		r := l.responses[service][member].BalancerResponses
-		r.Tracked = true
+		r.Tracked = true // Waiting is valid only if each target could be read
 		for s, w := range l.targetsOf(service) {
 			r.Tracked = r.Tracked && w.sample.err == nil
-			r.Waiting = r.Waiting + w.sample.waiting[[2]string{s.Name, member}]
+			r.Waiting += w.sample.waiting[[2]string{s.Name, member}]
 		}
 		list = append(list, r)
 	}

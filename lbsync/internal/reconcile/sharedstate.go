@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -35,7 +36,7 @@ type sharedState struct {
 // observed is the state of a load balancer as last read.
 type observed struct {
 	gens    map[string]uint64 // generations of the services that the load balancer has applied
-	runtime bool
+	runtime bool              // it has a Runtime API, so it reports its sessions
 	actual  adapter.Actual
 	stale   bool // the last pass could not read the load balancer
 }
@@ -99,9 +100,12 @@ func (o desiredState) pools() adapter.Pools {
 	return adapter.Pools{Services: services, Node: o.common.node, Entries: o.common.entries}
 }
 
-// gens returns the generations by service name; the empty name stands for the common input.
+// commonKey stands for the common input in a map of generations by service name.
+const commonKey = ""
+
+// gens returns the generation of each service, and that of the common input.
 func (o desiredState) gens() map[string]uint64 {
-	gens := map[string]uint64{"": o.commonGen}
+	gens := map[string]uint64{commonKey: o.commonGen}
 	for name, e := range o.sets {
 		gens[name] = e.gen
 	}
@@ -125,8 +129,10 @@ func (o desiredState) inTransition() bool {
 func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	o := desiredState{sets: map[string]desiredSet{}, common: b.common, commonGen: b.commonGen}
 	services := t.Config().Services
+	// Only a target that reads entries, or has no service to wait for, waits for the common input.
 	if len(t.Traits().Entries) > 0 || len(services) == 0 {
 		o.waits = b.common.waits
 	}
@@ -140,8 +146,8 @@ func (b *sharedState) watch(t Updater) (desiredState, <-chan struct{}) {
 	return o, b.changed
 }
 
-// Input returns what the loop knows now of the input of a target, which may be of another
-// configuration, and whether that is all.
+// Input returns what the loop knows of the input of a target, and whether that input is complete.
+// The target may belong to another configuration.
 func (l *Loop) Input(t Updater) (pools adapter.Pools, complete bool) {
 	o, _ := l.shared.watch(t)
 	return o.pools(), o.waits == ""
@@ -180,15 +186,22 @@ func (b *sharedState) updateHealth(id string, actual adapter.Actual) {
 func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	out := make(map[string]decide.Facts, len(cfg.Services))
 	for _, s := range cfg.Services {
-		facts := decide.Facts{Gen: ^uint64(0), Counted: true, Servers: map[string]instance.Fact{}}
+		// Gen becomes the oldest generation that a target has applied. Counted stays true only if
+		// all targets report sessions.
+		facts := decide.Facts{Gen: math.MaxUint64, Counted: true, Servers: map[string]instance.Fact{}}
 		for _, t := range cfg.Targets {
 			if !slices.Contains(t.Services, s.Name) {
 				continue
 			}
-			found, ok := b.targets[t.ID()]
-			facts.Checked = facts.Checked || !ok && t.HAProxy != nil && t.HAProxy.Runtime.Socket != ""
+
+			found, reported := b.targets[t.ID()]
+			mayReportChecks := t.HAProxy != nil && t.HAProxy.Runtime.Socket != ""
+			if !reported && mayReportChecks {
+				facts.Checked = true // assume health checks until its first report
+			}
 			facts.Gen = min(facts.Gen, found.gens[s.Name])
 			facts.Counted = facts.Counted && found.runtime
 			for _, srv := range found.actual.Servers {
@@ -198,6 +211,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 				}
 			}
 		}
+
 		if !facts.Counted { // some load balancer does not report its sessions
 			for name, f := range facts.Servers {
 				f.Sessions = -1
@@ -211,7 +225,8 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 
 // merge adds the report of one load balancer about a server.
 func merge(f instance.Fact, srv adapter.ActualServer) instance.Fact {
-	f.Disabled = (f.Disabled || !f.Present) && (srv.Out || srv.Draining)
+	disabledInAllOthers := f.Disabled || !f.Present
+	f.Disabled = disabledInAllOthers && (srv.Out || srv.Draining)
 	f.Present = true
 	f.Up = f.Up || srv.Health == adapter.Up
 	f.Down = f.Down || srv.Health == adapter.Down

@@ -23,7 +23,7 @@ type Status struct {
 	Services  []ServiceStatus     `json:"services"`
 	Targets   []TargetStatus      `json:"targets"`
 	Overrides decide.OverrideList `json:"overrides"`
-	// Problems is nil in the status of earlier releases.
+	// Problems is nil in the status of earlier versions.
 	Problems []api.BalancerProblem `json:"problems"`
 }
 
@@ -86,13 +86,18 @@ func (s *TargetStatus) enter(state TargetState) {
 	}
 }
 
-// take updates the status with the result of a pass.
-func (s *TargetStatus) take(res apply.Result, err error) {
+// recordPass updates the status with the result of a pass.
+func (s *TargetStatus) recordPass(res apply.Result, err error) {
 	s.Waits = res.Waits
 	s.Remains = res.Remains
-	if s.State != Rejected || res.Waits == "" {
-		s.Error = "" // otherwise it is why the next attempt waits
+
+	// While the next reload is postponed, a rejected target keeps its state and its error, which is
+	// the reason for the wait.
+	staysRejected := s.State == Rejected && res.Waits != ""
+	if !staysRejected {
+		s.Error = ""
 	}
+
 	if res.Hash != "" {
 		s.Hash = res.Hash
 	}
@@ -104,12 +109,13 @@ func (s *TargetStatus) take(res apply.Result, err error) {
 	if res.Reloaded {
 		s.LastReload = time.Now()
 	}
+
 	switch {
 	case err != nil:
 		s.Error = err.Error()
 		s.enter(stateOf(err))
 	case res.Waits != "":
-		if s.State != Rejected {
+		if !staysRejected {
 			s.enter(Due)
 		}
 	default:
@@ -120,6 +126,7 @@ func (s *TargetStatus) take(res apply.Result, err error) {
 	}
 }
 
+// stateOf returns the state of a target whose pass has failed with err.
 func stateOf(err error) TargetState {
 	var failure *apply.Error
 	switch {
@@ -128,6 +135,7 @@ func stateOf(err error) TargetState {
 	case !errors.As(err, &failure):
 		return Degraded
 	}
+
 	switch failure.Stage {
 	case apply.StageRender:
 		return BadTmpl
@@ -144,6 +152,7 @@ func stateOf(err error) TargetState {
 func (l *Loop) Status() Status {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	view := l.view
 	distrust, _ := source.Trust(view, l.failures, l.cfg.Source.Settle, time.Now())
 	out := Status{
@@ -168,16 +177,19 @@ func (l *Loop) Status() Status {
 			out.Agent.Members[m.Status]++
 		}
 	}
+
 	for _, s := range l.cfg.Services {
 		out.Services = append(out.Services, l.serviceStatus(s.Name))
 	}
-	unsaved := l.saver.fault()
+
+	// No target is shown as in sync while the state cannot be saved, or the agent is isolated.
+	saveErr := l.saver.fault()
 	for _, w := range l.workers {
 		t := w.snapshot()
-		if t.State == InSync && unsaved != nil {
+		if t.State == InSync && saveErr != nil {
 			t.State = IOErr
 			t.Since = time.Time{}
-			t.Error = unsaved.Error()
+			t.Error = saveErr.Error()
 		}
 		if t.State == InSync && out.Agent.Isolated != "" {
 			t.State = Isolated
@@ -188,13 +200,24 @@ func (l *Loop) Status() Status {
 	return out
 }
 
+// serviceStatus returns the servers of a service, and the result of its last decision. The caller
+// holds mu.
 func (l *Loop) serviceStatus(name string) ServiceStatus {
 	out := ServiceStatus{Name: name, Servers: []InstanceStatus{}, Held: []desired.Reason{}, Refused: []desired.Reason{}}
 	for _, i := range l.decider.Kept(name).Instances {
 		if i.State != instance.Out {
-			out.Servers = append(out.Servers, InstanceStatus{i.Server.Name, i.State, i.Since, i.Server.HostPort(), i.Server.Weight, i.Server.Backup, i.Server.Site})
+			out.Servers = append(out.Servers, InstanceStatus{
+				Name:    i.Server.Name,
+				State:   i.State,
+				Since:   i.Since,
+				Address: i.Server.HostPort(),
+				Weight:  i.Server.Weight,
+				Backup:  i.Server.Backup,
+				Site:    i.Server.Site,
+			})
 		}
 	}
+
 	st := l.decider.Status(name)
 	out.Waiting = st.Waiting
 	out.HeldSet = st.HeldSet
@@ -215,8 +238,11 @@ func (l *Loop) Why(service, member string) (decide.Why, error) {
 	if !ok {
 		return w, fmt.Errorf("unknown service %q", service)
 	}
+
 	for _, t := range l.workers {
-		if s := t.snapshot(); s.State != InSync && s.State != Outage && s.State != Waiting && slices.Contains(t.Config().Services, service) {
+		s := t.snapshot()
+		mayDiffer := s.State != InSync && s.State != Outage && s.State != Waiting
+		if mayDiffer && slices.Contains(t.Config().Services, service) {
 			w.Rule += fmt.Sprintf("; this may not apply to target %s (%s)", s.Target, s.State)
 		}
 	}
@@ -238,5 +264,5 @@ func (l *Loop) Ready() string {
 func (l *Loop) Alive() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Since(l.turned) < 3*l.cfg.Source.Resync
+	return time.Since(l.lastStep) < 3*l.cfg.Source.Resync
 }

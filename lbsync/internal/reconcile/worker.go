@@ -59,7 +59,8 @@ const (
 	Unknown  TargetState = "unknown"        // no process follows it
 )
 
-// worker keeps one target in sync.
+// worker keeps one target in sync. It has its own goroutine, so that a target that fails or hangs
+// delays no other. Each update of the target, from its files to the reload, is called a pass.
 type worker struct {
 	Updater
 	loop    *Loop
@@ -73,23 +74,23 @@ type worker struct {
 	counted time.Time          // the start of the last readCounters
 	recent  map[string]*recent // by service
 
-	mu      sync.Mutex
-	status  TargetStatus
-	refused refusal
-	seen    symptoms
-	tried   map[string]uint64 // generations of the last pass
+	mu        sync.Mutex
+	status    TargetStatus
+	refused   refusal
+	seen      symptoms
+	triedGens map[string]uint64 // generations of the last pass
 
 	// Only for the goroutine of follow.
-	retry    time.Duration // pause after a failure; 0 after a success
-	retryAt  time.Time     // its end
-	lastErr  string
-	instance string
-	sockets  sockets.Finder
-	done     map[string]uint64 // generations last in sync
-	watched  int               // passes since the last change, for minWatch
-	changes  changeLog
-	empty    string // services without servers, as clauses
-	failed   failedReload
+	retry         time.Duration // pause after a failure; 0 after a success
+	retryAt       time.Time     // its end
+	lastErr       string        // the last logged error, without its numbers
+	instance      string        // identifies the process of the load balancer, as last read
+	sockets       sockets.Finder
+	appliedGens   map[string]uint64 // generations last in sync
+	watched       int               // passes since the last change, for minWatch
+	changes       changeLog
+	emptyServices string // services without servers, as clauses
+	failed        failedReload
 }
 
 // refusal is the last pass in which a template, its check or the reload has failed. The status keeps
@@ -101,13 +102,14 @@ type refusal struct {
 
 // failedReload describes the last reload if it failed.
 type failedReload struct {
-	pause         time.Duration // before the next attempt; 0 if the last reload succeeded
-	until         time.Time
-	main, content string // the files that it tried to load
+	pause   time.Duration // before the next attempt; 0 if the last reload succeeded
+	until   time.Time
+	main    string // the version of the main file that it tried to load
+	content string // the hash of the generated files that it tried to load
 }
 
-// main identifies the version of the main configuration file; empty if unknown.
-func (w *worker) main() string {
+// mainFileVersion identifies the version of the main configuration file; empty if unknown.
+func (w *worker) mainFileVersion() string {
 	cfg := w.Config()
 	path := ""
 	switch {
@@ -136,50 +138,61 @@ func (l *Loop) newWorker(t Updater) *worker {
 	}
 }
 
-// follow keeps the target in sync until ctx ends.
+// follow keeps the target in sync until ctx ends. It makes a pass after each change, and at least
+// once per resync interval, unless the target is on hold or its input is incomplete.
 func (w *worker) follow(ctx context.Context) {
 	if !w.loop.dryRun {
 		w.followDuringWrites(ctx)
 		defer w.OnSlowDisk(nil)
 	}
+
 	for {
-		order, changed := w.loop.shared.watch(w.Updater)
+		input, changed := w.loop.shared.watch(w.Updater)
 		next := time.Now().Add(w.loop.cfg.Source.Resync)
-		if until := w.loop.heldUntil(w.ID()); !until.IsZero() {
+		heldUntil := w.loop.heldUntil(w.ID())
+		switch {
+		case !heldUntil.IsZero():
 			w.set(func(s *TargetStatus) {
 				s.enter(OnHold)
 				s.Error = ""
-				s.Waits = "until " + until.UTC().Format(time.RFC3339)
+				s.Waits = "until " + heldUntil.UTC().Format(time.RFC3339)
 			})
-			next = until
-		} else if order.waits != "" {
-			w.set(func(s *TargetStatus) { s.Waits = order.waits })
-		} else if w.loop.dryRun {
-			w.preview(ctx, order)
-		} else {
-			next = w.pass(ctx, order, next)
+			next = heldUntil
+		case input.waits != "":
+			w.set(func(s *TargetStatus) { s.Waits = input.waits })
+		case w.loop.dryRun:
+			w.preview(ctx, input)
+		default:
+			next = w.pass(ctx, input, next)
 			if next.IsZero() {
-				return
+				return // ctx has ended
 			}
 		}
+
 		if !w.sleep(ctx, next, changed) {
 			return
 		}
 	}
 }
 
-// sleep waits until next, a change, or a new process of the load balancer. It returns false if
+// sleep waits until the next pass is due: at next, after a change, or when the load balancer has a
+// new process. Meanwhile it reads the load balancer regularly, and on request. It returns false if
 // ctx ends.
 func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struct{}) bool {
 	timer := time.NewTimer(max(time.Until(next), 0))
 	defer timer.Stop()
+
 	var probe <-chan time.Time
 	if every := w.Traits().Probe; every > 0 {
 		ticker := time.NewTicker(every)
 		defer ticker.Stop()
 		probe = ticker.C
 	}
-	for took := time.Duration(0); ; {
+
+	var took time.Duration // duration of the last urgent read
+	for {
+		// While an update of a service waits for this load balancer, read it often, but for at most
+		// a fifth of the time.
 		var urgent <-chan time.Time
 		if w.loop.shared.isUrgent(w.Config().Services) {
 			urgent = time.After(max(urgentRead, 4*took))
@@ -211,21 +224,25 @@ func (w *worker) sleep(ctx context.Context, next time.Time, changed <-chan struc
 	}
 }
 
-// needsPass reports whether the load balancer was restarted or stopped since the last pass. It
-// also updates the health of the servers.
+// needsPass reads the load balancer, and reports whether it was restarted or stopped since the last
+// pass, or its main file has changed after a failed reload. Otherwise it updates the health of the
+// servers.
 func (w *worker) needsPass(ctx context.Context) bool {
 	actual, err := w.Read(ctx)
 	w.noteRead(actual, err)
 	if err != nil && !errors.Is(err, reload.ErrNotRunning) {
 		return false
 	}
+
 	if actual.Instance != w.instance {
 		w.instance = actual.Instance
 		return true
 	}
-	if err == nil && w.failed.pause > 0 && w.failed.main != w.main() {
+	lastReloadFailed := w.failed.pause > 0
+	if err == nil && lastReloadFailed && w.failed.main != w.mainFileVersion() {
 		return true
 	}
+
 	if len(actual.Servers) > 0 {
 		w.loop.shared.updateHealth(w.ID(), actual)
 		w.updateOutage(actual)
@@ -233,48 +250,64 @@ func (w *worker) needsPass(ctx context.Context) bool {
 	return false
 }
 
-// pass updates the target and returns when to do it again; zero if ctx ended.
-func (w *worker) pass(ctx context.Context, o desiredState, next time.Time) time.Time {
-	res, err := w.Apply(ctx, o.pools(), w.permission(ctx))
+// pass updates the target and returns when to do it again. After a success, that is next at the
+// latest. After a failure, it is the end of the pause. It is zero if the end of ctx has interrupted
+// the pass.
+func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) time.Time {
+	res, err := w.Apply(ctx, input.pools(), w.permission(ctx))
 	w.stalled.Store(false)
-	if ctx.Err() != nil && (err != nil || res.Waits != "") {
+	incomplete := err != nil || res.Waits != ""
+	if ctx.Err() != nil && incomplete {
 		return time.Time{} // not a failure of the target
 	}
+
 	if res.Seen || res.Unseen != "" { // otherwise the pass has failed before it read the load balancer
 		w.instance = res.Actual.Instance
 	}
-	if !maps.Equal(o.gens(), w.done) {
-		w.watched = 0
+	if !maps.Equal(input.gens(), w.appliedGens) {
+		w.watched = 0 // the input has changed, so the interval below starts at minWatch again
 	}
-	w.report(o, res, err)
+	w.report(input, res, err)
 	if err != nil {
-		// Only a pause that has run out doubles. Otherwise a few changes in a second would make it a minute.
-		if w.retry == 0 || !time.Now().Before(w.retryAt) {
-			w.retry = min(max(2*w.retry, minRetry), maxRetry)
-		}
-		pause := w.retry - rand.N(w.retry/4)
-		w.retryAt = time.Now().Add(pause)
-		if text := withoutNumbers(err.Error()); text != w.lastErr {
-			what := "not in sync; the load balancer keeps its old configuration"
-			if errors.Is(err, reload.ErrNotRunning) {
-				what = "not in sync; the load balancer does not run"
-			}
-			w.log.Error(what, "error", err, "retry_in", pause.Round(time.Millisecond))
-			w.lastErr = text
-		}
-		return w.retryAt
+		return w.backOff(err)
 	}
+
 	w.logResult(res)
 	if res.Waits == "" { // a postponed reload may be the failed one: keep its pauses
 		w.retry = 0
 		w.lastErr = ""
 		w.failed = failedReload{}
 	}
-	if w.Traits().Runtime && o.inTransition() {
-		next = decide.Earlier(next, time.Now().Add(min(minWatch<<min(w.watched, 10), maxWatch)))
+
+	// Servers on probation or draining wait for their health or sessions, so read those again soon.
+	if w.Traits().Runtime && input.inTransition() {
+		interval := min(minWatch<<min(w.watched, 10), maxWatch)
+		next = decide.Earlier(next, time.Now().Add(interval))
 		w.watched++
 	}
 	return decide.Earlier(next, res.Again)
+}
+
+// backOff starts the pause after a failed pass, and returns its end. It logs the error unless that
+// repeats.
+func (w *worker) backOff(err error) time.Time {
+	// Only a pause that has run out doubles. Otherwise a few changes in a second would make it a
+	// minute.
+	if w.retry == 0 || !time.Now().Before(w.retryAt) {
+		w.retry = min(max(2*w.retry, minRetry), maxRetry)
+	}
+	pause := w.retry - rand.N(w.retry/4)
+	w.retryAt = time.Now().Add(pause)
+
+	if text := withoutNumbers(err.Error()); text != w.lastErr {
+		what := "not in sync; the load balancer keeps its old configuration"
+		if errors.Is(err, reload.ErrNotRunning) {
+			what = "not in sync; the load balancer does not run"
+		}
+		w.log.Error(what, "error", err, "retry_in", pause.Round(time.Millisecond))
+		w.lastErr = text
+	}
+	return w.retryAt
 }
 
 // withoutNumbers removes digits, because errors of load balancers contain process IDs and
@@ -288,76 +321,103 @@ func withoutNumbers(text string) string {
 	}, text)
 }
 
-// permission allows a reload if min_interval and the group allow it. A load balancer that does
-// not run starts at once: it has no clients.
+// permission returns the function that a pass asks before a reload. It allows the reload if no
+// pause applies and the group agrees, and then returns a callback for the result. A load balancer
+// that does not run starts at once: it has no clients.
 func (w *worker) permission(ctx context.Context) apply.Permission {
 	return func(_ context.Context, why apply.Need) (func(error), error) {
 		release := func() {}
 		if why.Reason != apply.Stopped {
-			now := time.Now()
-			if w.failed.until.After(now) && w.failed.content == why.Content && w.failed.main == w.main() {
-				return nil, &reload.WaitError{Why: "a pause after a failed reload", Again: w.failed.until}
-			}
-			if wait := w.reloads.Wait(now, 1); wait > 0 {
-				block := "reload"
-				if w.Traits().Disruptive != "" {
-					block = "restart"
-				}
-				return nil, &reload.WaitError{Why: block + ".min_interval", Again: now.Add(wait)}
+			if err := w.checkReloadPause(why); err != nil {
+				return nil, err
 			}
 			var err error
 			if release, err = w.loop.permit(ctx, w.Updater); err != nil {
 				return nil, err
 			}
 		}
+
 		start := time.Now()
 		w.reloads.Drain(start, 1)
 		return func(err error) {
 			w.loop.metrics.deprecated.reloadTime.WithLabelValues(w.ID()).Observe(time.Since(start).Seconds())
 			release()
-			result := "ok"
-			if err == nil {
-				w.failed = failedReload{}
-			} else if result = "failed"; why.Reason != apply.Stopped {
-				w.failed.pause = min(max(2*w.failed.pause, minReloadRetry), maxReloadRetry)
-				w.failed.until, w.failed.main, w.failed.content = time.Now().Add(w.failed.pause), w.main(), why.Content
-			}
-			w.loop.metrics.reloads.WithLabelValues(w.ID(), result, string(why.Reason)).Inc()
+			w.recordReload(why, err)
 		}, nil
 	}
 }
 
+// checkReloadPause returns a *reload.WaitError if a reload must wait: for the pause after a failed
+// reload of the same files, or for min_interval.
+func (w *worker) checkReloadPause(why apply.Need) error {
+	now := time.Now()
+	if w.failed.until.After(now) && w.failed.content == why.Content && w.failed.main == w.mainFileVersion() {
+		return &reload.WaitError{Why: "a pause after a failed reload", Again: w.failed.until}
+	}
+
+	if wait := w.reloads.Wait(now, 1); wait > 0 {
+		block := "reload"
+		if w.Traits().Disruptive != "" {
+			block = "restart"
+		}
+		return &reload.WaitError{Why: block + ".min_interval", Again: now.Add(wait)}
+	}
+	return nil
+}
+
+// recordReload counts a reload. A failure doubles the pause before the next one, unless the load
+// balancer was not running. A success ends the pause.
+func (w *worker) recordReload(why apply.Need, err error) {
+	result := "failed"
+	switch {
+	case err == nil:
+		result = "ok"
+		w.failed = failedReload{}
+	case why.Reason != apply.Stopped:
+		pause := min(max(2*w.failed.pause, minReloadRetry), maxReloadRetry)
+		w.failed = failedReload{pause: pause, until: time.Now().Add(pause), main: w.mainFileVersion(), content: why.Content}
+	}
+	w.loop.metrics.reloads.WithLabelValues(w.ID(), result, string(why.Reason)).Inc()
+}
+
 // report updates the metrics, the status and the shared state after a pass.
-func (w *worker) report(o desiredState, res apply.Result, err error) {
+func (w *worker) report(input desiredState, res apply.Result, err error) {
 	var failure *apply.Error
-	stage := apply.Stage("")
+	var stage apply.Stage // empty after a success
 	if errors.As(err, &failure) {
 		stage = failure.Stage
 	}
 	w.loop.metrics.pass(w.ID(), res, stage)
-	w.loop.metrics.deprecated.pass(w.ID(), res, stage, maps.Equal(o.gens(), w.done))
+	alreadyApplied := maps.Equal(input.gens(), w.appliedGens)
+	w.loop.metrics.deprecated.pass(w.ID(), res, stage, alreadyApplied)
+
+	// Report to the loop. The generations count as applied only if the pass is complete.
 	found := observed{runtime: w.Traits().Runtime, actual: res.Actual, stale: !res.Seen}
 	if err == nil && res.Waits == "" {
-		for _, e := range o.sets {
-			if !e.caused.IsZero() && w.done[e.set.Name] != e.gen {
+		for _, e := range input.sets {
+			newlyApplied := w.appliedGens[e.set.Name] != e.gen
+			if newlyApplied && !e.caused.IsZero() {
 				w.loop.metrics.applied.WithLabelValues(w.ID()).Observe(time.Since(e.caused).Seconds())
 			}
 		}
-		found.gens = o.gens()
-		w.done = found.gens
+		found.gens = input.gens()
+		w.appliedGens = found.gens
 	}
 	w.loop.shared.report(w.ID(), found)
+
 	w.set(func(s *TargetStatus) {
-		w.tried = o.gens()
-		s.take(res, err)
+		w.triedGens = input.gens()
+		s.recordPass(res, err)
 		if err != nil && (s.State == BadTmpl || s.State == Rejected) {
-			w.refused = refusal{o.commonGen, s.Error}
+			w.refused = refusal{input.commonGen, s.Error}
 		}
 	})
+
+	// Update the symptoms and the outage with what the pass has read from the load balancer.
 	if res.Seen {
 		w.noteRead(res.Actual, nil)
 	}
-	w.empty = emptyOf(o, w.Config(), w.loop.cfg.Services)
+	w.emptyServices = emptyOf(input, w.Config(), w.loop.cfg.Services)
 	if res.Seen || err == nil {
 		w.updateOutage(res.Actual)
 	}
@@ -382,17 +442,23 @@ func (w *worker) lastPass() (TargetStatus, refusal) {
 	return w.status, w.refused
 }
 
-// logResult logs a successful pass.
+// logResult logs a successful pass if it has changed something, or ends a series of failures. It
+// also logs a postponed reload and many old workers, without repeating itself.
 func (w *worker) logResult(res apply.Result) {
 	what := "in sync"
-	changed := res.Wrote || res.Reloaded || len(res.Commands) > 0
 	if res.Waits != "" {
 		what = "in sync, except for a postponed reload"
-	} else if w.retry != 0 {
-		changed = true
 	}
-	if changed {
-		args := []any{"file", w.Config().Files[0].Dest, "wrote", res.Wrote, "commands", len(res.Commands), "reloaded", res.Reloaded}
+
+	recovered := res.Waits == "" && w.retry != 0
+	if !res.Idle() || recovered {
+		args := []any{
+			"file", w.Config().Files[0].Dest,
+			"wrote", res.Wrote,
+			"commands", len(res.Commands),
+			"reloaded", res.Reloaded,
+		}
+
 		if res.Reloaded {
 			args = append(args, "reason", res.Reason)
 		}
@@ -401,18 +467,21 @@ func (w *worker) logResult(res apply.Result) {
 			w.log.Debug("runtime", "command", c.Text)
 		}
 	}
+
 	w.changes.log("waits", res.Waits, func() {
 		if res.Waits != "" {
 			w.log.Info("reload postponed", "reason", res.Waits, "until", res.Again.UTC().Format(time.RFC3339))
 		}
 	})
+
 	old := ""
 	if n := res.Actual.OldWorkers; n > 3 {
 		old = fmt.Sprint(n)
 	}
 	w.changes.log("old workers", old, func() {
 		if old != "" {
-			w.log.Warn("many old workers still have connections; set hard-stop-after (HAProxy) or worker_shutdown_timeout (nginx)", "old_workers", old)
+			w.log.Warn("many old workers still have connections; "+
+				"set hard-stop-after (HAProxy) or worker_shutdown_timeout (nginx)", "old_workers", old)
 		}
 	})
 }

@@ -19,6 +19,7 @@ const (
 	// minSample limits a Window to about 60 samples, however often the load balancer is read.
 	minSample = time.Second
 
+	// A problem requires minErrors failed requests, and a share of failures above its limit.
 	minErrors     = 10
 	serviceLimit  = 0.5
 	degradedLimit = 0.1
@@ -42,29 +43,33 @@ type sample struct {
 
 // Add records the requests since the last call.
 func (w *Window) Add(now time.Time, counts Counts) {
+	// Start a new sample, unless the last one is still shorter than minSample.
 	if len(w.samples) == 0 {
 		w.samples = []sample{{from: now, servers: Counts{}}}
 	} else if last := w.samples[len(w.samples)-1]; last.to.Sub(last.from) >= minSample {
 		w.samples = append(w.samples, sample{from: last.to, servers: Counts{}})
 	}
+
 	last := &w.samples[len(w.samples)-1]
 	last.to = now
 	for name, c := range counts {
 		if c.Total > 0 {
-			last.all, last.servers[name] = last.all.Add(c), last.servers[name].Add(c)
+			last.all = last.all.Add(c)
+			last.servers[name] = last.servers[name].Add(c)
 		}
 	}
+
 	w.samples = slices.DeleteFunc(w.samples, func(s sample) bool { return now.Sub(s.to) >= length })
 }
 
-// Rate returns the requests a second of a server within recentTime, and their failed share.
+// Rate returns the requests per second of a server within recentTime, and the share that failed.
 func (w *Window) Rate(now time.Time, server string) (perSecond, failed float64) {
 	var sum api.RequestCount
 	var span time.Duration
 	for _, s := range w.samples {
 		if now.Sub(s.to) < recentTime {
 			sum = sum.Add(s.servers[server])
-			span = span + s.to.Sub(s.from)
+			span += s.to.Sub(s.from)
 		}
 	}
 	return float64(sum.Total) / max(span, minSample).Seconds(), sum.Share()
@@ -76,6 +81,7 @@ func (w *Window) Judge(now time.Time) (outage bool, servers []string) {
 	if w.exceeds(now, serviceLimit, func(s sample) api.RequestCount { return s.all }) {
 		return true, nil
 	}
+
 	failing := map[string]bool{}
 	for _, s := range w.samples {
 		for name, c := range s.servers {
@@ -84,7 +90,9 @@ func (w *Window) Judge(now time.Time) (outage bool, servers []string) {
 			}
 		}
 	}
-	return false, slices.DeleteFunc(slices.Sorted(maps.Keys(failing)), func(name string) bool {
+
+	servers = slices.Sorted(maps.Keys(failing))
+	return false, slices.DeleteFunc(servers, func(name string) bool {
 		return !w.exceeds(now, serverLimit, func(s sample) api.RequestCount { return s.servers[name] })
 	})
 }
@@ -102,9 +110,12 @@ func (w *Window) Degraded(now time.Time, except []string) bool {
 	return rest.exceeds(now, degradedLimit, func(s sample) api.RequestCount { return s.all })
 }
 
-// exceeds reports whether too many of a part of the requests have failed, recently or in the whole minute.
-// The minute keeps the result steady, and no longer counts when the recent share is below half the limit.
+// exceeds reports whether the share of failures is above limit, either recently or in the whole
+// minute. part selects the requests to judge from each sample, such as those of one server. They
+// are also compared with all other requests.
 func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.RequestCount) bool {
+	// Sum from the newest sample backwards. recent follows minute until it has enough time and
+	// requests.
 	var minute, recent struct{ own, others api.RequestCount }
 	for _, s := range slices.Backward(w.samples) {
 		age := now.Sub(s.to)
@@ -121,6 +132,13 @@ func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.Req
 			recent = minute
 		}
 	}
-	return recent.own.Exceeds(limit, minErrors, recent.others) ||
-		minute.own.Exceeds(limit, minErrors, minute.others) && recent.own.Share() > limit/2
+
+	if recent.own.Exceeds(limit, minErrors, recent.others) {
+		return true
+	}
+
+	// The minute keeps the result steady. It stops counting once the recent share is down to half
+	// the limit.
+	stillFailing := recent.own.Share() > limit/2
+	return stillFailing && minute.own.Exceeds(limit, minErrors, minute.others)
 }

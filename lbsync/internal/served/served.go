@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -16,7 +15,7 @@ import (
 
 const (
 	handshakeLimit = 3 * time.Second
-	notice         = 7 * 24 * time.Hour
+	notice         = 7 * 24 * time.Hour // how long before its end a certificate is due for renewal
 )
 
 // Endpoint is a host name with a certificate.
@@ -37,12 +36,13 @@ func (e Endpoint) Certificate(ctx context.Context) (*x509.Certificate, error) {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0], nil
 }
 
-// Unverified is for connections to this host, which need not trust the issuer of its own certificate.
+// Unverified returns a TLS configuration that accepts any certificate. It is for connections to
+// this host, which need not trust the issuer of its own certificate.
 func Unverified(host string) *tls.Config {
 	return &tls.Config{ServerName: host, InsecureSkipVerify: true}
 }
 
-// Certificates are the last ones that were served.
+// Certificates has the certificate that each endpoint served last.
 type Certificates map[Endpoint]*x509.Certificate
 
 // Read returns the certificates of the endpoints. An endpoint that does not answer keeps its last one.
@@ -61,12 +61,18 @@ func (c Certificates) Read(ctx context.Context, endpoints []Endpoint) Certificat
 // Due describes the certificate that must be renewed first, or returns "". As for the certificate of
 // an agent, a short-lived one is due only in the last quarter of its time.
 func (c Certificates) Due(now time.Time) string {
-	due := slices.DeleteFunc(slices.Collect(maps.Keys(c)), func(e Endpoint) bool {
-		return c[e].NotAfter.Sub(now) >= min(notice, c[e].NotAfter.Sub(c[e].NotBefore)/4)
-	})
+	var due []Endpoint
+	for e, cert := range c {
+		remaining := cert.NotAfter.Sub(now)
+		lifetime := cert.NotAfter.Sub(cert.NotBefore)
+		if remaining < min(notice, lifetime/4) {
+			due = append(due, e)
+		}
+	}
 	if len(due) == 0 {
 		return ""
 	}
+
 	first := slices.MinFunc(due, func(a, b Endpoint) int {
 		return cmp.Or(c[a].NotAfter.Compare(c[b].NotAfter), cmp.Compare(a.Host, b.Host))
 	})

@@ -17,8 +17,9 @@ type socket struct {
 	tcp, listening bool
 }
 
-// Finder remembers each socket, because the tables of the kernel have all sockets of the host. The zero
-// value is ready. It is not safe for concurrent use.
+// Finder finds the servers to which the old workers of a load balancer are still connected. It
+// caches each socket, because a lookup reads the kernel's tables with all sockets of the host. The
+// zero value is ready. It is not safe for concurrent use.
 type Finder struct {
 	known     map[string]socket // by inode; zero for other kinds of sockets
 	listening map[uint16]bool   // the ports on which clients arrive
@@ -32,45 +33,52 @@ func (f *Finder) Peers(pids []int) (map[netip.AddrPort]bool, error) {
 		*f = Finder{}
 		return nil, errors.New("no process is known")
 	}
-	owners := map[string]int{}
+
+	owners := map[string]int{} // process by the inode of each socket
 	for _, pid := range pids {
 		if err := addInodes(owners, pid); err != nil {
 			return nil, err
 		}
 	}
+
 	peers := map[netip.AddrPort]bool{}
-	unserved := map[int]int{}
+	unserved := map[int]int{} // by process: its clients minus its connections to servers
 	for inode, pid := range owners {
 		if _, ok := f.known[inode]; !ok {
 			if err := f.readTables(pid, owners); err != nil {
 				return nil, err
 			}
 		}
+
 		s := f.known[inode]
 		switch {
 		case !s.tcp:
-		case f.listening[s.localPort]: // a listener counts, too: it can still get a client
+		// Only TCP sockets are counted as clients or servers.
+		case f.listening[s.localPort]: // a client, or a listener that can still get one
 			unserved[pid]++
-		default:
+		default: // a connection to a server
 			unserved[pid]--
 		}
 		peers[s.peer] = true
 	}
+
 	for pid, n := range unserved {
 		if n > 0 {
 			return nil, fmt.Errorf("process %d has a client without a server", pid)
 		}
 	}
-	delete(peers, netip.AddrPort{})
+	delete(peers, netip.AddrPort{}) // from sockets that are neither TCP nor UDP
 	return peers, nil
 }
 
-// readTables replaces the known sockets with those of owners.
+// readTables replaces the cache with the sockets in owners, from the network namespace of pid.
+// After an error, the cache stays as it is.
 func (f *Finder) readTables(pid int, owners map[string]int) error {
-	found := Finder{map[string]socket{}, map[uint16]bool{}}
+	found := Finder{known: map[string]socket{}, listening: map[uint16]bool{}}
 	for inode := range owners {
 		found.known[inode] = socket{}
 	}
+
 	err := eachSocket(pid, func(inode string, s socket) {
 		if s.listening {
 			found.listening[s.localPort] = true
@@ -85,6 +93,7 @@ func (f *Finder) readTables(pid int, owners map[string]int) error {
 	return err
 }
 
+// addInodes adds the inode of each open socket of a process to owners.
 func addInodes(owners map[string]int, pid int) error {
 	dir := fmt.Sprintf("/proc/%d/fd/", pid)
 	files, err := os.ReadDir(dir)

@@ -45,6 +45,8 @@ func NewEntries(prefixes []string, reads ...adapter.Read) *Entries {
 		connected: map[string]bool{},
 		changed:   make(chan struct{}),
 	}
+
+	// Leave out each prefix that a shorter one covers. In sorted order, that is the last one kept.
 	for _, p := range slices.Sorted(slices.Values(prefixes)) {
 		if n := len(e.prefixes); n == 0 || !strings.HasPrefix(p, e.prefixes[n-1]) {
 			e.prefixes = append(e.prefixes, p)
@@ -63,9 +65,11 @@ func (e *Entries) Run(ctx context.Context, cfg config.Source) {
 	}
 }
 
-// follow checks the access again for each token. The scope of one token never changes.
+// follow follows the entries with a prefix until ctx ends, and starts again after each error. Each
+// attempt pins one token and checks its access once, because the scope of a token never changes.
 func (e *Entries) follow(ctx context.Context, cfg config.Source, prefix string) {
-	for pause := client.DefaultMinBackoff; ctx.Err() == nil; pause = min(2*pause, client.DefaultMaxBackoff) {
+	pause := client.DefaultMinBackoff
+	for ctx.Err() == nil {
 		agent := clientConfig(cfg).Pinned()
 		err := e.checkAccess(ctx, agent)
 		if err == nil {
@@ -75,22 +79,28 @@ func (e *Entries) follow(ctx context.Context, cfg config.Source, prefix string) 
 			}, e.Fail)
 		}
 		e.Fail(err)
-		select { // the token may be replaced, or the agent by one that has entries
+
+		// No error is final: the token may be replaced, or the agent by one that has entries.
+		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 		}
+		pause = min(2*pause, client.DefaultMaxBackoff)
 	}
 }
 
+// checkAccess returns an error unless the token may read all keys that the templates use.
 func (e *Entries) checkAccess(ctx context.Context, agent client.Config) error {
 	if len(e.reads) == 0 {
 		return nil
 	}
+
 	c, err := client.Dial(ctx, agent)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
 	for _, r := range e.reads {
 		if err := c.CheckEntries(ctx, r.Key, r.Prefix); err != nil {
 			return err
@@ -120,7 +130,7 @@ func (e *Entries) Fail(err error) {
 	e.update()
 }
 
-// update wakes the readers. The caller holds mu.
+// update rebuilds the combined list, and wakes the readers. The caller holds mu.
 func (e *Entries) update() {
 	e.now = EntryList{Connection: e.connections}
 	for _, prefix := range e.prefixes {

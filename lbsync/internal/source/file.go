@@ -20,6 +20,6 @@ func FromFile(path string) (*Fixed, error) {
 	if err != nil {
 		return nil, fmt.Errorf("members: %w", err)
 	}
-	long := time.Now().Add(-24 * time.Hour)
-	return &Fixed{client.View{Members: members, Connected: true, Since: long, Updated: time.Now(), Rev: 1}}, nil
+	longAgo := time.Now().Add(-24 * time.Hour) // so that the view need not settle
+	return &Fixed{client.View{Members: members, Connected: true, Since: longAgo, Updated: time.Now(), Rev: 1}}, nil
 }

@@ -38,24 +38,30 @@ func NewHosts(services []string, lookup Lookup) *Hosts {
 	return &Hosts{services: services, lookup: lookup, added: make(chan struct{}, 1)}
 }
 
-// Complete returns the members with the known addresses, and notes which names to resolve.
+// Complete returns the members with the known addresses of their host names filled in. It copies
+// what it changes, so the argument stays as it is. It wakes Run for new names, and forgets names
+// that are not used.
 func (h *Hosts) Complete(members []api.Member) []api.Member {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	used := map[string][]string{}
 	for n, m := range members {
 		for k, i := range m.Registered {
-			if i.Address == "" || len(i.Resolved) > 0 || !slices.Contains(h.services, i.Name) || net.ParseIP(i.Address) != nil {
+			unresolved := i.Address != "" && len(i.Resolved) == 0
+			if !unresolved || !slices.Contains(h.services, i.Name) || net.ParseIP(i.Address) != nil {
 				continue
 			}
-			if len(used) == 0 {
+			if len(used) == 0 { // the first change
 				members = slices.Clone(members)
 			}
+
 			addrs, known := h.addrs[i.Address]
 			used[i.Address] = addrs
 			if !known && len(h.added) == 0 {
 				h.added <- struct{}{} // mu excludes other senders
 			}
+
 			members[n].Registered = slices.Clone(members[n].Registered)
 			members[n].Registered[k].Resolved = addrs
 		}
@@ -82,6 +88,7 @@ func (h *Hosts) Resolve(ctx context.Context, changed func()) {
 	h.mu.Lock()
 	names := slices.Collect(maps.Keys(h.addrs))
 	h.mu.Unlock()
+
 	var running sync.WaitGroup
 	slots := make(chan struct{}, maxLookups)
 	for _, name := range names {
@@ -96,19 +103,24 @@ func (h *Hosts) Resolve(ctx context.Context, changed func()) {
 	running.Wait()
 }
 
-// resolve reports whether the addresses have changed. If the resolver fails, the last ones stay.
+// resolve looks up a name, and reports whether its addresses have changed. A name that does not
+// exist loses its addresses. After any other error, the last ones stay.
 func (h *Hosts) resolve(ctx context.Context, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	found, err := h.lookup(ctx, "ip", name)
-	if missing := (*net.DNSError)(nil); err != nil && (!errors.As(err, &missing) || !missing.IsNotFound) {
+	dnsErr, isDNSErr := errors.AsType[*net.DNSError](err)
+	notFound := isDNSErr && dnsErr.IsNotFound
+	if err != nil && !notFound {
 		return false
 	}
+
 	slices.SortFunc(found, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) })
 	var addrs []string
 	for _, a := range found {
 		addrs = append(addrs, a.Unmap().String())
 	}
+
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	changed := !slices.Equal(h.addrs[name], addrs)

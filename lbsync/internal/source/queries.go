@@ -30,21 +30,22 @@ func (p *Peers) Ask(ctx context.Context, question []byte, within time.Duration) 
 		return nil, err
 	}
 	defer func() { _ = c.Close() }()
+
 	q, err := c.Query(ctx, api.QueryRequest{Name: queryName, Payload: question, Timeout: within})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = q.Close() }()
+
 	var answers [][]byte
 	for {
 		select {
 		case rec, ok := <-q.C():
-			switch {
-			case ok && rec.Type == api.QueryRecordResponse:
-				answers = append(answers, rec.Payload)
-			case ok && rec.Type != api.QueryRecordDone:
-			default:
+			if !ok || rec.Type == api.QueryRecordDone {
 				return answers, q.Err()
+			}
+			if rec.Type == api.QueryRecordResponse {
+				answers = append(answers, rec.Payload)
 			}
 		case <-ctx.Done():
 			return answers, ctx.Err()
@@ -60,10 +61,12 @@ func (p *Peers) Serve(ctx context.Context, answer func(question []byte) []byte) 
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
 	events, err := c.Stream(ctx, "query:"+queryName)
 	if err != nil {
 		return err
 	}
+
 	for {
 		select {
 		case ev, ok := <-events.C():

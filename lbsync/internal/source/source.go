@@ -24,11 +24,11 @@ func clientConfig(cfg config.Source) client.Config {
 // Trust returns why failed members must not be removed now, as a clause; empty if they may.
 // until is when this ends without an event, or zero.
 //
-// The view is not trusted without a connection to the agent; for settle after connecting,
-// because the agent may have just started; and if the agent reports that it has not joined, or is
-// isolated and has not ended its own hold. An agent that measures is trusted while it is isolated: its
-// list says which servers to hold. A Serf agent reports neither. It counts as isolated if most
-// members failed at the same time.
+// The view is not trusted:
+//   - without a connection to the agent;
+//   - for settle after connecting, because the agent may have just started;
+//   - if the agent reports that it has not joined, or that it is isolated;
+//   - with a Serf agent, which reports neither, if most members failed at the same time.
 func Trust(view client.View, failures Failures, settle time.Duration, now time.Time) (why string, until time.Time) {
 	if !view.Connected {
 		if view.Err != nil {
@@ -39,14 +39,20 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	if until := view.Since.Add(settle); now.Before(until) {
 		return fmt.Sprintf("the list of members may be incomplete for %v after connecting", settle), until
 	}
+
 	if c := view.Confidence; c != nil {
+		// An isolated agent is trusted nevertheless if it probes its instances, because its list
+		// then says which servers to hold. It is also trusted once it has ended its own hold.
 		if c.Synced && (c.Measured || failures.holdEnded(view)) {
 			return "", time.Time{}
 		}
 		return c.Distrust(), time.Time{}
 	}
+
 	if n := failures.together(); n > 0 {
-		return fmt.Sprintf("%d members failed at the same time and %d are alive, so the agent may be isolated", n, alive(view)), time.Time{}
+		why = fmt.Sprintf("%d members failed at the same time and %d are alive, so the agent may be isolated",
+			n, alive(view))
+		return why, time.Time{}
 	}
 	return "", time.Time{}
 }
@@ -85,11 +91,15 @@ type Failure struct {
 }
 
 // Update returns the failures in a newer view. Members that failed one after another do not
-// reduce the trust, however many they are: Serf lists them for a day.
+// reduce the trust, however many they are: Serf lists them for a day. f is nil before the first
+// view.
 func (f Failures) Update(view client.View, now time.Time) Failures {
 	if !view.Connected {
 		return f
 	}
+
+	firstView := f == nil
+	reportsIsolation := view.Confidence != nil && view.Confidence.Isolated
 	next := Failures{}
 	for _, m := range view.Members {
 		if m.Status != "failed" || m.Site != "" {
@@ -98,24 +108,28 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		failure, known := f[m.Name]
 		switch {
 		case known:
-		case m.Since > 0:
+		// It keeps the time of its failure.
+		case m.Since > 0: // the agent reports the time
 			failure.Since = time.Unix(int64(m.Since), 0)
-		case f != nil:
+		case !firstView: // it has failed since the last view
 			failure.Since = now
 		}
-		failure.Held = (failure.Held || m.Held) && view.Confidence != nil && view.Confidence.Isolated
+		failure.Held = (failure.Held || m.Held) && reportsIsolation
 		next[m.Name] = failure
 	}
-	counts := func(f Failure) bool { return f.Together || now.Sub(f.Since) < Burst }
+
+	// Failures within the last Burst are simultaneous. Once they are marked as Together, they keep
+	// counting until too few of them remain to suggest an isolation.
+	simultaneous := func(f Failure) bool { return f.Together || now.Sub(f.Since) < Burst }
 	lost := 0
 	for _, failure := range next {
-		if counts(failure) {
+		if simultaneous(failure) {
 			lost++
 		}
 	}
 	isolated := guard.Isolated(alive(view), lost)
 	for name, failure := range next {
-		failure.Together = isolated && counts(failure)
+		failure.Together = isolated && simultaneous(failure)
 		next[name] = failure
 	}
 	return next

@@ -15,31 +15,46 @@ import (
 const minAnnounce, maxAnnounce = 50 * time.Millisecond, 2 * time.Second
 
 // ServeUpdates announces this process to the agent, and answers the questions of updates until ctx
-// ends.
-func ServeUpdates(ctx context.Context, cfg config.Source, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger) {
+// ends. It reconnects after each error. It returns at once if req has neither services nor entries.
+func ServeUpdates(
+	ctx context.Context, cfg config.Source, req api.BalancerRequest,
+	answer func(api.BalancerQuestion) api.BalancerAnswer, log *slog.Logger,
+) {
+	if len(req.Services) == 0 && len(req.Entries) == 0 {
+		return
+	}
+
 	pause := minAnnounce
 	logged := false
-	for len(req.Services)+len(req.Entries) > 0 && ctx.Err() == nil {
+	for ctx.Err() == nil {
 		start := time.Now()
 		c, err := client.Dial(ctx, clientConfig(cfg))
 		if err == nil {
 			err = c.AnswerBalancer(ctx, req, answer)
 			if errors.Is(err, client.ErrUnsupported) {
-				log.Info("the agent runs Serf or an earlier release, so updates of services do not wait for this load balancer")
-				_ = c.Close()
+				log.Info("the agent runs Serf or an earlier release, " +
+					"so updates of services do not wait for this load balancer")
+				_ = c.Close() // before the long wait
 				awaitRestart(ctx, cfg)
+			} else {
+				_ = c.Close()
 			}
-			_ = c.Close()
 		}
+
+		// After an attempt that has lasted for a while, the pauses start again.
 		if time.Since(start) > maxAnnounce {
 			pause = minAnnounce
 			logged = false
 		}
+
 		// After a reload, the agent may still have the connection of the old configuration for a moment.
-		if _, refused := errors.AsType[*client.RemoteError](err); refused && pause == maxAnnounce && !logged {
+		// So a refusal is logged only when it has lasted until the longest pause, and only once.
+		_, refused := errors.AsType[*client.RemoteError](err)
+		if refused && pause == maxAnnounce && !logged {
 			logged = true
 			log.Error("updates of services do not wait for this load balancer", "error", err)
 		}
+
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

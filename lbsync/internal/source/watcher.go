@@ -91,7 +91,9 @@ func New(cfg *config.Config, log *slog.Logger) *Watcher {
 	})}
 }
 
-// Watch is [client.Watcher.Watch].
+// Watch returns the newest view, and a channel that is closed at the next change. If the connection
+// continues that of an earlier watcher (see Continue), the view has the start time of the earlier
+// one.
 func (w *Watcher) Watch() (client.View, <-chan struct{}) {
 	view, changed := w.Watcher.Watch()
 	if view.Connected && view.Since.Equal(w.opened) {
@@ -108,6 +110,7 @@ func (w *Watcher) Refusal(ctx context.Context) error {
 	return nil
 }
 
+// attempted returns the view after the first attempt to connect, or when ctx ends.
 func (w *Watcher) attempted(ctx context.Context) client.View {
 	view, changed := w.Watch()
 	if view.Rev == 0 {
@@ -125,7 +128,8 @@ func (w *Watcher) attempted(ctx context.Context) client.View {
 // watchers must be running, and no other goroutine may call Watch of w.
 func (w *Watcher) Continue(ctx context.Context, old *Watcher) {
 	view := w.attempted(ctx)
-	if before, _ := old.Watch(); view.Connected && before.Connected && before.Since.Before(view.Since) {
+	before, _ := old.Watch()
+	if view.Connected && before.Connected && before.Since.Before(view.Since) {
 		w.opened = view.Since
 		w.since = before.Since
 	}

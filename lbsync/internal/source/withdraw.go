@@ -21,19 +21,26 @@ func Withdraw(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
+	// An announcement without services replaces the old one. The agent asks for a report as soon as
+	// it has accepted it, so the first question ends the call.
 	accepted := false
-	end := func(api.BalancerQuestion) api.BalancerAnswer { // the agent asks for a report at once
+	end := func(api.BalancerQuestion) api.BalancerAnswer {
 		accepted = true
 		cancel()
 		return api.BalancerAnswer{Done: true}
 	}
+
 	for pause := minAnnounce; ; pause *= 2 {
 		err := c.AnswerBalancer(ctx, api.BalancerRequest{Name: cfg.StateDir, Reports: true}, end)
 		if accepted || errors.Is(err, client.ErrUnsupported) {
 			return nil
 		}
+
 		// The agent may still have the connection of the stopped process for a moment.
-		if _, refused := errors.AsType[*client.RemoteError](err); !refused || pause > maxAnnounce {
+		// So try again after a refusal, until the pause exceeds maxAnnounce.
+		_, refused := errors.AsType[*client.RemoteError](err)
+		if !refused || pause > maxAnnounce {
 			return err
 		}
 		select {
