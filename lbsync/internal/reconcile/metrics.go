@@ -122,7 +122,8 @@ func (g *syncGauge) Collect(out chan<- prometheus.Metric) {
 	s := g.saver.Load()
 	saved := s == nil || s.fault() == nil
 	for target, inSync := range g.targets.Range {
-		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, boolToFloat(saved && inSync.(bool)), target.(string))
+		value := boolToFloat(saved && inSync.(bool))
+		out <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, value, target.(string))
 	}
 }
 

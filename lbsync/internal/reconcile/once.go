@@ -25,7 +25,8 @@ var (
 )
 
 // keyRemedy says how to fix ErrRefused.
-const keyRemedy = "set source.key_file to a file with a token that may read all configured services, or with the agent's rpc_auth"
+const keyRemedy = "set source.key_file to a file with a token that may read all configured services, " +
+	"or with the agent's rpc_auth"
 
 // silence is how long to wait for the agent before printing a message.
 const silence = time.Second

@@ -449,7 +449,8 @@ func (l *Loop) checkServer(service, member string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("service %q has no server %q; status lists its servers, and -ahead drains a future member", service, member)
+	return fmt.Errorf("service %q has no server %q; status lists its servers, and -ahead drains a future member",
+		service, member)
 }
 
 // Check returns an error if an order names an unknown service or target.
