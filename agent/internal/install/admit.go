@@ -12,37 +12,44 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
-// This file decides which releases root accepts. No field of an Order is signed, so none may widen that.
+// This file decides which releases root accepts. A release with files is signed; a plain tag is
+// not. No field of an Order is signed either, so no such field may make root accept more.
 
 const signedFile = ".signed"
 
-// signed is zero until the first install with files begins to change the host.
+// signed keeps a host that has had signed files from running an arbitrary, unsigned tag with them.
+// It leaves one way back: from the first release with files to the tag that ran before it.
+// It is zero until the first install with files begins to change the host.
 type signed struct {
 	Format int    `json:"format"`
 	Key    string `json:"key"` // the ID of the key of the last such install
 	// Active holds until the service has started with the host's own files again.
 	Active bool `json:"active,omitempty"`
 
-	// The way back from the first release with files.
-	Tag     string `json:"tag,omitempty"`     // the last one that was installed
+	// The following fields describe the way back from the first release with files.
+	Tag     string `json:"tag,omitempty"`     // the last plain tag that was installed
 	Ran     string `json:"ran,omitempty"`     // the tag of the containers, which the user may have started
 	Rollout string `json:"rollout,omitempty"` // the deploy that can be withdrawn
-	First   string `json:"first,omitempty"`   // its tag and files, from its success until a return
-	Closed  bool   `json:"closed,omitempty"`  // another release with files has replaced it
+	First   string `json:"first,omitempty"`   // tag and files of that release, from its success until a return
+	Closed  bool   `json:"closed,omitempty"`  // no way back: another release with files has replaced the first
 }
 
+// began reports whether an install with files has ever begun to change the host.
 func (s signed) began() bool { return s.Format != 0 }
 
-// noTags stands for a history that is not known.
-func noTags() signed { return signed{Format: stateFormat, Active: true, Closed: true} }
+// onlySignedReleases returns the state for a host whose history is not known. It accepts no plain
+// tag.
+func onlySignedReleases() signed { return signed{Format: stateFormat, Active: true, Closed: true} }
 
+// loadSigned reads signedFile. If the file exists but is damaged, the host accepts no plain tag.
 func (in Installer) loadSigned() (signed, error) {
 	if _, err := os.Lstat(in.path(signedFile)); errors.Is(err, fs.ErrNotExist) {
 		return signed{}, nil
 	}
+
 	s, err := readState[signed](in.path(signedFile))
 	if !s.began() {
-		s = noTags()
+		s = onlySignedReleases()
 	}
 	return s, err
 }
@@ -52,9 +59,9 @@ func (s state) lastTag() string {
 	switch {
 	case s.signed.Closed:
 		return ""
-	case s.Release != "" && s.Files == "":
+	case s.Release != "" && s.Files == "": // a plain tag is installed
 		return s.Release
-	case !s.signed.began() && s.Last.Order.Files == "":
+	case !s.signed.began() && s.Last.Order.Files == "": // the last successful install was of a plain tag
 		return s.Last.Order.Release
 	}
 	return s.signed.Tag
@@ -66,10 +73,13 @@ func (s *state) beginSigned(order protocol.Order) {
 	if s.signed.First == "" {
 		s.signed.Rollout = order.Rollout
 	}
-	s.signed.Format, s.signed.Key, s.signed.Active = stateFormat, order.ID().Key(), true
+	s.signed.Format = stateFormat
+	s.signed.Key = order.ID().Key()
+	s.signed.Active = true
 }
 
-// succeed notes the end of any install.
+// succeed records a successful install, with or without files. A second, different release with
+// files closes the way back to a plain tag.
 func (s *signed) succeed(order protocol.Order) {
 	s.Active = order.Files != ""
 	if s.Active {
@@ -79,17 +89,21 @@ func (s *signed) succeed(order protocol.Order) {
 	}
 }
 
-// accepts is the value of Report.Accepts.
+// accepts returns the value of Report.Accepts: the keys and tags that this host accepts. It is nil
+// for a host that does not use keys.
 func (in Installer) accepts() *api.Acceptance {
 	keys, keysErr := in.Keys()
+
 	var s state
 	var err error
 	s.signed, err = in.loadSigned()
 	if err == nil && s.signed.began() {
 		s.record, err = readRecord(in.path(recordFile))
 	}
+
 	switch {
-	case err != nil || keysErr != nil || len(keys) == 0 && s.signed.began():
+	case err != nil, keysErr != nil, len(keys) == 0 && s.signed.began():
+		// The state cannot be read, or the keys are lost, so admit refuses every release.
 		return &api.Acceptance{Keys: []string{}}
 	case len(keys) == 0:
 		return nil
@@ -97,32 +111,49 @@ func (in Installer) accepts() *api.Acceptance {
 	return &api.Acceptance{Keys: keys.IDs(), AnyTag: !s.signed.began(), Tag: s.lastTag()}
 }
 
-// admit verifies a request. value is empty unless the release has files.
+// admit verifies a request of the agent, and returns it as a job. value is the signed release if it
+// has files, and otherwise empty. After an error, the job must not be carried out.
 func (in Installer) admit(order protocol.Order, value []byte, s state) (job, error) {
 	const maxText = 256 // a Report repeats the order
-	order.Files = ""
+
+	order.Files = "" // only a verified value may name files
+	hasFiles := len(value) > 0
+	needsKey := hasFiles || s.signed.began()
+
 	keys, err := in.Keys()
 	switch {
 	case err != nil:
+		// A host with a damaged key refuses all releases.
 	case len(order.Rollout)+len(order.Purpose) > maxText:
 		err = errors.New("invalid request")
-	case len(keys) == 0 && (len(value) > 0 || s.signed.began()):
-		err = fmt.Errorf("this host has no key for releases with files; run 'sudo gossip service init %s -key-file HOST-KEY'", in.Service)
-	case len(value) > 0 && in.Compose+in.Dir == "":
+	case needsKey && len(keys) == 0:
+		err = fmt.Errorf("this host has no key for releases with files; "+
+			"run 'sudo gossip service init %s -key-file HOST-KEY'", in.Service)
+	case hasFiles && in.Compose == "" && in.Dir == "":
 		err = errors.New("this host has no folder for files; run 'sudo gossip service init' with -dir")
-	case len(value) > 0:
-		h, files, err := bundle.Open(value, in.Service, keys...)
-		order.Release = h.Tag
-		order.Files = h.ID().Files
+
+	case hasFiles:
+		// The signed header names the release, whatever the order says.
+		header, files, err := bundle.Open(value, in.Service, keys...)
+		order.Release = header.Tag
+		order.Files = header.ID().Files
 		return newJob(order, files), err
+
 	case order.Withdraws():
-		if s.signed.Active && s.changedBy(order.Rollout) && (s.signed.Closed || s.signed.Rollout != order.Rollout) {
-			err = errors.New("this host accepts only signed releases, so it keeps the present one; deploy another with -files and -key-file")
+		// A withdrawal has no signature, so it may remove only the first release with files.
+		removesFiles := s.signed.Active && s.changedBy(order.Rollout)
+		isFirstRelease := !s.signed.Closed && s.signed.Rollout == order.Rollout
+		if removesFiles && !isFirstRelease {
+			err = errors.New("this host accepts only signed releases, so it keeps the present one; " +
+				"deploy another with -files and -key-file")
 		}
+
 	default:
+		// A plain tag. Once the host has had files, only the tag from before them is accepted.
 		err = api.CheckRelease(order.Release)
 		if err == nil && s.signed.began() && order.Release != s.lastTag() {
-			err = errors.New("the release has no signature, and this host accepts only signed releases; deploy with -files and -key-file")
+			err = errors.New("the release has no signature, and this host accepts only signed releases; " +
+				"deploy with -files and -key-file")
 		}
 	}
 	return newJob(order, nil), err

@@ -105,7 +105,7 @@ func TestRealComposeResolvesAndReadsSavedSettings(t *testing.T) {
 	h.Spec, err = h.Resolve(ctx)
 	h.want(fmt.Sprint(h.Project, h.Overrides, err), "shop[*/more.yaml] <nil>")
 	p, err := h.readProject(ctx)
-	h.want(fmt.Sprint(p.all.Released().Names(), err), "[app migrate worker] <nil>")
+	h.want(fmt.Sprint(p.active.Released().Names(), err), "[app migrate worker] <nil>")
 	all, err := p.compose.OfAllProfiles(ctx)
 	h.want(fmt.Sprint(all.Released().Names(), err), "[app migrate tools worker] <nil>")
 

@@ -24,7 +24,8 @@ type causeError struct {
 
 func (e causeError) Unwrap() error { return e.error }
 
-// because gives an error a cause, unless it has a more exact one. err may be nil.
+// because attaches a cause without secrets to an error, unless the error already has one, which is
+// more exact. It returns nil if err is nil.
 func because(cause string, err error) error {
 	if _, has := errors.AsType[causeError](err); has || err == nil {
 		return err
@@ -35,7 +36,8 @@ func because(cause string, err error) error {
 // public marks an error whose own text may leave root. err may be nil.
 func public(err error) error { return because(fmt.Sprint(err), err) }
 
-// concealed has the whole errors of the last deploy or other install that has failed.
+// concealed is the content of failureFile: the full error texts of the last failed deploy, or of
+// the last failed install outside a deploy.
 type concealed struct {
 	Format  int    `json:"format"`
 	Rollout string `json:"rollout,omitempty"`
@@ -43,46 +45,62 @@ type concealed struct {
 	Output  string `json:"output"`
 }
 
+// mayHaveSecrets reports whether the job brings files, or the host has ever had files of a release.
 func (in Installer) mayHaveSecrets(j job, s state) bool {
 	return j.Files != "" || s.signed.began() || in.HasFiles()
 }
 
-// conceal returns only the cause of an error, and keeps the rest for the log. key is an ID.
+// conceal returns only the cause of an error, and saves the full text in failureFile. key is the ID
+// of the host key with which sealedLog encrypts that text. It returns nil if err is nil.
 func (in Installer) conceal(err error, rollout, key string) error {
 	known, failed := errors.AsType[causeError](because("the install has failed", err))
 	if !failed || known.cause == err.Error() {
-		return err
+		return err // there is nothing to hide
 	}
-	kept, _ := readState[concealed](in.path(failureFile)) // it is replaced
+
+	// The errors of one deploy accumulate, up to logBytes. Any other install starts a new file.
+	kept, _ := readState[concealed](in.path(failureFile)) // an unreadable file is replaced
 	if rollout == "" || kept.Rollout != rollout {
-		kept = concealed{stateFormat, rollout, key, ""}
+		kept = concealed{Format: stateFormat, Rollout: rollout, Key: key}
 	}
-	if text := endOfLog(err.Error(), "", 1); !strings.Contains(kept.Output, text) && len(kept.Output+text) <= logBytes {
+	text := endOfLog(err.Error(), "", 1)
+	if !strings.Contains(kept.Output, text) && len(kept.Output+text) <= logBytes {
 		kept.Output += text
 	}
-	if writeState(in.path(failureFile), kept) == nil && rollout == "" {
+	saveErr := writeState(in.path(failureFile), kept)
+
+	// Only a deploy can fetch the text with sealedLog, so other installs name the file.
+	if saveErr == nil && rollout == "" {
 		return fmt.Errorf("%s; see %s", known.cause, in.path(failureFile))
 	}
 	return errors.New(known.cause)
 }
 
-// sealedLog is LogOf, encrypted once files are involved. Its two parts have at most logBytes each, so
-// it fits into a message.
+// sealedLog returns the log of a deploy, followed by the errors that conceal has saved for it. The
+// text is encrypted if the host has had files of a release. Each of the two parts has at most
+// logBytes, so the text fits into a message.
 func (in Installer) sealedLog(ctx context.Context, rollout string) (api.DeployLog, error) {
 	text := in.LogOf(ctx, rollout) // first, because an install with files may begin meanwhile
 	s, err := in.load()
 	if err != nil {
 		return api.DeployLog{}, err
 	}
-	id := cmp.Or(s.Attempt.Key, s.signed.Key)
-	if kept, _ := readState[concealed](in.path(failureFile)); rollout != "" && kept.Rollout == rollout {
-		text = text + kept.Output
-		id = kept.Key
-	} else if text == "" || id == "" && !s.signed.began() && !in.HasFiles() {
+
+	keyID := cmp.Or(s.Attempt.Key, s.signed.Key)
+	kept, _ := readState[concealed](in.path(failureFile))
+	switch {
+	case rollout != "" && kept.Rollout == rollout:
+		text += kept.Output
+		keyID = kept.Key
+	case text == "":
+		return api.DeployLog{}, nil
+	case keyID == "" && !s.signed.began() && !in.HasFiles():
+		// The host has never had files of a release.
 		return api.DeployLog{Text: text}, nil
 	}
-	keys, _ := in.Keys() // an intact one will do
-	at := slices.Index(keys.IDs(), id)
+
+	keys, _ := in.Keys() // other keys may be damaged
+	at := slices.Index(keys.IDs(), keyID)
 	if at < 0 {
 		return api.DeployLog{}, errors.New("the log may have secrets, and the host no longer has the key to encrypt it")
 	}

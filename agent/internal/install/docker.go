@@ -14,27 +14,33 @@ func docker(args ...string) Command {
 	return Command{Args: append([]string{"docker"}, args...), Dir: "/"}
 }
 
-// listContainers returns those with a label, sorted by service, without those of "compose run".
+// listContainers returns the containers with a label, sorted by service, without those of
+// "compose run". The inspection fails if a container was removed after it was listed, so a failed
+// inspection is repeated as long as the list changes.
 func (in Installer) listContainers(ctx context.Context, label, value string) (list compose.Containers, err error) {
-	for last := ""; ; {
+	var failedIDs string // the list whose inspection has failed with err
+	for {
 		ids, psErr := in.System.Output(ctx, docker("ps", "--all", "--quiet",
 			"--filter", "label=com.docker.compose.oneoff=False", "--filter", "label="+label+"="+value))
 		if psErr != nil || ids == "" {
 			return nil, psErr
 		}
-		if ids == last { // the cause is not a container that was removed meanwhile
+		if ids == failedIDs { // the cause is not a container that was removed meanwhile
 			return nil, err
 		}
-		if err = in.inspect(ctx, &list, "container", strings.Fields(ids)...); err == nil {
+
+		err = in.inspect(ctx, &list, "container", strings.Fields(ids)...)
+		if err == nil {
 			slices.SortStableFunc(list, func(a, b compose.Container) int {
 				return cmp.Compare(a.Service(), b.Service())
 			})
 			return list, nil
 		}
-		last = ids
+		failedIDs = ids
 	}
 }
 
+// inspect decodes the output of "docker KIND inspect" into result.
 func (in Installer) inspect(ctx context.Context, result any, kind string, names ...string) error {
 	text, err := in.System.Output(ctx, docker(append([]string{kind, "inspect", "--"}, names...)...))
 	if err != nil {
@@ -48,6 +54,7 @@ func where[S ~[]E, E any](list S, match func(E) bool) S {
 	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !match(e) })
 }
 
+// without returns a copy of names that lacks the others.
 func without(names, others []string) []string {
 	return where(names, func(name string) bool { return !slices.Contains(others, name) })
 }

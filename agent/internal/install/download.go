@@ -15,27 +15,28 @@ import (
 
 const downloadFile = ".download"
 
-// errDeferred has no cause, which may have secrets.
+// errDeferred leaves a failure to the install. It omits the cause, which may have secrets.
 var errDeferred = errors.New("the download is incomplete; the install reports the cause")
 
-// downloaded is the last download. It is not in the record, because a release that never reaches
-// this host must not displace the images for an undo.
+// downloaded is the result of the last download. It has its own file, because in the install record
+// a release that never reaches this host would displace the images for an undo.
 type downloaded struct {
 	Format int            `json:"format"`
 	Order  protocol.Order `json:"order"`
 	// Pulls has whether the pull of each image has succeeded. The install of Order repeats none.
 	Pulls map[string]bool `json:"pulls,omitempty"`
-	// Added has the pulled images that the host lacked. The next download removes those without an
-	// install.
+	// Added has the pulled images that the host lacked. The next download removes those that no
+	// install has used.
 	Added []string `json:"added,omitempty"`
 	// AllActive means that the project has no other services or containers than the active ones.
 	AllActive bool `json:"all_active,omitempty"`
-	// AllSet means that the files use no variable without a value. Each of the two saves a start of
-	// Compose.
+	// AllSet means that the files use no variable without a value. AllActive and AllSet each save
+	// the install a start of Compose.
 	AllSet bool `json:"all_set,omitempty"`
 }
 
-// lastDownload returns only Added unless that download was for an order.
+// lastDownload returns the result of the last download if that was for the given order. Otherwise
+// only the field Added is set.
 func (in Installer) lastDownload(order protocol.Order) downloaded {
 	d, _ := readState[downloaded](in.path(downloadFile)) // without it, the install pulls
 	if d.Order != order {
@@ -45,23 +46,31 @@ func (in Installer) lastDownload(order protocol.Order) downloaded {
 }
 
 // Download pulls the images that Install would pull for a deploy. It changes no container, and no
-// file of the service. It returns a RefusedError before the host is drained. After other errors
-// than that and a MissingImageError, the install may still succeed.
+// file of the service. A RefusedError or a MissingImageError fails the host before it is drained.
+// After any other error, the install may still succeed.
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
 func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
-	if in.Compose+in.Dir == "" || !policyOf(order).Deploys() {
+	onlyRunsProgram := in.Compose == "" && in.Dir == ""
+	if onlyRunsProgram || !policyOf(order).Deploys() {
 		return nil
 	}
 	in.Log = io.Discard
+
+	// Plan under the lock, as an install would.
 	var r *replacement
 	var wanted []releaseImage
 	err := in.locked(ctx, func(s *state) error {
 		j, err := in.admit(order, value, *s)
-		if err == nil && !in.skips(ctx, j, *s) {
-			r = &replacement{order: j, state: s, download: downloaded{Added: in.lastDownload(j.Order).Added}}
-			wanted, err = r.planDownload(ctx, in)
+		if err != nil {
+			return err
 		}
+		if in.skips(ctx, j, *s) {
+			return nil
+		}
+
+		r = &replacement{order: j, state: s, download: downloaded{Added: in.lastDownload(j.Order).Added}}
+		wanted, err = r.planDownload(ctx, in)
 		return err
 	})
 	if refusal, refused := errors.AsType[protocol.RefusedError](err); refused {
@@ -70,52 +79,68 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 	if err != nil {
 		return errDeferred
 	}
+
 	if len(wanted) == 0 {
 		return nil
 	}
 	return r.downloadImages(ctx, wanted)
 }
 
-// planDownload returns the images to pull.
+// planDownload makes the plan of the install, and returns the images to pull, or the refusal of
+// that plan. It also removes unused images of the previous download, and saves a new downloadFile.
 func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []releaseImage, err error) {
 	if r.order.change, err = in.planFiles(r.order, *r.state); err != nil {
 		return nil, err
 	}
-	if in.Compose == "" {
+	if in.Compose == "" { // there are no images, but the files may be refused
 		return nil, r.order.refusal(r.order.findings)
 	}
-	if err = in.dockerRuns(ctx); err != nil {
+
+	if err = in.checkDockerRuns(ctx); err != nil {
 		return nil, err
 	}
 	if err = r.selectFiles(ctx, in); err != nil {
-		return nil, cmp.Or(r.order.refusal(r.order.findings), err)
+		return nil, cmp.Or(r.order.refusal(r.order.findings), err) // a refusal takes precedence
 	}
 	if err = r.decide(ctx); err != nil {
 		return nil, err
 	}
+
 	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}, AllSet: r.download.AllSet}
-	d.AllActive = len(r.inFiles) == len(r.all) && len(without(r.before.Services(), r.all.Names())) == 0
-	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.due })
+	allProfilesActive := len(r.inFiles) == len(r.active)
+	d.AllActive = allProfilesActive && len(without(r.before.Services(), r.active.Names())) == 0
+	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.needsPull })
+
+	// Keep the images of the previous download that this release needs.
 	for _, i := range wanted {
 		if !i.missing && slices.Contains(r.download.Added, i.name) {
 			d.Added = append(d.Added, i.name)
 		}
 	}
+
+	// Remove the rest, unless an install has used them. If that fails, the next download tries
+	// again.
 	unused := without(r.download.Added, d.Added)
 	for _, known := range r.state.Images {
 		unused = without(unused, known.Pulled)
 	}
-	d.Added = append(d.Added, in.removeImages(ctx, unused)...)
+	notRemoved := in.removeImages(ctx, unused)
+	d.Added = append(d.Added, notRemoved...)
+
 	r.download = d
 	return wanted, cmp.Or(ctx.Err(), writeState(in.path(downloadFile), d))
 }
 
+// downloadImages pulls the wanted images, and saves the result of each pull for the install. It
+// stops with a MissingImageError if the host lacks an image and cannot pull it. After other
+// failures it continues, and returns the last of them.
 func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage) (incomplete error) {
 	for _, i := range wanted {
 		_, err := r.System.Output(ctx, i.pull())
 		r.download.Pulls[i.name] = err == nil
 		switch {
-		case ctx.Err() != nil: // the next download may have begun
+		case ctx.Err() != nil:
+			// Save nothing, because the next download may have begun.
 			return errDeferred
 		case err != nil && i.missing:
 			err = i.failure(err)
@@ -124,18 +149,24 @@ func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage)
 			}
 			return protocol.MissingImageError(err.Error())
 		case err != nil:
+			// The host has an image of that name, which the install can use.
 			incomplete = errDeferred
-		case i.missing: // not before: after a failed pull, the user may build the image on the host
+		case i.missing:
+			// This is noted only on success: after a failed pull, the user may build the image on
+			// the host, and no download may remove that.
 			r.download.Added = append(r.download.Added, i.name)
 		}
-		incomplete = cmp.Or(writeState(r.path(downloadFile), r.download), incomplete)
+
+		if err := writeState(r.path(downloadFile), r.download); err != nil {
+			incomplete = err
+		}
 	}
 	return incomplete
 }
 
-// dockerRuns uses no command: through docker.socket, that would start a Docker that the user has
-// stopped.
-func (in Installer) dockerRuns(ctx context.Context) error {
+// checkDockerRuns returns an error unless Docker answers. It runs no docker command: through
+// docker.socket, that would start a Docker that the user has stopped.
+func (in Installer) checkDockerRuns(ctx context.Context) error {
 	source := in.System.Observe(observe.Expected{Project: in.Service})
 	defer source.Close()
 	_, err := source.Read(ctx)

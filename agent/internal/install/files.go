@@ -31,14 +31,15 @@ func newJob(order protocol.Order, files []bundle.File) job {
 	return job{Order: order, policy: policyOf(order), findings: &plan.Findings{}, files: files}
 }
 
-// attempts reports whether a rollback can follow.
-func (j job) attempts() bool { return j.Rollout != "" && !j.RollsBack }
+// canBeRolledBack reports whether the job is part of a deploy that a rollback can follow.
+func (j job) canBeRolledBack() bool { return j.Rollout != "" && !j.RollsBack }
 
-// edits compares the folder with the files of an install.
+// edits returns a finder for the files of an install that were since changed on the host.
 func (in Installer) edits(last installed) *folder.Edits {
 	return &folder.Edits{Dir: in.destination().Dir, Want: last.Checksums}
 }
 
+// destination returns the folder that gets the files of releases.
 func (in Installer) destination() folder.Folder {
 	if in.Compose != "" {
 		return folder.Folder{Dir: in.folder(), Journal: in.path(journalFile)}
@@ -51,9 +52,14 @@ func (in Installer) HasFiles() bool { return in.destination().Owned() }
 
 // CheckFolder returns an error unless releases can bring files.
 func (in Installer) CheckFolder() error {
-	shared := []string{"/", "/etc", "/etc/gossip", "/home", "/mnt", "/opt", "/run", "/srv", "/tmp", "/usr", "/usr/local", "/var", "/var/lib", "/var/www"}
+	shared := []string{
+		"/", "/etc", "/etc/gossip", "/home", "/mnt", "/opt", "/run", "/srv", "/tmp",
+		"/usr", "/usr/local", "/var", "/var/lib", "/var/www",
+	}
+
 	dir := in.destination().Dir
-	switch info, err := os.Stat(dir); {
+	info, err := os.Stat(dir)
+	switch {
 	case in.Compose != "" && slices.Contains(shared, dir):
 		return fmt.Errorf("a release with files would close %s to other users; give the Compose file a folder of its own", dir)
 	case in.Compose == "" && err != nil:
@@ -64,33 +70,42 @@ func (in Installer) CheckFolder() error {
 	return in.System.Trust(dir)
 }
 
-// planFiles returns nil if neither the release nor the host has files of a release.
+// planFiles returns the change that the job makes to the folder, without writing anything. A job
+// without files restores the host's own files. The result is nil if neither the job nor the host
+// has files of a release.
 func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	if j.Files == "" && !s.signed.Active && !in.HasFiles() {
 		return nil, nil
 	}
-	if err := in.CheckFolder(); err != nil && j.Files != "" {
+	if err := in.CheckFolder(); err != nil && j.Files != "" { // does not block a return to the host's files
 		return nil, err
 	}
+
+	// Compose reads the tag from .env, so a .env of the release gets that line.
 	files := slices.Clone(j.files)
-	to := in.destination()
+	dest := in.destination()
 	for i, f := range files {
 		if f.Name == ".env" && in.Compose != "" {
 			files[i].Data = []byte(compose.WithRelease(string(f.Data), j.Release))
 		}
 	}
-	change, err := to.Plan(files)
+	change, err := dest.Plan(files)
 	if err != nil {
 		return nil, err
 	}
+
 	// A checkout without its ignored files would bring back the passwords from before the first release.
 	for _, name := range change.Restored {
 		if j.Files != "" && j.Deploys() {
-			j.findings.Object(true, "the release lacks "+name+", so the host's own file from before would return", "add the file, which may be empty")
+			const isNew = true
+			problem := "the release lacks " + name + ", so the host's own file from before would return"
+			j.findings.Object(isNew, problem, "add the file, which may be empty")
 		}
 	}
+
+	// Root will use these files, so the user of the agent must not be able to change them.
 	for _, name := range change.Names() {
-		if err := in.System.Trust(filepath.Join(to.Dir, name)); err != nil {
+		if err := in.System.Trust(filepath.Join(dest.Dir, name)); err != nil {
 			return nil, err
 		}
 	}
@@ -107,8 +122,9 @@ func (j job) writeFiles() error {
 	return nil
 }
 
-// finishFiles completes what a crash has interrupted, also if no valid order follows the boot. The record
-// is empty then, so the next install writes all files again, and reports a failure.
+// finishFiles completes a change of files that a crash has interrupted, also if no valid order
+// follows the boot. It ignores errors: the record has no release then, so the next install writes
+// all files again, and reports a failure.
 func (in Installer) finishFiles() {
 	if r, err := readRecord(in.path(recordFile)); err != nil || r.Release != "" || !in.HasFiles() {
 		return
@@ -119,34 +135,39 @@ func (in Installer) finishFiles() {
 	}
 }
 
-// withdraw returns to the time before the first release. Without files, it only forgets that release.
-func (in Installer) withdraw(ctx context.Context, j job, s *state) (err error) {
-	switch {
-	case !s.signed.Active:
-	case !s.changedBy(j.Rollout):
-		return nil
-	default:
-		j.Release = s.signed.Tag
-		if in.Compose != "" {
-			j.Release = cmp.Or(s.signed.Ran, j.Release)
-		}
-		err = in.install(ctx, j, s)
+// withdraw rolls back the first release of a service. Without files, it only forgets that release.
+// With files, it first restores the host's own files, and the tag that ran with them.
+func (in Installer) withdraw(ctx context.Context, j job, s *state) error {
+	if !s.signed.Active {
+		return in.forget(s)
 	}
-	if err != nil {
+	if !s.changedBy(j.Rollout) {
+		return nil // the files are not from this deploy
+	}
+
+	j.Release = s.signed.Tag
+	if in.Compose != "" {
+		j.Release = cmp.Or(s.signed.Ran, j.Release)
+	}
+	if err := in.install(ctx, j, s); err != nil {
 		return err
 	}
 	return in.forget(s)
 }
 
-// prepareProgram is prepare without Compose.
+// prepareProgram prepares an install without Compose. The returned steps run the program of the
+// user, or restart the unit if there is no program. They must not be run after an error.
 func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*installed) error, err error) {
 	args := []string{"systemctl", "restart", in.Unit}
 	cause := "the unit " + in.Unit + " does not start"
 	if in.Program != "" {
-		args, cause, err = []string{in.Program, j.Release}, in.Program+" has failed", in.checkProgram()
+		args = []string{in.Program, j.Release}
+		cause = in.Program + " has failed"
+		err = in.checkProgram()
 	}
-	return func(*installed) error {
-		if j.change == nil && j.returns() {
+
+	steps = func(*installed) error {
+		if j.change == nil && j.returnsToEarlier() {
 			j.findings.Warn(presentFiles)
 		}
 		if in.Dir != "" && in.Unit != "" {
@@ -154,5 +175,6 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 			_, _ = in.System.Output(ctx, Command{Args: []string{"systemctl", "reset-failed", in.Unit}, Dir: "/"})
 		}
 		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))
-	}, cmp.Or(public(err), j.refusal(j.findings))
+	}
+	return steps, cmp.Or(public(err), j.refusal(j.findings))
 }

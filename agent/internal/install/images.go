@@ -9,7 +9,8 @@ import (
 // keptReleases is the number of releases whose images stay, so that an undo needs no registry.
 const keptReleases = 3
 
-// images are those of a release that have come from a registry. Others belong to the user.
+// images lists the images of one release that have come from a registry, and that the installer may
+// therefore remove. Other images belong to the user.
 type images struct {
 	Release string   `json:"release"`
 	Pulled  []string `json:"pulled,omitempty"`
@@ -40,9 +41,9 @@ func (in Installer) image(ctx context.Context, name string) (image, error) {
 // releaseImage is an image whose name has the release.
 type releaseImage struct {
 	name, service string
-	missing       bool
-	pulled        bool // the host has it from a registry
-	due           bool // the order requires a pull
+	missing       bool // the host lacks it
+	fromRegistry  bool // the host has it from a registry
+	needsPull     bool // the order requires a pull
 }
 
 func (i releaseImage) pull() Command {
@@ -63,86 +64,118 @@ func (s state) imagesOf(release string) images {
 	return images{Release: release}
 }
 
-// namesRegistry is false for a name that could be that of a local build. A pull would ask Docker Hub for it.
+// namesRegistry reports whether the name of an image begins with a registry. Any other name could
+// be that of a local build, and a pull would ask Docker Hub for it.
 func namesRegistry(image string) bool {
 	host, _, hasPath := strings.Cut(image, "/")
 	return hasPath && (host == "localhost" || strings.ContainsAny(host, ".:"))
 }
 
+// newTag reports whether a deploy brings another tag than the installed one.
 func (r *replacement) newTag() bool { return r.order.Deploys() && r.order.Release != r.state.Release }
 
 // knownImages returns the images of the recent releases.
 func (r *replacement) knownImages() (names []string) {
 	for _, known := range r.state.Images {
 		names = append(names, known.Pulled...)
-		for _, s := range r.all.Released() {
+		for _, s := range r.active.Released() {
 			names = append(names, s.ImageOf(known.Release))
 		}
 	}
 	return names
 }
 
-// releaseImages includes those of inactive profiles, which a migration may have pulled before the deploy.
+// releaseImages returns each image of the release once, and decides whether it must be pulled.
+// Images of inactive profiles are never pulled, but they are listed, because a migration may have
+// pulled them before the deploy.
 func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added)
-	for _, s := range slices.Concat(r.all, r.inFiles).Released() {
+	for _, s := range slices.Concat(r.active, r.inFiles).Released() {
 		i := releaseImage{name: s.ImageOf(r.order.Release), service: s.Name}
 		if slices.ContainsFunc(list, func(seen releaseImage) bool { return seen.name == i.name }) {
 			continue
 		}
+
 		found, err := r.image(ctx, i.name)
-		i.missing, i.pulled = err != nil, err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
-		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get that image.
-		retried := r.newTag() && (i.pulled || namesRegistry(i.name) && !s.Local)
-		i.due = len(r.all.Named(s.Name)) > 0 && (i.missing || retried || s.Pulls && !r.order.Lenient)
+		i.missing = err != nil
+		i.fromRegistry = err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
+
+		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get
+		// that image, so a new tag is pulled even if this host has it.
+		pullable := i.fromRegistry || (namesRegistry(i.name) && !s.Local)
+		mayBeOutdated := r.newTag() && pullable
+		byPullPolicy := s.Pulls && !r.order.Lenient
+		active := r.active.Has(s.Name)
+		i.needsPull = active && (i.missing || mayBeOutdated || byPullPolicy)
 		list = append(list, i)
 	}
 	return list
 }
 
-// pull needs no registry for images that the host has.
+// pull pulls the images of the release that require it, and records them in the state. A failed
+// pull is an error only if the host lacks the image, so other installs need no registry.
 func (r *replacement) pull(ctx context.Context) error {
 	s := r.state
 	own := s.imagesOf(r.order.Release)
 	for _, i := range r.releaseImages(ctx) {
-		fresh, tried := r.download.Pulls[i.name]
-		if i.due && (i.missing || !tried) {
+		// The download before the drain may have tried the pull. Repeat it only for a missing
+		// image.
+		pulled, tried := r.download.Pulls[i.name]
+		if i.needsPull && (i.missing || !tried) {
 			err := r.System.Run(ctx, i.pull())
-			fresh = err == nil
-			if !fresh && i.missing {
+			pulled = err == nil
+			if !pulled && i.missing {
 				return i.failure(err)
 			}
 		}
+
 		switch {
-		case !i.due || fresh:
+		case !i.needsPull || pulled:
+			// No pull has failed.
 		case r.order.change != nil:
+			// With files, the name of the image is content of a file, which warnings must not have.
 			r.warn("the pull for %s has failed, so the image on the host applies", i.service)
 		default:
 			r.warn("the pull of %s has failed, so the image on the host applies", i.name)
 		}
-		if (i.pulled || fresh) && !slices.Contains(own.Pulled, i.name) {
+
+		if (i.fromRegistry || pulled) && !slices.Contains(own.Pulled, i.name) {
 			own.Pulled = append(own.Pulled, i.name)
 		}
 	}
-	failed := r.order.RollsBack && len(s.Images) > 0 && s.Images[0].Release != own.Release
-	s.Images = slices.Insert(slices.DeleteFunc(s.Images, func(i images) bool {
-		return i.Release == own.Release
-	}), 0, own)
-	if failed && len(s.Images) > 2 { // the next release displaces the failed one, not the one for an undo
-		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]
-	}
+
+	s.noteLatestImages(own, r.order.RollsBack)
 	return nil
 }
 
-// removeImages returns those that the host still has.
+// noteLatestImages puts the images of a release first in s.Images, which prune shortens from its
+// end.
+func (s *state) noteLatestImages(latest images, isRollback bool) {
+	followsFailedRelease := isRollback && len(s.Images) > 0 && s.Images[0].Release != latest.Release
+	others := slices.DeleteFunc(s.Images, func(i images) bool { return i.Release == latest.Release })
+	s.Images = slices.Insert(others, 0, latest)
+
+	// The failed release is second. Move it back, so that the next release displaces it, and not
+	// the release that an undo needs.
+	if followsFailedRelease && len(s.Images) > 2 {
+		s.Images[1], s.Images[2] = s.Images[2], s.Images[1]
+	}
+}
+
+// removeImages tries to remove some images, and returns those that the host may still have.
 func (in Installer) removeImages(ctx context.Context, names []string) []string {
-	return where(names, func(name string) bool {
+	remaining := slices.Clone(names[:0])
+	for _, name := range names {
 		if _, err := in.System.Output(ctx, docker("image", "rm", "--", name)); err == nil {
-			return false
+			continue
 		}
-		_, err := in.image(ctx, name)
-		return err == nil || ctx.Err() != nil
-	})
+
+		// The removal also fails for an image that is already gone.
+		if _, err := in.image(ctx, name); err == nil || ctx.Err() != nil {
+			remaining = append(remaining, name)
+		}
+	}
+	return remaining
 }
 
 // prune removes the images that installs have pulled, except the latest. One that Docker refuses to

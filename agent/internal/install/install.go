@@ -80,9 +80,9 @@ WantedBy=sockets.target
 
 // ServerText returns the content of ServerUnit. program is the path of gossip.
 //
-// 0.5.0 must refuse what it cannot do. So further files have an option of their own: it would use
-// the last -compose. New options come last, where its 'service init' fails before it changes
-// anything.
+// After a downgrade, version 0.5.0 must refuse a unit that it cannot carry out. So further Compose
+// files have the option -override: of several -compose, it would silently use the last. The options
+// that it does not know come last, where its 'service init' fails before it changes anything.
 func (s Spec) ServerText(program string) string {
 	options := ""
 	add := func(name string, values ...string) {
@@ -90,6 +90,7 @@ func (s Spec) ServerText(program string) string {
 			options += ` -` + name + ` "` + value + `"`
 		}
 	}
+
 	add("run", s.Program)
 	add("compose", s.Compose)
 	add("override", s.Overrides...)
@@ -98,6 +99,7 @@ func (s Spec) ServerText(program string) string {
 	if s.FileMode != 0 {
 		add("file-mode", fmt.Sprintf("%o", s.FileMode))
 	}
+
 	return fmt.Sprintf(`%s[Unit]
 Description=gossip, request to install a release of %s
 CollectMode=inactive-or-failed
@@ -111,32 +113,35 @@ StandardError=journal
 `, Head, s.Service, program, s.Port, options)
 }
 
-// ParseServer reverses ServerText.
+// ParseServer returns the Spec in a unit that ServerText has written. ok is false for other texts.
 func ParseServer(text string) (s Spec, ok bool) {
 	const option = ` -(run|compose|override|unit|dir|file-mode) "([^"]*)"`
-	m := regexp.MustCompile(`(?m)^ExecStart="[^"]*" service install (\S+) -port (\d+)((?:` + option + `)+)$`).FindStringSubmatch(text)
+	execStart := regexp.MustCompile(`(?m)^ExecStart="[^"]*" service install (\S+) -port (\d+)((?:` + option + `)+)$`)
+	m := execStart.FindStringSubmatch(text) // the service, the port, and all further options
 	if m == nil {
 		return s, false
 	}
+
 	port, err := strconv.ParseUint(m[2], 10, 16)
 	s.Service = m[1]
 	s.Port = uint16(port)
 	for _, o := range regexp.MustCompile(option).FindAllStringSubmatch(m[3], -1) {
+		value := o[2]
 		switch o[1] {
 		case "run":
-			s.Program = o[2]
+			s.Program = value
 		case "compose":
-			s.Compose = o[2]
+			s.Compose = value
 		case "override":
-			s.Overrides = append(s.Overrides, o[2])
+			s.Overrides = append(s.Overrides, value)
 		case "unit":
-			s.Unit = o[2]
+			s.Unit = value
 		case "dir":
-			s.Dir = o[2]
+			s.Dir = value
 		case "file-mode":
-			var invalid error
-			s.FileMode, invalid = ParseFileMode(o[2])
-			err = errors.Join(err, invalid)
+			var modeErr error
+			s.FileMode, modeErr = ParseFileMode(value)
+			err = errors.Join(err, modeErr)
 		}
 	}
 	return s, err == nil
@@ -151,7 +156,7 @@ func ParseFileMode(text string) (fs.FileMode, error) {
 	return fs.FileMode(mode), nil
 }
 
-// Validate returns an error unless ServerText can have the paths of s.
+// Validate returns an error if a path of s cannot be written into the unit, or is named twice.
 func (s Spec) Validate() error {
 	paths := append([]string{s.Source()}, s.Overrides...)
 	for i, path := range paths {

@@ -40,7 +40,8 @@ type System interface {
 // Command is a program with its arguments.
 type Command = compose.Command
 
-// Installer is the part that runs as root.
+// Installer installs the releases of one service. It runs as root, on behalf of an agent that has
+// no access to Docker and cannot restart units.
 type Installer struct {
 	Spec
 	System   System
@@ -55,6 +56,7 @@ func New(s Spec) Installer {
 	return Installer{Spec: s, System: systemd{Unit(s.Service)}, StateDir: "/var/lib/gossip-install", Log: os.Stderr}
 }
 
+// checkProgram returns an error unless Program is executable, and safe for root to run.
 func (in Installer) checkProgram() error {
 	info, err := os.Stat(in.Program)
 	if err != nil {
@@ -77,12 +79,16 @@ func (in Installer) Install(ctx context.Context, order protocol.Order, value []b
 		if !in.mayHaveSecrets(j, *s) {
 			return in.carryOut(ctx, j, s)
 		}
+
 		in.Log = io.Discard // more users than root can read the journal
 		key := cmp.Or(j.ID().Key(), s.signed.Key)
-		return in.conceal(in.carryOut(ctx, j, s), j.Rollout, key)
+		err = in.carryOut(ctx, j, s)
+		return in.conceal(err, j.Rollout, key)
 	})
 }
 
+// carryOut withdraws, skips or installs the release of a job. A rollback first saves the log of the
+// failed deploy, whose containers it is about to delete.
 func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
 	if j.RollsBack && s.changedBy(j.Rollout) {
 		in.keepLog(ctx, s)
@@ -96,38 +102,54 @@ func (in Installer) carryOut(ctx context.Context, j job, s *state) error {
 	return in.install(ctx, j, s)
 }
 
+// skips reports whether the host already has the result of an order, so that no install is needed.
 func (in Installer) skips(ctx context.Context, order job, s state) bool {
 	switch {
 	case !in.has(s.record, order.ID()):
-		return false
-	case order.unattended || s.current() && s.Last.Order == order.Order:
-		return true
+		return false // the release is not installed
+	case order.unattended:
+		return true // outside a deploy, it is enough that the release is installed
+	case s.current() && s.Last.Order == order.Order:
+		return true // each order is carried out once
 	case order.RollsBack:
 		return !s.changedBy(order.Rollout)
 	case order.reinstalls:
-		return false
+		return false // a restart or a repair
 	}
+
+	// A deploy or undo of the installed release is needed only if it would repair something.
 	w := watcher{in: in}
 	defer w.close()
 	seen := w.report(ctx)
 	return w.err == nil && seen.Observed.Failure() == nil && !slices.ContainsFunc(seen.Drift, api.Drift.Repairable)
 }
 
+// install prepares an order, writes its files, and starts its release. It saves the state before
+// the first change and after the last, so that an interrupted install never counts as complete.
 func (in Installer) install(ctx context.Context, order job, s *state) (err error) {
 	defer in.removeSaved()
-	if order.Files == "" && s.signed.First != "" { // also if the return fails, the next attempt is a first one
+
+	// The host returns from its first release with files to a plain tag. Even if that fails, the
+	// next release with files counts as a first one again.
+	if order.Files == "" && s.signed.First != "" {
 		s.signed.First = ""
 		if err := in.save(*s); err != nil {
 			return err
 		}
 	}
+
+	// Do all that leaves the service running.
 	if order.change, err = in.planFiles(order, *s); err != nil {
 		return public(err)
 	}
 	steps, err := in.prepare(ctx, order, s)
-	if err = cmp.Or(public(ctx.Err()), err); err != nil {
+	if stopErr := ctx.Err(); stopErr != nil {
+		return public(stopErr)
+	}
+	if err != nil {
 		return err
 	}
+
 	done := installed{
 		ID:    rand.Text(),
 		Order: order.Order,
@@ -139,24 +161,14 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 			StartTime: order.Timeout,
 		},
 	}
-	if order.Files != "" {
-		s.beginSigned(order.Order)
-	}
-	if order.attempts() {
-		if order.change == nil || !s.changedBy(order.Rollout) { // a rollback removes the containers of all tries
-			s.Attempt.Began = done.Expected.Began
-		}
-		s.Attempt.Rollout = order.Rollout
-		s.Attempt.Key = s.signed.Key
-		s.Attempt.Log = nil
-		s.Attempt.Replaces = s.Install
-	}
-	s.signed.Tag = s.lastTag()
-	// After half an install, the rollback to the last release must not be skipped.
-	s.record = record{Images: s.Images}
+
+	s.beginInstall(order, done.Expected.Began)
+
 	if err := in.save(*s); err != nil {
 		return err
 	}
+
+	// Change the host.
 	if err := order.writeFiles(); err != nil {
 		return err
 	}
@@ -164,22 +176,58 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		if ctx.Err() != nil { // "docker failed: signal: killed" would read as a killed migration
 			err = public(errors.New("the install was stopped"))
 		}
-		if order.attempts() {
+		if order.canBeRolledBack() {
 			in.keepLog(ctx, s)
 		}
 		return err
 	}
+
+	return in.finishInstall(order, done, s)
+}
+
+// beginInstall notes that an install is about to change the host.
+func (s *state) beginInstall(order job, began time.Time) {
+	if order.Files != "" {
+		s.beginSigned(order.Order)
+	}
+
+	// Keep what a rollback of this deploy needs.
+	if order.canBeRolledBack() {
+		// With files, a rollback removes the containers of all tries, so the first time stays.
+		retriesWithFiles := order.change != nil && s.changedBy(order.Rollout)
+		if !retriesWithFiles {
+			s.Attempt.Began = began
+		}
+		s.Attempt.Rollout = order.Rollout
+		s.Attempt.Key = s.signed.Key
+		s.Attempt.Log = nil
+		s.Attempt.Replaces = s.Install
+	}
+
+	// Forget the installed release: after half an install, the rollback to it must not be skipped.
+	// lastTag reads the record, so it comes first.
+	s.signed.Tag = s.lastTag()
+	s.record = record{Images: s.Images}
+}
+
+// finishInstall completes the description of a successful install, and saves it as the current one.
+func (in Installer) finishInstall(order job, done installed, s *state) error {
 	done.Expected.Ended = time.Now()
 	done.Warnings = order.warnings(order.findings)
 	done.Drift = order.findings.Drift
+
 	if order.Files != "" {
 		done.Checksums = order.change.Checksums
-		for _, name := range in.edits(done).Find() { // the service itself changes them, so no repair would last
+		// Files that already differ were changed by the service itself. No repair would last, so
+		// they are not watched for edits.
+		for _, name := range in.edits(done).Find() {
 			delete(done.Checksums, name)
 		}
 	} else {
-		s.History = s.History.OfResources() // the user manages the containers
+		// Without files, the user manages the containers, so their history would become wrong.
+		s.History = s.History.OfResources()
 	}
+
 	s.signed.succeed(order.Order)
 	s.Last = done
 	s.Underway = nil
@@ -193,8 +241,8 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 	return in.save(*s)
 }
 
-// prepare does all that leaves the service running, and returns the rest. So the rollback of a release
-// that does not exist restarts nothing.
+// prepare does the part of an install that leaves the service running, such as the pull, and
+// returns the remaining steps. So the rollback of a release that does not exist restarts nothing.
 func (in Installer) prepare(ctx context.Context, order job, s *state) (steps func(*installed) error, err error) {
 	switch {
 	case in.Compose == "":
@@ -215,8 +263,8 @@ type Last struct {
 	details installed // zero after an install by 0.5.0
 }
 
-// Last takes no lock. After an install by 0.5.0 it asks Docker; if that fails, the result still has
-// its Order.
+// Last returns the last install of the service, without taking the lock. After an install by
+// version 0.5.0 it asks Docker; if that fails, the result still has its Order.
 func (in Installer) Last(ctx context.Context) (Last, error) {
 	s, err := in.load()
 	if err != nil || s.Source != in.Source() {
@@ -225,23 +273,30 @@ func (in Installer) Last(ctx context.Context) (Last, error) {
 	return in.lastOf(ctx, s)
 }
 
+// lastOf returns the last install in a state. It adapts Last.Expected to the present Spec, and
+// reconstructs it if the install has not saved one.
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
 	last.Order = protocol.Order{Release: s.Release, Files: s.Files}
 	if s.current() {
-		last = Last{s.Last.Order, s.Last.Warnings, &s.Last.Expected, s.Last}
+		last = Last{Order: s.Last.Order, Warnings: s.Last.Warnings, Expected: &s.Last.Expected, details: s.Last}
 	}
+
 	switch {
 	case in.Compose == "" && in.Unit == "":
+		// A program without a unit leaves nothing to observe.
 		last.Expected = nil
 	case in.Compose == "":
+		// A systemd unit is observed.
 		if last.Expected == nil || last.Expected.Unit != in.Unit { // -unit came after the install
 			last.Expected = &observe.Expected{Release: s.Release, Unit: in.Unit}
 		}
 		last.Expected.Portless = in.Port == 0
-		if in.Dir != "" && in.Program != "" { // it may reload the unit, whose process is then older
+		if in.Dir != "" && in.Program != "" {
+			// The program may only reload the unit, so its process may be older than the install.
 			last.Expected.Began = time.Time{}
 		}
 	case last.Expected == nil:
+		// Version 0.5.0 has installed this Compose project, or the details are lost.
 		last.Expected, err = in.expectedOfEarlier(ctx, s.Release)
 	}
 	return last, err
@@ -261,24 +316,32 @@ func (in Installer) has(r record, release bundle.ID) bool {
 func (in Installer) Forget(ctx context.Context) error { return in.locked(ctx, in.forget) }
 
 func (in Installer) forget(s *state) error {
-	s.record, s.Last.Saved, s.Attempt.Before = record{Images: s.Images}, nil, nil
+	s.record = record{Images: s.Images}
+	s.Last.Saved = nil
+	s.Attempt.Before = nil
 	return in.save(*s)
 }
 
-// locked waits until no other install of the service runs. One whose client is gone stops by itself.
-// Without the lock, it could start its next step after the install that replaces it.
+// locked waits until no other install of the service runs, and calls do with the saved state.
+// An install whose client is gone stops by itself. Without the lock, it could start its next step
+// after the install that replaces it.
 func (in Installer) locked(ctx context.Context, do func(*state) error) error {
 	if err := os.MkdirAll(in.StateDir, 0o700); err != nil {
 		return err
 	}
+
 	lock, err := filelock.Open(in.path(".lock"))
-	for errors.Is(err, filelock.ErrHeld) && life.Sleep(ctx, pollPause) == nil {
+	for errors.Is(err, filelock.ErrHeld) {
+		if stopErr := life.Sleep(ctx, pollPause); stopErr != nil {
+			break
+		}
 		lock, err = filelock.Open(in.path(".lock"))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot wait for the last install: %w", err)
 	}
 	defer func() { _ = lock.Release() }()
+
 	s, err := in.load()
 	if err != nil {
 		return err

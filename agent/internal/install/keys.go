@@ -21,7 +21,7 @@ var ErrDamagedKey = errors.New("a host key cannot be read")
 // Keys are the host keys of a service.
 type Keys []bundle.HostKey
 
-// IDs never returns nil.
+// IDs returns the ID of each key. The result is never nil.
 func (keys Keys) IDs() []string {
 	ids := []string{}
 	for _, k := range keys {
@@ -30,7 +30,7 @@ func (keys Keys) IDs() []string {
 	return ids
 }
 
-// Keys returns the intact keys also with ErrDamagedKey.
+// Keys reads the host keys. If some are damaged, it returns the intact ones with ErrDamagedKey.
 func (in Installer) Keys() (keys Keys, err error) {
 	data, err := os.ReadFile(in.path(keysFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -38,8 +38,9 @@ func (in Installer) Keys() (keys Keys, err error) {
 	} else if err != nil {
 		return nil, err
 	}
+
 	for line := range strings.SplitSeq(strings.TrimSpace(string(data)), "\n") {
-		if key, damage := bundle.ReadHostKey(strings.NewReader(line), in.Service); damage == nil {
+		if key, parseErr := bundle.ReadHostKey(strings.NewReader(line), in.Service); parseErr == nil {
 			keys = append(keys, key)
 		} else {
 			err = fmt.Errorf("%w; run 'sudo gossip service init %s -key-file HOST-KEY'", ErrDamagedKey, in.Service)
@@ -48,14 +49,22 @@ func (in Installer) Keys() (keys Keys, err error) {
 	return keys, err
 }
 
-// SetKeys replaces the keys. Without any, the host accepts each tag again.
+// SetKeys replaces the host keys. Without any, the host accepts each tag again, and deletes the
+// saved errors and logs.
 func (in Installer) SetKeys(ctx context.Context, keys Keys) error {
 	if len(keys) == 0 {
 		return in.locked(ctx, func(s *state) error {
 			s.signed = signed{}
-			return errors.Join(os.RemoveAll(in.path(signedFile)), os.RemoveAll(in.path(failureFile)), os.RemoveAll(in.path(logFile)), os.RemoveAll(in.path(keysFile)), in.save(*s))
+			return errors.Join(
+				os.RemoveAll(in.path(signedFile)),
+				os.RemoveAll(in.path(failureFile)),
+				os.RemoveAll(in.path(logFile)),
+				os.RemoveAll(in.path(keysFile)),
+				in.save(*s),
+			)
 		})
 	}
+
 	var text []byte
 	for _, k := range keys {
 		text = append(text, k.Text()...)
@@ -63,10 +72,16 @@ func (in Installer) SetKeys(ctx context.Context, keys Keys) error {
 	if err := os.MkdirAll(in.StateDir, 0o700); err != nil {
 		return err
 	}
-	if s, err := in.loadSigned(); err == nil && !s.began() && in.HasFiles() { // the service was removed, and is set up again
-		if err := writeState(in.path(signedFile), noTags()); err != nil {
+
+	// If the folder has files of a release that the state does not know, the service was removed,
+	// and is set up again. No unsigned tag may run with these files.
+	if s, err := in.loadSigned(); err == nil && !s.began() && in.HasFiles() {
+		if err := writeState(in.path(signedFile), onlySignedReleases()); err != nil {
 			return err
 		}
 	}
-	return errors.Join(safefile.SyncDir(in.StateDir), safefile.Write(in.path(keysFile), text, safefile.Options{Mode: 0o600}))
+
+	syncErr := safefile.SyncDir(in.StateDir)
+	writeErr := safefile.Write(in.path(keysFile), text, safefile.Options{Mode: 0o600})
+	return errors.Join(syncErr, writeErr)
 }

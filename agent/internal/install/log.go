@@ -16,6 +16,7 @@ const (
 	// logFile has all that was read of the containers of the last deploy that has failed.
 	logFile = ".log"
 
+	// logLines and logBytes limit the excerpt that leaves the host.
 	logLines = 20
 	logBytes = 4 << 10
 	// linesToRead reaches the message before a long stack trace.
@@ -29,8 +30,12 @@ const (
 
 // LogOf returns the end of the log of what a deploy has installed, or "".
 func (in Installer) LogOf(ctx context.Context, rollout string) string {
-	switch s, err := in.load(); {
-	case err != nil || !s.changedBy(rollout):
+	s, err := in.load()
+	if err != nil || !s.changedBy(rollout) {
+		return ""
+	}
+
+	switch {
 	case s.Attempt.Log != nil:
 		return *s.Attempt.Log
 	case s.current() && s.Last.Order.Rollout == rollout:
@@ -43,15 +48,21 @@ func (in Installer) LogOf(ctx context.Context, rollout string) string {
 // keepLog saves the log of the attempt once, also if that was stopped. The rollback deletes the
 // containers that have it.
 func (in Installer) keepLog(ctx context.Context, s *state) {
-	if s.Attempt.Log == nil {
-		text, whole := in.readLog(context.WithoutCancel(ctx), *s)
-		s.Attempt.Log = &text
-		if in.Compose != "" { // the log of a program is in the journal already
-			fmt.Fprint(in.Log, text)
-			s.Attempt.LogSaved = whole != "" && safefile.Write(in.path(logFile), []byte(whole), safefile.Options{Mode: 0o600}) == nil
-		}
-		_ = in.save(*s) // the next save reports a full disk
+	if s.Attempt.Log != nil {
+		return
 	}
+
+	excerpt, whole := in.readLog(context.WithoutCancel(ctx), *s)
+	s.Attempt.Log = &excerpt
+	if in.Compose != "" { // the log of a program is in the journal already
+		fmt.Fprint(in.Log, excerpt)
+		s.Attempt.LogSaved = false
+		if whole != "" {
+			err := safefile.Write(in.path(logFile), []byte(whole), safefile.Options{Mode: 0o600})
+			s.Attempt.LogSaved = err == nil
+		}
+	}
+	_ = in.save(*s) // the next save reports a full disk
 }
 
 // logFileOf returns the file with the log of a deploy, or "".
@@ -62,34 +73,41 @@ func (in Installer) logFileOf(rollout string) string {
 	return in.path(logFile)
 }
 
+// readLog returns what the containers or the unit have logged since the last deploy began.
 func (in Installer) readLog(ctx context.Context, s state) (excerpt, whole string) {
 	ctx, cancel := context.WithTimeout(ctx, logTime)
 	defer cancel()
 	if in.Compose != "" {
 		return in.logOfProject(ctx, s)
 	}
+
 	text := ""
 	if in.Unit != "" {
 		text = journal(ctx, in.System, "--unit="+in.Unit, s.Attempt.Began)
 	}
+	// Add the output of the install itself if the unit is silent, or the install has not succeeded.
 	if text == "" || !s.current() {
 		text += journal(ctx, in.System, "--identifier="+Unit(in.Service), s.Attempt.Began)
 	}
 	return endOfLog(text, "", 1), text
 }
 
-// logOfProject reads the containers of the attempt. The suspects come first, and share the excerpt.
+// logOfProject reads the logs of the containers that the last deploy has created. excerpt has the
+// last lines of those that probably caused its failure. whole has all logs, with these first.
 func (in Installer) logOfProject(ctx context.Context, s state) (excerpt, whole string) {
 	all, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {
 		return unreadable(err), ""
 	}
 	all = all.Where(func(c compose.Container) bool { return c.Started() && !c.Created.Before(s.Attempt.Began) })
+
+	// The excerpt has one container of each suspected service.
 	suspects := slices.CompactFunc(in.suspects(all, s), func(a, b compose.Container) bool {
 		return a.Service() == b.Service()
 	})
 	suspects = suspects[:min(len(suspects), logContainers)]
 	others := all.Where(func(c compose.Container) bool { return !slices.Contains(suspects.IDs(), c.ID) })
+
 	for i, c := range slices.Concat(suspects, others) {
 		text := in.logOfContainer(ctx, c)
 		whole += fmt.Sprintf("==> %s, deploy %s <==\n%s\n", strings.TrimPrefix(c.Name, "/"), s.Attempt.Rollout, text)
@@ -100,21 +118,25 @@ func (in Installer) logOfProject(ctx context.Context, s state) (excerpt, whole s
 	return excerpt, whole
 }
 
-// suspects returns the containers that have failed. Without one, a check or requests have, so it returns
-// those behind the port. A container that crashed before the deploy does not hide these.
+// suspects returns the containers whose logs probably explain a failed deploy: those that have
+// newly failed. If there are none, a check or requests have failed, so it returns the containers
+// behind the port, together with those that had already crashed before the deploy.
 func (in Installer) suspects(all compose.Containers, s state) compose.Containers {
 	failed := all.Where(func(c compose.Container) bool {
-		return crashed(c) || c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
+		becameUnhealthy := c.Is(compose.Unhealthy) && s.Healthy[c.Service()]
+		return crashed(c) || becameUnhealthy
 	})
-	if anew := failed.Of(without(failed.Services(), s.Attempt.Crashed)...); len(anew) > 0 {
-		return anew
+	newlyFailed := failed.Of(without(failed.Services(), s.Attempt.Crashed)...)
+	if len(newlyFailed) > 0 {
+		return newlyFailed
 	}
+
 	behindPort := s.Last.Services.WithDependencies(func(service compose.Service) bool {
 		return in.Port != 0 && service.Publishes(in.Port)
 	})
 	serving := all.Of(behindPort.Names()...).Where(compose.Container.Runs)
 	if len(serving) == 0 && len(failed) == 0 {
-		return all.Of(s.Released...)
+		return all.Of(s.Released...) // without any hint, take all that have the release
 	}
 	return all.Of(append(serving.Services(), failed.Services()...)...)
 }
@@ -143,14 +165,16 @@ func journal(ctx context.Context, system System, filter string, since time.Time)
 	return strings.Join(lines, "")
 }
 
-// endOfLog returns the last lines of one of several logs that share the limits. It removes colors and
-// other control characters.
+// endOfLog returns the last lines of a log, each with a prefix, and without colors and other
+// control characters. shares is the number of logs that share logLines and logBytes.
 func endOfLog(log, prefix string, shares int) (text string) {
-	log = regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]|[^\P{Cc}\t\r\n]`).ReplaceAllString(strings.ToValidUTF8(log, "?"), "")
+	controls := regexp.MustCompile(`\x1b\[[0-9;]*[A-Za-z]|[^\P{Cc}\t\r\n]`)
+	log = controls.ReplaceAllString(strings.ToValidUTF8(log, "?"), "")
 	lines := strings.FieldsFunc(log, func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) > logLines/shares {
 		lines = shortenTraces(lines)
 	}
+
 	for _, line := range slices.Backward(lines[max(0, len(lines)-logLines/shares):]) {
 		line = prefix + shorten(line) + "\n"
 		if len(line)+len(text) > logBytes/shares {
@@ -164,13 +188,15 @@ func endOfLog(log, prefix string, shares int) (text string) {
 // shortenTraces keeps only the ends of each long run of indented or numbered frames. Ruby, Java,
 // Node.js and PHP print the message before the stack trace, which would otherwise displace it.
 func shortenTraces(lines []string) (kept []string) {
-	const first, last = 2, 3
+	const first, last = 2, 3 // the frames that stay at each end
 	frame := regexp.MustCompile(`^[ \t]|(^|[ "])#\d+ [/{[]`)
 	for len(lines) > 0 {
+		// Take the n frames at the beginning, or else one ordinary line.
 		n := slices.IndexFunc(lines, func(line string) bool { return !frame.MatchString(line) })
 		if n < 0 {
 			n = len(lines)
 		}
+
 		run := lines[:max(n, 1)]
 		lines = lines[len(run):]
 		if n > first+last+1 {

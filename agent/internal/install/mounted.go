@@ -28,16 +28,19 @@ func (in Installer) nameInFolder(source string) string {
 	return ""
 }
 
-// addFiles completes the definitions with the content of the files of a release.
+// addFiles adds digests of the files of a release to the Definition of each service that uses them,
+// so that a changed file counts as a changed service. contents has the files by their names.
 func (in Installer) addFiles(list compose.Services, contents map[string][]byte) {
 	sums := map[string]string{}
 	for name, data := range contents {
-		if name == ".env" { // each tag changes it
+		if name == ".env" { // leave out the line RELEASE, which each tag changes
 			data = []byte(compose.WithRelease(string(data), ""))
 		}
 		sums[name] = compose.Digest(string(data))
 	}
+
 	for i, s := range list {
+		// A service may mount the whole folder, the file itself, or a folder above the file.
 		mounted := map[string]string{}
 		for _, m := range s.Mounts {
 			source := in.nameInFolder(m.Source)
@@ -47,8 +50,10 @@ func (in Installer) addFiles(list compose.Services, contents map[string][]byte) 
 				}
 			}
 		}
+
 		d := &list[i].Definition
 		d.Files = compose.Digest(mounted)
+		// Only a new container applies an env file, so that belongs to the settings.
 		for _, path := range s.EnvFiles {
 			d.Settings = compose.Digest(d.Settings, sums[in.nameInFolder(path)])
 		}
@@ -60,38 +65,45 @@ func (in Installer) addFiles(list compose.Services, contents map[string][]byte) 
 func (r *replacement) losesMount(c compose.Container, edited []string) bool {
 	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
 		name := r.nameInFolder(m.Origin())
-		change := r.order.change
-		return slices.Contains(edited, name) && slices.Contains(change.Differing, name) || r.emptiesFolder(name)
+		replacesEdit := slices.Contains(edited, name) && slices.Contains(r.order.change.Differing, name)
+		return replacesEdit || r.emptiesFolder(name)
 	})
 }
 
+// emptiesFolder reports whether the install deletes the last files in dir, and so dir itself.
 func (r *replacement) emptiesFolder(dir string) bool {
 	return r.order.change.Empties(dir) && slices.ContainsFunc(r.order.change.Removed(), func(name string) bool {
 		return strings.HasPrefix(name, dir+string(filepath.Separator))
 	})
 }
 
-// keepMountedFiles deletes no file that the release still mounts. Docker would put a folder in its
+// keepMountedFiles objects to a release that lacks a file or folder which one of its services still
+// mounts. It also keeps such a file from being deleted, because Docker would put a folder in its
 // place.
 func (r *replacement) keepMountedFiles() error {
 	if r.order.Files == "" { // the host returns to its own files
 		return nil
 	}
+
 	const remedy = "add it to the release, remove the mount"
 	removed := r.order.change.Removed()
 	last := r.state.Last.Checksums
 	findings := r.order.findings
-	for _, s := range r.all {
+	for _, s := range r.active {
 		for _, target := range slices.Sorted(maps.Keys(s.Mounts)) {
 			name := r.nameInFolder(s.Mounts[target].Source)
 			problem := "the release lacks " + name + ", which " + s.Name + " mounts"
 			if r.emptiesFolder(name) {
-				findings.Object(true, problem, remedy)
+				const isNew = true
+				findings.Object(isNew, problem, remedy)
 			}
+
 			if !slices.Contains(removed, name) {
 				continue
 			}
-			findings.Object(last == nil || last[name] != "", problem, remedy)
+			// If the last release is known to have lacked the file too, the problem only warns.
+			isNew := last == nil || last[name] != ""
+			findings.Object(isNew, problem, remedy)
 			findings.Drift = append(findings.Drift, api.Drift{
 				Part:   s.Name,
 				Text:   problem + ", so the host has kept the earlier file",
@@ -105,8 +117,10 @@ func (r *replacement) keepMountedFiles() error {
 	return nil
 }
 
-// keepFilesOfKept lets the outdated containers start after the next boot.
-func (r *replacement) keepFilesOfKept() (err error) {
+// keepFilesOfKeptContainers keeps the install from deleting files that are mounted by containers
+// which the plan does not replace. Without these files, the containers could not start after the
+// next boot.
+func (r *replacement) keepFilesOfKeptContainers() (err error) {
 	if r.order.Files == "" {
 		return nil
 	}
@@ -128,6 +142,7 @@ func (r *replacement) checkComposeName() {
 	if slices.ContainsFunc(used, brings) {
 		return
 	}
+
 	for _, reference := range r.projectFiles().References() {
 		used = append(used, reference.Path)
 	}
@@ -135,7 +150,8 @@ func (r *replacement) checkComposeName() {
 		if path := filepath.Join(r.folder(), name); brings(path) && !slices.Contains(used, path) {
 			problem := "the release has " + name + ", but the host runs its own " + filepath.Base(r.Compose)
 			const remedy = "rename the file in the release"
-			r.order.findings.Object(slices.Contains(r.order.change.Differing, name), problem, remedy)
+			isNew := slices.Contains(r.order.change.Differing, name)
+			r.order.findings.Object(isNew, problem, remedy)
 			r.order.findings.Drift = append(r.order.findings.Drift, api.Drift{Part: name, Text: problem, Remedy: remedy})
 		}
 	}

@@ -18,24 +18,34 @@ type policy struct {
 	unattended bool
 }
 
-// policyOf lets only a deploy refuse. A host that catches up or returns must get the release.
+// policyOf returns the rules for the purpose of an order. Only a deploy may refuse: a host that
+// catches up, or returns to an earlier release, must get that release.
 func policyOf(o protocol.Order) policy {
-	p := map[protocol.Purpose]policy{
-		"":                   {unattended: true},
-		protocol.ForDeploy:   {Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}},
-		protocol.ForRestart:  {reinstalls: true},
-		protocol.ForRepair:   {reinstalls: true, restores: true, Policy: plan.Policy{Lenient: true}},
-		protocol.ForUndo:     {Policy: plan.Policy{Lenient: true, Undoes: true}},
-		protocol.ForRollback: {restores: true, Policy: plan.Policy{Lenient: true, RollsBack: true}},
-	}[o.Purpose]
+	var p policy
+	switch o.Purpose {
+	case "": // outside a deploy
+		p = policy{unattended: true}
+	case protocol.ForDeploy:
+		p = policy{Policy: plan.Policy{Refuses: !o.Force, Forced: o.Force}}
+	case protocol.ForRestart:
+		p = policy{reinstalls: true}
+	case protocol.ForRepair:
+		p = policy{reinstalls: true, restores: true, Policy: plan.Policy{Lenient: true}}
+	case protocol.ForUndo:
+		p = policy{Policy: plan.Policy{Lenient: true, Undoes: true}}
+	case protocol.ForRollback:
+		p = policy{restores: true, Policy: plan.Policy{Lenient: true, RollsBack: true}}
+	}
+
+	// A release that an undo has made stable tolerates a failed migration, as the undo itself does.
 	p.Lenient = p.Lenient || o.AfterUndo
 	return p
 }
 
-// returns reports whether the user expects the state of an earlier time.
-func (p policy) returns() bool { return p.Undoes || p.RollsBack }
+// returnsToEarlier reports whether the user expects the state of an earlier time.
+func (p policy) returnsToEarlier() bool { return p.Undoes || p.RollsBack }
 
-// refusal returns nil if the install may continue.
+// refusal returns a RefusedError with all objections, or nil if the install may continue.
 func (p policy) refusal(f *plan.Findings) error {
 	if !p.Refuses || len(f.Objections) == 0 {
 		return nil
@@ -47,7 +57,7 @@ func (p policy) refusal(f *plan.Findings) error {
 	return public(protocol.RefusedError(strings.Join(texts, ". Also, ")))
 }
 
-// warnings include the objections despite which the install has continued.
+// warnings returns the warnings of an install, and the objections despite which it has continued.
 func (p policy) warnings(f *plan.Findings) (list []string) {
 	for _, o := range f.Objections {
 		if p.Forced {

@@ -16,7 +16,7 @@ import (
 type project struct {
 	Installer
 	compose compose.Project
-	all     compose.Services // without those of inactive profiles
+	active  compose.Services // without those of inactive profiles
 }
 
 func (in Installer) projectFiles() compose.Files {
@@ -39,7 +39,9 @@ func (in Installer) trustFiles() error {
 }
 
 // openProject calls open only if the user of the agent cannot change the files.
-func (in Installer) openProject(ctx context.Context, open func(context.Context, compose.Runner, compose.Files) (compose.Project, error)) (project, error) {
+func (in Installer) openProject(
+	ctx context.Context, open func(context.Context, compose.Runner, compose.Files) (compose.Project, error),
+) (project, error) {
 	if err := in.trustFiles(); err != nil {
 		return project{}, err
 	}
@@ -48,7 +50,7 @@ func (in Installer) openProject(ctx context.Context, open func(context.Context, 
 		err = public(err)
 	}
 	in.Project = opened.Name
-	return project{Installer: in, compose: opened, all: opened.Active()}, err
+	return project{Installer: in, compose: opened, active: opened.Active()}, err
 }
 
 // readProject resolves the files of the host.
@@ -62,15 +64,15 @@ func (in Installer) readProject(ctx context.Context) (project, error) {
 	if err != nil {
 		return p, err
 	}
-	if len(p.all.Released()) == 0 {
+	if len(p.active.Released()) == 0 {
 		return p, because("no image in the Compose file has ${RELEASE}",
 			fmt.Errorf("no image in %s has the release; write it like 'image: registry.example.com/%s:${RELEASE}'", p.Compose, p.Service))
 	}
 	return p, nil
 }
 
-// Resolve returns the Spec with the name of its project. If it has one file, and COMPOSE_FILE in .env
-// begins with that, the others become its Overrides.
+// Resolve returns the Spec, completed with the name of its Compose project. If the Spec has one
+// Compose file, and COMPOSE_FILE in .env begins with that, the other files become its Overrides.
 func (in Installer) Resolve(ctx context.Context) (Spec, error) {
 	if in.Compose == "" {
 		return in.Spec, nil
@@ -78,20 +80,28 @@ func (in Installer) Resolve(ctx context.Context) (Spec, error) {
 	if _, err := os.Stat(in.Compose); err != nil {
 		return in.Spec, err
 	}
+
 	p, err := in.openProject(ctx, compose.Find)
 	if err != nil {
 		return in.Spec, err
 	}
 	files, err := p.compose.ListedFiles(ctx)
-	switch at := slices.Index(files, in.Compose); {
-	case err != nil:
+	if err != nil {
 		return in.Spec, err
-	case len(in.Overrides) > 0 || len(files) < 2:
-	case at == 0:
-		in.Overrides = files[1:]
-	case at > 0:
-		return in.Spec, fmt.Errorf("COMPOSE_FILE in %s has several files; use '-compose %s'", in.envFile(), strings.Join(files, " -compose "))
 	}
+
+	if len(in.Overrides) == 0 && len(files) > 1 {
+		at := slices.Index(files, in.Compose)
+		if at > 0 { // the user has named an override file as the main one
+			return in.Spec, fmt.Errorf("COMPOSE_FILE in %s has several files; use '-compose %s'",
+				in.envFile(), strings.Join(files, " -compose "))
+		}
+		if at == 0 {
+			in.Overrides = files[1:]
+		}
+	}
+
+	// Let Compose derive the name from all files.
 	if p, err = in.readProject(ctx); err != nil {
 		return in.Spec, err
 	}

@@ -15,11 +15,16 @@ func checkScript(path string) error {
 		return err
 	}
 	defer file.Close()
+
 	start, err := io.ReadAll(io.LimitReader(file, 256)) // as much as the kernel reads
+	if err != nil {
+		return err
+	}
+
 	line, _, _ := strings.Cut(string(start), "\n")
 	switch {
-	case err != nil || strings.HasPrefix(line, "\x7fELF"):
-		return err
+	case strings.HasPrefix(line, "\x7fELF"):
+		return nil // a binary, not a script
 	case !strings.HasPrefix(line, "#!"):
 		return fmt.Errorf("%s must begin with a line such as '#!/bin/sh', in UTF-8 without a byte order mark", path)
 	case strings.Contains(line, "\r"):

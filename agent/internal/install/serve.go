@@ -11,20 +11,26 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/protocol"
 )
 
-// Serve answers one Request, Download, Watch or Log. It stops that when the client closes the connection.
+// Serve reads one protocol.Call, and answers it: an install, a download, a watch, or a request for
+// a log. It stops the work when the client closes the connection.
 func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) error {
 	var req protocol.Call
 	if err := json.NewDecoder(io.LimitReader(from, protocol.MaxCall)).Decode(&req); err != nil {
 		return fmt.Errorf("invalid request: %w", err)
 	}
+
+	// The client sends nothing further, so this read ends when the client is gone.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		_, _ = io.Copy(io.Discard, from)
 		cancel()
 	}()
+
+	// A crash may have left the files of a release half written.
 	in.finishFiles()
-	var a protocol.Answer
+
+	var answer protocol.Answer
 	var err error
 	switch {
 	case req.Watch:
@@ -33,19 +39,20 @@ func (in Installer) Serve(ctx context.Context, from io.Reader, to io.Writer) err
 	case req.Log:
 		var log api.DeployLog
 		log, err = in.sealedLog(ctx, req.Rollout)
-		a.Log = log.Text
-		a.Encrypted = log.Encrypted
-		a.LogFile = in.logFileOf(req.Rollout)
+		answer.Log = log.Text
+		answer.Encrypted = log.Encrypted
+		answer.LogFile = in.logFileOf(req.Rollout)
 	case req.Download != nil:
 		err = in.Download(ctx, req.Download.Order, req.Download.Value)
-		_, a.MissingImage = errors.AsType[protocol.MissingImageError](err)
-		_, a.Refused = errors.AsType[protocol.RefusedError](err)
+		_, answer.MissingImage = errors.AsType[protocol.MissingImageError](err)
+		_, answer.Refused = errors.AsType[protocol.RefusedError](err)
 	default:
 		err = in.Install(ctx, req.Order, req.Value)
 	}
+
 	if err != nil {
-		a.Error = err.Error()
+		answer.Error = err.Error()
 	}
-	_, unsent := to.Write(a.Line())
-	return errors.Join(err, unsent)
+	_, writeErr := to.Write(answer.Line())
+	return errors.Join(err, writeErr)
 }

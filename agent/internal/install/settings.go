@@ -14,8 +14,9 @@ import (
 // The warnings about the files that a rollback or an undo has used.
 const (
 	presentFiles  = "the earlier release runs with the present files on the host"
-	savedSettings = "the earlier Compose settings run again, but the files on the host still have the change; the next deploy or restart applies it"
-	mountedFiles  = "mounted files were not rolled back"
+	savedSettings = "the earlier Compose settings run again, but the files on the host still have the change; " +
+		"the next deploy or restart applies it"
+	mountedFiles = "mounted files were not rolled back"
 )
 
 // The extensions of the files from which Compose reads settings during an install.
@@ -59,9 +60,12 @@ func (last installed) stillRuns(now compose.Containers) bool {
 func (in Installer) openSettings(ctx context.Context, release string, from settings) (project, error) {
 	config := in.path(savedConfigFile)
 	env := in.path(savedEnvFile)
-	if err := errors.Join(os.WriteFile(config, []byte(from.Config), 0o600), os.WriteFile(env, from.Env, 0o600)); err != nil {
+	configErr := os.WriteFile(config, []byte(from.Config), 0o600)
+	envErr := os.WriteFile(env, from.Env, 0o600)
+	if err := errors.Join(configErr, envErr); err != nil {
 		return project{}, err
 	}
+
 	return in.openProject(ctx, func(ctx context.Context, runner compose.Runner, files compose.Files) (compose.Project, error) {
 		return compose.ReadSnapshot(ctx, runner, files, release, config, env)
 	})
@@ -71,17 +75,20 @@ func (in Installer) openSettings(ctx context.Context, release string, from setti
 func (in Installer) savedProject(ctx context.Context, from installed) (project, error) {
 	in.Project = from.Expected.Project
 	p, err := in.openSettings(ctx, from.Order.Release, *from.Saved)
-	for i := range p.all { // the settings have the release in place of the marker
-		s := &p.all[i]
+	for i := range p.active { // the settings have the release in place of the marker
+		s := &p.active[i]
 		if found := from.Services.Named(s.Name); len(found) > 0 {
-			s.Image, s.Hash, s.Definition = found[0].Image, found[0].Hash, found[0].Definition
+			s.Image = found[0].Image
+			s.Hash = found[0].Hash
+			s.Definition = found[0].Definition
 		}
 	}
 	return p, err
 }
 
-// useExisting keeps Compose from changing networks and volumes. A Compose without settings is too
-// old to do that.
+// useExisting keeps Compose from changing the networks and volumes in r.existing, by running it
+// with settings that declare them as external. from is nil with a Compose that cannot provide
+// settings; such a Compose is also too old to change them.
 func (r *replacement) useExisting(ctx context.Context, from *settings) error {
 	if len(r.existing) == 0 || from == nil {
 		return nil
@@ -104,22 +111,29 @@ func (in Installer) removeSaved() {
 // expect others. env is the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
-		if r.order.change == nil && r.order.returns() {
+		if r.order.change == nil && r.order.returnsToEarlier() {
 			r.warn(presentFiles)
 		}
 		return r.readSettings(ctx, r.order.Release, env)
 	}
+
+	// Saved settings apply. Warn if the files on the host say something else.
 	present := project{Installer: r.Installer, compose: r.compose.At(r.System, r.projectFiles())}
 	now, err := present.readSettings(ctx, r.order.Release, env)
-	if err != nil || now == nil || now.Config != r.saved.Config || env != string(r.saved.Env) {
+	filesAgree := err == nil && now != nil && now.Config == r.saved.Config && env == string(r.saved.Env)
+	if !filesAgree {
 		r.warn(savedSettings)
 	}
-	if r.order.change == nil && slices.ContainsFunc(r.all.Replaced(), func(s compose.Service) bool { return r.mountsFiles(s.Name) }) {
+
+	// The settings do not cover mounted files. Only a release with files restores these.
+	mountsFiles := func(s compose.Service) bool { return r.mountsFiles(s.Name) }
+	if r.order.change == nil && slices.ContainsFunc(r.active.Replaced(), mountsFiles) {
 		r.warn(mountedFiles)
 	}
 	return &settings{Config: r.saved.Config, Env: r.saved.Env}, nil
 }
 
+// mountsFiles reports whether a service mounts a path of the host.
 func (p project) mountsFiles(name string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(p.compose.Mounts(name))), func(m compose.Mount) bool {
 		return filepath.IsAbs(m.Source)

@@ -19,11 +19,13 @@ import (
 
 const (
 	stageFolder = ".stage"
-	// unsetVariable has no name, because that may be the rest of a password.
-	unsetVariable = "Compose has replaced a variable that is not set with nothing; if a password has a $, put it in single quotes in an env file, or write $$ in a Compose file"
+	// unsetVariable does not name the variable, because that name may be the rest of a password.
+	unsetVariable = "Compose has replaced a variable that is not set with nothing; " +
+		"if a password has a $, put it in single quotes in an env file, or write $$ in a Compose file"
 )
 
-// stagedSystem lets a staged copy look like the folder itself.
+// stagedSystem lets a staged copy of the folder look like the folder itself. It removes place, the
+// prefix of all staged paths, from the output of commands.
 type stagedSystem struct {
 	System
 	place string
@@ -51,7 +53,8 @@ func (s Spec) AwaitsFiles() bool {
 
 // FolderProject returns the name that Compose derives from the folder.
 func (s Spec) FolderProject() string {
-	return cmp.Or(strings.TrimLeft(compose.NormalName(filepath.Base(filepath.Dir(s.Compose))), "-_"), compose.NormalName(s.Service))
+	name := compose.NormalName(filepath.Base(filepath.Dir(s.Compose)))
+	return cmp.Or(strings.TrimLeft(name, "-_"), compose.NormalName(s.Service))
 }
 
 // CheckAwaiting is Check and CheckTakeover for a project that has no files yet.
@@ -62,19 +65,23 @@ func (in Installer) CheckAwaiting(ctx context.Context) (warnings []string, err e
 	}
 	now, _ := p.list(ctx) // Docker need not run yet
 	if others := where(now, func(c compose.Container) bool { return !p.inFolder(c) }); len(others) > 0 {
-		return nil, fmt.Errorf("a project with the name %s already runs from %s; use the Compose file there, or a folder with another name",
+		return nil, fmt.Errorf("a project with the name %s already runs from %s; "+
+			"use the Compose file there, or a folder with another name",
 			p.Project, others[0].Config.Labels[compose.FolderLabel])
 	}
 	return p.hostWarnings(ctx), p.compose.CheckVersions(ctx)
 }
 
-// readStaged reads the project as it will be after the files are written.
+// readStaged reads the project as it will be after the files are written. Compose reads a temporary
+// copy of the folder, so a release with broken files changes nothing on the host.
 func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) {
 	if in.Project == "" {
 		if in.Project, err = in.pinProject(ctx); err != nil {
 			return because("Compose cannot read the present files, so the name of the project is not known", err)
 		}
 	}
+
+	// Create the copy, after removing what an interrupted install has left.
 	system := stagedSystem{in.System, in.path(stageFolder)}
 	defer func() { _ = os.RemoveAll(system.place) }()
 	if err := os.RemoveAll(system.place); err != nil {
@@ -83,6 +90,8 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 	if err := r.order.change.Stage(system.place); err != nil {
 		return public(err)
 	}
+
+	// Point an installer at the copy.
 	staged := in
 	staged.System = system
 	staged.Compose = system.place + in.Compose
@@ -95,16 +104,23 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 			return public(fmt.Errorf("neither the release nor the host has %s", file))
 		}
 	}
+
 	if err := r.readFiles(ctx, staged); err != nil {
 		return err
 	}
-	if r.all, err = r.compose.Defined(ctx); err != nil {
+	if r.active, err = r.compose.Defined(ctx); err != nil {
 		return err
 	}
-	r.download.AllSet = r.download.AllSet || !r.compose.LacksVariable(ctx, r.order.Release)
+
+	// Look for unset variables, unless the download has already found none.
+	if !r.download.AllSet {
+		r.download.AllSet = !r.compose.LacksVariable(ctx, r.order.Release)
+	}
 	if !r.download.AllSet {
 		r.warn(unsetVariable)
 	}
+
+	// All later commands use the real folder.
 	r.Installer = in
 	r.compose = r.compose.At(in.System, in.projectFiles())
 	return nil
@@ -115,10 +131,12 @@ func (r *replacement) readStaged(ctx context.Context, in Installer) (err error) 
 func (in Installer) pinProject(ctx context.Context) (string, error) {
 	if in.AwaitsFiles() {
 		in.Project = in.FolderProject()
-	} else if p, err := in.readProject(ctx); err == nil {
-		in.Project = p.Project
 	} else {
-		return "", err
+		p, err := in.readProject(ctx)
+		if err != nil {
+			return "", err
+		}
+		in.Project = p.Project
 	}
 	return in.Project, public(in.SaveProject())
 }
@@ -137,14 +155,14 @@ func (r *replacement) runningTag(present compose.Services) string {
 	return ""
 }
 
-// createdBy returns the containers that may have the secrets of a deploy.
+// createdBy returns the containers that a deploy has created, and that may so have its secrets.
 func createdBy(list compose.Containers, rollout string, s state) compose.Containers {
 	return where(list, func(c compose.Container) bool {
 		return s.changedBy(rollout) && !c.Created.Before(s.Attempt.Began)
 	})
 }
 
-// removeContainers keeps their volumes.
+// removeContainers stops and removes containers. Their volumes stay.
 func (in Installer) removeContainers(ctx context.Context, list compose.Containers) error {
 	if len(list) == 0 {
 		return nil

@@ -15,27 +15,36 @@ import (
 // startWatch limits the wait for containers that crash at their start, outside a deploy.
 const startWatch = 10 * time.Second
 
+// The modes of "compose up": whether it keeps or replaces existing containers.
 const (
 	keep     = "--no-recreate"
 	recreate = "--force-recreate" // unlike "rm", this keeps anonymous volumes
 )
 
-// startAll takes the stages of the plan.
+// startAll starts the services of the plan, stage by stage. Each stage first waits for its
+// dependencies in the earlier stages.
 func (r *replacement) startAll(ctx context.Context) error {
-	if !r.orderly || len(r.before.Leftovers()) > 0 || slices.ContainsFunc(r.before, compose.Container.Removing) {
+	// An interrupted install may have left containers whose names block Compose.
+	if !r.lastInstallEnded || len(r.before.Leftovers()) > 0 || slices.ContainsFunc(r.before, compose.Container.Removing) {
 		if _, err := r.removeLeftovers(ctx); err != nil {
 			return err
 		}
 	}
+
 	var started compose.Services
 	for _, stage := range r.plan.Stages() {
-		err := r.awaitOthers(ctx, started, stage.Services)
-		switch {
-		case err != nil:
-		case stage.Action == plan.Start:
+		if err := r.awaitDependencies(ctx, started, stage.Services); err != nil {
+			return err
+		}
+
+		var err error
+		switch stage.Action {
+		case plan.Start:
 			err = r.start(ctx, stage.Services, keep)
-		case stage.Action == plan.Replace:
+		case plan.Replace:
 			err = r.start(ctx, stage.Services, recreate)
+		default:
+			// The containers of a stage with plan.Keep stay as they are.
 		}
 		if err != nil {
 			return err
@@ -45,7 +54,8 @@ func (r *replacement) startAll(ctx context.Context) error {
 	return nil
 }
 
-// up lets Compose wait only for the dependencies among a list.
+// up runs "compose up" for some services; Compose waits only for the dependencies among them. If
+// that fails, and leftovers of an interrupted install are found, it tries once more without them.
 func (r *replacement) up(ctx context.Context, list compose.Services, options ...string) error {
 	if len(list) == 0 {
 		return nil
@@ -61,16 +71,20 @@ func (r *replacement) up(ctx context.Context, list compose.Services, options ...
 	return err
 }
 
+// removeLeftovers removes the containers that an interrupted Compose has created, but never
+// started. It first waits for the removals that Docker has begun.
 func (r *replacement) removeLeftovers(ctx context.Context) (removed bool, err error) {
-	now, err := r.awaitNone(ctx, r.all, compose.Container.Removing)
+	now, err := r.awaitNone(ctx, r.active, compose.Container.Removing)
 	if ids := now.Leftovers().IDs(); len(ids) > 0 {
 		return true, r.System.Run(ctx, docker(append([]string{"rm"}, ids...)...))
 	}
 	return false, err
 }
 
-// awaitNone returns the containers of some services when none of them is busy.
-func (r *replacement) awaitNone(ctx context.Context, list compose.Services, busy func(compose.Container) bool) (compose.Containers, error) {
+// awaitNone waits until no container of some services is busy, and returns their containers.
+func (r *replacement) awaitNone(
+	ctx context.Context, list compose.Services, busy func(compose.Container) bool,
+) (compose.Containers, error) {
 	for {
 		now, err := r.list(ctx)
 		now = now.Of(list.Names()...)
@@ -83,94 +97,136 @@ func (r *replacement) awaitNone(ctx context.Context, list compose.Services, busy
 	}
 }
 
-// wasUnhealthy is false for a service whose HEALTHCHECK has had no verdict.
+// wasUnhealthy reports whether the HEALTHCHECK of a service failed before the deploy. It is false
+// if there was no verdict.
 func (r *replacement) wasUnhealthy(name string) bool {
 	passed, known := r.state.Healthy[name]
 	return known && !passed
 }
 
-// start does not let Compose wait for a tolerated failure that takes long. By default, a HEALTHCHECK
-// fails after 90 s, and a one-shot that Docker restarts never does.
+// failsSlowly reports whether Compose could wait long for a dependency whose failure the install
+// tolerates. By default, a HEALTHCHECK fails after 90 s, and a one-shot that Docker restarts never
+// does. condition is that of depends_on.
+func (r *replacement) failsSlowly(needed compose.Service, condition string) bool {
+	switch condition {
+	case compose.WhenHealthy:
+		return r.wasUnhealthy(needed.Name)
+	case compose.WhenCompleted:
+		return needed.Retries && !r.plan.Step(needed.Name).MustSucceed
+	}
+	return false
+}
+
+// start starts the services of one stage. Those with a dependency that fails slowly get a later
+// "compose up" of their own, so that the installer waits for that dependency, and not Compose.
 func (r *replacement) start(ctx context.Context, list compose.Services, mode string) error {
 	later := list.WithDependents(func(s compose.Service) bool {
 		return slices.ContainsFunc(list, func(needed compose.Service) bool {
-			when := s.Needs[needed.Name]
-			return when == compose.WhenHealthy && r.wasUnhealthy(needed.Name) || when == compose.WhenCompleted && needed.Retries && !r.plan.Step(needed.Name).MustSucceed
+			return r.failsSlowly(needed, s.Needs[needed.Name])
 		})
 	})
 	if len(later) == 0 || len(later) == len(list) {
 		return r.startTogether(ctx, list, mode)
 	}
+
 	first := list.Named(without(list.Names(), later.Names())...)
 	if err := r.startTogether(ctx, first, mode); err != nil {
 		return err
 	}
-	if err := r.awaitOthers(ctx, first, later); err != nil {
+	if err := r.awaitDependencies(ctx, first, later); err != nil {
 		return err
 	}
 	return r.start(ctx, later, mode)
 }
 
-// startTogether continues without a dependency whose failure is tolerated.
+// startTogether starts some services with one "compose up". Compose gives up if a dependency fails.
+// If the install tolerates that failure, the other services are then started without it.
 func (r *replacement) startTogether(ctx context.Context, list compose.Services, mode string) error {
 	failure := r.up(ctx, list, "--detach", mode)
 	if failure == nil {
 		return nil
 	}
-	now, _ := r.list(ctx) // without it, Compose has named the cause
-	now = where(now.Of(list.Names()...), func(c compose.Container) bool { return mode == keep || r.isNew(c) })
-	blockers, err := r.judgeDependencies(ctx, now, list)
+
+	// Look for the cause, but not in old containers that Compose has yet to replace.
+	containers, _ := r.list(ctx) // without it, Compose has named the cause
+	containers = where(containers.Of(list.Names()...), func(c compose.Container) bool { return mode == keep || r.isNew(c) })
+	blockers, err := r.checkDependencies(ctx, containers, list)
 	if err != nil {
 		return err
 	}
 	if len(blockers) == 0 {
-		return r.explain(ctx, now, failure)
+		return r.explain(ctx, containers, failure)
 	}
+
+	// Try again without the failed dependencies and the finished one-shots.
 	if r.compose.CreatesAllFirst() {
-		mode = keep
+		mode = keep // all containers are new already
 	}
-	ended := append(blockers, where(now, compose.Container.Finished)...)
+	ended := append(blockers, where(containers, compose.Container.Finished)...)
 	return r.startTogether(ctx, list.Named(without(list.Names(), ended.Services())...), mode)
 }
 
 func (r *replacement) isNew(c compose.Container) bool { return !slices.Contains(r.before.IDs(), c.ID) }
 
-// awaitOthers waits for the dependencies of some services on others that have started.
-func (r *replacement) awaitOthers(ctx context.Context, started, waiting compose.Services) error {
+// awaitDependencies does what depends_on does, across separate runs of "compose up": it waits until
+// the started services that the waiting ones need are healthy or complete. It returns an error if
+// one of them fails, unless the install tolerates that.
+func (r *replacement) awaitDependencies(ctx context.Context, started, waiting compose.Services) error {
 	started = started.Where(func(s compose.Service) bool {
 		return waiting.Await(s.Name, compose.WhenHealthy) || waiting.Await(s.Name, compose.WhenCompleted)
 	})
 	if len(started) == 0 {
 		return nil
 	}
-	now, err := r.awaitNone(ctx, started, func(c compose.Container) bool {
-		return waiting.Await(c.Service(), compose.WhenHealthy) && c.Is(compose.Starting) && !r.wasUnhealthy(c.Service()) ||
-			waiting.Await(c.Service(), compose.WhenCompleted) && c.Runs() && (!c.Failed() || r.plan.Step(c.Service()).MustSucceed)
-	})
-	if err == nil {
-		_, err = r.judgeDependencies(ctx, now, waiting)
+
+	pending := func(c compose.Container) bool {
+		name := c.Service()
+		if waiting.Await(name, compose.WhenHealthy) && c.Is(compose.Starting) && !r.wasUnhealthy(name) {
+			return true
+		}
+		if waiting.Await(name, compose.WhenCompleted) && c.Runs() {
+			// If Docker retries a failed one-shot, wait only if the install needs its success.
+			return !c.Failed() || r.plan.Step(name).MustSucceed
+		}
+		return false
 	}
+	containers, err := r.awaitNone(ctx, started, pending)
+	if err != nil {
+		return err
+	}
+
+	_, err = r.checkDependencies(ctx, containers, waiting)
 	return err
 }
 
-// judgeDependencies returns the containers for which some services would wait in vain, or an error if
-// that fails the install. A container that the install has not created is no fault of the release.
-func (r *replacement) judgeDependencies(ctx context.Context, now compose.Containers, waiting compose.Services) (tolerated compose.Containers, err error) {
-	for _, c := range now {
-		switch name := c.Service(); {
+// checkDependencies looks for failed one-shots and unhealthy containers that the waiting services
+// depend on. It returns an error for the first that fails the install. Otherwise it returns them as
+// tolerated, which includes a container that becomes healthy within the timeout of the deploy.
+func (r *replacement) checkDependencies(
+	ctx context.Context, containers compose.Containers, waiting compose.Services,
+) (tolerated compose.Containers, err error) {
+	for _, c := range containers {
+		name := c.Service()
+		switch {
 		case waiting.Await(name, compose.WhenCompleted) && c.Failed():
-			if r.plan.Step(c.Service()).MustSucceed {
+			if r.plan.Step(name).MustSucceed {
 				return nil, r.describeExit(ctx, c)
 			}
 			r.warn("%s has exited with %d; the other containers were started anyway", name, c.State.ExitCode)
 		case waiting.Await(name, compose.WhenHealthy) && c.Is(compose.Unhealthy):
-			if !r.isNew(c) || !r.state.Healthy[name] {
+			// The release is at fault only for a new container of a service that was healthy
+			// before.
+			releaseAtFault := r.isNew(c) && r.state.Healthy[name]
+			if releaseAtFault {
+				passed := r.passesInTime(ctx, c)
+				if !passed {
+					return nil, r.describe(ctx, c, "is unhealthy")
+				}
+			} else {
 				r.warn("%s is unhealthy; the other containers were started anyway", name)
-			} else if !r.passesInTime(ctx, c) {
-				return nil, r.describe(ctx, c, "is unhealthy")
 			}
 		default:
-			continue
+			continue // it blocks no service
 		}
 		tolerated = append(tolerated, c)
 	}
@@ -179,7 +235,8 @@ func (r *replacement) judgeDependencies(ctx context.Context, now compose.Contain
 
 // passesInTime gives a new container the timeout of the deploy to pass its HEALTHCHECK.
 func (r *replacement) passesInTime(ctx context.Context, c compose.Container) bool {
-	now, _ := r.awaitNone(ctx, r.all.Named(c.Service()), func(other compose.Container) bool { // after an error, none has passed
+	// After an error, the list is empty, so the container has not passed.
+	now, _ := r.awaitNone(ctx, r.active.Named(c.Service()), func(other compose.Container) bool {
 		return other.ID == c.ID && other.Is(compose.Unhealthy) && time.Since(c.State.StartedAt) < r.order.Timeout
 	})
 	return slices.ContainsFunc(now, func(other compose.Container) bool {
@@ -187,7 +244,8 @@ func (r *replacement) passesInTime(ctx context.Context, c compose.Container) boo
 	})
 }
 
-// explain prefers the cause in a container to the last words of Compose.
+// explain returns the best error for a failed "compose up": that of a container which cannot start
+// or has crashed, or else failure, the error of Compose.
 func (r *replacement) explain(ctx context.Context, now compose.Containers, failure error) error {
 	if list := where(now, func(c compose.Container) bool { return c.State.Error != "" }); len(list) > 0 {
 		return containerFailure(list[0], "cannot start", list[0].State.Error)
@@ -198,43 +256,68 @@ func (r *replacement) explain(ctx context.Context, now compose.Containers, failu
 	return failure
 }
 
-// watchStart returns an error if no container of the release runs, or if one has crashed. An open port
-// ends the watch only for a single service: it says nothing about a worker.
+// watchStart watches the containers of the release for up to startWatch. It returns an error as
+// soon as none of them runs, or if one counts as crashed at the end of that time.
 func (r *replacement) watchStart(ctx context.Context) error {
-	released := r.all.Released().Names()
-	exits := map[string][]observe.Event{} // the last one of each container; a restart resets its exit code
-	for end := time.Now().Add(startWatch); len(released) > 1 || !r.System.Listens(ctx, r.Port); {
-		now, err := r.list(ctx)
-		now = now.Of(released...)
-		if err != nil || len(now) == 0 {
-			return err
-		}
-		failed := now.Where(func(c compose.Container) bool {
-			i := plan.Instance(c)
-			if i.Failed {
-				exits[c.ID] = []observe.Event{{Kind: observe.FailedExit, At: time.Now()}}
-			} else if i.Phase != observe.Running {
-				exits[c.ID] = []observe.Event{{Kind: observe.CleanExit, At: time.Now()}}
-			}
-			i.Events = exits[c.ID]
-			return observe.Crashed(i)
-		})
-		switch over := time.Now().After(end); {
-		case !slices.ContainsFunc(now, compose.Container.Runs) || over && len(failed) > 0:
-			return r.describeExit(ctx, append(failed, now...)[0])
-		case over:
+	released := r.active.Released().Names()
+	exits := lastExits{}
+	end := time.Now().Add(startWatch)
+	for {
+		// An open port ends the watch only for a single service: it says nothing about a worker.
+		if len(released) <= 1 && r.System.Listens(ctx, r.Port) {
 			return nil
 		}
+
+		containers, err := r.list(ctx)
+		containers = containers.Of(released...)
+		if err != nil || len(containers) == 0 {
+			return err
+		}
+		failed := exits.update(containers)
+
+		timeIsUp := time.Now().After(end)
+		noneRuns := !slices.ContainsFunc(containers, compose.Container.Runs)
+		switch {
+		case len(failed) > 0 && (noneRuns || timeIsUp):
+			return r.describeExit(ctx, failed[0])
+		case noneRuns:
+			return r.describeExit(ctx, containers[0])
+		case timeIsUp:
+			return nil
+		}
+
 		if err := life.Sleep(ctx, 2*pollPause); err != nil {
 			return err
 		}
 	}
-	return nil
+}
+
+// lastExits remembers the last exit of each container by its ID, because a restart resets the exit
+// code that Docker shows.
+type lastExits map[string][]observe.Event
+
+// update records the exits that the containers show, and returns those that have crashed.
+func (exits lastExits) update(containers compose.Containers) (failed compose.Containers) {
+	for _, c := range containers {
+		instance := plan.Instance(c)
+		if instance.Failed {
+			exits[c.ID] = []observe.Event{{Kind: observe.FailedExit, At: time.Now()}}
+		} else if instance.Phase != observe.Running {
+			exits[c.ID] = []observe.Event{{Kind: observe.CleanExit, At: time.Now()}}
+		}
+
+		instance.Events = exits[c.ID]
+		if observe.Crashed(instance) {
+			failed = append(failed, c)
+		}
+	}
+	return failed
 }
 
 func crashed(c compose.Container) bool { return observe.Crashed(plan.Instance(c)) }
 
-// describe returns an error with the last words of a container. More of its log goes to the journal.
+// describe returns an error with the last lines of a container's log. More of it goes to the
+// journal.
 func (r *replacement) describe(ctx context.Context, c compose.Container, what string) error {
 	text := r.logOfContainer(ctx, c)
 	fmt.Fprint(r.Log, text)

@@ -56,7 +56,7 @@ type record struct {
 	Images []images `json:"images,omitempty"`
 }
 
-// details is the other file. It has secrets.
+// details is the content of detailsFile, which version 0.5.0 does not know. It has secrets.
 type details struct {
 	Last    installed `json:"last,omitzero"`
 	Attempt attempt   `json:"attempt,omitzero"`
@@ -107,14 +107,16 @@ func (s state) current() bool { return s.Install != "" && s.Install == s.Last.ID
 
 // changedBy reports whether a deploy has begun to change this host.
 func (s state) changedBy(rollout string) bool {
-	return rollout != "" && s.Attempt.Rollout == rollout && (!s.current() || s.Install != s.Attempt.Replaces)
+	stillHasPrevious := s.current() && s.Install == s.Attempt.Replaces
+	return rollout != "" && s.Attempt.Rollout == rollout && !stillHasPrevious
 }
 
 func (in Installer) path(extension string) string {
 	return filepath.Join(in.StateDir, in.Service+extension)
 }
 
-// load needs no lock: it reads again if the record has changed meanwhile.
+// load reads the three files of the state. It needs no lock: it reads the record before and after
+// the others, and starts again if an install has changed the record meanwhile.
 func (in Installer) load() (state, error) {
 	for {
 		first, err := readRecord(in.path(recordFile))
@@ -129,8 +131,10 @@ func (in Installer) load() (state, error) {
 		if err != nil {
 			return state{}, err
 		}
-		if r, err := readRecord(in.path(recordFile)); err != nil || r.Install == first.Install {
-			return state{r, d, accepted}, err
+
+		second, err := readRecord(in.path(recordFile))
+		if err != nil || second.Install == first.Install {
+			return state{record: second, details: d, signed: accepted}, err
 		}
 	}
 }
@@ -139,29 +143,36 @@ func readRecord(path string) (record, error) { return readFormat[record](path, f
 
 func readState[T any](path string) (T, error) { return readFormat[T](path, stateFormat) }
 
-// readFormat takes a damaged file for an empty one.
+// readFormat reads a JSON file whose format number is at most latest. A missing or damaged file
+// gives the zero value without an error.
 func readFormat[T any](path string, latest int) (T, error) {
 	var value, empty T
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return empty, nil
 	}
-	if err == nil {
-		err = format.CheckJSON(path, data, latest)
+	if err != nil {
+		return empty, err
 	}
-	if err == nil && json.Unmarshal(data, &value) != nil {
-		value = empty
+	if err := format.CheckJSON(path, data, latest); err != nil {
+		return empty, err
 	}
-	return value, err
+
+	if err := json.Unmarshal(data, &value); err != nil {
+		value = empty // drop what was decoded before the damage
+	}
+	return value, nil
 }
 
-// save writes the record last, so that it never names an install without details.
+// save writes the files of the state. The record comes last, so that it never names an install
+// without details.
 func (in Installer) save(s state) error {
 	if s.signed.began() {
 		if err := in.savePart(signedFile, s.signed); err != nil {
 			return err
 		}
 	}
+
 	err := in.savePart(detailsFile, struct {
 		Format int `json:"format"`
 		details
@@ -169,6 +180,7 @@ func (in Installer) save(s state) error {
 	if err != nil {
 		return err
 	}
+
 	s.Format = stateFormat
 	if s.signed.Active || s.Files != "" {
 		s.Format = filesFormat

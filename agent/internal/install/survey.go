@@ -16,12 +16,14 @@ import (
 
 // This file collects the facts for the plan of an install with Compose.
 
-// decide makes the plan, and returns a refusal. It changes nothing on the host.
+// decide collects the facts, and sets r.plan. It returns a RefusedError if the plan has objections
+// that the order does not override. It changes nothing on the host.
 func (r *replacement) decide(ctx context.Context) (err error) {
 	if r.before, err = r.list(ctx); err != nil {
 		return because("Docker does not list the containers", err)
 	}
 	r.resolveMounts()
+
 	s := r.state
 	in := plan.Input{
 		Policy:        r.order.Policy,
@@ -30,7 +32,7 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 		FromSnapshot:  r.saved != nil,
 		Previous:      s.Last.Services,
 		PreviousEnded: s.Last.Expected.Ended,
-		Wanted:        r.all,
+		Wanted:        r.active,
 		Containers:    r.before,
 		Attempted:     createdBy(r.before, r.order.Rollout, *s),
 		Declared:      r.inFiles,
@@ -43,9 +45,11 @@ func (r *replacement) decide(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	r.plan = plan.Decide(in)
 	r.order.findings.Add(r.plan.Findings)
-	return cmp.Or(r.keepFilesOfKept(), r.order.refusal(r.order.findings))
+	keepErr := r.keepFilesOfKeptContainers()
+	return cmp.Or(keepErr, r.order.refusal(r.order.findings))
 }
 
 // resolveMounts adds what only the file system knows: which sources are folders, or links to the
@@ -66,39 +70,57 @@ func (r *replacement) resolveMounts() {
 	}
 }
 
-// surveyFiles adds the definitions of both sides.
+// surveyFiles completes the input of the plan for an install in which files come or go. It adds the
+// definitions that the services should get, and the history, which has the definitions of the
+// present containers. The plan compares the two.
 func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 	s := r.state
 	r.checkComposeName()
 	if err := r.keepMountedFiles(); err != nil {
 		return public(err)
 	}
-	if r.saved == nil {
+
+	if r.saved == nil { // saved settings already have their definitions
 		r.addFiles(in.Wanted, r.order.change.After())
 	}
+
 	in.History = s.History.At(time.Now(), r.before)
 	resources := r.compose.Resources()
 	var edited []string
 	if s.current() {
 		edited = r.edits(s.Last).Find()
 	}
+
 	switch {
 	case r.saved != nil:
-	case !s.signed.Active: // the first release with files
+		// Saved settings apply, so the present files do not matter.
+	case !s.signed.Active:
+		// This is the first release with files. The containers have no history, so take the host's
+		// own files as their definition, and note their tag for a rollback.
 		in.History = s.History.OfResources().At(time.Now(), r.before)
 		present := r.rebase(ctx, in)
 		s.signed.Ran = r.runningTag(present)
-		in.Previous = present.Named(append(r.before.Where(compose.Container.Started).Services(), in.Previous.Names()...)...)
-	case in.History.Disagrees(in.Wanted, resources) && s.current() && len(edited) == 0 && !r.editedSinceInstall():
-		r.rebase(ctx, in)
+		started := r.before.Where(compose.Container.Started).Services()
+		in.Previous = present.Named(append(started, in.Previous.Names()...)...)
+	case in.History.Disagrees(in.Wanted, resources):
+		// The difference may come only from another version of Compose. If the files are still
+		// those of the last install, resolve them again to find out.
+		filesUnchanged := s.current() && len(edited) == 0 && !r.editedSinceInstall()
+		if filesUnchanged {
+			r.rebase(ctx, in)
+		}
 	}
+
 	r.noteEdits(ctx, in.History, edited)
+
+	// Docker cannot change an existing network or volume, so one that differs is used as it is.
 	for _, resource := range resources {
 		identity, err := r.identify(ctx, resource, in.History)
 		if err != nil {
 			return because("Docker does not show the "+resource.String(), err)
 		}
-		if in.History.Reconcile(resource, identity, r.order.findings) {
+		differs := in.History.Reconcile(resource, identity, r.order.findings)
+		if differs {
 			r.existing = append(r.existing, resource)
 		}
 	}
@@ -134,7 +156,8 @@ func (r *replacement) rebase(ctx context.Context, in *plan.Input) compose.Servic
 	return present
 }
 
-// editedSinceInstall also covers the files of the host, and installs that have saved no checksums.
+// editedSinceInstall reports whether a file of the project has changed after the last install.
+// Unlike checksums, this covers the host's own files, and installs that have saved no checksums.
 func (in Installer) editedSinceInstall() bool {
 	record, err := os.Stat(in.path(recordFile))
 	paths := append(in.composeFiles(), in.envFile())
@@ -147,8 +170,8 @@ func (in Installer) editedSinceInstall() bool {
 	})
 }
 
-// noteEdits corrects the history of the containers that have something other than files of a
-// release.
+// noteEdits corrects the history of containers that do not have the files of a release: those that
+// the user has created from edited files, and those whose mount this install detaches.
 func (r *replacement) noteEdits(ctx context.Context, h plan.History, edited []string) {
 	byHand := r.before.Where(func(c compose.Container) bool { return c.Created.After(r.state.Last.Expected.Ended) })
 	if len(edited) > 0 && len(byHand) > 0 { // the user has applied the edit
@@ -159,16 +182,17 @@ func (r *replacement) noteEdits(ctx context.Context, h plan.History, edited []st
 			}
 		}
 	}
+
 	for _, c := range r.before {
 		if has := h.Containers[c.ID]; has.Known() && r.losesMount(c, edited) {
-			has.Files = "detached"
+			has.Files = "detached" // equals no digest, so the container counts as outdated
 			h.Containers[c.ID] = has
 		}
 	}
 }
 
-// identify returns the identity of a resource for plan.History.Reconcile. It asks Docker only if
-// the resource may differ.
+// identify returns a digest that changes when the user recreates a network or volume. It returns ""
+// if the host lacks the resource, or if the history shows that it cannot differ from the release.
 func (in Installer) identify(ctx context.Context, r compose.Resource, h plan.History) (string, error) {
 	if !h.MayDiffer(r) {
 		return "", nil
@@ -177,6 +201,7 @@ func (in Installer) identify(ctx context.Context, r compose.Resource, h plan.His
 	if err != nil || !slices.Contains(strings.Split(names, "\n"), r.Name) {
 		return "", err
 	}
+
 	var found [1]struct { // a volume has no ID
 		ID, Driver      string
 		Labels, Options map[string]string

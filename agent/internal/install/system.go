@@ -18,14 +18,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/cluster/advertise"
 )
 
-// path is that of systemd's units. 'gossip service init' must find the same programs as an install.
+// path is the PATH of systemd's units. 'gossip service init' must find the same programs as an
+// install.
 const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin"
 
 // systemd is the System of a real host.
 type systemd struct{ unit string }
 
-// Run leaves the unit active, so that the processes which the command leaves behind live until the
-// next install.
+// Run stops the unit of the service, and runs a command in it as root. The unit stays active
+// afterwards, so that processes which the command leaves behind live until the next install.
 func (s systemd) Run(ctx context.Context, c Command) error {
 	if err := s.stop(); err != nil {
 		return err
@@ -33,6 +34,7 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	began := time.Now()
 	start := exec.CommandContext(ctx, "systemd-run", append([]string{ //nolint:gosec // root has named the program
 		"--quiet", "--collect", "--unit", s.unit + ".service", "--description", "gossip, install of a release",
@@ -45,11 +47,15 @@ func (s systemd) Run(ctx context.Context, c Command) error {
 	}, withPipe(c.Args)...)...)
 	out, err := start.CombinedOutput()
 	if ctx.Err() != nil {
+		// Only systemd-run was killed. The command still runs in its unit.
 		return cmp.Or(s.stop(), ctx.Err())
 	}
 	if err == nil {
 		return nil
 	}
+
+	// The output of the command is in the journal. If the command has run, systemd-run itself
+	// prints only "Job for ... failed".
 	log := journal(ctx, s, "--identifier="+s.unit, began)
 	if strings.TrimSpace(log) == "" && !bytes.HasPrefix(out, []byte("Job ")) {
 		log = string(out) // systemd has refused the unit
@@ -78,6 +84,8 @@ func (s systemd) stop() error {
 	return nil
 }
 
+// Output runs a short command outside the unit, with a fixed environment, and returns its standard
+// output. The error has the end of its standard error, without quoted content of files.
 func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	cmd := exec.CommandContext(ctx, lookPath(c.Args[0]), c.Args[1:]...) //nolint:gosec // Docker or Compose
 	var out, errs bytes.Buffer
@@ -93,13 +101,16 @@ func (systemd) Output(ctx context.Context, c Command) (string, error) {
 	if c.Stderr {
 		cmd.Stderr = &out
 	}
+
 	if err := cmd.Run(); err != nil {
-		return out.String(), fmt.Errorf("%s failed: %s", c.Args[0], tail(cmp.Or(c.WithoutContent(errs.String()), err.Error())))
+		cause := cmp.Or(c.WithoutContent(errs.String()), err.Error())
+		return out.String(), fmt.Errorf("%s failed: %s", c.Args[0], tail(cause))
 	}
 	return out.String(), nil
 }
 
-// lookPath does not use the variable PATH, which sudo and shells set differently.
+// lookPath returns the full path of a program, or its name if it is not found. It does not use the
+// variable PATH, which sudo and shells set differently.
 func lookPath(program string) string {
 	for dir := range strings.SplitSeq(path, ":") {
 		if found, err := exec.LookPath(filepath.Join(dir, program)); err == nil && !filepath.IsAbs(program) {
@@ -113,14 +124,16 @@ func (systemd) Trust(file string) error { return Trust(file, User) }
 
 func (systemd) Listens(ctx context.Context, port uint16) bool {
 	addrs, _ := advertise.Candidates() // without one, the caller waits longer
-	return slices.ContainsFunc(addrs, func(addr netip.Addr) bool {
+	dialer := net.Dialer{Timeout: pollPause}
+	for _, addr := range addrs {
 		// Over IPv6, Docker's proxy accepts connections for a dead container.
-		conn, err := (&net.Dialer{Timeout: pollPause}).DialContext(ctx, "tcp4", netip.AddrPortFrom(addr, port).String())
+		conn, err := dialer.DialContext(ctx, "tcp4", netip.AddrPortFrom(addr, port).String())
 		if err == nil {
 			_ = conn.Close()
+			return true
 		}
-		return err == nil
-	})
+	}
+	return false
 }
 
 // maxTail fits into what an agent reports of a handler.
@@ -128,10 +141,12 @@ const maxTail = 200
 
 // tail returns the last lines of an output as one. Programs that fail usually print the cause last.
 func tail(output string) (text string) {
-	for _, line := range slices.Backward(strings.FieldsFunc(output, func(r rune) bool { return r == '\n' || r == '\r' })) {
+	lines := strings.FieldsFunc(output, func(r rune) bool { return r == '\n' || r == '\r' })
+	for _, line := range slices.Backward(lines) {
 		line = strings.Join(strings.Fields(strings.ToValidUTF8(line, "?")), " ")
 		switch {
-		case line == "" || strings.Contains(text, line): // each restart of a container repeats its log
+		case line == "" || strings.Contains(text, line):
+			// Skip empty and repeated lines. Each restart of a container repeats its log.
 		case text == "":
 			text = line
 		case len(line)+len(text) < maxTail:

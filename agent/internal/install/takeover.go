@@ -12,8 +12,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/compose"
 )
 
-// CheckTakeover returns an error if the containers that run have other mounts or variables than an
-// install would give them, or another project. It has no values of variables.
+// CheckTakeover checks that deploys can take over the containers that the user has started. It
+// returns an error if they have other mounts or variables than an install would give them, or
+// belong to another project. The error names variables, but never their values.
 func (in Installer) CheckTakeover(ctx context.Context) error {
 	if in.Compose == "" {
 		return nil
@@ -22,43 +23,58 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	nearby, _ := in.listContainers(ctx, compose.FolderLabel, in.folder()) // without Docker, nothing runs
-	now, _ := p.list(ctx)
-	now = where(now, compose.Container.Runs)
+	running, _ := p.list(ctx)
+	running = where(running, compose.Container.Runs)
+
+	// If nothing runs under the name of the project, the same file may run under another name.
 	for _, c := range nearby {
-		if name := c.Config.Labels[compose.ProjectLabel]; len(now) == 0 && c.Runs() && slices.Contains(c.Files(), in.Compose) {
-			return fmt.Errorf("%s runs as the project %s, but a deploy would start the project %s, with other volumes; add COMPOSE_PROJECT_NAME=%[2]s to %[4]s",
+		if len(running) == 0 && c.Runs() && slices.Contains(c.Files(), in.Compose) {
+			name := c.Config.Labels[compose.ProjectLabel]
+			return fmt.Errorf("%s runs as the project %s, but a deploy would start the project %s, with other volumes; "+
+				"add COMPOSE_PROJECT_NAME=%[2]s to %[4]s",
 				in.Compose, name, p.Project, in.envFile())
 		}
 	}
-	var changes, files []string
-	for _, c := range now {
+
+	// Compare each container with its service. If one differs, note the further Compose files that
+	// it was started with, which are the likely cause.
+	var changes, extraFiles []string
+	for _, c := range running {
 		if !p.inFolder(c) {
-			return fmt.Errorf("a project with the name %s already runs from %s; use the Compose file there, or give the new project another 'name:'",
+			return fmt.Errorf("a project with the name %s already runs from %s; "+
+				"use the Compose file there, or give the new project another 'name:'",
 				p.Project, c.Config.Labels[compose.FolderLabel])
 		}
-		if len(p.all.Named(c.Service())) == 0 {
+		if len(p.active.Named(c.Service())) == 0 {
 			continue
 		}
+
 		base, err := in.image(ctx, c.Image)
 		if err != nil {
 			return err
 		}
-		if found := append(p.changedMounts(c, base), p.changedVariables(c, base)...); len(found) > 0 {
+		found := append(p.changedMounts(c, base), p.changedVariables(c, base)...)
+		if len(found) > 0 {
 			changes = append(changes, c.Service()+" ("+strings.Join(found, ", ")+")")
-			files = append(files, without(c.Files(), slices.Concat(in.composeFiles(), files, []string{in.path(savedConfigFile)}))...)
+			known := slices.Concat(in.composeFiles(), extraFiles, []string{in.path(savedConfigFile)})
+			extraFiles = append(extraFiles, without(c.Files(), known)...)
 		}
 	}
 	if len(changes) == 0 {
 		return ctx.Err()
 	}
+
 	remedy := "put what they need into the Compose file or " + in.envFile()
-	if len(files) > 0 {
-		remedy = "they were started with further files, so add '-compose " + strings.Join(files, " -compose ") + "'"
+	if len(extraFiles) > 0 {
+		remedy = "they were started with further files, so add '-compose " + strings.Join(extraFiles, " -compose ") + "'"
 	}
-	return fmt.Errorf("the running containers differ from what a deploy would start: %s; %s", strings.Join(slices.Compact(changes), ", "), remedy)
+	return fmt.Errorf("the running containers differ from what a deploy would start: %s; %s",
+		strings.Join(slices.Compact(changes), ", "), remedy)
 }
 
+// inFolder reports whether a container was started from the folder of the project, or names none.
 func (p project) inFolder(c compose.Container) bool {
 	dir := c.Config.Labels[compose.FolderLabel]
 	return dir == "" || samePath(dir, p.folder())
@@ -67,19 +83,23 @@ func (p project) inFolder(c compose.Container) bool {
 func samePath(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
-	return filepath.Clean(a) == filepath.Clean(b) || errX == nil && errY == nil && os.SameFile(x, y)
+	sameFile := errX == nil && errY == nil && os.SameFile(x, y)
+	return sameFile || filepath.Clean(a) == filepath.Clean(b)
 }
 
+// changedVariables names the variables, other than RELEASE, that a new container would get
+// differently. base is the image of c, which provides the defaults.
 func (p project) changedVariables(c compose.Container, base image) []string {
 	have := parseVariables(c.Config.Env)
 	want := parseVariables(base.Config.Env)
 	for name, value := range p.compose.Environment(c.Service()) {
-		if _, set := have[name]; value != nil {
+		if value != nil {
 			want[name] = *value
-		} else if !set {
+		} else if _, set := have[name]; !set { // it has no value in the files, nor in the container
 			delete(want, name)
 		}
 	}
+
 	delete(have, "RELEASE")
 	delete(want, "RELEASE")
 	return changedKeys("variable ", want, have, compose.Matches)
@@ -99,21 +119,31 @@ func hasSource(m compose.Mount, source string) bool {
 	return compose.Matches(m.Source, source) || filepath.IsAbs(m.Source) && samePath(m.Source, source)
 }
 
+// changedMounts names the mounts that a new container would get differently. base is the image of
+// c.
 func (p project) changedMounts(c compose.Container, base image) []string {
 	have := map[string]compose.Mount{}
 	want := p.compose.Mounts(c.Service())
-	inherits := p.all.Named(c.Service())[0].InheritsVolumes
+	inherits := p.active.Named(c.Service())[0].InheritsVolumes
 	for _, m := range c.Mounts {
+		if m.Type != "bind" && m.Type != "volume" {
+			continue
+		}
+
 		target := m.Target()
 		source := m.Origin()
 		_, declared := want[target]
 		ofImage := slices.ContainsFunc(slices.Collect(maps.Keys(base.Config.Volumes)), func(v string) bool {
 			return filepath.Clean(v) == target
 		})
-		if kept := source == "" && (ofImage || inherits); (m.Type == "bind" || m.Type == "volume") && (declared || !kept) {
+
+		// An anonymous volume from the image or from volumes_from need not be in the files.
+		implicit := source == "" && (ofImage || inherits)
+		if declared || !implicit {
 			have[target] = compose.Mount{Source: source, ReadOnly: !m.RW}
 		}
 	}
+
 	return changedKeys("mount ", want, have, func(a, b compose.Mount) bool {
 		return a.ReadOnly == b.ReadOnly && hasSource(a, b.Source)
 	})
@@ -125,7 +155,8 @@ func changedKeys[V any](prefix string, want, have map[string]V, same func(want, 
 	maps.Copy(both, have)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
 		a, wanted := want[key]
-		if b, present := have[key]; wanted != present || !same(a, b) {
+		b, present := have[key]
+		if wanted != present || !same(a, b) {
 			list = append(list, prefix+key)
 		}
 	}

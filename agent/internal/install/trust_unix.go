@@ -19,11 +19,13 @@ import (
 // maxLinks ends a loop of symbolic links.
 const maxLinks = 40
 
-// Trust returns an error if a user could change a file, or put another in its place. Root runs what
-// the file says, so the agent would otherwise be root. The file need not exist.
+// Trust returns an error if the user with the given name could change a file, or put another in its
+// place. Root runs what the file says, so the agent would otherwise be root. The file need not
+// exist.
 func Trust(file, name string) error {
 	a := account{name: name}
-	switch u, err := user.Lookup(name); {
+	u, err := user.Lookup(name)
+	switch {
 	case err == nil:
 		groups, _ := u.GroupIds() // the primary one is known
 		a.uid = u.Uid
@@ -31,7 +33,9 @@ func Trust(file, name string) error {
 	case !errors.Is(err, user.UnknownUserError(name)): // an image may get the user later
 		return err
 	}
-	return a.cannotChange(file, false, maxLinks)
+
+	const mayAdd = false
+	return a.checkCannotChange(file, mayAdd, maxLinks)
 }
 
 type account struct {
@@ -39,24 +43,31 @@ type account struct {
 	groups    []string
 }
 
-// cannotChange checks a path, its parent folders, and the targets of their links. mayAdd allows a
-// folder such as /tmp, in which the user can add files, but not replace those of others.
-func (a account) cannotChange(path string, mayAdd bool, links int) error {
+// checkCannotChange returns an error if the user can change a path, a parent folder, or the target
+// of a link among them. mayAdd allows path to be a sticky folder such as /tmp, in which the user
+// can add files, but not replace those of others. links is the number of links that may still be
+// followed.
+func (a account) checkCannotChange(path string, mayAdd bool, links int) error {
 	info, err := os.Lstat(path)
+
 	parent := filepath.Dir(path)
 	if parent != path {
-		if err := a.cannotChange(parent, err == nil && !a.owns(info), links); err != nil {
+		// A sticky parent protects path only if that exists, and belongs to another user.
+		ownedByOther := err == nil && !a.owns(info)
+		if err := a.checkCannotChange(parent, ownedByOther, links); err != nil {
 			return err
 		}
 	}
+
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil
+		return nil // the check of the parent has shown that the user cannot create it
 	case err != nil:
 		return err
 	case info.Mode()&fs.ModeSymlink != 0 && links == 0:
 		return fmt.Errorf("%s: too many links", path)
 	case info.Mode()&fs.ModeSymlink != 0:
+		// The mode of a link means nothing, so check its target.
 		target, err := os.Readlink(path)
 		if err == nil && !filepath.IsAbs(target) {
 			parent, err = filepath.EvalSymlinks(parent)
@@ -65,11 +76,16 @@ func (a account) cannotChange(path string, mayAdd bool, links int) error {
 		if err != nil {
 			return err
 		}
-		return a.cannotChange(filepath.Clean(target), mayAdd, links-1)
+		return a.checkCannotChange(filepath.Clean(target), mayAdd, links-1)
 	}
-	writes := info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && slices.Contains(a.groups, groupOf(info))
-	if a.owns(info) || writes && (!mayAdd || info.Mode()&fs.ModeSticky == 0) {
-		return fmt.Errorf("the user %s can change %s, and could so become root; use 'chown root' and 'chmod go-w' on it, or another folder", a.name, path)
+
+	worldWritable := info.Mode()&0o002 != 0
+	groupWritable := info.Mode()&0o020 != 0 && slices.Contains(a.groups, groupOf(info))
+	safelySticky := mayAdd && info.Mode()&fs.ModeSticky != 0
+	canWrite := (worldWritable || groupWritable) && !safelySticky
+	if a.owns(info) || canWrite {
+		return fmt.Errorf("the user %s can change %s, and could so become root; "+
+			"use 'chown root' and 'chmod go-w' on it, or another folder", a.name, path)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func TestTrust(t *testing.T) {
 		{stranger, "open/file", "/open,"}, {stranger, "open/back", "/open,"}, {stranger, "safe/out", "/open,"}, {stranger, "safe/dir/file", "/open,"},
 		{stranger, "sticky/file", "<nil>"}, {stranger, "sticky/.env", "/sticky,"}, {stranger, "safe/loop", "too many links"},
 	} {
-		if got := fmt.Sprint(tt.user.cannotChange(filepath.Join(top, tt.path), false, maxLinks)); !strings.Contains(got, tt.want) {
+		if got := fmt.Sprint(tt.user.checkCannotChange(filepath.Join(top, tt.path), false, maxLinks)); !strings.Contains(got, tt.want) {
 			t.Errorf("%s for %+v: got %s, want %s", tt.path, tt.user, got, tt.want)
 		}
 	}

@@ -14,15 +14,17 @@ import (
 // lock, or the last job of a worker. The install saves what it may wait for, and the process that
 // reports to the agent looks whether it does.
 
-// underway returns nil if the plan has nothing to wait for.
+// underway returns what the install may wait for: migrations, the HEALTHCHECKs of dependencies, and
+// the grace periods of the containers that it stops. It returns nil if there is no such thing.
 func (r *replacement) underway() *observe.Underway {
 	u := observe.Underway{Project: r.Project, Began: time.Now(), Migrations: r.migrations().Names()}
-	u.Dependencies = r.all.Where(func(s compose.Service) bool {
-		return r.all.Await(s.Name, compose.WhenHealthy) && r.state.Healthy[s.Name]
+	u.Dependencies = r.active.Where(func(s compose.Service) bool {
+		return r.active.Await(s.Name, compose.WhenHealthy) && r.state.Healthy[s.Name]
 	}).Names()
+
 	for _, c := range r.plan.Containers(plan.Replace, plan.Stop, plan.Remove).Where(compose.Container.Runs) {
 		grace := time.Duration(c.Config.StopTimeout) * time.Second
-		for _, s := range r.all.Named(c.Service()) { // Compose 1 takes the period from the file
+		for _, s := range r.active.Named(c.Service()) { // Compose 1 takes the period from the file
 			grace = max(grace, s.StopGrace)
 		}
 		if grace > 0 {
@@ -30,6 +32,7 @@ func (r *replacement) underway() *observe.Underway {
 			u.Grace += grace
 		}
 	}
+
 	if len(u.Expected().Services) == 0 {
 		return nil
 	}
@@ -38,43 +41,45 @@ func (r *replacement) underway() *observe.Underway {
 
 // migrations returns the one-shots that run while the old containers still do.
 func (r *replacement) migrations() compose.Services {
-	return r.all.Where(func(s compose.Service) bool {
-		return r.order.change != nil && r.all.Await(s.Name, compose.WhenCompleted)
+	return r.active.Where(func(s compose.Service) bool {
+		return r.order.change != nil && r.active.Await(s.Name, compose.WhenCompleted)
 	})
 }
 
-// awaitMigrations lets those of an earlier try end, which a resumed deploy would otherwise replace.
-// A rollback does replace them.
+// awaitMigrations waits for the migrations of an earlier try, which a resumed deploy would
+// otherwise replace. A rollback does not wait.
 func (r *replacement) awaitMigrations(ctx context.Context) error {
 	works := func(c compose.Container) bool { return c.Runs() && !c.Failed() && c.RestartCount == 0 }
 	running := createdBy(r.before, r.order.Rollout, *r.state).Of(r.migrations().Names()...).Where(works)
-	if !r.order.attempts() || len(running) == 0 {
+	if !r.order.canBeRolledBack() || len(running) == 0 {
 		return nil
 	}
-	_, err := r.awaitNone(ctx, r.all.Named(running.Services()...), works)
+	_, err := r.awaitNone(ctx, r.active.Named(running.Services()...), works)
 	return err
 }
 
-// progressWatcher is the part of a watcher for the time without a finished install.
+// progressWatcher reports what an unfinished install waits for.
 type progressWatcher struct {
 	source   observe.Source // nil if there is nothing to wait for
 	progress observe.Progress
 	facts    observe.Facts
 }
 
-// load reads the saved state again.
+// load reads the saved state again, and starts or stops observing the unfinished install.
 func (w *progressWatcher) load(in Installer) {
-	switch s, err := in.load(); {
-	case err != nil || s.Release != "" || s.Underway == nil:
+	s, err := in.load()
+	switch {
+	case err != nil || s.Release != "" || s.Underway == nil: // no install is known to wait
 		w.close()
-	case w.source == nil || !s.Underway.Began.Equal(w.progress.Began):
+	case w.source == nil || !s.Underway.Began.Equal(w.progress.Began): // another install has begun
 		w.close()
 		w.source = in.System.Observe(s.Underway.Expected())
 		w.progress.Underway = *s.Underway
 	}
 }
 
-// read judges the last facts if Docker does not answer: that must not end a migration.
+// read returns what the install waits for. If Docker does not answer, it uses the last facts,
+// because that failure must not end a migration.
 func (w *progressWatcher) read(ctx context.Context) protocol.Wait {
 	if w.source == nil {
 		return protocol.Wait{}

@@ -25,39 +25,45 @@ func (s systemd) Observe(e observe.Expected) observe.Source {
 	})
 }
 
-// watchPause is the time between two looks of a Watch.
+// watchPause is the time between two polls of serveWatch.
 const watchPause = time.Second
 
-// serveWatch sends Reports until the client is gone. It logs nothing, and reports its failures instead.
+// serveWatch sends a Report at once, and then whenever more than its ages has changed, until the
+// client is gone. It logs nothing; its failures are part of the reports.
 func (in Installer) serveWatch(ctx context.Context, to io.Writer) {
 	// By default, garbage would fill 4 MiB for each service.
-	defer debug.SetGCPercent(debug.SetGCPercent(25))
+	gcPercent := debug.SetGCPercent(25)
+	defer debug.SetGCPercent(gcPercent)
+
 	w := watcher{in: in}
 	defer w.close()
-	var sent []byte
+	var sent []byte // the fingerprint of the last report that was sent
 	for ctx.Err() == nil {
 		r := w.report(ctx)
-		if ctx.Err() != nil || w.stamp != in.recordStamp() { // the look may show half of an install
-			continue
+		if ctx.Err() != nil || w.stamp != in.recordStamp() {
+			continue // the report was interrupted, or may show half of an install
 		}
-		if ageless := r.Fingerprint(); !bytes.Equal(ageless, sent) {
+
+		if fingerprint := r.Fingerprint(); !bytes.Equal(fingerprint, sent) {
 			if _, err := to.Write(r.Line()); err != nil {
 				return
 			}
-			sent = ageless
+			sent = fingerprint
 		}
-		// All installers look at the same moment, so that Docker wakes up once.
+
+		// All installers poll at the same moment, so that Docker wakes up once.
 		_ = life.Sleep(ctx, time.Until(time.Now().Truncate(watchPause).Add(watchPause)))
 	}
 }
 
-// watcher follows the installs of a service.
+// watcher produces successive reports about a service. It keeps the last install and the connection
+// to Docker or systemd, so that a report is cheap while nothing changes.
 type watcher struct {
-	in    Installer
-	stamp [2]int64  // the recordStamp of last
-	read  time.Time // when last was read
-	last  Last
-	err   error
+	in     Installer
+	stamp  [2]int64  // the recordStamp of last
+	readAt time.Time // when last was read
+	last   Last
+	err    error // from reading last
 
 	edits       *folder.Edits
 	editedSince time.Time // zero while no file is edited
@@ -67,30 +73,30 @@ type watcher struct {
 	underway   progressWatcher
 }
 
+// report returns the last install of the service, and how the host differs from it at present.
 func (w *watcher) report(ctx context.Context) protocol.Report {
 	const retryPause = 10 * time.Second // Last may run programs
-	if stamp := w.in.recordStamp(); w.read.IsZero() || stamp != w.stamp || w.err != nil && time.Since(w.read) >= retryPause {
-		before := w.last.Expected
-		w.last, w.err = w.in.Last(ctx)
-		w.stamp = stamp
-		w.read = time.Now()
-		w.edits = w.in.edits(w.last.details)
-		if e := w.last.Expected; !reflect.DeepEqual(e, before) {
-			w.close()
-			if e != nil {
-				w.source = w.in.System.Observe(*e)
-				w.comparison = observe.Comparison{Expected: *e}
-			}
-		}
-		w.underway.load(w.in)
+	stamp := w.in.recordStamp()
+	outdated := w.readAt.IsZero() || stamp != w.stamp
+	if outdated || (w.err != nil && time.Since(w.readAt) >= retryPause) {
+		w.reload(ctx, stamp)
 	}
-	r := protocol.Report{Order: w.last.Order, Warnings: w.last.Warnings, Accepts: w.in.accepts()}
-	r.Actions, r.Drift = w.last.details.Actions, w.driftOfInstall()
-	r.Wait = w.underway.read(ctx)
-	switch { // the error may have the output of a program
+
+	r := protocol.Report{
+		Order:    w.last.Order,
+		Warnings: w.last.Warnings,
+		Accepts:  w.in.accepts(),
+		Actions:  w.last.details.Actions,
+		Drift:    w.driftOfInstall(),
+		Wait:     w.underway.read(ctx),
+	}
+
+	// w.err may have the output of a program, so the report has a fixed text in its place.
+	switch {
 	case w.err != nil && r.Order == protocol.Order{}:
-		r.Observed = new(w.comparison.Unknown("the record of the last install in "+w.in.StateDir+" cannot be read", time.Now()))
-	case w.err != nil:
+		cause := "the record of the last install in " + w.in.StateDir + " cannot be read"
+		r.Observed = new(w.comparison.Unknown(cause, time.Now()))
+	case w.err != nil: // the record was read, so the request to Docker has failed
 		r.Observed = new(w.comparison.Unknown(observe.ErrSilent.Error(), time.Now()))
 	case w.source != nil:
 		w.compare(ctx, &r)
@@ -98,6 +104,26 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 	return r
 }
 
+// reload reads the last install again. If that expects something else to run, the comparison starts
+// afresh. stamp is the present recordStamp.
+func (w *watcher) reload(ctx context.Context, stamp [2]int64) {
+	before := w.last.Expected
+	w.last, w.err = w.in.Last(ctx)
+	w.stamp = stamp
+	w.readAt = time.Now()
+	w.edits = w.in.edits(w.last.details)
+
+	if expected := w.last.Expected; !reflect.DeepEqual(expected, before) {
+		w.close()
+		if expected != nil {
+			w.source = w.in.System.Observe(*expected)
+			w.comparison = observe.Comparison{Expected: *expected}
+		}
+	}
+	w.underway.load(w.in)
+}
+
+// compare asks Docker or systemd what runs, and adds the differences to a report.
 func (w *watcher) compare(ctx context.Context, r *protocol.Report) {
 	facts, err := w.source.Read(ctx)
 	if err != nil {
@@ -109,7 +135,8 @@ func (w *watcher) compare(ctx context.Context, r *protocol.Report) {
 	r.Drift = append(w.comparison.Drift(facts, time.Now()), r.Drift...)
 }
 
-// driftOfInstall returns the drift that needs no answer from Docker: edited files, and what the plan has found.
+// driftOfInstall returns the drift that needs no answer from Docker: edited files,
+// and what the plan has found.
 func (w *watcher) driftOfInstall() (list []api.Drift) {
 	if names := w.edits.Find(); len(names) > 0 {
 		w.editedSince = cmp.Or(w.editedSince, time.Now())
@@ -121,6 +148,7 @@ func (w *watcher) driftOfInstall() (list []api.Drift) {
 	} else {
 		w.editedSince = time.Time{}
 	}
+
 	for _, d := range w.last.details.Drift {
 		d.Age = api.Duration(max(0, time.Since(w.last.details.Expected.Ended)))
 		list = append(list, d)
