@@ -25,13 +25,16 @@ type dockerClient struct {
 	version string // the prefix of paths
 }
 
-// connect adopts the daemon's version of the API: no version suits both old and new daemons.
+// connect opens the connection, and adopts the daemon's version of the API, because no fixed
+// version suits both old and new daemons.
 func (c *dockerClient) connect(ctx context.Context) error {
 	conn, err := c.dial(ctx)
 	if err != nil {
 		return err
 	}
-	c.conn, c.reader, c.version = conn, bufio.NewReader(conn), ""
+	c.conn = conn
+	c.reader = bufio.NewReader(conn)
+	c.version = ""
 	return c.request(ctx, "/_ping", func(r *http.Response) error {
 		c.version = "/v" + r.Header.Get("Api-Version")
 		return nil
@@ -45,9 +48,13 @@ func (c *dockerClient) close() {
 	}
 }
 
+// request sends a GET, and passes a successful response to read. If ctx ends, it closes the
+// connection.
 func (c *dockerClient) request(ctx context.Context, path string, read func(*http.Response) error) error {
 	conn := c.conn
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+
 	_ = conn.SetDeadline(time.Now().Add(answerTimeout))
 	if _, err := fmt.Fprintf(conn, "GET %s%s HTTP/1.1\r\nHost: docker\r\n\r\n", c.version, path); err != nil {
 		return err
@@ -57,6 +64,7 @@ func (c *dockerClient) request(ctx context.Context, path string, read func(*http
 		return err
 	}
 	defer r.Body.Close()
+
 	switch r.StatusCode {
 	case http.StatusOK:
 		return read(r)
@@ -69,7 +77,8 @@ func (c *dockerClient) request(ctx context.Context, path string, read func(*http
 // get returns the JSON values of an answer.
 func get[T any](ctx context.Context, c *dockerClient, path string) (list []T, err error) {
 	err = c.request(ctx, path, func(r *http.Response) error {
-		for values := json.NewDecoder(io.LimitReader(r.Body, maxAnswer)); ; {
+		values := json.NewDecoder(io.LimitReader(r.Body, maxAnswer))
+		for {
 			var v T
 			if err := values.Decode(&v); errors.Is(err, io.EOF) {
 				return nil

@@ -14,19 +14,28 @@ import (
 const restartGap = 3 * time.Second
 
 var worstFirst = []api.DifferenceCode{
-	api.DifferenceImage, api.DifferenceOneShot, api.DifferenceMissing, api.DifferenceStopped, api.DifferenceCrashing,
-	api.DifferenceStale, api.DifferenceUnhealthy, api.DifferenceTolerated, api.DifferenceStarting,
+	api.DifferenceImage,
+	api.DifferenceOneShot,
+	api.DifferenceMissing,
+	api.DifferenceStopped,
+	api.DifferenceCrashing,
+	api.DifferenceStale,
+	api.DifferenceUnhealthy,
+	api.DifferenceTolerated,
+	api.DifferenceStarting,
 }
 
-// Comparison compares successive Facts with one install. It reads no clock.
+// Comparison compares successive Facts with one install. It remembers what single Facts do not
+// show, such as how long a part has differed. A part is a Compose service, or a unit. It reads no
+// clock.
 type Comparison struct {
 	Expected Expected
 
-	compared time.Time            // the time of the last Facts
-	since    map[string]time.Time // for each part that differed then
-	finished map[string]bool      // the parts that have turned out to be one-shots
-	unknown  time.Time            // since when there are no Facts
-	others   *Comparison          // of Expected.Others
+	compared     time.Time            // the time of the last Facts
+	since        map[string]time.Time // for each part that differed then, when that began
+	finished     map[string]bool      // the parts that have turned out to be one-shots
+	unknownSince time.Time            // since when there are no Facts
+	others       *Comparison          // of Expected.Others
 }
 
 // finding is a difference of a part. since is zero if the Facts have no time for it.
@@ -38,22 +47,24 @@ type finding struct {
 
 // Unknown returns the observation for a time without Facts.
 func (c *Comparison) Unknown(cause string, now time.Time) api.Observation {
-	c.unknown = cmp.Or(c.unknown, now)
-	return api.Observation{Differences: []api.Difference{{Code: api.DifferenceUnknown, Text: cause, Age: api.Duration(now.Sub(c.unknown))}}}
+	c.unknownSince = cmp.Or(c.unknownSince, now)
+	d := api.Difference{Code: api.DifferenceUnknown, Text: cause, Age: api.Duration(now.Sub(c.unknownSince))}
+	return api.Observation{Differences: []api.Difference{d}}
 }
 
-// Compare returns at most one difference for each part. settling means that a worker has not yet run
-// for 30 s since the install, or since its last crash.
+// Compare returns what runs, and the worst difference of each part from the install. settling means
+// that a worker has not yet run for 30 s since the install, or since its last crash.
 func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settling bool) {
 	e := c.Expected
 	since := map[string]time.Time{}
 	finished := map[string]bool{}
 	m := moment{e, f, now}
-	var otherRelease string
+	var otherRelease string // of the first running container with a wrong image
+
 	for _, s := range e.parts() {
 		instances := f.of(s)
-		// Before the first look, "docker system prune" may have removed a one-shot.
-		finished[s.Name] = len(instances) == 0 && (c.finished[s.Name] || c.finished == nil && s.MayEnd && m.anyRuns())
+		finished[s.Name] = len(instances) == 0 && c.wasOneShot(s, m)
+
 		var found []finding
 		for _, i := range instances {
 			o.Parts = append(o.Parts, api.Part{Name: s.Name, Image: i.Image, State: i.State})
@@ -62,26 +73,34 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 				finished[s.Name] = true
 				continue
 			}
-			d := m.judge(s, i, h)
+			d := m.worstDifference(s, i, h)
 			if d.code != "" {
 				found = append(found, d)
 			}
+
+			// Note which release the instance runs.
 			switch {
 			case i.down() || d.code == api.DifferenceStale:
+				// It runs none, or its process is older than the install.
 			case d.code == api.DifferenceImage:
 				otherRelease = cmp.Or(otherRelease, parseReference(i.Image).release())
 			case s.Image != "" || e.Unit != "":
 				o.Release = e.Release
-				settling = settling || s.Worker && !s.OneShot && m.settling(i, h)
+				if s.Worker && !s.OneShot && m.settling(i, h) {
+					settling = true
+				}
 			}
 		}
+
 		if len(instances) < s.Replicas && !s.OneShot && !finished[s.Name] {
 			o.Parts = append(o.Parts, api.Part{Name: s.Name, State: "missing"})
 			found = append(found, finding{api.DifferenceMissing, "is missing", f.Removed[s.Name]})
 		}
+
+		// Report only the worst difference of the part.
 		if len(found) > 0 {
 			d := slices.MinFunc(found, func(a, b finding) int { return compareCodes(a.code, b.code) })
-			since[s.Name] = cmp.Or(c.since[s.Name], later(cmp.Or(d.since, now), later(c.compared, e.Began)))
+			since[s.Name] = c.differsSince(s.Name, d, now)
 			o.Differences = append(o.Differences, api.Difference{
 				Code: d.code,
 				Part: s.Name,
@@ -90,15 +109,37 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 			})
 		}
 	}
+
 	o.Release = cmp.Or(otherRelease, o.Release)
 	slices.SortStableFunc(o.Differences, func(a, b api.Difference) int { return compareCodes(a.Code, b.Code) })
+
 	c.compared = now
 	c.since = since
 	c.finished = finished
-	c.unknown = time.Time{}
+	c.unknownSince = time.Time{}
 	return o, settling
 }
 
+// wasOneShot reports whether a service without containers counts as a finished one-shot, and not as
+// missing.
+func (c *Comparison) wasOneShot(s Service, m moment) bool {
+	isFirstComparison := c.finished == nil
+	if isFirstComparison {
+		// "docker system prune" may have removed a one-shot before it was ever observed.
+		return s.MayEnd && m.anyRuns()
+	}
+	return c.finished[s.Name]
+}
+
+// differsSince returns since when a part has differed without a break. A new difference cannot be
+// older than the last comparison, or than the install.
+func (c *Comparison) differsSince(part string, d finding, now time.Time) time.Time {
+	earliest := later(c.compared, c.Expected.Began)
+	began := later(cmp.Or(d.since, now), earliest)
+	return cmp.Or(c.since[part], began)
+}
+
+// compareCodes sorts the worse difference first.
 func compareCodes(a, b api.DifferenceCode) int {
 	return slices.Index(worstFirst, a) - slices.Index(worstFirst, b)
 }
@@ -111,6 +152,7 @@ func (e Expected) parts() []Service {
 	return slices.SortedFunc(slices.Values(e.Services), func(a, b Service) int { return cmp.Compare(a.Name, b.Name) })
 }
 
+// subject returns how the text of a difference names a part.
 func (e Expected) subject(s Service) string {
 	switch {
 	case e.Unit != "":
@@ -132,10 +174,11 @@ func (f Facts) of(s Service) (list []Instance) {
 			}
 		}
 	}
+
 	return slices.DeleteFunc(list, func(i Instance) bool { return i.down() && (i.Temporary || up >= s.Replicas) })
 }
 
-// moment has the rules for single instances.
+// moment is an install and the Facts at one time. Its methods are the rules for single instances.
 type moment struct {
 	Expected
 	Facts
@@ -144,6 +187,7 @@ type moment struct {
 
 func (m moment) installed() time.Time { return later(m.Began, m.Ended) }
 
+// history summarizes the events of an instance, with the crashes within crashWindow.
 func (m moment) history(i Instance) history {
 	since := m.now.Add(-crashWindow)
 	if m.Unit != "" { // unlike a container, it outlives its release
@@ -152,13 +196,17 @@ func (m moment) history(i Instance) history {
 	return historyOf(i, since)
 }
 
+// settling reports whether the install, the instance or its last crash is younger than settleTime.
 func (m moment) settling(i Instance, h history) bool {
 	return m.now.Sub(later(m.installed(), i.Created)) < settleTime || !h.steady(settleTime, m.now)
 }
 
-// mayStillStart excuses a HEALTHCHECK whose retries end before a slow start does.
+// mayStillStart reports whether a new container that has never been healthy still has time for
+// that. The retries of a HEALTHCHECK may end before a slow start does.
 func (m moment) mayStillStart(i Instance, h history) bool {
-	return !h.passed && !i.Created.Before(m.Began) && m.StartTime > 0 && m.now.Sub(m.installed()) < m.StartTime
+	isNew := !i.Created.Before(m.Began)
+	hasTime := m.StartTime > 0 && m.now.Sub(m.installed()) < m.StartTime
+	return !h.passed && isNew && hasTime
 }
 
 // completed reports whether an instance is a one-shot that has succeeded.
@@ -169,25 +217,33 @@ func (m moment) completed(s Service, i Instance, h history) bool {
 // endedLikeOneShot finds the one-shots that end after the install. The server of the port is never
 // one, and neither is the last container.
 func (m moment) endedLikeOneShot(s Service, i Instance, h history) bool {
-	return i.Phase == Exited && i.Policy != Always && !h.stopped && (s.Worker || s.Image == "") && m.anyRuns()
+	endedByItself := i.Phase == Exited && i.Policy != Always && !h.stopped
+	servesPort := !s.Worker && s.Image != ""
+	return endedByItself && !servesPort && m.anyRuns()
 }
 
-// anyRuns ignores the Others: a database that runs does not make the only worker a one-shot.
+// anyRuns reports whether an instance of the install is up. It ignores Expected.Others: a database
+// that runs does not make the only worker a one-shot.
 func (m moment) anyRuns() bool {
 	return slices.ContainsFunc(m.Instances, func(i Instance) bool {
 		return !i.down() && !slices.ContainsFunc(m.Others, func(s Service) bool { return s.Name == i.Part })
 	})
 }
 
-// stale allows for a clock that was wrong at the boot, and for systemd's whole seconds.
+// stale reports whether the process of a unit is older than the install. It allows for a clock that
+// was wrong at the boot, and for systemd's whole seconds.
 func (m moment) stale(i Instance) bool {
-	return m.Unit != "" && m.Booted.Before(m.Began) && !m.now.Before(m.Began) && i.Started.Before(m.Began.Truncate(time.Second))
+	timesComparable := m.Booted.Before(m.Began) && !m.now.Before(m.Began)
+	return m.Unit != "" && timesComparable && i.Started.Before(m.Began.Truncate(time.Second))
 }
 
-// judge returns the worst difference of an instance that has not completed, or zero.
-func (m moment) judge(s Service, i Instance, h history) finding {
+// worstDifference returns the worst difference of an instance, or zero if it runs as expected. The
+// caller has ruled out that it is a one-shot that has succeeded. The first case that fits applies.
+func (m moment) worstDifference(s Service, i Instance, h history) finding {
+	failedOneShot := s.OneShot && (i.down() || h.crashing(m.now))
 	switch {
-	case s.OneShot && (i.down() || h.crashing(m.now)), m.Lenient && m.endedLikeOneShot(s, i, h):
+	case failedOneShot, m.Lenient && m.endedLikeOneShot(s, i, h):
+		// A rollback, an undo and a repair are lenient: an old migration can reject a new schema.
 		d := finding{api.DifferenceOneShot, "has ended with an error", i.Finished}
 		if i.Phase == Halted {
 			d.text = "has not run to its end"
@@ -200,29 +256,50 @@ func (m moment) judge(s Service, i Instance, h history) finding {
 		return finding{api.DifferenceImage, fmt.Sprintf("has the image %s, not %s", i.Image, s.Image), i.Created}
 	case s.OneShot:
 		return finding{api.DifferenceStarting, "has not finished", i.Started}
+
 	case i.Phase == Halted:
+		// It is paused, or has never started.
 		return finding{code: api.DifferenceStopped, text: "is stopped"}
 	case i.Phase == Exited && h.stopped && m.now.Sub(i.Finished) < restartGap:
+		// The requested stop may be the first half of "docker restart".
 		return finding{api.DifferenceStarting, "is stopping or restarting", i.Finished}
 	case i.Phase == Exited && h.resumed.IsZero() && len(h.crashes) > 0:
+		// No start has followed its last crash.
 		return finding{api.DifferenceStopped, "is stopped after a crash", i.Finished}
 	case i.Phase == Exited, i.Phase == Restarting && i.Failed && m.now.Sub(i.Finished) >= crashWindow:
+		// A failed instance that has waited so long for its restart counts as stopped, too.
 		return finding{api.DifferenceStopped, "is stopped", i.Finished}
+
 	case h.crashing(m.now):
+		// The difference begins with the second crash.
 		return finding{api.DifferenceCrashing, "keeps crashing", h.crashes[1].at}
-	case h.cycles(i, m.now):
+	case h.keepsExiting(i, m.now):
+		// Some workers do that whenever their queue is empty.
 		return finding{code: api.DifferenceTolerated, text: "keeps exiting with 0 within seconds of its start"}
-	case i.Phase == Restarting: // Docker calls each such container unhealthy
+	case i.Phase == Restarting:
+		// One restart is no difference. Skip the health: Docker calls each such container
+		// unhealthy.
+		return finding{}
 	case i.Phase == Changing:
 		return finding{code: api.DifferenceStarting, text: "is " + i.State}
 	case m.stale(i):
 		return finding{api.DifferenceStale, "was not restarted by the install", m.installed()}
+	}
+	return m.healthDifference(s, i, h)
+}
+
+// healthDifference returns the difference of a running container that does not pass its
+// HEALTHCHECK, or zero. The release is at fault only if the check has passed before the install, or
+// since.
+func (m moment) healthDifference(s Service, i Instance, h history) finding {
+	switch {
 	case s.WasUnhealthy && !h.passed && (i.Health == "unhealthy" || i.Health == "starting"):
-		return finding{api.DifferenceTolerated, "does not pass its HEALTHCHECK, as before the install", later(i.Started, h.unhealthy)}
+		since := later(i.Started, h.unhealthyAt)
+		return finding{api.DifferenceTolerated, "does not pass its HEALTHCHECK, as before the install", since}
 	case s.Untested && i.Health == "unhealthy" && !h.passed:
-		return finding{api.DifferenceTolerated, "does not pass its new HEALTHCHECK", h.unhealthy}
+		return finding{api.DifferenceTolerated, "does not pass its new HEALTHCHECK", h.unhealthyAt}
 	case i.Health == "unhealthy" && !m.mayStillStart(i, h):
-		return finding{api.DifferenceUnhealthy, "is unhealthy", h.unhealthy}
+		return finding{api.DifferenceUnhealthy, "is unhealthy", h.unhealthyAt}
 	case i.Health == "starting", i.Health == "unhealthy":
 		return finding{api.DifferenceStarting, "has not yet passed its HEALTHCHECK", i.Started}
 	}

@@ -22,7 +22,8 @@ var (
 	ErrSilent = errors.New("the Docker daemon does not answer")
 )
 
-// daemon connects to the daemon of root's docker command.
+// daemon connects to the Docker daemon that root's docker command uses. Unlike that command, it
+// does not start a stopped daemon through systemd's socket activation.
 type daemon struct {
 	service, socket unit
 	bound           time.Time // when the file of the socket was created
@@ -49,17 +50,19 @@ func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
 
 // checkActivation returns an error if a connection to a socket could make systemd start Docker.
 func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
+	// A new file of the socket means that the cached state of docker.socket is outdated.
 	if !file.ModTime().Equal(d.bound) {
 		d.bound = file.ModTime()
 		d.socket.expire()
 	}
 	socket, err := d.socket.show(ctx)
-	if err != nil || unitPhase(socket) == Exited || !slices.ContainsFunc(strings.Fields(socket["Listen"]), func(path string) bool {
-		listens, err := os.Stat(path)
-		return err == nil && os.SameFile(file, listens)
-	}) {
+	if err != nil {
 		return err
 	}
+	if unitPhase(socket) == Exited || !listensAt(socket, file) {
+		return nil // systemd does not listen there, so a connection starts nothing
+	}
+
 	service, err := d.service.show(ctx)
 	if err != nil {
 		return err
@@ -67,23 +70,37 @@ func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
 	if unitPhase(service) != Running {
 		return errStopped
 	}
+
+	// Docker may be about to stop. The cache does not notice that, so the next connection must ask
+	// systemd again.
 	d.service.expire()
-	if hasJob(service) { // the beginning of a stop leaves no sign
+	if hasJob(service) {
 		return errStopped
 	}
 	return nil
 }
 
-// dockerHost reads the files of the docker command, because that command may connect to the daemon.
+// listensAt reports whether the properties of a socket unit name a file.
+func listensAt(socket map[string]string, file os.FileInfo) bool {
+	return slices.ContainsFunc(strings.Fields(socket["Listen"]), func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && os.SameFile(file, info)
+	})
+}
+
+// dockerHost returns the address of the daemon. It reads the files of the docker command itself,
+// because that command may connect to the daemon.
 func dockerHost() string {
 	dir := cmp.Or(os.Getenv("DOCKER_CONFIG"), "/root/.docker")
 	read := func(v any, path ...string) {
 		data, _ := os.ReadFile(filepath.Join(path...))
 		_ = json.Unmarshal(data, v) // without the file, the default applies
 	}
+
 	var config struct{ CurrentContext string }
 	read(&config, dir, "config.json")
 	name := cmp.Or(os.Getenv("DOCKER_CONTEXT"), config.CurrentContext)
+
 	var meta struct {
 		Endpoints map[string]struct{ Host string }
 	}
@@ -91,7 +108,7 @@ func dockerHost() string {
 	return cmp.Or(os.Getenv("DOCKER_HOST"), meta.Endpoints["docker"].Host, "unix:///var/run/docker.sock")
 }
 
-// dialCommand leaves TCP, TLS and SSH to the docker command.
+// dialCommand connects through the docker command, which handles TCP, TLS and SSH.
 func dialCommand() net.Conn {
 	ctx, kill := context.WithCancel(context.Background())
 	near, far := net.Pipe()

@@ -25,11 +25,12 @@ type dockerSource struct {
 	expected Expected
 	client   dockerClient
 
-	polled, listed time.Time
-	answer         []dockerEvent      // the last one
-	events         map[string][]Event // by the ID of the container
-	sawStop        bool
-	facts          Facts
+	polled   time.Time          // when the events were last requested
+	listed   time.Time          // when the containers were last inspected; zero if that is due
+	lastPoll []dockerEvent      // the result of the last poll, to recognize repeated events
+	events   map[string][]Event // by the ID of the container
+	sawStop  bool               // a container was asked to stop, so the daemon may be stopping
+	facts    Facts
 }
 
 // labels are those of a container. Events add their details.
@@ -80,12 +81,16 @@ func (s *dockerSource) Read(ctx context.Context) (Facts, error) {
 	return Facts{}, err
 }
 
+// update brings s.facts up to date. It inspects the containers after a new connection, after an
+// event, and when the last inspection is older than refresh.
 func (s *dockerSource) update(ctx context.Context) error {
 	if s.events == nil {
 		s.events = map[string][]Event{}
 		s.facts.Removed = map[string]time.Time{}
 	}
+
 	// A stopping daemon stops its containers, and still answers on open connections.
+	// A new connection shows whether it still runs.
 	if s.sawStop {
 		s.sawStop = false
 		s.client.close()
@@ -96,6 +101,7 @@ func (s *dockerSource) update(ctx context.Context) error {
 		}
 		s.listed = time.Time{}
 	}
+
 	// An event during an inspection calls for another one. Otherwise, "unhealthy" with a later event
 	// "healthy" would look like a relapse.
 	err := s.poll(ctx)
@@ -127,22 +133,32 @@ func (s *dockerSource) filters(by map[string][]string) string {
 	return "filters=" + url.QueryEscape(string(text))
 }
 
-// concerns leaves out the containers of other services, and those of "compose run".
+// concerns reports whether a container belongs to an expected service. Those of "compose run" do
+// not.
 func (s *dockerSource) concerns(l labels) bool {
-	return l.OneOff == "False" && slices.ContainsFunc(slices.Concat(s.expected.Services, s.expected.Others), func(e Service) bool { return e.Name == l.Service })
+	if l.OneOff != "False" {
+		return false
+	}
+	services := slices.Concat(s.expected.Services, s.expected.Others)
+	return slices.ContainsFunc(services, func(e Service) bool { return e.Name == l.Service })
 }
 
-// poll records the new events. The periods overlap, because an event gets its time before it is listed.
+// poll records the events since the last poll. Each new event makes an inspection due.
 func (s *dockerSource) poll(ctx context.Context) error {
+	// The periods overlap by a second, because an event gets its time before Docker lists it.
+	// The first poll asks for all events.
 	now := time.Now()
 	since := max(1, min(s.polled.Unix(), now.Unix())-1)
-	answer, err := get[dockerEvent](ctx, &s.client, fmt.Sprintf("/events?since=%d&until=%d.%09d&%s", since, now.Unix(), now.Nanosecond(),
-		s.filters(map[string][]string{"event": {"create", "start", "kill", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status"}})))
+	actions := []string{"create", "start", "kill", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status"}
+	filters := s.filters(map[string][]string{"event": actions})
+	path := fmt.Sprintf("/events?since=%d&until=%d.%09d&%s", since, now.Unix(), now.Nanosecond(), filters)
+	answer, err := get[dockerEvent](ctx, &s.client, path)
 	if err != nil {
 		return err
 	}
+
 	for _, e := range answer {
-		if !s.concerns(e.Actor.Attributes) || slices.Contains(s.answer, e) {
+		if !s.concerns(e.Actor.Attributes) || slices.Contains(s.lastPoll, e) {
 			continue
 		}
 		s.listed = time.Time{}
@@ -155,11 +171,13 @@ func (s *dockerSource) poll(ctx context.Context) error {
 			s.facts.Removed[e.Actor.Attributes.Service] = at
 		}
 	}
+
 	s.polled = now
-	s.answer = answer
+	s.lastPoll = answer
 	return nil
 }
 
+// kind translates an event of Docker. ok is false if the history of a container does not need it.
 func (e dockerEvent) kind() (kind EventKind, ok bool) {
 	switch e.Action {
 	case "start":
@@ -179,7 +197,8 @@ func (e dockerEvent) kind() (kind EventKind, ok bool) {
 	return Unhealthy, e.Action == "health_status: unhealthy"
 }
 
-// list returns the containers by their IDs.
+// list inspects the containers of the expected services, and returns them by their IDs. It skips a
+// container that is removed meanwhile.
 func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, error) {
 	type summary struct {
 		ID     string
@@ -189,6 +208,7 @@ func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, e
 	if err != nil {
 		return nil, err
 	}
+
 	containers := map[string]*dockerContainer{}
 	for _, c := range slices.Concat(all...) {
 		if !s.concerns(c.Labels) {
@@ -227,10 +247,24 @@ var temporaryName = regexp.MustCompile(`^/[0-9a-f]{12}_`)
 
 // PhaseOf translates the status of a container.
 func PhaseOf(status string) Phase {
-	return map[string]Phase{"running": Running, "restarting": Restarting, "exited": Exited, "removing": Exited}[status]
+	switch status {
+	case "running":
+		return Running
+	case "restarting":
+		return Restarting
+	case "exited", "removing":
+		return Exited
+	}
+	return Halted
 }
 
 // PolicyOf translates the restart policy of a container.
 func PolicyOf(name string) Policy {
-	return map[string]Policy{"": Never, "no": Never, "on-failure": OnFailure}[name]
+	switch name {
+	case "", "no":
+		return Never
+	case "on-failure":
+		return OnFailure
+	}
+	return Always
 }

@@ -13,21 +13,30 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 	if c.others == nil {
 		c.others = &Comparison{Expected: Expected{Began: e.Began, Ended: e.Ended, Services: e.Others}}
 	}
+
+	// The first drift of each service wins.
 	add := func(d api.Drift) {
 		if d.Text != "" && !slices.ContainsFunc(list, func(other api.Drift) bool { return other.Part == d.Part }) {
 			list = append(list, d)
 		}
 	}
+
+	// The services that the release does not answer for get the usual comparison, but their
+	// differences are only drift.
 	seen, _ := c.others.Compare(f, now)
 	for _, d := range seen.Differences {
 		drift := api.Drift{Part: d.Part, Text: d.Text, Age: d.Age}
-		if d.Code != api.DifferenceMissing && d.Code != api.DifferenceStopped { // an install keeps what runs
+		// An install starts a missing or stopped container. It keeps one that runs, so the user
+		// must act.
+		if d.Code != api.DifferenceMissing && d.Code != api.DifferenceStopped {
 			drift.Remedy = "read the log of " + d.Part
 		}
 		if d.Code != api.DifferenceStarting {
 			add(drift)
 		}
 	}
+
+	// Any service may have an outdated container, or one that has ended unexpectedly.
 	m := moment{e, f, now}
 	for _, s := range slices.Concat(e.Services, e.Others) {
 		for _, i := range f.of(s) {
@@ -37,28 +46,35 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 	return list
 }
 
-// drift returns a value without a text if the instance has none.
+// drift reports a worker that has exited with 0, or a container that the install has kept although
+// it differs from the release (s.Deviation). The result has no Text if there is no drift.
 func (m moment) drift(s Service, i Instance) api.Drift {
 	d := api.Drift{Part: s.Name}
 	since := m.installed()
+
+	// A deviation ends when the user recreates the container, or restarts it if only files differ.
+	recreated := i.Created.After(m.Began)
+	restarted := i.Started.After(m.Began)
 	switch {
 	case m.completed(s, i, m.history(i)) && m.shouldContinue(s, i):
 		d.Text = m.subject(s) + " has exited with 0, and is not restarted"
 		since = later(since, i.Finished)
 	case i.down():
+		// A deviation matters only while the container runs.
 	case s.Deviation == Obsolete:
 		d.Text = m.subject(s) + " still runs, but the release lacks it"
 		d.Remedy = "if it is obsolete, remove it with `docker stop` and `docker rm`, which keep its volumes"
-	case s.Deviation == OldSettings && !i.Created.After(m.Began):
+	case s.Deviation == OldSettings && !recreated:
 		d.Text = m.subject(s) + " has another definition than the release"
 		d.Remedy = "in the folder of the project, run `docker compose up -d --no-deps --force-recreate " + s.Name + "`"
-	case s.Deviation == OtherData && !i.Created.After(m.Began):
+	case s.Deviation == OtherData && !recreated:
 		d.Text = m.subject(s) + " has its data in another volume or folder than the release names"
 		d.Remedy = "put its present mount into the release, or move the data before you recreate " + s.Name
-	case s.Deviation == OldFiles && !i.Started.After(m.Began):
+	case s.Deviation == OldFiles && !restarted:
 		d.Text = m.subject(s) + " has started with other files than those of the release"
 		d.Remedy = "in the folder of the project, run `docker compose restart " + s.Name + "`"
 	}
+
 	d.Age = api.Duration(max(0, m.now.Sub(since)))
 	return d
 }
@@ -67,5 +83,6 @@ func (m moment) drift(s Service, i Instance) api.Drift {
 // on-failure, so one that has outlasted the deploy counts as a worker.
 func (m moment) shouldContinue(s Service, i Instance) bool {
 	outlasted := !m.Ended.IsZero() && i.Finished.Sub(later(m.Ended, i.Started)) >= settleTime
-	return s.Daemon || !s.OneShot && i.Policy == OnFailure && outlasted
+	likelyWorker := !s.OneShot && i.Policy == OnFailure && outlasted
+	return s.Daemon || likelyWorker
 }

@@ -21,20 +21,20 @@ const (
 // crash is an exit with an error that no operator has requested.
 type crash struct {
 	at  time.Time
-	ran time.Duration // at most maxRecovery
+	ran time.Duration // the length of the run that it ended, at most maxRecovery
 }
 
 // history is the summary of the events of an instance.
 type history struct {
-	crashes   []crash   // the oldest first
-	resumed   time.Time // the first start after the last crash; zero if there is none
-	stopped   bool      // the end of the last run was requested
-	passed    bool      // its HEALTHCHECK, at any time
-	unhealthy time.Time
+	crashes     []crash   // the oldest first
+	resumed     time.Time // the first start after the last crash; zero if there is none
+	stopped     bool      // the end of the last run was requested
+	passed      bool      // its HEALTHCHECK has passed at some time
+	unhealthyAt time.Time // when it last became unhealthy
 	// suspect means that no exit is among the events, but the state suggests a crash. It could also be a
 	// requested stop, or exits with 0.
-	suspect bool
-	brief   int // the last runs in a row that ended with 0 before minRecovery
+	suspect   bool
+	briefRuns int // the number of latest runs in a row that ended with 0 before minRecovery
 }
 
 // Crashed reports whether an instance has crashed, or probably has. That suits an install, which
@@ -44,13 +44,16 @@ func Crashed(i Instance) bool {
 	return len(h.crashes) > 0 || h.suspect
 }
 
-// historyOf alone decides what a crash is. It leaves out the crashes before a time.
+// addCrash records a run that has ended with a crash.
+func (h *history) addCrash(start, end time.Time) {
+	h.crashes = append(h.crashes, crash{at: end, ran: min(end.Sub(start), maxRecovery)})
+	h.resumed = time.Time{}
+}
+
+// historyOf summarizes the events and the state of an instance, without the crashes up to since.
+// It is the only place that decides what a crash is.
 func historyOf(i Instance, since time.Time) (h history) {
-	var started, exited time.Time
-	crashed := func(start, end time.Time) {
-		h.crashes = append(h.crashes, crash{end, min(end.Sub(start), maxRecovery)})
-		h.resumed = time.Time{}
-	}
+	var started, exited time.Time // of the latest such events
 	for _, e := range i.Events {
 		switch e.Kind {
 		case Start:
@@ -62,30 +65,43 @@ func historyOf(i Instance, since time.Time) (h history) {
 		case CleanExit, FailedExit:
 			exited = e.At
 			if e.Kind == FailedExit && !h.stopped {
-				crashed(started, e.At)
+				h.addCrash(started, e.At)
 			}
-			h.brief++
-			if e.Kind == FailedExit || h.stopped || e.At.Sub(started) >= minRecovery {
-				h.brief = 0
+			if e.Kind == CleanExit && !h.stopped && e.At.Sub(started) < minRecovery {
+				h.briefRuns++
+			} else {
+				h.briefRuns = 0
 			}
 		case Healthy:
 			h.passed = true
 		case Unhealthy:
-			h.unhealthy = e.At
+			h.unhealthyAt = e.At
 		}
 	}
+
 	// Docker keeps only 256 events for all containers. In two cases, the state proves further crashes.
+	restarts := min(i.Restarts, 2) // two crashes are enough to count as crashing
 	switch {
-	case i.Policy == OnFailure && min(i.Restarts, 2) > len(h.crashes) && i.Created.After(since):
+	case i.Policy == OnFailure && restarts > len(h.crashes) && i.Created.After(since):
+		// With this policy, each restart follows a crash. Their times are lost, so assume equal
+		// runs.
+		averageRun := i.Finished.Sub(i.Created) / time.Duration(i.Restarts)
 		h.crashes = nil
-		for range min(i.Restarts, 2) {
-			crashed(i.Finished.Add(-i.Finished.Sub(i.Created)/time.Duration(i.Restarts)), i.Finished)
+		for range restarts {
+			h.addCrash(i.Finished.Add(-averageRun), i.Finished)
 		}
 	case i.Phase == Restarting && i.Failed && exited.Before(i.Started):
-		crashed(i.Started, i.Finished)
+		// The last run has failed, but the event of its exit is missing.
+		h.addCrash(i.Started, i.Finished)
 	}
-	h.suspect = exited.IsZero() && !h.stopped && (i.Failed || i.Phase == Running && i.Restarts > 1)
+
+	noEndInEvents := exited.IsZero() && !h.stopped
+	restartedOften := i.Phase == Running && i.Restarts > 1
+	h.suspect = noEndInEvents && (i.Failed || restartedOften)
+
 	h.crashes = slices.DeleteFunc(h.crashes, func(c crash) bool { return !c.at.After(since) })
+
+	// The instance runs again after a crash, but the event of that start is missing.
 	if n := len(h.crashes); n > 0 && h.resumed.IsZero() && i.Phase == Running {
 		h.resumed = later(i.Started, h.crashes[n-1].at)
 	}
@@ -94,16 +110,26 @@ func historyOf(i Instance, since time.Time) (h history) {
 
 // steady reports whether the instance has run for a time since its last crash, or has none.
 func (h history) steady(d time.Duration, now time.Time) bool {
-	return len(h.crashes) == 0 || !h.resumed.IsZero() && now.Sub(h.resumed) >= d
+	if len(h.crashes) == 0 {
+		return true
+	}
+	return !h.resumed.IsZero() && now.Sub(h.resumed) >= d
 }
 
-// cycles reports whether an instance ends with 0 soon after each start. Some workers do that after an
-// error, and others whenever their queue is empty.
-func (h history) cycles(i Instance, now time.Time) bool {
-	return h.brief >= 3 && (i.Phase == Restarting || now.Sub(i.Started) < minRecovery)
+// keepsExiting reports whether an instance ends with 0 soon after each start. Some workers do that
+// after an error, and others whenever their queue is empty.
+func (h history) keepsExiting(i Instance, now time.Time) bool {
+	return h.briefRuns >= 3 && (i.Phase == Restarting || now.Sub(i.Started) < minRecovery)
 }
 
+// crashing reports whether the instance has crashed at least twice, and has not recovered since.
 func (h history) crashing(now time.Time) bool {
 	n := len(h.crashes)
-	return n >= 2 && !h.steady(min(max(2*h.crashes[n-1].ran, 2*h.crashes[n-2].ran, minRecovery), maxRecovery), now)
+	if n < 2 {
+		return false
+	}
+
+	longerRun := max(h.crashes[n-1].ran, h.crashes[n-2].ran)
+	recovery := min(max(2*longerRun, minRecovery), maxRecovery)
+	return !h.steady(recovery, now)
 }

@@ -11,7 +11,8 @@ type reference struct{ repository, tag, digest string }
 func parseReference(image string) (r reference) {
 	image, r.digest, _ = strings.Cut(image, "@")
 	if colon := strings.LastIndex(image, ":"); colon > strings.LastIndex(image, "/") {
-		image, r.tag = image[:colon], image[colon+1:]
+		r.tag = image[colon+1:]
+		image = image[:colon]
 	}
 	for _, prefix := range []string{"index.docker.io/", "docker.io/", "library/"} {
 		image = strings.TrimPrefix(image, prefix)
@@ -23,7 +24,8 @@ func parseReference(image string) (r reference) {
 	return r
 }
 
-// satisfies compares digests if want has one, because Docker then ignores the tag.
+// satisfies reports whether r is the wanted image. If want has a digest, only that counts, because
+// Docker then ignores the tag.
 func (r reference) satisfies(want reference) bool {
 	if want.digest != "" {
 		return r.digest == want.digest

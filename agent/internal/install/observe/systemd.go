@@ -11,32 +11,37 @@ import (
 	"time"
 )
 
-// unit reads the properties of a systemd unit.
+// unit reads and caches the properties of a systemd unit.
 type unit struct {
 	name string
 	run  Run
 
 	properties map[string]string
-	read       time.Time
-	invocation string
+	readAt     time.Time // when properties were read
+	invocation string    // the ID of the unit's run at that time
 }
 
-// show runs systemctl only after a sign of a change: once a second, that would cost 1 % of a core.
-// The sign is a link that systemd keeps for each run. Without it, a change shows at the next refresh.
+// show returns the properties of the unit. It runs systemctl only after a sign of a change: once a
+// second, that would cost 1 % of a core. The sign is a link that systemd keeps for each run.
+// Without that link, a change shows at the next refresh.
 func (u *unit) show(ctx context.Context) (map[string]string, error) {
 	invocation, _ := os.Readlink("/run/systemd/units/invocation:" + u.properties["Id"])
-	if invocation == u.invocation && time.Since(u.read) < refresh && unitPhase(u.properties) != Changing {
+	cacheValid := invocation == u.invocation && time.Since(u.readAt) < refresh && unitPhase(u.properties) != Changing
+	if cacheValid {
 		return u.properties, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	text, err := u.run(ctx, "env", "TZ=UTC", "systemctl", "show", "--property",
-		"Id,LoadState,ActiveState,SubState,Result,Job,Listen,InvocationID,InactiveExitTimestamp,ExecMainStartTimestamp,StateChangeTimestamp", "--", u.name)
+		"Id,LoadState,ActiveState,SubState,Result,Job,Listen,InvocationID,"+
+			"InactiveExitTimestamp,ExecMainStartTimestamp,StateChangeTimestamp", "--", u.name)
 	if err != nil {
 		return nil, errors.New("systemd does not answer")
 	}
+
 	u.properties = map[string]string{}
-	u.read = time.Now()
+	u.readAt = time.Now()
 	u.invocation = invocation
 	for line := range strings.Lines(text) {
 		name, value, _ := strings.Cut(line, "=")
@@ -46,7 +51,7 @@ func (u *unit) show(ctx context.Context) (map[string]string, error) {
 }
 
 // expire makes the next show ask systemd.
-func (u *unit) expire() { u.read = time.Time{} }
+func (u *unit) expire() { u.readAt = time.Time{} }
 
 func hasJob(properties map[string]string) bool {
 	return properties["Job"] != "" && properties["Job"] != "0"
@@ -73,36 +78,44 @@ type unitSource struct {
 
 func (*unitSource) Close() {}
 
+// Read returns the unit as one Instance, with its events from the journal. A unit that neither
+// exists nor runs has no Instance.
 func (s *unitSource) Read(ctx context.Context) (Facts, error) {
 	before := s.properties
-	p, err := s.show(ctx)
-	if err != nil || p["LoadState"] == "not-found" && unitPhase(p) == Exited {
+	properties, err := s.show(ctx)
+	if err != nil {
 		return Facts{}, err
 	}
-	if changed := !maps.Equal(before, p); changed || s.reread {
-		events, err := s.journal(ctx, p["Id"])
+	if properties["LoadState"] == "not-found" && unitPhase(properties) == Exited {
+		return Facts{}, nil
+	}
+
+	if changed := !maps.Equal(before, properties); changed || s.reread {
+		events, err := s.journal(ctx, properties["Id"])
 		s.reread = changed || err != nil
 		if err != nil {
 			return Facts{}, errors.New("the journal of systemd cannot be read")
 		}
 		s.events = events
 	}
+
 	at := func(name string) time.Time {
-		t, _ := time.Parse("Mon 2006-01-02 15:04:05 MST", p[name+"Timestamp"]) // zero if it never happened
+		t, _ := time.Parse("Mon 2006-01-02 15:04:05 MST", properties[name+"Timestamp"]) // zero if it never happened
 		return t
 	}
 	i := Instance{
 		Part:     s.name,
-		State:    p["ActiveState"],
-		Phase:    unitPhase(p),
-		Failed:   p["Result"] != "success",
+		State:    properties["ActiveState"],
+		Phase:    unitPhase(properties),
+		Failed:   properties["Result"] != "success",
 		Started:  at("ExecMainStart"),
 		Finished: at("StateChange"),
 		Events:   s.events,
 	}
 	if i.Phase == Restarting {
-		i.State = p["SubState"]
-	} else { // a target has no process
+		i.State = properties["SubState"]
+	} else {
+		// A unit without a process, such as a target, has only the time when it became active.
 		i.Started = later(i.Started, at("InactiveExit"))
 	}
 	return Facts{Instances: []Instance{i}, Booted: booted()}, nil
@@ -116,21 +129,27 @@ var journalEvents = map[string]EventKind{
 	"d9b373ed55a64feb8242e02dbe79a49c": FailedExit,
 }
 
-// journal returns the latest events of a unit. Its properties lose the result of a run at the restart.
+// journal returns the latest events of a unit, the oldest first. They are needed because the
+// properties lose the result of a run at the restart.
 func (s *unitSource) journal(ctx context.Context, id string) (events []Event, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	args := []string{"journalctl", "--quiet", "--boot", "--reverse", "--lines=64", "--output=json", "--output-fields=MESSAGE_ID", "_PID=1", "UNIT=" + id}
+
+	args := []string{
+		"journalctl", "--quiet", "--boot", "--reverse", "--lines=64",
+		"--output=json", "--output-fields=MESSAGE_ID", "_PID=1", "UNIT=" + id,
+	}
 	for message := range journalEvents {
 		args = append(args, "MESSAGE_ID="+message)
 	}
 	text, err := s.run(ctx, args...)
+
 	for line := range strings.Lines(text) {
 		var entry struct {
 			Message string `json:"MESSAGE_ID"`
 			Time    int64  `json:"__REALTIME_TIMESTAMP,string"`
 		}
-		if json.Unmarshal([]byte(line), &entry) == nil {
+		if err := json.Unmarshal([]byte(line), &entry); err == nil {
 			events = append(events, Event{journalEvents[entry.Message], time.UnixMicro(entry.Time)})
 		}
 	}

@@ -40,19 +40,21 @@ type Progress struct {
 	stopping time.Time // since when nothing else has kept the old containers from stopping
 }
 
-// Wait returns what the install waits for, or zero.
+// Wait returns what the install waits for, or zero. A migration or an unhealthy dependency takes
+// precedence over old containers that are stopping, and starts their grace period again.
 func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
-	var old string
+	var old string // a service whose old container still runs, and has a grace period
 	for _, i := range f.Instances {
 		switch {
 		case i.down():
+			// The install does not wait for a stopped container.
 		case slices.Contains(p.Migrations, i.Part):
 			p.stopping = time.Time{}
 			if i.Restarts > 0 || i.Phase == Restarting { // it fails, so it has no work to keep
 				return protocol.Wait{}
 			}
 			return protocol.Wait{Code: protocol.WaitMigration, Text: "the one-shot " + i.Part + " still runs"}
-		case i.Created.Before(p.Began):
+		case i.Created.Before(p.Began): // a container from before the install
 			if slices.Contains(p.Graceful, i.Part) {
 				old = i.Part
 			}
@@ -64,6 +66,8 @@ func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
 			}
 		}
 	}
+
+	// Only old containers can remain. They explain the wait until Docker should have killed them.
 	p.stopping = cmp.Or(p.stopping, now)
 	if old == "" || now.Sub(p.stopping) > p.Grace+killTime {
 		return protocol.Wait{}

@@ -9,38 +9,51 @@ import (
 
 // This file decides about the containers of services that the release lacks.
 
-// decideAbsent takes the first case that fits.
+// decideAbsent decides about the containers of a service that the release lacks. The first case
+// that fits applies. An objection makes a deploy refuse, unless it has -force.
 func (p *Plan) decideAbsent(name string) Step {
-	in, own := p.in, p.in.Containers.Of(name)
+	in := p.in
+	own := p.in.Containers.Of(name)
 	step := func(action Action, reason string) Step { return Step{Service: name, Action: action, Reason: reason} }
 	const lacking = "the project no longer has it"
 	object := func() {
-		p.Object(true, "the project lacks "+name+", whose container has data", "keep the service")
+		const isNew = true
+		p.Object(isNew, "the project lacks "+name+", whose container has data", "keep the service")
 	}
-	attempted := len(in.Attempted.Of(name)) > 0
+
+	attempted := len(in.Attempted.Of(name)) > 0 // this deploy has created a container of it
 	switch {
-	case attempted && in.RollsBack && in.WithFiles: // it may have the secrets of that release
+	case attempted && in.RollsBack && in.WithFiles:
+		// The container may have the secrets of the failed release.
 		return step(Remove, "the failed deploy has created it")
 	case !slices.ContainsFunc(own, mayRun):
 		return step(Leave, "it is stopped")
 	case attempted && in.FromSnapshot:
+		// The host returns to saved settings from before the deploy.
 		return step(Stop, "the failed deploy has created it")
-	case slices.ContainsFunc(own, in.hasRelease): // old code must not continue to take jobs
+	case slices.ContainsFunc(own, in.hasRelease):
+		// It runs an earlier release, and old code must not continue to take jobs.
 		if in.WithFiles && in.Deploys() && slices.ContainsFunc(own, in.hasOwnData) {
 			object()
 		}
 		return step(Stop, lacking)
 	case !in.managed(name) && !slices.ContainsFunc(own, in.renamed):
+		// The user has started it, and no service takes over its data.
 		return step(Leave, "no release has had it")
 	case !slices.ContainsFunc(own, hasData) && in.managed(name):
+		// An earlier release has brought it, and it has no data. In all later cases, it has data.
 		return step(Stop, lacking)
 	case slices.ContainsFunc(own, p.inTheWay):
 		object()
 		return step(Stop, "another service needs its port, volume or name")
 	case in.Forced, in.Refuses && in.Previous.Has(name):
+		// The user has accepted the stop with -force, or this deploy drops the service and can
+		// refuse.
 		object()
 		return step(Stop, lacking)
 	}
+
+	// The install cannot refuse, or an earlier release has dropped the service.
 	p.Warn("the release lacks %s, but its container has data, and was kept", name)
 	return Step{
 		Service:   name,
@@ -50,7 +63,7 @@ func (p *Plan) decideAbsent(name string) Step {
 	}
 }
 
-// mayRun includes a container that Docker starts at the next boot.
+// mayRun reports whether a container runs, or Docker may start it at the next boot.
 func mayRun(c compose.Container) bool {
 	return c.Runs() || compose.RestartsAlways(c.HostConfig.RestartPolicy.Name)
 }
@@ -65,31 +78,49 @@ func hasData(c compose.Container) bool {
 	return slices.ContainsFunc(c.Mounts, compose.Attachment.HasData)
 }
 
-// hasOwnData leaves out what the application also mounts, such as its uploads.
+// hasOwnData reports whether a container has data that the application does not also mount, as it
+// does its uploads.
 func (in Input) hasOwnData(c compose.Container) bool {
 	return slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
 		return m.HasData() && !slices.ContainsFunc(in.Wanted.Released(), func(s compose.Service) bool { return mounts(s, m) })
 	})
 }
 
-// leftTheFiles is false if the user may have started a container with a profile, or from another
-// file.
-func (in Input) leftTheFiles(c compose.Container) bool {
-	return in.Declared != nil && !in.Declared.Has(c.Service()) &&
-		!slices.ContainsFunc(c.Files(), func(file string) bool { return !slices.Contains(in.ComposeFiles, file) })
+// removedFromFiles reports whether the service of a container was removed from the Compose files.
+// It is false if the user may have started the container with a profile, or from another file.
+func (in Input) removedFromFiles(c compose.Container) bool {
+	if in.Declared == nil || in.Declared.Has(c.Service()) {
+		return false
+	}
+	isOtherFile := func(file string) bool { return !slices.Contains(in.ComposeFiles, file) }
+	return !slices.ContainsFunc(c.Files(), isOtherFile)
 }
 
 // hasRelease reports whether a container has the image of an earlier release.
 func (in Input) hasRelease(c compose.Container) bool {
-	return slices.Contains(in.Released, c.Service()) || in.leftTheFiles(c) && slices.Contains(in.ReleaseImages, c.Config.Image)
+	if slices.Contains(in.Released, c.Service()) {
+		return true
+	}
+	return in.removedFromFiles(c) && slices.Contains(in.ReleaseImages, c.Config.Image)
 }
 
 // renamed reports whether a service is about to start with the data of a container, at the same
 // path. That also counts without files, because two databases on one volume destroy it.
 func (in Input) renamed(c compose.Container) bool {
-	return in.leftTheFiles(c) && slices.ContainsFunc(in.Wanted, func(s compose.Service) bool {
-		return !s.Released() && !in.awaited(s.Name) && slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool {
-			return in.takesData(s, m) && s.Mounts[m.Target()] == compose.Mount{Source: m.Origin()}
-		})
-	})
+	if !in.removedFromFiles(c) {
+		return false
+	}
+
+	for _, s := range in.Wanted {
+		if s.Released() || in.isAwaitedOneShot(s.Name) {
+			continue
+		}
+		for _, m := range c.Mounts {
+			writesSamePath := s.Mounts[m.Target()] == compose.Mount{Source: m.Origin()}
+			if writesSamePath && in.takesData(s, m) {
+				return true
+			}
+		}
+	}
+	return false
 }

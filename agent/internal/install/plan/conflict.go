@@ -10,6 +10,7 @@ import (
 
 // This file finds the ports, volumes and names that pass from one service to another.
 
+// mounts reports whether a service mounts the volume or folder of m, at any path.
 func mounts(s compose.Service, m compose.Attachment) bool {
 	for _, wanted := range s.Mounts {
 		if wanted.Source != "" && wanted.Source == m.Origin() {
@@ -19,28 +20,41 @@ func mounts(s compose.Service, m compose.Attachment) bool {
 	return false
 }
 
-// takesData is false for a service that already shares the data.
+// takesData reports whether a service is about to get the data in a mount of another container.
+// It is false if the service already shares that data.
 func (in Input) takesData(s compose.Service, m compose.Attachment) bool {
-	return m.HasData() && mounts(s, m) && !slices.ContainsFunc(in.Containers.Of(s.Name), func(own compose.Container) bool {
-		return (own.Runs() || in.awaited(s.Name)) &&
-			slices.ContainsFunc(own.Mounts, func(has compose.Attachment) bool { return has.Origin() == m.Origin() })
-	})
+	if !m.HasData() || !mounts(s, m) {
+		return false
+	}
+
+	sameOrigin := func(has compose.Attachment) bool { return has.Origin() == m.Origin() }
+	for _, own := range in.Containers.Of(s.Name) {
+		inUse := own.Runs() || in.isAwaitedOneShot(s.Name)
+		if inUse && slices.ContainsFunc(own.Mounts, sameOrigin) {
+			return false
+		}
+	}
+	return true
 }
 
 func takesName(s compose.Service, c compose.Container) bool {
 	return s.ContainerName != "" && s.ContainerName == strings.TrimPrefix(c.Name, "/")
 }
 
-// takes reports whether a service needs something that a container has, and loses with this
-// release.
+// takes reports whether a service needs a name, a port or data that a container of another service
+// has, and loses with this release.
 func (in Input) takes(s compose.Service, c compose.Container) bool {
-	var owner compose.Service
+	if s.Name == c.Service() {
+		return false
+	}
+
+	var owner compose.Service // stays empty if the release lacks the service of c
 	if found := in.Wanted.Named(c.Service()); len(found) > 0 {
 		owner = found[0]
 	}
-	return s.Name != c.Service() && (takesName(s, c) ||
-		slices.ContainsFunc(c.Ports(), func(port uint16) bool { return s.Publishes(port) && !owner.Publishes(port) }) ||
-		slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool { return in.takesData(s, m) && !mounts(owner, m) }))
+	portMoves := func(port uint16) bool { return s.Publishes(port) && !owner.Publishes(port) }
+	dataMoves := func(m compose.Attachment) bool { return in.takesData(s, m) && !mounts(owner, m) }
+	return takesName(s, c) || slices.ContainsFunc(c.Ports(), portMoves) || slices.ContainsFunc(c.Mounts, dataMoves)
 }
 
 // inTheWay reports whether a service that the plan starts needs something of a container.
@@ -51,24 +65,29 @@ func (p *Plan) inTheWay(c compose.Container) bool {
 	})
 }
 
-// skipBlocked starts no service on the port or volume of an outdated container that is kept. The
-// application is never skipped: if it cannot start, the install must fail.
+// skipBlocked changes the step of a service to Skip if it needs the port, volume or name of an
+// outdated container that is kept. The application and awaited one-shots are never skipped: if the
+// application cannot start, the install must fail.
 func (p *Plan) skipBlocked() {
 	outdated := p.in.Containers.Where(func(c compose.Container) bool { return p.Step(c.Service()).Deviation != "" })
 	for i, s := range p.in.Wanted {
 		at := slices.IndexFunc(outdated, func(c compose.Container) bool { return p.in.takes(s, c) })
-		if at < 0 || p.Steps[i].Action == Keep || s.Released() || p.in.awaited(s.Name) {
+		maySkip := p.Steps[i].Action != Keep && !s.Released() && !p.in.isAwaitedOneShot(s.Name)
+		if at < 0 || !maySkip {
 			continue
 		}
+
 		holder := outdated[at].Service()
 		p.Steps[i] = Step{
 			Service: s.Name,
 			Action:  Skip,
 			Reason:  "the outdated container of " + holder + " has its port, volume or name",
 		}
+
 		problem := s.Name + " cannot start, because " + p.Steps[i].Reason
 		remedy := "replace the container of " + holder
-		p.Object(p.in.brings(s), problem, remedy)
+		isNew := p.in.addsOrChanges(s)
+		p.Object(isNew, problem, remedy)
 		p.Drift = append(p.Drift, api.Drift{Part: s.Name, Text: problem, Remedy: remedy + ", and deploy with -restart"})
 	}
 }
@@ -77,7 +96,7 @@ func (p *Plan) skipBlocked() {
 // service gets their container_name.
 func (p *Plan) NameHolders() compose.Containers {
 	return p.Containers(Stop, Leave).Where(func(c compose.Container) bool {
-		return (p.Step(c.Service()).Action == Stop || !mayRun(c)) &&
-			slices.ContainsFunc(p.in.Wanted, func(s compose.Service) bool { return takesName(s, c) })
+		stopped := p.Step(c.Service()).Action == Stop || !mayRun(c)
+		return stopped && slices.ContainsFunc(p.in.Wanted, func(s compose.Service) bool { return takesName(s, c) })
 	})
 }

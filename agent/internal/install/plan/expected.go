@@ -16,15 +16,21 @@ type Outcome struct {
 	WasHealthy map[string]bool
 }
 
-// Expected returns the services that fail the host if they differ, and the others, which only warn.
+// Expected describes for the observer what should run after the install. It returns the services
+// that fail the host if they differ, and the others, which only warn.
 func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 	wanted := p.in.Wanted
-	runs := slices.ContainsFunc(o.Containers.Of(p.replaced.Names()...), compose.Container.Runs)
+
+	// A service is a one-shot if another awaits its completion, or if it has exited with 0 while
+	// the application runs.
+	applicationRuns := slices.ContainsFunc(o.Containers.Of(p.replaced.Names()...), compose.Container.Runs)
 	oneShot := func(s compose.Service) bool {
 		own := o.Containers.Of(s.Name)
-		return p.in.awaited(s.Name) || runs && len(own) > 0 && len(own.Where(compose.Container.Finished)) == len(own)
+		allFinished := len(own) > 0 && len(own.Where(compose.Container.Finished)) == len(own)
+		return p.in.isAwaitedOneShot(s.Name) || (applicationRuns && allFinished)
 	}
-	lasting := wanted.Released().Where(func(s compose.Service) bool { return s.Replicas > 0 && !oneShot(s) })
+	longRunning := wanted.Released().Where(func(s compose.Service) bool { return s.Replicas > 0 && !oneShot(s) })
+
 	for _, s := range wanted {
 		step := p.Step(s.Name)
 		passed, tested := o.WasHealthy[s.Name]
@@ -37,20 +43,30 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 			Deviation:    step.Deviation,
 			Daemon:       p.isDaemon(s),
 		}
+
+		// The check of the port tests the service that publishes it, or the only long-running one.
+		// The other long-running services of the release are workers.
 		if s.Released() {
-			checked := o.Port != 0 && (s.Publishes(o.Port) || len(lasting) == 1)
+			checked := o.Port != 0 && (s.Publishes(o.Port) || len(longRunning) == 1)
 			e.Image = s.ImageOf(o.Release)
-			e.Worker = lasting.Has(s.Name) && !checked
+			e.Worker = longRunning.Has(s.Name) && !checked
 		}
-		e.MayEnd = s.Ends && (e.Worker || !p.replaced.Has(s.Name) && !e.Daemon)
+
+		// Without a restart policy, a service may yet turn out to be a one-shot.
+		unprovenSidecar := !p.replaced.Has(s.Name) && !e.Daemon
+		e.MayEnd = s.Ends && (e.Worker || unprovenSidecar)
+
 		switch {
 		case step.Action == Skip:
+			// It was not started, and the plan reports that itself.
 		case p.requires(s):
 			required = append(required, e)
-		case !p.in.awaited(s.Name): // the install has judged it
+		case !p.in.isAwaitedOneShot(s.Name): // the install has already checked an awaited one-shot
 			others = append(others, e)
 		}
 	}
+
+	// Containers that were kept although the release lacks them warn until they are stopped.
 	for _, step := range p.Steps {
 		if step.Deviation == observe.Obsolete {
 			others = append(others, observe.Service{Name: step.Service, Deviation: step.Deviation})
@@ -59,28 +75,35 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 	return required, others
 }
 
-// requires reports whether the release answers for a service.
+// requires reports whether a failure of a service counts as a failure of the release.
 func (p *Plan) requires(s compose.Service) bool {
-	switch step := p.Step(s.Name); {
+	switch {
 	case p.replaced.Has(s.Name):
 		return true
-	case !p.in.WithFiles || !p.in.brings(s):
+	case !p.in.WithFiles || !p.in.addsOrChanges(s): // the release has neither added nor changed it
 		return false
-	case p.in.awaited(s.Name):
+	case p.in.isAwaitedOneShot(s.Name):
 		return p.in.Wanted.Require(s.Name)
 	case !p.in.Deploys(): // a broken sidecar must not stop an undo, or keep a new host out
 		return false
-	default:
-		return step.Action != Keep || len(p.in.Attempted.Of(s.Name)) > 0
+	default: // it counts if this try of the deploy starts it, or an earlier try has created it
+		return p.Step(s.Name).Action != Keep || len(p.in.Attempted.Of(s.Name)) > 0
 	}
 }
 
 // isDaemon reports whether a service is known to be no one-shot.
 func (p *Plan) isDaemon(s compose.Service) bool {
-	return !p.in.awaited(s.Name) && (len(s.Ports) > 0 || p.in.Wanted.Await(s.Name, compose.WhenHealthy) ||
-		slices.ContainsFunc(p.in.Containers.Of(s.Name), func(c compose.Container) bool {
-			return works(c) && !slices.Contains(p.in.Attempted.IDs(), c.ID)
-		}))
+	if p.in.isAwaitedOneShot(s.Name) {
+		return false
+	}
+	if len(s.Ports) > 0 || p.in.Wanted.Await(s.Name, compose.WhenHealthy) {
+		return true
+	}
+
+	// A container from before the deploy still runs.
+	return slices.ContainsFunc(p.in.Containers.Of(s.Name), func(c compose.Container) bool {
+		return works(c) && !slices.Contains(p.in.Attempted.IDs(), c.ID)
+	})
 }
 
 // Instance returns a container as the observer sees it, without its events.

@@ -31,7 +31,9 @@ func (h History) DefinitionOf(c compose.Container) compose.Definition {
 	if !listed {
 		return latest
 	}
-	if has.Known() && latest.Known() && c.State.StartedAt.After(h.Saved) && has.Settings == latest.Settings {
+
+	sameSettings := has.Known() && has.Settings == latest.Settings
+	if sameSettings && c.State.StartedAt.After(h.Saved) {
 		has.Files = latest.Files // a start mounts the files again
 	}
 	return has
@@ -39,7 +41,12 @@ func (h History) DefinitionOf(c compose.Container) compose.Definition {
 
 // At returns a copy that lists the present containers. Its maps are not nil.
 func (h History) At(now time.Time, containers compose.Containers) History {
-	next := History{now, map[string]compose.Definition{}, map[string]compose.Definition{}, map[string]Resource{}}
+	next := History{
+		Saved:      now,
+		Containers: map[string]compose.Definition{},
+		Services:   map[string]compose.Definition{},
+		Resources:  map[string]Resource{},
+	}
 	for _, c := range containers {
 		next.Containers[c.ID] = h.DefinitionOf(c)
 	}
@@ -48,7 +55,7 @@ func (h History) At(now time.Time, containers compose.Containers) History {
 	return next
 }
 
-// OfResources returns the part that outlasts a time without files.
+// OfResources returns only the networks and volumes, whose history outlasts installs without files.
 func (h History) OfResources() History { return History{Resources: h.Resources} }
 
 // Disagrees reports whether a project differs from the latest one in a way that could refuse it.
@@ -63,27 +70,33 @@ func (h History) Disagrees(wanted compose.Services, resources []compose.Resource
 			return true
 		}
 	}
+
 	return len(h.Services) == 0 || slices.ContainsFunc(resources, func(r compose.Resource) bool {
 		known, listed := h.Resources[r.String()]
 		return listed && known.Latest != r.Digest
 	})
 }
 
-// Rebase takes the project of the latest install, as the present Compose resolves it. So another
-// version of Compose is no change. It also fills in what earlier versions of gossip have not saved.
-// h is from At.
+// Rebase updates the saved digests, so that another version of Compose does not look like a change.
+// present and resources are the project of the latest install, as the present Compose resolves it.
+// Rebase also fills in what earlier versions of gossip have not saved. It changes the maps of h,
+// which must be a result of At.
 func (h History) Rebase(present compose.Services, resources []compose.Resource, containers compose.Containers) {
+	// A digest that was up to date stays so. One that was outdated stays outdated.
 	rebased := func(has, before, after string) string {
 		if has == before {
 			return after
 		}
 		return has
 	}
+
 	for _, s := range present {
 		before := h.Services[s.Name]
 		for _, id := range containers.Of(s.Name).IDs() {
 			if !h.Containers[id].Known() && present.Await(s.Name, compose.WhenCompleted) {
-				continue // 0.6.0 has kept the container of a changed one-shot
+				// Version 0.6.0 kept the container of a changed one-shot, so its definition stays
+				// unknown.
+				continue
 			}
 			h.Containers[id] = compose.Definition{
 				Settings: rebased(h.Containers[id].Settings, before.Settings, s.Definition.Settings),
@@ -92,9 +105,14 @@ func (h History) Rebase(present compose.Services, resources []compose.Resource, 
 		}
 		h.Services[s.Name] = s.Definition
 	}
+
 	for _, r := range resources {
 		known := h.Resources[r.String()]
-		h.Resources[r.String()] = Resource{rebased(known.Has, known.Latest, r.Digest), r.Digest, known.Identity}
+		h.Resources[r.String()] = Resource{
+			Has:      rebased(known.Has, known.Latest, r.Digest),
+			Latest:   r.Digest,
+			Identity: known.Identity,
+		}
 	}
 }
 
@@ -106,6 +124,7 @@ func (p *Plan) History() History {
 	for _, name := range p.Containers(Keep, Stop, Remove).Services() {
 		h.Services[name] = p.in.History.Services[name]
 	}
+
 	for _, s := range p.in.Wanted {
 		h.Services[s.Name] = s.Definition
 		for _, id := range p.in.Containers.Of(s.Name).IDs() {

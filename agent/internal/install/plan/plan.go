@@ -90,11 +90,16 @@ type Findings struct {
 	Drift []api.Drift
 }
 
-// Object adds an Objection. A problem that an earlier release has brought only warns.
+// Object adds an Objection once. isNew means that this release causes the problem. A problem that
+// an earlier release has brought only warns.
 func (f *Findings) Object(isNew bool, problem, remedy string) {
-	if o := (Objection{problem, remedy}); !isNew {
+	if !isNew {
 		f.Warn("%s", problem)
-	} else if !slices.Contains(f.Objections, o) {
+		return
+	}
+
+	o := Objection{Problem: problem, Remedy: remedy}
+	if !slices.Contains(f.Objections, o) {
 		f.Objections = append(f.Objections, o)
 	}
 }
@@ -124,15 +129,19 @@ type Plan struct {
 
 // Decide returns the plan of an install.
 func Decide(in Input) Plan {
+	// Ignore the containers that Docker is removing, and the leftovers that the install removes.
 	leftovers := in.Containers.Leftovers().IDs()
 	in.Containers = in.Containers.Where(func(c compose.Container) bool {
-		return !c.Removing() && !(slices.Contains(leftovers, c.ID) && in.Wanted.Has(c.Service()))
+		isLeftover := slices.Contains(leftovers, c.ID) && in.Wanted.Has(c.Service())
+		return !c.Removing() && !isLeftover
 	})
+
 	p := Plan{in: in, replaced: in.replaced()}
 	for _, s := range in.Wanted {
 		p.Steps = append(p.Steps, p.decideWanted(s))
 	}
 	p.skipBlocked()
+
 	for _, name := range in.Containers.Services() {
 		if !in.Wanted.Has(name) {
 			p.Steps = append(p.Steps, p.decideAbsent(name))
@@ -160,7 +169,7 @@ func (p *Plan) Containers(actions ...Action) compose.Containers {
 func (p *Plan) Summary() (list []api.ServiceAction) {
 	for _, step := range p.Steps {
 		action := api.ServiceAction{Name: step.Service, Action: string(step.Action), Reason: step.Reason}
-		if p.in.awaited(step.Service) && (step.Action.Creates() || step.Action == Start) {
+		if p.in.isAwaitedOneShot(step.Service) && (step.Action.Creates() || step.Action == Start) {
 			action.Action = "run"
 		}
 		if step.Action != Leave {

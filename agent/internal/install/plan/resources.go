@@ -19,20 +19,24 @@ func (h History) MayDiffer(r compose.Resource) bool {
 	return listed && (known.Has != r.Digest || known.Has != known.Latest)
 }
 
-// Reconcile records a resource of a release, and reports whether the host has it with another
-// definition. It is then used unchanged. identity is "" if the host lacks it. h is from At.
+// Reconcile records a network or volume of a release, and reports whether the host has it with
+// another definition. It is then used unchanged, and f gets an objection. identity is "" if the
+// host lacks it. Reconcile changes the maps of h, which must be a result of At.
 func (h History) Reconcile(r compose.Resource, identity string, f *Findings) (differs bool) {
 	known := h.Resources[r.String()]
 	if known.Identity != "" && known.Identity != identity {
+		// The user has created it again, from the files of the latest release.
 		known.Has = known.Latest
 	}
 	if identity == "" || known.Has == r.Digest {
 		h.Resources[r.String()] = Resource{Has: r.Digest, Latest: r.Digest}
 		return false
 	}
-	h.Resources[r.String()] = Resource{known.Has, r.Digest, identity}
+
+	h.Resources[r.String()] = Resource{Has: known.Has, Latest: r.Digest, Identity: identity}
+	isNew := known.Latest != r.Digest
 	problem := "the release changes the " + r.String() + ", but Docker cannot change an existing " + r.Kind
-	f.Object(known.Latest != r.Digest, problem, "keep its definition, give it another name")
+	f.Object(isNew, problem, "keep its definition, give it another name")
 	f.Drift = append(f.Drift, api.Drift{
 		Part:   r.Name,
 		Text:   "the " + r.String() + " has another definition than the release",

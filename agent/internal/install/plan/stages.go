@@ -14,32 +14,38 @@ type Stage struct {
 	Action Action
 }
 
-// turn orders the services that can start.
+// turn orders the services whose dependencies have started: the least disruptive come first.
 type turn int
 
 const (
-	turnKeep turn = iota
-	turnStart
-	turnPrepare // new containers that leave the application running
-	turnReplace
+	turnKeep    turn = iota // containers that stay as they are
+	turnStart               // containers that start without replacing any
+	turnPrepare             // new containers that leave the application running
+	turnReplace             // the application, and services that need an old container to stop
 )
 
-// Stages returns the order of the start. With files, a one-shot ends before the application is
-// replaced: Compose would stop the old containers first.
+// Stages groups the services into the order of their start. Each stage has the services of the
+// earliest turn that can start. With files, a one-shot ends before the application is replaced:
+// within one stage, Compose would stop the old containers first.
 func (p *Plan) Stages() (stages []Stage) {
 	turns := p.turns()
 	pending := p.in.Wanted.Where(func(s compose.Service) bool { return p.Step(s.Name).Action != Skip })
 	actions := map[turn]Action{turnKeep: Keep, turnStart: Start, turnPrepare: Replace, turnReplace: Replace}
-	for next := turnKeep; len(pending) > 0; {
-		ready := pending.Except(pending.WithDependents(func(s compose.Service) bool {
-			return turns[s.Name] != next || p.in.WithFiles && awaitsAny(s, pending)
-		}).Names()...)
+
+	next := turnKeep
+	for len(pending) > 0 {
+		blocked := pending.WithDependents(func(s compose.Service) bool {
+			awaitsOneShot := p.in.WithFiles && awaitsAny(s, pending)
+			return turns[s.Name] != next || awaitsOneShot
+		})
+		ready := pending.Except(blocked.Names()...)
+
 		switch {
 		case len(ready) > 0:
 			stages = append(stages, Stage{ready, actions[next]})
 			pending = pending.Except(ready.Names()...)
-			next = turnKeep
-		case next == turnReplace: // a cycle, which Compose reports
+			next = turnKeep // this stage may have unblocked an earlier turn
+		case next == turnReplace: // no turn can start: the dependencies have a cycle, which Compose reports
 			return append(stages, Stage{pending, Start})
 		default:
 			next++
@@ -48,22 +54,30 @@ func (p *Plan) Stages() (stages []Stage) {
 	return stages
 }
 
+// awaitsAny reports whether a service waits for the completion of one of the others.
 func awaitsAny(s compose.Service, others compose.Services) bool {
 	return slices.ContainsFunc(others, func(other compose.Service) bool {
 		return s.Needs[other.Name] == compose.WhenCompleted
 	})
 }
 
+// turns returns the turn of each wanted service, by its name.
 func (p *Plan) turns() map[string]turn {
+	// With files, one-shots and their dependencies start while the old application still runs.
 	early := p.in.Wanted.WithDependencies(func(s compose.Service) bool {
-		return p.in.WithFiles && p.in.awaited(s.Name)
+		return p.in.WithFiles && p.in.isAwaitedOneShot(s.Name)
 	})
 	leaving := p.Containers(Replace).Where(compose.Container.Runs)
+
 	turns := map[string]turn{}
 	for _, s := range p.in.Wanted {
-		// Within one stage, Compose stops all old containers before it starts a new one.
-		inherits := p.in.WithFiles && slices.ContainsFunc(leaving, func(c compose.Container) bool { return p.in.takes(s, c) })
-		switch action := p.Step(s.Name).Action; {
+		// A service that takes over a port, volume or name starts with the last turn. Within one
+		// stage, Compose stops all old containers before it starts a new one.
+		inherits := p.in.WithFiles &&
+			slices.ContainsFunc(leaving, func(c compose.Container) bool { return p.in.takes(s, c) })
+
+		action := p.Step(s.Name).Action
+		switch {
 		case action == Keep:
 			turns[s.Name] = turnKeep
 		case inherits, p.replaced.Has(s.Name) && !early.Has(s.Name):

@@ -11,11 +11,16 @@ import (
 
 const addLabel = `give it the label gossip.replace: "true"`
 
-// decideWanted takes the first case that fits.
+// decideWanted decides about the containers of a service that the release has, and adds the
+// objections and warnings for it. The first case that fits applies; its Reason names the situation.
 func (p *Plan) decideWanted(s compose.Service) Step {
-	in, own := p.in, p.in.Containers.Of(s.Name)
+	in := p.in
+	own := p.in.Containers.Of(s.Name)
 	running := own.Where(compose.Container.Runs)
 	deviation := in.deviation(s)
+	changed := deviation != ""
+	mayBringBack := in.WithFiles || in.RollsBack || in.Undoes // a service that an earlier install has dropped
+
 	step := Step{Service: s.Name}
 	switch {
 	case len(own) == 0:
@@ -31,20 +36,22 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	case !slices.ContainsFunc(own, compose.Container.Started):
 		step.Action = Replace
 		step.Reason = "it has never started"
-	case deviation != "" && in.awaited(s.Name):
+	case changed && in.isAwaitedOneShot(s.Name):
 		step.Action = Replace
 		step.Reason = "it is a one-shot that has changed"
-	case in.WithFiles && in.unknown(s) && in.awaited(s.Name):
+	case in.WithFiles && in.definitionUnknown(s) && in.isAwaitedOneShot(s.Name):
 		step.Action = Replace
 		step.Reason = "it is a one-shot that may have changed"
-	case deviation != "" && !slices.ContainsFunc(own, works):
+	case changed && !slices.ContainsFunc(own, works):
 		step.Action = Replace
 		step.Reason = "it has changed, and does not run"
-	case deviation != "": // even without a volume, it may be a queue
+	case changed:
+		// Even without a volume, the container may hold data, as a queue does.
 		step.Action = Keep
 		step.Reason = "it has changed, but lacks the label gossip.replace"
 		step.Deviation = deviation
-	case len(running) == 0 && wasRetired(s, own[0]) && (in.WithFiles || in.RollsBack || in.Undoes):
+	case mayBringBack && len(running) == 0 && wasRetired(s, own[0]):
+		// Only a new container gets its restart policy and its name back.
 		step.Action = Replace
 		step.Reason = "an earlier install has stopped it"
 	case len(running) != s.Replicas:
@@ -55,10 +62,12 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 		step.Reason = "it runs"
 	}
 	step.MustSucceed = p.mustSucceed(s, step.Action)
+
 	p.checkVolumes(s)
 	p.checkDefinition(s, step)
 	if s.PreStart && p.replaced.Has(s.Name) && in.Deploys() {
-		p.Warn("a rollback fails if pre_start of %s rejects a newer schema; run a migration as a one-shot that %[1]s awaits with %s", s.Name, compose.WhenCompleted)
+		p.Warn("a rollback fails if pre_start of %s rejects a newer schema; "+
+			"run a migration as a one-shot that %[1]s awaits with %s", s.Name, compose.WhenCompleted)
 	}
 	return step
 }
@@ -68,11 +77,12 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 // changed on the host.
 func (p *Plan) keepsData(s compose.Service) bool {
 	in := p.in
-	byHand := in.Previous.Replaced().Has(s.Name) && !in.brings(s) // the last install gave it the same mounts
+	byHand := in.Previous.Replaced().Has(s.Name) && !in.addsOrChanges(s) // the last install gave it the same mounts
 	intended := p.replaced.Has(s.Name) && (in.Deploys() || in.RollsBack || !byHand)
-	if !in.WithFiles || s.Released() || in.awaited(s.Name) || intended {
+	if !in.WithFiles || s.Released() || in.isAwaitedOneShot(s.Name) || intended {
 		return false
 	}
+
 	return slices.ContainsFunc(in.Containers.Of(s.Name), func(c compose.Container) bool {
 		return works(c) && slices.ContainsFunc(c.Mounts, func(m compose.Attachment) bool { return movesData(s, m) })
 	})
@@ -84,8 +94,8 @@ func movesData(s compose.Service, m compose.Attachment) bool {
 	return declared && (m.Type == "volume" || m.HasData()) && !compose.Matches(wanted.Source, m.Origin())
 }
 
-// works is false for a container that waits for its restart after a crash. Its correction needs no
-// label.
+// works reports whether a container runs, and does not wait for its restart after a crash. A
+// crashing container may be replaced without the label gossip.replace.
 func works(c compose.Container) bool {
 	return c.Runs() && !(c.Failed() && observe.Crashed(Instance(c)))
 }
@@ -93,13 +103,21 @@ func works(c compose.Container) bool {
 // wasRetired recognizes a container that has lost its restart policy or its name with the action
 // Stop.
 func wasRetired(s compose.Service, c compose.Container) bool {
-	return c.HostConfig.RestartPolicy.Name == "no" && (!s.Ends || s.Retries) || s.ContainerName != "" && !takesName(s, c)
+	wantsRestarts := !s.Ends || s.Retries
+	lostPolicy := wantsRestarts && c.HostConfig.RestartPolicy.Name == "no"
+	lostName := s.ContainerName != "" && !takesName(s, c)
+	return lostPolicy || lostName
 }
 
-func (in Input) awaited(name string) bool { return in.Wanted.Await(name, compose.WhenCompleted) }
+// isAwaitedOneShot reports whether a service is a one-shot whose completion another service waits
+// for.
+func (in Input) isAwaitedOneShot(name string) bool {
+	return in.Wanted.Await(name, compose.WhenCompleted)
+}
 
-// replaced adds what a return must change back: the label may have come with the release that it
-// leaves.
+// replaced returns the services that get new containers even if they run. A rollback or an undo
+// with files adds those that it must change back: the label gossip.replace may have come with the
+// release that it leaves.
 func (in Input) replaced() compose.Services {
 	var touched []string
 	switch {
@@ -108,8 +126,9 @@ func (in Input) replaced() compose.Services {
 	case in.WithFiles && in.Undoes:
 		touched = in.Previous.Replaced().Names()
 	}
+
 	returning := in.Wanted.Named(touched...).WithDependents(func(s compose.Service) bool {
-		return in.deviation(s) != "" || in.unknown(s)
+		return in.deviation(s) != "" || in.definitionUnknown(s)
 	})
 	return in.Wanted.Named(append(in.Wanted.Replaced().Names(), returning.Names()...)...)
 }
@@ -126,14 +145,20 @@ func (in Input) whyReplaced(s compose.Service) string {
 	return "the last deploy has replaced it"
 }
 
-// deviation compares the containers of a service with its definition.
+// deviation returns how the containers of a service differ from its definition, or "". Other
+// settings outrank other files.
 func (in Input) deviation(s compose.Service) (found observe.Deviation) {
+	if !in.WithFiles {
+		return "" // the user manages the containers
+	}
+
 	for _, c := range in.Containers.Of(s.Name) {
-		switch has := in.History.DefinitionOf(c); {
-		case !in.WithFiles:
+		has := in.History.DefinitionOf(c)
+		switch {
 		case s.Image != "" && !compose.Matches(s.Image, c.Config.Image):
 			return observe.OldSettings
 		case !has.Differs(s.Definition):
+			// The container is up to date, as far as is known.
 		case has.Settings != s.Definition.Settings:
 			return observe.OldSettings
 		default:
@@ -143,63 +168,81 @@ func (in Input) deviation(s compose.Service) (found observe.Deviation) {
 	return found
 }
 
-func (in Input) unknown(s compose.Service) bool {
+// definitionUnknown reports whether the definition of a service, or of one of its containers, is
+// not known.
+func (in Input) definitionUnknown(s compose.Service) bool {
 	return !s.Definition.Known() || slices.ContainsFunc(in.Containers.Of(s.Name), func(c compose.Container) bool {
 		return !in.History.DefinitionOf(c).Known()
 	})
 }
 
-// brings reports whether this release adds or changes a service.
-func (in Input) brings(s compose.Service) bool {
+// addsOrChanges reports whether this release adds or changes a service.
+func (in Input) addsOrChanges(s compose.Service) bool {
 	previous := in.Previous.Named(s.Name)
 	return len(previous) == 0 || previous[0].Definition.Differs(s.Definition)
 }
 
-// mustSucceed excuses a one-shot that the previous release has run unchanged. Many fail at their
-// second run, such as one that creates a bucket.
+// mustSucceed reports whether the failure of a one-shot fails the install. It excuses a one-shot
+// that the previous release has run unchanged. Many fail at their second run, such as one that
+// creates a bucket.
 func (p *Plan) mustSucceed(s compose.Service, action Action) bool {
-	switch in := p.in; {
-	case in.Lenient || !in.awaited(s.Name):
+	in := p.in
+	switch {
+	case in.Lenient || !in.isAwaitedOneShot(s.Name):
 		return false
 	case !in.WithFiles:
 		return action.Creates()
 	default:
-		return p.replaced.Has(s.Name) || in.brings(s) && in.Wanted.Require(s.Name)
+		changedAndRequired := in.addsOrChanges(s) && in.Wanted.Require(s.Name)
+		return p.replaced.Has(s.Name) || changedAndRequired
 	}
 }
 
-// checkDefinition names a container that may keep outdated settings.
+// checkDefinition objects to a container that is kept with outdated settings or files, and warns
+// about one that may be outdated.
 func (p *Plan) checkDefinition(s compose.Service, step Step) {
 	const kept = ", but no deploy replaces that container"
-	switch in := p.in; {
-	case step.Deviation == observe.OldSettings, step.Deviation == observe.OtherData && in.brings(s):
-		p.Object(in.brings(s), "the release changes the definition of "+s.Name+kept, addLabel)
+	in := p.in
+	isNew := in.addsOrChanges(s)
+	switch {
+	case step.Deviation == observe.OldSettings, step.Deviation == observe.OtherData && isNew:
+		p.Object(isNew, "the release changes the definition of "+s.Name+kept, addLabel)
 	case step.Deviation == observe.OldFiles:
-		p.Object(in.brings(s), "the release changes a file that "+s.Name+" mounts"+kept, addLabel)
+		p.Object(isNew, "the release changes a file that "+s.Name+" mounts"+kept, addLabel)
 	case step.Action.Creates() || in.FromSnapshot:
-	case in.WithFiles && in.unknown(s):
+		// The container is new, or saved settings apply in place of the files.
+	case in.WithFiles && in.definitionUnknown(s):
 		p.Warn("it is not known whether the container of %s has the definition of the release; it was kept", s.Name)
 	case !in.WithFiles && in.editedOnHost(s):
-		p.Warn(`the definition of %s has changed, but no deploy replaces it; apply it with Compose, or add the label gossip.replace: "true"`, s.Name)
+		p.Warn(`the definition of %s has changed, but no deploy replaces it; `+
+			`apply it with Compose, or add the label gossip.replace: "true"`, s.Name)
 	}
 }
 
+// editedOnHost reports whether the user has edited a service since the last install, without
+// recreating its containers.
 func (in Input) editedOnHost(s compose.Service) bool {
 	previous := in.Previous.Named(s.Name)
-	return len(previous) > 0 && previous[0].Hash != s.Hash &&
-		slices.ContainsFunc(in.Containers.Of(s.Name), func(c compose.Container) bool { return !c.Created.After(in.PreviousEnded) })
+	isOld := func(c compose.Container) bool { return !c.Created.After(in.PreviousEnded) }
+	return len(previous) > 0 && previous[0].Hash != s.Hash && slices.ContainsFunc(in.Containers.Of(s.Name), isOld)
 }
 
-// checkVolumes names data that would stay behind, and old data that would hide a new image.
+// checkVolumes objects if the release would leave the data of a service behind, and warns if an old
+// anonymous volume would hide the files of a new image.
 func (p *Plan) checkVolumes(s compose.Service) {
+	getsNewImage := p.in.NewTag && s.Released()
 	for _, c := range p.in.Containers.Of(s.Name) {
 		for _, m := range c.Mounts {
-			switch moves := movesData(s, m); {
+			moves := movesData(s, m)
+			anonymous := m.Type == "volume" && m.Origin() == ""
+			switch {
 			case moves && p.in.WithFiles && !p.in.RollsBack:
-				isNew := p.in.brings(s) || p.replaced.Has(s.Name) || !works(c)
-				p.Object(isNew, "the release gives a volume of "+s.Name+" another source, without the present data", "keep the source")
-			case !moves && p.in.NewTag && s.Released() && m.Type == "volume" && m.Origin() == "":
-				p.Warn("%s keeps its anonymous volume at %s, which hides the files of the new image there; remove that VOLUME, or name the volume if it has data", s.Name, m.Target())
+				isNew := p.in.addsOrChanges(s) || p.replaced.Has(s.Name) || !works(c)
+				problem := "the release gives a volume of " + s.Name + " another source, without the present data"
+				p.Object(isNew, problem, "keep the source")
+			case !moves && anonymous && getsNewImage:
+				p.Warn("%s keeps its anonymous volume at %s, which hides the files of the new image there; "+
+					"remove that VOLUME, or name the volume if it has data", s.Name, m.Target())
 			}
 		}
 	}
