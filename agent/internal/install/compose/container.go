@@ -52,7 +52,8 @@ type Container struct {
 // Service returns the name of its Compose service.
 func (c Container) Service() string { return c.Config.Labels[ServiceLabel] }
 
-// Started is false for a container that cannot start, as with a port in use. It has no log.
+// Started reports whether the container has ever run. One that cannot start, as with a port in use,
+// has no log.
 func (c Container) Started() bool { return c.State.Status != "created" }
 
 // Failed reports whether its last run has ended with an error.
@@ -71,10 +72,11 @@ func RestartsAlways(policy string) bool {
 // Removing reports whether Docker is removing it.
 func (c Container) Removing() bool { return c.State.Status == "removing" }
 
-// Runs is also true between restarts.
+// Runs reports whether the container runs, or waits for an automatic restart.
 func (c Container) Runs() bool { return c.State.Running }
 
-// Is compares the health of a container that runs. Docker calls each stopped one unhealthy.
+// Is reports whether the container runs, and has the given health. Docker calls each stopped
+// container unhealthy.
 func (c Container) Is(health string) bool {
 	return c.State.Status == "running" && c.State.Health.Status == health
 }

@@ -24,18 +24,21 @@ type Definition struct {
 // Known reports whether the definition can be compared.
 func (d Definition) Known() bool { return d.Settings != "" }
 
-// Differs is false if either definition is not known.
+// Differs reports whether both definitions are known, and are not equal.
 func (d Definition) Differs(other Definition) bool { return d.Known() && other.Known() && d != other }
 
-// Digest identifies values that have no pointers.
+// Digest returns a hash of some values, which must have no pointers.
 func Digest(values ...any) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v", values)))
 }
 
-// Defined is Active with each Definition.Settings. It runs Compose only if a service without the
-// release gets a secret or a config from a variable, because "compose config" omits that value.
+// Defined returns the active services, and sets the Definition.Settings of each: a digest of all
+// that only a new container would apply.
 func (p Project) Defined(ctx context.Context) (Services, error) {
 	list := p.Active()
+
+	// A secret or a config can come from a variable, whose value "compose config" omits. Services
+	// with the release in their image are replaced anyway, so only the others need these values.
 	variables := map[string][]string{} // by service
 	for _, s := range list {
 		for _, source := range p.configsAndSecrets(s.Name) {
@@ -44,6 +47,8 @@ func (p Project) Defined(ctx context.Context) (Services, error) {
 			}
 		}
 	}
+
+	// Reading the values from .env costs a start of Compose.
 	var values tree
 	env, err := p.ReadEnv()
 	if env != "" && len(variables) > 0 {
@@ -51,6 +56,7 @@ func (p Project) Defined(ctx context.Context) (Services, error) {
 		slices.Sort(names)
 		values, err = p.variables(ctx, slices.Compact(names)...)
 	}
+
 	for i, s := range list {
 		parts := []any{p.settings(s.Name), s.Mounts, p.configsAndSecrets(s.Name)}
 		for _, name := range variables[s.Name] {
@@ -64,6 +70,7 @@ func (p Project) Defined(ctx context.Context) (Services, error) {
 	return list, err
 }
 
+// configsAndSecrets returns the top-level definitions of the configs and secrets of a service.
 func (p Project) configsAndSecrets(name string) (sources []any) {
 	for _, kind := range []string{"configs", "secrets"} {
 		for _, item := range listAt(p.config, "services", name, kind) {
@@ -78,6 +85,7 @@ func (p Project) settings(name string) tree {
 	def := omit(treeAt(p.config, "services", name), "depends_on", "develop", "profiles", "pull_policy")
 	def["environment"] = omit(treeAt(def, "environment"), "RELEASE")
 	def["labels"] = omit(treeAt(def, "labels"), ReplaceLabel)
+
 	volumes := slices.Clone(listAt(def, "volumes"))
 	for i, volume := range volumes {
 		if textAt(volume, "type") == "bind" { // Compose 2 prints this default, and Compose 5 does not

@@ -19,7 +19,8 @@ func (f Files) ReadEnv() (string, error) {
 	return string(data), err
 }
 
-// StoreRelease lets a later "docker compose up" by hand find the release. It returns the new .env.
+// StoreRelease sets RELEASE in .env, so that a later "docker compose up" by hand finds the release.
+// It returns the new content.
 func (f Files) StoreRelease(release string) (string, error) {
 	old, err := f.ReadEnv()
 	env := WithRelease(old, release)
@@ -31,29 +32,36 @@ func (f Files) StoreRelease(release string) (string, error) {
 
 // WithRelease returns the content of an .env file in which RELEASE has a value. All other bytes stay.
 func WithRelease(env, release string) string {
-	var b strings.Builder
-	mark := ""
-	done := false
+	byteOrderMark := ""
 	if rest, ok := strings.CutPrefix(env, "\uFEFF"); ok {
-		mark = "\uFEFF"
+		byteOrderMark = "\uFEFF"
 		env = rest
 	}
+
+	// Replace the value in each line that assigns RELEASE.
+	var b strings.Builder
+	replaced := false
 	for line := range strings.Lines(env) {
-		name, _, assigns := strings.Cut(line, "=")
-		if assigns && strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(name), "export ")) == "RELEASE" {
-			line = name + "=" + release + line[len(strings.TrimRight(line, "\r\n")):]
-			done = true
+		left, _, assigns := strings.Cut(line, "=")
+		name := strings.TrimPrefix(strings.TrimSpace(left), "export ")
+		if assigns && strings.TrimSpace(name) == "RELEASE" {
+			lineEnd := line[len(strings.TrimRight(line, "\r\n")):]
+			line = left + "=" + release + lineEnd
+			replaced = true
 		}
 		b.WriteString(line)
 	}
-	if !done && regexp.MustCompile(`\$\{?RELEASE\b`).MatchString(env) { // a line sees only those before it
-		return mark + "RELEASE=" + release + "\n" + env
+	if replaced {
+		return byteOrderMark + b.String()
 	}
-	if !done {
-		if env != "" && !strings.HasSuffix(env, "\n") {
-			b.WriteString("\n")
-		}
-		b.WriteString("RELEASE=" + release + "\n")
+
+	// Add a line. It comes first if others use $RELEASE, because a line sees only those before it.
+	assignment := "RELEASE=" + release + "\n"
+	if regexp.MustCompile(`\$\{?RELEASE\b`).MatchString(env) {
+		return byteOrderMark + assignment + env
 	}
-	return mark + b.String()
+	if env != "" && !strings.HasSuffix(env, "\n") {
+		env += "\n"
+	}
+	return byteOrderMark + env + assignment
 }

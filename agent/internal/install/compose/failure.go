@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -19,25 +18,33 @@ const escapeDollar = "a $ begins no valid variable; put the value in single quot
 var envMistakes = []struct{ pattern, cause string }{
 	{`unterminated quoted value (.*)`, "a quote is not closed"},
 	{`unexpected character .*? in variable name (?:near )?(.*\\x00.*)`, "the file is UTF-16; save it as UTF-8"},
-	{`unexpected character .*? in variable name (?:near )?(.*)`, "this is not NAME=VALUE; look for a stray quote here, or in a line before"},
+	{
+		`unexpected character .*? in variable name (?:near )?(.*)`,
+		"this is not NAME=VALUE; look for a stray quote here, or in a line before",
+	},
 	{`Invalid template: (.*)`, escapeDollar},
 }
 
 // WithoutContent returns the output of a failed command. For Compose, it has the file, the line and the
 // cause of a mistake in place of the content of the file.
 func (c Command) WithoutContent(output string) string {
-	if c.Args[0] != "docker-compose" && !slices.Equal(c.Args[:min(2, len(c.Args))], []string{"docker", "compose"}) {
+	isPlugin := len(c.Args) >= 2 && c.Args[0] == "docker" && c.Args[1] == "compose"
+	if !isPlugin && c.Args[0] != "docker-compose" {
 		return output
 	}
+
 	for _, mistake := range envMistakes {
 		m := regexp.MustCompile(`(?:failed to read (.+?): )?(?:line \d+: )?` + mistake.pattern).FindStringSubmatch(output)
 		if m != nil {
 			return c.locate(m[1], m[2]) + ": " + mistake.cause
 		}
 	}
-	if m := regexp.MustCompile(`(?i)invalid interpolation format for (.+?)(?:\.\s|: )`).FindStringSubmatch(output); m != nil {
+
+	badInterpolation := regexp.MustCompile(`(?i)invalid interpolation format for (.+?)(?:\.\s|: )`)
+	if m := badInterpolation.FindStringSubmatch(output); m != nil {
 		return m[1] + ": " + escapeDollar
 	}
+
 	// The name may be the rest of a password that has a $.
 	return regexp.MustCompile(`The \S+ variable is not set`).ReplaceAllString(output, "A variable is not set")
 }
@@ -53,6 +60,7 @@ func (c Command) locate(file, quoted string) string {
 		file = "an env file"
 		candidates = c.envFiles()
 	}
+
 	for _, path := range candidates {
 		content, _ := os.ReadFile(path) // without it, the line is not known
 		if at := strings.LastIndex(string(content), quoted); at >= 0 {
@@ -66,10 +74,11 @@ func (c Command) locate(file, quoted string) string {
 func (c Command) envFiles() []string {
 	var files Files
 	for i, arg := range c.Args[1:] {
-		if c.Args[i] == "-f" {
+		if c.Args[i] == "-f" { // the argument before arg
 			files.Paths = append(files.Paths, arg)
 		}
 	}
+
 	var list []string
 	for _, r := range files.References() {
 		if !r.Defines {

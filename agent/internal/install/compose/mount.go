@@ -18,41 +18,56 @@ type Mount struct {
 // Mounts returns the volumes and files of a service by their path in the container.
 func (p Project) Mounts(name string) map[string]Mount { return p.mounts(name, nil) }
 
-// mounts ends a cycle of volumes_from, which Compose 1 refuses only at the start.
+// mounts returns the mounts of a service by their path in the container. heirs has the services
+// whose volumes_from have led to it. That ends a cycle, which Compose 1 refuses only at the start.
 func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
 	if slices.Contains(heirs, serviceName) {
 		return nil
 	}
 	def := at(p.config, "services", serviceName)
 	all := map[string]Mount{}
+
+	// The mounts of other services, as in "service:NAME:ro".
 	for _, from := range listAt(def, "volumes_from") {
 		name, mode, _ := strings.Cut(strings.TrimPrefix(textAt(from), "service:"), ":")
 		for target, m := range p.mounts(name, append(heirs, serviceName)) {
-			all[target] = Mount{m.Source, m.ReadOnly || mode == "ro"}
+			all[target] = Mount{Source: m.Source, ReadOnly: m.ReadOnly || mode == "ro"}
 		}
 	}
+
+	// Its own volumes and paths of the host. Other types, such as tmpfs, are left out.
 	for _, v := range listAt(def, "volumes") {
-		target := cmp.Or(textAt(v), textAt(v, "target"))
-		m := Mount{textAt(v, "source"), textAt(v, "read_only") == "true"}
-		if parts := strings.Split(textAt(v), ":"); len(parts) > 1 {
-			target, m = parts[1], Mount{parts[0], slices.Contains(strings.Split(parts[len(parts)-1], ","), "ro")}
-		}
+		target, m := parseVolume(v)
 		if _, named := treeAt(p.config, "volumes")[m.Source]; named {
 			m.Source = p.resourceName("volumes", m.Source)
 		}
 		if kind := textAt(v, "type"); kind == "" || kind == "bind" || kind == "volume" {
-			all[filepath.Clean(unescape(target))] = Mount{unescape(m.Source), m.ReadOnly}
+			all[filepath.Clean(unescape(target))] = Mount{Source: unescape(m.Source), ReadOnly: m.ReadOnly}
 		}
 	}
+
+	// Compose mounts the secrets and configs that come from files. Each kind has a default folder.
 	for kind, dir := range map[string]string{"secrets": "/run/secrets", "configs": "/"} {
 		for _, item := range listAt(def, kind) {
 			name := cmp.Or(textAt(item), textAt(item, "source"))
 			if file := textAt(p.config, kind, name, "file"); file != "" {
-				all[absolute(dir, cmp.Or(textAt(item, "target"), name))] = Mount{unescape(file), true}
+				target := absolute(dir, cmp.Or(textAt(item, "target"), name))
+				all[target] = Mount{Source: unescape(file), ReadOnly: true}
 			}
 		}
 	}
 	return all
+}
+
+// parseVolume reads an item of "volumes": "SOURCE:TARGET[:OPTIONS]", only a target, or a mapping.
+func parseVolume(item any) (target string, m Mount) {
+	if parts := strings.Split(textAt(item), ":"); len(parts) > 1 {
+		options := strings.Split(parts[len(parts)-1], ",")
+		return parts[1], Mount{Source: parts[0], ReadOnly: slices.Contains(options, "ro")}
+	}
+
+	target = cmp.Or(textAt(item), textAt(item, "target"))
+	return target, Mount{Source: textAt(item, "source"), ReadOnly: textAt(item, "read_only") == "true"}
 }
 
 // Attachment is a mount that a container has.
@@ -68,7 +83,7 @@ var anonymousVolume = sync.OnceValue(func() *regexp.Regexp { return regexp.MustC
 // Target returns its path in the container.
 func (a Attachment) Target() string { return filepath.Clean(a.Destination) }
 
-// Origin returns what Mount.Source would be.
+// Origin returns the path on the host, the name of the volume, or "" for an anonymous volume.
 func (a Attachment) Origin() string {
 	return anonymousVolume().ReplaceAllString(cmp.Or(a.Name, a.Source), "")
 }

@@ -71,7 +71,7 @@ type Project struct {
 	inactive  []string // the services in config whose profiles are off
 }
 
-// Find returns a project that has only its tool.
+// Find detects which Compose this host has, and returns a project whose files are not read yet.
 func Find(ctx context.Context, runner Runner, files Files) (Project, error) {
 	for _, tool := range [][]string{{"docker", "compose"}, {"docker-compose"}} {
 		if version, err := runner.Output(ctx, Command{Args: append(tool, "version", "--short"), Dir: "/"}); err == nil {
@@ -95,13 +95,15 @@ func Read(ctx context.Context, runner Runner, files Files) (Project, error) {
 	return p, err
 }
 
-// open first tries Compose 2, which alone prints a name. Each start of Compose prolongs the drain.
+// open runs "compose config". Each start of Compose prolongs the drain, so it first assumes Compose
+// 2, which alone prints a name. It detects the tool only if that fails.
 func open(ctx context.Context, runner Runner, files Files, release string, selection []string) (p Project, err error) {
 	p = Project{Files: files, runner: runner, tool: []string{"docker", "compose"}, selection: selection}
 	p.config, err = p.readConfig(ctx, p.command(release, "config"))
 	if err == nil && textAt(p.config, "name") != "" {
 		return p, nil
 	}
+
 	if p, err = Find(ctx, runner, files); err != nil {
 		return p, err
 	}
@@ -112,7 +114,9 @@ func open(ctx context.Context, runner Runner, files Files, release string, selec
 
 // At returns the same project, whose commands use other files.
 func (p Project) At(runner Runner, files Files) Project {
-	p.runner, p.Files, p.selection = runner, files, files.options()
+	p.runner = runner
+	p.Files = files
+	p.selection = files.options()
 	return p
 }
 
@@ -139,6 +143,7 @@ func (p Project) OfAllProfiles(ctx context.Context) (Services, error) {
 	if p.v1 {
 		return p.parseServices(), nil
 	}
+
 	profiles, err := p.runner.Output(ctx, p.command(Marker, "config", "--profiles"))
 	var args []string
 	for name := range strings.FieldsSeq(profiles) {
@@ -147,6 +152,7 @@ func (p Project) OfAllProfiles(ctx context.Context) (Services, error) {
 	if err != nil || len(args) == 0 {
 		return p.Active(), err
 	}
+
 	p.config, err = p.readConfig(ctx, p.command(Marker, append(args, "config")...))
 	return p.parseServices(), err
 }
@@ -168,12 +174,14 @@ func (p Project) CheckVersions(ctx context.Context) error {
 	if !p.v1 {
 		return nil
 	}
+
 	ask := Command{Args: []string{"docker", "version", "--format", "{{.Server.Version}}"}, Dir: "/"}
 	version, _ := p.runner.Output(ctx, ask) // Docker need not run yet
 	var major int
 	_, _ = fmt.Sscanf(version, "%d", &major)
 	if major >= 26 {
-		return fmt.Errorf("docker-compose 1 cannot replace containers of Docker %d; install Compose 2 (docker-compose-v2 or docker-compose-plugin)", major)
+		return fmt.Errorf("docker-compose 1 cannot replace containers of Docker %d; "+
+			"install Compose 2 (docker-compose-v2 or docker-compose-plugin)", major)
 	}
 	return nil
 }

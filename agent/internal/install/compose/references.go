@@ -27,9 +27,15 @@ func (f Files) References() []Reference {
 	return list
 }
 
+// The values of Reference.Defines.
+const (
+	definesContainers = true
+	onlyVariables     = false
+)
+
 type referenceList []Reference
 
-// add reports whether the file is new.
+// add appends a path that is relative to dir, and reports whether it is new. It ignores "".
 func (list *referenceList) add(dir, path string, defines bool) bool {
 	r := Reference{absolute(dir, path), defines}
 	if path == "" || slices.Contains(*list, r) {
@@ -39,40 +45,50 @@ func (list *referenceList) add(dir, path string, defines bool) bool {
 	return true
 }
 
-// read adds the references of a file whose paths are relative to dir. Compose reports its errors.
+// read adds the files that a Compose file refers to, and follows those that are Compose files too.
+// Its paths are relative to dir. Errors are ignored, because Compose reports them.
 func (list *referenceList) read(file, dir string) {
 	data, _ := os.ReadFile(file)
-	for documents := yaml.NewDecoder(bytes.NewReader(data)); ; {
+	documents := yaml.NewDecoder(bytes.NewReader(data))
+	for {
 		var config tree
-		if documents.Decode(&config) != nil {
-			return
+		if err := documents.Decode(&config); err != nil {
+			return // also after the last document
 		}
+
 		for _, item := range listAt(config, "include") {
 			list.include(item, dir)
 		}
 		for _, name := range slices.Sorted(maps.Keys(treeAt(config, "services"))) {
 			def := at(config, "services", name)
-			if path := textAt(def, "extends", "file"); list.add(dir, path, true) {
-				list.read(absolute(dir, path), filepath.Dir(absolute(dir, path)))
+			extended := textAt(def, "extends", "file")
+			if isNew := list.add(dir, extended, definesContainers); isNew {
+				path := absolute(dir, extended)
+				list.read(path, filepath.Dir(path))
 			}
+
 			for _, item := range listAt(def, "env_file") {
-				list.add(dir, cmp.Or(textAt(item), textAt(item, "path")), false)
+				list.add(dir, cmp.Or(textAt(item), textAt(item, "path")), onlyVariables)
 			}
 		}
 	}
 }
 
+// include adds the files of one item of "include", which is a path or a mapping. Its env files
+// count as defining containers, because Compose substitutes their values into the included files.
 func (list *referenceList) include(item any, dir string) {
 	base := textAt(item, "project_directory")
 	for _, path := range append(listAt(item), listAt(item, "path")...) {
+		// Without project_directory, the included project is in the folder of its first file.
 		base = absolute(dir, cmp.Or(base, filepath.Dir(textAt(path))))
-		if list.add(dir, textAt(path), true) {
-			list.add(base, ".env", true)
+		if isNew := list.add(dir, textAt(path), definesContainers); isNew {
+			list.add(base, ".env", definesContainers)
 			list.read(absolute(dir, textAt(path)), base)
 		}
 	}
+
 	for _, path := range listAt(item, "env_file") {
-		list.add(dir, textAt(path), true)
+		list.add(dir, textAt(path), definesContainers)
 	}
 }
 

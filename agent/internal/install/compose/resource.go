@@ -19,6 +19,7 @@ type Resource struct {
 
 func (r Resource) String() string { return r.Kind + " " + r.Name }
 
+// resourceName returns Docker's name for a key in the section "networks" or "volumes".
 func (p Project) resourceName(section, key string) string {
 	def := at(p.config, section, key)
 	return cmp.Or(textAt(def, "name"), textAt(def, "external", "name"), p.Name+"_"+key)

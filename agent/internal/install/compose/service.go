@@ -29,8 +29,8 @@ type Service struct {
 	// Needs has the services that it depends on, with their conditions.
 	Needs   map[string]string `json:"needs,omitempty"`
 	Ports   []string          `json:"ports,omitempty"`   // those of the host, or ranges of them
-	Replace bool              `json:"replace,omitempty"` // by its label
-	Pulls   bool              `json:"pulls,omitempty"`   // also if the host has the image
+	Replace bool              `json:"replace,omitempty"` // it has ReplaceLabel
+	Pulls   bool              `json:"pulls,omitempty"`   // its pull_policy also pulls an image that the host has
 	Retries bool              `json:"retries,omitempty"` // Docker restarts it only after a failure
 	Ends    bool              `json:"ends,omitempty"`    // Docker does not restart it after an exit with 0
 	// Hash is a simpler Definition for deploys without files. After a downgrade, 0.6.0 compares it.
@@ -43,7 +43,7 @@ type Service struct {
 	EnvFiles        []string         `json:"-"` // those that Compose has not resolved, as 2.24.7 does
 	ContainerName   string           `json:"-"`
 	Local           bool             `json:"-"` // its pull_policy forbids a pull
-	PreStart        bool             `json:"-"` // it has such a hook
+	PreStart        bool             `json:"-"` // it has a pre_start hook
 	HasProfile      bool             `json:"-"`
 	InheritsVolumes bool             `json:"-"` // by volumes_from
 	StopGrace       time.Duration    `json:"-"`
@@ -55,44 +55,62 @@ type Services []Service
 // parseServices returns the services, sorted by name.
 func (p Project) parseServices() (list Services) {
 	for _, name := range slices.Sorted(maps.Keys(treeAt(p.config, "services"))) {
-		def := treeAt(p.config, "services", name)
-		s := Service{Name: name, Image: textAt(def, "image"), Needs: needsOf(def), Hash: hashOf(def)}
-		s.Replicas, _ = strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
-		s.Replace = strings.EqualFold(textAt(def, "labels", ReplaceLabel), "true")
-		s.Retries = strings.HasPrefix(restartPolicy(def), "on-failure")
-		s.Ends = !RestartsAlways(restartPolicy(def))
-		s.Pulls = !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, textAt(def, "pull_policy"))
-		s.Local = slices.Contains([]string{"never", "build"}, textAt(def, "pull_policy"))
-		s.Mounts = p.Mounts(name)
-		s.ContainerName = textAt(def, "container_name")
-		s.PreStart = def["pre_start"] != nil
-		for needed, how := range treeAt(def, "depends_on") {
-			if textAt(how, "required") == "false" {
-				s.Optional = append(s.Optional, needed)
-			}
-		}
-		for _, file := range listAt(def, "env_file") {
-			s.EnvFiles = append(s.EnvFiles, cmp.Or(textAt(file), textAt(file, "path")))
-		}
-		s.HasProfile = def["profiles"] != nil
-		s.InheritsVolumes = def["volumes_from"] != nil
-		s.StopGrace, _ = time.ParseDuration(textAt(def, "stop_grace_period"))
-		for _, port := range listAt(def, "ports") {
-			if parts := strings.Split(textAt(port), ":"); len(parts) > 1 {
-				s.Ports = append(s.Ports, parts[len(parts)-2])
-			} else if published := textAt(port, "published"); published != "" {
-				s.Ports = append(s.Ports, published)
-			}
-		}
-		list = append(list, s)
+		list = append(list, p.parseService(name))
 	}
 	return list
+}
+
+// parseService reads one service from the output of "compose config".
+func (p Project) parseService(name string) Service {
+	def := treeAt(p.config, "services", name)
+	pullPolicy := textAt(def, "pull_policy")
+	replicas, _ := strconv.Atoi(cmp.Or(textAt(def, "scale"), textAt(def, "deploy", "replicas"), "1"))
+	stopGrace, _ := time.ParseDuration(textAt(def, "stop_grace_period"))
+	s := Service{
+		Name:            name,
+		Image:           textAt(def, "image"),
+		Needs:           needsOf(def),
+		Hash:            hashOf(def),
+		Replicas:        replicas,
+		Replace:         strings.EqualFold(textAt(def, "labels", ReplaceLabel), "true"),
+		Retries:         strings.HasPrefix(restartPolicy(def), "on-failure"),
+		Ends:            !RestartsAlways(restartPolicy(def)),
+		Pulls:           !slices.Contains([]string{"", "never", "missing", "if_not_present", "build"}, pullPolicy),
+		Local:           pullPolicy == "never" || pullPolicy == "build",
+		Mounts:          p.Mounts(name),
+		ContainerName:   textAt(def, "container_name"),
+		PreStart:        def["pre_start"] != nil,
+		HasProfile:      def["profiles"] != nil,
+		InheritsVolumes: def["volumes_from"] != nil,
+		StopGrace:       stopGrace,
+	}
+
+	for needed, how := range treeAt(def, "depends_on") {
+		if textAt(how, "required") == "false" {
+			s.Optional = append(s.Optional, needed)
+		}
+	}
+	for _, file := range listAt(def, "env_file") {
+		s.EnvFiles = append(s.EnvFiles, cmp.Or(textAt(file), textAt(file, "path")))
+	}
+
+	// A port is "[ADDRESS:]HOST:CONTAINER", or a mapping. Only the port of the host matters.
+	for _, port := range listAt(def, "ports") {
+		if parts := strings.Split(textAt(port), ":"); len(parts) > 1 {
+			s.Ports = append(s.Ports, parts[len(parts)-2])
+		} else if published := textAt(port, "published"); published != "" {
+			s.Ports = append(s.Ports, published)
+		}
+	}
+	return s
 }
 
 func restartPolicy(def tree) string {
 	return cmp.Or(textAt(def, "deploy", "restart_policy", "condition"), textAt(def, "restart"))
 }
 
+// needsOf returns the services that a service depends on through depends_on, links or network_mode.
+// Only the long form of depends_on has a condition.
 func needsOf(def tree) map[string]string {
 	needs := map[string]string{}
 	for _, item := range slices.Concat(listAt(def, "depends_on"), listAt(def, "links")) {
@@ -108,9 +126,11 @@ func needsOf(def tree) map[string]string {
 	return needs
 }
 
-// hashOf leaves out RELEASE, which "env_file: .env" gives to a service.
+// hashOf returns the Service.Hash of a definition. It leaves out RELEASE, which "env_file: .env"
+// gives to a service.
 func hashOf(def tree) string {
-	def, env := maps.Clone(def), maps.Clone(treeAt(def, "environment"))
+	env := maps.Clone(treeAt(def, "environment"))
+	def = maps.Clone(def)
 	delete(def, "environment")
 	delete(env, "RELEASE")
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v %#v", def, env)))
@@ -165,7 +185,7 @@ func (list Services) Replaced() Services {
 // WithDependents returns the services that match, and those that depend on them.
 func (list Services) WithDependents(match func(Service) bool) Services {
 	names := list.Where(match).Names()
-	for i := 0; i < len(names); i++ {
+	for i := 0; i < len(names); i++ { // names grows, so indirect dependents are found
 		for _, s := range list {
 			if _, needs := s.Needs[names[i]]; needs && !slices.Contains(names, s.Name) {
 				names = append(names, s.Name)
@@ -178,7 +198,7 @@ func (list Services) WithDependents(match func(Service) bool) Services {
 // WithDependencies returns the services that match, and those that they depend on.
 func (list Services) WithDependencies(match func(Service) bool) Services {
 	found := list.Where(match)
-	for i := 0; i < len(found); i++ {
+	for i := 0; i < len(found); i++ { // found grows, so indirect dependencies are included
 		needed := list.Named(slices.Collect(maps.Keys(found[i].Needs))...)
 		found = append(found, needed.Except(found.Names()...)...)
 	}

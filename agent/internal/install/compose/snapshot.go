@@ -8,7 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// CanSnapshot is false for Compose 1, and if a snapshot would lack the secrets of an env_file.
+// CanSnapshot reports whether Snapshot works. It does not with Compose 1, or if a snapshot would
+// lack the secrets of an env_file.
 func (p Project) CanSnapshot() bool {
 	return !p.v1 && !slices.ContainsFunc(p.Active(), func(s Service) bool { return len(s.EnvFiles) > 0 })
 }
@@ -23,6 +24,7 @@ func (p Project) Snapshot(ctx context.Context, release string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	all := treeAt(config, "services")
 	for _, def := range all {
 		delete(treeAt(def), "profiles")
@@ -30,11 +32,18 @@ func (p Project) Snapshot(ctx context.Context, release string) (string, error) {
 		// Compose prints an optional dependency on an inactive service, but refuses to read it.
 		maps.DeleteFunc(treeAt(def, "depends_on"), func(name string, _ any) bool { return all[name] == nil })
 	}
+
 	text, err := yaml.Marshal(config)
 	return string(text), err
 }
 
 // ReadSnapshot is Read with the paths of a Snapshot and of its .env in place of the files.
 func ReadSnapshot(ctx context.Context, runner Runner, files Files, release, snapshot, env string) (Project, error) {
-	return open(ctx, runner, files, release, []string{"-f", snapshot, "--env-file", env, "--project-directory", files.Dir(), "--project-name=" + files.Name})
+	selection := []string{
+		"-f", snapshot,
+		"--env-file", env,
+		"--project-directory", files.Dir(),
+		"--project-name=" + files.Name,
+	}
+	return open(ctx, runner, files, release, selection)
 }

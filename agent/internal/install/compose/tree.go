@@ -22,7 +22,7 @@ func treeAt(value any, keys ...string) tree {
 	return t
 }
 
-// textAt returns "" unless the value is a scalar.
+// textAt returns the scalar below some keys as a text, or "" for any other value.
 func textAt(value any, keys ...string) string {
 	switch value := at(value, keys...).(type) {
 	case nil, tree, []any:
@@ -32,7 +32,7 @@ func textAt(value any, keys ...string) string {
 	}
 }
 
-// listAt takes a scalar for a list with one element.
+// listAt returns the list below some keys. A scalar counts as a list with one element.
 func listAt(value any, keys ...string) []any {
 	if text := textAt(value, keys...); text != "" {
 		return []any{text}

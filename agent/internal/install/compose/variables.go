@@ -10,14 +10,17 @@ import (
 	"strings"
 )
 
-// applyVariables is for Compose 1, which prints no name, and the services of all profiles.
+// applyVariables derives the name and the inactive services from .env. Compose 1 needs that,
+// because it prints no name, and prints the services of all profiles.
 func (p *Project) applyVariables(ctx context.Context) error {
 	vars, err := p.ownVariables(ctx)
 	p.Name = NormalName(cmp.Or(p.Name, textAt(vars, "COMPOSE_PROJECT_NAME"), filepath.Base(p.Dir())))
+
 	active := strings.Split(textAt(vars, "COMPOSE_PROFILES"), ",")
+	isActive := func(profile any) bool { return slices.Contains(active, textAt(profile)) }
 	for name, def := range treeAt(p.config, "services") {
 		profiles := listAt(def, "profiles")
-		if len(profiles) > 0 && !slices.ContainsFunc(profiles, func(name any) bool { return slices.Contains(active, textAt(name)) }) {
+		if len(profiles) > 0 && !slices.ContainsFunc(profiles, isActive) {
 			p.inactive = append(p.inactive, name)
 		}
 	}
@@ -46,7 +49,8 @@ func (p Project) variables(ctx context.Context, names ...string) (tree, error) {
 // ListedFiles returns the files of COMPOSE_FILE.
 func (p Project) ListedFiles(ctx context.Context) (files []string, err error) {
 	vars, err := p.ownVariables(ctx)
-	for file := range strings.SplitSeq(textAt(vars, "COMPOSE_FILE"), cmp.Or(textAt(vars, "COMPOSE_PATH_SEPARATOR"), ":")) {
+	separator := cmp.Or(textAt(vars, "COMPOSE_PATH_SEPARATOR"), ":")
+	for file := range strings.SplitSeq(textAt(vars, "COMPOSE_FILE"), separator) {
 		if file != "" {
 			files = append(files, absolute(p.Dir(), file))
 		}

@@ -32,7 +32,7 @@ func (c *Change) Before() map[string][]byte {
 	return contents
 }
 
-// After is Before for the time after the Change.
+// After returns the content of each of the Names that exists after the Change.
 func (c *Change) After() map[string][]byte {
 	contents := map[string][]byte{}
 	for _, name := range c.Names() {
@@ -45,10 +45,15 @@ func (c *Change) After() map[string][]byte {
 
 // Empties reports whether the Change removes a folder, because it has only files of Removed.
 func (c *Change) Empties(dir string) bool {
-	for name := range c.next.Wanted {
+	return !c.next.wantsFileIn(dir) && slices.Contains(c.next.Created, dir) && c.hasNoHostFile(dir)
+}
+
+// wantsFileIn reports whether the release has a file below a folder.
+func (e entry) wantsFileIn(dir string) bool {
+	for name := range e.Wanted {
 		if strings.HasPrefix(name, dir+string(filepath.Separator)) {
-			return false
+			return true
 		}
 	}
-	return slices.Contains(c.next.Created, dir) && c.vacates(dir)
+	return false
 }

@@ -44,20 +44,27 @@ type Change struct {
 	Checksums Checksums
 }
 
-// Plan changes nothing. Without files, the Change restores all originals.
+// Plan returns the Change that gives the folder the files of a release, but writes nothing. A file
+// that only earlier releases had gets its original back, or is deleted if the host had none.
+// So without files, the Change restores all originals.
 func (f Folder) Plan(files []bundle.File) (*Change, error) {
 	j, err := f.read()
 	if err != nil {
 		return nil, err
 	}
+
 	c := &Change{folder: f, next: j.Folders[f.Dir], Checksums: Checksums{}}
 	e := &c.next
 	if e.Originals == nil {
 		e.Originals = map[string]*file{}
 	}
-	if info, err := os.Stat(f.Dir); err == nil && len(e.Originals) == 0 && f.NewMode == 0 {
+
+	// The first release may set the folder to 700. Save its mode, which returns with the originals.
+	closesFolder := len(e.Originals) == 0 && f.NewMode == 0
+	if info, err := os.Stat(f.Dir); err == nil && closesFolder {
 		e.Mode = info.Mode() & modeBits
 	}
+
 	e.Open = true
 	e.Wanted = map[string]*file{}
 	for _, wanted := range files {
@@ -65,9 +72,11 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 			return nil, err
 		}
 	}
+
+	// Compare the result with the present files.
 	for _, name := range c.Names() {
-		now, _ := readFile(f.path(name)) // a folder or a link has no content
-		if !sameContent(now, e.target(name)) {
+		present, _ := readFile(f.path(name)) // a folder or a link has no content
+		if !sameContent(present, e.target(name)) {
 			c.Differing = append(c.Differing, name)
 			if e.Wanted[name] == nil && e.Originals[name] != nil {
 				c.Restored = append(c.Restored, name)
@@ -82,19 +91,24 @@ func (c *Change) Names() []string { return c.next.names() }
 
 func (f Folder) path(name string) string { return filepath.Join(f.Dir, name) }
 
+// add plans one file of a release: it saves the original, and chooses the mode and the owner.
 func (c *Change) add(wanted bundle.File) error {
 	e := &c.next
 	name := filepath.FromSlash(wanted.Name)
 	if err := c.addFolders(name); err != nil {
 		return err
 	}
-	now, err := readFile(c.folder.path(name))
-	if err != nil && !c.vacates(name) {
+
+	// When a release first takes a path, the present file is its original. A folder in that place
+	// is no obstacle if it has no file of the host.
+	present, err := readFile(c.folder.path(name))
+	if err != nil && !c.hasNoHostFile(name) {
 		return err
 	}
 	if _, owned := e.Originals[name]; !owned {
-		e.Originals[name] = now
+		e.Originals[name] = present
 	}
+
 	size := 0
 	for original := range maps.Values(e.Originals) {
 		if original != nil {
@@ -104,28 +118,32 @@ func (c *Change) add(wanted bundle.File) error {
 	if size > maxOriginals {
 		return fmt.Errorf("the release would replace more than %d MiB of files in %s; move them away", maxOriginals>>20, c.folder.Dir)
 	}
-	next := &file{Data: wanted.Data, Mode: c.folder.NewMode, UID: -1, GID: -1}
+
+	next := &file{Data: wanted.Data, Mode: c.folder.NewMode, UID: -1, GID: -1} // -1 sets no owner
 	e.Wanted[name] = next
 	c.Checksums[name] = checksum(wanted.Data)
 	switch {
-	case next.Mode == 0:
+	case next.Mode == 0: // see Folder.NewMode
 		next.Mode = 0o644
-	case now != nil:
-		next.Mode = now.Mode
-		next.UID = now.UID
-		next.GID = now.GID
+	case present != nil: // a file that is replaced keeps its owner and mode
+		next.Mode = present.Mode
+		next.UID = present.UID
+		next.GID = present.GID
 		if e.Originals[name] != nil {
-			return nil
+			return nil // for a file of the host, that includes the executable bits
 		}
 	}
+
+	// An executable file gets the bit x wherever it has the bit r.
 	next.Mode &^= 0o111
 	if wanted.Executable {
-		next.Mode |= next.Mode & 0o444 >> 2
+		next.Mode |= (next.Mode & 0o444) >> 2
 	}
 	return nil
 }
 
-// addFolders notes the missing folders of a file. Through a link, one file could have two originals.
+// addFolders notes the parent folders of a file that must be created. It refuses a parent that is a
+// file of the host, or a link: through a link, one file could have two originals.
 func (c *Change) addFolders(name string) error {
 	if filepath.Base(name) == tempName {
 		return fmt.Errorf("the name %s is reserved; rename it", tempName)
@@ -134,9 +152,13 @@ func (c *Change) addFolders(name string) error {
 	if dir == "." {
 		return nil
 	}
-	switch info, err := os.Lstat(c.folder.path(dir)); {
+
+	info, err := os.Lstat(c.folder.path(dir))
+	switch {
 	case err == nil && info.IsDir():
-	case err == nil && !(info.Mode().IsRegular() && c.vacates(dir)):
+		// The folder exists.
+	case err == nil && !(info.Mode().IsRegular() && c.hasNoHostFile(dir)):
+		// Only a file that an earlier release has added may become a folder.
 		return fmt.Errorf("%s is a folder in the release, but a file or link on the host; move it away", c.folder.path(dir))
 	case err != nil && !missing(err):
 		return err
@@ -146,16 +168,23 @@ func (c *Change) addFolders(name string) error {
 	return c.addFolders(dir)
 }
 
-// vacates reports whether a path has no file of the host. Docker creates an empty folder in the place
-// of a mounted file that a release has forgotten.
-func (c *Change) vacates(name string) bool {
-	return filepath.WalkDir(c.folder.path(name), func(path string, d fs.DirEntry, err error) error {
-		name, _ := filepath.Rel(c.folder.Dir, path) // it is below that
-		if original, owned := c.next.Originals[name]; err == nil && !d.IsDir() && (!owned || original != nil) {
+// hasNoHostFile reports whether a path has no file of the host. Docker creates an empty folder in
+// the place of a mounted file that a release has forgotten.
+func (c *Change) hasNoHostFile(name string) bool {
+	err := filepath.WalkDir(c.folder.path(name), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+
+		name, _ := filepath.Rel(c.folder.Dir, path) // path is below Dir
+		original, owned := c.next.Originals[name]
+		addedByRelease := owned && original == nil
+		if !addedByRelease {
 			return fs.ErrExist
 		}
-		return err
-	}) == nil
+		return nil
+	})
+	return err == nil
 }
 
 func missing(err error) bool {
@@ -163,10 +192,14 @@ func missing(err error) bool {
 }
 
 func sameContent(a, b *file) bool {
-	return a == b || a != nil && b != nil && bytes.Equal(a.Data, b.Data)
+	if a == nil || b == nil {
+		return a == b
+	}
+	return bytes.Equal(a.Data, b.Data)
 }
 
-// readFile returns nil if there is no file.
+// readFile returns a regular file with its mode and owner, or nil if the path does not exist.
+// A folder, a link, and a file that is too large for the journal are errors.
 func readFile(path string) (*file, error) {
 	info, err := os.Lstat(path)
 	switch {
@@ -179,6 +212,7 @@ func readFile(path string) (*file, error) {
 	case info.Size() > maxOriginals:
 		return nil, fmt.Errorf("the release would replace %s, which has more than %d MiB; move it away", path, maxOriginals>>20)
 	}
+
 	f := &file{Mode: info.Mode() & modeBits}
 	f.UID, f.GID = ownerOf(info)
 	if f.Data, err = os.ReadFile(path); err != nil {

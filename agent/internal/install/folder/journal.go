@@ -18,16 +18,18 @@ const (
 	modeBits      = fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
 )
 
-// journal has an entry for each path, so that a service that gets another folder loses no original.
+// journal is the content of Folder.Journal. It has an entry for each folder, so that a service that
+// gets another folder loses no original.
 type journal struct {
 	Format  int              `json:"format"`
 	Folders map[string]entry `json:"folders"`
 }
 
+// entry has all that is needed to restore one folder, or to finish an interrupted change of it.
 type entry struct {
 	// Originals has each path that releases own; nil if the host had no such file.
 	Originals map[string]*file `json:"originals"`
-	Created   []string         `json:"created,omitempty"` // folders
+	Created   []string         `json:"created,omitempty"` // the folders that releases have created
 	Mode      fs.FileMode      `json:"mode,omitempty"`    // of the folder before it got 700
 	// Open means that the folder may not yet have the files of Wanted, and the other originals.
 	Open   bool             `json:"open,omitempty"`
@@ -43,20 +45,27 @@ type file struct {
 
 func (e entry) names() []string { return slices.Sorted(maps.Keys(e.Originals)) }
 
+// target returns what a path should have: the file of the release, the original, or nil for no
+// file.
 func (e entry) target(name string) *file { return cmp.Or(e.Wanted[name], e.Originals[name]) }
 
+// read returns the journal, which is empty if its file does not exist.
 func (f Folder) read() (j journal, err error) {
 	data, err := os.ReadFile(f.Journal)
 	if missing(err) {
 		return journal{journalFormat, map[string]entry{}}, nil
 	}
-	if err == nil {
-		err = format.CheckJSON(f.Journal, data, journalFormat)
+	if err != nil {
+		return j, err
 	}
-	if err == nil && (json.Unmarshal(data, &j) != nil || j.Folders == nil) {
-		err = fmt.Errorf("%s is damaged; if you remove it, the present files count as those of the host", f.Journal)
+	if err := format.CheckJSON(f.Journal, data, journalFormat); err != nil {
+		return j, err
 	}
-	return j, err
+
+	if err := json.Unmarshal(data, &j); err != nil || j.Folders == nil {
+		return j, fmt.Errorf("%s is damaged; if you remove it, the present files count as those of the host", f.Journal)
+	}
+	return j, nil
 }
 
 func (f Folder) save(e entry) error {
@@ -68,6 +77,7 @@ func (f Folder) save(e entry) error {
 	if len(e.Originals) == 0 {
 		delete(j.Folders, f.Dir)
 	}
+
 	data, err := json.Marshal(j)
 	if err != nil {
 		return err
@@ -100,6 +110,8 @@ func (f Folder) Finish() error {
 	if err := f.write(&e); err != nil {
 		return err
 	}
+
+	// The paths that the release lacks belong to the host again.
 	maps.DeleteFunc(e.Originals, func(name string, _ *file) bool { return e.Wanted[name] == nil })
 	e.Open = false
 	e.Wanted = nil

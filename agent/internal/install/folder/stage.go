@@ -5,17 +5,20 @@ import (
 	"path/filepath"
 )
 
-// Stage shows the host after the Change below an empty place: the folder is at place + Dir. All other
-// files are links, also those of its parents, so that a path such as ../shared.env works.
+// Stage builds a preview of the host after the Change, below the empty folder place. The folder of
+// the service is then at place + Dir. Files that the Change does not touch are links to the real
+// ones, also in the parent folders, so that a path such as ../shared.env works.
 func (c *Change) Stage(place string) error {
-	owned := map[string]bool{}
-	folders := map[string]bool{}
+	owned := map[string]bool{}   // the paths that the Change writes or deletes
+	folders := map[string]bool{} // their parents, which must be real folders in the preview
 	addParents := func(path string) {
 		for dir := filepath.Dir(path); !folders[dir]; dir = filepath.Dir(dir) {
 			folders[dir] = true
 		}
 	}
-	addParents(c.folder.path(tempName))
+	addParents(c.folder.path(tempName)) // any name will do: this adds Dir, also without files
+
+	// Write the files as they will be.
 	for _, name := range c.Names() {
 		path := c.folder.path(name)
 		owned[path] = true
@@ -29,13 +32,18 @@ func (c *Change) Stage(place string) error {
 			}
 		}
 	}
+
+	// Link all else in these folders.
 	for dir := range folders {
-		entries, _ := os.ReadDir(dir) // it may be new; the reader reports a file that it misses
+		entries, _ := os.ReadDir(dir) // dir may be new; the reader of the preview reports a missing file
 		for _, e := range entries {
-			if path := filepath.Join(dir, e.Name()); !owned[path] && !folders[path] {
-				if err := link(path, place+path); err != nil && !missing(err) { // a file may replace its folder
-					return err
-				}
+			path := filepath.Join(dir, e.Name())
+			if owned[path] || folders[path] {
+				continue
+			}
+			// The preview lacks dir if a file of the release replaces that folder.
+			if err := link(path, place+path); err != nil && !missing(err) {
+				return err
 			}
 		}
 	}

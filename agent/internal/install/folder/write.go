@@ -14,7 +14,8 @@ import (
 // tempName matches no pattern such as conf.d/*. It is fixed, so that the next attempt finds a leftover.
 const tempName = ".gossip-new"
 
-// write can be repeated after a crash at any step.
+// write gives the folder the files that a journal entry asks for, and syncs them to the disk.
+// It can be repeated after a crash at any step.
 func (f Folder) write(e *entry) error {
 	if err := os.MkdirAll(f.Dir, 0o755); err != nil {
 		return err
@@ -24,11 +25,14 @@ func (f Folder) write(e *entry) error {
 		return err
 	}
 	defer root.Close()
+
+	// Without NewMode, the files get 644, so the folder must keep other users out.
 	if f.NewMode == 0 {
 		if err := os.Chmod(f.Dir, 0o700); err != nil {
 			return err
 		}
 	}
+
 	if err := e.removeObsolete(root); err != nil {
 		return err
 	}
@@ -39,6 +43,8 @@ func (f Folder) write(e *entry) error {
 			}
 		}
 	}
+
+	// When no file of a release remains, the folder gets its original mode back.
 	if len(e.Wanted) == 0 && e.Mode != 0 {
 		if err := os.Chmod(f.Dir, e.Mode); err != nil {
 			return err
@@ -47,7 +53,9 @@ func (f Folder) write(e *entry) error {
 	return f.syncFolders(e.names())
 }
 
-// removeObsolete comes first, because a file may become a folder, and a folder a file.
+// removeObsolete deletes temporary files, and the files and folders that only earlier releases
+// needed. It runs before the new files are written, because a file may become a folder, and a
+// folder a file.
 func (e *entry) removeObsolete(root *os.Root) error {
 	for _, name := range e.names() {
 		_ = root.Remove(filepath.Join(filepath.Dir(name), tempName))
@@ -57,27 +65,39 @@ func (e *entry) removeObsolete(root *os.Root) error {
 			}
 		}
 	}
+
+	// In reverse order, each folder comes before its parent.
 	slices.SortFunc(e.Created, func(a, b string) int { return strings.Compare(b, a) })
-	e.Created = slices.DeleteFunc(e.Created, func(dir string) bool {
-		for name := range e.Wanted { // a container may mount the folder
-			if strings.HasPrefix(name, dir+string(filepath.Separator)) {
-				return false
-			}
+	remaining := e.Created[:0]
+	for _, dir := range e.Created {
+		if e.wantsFileIn(dir) { // keep it even while it is empty, because a container may mount it
+			remaining = append(remaining, dir)
+			continue
 		}
-		info, err := root.Lstat(dir)
-		return err != nil || !info.IsDir() || root.Remove(dir) == nil
-	})
+		if info, err := root.Lstat(dir); err != nil || !info.IsDir() {
+			continue // the folder is gone
+		}
+		if err := root.Remove(dir); err != nil { // as when it has other files
+			remaining = append(remaining, dir)
+		}
+	}
+	e.Created = remaining
 	return nil
 }
 
-// put does not replace an equal file, because a container that mounts it would keep the old one.
+// put replaces a file atomically. If the content is equal, it only corrects the owner and the mode,
+// because a container that mounts the file would keep the old one.
 func put(root *os.Root, name string, target *file) error {
-	if now, _ := readFile(filepath.Join(root.Name(), name)); sameContent(now, target) {
-		if now.Mode == target.Mode && (target.UID < 0 || now.UID == target.UID && now.GID == target.GID) {
+	present, _ := readFile(filepath.Join(root.Name(), name))
+	if sameContent(present, target) {
+		anyOwner := target.UID < 0
+		sameOwner := present.UID == target.UID && present.GID == target.GID
+		if present.Mode == target.Mode && (anyOwner || sameOwner) {
 			return nil
 		}
-		return fill(root, name, os.O_RDONLY, &file{nil, target.Mode, target.UID, target.GID})
+		return fill(root, name, os.O_RDONLY, &file{Mode: target.Mode, UID: target.UID, GID: target.GID})
 	}
+
 	if err := root.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return err
 	}
@@ -90,6 +110,7 @@ func put(root *os.Root, name string, target *file) error {
 	return root.Rename(temp, name)
 }
 
+// fill opens a file, writes the data of target if it has any, and sets the owner and the mode.
 func fill(root *os.Root, name string, flags int, target *file) error {
 	f, err := root.OpenFile(name, flags, 0o600)
 	if err != nil {
@@ -112,7 +133,8 @@ func removeEmpty(root *os.Root, name string) {
 	}
 }
 
-// syncFolders includes all parents, because an interrupted attempt may have created them.
+// syncFolders syncs the folders of some files to the disk. It includes all parents, because an
+// interrupted attempt may have created them.
 func (f Folder) syncFolders(names []string) error {
 	done := map[string]bool{}
 	for _, name := range names {

@@ -17,8 +17,9 @@ import (
 
 const (
 	// The pause before the next connection doubles, because systemd starts a process for each.
-	firstPause, lastPause = 250 * time.Millisecond, 30 * time.Second
-	// answerTime limits a look, and the request for a log.
+	firstPause = 250 * time.Millisecond
+	maxPause   = 30 * time.Second
+	// answerTime limits each call of Look and of Log.
 	answerTime = 15 * time.Second
 )
 
@@ -40,12 +41,13 @@ type Installers struct {
 	changed  chan struct{}
 }
 
+// followed is the state of the connection to one installer.
 type followed struct {
 	stop   context.CancelFunc
 	wake   chan struct{} // ends the pause before the next connection
 	report protocol.Report
-	at     time.Time // of report
-	lost   bool      // report is not from the installer
+	at     time.Time // when report arrived, or the connection was lost
+	lost   bool      // there is no connection, and report only says so
 }
 
 // New returns Installers that follow no service yet. With a nil dial, they use the sockets of this host.
@@ -58,17 +60,20 @@ func New(group *life.Group, dial Dial) *Installers {
 	return &Installers{life: group, dial: dial, services: map[string]*followed{}, changed: make(chan struct{})}
 }
 
-// Follow sets the services that have an installer.
+// Follow sets the services that have an installer. It connects to the installers of new services,
+// and disconnects from those that are not listed.
 func (in *Installers) Follow(services []string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	defer in.notify()
+
 	for name, f := range in.services {
 		if !slices.Contains(services, name) {
 			f.stop()
 			delete(in.services, name)
 		}
 	}
+
 	for _, name := range services {
 		if in.services[name] == nil {
 			ctx, stop := context.WithCancel(in.life)
@@ -85,12 +90,16 @@ func (in *Installers) Follow(services []string) {
 	}
 }
 
+// run stores the reports of one installer until ctx ends. When the connection fails, it stores a
+// report that says so, and connects again after a pause.
 func (in *Installers) run(ctx context.Context, name string, f *followed) {
-	var keys []string
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	var keys []string // the IDs of the host keys in the last report
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		start := time.Now()
 		err := in.watch(ctx, name, func(r protocol.Report) bool {
-			in.set(f, r, false)
+			const lost = false
+			in.set(f, r, lost)
+
 			before := keys
 			keys = nil
 			if r.Accepts != nil {
@@ -101,10 +110,14 @@ func (in *Installers) run(ctx context.Context, name string, f *followed) {
 			}
 			return true
 		})
-		if time.Since(start) > lastPause {
+
+		// A connection that has lasted resets the backoff.
+		if time.Since(start) > maxPause {
 			pause = firstPause
 		}
-		in.set(f, unknown(err), true)
+		const lost = true
+		in.set(f, unknown(err), lost)
+
 		select {
 		case <-time.After(pause):
 		case <-f.wake:
@@ -123,6 +136,8 @@ func (in *Installers) watch(ctx context.Context, name string, each func(protocol
 	return protocol.Watch(ctx, conn, each)
 }
 
+// set stores a report, and wakes its readers. While the connection stays lost, the time is kept, so
+// that the age of the report is that of the outage.
 func (in *Installers) set(f *followed, r protocol.Report, lost bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -139,6 +154,7 @@ func (in *Installers) notify() {
 	in.changed = make(chan struct{})
 }
 
+// unknown returns the report for an installer that does not answer.
 func unknown(cause error) protocol.Report {
 	d := api.Difference{Code: api.DifferenceUnknown, Text: "the installer does not answer"}
 	if cause != nil {
@@ -178,19 +194,25 @@ func (in *Installers) Look(ctx context.Context, service string) protocol.Report 
 	return *first
 }
 
-// catchUp keeps Report from being about an earlier install than a look that began at start. About the
-// same install, the lasting connection knows more.
+// catchUp takes the result of a Look that began at start, so that Report is never about an earlier
+// install than Look was. For the same install, the report of the permanent connection stays,
+// because that connection has observed more.
 func (in *Installers) catchUp(service string, r protocol.Report, start time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	switch f := in.services[service]; {
+
+	f := in.services[service]
+	switch {
 	case f == nil:
+		// The service is not followed.
 	case f.lost:
+		// The installer answers again, so reconnect at once.
 		select {
 		case f.wake <- struct{}{}:
-		default:
+		default: // a signal is pending
 		}
 	case r.Order.Release != "" && r.Order != f.report.Order && !f.at.After(start):
+		// Look has found another install, and no newer report has arrived meanwhile.
 		f.report = r
 		f.at = time.Now()
 		in.notify()

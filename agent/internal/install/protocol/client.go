@@ -26,6 +26,7 @@ func Request(ctx context.Context, socket string, order Order, value []byte) erro
 	if err != nil {
 		return fmt.Errorf("%w; run 'sudo gossip service init' again", err)
 	}
+
 	a, err := ask(ctx, conn, req)
 	switch {
 	case ctx.Err() != nil:
@@ -38,6 +39,8 @@ func Request(ctx context.Context, socket string, order Order, value []byte) erro
 	return nil
 }
 
+// newRequest returns the Call for an order. value is a plain tag, a release with files, or empty
+// for a withdrawal.
 func newRequest(order Order, value []byte) (req Call, err error) {
 	req.Order = order
 	req.Release = string(value)
@@ -53,13 +56,15 @@ func newRequest(order Order, value []byte) (req Call, err error) {
 	return req, err
 }
 
-// Download is to Installer.Download what Request is to Installer.Install. It closes conn.
+// Download asks the installer to pull the images of an order, and waits for the result. value is as
+// for Request. It closes conn.
 func Download(ctx context.Context, conn net.Conn, order Order, value []byte) error {
 	defer conn.Close()
 	req, err := newRequest(order, value)
 	if err != nil {
 		return err
 	}
+
 	a, err := ask(ctx, conn, Call{Download: &req})
 	switch {
 	case a.Refused:
@@ -79,14 +84,14 @@ func Watch(ctx context.Context, conn net.Conn, each func(Report) bool) error {
 		Report
 		Error string `json:"error"`
 	}
-	var refused error
+	var installerErr error
 	err := exchange(ctx, conn, Call{Watch: true}, func(m message) bool {
 		if m.Error != "" {
-			refused = errors.New(m.Error)
+			installerErr = errors.New(m.Error)
 		}
-		return refused == nil && each(m.Report)
+		return installerErr == nil && each(m.Report)
 	})
-	return errors.Join(err, refused)
+	return errors.Join(err, installerErr)
 }
 
 // Log returns the end of the log of what a deploy has installed. It closes conn.
@@ -98,6 +103,7 @@ func Log(ctx context.Context, conn net.Conn, rollout string) (api.DeployLog, err
 	return api.DeployLog{Text: a.Log, Encrypted: a.Encrypted, File: a.LogFile}, err
 }
 
+// ask sends req, returns the one answer, and closes conn.
 func ask(ctx context.Context, conn net.Conn, req Call) (a Answer, err error) {
 	err = exchange(ctx, conn, req, func(got Answer) bool {
 		a = got
@@ -109,10 +115,12 @@ func ask(ctx context.Context, conn net.Conn, req Call) (a Answer, err error) {
 // exchange sends req, reads messages until each returns false, and closes conn.
 func exchange[M any](ctx context.Context, conn net.Conn, req Call, each func(M) bool) error {
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
 	if err := json.NewEncoder(conn).Encode(req); err != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
+
 	lines := bufio.NewScanner(conn)
 	lines.Buffer(nil, MaxMessage)
 	for lines.Scan() {

@@ -14,7 +14,7 @@ import (
 // MaxMessage limits each message of the installer, in bytes.
 const MaxMessage = 16 << 10
 
-// MaxCall also has room for a release with files, in base64.
+// MaxCall limits a Call, in bytes. It has room for a release with files, in base64.
 const MaxCall = MaxMessage + bundle.MaxValue*4/3
 
 // Purpose is why a release is installed.
@@ -111,7 +111,8 @@ func encode(message any) []byte {
 	return append(line, '\n')
 }
 
-// Line keeps as much of the beginning of an error, and of the end of a log, as fits.
+// Line encodes the answer within MaxMessage. It keeps as much of the beginning of an error, and of
+// the end of a log, as fits.
 func (a Answer) Line() []byte {
 	for len(encode(a)) > MaxMessage {
 		a.Error = a.Error[:len(a.Error)*3/4]
@@ -120,16 +121,23 @@ func (a Answer) Line() []byte {
 	return encode(a)
 }
 
-// Line shortens the lists of a report that is too long. The worst differences stay.
+// Line encodes the report. If that exceeds MaxMessage, it shortens the lists. The worst differences
+// come first, so they stay.
 func (r Report) Line() []byte {
 	var o api.Observation
 	if r.Observed != nil {
-		o, r.Observed = *r.Observed, &o
+		// Shorten a copy, not the observation of the caller.
+		o = *r.Observed
+		r.Observed = &o
 	}
+
 	const share = MaxMessage / 6
 	if len(encode(r)) > MaxMessage {
-		r.Warnings, o.Parts, o.Differences = fitting(r.Warnings, share), fitting(o.Parts, share), fitting(o.Differences, share)
-		r.Actions, r.Drift = fitting(r.Actions, share), fitting(r.Drift, share)
+		r.Warnings = fitting(r.Warnings, share)
+		o.Parts = fitting(o.Parts, share)
+		o.Differences = fitting(o.Differences, share)
+		r.Actions = fitting(r.Actions, share)
+		r.Drift = fitting(r.Drift, share)
 	}
 	return encode(r)
 }

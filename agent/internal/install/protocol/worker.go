@@ -5,7 +5,8 @@ import svc "github.com/gossip/gossip/agent/service"
 // Check returns the result of the check of a worker. It is never a warning, which would fail the gate:
 // deploys and 'gossip status' have their own rules for what is not known, or still starts.
 func (r Report) Check() (status svc.Status, output string) {
-	switch failure := r.Observed.Failure(); {
+	failure := r.Observed.Failure()
+	switch {
 	case failure != nil:
 		return svc.Critical, failure.Text
 	case r.Observed != nil && len(r.Observed.Differences) > 0:
