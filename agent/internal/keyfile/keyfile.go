@@ -21,8 +21,8 @@ import (
 	"github.com/gossip/gossip/agent/textfile"
 )
 
-// ErrDamaged means that a crash left a keyring file without a key. Starting without encryption would be unsafe, and
-// with a new key the agent could not join its cluster.
+// ErrDamaged means that a crash left a keyring file without a key. Starting without encryption would
+// be unsafe, and with a new key the agent could not join its cluster.
 var ErrDamaged = errors.New("the file is empty or damaged, so the keys are lost; copy the keyring file of another member")
 
 // ErrOtherCluster means that an agent has used the keyring, which has never had the key of an invitation.
@@ -34,16 +34,19 @@ func Read(path string) ([][]byte, error) {
 	return keys, err
 }
 
-// Salvage reads a keyring file: a JSON array of keys in base64, the primary first (Serf reference 2.10).
-// Errors name the file and never a key. If a crash has cut the file off, it returns the keys before that place.
+// Salvage reads a keyring file: a JSON array of keys in base64, the primary first (Serf reference
+// 2.10). If a crash has truncated the file, it returns the keys before that place, and cut is true.
+// Errors name the file, and never a key.
 func Salvage(path string) (keys [][]byte, cut bool, err error) {
 	data, err := textfile.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, fmt.Errorf("read keyring file: %w; copy the file of another member, or create the first one with 'gossip keys init FILE'", err)
+		return nil, false, fmt.Errorf("read keyring file: %w; copy the file of another member, "+
+			"or create the first one with 'gossip keys init FILE'", err)
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("read keyring file: %w", err)
 	}
+
 	var texts []string
 	if err := jsontext.Unmarshal(data, &texts); err != nil {
 		texts, cut = atomicfile.Salvage(data, '[')
@@ -57,9 +60,11 @@ func Salvage(path string) (keys [][]byte, cut bool, err error) {
 	if len(texts) == 0 {
 		return nil, false, fmt.Errorf("keyring file %s contains no keys", path)
 	}
+
 	for i, text := range texts {
 		key, err := base64.StdEncoding.DecodeString(text)
-		if n := len(key); err == nil && n != 16 && n != 24 && n != 32 {
+		validSize := len(key) == 16 || len(key) == 24 || len(key) == 32
+		if err == nil && !validSize {
 			err = errors.New("key size must be 16, 24 or 32 bytes")
 		}
 		if err != nil {
@@ -80,8 +85,9 @@ func Encode(keys ...[]byte) []byte {
 	return data
 }
 
-// Check reports whether the key of an invitation must be written to a keyring file: it is missing, or no
-// agent has run in dataDir yet. A keyring stays if it has the key, or has had it. Check changes nothing.
+// Check reports whether the key of an invitation must be written to a keyring file. That is so if
+// the file is missing, or if no agent has used it yet. A keyring that has the key, or has had it,
+// stays. For any other keyring, Check returns ErrOtherCluster. It changes nothing.
 func Check(path, dataDir string, key []byte) (replace bool, err error) {
 	keys, err := Read(path)
 	switch {
@@ -92,13 +98,18 @@ func Check(path, dataDir string, key []byte) (replace bool, err error) {
 	case slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) }):
 		return false, nil
 	}
+
 	former, err := history(path)
-	switch {
-	case err != nil:
+	if err != nil {
 		return false, err
-	case slices.Contains(former, fingerprint(key)):
-		return false, nil
-	case dataDir == "" || len(keys) > 1 || len(former) > 0 || nodedir.Used(dataDir):
+	}
+	if slices.Contains(former, fingerprint(key)) {
+		return false, nil // the invitation is from before a rotation
+	}
+
+	// Without a data directory, nothing shows that the keyring is unused.
+	rotated := len(keys) > 1 || len(former) > 0
+	if dataDir == "" || rotated || nodedir.Used(dataDir) {
 		return false, fmt.Errorf("%s: %w", path, ErrOtherCluster)
 	}
 	return true, nil
@@ -113,6 +124,7 @@ func fingerprint(key []byte) string {
 	return hex.EncodeToString(sum[:16])
 }
 
+// history returns the fingerprints of the keys that a keyring has had.
 func history(path string) ([]string, error) {
 	data, err := os.ReadFile(HistoryPath(path))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -127,5 +139,7 @@ func Remember(path string, key []byte) error {
 	if err != nil || slices.Contains(former, fingerprint(key)) {
 		return err
 	}
-	return safefile.Write(HistoryPath(path), []byte(strings.Join(append(former, fingerprint(key)), "\n")+"\n"), safefile.Options{})
+
+	text := strings.Join(append(former, fingerprint(key)), "\n") + "\n"
+	return safefile.Write(HistoryPath(path), []byte(text), safefile.Options{})
 }

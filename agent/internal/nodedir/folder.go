@@ -21,23 +21,24 @@ const (
 // dataFiles exist once an agent has more to lose than its list of members.
 var dataFiles = []string{storeFile, "services.json", "tag-changes.json"}
 
-// folder is that of another node name.
+// folder is a folder in data_dir that belongs to another node name.
 type folder struct {
 	path, node string
-	data       bool      // it has one of dataFiles
-	locked     time.Time // when an agent last wrote its name into the lock; zero if none has
+	hasData    bool      // it has one of dataFiles
+	lockedAt   time.Time // when an agent last wrote its name into the lock; zero if none has
 }
 
-// inspect reports false if a path is not the folder of an agent.
+// inspect describes the folder at path. It reports false if that is not the folder of an agent.
 func inspect(path string) (folder, bool) {
 	node, err := url.PathUnescape(filepath.Base(path))
 	f := folder{path: path, node: node}
-	f.data = slices.ContainsFunc(dataFiles, f.has)
-	if err != nil || !f.data && !f.has(recordFile) {
+	f.hasData = slices.ContainsFunc(dataFiles, f.has)
+	if err != nil || (!f.hasData && !f.has(recordFile)) {
 		return folder{}, false
 	}
+
 	if info, err := os.Stat(filepath.Join(path, lockFile)); err == nil && info.Size() > 0 {
-		f.locked = info.ModTime()
+		f.lockedAt = info.ModTime()
 	}
 	return f, true
 }
@@ -47,7 +48,7 @@ func (f folder) has(file string) bool {
 	return err == nil
 }
 
-// mayHaveData also reports true for a folder that cannot be read.
+// mayHaveData reports whether the folder has one of dataFiles, or cannot be read.
 func (f folder) mayHaveData() bool {
 	return slices.ContainsFunc(dataFiles, func(file string) bool {
 		_, err := os.Stat(filepath.Join(f.path, file))
@@ -59,8 +60,9 @@ func (f folder) mayHaveData() bool {
 // disk that is not mounted yet.
 func brokenLink(path string) string {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
-		_, link := os.Readlink(path)
-		if _, target := os.Stat(path); link == nil && errors.Is(target, fs.ErrNotExist) {
+		_, linkErr := os.Readlink(path)
+		_, targetErr := os.Stat(path)
+		if linkErr == nil && errors.Is(targetErr, fs.ErrNotExist) {
 			return path
 		}
 	}
@@ -73,7 +75,8 @@ func otherFolders(own string) (list []folder) {
 	entries, _ := os.ReadDir(filepath.Dir(own)) // creating the agent's folder reports an unusable data_dir
 	for _, e := range entries {
 		path := filepath.Join(filepath.Dir(own), e.Name())
-		if info, err := os.Stat(path); err != nil || self != nil && os.SameFile(info, self) {
+		info, err := os.Stat(path)
+		if err != nil || (self != nil && os.SameFile(info, self)) {
 			continue
 		}
 		if f, ok := inspect(path); ok {
@@ -83,8 +86,9 @@ func otherFolders(own string) (list []folder) {
 	return list
 }
 
-// lock fails if an agent uses the folder. It creates no file, because the folder may belong to another
-// user. Agents of release 384c772 lock only the store.
+// lock locks the folder, and fails if an agent uses it. It locks the store as well as lockFile,
+// because agents of version 0.2.0 lock only the store. It creates no file, because the folder may
+// belong to another user.
 func (f folder) lock() (release func(), err error) {
 	var locks []*filelock.Lock
 	release = func() {
@@ -92,6 +96,7 @@ func (f folder) lock() (release func(), err error) {
 			_ = l.Release()
 		}
 	}
+
 	for _, name := range []string{lockFile, storeFile} {
 		if !f.has(name) {
 			continue
@@ -106,8 +111,8 @@ func (f folder) lock() (release func(), err error) {
 	return release, nil
 }
 
-// recordName gives a locked folder of an earlier release a record, so that its node name is still known
-// after a rename.
+// recordName gives a locked folder of an earlier version a record, so that its node name is still
+// known after a rename.
 func (f folder) recordName() error {
 	r, err := readRecord(f.path)
 	if err != nil || r.Node != "" {
@@ -122,10 +127,13 @@ func isHeld(err error) bool {
 }
 
 // Another starting agent holds a lock for a moment, to see whether the folder is in use.
-const lockTries, lockPause = 10, 50 * time.Millisecond
+const (
+	lockTries = 10
+	lockPause = 50 * time.Millisecond
+)
 
-// patiently repeats lock while another process has the lock.
-func patiently(lock func() error) error {
+// retryWhileHeld calls lock up to lockTries times, as long as another process has the lock.
+func retryWhileHeld(lock func() error) error {
 	err := lock()
 	for try := 1; try < lockTries && isHeld(err); try++ {
 		time.Sleep(lockPause)

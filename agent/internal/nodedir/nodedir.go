@@ -2,7 +2,7 @@
 //
 // The folder has the name of the node. A new host name does not make a new host, so an agent that is
 // named after its host renames the folder of its last run. One rename moves all data, and earlier
-// releases find it after a rollback.
+// versions find it after a rollback.
 package nodedir
 
 import (
@@ -40,7 +40,8 @@ type Dir struct {
 	unused []folder
 }
 
-// Open takes over, creates or reopens the folder, and locks it.
+// Open creates or reopens the folder of the agent, and locks it. If an agent that is named after
+// its host has no folder, it first takes over that of a former host name.
 func Open(cfg Config) (*Dir, error) {
 	d := &Dir{cfg: cfg}
 	if _, err := os.Lstat(cfg.Path); cfg.NamedAfterHost && errors.Is(err, fs.ErrNotExist) {
@@ -48,59 +49,85 @@ func Open(cfg Config) (*Dir, error) {
 			return nil, err
 		}
 	}
-	_, missing := os.Lstat(cfg.Path)
-	err := os.MkdirAll(cfg.Path, 0o700)
-	if err == nil && missing != nil { // data_dir may be new, too
-		err = errors.Join(safefile.SyncDir(cfg.Path), safefile.SyncDir(filepath.Dir(cfg.Path)))
-	}
-	if err == nil {
-		err = patiently(func() (err error) {
-			d.lock, err = filelock.Acquire(filepath.Join(cfg.Path, lockedFile), cfg.Owner)
-			return err
-		})
-	}
+
+	_, statErr := os.Lstat(cfg.Path)
+	existed := statErr == nil
+	err := d.createAndLock(existed)
 	switch {
 	case isHeld(err):
 		return nil, fmt.Errorf("%w; stop that agent, or set another node name or data_dir for this one", err)
 	case err != nil && brokenLink(cfg.Path) != "":
 		return nil, fmt.Errorf("the target of the link %s does not exist; mount or create it", brokenLink(cfg.Path))
-	case err != nil && missing == nil && (folder{path: cfg.Path}).mayHaveData():
+	case err != nil && existed && (folder{path: cfg.Path}).mayHaveData():
 		// Without its data, the agent would end a maintenance, and withdraw its registered services.
-		return nil, fmt.Errorf(`cannot use the saved data in %s: %w; correct its owner or its disk, or start without it with data_dir = ""`, cfg.Path, err)
+		return nil, fmt.Errorf(`cannot use the saved data in %s: %w; `+
+			`correct its owner or its disk, or start without it with data_dir = ""`, cfg.Path, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnusable, err)
 	}
+
 	safefile.RemoveLeftovers(cfg.Path)
 	// A killed agent may not have synced the name of a file. Saves report a disk that fails.
 	_ = safefile.SyncDir(filepath.Join(cfg.Path, lockedFile))
 	if err := d.claim(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
-	for _, f := range otherFolders(cfg.Path) {
-		if !f.data {
-			continue
-		}
-		if release, err := f.lock(); err == nil {
-			_ = f.recordName() // for the remedy of doctor
-			release()
-			d.unused = append(d.unused, f)
-			cfg.Log.Warn("no agent uses the data of another node name; see 'gossip doctor'", "folder", f.path)
-		}
-	}
+
+	d.findUnused()
 	return d, nil
 }
 
-// takeOver renames the only folder that can be of this host under another name.
-func (d *Dir) takeOver() error {
-	var found []folder
-	var unlock []func()
-	release := func() {
-		for _, f := range unlock {
-			f()
-		}
-		unlock = nil
+// createAndLock creates the folder if necessary, and takes its lock. A folder that has not existed
+// is synced to the disk.
+func (d *Dir) createAndLock(existed bool) error {
+	path := d.cfg.Path
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return err
 	}
-	defer release()
+	if !existed { // data_dir may be new, too
+		if err := errors.Join(safefile.SyncDir(path), safefile.SyncDir(filepath.Dir(path))); err != nil {
+			return err
+		}
+	}
+
+	return retryWhileHeld(func() (err error) {
+		d.lock, err = filelock.Acquire(filepath.Join(path, lockedFile), d.cfg.Owner)
+		return err
+	})
+}
+
+// findUnused notes and logs the folders of other node names that have data, but no running agent.
+func (d *Dir) findUnused() {
+	for _, f := range otherFolders(d.cfg.Path) {
+		if !f.hasData {
+			continue
+		}
+		release, err := f.lock()
+		if err != nil {
+			continue // an agent may use it
+		}
+		_ = f.recordName() // in case the operator renames it, as 'gossip doctor' suggests
+		release()
+
+		d.unused = append(d.unused, f)
+		d.cfg.Log.Warn("no agent uses the data of another node name; see 'gossip doctor'", "folder", f.path)
+	}
+}
+
+// takeOver looks for the folder that this host had under a former host name, and renames it. It
+// does nothing if there is no candidate, and returns an error if several candidates have data.
+func (d *Dir) takeOver() error {
+	var candidates []folder
+	var releases []func()
+	releaseAll := func() {
+		for _, release := range releases {
+			release()
+		}
+		releases = nil
+	}
+	defer releaseAll()
+
+	// A candidate was named after a host, and no running agent holds its lock.
 	for _, f := range otherFolders(d.cfg.Path) {
 		r, err := readRecord(f.path)
 		if err != nil {
@@ -109,28 +136,37 @@ func (d *Dir) takeOver() error {
 		if r.Configured {
 			continue
 		}
+
 		var release func()
-		switch err := patiently(func() (err error) { release, err = f.lock(); return err }); {
+		err = retryWhileHeld(func() (err error) {
+			release, err = f.lock()
+			return err
+		})
+		switch {
 		case err == nil:
-			found = append(found, f)
-			unlock = append(unlock, release)
+			candidates = append(candidates, f)
+			releases = append(releases, release)
 		case !isHeld(err):
 			return fmt.Errorf("cannot find out whether %s has the data of this host: %w; %s", f.path, err, d.remedy())
 		}
 	}
-	if len(found) > 1 {
-		found = slices.DeleteFunc(found, func(f folder) bool { return !f.data })
+
+	// Among several candidates, only those with data matter.
+	if len(candidates) > 1 {
+		candidates = slices.DeleteFunc(candidates, func(f folder) bool { return !f.hasData })
 	}
-	switch len(found) {
+	switch len(candidates) {
 	case 0:
 		return nil
 	case 1:
-		return d.rename(found[0], release)
+		return d.rename(candidates[0], releaseAll)
 	}
-	paths := make([]string, len(found))
-	for i, f := range found {
+
+	// The operator must choose.
+	paths := make([]string, len(candidates))
+	for i, f := range candidates {
 		paths[i] = f.path
-		_ = f.recordName() // for the remedy
+		_ = f.recordName() // so that its name is still known after the operator has renamed it
 	}
 	return fmt.Errorf("the host name %q has no folder, and several may have the data of this host: %s; %s",
 		d.cfg.Node, strings.Join(paths, ", "), d.remedy())
@@ -140,12 +176,16 @@ func (d *Dir) remedy() string {
 	return fmt.Sprintf("to use a folder, rename it to %s; to start without data, set node_name", d.cfg.Path)
 }
 
-// rename moves a locked folder.
+// rename moves a locked folder to the path of this agent. unlock releases its lock.
 func (d *Dir) rename(f folder, unlock func()) error {
 	err := f.recordName()
-	if err == nil && safefile.Rename(f.path, d.cfg.Path) != nil {
-		unlock() // Windows does not rename a folder with open files
+	if err == nil {
 		err = safefile.Rename(f.path, d.cfg.Path)
+		if err != nil {
+			// Windows does not rename a folder with open files, so try again without the lock.
+			unlock()
+			err = safefile.Rename(f.path, d.cfg.Path)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot take over the data of the former host name %q: %w; %s", f.node, err, d.remedy())
@@ -167,7 +207,8 @@ func (d *Dir) claim() error {
 	return nil
 }
 
-// save only warns: the disk may be full, and the next start tries again.
+// save writes the record. A failure only warns: the disk may be full, and the next start tries
+// again.
 func (d *Dir) save() {
 	if err := d.record.write(d.cfg.Path); err != nil {
 		d.cfg.Log.Warn("cannot save the node name", "err", err)
@@ -187,7 +228,7 @@ func (d *Dir) ForgetFormerNames() {
 // Unused returns the other folders with data that no agent has used since Open.
 func (d *Dir) Unused() (paths []string) {
 	for _, f := range d.unused {
-		if now, ok := inspect(f.path); ok && now.locked.Equal(f.locked) {
+		if now, ok := inspect(f.path); ok && now.lockedAt.Equal(f.lockedAt) {
 			paths = append(paths, f.path)
 		}
 	}

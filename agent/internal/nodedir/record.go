@@ -10,9 +10,12 @@ import (
 	"github.com/gossip/gossip/agent/safefile"
 )
 
-const recordFile, recordFormat = "node.json", 1
+const (
+	recordFile   = "node.json"
+	recordFormat = 1
+)
 
-// record describes the last agent that used a folder. Earlier releases write none.
+// record describes the last agent that used a folder. Earlier versions write none.
 type record struct {
 	Format     int      `json:"format"`
 	Node       string   `json:"node"`

@@ -20,6 +20,7 @@ type status struct {
 	alive     int  // members, with itself
 }
 
+// connected reports whether the agent is ready, and has another live member.
 func (s status) connected() bool { return s.ready && s.alive > 1 }
 
 // withAgent makes requests to the agent, for at most askTimeout.
@@ -34,28 +35,34 @@ func withAgent(ctx context.Context, cfg client.Config, ask func(context.Context,
 	return ask(ctx, cl)
 }
 
-// askAgent returns an error unless the agent is ready.
+// askAgent returns the status of the agent. An agent that answers, but is not ready, gives both its
+// status and an error with the reasons.
 func askAgent(ctx context.Context, cfg client.Config) (s status, err error) {
 	var stats api.Stats
 	var members []api.Member
-	if err := withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) (err error) {
-		if stats, err = cl.Stats(ctx); err == nil {
-			members, err = cl.Members(ctx)
+	err = withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) (err error) {
+		if stats, err = cl.Stats(ctx); err != nil {
+			return err
 		}
+		members, err = cl.Members(ctx)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return s, fmt.Errorf("it does not answer at %s: %w", cfg.Addr, err)
 	}
+
 	for _, m := range members {
 		if m.Status == api.StatusAlive {
 			s.alive++
 		}
 	}
+
 	waits := stats[api.StatsWaits]
 	s.ready = stats["view"][api.StatReady] != "false"
 	s.unfounded = waits["founding"] != ""
 	if !s.ready {
-		return s, fmt.Errorf("it is not ready: %s", strings.Join(slices.Compact(slices.Sorted(maps.Values(waits))), "; "))
+		reasons := slices.Compact(slices.Sorted(maps.Values(waits)))
+		return s, fmt.Errorf("it is not ready: %s", strings.Join(reasons, "; "))
 	}
 	return s, nil
 }
@@ -67,9 +74,10 @@ func contact(ctx context.Context, cfg client.Config, seeds []string) (stop func(
 	var running sync.WaitGroup
 	if len(seeds) > 0 {
 		running.Go(func() {
-			for pause(ctx, seedPause) { // first, the saved members can answer
+			// The pause comes first, so that the saved members have time to answer.
+			for pause(ctx, seedPause) {
 				if s, _ := askAgent(ctx, cfg); s.alive != 1 {
-					continue
+					continue // the agent does not answer, or has found a member
 				}
 				_ = withAgent(ctx, cfg, func(ctx context.Context, cl *client.Client) error {
 					_, err := cl.JoinWith(ctx, api.JoinRequest{Existing: seeds})
@@ -78,6 +86,7 @@ func contact(ctx context.Context, cfg client.Config, seeds []string) (stop func(
 			}
 		})
 	}
+
 	return func() {
 		cancel()
 		running.Wait()
@@ -93,8 +102,8 @@ func invite(ctx context.Context, cfg client.Config, seeds []string) (inv invitat
 		}
 		return err
 	})
-	inv.Seeds = slices.Concat(seeds, slices.DeleteFunc(inv.Seeds, func(seed string) bool {
-		return slices.Contains(seeds, seed)
-	}))
+
+	others := slices.DeleteFunc(inv.Seeds, func(seed string) bool { return slices.Contains(seeds, seed) })
+	inv.Seeds = slices.Concat(seeds, others)
 	return inv, err
 }

@@ -20,7 +20,7 @@ func ownerOf(info fs.FileInfo) owner {
 	if !ok {
 		return owner{}
 	}
-	return owner{int(stat.Uid), int(stat.Gid), true}
+	return owner{uid: int(stat.Uid), gid: int(stat.Gid), known: true}
 }
 
 // agentOwner returns the user for whom root writes: the owner of the data directory, or else the user
@@ -32,26 +32,30 @@ func agentOwner(dataDir string) owner {
 	if info, err := os.Stat(dataDir); err == nil && ownerOf(info).uid != 0 {
 		return ownerOf(info)
 	}
+
 	u, err := user.Lookup(account)
 	if err != nil {
 		return owner{}
 	}
-	uid, badUser := strconv.Atoi(u.Uid)
-	gid, badGroup := strconv.Atoi(u.Gid)
-	return owner{uid, gid, badUser == nil && badGroup == nil}
+	uid, uidErr := strconv.Atoi(u.Uid)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	return owner{uid: uid, gid: gid, known: uidErr == nil && gidErr == nil}
 }
 
 // lockDir keeps two runs from mixing their keys. It creates no file.
 func lockDir(dir string) (unlock func(), err error) { return flockDir(dir, syscall.LOCK_EX) }
 
-// lockService excludes lockDir, and other runs for one service. It does not exclude those for other
-// services, because a run may wait minutes for its turn.
+// lockService takes a shared lock on dir, which excludes lockDir, and a lock file, which excludes
+// other runs for the same service. Runs for other services may continue, because a run may wait
+// minutes for its turn.
 func lockService(dir, name string) (unlock func(), err error) {
 	unlockDir, err := flockDir(dir, syscall.LOCK_SH)
 	if err != nil {
 		return nil, err
 	}
-	for path := filepath.Join(dir, ".service-"+name+".lock"); ; {
+
+	path := filepath.Join(dir, ".service-"+name+".lock")
+	for {
 		lock, err := filelock.Open(path)
 		if errors.Is(err, filelock.ErrHeld) {
 			unlockDir()
@@ -60,8 +64,11 @@ func lockService(dir, name string) (unlock func(), err error) {
 		if err != nil {
 			return unlockDir, nil //nolint:nilerr // dir is new, or writing the settings reports the error
 		}
+
+		// Each run removes its lock file, so the lock counts only if the file is still at path.
 		locked, _ := lock.Stat()
-		if present, _ := os.Stat(path); os.SameFile(locked, present) {
+		present, _ := os.Stat(path)
+		if os.SameFile(locked, present) {
 			return func() {
 				_ = os.Remove(path)
 				_ = lock.Release()
@@ -72,12 +79,15 @@ func lockService(dir, name string) (unlock func(), err error) {
 	}
 }
 
+// flockDir locks a directory without waiting. It fails only if another process has the lock.
 func flockDir(dir string, mode int) (unlock func(), err error) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return func() {}, nil //nolint:nilerr // it is new, or reading the settings reports the error
 	}
-	if errors.Is(syscall.Flock(int(f.Fd()), mode|syscall.LOCK_NB), syscall.EWOULDBLOCK) { //nolint:gosec // a descriptor
+
+	flockErr := syscall.Flock(int(f.Fd()), mode|syscall.LOCK_NB) //nolint:gosec // a descriptor
+	if errors.Is(flockErr, syscall.EWOULDBLOCK) {
 		_ = f.Close()
 		return nil, fmt.Errorf("another command is setting up %s; wait until it has ended", dir)
 	}

@@ -32,36 +32,37 @@ const (
 	settingsFile = "00-cluster.hcl"
 )
 
-// host is what a plan depends on.
+// host has the facts about this host: its settings, files, addresses and systemd service. They are
+// read once, so that a command can make all checks before its first change.
 type host struct {
 	cfg     config.Config     // of the files
 	origins map[string]string // file and line of each setting
 	paths   paths
 	// settings is the text of paths.settings; "" if there is none.
 	settings string
-	stored   *invitation.Invitation
+	stored   *invitation.Invitation // the one that the host has; nil if none applies
 	// foreignOwner means that the agent may be unable to read the invitation, as after a copy of the directory.
 	foreignOwner bool
-	mark         string // the text of the founder's mark
-	used         bool   // an agent has run in the data directory
+	founderMark  string // the store ID in nodedir.FounderFile; "" without that file
+	agentHasRun  bool   // an agent has run in the data directory
 
 	keyring keyringState
-	keys    [][]byte
+	keys    [][]byte // of a keyring that matches, the primary first
 
 	node       string
-	bind       netip.AddrPort // with the options
-	advertise  netip.AddrPort // with the options; invalid if the agent chooses
-	candidates []netip.Addr
+	bind       netip.AddrPort        // with the options
+	advertise  netip.AddrPort        // with the options; invalid if the agent chooses
+	candidates []netip.Addr          // the addresses that the agent could advertise
 	templates  map[netip.Addr]string // see advertise.Templates
 	operators  string                // the value for admin_group; "" if the system does not support it
 
 	service service
 	status  status // of the agent, if the service runs
 	agent   client.Config
-	dnsUnit string // with Options.DNS
+	dnsUnit string // the text of the unit for Options.DNS
 }
 
-type paths struct{ settings, invitation, dataDir, keyring, mark, moveMark string }
+type paths struct{ settings, invitation, dataDir, keyring, founderMark, moveMark string }
 
 // keyringState is how the keyring relates to the key of an invitation.
 type keyringState int
@@ -69,7 +70,7 @@ type keyringState int
 const (
 	keyringFree    keyringState = iota // missing, or never used
 	keyringMatches                     // it has the key, or has had it
-	keyringForeign
+	keyringForeign                     // an agent has used it, and it has never had the key
 )
 
 // locate sets absolute directories, and checks that this host can start the service.
@@ -85,6 +86,7 @@ func (o *Options) locate() (err error) {
 	case o.ConfigDir == "" && runtime.GOOS == "windows":
 		return errors.New("name the directory for the settings with -config-dir")
 	}
+
 	if o.DataDir != "" {
 		if o.DataDir, err = filepath.Abs(o.DataDir); err != nil {
 			return err
@@ -94,7 +96,8 @@ func (o *Options) locate() (err error) {
 	return err
 }
 
-// inspect reads all that does not depend on the invitation.
+// inspect collects the facts about this host, except for the state of the keyring, which depends on
+// the invitation. With NoStart, it asks neither systemd nor the agent.
 func inspect(ctx context.Context, opts Options) (h host, err error) {
 	var dirs []string
 	if _, err := os.Stat(opts.ConfigDir); !errors.Is(err, fs.ErrNotExist) {
@@ -103,6 +106,7 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 	if h.cfg, h.origins, err = config.LoadOrigins(dirs...); err != nil {
 		return h, fmt.Errorf("correct the settings first: %w", err)
 	}
+
 	if err := h.findPaths(opts); err != nil {
 		return h, err
 	}
@@ -112,12 +116,15 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 	if err := h.readAddresses(ctx, opts); err != nil {
 		return h, err
 	}
+
+	// Choose the group whose users may operate the cluster.
 	if localuser.Supported {
 		h.operators = "0" // root's group, which need not have a name
 		if _, err := user.LookupGroup(account); err == nil {
 			h.operators = account
 		}
 	}
+
 	if opts.NoStart {
 		return h, nil
 	}
@@ -133,6 +140,8 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 	return h, err
 }
 
+// findPaths sets h.paths. The data directory is that of the settings, or else that of -data-dir, or
+// else a default: that of the package, or with NoStart that of the user.
 func (h *host) findPaths(opts Options) error {
 	dataDir := opts.DataDir
 	switch {
@@ -150,15 +159,23 @@ func (h *host) findPaths(opts Options) error {
 	if abs, _ := filepath.Abs(dataDir); opts.DataDir != "" && abs != opts.DataDir {
 		return fmt.Errorf("-data-dir contradicts data_dir = %q in %s; remove one of them", dataDir, h.origins["data_dir"])
 	}
+
 	h.paths = paths{
-		settings:   filepath.Join(opts.ConfigDir, settingsFile),
-		invitation: cmp.Or(h.cfg.InvitationFile, filepath.Join(opts.ConfigDir, "invitation")),
-		dataDir:    dataDir,
-		keyring:    cmp.Or(h.cfg.KeyringFile, filepath.Join(dataDir, config.KeyringName)),
-		mark:       filepath.Join(dataDir, nodedir.FounderFile),
-		moveMark:   filepath.Join(dataDir, nodedir.MoveFile),
+		settings:    filepath.Join(opts.ConfigDir, settingsFile),
+		invitation:  cmp.Or(h.cfg.InvitationFile, filepath.Join(opts.ConfigDir, "invitation")),
+		dataDir:     dataDir,
+		keyring:     cmp.Or(h.cfg.KeyringFile, filepath.Join(dataDir, config.KeyringName)),
+		founderMark: filepath.Join(dataDir, nodedir.FounderFile),
+		moveMark:    filepath.Join(dataDir, nodedir.MoveFile),
 	}
-	for _, s := range []setting{{"data_dir", dataDir}, {"keyring_file", h.paths.keyring}, {"invitation_file", h.paths.invitation}} {
+
+	// The service does not run in the working directory of this command.
+	pathSettings := []setting{
+		{"data_dir", dataDir},
+		{"keyring_file", h.paths.keyring},
+		{"invitation_file", h.paths.invitation},
+	}
+	for _, s := range pathSettings {
 		if !opts.NoStart && !filepath.IsAbs(s.value) {
 			return fmt.Errorf("%s in %s must be an absolute path", s.key, h.origins[s.key])
 		}
@@ -166,29 +183,38 @@ func (h *host) findPaths(opts Options) error {
 	return nil
 }
 
+// readFiles reads what earlier runs have left: the settings, the founder's mark and the invitation.
+// Each may be missing.
 func (h *host) readFiles(opts Options) (err error) {
 	if h.settings, err = readOptional(h.paths.settings); err != nil {
 		return err
 	}
-	if h.mark, err = readOptional(h.paths.mark); err != nil {
+	if h.founderMark, err = readOptional(h.paths.founderMark); err != nil {
 		return err
 	}
-	h.mark, h.used = strings.TrimSpace(h.mark), nodedir.Used(h.paths.dataDir)
+	h.founderMark = strings.TrimSpace(h.founderMark)
+	h.agentHasRun = nodedir.Used(h.paths.dataDir)
+
 	text, err := readOptional(h.paths.invitation)
 	if err != nil || text == "" {
 		return err
 	}
+
 	if info, err := os.Lstat(h.paths.invitation); err == nil && info.Mode().IsRegular() {
 		agent := agentOwner(h.paths.dataDir)
-		h.foreignOwner = !h.used && agent.known && ownerOf(info).uid != agent.uid
+		h.foreignOwner = !h.agentHasRun && agent.known && ownerOf(info).uid != agent.uid
 	}
+
 	inv, err := invitation.Parse(text)
 	if err != nil {
 		opts.Note(fmt.Sprintf("%s is damaged, and is not used.", h.paths.invitation))
 		return nil //nolint:nilerr // the keyring decides whether the host belongs to a cluster
 	}
-	// An agent that has run without this file does not belong to its cluster, unless Init was killed.
-	if h.cfg.InvitationFile != "" || !h.used || h.mark == inv.Store {
+
+	// If an agent has run, and its settings do not name the invitation, it does not belong to that
+	// cluster. But a matching mark shows an Init that was killed before it wrote the settings.
+	ranWithoutIt := h.agentHasRun && h.cfg.InvitationFile == ""
+	if !ranWithoutIt || h.founderMark == inv.Store {
 		h.stored = &inv
 	}
 	return nil
@@ -202,6 +228,8 @@ func readOptional(path string) (string, error) {
 	return string(text), err
 }
 
+// readAddresses finds the node name and the addresses that the agent will have, and how to reach
+// its RPC server. The options override the settings.
 func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 	cfg := h.cfg
 	cfg.Bind = cmp.Or(opts.Bind, cfg.Bind)
@@ -215,18 +243,21 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 	if !h.advertise.IsValid() && !h.bind.Addr().IsUnspecified() {
 		h.advertise = h.bind
 	}
+
 	h.agent = client.Config{Addr: addrs.RPC, AuthKey: cmp.Or(string(cfg.RPCAuth), opts.Token)}
 	if !strings.HasPrefix(addrs.RPC, "unix://") {
 		if h.agent.Addr, err = config.Reachable(addrs.RPC); err != nil {
 			return err
 		}
 	}
+
 	h.node = cmp.Or(opts.Node, cfg.NodeName)
 	if h.node == "" {
 		if h.node, err = os.Hostname(); err != nil {
 			return fmt.Errorf("cannot read the host name (set a name with -node): %w", err)
 		}
 	}
+
 	if h.templates, err = advertise.Templates(); err != nil {
 		return err
 	}
@@ -234,14 +265,20 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 	return err
 }
 
-// readKeyring compares the keyring with the key of an invitation.
+// readKeyring compares the keyring with the key of an invitation, and sets h.keyring. If they
+// match, it also sets h.keys. A keyring that may be replaced stays keyringFree.
 func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
 	replace, err := keyfile.Check(h.paths.keyring, h.paths.dataDir, inv.Key)
-	// Configuration management repeats an invitation whose key was replaced before this host was added.
-	// The store proves the cluster, and the peers prove the keys of this host.
-	if errors.Is(err, keyfile.ErrOtherCluster) && h.stored != nil && h.stored.Store == inv.Store && h.status.connected() && !opts.Move {
+
+	// Configuration management may repeat an invitation whose key was replaced before this host was
+	// added. That counts as a match: the store ID shows that the cluster is the same, and the peers
+	// show that the keys of this host work.
+	sameStore := h.stored != nil && h.stored.Store == inv.Store
+	provenMember := sameStore && h.status.connected()
+	if errors.Is(err, keyfile.ErrOtherCluster) && provenMember && !opts.Move {
 		err = nil
 	}
+
 	switch {
 	case errors.Is(err, keyfile.ErrOtherCluster):
 		h.keyring = keyringForeign
@@ -257,6 +294,7 @@ func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
 	return nil
 }
 
+// withSudo adds a hint to an error about permissions, unless this process runs as root.
 func withSudo(err error) error {
 	if errors.Is(err, fs.ErrPermission) && os.Geteuid() > 0 {
 		return fmt.Errorf("%w; use sudo, or name other directories with -config-dir and -data-dir", err)

@@ -18,9 +18,9 @@ import (
 type role int
 
 const (
-	joiner  role = iota
-	founder      // its agent has not started yet
-	member       // its agent has run with the name and the key
+	joiner  role = iota // it is new in the cluster
+	founder             // it founds the cluster; its agent has not started yet
+	member              // its agent has run with the name and the key
 )
 
 // decision is what follows from the files of a host, without the network.
@@ -32,40 +32,65 @@ type decision struct {
 	otherKey   bool                  // the host keeps its keys, which lack that of the invitation
 }
 
-// decide returns an error if the host or its settings contradict the invitation.
+// decide determines the role of the host, whether it must leave another cluster, and which
+// invitation it stores. It returns an error if the host or its settings contradict the invitation.
 func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	if err := checkSettings(h, inv, opts); err != nil {
 		return decision{}, err
 	}
-	name := h.cfg.Cluster
+
+	presentName := h.cfg.Cluster
 	if h.stored != nil {
-		name = h.stored.Cluster
+		presentName = h.stored.Cluster
 	}
+	sameName := presentName == inv.Cluster
 	sameStore := h.stored != nil && h.stored.Store == inv.Store
 	d := decision{invitation: inv}
-	d.move = h.keyring == keyringForeign || h.used && (name != inv.Cluster || h.keyring == keyringFree && !sameStore)
+
+	// The host moves if its agent has run with other keys or another cluster name. If it has no
+	// keyring, only the stored invitation can show that the cluster is the same.
+	unproven := h.keyring == keyringFree && !sameStore
+	ranElsewhere := h.agentHasRun && (!sameName || unproven)
+	d.move = h.keyring == keyringForeign || ranElsewhere
+
+	// A move requires -move, unless the agent still waits for its cluster to be founded. Then it
+	// has only had an invitation, as in a clone of an image.
+	onlyInvited := h.status.unfounded && sameName
+	if d.move && !opts.Move && !onlyInvited {
+		return d, otherCluster(presentName, inv, sameStore, opts)
+	}
+
+	keepsKeys := !d.move && h.keyring == keyringMatches
+	foundingPending := h.founderMark == inv.Store // the agent removes the mark when it has founded the cluster
 	switch {
-	// An agent that waits for its founding has only had an invitation, as in a clone of an image.
-	case d.move && !opts.Move && (!h.status.unfounded || name != inv.Cluster):
-		return d, otherCluster(name, inv, sameStore, opts)
-	case h.used && !d.move && h.keyring == keyringMatches && h.mark != inv.Store:
+	case h.agentHasRun && keepsKeys && !foundingPending:
 		d.role = member
-	case opts.Found || h.mark == inv.Store:
+	case opts.Found || foundingPending:
 		d.role = founder
 	}
-	// A new invitation may have better seeds for an agent that waits. One with a retired key is older. A ready
-	// agent is not restarted for seeds that may be dead: if it is alone, the command contacts them.
-	d.otherKey = h.keyring == keyringMatches && !slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
-	settled := h.status.connected() || h.status.ready && !opts.NoWait
-	if h.stored != nil && opts.rebuild == nil && !d.move && name == inv.Cluster && h.keyring == keyringMatches && (settled || d.otherKey) {
+
+	hasKey := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
+	d.otherKey = h.keyring == keyringMatches && !hasKey
+
+	// The new invitation usually replaces the stored one, because it may have better seeds for an
+	// agent that waits. There are two exceptions. An invitation with a retired key is the older
+	// one. And a ready agent is not restarted for seeds that may be dead: if it is alone, the
+	// command contacts them while it waits.
+	storedFits := h.stored != nil && opts.rebuild == nil && sameName && keepsKeys
+	needsNoRestart := h.status.connected() || (h.status.ready && !opts.NoWait)
+	if storedFits && (d.otherKey || needsNoRestart) {
 		d.invitation = *h.stored
 	}
+
+	// -seed replaces the seeds of the invitation, unless the stored one already has them all.
 	if len(opts.Seeds) > 0 {
 		d.invitation.Seeds = opts.Seeds
-		if sameStore && !slices.ContainsFunc(opts.Seeds, func(seed string) bool { return !slices.Contains(h.stored.Seeds, seed) }) {
+		notStored := func(seed string) bool { return !slices.Contains(h.stored.Seeds, seed) }
+		if sameStore && !slices.ContainsFunc(opts.Seeds, notStored) {
 			d.invitation.Seeds = h.stored.Seeds // a founder may have added itself
 		}
 	}
+
 	d.seeds = h.cfg.RetryJoin
 	if len(d.seeds) == 0 {
 		d.seeds = d.invitation.Seeds
@@ -73,18 +98,23 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	return d, nil
 }
 
+// checkSettings returns an error if the operator's settings contradict the invitation or the
+// options, or if a seed is invalid.
 func checkSettings(h host, inv invitation.Invitation, opts Options) error {
 	switch {
 	case h.cfg.EncryptKey != "":
 		return fmt.Errorf("an invited agent keeps its keys in a keyring file; remove encrypt_key from %s", h.origins["encrypt_key"])
 	case h.cfg.Cluster != "" && h.cfg.Cluster != inv.Cluster:
-		return fmt.Errorf("cluster = %q in %s contradicts %s; remove that setting", h.cfg.Cluster, h.origins["cluster"], describe(inv.Cluster))
+		return fmt.Errorf("cluster = %q in %s contradicts %s; remove that setting",
+			h.cfg.Cluster, h.origins["cluster"], describe(inv.Cluster))
 	}
+
 	for _, o := range h.options(opts) {
 		if origin := h.origins[o.key]; origin != "" && !h.ownSetting(o.key) {
 			return fmt.Errorf("%s is set to another value in %s; remove that setting, or the option", o.key, origin)
 		}
 	}
+
 	for i, text := range slices.Concat(opts.Seeds, inv.Seeds) {
 		if _, err := config.ParseSeed(text, 0); err != nil {
 			return fmt.Errorf("seed %d is invalid: %w", i+1, err)
@@ -93,6 +123,8 @@ func checkSettings(h host, inv invitation.Invitation, opts Options) error {
 	return nil
 }
 
+// otherCluster returns the error for a host that would need -move, with the advice for its likely
+// situation. name is that of its present cluster.
 func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts Options) error {
 	const move = "add -move: the host then leaves its cluster, and keeps a copy of its entries"
 	switch {
@@ -100,16 +132,20 @@ func otherCluster(name string, inv invitation.Invitation, sameStore bool, opts O
 		return errors.New("an agent has run on this host already, alone or in a cluster without a name. " +
 			"If its service was only started too early, or to change the cluster, " + move)
 	case opts.Found:
-		return fmt.Errorf("this host belongs to %s already, and 'gossip invite' invites others to it. To found a new one, %s", describe(name), move)
+		return fmt.Errorf("this host belongs to %s already, and 'gossip invite' invites others to it. "+
+			"To found a new one, %s", describe(name), move)
 	case sameStore && name == inv.Cluster:
-		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. If the invitation is old, " +
-			"the host does not need it. If the host has missed a change of the key, add -move")
+		return errors.New("this host belongs to that cluster, but has never had the key of this invitation. " +
+			"If the invitation is old, the host does not need it. If the host has missed a change of the key, add -move")
 	case name == inv.Cluster:
-		return errors.New("this host has run with other keys than that of the invitation. If 'gossip init' ran again on a reinstalled host, " +
-			"it has founded a second, empty cluster: run 'gossip invite' here, and 'gossip join -move' with that invitation on the reinstalled host. " +
+		return errors.New("this host has run with other keys than that of the invitation. " +
+			"If 'gossip init' ran again on a reinstalled host, " +
+			"it has founded a second, empty cluster: run 'gossip invite' here, " +
+			"and 'gossip join -move' with that invitation on the reinstalled host. " +
 			"Only if this host is in the wrong cluster, or has missed a change of the key, " + move)
 	}
-	return fmt.Errorf("this host belongs to %s, and the invitation is to %s. To move the host, %s", describe(name), describe(inv.Cluster), move)
+	return fmt.Errorf("this host belongs to %s, and the invitation is to %s. To move the host, %s",
+		describe(name), describe(inv.Cluster), move)
 }
 
 func describe(cluster string) string {
@@ -121,8 +157,8 @@ func describe(cluster string) string {
 
 // plan is all that changes before the service starts.
 type plan struct {
-	files      []file // in the order of writing
-	leave      bool
+	files      []file                // in the order of writing
+	leave      bool                  // the agent must first leave its present cluster
 	alone      bool                  // the host joins, but has no other seed than itself
 	contacts   []string              // for an agent that must find a peer, and may not have these seeds
 	invitation invitation.Invitation // with the key that encrypts
@@ -136,17 +172,21 @@ type file struct {
 	secret bool   // only the user of the agent may read it
 }
 
-// makePlan lists the files that differ. The invitation follows the mark and the keyring, because a
-// second Init takes it as the sign that the cluster is founded.
+// makePlan returns the files to write, and the invitation of the host. found is what the network
+// has shown about the seeds.
 func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	p := plan{
 		leave:      d.move,
 		alone:      d.role == joiner && found.onlySelf,
 		invitation: d.invitation,
-		notes:      respected(h, d, opts),
+		notes:      notesForUser(h, d, opts),
 	}
 	settings := h.options(opts)
-	if d.role == founder || d.role == joiner && !opts.NoStart { // an image may run on another host
+
+	// A member keeps its address. A host that joins with NoStart gets none, because it may become
+	// an image that runs on another host.
+	choosesAddress := d.role == founder || (d.role == joiner && !opts.NoStart)
+	if choosesAddress {
 		if err := h.checkCopiedAddress(opts); err != nil {
 			return p, err
 		}
@@ -163,56 +203,87 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 			}
 		}
 	}
+
 	if h.takesSite(d, found.site) {
 		settings = append(settings, setting{"datacenter", found.site})
 	}
+
+	err := p.addFiles(h, d, settings, opts)
+	return p, err
+}
+
+// addFiles lists the files that differ, in the order of writing. The invitation follows the mark
+// and the keyring, because a second Init takes it as the sign that the cluster is founded.
+func (p *plan) addFiles(h host, d decision, settings []setting, opts Options) error {
 	text, err := p.invitation.Encode()
 	if err != nil {
-		return p, err
+		return err
 	}
-	if d.move {
-		p.files = append(p.files, file{h.paths.moveMark, []byte(p.invitation.Store), true})
+	addSecret := func(path string, data []byte) {
+		p.files = append(p.files, file{path: path, data: data, secret: true})
+	}
+	addRemoval := func(path string) {
+		p.files = append(p.files, file{path: path})
 	}
 
-	switch store := p.invitation.Store; {
-	case d.role == founder && h.mark != store && opts.rebuild == nil:
-		p.files = append(p.files, file{h.paths.mark, []byte(store), true})
-	case h.mark != "" && (h.mark != store || opts.rebuild != nil):
-		p.files = append(p.files, file{path: h.paths.mark})
+	// The marks tell the next agent that the host has moved, or that it founds the cluster.
+	// A rebuild must have no founder's mark, because it founds only after the entries are restored.
+	store := p.invitation.Store
+	rebuilds := opts.rebuild != nil
+	if d.move {
+		addSecret(h.paths.moveMark, []byte(store))
 	}
+	switch {
+	case d.role == founder && h.founderMark != store && !rebuilds:
+		addSecret(h.paths.founderMark, []byte(store))
+	case h.founderMark != "" && (h.founderMark != store || rebuilds):
+		addRemoval(h.paths.founderMark)
+	}
+
 	if d.move || h.keyring != keyringMatches {
 		keys := [][]byte{p.invitation.Key}
-		if opts.rebuild != nil {
+		if rebuilds {
 			keys = append(keys, opts.rebuild.MoreKeys...)
 		}
-		p.files = append(p.files, file{path: keyfile.HistoryPath(h.paths.keyring)}, file{h.paths.keyring, keyfile.Encode(keys...), true})
+		addRemoval(keyfile.HistoryPath(h.paths.keyring))
+		addSecret(h.paths.keyring, keyfile.Encode(keys...))
 	} else {
+		// The keyring stays. The caller gets its primary key; the stored text keeps the original
+		// one.
 		p.invitation.Key = h.keys[0]
 	}
+
 	if !h.stores(text) || h.foreignOwner {
-		p.files = append(p.files, file{h.paths.invitation, []byte(text + "\n"), true})
+		addSecret(h.paths.invitation, []byte(text+"\n"))
 	}
 	if next := h.settingsText(settings); next != h.settings {
 		p.files = append(p.files, file{path: h.paths.settings, data: []byte(next)})
 	}
-	return p, nil
+	return nil
+
 }
 
 // takesSite reports whether the host gets the name of a seed's site. Only one that is new in the cluster
 // does: the clients of a member rely on the name that it has.
 func (h host) takesSite(d decision, site string) bool {
-	free := h.origins["datacenter"] == "" || h.ownSetting("datacenter")
-	return (!h.used || d.move) && free && config.CheckDatacenter(site) == nil && !strings.EqualFold(site, h.cfg.Datacenter)
+	newInCluster := !h.agentHasRun || d.move
+	setByOperator := h.origins["datacenter"] != "" && !h.ownSetting("datacenter")
+	if !newInCluster || setByOperator {
+		return false
+	}
+	return config.CheckDatacenter(site) == nil && !strings.EqualFold(site, h.cfg.Datacenter)
 }
 
 // founderSeeds adds the address of the founder if it needs that: an agent with seeds is not ready
 // before one of them has answered.
 func (h host) founderSeeds(seeds []string, addr netip.AddrPort, found survey) ([]string, error) {
-	replaced := len(h.cfg.RetryJoin) > 0
+	replaced := len(h.cfg.RetryJoin) > 0 // then found describes retry_join, and not the seeds
+	listsFounder := (found.self && !replaced) || slices.Contains(seeds, addr.String())
 	switch {
 	case replaced && !found.self && !slices.ContainsFunc(h.cfg.RetryJoin, config.IsSeedCommand):
-		return nil, fmt.Errorf("retry_join in %s lists only other hosts; add %s, or remove that setting", h.origins["retry_join"], addr)
-	case len(seeds) > 0 && (found.self && !replaced || slices.Contains(seeds, addr.String())):
+		return nil, fmt.Errorf("retry_join in %s lists only other hosts; add %s, or remove that setting",
+			h.origins["retry_join"], addr)
+	case len(seeds) > 0 && listsFounder:
 		return seeds, nil
 	case addr.Port() == 0:
 		return nil, errors.New("other hosts cannot find port 0; name a port with -bind")
@@ -220,6 +291,7 @@ func (h host) founderSeeds(seeds []string, addr netip.AddrPort, found survey) ([
 	return append(slices.Clone(seeds), addr.String()), nil
 }
 
+// stores reports whether the host has the invitation with this text.
 func (h host) stores(text string) bool {
 	if h.stored == nil {
 		return false
@@ -234,23 +306,30 @@ func (h host) address(sources []netip.Addr) (addr netip.AddrPort, implied bool, 
 	if h.advertise.IsValid() {
 		return h.advertise, true, nil
 	}
+
+	// IPv4 is preferred. The choice is left to the agent only if there is a single, private
+	// address.
 	candidates := h.candidates
 	if slices.ContainsFunc(candidates, netip.Addr.Is4) {
 		candidates = slices.DeleteFunc(slices.Clone(candidates), netip.Addr.Is6)
 	}
-	only := len(candidates) == 1 && candidates[0].IsPrivate()
+	onePrivate := len(candidates) == 1 && candidates[0].IsPrivate()
 	sources = slices.Compact(slices.SortedFunc(slices.Values(sources), netip.Addr.Compare))
+
 	switch {
 	case len(sources) == 1:
-		return netip.AddrPortFrom(sources[0], h.bind.Port()), only && sources[0] == candidates[0], nil
-	case only:
+		// All routes to the seeds use the same address.
+		implied = onePrivate && sources[0] == candidates[0]
+		return netip.AddrPortFrom(sources[0], h.bind.Port()), implied, nil
+	case onePrivate:
 		return netip.AddrPortFrom(candidates[0], h.bind.Port()), true, nil
 	case len(candidates) == 0:
 		return addr, false, errors.New("this host has no address in a network; name one with -bind")
 	case len(candidates) == 1:
 		return addr, false, fmt.Errorf("this host has only a public address; to use it, add -advertise %s", candidates[0])
 	}
-	return addr, false, fmt.Errorf("this host has several addresses: %s; name the one for the cluster with -advertise, or with -bind to listen only there",
+	return addr, false, fmt.Errorf("this host has several addresses: %s; "+
+		"name the one for the cluster with -advertise, or with -bind to listen only there",
 		strings.Trim(fmt.Sprint(candidates), "[]"))
 }
 
@@ -271,7 +350,8 @@ func (h host) checkCopiedAddress(opts Options) error {
 	if opts.Advertise != "" || !h.ownSetting("advertise") || addr.IsLoopback() || slices.Contains(h.candidates, addr) {
 		return nil
 	}
-	return fmt.Errorf("advertise in %s is %s, which this host does not have; name its address with -advertise, or remove that line", h.origins["advertise"], addr)
+	return fmt.Errorf("advertise in %s is %s, which this host does not have; "+
+		"name its address with -advertise, or remove that line", h.origins["advertise"], addr)
 }
 
 // ownSetting reports whether a setting is in the file of this package.
@@ -279,8 +359,9 @@ func (h host) ownSetting(key string) bool {
 	return strings.HasPrefix(h.origins[key], "'"+h.paths.settings+"'")
 }
 
-// respected describes what is not as a user of the command may expect.
-func respected(h host, d decision, opts Options) (notes []string) {
+// notesForUser returns a note for each result that the user may not expect, such as a setting that
+// overrides the invitation.
+func notesForUser(h host, d decision, opts Options) (notes []string) {
 	if len(h.cfg.RetryJoin) > 0 {
 		notes = append(notes, fmt.Sprintf("retry_join in %s replaces the seeds of the invitation.", h.origins["retry_join"]))
 	}
@@ -294,12 +375,19 @@ func respected(h host, d decision, opts Options) (notes []string) {
 	if h.cfg.AcceptsPlaintext() {
 		notes = append(notes, fmt.Sprintf("encrypt_mode in %s lets hosts without the key join.", h.origins["encrypt_mode"]))
 	}
-	if open := h.settings == "" && h.cfg.RPCAuth == "" && h.cfg.DefaultLevel == ""; open && h.operators == "" {
-		notes = append(notes, "All users of this host can operate the cluster. To restrict them, set default_level, and use tokens.")
-	} else if open && h.used {
-		notes = append(notes, "Local users outside admin_group can now only read. To let them register services again, set default_level = \"write\".")
+
+	// The first run restricts local users, if the system supports that, and no setting does so yet.
+	unrestricted := h.settings == "" && h.cfg.RPCAuth == "" && h.cfg.DefaultLevel == ""
+	if unrestricted && h.operators == "" {
+		notes = append(notes, "All users of this host can operate the cluster. "+
+			"To restrict them, set default_level, and use tokens.")
+	} else if unrestricted && h.agentHasRun {
+		notes = append(notes, "Local users outside admin_group can now only read. "+
+			"To let them register services again, set default_level = \"write\".")
 	}
-	if opts.NoStart && d.role == joiner && !h.advertise.IsValid() && len(h.candidates) > 1 {
+
+	ambiguousAddress := !h.advertise.IsValid() && len(h.candidates) > 1
+	if opts.NoStart && d.role == joiner && ambiguousAddress {
 		notes = append(notes, "This host has several addresses. The agent chooses one, unless you add -advertise or -bind.")
 	}
 	if opts.NoStart && d.move {

@@ -40,7 +40,7 @@ func joined(h *host) {
 	for _, key := range []string{"invitation_file", "data_dir", "keyring_file"} {
 		h.origins[key] = "'settings' line 2"
 	}
-	h.stored, h.used, h.status, h.keyring, h.keys = new(prod("10.0.0.11")), true, status{ready: true, alive: 3}, keyringMatches, [][]byte{key(1)}
+	h.stored, h.agentHasRun, h.status, h.keyring, h.keys = new(prod("10.0.0.11")), true, status{ready: true, alive: 3}, keyringMatches, [][]byte{key(1)}
 }
 
 func TestPlan(t *testing.T) {
@@ -103,16 +103,16 @@ func TestPlan(t *testing.T) {
 
 		{name: "a lost keyring", change: func(h *host) { joined(h); h.keyring, h.keys = keyringFree, nil }, inv: prod("10.0.0.11"), files: "-keyring.history keyring"},
 		{name: "a killed init keeps its mark", inv: prod("10.0.0.12:7946"), files: "settings", change: func(h *host) {
-			h.mark, h.stored, h.keyring, h.keys = "s1", new(prod("10.0.0.12:7946")), keyringMatches, [][]byte{key(1)}
+			h.founderMark, h.stored, h.keyring, h.keys = "s1", new(prod("10.0.0.12:7946")), keyringMatches, [][]byte{key(1)}
 		}},
-		{name: "the mark of another cluster goes", change: func(h *host) { h.mark = "s2" }, inv: prod("10.0.0.11"), files: "-mark " + join},
+		{name: "the mark of another cluster goes", change: func(h *host) { h.founderMark = "s2" }, inv: prod("10.0.0.11"), files: "-mark " + join},
 		{name: "a member without an invitation", inv: prod("10.0.0.11"), files: "invitation settings", has: "can now only read", change: func(h *host) {
-			h.cfg.Cluster, h.used, h.keyring, h.keys = "prod", true, keyringMatches, [][]byte{key(1)}
+			h.cfg.Cluster, h.agentHasRun, h.keyring, h.keys = "prod", true, keyringMatches, [][]byte{key(1)}
 		}},
 
 		{name: "another cluster", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: stage, fault: `belongs to the cluster "prod"`},
 		{name: "another name with the same key", change: joined, inv: invitation.Invitation{Cluster: "x", Key: key(1), Store: "s1"}, fault: "-move"},
-		{name: "a cluster without a key", change: func(h *host) { h.used = true }, inv: invitation.Invitation{Key: key(1), Store: "s1"}, fault: "-move"},
+		{name: "a cluster without a key", change: func(h *host) { h.agentHasRun = true }, inv: invitation.Invitation{Key: key(1), Store: "s1"}, fault: "-move"},
 		{name: "a missed rotation", change: func(h *host) { joined(h); h.keyring = keyringForeign }, inv: prod("10.0.0.11"), fault: "missed a change of the key"},
 		{name: "the first host was reinstalled", change: func(h *host) { joined(h); h.keyring = keyringForeign },
 			inv: invitation.Invitation{Cluster: "prod", Key: key(2), Store: "s2"}, fault: "run 'gossip invite' here"},

@@ -20,8 +20,9 @@ type Lost struct {
 	Force bool
 }
 
-// Occupied reports whether an agent has run on the host. Settings alone may be from a backup. agent
-// connects to it. This needs neither root nor systemd, but access to the files.
+// Occupied reports whether an agent has run on the host, and returns how to connect to it. Settings
+// alone do not count, because they may be from a backup. Occupied needs neither root nor systemd,
+// but it needs access to the files.
 func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Config, err error) {
 	opts.NoStart = true
 	opts.DNS = false
@@ -30,19 +31,24 @@ func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Co
 		return false, agent, err
 	}
 	h, err := inspect(ctx, opts)
-	return h.used, h.agent, err
+	return h.agentHasRun, h.agent, err
 }
 
 // Rebuild makes an unoccupied host the seed of a lost cluster, if agree returns nil after the checks.
 // It leaves no founder's mark, and does not wait: the agent is not ready until the caller has restored
 // the entries and founded the cluster.
 func Rebuild(ctx context.Context, lost Lost, opts Options, agree func() error) (Result, error) {
-	opts.NoWait, opts.DNS, opts.rebuild = true, false, &lost
-	return run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
-		inv := lost.Invitation
-		if h.used {
+	opts.NoWait = true
+	opts.DNS = false
+	opts.rebuild = &lost
+
+	return run(ctx, opts, func(h host) (inv invitation.Invitation, founds bool, err error) {
+		inv = lost.Invitation
+		if h.agentHasRun {
 			return inv, false, errors.New("this host has an agent already")
 		}
+
+		// Make sure that the cluster is lost: no known address may answer.
 		seeds := slices.Concat(inv.Seeds, opts.Seeds, h.cfg.RetryJoin)
 		if h.stored != nil {
 			seeds = append(seeds, h.stored.Seeds...)
@@ -50,6 +56,7 @@ func Rebuild(ctx context.Context, lost Lost, opts Options, agree func() error) (
 		if err := h.checkLost(ctx, inv, seeds); err != nil && !lost.Force {
 			return inv, false, err
 		}
+
 		inv.Seeds = nil // a former member that returns must not get the old values
 		return inv, true, agree()
 	})
@@ -63,7 +70,8 @@ func (h host) checkLost(ctx context.Context, inv invitation.Invitation, seeds []
 		return fmt.Errorf("a member of the cluster answers at %s; restore on that host, and add this one with 'gossip join'", addr)
 	}
 	if i := slices.IndexFunc(failures, func(err error) bool { return errors.Is(err, gossip.ErrRefused) }); i >= 0 {
-		return fmt.Errorf("the cluster may still run, with another key or name: %w; if that host belongs to another cluster, add -force", failures[i])
+		return fmt.Errorf("the cluster may still run, with another key or name: %w; "+
+			"if that host belongs to another cluster, add -force", failures[i])
 	}
 	return ctx.Err()
 }

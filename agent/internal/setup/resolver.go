@@ -30,7 +30,8 @@ const (
 	dnsTimeout   = 10 * time.Second
 )
 
-// resolverUnit returns the unit that forwards the zone, if programs of this host use systemd-resolved.
+// resolverUnit returns the text of the unit that forwards the DNS zone to the agent. It returns an
+// error unless the programs of this host use systemd-resolved.
 func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
 	const other = "; leave out -dns, and configure the resolver with 'gossip dns snippet'"
 	props, err := showUnit(ctx, "systemd-resolved.service")
@@ -46,6 +47,7 @@ func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
 	if _, err := exec.LookPath("ip"); err != nil {
 		return "", errors.New("-dns needs the program ip; install iproute2")
 	}
+
 	addr, err := loopbackDNS(cfg)
 	if err != nil {
 		return "", fmt.Errorf("%w%s", err, other)
@@ -55,6 +57,7 @@ func resolverUnit(ctx context.Context, cfg config.Config) (string, error) {
 	return dnsUnitHead + text, err
 }
 
+// loopbackDNS returns the first loopback address with a fixed port at which the agent serves DNS.
 func loopbackDNS(cfg config.Config) (netip.AddrPort, error) {
 	for _, text := range config.SplitDNSAddr(cfg.DNSAddr) {
 		text, _ = config.ExpandDNSAddr(text)
@@ -68,10 +71,10 @@ func loopbackDNS(cfg config.Config) (netip.AddrPort, error) {
 
 // forwardDNS installs and tests the unit. It keeps one that the operator has written.
 func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err error) {
-	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
+	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 	defer cancel()
 	var log undoLog
-	changed, err = h.installDNS(steps, &log)
+	changed, err = h.installDNS(stepsCtx, &log)
 	if err == nil && !opts.NoWait {
 		err = h.awaitDNS(ctx)
 	}
@@ -81,45 +84,56 @@ func (h host) forwardDNS(ctx context.Context, opts Options) (changed bool, err e
 	return changed, nil
 }
 
+// installDNS writes, enables and starts the unit that forwards the zone, as far as that is needed.
+// It adds the reverse of each step to log.
 func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err error) {
-	control := func(args ...string) func() error { return func() error { return systemctl(ctx, args...) } }
+	onUndo := func(args ...string) {
+		*log = append(*log, func() error { return systemctl(ctx, args...) })
+	}
+
 	props, err := showUnit(ctx, dnsUnit)
 	if err != nil {
 		return false, err
 	}
 	was := props.service()
+
+	// A unit without dnsUnitHead is from the operator, and stays.
 	old, err := os.ReadFile(dnsUnitPath)
-	write := errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(string(old), dnsUnitHead) && string(old) != h.dnsUnit
+	outdated := strings.HasPrefix(string(old), dnsUnitHead) && string(old) != h.dnsUnit
+	write := errors.Is(err, fs.ErrNotExist) || outdated
 	if write {
 		if was.active {
-			*log = append(*log, control("start", dnsUnit))
+			onUndo("start", dnsUnit)
 			if err := systemctl(ctx, "stop", dnsUnit); err != nil { // the old unit removes its link
 				return false, err
 			}
 		}
-		*log = append(*log, control("daemon-reload"))
+		onUndo("daemon-reload")
 		if err := log.change(file{path: dnsUnitPath, data: []byte(h.dnsUnit)}, owner{}, ""); err != nil {
 			return false, err
 		}
 	}
+
 	if !write && was.active && was.enabled {
 		return false, nil
 	}
 	if write || !was.active {
-		*log = append(*log, control("stop", dnsUnit))
+		onUndo("stop", dnsUnit)
 	}
 	if !was.enabled {
-		*log = append(*log, control("disable", dnsUnit))
+		onUndo("disable", dnsUnit)
 	}
 	return true, systemctl(ctx, "enable", "--now", dnsUnit) // it also reloads the units
 }
 
-// awaitDNS returns the fault that 'gossip dns check' finds, unless it ends soon.
-func (h host) awaitDNS(ctx context.Context) (last error) {
+// awaitDNS repeats the test of 'gossip dns check' until it passes. After dnsTimeout, it returns the
+// last fault.
+func (h host) awaitDNS(ctx context.Context) (lastErr error) {
 	addr, err := loopbackDNS(h.cfg)
 	if err != nil {
 		return err
 	}
+
 	limit, cancel := context.WithTimeout(ctx, dnsTimeout)
 	defer cancel()
 	for {
@@ -133,12 +147,13 @@ func (h host) awaitDNS(ctx context.Context) (last error) {
 		if code == dnspath.CodeOK {
 			return nil
 		}
-		last = errors.New("programs do not find the names of the zone")
+
+		lastErr = errors.New("programs do not find the names of the zone")
 		if i := slices.IndexFunc(findings, func(f api.Finding) bool { return f.Level == api.LevelFault }); i >= 0 {
-			last = fmt.Errorf("%w: %s", last, findings[i].Text)
+			lastErr = fmt.Errorf("%w: %s", lastErr, findings[i].Text)
 		}
 		if !pause(limit, seedPause) {
-			return last
+			return lastErr
 		}
 	}
 }

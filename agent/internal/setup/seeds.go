@@ -31,59 +31,72 @@ type survey struct {
 	site     string // of the seed that has answered
 }
 
-// survey finds the routes to the seeds. A host that joins also waits until a seed accepts the invitation.
-// With NoWait, it asks once, and refuses nothing.
+// survey finds the routes to the seeds. For a host that joins, it also waits up to opts.Timeout
+// until a seed accepts the invitation, and no other live member has the name of this host. With
+// NoWait, it asks once, and returns no error.
 func (h host) survey(ctx context.Context, d decision, opts Options) (survey, error) {
 	if d.role == joiner && opts.NoStart {
-		return survey{}, nil
+		return survey{}, nil // the files may be for an image that runs elsewhere
 	}
 	limited, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()
-	// Only the user of the agent may run a command of an invitation.
-	commands := slices.ContainsFunc(d.seeds, config.IsSeedCommand)
-	var last error
+
+	// A seed may be a command that prints addresses. Only the user of the agent may run it, so
+	// these addresses stay unknown here.
+	hasCommands := slices.ContainsFunc(d.seeds, config.IsSeedCommand)
+	var lastErr error
 	for {
 		found, others, failures := h.resolve(limited, d.seeds)
-		found.onlySelf = found.onlySelf && !commands
+		found.onlySelf = found.onlySelf && !hasCommands
 		if d.role == founder || found.onlySelf {
-			return found, nil
+			return found, nil // there is no member to ask
 		}
+
 		addr, listing, refusals := askSeeds(limited, others, d)
 		other, listed := listing.Members[h.node]
-		taken := listed && !h.is(other)
+		nameTaken := listed && !h.isOwnAddress(other)
 		found.site = listing.Site
 		if opts.NoWait {
-			if taken {
-				opts.Note(fmt.Sprintf("The live member at %s has the name %q. This host joins when that member has stopped.", other, h.node))
+			if nameTaken {
+				opts.Note(fmt.Sprintf("The live member at %s has the name %q. "+
+					"This host joins when that member has stopped.", other, h.node))
 			}
 			return found, nil
 		}
+
 		failures = append(failures, refusals...)
 		err := h.seedError(failures)
 		switch {
-		case taken:
+		case nameTaken:
+			// Keep trying, because that member may stop.
 			err = fmt.Errorf("the live member at %s has the name %q; if that is another host, give this one a name with -node. "+
 				"To replace it, add -no-wait: this host then joins when that member has stopped", other, h.node)
 		case addr.IsValid():
+			// A seed has accepted the invitation.
 			return survey{sources: []netip.Addr{advertise.Source(addr)}, site: found.site}, nil
 		case errors.Is(err, gossip.ErrRefused):
+			// The key or the name of the cluster is wrong, so waiting does not help.
 			return survey{}, err
-		case commands:
+		case hasCommands:
+			// No listed seed answers, but the agent may find others with the command.
 			return found, nil
 		}
-		if last == nil && inTime(limited) {
+
+		// Report the first failure at once, and the last one at the timeout.
+		if lastErr == nil && inTime(limited) {
 			opts.Note(fmt.Sprintf("Waiting up to %v: %v.", opts.Timeout, err))
 		}
-		if last == nil || inTime(limited) { // otherwise err is only about the time limit
-			last = err
+		if lastErr == nil || inTime(limited) { // otherwise err is only about the time limit
+			lastErr = err
 		}
 		if !pause(limited, seedPause) {
-			return survey{}, last
+			return survey{}, lastErr
 		}
 	}
 }
 
-// resolve returns the addresses of the seeds that are other hosts.
+// resolve looks up the seeds, except for commands, without contacting them. It returns the routes
+// to them, the addresses that are other hosts, and the errors of failed lookups.
 func (h host) resolve(ctx context.Context, seeds []string) (found survey, others []netip.AddrPort, failures []error) {
 	for _, text := range seeds {
 		if config.IsSeedCommand(text) {
@@ -94,11 +107,11 @@ func (h host) resolve(ctx context.Context, seeds []string) (found survey, others
 			failures = append(failures, err)
 		}
 		for _, addr := range addrs {
-			// The name of this host may also have a loopback address.
+			// Leave out routes over loopback: the name of this host may also have such an address.
 			if source := advertise.Source(addr); source.IsGlobalUnicast() {
 				found.sources = append(found.sources, source)
 			}
-			if h.is(addr) {
+			if h.isOwnAddress(addr) {
 				found.self = true
 			} else {
 				others = append(others, addr)
@@ -109,16 +122,22 @@ func (h host) resolve(ctx context.Context, seeds []string) (found survey, others
 	return found, others, failures
 }
 
-// is reports whether the agent of this host will answer at an address.
-func (h host) is(addr netip.AddrPort) bool {
+// isOwnAddress reports whether the agent of this host will answer at an address.
+func (h host) isOwnAddress(addr netip.AddrPort) bool {
 	local := addr.Addr().IsLoopback() || slices.Contains(h.candidates, addr.Addr())
-	return addr == h.advertise || addr == h.bind || local && h.bind.Addr().IsUnspecified() && addr.Port() == h.bind.Port()
+	boundByWildcard := local && h.bind.Addr().IsUnspecified() && addr.Port() == h.bind.Port()
+	return addr == h.advertise || addr == h.bind || boundByWildcard
 }
 
-// askSeeds returns the first seed that accepts the name and the key with its members, or else all failures.
-func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted netip.AddrPort, listing gossip.Listing, failures []error) {
+// askSeeds asks all seeds for their members at once. It returns the first that accepts the cluster
+// name and the key, with its answer. If none does, accepted is invalid, and each seed has a
+// failure.
+func askSeeds(
+	ctx context.Context, addrs []netip.AddrPort, d decision,
+) (accepted netip.AddrPort, listing gossip.Listing, failures []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var running sync.WaitGroup
 	var first sync.Once
 	failures = make([]error, len(addrs))
@@ -137,34 +156,40 @@ func askSeeds(ctx context.Context, addrs []netip.AddrPort, d decision) (accepted
 		})
 	}
 	running.Wait()
+
 	if accepted.IsValid() {
 		return accepted, listing, nil
 	}
 	return accepted, listing, failures
 }
 
-// seedError names the cause of failures. A refusal says more than a seed that is down.
+// seedError returns one error for the failures of all seeds. A refusal takes precedence, because it
+// says more than a seed that is down.
 func (h host) seedError(failures []error) error {
 	which := "seed"
 	if len(h.cfg.RetryJoin) > 0 {
 		which = "seed of retry_join in " + h.origins["retry_join"]
 	}
+
 	var texts []string
 	for _, err := range failures {
 		switch {
 		case errors.Is(err, gossip.ErrOtherKey):
-			return fmt.Errorf("a %s refuses the invitation: %w. The key has been replaced, or the seed belongs to another cluster; "+
+			return fmt.Errorf("a %s refuses the invitation: %w. "+
+				"The key has been replaced, or the seed belongs to another cluster; "+
 				"print a new invitation with 'gossip invite' on a member", which, err)
 		case errors.Is(err, gossip.ErrOtherName):
-			return fmt.Errorf("a %s refuses the invitation: %w; print a new invitation with 'gossip invite' on a member", which, err)
+			return fmt.Errorf("a %s refuses the invitation: %w; "+
+				"print a new invitation with 'gossip invite' on a member", which, err)
 		}
 		texts = append(texts, err.Error())
 	}
-	return fmt.Errorf("no %s answers (%s); start one, name another member with -seed, or add -no-wait to let the agent keep trying",
+	return fmt.Errorf("no %s answers (%s); start one, name another member with -seed, "+
+		"or add -no-wait to let the agent keep trying",
 		which, strings.Join(phrase.Shorten(texts, 3), "; "))
 }
 
-// pause reports false if ctx has ended.
+// pause sleeps for d. It returns false at once if ctx ends.
 func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -174,7 +199,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// inTime also reads the clock, because a connection can time out before its context has ended.
+// inTime reports whether ctx still has time. It also reads the clock, because a connection can time
+// out before its context has ended.
 func inTime(ctx context.Context) bool {
 	deadline, limited := ctx.Deadline()
 	return ctx.Err() == nil && (!limited || time.Now().Before(deadline))

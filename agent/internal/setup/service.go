@@ -82,38 +82,48 @@ func (r *ServiceResult) setRelease(value string) {
 // Service sets up a service with its check and its handler, or removes it. After an error, the files
 // are as they were, except for keys.
 func Service(ctx context.Context, o ServiceOptions) (ServiceResult, error) {
+	// A dry run also works without root or systemd, and then looks only at the files.
+	limitedDryRun := o.DryRun && (!hasSystemd() || os.Geteuid() != 0)
 	opts := Options{
 		ConfigDir: o.ConfigDir,
-		NoStart:   o.NoStart || o.DryRun && (!hasSystemd() || os.Geteuid() != 0),
+		NoStart:   o.NoStart || limitedDryRun,
 		Token:     o.Token,
 		Note:      o.Note,
 	}
-	if err := cmp.Or(o.complete(), opts.locate()); err != nil {
+	optionsErr := o.complete()
+	locateErr := opts.locate()
+	if err := cmp.Or(optionsErr, locateErr); err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
 	o.ConfigDir = opts.ConfigDir
 	o.NoStart = opts.NoStart
+
 	unlock, err := lockService(o.ConfigDir, o.Name)
 	if err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
 	defer unlock()
+
 	s := &serviceRun{ServiceOptions: o}
 	defer s.disconnect()
 	if err := s.prepare(ctx, opts); err != nil {
 		return ServiceResult{}, unchanged(err)
 	}
-	if !o.DryRun {
-		if err = s.carryOut(ctx); err == nil {
-			s.awaitKeys(ctx)
-		}
+	if o.DryRun {
+		return s.result, nil
 	}
-	return s.result, err
+
+	if err := s.carryOut(ctx); err != nil {
+		return s.result, err
+	}
+	s.awaitKeys(ctx)
+	return s.result, nil
 }
 
 // CheckServiceName returns an error unless Service accepts a name.
 func CheckServiceName(name string) error {
-	_, err := definition.ServiceFromObject(map[string]any{"name": name}, true)
+	const strict = true
+	_, err := definition.ServiceFromObject(map[string]any{"name": name}, strict)
 	if err == nil && len(name) > maxServiceName {
 		return fmt.Errorf("the name of the service has more than %d characters", maxServiceName)
 	}
@@ -122,28 +132,38 @@ func CheckServiceName(name string) error {
 
 // complete checks the options, and makes their paths absolute.
 func (o *ServiceOptions) complete() (err error) {
-	_, badCheck := parseCheck(o.Check)
-	switch invalid := cmp.Or(CheckServiceName(o.Name), badCheck); {
-	case invalid != nil:
-		return invalid
-	case o.Compose+o.Program+o.Dir != "" && runtime.GOOS != "linux":
-		return errors.New("-dir, -compose and -run need systemd; on this system, write an entry handler for " + api.DeployKey(o.Name))
+	if err := CheckServiceName(o.Name); err != nil {
+		return err
 	}
+	if _, err := parseCheck(o.Check); err != nil {
+		return err
+	}
+	if o.installsReleases() && runtime.GOOS != "linux" {
+		return errors.New("-dir, -compose and -run need systemd; " +
+			"on this system, write an entry handler for " + api.DeployKey(o.Name))
+	}
+
 	o.UnitDir = cmp.Or(o.UnitDir, packageUnitDir)
 	if o.Unit != "" {
-		o.Unit, err = install.ServiceUnit(o.Unit)
+		if o.Unit, err = install.ServiceUnit(o.Unit); err != nil {
+			return err
+		}
 	}
+
 	paths := []*string{&o.Compose, &o.Program, &o.Dir, &o.UnitDir}
 	o.Overrides = slices.Clone(o.Overrides)
 	for i := range o.Overrides {
 		paths = append(paths, &o.Overrides[i])
 	}
 	for _, path := range paths {
-		if *path != "" && err == nil {
-			*path, err = filepath.Abs(*path)
+		if *path == "" {
+			continue
+		}
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // inspectService reads the files of the service.
@@ -151,12 +171,19 @@ func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serv
 	if h.host, err = inspect(ctx, opts); err != nil {
 		return h, err
 	}
+
 	paths := o.paths()
-	for path, text := range map[string]*string{paths.settings: &h.present.settings, paths.socket: &h.present.socket, paths.server: &h.present.server} {
+	texts := map[string]*string{
+		paths.settings: &h.present.settings,
+		paths.socket:   &h.present.socket,
+		paths.server:   &h.present.server,
+	}
+	for path, text := range texts {
 		if *text, err = readOptional(path); err != nil {
 			return h, withSudo(err)
 		}
 	}
+
 	if h.spec, err = readSpec(h.present.server); err != nil {
 		return h, err
 	}
@@ -169,41 +196,44 @@ func inspectService(ctx context.Context, o ServiceOptions, opts Options) (h serv
 type serviceRun struct {
 	ServiceOptions
 	host            serviceHost
-	plan            servicePlan
+	plan            servicePlan // its spec is nil if the service gets no installer
 	keys            keyPlan
-	settings, units []file
+	settings, units []file // the files that change
 	agent           localAgent
 	log             undoLog
 	result          ServiceResult
 }
 
-// prepare makes all checks.
+// prepare inspects the host, plans the keys and the files, fills in s.result, and makes all checks.
 func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	if s.host, err = inspectService(ctx, s.ServiceOptions, opts); err != nil {
 		return err
 	}
-	present, unread := keyStore(s.Name).Keys()
-	if s.keys, err = planKeys(present, unread, s.ServiceOptions); err != nil {
+
+	present, readErr := keyStore(s.Name).Keys()
+	if s.keys, err = planKeys(present, readErr, s.ServiceOptions); err != nil {
 		return err
 	}
-	if len(s.keys.keys) > 0 {
+	if len(s.keys.keys) > 0 { // with a key, the Compose files may come with a release
 		s.host.resolve = withFiles(s.host.resolve, s.host.spec)
 	}
 	if s.plan, err = planService(s.host, s.ServiceOptions); err != nil {
 		return err
 	}
 	s.settings, s.units = s.plan.changes(s.host.present, s.paths())
+
 	s.result = ServiceResult{
-		Files:   map[string]string{},
-		Deploys: s.plan.spec != nil,
-		Worker:  s.plan.own != nil && s.plan.own.IsWorker(),
+		Files:       map[string]string{},
+		Deploys:     s.plan.spec != nil,
+		Worker:      s.plan.own != nil && s.plan.own.IsWorker(),
+		Renames:     s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project,
+		Keys:        s.keys.keys.IDs(),
+		KeysChanged: s.keys.adds || s.keys.removes,
 	}
-	s.result.Renames = s.plan.newProject && s.host.spec.Project != "" && s.host.spec.Project != s.plan.spec.Project
 	for _, f := range slices.Concat(s.settings, s.units) {
 		s.result.Files[f.path] = string(f.data)
 	}
-	s.result.Keys = s.keys.keys.IDs()
-	s.result.KeysChanged = s.keys.adds || s.keys.removes
+
 	if err := s.checkKeys(); err != nil {
 		return err
 	}
@@ -214,13 +244,15 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 	} else if s.Reinstall {
 		return fmt.Errorf("%s has nothing to install on this host; add -compose or -run", s.Name)
 	}
+
+	// The remaining checks need the agent. A removal needs only the connection.
 	if s.NoStart {
 		return nil
 	}
 	if err := s.connect(ctx); err != nil || s.Remove {
 		return err
 	}
-	if err := s.checkRemoval(ctx); err != nil {
+	if err := s.checkKeyRemoval(ctx); err != nil {
 		return err
 	}
 	return s.decideInstall(ctx)
@@ -228,35 +260,23 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 
 func (s *serviceRun) installer() install.Installer { return install.New(*s.plan.spec) }
 
-// decideInstall also refuses a change that would take a serving instance out of traffic.
+// decideInstall decides whether the command installs a release. It refuses a change that would
+// replace a registered service with less, or take a serving instance out of traffic.
 func (s *serviceRun) decideInstall(ctx context.Context) error {
 	if s.plan.own != nil {
 		if err := checkRegistered(s.Name, s.agent.instances); err != nil {
 			return err
 		}
 	}
-	changed, serves := len(s.result.Files) > 0, s.agent.serves()
+
+	serves := s.agent.serves()
 	if s.plan.spec != nil {
-		value, unknown := s.agent.release(ctx, s.Name)
-		s.result.setRelease(value)
-		switch {
-		case unknown != nil && (s.Reinstall || serves && changed):
-			return fmt.Errorf("the release is unknown: %w", unknown)
-		case s.result.Release == "" && s.Reinstall:
-			err := fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
-			if !s.DryRun { // that deploy must not skip a release whose first deploy has failed
-				err = errors.Join(err, s.installer().Forget(ctx))
-			}
+		if err := s.decideRelease(ctx, serves); err != nil {
 			return err
 		}
-		// If nothing has changed and the instance is out of traffic, its handler may be at work.
-		due := changed || serves
-		if s.onlyKeys() {
-			due = s.Key != nil && s.Key.ID() == s.result.ID().Key()
-		}
-		missing := s.result.Release != "" && due && !s.installer().Has(s.result.ID())
-		s.result.Installs = s.Reinstall || s.result.Renames && s.result.Release != "" || missing && (!s.NoWait || len(s.agent.instances) > 0)
 	}
+
+	// Without an install, what runs at present must pass the new check.
 	if serves && len(s.settings) > 0 && !s.result.Installs {
 		if err := s.agent.probe(ctx, s.plan.own); err != nil {
 			return fmt.Errorf("%s gets traffic, but would fail the new check: %w", s.Name, err)
@@ -265,95 +285,172 @@ func (s *serviceRun) decideInstall(ctx context.Context) error {
 	return nil
 }
 
-// carryOut drains a serving instance for its install. Hosts that do so at once take turns.
+// decideRelease asks the agent for the release of the cluster, and sets s.result.Installs if this
+// command must install it. serves means that an instance on this host gets traffic.
+func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
+	changed := len(s.result.Files) > 0
+	needsRelease := s.Reinstall || (serves && changed)
+	value, err := s.agent.release(ctx, s.Name)
+	s.result.setRelease(value)
+	if err != nil && needsRelease {
+		return fmt.Errorf("the release is unknown: %w", err)
+	}
+
+	hasRelease := s.result.Release != ""
+	if s.Reinstall && !hasRelease {
+		err := fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
+		if !s.DryRun { // that deploy must not skip a release whose first deploy has failed
+			err = errors.Join(err, s.installer().Forget(ctx))
+		}
+		return err
+	}
+
+	// If nothing has changed and the instance is out of traffic, its handler may be at work.
+	mayInstall := changed || serves
+	if s.onlyKeys() { // then only the key that the release needs is a reason to install
+		mayInstall = s.Key != nil && s.Key.ID() == s.result.ID().Key()
+	}
+	missing := hasRelease && mayInstall && !s.installer().Has(s.result.ID())
+
+	leftToAgent := s.NoWait && len(s.agent.instances) == 0
+	startsRenamedProject := s.result.Renames && hasRelease
+	s.result.Installs = s.Reinstall || startsRenamedProject || (missing && !leftToAgent)
+	return nil
+}
+
+// carryOut makes the change, and waits for the first result of the check. If the change installs a
+// release on a serving instance, the agent drains that first. Hosts that do so at once take turns.
 func (s *serviceRun) carryOut(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	if !s.result.Installs || !s.agent.serves() {
+
+	needsDrain := s.result.Installs && s.agent.serves()
+	if !needsDrain {
 		err = s.change(ctx)
 		if err == nil && !s.Remove && !s.NoWait {
 			s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
 		}
 		return err
 	}
+
 	minimum := defaultMinHealthy(s.agent.all, len(s.agent.instances))
 	if s.MinHealthy != nil {
 		minimum = *s.MinHealthy
 	}
-	began := false
-	err = s.agent.ServiceUpdate(ctx, api.ServiceUpdateRequest{
+
+	request := api.ServiceUpdateRequest{
 		Service:    s.Name,
 		MinHealthy: minimum,
 		Wait:       s.Timeout,
 		Drain:      api.DefaultRolloutDrain,
 		Timeout:    s.Timeout,
-	}, func(ctx context.Context) error {
+	}
+	began := false
+	whileDrained := func(ctx context.Context) error {
 		began = true
 		return s.change(ctx)
-	}, func(r api.ServiceUpdateRecord) {
+	}
+	onProgress := func(r api.ServiceUpdateRecord) {
 		if r.Text != "" {
 			s.Note(r.Text)
 		}
-	})
-	if err != nil && !began && minimum > 1 {
-		return fmt.Errorf("the install needs a drain: %w. If fewer instances can take the load, lower -min-healthy", err)
 	}
-	if err != nil && !began {
+	err = s.agent.ServiceUpdate(ctx, request, whileDrained, onProgress)
+
+	switch {
+	case err == nil:
+		s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
+		return nil
+	case began: // the drain was not the problem
+		return err
+	case minimum > 1:
+		return fmt.Errorf("the install needs a drain: %w. If fewer instances can take the load, lower -min-healthy", err)
+	default:
 		return fmt.Errorf("the install needs a drain: %w. If requests may fail, add -min-healthy 0", err)
 	}
-	if err == nil {
-		s.result.Instance = s.agent.awaitResult(ctx, s.plan.own, s.Name)
-	}
-	return err
 }
 
-// change installs the release before the agent gets the handler, so that a failure can be undone.
+// change sets up the installer, installs the release, and gives the agent its settings. The install
+// comes before the agent gets the handler, so that a failure can be undone.
 func (s *serviceRun) change(ctx context.Context) error {
 	// An interrupt must not leave systemd or the agent with files that are gone.
-	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Timeout+stepTimeout)
+	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.Timeout+stepTimeout)
 	defer cancel()
-	err := s.changeProject()
-	if err == nil && s.plan.spec != nil {
-		err = s.changeUnits(steps)
+
+	if err := s.setUpInstaller(stepsCtx); err != nil {
+		return unchanged(s.log.undo(err))
 	}
-	if err == nil { // again, because another service may have been set up meanwhile
-		err = s.checkOtherProjects()
-	}
-	if err == nil && !s.Remove {
-		err = s.changeKeys(steps)
-	}
-	if err == nil && s.result.Installs {
-		if err = s.install(ctx); err != nil {
-			return s.log.undo(fmt.Errorf("the install of %s has failed, so the settings stay as they were: %w", s.result.ID(), err))
+	if s.result.Installs {
+		if err := s.install(ctx); err != nil {
+			err = fmt.Errorf("the install of %s has failed, so the settings stay as they were: %w", s.result.ID(), err)
+			return s.log.undo(err)
 		}
 	}
-	if err == nil {
-		err = s.changeSettings(steps)
+	if err := s.changeSettings(stepsCtx); err != nil {
+		return unchanged(s.log.undo(err))
 	}
-	if err == nil && s.plan.spec == nil {
-		err = s.changeUnits(steps)
-	}
-	if err == nil && s.Remove { // last, because the installer would accept each tag
-		err = s.changeKeys(steps)
-	}
-	if err != nil {
+	if err := s.removeUnusedInstaller(stepsCtx); err != nil {
 		return unchanged(s.log.undo(err))
 	}
 	return nil
 }
 
+// setUpInstaller writes what an install needs: the name of the Compose project, the units, and the
+// keys.
+func (s *serviceRun) setUpInstaller(ctx context.Context) error {
+	if err := s.changeProject(); err != nil {
+		return err
+	}
+	if s.plan.spec != nil {
+		if err := s.changeUnits(ctx); err != nil {
+			return err
+		}
+	}
+
+	// prepare has checked this, but another service may have been set up meanwhile.
+	if err := s.checkOtherProjects(); err != nil {
+		return err
+	}
+
+	if s.Remove {
+		return nil // removeUnusedInstaller removes the keys
+	}
+	return s.changeKeys(ctx)
+}
+
+// removeUnusedInstaller removes the units of a service without a handler, and the keys of a removed
+// service. The keys go last, because without them the installer would accept each tag.
+func (s *serviceRun) removeUnusedInstaller(ctx context.Context) error {
+	if s.plan.spec == nil {
+		if err := s.changeUnits(ctx); err != nil {
+			return err
+		}
+	}
+	if s.Remove {
+		return s.changeKeys(ctx)
+	}
+	return nil
+}
+
+// write changes some files, and logs how to undo that.
 func (s *serviceRun) write(files []file) error {
 	log, err := s.host.write(files)
 	s.log = append(s.log, log...)
 	return err
 }
 
+// changeSettings writes the settings of the service, and lets the agent reload them.
 func (s *serviceRun) changeSettings(ctx context.Context) error {
-	s.log = append(s.log, func() error { _ = s.agent.reload(ctx); return nil }) // it may refuse another file
+	// An undo restores the files, and then reloads. That may fail because of another file.
+	s.log = append(s.log, func() error {
+		_ = s.agent.reload(ctx)
+		return nil
+	})
 	if err := s.write(s.settings); err != nil || s.NoStart {
 		return err
 	}
-	if s.agent.Client == nil { // at a boot, it may have started and read the old files meanwhile
+
+	if s.agent.Client == nil { // at a boot, the agent may have started and read the old files meanwhile
 		if err := s.connect(ctx); err != nil {
 			return err
 		}
@@ -363,36 +460,22 @@ func (s *serviceRun) changeSettings(ctx context.Context) error {
 
 // changeUnits writes or removes the units, and starts or stops the socket.
 func (s *serviceRun) changeUnits(ctx context.Context) error {
-	socket := install.SocketUnit(s.Name)
 	had := s.host.present.socket != ""
 	wanted := s.plan.spec != nil
 	if !had && !wanted {
 		return s.write(s.units)
 	}
-	set := func(on bool) error {
-		err := enable(s.UnitDir, socket, on)
-		switch {
-		case err != nil || s.NoStart:
-			return withSudo(err)
-		case on:
-			err = cmp.Or(systemctl(ctx, "daemon-reload"), systemctl(ctx, "start", socket))
-			if err == nil && had && len(s.units) > 0 {
-				// The installer that reports to the agent has the old options. The agent connects again.
-				err = systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
-			}
-			return err
-		}
-		_ = systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
-		return systemctl(ctx, "daemon-reload")
-	}
+
 	if s.host.spec.Source() != "" && !wanted && !s.NoStart {
 		// The user may change the service by hand from now on.
 		if err := install.New(s.host.spec).Forget(ctx); err != nil {
 			return err
 		}
 	}
+
 	s.log = append(s.log, func() error {
-		if err := set(had); had {
+		err := s.setSocket(ctx, had)
+		if had {
 			return err
 		}
 		return nil // the units are gone, and the same fault may recur
@@ -400,10 +483,39 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 	if err := s.write(s.units); err != nil {
 		return err
 	}
-	return set(wanted)
+	return s.setSocket(ctx, wanted)
 }
 
-// enable is "systemctl enable" for a socket in any folder.
+// setSocket enables and starts the socket of the installer, or disables and stops it. With NoStart,
+// it does not call systemd.
+func (s *serviceRun) setSocket(ctx context.Context, on bool) error {
+	socket := install.SocketUnit(s.Name)
+	if err := enable(s.UnitDir, socket, on); err != nil {
+		return withSudo(err)
+	}
+	if s.NoStart {
+		return nil
+	}
+	if !on {
+		_ = systemctl(ctx, "stop", socket) // it fails if the unit was never loaded
+		return systemctl(ctx, "daemon-reload")
+	}
+
+	reloadErr := systemctl(ctx, "daemon-reload")
+	startErr := systemctl(ctx, "start", socket)
+	if err := cmp.Or(reloadErr, startErr); err != nil {
+		return err
+	}
+
+	unitsReplaced := s.host.present.socket != "" && len(s.units) > 0
+	if unitsReplaced {
+		// The installer that reports to the agent has the old options. The agent connects again.
+		return systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
+	}
+	return nil
+}
+
+// enable does what "systemctl enable" or "systemctl disable" does, for a socket in any folder.
 func enable(dir, unit string, on bool) error {
 	link := filepath.Join(dir, "sockets.target.wants", unit)
 	if !on {
@@ -418,14 +530,17 @@ func enable(dir, unit string, on bool) error {
 	return nil
 }
 
-// install returns when the release runs and passes the check. A deploy may change it meanwhile.
+// install installs the release of the cluster, and returns when it passes the check.
 func (s *serviceRun) install(ctx context.Context) (err error) {
-	if s.Reinstall || s.result.Renames {
+	if s.Reinstall || s.result.Renames { // the installer would skip a release that it has
 		if err := s.installer().Forget(ctx); err != nil {
 			return err
 		}
 	}
-	for installed := ""; ; {
+
+	// A deploy may change the release meanwhile, so repeat until it stays the same.
+	installed := ""
+	for {
 		release, err := s.agent.release(ctx, s.Name)
 		if err != nil {
 			return err
@@ -433,6 +548,7 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 		if release == installed || release == "" {
 			break
 		}
+
 		installed = release
 		s.result.setRelease(release)
 		s.Note("installing " + s.result.ID().String())
@@ -441,7 +557,10 @@ func (s *serviceRun) install(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err = s.verify(ctx); err != nil { // or the next attempt would skip the install, and ignore a corrected file
+
+	if err = s.verify(ctx); err != nil {
+		// Forget the release, or the next attempt would skip the install, and ignore a corrected
+		// file.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
 		err = errors.Join(err, s.installer().Forget(ctx))

@@ -22,15 +22,20 @@ type localAgent struct {
 	all       []svc.Candidate    // its instances in the cluster
 }
 
-// connect waits for an agent that is starting, as in a boot script.
+// connect connects to the agent, and reads its instances of the service. It waits for an agent that
+// is starting, as in a boot script. For a stopped agent it returns nil, and leaves the Client nil.
 func (s *serviceRun) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 	for {
 		props, err := showUnit(ctx, agentUnit)
-		if err != nil || !props.service().active && props["ActiveState"] != "activating" {
+		if err != nil {
 			return err
 		}
+		if !props.service().active && props["ActiveState"] != "activating" {
+			return nil
+		}
+
 		if s.agent.Client, err = client.Dial(ctx, s.host.agent); err == nil {
 			return s.agent.read(ctx, s.Name)
 		}
@@ -46,6 +51,7 @@ func (s *serviceRun) disconnect() {
 	}
 }
 
+// read fills in the name and the address of the agent, and the instances of a service.
 func (a *localAgent) read(ctx context.Context, name string) error {
 	stats, err := a.Stats(ctx)
 	if err != nil {
@@ -55,9 +61,11 @@ func (a *localAgent) read(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range members {
 		if m.Name == stats["agent"]["name"] {
-			a.name, a.address = m.Name, m.Addr.String()
+			a.name = m.Name
+			a.address = m.Addr.String()
 		}
 	}
 	a.all = api.Candidates(members, svc.Selector{Name: name})
@@ -65,17 +73,19 @@ func (a *localAgent) read(ctx context.Context, name string) error {
 	return err
 }
 
+// named returns the instances on this host that have a name or ID.
 func (a *localAgent) named(ctx context.Context, name string) ([]api.LocalService, error) {
 	list, err := a.Services(ctx)
 	return slices.DeleteFunc(list, func(s api.LocalService) bool { return s.Name != name && s.ID != name }), err
 }
 
+// serves reports whether an instance on this host got traffic before the command.
 func (a *localAgent) serves() bool {
 	return slices.ContainsFunc(a.instances, func(s api.LocalService) bool { return s.Available() })
 }
 
-// release returns that of the cluster, or "" if there is none. In a rollout, it is the one that this
-// host should run now.
+// release returns the cluster's release of a service, or "" if there is none. In a rollout, it is
+// the one that this host should run now.
 func (a *localAgent) release(ctx context.Context, name string) (string, error) {
 	if a.Client == nil {
 		return "", errors.New("the agent does not run")
@@ -108,7 +118,8 @@ func (a *localAgent) reload(ctx context.Context) error {
 // probe runs the check of a service that the agent need not have yet. s may be nil.
 func (a *localAgent) probe(ctx context.Context, s *definition.Service) error {
 	if s != nil && s.IsWorker() {
-		return observe(ctx, s.Name, false)
+		const settle = false
+		return observe(ctx, s.Name, settle)
 	}
 	if s == nil || len(s.Checks) == 0 {
 		return nil
@@ -116,19 +127,25 @@ func (a *localAgent) probe(ctx context.Context, s *definition.Service) error {
 	return checks.Once(ctx, s.Checks[0].At(*s, a.address))
 }
 
-// awaitResult returns the instance once the agent has checked it. It returns nil if the agent lacks
-// the entries of its cluster.
+// awaitResult waits up to askTimeout until the agent has checked the instance, and returns it as
+// last seen. It returns nil if the agent does not run, or lacks the entries of its cluster.
 func (a *localAgent) awaitResult(ctx context.Context, own *definition.Service, name string) (instance *api.LocalService) {
 	if _, err := a.release(ctx, name); err != nil {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for works := a.probe(ctx, own) == nil; ; {
+
+	// The agent may still show an older result, so wait until it agrees with a check by this
+	// command.
+	passes := a.probe(ctx, own) == nil
+	for {
 		if list, _ := a.named(ctx, name); len(list) > 0 {
 			instance = &list[0]
 			measured := !slices.ContainsFunc(instance.Checks, func(c api.CheckResult) bool { return c.Since.IsZero() })
-			if measured && instance.Status != svc.Maintenance && works == (instance.Status != svc.Critical) {
+			passesForAgent := instance.Status != svc.Critical
+			if measured && instance.Status != svc.Maintenance && passesForAgent == passes {
 				return instance
 			}
 		}

@@ -19,27 +19,35 @@ const checkInterval = "2s"
 // send for that URL.
 type checkTarget struct{ scheme, host, path string }
 
+// parseCheck reads the option -check: "", a path, or a public URL with a host name.
 func parseCheck(text string) (checkTarget, error) {
-	invalid := errors.New("-check takes the path of a URL, such as /health, or a public URL, such as https://shop.example.com/health")
+	errInvalid := errors.New("-check takes the path of a URL, such as /health, " +
+		"or a public URL, such as https://shop.example.com/health")
 	if strings.ContainsAny(text, " \"\\") || strings.Contains(text, "${") {
-		return checkTarget{}, invalid
+		return checkTarget{}, errInvalid
 	}
 	if text == "" || strings.HasPrefix(text, "/") {
 		return checkTarget{path: text}, nil
 	}
+
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil {
-		return checkTarget{}, invalid
+	if err != nil {
+		return checkTarget{}, errInvalid
 	}
-	if u.Hostname() == "localhost" || net.ParseIP(u.Hostname()) != nil { // the user expects a request to that address
-		return checkTarget{}, invalid
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	if !isHTTP || u.Hostname() == "" || u.User != nil {
+		return checkTarget{}, errInvalid
+	}
+
+	// With an address, the user would expect a request to it. But the host only becomes a header.
+	if u.Hostname() == "localhost" || net.ParseIP(u.Hostname()) != nil {
+		return checkTarget{}, errInvalid
 	}
 	return checkTarget{u.Scheme, u.Host, u.RequestURI()}, nil
 }
 
-// defineCheck returns the check of the options, and the lines of its block. before is the service as the
-// command has defined it earlier, or nil. Only a new service gets the field redirects: 0.5.0 refuses it,
-// and a repeated command must turn nothing critical.
+// defineCheck returns the check of the options, both as fields and as the lines of its HCL block.
+// before is the service as the command has defined it earlier, or nil.
 func defineCheck(o ServiceOptions, before *definition.Service) (map[string]any, string, error) {
 	target, err := parseCheck(o.Check)
 	kind := "http"
@@ -47,12 +55,17 @@ func defineCheck(o ServiceOptions, before *definition.Service) (map[string]any, 
 		kind = "tcp"
 	}
 	fields := map[string]any{kind: cmp.Or(target.path, strconv.Itoa(int(o.Port))), "interval": checkInterval}
-	names := []string{kind, "interval"}
-	strict := before == nil || slices.ContainsFunc(before.Checks, func(c definition.Check) bool { return c.Redirects != "" })
+	names := []string{kind, "interval"} // in the order of the lines
+
+	// An existing service gets the field redirects only if it has it already: version 0.5.0 refuses
+	// that field, and a repeated command must turn nothing critical.
+	hasRedirects := func(c definition.Check) bool { return c.Redirects != "" }
+	strict := before == nil || slices.ContainsFunc(before.Checks, hasRedirects)
 	if target.path != "" && strict {
 		fields["redirects"] = definition.RedirectsLocal
 		names = append(names, "redirects")
 	}
+
 	var b strings.Builder
 	for _, name := range names {
 		fmt.Fprintf(&b, "    %-8s = %q\n", name, fields[name])

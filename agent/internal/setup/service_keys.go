@@ -20,29 +20,39 @@ type keyPlan struct {
 
 func keyStore(service string) install.Installer { return install.New(install.Spec{Service: service}) }
 
-// planKeys takes the result of Installer.Keys. A new key replaces those that are damaged.
-func planKeys(present install.Keys, unread error, o ServiceOptions) (p keyPlan, err error) {
-	damaged := errors.Is(unread, install.ErrDamagedKey)
+// planKeys returns the host keys after the command. present and readErr are the result of
+// Installer.Keys.
+func planKeys(present install.Keys, readErr error, o ServiceOptions) (p keyPlan, err error) {
+	damaged := errors.Is(readErr, install.ErrDamagedKey)
 	switch {
-	case errors.Is(unread, fs.ErrPermission) && o.RemoveKey == "": // a dry run needs no sudo
-	case unread != nil && (!damaged || o.Key == nil && !o.Remove):
-		return p, withSudo(unread)
+	case errors.Is(readErr, fs.ErrPermission) && o.RemoveKey == "":
+		// Continue without the keys, so that a dry run needs no sudo.
+	case damaged && (o.Key != nil || o.Remove):
+		// A new key replaces the damaged ones, and a removal deletes them.
+	case readErr != nil:
+		return p, withSudo(readErr)
 	}
 	if o.Key != nil && o.Key.ID() == o.RemoveKey {
 		return p, errors.New("-key-file and -remove-key name the same key")
 	}
-	remove := o.Remove && !o.forOtherHost()
+
+	removeAll := o.Remove && !o.forOtherHost()
 	p.keys = slices.DeleteFunc(slices.Clone(present), func(k bundle.HostKey) bool {
-		return remove || k.ID() == o.RemoveKey
+		return removeAll || k.ID() == o.RemoveKey
 	})
-	p.removes = len(p.keys) < len(present) || damaged && remove
+	p.removes = len(p.keys) < len(present) || (damaged && removeAll)
+
+	// A damaged file is written again, even if it has the new key.
 	if o.Key != nil && (damaged || !slices.Contains(p.keys, *o.Key)) {
-		p.keys = append(slices.DeleteFunc(p.keys, func(k bundle.HostKey) bool { return k.ID() == o.Key.ID() }), *o.Key)
+		p.keys = slices.DeleteFunc(p.keys, func(k bundle.HostKey) bool { return k.ID() == o.Key.ID() })
+		p.keys = append(p.keys, *o.Key)
 		p.adds = true
 	}
 	return p, nil
 }
 
+// forOtherHost reports whether the command only writes files, with units that this host does not
+// load.
 func (o ServiceOptions) forOtherHost() bool {
 	return o.NoStart && !o.DryRun && o.UnitDir != packageUnitDir
 }
@@ -51,7 +61,8 @@ func (o ServiceOptions) forOtherHost() bool {
 // Those never rename the project.
 func withFiles(resolve resolver, present install.Spec) resolver {
 	return func(s install.Spec) (install.Spec, error) {
-		switch known := s.Compose == present.Compose && present.Project != ""; {
+		known := s.Compose == present.Compose && present.Project != ""
+		switch {
 		case known && (s.AwaitsFiles() || install.New(s).HasFiles()):
 			s.Project = present.Project
 			if len(s.Overrides) == 0 {
@@ -71,13 +82,16 @@ func (s *serviceRun) checkKeys() error {
 	if s.RemoveKey != "" && !s.keys.removes {
 		s.Note("Warning: this host does not have the key of -remove-key.")
 	}
-	switch spec := s.plan.spec; {
+
+	spec := s.plan.spec
+	switch {
 	case spec == nil && s.Key == nil:
+		// The service has no installer, and gets no key.
 	case len(s.keys.keys) == 0:
 		if spec.Dir != "" && !s.keys.removes {
 			return errors.New("-dir needs -key-file; 'gossip service keygen' writes the keys")
 		}
-	case spec == nil || spec.Compose+spec.Dir == "":
+	case spec == nil, spec.Compose == "" && spec.Dir == "":
 		return fmt.Errorf("with a key, %s needs a folder for its files; use -compose or -dir", s.Name)
 	default:
 		return s.installer().CheckFolder()
@@ -85,8 +99,8 @@ func (s *serviceRun) checkKeys() error {
 	return nil
 }
 
-// checkRemoval refuses to remove a key that a restart or a rollback needs.
-func (s *serviceRun) checkRemoval(ctx context.Context) error {
+// checkKeyRemoval refuses to remove a key that a restart or a rollback needs.
+func (s *serviceRun) checkKeyRemoval(ctx context.Context) error {
 	if s.RemoveKey == "" || !s.keys.removes {
 		return nil
 	}
@@ -98,6 +112,8 @@ func (s *serviceRun) checkRemoval(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("it is not known whether the release needs the key: %w", err)
 	}
+
+	// During a rollout, the release of this host may differ from that of the cluster.
 	for _, id := range []bundle.ID{{Tag: status.Release, Files: status.Files}, bundle.IDOf([]byte(own))} {
 		if id.Key() == s.RemoveKey {
 			return fmt.Errorf("the release %s needs the key %s; deploy with another key first", id, id.Key())
@@ -108,10 +124,13 @@ func (s *serviceRun) checkRemoval(ctx context.Context) error {
 
 // onlyKeys reports whether the command is about keys alone.
 func (s *serviceRun) onlyKeys() bool {
-	return s.result.KeysChanged && len(s.result.Files) == 0 || !s.describes() && (s.Key != nil || s.RemoveKey != "")
+	onlyKeysChange := s.result.KeysChanged && len(s.result.Files) == 0
+	onlyKeyOptions := !s.describesService() && (s.Key != nil || s.RemoveKey != "")
+	return onlyKeysChange || onlyKeyOptions
 }
 
-// changeKeys is not undone after a failed install: the folder may then have files that need the key.
+// changeKeys saves the planned keys. That is not undone after a failed install: the folder may then
+// have files that need the key.
 func (s *serviceRun) changeKeys(ctx context.Context) error {
 	if !s.result.KeysChanged {
 		return nil
@@ -123,7 +142,19 @@ func (s *serviceRun) changeKeys(ctx context.Context) error {
 	return withSudo(in.SetKeys(ctx, s.keys.keys))
 }
 
-// awaitKeys returns when the agent reports the keys, so that a deploy can follow at once.
+// confirmsKeys reports whether h is this host, and has the keys that the command has set.
+func (s *serviceRun) confirmsKeys(h api.DeployHost) bool {
+	if h.Name != s.agent.name {
+		return false
+	}
+	if h.Accepts == nil {
+		return len(s.result.Keys) == 0
+	}
+	return slices.Equal(h.Accepts.Keys, s.result.Keys)
+}
+
+// awaitKeys waits until the agent reports the changed keys, so that a deploy can follow at once.
+// After an error or a timeout, it only warns.
 func (s *serviceRun) awaitKeys(ctx context.Context) {
 	if s.plan.spec == nil || !s.result.KeysChanged {
 		return
@@ -131,13 +162,12 @@ func (s *serviceRun) awaitKeys(ctx context.Context) {
 	if _, err := s.agent.release(ctx, s.Name); err != nil { // no deploy includes this host yet
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
 	for {
 		status, err := s.agent.DeployStatus(ctx, s.Name)
-		if slices.ContainsFunc(status.Hosts, func(h api.DeployHost) bool {
-			return h.Name == s.agent.name && (h.Accepts == nil && len(s.result.Keys) == 0 || h.Accepts != nil && slices.Equal(h.Accepts.Keys, s.result.Keys))
-		}) {
+		if slices.ContainsFunc(status.Hosts, s.confirmsKeys) {
 			return
 		}
 		if err != nil || !pause(ctx, 2*askPause) {

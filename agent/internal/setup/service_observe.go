@@ -33,27 +33,42 @@ func observe(ctx context.Context, name string, settle bool) (failure error) {
 	return failure
 }
 
-// verify returns when an installed release passes its check.
+// verify waits until an installed release passes its check. At the timeout, it returns the last
+// failure of that check.
 func (s *serviceRun) verify(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, api.DefaultRolloutTimeout)
 	defer cancel()
+
 	// An install waits for early crashes of containers, but not for those of a unit.
-	if unit := s.plan.spec.Unit; unit != "" || s.result.Worker {
-		if unit != "" {
-			s.Note("watching " + unit)
-		}
-		if err := observe(ctx, s.Name, unit != ""); err != nil || s.result.Worker {
+	unit := s.plan.spec.Unit
+	settle := unit != ""
+	if settle {
+		s.Note("watching " + unit)
+	}
+	if settle || s.result.Worker {
+		if err := observe(ctx, s.Name, settle); err != nil {
 			return err
 		}
 	}
+	if s.result.Worker {
+		return nil // a worker has no other check
+	}
+
 	noted := time.Now()
-	for err = s.agent.probe(ctx, s.plan.own); err != nil && pause(ctx, 4*askPause); {
+	err = s.agent.probe(ctx, s.plan.own)
+	for err != nil {
+		if !pause(ctx, 4*askPause) {
+			break
+		}
 		if time.Since(noted) >= notePause {
 			noted = time.Now()
 			s.Note("waiting for the check: " + err.Error())
 		}
-		if next := s.agent.probe(ctx, s.plan.own); next == nil || inTime(ctx) {
-			err = next
+
+		// A probe that the timeout has interrupted must not hide the real failure.
+		nextErr := s.agent.probe(ctx, s.plan.own)
+		if nextErr == nil || inTime(ctx) {
+			err = nextErr
 		}
 	}
 	return err

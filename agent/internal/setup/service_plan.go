@@ -25,8 +25,9 @@ type serviceFiles struct{ settings, socket, server string }
 
 func (o ServiceOptions) paths() serviceFiles {
 	return serviceFiles{
-		filepath.Join(o.ConfigDir, "service-"+o.Name+".hcl"),
-		filepath.Join(o.UnitDir, install.SocketUnit(o.Name)), filepath.Join(o.UnitDir, install.ServerUnit(o.Name)),
+		settings: filepath.Join(o.ConfigDir, "service-"+o.Name+".hcl"),
+		socket:   filepath.Join(o.UnitDir, install.SocketUnit(o.Name)),
+		server:   filepath.Join(o.UnitDir, install.ServerUnit(o.Name)),
 	}
 }
 
@@ -49,15 +50,27 @@ type servicePlan struct {
 	warnings   []string
 }
 
-// describes reports whether the options say what the service is. Otherwise it stays as it is.
-func (o ServiceOptions) describes() bool {
-	return o.Port != 0 || o.Worker || o.Check+o.Compose+o.Program+o.Dir != ""
+// describesService reports whether the options say what the service is. Otherwise it stays as it
+// is.
+func (o ServiceOptions) describesService() bool {
+	return o.Port != 0 || o.Worker || o.Check != "" || o.installsReleases()
 }
 
-// planService returns an error if the options contradict the host.
+// installsReleases reports whether the options name a way to install releases.
+func (o ServiceOptions) installsReleases() bool {
+	return o.Compose != "" || o.Program != "" || o.Dir != ""
+}
+
+// planService returns the files that the service has after the command; none after a removal.
+// It returns an error if the options contradict the host.
 func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	paths := o.paths()
-	for path, text := range map[string]string{paths.settings: h.present.settings, paths.socket: h.present.socket, paths.server: h.present.server} {
+	present := map[string]string{
+		paths.settings: h.present.settings,
+		paths.socket:   h.present.socket,
+		paths.server:   h.present.server,
+	}
+	for path, text := range present {
 		if text != "" && !strings.HasPrefix(text, install.Head) {
 			return p, fmt.Errorf("%s was not written by this command; rename it", path)
 		}
@@ -65,13 +78,18 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 	if o.Remove {
 		return p, nil
 	}
+
+	// Find the definitions of the service. own is the index of the one that this command wrote, or
+	// -1.
 	defined := slices.DeleteFunc(slices.Clone(h.cfg.Services), func(s definition.Service) bool {
 		return s.Name != o.Name && s.ID != o.Name
 	})
 	own := slices.IndexFunc(defined, func(s definition.Service) bool {
 		return s.ID == o.Name && strings.Contains(h.present.settings, "\nservice {")
 	})
-	if !o.describes() && h.present.settings != "" {
+
+	// Without a description, an existing service stays as it is.
+	if !o.describesService() && h.present.settings != "" {
 		p.texts = h.present
 		if own >= 0 {
 			p.own = &defined[own]
@@ -79,24 +97,32 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		if h.spec.Source() != "" {
 			p.spec = &h.spec
 		} else if h.present.server != "" {
-			return p, fmt.Errorf("%s was edited, or is of a later release; run the command with all options of the service", paths.server)
+			return p, fmt.Errorf("%s was edited, or is of a later release; "+
+				"run the command with all options of the service", paths.server)
 		}
 		return p, nil
 	}
+
+	// The command replaces its earlier definition, so set that apart from those of other files.
 	var before *definition.Service
 	if own >= 0 {
 		before = new(defined[own])
 		defined = slices.Delete(defined, own, own+1)
 	}
+
+	// If another file defines the service, the options may only add an installer.
 	p.texts.settings = install.Head
+	definedElsewhere := len(defined) > 0
 	switch {
-	case len(defined) > 0 && o.Worker && !defined[0].IsWorker():
-		return p, fmt.Errorf(`another file in %s defines %s; remove it there, or give it no port and meta { %s = "true" }`, o.ConfigDir, o.Name, definition.WorkerMeta)
-	case len(defined) > 0 && (o.Port != 0 || o.Check != "" || !o.describes()):
-		return p, fmt.Errorf("another file in %s defines %s; remove it there, or use it with only -compose or -run", o.ConfigDir, o.Name)
-	case len(defined) == 0 && o.Port == 0 && !o.Worker:
+	case definedElsewhere && o.Worker && !defined[0].IsWorker():
+		return p, fmt.Errorf(`another file in %s defines %s; remove it there, `+
+			`or give it no port and meta { %s = "true" }`, o.ConfigDir, o.Name, definition.WorkerMeta)
+	case definedElsewhere && (o.Port != 0 || o.Check != "" || !o.describesService()):
+		return p, fmt.Errorf("another file in %s defines %s; remove it there, "+
+			"or use it with only -compose or -run", o.ConfigDir, o.Name)
+	case !definedElsewhere && o.Port == 0 && !o.Worker:
 		return p, errors.New("name the port of the service with -port")
-	case len(defined) == 0:
+	case !definedElsewhere:
 		var text string
 		if p.own, text, err = defineService(o, before); err != nil {
 			return p, err
@@ -104,61 +130,90 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		p.texts.settings += text
 		defined = append(defined, *p.own)
 	}
-	if defined[0].IsWorker() && o.Compose+o.Unit == "" {
-		return p, errors.New("a worker needs -compose, or -run with -unit: its check is that these containers or this unit run")
+
+	if defined[0].IsWorker() && o.Compose == "" && o.Unit == "" {
+		return p, errors.New("a worker needs -compose, or -run with -unit: " +
+			"its check is that these containers or this unit run")
 	}
-	if o.Compose+o.Program+o.Dir == "" {
-		return p, nil
+	if o.installsReleases() {
+		err = p.planInstaller(h, o, defined[0].Port)
 	}
+	return p, err
+}
+
+// planInstaller adds the units of the installer to the plan, and the entry handler with which the
+// agent passes each release to it. port is that of the service.
+func (p *servicePlan) planInstaller(h serviceHost, o ServiceOptions, port uint16) error {
 	p.spec = &install.Spec{
 		Service:   o.Name,
 		Compose:   o.Compose,
 		Overrides: o.Overrides,
 		Program:   o.Program,
 		Unit:      o.Unit,
-		Port:      defined[0].Port,
+		Port:      port,
+		Dir:       o.Dir,
+		FileMode:  o.FileMode,
 	}
-	p.spec.Dir = o.Dir
-	p.spec.FileMode = o.FileMode
-	err = p.spec.Validate()
-	if err == nil && o.Compose != "" {
-		err = p.planProject(h, o.Force)
+	if err := p.spec.Validate(); err != nil {
+		return err
 	}
-	if err != nil {
-		return p, err
+	if o.Compose != "" {
+		if err := p.planProject(h, o.Force); err != nil {
+			return err
+		}
 	}
-	p.texts.socket, p.texts.server = p.spec.SocketText(), p.spec.ServerText(h.program)
+
+	p.texts.socket = p.spec.SocketText()
+	p.texts.server = p.spec.ServerText(h.program)
+
 	command := h.program
-	if strings.ContainsFunc(command, func(r rune) bool { return strings.ContainsRune(" &;|<>()*?[#~", r) }) {
+	if strings.ContainsAny(command, " &;|<>()*?[#~") { // a shell runs the handler
 		command = `"` + command + `"`
 	}
 	p.texts.settings += fmt.Sprintf("event_handlers       = [%q]\nawait_entry_handlers = true\n",
 		"entry:"+api.DeployKey(o.Name)+"="+command+" service install "+o.Name)
-	return p, cmp.Or(p.spec.Validate(), install.CheckPath(h.program), h.checkHandler(*p.spec))
+
+	// Validate again, because planProject may have added Compose files.
+	if err := p.spec.Validate(); err != nil {
+		return err
+	}
+	if err := install.CheckPath(h.program); err != nil {
+		return err
+	}
+	return h.checkHandler(*p.spec)
 }
 
-// defineService returns the service of the options, and its block.
+// defineService returns the service of the options, both parsed and as an HCL block. before is the
+// service as the command has defined it earlier, or nil.
 func defineService(o ServiceOptions, before *definition.Service) (*definition.Service, string, error) {
+	const strict = true
 	if o.Worker {
 		s, err := definition.ServiceFromObject(map[string]any{
 			"name": o.Name,
 			"meta": map[string]any{definition.WorkerMeta: "true"},
-		}, true)
-		return &s, fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta), err
+		}, strict)
+		block := fmt.Sprintf("service {\n  name = %q\n  meta {\n    %s = \"true\"\n  }\n}\n", o.Name, definition.WorkerMeta)
+		return &s, block, err
 	}
-	check, lines, invalid := defineCheck(o, before)
-	s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "port": int(o.Port), "check": check}, true)
-	return &s, fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n%s  }\n}\n", o.Name, o.Port, lines), cmp.Or(invalid, err)
+
+	check, lines, checkErr := defineCheck(o, before)
+	s, err := definition.ServiceFromObject(map[string]any{"name": o.Name, "port": int(o.Port), "check": check}, strict)
+	block := fmt.Sprintf("service {\n  name = %q\n  port = %d\n  check {\n%s  }\n}\n", o.Name, o.Port, lines)
+	return &s, block, cmp.Or(checkErr, err)
 }
 
 // checkHandler returns an error if other settings would disturb the installs.
 func (h serviceHost) checkHandler(s install.Spec) error {
 	if origin := h.origins["await_entry_handlers"]; origin != "" && !h.cfg.AwaitEntryHandlers {
-		return fmt.Errorf("a host that has missed a deploy would serve its old release; remove await_entry_handlers from %s", origin)
+		return fmt.Errorf("a host that has missed a deploy would serve its old release; "+
+			"remove await_entry_handlers from %s", origin)
 	}
+
+	key := api.DeployKey(s.Service)
 	specs, _, err := handler.SplitEntries(h.cfg.EventHandlers)
 	for _, other := range specs {
-		if key := api.DeployKey(s.Service); kvhandler.RunsFor(other.Prefixes, key) && !strings.Contains(h.present.settings, strconv.Quote(other.Text)) {
+		isOwn := strings.Contains(h.present.settings, strconv.Quote(other.Text))
+		if kvhandler.RunsFor(other.Prefixes, key) && !isOwn {
 			filter, _, _ := strings.Cut(other.Text, "=") // the command may have a secret
 			return fmt.Errorf("the handler with the filter %q also runs for %s; remove it, or give it a longer prefix", filter, key)
 		}
@@ -177,8 +232,11 @@ func (p servicePlan) changes(present, paths serviceFiles) (settings, units []fil
 		}
 		return append(list, file{path: path, data: []byte(text)})
 	}
-	units = add(add(nil, paths.server, present.server, p.texts.server), paths.socket, present.socket, p.texts.socket)
-	return add(nil, paths.settings, present.settings, p.texts.settings), units
+
+	units = add(units, paths.server, present.server, p.texts.server)
+	units = add(units, paths.socket, present.socket, p.texts.socket)
+	settings = add(settings, paths.settings, present.settings, p.texts.settings)
+	return settings, units
 }
 
 // defaultMinHealthy lets a quarter of the instances on live hosts be out, rounded up, but never the last
@@ -198,9 +256,15 @@ func defaultMinHealthy(all []svc.Candidate, own int) int {
 // or would stand beside an instance that the user takes for the same.
 func checkRegistered(name string, instances []api.LocalService) error {
 	for _, s := range instances {
+		if s.Configured {
+			continue
+		}
+
 		checks := slices.DeleteFunc(slices.Clone(s.Checks), func(c api.CheckResult) bool { return c.Node })
-		if !s.Configured && (s.ID != name || s.Address != "" || len(s.Tags)+len(s.Meta) > 0 || s.Weights != nil || len(checks) > 1) {
-			return fmt.Errorf("%s is registered with more than a port and a check; define it in a file, and run this command with only -compose or -run", s.ID)
+		hasDetails := s.Address != "" || len(s.Tags) > 0 || len(s.Meta) > 0 || s.Weights != nil
+		if s.ID != name || hasDetails || len(checks) > 1 {
+			return fmt.Errorf("%s is registered with more than a port and a check; "+
+				"define it in a file, and run this command with only -compose or -run", s.ID)
 		}
 	}
 	return nil

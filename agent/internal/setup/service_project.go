@@ -13,7 +13,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/install"
 )
 
-// resolver is install.Installer.Resolve.
+// resolver completes a Spec with the name and the files of its Compose project, as
+// Installer.Resolve does.
 type resolver func(install.Spec) (install.Spec, error)
 
 func composeResolver(ctx context.Context) resolver {
@@ -36,14 +37,16 @@ func readSpec(server string) (spec install.Spec, err error) {
 // changeProject records the name of the Compose project, unless the units are for another host.
 func (s *serviceRun) changeProject() error {
 	before := s.host.spec
-	after := install.Spec{Service: s.Name}
 	before.Service = s.Name
+	after := install.Spec{Service: s.Name}
 	if s.plan.spec != nil {
 		after = *s.plan.spec
 	}
-	if !s.plan.newProject && before.Project == after.Project || s.forOtherHost() {
+	sameProject := !s.plan.newProject && before.Project == after.Project
+	if sameProject || s.forOtherHost() {
 		return nil
 	}
+
 	if err := install.New(after).SaveProject(); err != nil {
 		return withSudo(err)
 	}
@@ -51,23 +54,31 @@ func (s *serviceRun) changeProject() error {
 	return nil
 }
 
-// planProject gives a spec the files and the name of its Compose project.
+// planProject completes p.spec with the files and the name of its Compose project. Without force,
+// it refuses to rename an existing project.
 func (p *servicePlan) planProject(h serviceHost, force bool) error {
 	present := h.spec
 	known := present.Compose == p.spec.Compose
 	resolved, err := h.resolve(*p.spec)
+
+	hasOneFile := len(present.Overrides) == 0 && len(p.spec.Overrides) == 0
+	renamed := known && present.Project != "" && present.Project != resolved.Project
 	switch {
-	case known && present.Project == "" && len(present.Overrides)+len(p.spec.Overrides) == 0: // a unit of 0.5.0 stays
+	case known && present.Project == "" && hasOneFile:
+		// Version 0.5.0 has set up the service, and has saved no name. Its unit stays as it is.
 		if err == nil && len(resolved.Overrides) > 0 {
-			p.warnings = append(p.warnings, "deploys use only "+present.Compose+", although COMPOSE_FILE has more files; to use all, name each with -compose")
+			p.warnings = append(p.warnings, "deploys use only "+present.Compose+", although COMPOSE_FILE has more files; "+
+				"to use all, name each with -compose")
 		}
 		return nil
 	case err != nil:
 		return err
-	case known && present.Project != "" && present.Project != resolved.Project && !force:
-		return fmt.Errorf("the Compose project %s is now named %s, so it would start with empty volumes; restore its name, or stop it and add -force",
+	case renamed && !force:
+		return fmt.Errorf("the Compose project %s is now named %s, so it would start with empty volumes; "+
+			"restore its name, or stop it and add -force",
 			present.Project, resolved.Project)
 	}
+
 	p.spec = &resolved
 	p.newProject = !known || present.Project != resolved.Project || !slices.Equal(present.Overrides, resolved.Overrides)
 	return nil
@@ -79,9 +90,11 @@ func checkProject(s install.Spec, others []install.Spec, resolve resolver) error
 	for _, other := range others {
 		dir := filepath.Dir(other.Compose)
 		if dir == filepath.Dir(s.Compose) {
-			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name", other.Service, dir, s.Service)
+			return fmt.Errorf("the service %s has the Compose project in %s; give %s a folder with another name",
+				other.Service, dir, s.Service)
 		}
-		if other.Project == "" {
+
+		if other.Project == "" { // its name is not saved, so ask Compose
 			resolved, err := resolve(other)
 			other.Project = resolved.Project
 			if err != nil { // its broken file must not block this service
@@ -89,7 +102,8 @@ func checkProject(s install.Spec, others []install.Spec, resolve resolver) error
 			}
 		}
 		if other.Project == s.Project {
-			return fmt.Errorf("the service %s has the Compose project %s, in %s; give %s another name with 'name:' in %s, or with its folder",
+			return fmt.Errorf("the service %s has the Compose project %s, in %s; "+
+				"give %s another name with 'name:' in %s, or with its folder",
 				other.Service, other.Project, dir, s.Service, s.Compose)
 		}
 	}
@@ -101,6 +115,7 @@ func (s *serviceRun) checkOtherProjects() error {
 	if !s.plan.newProject {
 		return nil
 	}
+
 	var others []install.Spec
 	units, _ := os.ReadDir(s.UnitDir) // it may be new
 	for _, unit := range units {
@@ -114,34 +129,43 @@ func (s *serviceRun) checkOtherProjects() error {
 	return checkProject(*s.plan.spec, others, s.host.resolve)
 }
 
-// checkInstaller returns an error unless releases can be installed without a silent loss.
+// checkInstaller returns an error unless releases can be installed safely, and without a silent
+// change of running containers. It passes all warnings to the user.
 func (s *serviceRun) checkInstaller(ctx context.Context) error {
 	if err := s.checkOtherProjects(); err != nil {
 		return err
 	}
-	if s.onlyKeys() && !s.plan.newProject { // the deploy that repairs the files may need the key
+	// Broken Compose files must not block a change of keys: the deploy that repairs them may need
+	// it.
+	if s.onlyKeys() && !s.plan.newProject {
 		return nil
 	}
+
 	check := s.installer().Check
-	awaits := len(s.keys.keys) > 0 && s.plan.spec.AwaitsFiles()
-	if awaits {
+	awaitsFiles := len(s.keys.keys) > 0 && s.plan.spec.AwaitsFiles()
+	if awaitsFiles { // the first release brings the Compose files
 		check = s.installer().CheckAwaiting
 	}
 	warnings, err := check(ctx)
 	if err != nil {
 		return err
 	}
+
+	// The installer runs this program as root.
 	if err := install.Trust(s.host.program, install.User); err != nil {
 		return err
 	}
-	if s.plan.newProject && !awaits {
-		switch err := s.installer().CheckTakeover(ctx); {
-		case err != nil && !s.Force:
-			return fmt.Errorf("%w; -force accepts the difference", err)
-		case err != nil:
+
+	// The user may have started the project by hand, with other mounts or variables.
+	if s.plan.newProject && !awaitsFiles {
+		if err := s.installer().CheckTakeover(ctx); err != nil {
+			if !s.Force {
+				return fmt.Errorf("%w; -force accepts the difference", err)
+			}
 			warnings = append(warnings, err.Error())
 		}
 	}
+
 	for _, text := range slices.Concat(s.plan.warnings, warnings) {
 		s.Note("Warning: " + text + ".")
 	}

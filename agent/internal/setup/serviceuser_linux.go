@@ -12,9 +12,10 @@ import (
 	"syscall"
 )
 
-// BecomeServiceUser gives this process the rights of the service for good, if it runs as root and the
-// files of its settings are those of the service. Root can read what the service cannot. It returns the
-// name of the user, or "" if nothing has changed.
+// BecomeServiceUser permanently gives this process the user and the groups of gossip.service. A
+// check of the settings needs that, because root can read what the service cannot. It acts only if
+// the process runs as root, and all files are below /etc/gossip. It returns the name of the user,
+// or "" if nothing has changed.
 func BecomeServiceUser(ctx context.Context, files []string) (string, error) {
 	foreign := func(path string) bool {
 		path, _ = filepath.Abs(path)
@@ -23,6 +24,8 @@ func BecomeServiceUser(ctx context.Context, files []string) (string, error) {
 	if os.Geteuid() != 0 || len(files) == 0 || slices.ContainsFunc(files, foreign) {
 		return "", nil
 	}
+
+	// Take the user of the unit, which is a name or a number, or else that of the package.
 	unit := properties{"User": account}
 	if hasSystemd() {
 		if props, err := showUnit(ctx, agentUnit); err == nil && props["LoadState"] == "loaded" {
@@ -36,10 +39,17 @@ func BecomeServiceUser(ctx context.Context, files []string) (string, error) {
 	if err != nil || u.Uid == "0" {
 		return "", nil //nolint:nilerr // the service runs as root, or the package is not installed
 	}
+
 	uid, _ := strconv.Atoi(u.Uid)
-	names, _ := u.GroupIds()
+	memberships, _ := u.GroupIds()
+	namesOrIDs := slices.Concat(
+		strings.Fields(unit["Group"]),
+		[]string{u.Gid},
+		memberships,
+		strings.Fields(unit["SupplementaryGroups"]),
+	)
 	var groups []int // the primary one first
-	for _, name := range slices.Concat(strings.Fields(unit["Group"]), []string{u.Gid}, names, strings.Fields(unit["SupplementaryGroups"])) {
+	for _, name := range namesOrIDs {
 		if g, err := user.LookupGroup(name); err == nil {
 			name = g.Gid
 		}
@@ -47,7 +57,10 @@ func BecomeServiceUser(ctx context.Context, files []string) (string, error) {
 			groups = append(groups, id)
 		}
 	}
-	if err = syscall.Setgroups(groups); err == nil {
+
+	// The user comes last, because only root can change the groups.
+	err = syscall.Setgroups(groups)
+	if err == nil {
 		err = syscall.Setgid(groups[0])
 	}
 	if err == nil {

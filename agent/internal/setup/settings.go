@@ -14,7 +14,9 @@ type setting struct{ key, value string }
 // options returns the settings that the options change.
 func (h host) options(opts Options) (list []setting) {
 	for _, o := range []struct{ key, given, present string }{
-		{"node_name", opts.Node, h.cfg.NodeName}, {"bind", opts.Bind, h.cfg.Bind}, {"advertise", opts.Advertise, h.cfg.Advertise},
+		{"node_name", opts.Node, h.cfg.NodeName},
+		{"bind", opts.Bind, h.cfg.Bind},
+		{"advertise", opts.Advertise, h.cfg.Advertise},
 	} {
 		if o.given != "" && o.given != o.present {
 			list = append(list, setting{o.key, o.given})
@@ -23,12 +25,16 @@ func (h host) options(opts Options) (list []setting) {
 	return list
 }
 
-// settingsText returns the settings file with changed settings, and with those that no file has.
+// settingsText returns the new text of the settings file. It keeps the present lines, adds defaults
+// for settings that no file has, and applies the changed settings.
 func (h host) settingsText(changed []setting) string {
 	text := h.settings
+
+	// put replaces the line of a key, or appends one.
 	put := func(key, value string) {
 		line := key + " = " + value + "\n"
-		switch old := regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=.*\n?`); {
+		old := regexp.MustCompile(`(?m)^[ \t]*` + key + `[ \t]*=.*\n?`)
+		switch {
 		case old.MatchString(text):
 			text = old.ReplaceAllLiteralString(text, line)
 		case strings.HasSuffix(text, "\n"):
@@ -37,24 +43,28 @@ func (h host) settingsText(changed []setting) string {
 			text += "\n" + line
 		}
 	}
-	add := func(key, value string) {
+	putDefault := func(key, value string) {
 		if h.origins[key] == "" {
 			put(key, value)
 		}
 	}
+
 	if text == "" {
 		text = settingsHead
 	}
-	add("invitation_file", strconv.Quote(h.paths.invitation))
-	add("data_dir", strconv.Quote(h.paths.dataDir))
-	add("keyring_file", strconv.Quote(h.paths.keyring))
-	if h.settings == "" { // later, a missing line is the choice of the operator
-		add("cluster_tokens", "true")
+	putDefault("invitation_file", strconv.Quote(h.paths.invitation))
+	putDefault("data_dir", strconv.Quote(h.paths.dataDir))
+	putDefault("keyring_file", strconv.Quote(h.paths.keyring))
+
+	// Only the first run sets these. Later, a missing line is the choice of the operator.
+	if h.settings == "" {
+		putDefault("cluster_tokens", "true")
 		if h.operators != "" && h.cfg.RPCAuth == "" { // rpc_auth is stricter
-			add("admin_group", strconv.Quote(h.operators))
-			add("default_level", `"read"`)
+			putDefault("admin_group", strconv.Quote(h.operators))
+			putDefault("default_level", `"read"`)
 		}
 	}
+
 	for _, s := range changed {
 		put(s.key, strconv.Quote(s.value))
 	}

@@ -23,8 +23,8 @@ const DefaultTimeout = time.Minute
 
 // Options describe the host. The zero value joins with the directories of the package.
 type Options struct {
-	// Found leaves the founder's mark, unless the host is a member already. If no seed of the
-	// invitation leads to this host, it becomes a further one.
+	// Found makes the host found the cluster, unless it is a member already. If no seed of the
+	// invitation leads to this host, it becomes a further seed.
 	Found bool
 
 	ConfigDir, DataDir    string
@@ -59,16 +59,17 @@ type Result struct {
 // Init founds a cluster with a new key. A host that has an invitation to a cluster of this name keeps
 // it, and does not found again. If the command has waited for the agent, the result has its present seeds.
 func Init(ctx context.Context, name string, opts Options) (Result, error) {
-	result, err := run(ctx, opts, func(h host) (invitation.Invitation, bool, error) {
+	result, err := run(ctx, opts, func(h host) (inv invitation.Invitation, founds bool, err error) {
 		if h.stored != nil && h.stored.Cluster == name {
 			return *h.stored, false, nil
 		}
-		inv, err := invitation.New(name, nil)
+		inv, err = invitation.New(name, nil)
 		return inv, true, err
 	})
 	if err != nil || result.Members == 0 {
 		return result, err
 	}
+
 	// The stored seeds may be addresses that no member has any more.
 	if inv, err := invite(ctx, result.Agent, opts.Seeds); err == nil {
 		result.Invitation = inv
@@ -84,7 +85,12 @@ func Run(ctx context.Context, inv invitation.Invitation, opts Options) (Result, 
 	return run(ctx, opts, func(host) (invitation.Invitation, bool, error) { return inv, opts.Found, nil })
 }
 
-func run(ctx context.Context, opts Options, choose func(host) (inv invitation.Invitation, found bool, err error)) (Result, error) {
+// run sets up the host for Init, Run and Rebuild: it makes all checks, writes the files, starts the
+// agent, and with Options.DNS sets up the resolver. choose gets the inspected host, and returns the
+// invitation to use, and whether the host founds that cluster.
+func run(
+	ctx context.Context, opts Options, choose func(host) (inv invitation.Invitation, founds bool, err error),
+) (Result, error) {
 	opts.Timeout = cmp.Or(opts.Timeout, DefaultTimeout)
 	if opts.Note == nil {
 		opts.Note = func(string) {}
@@ -92,11 +98,14 @@ func run(ctx context.Context, opts Options, choose func(host) (inv invitation.In
 	if err := opts.locate(); err != nil {
 		return Result{}, unchanged(err)
 	}
+
 	unlock, err := lockDir(opts.ConfigDir)
 	if err != nil {
 		return Result{}, unchanged(err)
 	}
 	defer unlock()
+
+	// Make the plan, without changing anything.
 	h, err := inspect(ctx, opts)
 	if err != nil {
 		return Result{}, unchanged(err)
@@ -112,16 +121,20 @@ func run(ctx context.Context, opts Options, choose func(host) (inv invitation.In
 	for _, note := range p.notes {
 		opts.Note(note)
 	}
+
+	// Carry it out.
 	result := Result{Invitation: p.invitation, ConfigDir: opts.ConfigDir, Agent: h.agent, Changed: len(p.files) > 0}
 	if opts.NoStart {
 		_, err := h.write(p.files)
 		return result, unchanged(err)
 	}
+
 	result.Changed = result.Changed || !h.service.active || !h.service.enabled
 	result.Members, err = h.start(ctx, p, opts)
 	if err != nil || !opts.DNS {
 		return result, err
 	}
+
 	changed, err := h.forwardDNS(ctx, opts)
 	result.Changed = result.Changed || changed
 	return result, err
@@ -136,19 +149,23 @@ func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Option
 	if err != nil {
 		return plan{}, err
 	}
+
 	var found survey
-	if d.role != member {
+	if d.role != member { // a member needs no seed to accept it
 		if found, err = h.survey(ctx, d, opts); err != nil {
 			return plan{}, err
 		}
 	}
+
 	p, err := makePlan(h, d, found, opts)
 	if d.role == member && opts.NeedPeer && !h.status.connected() {
+		// The member is not known to have a peer. It will be asked to join these seeds.
 		p.contacts = slices.DeleteFunc(slices.Concat(opts.Seeds, inv.Seeds), config.IsSeedCommand)
 	}
 	return p, err
 }
 
+// unchanged adds "Nothing was changed" to an error, unless an undo has failed. err may be nil.
 func unchanged(err error) error {
 	if err == nil || errors.Is(err, errUndo) {
 		return err

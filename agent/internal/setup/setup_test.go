@@ -63,7 +63,7 @@ func TestKilledInit(t *testing.T) {
 		check(t, err)
 		keys, err := keyfile.Read(h.cfg.KeyringFile)
 		check(t, err)
-		if inv := result.Invitation; h.mark != inv.Store || h.stored.Store != inv.Store || !bytes.Equal(keys[0], inv.Key) || result.Changed != (done < len(p.files)) {
+		if inv := result.Invitation; h.founderMark != inv.Store || h.stored.Store != inv.Store || !bytes.Equal(keys[0], inv.Key) || result.Changed != (done < len(p.files)) {
 			t.Errorf("after %d files, the second run returns %+v, and leaves:\n%s", done, result, tree(t, filepath.Dir(opts.DataDir)))
 		}
 	}
@@ -166,7 +166,7 @@ func TestInvitationWithAKeyFromBeforeTheHost(t *testing.T) {
 	} {
 		h, err := inspect(t.Context(), opts)
 		check(t, err)
-		h.used, h.status = true, tt.status
+		h.agentHasRun, h.status = true, tt.status
 		p, err := prepare(t.Context(), h, tt.inv, opts)
 		if len(p.files) > 0 || (err == nil) != (tt.fault == "") || !strings.Contains(fmt.Sprint(err), tt.fault) {
 			t.Errorf("%s: %d files change, and the error is %v", name, len(p.files), err)

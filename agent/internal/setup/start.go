@@ -16,70 +16,86 @@ const (
 	stepTimeout = 2 * time.Minute
 )
 
-// start carries out a plan, and returns the number of live members when the agent is ready.
+// start writes the files of a plan, starts the agent, and returns the number of live members when
+// it is ready. If the agent does not start, all changes are undone. An agent that runs but does not
+// become ready keeps running. With NoWait, start returns 0 without waiting.
 func (h host) start(ctx context.Context, p plan, opts Options) (members int, err error) {
 	// An interrupt must not leave the service stopped.
-	steps, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*stepTimeout+opts.Timeout)
+	stepsCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*stepTimeout+opts.Timeout)
 	defer cancel()
-	control := func(verb string) func() error { return func() error { return systemctl(steps, verb, agentUnit) } }
+
 	var log undoLog
+	onUndo := func(verb string) {
+		log = append(log, func() error { return systemctl(stepsCtx, verb, agentUnit) })
+	}
 	fail := func(err error) (int, error) { return 0, unchanged(log.undo(err)) }
 
+	// The agent is stopped while its files change.
 	if len(p.files) > 0 {
 		if h.service.active {
-			log = append(log, control("start"))
+			onUndo("start")
 		}
 		if p.leave {
-			if err := h.leave(steps, opts); err != nil {
+			if err := h.leave(stepsCtx, opts); err != nil {
 				return fail(err)
 			}
 		}
-		if err := control("stop")(); err != nil {
+		if err := systemctl(stepsCtx, "stop", agentUnit); err != nil {
 			return fail(err)
 		}
+
 		written, err := h.write(p.files)
 		if err != nil {
 			return fail(err)
 		}
 		log = append(log, written...)
-		if !h.used { // otherwise a new folder may be a renamed one
+
+		// An undo also removes what the agent creates. That is not safe in a used data directory,
+		// where a new folder may be a renamed one.
+		if !h.agentHasRun {
 			log = append(log, removeNew(h.paths.dataDir))
 		}
 	}
+
 	began := time.Now()
 	if len(p.files) > 0 || !h.service.active {
-		log = append(log, control("stop"))
-		if err := control("start")(); err != nil {
-			return fail(startError(steps, began))
+		onUndo("stop")
+		if err := systemctl(stepsCtx, "start", agentUnit); err != nil {
+			return fail(startError(stepsCtx, began))
 		}
 	}
 	if !h.service.enabled {
-		if err := control("enable")(); err != nil {
+		if err := systemctl(stepsCtx, "enable", agentUnit); err != nil {
 			return fail(err)
 		}
-		log = append(log, control("disable"))
+		onUndo("disable")
 	}
+
 	if opts.NoWait {
 		return 0, nil
 	}
 	if p.alone {
 		opts.Note(fmt.Sprintf("This host is the only seed. Waiting up to %v until the other members contact it.", opts.Timeout))
 	}
-	defer contact(ctx, h.agent, p.contacts)()
+	stopContacting := contact(ctx, h.agent, p.contacts)
+	defer stopContacting()
+
 	members, err = h.awaitReady(ctx, opts.Timeout, opts.NeedPeer)
 	switch {
 	case errors.Is(err, errAlone):
 		return 0, fmt.Errorf("the agent runs, but is alone: %w. If the cluster has other hosts, check port %d, UDP and TCP, "+
 			"and print a new invitation with 'gossip invite' on one of them", err, h.bind.Port())
 	case errors.Is(err, errEnded):
-		return fail(startError(steps, began))
+		return fail(startError(stepsCtx, began))
 	case err != nil:
 		return 0, fmt.Errorf("the agent runs and keeps trying, but %w. The members must reach this host on port %d, UDP and TCP; "+
-			"'gossip doctor' tests that. To give it other seeds, run 'gossip join' with a new invitation, or with -seed", err, h.bind.Port())
+			"'gossip doctor' tests that. To give it other seeds, "+
+			"run 'gossip join' with a new invitation, or with -seed", err, h.bind.Port())
 	}
 	return members, nil
 }
 
+// startError returns why the agent has not started, from its journal since a time.
 func startError(ctx context.Context, since time.Time) error {
 	if text := lastError(ctx, since); text != "" {
 		return errors.New("the agent does not start: " + text)
@@ -87,18 +103,24 @@ func startError(ctx context.Context, since time.Time) error {
 	return errors.New("the agent does not start; see 'journalctl -u gossip'")
 }
 
-// leave makes the agent leave its present cluster. A stopped agent starts for that.
+// leave makes the agent leave its present cluster, if it has ever run. A stopped agent is started
+// for that. If it cannot start, the user gets only a note.
 func (h host) leave(ctx context.Context, opts Options) error {
-	if !h.used {
+	if !h.agentHasRun {
 		return nil
 	}
+
 	if systemctl(ctx, "start", agentUnit) != nil {
-		opts.Note("The agent does not start with its old settings, so it cannot leave its old cluster. Run 'gossip force-leave' there.")
+		opts.Note("The agent does not start with its old settings, so it cannot leave its old cluster. " +
+			"Run 'gossip force-leave' there.")
 		return nil // a killed move must be able to finish
 	}
 	if !h.service.active {
-		_, _ = h.awaitReady(ctx, askTimeout, false) // so that the members hear of the leave, if they still exist
+		// Give it time to find the members, if they still exist, so that they hear of the leave.
+		const needPeer = false
+		_, _ = h.awaitReady(ctx, askTimeout, needPeer)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	cl, err := client.Dial(ctx, h.agent)
@@ -107,7 +129,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 		err = cl.Leave(ctx)
 	}
 	if err != nil {
-		if !h.service.active {
+		if !h.service.active { // it was started only for the leave
 			_ = systemctl(ctx, "stop", agentUnit)
 		}
 		return fmt.Errorf("the agent cannot leave its cluster: %w; if it needs a token, set GOSSIP_TOKEN_FILE", err)
@@ -120,10 +142,13 @@ var (
 	errAlone = errors.New("no other member answers")
 )
 
-// awaitReady returns the number of live members when the agent is ready, and has a peer if it needs one.
-func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bool) (members int, last error) {
+// awaitReady waits until the agent is ready, and with needPeer until it has another live member. It
+// returns the number of live members. It gives up at once if the agent refuses the token, or has
+// ended (errEnded). At the timeout, it returns the last reason for waiting.
+func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bool) (members int, lastErr error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	for {
 		s, err := askAgent(ctx, h.agent)
 		if err == nil && needPeer && !s.connected() {
@@ -132,16 +157,18 @@ func (h host) awaitReady(ctx context.Context, timeout time.Duration, needPeer bo
 		switch {
 		case err == nil, errors.Is(err, client.ErrAuth):
 			return s.alive, err
-		case last == nil || inTime(ctx):
-			last = err
+		case lastErr == nil || inTime(ctx):
+			// An error that only the timeout has caused must not hide an earlier one.
+			lastErr = err
 		}
+
 		if s.alive == 0 { // the agent has not answered
 			if props, err := showUnit(ctx, agentUnit); err == nil && !props.service().active {
 				return 0, errEnded
 			}
 		}
 		if !pause(ctx, askPause) {
-			return 0, last
+			return 0, lastErr
 		}
 	}
 }

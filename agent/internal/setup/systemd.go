@@ -37,11 +37,13 @@ func systemctl(ctx context.Context, args ...string) error {
 type properties map[string]string
 
 func showUnit(ctx context.Context, unit string) (properties, error) {
-	out, err := exec.CommandContext(ctx, "systemctl", "show", unit,
-		"--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectSystem,ReadWritePaths,StateDirectory,User,Group,SupplementaryGroups").Output()
+	const option = "--property=LoadState,ActiveState,UnitFileState,ExecStart,ProtectSystem," +
+		"ReadWritePaths,StateDirectory,User,Group,SupplementaryGroups"
+	out, err := exec.CommandContext(ctx, "systemctl", "show", unit, option).Output()
 	if err != nil {
 		return nil, fmt.Errorf("systemctl show %s: %w", unit, err)
 	}
+
 	props := properties{}
 	for line := range strings.Lines(string(out)) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -70,25 +72,34 @@ var overriding = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(` --?(data-dir|keyring-file|invitation-file|encrypt|cluster)[= ]`)
 })
 
-// checkAgent returns an error unless the unit of the agent would use the directories.
+// checkAgent returns an error unless the unit of the agent is installed, reads configDir, overrides
+// no setting of this package, and can write to dataDir.
 func (p properties) checkAgent(configDir, dataDir string) error {
 	writable := strings.Fields(p["ReadWritePaths"])
 	for _, name := range strings.Fields(p["StateDirectory"]) {
 		writable = append(writable, "/var/lib/"+name)
 	}
-	hasData := func(dir string) bool {
-		return strings.HasPrefix(filepath.Clean(dataDir)+"/", strings.TrimSuffix(strings.TrimLeft(dir, "-+"), "/")+"/")
+	containsDataDir := func(dir string) bool {
+		dir = strings.TrimLeft(dir, "-+") // systemd allows these prefixes in ReadWritePaths
+		return strings.HasPrefix(filepath.Clean(dataDir)+"/", strings.TrimSuffix(dir, "/")+"/")
 	}
-	switch flag := overriding().FindStringSubmatch(p["ExecStart"]); {
+	readsConfigDir := func() bool {
+		option := regexp.MustCompile(`-config-dir[= ]` + regexp.QuoteMeta(configDir) + `/? `)
+		return option.MatchString(p["ExecStart"])
+	}
+	flag := overriding().FindStringSubmatch(p["ExecStart"])
+
+	switch {
 	case p["LoadState"] == "not-found":
 		return errors.New("this host has no " + agentUnit + "; install the package, or add -no-start to only write the files")
 	case p["LoadState"] != "loaded":
 		return fmt.Errorf("%s is %s; see 'systemctl status gossip'", agentUnit, p["LoadState"])
-	case !regexp.MustCompile(`-config-dir[= ]` + regexp.QuoteMeta(configDir) + `/? `).MatchString(p["ExecStart"]):
-		return fmt.Errorf("%s does not read %s; name its directory with -config-dir, or add -no-start to only write the files", agentUnit, configDir)
+	case !readsConfigDir():
+		return fmt.Errorf("%s does not read %s; name its directory with -config-dir, "+
+			"or add -no-start to only write the files", agentUnit, configDir)
 	case flag != nil:
 		return fmt.Errorf("%s starts the agent with -%s; move that into a file in %s", agentUnit, flag[1], configDir)
-	case p["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, hasData):
+	case p["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, containsDataDir):
 		return fmt.Errorf("%s cannot write to %s; add it to ReadWritePaths of the unit", agentUnit, dataDir)
 	}
 	return nil
@@ -97,7 +108,8 @@ func (p properties) checkAgent(configDir, dataDir string) error {
 // lastError returns the error with which the agent has ended since a time, or "".
 func lastError(ctx context.Context, since time.Time) (text string) {
 	_ = exec.CommandContext(ctx, "journalctl", "--sync").Run()
-	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", agentUnit, "--output", "cat", "--since", "@"+strconv.FormatInt(since.Unix(), 10)).Output()
+	from := "@" + strconv.FormatInt(since.Unix(), 10)
+	out, _ := exec.CommandContext(ctx, "journalctl", "--unit", agentUnit, "--output", "cat", "--since", from).Output()
 	for line := range strings.Lines(string(out)) {
 		message, ok := strings.CutPrefix(strings.TrimSpace(line), "==> ")
 		if ok && !progress().MatchString(message) {
