@@ -21,10 +21,15 @@ func (r *responder) chaos(req *request, rep *reply) {
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeProhibited, "")
 		return
 	}
+
 	rep.authoritative = true
-	if t := req.question.Qtype; t != dns.TypeTXT && t != dns.TypeANY || !r.countReply(rep, rrl.Answer) {
+	if t := req.question.Qtype; t != dns.TypeTXT && t != dns.TypeANY {
 		return
 	}
+	if !r.countReply(rep, rrl.Answer) {
+		return // over the rate limit
+	}
+
 	h := rep.header(dns.TypeTXT, 0)
 	h.Class = dns.ClassCHAOS
 	rep.answer = []dns.RR{&dns.TXT{Hdr: h, Txt: []string{record.Escape(text)}}}

@@ -136,6 +136,7 @@ func (cfg *Config) complete() error {
 	if (cfg.PacketConn == nil) != (cfg.Listener == nil) {
 		return errors.New("dns server: PacketConn and Listener must be set together")
 	}
+
 	for _, r := range cfg.Recursors {
 		if !r.IsValid() || r.Port() == 0 || r.Addr().IsUnspecified() {
 			return fmt.Errorf("dns server: the recursor %s is not the address of a server", r)
@@ -146,6 +147,7 @@ func (cfg *Config) complete() error {
 			return err
 		}
 	}
+
 	if cfg.TLSAddr != "" && cfg.TLSListener == nil {
 		if _, _, err := splitAddr(cfg.TLSAddr); err != nil {
 			return err
@@ -154,6 +156,7 @@ func (cfg *Config) complete() error {
 	if cfg.hasTLS() && (cfg.TLSCert == "" || cfg.TLSKey == "") {
 		return errors.New("dns server: TLS requires a certificate file and a key file")
 	}
+
 	if cfg.UDPSize != 0 && (cfg.UDPSize < minUDP || cfg.UDPSize > maxMessage) {
 		return fmt.Errorf("dns server: udp size %d is not between %d and %d octets", cfg.UDPSize, minUDP, maxMessage)
 	}
@@ -161,15 +164,19 @@ func (cfg *Config) complete() error {
 	case "":
 		cfg.Cookies = CookiesOn
 	case CookiesOn, CookiesOff, CookiesRequire:
+		// The policy is valid.
 	default:
 		return fmt.Errorf("dns server: cookies %q is not on, off or require", cfg.Cookies)
 	}
 	if len(cfg.NSID) > MaxIdentifier || len(cfg.Version) > MaxIdentifier {
 		return fmt.Errorf("dns server: NSID and version must have at most %d octets", MaxIdentifier)
 	}
-	if min(cfg.MaxTCP, cfg.MaxTCPPerClient, cfg.RateLimit, cfg.RateSlip) < 0 || min(cfg.IdleTimeout, cfg.ReadTimeout) < 0 {
+	negativeCount := min(cfg.MaxTCP, cfg.MaxTCPPerClient, cfg.RateLimit, cfg.RateSlip) < 0
+	negativeTimeout := min(cfg.IdleTimeout, cfg.ReadTimeout) < 0
+	if negativeCount || negativeTimeout {
 		return errors.New("dns server: limits must not be negative")
 	}
+
 	cfg.MaxTCP = cmp.Or(cfg.MaxTCP, DefaultMaxTCP)
 	cfg.MaxTCPPerClient = cmp.Or(cfg.MaxTCPPerClient, DefaultMaxTCPPerClient)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, DefaultIdleTimeout)

@@ -24,8 +24,8 @@ type trackedConn struct {
 	conn   net.Conn
 	client netip.Addr // see clientKey
 	began  time.Time
-	// idle is when the last query was done; zero during a query. Guarded by conns.mu.
-	idle time.Time
+	// idleSince is when the last query was done; zero during a query. Guarded by conns.mu.
+	idleSince time.Time
 }
 
 func newConns(limit, perClient int) *conns {
@@ -42,15 +42,17 @@ func clientKey(addr netip.Addr) netip.Addr {
 	return addr
 }
 
-// add registers a connection. It returns nil if there is no room, and the evicted connection, if
-// any. The caller closes both.
-func (c *conns) add(conn net.Conn, addr netip.Addr, now time.Time) (s *trackedConn, evicted net.Conn) {
+// add registers a connection. tracked is nil if there is no room, and then the caller closes conn.
+// If another connection had to make room, it is returned as evicted, and the caller closes it.
+func (c *conns) add(conn net.Conn, addr netip.Addr, now time.Time) (tracked *trackedConn, evicted net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	key := clientKey(addr)
 	if c.closed || c.clients[key] >= c.perClient {
 		return nil, nil
 	}
+
 	if len(c.all) >= c.max {
 		victim := c.victim(key)
 		if victim == nil {
@@ -59,34 +61,44 @@ func (c *conns) add(conn net.Conn, addr netip.Addr, now time.Time) (s *trackedCo
 		c.drop(victim)
 		evicted = victim.conn
 	}
-	s = &trackedConn{conn: conn, client: key, began: now, idle: now}
-	c.all[s] = struct{}{}
+
+	tracked = &trackedConn{conn: conn, client: key, began: now, idleSince: now}
+	c.all[tracked] = struct{}{}
 	c.clients[key]++
-	return s, evicted
+	return tracked, evicted
 }
 
 // victim returns the connection to close for a new one of a client: the longest idle, or else the
 // oldest of the client with the most connections. It returns nil if no client has at least two
 // connections more than this one.
 func (c *conns) victim(client netip.Addr) *trackedConn {
-	var idle, oldest *trackedConn
-	for s := range c.all {
-		if !s.idle.IsZero() && (idle == nil || s.idle.Before(idle.idle)) {
-			idle = s
+	var longestIdle, oldest *trackedConn
+	for conn := range c.all {
+		if !conn.idleSince.IsZero() && (longestIdle == nil || conn.idleSince.Before(longestIdle.idleSince)) {
+			longestIdle = conn
 		}
-		if oldest == nil || c.clients[s.client] > c.clients[oldest.client] ||
-			c.clients[s.client] == c.clients[oldest.client] && s.began.Before(oldest.began) {
-			oldest = s
+		if oldest == nil || c.evictsBefore(conn, oldest) {
+			oldest = conn
 		}
 	}
+
 	switch {
-	case idle != nil:
-		return idle
+	case longestIdle != nil:
+		return longestIdle
 	case oldest != nil && c.clients[oldest.client] > c.clients[client]+1:
 		return oldest
 	default:
 		return nil
 	}
+}
+
+// evictsBefore reports whether a is closed before b when no connection is idle: its client has more
+// connections, or it has as many and a is older.
+func (c *conns) evictsBefore(a, b *trackedConn) bool {
+	if c.clients[a.client] != c.clients[b.client] {
+		return c.clients[a.client] > c.clients[b.client]
+	}
+	return a.began.Before(b.began)
 }
 
 // drop removes a connection; c.mu is held.
@@ -111,7 +123,7 @@ func (c *conns) remove(s *trackedConn) {
 func (c *conns) setIdle(s *trackedConn, idle time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.idle = idle
+	s.idleSince = idle
 }
 
 func (c *conns) len() int {

@@ -51,32 +51,35 @@ func (s *Server) Prepare(m Credentials) (commit func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	takeCertificate := func() {}
 	if s.cert != nil {
 		if takeCertificate, err = s.cert.Prepare(m.TLSCert, m.TLSKey); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrTLS, err)
 		}
 	}
+
 	return func() {
 		takeCertificate()
 		if secrets != nil {
 			s.settings.cookies.Set(secrets)
 		}
 		s.randomSecrets.Store(m.CookieFile == "")
-		s.settings.keys.p.Store(&serverKeys{m.Keys, m.Signer})
+		s.settings.keys.p.Store(&serverKeys{tsig: m.Keys, dnssec: m.Signer})
 	}, nil
 }
 
 // readSecrets returns the new secrets for cookies, or nil to keep the current ones.
 func (s *Server) readSecrets(file string) ([]cookie.Secret, error) {
 	switch {
-	case s.settings.cookies == nil:
+	case s.settings.cookies == nil: // cookies are off
 		return nil, nil
-	case file == "" && s.randomSecrets.Load():
+	case file == "" && s.randomSecrets.Load(): // the secrets are random already
 		return nil, nil
-	case file == "":
+	case file == "": // the file was removed from the settings
 		return []cookie.Secret{cookie.RandomSecret()}, nil
 	}
+
 	text, err := s.cfg.ReadFile(file)
 	if err != nil {
 		return nil, fmt.Errorf("secrets of dns cookies: %w", err)

@@ -23,15 +23,27 @@ func LatencyLimit(bucket int) time.Duration {
 // fillDeprecated copies Counts to the deprecated fields.
 func (s *Stats) fillDeprecated() {
 	c := s.Counts
-	s.UDP, s.TCP, s.TLS = c["queries_udp"], c["queries_tcp"], c["queries_tls"]
-	s.Truncated, s.Stale, s.Silent, s.Errors = c["truncated"], c["said_stale"], c["silent"], c["errors"]
-	s.Slipped, s.Dropped, s.Lost = c["rate_slipped"], c["rate_dropped"], c["lost"]
-	s.CookiesGood, s.CookiesBad = c["cookies_good"], c["cookies_bad"]
-	s.TCPRefused, s.TCPEvicted, s.TLSFailed = c["tcp_refused"], c["tcp_evicted"], c["tls_failed"]
+	s.UDP = c["queries_udp"]
+	s.TCP = c["queries_tcp"]
+	s.TLS = c["queries_tls"]
+	s.Truncated = c["truncated"]
+	s.Stale = c["said_stale"]
+	s.Silent = c["silent"]
+	s.Errors = c["errors"]
+	s.Slipped = c["rate_slipped"]
+	s.Dropped = c["rate_dropped"]
+	s.Lost = c["lost"]
+	s.CookiesGood = c["cookies_good"]
+	s.CookiesBad = c["cookies_bad"]
+	s.TCPRefused = c["tcp_refused"]
+	s.TCPEvicted = c["tcp_evicted"]
+	s.TLSFailed = c["tls_failed"]
+
 	s.Rcodes = map[string]uint64{}
 	s.Types = map[string]uint64{}
 	for key, n := range c {
-		switch group, name, _ := strings.Cut(key, "_"); {
+		group, name, _ := strings.Cut(key, "_")
+		switch {
 		case group == "replies":
 			s.Rcodes[strings.ToUpper(name)] = n
 		case key == "type_other":

@@ -22,20 +22,20 @@ func (r *responder) signedZone(z *zone.Zone, qc queryContext) *signedZone {
 	if !qc.keys.dnssec.Signs(z.Origin()) {
 		return nil
 	}
-	return &signedZone{r, qc, z, qc.keys.dnssec}
+	return &signedZone{responder: r, qc: qc, zone: z, signer: qc.keys.dnssec}
 }
 
 // answer fills in the reply. Clients that set the DO bit get signatures.
 func (s *signedZone) answer(result zone.Result, rep *reply) {
-	do := rep.req.edns.do && rep.authoritative
-	if do {
+	wantsSignatures := rep.req.edns.do && rep.authoritative
+	if wantsSignatures {
 		rep.size += s.signer.Size(s.zone.Origin()) // reserved for the signatures of the answer
 		rep.compact = rep.req.edns.compactOK       // RFC 9824 section 5.1
 	}
 	if !s.answerDNSSECType(rep, result.Outcome) {
 		s.addResult(result, rep)
 	}
-	if do && (rep.rcode == dns.RcodeSuccess || rep.rcode == dns.RcodeNameError) {
+	if wantsSignatures && (rep.rcode == dns.RcodeSuccess || rep.rcode == dns.RcodeNameError) {
 		s.sign(rep, result.Outcome)
 	}
 }
@@ -43,16 +43,19 @@ func (s *signedZone) answer(result zone.Result, rep *reply) {
 // answerDNSSECType answers queries for the types that exist only in signed zones: keys at the apex,
 // NSEC and RRSIG at every name. It returns false for other types and if there are no records.
 func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
-	t := rep.req.question.Qtype
+	qtype := rep.req.question.Qtype
+	isProofType := qtype == dns.TypeNSEC || qtype == dns.TypeRRSIG
 	switch {
 	case outcome == zone.NoData, outcome == zone.Dynamic:
-	case outcome == zone.NXDomain && !s.settings.NXDomain && (t == dns.TypeNSEC || t == dns.TypeRRSIG):
+	// The name exists, and the zone stores no records of this type for it.
+	case outcome == zone.NXDomain && !s.settings.NXDomain && isProofType:
 		// In compact denial every name has these two types, so an answer is required (RFC 4035
 		// section 3.1.3.1).
 	default:
 		return false
 	}
-	switch t {
+
+	switch qtype {
 	case dns.TypeNSEC:
 		nsec, err := s.nsecRecord(rep, outcome)
 		if err != nil {
@@ -60,7 +63,8 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 		}
 		rep.answer = []dns.RR{nsec}
 	case dns.TypeRRSIG:
-		// The signatures of one record set are enough, as for ANY (RFC 8482).
+		// The signatures of one record set are enough, as for ANY (RFC 8482). A name without
+		// records has only its NSEC record. The signatures then replace the records.
 		if result := lookup(s.zone, rep.req.wireName, dns.TypeANY); result.Outcome == zone.Success {
 			s.addAnswer(rep, result.Answer)
 		} else if nsec, err := s.nsecRecord(rep, outcome); err == nil {
@@ -76,8 +80,9 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 		if !s.isApex(rep) {
 			return false
 		}
-		rep.answer = s.signer.Apex(s.zone.Origin(), t)
+		rep.answer = s.signer.Apex(s.zone.Origin(), qtype)
 	}
+
 	for _, rr := range rep.answer {
 		rr.Header().Name = rep.req.question.Name
 	}
@@ -112,34 +117,41 @@ func (s *signedZone) sign(rep *reply, outcome zone.Outcome) {
 // members with all addresses.
 const maxSignedAdditional = 16
 
+// signAnswer adds signatures to the answer section, and after each record set of the additional
+// section. It cuts that section after maxSignedAdditional sets, or where a signature does not fit.
 func (s *signedZone) signAnswer(rep *reply) error {
 	if rep.req.question.Qtype == dns.TypeRRSIG {
-		return nil
+		return nil // the answer consists of signatures
 	}
+
 	sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.answer)
 	if err != nil {
 		return err
 	}
 	rep.answer = append(rep.answer, sigs...)
+
 	// Additional records may be left out if their signature does not fit: RFC 4035 section 3.1.1.
-	for i, sets := 0, 0; i < len(rep.additional); sets++ {
-		end := i + 1
-		for end < len(rep.additional) && sameSet(rep.additional[i], rep.additional[end]) {
+	start := 0
+	for sets := 0; start < len(rep.additional); sets++ {
+		end := start + 1
+		for end < len(rep.additional) && sameSet(rep.additional[start], rep.additional[end]) {
 			end++
 		}
-		owner := rep.additional[i].Header().Name
+
+		owner := rep.additional[start].Header().Name
 		size := s.signer.Size(s.zone.Origin()) + wireLen(owner)
 		if sets == maxSignedAdditional || rep.size+size > rep.limit {
-			rep.additional = rep.additional[:i]
+			rep.additional = rep.additional[:start]
 			break
 		}
-		sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.additional[i:end])
+
+		sigs, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.additional[start:end])
 		if err != nil {
 			return err
 		}
 		rep.size += size
 		rep.additional = slices.Insert(rep.additional, end, sigs...)
-		i = end + len(sigs)
+		start = end + len(sigs)
 	}
 	return nil
 }
@@ -157,12 +169,15 @@ func (s *signedZone) denyExistence(rep *reply, outcome zone.Outcome) error {
 		return err
 	}
 	rep.authority = append(rep.authority, soa...)
+
 	if outcome == zone.NXDomain && s.settings.NXDomain {
 		if proof := s.proveNXDomain(rep); proof != nil {
 			rep.authority = append(rep.authority, proof...)
 			return nil
 		}
 	}
+
+	// Compact denial: one NSEC record at the name itself lists the types that it has.
 	nsec, err := s.nsecRecord(rep, outcome)
 	if err != nil {
 		return err
@@ -200,6 +215,7 @@ func (s *signedZone) proveNXDomain(rep *reply) []dns.RR {
 	if err != nil {
 		return nil
 	}
+
 	var proof []dns.RR
 	for _, denied := range []string{nextCloser, "*." + parent} {
 		nsec, err := dnssec.CoveringNSEC(denied, s.zone.SOA().TTL)
@@ -211,10 +227,10 @@ func (s *signedZone) proveNXDomain(rep *reply) []dns.RR {
 			return nil
 		}
 		proof = append(proof, nsec)
-		if denied == nextCloser && nextCloser == "*."+parent {
-			return append(proof, sigs...)
-		}
 		proof = append(proof, sigs...)
+		if nextCloser == "*."+parent {
+			break // both names are the same, so one proof is enough
+		}
 	}
 	return proof
 }
@@ -232,8 +248,9 @@ func (s *signedZone) nsecRecord(rep *reply, outcome zone.Outcome) (*dns.NSEC, er
 func (s *signedZone) existingTypes(rep *reply) []uint16 {
 	var types []uint16
 	for _, t := range zone.Types {
-		switch result := s.zone.Lookup(rep.req.wireName, t); {
-		case result.Outcome == zone.Success, result.Outcome == zone.Dynamic && t == zone.TypeTXT && s.settings.Status != nil:
+		outcome := s.zone.Lookup(rep.req.wireName, t).Outcome
+		isStatus := outcome == zone.Dynamic && t == zone.TypeTXT && s.settings.Status != nil
+		if outcome == zone.Success || isStatus {
 			types = append(types, uint16(t))
 		}
 	}

@@ -16,8 +16,8 @@ type edns struct {
 	present   bool
 	version   uint8
 	size      uint16 // UDP payload size
-	do        bool
-	compactOK bool // CO bit: accepts NXDOMAIN in compact denial (RFC 9824 section 5.1)
+	do        bool   // DO bit: the client asks for DNSSEC records (RFC 3225)
+	compactOK bool   // CO bit: accepts NXDOMAIN in compact denial (RFC 9824 section 5.1)
 
 	cookie    []byte // content of the COOKIE option (RFC 7873), aliases the packet; nil if absent
 	via       []byte // content of forward.ViaOption, aliases the packet
@@ -29,6 +29,7 @@ type edns struct {
 
 // parse reads an OPT record. It returns false if an option exceeds the record.
 func (e *edns) parse(rr wireRecord) bool {
+	// The fields for class and TTL hold the size, the version and the flags.
 	*e = edns{
 		present:   true,
 		size:      rr.class,
@@ -39,6 +40,8 @@ func (e *edns) parse(rr wireRecord) bool {
 	if e.version > 0 {
 		return true // other versions may have another format
 	}
+
+	// Each option has a code, a length, and data.
 	for data := rr.data; len(data) > 0; {
 		if len(data) < optionHead {
 			return false
@@ -123,18 +126,21 @@ func (r *responder) addOptions(req *request, rep *reply, qc queryContext) {
 // keepaliveUnit is the unit of the idle time-out, RFC 7828 section 3.1.
 const keepaliveUnit = 100 * time.Millisecond
 
-// checkCookie checks the client's cookie and adds a new one. It returns false if the reply is
-// complete.
+// checkCookie checks the client's cookie and adds a new one to the reply. It reports whether to go
+// on with the query. It returns false, with a complete reply, if the cookie is malformed, if the
+// query only asks for a cookie, or if the policy requires a valid cookie and this one is not.
 func (r *responder) checkCookie(req *request, rep *reply, qc queryContext) bool {
 	if req.edns.cookie == nil || r.settings.cookies == nil {
-		return true
+		return true // the client sent none, or cookies are off
 	}
+
 	status := r.settings.cookies.Check(req.edns.cookie, qc.client, qc.now)
 	if status == cookie.Malformed {
 		// RFC 7873 section 5.2.2.
 		rep.fail(dns.RcodeFormatError, dns.ExtendedErrorCodeOther, "invalid cookie length")
 		return false
 	}
+
 	fresh := r.settings.cookies.Make([cookie.ClientSize]byte(req.edns.cookie), qc.client, qc.now)
 	rep.addOption(&dns.EDNS0_COOKIE{Code: dns.EDNS0COOKIE, Cookie: hex.EncodeToString(fresh[:])}, len(fresh))
 	rep.addressVerified = rep.addressVerified || status == cookie.Good
@@ -144,6 +150,7 @@ func (r *responder) checkCookie(req *request, rep *reply, qc queryContext) bool 
 	case status == cookie.Bad:
 		r.stats.cookiesBad.Add(1)
 	}
+
 	switch {
 	case req.questions == 0 && req.opcode == dns.OpcodeQuery:
 		// A query for a cookie only: RFC 7873 section 5.4.

@@ -35,6 +35,7 @@ func (f *fastPath) respond(out, packet []byte, z *zone.Zone, qc queryContext) (r
 	if z == nil {
 		return nil, false
 	}
+
 	reply, result := f.responder.Respond(out, packet, z, fastpath.Options{
 		TCP:      qc.tcp,
 		UDPLimit: qc.udpLimit,
@@ -43,28 +44,34 @@ func (f *fastPath) respond(out, packet []byte, z *zone.Zone, qc queryContext) (r
 	if reply == nil {
 		return nil, false
 	}
+
+	// A TCP handshake or a valid cookie proves that the client's address is not spoofed.
 	verified := qc.tcp
 	if result.Cookie != nil {
 		good := f.settings.cookies.Check(result.Cookie, qc.client, qc.now) == cookie.Good
 		verified = verified || good
 		if !verified && f.settings.Cookies == CookiesRequire {
-			return nil, false
+			return nil, false // the slow path answers BADCOOKIE
 		}
 		f.fillCookie(reply, result.Cookie, good, qc)
 	}
+
 	if f.settings.limiter != nil && !verified {
-		switch f.settings.limiter.Decide(qc.client, kindOf(result.Outcome), qc.now.Sub(f.settings.started)) {
+		action := f.settings.limiter.Decide(qc.client, kindOf(result.Outcome), qc.now.Sub(f.settings.started))
+		switch action {
 		case rrl.Drop:
 			f.stats.dropped.Add(1)
 			return nil, true
-		case rrl.Slip:
+		case rrl.Slip: // over the limit: an empty reply makes a real client retry
 			f.stats.slipped.Add(1)
 			reply = result.Slip(reply)
 		}
 	}
+
 	if f.settings.forwardsFor(qc.client) {
 		reply[3] |= flagRA
 	}
+
 	f.stats.rcodes[result.Rcode].Add(1)
 	f.stats.types[typeIndex(result.Type)].Add(1)
 	if result.Truncated {

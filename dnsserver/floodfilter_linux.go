@@ -24,16 +24,20 @@ const (
 func (s *Server) filterFloods() {
 	tick := time.NewTicker(idleInterval)
 	defer tick.Stop()
+
 	stats := s.counters.add()
 	var planner floodfilter.Planner
 	lost := s.overflows()
 	read := s.counters.packets()
-	for last := time.Now(); ; {
+	last := time.Now()
+	for {
 		select {
 		case <-s.ctx.Done():
 			return
 		case <-tick.C:
 		}
+
+		// Measure the traffic since the last tick.
 		now := time.Now()
 		limiter := s.settings.limiter
 		sample := floodfilter.Sample{
@@ -47,13 +51,16 @@ func (s *Server) filterFloods() {
 		read = s.counters.packets()
 		sample.Lost = int(lost - wasLost)
 		sample.Read = int(read - wasRead)
+
 		filters, changed := planner.Step(now, sample)
 		last = now
-		if len(sample.OverLimit) == 0 && len(filters) == 0 && sample.Lost == 0 {
+		quiet := len(sample.OverLimit) == 0 && len(filters) == 0 && sample.Lost == 0
+		if quiet {
 			tick.Reset(idleInterval)
 		} else {
 			tick.Reset(floodInterval)
 		}
+
 		stats.shedding.Store(uint64(len(filters)))
 		if !changed {
 			continue
@@ -105,13 +112,16 @@ func (b *batchServer) overflows() (n uint64) {
 func setFilter(f *os.File, filters []floodfilter.Filter) error {
 	return withFD(f, func(fd uintptr) error {
 		if len(filters) == 0 {
-			return os.NewSyscallError("setsockopt", unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0))
+			err := unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
+			return os.NewSyscallError("setsockopt", err)
 		}
+
 		program, err := floodfilter.Program(filters)
 		if err != nil {
 			return err
 		}
-		return os.NewSyscallError("setsockopt", unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, sockFprog(program)))
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, sockFprog(program))
+		return os.NewSyscallError("setsockopt", err)
 	})
 }
 

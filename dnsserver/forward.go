@@ -28,25 +28,35 @@ type pendingReply func(context.Context) []byte
 
 // forwardsFor reports whether a client may use the recursors.
 func (s *replySettings) forwardsFor(client netip.Addr) bool {
-	return s.forwarder != nil && (client.IsLoopback() ||
-		slices.ContainsFunc(s.RecursorClients, func(p netip.Prefix) bool { return p.Contains(client.WithZone("")) }))
+	if s.forwarder == nil {
+		return false
+	}
+	containsClient := func(p netip.Prefix) bool { return p.Contains(client.WithZone("")) }
+	return client.IsLoopback() || slices.ContainsFunc(s.RecursorClients, containsClient)
 }
 
-// answerOutside answers for a name that the zone refuses, or leaves the reply to r.pending.
+// answerOutside handles a query for a name that the zone refuses. If the query may go to the
+// recursors, it sets r.pending to a function that waits for their answer. Otherwise it puts the
+// error into rep.
 func (r *responder) answerOutside(z *zone.Zone, req *request, rep *reply) {
-	switch {
-	case r.settings.forwarder == nil, !req.rd, req.signed, req.question.Qclass != dns.ClassINET, hasParentIn(z, req.wireName):
+	// Only unsigned queries of class IN that ask for recursion are forwarded, and never those for
+	// names below this server's zones.
+	forwardable := req.rd && !req.signed && req.question.Qclass == dns.ClassINET
+	if r.settings.forwarder == nil || !forwardable || hasParentIn(z, req.wireName) {
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "")
 		return
-	case !rep.recursive:
+	}
+	if !rep.recursionAllowed {
 		if report := r.settings.RecursionRefused; report != nil {
 			report(rep.client)
 		}
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeProhibited, "this client may not use the recursors")
 		return
-	case !r.countReply(rep, rrl.Answer):
-		return
 	}
+	if !r.countReply(rep, rrl.Answer) {
+		return // over the rate limit
+	}
+
 	q := forward.Question{
 		Name: req.question.Name,
 		Type: req.question.Qtype,
@@ -65,17 +75,21 @@ func (r *responder) answerOutside(z *zone.Zone, req *request, rep *reply) {
 		return
 	}
 	r.stats.forwarded.Add(1)
-	own, later, stats := parseRequest(bytes.Clone(req.packet)), *rep, r.stats // the packet's buffer is reused
-	later.req = &own
+
+	// The packet's buffer is reused for the next query, so the pending reply works on copies.
+	reqCopy := parseRequest(bytes.Clone(req.packet))
+	repCopy := *rep
+	repCopy.req = &reqCopy
+	stats := r.stats
 	r.pending = func(ctx context.Context) []byte {
 		if m := wait(ctx); m != nil {
-			later.relay(m)
+			repCopy.relay(m)
 		} else {
 			stats.forwardFailed.Add(1)
-			later.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "no recursor has an answer")
+			repCopy.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNoReachableAuthority, "no recursor has an answer")
 		}
-		out := later.pack(nil)
-		stats.count(&own, &later)
+		out := repCopy.pack(nil)
+		stats.count(&reqCopy, &repCopy)
 		return out
 	}
 }
@@ -108,6 +122,7 @@ func (rep *reply) relay(m *dns.Msg) {
 	rep.additional = m.Extra
 	rep.checkingDisabled = flags&flagCD != 0
 	rep.authenticated = m.AuthenticatedData && (rep.req.edns.do || flags&flagAD != 0) // RFC 6840 section 5.8
+
 	if rep.message().Len() > rep.limit {
 		rep.additional = nil
 	}
@@ -136,8 +151,9 @@ func (cfg *Config) CheckAddr(addr string) error {
 	}
 	ip := net.ParseIP(host)
 	for _, r := range cfg.Recursors {
-		own := ip.Equal(r.Addr().AsSlice()) || (host == "" || ip.IsUnspecified()) && r.Addr().IsLoopback()
-		if own && int(r.Port()) == port {
+		sameIP := ip.Equal(r.Addr().AsSlice())
+		viaWildcard := (host == "" || ip.IsUnspecified()) && r.Addr().IsLoopback()
+		if (sameIP || viaWildcard) && int(r.Port()) == port {
 			return fmt.Errorf("dns server: the recursor %s is this server itself; name another resolver", r)
 		}
 	}

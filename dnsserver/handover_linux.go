@@ -19,7 +19,8 @@ func (s *Server) Release() (sockets []*os.File) {
 	for _, e := range s.endpoints {
 		if b, ok := e.udp.(*batchServer); ok {
 			if f, err := e.tcp.(*net.TCPListener).File(); err == nil {
-				sockets = append(append(sockets, f), duplicates(b.sockets)...)
+				sockets = append(sockets, f)
+				sockets = append(sockets, duplicates(b.sockets)...)
 			}
 		}
 		_ = e.udp.Close()
@@ -27,21 +28,29 @@ func (s *Server) Release() (sockets []*os.File) {
 	}
 	s.endpoints = nil
 	s.mu.Unlock()
-	for end := time.Now().Add(releaseWait); s.busy.Load() > 0 && time.Now().Before(end); {
+
+	// Give the queries that were read already some time to get their answers.
+	deadline := time.Now().Add(releaseWait)
+	for s.busy.Load() > 0 && time.Now().Before(deadline) {
 		time.Sleep(time.Millisecond)
 	}
 	return sockets
 }
 
-// Adopt is Listen with those sockets from Release that have the address. It reports false if there are
-// none. Their queries wait until begin is closed. The server uses copies of the sockets.
+// Adopt adds an address as Listen does, but uses the sockets that another server has returned from
+// Release. Queries wait in the kernel until begin is closed. The server uses copies of the sockets.
+// Adopt reports false if they lack TCP or UDP for this address, if they cannot be used, or if the
+// server does not run.
 func (s *Server) Adopt(addr string, sockets []*os.File, begin <-chan struct{}) (bound string, ok bool) {
 	byType := socketsAt(addr, sockets)
+	hasBothProtocols := len(byType[unix.SOCK_STREAM]) > 0 && len(byType[unix.SOCK_DGRAM]) > 0
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.started || s.closed || len(byType[unix.SOCK_STREAM]) == 0 || len(byType[unix.SOCK_DGRAM]) == 0 {
+	if !s.started || s.closed || !hasBothProtocols {
 		return "", false
 	}
+
 	tcp, err := net.FileListener(byType[unix.SOCK_STREAM][0])
 	if err != nil {
 		return "", false
@@ -55,6 +64,7 @@ func (s *Server) Adopt(addr string, sockets []*os.File, begin <-chan struct{}) (
 	for _, f := range udp.sockets {
 		_ = setFilter(f, nil) // this server would never lift a filter of the last one
 	}
+
 	e := endpoint{udp, tcp}
 	s.endpoints = append(s.endpoints, e)
 	s.wg.Go(func() {
@@ -67,28 +77,32 @@ func (s *Server) Adopt(addr string, sockets []*os.File, begin <-chan struct{}) (
 	return addrText(tcp), true
 }
 
-// socketsAt returns the sockets that are bound to an address, by their type.
+// socketsAt returns the sockets that are bound to an address, by their type: SOCK_STREAM or
+// SOCK_DGRAM. All wildcard addresses count as the same.
 func socketsAt(addr string, sockets []*os.File) map[int][]*os.File {
 	want, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
 		return nil
 	}
+
 	byType := map[int][]*os.File{}
 	for _, f := range sockets {
 		_ = withFD(f, func(fd uintptr) error { // Fd could make an adopted listener block
-			var has net.TCPAddr
+			var bound net.TCPAddr
 			name, _ := unix.Getsockname(int(fd))
 			switch a := name.(type) {
 			case *unix.SockaddrInet4:
-				has.IP = a.Addr[:]
-				has.Port = a.Port
+				bound.IP = a.Addr[:]
+				bound.Port = a.Port
 			case *unix.SockaddrInet6:
-				has.IP = a.Addr[:]
-				has.Port = a.Port
+				bound.IP = a.Addr[:]
+				bound.Port = a.Port
 			}
-			wildcard := has.IP.IsUnspecified() && (want.IP == nil || want.IP.IsUnspecified())
+
+			bothWildcards := bound.IP.IsUnspecified() && (want.IP == nil || want.IP.IsUnspecified())
+			sameAddr := bound.Port == want.Port && (bothWildcards || bound.IP.Equal(want.IP))
 			kind, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TYPE)
-			if err == nil && has.Port == want.Port && (wildcard || has.IP.Equal(want.IP)) {
+			if err == nil && sameAddr {
 				byType[kind] = append(byType[kind], f)
 			}
 			return err
@@ -97,7 +111,8 @@ func socketsAt(addr string, sockets []*os.File) map[int][]*os.File {
 	return byType
 }
 
-// duplicates leaves out a socket that cannot be copied. The others of its address get its clients.
+// duplicates returns copies of the sockets. It leaves out a socket that cannot be copied: the other
+// sockets of that address get its clients.
 func duplicates(sockets []*os.File) (list []*os.File) {
 	for _, f := range sockets {
 		if dup, err := duplicate(int(f.Fd()), f.Name()); err == nil {

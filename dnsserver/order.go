@@ -10,8 +10,9 @@ import (
 type picker struct {
 	distances func() *zone.Distances // nil: unknown
 
-	places []int32
-	keys   []float64
+	// Buffers that are reused for each answer.
+	places []int32   // indexes of records, in the order of the answer
+	keys   []float64 // random keys for weighted sampling
 }
 
 // pick returns the indexes of the first n records of an answer. want is the number of records that
@@ -25,22 +26,30 @@ func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 	for i := range places {
 		places[i] = int32(i)
 	}
-	switch order := set.Order; {
-	case order == zone.OrderStable || set.Type == zone.TypeTXT:
-	case order == zone.OrderNearest && p.distances != nil:
+
+	switch {
+	case set.Order == zone.OrderStable || set.Type == zone.TypeTXT:
+	// The records keep the order that they have in the zone.
+	case set.Order == zone.OrderNearest && p.distances != nil:
+		// The nearest come first. Records in the same band of distance are shuffled.
 		rank := set.Rank(p.distances())
 		copy(places, rank.Order)
 		for i := range n {
-			swap(places, i, int(rank.Bands[i]))
+			swapRandom(places, i, int(rank.Bands[i]))
 		}
 	default:
+		// Shuffle the records of each SRV priority separately. If the answer takes only some records
+		// of a priority, choose them by weight.
 		for start := 0; start < n; {
 			end := priorityEnd(set, start)
-			if some := min(want, end) - start; some < end-start && p.weigh(set, start, end) {
-				p.sample(places[start:end], start, some)
+			wanted := min(want, end) - start
+			hasWeights := set.Type == zone.TypeSRV || set.Weights != nil
+			if wanted < end-start && hasWeights {
+				p.drawKeys(set, start, end)
+				p.sample(places[start:end], start, wanted)
 			} else {
 				for i := start; i < min(n, end); i++ { // partial Fisher-Yates shuffle
-					swap(places, i, end)
+					swapRandom(places, i, end)
 				}
 			}
 			start = end
@@ -49,8 +58,8 @@ func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 	return places[:n]
 }
 
-// swap moves a random element of places[i:end] to i.
-func swap(places []int32, i, end int) {
+// swapRandom moves a random element of places[i:end] to i.
+func swapRandom(places []int32, i, end int) {
 	j := i + rand.IntN(end-i)
 	places[i], places[j] = places[j], places[i]
 }
@@ -67,15 +76,12 @@ func priorityEnd(set *zone.RRset, start int) int {
 	return end
 }
 
-// weigh draws a random key for each record from start to end. The records with the smallest keys
+// drawKeys draws a random key for each record from start to end. The records with the smallest keys
 // are chosen, which gives each a chance in proportion to its weight (Efraimidis and Spirakis,
-// "Weighted random sampling with a reservoir", 2006, in logarithms). It reports false for records
-// without weights.
-func (p *picker) weigh(set *zone.RRset, start, end int) bool {
-	if set.Type != zone.TypeSRV && set.Weights == nil {
-		return false
-	}
+// "Weighted random sampling with a reservoir", 2006, in logarithms). The set must have weights.
+func (p *picker) drawKeys(set *zone.RRset, start, end int) {
 	p.keys = p.keys[:0]
+
 	for i := start; i < end; i++ {
 		var w uint16
 		if set.Type == zone.TypeSRV {
@@ -85,16 +91,18 @@ func (p *picker) weigh(set *zone.RRset, start, end int) bool {
 		}
 		p.keys = append(p.keys, rand.ExpFloat64()/float64(max(w, 1)))
 	}
-	return true
 }
 
-// sample moves the n places with the smallest keys to the front, in order.
+// sample writes the indexes of the n records with the smallest keys to the front of places, sorted
+// by key. base is the index of the record that has the first key.
 func (p *picker) sample(places []int32, base, n int) {
 	kept := 0
 	for i, key := range p.keys {
 		if kept == n && (n == 0 || key >= p.keys[int(places[n-1])-base]) {
-			continue
+			continue // n records with smaller keys are kept already
 		}
+
+		// Insert the record at its position. If n were kept, the last one drops out.
 		kept = min(kept+1, n)
 		j := kept - 1
 		for ; j > 0 && p.keys[int(places[j-1])-base] > key; j-- {

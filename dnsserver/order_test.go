@@ -138,7 +138,7 @@ func TestSampleKeepsTheSmallest(t *testing.T) {
 		set := &zone.RRset{Type: zone.TypeA, Addrs: make([]netip.Addr, 30), Weights: make([]uint16, 30)}
 		var p picker
 		for n := range 30 {
-			p.weigh(set, 0, 30)
+			p.drawKeys(set, 0, 30)
 			places := make([]int32, 30)
 			p.sample(places, 0, n)
 			want := make([]int32, 30)

@@ -27,7 +27,7 @@ type reply struct {
 	padding       bool
 	compact       bool // the CO bit
 
-	recursive, authenticated, checkingDisabled bool // the bits RA, AD and CD
+	recursionAllowed, authenticated, checkingDisabled bool // the bits RA, AD and CD
 
 	limit int // in octets
 	size  int // octets so far; an upper bound
@@ -110,17 +110,21 @@ func (rep *reply) addSOA(z *zone.Zone) {
 	rep.authority = []dns.RR{record.New(owner, z.SOA(), 0)}
 }
 
-// addAnswer adds the record set to the answer section, as far as it fits.
+// addAnswer adds the record set to the answer section, as far as it fits. If all wanted records fit,
+// it also adds the addresses of SRV targets and name servers to the additional section.
 func (r *responder) addAnswer(rep *reply, set *zone.RRset) {
-	n := set.Len()
+	// The zone may limit the number of records. If it does not, the limit of resolvers applies.
+	wanted := set.Len()
 	if set.Answers > 0 {
-		n = min(n, set.Answers)
+		wanted = min(wanted, set.Answers)
 	} else if rep.req.edns.size <= maxResolverSize {
-		n = min(n, maxResolverRecords)
+		wanted = min(wanted, maxResolverRecords)
 	}
+
+	// No more records than this can fit, even if they have no data.
 	fit := (rep.limit - rep.size) / (pointerSize + rrHead)
 	var hosts []*zone.Host
-	for _, i := range r.picker.pick(set, min(n, fit), n) {
+	for _, i := range r.picker.pick(set, min(wanted, fit), wanted) {
 		size := recordSize(set, int(i))
 		if rep.size+size > rep.limit {
 			break
@@ -134,7 +138,8 @@ func (r *responder) addAnswer(rep *reply, set *zone.RRset) {
 			hosts = append(hosts, set.NS[i])
 		}
 	}
-	if len(rep.answer) < n {
+
+	if len(rep.answer) < wanted {
 		rep.truncate()
 		return
 	}
@@ -163,7 +168,7 @@ func recordSize(set *zone.RRset, i int) int {
 	case zone.TypeAAAA:
 		size += net.IPv6len
 	case zone.TypeSRV:
-		size += 6 + wireLen(set.SRV[i].Target.Name)
+		size += 6 + wireLen(set.SRV[i].Target.Name) // priority, weight, port, and target
 	case zone.TypeTXT:
 		for _, s := range set.TXT[i] {
 			size += 1 + len(s)
@@ -173,7 +178,7 @@ func recordSize(set *zone.RRset, i int) int {
 	case zone.TypeNS:
 		size += wireLen(set.NS[i].Name)
 	case zone.TypeSOA:
-		size += wireLen(set.SOA.Primary) + wireLen(set.SOA.Mailbox) + 5*4
+		size += wireLen(set.SOA.Primary) + wireLen(set.SOA.Mailbox) + 5*4 // serial and four times
 	}
 	return size
 }
@@ -190,13 +195,14 @@ func (rep *reply) addAdditional(hosts []*zone.Host) {
 			continue
 		}
 		seen[h] = struct{}{}
-		owner := pointerSize // a pointer to the target in the answer
+
+		ownerSize := pointerSize // a pointer to the target in the answer
 		if rep.size > maxPointer {
-			owner = wireLen(h.Name)
+			ownerSize = wireLen(h.Name)
 		}
 		for _, set := range []*zone.RRset{h.A, h.AAAA} {
 			for i := range set.Addrs {
-				size := owner - pointerSize + recordSize(set, i)
+				size := ownerSize - pointerSize + recordSize(set, i)
 				if rep.size+size > rep.limit {
 					return
 				}
@@ -207,8 +213,9 @@ func (rep *reply) addAdditional(hosts []*zone.Host) {
 	}
 }
 
-// pack returns the reply in wire format, in buf if it is large enough. It returns nil if a record
-// is invalid.
+// pack returns the reply in wire format, in buf if it is large enough. While the result exceeds the
+// limit, it removes parts: first additional records, then answers, the authority section, and EDNS
+// options. It returns nil if a record is invalid, or if even the empty reply is too long.
 func (rep *reply) pack(buf []byte) []byte {
 	out, err := rep.message().PackBuffer(buf)
 	for err == nil && len(out) > rep.limit {
@@ -231,12 +238,14 @@ func (rep *reply) pack(buf []byte) []byte {
 	if err != nil {
 		return nil
 	}
+
 	if rep.padding {
 		return rep.padded(out, buf)
 	}
 	return out
 }
 
+// message converts the reply to a message of the DNS library. It does not change the reply.
 func (rep *reply) message() *dns.Msg {
 	m := &dns.Msg{
 		MsgHdr: dns.MsgHdr{
@@ -246,7 +255,7 @@ func (rep *reply) message() *dns.Msg {
 			Authoritative:      rep.authoritative,
 			Truncated:          rep.truncated,
 			RecursionDesired:   rep.req.rd,
-			RecursionAvailable: rep.recursive,
+			RecursionAvailable: rep.recursionAllowed,
 			AuthenticatedData:  rep.authenticated,
 			CheckingDisabled:   rep.checkingDisabled,
 			Rcode:              rep.rcode,
@@ -256,10 +265,12 @@ func (rep *reply) message() *dns.Msg {
 		Ns:       rep.authority,
 		Extra:    rep.additional,
 	}
+
 	if rep.echoesQuestion() {
 		m.Question = []dns.Question{rep.req.question}
 	}
 	if rep.req.edns.present {
+		// The limited capacity keeps append from writing into the array of rep.additional.
 		m.Extra = append(m.Extra[:len(m.Extra):len(m.Extra)], rep.opt())
 	}
 	return m

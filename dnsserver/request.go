@@ -21,7 +21,7 @@ type request struct {
 	packet []byte
 	id     uint16
 	opcode int
-	rd     bool
+	rd     bool // the RD bit: recursion desired
 
 	questions int
 	wireName  []byte // name in the first question, uncompressed; aliases the packet
@@ -33,6 +33,7 @@ type request struct {
 }
 
 // parseRequest reads a message of at least headerSize octets. Records other than OPT are skipped.
+// A malformed message gives a request with broken set.
 func parseRequest(packet []byte) request {
 	flags := binary.BigEndian.Uint16(packet[2:])
 	req := request{
@@ -41,11 +42,13 @@ func parseRequest(packet []byte) request {
 		opcode:    int(flags>>11) & 0xf,
 		rd:        flags&0x0100 != 0,
 		questions: int(binary.BigEndian.Uint16(packet[4:])),
-		broken:    true,
+		broken:    true, // until the whole message is read
 	}
 	answers := int(binary.BigEndian.Uint16(packet[6:]))
 	authority := int(binary.BigEndian.Uint16(packet[8:]))
 	additional := int(binary.BigEndian.Uint16(packet[10:]))
+
+	// Keep the first question, and skip all others.
 	off := headerSize
 	for i := range req.questions {
 		next, ok := skipName(packet, off)
@@ -66,6 +69,7 @@ func parseRequest(packet []byte) request {
 		}
 		off = next + questionTail
 	}
+
 	for i := range answers + authority + additional {
 		rr, ok := readRecord(packet, off)
 		if !ok {
@@ -76,20 +80,26 @@ func parseRequest(packet []byte) request {
 		if rr.rrtype != dns.TypeOPT {
 			continue
 		}
+
 		// At most one, owned by the root, in the additional section: RFC 6891 section 6.1.1.
-		if req.edns.present || !rr.root || i < answers+authority || !req.edns.parse(rr) {
+		if req.edns.present || !rr.root || i < answers+authority {
+			return req
+		}
+		if !req.edns.parse(rr) {
 			return req
 		}
 	}
+
 	// Queries have no other records, except IXFR, which has a SOA record (RFC 1995 section 3).
-	extra := answers > 0 || authority > 0 && req.question.Qtype != dns.TypeIXFR
-	req.broken = off != len(packet) || extra && req.opcode == dns.OpcodeQuery
+	hasOtherRecords := answers > 0 || (authority > 0 && req.question.Qtype != dns.TypeIXFR)
+	hasTrailingBytes := off != len(packet)
+	req.broken = hasTrailingBytes || (hasOtherRecords && req.opcode == dns.OpcodeQuery)
 	return req
 }
 
 // wireRecord is a resource record in a packet.
 type wireRecord struct {
-	root   bool
+	root   bool // its owner is the root name
 	rrtype uint16
 	class  uint16
 	ttl    uint32

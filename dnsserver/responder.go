@@ -73,43 +73,52 @@ func (r *responder) respond(packet []byte, qc queryContext) []byte {
 	return r.slowPath(packet, qc)
 }
 
-// slowPath answers every kind of query.
+// slowPath answers every kind of query: it parses the packet, and builds, packs and signs the reply.
+// It returns nil if there is nothing to send: the packet is not a query, the query was forwarded,
+// the rate limit drops the reply, or an error occurred.
 func (r *responder) slowPath(packet []byte, qc queryContext) []byte {
 	if len(packet) < headerSize || packet[2]&0x80 != 0 {
 		// Too short for a header, or a response. Answering responses could start an endless loop.
 		r.stats.silent.Add(1)
 		return nil
 	}
+
 	req := parseRequest(packet)
 	qc.keys = r.settings.keys.load()
-	refused := verifyTSIG(&req, &qc)
+	tsigErr := verifyTSIG(&req, &qc)
 	if r.isTransfer(&req, qc) {
 		return r.sendTransfer(&req, qc)
 	}
+
 	rep := newReply(&req, qc)
 	rep.addressVerified = qc.tsig != nil
-	rep.recursive = r.settings.forwardsFor(qc.client)
-	if refused == nil {
+	rep.recursionAllowed = r.settings.forwardsFor(qc.client)
+	if tsigErr == nil {
 		r.answer(&req, rep, qc)
 	} else {
 		rep.rcode = dns.RcodeNotAuth
 	}
-	if r.pending != nil || !r.applyRateLimit(rep) {
+	if r.pending != nil {
+		return nil // forwarded; the caller gets the reply from takePending
+	}
+	if !r.applyRateLimit(rep) {
 		return nil
 	}
+
 	out := rep.pack(r.buffer[:cap(r.buffer)])
 	if out == nil {
 		r.stats.errors.Add(1)
 		return nil
 	}
 	r.buffer = out
-	out = signTSIG(out, packet, qc, refused)
+	out = signTSIG(out, packet, qc, tsigErr)
+
 	r.stats.count(&req, rep)
 	r.stats.latency.observe(time.Since(qc.now))
 	return out
 }
 
-// answer fills in the reply.
+// answer checks the form of the message and its cookie, and fills in the reply for its opcode.
 func (r *responder) answer(req *request, rep *reply, qc queryContext) {
 	switch {
 	case req.edns.present && req.edns.version > 0:
@@ -122,10 +131,12 @@ func (r *responder) answer(req *request, rep *reply, qc queryContext) {
 		rep.fail(dns.RcodeFormatError, dns.ExtendedErrorCodeOther, "invalid length of option "+req.edns.badOption)
 		return
 	}
+
 	if !r.checkCookie(req, rep, qc) {
 		return
 	}
 	r.addOptions(req, rep, qc)
+
 	switch req.opcode {
 	case dns.OpcodeQuery:
 		r.query(req, rep, qc)
@@ -139,11 +150,13 @@ func (r *responder) answer(req *request, rep *reply, qc queryContext) {
 
 // refuseChange refuses NOTIFY and UPDATE: only members change the zone.
 func (r *responder) refuseChange(req *request, rep *reply) {
-	if req.questions != 1 || req.question.Qtype != dns.TypeSOA && req.opcode == dns.OpcodeUpdate {
+	updateWithoutZone := req.opcode == dns.OpcodeUpdate && req.question.Qtype != dns.TypeSOA
+	if req.questions != 1 || updateWithoutZone {
 		// RFC 2136 section 3.1.1
 		rep.fail(dns.RcodeFormatError, dns.ExtendedErrorCodeOther, "the message must name one zone")
 		return
 	}
+
 	z := r.source()
 	if z != nil && (req.question.Qclass != dns.ClassINET || !isZoneName(z, req.wireName)) {
 		rep.fail(dns.RcodeNotAuth, dns.ExtendedErrorCodeNotAuthoritative, "")
@@ -158,13 +171,17 @@ func isZoneName(z *zone.Zone, name []byte) bool {
 	return o == zone.Success || o == zone.Unready // an unready zone cannot tell
 }
 
+// query handles the opcode QUERY. It rejects the classes and types that the server does not serve,
+// and answers all other questions from the zone.
 func (r *responder) query(req *request, rep *reply, qc queryContext) {
 	if req.questions != 1 { // RFC 9619
 		rep.fail(dns.RcodeFormatError, dns.ExtendedErrorCodeOther, "a query must have one question")
 		return
 	}
+
 	switch req.question.Qclass {
 	case dns.ClassINET, dns.ClassANY:
+		// These are answered below.
 	case dns.ClassCHAOS:
 		r.chaos(req, rep)
 		return
@@ -172,19 +189,22 @@ func (r *responder) query(req *request, rep *reply, qc queryContext) {
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "only class IN is supported")
 		return
 	}
-	switch t := req.question.Qtype; {
-	case t == dns.TypeAXFR, t == dns.TypeIXFR:
+
+	switch req.question.Qtype {
+	case dns.TypeAXFR, dns.TypeIXFR:
+		// slowPath has already served the transfers that are allowed.
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeProhibited, "")
 		return
-	case t == dns.TypeMAILA, t == dns.TypeMAILB:
+	case dns.TypeMAILA, dns.TypeMAILB:
 		// Obsolete, RFC 1035 section 3.2.3.
 		rep.fail(dns.RcodeNotImplemented, dns.ExtendedErrorCodeNotSupported, "")
 		return
-	case t == dns.TypeNone, t == dns.TypeOPT, t == dns.TypeNXNAME, t == dns.TypeTSIG, t == dns.TypeTKEY:
+	case dns.TypeNone, dns.TypeOPT, dns.TypeNXNAME, dns.TypeTSIG, dns.TypeTKEY:
 		// Not valid in a question: RFC 6895 section 3.1, RFC 9824 section 3.2.
 		rep.fail(dns.RcodeFormatError, dns.ExtendedErrorCodeInvalidQueryType, "")
 		return
 	}
+
 	z := r.source()
 	if z == nil {
 		// Not NXDOMAIN: the name may exist.
@@ -200,10 +220,11 @@ func (r *responder) answerFromZone(z *zone.Zone, req *request, rep *reply, qc qu
 		r.answerOutside(z, req, rep)
 		return
 	}
+
 	// An answer for class ANY is never authoritative (RFC 1035 section 6.2).
 	rep.authoritative = req.question.Qclass == dns.ClassINET
 	if kind := kindOf(result.Outcome); kind != rrl.Error && !r.countReply(rep, kind) {
-		return
+		return // over the rate limit
 	}
 	if s := r.signedZone(result.Zone, qc); s != nil {
 		s.answer(result, rep)
@@ -213,6 +234,7 @@ func (r *responder) answerFromZone(z *zone.Zone, req *request, rep *reply, qc qu
 }
 
 // addResult fills the reply with the result of a lookup.
+// Negative answers (NXDOMAIN, and no data of this type) get the zone's SOA record.
 func (r *responder) addResult(result zone.Result, rep *reply) {
 	switch result.Outcome {
 	case zone.Success:
@@ -233,6 +255,7 @@ func (r *responder) addResult(result zone.Result, rep *reply) {
 		rep.fail(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, r.cause(uncertainText))
 		return
 	case zone.Dynamic:
+		// The name "status" has TXT records, which the server provides for each query.
 		if t := rep.req.question.Qtype; r.settings.Status != nil && (t == dns.TypeTXT || t == dns.TypeANY) {
 			r.addStatus(rep)
 			return
@@ -249,10 +272,16 @@ const staleText = "the cluster appears out of reach; last known data"
 // incomplete.
 const uncertainText = "the cluster appears out of reach, and the name is not known"
 
-// cause returns one of these texts, unless the cluster is not the cause.
+// cause returns the explanation for a stale or uncertain answer. text is staleText or
+// uncertainText. If the local member list is trusted, the cause is another site, and the result
+// says so.
 func (r *responder) cause(text string) string {
-	switch z := r.source(); {
-	case z == nil || z.Trust() != zone.Trusted:
+	z := r.source()
+	if z == nil || z.Trust() != zone.Trusted {
+		return text
+	}
+
+	switch {
 	case z.HasSites() && text == staleText:
 		return "the copy of another site is not current"
 	case text == uncertainText:

@@ -41,7 +41,7 @@ type Server struct {
 	ctx    context.Context // ended by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	busy   atomic.Int64 // goroutines of work
+	busy   atomic.Int64 // running goroutines that were started by work
 
 	filtering sync.Once // starts the flood filter of all addresses
 }
@@ -60,15 +60,17 @@ func New(cfg Config) (*Server, error) {
 	if cfg.ReadFile == nil {
 		cfg.ReadFile = os.ReadFile
 	}
+
 	s := &Server{cfg: cfg, conns: newConns(cfg.MaxTCP, cfg.MaxTCPPerClient)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if cfg.PacketConn != nil {
-		s.endpoints = []endpoint{{packetServer{cfg.PacketConn}, cfg.Listener}}
+		s.endpoints = []endpoint{{udp: packetServer{cfg.PacketConn}, tcp: cfg.Listener}}
 	}
+
 	s.settings = replySettings{
 		Config:  cfg,
 		started: time.Now(),
-		keys:    newServerKeysRef(serverKeys{cfg.Keys, cfg.Signer}),
+		keys:    newServerKeysRef(serverKeys{tsig: cfg.Keys, dnssec: cfg.Signer}),
 	}
 	if len(cfg.Recursors) > 0 {
 		s.settings.forwarder = forward.New(cfg.Recursors)
@@ -76,7 +78,9 @@ func New(cfg Config) (*Server, error) {
 	if cfg.RateLimit > 0 {
 		s.settings.limiter = rrl.New(rrl.Config{Rate: cfg.RateLimit, Slip: cfg.RateSlip, Exempt: cfg.RateExempt})
 	}
+
 	if cfg.Cookies != CookiesOff {
+		// Start with a random secret. The secrets of a file replace it.
 		s.settings.cookies = cookie.NewAuthenticator(cookie.RandomSecret())
 		s.randomSecrets.Store(cfg.CookieFile == "")
 		secrets, err := s.readSecrets(cfg.CookieFile)
@@ -87,6 +91,7 @@ func New(cfg Config) (*Server, error) {
 			s.settings.cookies.Set(secrets)
 		}
 	}
+
 	if cfg.hasTLS() {
 		s.tls = cfg.TLSListener
 		var err error
@@ -125,6 +130,7 @@ func (s *Server) Start() error {
 	if s.started || s.closed {
 		return errors.New("dns server: already started or closed")
 	}
+
 	tlsListener := s.tls
 	var err error
 	if tlsListener == nil && s.cfg.TLSAddr != "" {
@@ -132,6 +138,8 @@ func (s *Server) Start() error {
 			return fmt.Errorf("%w: listen: %w", ErrTLS, err)
 		}
 	}
+
+	// There is an endpoint already if the caller has provided the sockets.
 	if len(s.endpoints) == 0 && !s.cfg.ListenLater {
 		e, err := listen(s.cfg.Addr)
 		if err != nil {
@@ -143,6 +151,7 @@ func (s *Server) Start() error {
 		}
 		s.endpoints = append(s.endpoints, e)
 	}
+
 	s.tls = tlsListener
 	s.started = true
 	for _, e := range s.endpoints {
@@ -199,11 +208,14 @@ func (s *Server) work(f func()) {
 // portTries limits the search for a port that is free for UDP and TCP.
 const portTries = 20
 
+// listen opens the TCP and UDP sockets of an address. With port 0 the kernel chooses the TCP port.
+// If that port is in use for UDP, listen tries another one.
 func listen(addr string) (endpoint, error) {
 	host, port, err := splitAddr(addr)
 	if err != nil {
 		return endpoint{}, err
 	}
+
 	for try := 1; ; try++ {
 		listener, err := net.Listen("tcp", addr)
 		if err != nil {
@@ -214,8 +226,10 @@ func listen(addr string) (endpoint, error) {
 		if err == nil {
 			return endpoint{udp, listener}, nil
 		}
+
 		_ = listener.Close()
-		if port != 0 || try == portTries || !errors.Is(err, syscall.EADDRINUSE) {
+		retry := port == 0 && try < portTries && errors.Is(err, syscall.EADDRINUSE)
+		if !retry {
 			return endpoint{}, fmt.Errorf("dns: listen: %w", err)
 		}
 	}
@@ -266,6 +280,7 @@ func (s *Server) Close() error {
 		}
 	}
 	s.mu.Unlock()
+
 	s.wg.Wait()
 	return errors.Join(errs...)
 }

@@ -68,16 +68,34 @@ func typeIndex(qtype uint16) int {
 	return len(countedTypes)
 }
 
+// addTo adds the counters to s, under the names that users see. Response codes and query types
+// appear only after they have occurred.
 func (c *counters) addTo(s *Stats) {
-	for name, from := range map[string]*atomic.Uint64{
-		"queries_udp": &c.udp, "queries_tcp": &c.tcp, "queries_tls": &c.tls, "truncated": &c.truncated, "said_stale": &c.stale,
-		"silent": &c.silent, "errors": &c.errors, "rate_slipped": &c.slipped, "rate_dropped": &c.dropped, "cookies_good": &c.cookiesGood,
-		"cookies_bad": &c.cookiesBad, "tcp_refused": &c.tcpRefused, "tcp_evicted": &c.tcpEvicted, "tls_failed": &c.tlsFailed,
-		"forwarded": &c.forwarded, "forward_failed": &c.forwardFailed, "forward_busy": &c.forwardBusy, "forward_loops": &c.forwardLoops,
-	} {
+	byName := map[string]*atomic.Uint64{
+		"queries_udp":    &c.udp,
+		"queries_tcp":    &c.tcp,
+		"queries_tls":    &c.tls,
+		"truncated":      &c.truncated,
+		"said_stale":     &c.stale,
+		"silent":         &c.silent,
+		"errors":         &c.errors,
+		"rate_slipped":   &c.slipped,
+		"rate_dropped":   &c.dropped,
+		"cookies_good":   &c.cookiesGood,
+		"cookies_bad":    &c.cookiesBad,
+		"tcp_refused":    &c.tcpRefused,
+		"tcp_evicted":    &c.tcpEvicted,
+		"tls_failed":     &c.tlsFailed,
+		"forwarded":      &c.forwarded,
+		"forward_failed": &c.forwardFailed,
+		"forward_busy":   &c.forwardBusy,
+		"forward_loops":  &c.forwardLoops,
+	}
+	for name, from := range byName {
 		s.Counts[name] += from.Load()
 	}
 	s.Shedding += c.shedding.Load()
+
 	for i := range c.rcodes {
 		if n := c.rcodes[i].Load(); n > 0 {
 			name := dns.RcodeToString[i]
@@ -87,6 +105,7 @@ func (c *counters) addTo(s *Stats) {
 			s.Counts["replies_"+strings.ToLower(name)] += n
 		}
 	}
+
 	for i := range c.types {
 		if n := c.types[i].Load(); n > 0 {
 			name := "other"
@@ -96,6 +115,7 @@ func (c *counters) addTo(s *Stats) {
 			s.Counts["type_"+name] += n
 		}
 	}
+
 	for i := range c.latency {
 		s.Latency[i] += c.latency[i].Load()
 	}
@@ -178,5 +198,7 @@ func (h *histogram) observe(took time.Duration) { h.observeMany(took, 1) }
 
 // observeMany counts n queries with the same response time, such as a batch.
 func (h *histogram) observeMany(took time.Duration, n uint64) {
-	h[min(bits.Len64(uint64(max(took, 0)/time.Microsecond)), latencyBuckets-1)].Add(n)
+	microseconds := uint64(max(took, 0) / time.Microsecond)
+	bucket := min(bits.Len64(microseconds), latencyBuckets-1)
+	h[bucket].Add(n)
 }

@@ -44,15 +44,17 @@ func (s *Server) startConn(conn net.Conn, config *tls.Config, stats *counters) {
 		_ = conn.Close()
 		return
 	}
+
 	s.work(func() {
-		s.serveConn(&stream{
+		c := &stream{
 			server:  s,
 			tracked: tracked,
 			conn:    conn,
 			client:  client,
 			tls:     config != nil,
 			stats:   stats,
-		}, config)
+		}
+		s.serveConn(c, config)
 		_ = conn.Close()
 		s.conns.remove(tracked)
 	})
@@ -108,6 +110,7 @@ func (c *stream) serve() {
 	if c.tls {
 		received = &c.stats.tls
 	}
+
 	var packet []byte
 	for {
 		var ok bool
@@ -115,10 +118,12 @@ func (c *stream) serve() {
 			return
 		}
 		received.Add(1)
-		c.writeTimeout = 0
+
+		c.writeTimeout = 0 // a zone transfer may have raised it
 		qc.now = time.Now()
 		reply := r.respond(packet, qc)
 		if pending := r.takePending(); pending != nil {
+			// The query was forwarded. Send the earlier replies before waiting for the recursors.
 			_ = c.flush()
 			reply = pending(c.server.ctx)
 		}
@@ -126,8 +131,12 @@ func (c *stream) serve() {
 			_ = c.flush()
 			return // it was not a query
 		}
+
 		c.queue(reply)
-		if (len(c.out) > maxUnsent || !c.pending()) && !c.flush() {
+		if len(c.out) <= maxUnsent && c.hasNextMessage() {
+			continue // the reply is sent together with the next one
+		}
+		if !c.flush() {
 			return
 		}
 	}
@@ -153,8 +162,8 @@ func (c *stream) send(packet []byte) error {
 	return nil
 }
 
-// pending reports whether the next message has arrived completely.
-func (c *stream) pending() bool {
+// hasNextMessage reports whether the next message has arrived completely.
+func (c *stream) hasNextMessage() bool {
 	if c.in.Buffered() < prefixSize {
 		return false
 	}
@@ -165,17 +174,21 @@ func (c *stream) pending() bool {
 // prefixSize is the size of the length field before each message.
 const prefixSize = 2
 
+// flush sends the unsent replies. It reports false if the connection has failed.
 func (c *stream) flush() bool {
 	if len(c.out) == 0 {
 		return true
 	}
-	if c.conn.SetWriteDeadline(time.Now().Add(max(c.writeTimeout, c.server.cfg.ReadTimeout))) != nil {
+
+	timeout := max(c.writeTimeout, c.server.cfg.ReadTimeout)
+	if err := c.conn.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
 		return false
 	}
 	_, err := c.conn.Write(c.out) // one write, so that it takes few segments
 	if err != nil {
 		c.stats.errors.Add(1)
 	}
+
 	c.out = c.out[:0]
 	if cap(c.out) > 2*maxUnsent {
 		c.out = nil
@@ -185,6 +198,7 @@ func (c *stream) flush() bool {
 
 // readMessage returns the next message, in b if it is large enough.
 func (c *stream) readMessage(b []byte) (_ []byte, ok bool) {
+	// The connection is idle, and may be evicted, until the first octet arrives.
 	var prefix [prefixSize]byte
 	if c.in.Buffered() == 0 {
 		c.server.conns.setIdle(c.tracked, time.Now())
@@ -196,6 +210,7 @@ func (c *stream) readMessage(b []byte) (_ []byte, ok bool) {
 	if !ok || !c.readFull(prefix[1:], c.server.cfg.ReadTimeout) {
 		return nil, false
 	}
+
 	size := int(binary.BigEndian.Uint16(prefix[:]))
 	if cap(b) < size {
 		b = make([]byte, size)

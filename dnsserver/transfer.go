@@ -9,8 +9,13 @@ import (
 // isTransfer reports whether a message requests a zone transfer that the client may have. Other
 // clients get the same REFUSED as without transfers.
 func (r *responder) isTransfer(req *request, qc queryContext) bool {
-	if r.settings.Transfers == nil || req.opcode != dns.OpcodeQuery || req.broken || req.questions != 1 ||
-		req.edns.present && req.edns.version > 0 {
+	if r.settings.Transfers == nil {
+		return false
+	}
+
+	validQuery := req.opcode == dns.OpcodeQuery && !req.broken && req.questions == 1
+	unknownEDNS := req.edns.present && req.edns.version > 0
+	if !validQuery || unknownEDNS {
 		return false
 	}
 	if t := req.question.Qtype; t != dns.TypeAXFR && t != dns.TypeIXFR {
@@ -22,14 +27,17 @@ func (r *responder) isTransfer(req *request, qc queryContext) bool {
 // sendTransfer serves a zone transfer. It sends all messages but the last, which it returns. It
 // returns nil if sending fails.
 func (r *responder) sendTransfer(req *request, qc queryContext) []byte {
-	var last []byte
-	err := r.settings.Transfers.Serve(transfer.Request{
+	request := transfer.Request{
 		Packet: req.packet,
 		From:   qc.client,
 		TCP:    qc.tcp,
 		Limit:  qc.limit(req),
 		Signed: qc.tsig,
-	}, func(packet []byte) error {
+	}
+
+	// Hold each message back until the next one shows that it is not the last.
+	var last []byte
+	err := r.settings.Transfers.Serve(request, func(packet []byte) error {
 		if last != nil {
 			if err := qc.send(last); err != nil {
 				return err
@@ -42,6 +50,7 @@ func (r *responder) sendTransfer(req *request, qc queryContext) []byte {
 		r.stats.errors.Add(1)
 		return nil
 	}
+
 	r.stats.types[typeIndex(req.question.Qtype)].Add(1)
 	return last
 }

@@ -13,9 +13,9 @@ func verifyTSIG(req *request, qc *queryContext) *tsig.Error {
 		return nil
 	}
 	plain, exchange, err := qc.keys.tsig.VerifyRequest(req.packet, qc.now)
-	var refused *tsig.Error
-	if errors.As(err, &refused) {
-		return refused
+	var tsigErr *tsig.Error
+	if errors.As(err, &tsigErr) {
+		return tsigErr
 	}
 	req.broken = err != nil
 	if !req.broken {
@@ -26,10 +26,10 @@ func verifyTSIG(req *request, qc *queryContext) *tsig.Error {
 }
 
 // signTSIG signs the reply if the query was signed.
-func signTSIG(out, query []byte, qc queryContext, refused *tsig.Error) []byte {
+func signTSIG(out, query []byte, qc queryContext, tsigErr *tsig.Error) []byte {
 	switch {
-	case refused != nil:
-		return qc.keys.tsig.SignError(out, query, refused, qc.now)
+	case tsigErr != nil:
+		return qc.keys.tsig.SignError(out, query, tsigErr, qc.now)
 	case qc.tsig != nil:
 		return qc.tsig.Sign(out, qc.now)
 	}

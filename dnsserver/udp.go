@@ -26,7 +26,7 @@ type udpServer interface {
 	start(s *Server, addr net.Addr)
 	// overflows returns how many packets the kernel dropped; 0 if it does not count them.
 	overflows() uint64
-	// Close ends them.
+	// Close ends those goroutines.
 	Close() error
 }
 
@@ -48,11 +48,14 @@ func (p packetServer) start(s *Server, _ net.Addr) {
 
 func (packetServer) overflows() uint64 { return 0 }
 
+// serveUDP reads and answers one packet at a time, until the connection is closed.
 func (s *Server) serveUDP(conn net.PacketConn) {
 	stats := s.counters.add()
 	r := s.responder(stats)
 	packet := make([]byte, maxQuery)
-	for failures := 0; ; {
+
+	failures := 0 // reads that have failed in a row
+	for {
 		n, from, reply, err := receive(conn, packet)
 		if errors.Is(err, net.ErrClosed) {
 			return
@@ -69,6 +72,7 @@ func (s *Server) serveUDP(conn net.PacketConn) {
 		}
 		failures = 0
 		stats.udp.Add(1)
+
 		var client netip.Addr
 		if udp, ok := from.(*net.UDPAddr); ok {
 			client = udp.AddrPort().Addr().Unmap()
@@ -77,7 +81,10 @@ func (s *Server) serveUDP(conn net.PacketConn) {
 		if pending := r.takePending(); pending != nil {
 			s.sendLater(pending, stats, reply)
 		}
-		if out != nil && reply(out) != nil {
+		if out == nil {
+			continue
+		}
+		if err := reply(out); err != nil {
 			stats.errors.Add(1) // the client will retry
 		}
 	}

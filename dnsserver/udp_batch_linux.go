@@ -50,27 +50,30 @@ type batch struct {
 	server    *Server
 	socket    *os.File
 	fd        uintptr // of socket
-	woken     int32   // a descriptor that ends the wait for packets, or -1
+	wakeFD    int32   // a descriptor that ends the wait for packets, or -1
 	stats     *counters
 	responder *responder
 
-	in, out  [batchSize]unix.Mmsghdr
-	inVec    [batchSize]unix.Iovec
-	outVec   [batchSize]unix.Iovec
-	from     [batchSize]unix.RawSockaddrInet6 // or RawSockaddrInet4, which is shorter
-	controls [batchSize][controlSize + gsoControlSize]byte
-	to       [batchSize]uint8 // for each reply: the index of its query
-	queries  [batchSize][batchQuerySize + cacheLine]byte
-	replies  [batchSize][batchReplySize + cacheLine]byte
+	in, out    [batchSize]unix.Mmsghdr
+	inVec      [batchSize]unix.Iovec
+	outVec     [batchSize]unix.Iovec
+	from       [batchSize]unix.RawSockaddrInet6 // or RawSockaddrInet4, which is shorter
+	controls   [batchSize][controlSize + gsoControlSize]byte
+	queryIndex [batchSize]uint8 // for each reply: the index of its query
+	queries    [batchSize][batchQuerySize + cacheLine]byte
+	replies    [batchSize][batchReplySize + cacheLine]byte
 
-	wildcard        bool      // the socket is bound to 0.0.0.0 or ::
-	canBlock, block bool      // see receive
-	gso             bool      // the kernel supports UDP GSO, see buildMessage
-	gsoRetry        time.Time // when to use GSO again
-	lastReceived    time.Time
-	lastYield       time.Time
+	wildcard     bool      // the socket is bound to 0.0.0.0 or ::
+	canBlock     bool      // the socket has a receive time-out
+	block        bool      // packets arrive so often that receive blocks in recvmmsg
+	gso          bool      // the kernel supports UDP GSO, see buildMessage
+	gsoRetry     time.Time // when to use GSO again
+	lastReceived time.Time
+	lastYield    time.Time
 }
 
+// newBatch prepares a socket for batches. It finds out which features the kernel supports, and
+// points the headers for recvmmsg at the buffers.
 func newBatch(s *Server, socket *os.File) *batch {
 	stats := s.counters.add()
 	fd := int(socket.Fd())
@@ -78,15 +81,17 @@ func newBatch(s *Server, socket *os.File) *batch {
 		server:    s,
 		socket:    socket,
 		fd:        uintptr(fd),
-		woken:     -1,
+		wakeFD:    -1,
 		stats:     stats,
 		responder: s.responder(stats),
 		wildcard:  enablePktinfo(fd),
 	}
 	b.responder.fastPath.responder.EnableCache()
+
 	b.gso = unix.SetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_SEGMENT, 0) == nil
-	hold := unix.NsecToTimeval(blockTimeout.Nanoseconds())
-	b.canBlock = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &hold) == nil
+	timeout := unix.NsecToTimeval(blockTimeout.Nanoseconds())
+	b.canBlock = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &timeout) == nil
+
 	for i := range batchSize {
 		b.inVec[i].Base = &b.queries[i][0]
 		b.inVec[i].SetLen(batchQuerySize)
@@ -101,10 +106,12 @@ func newBatch(s *Server, socket *os.File) *batch {
 	return b
 }
 
-// serve answers queries until the server is closed.
+// serve answers queries until closing is set. The descriptor woken then becomes ready, which ends
+// the wait for packets.
 func (b *batch) serve(closing *atomic.Bool, woken int32) {
-	b.woken = woken
-	for failures := 0; !closing.Load(); {
+	b.wakeFD = woken
+	failures := 0 // reads that have failed in a row
+	for !closing.Load() {
 		n, errno := b.receive()
 		switch {
 		case errno == unix.EINTR, errno == unix.EAGAIN:
@@ -117,8 +124,11 @@ func (b *batch) serve(closing *atomic.Bool, woken int32) {
 			}
 			continue
 		}
+
 		failures = 0
-		b.send(b.answer(n))
+		replies := b.answer(n)
+		b.send(replies)
+
 		if b.lastReceived.Sub(b.lastYield) > yieldInterval {
 			b.lastYield = b.lastReceived
 			runtime.Gosched()
@@ -134,6 +144,7 @@ func (b *batch) serve(closing *atomic.Bool, woken int32) {
 // the thread: its signal interrupts the call, and if the signal arrives just before the call, the
 // time-out of the socket ends it.
 func (b *batch) receive() (n int, errno syscall.Errno) {
+	// The kernel has overwritten these lengths in the last call.
 	for i := range batchSize {
 		h := &b.in[i].Hdr
 		h.Namelen = unix.SizeofSockaddrInet6
@@ -141,18 +152,24 @@ func (b *batch) receive() (n int, errno syscall.Errno) {
 			h.SetControllen(controlSize)
 		}
 	}
+
 	if b.block {
-		r, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, b.fd, uintptr(unsafe.Pointer(&b.in)), batchSize, unix.MSG_WAITFORONE, 0, 0)
+		r, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG,
+			b.fd, uintptr(unsafe.Pointer(&b.in)), batchSize, unix.MSG_WAITFORONE, 0, 0)
 		if errno != unix.EAGAIN {
 			return int(r), errno
 		}
-		b.block = false
+		b.block = false // no packet arrived within blockTimeout
 	}
-	wait := [...]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLIN}, {Fd: b.woken, Events: unix.POLLIN}}
-	if _, _, errno := unix.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&wait)), uintptr(len(wait)), 0, 0, 0, 0); errno != 0 {
+
+	// Wait for a packet or for Close, in a call that the scheduler knows of.
+	wait := [...]unix.PollFd{{Fd: int32(b.fd), Events: unix.POLLIN}, {Fd: b.wakeFD, Events: unix.POLLIN}}
+	_, _, errno = unix.Syscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&wait)), uintptr(len(wait)), 0, 0, 0, 0)
+	if errno != 0 {
 		return 0, errno
 	}
-	r, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG, b.fd, uintptr(unsafe.Pointer(&b.in)), batchSize, unix.MSG_DONTWAIT, 0, 0)
+	r, _, errno := unix.RawSyscall6(unix.SYS_RECVMMSG,
+		b.fd, uintptr(unsafe.Pointer(&b.in)), batchSize, unix.MSG_DONTWAIT, 0, 0)
 	return int(r), errno
 }
 
@@ -163,7 +180,8 @@ func (b *batch) answer(n int) (replies int) {
 	now := time.Now()
 	b.block = b.canBlock && now.Sub(b.lastReceived) < blockGap
 	b.lastReceived = now
-	fast := 0
+
+	fast := 0 // queries that the fast path has handled; the slow path records its own latency
 	for i := range n {
 		query := b.queries[i][:b.in[i].Len]
 		client := b.client(i)
@@ -172,27 +190,36 @@ func (b *batch) answer(n int) (replies int) {
 		reply, ok := b.responder.fastPath.respond(buf, query, z, qc)
 		if ok {
 			fast++
-		} else if reply = b.responder.slowPath(query, qc); reply != nil {
-			reply = append(buf, reply...) // allocates if it is too long
-		} else if pending := b.responder.takePending(); pending != nil {
-			b.server.sendLater(pending, b.stats, b.sender(i))
+		} else {
+			reply = b.responder.slowPath(query, qc)
+			if reply != nil {
+				reply = append(buf, reply...) // allocates if it is too long
+			} else if pending := b.responder.takePending(); pending != nil {
+				b.server.sendLater(pending, b.stats, b.sender(i))
+			}
 		}
 		if reply == nil {
 			continue
 		}
+
 		b.outVec[replies].Base = &reply[0]
 		b.outVec[replies].SetLen(len(reply))
-		b.to[replies] = uint8(i)
+		b.queryIndex[replies] = uint8(i)
 		replies++
 	}
+
 	b.stats.latency.observeMany(time.Since(now), uint64(fast))
 	return replies
 }
 
-// sender returns a function that replies to a packet after the batch has been reused.
+// sender returns a function that sends the reply to packet i, for a forwarded query. It copies the
+// addresses, because the batch is reused before the reply is ready.
 func (b *batch) sender(i int) func([]byte) error {
-	from, size, control := b.from[i], b.in[i].Hdr.Namelen, bytes.Clone(b.control(uint8(i)))
+	from := b.from[i]
+	size := b.in[i].Hdr.Namelen
+	control := bytes.Clone(b.control(uint8(i)))
 	setReplySource(control)
+
 	return func(reply []byte) error {
 		data := unix.Iovec{Base: &reply[0]}
 		data.SetLen(len(reply))
@@ -202,8 +229,10 @@ func (b *batch) sender(i int) func([]byte) error {
 			m.Hdr.Control = &control[0]
 			m.Hdr.SetControllen(len(control))
 		}
+
 		return withFD(b.socket, func(fd uintptr) error { // fails if the socket is closed by now
-			if _, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&m)), 1, unix.MSG_DONTWAIT, 0, 0); errno != 0 {
+			_, _, errno := unix.Syscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&m)), 1, unix.MSG_DONTWAIT, 0, 0)
+			if errno != 0 {
 				return errno
 			}
 			return nil
@@ -227,7 +256,9 @@ func (b *batch) send(n int) {
 }
 
 // sendFrom sends replies i to n-1 in one system call, and returns how many of them are done.
+// The caller calls it again for the others.
 func (b *batch) sendFrom(i, n int) (done int) {
+	// With UDP GSO, a run of replies to the same client becomes one message.
 	messages := 0
 	merge := b.gso && !b.lastReceived.Before(b.gsoRetry)
 	for next := i; next < n; messages++ {
@@ -238,21 +269,26 @@ func (b *batch) sendFrom(i, n int) (done int) {
 		b.buildMessage(messages, next, run)
 		next += run
 	}
-	r, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, b.fd, uintptr(unsafe.Pointer(&b.out)), uintptr(messages), unix.MSG_DONTWAIT, 0, 0)
+
+	// Try without blocking first. If the send buffer is full, block in an ordinary system call.
+	sent, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG,
+		b.fd, uintptr(unsafe.Pointer(&b.out)), uintptr(messages), unix.MSG_DONTWAIT, 0, 0)
 	if errno == unix.EAGAIN {
-		r, _, errno = unix.Syscall6(unix.SYS_SENDMMSG, b.fd, uintptr(unsafe.Pointer(&b.out)), uintptr(messages), 0, 0, 0)
+		sent, _, errno = unix.Syscall6(unix.SYS_SENDMMSG, b.fd, uintptr(unsafe.Pointer(&b.out)), uintptr(messages), 0, 0, 0)
 	}
+
 	switch {
 	case errno == unix.EINTR:
 		return 0
-	case errno != 0 && b.out[0].Hdr.Iovlen > 1:
+	case errno != 0 && b.out[0].Hdr.Iovlen > 1: // the kernel rejected a merged message
 		b.gsoRetry = b.lastReceived.Add(gsoPause) // retry without GSO
 		return 0
 	case errno != 0:
 		b.stats.errors.Add(1)
 		return 1 // skip this reply; the client will retry
 	}
-	for _, m := range b.out[:r] {
+
+	for _, m := range b.out[:sent] {
 		done += int(m.Hdr.Iovlen)
 	}
 	return done
@@ -260,14 +296,16 @@ func (b *batch) sendFrom(i, n int) (done int) {
 
 // gsoRun returns how many replies from i on have the same client and length, as UDP GSO requires.
 func (b *batch) gsoRun(i, n int) int {
-	first := b.to[i]
+	first := b.queryIndex[i]
 	size := b.outVec[i].Len
 	if size > maxGSOReply {
 		return 1
 	}
 	j := i + 1
-	for j < n && b.outVec[j].Len == size && b.from[b.to[j]] == b.from[first] &&
-		(!b.wildcard || bytes.Equal(b.control(b.to[j]), b.control(first))) {
+	for j < n && b.outVec[j].Len == size && b.from[b.queryIndex[j]] == b.from[first] {
+		if b.wildcard && !bytes.Equal(b.control(b.queryIndex[j]), b.control(first)) {
+			break // the query was sent to another local address
+		}
 		j++
 	}
 	return j - i
@@ -279,20 +317,23 @@ func (b *batch) control(i uint8) []byte { return b.controls[i][:b.in[i].Hdr.Cont
 // buildMessage builds one message from replies i to i+replies-1. The kernel splits it into packets
 // after a single route lookup (UDP GSO).
 func (b *batch) buildMessage(message, i, replies int) {
-	in := &b.in[b.to[i]].Hdr
+	in := &b.in[b.queryIndex[i]].Hdr
 	out := &b.out[message].Hdr
 	out.Name = in.Name
 	out.Namelen = in.Namelen
 	out.Iov = &b.outVec[i]
 	out.SetIovlen(replies)
-	control := b.controls[b.to[i]][:0]
+
+	// The control messages reuse the buffer of the first query.
+	control := b.controls[b.queryIndex[i]][:0]
 	if b.wildcard {
-		control = b.control(b.to[i])
+		control = b.control(b.queryIndex[i])
 		setReplySource(control)
 	}
 	if replies > 1 {
 		control = appendUDPSegment(control, uint16(b.outVec[i].Len))
 	}
+
 	out.Control = nil
 	if len(control) > 0 {
 		out.Control = &control[0]
@@ -323,10 +364,12 @@ func enablePktinfo(fd int) (wildcard bool) {
 	}
 	switch a := addr.(type) {
 	case *unix.SockaddrInet4:
-		return netip.AddrFrom4(a.Addr).IsUnspecified() && unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_PKTINFO, 1) == nil
+		return netip.AddrFrom4(a.Addr).IsUnspecified() &&
+			unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_PKTINFO, 1) == nil
 	case *unix.SockaddrInet6:
 		// This covers IPv4 too, with mapped addresses.
-		return netip.AddrFrom16(a.Addr).IsUnspecified() && unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1) == nil
+		return netip.AddrFrom16(a.Addr).IsUnspecified() &&
+			unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1) == nil
 	}
 	return false
 }

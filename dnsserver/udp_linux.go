@@ -26,13 +26,14 @@ const socketBuffer = 1 << 20
 type batchServer struct {
 	sockets []*os.File
 	closing atomic.Bool
-	// Closing the pipe wakes the threads. A shutdown of the sockets would also affect their next server.
-	woken, wake *os.File
+	// The read end and the write end of a pipe. Closing the write end wakes the threads. A shutdown
+	// of the sockets would also affect the server that adopts them.
+	wakeReader, wakeWriter *os.File
 }
 
 func newBatchServer() (*batchServer, error) {
 	r, w, err := os.Pipe()
-	return &batchServer{woken: r, wake: w}, err
+	return &batchServer{wakeReader: r, wakeWriter: w}, err
 }
 
 // listenUDP opens the sockets of an address, whose port must not be 0.
@@ -67,10 +68,12 @@ func listenShared(addr string) (*os.File, error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }() // the duplicate stays open
+
 	c, err := conn.(*net.UDPConn).SyscallConn()
 	if err != nil {
 		return nil, err
 	}
+
 	// Duplicate the descriptor instead of using File, which would leave the socket registered with
 	// Go's network poller. The poller would then be woken for each packet.
 	var f *os.File
@@ -104,7 +107,7 @@ func onSocket(c syscall.RawConn, f func(fd int) error) error {
 
 func (b *batchServer) start(s *Server, addr net.Addr) {
 	var threads sync.WaitGroup
-	woken := int32(b.woken.Fd())
+	woken := int32(b.wakeReader.Fd())
 	for _, f := range b.sockets {
 		threads.Go(func() { newBatch(s, f).serve(&b.closing, woken) })
 	}
@@ -122,11 +125,11 @@ func (b *batchServer) start(s *Server, addr net.Addr) {
 // Close ends the threads. The sockets stay open for forwarded queries until the server is closed.
 func (b *batchServer) Close() error {
 	b.closing.Store(true)
-	return b.wake.Close()
+	return b.wakeWriter.Close()
 }
 
 func (b *batchServer) closeFiles() {
-	for _, f := range append([]*os.File{b.wake, b.woken}, b.sockets...) {
+	for _, f := range append([]*os.File{b.wakeWriter, b.wakeReader}, b.sockets...) {
 		_ = f.Close()
 	}
 }

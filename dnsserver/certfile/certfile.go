@@ -84,9 +84,11 @@ func (p *Pair) load(files [2]string) (*tls.Certificate, error) {
 	if read == nil { // the zero Pair
 		read = os.ReadFile
 	}
+
 	chain, errChain := read(files[0])
 	key, errKey := read(files[1])
-	if err := cmp.Or(errChain, errKey); err != nil { // without the paths: one may be the key itself
+	if err := cmp.Or(errChain, errKey); err != nil {
+		// Do not add the paths: a user may have set the key itself instead of its path.
 		return nil, fmt.Errorf("certificate: %w", err)
 	}
 	cert, err := tls.X509KeyPair(chain, key)

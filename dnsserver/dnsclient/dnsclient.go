@@ -67,7 +67,8 @@ func Lookup(ctx context.Context, server, name, qtype string) (Answer, error) {
 	return Ask(ctx, Question{Server: server, Name: name, Type: qtype})
 }
 
-// Ask is Lookup with more options.
+// Ask sends a question to its server, and returns the answer. Unless the question sets TCP or
+// UDPSize, it uses UDP, and TCP if the answer is truncated. Errors are as for Lookup.
 func Ask(ctx context.Context, q Question) (Answer, error) {
 	query, err := question(q.Name, q.Type)
 	if err != nil {
@@ -75,6 +76,7 @@ func Ask(ctx context.Context, q Question) (Answer, error) {
 	}
 	query.RecursionDesired = q.Recursive
 	query.CheckingDisabled = q.Unchecked
+
 	var reply *dns.Msg
 	proto := "tcp"
 	switch {
@@ -88,7 +90,8 @@ func Ask(ctx context.Context, q Question) (Answer, error) {
 		reply, proto, err = exchange(ctx, q.Server, query)
 	}
 	if err != nil {
-		return Answer{}, fmt.Errorf("dns server %s did not answer: %w; check the address and that the server is running", q.Server, err)
+		return Answer{}, fmt.Errorf(
+			"dns server %s did not answer: %w; check the address and that the server is running", q.Server, err)
 	}
 	return answer(reply, proto), nil
 }
@@ -137,6 +140,7 @@ func exchange(ctx context.Context, server string, query *dns.Msg) (*dns.Msg, str
 	return reply, "tcp", nil
 }
 
+// exchangeUDP sends a query over UDP. It repeats the query only after a time-out.
 func exchangeUDP(ctx context.Context, server string, query *dns.Msg) (reply *dns.Msg, err error) {
 	for range udpTries {
 		reply, err = send(ctx, "udp", server, query)
@@ -147,18 +151,23 @@ func exchangeUDP(ctx context.Context, server string, query *dns.Msg) (reply *dns
 	return reply, err
 }
 
+// send sends the query once over network ("udp" or "tcp"), and checks that the reply belongs to it.
+// A truncated UDP reply is accepted even if it cannot be parsed completely.
 func send(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, tryTimeout)
 	defer cancel()
+
 	if network == "tcp" && !query.RecursionDesired {
 		// Gossip agents send all records of a large set only to clients that announce more than
 		// resolvers do. Some resolvers forward the size and then reject the long answer.
 		query = query.Copy()
 		query.IsEdns0().SetUDPSize(dns.MaxMsgSize - 1)
 	}
+
 	client := &dns.Client{Net: network, UDPSize: dns.MaxMsgSize - 1, Timeout: tryTimeout}
 	reply, _, err := client.ExchangeContext(ctx, query, server)
-	if cut := network == "udp" && reply != nil && reply.Id == query.Id && reply.Response && reply.Truncated; cut {
+	hasReplyHeader := reply != nil && reply.Id == query.Id && reply.Response
+	if network == "udp" && hasReplyHeader && reply.Truncated {
 		return reply, nil // the rest may end within a record: RFC 2181 section 9
 	}
 	if err != nil {
@@ -182,9 +191,10 @@ func matchesQuestion(reply, query *dns.Msg) bool {
 
 func isTimeout(err error) bool {
 	var ne net.Error
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &ne) && ne.Timeout()
+	return errors.Is(err, context.DeadlineExceeded) || (errors.As(err, &ne) && ne.Timeout())
 }
 
+// answer converts a reply to text. Of several Extended DNS Errors, the last becomes the reason.
 func answer(reply *dns.Msg, proto string) Answer {
 	rcode, ok := dns.RcodeToString[reply.Rcode]
 	if !ok {
@@ -199,6 +209,7 @@ func answer(reply *dns.Msg, proto string) Answer {
 		Authority:     records(reply.Ns),
 		Additional:    records(reply.Extra),
 	}
+
 	if opt := reply.IsEdns0(); opt != nil {
 		for _, o := range opt.Option {
 			if ede, ok := o.(*dns.EDNS0_EDE); ok {

@@ -16,6 +16,7 @@ const cacheSize = 8192
 // setID is a hash of a record set. The order of its records and the case of its owner do not count.
 type setID [sha256.Size]byte
 
+// newSetID hashes the records in wire format, sorted, and with their owner in lower case.
 func newSetID(set []dns.RR) (setID, error) {
 	packed := make([][]byte, len(set))
 	for i, rr := range set {
@@ -28,6 +29,7 @@ func newSetID(set []dns.RR) (setID, error) {
 		}
 		packed[i] = b[:n]
 	}
+
 	slices.SortFunc(packed, bytes.Compare)
 	h := sha256.New()
 	for _, b := range packed {
@@ -56,6 +58,8 @@ func (c *cache) get(k setID, now time.Time) ([]*dns.RRSIG, bool) {
 		}
 		c.add(k, sigs)
 	}
+
+	// More than the whole validity is left only if the clock was set back.
 	left := time.Unix(int64(sigs[0].Expiration), 0).Sub(now)
 	return sigs, left > renewBefore && left <= validity
 }
@@ -68,7 +72,8 @@ func (c *cache) put(k setID, sigs []*dns.RRSIG) {
 
 func (c *cache) add(k setID, sigs []*dns.RRSIG) {
 	if c.young == nil || len(c.young) >= cacheSize {
-		c.young, c.old = make(map[setID][]*dns.RRSIG), c.young
+		c.old = c.young
+		c.young = make(map[setID][]*dns.RRSIG)
 	}
 	c.young[k] = sigs
 }

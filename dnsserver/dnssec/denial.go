@@ -36,38 +36,46 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
 	}
+
+	// Split the name into its first label and the rest. The names below need up to two more octets.
 	size := int(buf[0])
 	label := buf[1 : 1+size]
 	parent := buf[1+size : n]
 	if size == 0 || label[size-1] <= ' ' || n+2 > maxName {
 		return nil, fmt.Errorf("cannot deny %s with minimally covering records", name)
 	}
-	// The label before this one ends with an octet less by one and then the greatest octet. A label
-	// of maximum length has no room for that, so a name below it is used, which sorts after all
-	// host names there.
+
+	// The owner sorts just before the name. Its label has the last octet lowered by one, followed by
+	// the greatest octet. The next name has the label followed by the smallest octet.
 	before := slices.Clone(label)
 	before[size-1]--
 	if before[size-1] == 'Z' { // upper case sorts as lower case
 		before[size-1] = '@'
 	}
+
 	const maxLabel = 63
 	owner := slices.Concat([]byte{byte(size + 1)}, before, []byte{0xff}, parent)
 	next := slices.Concat([]byte{byte(size + 1)}, label, []byte{0}, parent)
 	if size == maxLabel {
+		// The label cannot grow. The owner is a name below the lowered label, and sorts after all host
+		// names there. The next name has the last octet raised by one.
 		owner = slices.Concat([]byte{1, 0xff, maxLabel}, before, parent)
 		after := slices.Clone(label)
 		after[size-1]++
 		next = slices.Concat([]byte{maxLabel}, after, parent)
 	}
-	var names [2]string
-	for i, wire := range [][]byte{owner, next} {
-		if names[i], _, err = dns.UnpackDomainName(wire, 0); err != nil {
-			return nil, fmt.Errorf("cannot deny %s: %w", name, err)
-		}
+
+	ownerText, _, err := dns.UnpackDomainName(owner, 0)
+	if err != nil {
+		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
+	}
+	nextText, _, err := dns.UnpackDomainName(next, 0)
+	if err != nil {
+		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
 	}
 	return &dns.NSEC{
-		Hdr:        dns.RR_Header{Name: names[0], Rrtype: dns.TypeNSEC, Class: dns.ClassINET, Ttl: ttl},
-		NextDomain: names[1],
+		Hdr:        dns.RR_Header{Name: ownerText, Rrtype: dns.TypeNSEC, Class: dns.ClassINET, Ttl: ttl},
+		NextDomain: nextText,
 		TypeBitMap: []uint16{dns.TypeRRSIG, dns.TypeNSEC},
 	}, nil
 }
@@ -86,6 +94,8 @@ func nextName(name string) (string, error) {
 	if n+2 <= maxName {
 		return `\000.` + strings.TrimPrefix(name, "."), nil
 	}
+
+	// There is no room for another label. Increment the last octet of the first label instead.
 	wire := slices.Clone(buf[:n])
 	for size := int(wire[0]); size > 0; size = int(wire[0]) {
 		last := &wire[size]

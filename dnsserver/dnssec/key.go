@@ -32,7 +32,8 @@ func ParseAlgorithm(text string) (Algorithm, error) {
 			return a, nil
 		}
 	}
-	return 0, fmt.Errorf("algorithm %q is not known: want %s or %s", text, strings.ToLower(ECDSAP256.String()), strings.ToLower(Ed25519.String()))
+	return 0, fmt.Errorf("algorithm %q is not known: want %s or %s",
+		text, strings.ToLower(ECDSAP256.String()), strings.ToLower(Ed25519.String()))
 }
 
 // Key is a key pair of a zone. Printing it does not show the private key.
@@ -54,6 +55,7 @@ func Generate(zone string, a Algorithm) (*Key, error) {
 	if _, ok := dns.IsDomainName(zone); !ok || strings.Trim(zone, ".") == "" {
 		return nil, fmt.Errorf("%q is not the name of a zone", zone)
 	}
+
 	k := &dns.DNSKEY{
 		Hdr: dns.RR_Header{
 			Name:   dns.CanonicalName(zone),
@@ -65,7 +67,7 @@ func Generate(zone string, a Algorithm) (*Key, error) {
 		Protocol:  protocol,
 		Algorithm: uint8(a),
 	}
-	private, err := k.Generate(256)
+	private, err := k.Generate(256) // bits, for both algorithms
 	if err != nil {
 		return nil, fmt.Errorf("a key for %s: %w", zone, err)
 	}
@@ -73,7 +75,7 @@ func Generate(zone string, a Algorithm) (*Key, error) {
 	if !ok {
 		return nil, fmt.Errorf("a key for %s: algorithm %v is not supported", zone, a)
 	}
-	return &Key{k, signer, k.KeyTag()}, nil
+	return &Key{dnskey: k, signer: signer, tag: k.KeyTag()}, nil
 }
 
 // Zone returns the name of the zone in lower case with the last dot.
@@ -133,7 +135,8 @@ func create(path, text string, mode os.FileMode) error {
 		return fmt.Errorf("key file: %w", err) // err names the file
 	}
 	_, err = f.WriteString(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err != nil {
 		_ = os.Remove(path) // do not leave a partial file
 		return fmt.Errorf("key file %s: %w", path, err)
 	}
@@ -147,24 +150,30 @@ const maxKeyFile = 64 << 10
 // key that other users can read.
 func Load(path string) (*Key, error) { return LoadWith(readKeyFile, path) }
 
-// LoadWith is Load with a function that reads the files.
+// LoadWith is Load with a function that reads the files. It reads the public key, checks the mode
+// of the private key's file, and verifies that both keys form a pair.
 func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error) {
 	k, base, err := loadPublic(read, path)
 	if err != nil {
 		return nil, err
 	}
+
 	file := base + privateExt
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
-	if mode := info.Mode().Perm(); runtime.GOOS != "windows" && mode&0o027 != 0 {
-		return nil, fmt.Errorf("key file %s has mode %04o: others could sign as this zone; set it with chmod 600", file, mode)
+	mode := info.Mode().Perm()
+	tooOpen := mode&0o027 != 0 // the group may write, or other users have any access
+	if runtime.GOOS != "windows" && tooOpen {
+		return nil, fmt.Errorf("key file %s has mode %04o: others could sign as this zone; set it with chmod 600",
+			file, mode)
 	}
 	text, err := read(file)
 	if err != nil {
 		return nil, fmt.Errorf("key file: %w", err)
 	}
+
 	var fields strings.Builder // the library accepts no spaces around a line
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -177,6 +186,7 @@ func LoadWith(read func(path string) ([]byte, error), path string) (*Key, error)
 		// The library's error may contain part of the file.
 		return nil, fmt.Errorf("key file %s is not a private key in BIND's format", file)
 	}
+
 	signer, ok := private.(crypto.Signer)
 	if !ok || !matches(signer, k.dnskey) {
 		return nil, fmt.Errorf("key file %s does not belong to %s", file, base+publicExt)
@@ -230,11 +240,11 @@ func parsePublic(text string) (*Key, error) {
 	case k.Protocol != protocol || k.Flags&dns.ZONE == 0 || k.Flags&dns.REVOKE != 0:
 		return nil, errors.New("the key is not a zone key, or was revoked")
 	}
-	switch Algorithm(k.Algorithm) {
-	case ECDSAP256, Ed25519:
-	default:
+
+	if a := Algorithm(k.Algorithm); a != ECDSAP256 && a != Ed25519 {
 		return nil, fmt.Errorf("algorithm %d is not supported; create a key with 'gossip dns keygen'", k.Algorithm)
 	}
+
 	k.Hdr.Name = dns.CanonicalName(k.Hdr.Name)
 	if k.Hdr.Name == "." {
 		return nil, errors.New("the key is for the root")

@@ -134,11 +134,13 @@ func (s *Signer) SignOnce(now time.Time, zone string, set []dns.RR) ([]dns.RR, e
 	return withOwner(sigs, set[0].Header().Name), err
 }
 
+// sign creates one signature of the set with each key of the zone. All expire at the same time.
 func (s *Signer) sign(now time.Time, zone string, set []dns.RR) ([]*dns.RRSIG, error) {
 	keys := s.keys[zone]
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("zone %s has no key", zone)
 	}
+
 	from := now.Add(-inceptionOffset)
 	until := now.Add(validity - rand.N(jitter))
 	sigs := make([]*dns.RRSIG, 0, len(keys))

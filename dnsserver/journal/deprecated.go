@@ -49,19 +49,24 @@ func New(maxChanges, maxBytes int) *Journal {
 
 // Add records a change. After a gap, or a serial that does not grow, earlier changes are dropped.
 func (j *Journal) Add(d Delta) {
-	if n := len(j.deltas); n > 0 && j.deltas[n-1].ToSerial != d.FromSerial || !Newer(d.ToSerial, d.FromSerial) {
+	hasGap := len(j.deltas) > 0 && j.deltas[len(j.deltas)-1].ToSerial != d.FromSerial
+	serialGrows := Newer(d.ToSerial, d.FromSerial)
+	if hasGap || !serialGrows {
 		j.deltas = nil
 		j.bytes = 0
 	}
-	if !Newer(d.ToSerial, d.FromSerial) {
+	if !serialGrows {
 		return
 	}
+
 	j.deltas = append(j.deltas, d)
 	j.bytes += d.size()
+
+	// Drop the oldest changes until both limits are met.
 	drop := 0
-	for len(j.deltas)-drop > j.maxChanges || j.bytes > j.maxBytes && drop < len(j.deltas) {
+	for len(j.deltas)-drop > j.maxChanges || (j.bytes > j.maxBytes && drop < len(j.deltas)) {
 		j.bytes -= j.deltas[drop].size()
-		j.deltas[drop] = Delta{} // its records can go now
+		j.deltas[drop] = Delta{} // frees its records
 		drop++
 	}
 	j.deltas = j.deltas[drop:]
@@ -78,8 +83,8 @@ func (j *Journal) Oldest() (serial uint32, ok bool) {
 	return j.deltas[0].FromSerial, true
 }
 
-// Since returns all changes since a serial as one, without what was undone in between (RFC 1995 section 5 allows to
-// condense). It reports false if the journal does not go back to just that version.
+// Since returns all changes since a serial, condensed into one (RFC 1995 section 5). It reports
+// false if no change in the journal starts at exactly that serial.
 func (j *Journal) Since(serial uint32) (Delta, bool) {
 	start := -1
 	for i := range j.deltas {
@@ -94,9 +99,12 @@ func (j *Journal) Since(serial uint32) (Delta, bool) {
 	if len(deltas) == 1 {
 		return deltas[0], true
 	}
+
 	first := &deltas[0]
 	last := &deltas[len(deltas)-1]
 	out := Delta{From: first.From, FromSerial: first.FromSerial, To: last.To, ToSerial: last.ToSerial}
+
+	// Adding and removing the same record cancel each other.
 	var removed, added recordSet
 	for i := range deltas {
 		for _, r := range deltas[i].Removed {

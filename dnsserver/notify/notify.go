@@ -126,22 +126,26 @@ func Start(cfg Config) *Notifier {
 func (n *Notifier) SetSecondaries(secondaries []Secondary) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
+	// Workers of unchanged secondaries keep running. Those that remain in old are stopped.
 	old := n.workers
 	n.workers = nil
 	for _, secondary := range secondaries {
-		if i := slices.IndexFunc(old, func(f worker) bool { return f.secondary.equal(secondary) }); i >= 0 {
+		if i := slices.IndexFunc(old, func(w worker) bool { return w.secondary.equal(secondary) }); i >= 0 {
 			n.workers = append(n.workers, old[i])
 			old = slices.Delete(old, i, i+1)
 			continue
 		}
+
 		ctx, cancel := context.WithCancel(n.ctx)
-		f := worker{secondary, make(chan struct{}, 1), cancel}
-		n.workers = append(n.workers, f)
-		f.wake <- struct{}{}
-		n.wg.Go(func() { n.run(ctx, secondary, f.wake) })
+		w := worker{secondary: secondary, wake: make(chan struct{}, 1), cancel: cancel}
+		n.workers = append(n.workers, w)
+		w.wake <- struct{}{}
+		n.wg.Go(func() { n.run(ctx, secondary, w.wake) })
 	}
-	for _, f := range old {
-		f.cancel()
+
+	for _, w := range old {
+		w.cancel()
 	}
 }
 
@@ -151,9 +155,9 @@ func (t Secondary) equal(other Secondary) bool { return t.Addr == other.Addr && 
 func (n *Notifier) Changed() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, f := range n.workers {
+	for _, w := range n.workers {
 		select {
-		case f.wake <- struct{}{}:
+		case w.wake <- struct{}{}:
 		default: // already woken
 		}
 	}
@@ -170,10 +174,11 @@ func (n *Notifier) Stats() Stats {
 	return Stats{Sent: n.sent.Load(), Answered: n.answered.Load(), Failed: n.failed.Load()}
 }
 
-// run notifies one secondary until ctx ends.
+// run notifies one secondary after each signal on wake, until ctx ends. It logs only the first
+// failure and the recovery.
 func (n *Notifier) run(ctx context.Context, secondary Secondary, wake <-chan struct{}) {
 	notified := map[string]uint32{} // serials by zone
-	silent := false
+	failing := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -183,7 +188,8 @@ func (n *Notifier) run(ctx context.Context, secondary Secondary, wake <-chan str
 		if !sleep(ctx, debounce) {
 			return
 		}
-		z, ok := n.zone(ctx)
+
+		z, ok := n.waitForZone(ctx)
 		if !ok {
 			return
 		}
@@ -191,13 +197,15 @@ func (n *Notifier) run(ctx context.Context, secondary Secondary, wake <-chan str
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil && !silent:
-			n.cfg.Log.Warn("a secondary does not accept notifications; until the next change it relies on its refresh timer",
+		case err != nil && !failing:
+			n.cfg.Log.Warn(
+				"a secondary does not accept notifications; until the next change it relies on its refresh timer",
 				"secondary", secondary.Addr, "error", err)
-		case err == nil && silent:
+		case err == nil && failing:
 			n.cfg.Log.Info("a secondary accepts notifications again", "secondary", secondary.Addr)
 		}
-		silent = err != nil
+
+		failing = err != nil
 		if !sleep(ctx, minInterval) {
 			return
 		}
@@ -205,7 +213,9 @@ func (n *Notifier) run(ctx context.Context, secondary Secondary, wake <-chan str
 }
 
 // notifyAllZones sends notifications for all zones that changed since the last one.
-func (n *Notifier) notifyAllZones(ctx context.Context, secondary Secondary, notified map[string]uint32, z *zone.Zone) error {
+func (n *Notifier) notifyAllZones(
+	ctx context.Context, secondary Secondary, notified map[string]uint32, z *zone.Zone,
+) error {
 	for i, one := range z.All() {
 		if serial, ok := notified[one.Origin()]; ok && serial == one.Serial() {
 			continue
@@ -221,8 +231,8 @@ func (n *Notifier) notifyAllZones(ctx context.Context, secondary Secondary, noti
 	return nil
 }
 
-// zone waits for a zone. It reports false if ctx ends first.
-func (n *Notifier) zone(ctx context.Context) (*zone.Zone, bool) {
+// waitForZone waits for a zone. It reports false if ctx ends first.
+func (n *Notifier) waitForZone(ctx context.Context) (*zone.Zone, bool) {
 	for {
 		if z := n.cfg.Source(); z != nil {
 			return z, true
@@ -233,34 +243,41 @@ func (n *Notifier) zone(ctx context.Context) (*zone.Zone, bool) {
 	}
 }
 
-// notifyZone notifies a secondary of one zone until it answers, and returns the serial sent.
-func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, which int) (serial uint32, err error) {
+// notifyZone notifies a secondary of one zone, and returns the serial of the last attempt. zoneIndex
+// is the zone's position in Zone.All. It repeats failed attempts with growing time-outs, each time
+// with the newest version of the zone.
+func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, zoneIndex int) (serial uint32, err error) {
 	timeout := firstTimeout
 	for range tries {
-		main, ok := n.zone(ctx)
+		main, ok := n.waitForZone(ctx)
 		if !ok {
 			return serial, ctx.Err()
 		}
-		z := main.All()[which]
+		z := main.All()[zoneIndex]
 		serial = z.Serial()
+
+		// A secondary that has a later serial would ignore the notification.
 		began := time.Now()
-		var current uint32
+		var secondarySerial uint32
 		var known bool
-		current, known, err = n.querySerial(ctx, secondary, z.Origin(), timeout)
-		if err == nil && known && zone.Newer(current, serial) {
-			n.cfg.Advance(z.Origin(), current)
-			err = fmt.Errorf("it has the later serial %d", current)
+		secondarySerial, known, err = n.querySerial(ctx, secondary, z.Origin(), timeout)
+		if err == nil && known && zone.Newer(secondarySerial, serial) {
+			n.cfg.Advance(z.Origin(), secondarySerial)
+			err = fmt.Errorf("it has the later serial %d", secondarySerial)
 			continue // retry with the advanced version
 		}
+
 		if err == nil {
 			err = n.notify(ctx, secondary, z, timeout)
 		}
 		if err == nil || ctx.Err() != nil {
 			return serial, err
 		}
+
 		// Wait also after immediate errors, such as a closed port. The random part spreads the
 		// secondaries of one primary.
-		if !sleep(ctx, timeout-time.Since(began)+rand.N(timeout/4)) {
+		pause := timeout - time.Since(began) + rand.N(timeout/4)
+		if !sleep(ctx, pause) {
 			return serial, ctx.Err()
 		}
 		timeout *= 2
@@ -270,7 +287,9 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, which in
 
 // querySerial returns the serial that a secondary has. It reports false if the secondary does not
 // answer with one.
-func (n *Notifier) querySerial(ctx context.Context, secondary Secondary, origin string, timeout time.Duration) (serial uint32, ok bool, err error) {
+func (n *Notifier) querySerial(
+	ctx context.Context, secondary Secondary, origin string, timeout time.Duration,
+) (serial uint32, ok bool, err error) {
 	m := new(dns.Msg).SetQuestion(origin, dns.TypeSOA)
 	m.RecursionDesired = false
 	reply, err := n.exchange(ctx, secondary, m, timeout)
@@ -291,13 +310,16 @@ func (n *Notifier) notify(ctx context.Context, secondary Secondary, z *zone.Zone
 	n.sent.Add(1)
 	reply, err := n.exchange(ctx, secondary, m, timeout)
 	if err == nil && reply.Rcode != dns.RcodeSuccess {
-		err = fmt.Errorf("it answers %s; check that it has this agent as a primary of %s, with the same key", dns.RcodeToString[reply.Rcode], z.Origin())
+		err = fmt.Errorf("it answers %s; check that it has this agent as a primary of %s, with the same key",
+			dns.RcodeToString[reply.Rcode], z.Origin())
 	}
 	return err
 }
 
 // exchange sends a message and waits for the answer.
-func (n *Notifier) exchange(ctx context.Context, secondary Secondary, m *dns.Msg, timeout time.Duration) (reply *dns.Msg, err error) {
+func (n *Notifier) exchange(
+	ctx context.Context, secondary Secondary, m *dns.Msg, timeout time.Duration,
+) (reply *dns.Msg, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := n.cfg.Dial(ctx, secondary.Addr)

@@ -132,7 +132,8 @@ func (j *Authenticator) Make(client [ClientSize]byte, addr netip.Addr, now time.
 	return c
 }
 
-// Check checks the content of a COOKIE option.
+// Check checks the content of a COOKIE option from the client at addr. A cookie of this server has
+// the client cookie in octets 0 to 7, the version in 8, the time in 12 to 15, and then the hash.
 func (j *Authenticator) Check(option []byte, addr netip.Addr, now time.Time) Status {
 	switch size := len(option); {
 	case size == ClientSize:
@@ -140,13 +141,15 @@ func (j *Authenticator) Check(option []byte, addr netip.Addr, now time.Time) Sta
 	case size < ClientSize+minServer || size > ClientSize+maxServer:
 		return Malformed
 	case size != Size || option[ClientSize] != version:
-		return Bad
+		return Bad // valid, but not in this server's format
 	}
+
 	// Serial arithmetic (RFC 1982), as 32 bits of seconds wrap around.
 	age := int32(uint32(now.Unix()) - binary.BigEndian.Uint32(option[12:]))
 	if age > maxAge || age < -maxAhead {
 		return Bad
 	}
+
 	sum := binary.LittleEndian.Uint64(option[16:])
 	for _, k := range *j.keys.Load() {
 		if k.sum(option[:16], addr) == sum {

@@ -27,16 +27,19 @@ func One(c net.Conn, m *dns.Msg, key *tsig.Key, timeout time.Duration) (reply *d
 
 // Do sends a message and passes the messages of the answer to take until it returns false. timeout
 // is the time limit for each message. A nil key means no signatures.
-func Do(c net.Conn, m *dns.Msg, key *tsig.Key, timeout time.Duration, take func(*dns.Msg) (more bool, err error)) error {
+func Do(
+	c net.Conn, m *dns.Msg, key *tsig.Key, timeout time.Duration, take func(*dns.Msg) (more bool, err error),
+) error {
 	packet, err := m.Pack()
 	if err != nil {
 		return fmt.Errorf("pack a message: %w", err)
 	}
-	var signed *tsig.Exchange
+	var signed *tsig.Exchange // nil: answers are not verified
 	if key != nil {
 		signed = tsig.NewExchange(key)
 		packet = signed.Sign(packet, time.Now())
 	}
+
 	conn := &dns.Conn{Conn: c, UDPSize: maxUDP}
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
@@ -44,15 +47,20 @@ func Do(c net.Conn, m *dns.Msg, key *tsig.Key, timeout time.Duration, take func(
 	if _, err := conn.Write(packet); err != nil {
 		return err
 	}
+
 	for {
 		packet, err := conn.ReadMsgHeader(nil)
 		if err != nil {
 			return err
 		}
 		reply := new(dns.Msg)
-		if reply.Unpack(packet) != nil || reply.Id != m.Id || !reply.Response || reply.Opcode != m.Opcode {
+		if err := reply.Unpack(packet); err != nil {
+			continue // malformed; the answer may still come
+		}
+		if reply.Id != m.Id || !reply.Response || reply.Opcode != m.Opcode {
 			continue // not the answer to this message, which may still come
 		}
+
 		if signed != nil {
 			_, err := signed.Verify(packet, time.Now())
 			switch {
@@ -62,15 +70,17 @@ func Do(c net.Conn, m *dns.Msg, key *tsig.Key, timeout time.Duration, take func(
 				return err
 			}
 		}
+
 		more, err := take(reply)
 		switch {
 		case err != nil:
 			return err
 		case !more && signed != nil && !signed.Done():
-			return tsig.ErrUnsigned
+			return tsig.ErrUnsigned // the last message must have a signature
 		case !more:
 			return nil
 		}
+
 		if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 			return err
 		}

@@ -38,6 +38,9 @@ const (
 
 var seed = maphash.MakeSeed()
 
+// typeMultiplier spreads the bits of the query type over the hash: 2^64 divided by the golden ratio.
+const typeMultiplier = 0x9e3779b97f4a7c15
+
 // EnableCache turns the cache on. It takes 400 KB after minQueries. Use it for responders that live
 // as long as the server.
 func (r *Responder) EnableCache() { r.cache.enabled = true }
@@ -45,45 +48,58 @@ func (r *Responder) EnableCache() { r.cache.enabled = true }
 // lookup returns the record set for a question; nil if there are no records. It reports false if
 // the question needs the slow path.
 func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outcome zone.Outcome, ok bool) {
-	m := &r.cache
-	if m.entries == nil || len(name) > maxCachedName {
-		m.queries++
-		if m.queries >= minQueries && m.enabled && m.entries == nil {
-			m.entries = make([]cacheEntry, cacheEntries)
+	cache := &r.cache
+	if cache.entries == nil || len(name) > maxCachedName {
+		// The cache cannot be used for this query. Allocate it when there have been enough queries.
+		cache.queries++
+		if cache.queries >= minQueries && cache.enabled && cache.entries == nil {
+			cache.entries = make([]cacheEntry, cacheEntries)
 		}
 		return lookupUncached(name, qtype, z)
 	}
-	if m.zone != z {
-		m.zone = z
-		m.generation++
-		if m.generation == 0 {
-			clear(m.entries)
-			m.generation = 1
+
+	// A new version of the zone makes all entries invalid.
+	if cache.zone != z {
+		cache.zone = z
+		cache.generation++
+		if cache.generation == 0 { // the counter has wrapped around
+			clear(cache.entries)
+			cache.generation = 1
 		}
 	}
+
+	// Each question has one slot, which it shares with other questions.
 	var lowered [maxCachedName + 7]byte
 	lower(&lowered, name)
-	s := &m.entries[(maphash.Bytes(seed, lowered[:len(name)])^uint64(qtype)*0x9e3779b97f4a7c15)%cacheEntries]
-	if s.generation == m.generation && s.qtype == qtype && int(s.size) == len(name) && string(s.name[:len(name)]) == string(lowered[:len(name)]) {
-		if s.set == nil {
+	key := lowered[:len(name)]
+	hash := maphash.Bytes(seed, key) ^ (uint64(qtype) * typeMultiplier)
+	entry := &cache.entries[hash%cacheEntries]
+	mayMatch := entry.generation == cache.generation && entry.qtype == qtype && int(entry.size) == len(name)
+	if mayMatch && string(entry.name[:len(name)]) == string(key) {
+		if entry.set == nil {
 			return nil, zone.NoData, true
 		}
-		return s.set, zone.Success, true
+		return entry.set, zone.Success, true
 	}
+
 	set, outcome, ok = lookupUncached(name, qtype, z)
-	if ok && outcome != zone.NXDomain && (set == nil || len(set.rrs)+len(set.additional) <= maxCachedSet) {
-		s.set = set
-		s.generation = m.generation
-		s.qtype = qtype
-		s.size = uint8(len(name))
-		copy(s.name[:], lowered[:len(name)])
+	if !ok || outcome == zone.NXDomain {
+		return set, outcome, ok
+	}
+	if set == nil || len(set.rrs)+len(set.additional) <= maxCachedSet {
+		entry.set = set
+		entry.generation = cache.generation
+		entry.qtype = qtype
+		entry.size = uint8(len(name))
+		copy(entry.name[:], key)
 	}
 	return set, outcome, ok
 }
 
 // lookupUncached is lookup without the cache.
 func lookupUncached(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outcome zone.Outcome, ok bool) {
-	switch found := z.Lookup(name, zone.Type(qtype)); found.Outcome {
+	found := z.Lookup(name, zone.Type(qtype))
+	switch found.Outcome {
 	case zone.Success:
 		if zone.Type(qtype) == zone.TypeSOA { // its wire format is the one for negative answers: see packSOA
 			return nil, found.Outcome, false
@@ -106,12 +122,14 @@ func lower(to *[maxCachedName + 7]byte, name []byte) {
 	for ; i+8 <= len(name); i += 8 {
 		x := binary.LittleEndian.Uint64(name[i:])
 		low := x & (0x7f * ones)
-		// The top bit of each octet is the result.
+		// These sums set the top bit of each octet that is at least 'A', or greater than 'Z'.
 		fromA := low + (0x80-'A')*ones
 		pastZ := low + (0x7f-'Z')*ones
-		x |= (fromA &^ pastZ &^ x & (0x80 * ones)) >> 2
+		isUpper := fromA &^ pastZ &^ x & (0x80 * ones) // octets from 0x80 on are not letters
+		x |= isUpper >> 2                              // 0x20 makes a letter lower case
 		binary.LittleEndian.PutUint64(to[i:], x)
 	}
+
 	for ; i < len(name); i++ {
 		c := name[i]
 		if 'A' <= c && c <= 'Z' {

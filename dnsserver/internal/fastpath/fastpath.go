@@ -56,8 +56,8 @@ type Result struct {
 	// for the caller to fill.
 	Cookie []byte
 
-	end int // end of the question
-	opt int // size of the OPT record
+	questionEnd int // end of the question
+	optLen      int // size of the OPT record
 }
 
 // badCookie is the response code BADCOOKIE (RFC 7873 section 8), which is split between header and
@@ -68,8 +68,10 @@ const badCookie = 23
 // client retries over TCP. For clients with cookies it sets BADCOOKIE instead, and they retry with
 // the cookie of the reply.
 func (r *Result) Slip(reply []byte) []byte {
-	end := r.end + copy(reply[r.end:], reply[len(reply)-r.opt:])
+	// Move the OPT record to the end of the question, and clear the record counts.
+	end := r.questionEnd + copy(reply[r.questionEnd:], reply[len(reply)-r.optLen:])
 	clear(reply[6:headerSize])
+
 	r.Rcode = 0
 	r.Truncated = r.Cookie == nil
 	reply[2] &^= flagTC
@@ -77,10 +79,10 @@ func (r *Result) Slip(reply []byte) []byte {
 		reply[2] |= flagTC
 	} else {
 		r.Rcode = badCookie
-		reply[r.end+extendedCode] = badCookie >> 4
+		reply[r.questionEnd+extendedCode] = badCookie >> 4
 	}
-	if r.opt > 0 {
-		reply[11] = 1
+	if r.optLen > 0 {
+		reply[11] = 1 // ARCOUNT
 	}
 	reply[3] = r.Rcode & 0xf
 	return reply[:end]
@@ -101,44 +103,55 @@ func New(cfg Config) *Responder {
 
 // Respond writes the reply into out, up to its capacity, and returns it. It returns nil if the
 // packet needs the slow path. It allocates only at the first use of a record set.
-func (r *Responder) Respond(out, packet []byte, z *zone.Zone, path Options) ([]byte, Result) {
+func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]byte, Result) {
 	var q question
-	if !q.parse(packet) || path.Signed && (q.do || q.isDNSSECType()) {
+	if !q.parse(packet) {
 		return nil, Result{}
 	}
-	p, outcome, ok := r.lookup(packet[headerSize:q.end-questionTail], q.qtype, z)
+	if opts.Signed && (q.do || q.isDNSSECType()) {
+		return nil, Result{} // only the slow path signs
+	}
+	set, outcome, ok := r.lookup(packet[headerSize:q.end-questionTail], q.qtype, z)
 	if !ok {
 		return nil, Result{}
 	}
+
+	// The reply starts with the query's header and question, and keeps room for the OPT record.
 	if !r.cfg.Cookies {
 		q.cookie = nil
 	}
-	limit := q.limit(path)
-	opt := q.replyOPTSize()
+	limit := q.limit(opts)
+	optLen := q.replyOPTSize()
 	room := min(limit, cap(out), maxReply)
-	if room < q.end+opt {
+	if room < q.end+optLen {
 		return nil, Result{}
 	}
 	m := message{
 		responder:   r,
 		out:         append(out[:0], packet[:q.end]...),
 		start:       q.end,
-		room:        room,
+		room:        room - optLen,
 		roomIsLimit: room == limit,
-		tcp:         path.TCP,
+		tcp:         opts.TCP,
 	}
-	m.room -= opt
-	result := Result{Type: q.qtype, Outcome: outcome, Cookie: q.cookie, end: q.end, opt: opt}
+
+	result := Result{Type: q.qtype, Outcome: outcome, Cookie: q.cookie, questionEnd: q.end, optLen: optLen}
 	if outcome == zone.Success {
-		if !m.addSet(p) || p.count > r.cfg.ResolverRecords && m.answers >= r.cfg.ResolverRecords && q.size <= r.cfg.ResolverSize {
+		if !m.addSet(set) {
 			return nil, Result{}
+		}
+		tooManyForResolver := set.count > r.cfg.ResolverRecords && m.answers >= r.cfg.ResolverRecords
+		if tooManyForResolver && q.size <= r.cfg.ResolverSize {
+			return nil, Result{} // the slow path selects the records that a resolver gets
 		}
 		result.Truncated = m.truncated
 	} else {
+		// A negative answer has only the SOA record.
 		if outcome == zone.NXDomain {
 			result.Rcode = rcodeNXDomain
 		}
-		m.out = z.SOA().WireFormat(packSOA).(*soaRecord).appendTo(m.out)
+		soa := z.SOA().WireFormat(packSOA).(*soaRecord)
+		m.out = soa.appendTo(m.out)
 		m.authority = 1
 		if len(m.out) > m.room {
 			return nil, Result{}
@@ -152,7 +165,7 @@ const rcodeNXDomain = 3
 // replyOPTSize returns the size of the OPT record of the reply.
 func (q *question) replyOPTSize() int {
 	switch {
-	case !q.opt:
+	case !q.hasOPT:
 		return 0
 	case q.cookie == nil:
 		return optSize
@@ -161,11 +174,11 @@ func (q *question) replyOPTSize() int {
 	}
 }
 
-func (q *question) limit(path Options) int {
-	if path.TCP {
+func (q *question) limit(opts Options) int {
+	if opts.TCP {
 		return maxMessage
 	}
-	return max(minUDP, min(q.size, path.UDPLimit))
+	return max(minUDP, min(q.size, opts.UDPLimit))
 }
 
 const maxMessage = 65535
@@ -183,9 +196,11 @@ type message struct {
 	truncated                      bool
 }
 
+// finish appends an OPT record if the query has one, turns the query's header into that of the
+// reply, and returns the reply. size is the UDP payload size to advertise.
 func (m *message) finish(q *question, rcode uint8, size int) []byte {
 	out := m.out
-	if q.opt {
+	if q.hasOPT {
 		var do byte
 		if q.do {
 			do = doBit // RFC 3225 section 3
@@ -194,14 +209,23 @@ func (m *message) finish(q *question, rcode uint8, size int) []byte {
 		if q.cookie != nil {
 			length = cookieHead + CookieSize
 		}
-		out = append(out, 0, 0, typeOPT, byte(size>>8), byte(size), 0, 0, do, 0, 0, length)
+		out = append(out,
+			0, // owner: the root
+			0, typeOPT,
+			byte(size>>8), byte(size),
+			0, 0, // extended response code, version
+			do, 0, // flags
+			0, length, // length of the options
+		)
 		if q.cookie != nil {
-			var blank [CookieSize]byte
-			out = append(append(out, 0, optionCookie, 0, CookieSize), blank[:]...)
+			var blank [CookieSize]byte // the caller of Respond fills it
+			out = append(out, 0, optionCookie, 0, CookieSize)
+			out = append(out, blank[:]...)
 		}
 		m.additional++
 	}
-	flags := flagQR | flagAA | out[2]&flagRD
+
+	flags := flagQR | flagAA | (out[2] & flagRD)
 	if m.truncated {
 		flags |= flagTC
 	}
@@ -214,20 +238,24 @@ func (m *message) finish(q *question, rcode uint8, size int) []byte {
 }
 
 // addSet adds the records, as far as they fit. It reports false if the reply needs the slow path.
-func (m *message) addSet(p *wireSet) bool {
-	order := m.responder.order[:p.count]
+func (m *message) addSet(set *wireSet) bool {
+	order := m.responder.order[:set.count]
 	copy(order, ascending[:])
-	shuffle := p.shuffle && p.count > 1
-	if p.recordSize > 0 {
-		m.addFixedSize(p, order, shuffle)
+	shuffle := set.shuffle && set.count > 1
+	if set.recordSize > 0 {
+		m.addFixedSize(set, order, shuffle)
 	} else {
-		m.addVariableSize(p, order, shuffle)
+		m.addVariableSize(set, order, shuffle)
 	}
-	if m.answers < p.count {
+
+	if m.answers < set.count {
 		m.truncated = !m.tcp
-		return m.roomIsLimit
+		return m.roomIsLimit // if only the buffer is too small, the slow path can send more
 	}
-	return p.targets == nil || m.addAdditional(p, order)
+	if set.targets == nil {
+		return true
+	}
+	return m.addAdditional(set, order)
 }
 
 var ascending = func() (order [maxRecords]uint16) {
@@ -245,38 +273,42 @@ func (r *Responder) pickNext(order []uint16, i, end int) int {
 	return int(order[i])
 }
 
-func (m *message) addFixedSize(p *wireSet, order []uint16, shuffle bool) {
-	n := min(p.count, (m.room-len(m.out))/p.recordSize)
+// addFixedSize adds as many records as fit from a set whose records all have the same size.
+func (m *message) addFixedSize(set *wireSet, order []uint16, shuffle bool) {
+	n := min(set.count, (m.room-len(m.out))/set.recordSize)
 	if !shuffle {
-		m.out = append(m.out, p.rrs[:n*p.recordSize]...)
+		m.out = append(m.out, set.rrs[:n*set.recordSize]...)
 		m.answers = n
 		return
 	}
+
 	at := len(m.out)
-	m.out = m.out[:at+n*p.recordSize]
+	m.out = m.out[:at+n*set.recordSize]
 	for i := range n {
-		src := m.responder.pickNext(order, i, p.count) * p.recordSize
-		if p.recordSize == addrRR { // a constant size compiles to one move
-			*(*[addrRR]byte)(m.out[at:]) = *(*[addrRR]byte)(p.rrs[src:])
+		src := m.responder.pickNext(order, i, set.count) * set.recordSize
+		if set.recordSize == addrRR { // a constant size compiles to one move
+			*(*[addrRR]byte)(m.out[at:]) = *(*[addrRR]byte)(set.rrs[src:])
 		} else {
-			copy(m.out[at:], p.rrs[src:src+p.recordSize])
+			copy(m.out[at:], set.rrs[src:src+set.recordSize])
 		}
-		at += p.recordSize
+		at += set.recordSize
 	}
 	m.answers = n
 }
 
-func (m *message) addVariableSize(p *wireSet, order []uint16, shuffle bool) {
-	for i := range p.count {
+// addVariableSize adds records until one does not fit. It shuffles only among records of the same
+// SRV priority, and leaves the chosen order in order.
+func (m *message) addVariableSize(set *wireSet, order []uint16, shuffle bool) {
+	for i := range set.count {
 		k := i
 		if shuffle {
-			k = m.responder.pickNext(order, i, int(p.priorityEnds[i]))
+			k = m.responder.pickNext(order, i, int(set.priorityEnds[i]))
 		}
 		start := uint32(0)
 		if k > 0 {
-			start = p.ends[k-1]
+			start = set.ends[k-1]
 		}
-		rr := p.rrs[start:p.ends[k]]
+		rr := set.rrs[start:set.ends[k]]
 		if len(m.out)+len(rr) > m.room {
 			return
 		}
@@ -287,25 +319,28 @@ func (m *message) addVariableSize(p *wireSet, order []uint16, shuffle bool) {
 
 // addAdditional adds the addresses of the targets in the order of the answers. Their owners point
 // to the targets there. It reports false if the reply needs the slow path.
-func (m *message) addAdditional(p *wireSet, order []uint16) bool {
-	rr := m.start
+func (m *message) addAdditional(set *wireSet, order []uint16) bool {
+	offset := m.start // of the current SRV record in the reply
 	for _, k := range order {
-		h := &p.targets[k]
-		owner := pointerMark | uint16(rr+srvTarget)
+		addrs := &set.targets[k]
+		owner := pointerMark | uint16(offset+srvTarget)
 		start := uint32(0)
 		if k > 0 {
-			start = p.ends[k-1]
+			start = set.ends[k-1]
 		}
-		rr += int(p.ends[k] - start)
-		at := int(h.start)
-		for n := h.v4; n > 0; n-- {
-			if !m.addAddress(p.additional[at:at+addrRR], owner) {
+		offset += int(set.ends[k] - start)
+
+		// Addresses beyond the client's limit are left out. If only the buffer is too small, the
+		// slow path can send them.
+		at := int(addrs.start)
+		for n := addrs.v4; n > 0; n-- {
+			if !m.addAddress(set.additional[at:at+addrRR], owner) {
 				return m.roomIsLimit
 			}
 			at += addrRR
 		}
-		for n := h.v6; n > 0; n-- {
-			if !m.addAddress(p.additional[at:at+addr6RR], owner) {
+		for n := addrs.v6; n > 0; n-- {
+			if !m.addAddress(set.additional[at:at+addr6RR], owner) {
 				return m.roomIsLimit
 			}
 			at += addr6RR

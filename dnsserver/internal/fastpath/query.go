@@ -26,16 +26,19 @@ const (
 	flagTC = 0x02
 	flagQR = 0x80
 	doBit  = 0x80 // in the third octet of the TTL of an OPT record
+
+	flagAD = 0x20 // in the fourth octet
+	flagCD = 0x10
 )
 
 // question is a plain query: one question of class IN for one type, without records except an OPT
 // record with at most a cookie.
 type question struct {
-	end   int // offset after the question
-	qtype uint16
-	opt   bool
-	do    bool
-	size  int // UDP payload size of the client; 512 without EDNS
+	end    int // offset after the question
+	qtype  uint16
+	hasOPT bool
+	do     bool
+	size   int // UDP payload size of the client; 512 without EDNS
 	// cookie is the content of the COOKIE option (RFC 7873), aliases the packet; nil if absent.
 	cookie []byte
 }
@@ -43,14 +46,24 @@ type question struct {
 // parse reads a query and reports whether it is plain. The flags RD, AD and CD are allowed, as they
 // do not affect the answer.
 func (q *question) parse(packet []byte) bool {
-	if len(packet) < headerSize+1+questionTail || packet[2]&^flagRD != 0 || packet[3]&^0x30 != 0 {
+	if len(packet) < headerSize+1+questionTail {
 		return false
 	}
-	// One question, no answer, no authority, at most one additional record.
+	hasOtherFlags := packet[2]&^flagRD != 0 || packet[3]&^(flagAD|flagCD) != 0
+	if hasOtherFlags {
+		return false
+	}
+
+	// Read the four counts as one number. They must be: one question, no answer, no authority,
+	// and at most one additional record.
+	const oneQuestion = 1 << 48
+	const oneAdditional = 1
 	counts := binary.BigEndian.Uint64(packet[4:])
-	if counts&^1 != 1<<48 {
+	if counts&^oneAdditional != oneQuestion {
 		return false
 	}
+
+	// Skip the name, which must not be compressed.
 	off := headerSize
 	for {
 		size := int(packet[off])
@@ -68,19 +81,22 @@ func (q *question) parse(packet []byte) bool {
 	if off-headerSize > maxNameWire {
 		return false
 	}
+
 	q.qtype = binary.BigEndian.Uint16(packet[off:])
 	if binary.BigEndian.Uint16(packet[off+2:]) != classIN {
 		return false
 	}
-	if q.qtype == 0 || q.qtype == typeOPT || q.qtype >= firstMetaType && q.qtype <= lastMetaType {
+	isMetaType := q.qtype >= firstMetaType && q.qtype <= lastMetaType
+	if q.qtype == 0 || q.qtype == typeOPT || isMetaType {
 		return false
 	}
+
 	q.end = off + questionTail
-	q.opt = false
+	q.hasOPT = false
 	q.do = false
 	q.size = minUDP
 	q.cookie = nil
-	if counts&1 == 0 {
+	if counts&oneAdditional == 0 {
 		return len(packet) == q.end
 	}
 	return len(packet) >= q.end+optSize && q.parseOPT(packet[q.end:])
@@ -89,26 +105,33 @@ func (q *question) parse(packet []byte) bool {
 // isDNSSECType reports whether the question is for a type that only signed zones have: RRSIG, NSEC,
 // DNSKEY, CDS or CDNSKEY.
 func (q *question) isDNSSECType() bool {
-	return q.qtype >= typeRRSIG && q.qtype <= typeDNSKEY || q.qtype == typeCDS || q.qtype == typeCDNSKEY
+	return (q.qtype >= typeRRSIG && q.qtype <= typeDNSKEY) || q.qtype == typeCDS || q.qtype == typeCDNSKEY
 }
 
 // parseOPT reports whether the rest of the packet is an OPT record of version 0 without options, or
 // with only a cookie of a supported length.
 func (q *question) parseOPT(rr []byte) bool {
 	// Owner, type, size, extended code, version, flags, length. The code has no meaning in a query.
-	if rr[0] != 0 || binary.BigEndian.Uint16(rr[1:]) != typeOPT || rr[6] != 0 || int(binary.BigEndian.Uint16(rr[9:])) != len(rr)-optSize {
+	isOPT := rr[0] == 0 && binary.BigEndian.Uint16(rr[1:]) == typeOPT
+	version := rr[6]
+	dataSize := int(binary.BigEndian.Uint16(rr[9:]))
+	if !isOPT || version != 0 || dataSize != len(rr)-optSize {
 		return false
 	}
-	q.opt = true
+
+	q.hasOPT = true
 	q.do = rr[7]&doBit != 0
 	q.size = int(binary.BigEndian.Uint16(rr[3:]))
+
 	option := rr[optSize:]
 	switch len(option) {
 	case 0:
 		return true
 	case cookieHead + ClientCookie, cookieHead + CookieSize:
 		q.cookie = option[cookieHead:]
-		return binary.BigEndian.Uint16(option) == optionCookie && int(binary.BigEndian.Uint16(option[2:])) == len(q.cookie)
+		code := binary.BigEndian.Uint16(option)
+		size := int(binary.BigEndian.Uint16(option[2:]))
+		return code == optionCookie && size == len(q.cookie)
 	default:
 		return false
 	}

@@ -40,12 +40,18 @@ type targetAddrs struct {
 	v4, v6 uint8 // number of addresses
 }
 
-// packSet builds the wireSet of a record set; nil means that the set needs the slow path.
+// packSet builds the *wireSet of a record set, for zone.RRset.WireFormat to store. A nil *wireSet
+// means that the set needs the slow path, as do all types except A, AAAA, SRV and TXT.
 func packSet(s *zone.RRset) any {
 	n := s.Len()
-	if s.Stale || n == 0 || n > maxRecords || s.Answers > 0 || s.Order == zone.OrderNearest {
+	if n == 0 || n > maxRecords {
 		return (*wireSet)(nil)
 	}
+	// Only the slow path marks an answer as stale, selects a part of the set, or orders by distance.
+	if s.Stale || s.Answers > 0 || s.Order == zone.OrderNearest {
+		return (*wireSet)(nil)
+	}
+
 	p := &wireSet{count: n}
 	ok := false
 	switch s.Type {
@@ -96,39 +102,46 @@ func appendAddrs(b []byte, s *zone.RRset) []byte {
 	return b
 }
 
+// addSRV packs the SRV records, and the addresses of their targets for the additional section. It
+// reports false if a target has an invalid name, or more than 255 addresses of one IP version.
 func (p *wireSet) addSRV(s *zone.RRset) bool {
 	targets := make(map[*zone.Host][]byte, p.count) // in wire format
 	p.ends = make([]uint32, 0, p.count)
 	p.priorityEnds = make([]uint16, p.count)
 	p.targets = make([]targetAddrs, 0, p.count)
+
 	for i := range s.SRV {
 		rr := &s.SRV[i]
-		target, dup := targets[rr.Target]
-		if !dup {
+		target, seen := targets[rr.Target]
+		if !seen {
 			var err error
 			if target, err = zone.ParseName(rr.Target.Name); err != nil {
 				return false
 			}
 			targets[rr.Target] = target
 		}
+
 		p.rrs = appendHead(p.rrs, zone.TypeSRV, s.TTL, 6+len(target))
 		p.rrs = binary.BigEndian.AppendUint16(p.rrs, rr.Priority)
 		p.rrs = binary.BigEndian.AppendUint16(p.rrs, rr.Weight)
 		p.rrs = binary.BigEndian.AppendUint16(p.rrs, rr.Port)
 		p.rrs = append(p.rrs, target...)
-		h := targetAddrs{start: uint32(len(p.additional))}
-		if !dup { // its addresses must appear only once
-			h.v4 = uint8(rr.Target.A.Len())
-			h.v6 = uint8(rr.Target.AAAA.Len())
-			if int(h.v4) != rr.Target.A.Len() || int(h.v6) != rr.Target.AAAA.Len() {
+
+		addrs := targetAddrs{start: uint32(len(p.additional))}
+		if !seen { // its addresses must appear only once
+			addrs.v4 = uint8(rr.Target.A.Len())
+			addrs.v6 = uint8(rr.Target.AAAA.Len())
+			if int(addrs.v4) != rr.Target.A.Len() || int(addrs.v6) != rr.Target.AAAA.Len() {
 				return false
 			}
 			p.additional = appendAddrs(p.additional, rr.Target.A)
 			p.additional = appendAddrs(p.additional, rr.Target.AAAA)
 		}
 		p.ends = append(p.ends, uint32(len(p.rrs)))
-		p.targets = append(p.targets, h)
+		p.targets = append(p.targets, addrs)
 	}
+
+	// Going backwards, note for each record where the records of its priority end.
 	end := p.count
 	for i := p.count - 1; i >= 0; i-- {
 		if i+1 < p.count && s.SRV[i].Priority != s.SRV[i+1].Priority {
@@ -147,7 +160,8 @@ func (p *wireSet) addTXT(s *zone.RRset) bool {
 		}
 		p.rrs = appendHead(p.rrs, zone.TypeTXT, s.TTL, size)
 		for _, text := range strings {
-			p.rrs = append(append(p.rrs, byte(len(text))), text...)
+			p.rrs = append(p.rrs, byte(len(text)))
+			p.rrs = append(p.rrs, text...)
 		}
 		p.ends = append(p.ends, uint32(len(p.rrs)))
 	}

@@ -19,14 +19,20 @@ type soaRecord struct {
 func packSOA(s *zone.RRset) any {
 	mailbox, origin, _ := strings.Cut(s.SOA.Mailbox, ".")
 	d := &soaRecord{record: appendHead(nil, zone.TypeSOA, s.TTL, 0), originSize: len(origin) + 1}
-	for i, label := range []string{strings.TrimSuffix(s.SOA.Primary, "."+origin), mailbox} {
-		d.record = append(append(d.record, byte(len(label))), label...)
+
+	// Both names are one label and a pointer, which appendTo fills in.
+	primary := strings.TrimSuffix(s.SOA.Primary, "."+origin)
+	for i, label := range []string{primary, mailbox} {
+		d.record = append(d.record, byte(len(label)))
+		d.record = append(d.record, label...)
 		d.pointers[i+1] = len(d.record)
 		d.record = append(d.record, 0, 0)
 	}
 	for _, n := range []uint32{s.SOA.Serial, s.SOA.Refresh, s.SOA.Retry, s.SOA.Expire, s.SOA.Minimum} {
 		d.record = binary.BigEndian.AppendUint32(d.record, n)
 	}
+
+	// The last field of the head is the length of the data.
 	const head = pointerSize + rrHead
 	binary.BigEndian.PutUint16(d.record[head-2:], uint16(len(d.record)-head))
 	return d

@@ -40,7 +40,7 @@ const (
 	maxLoad = 0.8
 )
 
-// Filter passes a random Pass of PassAll packets of a network.
+// Filter drops packets of a network at random. On average, Pass of every PassAll packets pass.
 type Filter struct {
 	Network netip.Prefix
 	Pass    int
@@ -72,21 +72,26 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 		p.filters = map[netip.Prefix]*filter{}
 	}
 	rate := func(n int) float64 { return float64(n) / sample.Interval.Seconds() }
+
+	// Extend the filters whose flood goes on, and remove those that have expired.
 	for network, f := range p.filters {
-		arriving := rate(sample.OverLimit[network])
+		passing := rate(sample.OverLimit[network])
 		limit := float64(minFloodRate)
-		if f.allowed > 0 {
-			arriving = rate(sample.Unlimited[network])
+		if f.allowed > 0 { // a client without a rate limit
+			passing = rate(sample.Unlimited[network])
 			limit = f.allowed
 		}
+		arriving := passing * PassAll / float64(f.pass) // including what the filter drops
 		switch {
-		case arriving*PassAll/float64(f.pass) >= limit:
+		case arriving >= limit:
 			f.until = now.Add(filterTime)
 		case now.After(f.until):
 			delete(p.filters, network)
 			changed = true
 		}
 	}
+
+	// New filters are needed only while the kernel drops packets.
 	if sample.Lost > 0 {
 		for network, n := range sample.OverLimit {
 			if p.filters[network] == nil && rate(n) >= minFloodRate && len(p.filters) < maxNetworks {
@@ -94,8 +99,11 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 				changed = true
 			}
 		}
-		changed = p.shareCapacity(now, sample) || changed
+		if p.shareCapacity(now, sample) {
+			changed = true
+		}
 	}
+
 	for network, f := range p.filters {
 		filters = append(filters, Filter{network, f.pass})
 	}
@@ -110,21 +118,25 @@ func (p *Planner) shareCapacity(now time.Time, sample Sample) (changed bool) {
 		network netip.Prefix
 		rate    float64 // packets per second that arrive
 	}
-	// The kernel drops packets of all clients in proportion to what arrives.
-	arriving := float64(sample.Read+sample.Lost) / float64(max(sample.Read, 1)) / sample.Interval.Seconds()
+
+	// The kernel drops packets of all clients in proportion to what arrives. So one factor converts
+	// the packets that were read from a client to the packets per second that it sends.
+	countToRate := float64(sample.Read+sample.Lost) / float64(max(sample.Read, 1)) / sample.Interval.Seconds()
 	free := maxLoad * float64(sample.Read) / sample.Interval.Seconds()
-	var busy []client
+	var clients []client
 	for network, n := range sample.Unlimited {
 		if p.filters[network] != nil {
 			return false // the filters already balance the load
 		}
-		busy = append(busy, client{network, float64(n) * arriving})
+		clients = append(clients, client{network, float64(n) * countToRate})
 	}
-	slices.SortFunc(busy, func(a, b client) int {
+
+	// Start with the slowest client, so that the others divide what it leaves of its share.
+	slices.SortFunc(clients, func(a, b client) int {
 		return cmp.Or(cmp.Compare(a.rate, b.rate), a.network.Addr().Compare(b.network.Addr()))
 	})
-	for i, c := range busy {
-		allowed := free / float64(len(busy)-i)
+	for i, c := range clients {
+		allowed := free / float64(len(clients)-i)
 		if c.rate <= allowed || c.rate < minFloodRate {
 			free = max(0, free-c.rate)
 			continue
@@ -150,7 +162,9 @@ const (
 	allBits   = 0xffffffff
 )
 
-// Program compiles the filters for the kernel.
+// Program compiles the filters to classic BPF for the kernel. Each filter becomes a comparison of
+// the source address with its network, followed by instructions that drop or pass the packet.
+// Packets that match no filter pass.
 func Program(filters []Filter) ([]bpf.RawInstruction, error) {
 	var v4, v6 []bpf.Instruction
 	for _, f := range filters {
@@ -165,6 +179,8 @@ func Program(filters []Filter) ([]bpf.RawInstruction, error) {
 			v4 = append(v4, drop...)
 			continue
 		}
+
+		// IPv6 networks have 32 to 64 bits, which take two comparisons.
 		a := n.Addr().As16()
 		v6 = append(v6,
 			bpf.LoadAbsolute{Off: netOffset + source6, Size: 4},
@@ -174,6 +190,8 @@ func Program(filters []Filter) ([]bpf.RawInstruction, error) {
 			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(a[4:]), SkipTrue: uint8(len(drop))})
 		v6 = append(v6, drop...)
 	}
+
+	// Read the IP version from the first four bits, and jump to the filters for that version.
 	pass := bpf.RetConstant{Val: allBits}
 	program := []bpf.Instruction{
 		bpf.LoadAbsolute{Off: netOffset, Size: 1},
@@ -181,12 +199,14 @@ func Program(filters []Filter) ([]bpf.RawInstruction, error) {
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 4, SkipTrue: 1},
 		bpf.Jump{Skip: uint32(len(v4) + 1)},
 	}
-	program = append(append(program, v4...), pass)
-	program = append(append(program, v6...), pass)
+	program = append(program, v4...)
+	program = append(program, pass)
+	program = append(program, v6...)
+	program = append(program, pass)
 	return bpf.Assemble(program)
 }
 
-// dropInstructions drop a packet, except for a random pass of PassAll.
+// dropInstructions returns instructions that accept a packet with the probability pass/PassAll.
 func dropInstructions(pass int) []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtRand},

@@ -21,15 +21,15 @@ import (
 
 // Limits.
 const (
-	Timeout          = 4 * time.Second        // for one recursor
-	patience         = 2 * time.Second        // until the next one is asked, too
-	hurry            = 100 * time.Millisecond // the same, if its last query has failed
-	MaxWaiting       = 512                    // queries
-	MaxWaitingClient = 256                    // queries of one address
-	maxHops          = 4                      // forwarders that one query passes
-	problemTime      = time.Minute            // how long a failure is reported
-	udpSize          = 1232
-	maxUDP           = 4096 // for recursors that ignore udpSize
+	Timeout            = 4 * time.Second        // for one recursor
+	fallbackDelay      = 2 * time.Second        // until the next one is asked, too
+	shortFallbackDelay = 100 * time.Millisecond // the same, if its last query has failed
+	MaxWaiting         = 512                    // queries
+	MaxWaitingClient   = 256                    // queries of one address
+	maxHops            = 4                      // forwarders that one query passes
+	problemTime        = time.Minute            // how long a failure is reported
+	udpSize            = 1232
+	maxUDP             = 4096 // for recursors that ignore udpSize
 )
 
 // repeatAfter is the first pause before a query over UDP is sent again; it doubles. Every network
@@ -59,25 +59,28 @@ type Question struct {
 	DO, CD bool
 }
 
-// Forwarder is safe for concurrent use.
+// Forwarder asks the recursors for clients. It limits the queries that wait, detects loops, and
+// remembers which recursors fail. It is safe for concurrent use.
 type Forwarder struct {
 	recursors []netip.AddrPort
 
-	mu       sync.Mutex
-	flights  map[Question]*flight
-	waiting  int
-	clients  map[netip.Addr]int
-	problems map[netip.AddrPort]problem
+	mu          sync.Mutex
+	flights     map[Question]*flight
+	waiting     int
+	clients     map[netip.Addr]int
+	lastResults map[netip.AddrPort]lastResult
 }
 
-// flight is a question that is being asked.
+// flight is a question that the recursors are being asked. The first client's goroutine asks them.
+// Later clients with the same question wait for done, and share the answer.
 type flight struct {
 	token  [tokenSize]byte
 	done   chan struct{}
 	answer *dns.Msg
 }
 
-type problem struct {
+// lastResult is the result of the last query to a recursor. err is nil if it has succeeded.
+type lastResult struct {
 	err  error
 	time time.Time
 }
@@ -85,10 +88,10 @@ type problem struct {
 // New returns a Forwarder that asks the recursors in this order.
 func New(recursors []netip.AddrPort) *Forwarder {
 	return &Forwarder{
-		recursors: slices.Clone(recursors),
-		flights:   map[Question]*flight{},
-		clients:   map[netip.Addr]int{},
-		problems:  map[netip.AddrPort]problem{},
+		recursors:   slices.Clone(recursors),
+		flights:     map[Question]*flight{},
+		clients:     map[netip.Addr]int{},
+		lastResults: map[netip.AddrPort]lastResult{},
 	}
 }
 
@@ -96,28 +99,34 @@ func New(recursors []netip.AddrPort) *Forwarder {
 // wait once. It returns the answer, which must not be modified, or nil if no recursor has one.
 func (f *Forwarder) Start(client netip.Addr, q Question, via []byte) (wait func(context.Context) *dns.Msg, err error) {
 	q.Name = strings.ToLower(q.Name)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fl, shared := f.flights[q]
+	isOwnQuery := shared && bytes.Contains(via, fl.token[:])
 	switch {
-	case len(via) >= maxHops*tokenSize, shared && bytes.Contains(via, fl.token[:]):
+	case len(via) >= maxHops*tokenSize, isOwnQuery:
 		return nil, ErrLoop
 	case f.waiting >= MaxWaiting, f.clients[client] >= MaxWaitingClient:
 		return nil, ErrBusy
 	}
+
 	f.waiting++
 	f.clients[client]++
 	if !shared {
 		fl = &flight{done: make(chan struct{})}
 		_, _ = rand.Read(fl.token[:])
-		f.flights[q], via = fl, slices.Concat(via, fl.token[:])
+		f.flights[q] = fl
+		via = slices.Concat(via, fl.token[:])
 	}
+
 	return func(ctx context.Context) *dns.Msg {
 		if shared {
 			<-fl.done
 		} else {
 			fl.answer = f.resolve(ctx, q, via)
 		}
+
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if !shared {
@@ -135,63 +144,78 @@ func (f *Forwarder) Start(client netip.Addr, q Question, via []byte) (wait func(
 
 var errOvertaken = errors.New("no answer before the next recursor had one")
 
-// resolve returns the first answer that is not an error. It asks the next recursor when one has failed
-// or is slow, and still accepts a late answer.
+// resolve asks the recursors in order, and returns the first answer that is neither an error nor
+// SERVFAIL, or nil if there is none. It asks the next recursor when the last one asked has failed or
+// is slow, and still accepts a late answer.
 func (f *Forwarder) resolve(ctx context.Context, q Question, via []byte) *dns.Msg {
 	type result struct {
 		index  int
 		answer *dns.Msg
 		err    error
 	}
+
+	// On return, cancel the remaining queries and wait for their goroutines.
 	var asking sync.WaitGroup
 	defer asking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	results := make(chan result, len(f.recursors))
-	var waiting []int
-	var due <-chan time.Time // nil: the next recursor is due
-	for next := 0; next < len(f.recursors) || len(waiting) > 0; {
-		if index := next; due == nil && index < len(f.recursors) {
+	var waiting []int         // recursors that were asked and have not answered, in order
+	var slow <-chan time.Time // fires when the last recursor asked counts as slow
+	next := 0
+	askNext := true
+	for next < len(f.recursors) || len(waiting) > 0 {
+		if askNext && next < len(f.recursors) {
+			index := next
 			asking.Go(func() {
 				m, err := ask(ctx, f.recursors[index], q, via)
 				results <- result{index, m, err}
 			})
-			waiting, due, next = append(waiting, index), time.After(f.patienceWith(index)), index+1
+			waiting = append(waiting, index)
+			slow = time.After(f.fallbackDelayOf(index))
+			next++
+			askNext = false
 		}
+
 		select {
-		case <-due:
-			due = nil
+		case <-slow:
+			askNext = true
 		case r := <-results:
-			f.note(r.index, r.err)
+			f.recordResult(r.index, r.err)
 			at := slices.Index(waiting, r.index)
 			if r.err == nil && r.answer.Rcode != dns.RcodeServerFailure {
+				// Recursors that were asked earlier and are still silent count as failed.
 				for _, earlier := range waiting[:at] {
-					f.note(earlier, errOvertaken)
+					f.recordResult(earlier, errOvertaken)
 				}
 				return r.answer
 			}
 			waiting = slices.Delete(waiting, at, at+1)
 			if r.index == next-1 {
-				due = nil
+				// The last recursor asked has failed, so do not wait for its timer.
+				slow = nil
+				askNext = true
 			}
 		}
 	}
 	return nil
 }
 
-func (f *Forwarder) note(index int, err error) {
+func (f *Forwarder) recordResult(index int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.problems[f.recursors[index]] = problem{err, time.Now()}
+	f.lastResults[f.recursors[index]] = lastResult{err, time.Now()}
 }
 
-func (f *Forwarder) patienceWith(index int) time.Duration {
+// fallbackDelayOf returns how long to wait for a recursor before the next one is asked, too.
+func (f *Forwarder) fallbackDelayOf(index int) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.problems[f.recursors[index]].err != nil {
-		return hurry
+	if f.lastResults[f.recursors[index]].err != nil {
+		return shortFallbackDelay
 	}
-	return patience
+	return fallbackDelay
 }
 
 // Problems describes the recursors whose last query has failed a short time ago.
@@ -199,29 +223,34 @@ func (f *Forwarder) Problems() (list []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, addr := range f.recursors {
-		if p := f.problems[addr]; p.err != nil && time.Since(p.time) < problemTime {
+		if p := f.lastResults[addr]; p.err != nil && time.Since(p.time) < problemTime {
 			list = append(list, fmt.Sprintf("%s: %v", addr, p.err))
 		}
 	}
 	return list
 }
 
-// ask asks one recursor. SERVFAIL is no error of the recursor: the domain may be broken.
+// ask asks one recursor over UDP, and over TCP if the answer is truncated. An error means that the
+// recursor is at fault. SERVFAIL is returned as an answer, because the domain may be broken.
 func ask(ctx context.Context, addr netip.AddrPort, q Question, via []byte) (*dns.Msg, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
+
 	query := new(dns.Msg).SetQuestion(q.Name, q.Type).SetEdns0(udpSize, q.DO)
 	query.CheckingDisabled = q.CD
 	query.AuthenticatedData = true
 	query.IsEdns0().Option = []dns.EDNS0{&dns.EDNS0_LOCAL{Code: ViaOption, Data: via}}
+
 	m, err := send(ctx, "udp", addr, query)
-	if err == nil && m.Rcode == dns.RcodeFormatError { // RFC 6891 section 7
+	if err == nil && m.Rcode == dns.RcodeFormatError {
+		// The recursor may not support EDNS, so ask without it: RFC 6891 section 7.
 		query.Extra = nil
 		m, err = send(ctx, "udp", addr, query)
 	}
 	if err == nil && m.Truncated {
 		m, err = send(ctx, "tcp", addr, query)
 	}
+
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, fmt.Errorf("no answer within %v", Timeout)
@@ -233,22 +262,28 @@ func ask(ctx context.Context, addr netip.AddrPort, q Question, via []byte) (*dns
 		return nil, fmt.Errorf("it answers %s", dns.RcodeToString[m.Rcode])
 	case len(m.Question) != 1 || m.Question[0].Qtype != q.Type || !strings.EqualFold(m.Question[0].Name, q.Name):
 		return nil, errors.New("it answers another question")
-	case !m.RecursionAvailable && !m.Authoritative && m.Rcode == dns.RcodeSuccess && len(m.Answer) == 0:
-		return nil, errors.New("it offers no recursion") // clients would take its referral for an empty answer
+	}
+
+	// Clients would take the referral of a server without recursion for an empty answer.
+	empty := m.Rcode == dns.RcodeSuccess && len(m.Answer) == 0
+	if empty && !m.RecursionAvailable && !m.Authoritative {
+		return nil, errors.New("it offers no recursion")
 	}
 	return m, nil
 }
 
-// send uses a new socket, so that the port is as hard to guess as the ID (RFC 5452). It repeats a
-// query over UDP with the same ID, so the answer to any copy counts. An answer over UDP that cannot
-// be read counts as truncated.
+// send sends a query and waits for its answer until ctx ends. It uses a new socket, so that the port
+// is as hard to guess as the ID (RFC 5452). It repeats a query over UDP with the same ID, so the
+// answer to any copy counts. An answer over UDP that cannot be read counts as truncated.
 func send(ctx context.Context, network string, addr netip.AddrPort, query *dns.Msg) (*dns.Msg, error) {
 	socket, err := new(net.Dialer).DialContext(ctx, network, addr.String())
 	if err != nil {
 		return nil, err
 	}
 	defer socket.Close()
-	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	defer stop()
+
 	conn := &dns.Conn{Conn: socket, UDPSize: maxUDP}
 	udp := network == "udp"
 	for pause := repeatAfter; ; pause *= 2 {
@@ -258,13 +293,19 @@ func send(ctx context.Context, network string, addr netip.AddrPort, query *dns.M
 		if err := conn.WriteMsg(query); err != nil {
 			return nil, err
 		}
+
 		m, packet, err := receive(conn, query)
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
+			// There is no answer yet, so send the query again.
 		case err != nil:
 			return nil, err
+		case udp && m.Truncated:
+			return m, nil // its records are ignored: RFC 2181 section 9
 		case udp:
-			m.Truncated = m.Truncated || readSections(m, packet) != nil // RFC 2181 section 9
+			if err := readSections(m, packet); err != nil {
+				m.Truncated = true
+			}
 			return m, nil
 		default:
 			return m, readSections(m, packet)

@@ -10,7 +10,8 @@ import (
 // Eventually calls check until it returns nil. After a minute, the test fails with the last error.
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
-	for start := time.Now(); ; time.Sleep(20 * time.Millisecond) {
+	start := time.Now()
+	for {
 		err := check()
 		if err == nil {
 			return
@@ -18,6 +19,7 @@ func Eventually(tb testing.TB, check func() error) {
 		if time.Since(start) > time.Minute {
 			tb.Fatalf("after a minute: %v", err)
 		}
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 

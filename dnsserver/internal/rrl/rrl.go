@@ -149,6 +149,8 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 	if l == nil {
 		return Send
 	}
+
+	// Exempt clients pass. For all others, turn the client's network into a number.
 	var network uint64
 	addr = addr.Unmap()
 	if addr.Is4() {
@@ -173,21 +175,26 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 		}
 		network |= mark6
 	}
+
 	l.allocate.Do(func() { l.rows = new([2][rowSize]atomic.Int64) })
-	high, low := bits.Mul64(network^l.seed[0], l.seed[1]^uint64(kind)<<56|1)
+
+	// Hash the network and the kind to one counter in each row.
+	multiplier := (l.seed[1] ^ (uint64(kind) << 56)) | 1
+	high, low := bits.Mul64(network^l.seed[0], multiplier)
 	high, low = bits.Mul64(high^low, 0x9e3779b97f4a7c15) // after one round, adjacent networks collide in runs
 	hash := high ^ low
-	places := [2]uint64{hash % rowSize, hash >> 32 % rowSize}
+	places := [2]uint64{hash % rowSize, (hash >> 32) % rowSize}
+
 	// A reply passes if one of the two counters allows it: the other may be shared with a busy
-	// network.
+	// network. A counter is a time, which each reply advances by one interval.
 	pass := false
 	for i, place := range places {
 		counter := &l.rows[i][place]
-		for {
+		for { // repeats if another goroutine has changed the counter
 			was := counter.Load()
 			base := max(was, int64(now))
 			if base-int64(now) > l.burst {
-				break
+				break // too far ahead of the present: over the limit
 			}
 			if counter.CompareAndSwap(was, base+l.interval) {
 				pass = true
@@ -198,28 +205,35 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 	if pass {
 		return Send
 	}
+
+	// The reply is over the limit. The flood filter learns of such networks from samples.
 	if rand.Uint32N(sampleRate) == 0 {
 		l.OverLimit.add(prefix(network))
 	}
-	switch {
-	case l.slip > 0 && rand.Uint32N(l.slip) == 0:
+	if l.slip > 0 && rand.Uint32N(l.slip) == 0 {
 		return Slip
-	default:
-		return Drop
 	}
+	return Drop
 }
 
 // sampleUnlimited counts one in sampleRate replies to a client without a limit.
 func (l *Limiter) sampleUnlimited(addr netip.Addr) {
-	if rand.Uint32N(sampleRate) != 0 || addr == localhost4 || addr == localhost6 {
+	if rand.Uint32N(sampleRate) != 0 {
+		return
+	}
+	if addr == localhost4 || addr == localhost6 {
 		return // all programs of this host share the address
 	}
 	p, _ := addr.WithZone("").Prefix(min(addr.BitLen(), 64)) // one host can use a whole /64; cannot fail
 	l.Unlimited.add(p)
 }
 
-var localhost4, localhost6 = netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()
+var (
+	localhost4 = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	localhost6 = netip.IPv6Loopback()
+)
 
+// prefix converts a network from the number that Decide uses.
 func prefix(network uint64) netip.Prefix {
 	if network&mark6 == 0 {
 		return netip.PrefixFrom(netip.AddrFrom4([4]byte{byte(network >> 16), byte(network >> 8), byte(network)}), bits4)
