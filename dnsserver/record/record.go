@@ -29,6 +29,7 @@ func Of(owner string, set *zone.RRset) []dns.RR {
 // New returns record i of a set with this owner.
 func New(owner string, set *zone.RRset, i int) dns.RR {
 	h := dns.RR_Header{Name: owner, Rrtype: uint16(set.Type), Class: dns.ClassINET, Ttl: set.TTL}
+
 	switch set.Type {
 	case zone.TypeA:
 		return &dns.A{Hdr: h, A: set.Addrs[i].AsSlice()}
@@ -49,7 +50,7 @@ func New(owner string, set *zone.RRset, i int) dns.RR {
 		return &dns.CNAME{Hdr: h, Target: set.Names[i]}
 	case zone.TypeNS:
 		return &dns.NS{Hdr: h, Ns: set.NS[i].Name}
-	default:
+	default: // SOA is the only other type in a zone
 		s := set.SOA
 		return &dns.SOA{
 			Hdr:     h,
@@ -93,13 +94,14 @@ func Escape(s string) string {
 	if first < 0 {
 		return s
 	}
+
 	b := append(make([]byte, 0, len(s)+8), s[:first]...)
 	for i := first; i < len(s); i++ {
 		switch c := s[i]; {
 		case c == '\\' || c == '"':
 			b = append(b, '\\', c)
 		case c < ' ' || c > '~':
-			b = append(b, '\\', '0'+c/100, '0'+c/10%10, '0'+c%10)
+			b = append(b, '\\', '0'+c/100, '0'+c/10%10, '0'+c%10) // \DDD, in decimal
 		default:
 			b = append(b, c)
 		}

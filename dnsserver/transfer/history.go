@@ -35,7 +35,7 @@ type history struct {
 type version struct {
 	zone    *zone.Zone
 	clients map[client]struct{}
-	octets  int // see noteIncrement
+	octets  int // size of the latest increment that was sent from this version
 }
 
 // addClient records that a client receives this version.
@@ -67,7 +67,7 @@ func (h *history) increment(serial uint32, z *zone.Zone, c client) []dns.RR {
 	i := h.find(serial)
 	var old *zone.Zone
 	if i >= 0 {
-		if _, ours := h.versions[i].clients[c]; ours {
+		if _, received := h.versions[i].clients[c]; received {
 			old = h.versions[i].zone
 		}
 	}
@@ -75,6 +75,7 @@ func (h *history) increment(serial uint32, z *zone.Zone, c client) []dns.RR {
 	if old == nil {
 		return nil
 	}
+
 	records := ixfrRecords(old, z)
 	if len(records) > maxIncrement {
 		return nil
@@ -97,10 +98,12 @@ func ixfrRecords(old, now *zone.Zone) []dns.RR {
 			added = append(added, record.Of(change.Owner, after)...)
 		}
 	}
-	was := delegations(old)
-	is := delegations(now)
-	removed = append(removed, without(was, is)...)
-	added = append(added, without(is, was)...)
+
+	oldDelegations := delegations(old)
+	newDelegations := delegations(now)
+	removed = append(removed, without(oldDelegations, newDelegations)...)
+	added = append(added, without(newDelegations, oldDelegations)...)
+
 	from := record.Of(old.Origin(), old.SOA())
 	to := record.Of(now.Origin(), now.SOA())
 	return slices.Concat(to, from, removed, to, added, to)

@@ -20,8 +20,9 @@ func ParseRule(text string) (Rule, error) {
 	var r Rule
 	for _, word := range strings.Fields(text) {
 		name, isKey := strings.CutPrefix(word, "key=")
+		repeated := (isKey && r.Key != "") || (!isKey && r.Network.IsValid())
 		switch {
-		case isKey && r.Key != "", !isKey && r.Network.IsValid():
+		case repeated:
 			return Rule{}, fmt.Errorf("%q has two networks or two keys; write two rules", text)
 		case isKey:
 			if _, ok := dns.IsDomainName(name); !ok || name == "" {
@@ -31,10 +32,12 @@ func ParseRule(text string) (Rule, error) {
 		default:
 			var err error
 			if r.Network, err = parseNetwork(word); err != nil {
-				return Rule{}, fmt.Errorf("%q: %q is neither an address, nor a network such as 10.0.0.0/8, nor key=NAME", text, word)
+				return Rule{}, fmt.Errorf(
+					"%q: %q is neither an address, nor a network such as 10.0.0.0/8, nor key=NAME", text, word)
 			}
 		}
 	}
+
 	if r == (Rule{}) {
 		return Rule{}, errors.New("the rule is empty; write a network, key=NAME, or both")
 	}
@@ -61,5 +64,8 @@ func (r Rule) admits(from netip.Addr, key string) bool {
 	if r == (Rule{}) {
 		return false
 	}
-	return (!r.Network.IsValid() || r.Network.Contains(from.Unmap().WithZone(""))) && (r.Key == "" || r.Key == key)
+
+	networkMatches := !r.Network.IsValid() || r.Network.Contains(from.Unmap().WithZone(""))
+	keyMatches := r.Key == "" || r.Key == key
+	return networkMatches && keyMatches
 }

@@ -55,6 +55,7 @@ func (o *sender) sendZone(z *zone.Zone) error {
 	if err := o.add(soa...); err != nil {
 		return err
 	}
+
 	for owner, set := range z.RRsets() {
 		if set.Type == zone.TypeSOA {
 			continue
@@ -66,6 +67,7 @@ func (o *sender) sendZone(z *zone.Zone) error {
 	if err := o.add(delegations(z)...); err != nil {
 		return err
 	}
+
 	if err := o.add(soa...); err != nil {
 		return err
 	}
@@ -105,7 +107,8 @@ func (o *sender) sendIncrement(z *zone.Zone, records []dns.RR) error {
 func (o *sender) add(rrs ...dns.RR) error {
 	for _, rr := range rrs {
 		size := dns.Len(rr)
-		if len(o.batch) > 0 && o.size+size > fullMessage && o.req.TCP {
+		full := len(o.batch) > 0 && o.size+size > fullMessage
+		if full && o.req.TCP { // an answer over UDP is one message
 			if err := o.flush(); err != nil {
 				return err
 			}

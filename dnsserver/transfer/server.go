@@ -148,10 +148,16 @@ func newClient(from netip.Addr, signed *tsig.Exchange) client {
 // refusalPause is the minimum time between two log lines about refusals, as anyone can cause them.
 const refusalPause = time.Second
 
+// countRefusal counts a refused request, and logs at most one in each refusalPause.
 func (s *Server) countRefusal(c client, why string) {
 	s.count(&s.stats.Refused)
+
 	now := time.Now().UnixNano()
-	if last := s.lastRefusal.Load(); now-last >= int64(refusalPause) && s.lastRefusal.CompareAndSwap(last, now) {
+	last := s.lastRefusal.Load()
+	if now-last < int64(refusalPause) {
+		return
+	}
+	if s.lastRefusal.CompareAndSwap(last, now) { // otherwise another goroutine logs
 		s.warn("zone transfer refused", c, "reason", why)
 	}
 }
@@ -167,25 +173,29 @@ type Request struct {
 	Signed *tsig.Exchange
 }
 
-// Serve answers a request by calling write for each message, once over UDP. It returns the first
-// error of write. Invalid requests are answered with an error code.
+// Serve answers a request by calling write for each message. Over UDP there is only one message. It
+// returns the first error of write. Invalid requests are answered with an error code.
 func (s *Server) Serve(req Request, write func([]byte) error) error {
 	query := new(dns.Msg)
 	if err := query.Unpack(req.Packet); err != nil {
+		// Go on with a message without a question, which is refused below as malformed.
 		query = new(dns.Msg)
 		query.SetRcodeFormatError(query)
 	}
 	out := &sender{req: req, query: query, write: write}
 	c := newClient(req.From, req.Signed)
+
 	main := s.cfg.Source()
 	z := findZone(main, query)
-	if rcode, ede, why := check(main, z, req, query); why != "" {
+	if rcode, ede, why := checkRequest(main, z, req, query); why != "" {
 		s.countRefusal(c, why)
 		return out.refuse(rcode, ede, why)
 	}
 	if main == nil {
 		return out.refuse(dns.RcodeServerFailure, dns.ExtendedErrorCodeNotReady, "the zone is not ready")
 	}
+
+	// Take one of the slots for concurrent transfers.
 	select {
 	case s.running <- struct{}{}:
 		defer func() { <-s.running }()
@@ -194,6 +204,7 @@ func (s *Server) Serve(req Request, write func([]byte) error) error {
 		s.warn("zone transfer delayed", c, "reason", "too many concurrent transfers")
 		return out.refuse(dns.RcodeServerFailure, dns.ExtendedErrorCodeOther, "too many concurrent transfers")
 	}
+
 	start := time.Now()
 	kind, err := s.transfer(z, c, query, out)
 	if err != nil {
@@ -201,9 +212,11 @@ func (s *Server) Serve(req Request, write func([]byte) error) error {
 		s.warn("zone transfer failed", c, "kind", kind, "messages", out.messages, "error", err)
 		return err
 	}
+
 	if s.cfg.Log != nil && kind != upToDate {
-		s.cfg.Log.Info("zone transfer", c.log("kind", kind, "serial", out.serial, "records", out.records, "messages", out.messages,
-			"octets", out.octets, "took", time.Since(start).Round(time.Microsecond))...)
+		args := c.logArgs("kind", kind, "serial", out.serial, "records", out.records, "messages", out.messages,
+			"octets", out.octets, "took", time.Since(start).Round(time.Microsecond))
+		s.cfg.Log.Info("zone transfer", args...)
 	}
 	return nil
 }
@@ -221,19 +234,21 @@ func findZone(main *zone.Zone, query *dns.Msg) *zone.Zone {
 	return nil
 }
 
-// check validates a request; why is "" if it is valid.
-func check(main, z *zone.Zone, req Request, query *dns.Msg) (rcode int, ede uint16, why string) {
+// checkRequest returns the error to refuse a request with; why is "" if the request is valid. main is nil
+// while the server has no zone yet. z is the requested zone, or nil if it was not found.
+func checkRequest(main, z *zone.Zone, req Request, query *dns.Msg) (rcode int, ede uint16, why string) {
 	if len(query.Question) != 1 || query.Opcode != dns.OpcodeQuery {
 		return dns.RcodeFormatError, dns.ExtendedErrorCodeInvalidData, "malformed request"
 	}
 	q := query.Question[0]
-	_, ixfr := clientSerial(query)
+	_, hasSerial := clientSerial(query)
+	unknownZone := main != nil && z == nil
 	switch {
-	case q.Qclass != dns.ClassINET, main != nil && z == nil:
+	case q.Qclass != dns.ClassINET, unknownZone:
 		return dns.RcodeNotAuth, dns.ExtendedErrorCodeNotAuthoritative, "not authoritative for this zone"
 	case q.Qtype == dns.TypeAXFR && !req.TCP: // RFC 5936 section 4.2
 		return dns.RcodeFormatError, dns.ExtendedErrorCodeInvalidData, "AXFR requires TCP"
-	case q.Qtype == dns.TypeIXFR && !ixfr:
+	case q.Qtype == dns.TypeIXFR && !hasSerial:
 		return dns.RcodeFormatError, dns.ExtendedErrorCodeInvalidData, "the SOA record of the current version is missing"
 	}
 	return 0, 0, ""
@@ -260,6 +275,8 @@ const (
 	retryOverTCP = "IXFR, redirected to TCP"
 )
 
+// transfer answers a valid AXFR or IXFR query, and returns the kind of transfer for the log. It
+// records which version the client gets, so that its next transfer can be incremental.
 func (s *Server) transfer(z *zone.Zone, c client, query *dns.Msg, out *sender) (kind string, err error) {
 	h := s.history(z.Origin())
 	if query.Question[0].Qtype == dns.TypeAXFR {
@@ -267,14 +284,18 @@ func (s *Server) transfer(z *zone.Zone, c client, query *dns.Msg, out *sender) (
 		s.count(&s.stats.Full)
 		return fullZone, out.sendZone(z)
 	}
+
+	// IXFR. A client with the current or a later serial gets only the SOA record.
 	serial, _ := clientSerial(query)
 	if z.Serial() == serial || zone.Newer(serial, z.Serial()) {
 		s.count(&s.stats.Current)
 		return upToDate, out.sendSOA(z) // RFC 1995 section 2
 	}
+
 	records := h.increment(serial, z, c)
 	switch {
 	case out.req.TCP && records == nil:
+		// There is no increment from the client's version, so send the whole zone.
 		h.addClient(z, c)
 		s.count(&s.stats.Full)
 		s.count(&s.stats.Fallback)
@@ -284,6 +305,7 @@ func (s *Server) transfer(z *zone.Zone, c client, query *dns.Msg, out *sender) (
 		s.count(&s.stats.Current)
 		return retryOverTCP, out.sendSOA(z)
 	}
+
 	h.addClient(z, c)
 	s.count(&s.stats.Incremental)
 	err = out.sendIncrement(z, records)
@@ -293,11 +315,12 @@ func (s *Server) transfer(z *zone.Zone, c client, query *dns.Msg, out *sender) (
 
 func (s *Server) warn(msg string, c client, args ...any) {
 	if s.cfg.Log != nil {
-		s.cfg.Log.Warn(msg, c.log(args...)...)
+		s.cfg.Log.Warn(msg, c.logArgs(args...)...)
 	}
 }
 
-func (c client) log(args ...any) []any {
+// logArgs returns the arguments for a log line: the client's address and key, followed by args.
+func (c client) logArgs(args ...any) []any {
 	out := []any{"client", c.addr.String()}
 	if c.key != "" {
 		out = append(out, "key", c.key)

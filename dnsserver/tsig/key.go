@@ -52,17 +52,21 @@ func NewKey(name, algorithmName, secret string) (*Key, error) {
 	if k.wire, err = wireName(k.Name); err != nil {
 		return nil, fmt.Errorf("tsig key %q: the name is not a domain name", name)
 	}
+
 	want := strings.ToLower(strings.TrimSuffix(algorithmName, "."))
 	i := slices.IndexFunc(algorithms, func(a *algorithm) bool { return a.name == want })
 	if i < 0 {
-		return nil, fmt.Errorf("tsig key %q: the algorithm %q is not hmac-sha256, hmac-sha384 or hmac-sha512", name, algorithmName)
+		return nil, fmt.Errorf("tsig key %q: the algorithm %q is not hmac-sha256, hmac-sha384 or hmac-sha512",
+			name, algorithmName)
 	}
 	k.algorithm = algorithms[i]
+
 	if k.secret, err = base64.StdEncoding.DecodeString(secret); err != nil {
 		return nil, fmt.Errorf("tsig key %q: the secret is not base64", name)
 	}
 	if len(k.secret) < minSecret {
-		return nil, fmt.Errorf("tsig key %q: the secret has %d octets but needs at least %d; create one with 'tsig-keygen %s'",
+		return nil, fmt.Errorf(
+			"tsig key %q: the secret has %d octets but needs at least %d; create one with 'tsig-keygen %s'",
 			name, len(k.secret), minSecret, strings.TrimSuffix(k.Name, "."))
 	}
 	return k, nil
@@ -83,8 +87,9 @@ func (k *Key) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte(k.String())) }
 
 func (k *Key) mac() hash.Hash { return hmac.New(k.algorithm.make, k.secret) }
 
+// overhead returns the size of a TSIG record with this key and without other data.
 func (k *Key) overhead() int {
-	return len(k.wire) + rrFixed + len(k.algorithm.wire) + 16 + k.algorithm.size
+	return len(k.wire) + rrFixed + len(k.algorithm.wire) + dataFixed + k.algorithm.size
 }
 
 // Keyring is an immutable set of keys. A nil Keyring is empty.

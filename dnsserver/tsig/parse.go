@@ -24,6 +24,7 @@ func Parse(text string) ([]*Key, error) {
 		case "":
 			return keys, p.err
 		case ";":
+			// An empty statement is allowed.
 		case "key":
 			keys = append(keys, p.key())
 		default:
@@ -46,12 +47,16 @@ func (p *parser) fail(format string, args ...any) {
 	}
 }
 
+// key reads the rest of a statement after the word "key": the name, and the block with the algorithm
+// and the secret. The result is valid only if p.err is nil.
 func (p *parser) key() *Key {
 	name := p.value("a name")
 	p.expect("{")
+
 	fields := map[string]string{}
 	for p.err == nil {
-		switch word := p.next(); word {
+		word := p.next()
+		switch word {
 		case "algorithm", "secret":
 			if fields[word] != "" {
 				p.fail("key %q has its %s twice", name, word)
@@ -69,7 +74,7 @@ func (p *parser) key() *Key {
 			}
 			return k
 		case "":
-			p.end()
+			p.failAtEnd()
 		default: // not shown, as it may be the secret
 			p.fail("key %q may only have algorithm and secret", name)
 		}
@@ -77,18 +82,19 @@ func (p *parser) key() *Key {
 	return nil
 }
 
-// end reports an unexpected end of the file.
-func (p *parser) end() {
+// failAtEnd reports an unexpected end of the file.
+func (p *parser) failAtEnd() {
 	if p.err == nil {
 		p.err = errors.New("the file ends in the middle of a key")
 	}
 }
 
+// value reads a word or a string. what describes it in the error if it is missing.
 func (p *parser) value(what string) string {
 	word := p.next()
 	switch {
 	case word == "":
-		p.end()
+		p.failAtEnd()
 	case len(word) == 1 && strings.Contains("{};", word):
 		p.fail("%s is missing", what)
 	}
@@ -98,8 +104,9 @@ func (p *parser) value(what string) string {
 func (p *parser) expect(want string) {
 	switch p.next() {
 	case want:
+		// This is the expected word.
 	case "":
-		p.end()
+		p.failAtEnd()
 	default:
 		p.fail("%q is missing", want)
 	}
@@ -113,6 +120,7 @@ func (p *parser) next() string {
 	match := token.FindStringSubmatch(p.text)
 	p.text = p.text[len(match[0]):]
 	p.line += strings.Count(match[0], "\n")
+
 	switch word := match[1]; {
 	case word == "" && p.text != "":
 		p.fail("unterminated string, or an empty one")

@@ -13,6 +13,16 @@ const (
 	maxName      = 255
 	rrFixed      = 10 // type, class, TTL, length
 	typeClassTTL = 8
+	questionTail = 4  // type, class
+	dataFixed    = 16 // time, fudge, MAC size, original ID, error code, size of other data
+)
+
+// Offsets of the counts in the header.
+const (
+	questionCountAt   = 4
+	answerCountAt     = 6
+	authorityCountAt  = 8
+	additionalCountAt = 10
 )
 
 // record is a TSIG record (RFC 8945 section 4.2) with its position in the message.
@@ -35,15 +45,18 @@ func findRecord(packet []byte) (*record, error) {
 		return nil, ErrFormat
 	}
 	count := func(i int) int { return int(binary.BigEndian.Uint16(packet[i:])) }
+
+	// Skip the questions.
 	off := headerSize
-	for range count(4) {
+	for range count(questionCountAt) {
 		_, next, err := dns.UnpackDomainName(packet, off)
-		if err != nil || next+4 > len(packet) {
+		if err != nil || next+questionTail > len(packet) {
 			return nil, ErrFormat
 		}
-		off = next + 4
+		off = next + questionTail
 	}
-	records := count(6) + count(8) + count(10)
+
+	records := count(answerCountAt) + count(authorityCountAt) + count(additionalCountAt)
 	for i := range records {
 		start := off
 		_, next, err := dns.UnpackDomainName(packet, off)
@@ -58,8 +71,10 @@ func findRecord(packet []byte) (*record, error) {
 		if binary.BigEndian.Uint16(packet[next:]) != dns.TypeTSIG {
 			continue
 		}
-		// At most one, as the last record (section 5.1).
-		if i != records-1 || count(10) == 0 || end != len(packet) {
+
+		// There is at most one, and it ends the additional section (section 5.1).
+		isLast := i == records-1 && end == len(packet)
+		if !isLast || count(additionalCountAt) == 0 {
 			return nil, ErrFormat
 		}
 		return parseRecord(packet, start)
@@ -67,12 +82,14 @@ func findRecord(packet []byte) (*record, error) {
 	return nil, nil
 }
 
+// parseRecord reads the TSIG record at start. Its class must be ANY, and its TTL 0.
 func parseRecord(packet []byte, start int) (*record, error) {
 	rr, _, err := dns.UnpackRR(packet, start)
 	t, ok := rr.(*dns.TSIG)
 	if err != nil || !ok || t.Hdr.Class != dns.ClassANY || t.Hdr.Ttl != 0 {
 		return nil, ErrFormat
 	}
+
 	r := &record{packet: packet, start: start, time: t.TimeSigned, fudge: t.Fudge, originalID: t.OrigId, code: t.Error}
 	var errs [4]error
 	r.name, errs[0] = wireName(t.Hdr.Name)
@@ -95,7 +112,7 @@ func wireName(text string) ([]byte, error) {
 // unsigned returns the message without the TSIG record.
 func (r *record) unsigned() []byte {
 	msg := append([]byte(nil), r.packet[:r.start]...)
-	binary.BigEndian.PutUint16(msg[10:], binary.BigEndian.Uint16(msg[10:])-1)
+	binary.BigEndian.PutUint16(msg[additionalCountAt:], binary.BigEndian.Uint16(msg[additionalCountAt:])-1)
 	return msg
 }
 
@@ -111,7 +128,7 @@ func (r *record) signedBody() []byte {
 func (r *record) variables() []byte {
 	b := append([]byte(nil), r.name...)
 	b = binary.BigEndian.AppendUint16(b, dns.ClassANY)
-	b = binary.BigEndian.AppendUint32(b, 0)
+	b = binary.BigEndian.AppendUint32(b, 0) // TTL
 	b = append(b, r.algorithm...)
 	b = append(b, r.timers()...)
 	b = binary.BigEndian.AppendUint16(b, r.code)
@@ -122,19 +139,23 @@ func (r *record) variables() []byte {
 // timers returns the fields that the signature covers in later messages of an answer (section
 // 5.3.1).
 func (r *record) timers() []byte {
-	b := binary.BigEndian.AppendUint64(nil, r.time)[2:]
+	b := binary.BigEndian.AppendUint64(nil, r.time)[2:] // 48 bits
 	return binary.BigEndian.AppendUint16(b, r.fudge)
 }
 
 // appendTo returns the message with the record appended.
 func (r *record) appendTo(msg []byte) []byte {
-	out := append(make([]byte, 0, len(msg)+len(r.name)+len(r.algorithm)+len(r.mac)+len(r.other)+rrFixed+16), msg...)
-	binary.BigEndian.PutUint16(out[10:], binary.BigEndian.Uint16(out[10:])+1)
+	dataSize := len(r.algorithm) + dataFixed + len(r.mac) + len(r.other)
+	out := make([]byte, 0, len(msg)+len(r.name)+rrFixed+dataSize)
+	out = append(out, msg...)
+	binary.BigEndian.PutUint16(out[additionalCountAt:], binary.BigEndian.Uint16(out[additionalCountAt:])+1)
+
 	out = append(out, r.name...)
 	out = binary.BigEndian.AppendUint16(out, dns.TypeTSIG)
 	out = binary.BigEndian.AppendUint16(out, dns.ClassANY)
-	out = binary.BigEndian.AppendUint32(out, 0)
-	out = binary.BigEndian.AppendUint16(out, uint16(len(r.algorithm)+16+len(r.mac)+len(r.other)))
+	out = binary.BigEndian.AppendUint32(out, 0) // TTL
+	out = binary.BigEndian.AppendUint16(out, uint16(dataSize))
+
 	out = append(out, r.algorithm...)
 	out = append(out, r.timers()...)
 	out = binary.BigEndian.AppendUint16(out, uint16(len(r.mac)))

@@ -56,8 +56,8 @@ type Exchange struct {
 	priorMAC   []byte // MAC of the previous message, which the next one covers
 	afterFirst bool   // the first message of the answer was processed
 
-	unsignedMAC hash.Hash // MAC of the messages since the last signature; nil if there are none
-	pending     int       // number of these messages
+	unsignedMAC   hash.Hash // MAC of the messages since the last signature; nil if there are none
+	unsignedCount int       // number of these messages
 }
 
 // NewExchange starts an exchange as a client.
@@ -80,6 +80,7 @@ func (r *Keyring) VerifyRequest(packet []byte, now time.Time) ([]byte, *Exchange
 	if rec == nil {
 		return packet, nil, nil
 	}
+
 	key, ok := r.find(rec)
 	if !ok {
 		return nil, nil, &Error{Code: BadKey, Key: rec.keyName(), text: "unknown key, or wrong algorithm"}
@@ -102,6 +103,9 @@ func (x *Exchange) Sign(msg []byte, now time.Time) []byte {
 		fudge:      fudge,
 		originalID: binary.BigEndian.Uint16(msg),
 	}
+
+	// The MAC covers the previous MAC, the message, and the record's fields. After the first message
+	// of an answer, these fields are only the timers (section 5.3.1).
 	mac := x.key.mac()
 	writePriorMAC(mac, x.priorMAC)
 	mac.Write(msg)
@@ -111,7 +115,8 @@ func (x *Exchange) Sign(msg []byte, now time.Time) []byte {
 		mac.Write(rec.variables())
 	}
 	rec.mac = mac.Sum(nil)
-	// For a client, only the first message is the request.
+
+	// Without a previous MAC this message is the request. Otherwise it is part of the answer.
 	x.afterFirst = x.priorMAC != nil
 	x.priorMAC = rec.mac
 	return rec.appendTo(msg)
@@ -122,28 +127,37 @@ func (x *Exchange) Sign(msg []byte, now time.Time) []byte {
 // covered.
 func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 	rec, err := findRecord(packet)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case rec == nil && (!x.afterFirst || x.pending == maxUnsigned):
-		return nil, ErrUnsigned
-	case rec == nil:
+	}
+
+	if rec == nil {
+		// The first message must be signed, and at most maxUnsigned in a row may be unsigned.
+		if !x.afterFirst || x.unsignedCount == maxUnsigned {
+			return nil, ErrUnsigned
+		}
+		// The next signature has to cover this message, too.
 		if x.unsignedMAC == nil {
 			x.unsignedMAC = x.key.mac()
 			writePriorMAC(x.unsignedMAC, x.priorMAC)
 		}
 		x.unsignedMAC.Write(packet)
-		x.pending++
+		x.unsignedCount++
 		return packet, nil
-	case !bytes.Equal(rec.name, x.key.wire) || !bytes.Equal(rec.algorithm, x.key.algorithm.wire):
+	}
+
+	if !bytes.Equal(rec.name, x.key.wire) || !bytes.Equal(rec.algorithm, x.key.algorithm.wire) {
 		return nil, &Error{
 			Code: BadKey,
 			Key:  rec.keyName(),
 			text: "the answer is not signed with the key of the request",
 		}
-	case len(rec.mac) == 0 && rec.code != 0:
-		return nil, rec.refusal()
 	}
+	if len(rec.mac) == 0 && rec.code != 0 {
+		return nil, rec.refusal() // a server that rejects the key or the MAC does not sign
+	}
+
+	// Compute the MAC as Sign does, including the unsigned messages since the last signature.
 	mac := x.unsignedMAC
 	if mac == nil {
 		mac = x.key.mac()
@@ -155,32 +169,35 @@ func (x *Exchange) Verify(packet []byte, now time.Time) ([]byte, error) {
 	} else {
 		mac.Write(rec.variables())
 	}
-	if err := x.key.check(rec, mac.Sum(nil), now); err != nil {
-		if rec.code != 0 {
-			return nil, rec.refusal() // a time error includes the server's time
-		}
-		return nil, err
-	}
+
+	// An error code from the server takes precedence over the result of the check here: if the
+	// clocks differ, the check may fail for the same reason.
+	err = x.key.check(rec, mac.Sum(nil), now)
 	if rec.code != 0 {
 		return nil, rec.refusal()
 	}
+	if err != nil {
+		return nil, err
+	}
+
 	x.priorMAC = rec.mac
 	x.afterFirst = true
 	x.unsignedMAC = nil
-	x.pending = 0
+	x.unsignedCount = 0
 	return rec.unsigned(), nil
 }
 
 // Done reports whether a signature covers all messages that Verify accepted.
-func (x *Exchange) Done() bool { return x.afterFirst && x.pending == 0 }
+func (x *Exchange) Done() bool { return x.afterFirst && x.unsignedCount == 0 }
 
 // SignError appends the TSIG record of RFC 8945 section 5.2 to the answer for a request that
 // VerifyRequest refused with err. msg is the answer with the code NOTAUTH.
 func (r *Keyring) SignError(msg, request []byte, err *Error, now time.Time) []byte {
-	rec, splitErr := findRecord(request)
-	if splitErr != nil || rec == nil {
+	rec, findErr := findRecord(request)
+	if findErr != nil || rec == nil {
 		return msg
 	}
+
 	out := record{
 		name:       rec.name,
 		algorithm:  rec.algorithm,
@@ -191,7 +208,7 @@ func (r *Keyring) SignError(msg, request []byte, err *Error, now time.Time) []by
 	}
 	if key, ok := r.find(rec); ok && err.Code == BadTime {
 		// The client learns the server's time in a signed answer (section 5.2.3).
-		out.other = binary.BigEndian.AppendUint64(nil, unix(now))[2:]
+		out.other = binary.BigEndian.AppendUint64(nil, unix(now))[2:] // 48 bits
 		mac := key.mac()
 		writePriorMAC(mac, rec.mac)
 		mac.Write(msg)
@@ -201,8 +218,8 @@ func (r *Keyring) SignError(msg, request []byte, err *Error, now time.Time) []by
 	return out.appendTo(msg)
 }
 
-// check compares the MAC before the time, so that clients without the key learn nothing (section
-// 5.2).
+// check verifies that the record has the MAC want, and a time within its fudge of now. It compares
+// the MAC first, so that clients without the key learn nothing (section 5.2).
 func (k *Key) check(rec *record, want []byte, now time.Time) error {
 	if !hmac.Equal(rec.mac, want) {
 		// Truncated MACs are not accepted; section 5.2.2.1 allows that.
@@ -212,7 +229,10 @@ func (k *Key) check(rec *record, want []byte, now time.Time) error {
 			text: "the signature does not match; check that both sides have the same secret",
 		}
 	}
-	if t := unix(now); max(t, rec.time)-min(t, rec.time) > uint64(rec.fudge) {
+
+	local := unix(now)
+	skew := max(local, rec.time) - min(local, rec.time)
+	if skew > uint64(rec.fudge) {
 		return &Error{
 			Code: BadTime,
 			Key:  k.Name,

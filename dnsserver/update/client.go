@@ -60,7 +60,7 @@ func isRcode(err error, codes ...int) bool {
 // conn is a TCP connection to the primary. It is used by one goroutine, and only until the first
 // error that is not an RcodeError.
 type conn struct {
-	newer *newerMarkers // of the session
+	newer *newerMarkers // the session's list; reads add the markers of a newer format to it
 	net.Conn
 	key  *tsig.Key
 	stop func() bool // cancels closing the connection with the updater
@@ -81,7 +81,10 @@ func (c *conn) request(m *dns.Msg, what string) (*dns.Msg, error) {
 	if err != nil {
 		return nil, err
 	}
-	if reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError || reply.Rcode == dns.RcodeNameError && m.Opcode == dns.OpcodeUpdate {
+
+	// NXDOMAIN is a valid answer to a query. For an update it means that a prerequisite has failed.
+	nameIsAbsent := reply.Rcode == dns.RcodeNameError && m.Opcode != dns.OpcodeUpdate
+	if reply.Rcode != dns.RcodeSuccess && !nameIsAbsent {
 		return nil, &RcodeError{reply.Rcode, what}
 	}
 	return reply, nil
@@ -103,11 +106,12 @@ func isPublishedType(t uint16) bool {
 	return false
 }
 
-// readAll reads everything below a name by a zone transfer.
-func (c *conn) readAll(zone, below, marker string) (content, error) {
+// readAll transfers the primary's zone, and returns what it has at and below the name base. A name
+// counts as marked if its marker record has the text marker, which identifies this cluster.
+func (c *conn) readAll(zone, base, marker string) (content, error) {
 	all := map[string][]record.Record{}
 	marked := map[string]struct{}{}
-	soas := 0
+	soas := 0 // a transfer starts and ends with the SOA record
 	err := exchange.Do(c, new(dns.Msg).SetAxfr(zone), c.key, messageTimeout, func(m *dns.Msg) (more bool, err error) {
 		if m.Rcode != dns.RcodeSuccess {
 			return false, &RcodeError{m.Rcode, "a transfer of " + zone}
@@ -115,22 +119,25 @@ func (c *conn) readAll(zone, below, marker string) (content, error) {
 		if len(m.Answer) == 0 {
 			return false, errors.New("the primary sends a transfer without records")
 		}
+
 		for _, rr := range m.Answer {
 			owner := dns.CanonicalName(rr.Header().Name)
 			if rr.Header().Rrtype == dns.TypeSOA && owner == zone {
 				soas++
 				continue
 			}
-			if owner != below && !strings.HasSuffix(owner, "."+below) {
+			if owner != base && !strings.HasSuffix(owner, "."+base) {
 				continue
 			}
-			if marks, isMarker := isMarker(rr, owner, marker); isMarker {
-				c.newer.note(rr)
+
+			if marks, ok := parseMarker(rr, owner, marker); ok {
+				c.newer.addIfNewer(rr)
 				if marks != "" {
 					marked[marks] = struct{}{}
 				}
 				continue
 			}
+
 			list := all[owner] // the name exists, whatever its types
 			if isPublishedType(rr.Header().Rrtype) {
 				if r, err := canonical(rr, owner); err == nil {
@@ -144,20 +151,22 @@ func (c *conn) readAll(zone, below, marker string) (content, error) {
 	if err != nil {
 		return content{}, err
 	}
-	s := content{marked: map[string][]record.Record{}, unmarked: map[string]struct{}{}}
+
+	// A marker may arrive after the records of its name, so the names are divided at the end.
+	found := content{marked: map[string][]record.Record{}, unmarked: map[string]struct{}{}}
 	for owner := range marked {
-		s.marked[owner] = all[owner]
+		found.marked[owner] = all[owner]
 		delete(all, owner)
 	}
 	for owner := range all {
-		s.unmarked[owner] = struct{}{}
+		found.unmarked[owner] = struct{}{}
 	}
-	return s, nil
+	return found, nil
 }
 
-// isMarker reports whether a record is a marker, and returns the name that it marks; "" if it has
-// another owner.
-func isMarker(rr dns.RR, owner, marker string) (marks string, ok bool) {
+// parseMarker reports whether the record at owner is a marker: a TXT record at _gossip.NAME. marks is
+// NAME if the record has the text marker, and "" if it belongs to another publisher.
+func parseMarker(rr dns.RR, owner, marker string) (marks string, ok bool) {
 	marked, ok := strings.CutPrefix(owner, markerLabel)
 	txt, isTXT := rr.(*dns.TXT)
 	if !ok || !isTXT {
@@ -182,7 +191,8 @@ func canonical(rr dns.RR, owner string) (record.Record, error) {
 	return record.Pack(rr)
 }
 
-// readName reads the records at one name by a query for each type.
+// readName reads one name at the primary without a zone transfer. owned reports whether the name has
+// this cluster's marker. Only then are its records read, by a query for each published type.
 func (c *conn) readName(owner, marker string) (owned bool, have []record.Record, err error) {
 	query := func(name string, t uint16) ([]dns.RR, error) {
 		m := new(dns.Msg).SetQuestion(name, t)
@@ -193,19 +203,21 @@ func (c *conn) readName(owner, marker string) (owned bool, have []record.Record,
 		}
 		return reply.Answer, nil
 	}
+
 	answer, err := query(markerLabel+owner, dns.TypeTXT)
 	if err != nil {
 		return false, nil, err
 	}
 	for _, rr := range answer {
-		c.newer.note(rr)
-		if marks, _ := isMarker(rr, dns.CanonicalName(rr.Header().Name), marker); marks == owner {
+		c.newer.addIfNewer(rr)
+		if marks, _ := parseMarker(rr, dns.CanonicalName(rr.Header().Name), marker); marks == owner {
 			owned = true
 		}
 	}
 	if !owned {
 		return false, nil, nil
 	}
+
 	for _, t := range []uint16{dns.TypeA, dns.TypeAAAA, dns.TypeSRV, dns.TypeTXT, dns.TypePTR} {
 		answer, err := query(owner, t)
 		if err != nil {

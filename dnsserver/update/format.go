@@ -7,15 +7,16 @@ import (
 	"github.com/miekg/dns"
 )
 
-// markerVersion is the format of markers. Version 1 is the single string "owner=OWNER". Later
-// versions add the string "format=N", so that earlier releases leave their names alone.
+// markerVersion is the format of markers. Format 1 is the single string "owner=OWNER". Later
+// formats add the string "format=N", so that earlier versions of gossip leave their names alone.
 const markerVersion = 1
 
-// newerMarkers has the versions of the markers of later releases, by the name of the marker.
+// newerMarkers has the format numbers of markers that later versions of gossip have written, by the
+// name of the marker.
 type newerMarkers map[string]int
 
-// note adds a marker if it has a newer format.
-func (n *newerMarkers) note(rr dns.RR) {
+// addIfNewer adds a marker if it has a newer format.
+func (n *newerMarkers) addIfNewer(rr dns.RR) {
 	txt, ok := rr.(*dns.TXT)
 	if !ok {
 		return

@@ -12,7 +12,8 @@ import (
 	"github.com/gossip/gossip/dnsserver/record"
 )
 
-// markerLabel is the prefix of a marker's name.
+// markerLabel is the prefix of a marker's name. A marker is a TXT record at the primary that says
+// which cluster has published a name. Names without this cluster's marker are never changed.
 const markerLabel = "_gossip."
 
 // maxName is the maximum length of a name as text. Names whose marker would be longer are not
@@ -31,10 +32,12 @@ const (
 type nameState struct {
 	records map[record.Record]presence // known only if the name is marked
 	wanted  int                        // number of wanted records
-	// marked: the name has the marker. occupied: the name exists without it. reported: the conflict
-	// was logged. rejected: the primary refuses the records. retrying: they are tried again after a
-	// refusal.
-	marked, occupied, reported, rejected, retrying bool
+
+	marked   bool // the name has the marker
+	occupied bool // the name exists without the marker
+	reported bool // that conflict was logged
+	rejected bool // the primary refuses the records
+	retrying bool // the records are tried again after a refusal
 }
 
 func (n *nameState) set(p presence, records []record.Record) {
@@ -91,14 +94,15 @@ type change struct {
 type reconciler struct {
 	marker    string // text of the marker record
 	names     map[string]*nameState
-	dirty     map[string]struct{}
-	conflicts []string // new conflicts with other records, not yet logged
+	dirty     map[string]struct{} // names that may differ from the primary
+	conflicts []string            // new conflicts with other records, not yet logged
 }
 
 func newReconciler(marker string) *reconciler {
 	return &reconciler{marker: marker, names: map[string]*nameState{}, dirty: map[string]struct{}{}}
 }
 
+// name returns the state of a name, and creates it if there is none.
 func (r *reconciler) name(owner string) *nameState {
 	n := r.names[owner]
 	if n == nil {
@@ -139,19 +143,19 @@ func (r *reconciler) count() (published, pending, conflicts, rejected int) {
 
 // countNodes returns the nodes whose names will be removed, in order, and the number of published
 // nodes. suffix is the part of their names after the node.
-func (r *reconciler) countNodes(suffix string) (removed []string, of int) {
+func (r *reconciler) countNodes(suffix string) (removed []string, published int) {
 	for owner, n := range r.names {
 		node, ok := nodeOf(owner, suffix)
 		if !ok || !n.marked {
 			continue
 		}
-		of++
+		published++
 		if n.wanted == 0 {
 			removed = append(removed, node)
 		}
 	}
 	slices.Sort(removed)
-	return removed, of
+	return removed, published
 }
 
 // load replaces the known state: the marked names with their records, and all other names.
@@ -175,17 +179,20 @@ func (r *reconciler) load(marked map[string][]record.Record, unmarked map[string
 	}
 }
 
-// plan returns the changes by name and the number of removals on hold. If hold is set, records are
-// only added.
+// plan returns the changes that the dirty names need, sorted by name. It also clears names that need
+// none, and collects new conflicts. If hold is set, records are only added or get another TTL, and
+// held counts the removals that have to wait.
 func (r *reconciler) plan(hold bool) (changes []change, held int) {
 	for _, owner := range slices.Sorted(maps.Keys(r.dirty)) {
 		n := r.names[owner]
 		switch {
 		case n.wanted == 0 && !n.marked:
+			// There is nothing to publish and nothing to remove, so forget the name.
 			delete(r.dirty, owner)
 			delete(r.names, owner)
 			continue
 		case n.occupied:
+			// The name has foreign records, which must stay. Report the conflict once.
 			if n.wanted > 0 && !n.reported {
 				n.reported = true
 				r.conflicts = append(r.conflicts, owner)
@@ -193,21 +200,25 @@ func (r *reconciler) plan(hold bool) (changes []change, held int) {
 			delete(r.dirty, owner)
 			continue
 		case n.rejected:
-			continue
+			continue // it waits for other records or for a retry
 		}
+
 		c := change{name: owner, createMarker: !n.marked}
 		c.removed, c.added = n.diff()
-		all := len(c.removed)
+		unwanted := len(c.removed)
 		if hold {
+			// Remove only records that are added again with another TTL.
 			c.removed = slices.DeleteFunc(c.removed, func(r record.Record) bool { return !sameData(r, c.added) })
-			held += all - len(c.removed)
+			held += unwanted - len(c.removed)
 		}
-		c.removeMarker = n.wanted == 0 && len(c.removed) == all
+		nothingHeld := len(c.removed) == unwanted
+		c.removeMarker = n.wanted == 0 && nothingHeld
+
 		switch {
 		case len(c.removed) > 0 || len(c.added) > 0 || c.removeMarker:
 			changes = append(changes, c)
-		case len(c.removed) == all:
-			delete(r.dirty, owner) // up to date, and no removal is on hold
+		case nothingHeld:
+			delete(r.dirty, owner) // up to date
 		}
 	}
 	return changes, held
@@ -215,14 +226,16 @@ func (r *reconciler) plan(hold bool) (changes []change, held int) {
 
 // done stores that the primary accepted these changes.
 func (r *reconciler) done(changes []change) {
-	welcome := false
+	retrySucceeded := false
 	for _, c := range changes {
 		n := r.name(c.name)
 		n.clear(known, c.removed)
 		n.set(known, c.added)
 		n.marked = !c.removeMarker
-		welcome = welcome || n.retrying
+		retrySucceeded = retrySucceeded || n.retrying
 		n.retrying = false
+
+		// The name stays dirty if removals are on hold, or if this was only a part of its change.
 		if n.wanted > 0 {
 			if removed, added := n.diff(); len(removed)+len(added) == 0 {
 				delete(r.dirty, c.name)
@@ -232,8 +245,9 @@ func (r *reconciler) done(changes []change) {
 			delete(r.dirty, c.name)
 		}
 	}
-	if welcome {
-		r.retryAll() // others may be accepted now, too
+
+	if retrySucceeded {
+		r.retryAll() // the primary accepted a name that it had refused, so it may accept others
 	}
 }
 
@@ -257,7 +271,8 @@ func (r *reconciler) reject(owner string) {
 // isObsolete reports whether a change cannot be sent any more because an earlier part of it failed.
 func (r *reconciler) isObsolete(c change) bool {
 	n := r.name(c.name)
-	return n.rejected || n.occupied || !c.createMarker && !n.marked
+	markerMissing := !c.createMarker && !n.marked
+	return n.rejected || n.occupied || markerMissing
 }
 
 // retryAll schedules all rejected names again.
@@ -293,6 +308,8 @@ const markerTTL = 60
 func (r *reconciler) message(zone string, changes []change) *dns.Msg {
 	m := new(dns.Msg).SetUpdate(zone)
 	m.Compress = true
+
+	// The prerequisite section.
 	for _, c := range changes {
 		marker := r.markerOf(c.name)
 		if c.createMarker {
@@ -302,6 +319,8 @@ func (r *reconciler) message(zone string, changes []change) *dns.Msg {
 			m.Used([]dns.RR{dns.Copy(marker)})
 		}
 	}
+
+	// The update section.
 	for _, c := range changes {
 		marker := r.markerOf(c.name)
 		m.Remove(unpack(c.removed))
@@ -332,20 +351,24 @@ func split(c change) []change {
 	if size(c) <= maxBatchOctets {
 		return []change{c}
 	}
+
 	var out []change
 	part := change{name: c.name, createMarker: c.createMarker}
-	take := func(to func(*change) *[]record.Record, list []record.Record) {
-		for _, r := range list {
-			if size(part)+len(r) > maxBatchOctets {
-				out = append(out, part)
-				part = change{name: c.name}
-			}
-			field := to(&part)
-			*field = append(*field, r)
+	makeRoomFor := func(r record.Record) {
+		if size(part)+len(r) > maxBatchOctets {
+			out = append(out, part)
+			part = change{name: c.name}
 		}
 	}
-	take(func(p *change) *[]record.Record { return &p.removed }, c.removed)
-	take(func(p *change) *[]record.Record { return &p.added }, c.added)
+	for _, r := range c.removed {
+		makeRoomFor(r)
+		part.removed = append(part.removed, r)
+	}
+	for _, r := range c.added {
+		makeRoomFor(r)
+		part.added = append(part.added, r)
+	}
+
 	part.removeMarker = c.removeMarker
 	return append(out, part)
 }
@@ -361,20 +384,22 @@ func size(c change) int {
 	return n
 }
 
-// batches groups changes into messages.
+// batches groups changes into messages of at most maxBatchNames names and maxBatchOctets octets.
 func batches(all []change) [][]change {
 	var changes []change
 	for _, c := range all {
 		changes = append(changes, split(c)...)
 	}
+
 	var out [][]change
-	total := 0
+	total := 0 // octets in the current batch, which is changes[start:i]
 	start := 0
 	for i, c := range changes {
 		n := size(c)
+		full := total+n > maxBatchOctets || i-start == maxBatchNames
 		// Parts of the same name need separate messages, as prerequisites are checked before any
 		// change of a message.
-		if i > start && (total+n > maxBatchOctets || i-start == maxBatchNames || c.name == changes[i-1].name) {
+		if i > start && (full || c.name == changes[i-1].name) {
 			out = append(out, changes[start:i])
 			total = 0
 			start = i

@@ -34,13 +34,16 @@ type session struct {
 	loggedRefusal bool
 }
 
-// step updates the primary's records as far as possible now.
+// step is one round of reconciliation. It compares the current zone with the records known to be at
+// the primary, and sends the differences, except for removals that are on hold.
 func (s *session) step(ctx context.Context) error {
 	z := s.cfg.Source()
 	if z == nil {
 		return nil
 	}
 	s.loadZone(z)
+
+	// From time to time, read the primary again, and retry some names that it has refused.
 	if s.lastRead.IsZero() || time.Since(s.lastRead) > rereadInterval {
 		if err := s.reread(ctx); err != nil {
 			return err
@@ -51,20 +54,26 @@ func (s *session) step(ctx context.Context) error {
 		s.rec.retry(maxRefusals)
 		s.lastRetry = time.Now()
 	}
+
 	reason := s.holdReason()
-	changes, held := s.rec.plan(reason != "")
+	holdRemovals := reason != ""
+	changes, held := s.rec.plan(holdRemovals)
 	s.held = held
 	s.logHeld(reason)
+
 	s.accepted = false
 	s.refusals = 0
 	if s.refusalErr != nil {
+		// The primary has refused everything. That stays the result until it accepts an update.
 		if len(changes) == 0 {
 			return s.refusalErr
 		}
-		// The first changes may be the ones that the primary always refuses.
+		// Vary the order: the first changes may be the ones that the primary always refuses.
 		rand.Shuffle(len(changes), func(i, j int) { changes[i], changes[j] = changes[j], changes[i] })
 	}
+
 	for _, batch := range batches(changes) {
+		// Skip the remaining parts of a name whose earlier part has failed.
 		batch = slices.DeleteFunc(batch, s.rec.isObsolete)
 		if len(batch) == 0 {
 			continue
@@ -81,7 +90,8 @@ func (s *session) loadZone(z *zone.Zone) {
 	if z == s.zone {
 		return
 	}
-	names := renamer{z.Origin(), s.cfg.Name}
+
+	names := renamer{from: z.Origin(), to: s.cfg.Name}
 	if names.to == "" {
 		names.to = names.from
 	}
@@ -101,9 +111,11 @@ func (s *session) loadZone(z *zone.Zone) {
 // servers are not published, as the primary has its own.
 func (s *session) updateName(z *zone.Zone, names renamer, change zone.Delta) {
 	head, _ := strings.CutSuffix(change.Owner, "."+z.Origin())
-	if change.Owner == z.Origin() || strings.HasPrefix(head, "ns-") && !strings.Contains(head, ".") {
+	isNameServer := strings.HasPrefix(head, "ns-") && !strings.Contains(head, ".")
+	if change.Owner == z.Origin() || isNameServer {
 		return
 	}
+
 	var removed, added []record.Record
 	for before, after := range change.RRsets() {
 		removed = append(removed, names.records(record.Of(change.Owner, before))...)
@@ -144,16 +156,18 @@ func (s *session) reportRemoved(changes []change) {
 		}
 	}
 	if len(removed) > 0 {
-		_, of := s.rec.countNodes(s.nodeSuffix())
-		s.cfg.Guard.Gone(removed, of)
+		_, published := s.rec.countNodes(s.nodeSuffix())
+		s.cfg.Guard.Gone(removed, published)
 	}
 }
 
-// reread reads everything at the primary, unless it refuses zone transfers.
+// reread replaces the known records by a zone transfer from the primary. If the primary refuses
+// transfers, it warns once, keeps what is known, and returns no error.
 func (s *session) reread(ctx context.Context) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
+
 	clear(s.newer)
 	found, err := s.conn.readAll(s.cfg.Zone, s.baseName(), s.marker)
 	if isRcode(err, dns.RcodeRefused, dns.RcodeNotImplemented) {
@@ -169,6 +183,7 @@ func (s *session) reread(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	s.noTransfer = false
 	s.rec.load(found.marked, found.unmarked)
 	return nil
@@ -183,6 +198,7 @@ func (s *session) apply(ctx context.Context, changes []change) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
+
 	_, err := s.conn.request(s.rec.message(s.cfg.Zone, changes), "an update")
 	switch {
 	case err == nil:
@@ -191,12 +207,13 @@ func (s *session) apply(ctx context.Context, changes []change) error {
 		s.countUpdate(changes)
 		s.accepted = true
 		if s.refusalErr != nil {
+			// The primary had refused everything, and accepts updates again.
 			s.refusalErr = nil
 			s.rec.retryAll()
 		}
 		return nil
 	case !isPrerequisiteError(err) && !isRejection(err):
-		return err
+		return err // not caused by a name, such as a broken connection
 	case len(changes) > 1:
 		half := len(changes) / 2
 		if err := s.apply(ctx, changes[:half]); err != nil {
@@ -204,10 +221,14 @@ func (s *session) apply(ctx context.Context, changes []change) error {
 		}
 		return s.apply(ctx, changes[half:])
 	}
+
+	// A single name has caused the error.
 	owner := changes[0].name
 	if !isPrerequisiteError(err) {
-		return s.refused(owner, err)
+		return s.handleRefusal(owner, err)
 	}
+
+	// A prerequisite has failed: the name is not as expected, so read it from the primary.
 	owned, have, err := s.conn.readName(owner, s.marker)
 	if err != nil {
 		return err
@@ -225,8 +246,9 @@ func isRejection(err error) bool { return isRcode(err, dns.RcodeRefused, dns.Rco
 // considered to refuse everything.
 const maxRefusals = 8
 
-// refused handles a name whose records the primary refuses.
-func (s *session) refused(owner string, err error) error {
+// handleRefusal handles a name whose records the primary refuses. It returns err, which ends the step,
+// only if the primary seems to refuse everything.
+func (s *session) handleRefusal(owner string, err error) error {
 	s.rec.reject(owner)
 	s.refusals++
 	if !s.accepted && s.refusals >= maxRefusals {
@@ -248,7 +270,8 @@ const maxLoggedConflicts = 10
 func (s *session) logConflicts() {
 	for i, owner := range s.rec.conflicts {
 		if i == maxLoggedConflicts {
-			s.cfg.Log.Warn("more names are not published: they have other records", "names", len(s.rec.conflicts)-i, "server", s.cfg.Server)
+			s.cfg.Log.Warn("more names are not published: they have other records",
+				"names", len(s.rec.conflicts)-i, "server", s.cfg.Server)
 			break
 		}
 		if version := s.newer[markerLabel+owner]; version > 0 {
@@ -288,12 +311,14 @@ func (s *session) disconnect() {
 	s.conn = nil
 }
 
+// logHeld logs once when removals go on hold.
 func (s *session) logHeld(reason string) {
 	if s.held == 0 {
 		reason = ""
 	}
 	if reason != "" && s.heldReason == "" {
-		s.cfg.Log.Info("removal of records at another DNS server is on hold", "server", s.cfg.Server, "records", s.held, "reason", reason)
+		s.cfg.Log.Info("removal of records at another DNS server is on hold",
+			"server", s.cfg.Server, "records", s.held, "reason", reason)
 	}
 	s.heldReason = reason
 }

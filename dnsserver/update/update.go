@@ -123,16 +123,17 @@ type Updater struct {
 	stats Stats
 }
 
-// New validates the configuration.
+// New validates the configuration, and returns an Updater that sends nothing before Start.
 func New(cfg Config) (*Updater, error) {
-	for _, name := range []*string{&cfg.Zone, &cfg.Name} {
-		if _, ok := dns.IsDomainName(*name); !ok && *name != "" {
-			return nil, fmt.Errorf("dns update: %q is not a domain name", *name)
+	for _, name := range []string{cfg.Zone, cfg.Name} {
+		if _, ok := dns.IsDomainName(name); !ok && name != "" {
+			return nil, fmt.Errorf("dns update: %q is not a domain name", name)
 		}
 	}
 	if cfg.Zone == "" {
 		return nil, errors.New("dns update: the zone of the primary is missing")
 	}
+
 	cfg.Zone = dns.CanonicalName(cfg.Zone)
 	if cfg.Name != "" {
 		cfg.Name = dns.CanonicalName(cfg.Name)
@@ -143,6 +144,7 @@ func New(cfg Config) (*Updater, error) {
 	if len(cfg.Owner) == 0 || len(cfg.Owner) > MaxOwner {
 		return nil, fmt.Errorf("dns update: the owner must have 1 to %d characters", MaxOwner)
 	}
+
 	if cfg.Log == nil {
 		cfg.Log = noLog{}
 	}
@@ -159,7 +161,8 @@ func New(cfg Config) (*Updater, error) {
 
 // SetKey replaces the TSIG key. A different key is tried at once, even after failures.
 func (u *Updater) SetKey(key *tsig.Key) {
-	if key.Equal(u.key.Swap(key)) {
+	previous := u.key.Swap(key)
+	if key.Equal(previous) {
 		return
 	}
 	select {
@@ -199,18 +202,21 @@ func (u *Updater) Stats() Stats {
 	return u.stats
 }
 
-// run updates the primary until ctx ends.
+// run updates the primary until ctx ends. After failures it waits with exponential backoff, and it
+// logs only the first failure and the recovery.
 func (u *Updater) run(ctx context.Context) {
 	s := &session{Updater: u, rec: newReconciler(u.marker)}
 	defer s.disconnect()
+
 	backoff := minBackoff
 	failing := false
 	for {
-		wait := checkInterval
 		err := s.step(ctx)
 		s.disconnect() // servers close idle connections
 		s.logConflicts()
 		u.setStats(s, err)
+
+		wait := checkInterval
 		switch {
 		case ctx.Err() != nil:
 			return
@@ -229,21 +235,23 @@ func (u *Updater) run(ctx context.Context) {
 			backoff = minBackoff
 			failing = false
 		}
-		if !u.pause(ctx, wait, err != nil) {
+
+		if !u.pause(ctx, wait, failing) {
 			return
 		}
 	}
 }
 
-// pause waits for a change or another key, at most for d. It reports false if ctx ends first. With
-// all, changes do not end the wait.
-func (u *Updater) pause(ctx context.Context, d time.Duration, all bool) bool {
+// pause waits for a change of the zone or another key, at most for d. It reports false if ctx ends
+// first. If failing is set, changes of the zone do not end the wait.
+func (u *Updater) pause(ctx context.Context, d time.Duration, failing bool) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	wake := u.wake
-	if all {
+	if failing {
 		wake = nil // a change does not fix a failure
 	}
+
 	select {
 	case <-ctx.Done():
 		return false
@@ -252,7 +260,9 @@ func (u *Updater) pause(ctx context.Context, d time.Duration, all bool) bool {
 	case <-u.keyChanged:
 		return true
 	case <-wake:
+		// The zone has changed. Wait a little longer, so that a burst causes one update.
 	}
+
 	timer.Reset(debounce)
 	select {
 	case <-ctx.Done():
@@ -285,22 +295,22 @@ func (u *Updater) countUpdate(changes []change) {
 
 // holdReason returns why nothing may be removed; "" allows it.
 func (s *session) holdReason() string {
-	reason := s.doubtReason()
+	reason := s.distrustReason()
 	if s.cfg.Guard == nil {
 		return reason
 	}
-	removed, of := s.rec.countNodes(s.nodeSuffix())
+	removed, published := s.rec.countNodes(s.nodeSuffix())
 	if reason != "" {
 		removed = nil // the guard must not count them while the member list may be incomplete
 	}
-	if held := s.cfg.Guard.Hold(removed, of); held != "" {
+	if held := s.cfg.Guard.Hold(removed, published); held != "" {
 		return held
 	}
 	return reason
 }
 
-// doubtReason returns why the member list may be incomplete.
-func (u *Updater) doubtReason() string {
+// distrustReason returns why the member list may be incomplete.
+func (u *Updater) distrustReason() string {
 	if time.Since(u.started) < u.cfg.Settle {
 		return "the agent has just started"
 	}
