@@ -34,9 +34,12 @@ func (r *release) archive(p platform) error {
 	if p.system == "darwin" {
 		entries = append(entries, entry{"gossip.plist", filepath.Join(root, "agent/packaging/gossip.plist"), 0o644})
 	}
+
+	// All files unpack into one directory.
 	for i := range entries {
 		entries[i].name = dir + "/" + entries[i].name
 	}
+
 	write := r.tar
 	suffix := ".tar.gz"
 	if p.system == "windows" {
@@ -67,6 +70,7 @@ func (r *release) providerManifest() error {
 	if err != nil {
 		return err
 	}
+
 	err = create(filepath.Join(r.providerDir(), prefix+"_manifest.json"), func(w io.Writer) error {
 		_, err := w.Write(manifest)
 		return err
@@ -74,9 +78,11 @@ func (r *release) providerManifest() error {
 	if err != nil {
 		return err
 	}
+
 	return writeSums(r.providerDir(), prefix+"_SHA256SUMS")
 }
 
+// tar writes the entries as a compressed tar file. Each file gets the time of the commit.
 func (r *release) tar(w io.Writer, entries []entry) error {
 	packed := gzip.NewWriter(w)
 	archive := tar.NewWriter(packed)
@@ -85,6 +91,7 @@ func (r *release) tar(w io.Writer, entries []entry) error {
 		if err != nil {
 			return err
 		}
+
 		header := &tar.Header{
 			Name:    e.name,
 			Mode:    int64(e.mode),
@@ -102,6 +109,7 @@ func (r *release) tar(w io.Writer, entries []entry) error {
 	return errors.Join(archive.Close(), packed.Close())
 }
 
+// zip writes the entries as a zip file. Each file gets the time of the commit.
 func (r *release) zip(w io.Writer, entries []entry) error {
 	archive := zip.NewWriter(w)
 	for _, e := range entries {
@@ -109,6 +117,7 @@ func (r *release) zip(w io.Writer, entries []entry) error {
 		if err != nil {
 			return err
 		}
+
 		header := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: r.time}
 		header.SetMode(e.mode)
 		file, err := archive.CreateHeader(header)

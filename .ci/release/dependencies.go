@@ -20,10 +20,12 @@ const (
 	thirdParty = "THIRD-PARTY-LICENSES" // a file in archives and packages
 )
 
-// module is a dependency of the programs. Go's standard library has the path stdlib, as in databases of vulnerabilities.
+// module is a dependency of the programs. Go's standard library has the path stdlib,
+// as in databases of vulnerabilities.
 type module struct{ path, version string }
 
-// dependencies returns the modules in each program, on any of the platforms.
+// dependencies returns the third-party modules of each compiled program, by its name. A module
+// is listed if the program contains it on any of the platforms.
 func (r *release) dependencies(platforms []platform) (map[string][]module, error) {
 	found := map[string][]module{}
 	for name := range programs {
@@ -33,6 +35,7 @@ func (r *release) dependencies(platforms []platform) (map[string][]module, error
 			if err != nil {
 				return nil, err
 			}
+
 			modules[module{"stdlib", strings.TrimPrefix(info.GoVersion, "go")}] = true
 			for _, m := range info.Deps {
 				if m.Replace != nil {
@@ -43,6 +46,7 @@ func (r *release) dependencies(platforms []platform) (map[string][]module, error
 				}
 			}
 		}
+
 		found[name] = slices.SortedFunc(maps.Keys(modules), func(a, b module) int {
 			return strings.Compare(a.path, b.path)
 		})
@@ -61,6 +65,7 @@ var licenseFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|copyright)
 
 // writeLicenses writes the licences of all modules into one file, because they require it.
 func (r *release) writeLicenses(found map[string][]module) error {
+	// Find the source directory of each module.
 	goroot, err := output("go", "env", "GOROOT")
 	if err != nil {
 		return err
@@ -74,6 +79,7 @@ func (r *release) writeLicenses(found map[string][]module) error {
 		path, dir, _ := strings.Cut(strings.TrimSpace(line), " ")
 		dirs[path] = dir
 	}
+
 	var b strings.Builder
 	for _, m := range union(found) {
 		names, err := os.ReadDir(dirs[m.path])
@@ -86,6 +92,7 @@ func (r *release) writeLicenses(found map[string][]module) error {
 		if len(names) == 0 {
 			return fmt.Errorf("%s has no licence file", m.path)
 		}
+
 		for _, f := range names {
 			text, err := os.ReadFile(filepath.Join(dirs[m.path], f.Name()))
 			if err != nil {
@@ -138,7 +145,8 @@ var notInID = regexp.MustCompile(`[^0-9A-Za-z.]+`)
 
 func spdxID(name string) string { return "SPDXRef-" + notInID.ReplaceAllString(name, "-") }
 
-// writeSPDX writes the dependencies of each program.
+// writeSPDX writes the software bill of materials: a package for each module and each program, and
+// the dependencies between them. found has the modules of each program.
 func (r *release) writeSPDX(found map[string][]module) error {
 	doc := spdxDocument{
 		Version:   "SPDX-2.3",
@@ -148,6 +156,7 @@ func (r *release) writeSPDX(found map[string][]module) error {
 		Namespace: "https://" + ownPath + "spdx/" + r.version + "/" + r.commit,
 		Creation:  spdxCreation{r.time.Format(time.RFC3339), []string{"Tool: gossip-release"}},
 	}
+
 	for _, m := range union(found) {
 		purl := spdxReference{"PACKAGE-MANAGER", "purl", "pkg:golang/" + m.path + "@" + m.version}
 		doc.Packages = append(doc.Packages, spdxPackage{
@@ -159,6 +168,7 @@ func (r *release) writeSPDX(found map[string][]module) error {
 			References: []spdxReference{purl},
 		})
 	}
+
 	for _, program := range slices.Sorted(maps.Keys(found)) {
 		id := spdxID("program-" + program)
 		doc.Packages = append(doc.Packages,
@@ -168,9 +178,10 @@ func (r *release) writeSPDX(found map[string][]module) error {
 			doc.Relationships = append(doc.Relationships, spdxRelationship{id, "DEPENDS_ON", spdxID(m.path)})
 		}
 	}
+
 	return create(filepath.Join(r.out, "gossip_"+r.version+".spdx.json"), func(w io.Writer) error {
 		text, err := json.MarshalIndent(doc, "", "  ")
-		_, writing := w.Write(append(text, '\n'))
-		return errors.Join(err, writing)
+		_, writeErr := w.Write(append(text, '\n'))
+		return errors.Join(err, writeErr)
 	})
 }

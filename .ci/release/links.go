@@ -27,6 +27,7 @@ func (r *release) linkToRepository() error {
 		if err != nil {
 			return err
 		}
+
 		r.manual[i].source = filepath.Join(r.work, "manual", page.name)
 		err = create(r.manual[i].source, func(w io.Writer) error {
 			_, err := io.WriteString(w, replaceLinks(page.name, string(text), base, r.manual))
@@ -41,6 +42,7 @@ func (r *release) linkToRepository() error {
 
 // replaceLinks makes a URL below base of each link whose target is not packed.
 func replaceLinks(page, text, base string, packed []entry) string {
+	// Start at the end, so that a replacement does not move the remaining matches.
 	for _, m := range slices.Backward(blockOrLink.FindAllStringSubmatchIndex(text, -1)) {
 		start := m[2]
 		end := m[3]

@@ -54,6 +54,8 @@ func build(version, out, platforms string) error {
 
 var semver = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
+// newRelease checks the arguments, reads the commit, and prepares the manual in a temporary
+// directory. After a success, the caller must remove that directory, release.work.
 func newRelease(version, out string) (*release, error) {
 	r := &release{version: strings.TrimPrefix(version, "v"), out: out}
 	if !semver.MatchString(r.version) {
@@ -62,6 +64,7 @@ func newRelease(version, out string) (*release, error) {
 	if files, err := os.ReadDir(out); err == nil && len(files) > 0 {
 		return nil, fmt.Errorf("%s is not empty", out)
 	}
+
 	var err error
 	if r.commit, err = output("git", "describe", "--always", "--dirty", "--abbrev=40", "--exclude=*"); err != nil {
 		return nil, err
@@ -75,6 +78,7 @@ func newRelease(version, out string) (*release, error) {
 		return nil, fmt.Errorf("time of the commit: %w", err)
 	}
 	r.time = time.Unix(seconds, 0).UTC()
+
 	if r.manual, err = manual(root); err != nil {
 		return nil, err
 	}
@@ -87,6 +91,8 @@ func newRelease(version, out string) (*release, error) {
 	return r, nil
 }
 
+// build writes all files of the release for a list of platforms, such as
+// "linux/amd64,darwin/arm64".
 func (r *release) build(list string) error {
 	var platforms []platform
 	for name := range strings.SplitSeq(list, ",") {
@@ -96,7 +102,9 @@ func (r *release) build(list string) error {
 		}
 		platforms = append(platforms, platform{system, arch})
 	}
-	host := platform{runtime.GOOS, runtime.GOARCH} // its programs print the texts
+
+	// The programs for this host are always needed, because they print the help texts.
+	host := platform{runtime.GOOS, runtime.GOARCH}
 	for _, p := range platforms {
 		if err := r.compile(p); err != nil {
 			return err
@@ -107,6 +115,7 @@ func (r *release) build(list string) error {
 			return err
 		}
 	}
+
 	modules, err := r.dependencies(platforms)
 	if err != nil {
 		return err
@@ -114,6 +123,7 @@ func (r *release) build(list string) error {
 	if err := errors.Join(r.writeTexts(host), r.writeLicenses(modules)); err != nil {
 		return err
 	}
+
 	for _, p := range platforms {
 		if err := errors.Join(r.archive(p), r.provider(p)); err != nil {
 			return err
@@ -124,6 +134,8 @@ func (r *release) build(list string) error {
 			}
 		}
 	}
+
+	// The checksums come last, because they cover all other files.
 	return errors.Join(r.providerManifest(), r.writeSPDX(modules), writeSums(r.out, "SHA256SUMS"))
 }
 
@@ -147,7 +159,8 @@ var programs = map[string]string{
 	"terraform-provider-gossip": "./terraform-provider/cmd/terraform-provider-gossip",
 }
 
-// compile builds the programs for a platform. The flags are those of "make build", for one compiler cache.
+// compile builds the programs for a platform. It uses the flags of "make build", so that both share
+// the compiler's cache.
 func (r *release) compile(p platform) error {
 	fmt.Fprintln(os.Stderr, "release: compiling for", p)
 	arch := p.arch
@@ -156,6 +169,7 @@ func (r *release) compile(p platform) error {
 		arch = "arm"
 		arm = "7"
 	}
+
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", fmt.Sprintf("-s -w -X main.version=v%s -X main.commit=%s", r.version, r.commit), "-o", r.dir(p)+"/")
 	for _, pkg := range programs {

@@ -57,9 +57,13 @@ func manual(repository string) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Follow the references of each page once.
 	found := map[string]bool{}
-	for queue := append(s.contents("docs"), "README.md", "CHANGELOG.md", "LICENSE"); len(queue) > 0; queue = queue[1:] {
+	queue := append(s.contents("docs"), "README.md", "CHANGELOG.md", "LICENSE")
+	for len(queue) > 0 {
 		name := queue[0]
+		queue = queue[1:]
 		if !found[name] && path.Ext(name) == ".md" {
 			needed, err := s.neededBy(name)
 			if err != nil {
@@ -69,6 +73,7 @@ func manual(repository string) ([]entry, error) {
 		}
 		found[name] = true
 	}
+
 	var entries []entry
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		entries = append(entries, entry{name, filepath.Join(dir, name), s.modes[name]})
@@ -82,17 +87,23 @@ func (s source) neededBy(page string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Each link outside a code block must have a target.
 	var needed []string
-	for _, m := range fileLink.FindAllStringSubmatch(fencedBlock.ReplaceAllString(string(text), ""), -1) {
+	prose := fencedBlock.ReplaceAllString(string(text), "")
+	for _, m := range fileLink.FindAllStringSubmatch(prose, -1) {
 		target := path.Join(path.Dir(page), m[1])
 		if len(s.files(target)) == 0 {
 			return nil, fmt.Errorf("%s links to %s, which git does not know; correct the link, or run 'git add'", page, m[1])
 		}
 		needed = append(needed, s.contents(target)...)
 	}
+
+	// Paths that the page only names need not exist.
 	var used []string
 	for _, m := range usedPath.FindAllStringSubmatch(string(text), -1) {
-		used = append(used, strings.TrimRight(m[1]+m[2], "./"))
+		named := m[1] + m[2] // only one of the two groups matches
+		used = append(used, strings.TrimRight(named, "./"))
 	}
 	if path.Base(page) == "README.md" && path.Dir(page) != "." { // it explains the files beside it
 		used = append(used, path.Dir(page))
@@ -115,7 +126,7 @@ func (s source) files(name string) (files []string) {
 
 func within(file, name string) bool { return file == name || strings.HasPrefix(file, name+"/") }
 
-// contents returns those of the files that are for users. The folder of a Go package has none.
+// contents is like files, but returns only the files for users. The folder of a Go package has none.
 func (s source) contents(name string) []string {
 	files := s.files(name)
 	for _, file := range files {

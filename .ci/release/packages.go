@@ -30,6 +30,8 @@ func (r *release) packages(p platform) error {
 	return nil
 }
 
+// pack writes one package from its manifest. format is deb or rpm. The package gossip also gets
+// the manual.
 func (r *release) pack(p platform, name, format string) error {
 	variables := map[string]string{"VERSION": r.version, "PROGRAMS": r.dir(p), "TEXTS": r.work}
 	config, err := nfpm.ParseFileWithEnvMapping(manifests[name], func(key string) string { return variables[key] })
@@ -41,11 +43,14 @@ func (r *release) pack(p platform, name, format string) error {
 		return err
 	}
 	info.Arch = strings.Replace(p.arch, "armv7", "arm7", 1)
+
+	// The package must not depend on when or where it is built.
 	info.MTime = r.time
 	info.RPM.BuildHost = "localhost" // the default is this host's name
 	for _, c := range info.Contents {
 		r.fixAttributes(c)
 	}
+
 	if name == "gossip" {
 		for _, e := range r.manual {
 			info.Contents = append(info.Contents, &files.Content{
@@ -55,6 +60,7 @@ func (r *release) pack(p platform, name, format string) error {
 			})
 		}
 	}
+
 	packager, err := nfpm.Get(format)
 	if err != nil {
 		return err
@@ -65,11 +71,11 @@ func (r *release) pack(p platform, name, format string) error {
 
 // fixAttributes sets the time and the permissions of a file, which must not depend on those in the work tree.
 func (r *release) fixAttributes(c *files.Content) {
-	c.FileInfo = &files.ContentFileInfo{MTime: r.time}
-	switch {
-	case c.Type == files.TypeDir || strings.HasPrefix(c.Destination, "/usr/bin/") || strings.Contains(c.Destination, "/system-generators/"):
+	executable := strings.HasPrefix(c.Destination, "/usr/bin/") ||
+		strings.Contains(c.Destination, "/system-generators/")
+
+	c.FileInfo = &files.ContentFileInfo{MTime: r.time, Mode: 0o644}
+	if c.Type == files.TypeDir || executable {
 		c.FileInfo.Mode = 0o755
-	default:
-		c.FileInfo.Mode = 0o644
 	}
 }

@@ -19,21 +19,24 @@ func (r *release) writeTexts(host platform) error {
 	for _, help := range texts[1:] {
 		fmt.Fprintf(&manual, ".SH %q\n%s", strings.ToUpper(help.command), roff(help.text))
 	}
+
 	lbsync, err := output(r.program(host, "gossip-lbsync"), "help")
 	if err != nil {
 		return err
 	}
+
 	for _, program := range []string{"gossip", "gossip-lbsync"} {
 		for _, shell := range []string{"bash", "fish"} {
 			script, err := output(r.program(host, program), "completion", shell)
-			if err == nil {
-				err = r.writeText(program+"."+shell, script+"\n")
-			}
 			if err != nil {
+				return err
+			}
+			if err := r.writeText(program+"."+shell, script+"\n"); err != nil {
 				return err
 			}
 		}
 	}
+
 	return errors.Join(
 		r.writeText("gossip.1", manual.String()),
 		r.writeText("gossip-lbsync.1", r.manualHead("gossip-lbsync", "updates load balancers when members change")+roff(lbsync)),
@@ -60,13 +63,14 @@ func roff(help string) string {
 		text := strings.NewReplacer(`\`, `\e`, "-", `\-`).Replace(strings.TrimSpace(line))
 		indent := len(line) - len(strings.TrimLeft(line, " "))
 		item := listItem.FindStringSubmatch(text)
+
 		switch {
-		case text == "":
+		case text == "": // the end of a paragraph or list
 			inList = false
 			b.WriteString(".PP\n")
-		case indent == 0 && strings.HasSuffix(text, ":"):
+		case indent == 0 && strings.HasSuffix(text, ":"): // a heading
 			fmt.Fprintf(&b, ".SS %s\n", strings.TrimSuffix(text, ":"))
-		case item != nil:
+		case item != nil: // an option or command, with its description
 			inList = true
 			fmt.Fprintf(&b, ".TP\n\\fB%s\\fR\n%s\n", item[1], item[2])
 		case inList && indent == 2: // the description follows in the next line
