@@ -42,6 +42,7 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 	var a Addresses
 	var err error
 	a.Host, _ = net.InterfaceAddrs()
+
 	if a.Bind, err = resolve(ctx, "bind", c.Bind); err != nil {
 		return Addresses{}, err
 	}
@@ -55,12 +56,16 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 			return Addresses{}, err
 		}
 		if a.Advertise.Addr().IsUnspecified() {
-			return Addresses{}, fmt.Errorf("invalid advertise address: %s is not an address that others can reach (give another with -advertise)", c.Advertise)
+			return Addresses{}, fmt.Errorf("invalid advertise address: %s is not an address that others can reach "+
+				"(give another with -advertise)", c.Advertise)
 		}
 	}
+
 	if a.Tagged, err = c.taggedAddresses(); err != nil {
 		return Addresses{}, err
 	}
+
+	// Of the listeners for clients, only RPC and HTTP can be Unix sockets.
 	a.RPC = c.RPCAddr
 	if !strings.HasPrefix(a.RPC, "unix://") {
 		if a.RPC, err = listenAddr("RPC", c.RPCAddr); err != nil {
@@ -83,6 +88,7 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 			return Addresses{}, err
 		}
 	}
+
 	if a.DNS, a.DNSTLS, err = c.DNSListen(); err != nil {
 		return Addresses{}, err
 	}
@@ -99,6 +105,7 @@ func (a *Addresses) useInterface(name string) error {
 	if err != nil {
 		return fmt.Errorf("failed to get interface addresses: %w", err)
 	}
+
 	a.Interface = ifi
 	ip, err := chooseAddr(name, a.Bind.Addr(), addrs)
 	if err != nil {
@@ -114,46 +121,54 @@ func (a *Addresses) useInterface(name string) error {
 // chooseAddr returns the first usable address of the interface if bind is 0.0.0.0. Otherwise it
 // returns bind, which must be an address of the interface.
 func chooseAddr(name string, bind netip.Addr, addrs []net.Addr) (netip.Addr, error) {
-	any4 := bind == netip.IPv4Unspecified()
+	bindsAll := bind == netip.IPv4Unspecified()
 	for _, addr := range addrs {
 		prefix, err := netip.ParsePrefix(addr.String())
 		if err != nil {
 			continue
 		}
 		ip := prefix.Addr().Unmap()
-		if any4 && !ip.IsLinkLocalUnicast() || !any4 && ip == bind {
+		if bindsAll && !ip.IsLinkLocalUnicast() {
+			return ip, nil
+		}
+		if !bindsAll && ip == bind {
 			return ip, nil
 		}
 	}
-	if any4 {
+	if bindsAll {
 		return netip.Addr{}, fmt.Errorf("failed to find usable address for interface '%s' (give one with -bind)", name)
 	}
 	return netip.Addr{}, fmt.Errorf("interface '%s' has no '%s' address (change -bind or -iface)", name, bind)
 }
 
-// resolve looks up HOST[:PORT]. what is the name of the flag, for errors.
-func resolve(ctx context.Context, what, addr string) (netip.AddrPort, error) {
-	fault := func(err error) (netip.AddrPort, error) {
-		return netip.AddrPort{}, fmt.Errorf("invalid %s address: %w (-%s takes HOST[:PORT], or a template such as '{{ GetPrivateIP }}')", what, err, what)
+// resolve converts a gossip address, HOST[:PORT] or a template, to an IP address and a port. It
+// looks up a host name. flagName is for errors.
+func resolve(ctx context.Context, flagName, addr string) (netip.AddrPort, error) {
+	invalid := func(err error) (netip.AddrPort, error) {
+		return netip.AddrPort{}, fmt.Errorf("invalid %s address: %w "+
+			"(-%s takes HOST[:PORT], or a template such as '{{ GetPrivateIP }}')", flagName, err, flagName)
 	}
+
 	text, err := expandTemplate(addr)
 	if err != nil {
-		return fault(err)
+		return invalid(err)
 	}
 	host, port, err := SplitHostPort(text, DefaultBindPort)
 	if err != nil {
-		return fault(err)
+		return invalid(err)
 	}
 	if host == "" {
 		host = "0.0.0.0"
 	}
+
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(ip.Unmap(), port), nil
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return fault(err)
+		return invalid(err)
 	}
+
 	best := ips[0].Unmap()
 	for _, ip := range ips { // prefer IPv4, as package net does
 		if ip.Unmap().Is4() {
@@ -164,17 +179,24 @@ func resolve(ctx context.Context, what, addr string) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(best, port), nil
 }
 
-// listenAddr expands a template and checks HOST:PORT, without looking up the host.
-func listenAddr(what, addr string) (string, error) {
-	text, err := expandTemplate(addr)
-	if err == nil {
-		var port string
-		if _, port, err = net.SplitHostPort(text); err == nil {
-			_, err = parsePort(port)
-		}
+// listenAddr expands a template and checks HOST:PORT, without looking up the host. protocol is for
+// errors, such as "RPC".
+func listenAddr(protocol, addr string) (string, error) {
+	invalid := func(err error) error {
+		return fmt.Errorf("invalid %s address %q: %w (-%s-addr takes HOST:PORT)",
+			protocol, addr, err, strings.ToLower(protocol))
 	}
+
+	text, err := expandTemplate(addr)
 	if err != nil {
-		return "", fmt.Errorf("invalid %s address %q: %w (-%s-addr takes HOST:PORT)", what, addr, err, strings.ToLower(what))
+		return "", invalid(err)
+	}
+	_, port, err := net.SplitHostPort(text)
+	if err != nil {
+		return "", invalid(err)
+	}
+	if _, err := parsePort(port); err != nil {
+		return "", invalid(err)
 	}
 	return text, nil
 }
@@ -186,12 +208,13 @@ func SplitHostPort(addr string, defaultPort uint16) (string, uint16, error) {
 		return ip.String(), defaultPort, nil
 	}
 	host, port, err := net.SplitHostPort(addr)
-	if ae := (*net.AddrError)(nil); errors.As(err, &ae) && ae.Err == "missing port in address" {
+	if addrErr, ok := errors.AsType[*net.AddrError](err); ok && addrErr.Err == "missing port in address" {
 		return addr, defaultPort, nil
 	}
 	if err != nil {
 		return "", 0, err
 	}
+
 	n, err := parsePort(port)
 	if err != nil {
 		return "", 0, fmt.Errorf("address %s: %w", addr, err)
@@ -207,7 +230,10 @@ func Reachable(addr string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.Unmap().IsUnspecified() {
+
+	ip, err := netip.ParseAddr(host)
+	unspecified := err == nil && ip.Unmap().IsUnspecified()
+	if host == "" || unspecified {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port), nil

@@ -26,12 +26,15 @@ const minInterval = time.Second
 
 // Clone returns a copy that shares no map or slice with c.
 func (c Config) Clone() Config {
-	c.Tags, c.NodeMeta = maps.Clone(c.Tags), maps.Clone(c.NodeMeta)
+	c.Tags = maps.Clone(c.Tags)
+	c.NodeMeta = maps.Clone(c.NodeMeta)
 	c.EventHandlers = slices.Clone(c.EventHandlers)
 	c.StartJoin = slices.Clone(c.StartJoin)
 	c.RetryJoin = slices.Clone(c.RetryJoin)
-	c.DNS.SigningKeys, c.DNS.AltZones = slices.Clone(c.DNS.SigningKeys), slices.Clone(c.DNS.AltZones)
-	c.Replication, c.Outward = c.Replication.clone(), c.Outward.clone()
+	c.DNS.SigningKeys = slices.Clone(c.DNS.SigningKeys)
+	c.DNS.AltZones = slices.Clone(c.DNS.AltZones)
+	c.Replication = c.Replication.clone()
+	c.Outward = c.Outward.clone()
 	c.Services = slices.Clone(c.Services)
 	c.Checks = slices.Clone(c.Checks)
 	c.Sites = slices.Clone(c.Sites)
@@ -50,17 +53,21 @@ func (c *Config) Complete() (warnings []string, err error) {
 	return warnings, errs.orNil()
 }
 
+// complete implements Complete, and returns the errors as a list.
 func (c *Config) complete() (warnings []string, errs Errors) {
 	var err error
 	warnings = c.warnings
-	c.warnings = nil
+	c.warnings = nil // the warnings of Load are returned only once
 	c.applyOutward()
+
 	if c.NodeName == "" {
 		if c.NodeName, err = os.Hostname(); err != nil {
 			errs.add(fmt.Errorf("cannot read the host name (set a name with -node): %w", err))
 		}
 		c.hostName = c.NodeName
 	}
+
+	// Change only a copy of the tags: the caller may share the map.
 	tags := maps.Clone(c.Tags)
 	if tags == nil {
 		tags = map[string]string{}
@@ -71,10 +78,13 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 		c.Role = ""
 	}
 	c.Tags = tags
-	moved, err := c.completeDatacenter()
-	warnings = append(warnings, moved...)
-	errs.add(about("", err))
+
+	metaWarnings, err := c.completeDatacenter()
+	warnings = append(warnings, metaWarnings...)
+	errs.add(inSetting(noKey, err))
 	c.completeSites(&errs)
+
+	// The agent can run in spite of these mistakes, so they are only warnings.
 	if c.RetryInterval < minInterval {
 		warnings = append(warnings, "Warning: 'RetryInterval' is too low. Setting to 1s")
 		c.RetryInterval = minInterval
@@ -86,34 +96,39 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 	if c.RejoinAfterLeave && c.SnapshotPath == "" && c.DataDir == "" {
 		warnings = append(warnings, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
 	}
-	for _, limit := range []struct {
-		key   string
-		value *int
-	}{{"query_size_limit", &c.QuerySizeLimit}, {"query_response_size_limit", &c.QueryResponseSizeLimit}} {
-		if *limit.value > querySizeMax {
-			warnings = append(warnings, fmt.Sprintf("Warning: '%s' is larger than a UDP datagram. Setting to %d", limit.key, querySizeMax))
-			*limit.value = querySizeMax
+	capQuerySize := func(key string, size *int) {
+		if *size > querySizeMax {
+			warnings = append(warnings,
+				fmt.Sprintf("Warning: '%s' is larger than a UDP datagram. Setting to %d", key, querySizeMax))
+			*size = querySizeMax
 		}
 	}
+	capQuerySize("query_size_limit", &c.QuerySizeLimit)
+	capQuerySize("query_response_size_limit", &c.QueryResponseSizeLimit)
 	for _, check := range c.Checks {
 		exists := func(s definition.Service) bool { return s.ID == check.ServiceID }
 		if check.ServiceID != "" && !slices.ContainsFunc(c.Services, exists) {
-			warnings = append(warnings, fmt.Sprintf("Warning: check %q has no effect unless a service with the ID %q is registered at run time",
+			warnings = append(warnings, fmt.Sprintf(
+				"Warning: check %q has no effect unless a service with the ID %q is registered at run time",
 				check.ID, check.ServiceID))
 		}
 	}
+
 	if c.Protocol <= 0 {
 		c.Protocol = ProtocolDefault
 	}
 	c.LogLevel, err = ParseLogLevel(c.LogLevel)
-	errs.add(about("log_level", err))
+	errs.add(inSetting("log_level", err))
 	if !strings.HasSuffix(c.DNSZone, ".") {
 		c.DNSZone += "."
 	}
+
+	// DNS over TLS uses the agent's certificate, unless it has its own.
 	if c.DNS.TLSAddr != "" && c.DNS.TLSCert == "" && c.DNS.TLSKey == "" {
 		c.DNS.TLSCert = c.TLSCert
 		c.DNS.TLSKey = c.TLSKey
 	}
+
 	c.validate(&errs)
 	return warnings, errs
 }
@@ -163,6 +178,7 @@ func (c *Config) validate(errs *Errors) {
 	if c.TagsFile != "" && len(c.Tags) > 0 {
 		errs.add(errors.New("tags config not allowed while using tag files (drop the tags or -tags-file)"))
 	}
+
 	if c.KeyringFile != "" && c.EncryptKey != "" {
 		errs.add(errors.New("encryption key not allowed while using a keyring (drop encrypt_key or keyring_file)"))
 	}
@@ -171,43 +187,55 @@ func (c *Config) validate(errs *Errors) {
 		errs.add(fmt.Errorf("encrypt_mode %q requires a key (set keyring_file)", c.EncryptMode))
 	}
 	_, err := c.SecretKey()
-	errs.add(about("encrypt_key", err))
+	errs.add(inSetting("encrypt_key", err))
+
 	switch { // these errors have Serf's text
 	case c.Protocol > ProtocolMax:
-		errs.add(about("protocol", fmt.Errorf("protocol version '%d' too high. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)))
+		errs.add(inSetting("protocol", fmt.Errorf("protocol version '%d' too high. Must be in range: [%d, %d]",
+			c.Protocol, ProtocolMin, ProtocolMax)))
 	case c.Protocol < ProtocolMin:
-		errs.add(about("protocol", fmt.Errorf("protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, ProtocolMin, ProtocolMax)))
+		errs.add(inSetting("protocol", fmt.Errorf("protocol version '%d' too low. Must be in range: [%d, %d]",
+			c.Protocol, ProtocolMin, ProtocolMax)))
 	}
+
+	// Check each handler alone, so that its error can name the file that has it.
 	for _, text := range c.EventHandlers {
 		_, events, err := handler.SplitEntries([]string{text})
 		if err == nil {
 			_, err = handler.ParseAll(events)
 		}
-		errs.add(about(handlerKey(text), err))
+		errs.add(inSetting(handlerKey(text), err))
 	}
-	if (c.TLSCert == "") != (c.TLSKey == "") || (c.HTTPSAddr != "" || c.RPCTLSAddr != "") && c.TLSCert == "" {
+
+	incompletePair := (c.TLSCert == "") != (c.TLSKey == "")
+	listensWithTLS := c.HTTPSAddr != "" || c.RPCTLSAddr != ""
+	certMissing := listensWithTLS && c.TLSCert == ""
+	if incompletePair || certMissing {
 		errs.add(errors.New("TLS needs both a certificate and its key (set tls_cert and tls_key)"))
 	}
-	if c.MDNS.Interface != "" {
-		if c.Discover == "" {
-			errs.add(errors.New("mDNS interface specified without enabling mDNS discovery (add -discover)"))
-		}
+
+	if c.MDNS.Interface != "" && c.Discover == "" {
+		errs.add(errors.New("mDNS interface specified without enabling mDNS discovery (add -discover)"))
 	}
 	if c.Discover != "" && c.MDNS.DisableIPv4 && c.MDNS.DisableIPv6 {
 		errs.add(errors.New("invalid mDNS configuration: both IPv4 and IPv6 are disabled"))
 	}
+
 	if c.ValidateNodeNames {
-		errs.add(about("node_name", CheckNodeName(c.NodeName)))
+		errs.add(inSetting("node_name", CheckNodeName(c.NodeName)))
 	}
+
+	// Apply the ranges and checks in the table of settings.
 	for _, s := range settings {
 		if s.key != "" {
-			errs.add(about(s.key, s.validate(c)))
+			errs.add(inSetting(s.key, s.validate(c)))
 		}
 	}
+
 	_, err = c.DNSServicePolicies()
-	errs.add(about("", err))
+	errs.add(inSetting(noKey, err))
 	_, err = c.DNSReverseNetworks()
-	errs.add(about("", err))
+	errs.add(inSetting(noKey, err))
 	errs.add(c.validateReplication())
 }
 
@@ -235,9 +263,10 @@ func CheckNodeName(name string) error {
 	}
 	for _, r := range name {
 		switch {
-		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '.':
+		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '.': // allowed
 		default:
-			return fmt.Errorf("node name contains invalid characters %q. Valid characters include all alpha-numerics, dashes and '.'", name)
+			return fmt.Errorf("node name contains invalid characters %q. "+
+				"Valid characters include all alpha-numerics, dashes and '.'", name)
 		}
 	}
 	return nil
@@ -252,9 +281,11 @@ func (c Config) Reload(next Config) Config {
 	c.Sites = next.Sites
 	c.Outward = next.Outward
 	c.appliedOutward = next.appliedOutward
+
 	for _, s := range settings {
 		if s.reload {
-			reflect.ValueOf(s.field(&c)).Elem().Set(reflect.ValueOf(s.field(&next)).Elem())
+			nextValue := reflect.ValueOf(s.field(&next)).Elem()
+			reflect.ValueOf(s.field(&c)).Elem().Set(nextValue)
 		}
 	}
 	return c

@@ -66,11 +66,11 @@ type Config struct {
 	Role     string            // Complete moves it into Tags
 	Tags     map[string]string // nil is allowed before Complete
 	TagsFile string
-	hostName string // that Complete has used as NodeName
+	hostName string // set if Complete has used the host name as NodeName
 
 	Datacenter string            // Complete makes it lower case
 	NodeMeta   map[string]string // Complete moves it into Tags
-	Sites      []Site            // that this agent follows as a gateway; SIGHUP replaces them
+	Sites      []Site            // the sites that this agent follows as a gateway; SIGHUP replaces them
 
 	Bind      string // see Addresses
 	Interface string
@@ -138,9 +138,11 @@ type Config struct {
 	ReconnectTimeout  time.Duration
 	TombstoneTimeout  time.Duration
 	HealInterval      time.Duration
-	ReclaimTimeout    time.Duration // 0: when gossip has forgotten the member, as in Serf; in large clusters after many minutes
-	RestartGrace      time.Duration // 0: refused connections count like silence
-	FlapHalfLife      time.Duration
+	// If ReclaimTimeout is 0, a name is free when gossip has forgotten its member, as in Serf. In
+	// large clusters, that takes many minutes.
+	ReclaimTimeout time.Duration
+	RestartGrace   time.Duration // 0: a refused connection counts like no answer
+	FlapHalfLife   time.Duration
 
 	DisableNameResolution bool
 
@@ -197,8 +199,8 @@ type Config struct {
 	// Deprecated: Use Replication. Complete copies the fields that were changed here.
 	Outward Replication
 
-	appliedOutward Replication
-	warnings       []string // of Load; Complete returns them
+	appliedOutward Replication // Outward at the last call of Complete
+	warnings       []string    // collected by Load; Complete returns them
 }
 
 // MDNS has the settings of multicast DNS (Serf reference 3.9).

@@ -220,7 +220,7 @@ func TestEverySetting(t *testing.T) {
 				got, err := parse(tc.flags...)
 				check("flag", got, err)
 			}
-			if s, _ := find(key); (s.flag == "") != (tc.flags == nil) && key != "enable_compression" {
+			if s, _ := findSetting(key); (s.flag == "") != (tc.flags == nil) && key != "enable_compression" {
 				t.Errorf("the table of settings and that of the test do not agree about a flag")
 			}
 		})

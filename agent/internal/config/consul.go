@@ -20,10 +20,10 @@ type consulValue struct {
 	entry
 	file string
 	rule *consulRule
-	rank int
+	rank int // position of the key in consulRules; of two keys for a setting, the higher rank wins
 
-	result string // follows the key in the message
-	failed bool
+	result string // what happened to the value; follows the key in the message
+	failed bool   // the message is an error, not a warning
 }
 
 // consulFiles is what the loader has found of Consul's keys.
@@ -34,8 +34,10 @@ type consulFiles struct {
 	notes  []string       // warnings that hold even if the files have errors
 }
 
-// take collects an entry if its key is Consul's only. Unknown keys inside it are errors.
-func (f *consulFiles) take(file string, e entry, errs *Errors) bool {
+// collect collects an entry if only Consul has its key, and reports whether it did. Unknown keys
+// inside such an entry are errors. For any entry, it also records what later warnings need: a key
+// that both programs have, and the first definition with a token.
+func (f *consulFiles) collect(file string, e entry, errs *Errors) bool {
 	key := strings.ToLower(e.key)
 	if slices.Contains(strings.Fields(consulShared), key) && !slices.Contains(f.shared, key) {
 		f.shared = append(f.shared, key)
@@ -46,18 +48,23 @@ func (f *consulFiles) take(file string, e entry, errs *Errors) bool {
 	if !isConsulKey(key) {
 		return false
 	}
+
+	// walk collects the value at a path in the entry, such as ".http" in "ports". A key without its
+	// own rule inherits the outer one. A group is a key whose inner keys have rules.
 	var walk func(path string, value any, outer *consulRule)
 	walk = func(path string, value any, outer *consulRule) {
 		name := key + strings.ToLower(path)
 		rule, rank, group := consulRuleOf(name)
 		rule = cmp.Or(rule, outer)
-		if !isPlain(name) {
+		if !isPrintable(name) {
 			name = strconv.Quote(name)
 		}
+
 		object, isObject := value.(map[string]any)
 		blocks, isList := value.([]any)
-		switch line := e.lineOf(path); {
-		case value == nil:
+		line := e.lineOf(path)
+		switch {
+		case value == nil: // null means that the key is not given
 		case group && isObject:
 			for _, inner := range sortedKeys(object) {
 				walk(path+"."+inner, object[inner], rule)
@@ -90,7 +97,10 @@ func hasToken(value any) bool {
 	}
 	object, _ := value.(map[string]any)
 	for key, item := range object {
-		if strings.EqualFold(key, "token") && !isOff(item) || isDefinition(key) && hasToken(item) {
+		if strings.EqualFold(key, "token") && !isOff(item) {
+			return true
+		}
+		if isDefinition(key) && hasToken(item) {
 			return true
 		}
 	}
@@ -114,7 +124,8 @@ func (f *consulFiles) last(key string) *consulValue {
 	return nil
 }
 
-// applyConsul applies and reports the keys that take has collected.
+// applyConsul translates the collected keys of Consul into settings, after all files are read. Each
+// key gets a warning or an error with its result. The seeds are checked even without such keys.
 func (l *loader) applyConsul() {
 	f := &l.consul
 	if f.token != "" {
@@ -124,13 +135,17 @@ func (l *loader) applyConsul() {
 		l.checkConsulSeeds()
 		return
 	}
+
 	latest := map[string]*consulValue{}
 	for _, v := range f.values {
 		latest[v.key] = v
 	}
-	l.consulListeners()
+	l.translateListeners()
+
+	// Of several keys for one setting, the one with the highest rank comes first and wins.
+	byRank := slices.SortedFunc(slices.Values(f.values), func(a, b *consulValue) int { return b.rank - a.rank })
 	winners := map[string]*consulValue{} // by setting
-	for _, v := range slices.SortedFunc(slices.Values(f.values), func(a, b *consulValue) int { return b.rank - a.rank }) {
+	for _, v := range byRank {
 		winner := winners[v.rule.setting]
 		switch {
 		case v.rule.unused != "":
@@ -141,7 +156,7 @@ func (l *loader) applyConsul() {
 			v.fail("is not supported: %s; then remove the key", v.rule.refused)
 		case latest[v.key] != v:
 			v.report("is not used: a later value replaces it")
-		case v.rule.address:
+		case v.rule.address: // translateListeners has set the result if it used the value
 			v.result = cmp.Or(v.result, "is not used: no listener needs it")
 		case v.value == "":
 			v.report("is empty, and not needed")
@@ -152,6 +167,7 @@ func (l *loader) applyConsul() {
 			winners[v.rule.setting] = v
 		}
 	}
+
 	for _, v := range f.values {
 		if v.failed {
 			l.errs.add(fmt.Errorf("error decoding '%s': line %d: Consul's %s %s", v.file, v.line, v.key, v.result))
@@ -163,6 +179,7 @@ func (l *loader) applyConsul() {
 	l.noteConsulDefaults()
 }
 
+// note adds a warning that is shown even if the files have errors.
 func (l *loader) note(format string, args ...any) {
 	text := "Warning: " + fmt.Sprintf(format, args...)
 	l.cfg.warnings = append(l.cfg.warnings, text)
@@ -180,10 +197,13 @@ func (l *loader) translate(v *consulValue) {
 		v.fail("cannot be %s", describe(v.value))
 		return
 	}
-	if domain := l.consul.last("domain"); v.key == "alt_domain" && (domain == nil || domain.value == "") {
+
+	domain := l.consul.last("domain")
+	usesDefaultDomain := domain == nil || domain.value == ""
+	if v.key == "alt_domain" && usesDefaultDomain {
 		value = l.withDefaultDomain(v.value.(string))
 	}
-	l.setFor(v.rule.setting, value, v)
+	l.setFromConsul(v.rule.setting, value, v)
 }
 
 // withDefaultDomain returns the zones for an alt_domain, which Consul serves beside "consul.".
@@ -197,7 +217,7 @@ func (l *loader) withDefaultDomain(alt string) []any {
 
 // accumulates reports whether a further value of a setting is added to the earlier ones.
 func accumulates(key string) bool {
-	s, _ := find(key)
+	s, _ := findSetting(key)
 	switch s.field(new(Config)).(type) {
 	case *[]string, *map[string]string:
 		return true
@@ -205,25 +225,30 @@ func accumulates(key string) bool {
 	return false
 }
 
-// setFor sets a setting to a value that was made of Consul's keys, unless a file has set it.
-func (l *loader) setFor(key string, value any, from ...*consulValue) {
-	s, _ := find(key)
+// setFromConsul sets a setting to a value that was made of the Consul keys in from, and records the result
+// in each of them. If a file has gossip's own key, that wins; only lists and maps are merged.
+func (l *loader) setFromConsul(key string, value any, from ...*consulValue) {
+	s, _ := findSetting(key)
+
 	converted, err := s.convert(entry{key: key, value: value})
-	text, _ := json.Marshal(value) // the value comes from JSON or HCL
-	result := fmt.Sprintf("is read as %s = %s", key, text)
-	switch origin := l.origins[key]; {
-	case err != nil:
+	if err != nil {
 		from[0].fail("is not valid: %v", err)
 		return
-	case origin != "" && !accumulates(key):
+	}
+
+	text, _ := json.Marshal(value) // the value comes from JSON or HCL
+	result := fmt.Sprintf("is read as %s = %s", key, text)
+	if origin := l.origins[key]; origin != "" && !accumulates(key) {
 		result = fmt.Sprintf("is not used for %s, which is set in %s", key, origin)
-	default:
+	} else {
 		s.set(&l.cfg, converted)
 		l.origins[key] = fmt.Sprintf("'%s' line %d", from[0].file, from[0].line)
-		if key == "encrypt_key" {
+		if key == "encrypt_key" { // the message must not contain the secret
 			result = "is read as encrypt_key; if you have rotated Consul's key, this one may be retired"
 		}
 	}
+
+	// A key such as client_addr is part of several settings, so its results are joined.
 	for _, v := range from {
 		if !v.failed {
 			v.result = strings.TrimPrefix(v.result+", and "+result, ", and ")
@@ -233,43 +258,55 @@ func (l *loader) setFor(key string, value any, from ...*consulValue) {
 
 var templateAction = regexp.MustCompile(`(?s){{.*?}}`)
 
-// consulListeners makes HOST:PORT of client_addr, addresses and ports.
-func (l *loader) consulListeners() {
-	for _, listener := range []struct {
-		name string
-		port float64 // Consul's default; not positive means off
-	}{{"http", 8500}, {"https", -1}, {"dns", 8600}} {
-		hosts := []string{"127.0.0.1"}
-		port := listener.port
-		var from []*consulValue
-		if v := l.consul.last("ports." + listener.name); v != nil {
-			var ok bool
-			if port, ok = v.value.(float64); !ok {
-				v.fail("must be a number, not %s", describe(v.value))
-				continue
-			}
-			from = append(from, v)
-		}
-		if v := cmp.Or(l.consul.last("addresses."+listener.name), l.consul.last("client_addr")); v != nil && port > 0 {
-			text, _ := v.value.(string)
-			hosts = slices.DeleteFunc(splitOutsideTemplates(text, " \t\r\n"), func(host string) bool {
-				return host == ""
-			})
-			if len(hosts) == 0 || len(hosts) > 1 && listener.name != "dns" {
-				v.fail("must be one address; for loopback and the network, use 0.0.0.0")
-				continue
-			}
-			from = append(from, v)
-		}
-		if len(from) > 0 {
-			for i, host := range hosts {
-				hosts[i] = listenerAddr(host, port)
-			}
-			l.setFor(listener.name+"_addr", strings.Join(hosts, ","), from...)
-		}
-	}
+// translateListeners sets http_addr, https_addr and dns_addr from Consul's keys.
+func (l *loader) translateListeners() {
+	l.translateListener("http", 8500)
+	l.translateListener("https", -1) // off by default
+	l.translateListener("dns", 8600)
 }
 
+// translateListener combines Consul's client_addr, addresses.NAME and ports.NAME into the setting
+// NAME_addr. If the files have none of them, the setting does not change. defaultPort is Consul's
+// default. A port of 0 or less turns the listener off.
+func (l *loader) translateListener(name string, defaultPort float64) {
+	var from []*consulValue // the keys that make up the address
+
+	port := defaultPort
+	if v := l.consul.last("ports." + name); v != nil {
+		number, ok := v.value.(float64)
+		if !ok {
+			v.fail("must be a number, not %s", describe(v.value))
+			return
+		}
+		port = number
+		from = append(from, v)
+	}
+
+	// The listener's own address wins over client_addr. Only DNS can have several addresses.
+	hosts := []string{"127.0.0.1"}
+	address := cmp.Or(l.consul.last("addresses."+name), l.consul.last("client_addr"))
+	if address != nil && port > 0 {
+		text, _ := address.value.(string)
+		hosts = splitOutsideTemplates(text, " \t\r\n")
+		hosts = slices.DeleteFunc(hosts, func(host string) bool { return host == "" })
+		tooMany := len(hosts) > 1 && name != "dns"
+		if len(hosts) == 0 || tooMany {
+			address.fail("must be one address; for loopback and the network, use 0.0.0.0")
+			return
+		}
+		from = append(from, address)
+	}
+
+	if len(from) == 0 {
+		return
+	}
+	for i, host := range hosts {
+		hosts[i] = listenerAddr(host, port)
+	}
+	l.setFromConsul(name+"_addr", strings.Join(hosts, ","), from...)
+}
+
+// listenerAddr returns HOST:PORT or unix://PATH, or "" if the port turns the listener off.
 func listenerAddr(host string, port float64) string {
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
 		host = "[" + host + "]"
@@ -283,33 +320,39 @@ func listenerAddr(host string, port float64) string {
 	return fmt.Sprintf("%s:%v", host, port)
 }
 
-// checkConsulSeeds reports malformed seeds, and those that only Consul can use.
-// It does not print them, because those of a cloud can contain secrets.
+// checkConsulSeeds warns about malformed seeds, and about seeds that only Consul can use. The latter
+// are errors if the files have Consul's keys. The messages give only the position of a seed,
+// because the seed for a cloud can contain secrets.
 func (l *loader) checkConsulSeeds() {
-	ports := []float64{8301}
+	// Consul's agents gossip on their default port, or on ports.serf_lan.
+	consulPorts := []float64{8301}
 	if v := l.consul.last("ports.serf_lan"); v != nil {
 		port, _ := v.value.(float64)
-		ports = append(ports, port)
+		consulPorts = append(consulPorts, port)
 	}
-	_, own, _ := SplitHostPort(l.cfg.Bind, DefaultBindPort) // Addresses reports the error
-	consuls := len(l.consul.values) > 0
+	_, ownPort, _ := SplitHostPort(l.cfg.Bind, DefaultBindPort) // Addresses reports the error
+	hasConsulKeys := len(l.consul.values) > 0
+
 	for _, key := range []string{"start_join", "retry_join"} {
-		s, _ := find(key)
+		s, _ := findSetting(key)
 		for i, text := range s.value(&l.cfg).([]string) {
 			var problem string
-			seed, err := ParseSeed(text, own)
+			seed, err := ParseSeed(text, ownPort)
+			foreignPort := seed.Port != 0 && seed.Port != ownPort
 			switch {
 			case !IsSeedList(text) && strings.Contains(text, "provider="):
 				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/hosts.md)"
-			case consuls && seed.Port != 0 && seed.Port != own && slices.Contains(ports, float64(seed.Port)):
-				problem = fmt.Sprintf("has the port %d of Consul's agents, which gossip agents must not join: remove the port", seed.Port)
+			case hasConsulKeys && foreignPort && slices.Contains(consulPorts, float64(seed.Port)):
+				problem = fmt.Sprintf("has the port %d of Consul's agents, "+
+					"which gossip agents must not join: remove the port", seed.Port)
 			case err != nil && !IsSeedList(text):
 				l.note("seed %d of %s cannot be joined: write HOST or HOST:PORT, with a port up to 65535", i+1, key)
 				continue
-			default:
+			default: // usable, or a list of seeds, which checkSeeds validates
 				continue
 			}
-			if consuls {
+
+			if hasConsulKeys {
 				l.errs.add(fmt.Errorf("seed %d of %s %s", i+1, key, problem))
 			} else { // as in Serf, a wrong seed only fails its join
 				l.note("seed %d of %s %s", i+1, key, problem)
@@ -318,10 +361,12 @@ func (l *loader) checkConsulSeeds() {
 	}
 }
 
-// noteConsulDefaults reports the keys of both programs, and what Consul did without a key.
+// noteConsulDefaults warns a user of Consul's files about what no translated key shows: keys that
+// both programs have, and defaults in which gossip differs from Consul.
 func (l *loader) noteConsulDefaults() {
 	if shared := l.consul.shared; len(shared) > 0 {
-		l.note("these keys of Consul are read under the same name: %s", strings.Join(slices.Sorted(slices.Values(shared)), ", "))
+		l.note("these keys of Consul are read under the same name: %s",
+			strings.Join(slices.Sorted(slices.Values(shared)), ", "))
 	}
 	if origin := l.origins["data_dir"]; origin != "" {
 		l.note("%s: the agent reads none of Consul's data in data_dir, and needs the right to write there", origin)
@@ -329,23 +374,39 @@ func (l *loader) noteConsulDefaults() {
 	if origin := l.origins["protocol"]; origin != "" {
 		l.note("%s: protocol is the version of Serf's protocol here, not of Consul's: remove the key", origin)
 	}
+
 	if len(l.cfg.DNS.AltZones) == 0 && l.cfg.DNSAddr != "" {
 		l.note(`to answer Consul's DNS names, set dns_alt_zones = ["consul."]`)
 	}
 	if l.cfg.EncryptKey == "" && l.cfg.KeyringFile == "" && !Invited(l.cfg) {
 		l.note("the files set no encryption key, and the agent does not read Consul's keyring: set keyring_file")
 	}
-	open := func(addr string) bool {
-		ap, err := netip.ParseAddrPort(addr)
-		return addr != "" && !strings.HasPrefix(addr, "unix://") && (err != nil || !ap.Addr().IsLoopback())
-	}
-	if len(l.cfg.DNS.Recursors) > 0 && l.cfg.DNS.RecursorClients == "" && slices.ContainsFunc(SplitDNSAddr(l.cfg.DNSAddr), open) {
+
+	dnsOpen := slices.ContainsFunc(SplitDNSAddr(l.cfg.DNSAddr), mayBeOpenToNetwork)
+	if dnsOpen && len(l.cfg.DNS.Recursors) > 0 && l.cfg.DNS.RecursorClients == "" {
 		l.note("unlike in Consul, only clients on loopback may use the recursors: list other networks in dns_recursor_clients")
 	}
-	if (open(l.cfg.HTTPAddr) || open(l.cfg.HTTPSAddr)) && l.cfg.TokensFile == "" && !l.cfg.ClusterTokens {
+
+	httpOpen := mayBeOpenToNetwork(l.cfg.HTTPAddr) || mayBeOpenToNetwork(l.cfg.HTTPSAddr)
+	if httpOpen && l.cfg.TokensFile == "" && !l.cfg.ClusterTokens {
 		l.note("unlike in Consul, HTTP clients on other hosts always need a token or a certificate: set tokens_file")
 	}
-	if l.cfg.DefaultLevel == "" && l.cfg.RPCAuth == "" && l.cfg.RPCAddr == DefaultRPCAddr && (l.cfg.HTTPAddr == "" || strings.HasPrefix(l.cfg.HTTPAddr, "unix://")) {
-		l.note("every user of this host can control the agent through rpc_addr, which Consul does not have: make it a Unix socket, or set default_level")
+
+	// The files close the HTTP port to the users of this host, but RPC still lets them in.
+	httpRestricted := l.cfg.HTTPAddr == "" || strings.HasPrefix(l.cfg.HTTPAddr, "unix://")
+	rpcUnprotected := l.cfg.DefaultLevel == "" && l.cfg.RPCAuth == "" && l.cfg.RPCAddr == DefaultRPCAddr
+	if httpRestricted && rpcUnprotected {
+		l.note("every user of this host can control the agent through rpc_addr, which Consul does not have: " +
+			"make it a Unix socket, or set default_level")
 	}
+}
+
+// mayBeOpenToNetwork reports whether other hosts may reach a listen address. Host names and
+// templates count as open.
+func mayBeOpenToNetwork(addr string) bool {
+	if addr == "" || strings.HasPrefix(addr, "unix://") {
+		return false
+	}
+	addrPort, err := netip.ParseAddrPort(addr)
+	return err != nil || !addrPort.Addr().IsLoopback()
 }

@@ -14,7 +14,7 @@ type consulRule struct {
 
 	setting string                // gets the value
 	adapt   func(any) (any, bool) // converts the value for the setting; may be nil
-	address bool                  // a part of the addresses; see consulListeners
+	address bool                  // a part of the addresses; see translateListeners
 	unused  string                // why the key has no effect
 	refused string                // what to do instead; an error, unless the value is off
 }
@@ -40,25 +40,14 @@ var consulRules = []consulRule{
 		setting: "log_format",
 		adapt: func(v any) (any, bool) {
 			on, ok := v.(bool)
-			return map[bool]string{true: "json", false: "text"}[on], ok
+			if on {
+				return "json", ok
+			}
+			return "text", ok
 		},
 	},
-	{
-		keys:    "domain alt_domain",
-		setting: "dns_alt_zones",
-		adapt: func(v any) (any, bool) {
-			_, ok := v.(string)
-			return []any{v}, ok
-		},
-	},
-	{
-		keys:    "recursor",
-		setting: "recursors",
-		adapt: func(v any) (any, bool) {
-			_, ok := v.(string)
-			return []any{v}, ok
-		},
-	},
+	{keys: "domain alt_domain", setting: "dns_alt_zones", adapt: asList},
+	{keys: "recursor", setting: "recursors", adapt: asList},
 	{keys: "dns_config.node_ttl", setting: "dns_node_ttl"},
 	{keys: "dns_config.service_ttl.*", setting: "dns_service_ttl"},
 	{keys: "dns_config.a_record_limit", setting: "dns_answers"},
@@ -76,16 +65,19 @@ var consulRules = []consulRule{
 		keys: "acl acl_agent_master_token acl_agent_token acl_datacenter acl_default_policy acl_down_policy " +
 			"acl_enable_key_list_policy acl_enforce_version_8 acl_master_token acl_replication_token acl_token acl_ttl " +
 			"enable_acl_replication",
-		refused: "gossip cannot use Consul's tokens and policies; create tokens with 'gossip token new', and set tokens_file and default_level",
+		refused: "gossip cannot use Consul's tokens and policies; " +
+			"create tokens with 'gossip token new', and set tokens_file and default_level",
 	},
 	{
-		keys:    "verify_incoming verify_incoming_https tls.defaults.verify_incoming tls.https.verify_incoming",
-		refused: "to require certificates of HTTPS clients, set tls_client_ca and tls_client_levels; between members, only keyring_file protects",
+		keys: "verify_incoming verify_incoming_https tls.defaults.verify_incoming tls.https.verify_incoming",
+		refused: "to require certificates of HTTPS clients, set tls_client_ca and tls_client_levels; " +
+			"between members, only keyring_file protects",
 	},
 	{
 		keys: "verify_outgoing verify_server_hostname verify_incoming_rpc auto_encrypt auto_config tls.internal_rpc " +
 			"tls.defaults.verify_outgoing tls.defaults.verify_server_hostname tls.https.verify_outgoing",
-		refused: "members have no certificates; the key in keyring_file encrypts their traffic, and all hosts with it trust each other",
+		refused: "members have no certificates; the key in keyring_file encrypts their traffic, " +
+			"and all hosts with it trust each other",
 	},
 	{
 		keys: "tls_min_version tls_cipher_suites tls_prefer_server_cipher_suites tls.defaults.tls_min_version " +
@@ -100,7 +92,10 @@ var consulRules = []consulRule{
 	{keys: "serf_lan_allowed_cidrs", refused: "limit the gossip port in a firewall"},
 	{keys: "unix_sockets.user", refused: "the sockets belong to the user of the agent; give access with socket_group"},
 	{keys: "audit", refused: "there is no audit log; the log of the agent does not record reads"},
-	{keys: "connect config_entries", refused: "there is no service mesh, so traffic between services is neither encrypted nor authorized"},
+	{
+		keys:    "connect config_entries",
+		refused: "there is no service mesh, so traffic between services is neither encrypted nor authorized",
+	},
 	{keys: "enable_agent_tls_for_checks", refused: "checks send no client certificate; use a script check"},
 	{keys: "limits.request_limits", refused: "the limits are kv_write_rate and http_max_connections_per_client"},
 	{keys: "segment segments partition", refused: "run a cluster for each, with its own cluster and keyring_file"},
@@ -123,8 +118,9 @@ var consulRules = []consulRule{
 
 	// Functions that gossip lacks, or has in another form.
 	{
-		keys:    "watches",
-		refused: "use event_handlers: 'entry:PREFIX=COMMAND' for keys, 'user:NAME=COMMAND' for events; for services, use gossip-lbsync or 'consul watch'",
+		keys: "watches",
+		refused: "use event_handlers: 'entry:PREFIX=COMMAND' for keys, 'user:NAME=COMMAND' for events; " +
+			"for services, use gossip-lbsync or 'consul watch'",
 	},
 	{keys: "dns_config.only_passing", refused: "instances with a warning get traffic, unless their weights.warning is 0"},
 	{
@@ -134,10 +130,14 @@ var consulRules = []consulRule{
 	{keys: "dns_config.service_ttl", unused: "for the TTL of one service, set dns_services"},
 	{keys: "dns_config.soa", unused: "for the TTL of negative answers, set dns_negative_ttl"},
 	{
-		keys:   "dns_config.udp_answer_limit dns_config.enable_truncate dns_config.disable_compression dns_config.enable_additional_node_meta_txt",
+		keys: "dns_config.udp_answer_limit dns_config.enable_truncate dns_config.disable_compression " +
+			"dns_config.enable_additional_node_meta_txt",
 		unused: "dns_answers and dns_udp_size limit the size of answers",
 	},
-	{keys: "dns_config.recursor_timeout dns_config.recursor_strategy", unused: "the agent asks the recursors in their order, each for 2s"},
+	{
+		keys:   "dns_config.recursor_timeout dns_config.recursor_strategy",
+		unused: "the agent asks the recursors in their order, each for 2s",
+	},
 	{keys: "ports.serf_lan", unused: "gossip agents must not join Consul's agents, so they use the port of bind, by default 7946"},
 	{keys: "gossip_lan", unused: "profile sets the timing"},
 	{keys: "advertise_reconnect_timeout", unused: "reconnect_timeout applies to all members"},
@@ -161,7 +161,8 @@ var consulRules = []consulRule{
 	{
 		keys: "server bootstrap bootstrap_expect autopilot performance non_voting_server read_replica raft_protocol raft_boltdb " +
 			"raft_logstore raft_snapshot_interval raft_snapshot_threshold raft_trailing_logs rpc ports.server limits.rpc_rate " +
-			"limits.rpc_max_burst limits.rpc_max_conns_per_client limits.rpc_handshake_timeout limits.rpc_client_timeout server_rejoin_age_max",
+			"limits.rpc_max_burst limits.rpc_max_conns_per_client limits.rpc_handshake_timeout " +
+			"limits.rpc_client_timeout server_rejoin_age_max",
 		unused: "there are no servers; all agents are equal",
 	},
 	{
@@ -190,6 +191,12 @@ var consulRules = []consulRule{
 	},
 }
 
+// asList adapts a string for a setting that is a list. It reports false for any other type.
+func asList(v any) (any, bool) {
+	_, ok := v.(string)
+	return []any{v}, ok
+}
+
 // consulRuleOf returns the rule that lists a key, or nil. Of two keys, the one with the higher rank
 // is later in the table. group reports whether keys inside this key have rules.
 func consulRuleOf(key string) (rule *consulRule, rank int, group bool) {
@@ -201,7 +208,9 @@ func consulRuleOf(key string) (rule *consulRule, rank int, group bool) {
 				rule = &consulRules[i]
 				rank = n
 			}
-			group = group || strings.HasPrefix(listed, key) && strings.HasPrefix(listed[len(key):], ".")
+			if rest, ok := strings.CutPrefix(listed, key); ok && strings.HasPrefix(rest, ".") {
+				group = true
+			}
 		}
 	}
 	return rule, rank, group
@@ -213,7 +222,8 @@ func isConsulKey(key string) bool {
 	return rule != nil || group
 }
 
-// isOff reports whether a value of Consul asks for nothing.
+// isOff reports whether a value of Consul turns nothing on: it is null, false or "", has only such
+// values in it, or is a block with enabled = false.
 func isOff(value any) bool {
 	switch v := value.(type) {
 	case []any:

@@ -139,12 +139,12 @@ func TestEveryConsulKeyIsReported(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, rule := range consulRules {
-		if _, ok := find(rule.setting); !ok && rule.setting != "" {
+		if _, ok := findSetting(rule.setting); !ok && rule.setting != "" {
 			t.Errorf("%s: there is no setting %s", rule.keys, rule.setting)
 		}
 		for key := range strings.FieldsSeq(rule.keys) {
 			path := strings.Split(key, ".")
-			if _, own := find(path[0]); own || isGroup(path[0]) || seen[key] {
+			if _, own := findSetting(path[0]); own || isGroup(path[0]) || seen[key] {
 				t.Errorf("%s is a setting, or has two rules", key)
 			}
 			seen[key] = true
@@ -164,7 +164,7 @@ func TestEveryConsulKeyIsReported(t *testing.T) {
 		}
 	}
 	for key := range strings.FieldsSeq(consulShared) {
-		if _, own := find(key); !own && !isDefinition(key) {
+		if _, own := findSetting(key); !own && !isDefinition(key) {
 			t.Errorf("there is no setting %s", key)
 		}
 	}
@@ -175,7 +175,7 @@ func TestConsulAdviceNamesSettings(t *testing.T) {
 	t.Parallel()
 	for _, rule := range consulRules {
 		for _, name := range regexp.MustCompile(`[a-z]+(_[a-z]+)+`).FindAllString(fmt.Sprint(rule.unused, rule.refused), -1) {
-			if _, ok := find(name); !ok && name != "output_max_size" { // a field of checks
+			if _, ok := findSetting(name); !ok && name != "output_max_size" { // a field of checks
 				t.Errorf("%s: there is no setting %s", rule.keys, name)
 			}
 		}

@@ -19,10 +19,11 @@ var datacenterName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 
 // CheckDatacenter accepts the names that can be the label of a site in DNS names.
 func CheckDatacenter(name string) error {
+	reserved := []string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}
 	switch {
 	case len(name) > 63 || !datacenterName.MatchString(name): // a count in the expression would take 40 KiB
 		return fmt.Errorf("%q must have 1 to 63 letters, digits, dashes and underscores, and begin with a letter or digit", name)
-	case slices.Contains([]string{"addr", "dc", "node", "ns", "query", "service", "status", "tag"}, name), strings.HasPrefix(name, "ns-"):
+	case slices.Contains(reserved, name), strings.HasPrefix(name, "ns-"):
 		return fmt.Errorf("%q has another meaning in DNS names", name)
 	case name == "nearest":
 		return errors.New(`"nearest" stands for all sites in a failover rule, and cannot be the name of one`)
@@ -33,6 +34,7 @@ func CheckDatacenter(name string) error {
 // completeDatacenter normalizes Datacenter, and moves NodeMeta into Tags, which must not be nil.
 func (c *Config) completeDatacenter() (warnings []string, err error) {
 	c.Datacenter = strings.ToLower(cmp.Or(c.Datacenter, DefaultDatacenter))
+
 	if len(c.NodeMeta) > 0 && c.TagsFile != "" {
 		return nil, errors.New("node_meta sets tags, so it cannot be combined with tags_file")
 	}
@@ -41,10 +43,13 @@ func (c *Config) completeDatacenter() (warnings []string, err error) {
 			return nil, fmt.Errorf("node_meta and tags have different values for %q; keep one of them", key)
 		}
 	}
+
 	published, _ := service.FromTags(c.NodeMeta) // the DNS server logs tags that cannot be read
 	for _, s := range published {
-		warnings = append(warnings, fmt.Sprintf("Warning: node_meta publishes the service %q, as tags do; rename the key if that is not wanted", s.Name))
+		warnings = append(warnings, fmt.Sprintf("Warning: node_meta publishes the service %q, as tags do; "+
+			"rename the key if that is not wanted", s.Name))
 	}
+
 	maps.Copy(c.Tags, c.NodeMeta)
 	c.NodeMeta = nil
 	return warnings, nil

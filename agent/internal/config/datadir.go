@@ -12,12 +12,16 @@ import (
 // other users. It returns "" if the user has no home directory.
 func DefaultDataDir() string { return defaultDataDir(runtime.GOOS, os.Geteuid() == 0, os.Getenv) }
 
+// defaultDataDir implements DefaultDataDir for an operating system, a user and an environment.
 func defaultDataDir(system string, root bool, getenv func(string) string) string {
 	const name = "gossip"
+
 	// systemd lists several directories with colons between them.
 	if dir, _, _ := strings.Cut(getenv("STATE_DIRECTORY"), ":"); dir != "" && system != "windows" {
 		return dir
 	}
+
+	// under returns a path below the directory in a variable, or "" if that is unset or relative.
 	under := func(variable string, path ...string) string {
 		base := getenv(variable)
 		if !filepath.IsAbs(base) {
@@ -25,6 +29,7 @@ func defaultDataDir(system string, root bool, getenv func(string) string) string
 		}
 		return filepath.Join(append([]string{base}, path...)...)
 	}
+
 	switch {
 	case system == "windows":
 		return under("LocalAppData", name)

@@ -30,23 +30,26 @@ func (l *loader) warn(file string, line int, format string, args ...any) {
 	l.cfg.warnings = append(l.cfg.warnings, fmt.Sprintf("Warning: '%s' line %d: %s", file, line, fmt.Sprintf(format, args...)))
 }
 
-// apply sets the valid entries of a file, and returns the errors of the others. serf is true for
+// apply sets the valid entries of a file, and returns the errors of the others. isJSON is true for
 // JSON files, which Serf reads, too. If a key occurs twice in such a file, the last value is used,
 // as in Serf, and there is a warning.
-func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
+func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) {
 	entries = flatten(entries)
 	last := map[string]int{} // the index of the last entry of each setting
 	for i, e := range entries {
 		last[strings.ToLower(e.key)] = i
 	}
+
 	for i, e := range entries {
 		if len(errs) > maxErrors {
 			break
 		}
-		if !isPlain(e.key) {
+		if !isPrintable(e.key) {
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}
-		if l.consul.take(file, e, &errs) {
+
+		// These keys are not in the table of settings, and may be repeated.
+		if l.consul.collect(file, e, &errs) {
 			continue
 		}
 		if isDefinition(e.key) {
@@ -59,26 +62,30 @@ func (l *loader) apply(file string, serf bool, entries []entry) (errs Errors) {
 			l.cfg.defineSites(e, &errs)
 			continue
 		}
-		s, ok := find(e.key)
+
+		s, ok := findSetting(e.key)
 		if !ok {
 			errs.add(&entryError{e.line, fmt.Errorf("invalid keys: %s (no such setting)", e.key)})
 			continue
 		}
-		if again := last[strings.ToLower(e.key)]; again != i {
-			if !serf {
-				errs.add(&entryError{entries[again].line, fmt.Errorf("'%s' is given twice", entries[again].key)})
-				continue
+		if lastIndex := last[strings.ToLower(e.key)]; lastIndex != i {
+			repeat := entries[lastIndex]
+			if isJSON {
+				l.warn(file, repeat.line, "'%s' is given twice; this value replaces the one in line %d", e.key, e.line)
+			} else {
+				errs.add(&entryError{repeat.line, fmt.Errorf("'%s' is given twice", repeat.key)})
 			}
-			l.warn(file, entries[again].line, "'%s' is given twice; this value replaces the one in line %d", e.key, e.line)
 			continue
 		}
+
 		if e.value == nil { // null in JSON means that the setting is not given
 			continue
 		}
-		if value, found := withoutNull(e.value); serf && found {
+		if value, found := withoutNull(e.value); isJSON && found {
 			e.value = value
 			l.warn(file, e.line, "'%s' contains null, which counts as empty", e.key)
 		}
+
 		v, err := s.convert(e)
 		if err != nil {
 			errs.add(&entryError{e.line, err})
@@ -161,6 +168,6 @@ func describe(v any) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T", v), "*")
 }
 
-func isPlain(key string) bool {
+func isPrintable(key string) bool {
 	return !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) })
 }

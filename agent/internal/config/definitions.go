@@ -13,24 +13,31 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/jsontext"
 )
 
+// strictFields makes each unknown field of a definition an error, even one without a value.
+const strictFields = true
+
 // isDefinition reports whether a key contains definitions of services or checks. Such keys can be
 // repeated: all definitions are used.
 func isDefinition(key string) bool {
 	return slices.Contains([]string{"service", "services", "check", "checks"}, strings.ToLower(key))
 }
 
-// define adds the services or checks of an entry, and the errors of invalid ones to errs.
+// define adds the services or checks of an entry, which has one object or a list of them. It adds
+// the errors of invalid ones to errs, with the line of the wrong field if that is known.
 func (c *Config) define(e entry, errs *Errors) {
 	items, ok := e.value.([]any)
 	if !ok {
 		items = []any{e.value}
 	}
+
 	for i, item := range items {
+		path := fmt.Sprintf("[%d]", i)
 		object, ok := item.(map[string]any)
 		if !ok {
-			errs.add(&entryError{e.lineOf(fmt.Sprintf("[%d]", i)), fmt.Errorf("'%s' expected an object, got %s", e.key, describe(item))})
+			errs.add(&entryError{e.lineOf(path), fmt.Errorf("'%s' expected an object, got %s", e.key, describe(item))})
 			continue
 		}
+
 		var err error
 		if strings.HasPrefix(strings.ToLower(e.key), "service") {
 			err = c.addService(object)
@@ -38,17 +45,16 @@ func (c *Config) define(e entry, errs *Errors) {
 			err = c.addCheck(object)
 		}
 		if err != nil {
-			at := fmt.Sprintf("[%d]", i)
-			if mistake := (*definition.FieldError)(nil); errors.As(err, &mistake) && mistake.Path != "" {
-				at += "." + mistake.Path
+			if fieldErr, ok := errors.AsType[*definition.FieldError](err); ok && fieldErr.Path != "" {
+				path += "." + fieldErr.Path
 			}
-			errs.add(&entryError{e.lineOf(at), err})
+			errs.add(&entryError{e.lineOf(path), err})
 		}
 	}
 }
 
 func (c *Config) addService(object map[string]any) error {
-	s, err := definition.ServiceFromObject(object, true)
+	s, err := definition.ServiceFromObject(object, strictFields)
 	if err != nil {
 		return err
 	}
@@ -73,11 +79,13 @@ func ServiceObject(src []byte) (object map[string]any, err error) {
 	if err := jsontext.Unmarshal(src, &object); err != nil {
 		return nil, err
 	}
+
 	entries, err := parseJSON(src)
 	isService := func(e entry) bool {
 		return strings.EqualFold(e.key, "service") || strings.EqualFold(e.key, "services")
 	}
 	if err == nil && slices.ContainsFunc(entries, isService) {
+		// The outer key must be the only key, and have one object or a list of one.
 		value := entries[0].value
 		if list, ok := value.([]any); ok && len(list) == 1 {
 			value = list[0]
@@ -87,6 +95,8 @@ func ServiceObject(src []byte) (object map[string]any, err error) {
 		}
 		return nil, ErrNotOneService
 	}
+
+	// Without the outer key, the whole text is the service. jsonLines finds repeated keys in it.
 	if err == nil {
 		_, err = jsonLines(src, 1)
 	}
@@ -99,14 +109,15 @@ func ServiceObject(src []byte) (object map[string]any, err error) {
 // checkID returns an error if there is a check with the ID, in any service.
 func (c *Config) checkID(id string) error {
 	same := func(other definition.Check) bool { return other.ID == id }
-	if slices.ContainsFunc(c.Checks, same) || slices.ContainsFunc(c.Services, func(s definition.Service) bool { return slices.ContainsFunc(s.Checks, same) }) {
+	inService := func(s definition.Service) bool { return slices.ContainsFunc(s.Checks, same) }
+	if slices.ContainsFunc(c.Checks, same) || slices.ContainsFunc(c.Services, inService) {
 		return fmt.Errorf("there are two checks with the ID %q; give each its own 'id'", id)
 	}
 	return nil
 }
 
 func (c *Config) addCheck(object map[string]any) error {
-	check, err := definition.CheckFromObject(object, true)
+	check, err := definition.CheckFromObject(object, strictFields)
 	if err != nil {
 		return err
 	}
@@ -120,10 +131,12 @@ func (c *Config) addCheck(object map[string]any) error {
 // lineOf returns the line of a nested value, such as "[1].check.interval". If it is not known, it
 // returns the line of the innermost known value that contains it.
 func (e entry) lineOf(path string) int {
-	for path = withoutFirst(path); path != ""; path = path[:strings.LastIndexAny(path, ".[")] {
+	path = withoutIndexZero(path)
+	for path != "" {
 		if line, ok := e.lines[path]; ok {
 			return line
 		}
+		path = path[:strings.LastIndexAny(path, ".[")] // the enclosing value
 	}
 	return e.line
 }
@@ -140,15 +153,17 @@ func itemPath(outer string, i int) string {
 	return outer[:min(len(outer), maxPath)] + "[" + strconv.Itoa(i) + "]"
 }
 
-// withoutFirst removes the index [0] from a path. So the first of several blocks has the same path
+// withoutIndexZero removes the index [0] from a path. So the first of several blocks has the same path
 // as a single block.
-func withoutFirst(path string) string { return strings.ReplaceAll(path, "[0]", "") }
+func withoutIndexZero(path string) string { return strings.ReplaceAll(path, "[0]", "") }
 
 // jsonLines returns the line of each value in a valid JSON text, by path. line is the line of the
 // first byte. A repeated key in an object is an error, because only its last value would be used.
 func jsonLines(src []byte, line int) (map[string]int, error) {
 	dec := json.NewDecoder(bytes.NewReader(src))
 	lines := map[string]int{}
+
+	// next reads a token, and advances line to it.
 	seen := 0 // line includes the line feeds before this offset
 	next := func() json.Token {
 		token, _ := dec.Token()
@@ -157,12 +172,16 @@ func jsonLines(src []byte, line int) (map[string]int, error) {
 		seen = end
 		return token
 	}
+
+	// walk reads one value, with all values in it. The first line recorded for a path stays, so the
+	// value of a key has the line of that key.
 	var walk func(path string) error
 	walk = func(path string) error {
 		token := next()
-		if at := withoutFirst(path); lines[at] == 0 {
+		if at := withoutIndexZero(path); lines[at] == 0 {
 			lines[at] = line
 		}
+
 		switch token {
 		case json.Delim('{'):
 			keys := map[json.Token]bool{}
@@ -172,20 +191,21 @@ func jsonLines(src []byte, line int) (map[string]int, error) {
 					return &entryError{line, fmt.Errorf("%q is given twice; put the values into a list", key)}
 				}
 				keys[key] = true
+
 				at := keyPath(path, fmt.Sprint(key))
-				lines[withoutFirst(at)] = line
+				lines[withoutIndexZero(at)] = line
 				if err := walk(at); err != nil {
 					return err
 				}
 			}
-			next()
+			next() // the closing brace
 		case json.Delim('['):
 			for i := 0; dec.More(); i++ {
 				if err := walk(itemPath(path, i)); err != nil {
 					return err
 				}
 			}
-			next()
+			next() // the closing bracket
 		}
 		return nil
 	}

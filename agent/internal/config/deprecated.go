@@ -19,6 +19,7 @@ func (c *Config) applyOutward() {
 }
 
 func (r Replication) clone() Replication {
-	r.Transfer, r.Notify = slices.Clone(r.Transfer), slices.Clone(r.Notify)
+	r.Transfer = slices.Clone(r.Transfer)
+	r.Notify = slices.Clone(r.Notify)
 	return r
 }

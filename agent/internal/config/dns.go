@@ -37,7 +37,7 @@ const RealValue = "on"
 // to them cannot flood a victim on the internet.
 const privateNetworks = "private"
 
-func private() []netip.Prefix {
+func privatePrefixes() []netip.Prefix {
 	var list []netip.Prefix
 	for _, text := range []string{"127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "169.254.0.0/16",
 		"100.64.0.0/10", "::1/128", "fc00::/7", "fe80::/10"} {
@@ -55,14 +55,16 @@ func ParseNetworks(text string) ([]netip.Prefix, error) {
 			continue
 		}
 		if item == privateNetworks {
-			list = append(list, private()...)
+			list = append(list, privatePrefixes()...)
 			continue
 		}
+
 		if addr, err := netip.ParseAddr(item); err == nil && addr.Zone() == "" {
 			addr = addr.Unmap()
 			list = append(list, netip.PrefixFrom(addr, addr.BitLen()))
 			continue
 		}
+
 		p, err := netip.ParsePrefix(item)
 		if err != nil {
 			return nil, fmt.Errorf("%q is not a network such as 10.0.0.0/8, nor an address, nor %q", item, privateNetworks)
@@ -118,8 +120,8 @@ type DNSPolicy struct {
 // DNSPolicy returns the policy for services without their own.
 func (c *Config) DNSPolicy() DNSPolicy { return DNSPolicy{c.DNSServiceTTL, c.DNSOrder, c.DNSAnswers} }
 
-// DNSServicePolicies returns the policies of services that have their own: ttl=TIME, order=ORDER
-// and answers=N, separated by commas, all optional.
+// DNSServicePolicies parses dns_services, and returns the policies by service. A policy is a
+// comma-separated list of ttl=TIME, order=ORDER and answers=N. What it omits comes from DNSPolicy.
 func (c *Config) DNSServicePolicies() (map[string]DNSPolicy, error) {
 	policies := make(map[string]DNSPolicy, len(c.DNSServices))
 	for name, text := range c.DNSServices {
@@ -141,6 +143,7 @@ func (c *Config) DNSServicePolicies() (map[string]DNSPolicy, error) {
 				return nil, fmt.Errorf("dns_services: %s: %q: %w", name, item, err)
 			}
 		}
+
 		if err := p.validate(); err != nil {
 			return nil, fmt.Errorf("dns_services: %s: %w", name, err)
 		}
@@ -191,18 +194,25 @@ type Replication struct {
 	UpdateServer, UpdateZone, UpdateName, UpdateKey, UpdateOwner string
 }
 
-// validateReplication validates the settings for other DNS servers, except the keys.
+// validateReplication rejects DNS settings that lack another setting which they require. It covers
+// TLS, recursors, transfers and dynamic updates, but does not check the keys.
 func (c *Config) validateReplication() error {
+	r := c.Replication
+	hasUpdateOptions := r.UpdateZone != "" || r.UpdateName != "" || r.UpdateKey != ""
+	replicates := r.UpdateServer != "" || len(r.Transfer) > 0 || len(r.Notify) > 0
+	incompletePair := (c.DNS.TLSCert == "") != (c.DNS.TLSKey == "")
+	certMissing := c.DNS.TLSAddr != "" && c.DNS.TLSCert == ""
+
 	switch {
-	case (c.DNS.TLSCert == "") != (c.DNS.TLSKey == ""), c.DNS.TLSAddr != "" && c.DNS.TLSCert == "":
+	case incompletePair || certMissing:
 		return errors.New("DNS over TLS requires dns_tls_cert and dns_tls_key, the files of a certificate and its key")
 	case c.DNS.RecursorClients != "" && len(c.DNS.Recursors) == 0:
 		return errors.New("dns_recursor_clients needs recursors")
-	case c.Replication.UpdateServer == "" && (c.Replication.UpdateZone != "" || c.Replication.UpdateName != "" || c.Replication.UpdateKey != ""):
+	case r.UpdateServer == "" && hasUpdateOptions:
 		return errors.New("dns_update_zone, dns_update_name and dns_update_key need dns_update_server")
-	case c.Replication.UpdateServer != "" && c.Replication.UpdateZone == "":
+	case r.UpdateServer != "" && r.UpdateZone == "":
 		return errors.New("dns_update_server needs dns_update_zone, the zone to update there")
-	case c.DNSAddr == "" && (c.Replication.UpdateServer != "" || len(c.Replication.Transfer) > 0 || len(c.Replication.Notify) > 0):
+	case c.DNSAddr == "" && replicates:
 		return errors.New("dns_transfer, dns_notify and dns_update_server need DNS, which is off (dns_addr)")
 	}
 	return nil

@@ -18,6 +18,7 @@ func SplitDNSAddr(text string) []string {
 
 // splitOutsideTemplates splits a text at each of some characters, and trims the parts.
 func splitOutsideTemplates(text, separators string) (parts []string) {
+	// Search in a copy of the same length in which the templates are overwritten.
 	masked := templateAction.ReplaceAllStringFunc(text, func(action string) string {
 		return strings.Repeat("x", len(action))
 	})
@@ -41,18 +42,21 @@ func (c Config) DNSListen() (dns, tls string, err error) {
 	if c.DNSAddr == "" {
 		return "", "", nil
 	}
+
 	var seen []string
 	for _, text := range SplitDNSAddr(c.DNSAddr) {
-		switch addr, err := ExpandDNSAddr(text); {
-		case errors.Is(err, ErrNoAddress): // the server waits for it
+		addr, err := ExpandDNSAddr(text)
+		switch {
+		case errors.Is(err, ErrNoAddress): // no error: the server waits until the host has the address
 		case err != nil:
 			return "", "", err
-		case slices.Contains(seen, addr) && !strings.HasSuffix(addr, ":0"):
+		case slices.Contains(seen, addr) && !strings.HasSuffix(addr, ":0"): // port 0 is any free port
 			return "", "", fmt.Errorf("dns_addr has the address %s twice", addr)
 		default:
 			seen = append(seen, addr)
 		}
 	}
+
 	if c.DNS.TLSAddr != "" {
 		tls, err = listenAddr("DNS-TLS", c.DNS.TLSAddr)
 	}
@@ -66,14 +70,17 @@ const maxRecursors = 8
 func ParseRecursors(list []string) (addrs []netip.AddrPort, err error) {
 	for _, text := range list {
 		host, port, err := SplitHostPort(text, 53)
-		ip, notIP := netip.ParseAddr(host)
-		if err != nil || notIP != nil || port == 0 || ip.IsUnspecified() || ip.IsMulticast() {
+		ip, ipErr := netip.ParseAddr(host)
+		malformed := err != nil || ipErr != nil
+		unusable := port == 0 || ip.IsUnspecified() || ip.IsMulticast()
+		if malformed || unusable {
 			return nil, fmt.Errorf("%q is not the IP address of a resolver, such as 10.0.0.2 or 10.0.0.2:53", text)
 		}
 		if addr := netip.AddrPortFrom(ip.Unmap(), port); !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
+
 	if len(addrs) > maxRecursors {
 		return nil, fmt.Errorf("%d addresses are too many: the maximum is %d", len(addrs), maxRecursors)
 	}

@@ -28,7 +28,7 @@ func (s *setting) typeName() string {
 	default:
 		return "table"
 	}
-	if s.zero {
+	if s.allowZero {
 		return zero
 	}
 	return name
@@ -66,7 +66,7 @@ func TestDocumentation(t *testing.T) {
 	for i := range settings {
 		s := &settings[i]
 		name := quote("", s.key) + " | " + quote("-", s.flag)
-		if want := s.typeName() + " | " + quote("", s.shown()); rows[name] != want {
+		if want := s.typeName() + " | " + quote("", s.defaultText()); rows[name] != want {
 			t.Errorf("the row of %s says %q, want %q", name, rows[name], want)
 		}
 		delete(rows, name)

@@ -25,10 +25,10 @@ func (e Errors) Error() string {
 
 func (e Errors) Unwrap() []error { return e }
 
-// add appends err unless it is nil.
+// add appends err unless it is nil. After maxErrors errors, it appends one notice and drops the rest.
 func (e *Errors) add(err error) {
 	switch {
-	case err == nil:
+	case err == nil: // nothing to report
 	case len(*e) < maxErrors:
 		*e = append(*e, err)
 	case len(*e) == maxErrors:
@@ -52,8 +52,11 @@ type settingError struct {
 func (e *settingError) Error() string { return e.err.Error() }
 func (e *settingError) Unwrap() error { return e.err }
 
-// about returns err as an error of a setting, or nil.
-func about(key string, err error) error {
+// noKey is the key of a settingError that is reported without a file and line.
+const noKey = ""
+
+// inSetting returns err as an error of the setting with a key. It returns nil if err is nil.
+func inSetting(key string, err error) error {
 	if err == nil {
 		return nil
 	}

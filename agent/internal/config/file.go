@@ -45,6 +45,8 @@ type loader struct {
 
 func newLoader(c Config) *loader { return &loader{cfg: c, origins: map[string]string{}} }
 
+// load applies the files and directories in order, and then the keys of Consul that they have. It
+// continues after an error, so that l.errs gets all of them.
 func (l *loader) load(paths []string) {
 	for _, path := range paths {
 		files, err := expand(path)
@@ -52,6 +54,7 @@ func (l *loader) load(paths []string) {
 			l.errs.add(unreadable(path, err))
 		}
 		l.files = append(l.files, files...)
+
 		for _, file := range files {
 			if file.Skipped != "" {
 				continue
@@ -61,40 +64,47 @@ func (l *loader) load(paths []string) {
 				l.errs.add(unreadable(file.Path, err))
 				continue
 			}
+
 			for _, err := range l.loadFile(file.Path, src) {
-				if errors.Is(err, errNoObject) && file.Path != path {
-					err = fmt.Errorf("%w; every .json and .hcl file in -config-dir %s is read as configuration: move keyring and tags files to another directory", err, path)
+				foundInDir := file.Path != path
+				if foundInDir && errors.Is(err, errNoObject) {
+					err = fmt.Errorf("%w; every .json and .hcl file in -config-dir %s is read as configuration: "+
+						"move keyring and tags files to another directory", err, path)
 				}
 				l.errs.add(err)
 			}
 		}
 	}
+
 	l.applyConsul()
 }
 
-// loadFile applies one file, and returns its errors.
+// loadFile applies one file, and returns its errors, each with the file and, if known, the line.
 func (l *loader) loadFile(file string, src []byte) (errs Errors) {
-	parse, serf := parseJSON, true // Serf reads JSON only
-	if IsHCL(file) {
-		parse = parseHCL
-		serf = false
+	isJSON := !IsHCL(file)
+	parse := parseHCL
+	if isJSON {
+		parse = parseJSON
 	}
 	entries, err := parse(src)
 	if err != nil {
 		errs.add(err)
 	} else {
-		errs = l.apply(file, serf, entries)
+		errs = l.apply(file, isJSON, entries)
 	}
-	if serf && err == nil { // the object is valid, so this is about the text after it
+
+	// Serf accepts text after the object, and a wrong encoding, so both are only warnings.
+	if isJSON && err == nil { // the object is valid, so a syntax error must be after it
 		if rest := jsontext.CheckSyntax(src); rest != nil {
 			l.warn(file, rest.Line, "the text after the end of the JSON value is ignored; put all settings into one object")
 		}
 	}
-	if bad := jsontext.CheckEncoding(src); bad != nil && err == nil { // Serf accepts that
+	if bad := jsontext.CheckEncoding(src); bad != nil && err == nil {
 		l.warn(file, bad.Line, "%s", bad.Cause)
 	}
+
 	for i, err := range errs {
-		if at := (*entryError)(nil); errors.As(err, &at) && at.line > 0 {
+		if at, ok := errors.AsType[*entryError](err); ok && at.line > 0 {
 			err = fmt.Errorf("line %d: %w", at.line, err)
 		}
 		errs[i] = fmt.Errorf("error decoding '%s': %w", file, err)
@@ -129,8 +139,8 @@ func expand(path string) ([]File, error) {
 	return files, nil
 }
 
-// whySkipped returns why an item of a directory is not read, or "". As in Serf, other hidden files
-// than those of editors and macOS are read.
+// whySkipped returns why an item of a directory is not read, or "" if it is read. As in Serf, hidden
+// files are read, except for those that editors and macOS create.
 func whySkipped(path string) string {
 	name := filepath.Base(path)
 	info, err := os.Stat(path) // follows symbolic links; reading the file reports the error
@@ -155,13 +165,13 @@ func whySkipped(path string) string {
 func IsHCL(file string) bool { return strings.EqualFold(filepath.Ext(file), ".hcl") }
 
 func unreadable(path string, err error) error {
-	return fmt.Errorf("error reading '%s': %w (check -config-file and -config-dir)", path, bare(err))
+	return fmt.Errorf("error reading '%s': %w (check -config-file and -config-dir)", path, withoutPath(err))
 }
 
-// bare removes the operation and path of a file error. The caller adds a clearer description.
-func bare(err error) error {
-	if pe := (*fs.PathError)(nil); errors.As(err, &pe) {
-		return pe.Err
+// withoutPath removes the operation and path of a file error. The caller adds a clearer description.
+func withoutPath(err error) error {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return pathErr.Err
 	}
 	return err
 }
@@ -169,20 +179,27 @@ func bare(err error) error {
 // errNoObject means that a JSON file is not a configuration file.
 var errNoObject = errors.New("expected a JSON object")
 
-// parseJSON reads a JSON object. As in Serf, text after the object is ignored.
+// parseJSON returns an entry for each key of a JSON object, in order and with repeated keys. As in
+// Serf, text after the object is ignored.
 func parseJSON(src []byte) ([]entry, error) {
 	if large := jsontext.CheckLimits(src, maxValues); large != nil {
 		return nil, &entryError{large.Line, errors.New(large.Cause)}
 	}
 	dec := json.NewDecoder(bytes.NewReader(src))
-	at, seen := 1, 0 // at includes the line feeds before this offset
+
+	// line returns the line that the decoder has reached.
+	current := 1
+	counted := 0 // current includes the line feeds before this offset
 	line := func() int {
 		end := int(dec.InputOffset())
-		at = at + bytes.Count(src[seen:end], []byte("\n"))
-		seen = end
-		return at
+		current += bytes.Count(src[counted:end], []byte("\n"))
+		counted = end
+		return current
 	}
-	fault := func(err error) error {
+
+	// explain adds the line to an error, and replaces the decoder's text by a clearer one. Any value
+	// can be decoded into an interface, so a type error means that a number exceeds float64.
+	explain := func(err error) error {
 		if errors.As(err, new(*json.UnmarshalTypeError)) {
 			err = errors.New("a number is too large")
 		} else if syntax := jsontext.CheckSyntax(src); syntax != nil && !errors.Is(err, errNoObject) {
@@ -190,31 +207,37 @@ func parseJSON(src []byte) ([]entry, error) {
 		}
 		return &entryError{line(), err}
 	}
+
 	open, err := dec.Token()
 	if err != nil {
-		return nil, fault(err)
+		return nil, explain(err)
 	}
 	if open == nil { // null: as in Serf, a file without settings
 		return nil, nil
 	}
 	if open != json.Delim('{') {
-		return nil, fault(errNoObject)
+		return nil, explain(errNoObject)
 	}
+
 	var entries []entry
 	for dec.More() {
 		key, err := dec.Token()
 		if err != nil {
-			return nil, fault(err)
+			return nil, explain(err)
 		}
 		name, ok := key.(string)
 		if !ok {
-			return nil, fault(errors.New("expected a key in quotes"))
+			return nil, explain(errors.New("expected a key in quotes"))
 		}
+
 		e := entry{key: name, line: line()}
 		start := dec.InputOffset()
 		if err := dec.Decode(&e.value); err != nil {
-			return nil, fault(err)
+			return nil, explain(err)
 		}
+
+		// Messages about these keys name the lines of nested values. The text after the key begins
+		// with a colon, which is blanked to make it valid JSON.
 		if isDefinition(name) || isConsulKey(name) || strings.EqualFold(name, siteKey) {
 			text := bytes.Replace(src[start:dec.InputOffset()], []byte(":"), []byte(" "), 1)
 			if e.lines, err = jsonLines(text, e.line); err != nil {
@@ -223,8 +246,9 @@ func parseJSON(src []byte) ([]entry, error) {
 		}
 		entries = append(entries, e)
 	}
+
 	if _, err := dec.Token(); err != nil { // the closing brace
-		return nil, fault(err)
+		return nil, explain(err)
 	}
 	return entries, nil
 }

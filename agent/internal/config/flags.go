@@ -23,7 +23,8 @@ type Source struct {
 func Flags(fs *flag.FlagSet, wanted func(key string) bool) *Source {
 	src := &Source{}
 	for _, f := range fileFlags {
-		fs.Func(f.flag, strings.Replace(f.help, f.arg, "`"+f.arg+"`", 1), func(path string) error {
+		usage := strings.Replace(f.help, f.arg, "`"+f.arg+"`", 1) // package flag takes `ARG` as the placeholder
+		fs.Func(f.flag, usage, func(path string) error {
 			src.paths = append(src.paths, path)
 			return nil
 		})
@@ -50,6 +51,7 @@ func (f *settingFlag) IsBoolFlag() bool { return f.arg == "" }
 // Placeholder returns what the help shows in place of the value.
 func (f *settingFlag) Placeholder() string { return f.arg }
 
+// Set parses the value, and keeps it for Source.load, which applies flags after the files.
 func (f *settingFlag) Set(text string) error {
 	v, err := f.parse(text)
 	if err == nil {
@@ -79,17 +81,23 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 	if !l.cfg.DataDirSet {
 		l.cfg.DataDir = DefaultDataDir()
 	}
+
 	warnings, invalid := l.cfg.complete()
-	whole := len(l.errs) == 0
-	if !whole {
+	filesValid := len(l.errs) == 0
+	if !filesValid {
+		// Of files with errors, only the notes about Consul's keys and seeds still hold.
 		warnings = l.consul.notes
 	}
+
 	for _, err := range invalid {
-		switch bad, single := errors.AsType[*settingError](err); {
-		case single && l.origins[bad.key] != "":
-			l.errs.add(fmt.Errorf("%w (in %s)", err, l.origins[bad.key]))
-		case single || whole: // else the cause may be a setting that could not be read
+		settingErr, aboutOneSetting := errors.AsType[*settingError](err)
+		switch {
+		case aboutOneSetting && l.origins[settingErr.key] != "":
+			l.errs.add(fmt.Errorf("%w (in %s)", err, l.origins[settingErr.key]))
+		case aboutOneSetting || filesValid:
 			l.errs.add(err)
+		default:
+			// Drop an error about several settings: its cause may be one that could not be read.
 		}
 	}
 	return l.cfg, l.files, warnings, l.errs.orNil()
@@ -125,6 +133,7 @@ func PrintFlags(w io.Writer) error {
 			fmt.Fprintf(&b, "  %-28s  %s\n", strings.TrimSpace("-"+s.flag+" "+s.arg), help)
 		}
 	}
+
 	for _, s := range settings {
 		if s.group != "" {
 			fmt.Fprintf(&b, "\n%s:\n\n", s.group)

@@ -18,9 +18,12 @@ func Harmless(c Config) string {
 	defaults := Default()
 	for _, s := range settings {
 		value := reflect.ValueOf(s.field(&c)).Elem()
+		hasNoSecret := value.CanInt() || value.Kind() == reflect.Bool ||
+			s.values != nil || slices.Contains(harmlessTexts, s.key)
 		switch {
-		case s.key == "" || reflect.DeepEqual(s.field(&c), s.field(&defaults)):
-		case value.CanInt() || value.Kind() == reflect.Bool || s.values != nil || slices.Contains(harmlessTexts, s.key):
+		case s.key == "": // only a flag for another setting
+		case reflect.DeepEqual(s.field(&c), s.field(&defaults)): // defaults are not listed
+		case hasNoSecret:
 			fmt.Fprintf(&b, "%s = %v\n", s.key, value)
 		default:
 			fmt.Fprintf(&b, "%s is set\n", s.key)

@@ -37,41 +37,51 @@ func parseHCL(src []byte) ([]entry, error) {
 func countHCL(src []byte) error {
 	scan := scanner.New(src)
 	scan.Error = func(token.Pos, string) {}
+
 	values := 0
 	depth := 0
-	quoted := false
-	for tok := scan.Scan(); tok.Type != token.EOF && scan.ErrorCount == 0 && depth <= textfile.MaxDepth; tok = scan.Scan() {
+	afterString := false
+	for {
+		tok := scan.Scan()
+		if tok.Type == token.EOF || scan.ErrorCount != 0 || depth > textfile.MaxDepth {
+			return nil
+		}
 		if tok.Type == token.COMMENT {
 			continue
 		}
-		if quoted && tok.Type != token.ASSIGN && tok.Type != token.LBRACE { // the string was no key
+
+		// Only the next token shows whether a string is a value: '=' or '{' follows a key.
+		if afterString && tok.Type != token.ASSIGN && tok.Type != token.LBRACE {
 			values++
 		}
-		quoted = tok.Type == token.STRING
+		afterString = tok.Type == token.STRING
+
 		switch tok.Type {
 		case token.LBRACE, token.LBRACK:
-			values = values + 1
-			depth = depth + 1
+			values++
+			depth++
 		case token.RBRACE, token.RBRACK:
 			depth--
 		case token.BOOL, token.NUMBER, token.FLOAT, token.HEREDOC:
 			values++
-		default:
+		default: // keys and punctuation are no values, and strings are counted above
 		}
+
 		if values > maxValues {
 			return &entryError{tok.Pos.Line, fmt.Errorf("there are more than %d values", maxValues)}
 		}
 	}
-	return nil
 }
 
+// readHCL parses the top-level items of a file, up to the first error.
 func readHCL(src []byte) (entries []entry, err error) {
 	p := &hclParser{scan: scanner.New(src)}
 	p.scan.Error = func(pos token.Pos, msg string) {
-		if p.fault == nil {
-			p.fault = &entryError{pos.Line, errors.New(msg)}
+		if p.scanErr == nil {
+			p.scanErr = &entryError{pos.Line, errors.New(msg)}
 		}
 	}
+
 	p.next()
 	for p.tok.Type != token.EOF && err == nil {
 		var e entry
@@ -82,8 +92,9 @@ func readHCL(src []byte) (entries []entry, err error) {
 			entries = append(entries, e)
 		}
 	}
-	if p.fault != nil { // the cause of any error of the parser
-		return nil, p.fault
+
+	if p.scanErr != nil { // the cause of any error of the parser
+		return nil, p.scanErr
 	}
 	return entries, err
 }
@@ -91,9 +102,9 @@ func readHCL(src []byte) (entries []entry, err error) {
 // hclParser is a recursive descent parser. Each method starts at tok, and sets tok to the first
 // token after its result.
 type hclParser struct {
-	scan  *scanner.Scanner
-	tok   token.Token
-	fault error // first error of the scanner
+	scan    *scanner.Scanner
+	tok     token.Token
+	scanErr error // first error of the scanner
 
 	path  string         // of the current item in the entry
 	lines map[string]int // by path; see entry.lineOf
@@ -101,10 +112,10 @@ type hclParser struct {
 
 func (p *hclParser) next() {
 	p.tok = p.scan.Scan()
-	for p.tok.Type == token.COMMENT && p.fault == nil {
+	for p.tok.Type == token.COMMENT && p.scanErr == nil {
 		p.tok = p.scan.Scan()
 	}
-	if p.fault != nil { // makes all methods return
+	if p.scanErr != nil { // makes all methods return
 		p.tok.Type = token.EOF
 	}
 }
@@ -130,11 +141,14 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 		return entry{}, false, p.errorf("expected a key, got %s", p.describe())
 	}
 	p.next()
-	if depth == 0 && strings.EqualFold(e.key, siteKey) && p.tok.Type == token.STRING { // the name is the key of the block
+
+	// In site "NAME" { ... }, the name and the block are read as an item inside the site.
+	if depth == 0 && strings.EqualFold(e.key, siteKey) && p.tok.Type == token.STRING {
 		named, _, err := p.item(1, nil)
 		e.value = map[string]any{named.key: named.value}
 		return e, true, err
 	}
+
 	switch p.tok.Type {
 	case token.ASSIGN:
 		p.next()
@@ -143,6 +157,8 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 	default:
 		return entry{}, false, p.errorf("expected '=' or '{' after the key %q, got %s", e.key, p.describe())
 	}
+
+	// Record the line of a nested item for errors. A repeated block has the path of a list item.
 	outer := p.path
 	if depth > 0 {
 		p.path = keyPath(outer, e.key)
@@ -156,6 +172,7 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 	if err != nil {
 		return entry{}, false, err
 	}
+
 	if p.tok.Type == token.COMMA {
 		p.next()
 	}
@@ -193,14 +210,19 @@ func (p *hclParser) value(depth int) (v any, err error) {
 	return v, nil
 }
 
+// object reads { ITEM ... }. Repeated blocks with one key become a list. Any other repeated key is
+// an error.
 func (p *hclParser) object(depth int) (map[string]any, error) {
 	object := map[string]any{}
 	blocks := map[string][]any{}
-	for p.next(); p.tok.Type != token.RBRACE; {
+
+	p.next() // the opening brace
+	for p.tok.Type != token.RBRACE {
 		e, block, err := p.item(depth+1, blocks)
 		if err != nil {
 			return nil, err
 		}
+
 		if block {
 			blocks[e.key] = append(blocks[e.key], e.value)
 		}
@@ -218,10 +240,14 @@ func (p *hclParser) object(depth int) (map[string]any, error) {
 	return object, nil
 }
 
+// list reads [VALUE, ...]. A comma may follow the last value.
 func (p *hclParser) list(depth int) ([]any, error) {
 	items := []any{}
 	outer := p.path
-	for p.next(); p.tok.Type != token.RBRACK; {
+
+	p.next() // the opening bracket
+	for p.tok.Type != token.RBRACK {
+		// The first item has the path of the list itself.
 		if len(items) > 0 {
 			p.path = itemPath(outer, len(items))
 			p.lines[p.path] = p.tok.Pos.Line
@@ -232,10 +258,11 @@ func (p *hclParser) list(depth int) ([]any, error) {
 			return nil, err
 		}
 		items = append(items, item)
+
 		switch p.tok.Type {
 		case token.COMMA:
 			p.next()
-		case token.RBRACK:
+		case token.RBRACK: // ends the loop
 		default:
 			return nil, p.errorf("expected ',' or ']' in a list, got %s", p.describe())
 		}
@@ -262,6 +289,7 @@ func heredoc(source string) string {
 	text := body[:end]
 	last := body[end:]
 	indent := last[:len(last)-len(strings.TrimLeft(last, " \t"))]
+
 	if !strings.HasPrefix(first, "<<-") || indent == "" {
 		return text
 	}

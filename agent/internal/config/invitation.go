@@ -20,28 +20,33 @@ const KeyringName = "keyring"
 // Invited reports whether the agent has an invitation.
 func Invited(c Config) bool { return c.InvitationFile != "" || c.Invitation != "" }
 
-// Accept reads the invitation, and returns the settings with its name and seeds, and a place for its
-// key. Without an invitation, it returns c and nil.
+// Accept reads the invitation, and returns it with the settings that follow from it: the cluster
+// name, the seeds unless retry_join is set, and the keyring file for its key. It writes no file.
+// Without an invitation, it returns c and nil.
 func Accept(c Config) (Config, *invitation.Invitation, error) {
 	if !Invited(c) {
 		return c, nil, nil
 	}
+
 	inv, err := readInvitation(c)
 	switch {
 	case err != nil:
 		return c, nil, err
 	case c.Cluster != "" && c.Cluster != inv.Cluster:
-		return c, nil, fmt.Errorf("the invitation is for the cluster %q, but the setting cluster is %q; remove that setting", inv.Cluster, c.Cluster)
+		return c, nil, fmt.Errorf("the invitation is for the cluster %q, but the setting cluster is %q; remove that setting",
+			inv.Cluster, c.Cluster)
 	}
+
 	c.Cluster = inv.Cluster
 	if len(c.RetryJoin) == 0 {
 		c.RetryJoin = slices.Clone(inv.Seeds)
 	}
+
 	switch {
-	case c.KeyringFile != "":
+	case c.KeyringFile != "": // the user has chosen the file
 	case c.DataDir != "":
 		c.KeyringFile = filepath.Join(c.DataDir, KeyringName)
-	default:
+	default: // there is no place for a file, so the key stays in memory
 		c.EncryptKey = Secret(base64.StdEncoding.EncodeToString(inv.Key))
 	}
 	return c, &inv, nil
@@ -58,6 +63,7 @@ func readInvitation(c Config) (invitation.Invitation, error) {
 		text = string(data)
 		source = "invitation_file " + c.InvitationFile
 	}
+
 	inv, err := invitation.Parse(text)
 	if err == nil {
 		err = checkSeeds(inv.Seeds)

@@ -20,7 +20,7 @@ const (
 	srvPrefix     = "srv="
 )
 
-// ParseSeed splits a seed.
+// ParseSeed parses exec=COMMAND, srv=NAME or [NODE/]HOST[:PORT]. It runs and resolves nothing.
 func ParseSeed(text string, defaultPort uint16) (Seed, error) {
 	if command, ok := strings.CutPrefix(text, commandPrefix); ok {
 		if strings.TrimSpace(command) == "" {
@@ -28,12 +28,14 @@ func ParseSeed(text string, defaultPort uint16) (Seed, error) {
 		}
 		return Seed{Command: command}, nil
 	}
+
 	if name, ok := strings.CutPrefix(text, srvPrefix); ok {
 		if name == "" || strings.ContainsAny(name, ":/ \t") {
 			return Seed{}, errors.New("srv= needs a DNS name without a port, such as srv=_gossip._tcp.example.com")
 		}
 		return Seed{SRV: name}, nil
 	}
+
 	var s Seed
 	if node, rest, ok := strings.Cut(text, "/"); ok {
 		s.Node = node

@@ -24,11 +24,11 @@ type setting struct {
 
 	field   func(*Config) any // pointer to the field
 	initial any               // default; nil is the zero value
-	// zero means that 0, "", 0s and false are valid values. Without it, they are ignored, as in
-	// Serf.
-	zero   bool
-	reload bool          // SIGHUP applies a changed value
-	given  func(*Config) // called when the setting is given; may be nil
+	// allowZero means that 0, "", 0s and false are valid values. Without it, they are ignored,
+	// as in Serf.
+	allowZero bool
+	reload    bool          // SIGHUP applies a changed value
+	given     func(*Config) // called when the setting is given; may be nil
 
 	min, max int64           // of numbers and durations; a max of 0 means no limit
 	values   []string        // allowed strings; nil allows all
@@ -72,7 +72,7 @@ func (s *setting) merge(c *Config, v any) {
 		maps.Copy(merged, v.(map[string]string))
 		*field = merged
 	default:
-		if value := reflect.ValueOf(v); s.zero || !value.IsZero() {
+		if value := reflect.ValueOf(v); s.allowZero || !value.IsZero() {
 			reflect.ValueOf(field).Elem().Set(value)
 		}
 	}
@@ -81,10 +81,8 @@ func (s *setting) merge(c *Config, v any) {
 // value returns the value of the setting in c.
 func (s *setting) value(c *Config) any { return reflect.ValueOf(s.field(c)).Elem().Interface() }
 
-// validate checks the value in c.
+// validate checks the value in c against the allowed strings, the range and the check of the setting.
 func (s *setting) validate(c *Config) error {
-	var number, low, high any
-	n := int64(0)
 	value := s.value(c)
 	switch v := value.(type) {
 	case string:
@@ -92,22 +90,16 @@ func (s *setting) validate(c *Config) error {
 			return fmt.Errorf("%s is %q, but must be one of %s", s.key, v, strings.Join(s.values, ", "))
 		}
 	case int:
-		n = int64(v)
-		number = v
-		low = s.min
-		high = s.max
+		if err := checkRange(s, int64(v)); err != nil {
+			return err
+		}
 	case time.Duration:
-		n = int64(v)
-		number = v
-		low = time.Duration(s.min)
-		high = time.Duration(s.max)
+		if err := checkRange(s, v); err != nil {
+			return err
+		}
 	}
-	switch {
-	case number != nil && n < s.min:
-		return fmt.Errorf("%s is %v, but must be at least %v", s.key, number, low)
-	case number != nil && s.max != 0 && n > s.max:
-		return fmt.Errorf("%s is %v, but must be at most %v", s.key, number, high)
-	case s.check == nil:
+
+	if s.check == nil {
 		return nil
 	}
 	if err := s.check(value); err != nil {
@@ -116,8 +108,19 @@ func (s *setting) validate(c *Config) error {
 	return nil
 }
 
-// shown returns the default as the help and the documentation show it; "" if there is none.
-func (s *setting) shown() string {
+// checkRange returns an error if a number or a duration is outside the range of a setting.
+func checkRange[T int64 | time.Duration](s *setting, value T) error {
+	switch {
+	case value < T(s.min):
+		return fmt.Errorf("%s is %v, but must be at least %v", s.key, value, T(s.min))
+	case s.max != 0 && value > T(s.max):
+		return fmt.Errorf("%s is %v, but must be at most %v", s.key, value, T(s.max))
+	}
+	return nil
+}
+
+// defaultText returns the default as the help and the documentation show it; "" if there is none.
+func (s *setting) defaultText() string {
 	c := Default()
 	switch v := s.value(&c).(type) {
 	case []string, map[string]string:
@@ -125,11 +128,13 @@ func (s *setting) shown() string {
 	case inverse:
 		return strconv.FormatBool(!c.EnableCompression)
 	case time.Duration:
+		// Shorten "5m0s" to "5m", and "24h0m0s" to "24h".
 		text := v.String()
-		for _, zero := range []string{"m0s", "h0m"} {
-			if strings.HasSuffix(text, zero) {
-				text = strings.TrimSuffix(text, zero[1:])
-			}
+		if strings.HasSuffix(text, "m0s") {
+			text = strings.TrimSuffix(text, "0s")
+		}
+		if strings.HasSuffix(text, "h0m") {
+			text = strings.TrimSuffix(text, "0m")
 		}
 		return text
 	default:
@@ -139,13 +144,14 @@ func (s *setting) shown() string {
 
 // usage returns the help with the default.
 func (s *setting) usage() string {
-	if d := s.shown(); d != "" && d != "false" {
+	if d := s.defaultText(); d != "" && d != "false" {
 		return s.help + " (default " + d + ")"
 	}
 	return s.help
 }
 
-// parse converts the text of a flag.
+// parse converts the text of a flag to the type of the setting's field. For a list or a map, the
+// text is one item.
 func (s *setting) parse(text string) (any, error) {
 	switch s.field(new(Config)).(type) {
 	case *int:
@@ -154,20 +160,24 @@ func (s *setting) parse(text string) (any, error) {
 			return nil, errors.New("expected a whole number")
 		}
 		return int(n), nil
+
 	case *time.Duration:
 		d, err := time.ParseDuration(text)
 		if err != nil {
 			return nil, errors.New(`expected a duration such as "30s"`)
 		}
 		return d, nil
+
 	case *bool, *inverse:
 		b, err := strconv.ParseBool(text)
 		if err != nil {
 			return nil, errors.New("expected true or false")
 		}
 		return b, nil
+
 	case *[]string:
 		return []string{text}, nil
+
 	case *map[string]string:
 		key, value, ok := strings.Cut(text, "=")
 		if !ok || key == "" {
@@ -184,6 +194,7 @@ func (s *setting) convert(e entry) (any, error) {
 	wrong := func(want string) error {
 		return fmt.Errorf("'%s' expected %s, got %s", e.key, want, describe(e.value))
 	}
+
 	switch s.field(new(Config)).(type) {
 	case *int:
 		v, ok := e.value.(float64)
@@ -195,12 +206,13 @@ func (s *setting) convert(e entry) (any, error) {
 			return nil, fmt.Errorf("'%s' is too large: %v", e.key, v)
 		}
 		return int(v), nil
+
 	case *time.Duration:
 		v, ok := e.value.(string)
 		if !ok {
 			return nil, wrong(`a duration in quotes such as "30s"`)
 		}
-		if v == "" && !s.zero {
+		if v == "" && !s.allowZero { // merge ignores the 0, so "" means that the setting is not given
 			return time.Duration(0), nil
 		}
 		d, err := time.ParseDuration(v)
@@ -208,11 +220,13 @@ func (s *setting) convert(e entry) (any, error) {
 			return nil, fmt.Errorf("'%s' expected a duration such as \"30s\": %w", e.key, err)
 		}
 		return d, nil
+
 	case *bool:
 		if v, ok := e.value.(bool); ok {
 			return v, nil
 		}
 		return nil, wrong("true or false")
+
 	case *[]string:
 		items, ok := e.value.([]any)
 		if !ok {
@@ -225,6 +239,7 @@ func (s *setting) convert(e entry) (any, error) {
 			}
 		}
 		return v, nil
+
 	case *map[string]string:
 		items, ok := e.value.(map[string]any)
 		if !ok {
@@ -233,19 +248,21 @@ func (s *setting) convert(e entry) (any, error) {
 		v := make(map[string]string, len(items))
 		for _, key := range sortedKeys(items) {
 			if v[key], ok = items[key].(string); !ok {
-				return nil, fmt.Errorf("'%s[%s]' expected a string, got %s", e.key, strings.Trim(strconv.Quote(key), `"`), describe(items[key]))
+				escapedKey := strings.Trim(strconv.Quote(key), `"`)
+				return nil, fmt.Errorf("'%s[%s]' expected a string, got %s", e.key, escapedKey, describe(items[key]))
 			}
 		}
 		return v, nil
 	}
+
 	if v, ok := e.value.(string); ok {
 		return v, nil
 	}
 	return nil, wrong("a string")
 }
 
-// find returns the setting with a key. It ignores case.
-func find(key string) (*setting, bool) {
+// findSetting returns the setting with a key. It ignores case.
+func findSetting(key string) (*setting, bool) {
 	for i := range settings {
 		if settings[i].key != "" && strings.EqualFold(settings[i].key, key) {
 			return &settings[i], true

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -37,7 +36,8 @@ const (
 // siteKey begins a block: site "NAME" { ... } in HCL, and "site": {"NAME": {...}} in JSON.
 const siteKey = "site"
 
-// settings returns the keys of the block.
+// settings returns the table of the keys in a site block. Its rows point to the fields of s and
+// ignore the Config, so callers pass nil to their methods.
 func (s *Site) settings() []setting {
 	row := func(key string, field any) setting {
 		return setting{key: key, field: func(*Config) any { return field }}
@@ -47,42 +47,52 @@ func (s *Site) settings() []setting {
 		r.initial = initial
 		r.min = low
 		r.max = high
-		r.zero = true
+		r.allowZero = true
 		return r
 	}
+
 	return []setting{
-		row("addresses", &s.Addresses), row("ca_file", &s.CAFile), row("token_file", &s.TokenFile),
-		row("client_cert_file", &s.ClientCertFile), row("client_key_file", &s.ClientKeyFile),
+		row("addresses", &s.Addresses),
+		row("ca_file", &s.CAFile),
+		row("token_file", &s.TokenFile),
+		row("client_cert_file", &s.ClientCertFile),
+		row("client_key_file", &s.ClientKeyFile),
 		row("allow_local_addresses", &s.AllowLocalAddresses),
-		ranged("max_size", &s.MaxSize, 16, 1, MaxSitesSize), ranged("max_rate", &s.MaxRate, 500, 10, 2000),
+		ranged("max_size", &s.MaxSize, 16, 1, MaxSitesSize),
+		ranged("max_rate", &s.MaxRate, 500, 10, 2000),
 		ranged("stale_limit", &s.StaleLimit, 5*time.Minute, int64(time.Second), int64(24*time.Hour)),
 	}
 }
 
-// defineSites adds the sites of an entry.
+// defineSites adds the valid sites of an entry to c, and the errors of the others to errs.
 func (c *Config) defineSites(e entry, errs *Errors) {
 	sites, ok := e.value.(map[string]any)
 	if !ok {
 		errs.add(&entryError{e.line, fmt.Errorf("'site' expected sites by name, got %s", describe(e.value))})
 		return
 	}
+
 	for _, name := range sortedKeys(sites) {
 		site := Site{Name: name}
 		path := keyPath("", name)
 		block, ok := sites[name].(map[string]any)
 		if !ok {
-			errs.add(&entryError{e.lineOf(path), errors.New(`a site needs a name: write site "NAME" { ... }, or in JSON "site": {"NAME": {...}}`)})
+			err := errors.New(`a site needs a name: write site "NAME" { ... }, or in JSON "site": {"NAME": {...}}`)
+			errs.add(&entryError{e.lineOf(path), err})
 			return
 		}
-		before := len(*errs)
+
+		// Check the site as a whole only if each of its keys is valid.
+		errorsBefore := len(*errs)
 		for _, key := range sortedKeys(block) {
 			if err := site.set(key, block[key]); err != nil {
 				errs.add(&entryError{e.lineOf(keyPath(path, key)), fmt.Errorf("site %q: %w", name, err)})
 			}
 		}
-		if len(*errs) > before {
+		if len(*errs) > errorsBefore {
 			continue
 		}
+
 		if err := site.complete(); err != nil {
 			errs.add(&entryError{e.lineOf(path), err})
 			continue
@@ -91,6 +101,7 @@ func (c *Config) defineSites(e entry, errs *Errors) {
 	}
 }
 
+// set applies and checks one key of the site's block.
 func (s *Site) set(key string, value any) error {
 	for _, row := range s.settings() {
 		if strings.EqualFold(row.key, key) {
@@ -105,27 +116,43 @@ func (s *Site) set(key string, value any) error {
 	return fmt.Errorf("there is no setting %q", key)
 }
 
+// complete makes the name lower case, gives the limits that are 0 their defaults, and validates
+// the site.
 func (s *Site) complete() error {
 	s.Name = strings.ToLower(s.Name)
-	err := CheckDatacenter(s.Name)
 	for _, row := range s.settings() {
 		if value := row.value(nil); value == 0 || value == time.Duration(0) {
 			row.merge(nil, row.initial)
 		}
-		err = cmp.Or(err, row.validate(nil))
 	}
-	switch {
-	case err != nil:
-	case len(s.Addresses) == 0 || len(s.Addresses) > maxSiteAddresses:
-		err = fmt.Errorf("give 1 to %d addresses", maxSiteAddresses)
-	case (s.ClientCertFile == "") != (s.ClientKeyFile == ""):
-		err = errors.New("set both client_cert_file and client_key_file")
+
+	if err := s.validate(); err != nil {
+		return fmt.Errorf("site %q: %w", s.Name, err)
+	}
+	return nil
+}
+
+// validate returns the first mistake in a site that has its defaults.
+func (s *Site) validate() error {
+	if err := CheckDatacenter(s.Name); err != nil {
+		return err
+	}
+	for _, row := range s.settings() {
+		if err := row.validate(nil); err != nil {
+			return err
+		}
+	}
+
+	if len(s.Addresses) == 0 || len(s.Addresses) > maxSiteAddresses {
+		return fmt.Errorf("give 1 to %d addresses", maxSiteAddresses)
+	}
+	if (s.ClientCertFile == "") != (s.ClientKeyFile == "") {
+		return errors.New("set both client_cert_file and client_key_file")
 	}
 	for _, addr := range s.Addresses {
-		err = cmp.Or(err, s.checkAddress(addr))
-	}
-	if err != nil {
-		return fmt.Errorf("site %q: %w", s.Name, err)
+		if err := s.checkAddress(addr); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -134,11 +161,16 @@ func (s *Site) complete() error {
 func (s *Site) checkAddress(addr string) error {
 	hostPort, secure := strings.CutPrefix(addr, "tls://")
 	host, port, err := net.SplitHostPort(hostPort)
-	if n, bad := parsePort(port); err != nil || bad != nil || n == 0 || host == "" {
+	number, portErr := parsePort(port)
+	if err != nil || portErr != nil || number == 0 || host == "" {
 		return fmt.Errorf("the address %q must have the form tls://HOST:PORT", addr)
 	}
-	switch ip, _ := netip.ParseAddr(host); {
-	case secure:
+	if secure {
+		return nil
+	}
+
+	ip, _ := netip.ParseAddr(host)
+	switch {
 	case !ip.IsLoopback() && host != "localhost":
 		return fmt.Errorf("the address %q must begin with tls://, because it is not on this host", addr)
 	case s.CAFile != "" || s.ClientCertFile != "":

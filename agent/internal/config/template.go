@@ -25,12 +25,15 @@ func expandTemplate(text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("template %s: %w", text, err)
 	}
+
 	out = strings.TrimSpace(out)
+	onlyPort := strings.HasPrefix(out, ":") && !strings.HasPrefix(out, "::")
 	switch {
-	case out == "" || strings.HasPrefix(out, ":") && !strings.HasPrefix(out, "::"):
+	case out == "" || onlyPort:
 		return "", fmt.Errorf("template %s %w", text, ErrNoAddress)
 	case strings.ContainsAny(out, " \t\n"):
-		return "", fmt.Errorf("template %s finds several addresses: %s (narrow it down, for example with '| limit 1')", text, strings.Join(strings.Fields(out), " "))
+		return "", fmt.Errorf("template %s finds several addresses: %s (narrow it down, for example with '| limit 1')",
+			text, strings.Join(strings.Fields(out), " "))
 	}
 	return out, nil
 }
@@ -47,6 +50,7 @@ func evaluate(text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the addresses of this host: %w", err)
 	}
+
 	e := evaluator{dot: addrs, funcs: map[string]any{"printf": fmt.Sprintf}}
 	for _, funcs := range []map[string]any{template.SourceFuncs, template.SortFuncs, template.FilterFuncs, template.HelperFuncs} {
 		maps.Copy(e.funcs, funcs)
@@ -55,6 +59,7 @@ func evaluate(text string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	var out strings.Builder
 	for _, node := range trees["address"].Root.Nodes {
 		switch node := node.(type) {
@@ -66,7 +71,7 @@ func evaluate(text string) (string, error) {
 				return "", err
 			}
 			fmt.Fprint(&out, v)
-		case *syntax.CommentNode:
+		case *syntax.CommentNode: // prints nothing
 		default:
 			return "", errControl
 		}
@@ -74,8 +79,9 @@ func evaluate(text string) (string, error) {
 	return out.String(), nil
 }
 
+// evaluator executes the actions of an address template.
 type evaluator struct {
-	dot   sockaddr.IfAddrs
+	dot   sockaddr.IfAddrs // the value of ".": all addresses of this host
 	funcs map[string]any
 }
 
@@ -84,10 +90,11 @@ func (e *evaluator) pipe(p *syntax.PipeNode) (v any, err error) {
 	if len(p.Decl) > 0 {
 		return nil, errControl
 	}
-	var last []any
+
+	var piped []any
 	for _, cmd := range p.Cmds {
 		if fn, ok := cmd.Args[0].(*syntax.IdentifierNode); ok {
-			v, err = e.call(fn.Ident, cmd.Args[1:], last)
+			v, err = e.call(fn.Ident, cmd.Args[1:], piped)
 		} else if len(cmd.Args) > 1 {
 			err = fmt.Errorf("%s is not a function", cmd.Args[0])
 		} else {
@@ -96,7 +103,7 @@ func (e *evaluator) pipe(p *syntax.PipeNode) (v any, err error) {
 		if err != nil {
 			return nil, err
 		}
-		last = []any{v}
+		piped = []any{v}
 	}
 	return v, nil
 }
@@ -121,7 +128,9 @@ func (e *evaluator) value(node syntax.Node) (any, error) {
 	return nil, errControl
 }
 
-func (e *evaluator) call(name string, nodes []syntax.Node, last []any) (v any, err error) {
+// call evaluates the arguments in nodes, and calls a function of the template with them. In a
+// pipeline, piped has the result of the previous command, which becomes the last argument.
+func (e *evaluator) call(name string, nodes []syntax.Node, piped []any) (v any, err error) {
 	// Some functions of go-sockaddr panic if an argument is invalid. text/template converts such
 	// panics to errors, too.
 	defer func() {
@@ -129,6 +138,7 @@ func (e *evaluator) call(name string, nodes []syntax.Node, last []any) (v any, e
 			err = fmt.Errorf("%s: %v", name, r)
 		}
 	}()
+
 	args := make([]any, 0, len(nodes)+1)
 	for _, node := range nodes {
 		arg, err := e.value(node)
@@ -137,26 +147,33 @@ func (e *evaluator) call(name string, nodes []syntax.Node, last []any) (v any, e
 		}
 		args = append(args, arg)
 	}
-	args = append(args, last...)
+	args = append(args, piped...)
 
 	fn := reflect.ValueOf(e.funcs[name])
 	if !fn.IsValid() {
 		return nil, fmt.Errorf("%s is not a function of go-sockaddr", name)
 	}
-	t := fn.Type()
-	if want := t.NumIn(); len(args) != want && !t.IsVariadic() || len(args) < want-1 {
-		return nil, fmt.Errorf("%s takes %d arguments, not %d", name, want, len(args))
+	signature := fn.Type()
+	wrongCount := len(args) != signature.NumIn()
+	if signature.IsVariadic() {
+		wrongCount = len(args) < signature.NumIn()-1
 	}
+	if wrongCount {
+		return nil, fmt.Errorf("%s takes %d arguments, not %d", name, signature.NumIn(), len(args))
+	}
+
 	in := make([]reflect.Value, len(args))
 	for i, arg := range args {
-		want := t.In(min(i, t.NumIn()-1))
-		if t.IsVariadic() && i >= t.NumIn()-1 {
+		want := signature.In(min(i, signature.NumIn()-1))
+		if signature.IsVariadic() && i >= signature.NumIn()-1 {
 			want = want.Elem()
 		}
 		if in[i], err = convert(arg, want); err != nil {
 			return nil, fmt.Errorf("%s: argument %d %w", name, i+1, err)
 		}
 	}
+
+	// A function returns a value, or a value and an error.
 	out := fn.Call(in)
 	if len(out) == 2 && !out[1].IsNil() {
 		return nil, fmt.Errorf("%s: %w", name, out[1].Interface().(error))
@@ -167,14 +184,18 @@ func (e *evaluator) call(name string, nodes []syntax.Node, last []any) (v any, e
 // convert converts an argument to the type of a parameter.
 func convert(arg any, want reflect.Type) (reflect.Value, error) {
 	if n, ok := arg.(*syntax.NumberNode); ok {
-		switch kind := want.Kind(); {
-		case kind == reflect.Uint && n.IsUint && uint64(uint(n.Uint64)) == n.Uint64:
+		kind := want.Kind()
+		fitsUint := n.IsUint && uint64(uint(n.Uint64)) == n.Uint64
+		fitsInt := n.IsInt && int64(int(n.Int64)) == n.Int64
+		switch {
+		case kind == reflect.Uint && fitsUint:
 			return reflect.ValueOf(uint(n.Uint64)), nil
-		case (kind == reflect.Int || kind == reflect.Interface) && n.IsInt && int64(int(n.Int64)) == n.Int64:
+		case (kind == reflect.Int || kind == reflect.Interface) && fitsInt:
 			return reflect.ValueOf(int(n.Int64)), nil
 		}
 		return reflect.Value{}, fmt.Errorf("cannot be the number %s", n.Text)
 	}
+
 	v := reflect.ValueOf(arg)
 	if !v.IsValid() || !v.Type().AssignableTo(want) {
 		return reflect.Value{}, fmt.Errorf("must be %s", kindName(want))
