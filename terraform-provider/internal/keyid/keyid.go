@@ -24,9 +24,11 @@ func Of(key string) (string, error) {
 	}
 	switch len(raw) {
 	case 16, 24, 32:
+		// These are the valid lengths.
 	default:
 		return "", fmt.Errorf("%w: it has %d bytes, but a key has 16, 24 or 32", ErrNotAKey, len(raw))
 	}
+
 	sum := sha256.Sum256(append([]byte("gossip-key-id\x00"), raw...))
 	return hex.EncodeToString(sum[:16]), nil
 }

@@ -16,10 +16,11 @@ type InstanceFilter struct {
 	Draining bool             // include draining instances
 }
 
-// instances returns one Member for each selected instance.
+// instances returns one Member for each selected instance, so a member can appear several times.
+// The result is never nil.
 func (f InstanceFilter) instances(members []Member) []Member {
 	var candidates []service.Candidate
-	var owners []Member
+	var owners []Member // owners[n] has the instance candidates[n]
 	for _, m := range members {
 		for _, i := range m.Services {
 			if f.Matches(m.Node, i) {
@@ -28,6 +29,8 @@ func (f InstanceFilter) instances(members []Member) []Member {
 			}
 		}
 	}
+
+	// Decide which candidates get traffic. The decisions have the order of the candidates.
 	selected := []Member{}
 	for n, d := range service.SelectEach(candidates) {
 		if f.lists(d) {
@@ -39,19 +42,30 @@ func (f InstanceFilter) instances(members []Member) []Member {
 	return selected
 }
 
-// lists applies the arguments that ask for other instances than those with traffic.
+// lists reports whether the result includes an instance. By default, it includes the instances that
+// get traffic, and backups. Statuses and Draining ask for others.
 func (f InstanceFilter) lists(d service.Decision) bool {
-	switch undrained := (service.Instance{Status: d.Instance.Status}); {
-	case d.State == service.StateDown, d.State == service.StateFlapping && d.Traffic == service.TrafficNone:
+	excludedAsFlapping := d.State == service.StateFlapping && d.Traffic == service.TrafficNone
+	if d.State == service.StateDown || excludedAsFlapping {
 		return false
-	case !f.Draining && (d.State == service.StateDraining || d.Instance.Drain):
-		return false
-	case len(f.Statuses) > 0:
-		return slices.Contains(f.Statuses, d.Instance.Status) ||
-			d.State == service.StateCritical && slices.Contains(f.Statuses, service.Critical)
-	default:
-		return d.Traffic != service.TrafficNone || d.State == service.StateDraining && undrained.Available()
 	}
+
+	draining := d.State == service.StateDraining || d.Instance.Drain
+	if draining && !f.Draining {
+		return false
+	}
+
+	if len(f.Statuses) > 0 {
+		wantedAsCritical := d.State == service.StateCritical && slices.Contains(f.Statuses, service.Critical)
+		return slices.Contains(f.Statuses, d.Instance.Status) || wantedAsCritical
+	}
+	if d.Traffic != service.TrafficNone {
+		return true
+	}
+
+	// A draining instance is included if its status alone would let it take requests.
+	undrained := service.Instance{Status: d.Instance.Status}
+	return d.State == service.StateDraining && undrained.Available()
 }
 
 // InstanceAddress returns the address of the selected instance, by default that of the member.
@@ -64,9 +78,9 @@ func (m Member) InstanceEndpoint() string {
 	return net.JoinHostPort(m.InstanceAddress(), strconv.Itoa(int(m.Instance.Port)))
 }
 
-// instanceMeaning is what [Digest] covers of a selected instance. Fields that members without
+// digestedInstance is what [Digest] covers of a selected instance. Fields that members without
 // registered services do not have are omitted, so that their digest does not change.
-type instanceMeaning struct {
+type digestedInstance struct {
 	Node        string            `json:"node"`
 	Endpoint    string            `json:"endpoint"`
 	Weight      uint32            `json:"weight"`
@@ -80,9 +94,10 @@ type instanceMeaning struct {
 	Site        string            `json:"site,omitempty"`
 }
 
-func newInstanceMeaning(m Member) instanceMeaning {
+// newDigestedInstance returns the fields of m.Instance that are part of the digest.
+func newDigestedInstance(m Member) digestedInstance {
 	i := m.Instance
-	meaning := instanceMeaning{
+	fields := digestedInstance{
 		Node:        m.Name,
 		Endpoint:    m.InstanceEndpoint(),
 		Weight:      i.Share(),
@@ -93,11 +108,12 @@ func newInstanceMeaning(m Member) instanceMeaning {
 		Meta:        i.Meta,
 		Site:        m.Site,
 	}
+
 	if i.ID != i.Name {
-		meaning.ID = i.ID
+		fields.ID = i.ID
 	}
 	if i.Status.Worse(service.Warning) {
-		meaning.Status = i.Status
+		fields.Status = i.Status
 	}
-	return meaning
+	return fields
 }

@@ -71,6 +71,7 @@ func (f Filter) Serves(v View) bool {
 	return len(f.SelectIn(v)) > 0
 }
 
+// passes reports whether a member has the status, the name and the tags that the filter requires.
 func (f Filter) passes(m Member) bool {
 	if len(f.Statuses) > 0 && !slices.Contains(f.Statuses, m.Status) {
 		return false
@@ -95,20 +96,22 @@ func (f Filter) passes(m Member) bool {
 // selected instances, in hexadecimal. It is stored in Terraform states, so its format must never
 // change.
 func Digest(members []Member) string {
-	type meaning struct {
+	type digestedMember struct {
 		Name     string            `json:"name"`
 		Endpoint string            `json:"endpoint"`
 		Status   string            `json:"status"`
 		Tags     map[string]string `json:"tags"` // encoding/json sorts the keys
 	}
+
 	list := make([]any, 0, len(members))
 	for _, m := range members {
 		if m.Instance != nil {
-			list = append(list, newInstanceMeaning(m))
+			list = append(list, newDigestedInstance(m))
 		} else {
-			list = append(list, meaning{m.Name, m.Endpoint.String(), m.Status, m.Tags})
+			list = append(list, digestedMember{m.Name, m.Endpoint.String(), m.Status, m.Tags})
 		}
 	}
+
 	text, err := json.Marshal(list)
 	if err != nil {
 		panic(err) // cannot happen for strings, numbers and maps of strings

@@ -44,7 +44,7 @@ type Member struct {
 type View struct {
 	Observer string   // node name of the agent
 	Members  []Member // of all statuses, sorted by name
-	External []Member // the hosts of external services, likewise
+	External []Member // the hosts of external services, sorted by name
 	// Distrust is the reason why the agent does not trust its member list. It is empty if there is
 	// none, and for Serf agents.
 	Distrust string
@@ -52,7 +52,8 @@ type View struct {
 	SinceContact time.Duration
 	// Datacenter is the site of the agent. It is empty if the agent does not know sites.
 	Datacenter string
-	// Scope describes the services that the token may read. It is empty for all, and with earlier releases.
+	// Scope describes the services that the token may read. It is empty if the token may read all,
+	// and with earlier versions of the agent.
 	Scope string
 	// SiteProblem is the reason why the instances of another site may be old or missing, or "".
 	SiteProblem string
@@ -60,7 +61,8 @@ type View struct {
 	nodes []Member // see WithNodes; nil without it
 }
 
-// NewView returns a view with sorted members.
+// NewView converts the member list of the agent named observer. It separates the hosts of external
+// services from the members, and sorts both.
 func NewView(observer string, members []api.Member) View {
 	v := View{Observer: observer, Members: make([]Member, 0, len(members))}
 	for _, m := range members {
@@ -70,6 +72,7 @@ func NewView(observer string, members []api.Member) View {
 			tags = map[string]string{}
 		}
 		services, _ := m.Instances() // like DNS, ignore invalid tags
+
 		list := &v.Members
 		if m.External {
 			list = &v.External
@@ -85,6 +88,7 @@ func NewView(observer string, members []api.Member) View {
 			Services: services,
 		})
 	}
+
 	slices.SortFunc(v.Members, byName)
 	slices.SortFunc(v.External, byName)
 	return v
@@ -100,9 +104,11 @@ func siteSuffix(site string) string {
 
 func byName(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Site, b.Site)) }
 
-// WithNodes returns a view whose instances are those of other nodes: the copy of a site, or with ""
-// nodes that name their own site. Members stays, because a [Guard] judges the agent's own cluster.
+// WithNodes returns a view that takes its instances from these nodes. site is the site of all of
+// them, or "" if each node names its own. Members does not change, because a [Guard] checks the
+// agent's own cluster.
 func (v View) WithNodes(site string, nodes []api.Member) View {
+	// The list must not be nil, or Nodes would return the members.
 	v.nodes = append([]Member{}, NewView(v.Observer, nodes).Nodes()...)
 	for i := range v.nodes {
 		v.nodes[i].Site = cmp.Or(site, v.nodes[i].Site)

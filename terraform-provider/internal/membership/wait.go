@@ -33,8 +33,9 @@ type WaitError struct {
 	byStatus bool // the filter names the statuses that it wants
 }
 
-// counted returns how many of Selected count for the minimum. An instance whose checks time out is listed
-// for lack of another, but a wait is for healthy ones.
+// counted returns how many of Selected count for the minimum. An instance whose checks time out is
+// selected if there is no better one. But a wait is for healthy instances, so it counts only if the
+// filter selects by status.
 func (e *WaitError) counted() (n int64) {
 	for _, m := range e.Selected {
 		if m.Instance == nil || !m.Instance.TimedOut || e.byStatus {
@@ -70,7 +71,9 @@ func (e *WaitError) Unwrap() []error { return []error{e.Cause, e.LastError} }
 // Until checks the members until the selection meets the condition and guard accepts the view. It
 // returns both. It repeats a failed check, unless the error has a method Permanent that returns
 // true. When ctx ends, it returns a [*WaitError]; a check in progress still gets [poll.MinTry].
-func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error), guard Guard, filter Filter) (View, []Member, error) {
+func (w Wait) Until(
+	ctx context.Context, read func(context.Context) (View, error), guard Guard, filter Filter,
+) (View, []Member, error) {
 	interval := w.Poll
 	if interval <= 0 {
 		interval = DefaultPoll
@@ -80,19 +83,28 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 		defer cancel()
 		ctx = limited
 	}
+
+	// last records the result of each check, and becomes the error if the time runs out.
+	last := WaitError{
+		Want:      w,
+		Instances: filter.Instance != nil,
+		byStatus:  filter.Instance != nil && len(filter.Instance.Statuses) > 0,
+	}
 	var (
-		met    View
-		last   = WaitError{Want: w, Instances: filter.Instance != nil}
-		digest string
-		since  time.Time // start of the time in which the selection has had this digest
+		lastView View
+		digest   string    // of the selection; "" while the checks fail
+		since    time.Time // start of the time in which the selection has had this digest
 	)
-	last.byStatus = last.Instances && len(filter.Instance.Statuses) > 0
 	err := poll.Until(ctx, interval, poll.MinTry, func(ctx context.Context) (bool, error) {
 		view, err := read(ctx)
 		if err == nil {
-			met, last.Selected, last.Seen = view, filter.SelectIn(view), view.Members
+			lastView = view
+			last.Selected = filter.SelectIn(view)
+			last.Seen = view.Members
 			err = guard.Check(view)
 		}
+
+		// StableFor starts again after a failed check, and after each change of the selection.
 		if err != nil || last.counted() < w.Min {
 			digest = ""
 			return false, err
@@ -103,10 +115,11 @@ func (w Wait) Until(ctx context.Context, read func(context.Context) (View, error
 		}
 		return time.Since(since) >= w.StableFor, nil
 	})
+
 	var end *poll.Error
 	switch {
 	case err == nil:
-		return met, last.Selected, nil
+		return lastView, last.Selected, nil
 	case errors.As(err, &end):
 		last.Elapsed = end.Elapsed
 		last.LastError = end.Last

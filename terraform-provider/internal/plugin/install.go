@@ -45,7 +45,9 @@ func pluginDir() (string, error) {
 	return filepath.Join(home, ".terraform.d", "plugins"), err
 }
 
-// install writes the program into dir, in the layout of a filesystem mirror.
+// install writes the program into dir, in the layout of a filesystem mirror: once for Terraform,
+// and once for OpenTofu. If it replaces another build of the same version, the checksums in lock
+// files do not match, so it prints how to update them.
 func install(out io.Writer, dir, version string, program []byte) error {
 	match := versionNumber.FindStringSubmatch(version)
 	if match == nil {
@@ -56,6 +58,7 @@ func install(out io.Writer, dir, version string, program []byte) error {
 	if runtime.GOOS == "windows" {
 		name += ".exe"
 	}
+
 	replaced := false
 	for _, registry := range []string{"registry.terraform.io", "registry.opentofu.org"} {
 		path := filepath.Join(dir, registry, source, number, runtime.GOOS+"_"+runtime.GOARCH, name)
@@ -65,6 +68,7 @@ func install(out io.Writer, dir, version string, program []byte) error {
 			}
 			replaced = true
 		}
+
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err
 		}
@@ -72,6 +76,7 @@ func install(out io.Writer, dir, version string, program []byte) error {
 			return err
 		}
 	}
+
 	fmt.Fprintf(out, "Installed %s %s for Terraform and OpenTofu in %s\n", source, number, dir)
 	if replaced {
 		fmt.Fprintf(out, "This replaced another build of %s. In each configuration that has used "+

@@ -25,7 +25,8 @@ Commands:
 Options:
 `
 
-// Main serves the provider until Terraform stops it. The linker may have set version and commit.
+// Main runs the command install or version. Without one of them, it serves the provider until
+// Terraform stops it. The linker may have set version and commit.
 func Main(version, commit string) {
 	debug := flag.Bool("debug", false, "run outside of Terraform, and print how Terraform can "+
 		"connect")
@@ -35,11 +36,13 @@ func Main(version, commit string) {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
+
 	build := buildinfo.Read(version, commit)
 	if *printVersion || flag.Arg(0) == "version" {
 		fmt.Println("terraform-provider-gossip", build)
 		return
 	}
+
 	if flag.Arg(0) == "install" {
 		if flag.NArg() > 1 {
 			flag.Usage()
@@ -51,6 +54,7 @@ func Main(version, commit string) {
 		}
 		return
 	}
+
 	err := providerserver.Serve(context.Background(), provider.New(build.Version), providerserver.ServeOpts{
 		Address:         "registry.terraform.io/" + source,
 		Debug:           *debug,

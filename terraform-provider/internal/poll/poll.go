@@ -31,22 +31,25 @@ func (e *Error) Unwrap() []error { return []error{e.Cause, e.Last} }
 // an [*Error]. It continues after an error of try, unless the error has a method Permanent that
 // returns true.
 //
-// No new try starts after the deadline of ctx. A try in progress may continue until it has had the
-// time least. So even with a short timeout, the first try can return a useful result.
-func Until(ctx context.Context, pause, least time.Duration, try func(context.Context) (bool, error)) error {
+// No new try starts after the deadline of ctx. A try in progress may continue until it has run for
+// minTry. So even with a short timeout, the first try can return a useful result.
+func Until(ctx context.Context, pause, minTry time.Duration, try func(context.Context) (bool, error)) error {
 	start := time.Now()
 	var last error
 	for {
-		ok, cut, err := once(ctx, least, try)
+		ok, cutShort, err := once(ctx, minTry, try)
 		var final interface{ Permanent() bool }
 		switch {
 		case err == nil && ok:
 			return nil
 		case errors.As(err, &final) && final.Permanent():
 			return err
-		case err == nil || last == nil || !cut: // keep the earlier error, which says more than a timeout
+		case err != nil && cutShort && last != nil:
+		// Keep the earlier error, which says more than a timeout.
+		default:
 			last = err
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -57,26 +60,33 @@ func Until(ctx context.Context, pause, least time.Duration, try func(context.Con
 	}
 }
 
-// once calls try with at least the time least. cut reports whether the deadline or an interruption
-// ended it.
-func once(ctx context.Context, least time.Duration, try func(context.Context) (bool, error)) (ok, cut bool, err error) {
-	deadline, bound := ctx.Deadline()
-	if !bound {
+// once calls try, and extends the deadline of ctx if it leaves less than minTry. cutShort reports
+// whether the deadline or an interruption ended the call.
+func once(
+	ctx context.Context, minTry time.Duration, try func(context.Context) (bool, error),
+) (ok, cutShort bool, err error) {
+	deadline, hasDeadline := ctx.Deadline()
+	if !hasDeadline {
 		ok, err = try(ctx)
 		return ok, ctx.Err() != nil, err
 	}
-	if enough := time.Now().Add(least); deadline.Before(enough) {
+
+	if enough := time.Now().Add(minTry); deadline.Before(enough) {
 		deadline = enough
 	}
-	own, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	tryCtx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
+
+	// An interruption of ctx still ends the try at once.
 	stop := context.AfterFunc(ctx, func() {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			cancel()
 		}
 	})
 	defer stop()
-	ok, err = try(own)
-	// Operations with this context may notice the deadline slightly earlier.
-	return ok, own.Err() != nil || !time.Now().Before(deadline), err
+
+	ok, err = try(tryCtx)
+	// Operations may notice the deadline slightly earlier than the context, so read the clock, too.
+	cutShort = tryCtx.Err() != nil || !time.Now().Before(deadline)
+	return ok, cutShort, err
 }

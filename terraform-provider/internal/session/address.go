@@ -37,6 +37,7 @@ func ParseAddress(text string) (string, error) {
 				"ssh://[user@]host[:port] or unix:///path", text, scheme)
 		}
 	}
+
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return "", fmt.Errorf("%q is not host:port, such as 127.0.0.1:7373 or [::1]:7373", text)

@@ -24,6 +24,7 @@ func (a *Agent) Coordinates(ctx context.Context, nodes []string) (self string, f
 			return err
 		}
 		self = stats["agent"]["name"]
+
 		found = map[string]api.Coordinate{}
 		for _, node := range append([]string{self}, nodes...) {
 			coordinate, ok, err := c.Coordinate(ctx, node)

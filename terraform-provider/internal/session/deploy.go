@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +15,8 @@ import (
 
 // DeployStatus returns the release of a service, and what its hosts run.
 func (a *Agent) DeployStatus(ctx context.Context, service string) (status api.DeployStatus, err error) {
-	err = a.read(ctx, fmt.Sprintf("read the deploys of %q", service), func(ctx context.Context, c *client.Client) (err error) {
+	op := fmt.Sprintf("read the deploys of %q", service)
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		status, err = c.DeployStatus(ctx, service)
 		return err
 	})
@@ -29,31 +29,46 @@ type DeployRequest = client.DeployRequest
 // DeployResult is what a deploy has found last.
 type DeployResult = client.DeployResult
 
-// Deploy is client.Deploy, but succeeds only with the files whose ID was planned; "" means no files.
-// It first waits for the agent, whose host may still be booting. An error of check prevents the deploy.
-func (a *Agent) Deploy(ctx context.Context, req DeployRequest, planned string, check func(api.DeployStatus) error) (DeployResult, error) {
-	if err := a.read(ctx, fmt.Sprintf("deploy %q", req.Service), func(context.Context, *client.Client) error { return nil }); err != nil {
+// Deploy deploys a release with [client.Deploy]. It succeeds only if the files of the release have
+// the ID plannedFiles; "" means no files. check gets the status just before the deploy, and its
+// error prevents the deploy.
+func (a *Agent) Deploy(
+	ctx context.Context, req DeployRequest, plannedFiles string, check func(api.DeployStatus) error,
+) (DeployResult, error) {
+	// Wait for the agent, whose host may still be booting. This also chooses its address.
+	connectOnly := func(context.Context, *client.Client) error { return nil }
+	if err := a.read(ctx, fmt.Sprintf("deploy %q", req.Service), connectOnly); err != nil {
 		return DeployResult{}, err
 	}
-	if id, err := req.FilesID(); err != nil || id != planned {
-		return DeployResult{}, cmp.Or(err, errors.New("the files have changed since the plan, so nothing was deployed; plan again"))
-	}
-	start := time.Now()
-	status, err := a.awaitDeployStatus(ctx, req)
-	if err == nil {
-		err = check(status)
-	}
+
+	files, err := req.FilesID()
 	if err != nil {
 		return DeployResult{}, err
 	}
-	req.AwaitHosts -= time.Since(start)
+	if files != plannedFiles {
+		return DeployResult{}, errors.New("the files have changed since the plan, so nothing was deployed; plan again")
+	}
+
+	start := time.Now()
+	status, err := a.awaitDeployStatus(ctx, req)
+	if err != nil {
+		return DeployResult{}, err
+	}
+	if err := check(status); err != nil {
+		return DeployResult{}, err
+	}
+
+	req.AwaitHosts -= time.Since(start) // the wait above has used a part of this time
 	req.Note = func(text string) { tflog.Info(ctx, text) }
 	req.Progress = func(d api.Deploy) { logRollout(ctx, d.Rollout) }
 	addrs, _ := a.addrs()
 	result, err := client.Deploy(ctx, a.clientConfig(addrs[0]), req)
+
 	switch {
-	case err != nil || result.Files == planned:
-	case planned == "": // for the client, the present tag stands for the present files
+	case err != nil || result.Files == plannedFiles:
+	// The result of the client stands.
+	case plannedFiles == "":
+		// Asked for the present tag without files, the client keeps the present files.
 		err = fmt.Errorf("the hosts keep %s with its files, but the configuration has none; set `files_dir` and `key_file`. "+
 			"If this is the first release with files, `gossip deploy %s -undo` removes them", req.Release, req.Service)
 	default:
@@ -67,15 +82,19 @@ func (a *Agent) Deploy(ctx context.Context, req DeployRequest, planned string, c
 func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.DeployStatus, error) {
 	const pause = 500 * time.Millisecond
 	until := time.Now().Add(req.AwaitHosts)
-	noted := ""
+	logged := "" // the last cause in the log
 	for {
 		status, err := a.DeployStatus(ctx, req.Service)
 		hosts := slices.DeleteFunc(slices.Clone(status.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
-		cause := err
+
+		var cause error // why the deploy cannot begin yet
 		switch {
-		case errors.Is(err, ErrUnsupported), errors.Is(err, client.ErrAuth), !time.Now().Before(until):
+		case errors.Is(err, ErrUnsupported), errors.Is(err, client.ErrAuth):
+			return status, err // waiting does not help
+		case !time.Now().Before(until):
 			return status, err
 		case err != nil:
+			cause = err
 		case status.Refusal != "":
 			cause = errors.New(status.Refusal)
 		case len(hosts) < req.MinHosts:
@@ -83,9 +102,10 @@ func (a *Agent) awaitDeployStatus(ctx context.Context, req DeployRequest) (api.D
 		default:
 			return status, nil
 		}
-		if cause.Error() != noted {
-			noted = cause.Error()
-			tflog.Info(ctx, "waiting, because "+noted)
+
+		if cause.Error() != logged {
+			logged = cause.Error()
+			tflog.Info(ctx, "waiting, because "+logged)
 		}
 		select {
 		case <-time.After(pause):

@@ -63,33 +63,44 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 	return resp, cmp.Or(readErr, err)
 }
 
-// takeEntry calls change as in [Object.Take]. If another resource of this run releases the entry,
-// the write gets the condition that this leaves. A protected entry with the same value is no conflict:
-// destroying a resource leaves it behind.
-func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) (err error) {
+// takeEntry claims an entry for one resource, and calls change to write it. If change returns true,
+// no other resource of this run deletes the entry afterwards. The error is that of reading the entry.
+//
+// When a resource is renamed, the new one writes the entry while the old one deletes it, in any
+// order. takeEntry adapts the condition write.If, so that this is no conflict.
+func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) error {
 	o := a.EntryObject(write.Key)
-	occupied := false
-	if write.If != nil && *write.If == 0 {
-		var entry api.Entry
-		if entry, occupied, err = a.Entry(ctx, write.Key); err != nil {
+
+	occupied := false // the entry exists, although the write requires that it does not
+	mustBeNew := write.If != nil && *write.If == 0
+	if mustBeNew {
+		entry, exists, err := a.Entry(ctx, write.Key)
+		if err != nil {
 			return err
 		}
-		if occupied && entry.Protected && bytes.Equal(entry.Value, write.Value) {
+		if exists && entry.Protected && bytes.Equal(entry.Value, write.Value) {
+			// Destroying a resource leaves a protected entry behind. The new resource adopts it.
 			write.If = &entry.Version
-			occupied = false
+		} else {
+			occupied = exists
 		}
 	}
 	if occupied {
 		o.released.await(ctx, o.handover)
 	}
+
 	o.Take(func() bool {
 		switch {
 		case o.removed && write.If != nil:
+			// The old resource has deleted the entry. Version 0 requires that it does not exist.
 			write.If = new(uint64)
 		case occupied && o.deletion != nil:
+			// The old resource hands the entry over, so expect the version that it has expected.
 			write.If = o.deletion.If
 		}
 		keep := change(write)
+
+		// If the old resource is destroyed only after this failure, it must not delete the entry.
 		o.refused = occupied && o.deletion == nil && !keep
 		return keep
 	})
@@ -102,22 +113,26 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtected bool) (resp api.KVWriteResponse, err error) {
 	write.Delete = true
 	a.LeaveEntry(write)
+
 	o := a.EntryObject(write.Key)
 	err = o.Release(ctx, func() (err error) {
 		if o.refused { // the entry would be missing until the next apply
 			return fmt.Errorf("the entry %q stays, because another resource of this apply could not create it while "+
 				"it existed; apply again to complete the rename", write.Key)
 		}
+
 		resp, err = a.changeEntry(ctx, write)
 		if !evenProtected || !errors.Is(err, api.ErrProtected) {
 			return err
 		}
+
+		// Remove the protection and try again. If that fails too, restore the protection.
 		if _, err = a.ProtectEntry(ctx, write.Key, false); err != nil {
 			return err
 		}
 		if resp, err = a.changeEntry(ctx, write); err != nil {
-			_, again := a.ProtectEntry(ctx, write.Key, true)
-			return errors.Join(err, again)
+			_, restoreErr := a.ProtectEntry(ctx, write.Key, true)
+			return errors.Join(err, restoreErr)
 		}
 		return nil
 	})
@@ -143,45 +158,56 @@ func (a *Agent) CanProtect(ctx context.Context, key string) error {
 
 // ProtectEntry sets or removes the mark of a key that only rollouts may change.
 func (a *Agent) ProtectEntry(ctx context.Context, key string, on bool) (warnings []string, err error) {
-	err = a.read(ctx, fmt.Sprintf("change the protection of the entry %q", key), func(ctx context.Context, c *client.Client) error {
+	op := fmt.Sprintf("change the protection of the entry %q", key)
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) error {
 		resp, err := c.KVProtect(ctx, api.KVProtectRequest{Key: key, Remove: !on})
 		warnings = resp.Warnings
 		if !on && errors.Is(err, ErrUnsupported) {
-			return nil
+			return nil // this agent has no protection to remove
 		}
 		return err
 	})
 	return warnings, err
 }
 
+// changeEntry sends a write or a deletion, and repeats it after network errors. It returns an
+// [*EntryConflictError] if the agent refuses because the entry does not have the version write.If.
 func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KVWriteResponse, err error) {
-	repeated := false
-	err = a.read(ctx, fmt.Sprintf("change the entry %q", write.Key), func(ctx context.Context, c *client.Client) (err error) {
+	sentBefore := false // an earlier try may have reached the agent
+	op := fmt.Sprintf("change the entry %q", write.Key)
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		resp, err = c.KVWrite(ctx, write)
-		var refusal *client.RemoteError
-		if err == nil || write.If == nil || errors.Is(err, api.ErrProtected) || !errors.As(err, &refusal) {
-			repeated = true
+		_, refused := errors.AsType[*client.RemoteError](err)
+		mayBeConflict := refused && write.If != nil && !errors.Is(err, api.ErrProtected)
+		if !mayBeConflict {
+			sentBefore = true
 			return err
 		}
-		now, exists, readErr := c.KVGetStable(ctx, write.Key)
+
+		// Read the entry to find out whether the condition has caused the refusal.
+		current, exists, readErr := c.KVGetStable(ctx, write.Key)
 		switch {
-		case readErr != nil, now.Version == *write.If: // rejected for another reason
-			return err
+		case readErr != nil, current.Version == *write.If:
+			return err // the reason is unknown, or another one
 		case write.Delete && !exists:
-			return nil
-		case repeated && exists && bytes.Equal(now.Value, write.Value): // only the response was lost
-			resp.Entries = []api.Entry{now}
+			return nil // the entry is gone already
+		case sentBefore && exists && bytes.Equal(current.Value, write.Value):
+			// The earlier try has succeeded, and only its response was lost.
+			resp.Entries = []api.Entry{current}
 			return nil
 		}
-		return finalError{&EntryConflictError{Key: write.Key, Want: *write.If, Have: now}}
+		return finalError{&EntryConflictError{Key: write.Key, Want: *write.If, Have: current}}
 	})
 	return resp, err
 }
 
-// EntryStatus waits until all members have a version of an entry and their handlers have succeeded, at most for
-// wait. It returns the state of all members.
-func (a *Agent) EntryStatus(ctx context.Context, key string, version uint64, wait time.Duration) (status api.KVStatusResponse, err error) {
-	err = a.read(ctx, fmt.Sprintf("ask the members for the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
+// EntryStatus waits until all members have a version of an entry and their handlers have succeeded,
+// at most for wait. It returns the state of all members.
+func (a *Agent) EntryStatus(
+	ctx context.Context, key string, version uint64, wait time.Duration,
+) (status api.KVStatusResponse, err error) {
+	op := fmt.Sprintf("ask the members for the entry %q", key)
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		status, err = c.KVStatus(ctx, api.KVStatusRequest{Key: key, Wait: wait, Handled: true, Version: version})
 		return err
 	})

@@ -68,8 +68,8 @@ func (e *Error) Unwrap() error { return e.Err }
 // Permanent reports whether a retry would fail in the same way.
 func (e *Error) Permanent() bool {
 	var mark finalError
-	_, tls := isTLS(e.Err)
-	return e.Refused() || tls || errors.Is(e.Err, ErrUnknownAddress) || errors.As(e.Err, &mark)
+	_, permanentTLS := isTLS(e.Err)
+	return e.Refused() || permanentTLS || errors.Is(e.Err, ErrUnknownAddress) || errors.As(e.Err, &mark)
 }
 
 // NotSent reports whether the error occurred before any change was sent.
@@ -78,13 +78,17 @@ func (e *Error) NotSent() bool {
 	return errors.As(e.Err, &mark) || errors.Is(e.Err, ErrUnknownAddress)
 }
 
-// Refused reports whether the agent rejected the request.
+// Refused reports whether the agent rejected the request. A token that the agent could not check
+// does not count as rejected.
 func (e *Error) Refused() bool {
+	if errors.Is(e.Err, client.ErrAuth) {
+		return true
+	}
 	var refusal *client.RemoteError
-	return errors.Is(e.Err, client.ErrAuth) || errors.As(e.Err, &refusal) && !errors.Is(e.Err, api.ErrTokenUnchecked)
+	return errors.As(e.Err, &refusal) && !errors.Is(e.Err, api.ErrTokenUnchecked)
 }
 
-// Hint returns advice on how to fix the error, or "".
+// Hint returns advice on how to fix the error, or "". The specific errors come first.
 func (e *Error) Hint() string {
 	var (
 		refusal *client.RemoteError
@@ -95,7 +99,8 @@ func (e *Error) Hint() string {
 		entry   *EntryConflictError
 		tags    *tagowner.ConflictError
 	)
-	tls, _ := isTLS(e.Err)
+	tlsFailed, _ := isTLS(e.Err)
+
 	switch {
 	case errors.As(e.Err, &wrong):
 		return "Check `address` in the provider block. If it belongs to a load balancer, each " +
@@ -106,16 +111,19 @@ func (e *Error) Hint() string {
 		return "Check `address` and `expected_cluster` in the provider block. Agents report the " +
 			"name in their setting `cluster`; Serf agents report none."
 	case errors.As(e.Err, &tags) && !tags.SincePlan:
+		// The tags existed before the resource set them.
 		return "Remove these tags from the resource, import them, or set `overwrite` to true. If you have renamed " +
 			"the resource without a `moved` block, the tags may now be missing: apply again to restore them."
 	case errors.As(e.Err, &entry) && entry.Want == 0:
+		// The entry existed before the resource was created.
 		return "To manage this entry, import it: `terraform import gossip_entry.NAME '" + entry.Key +
 			"'`. To replace it, set `overwrite = true`. If you have renamed the resource without a `moved` block, apply again."
 	case errors.As(e.Err, &entry), errors.As(e.Err, &tags):
+		// The entry or the tags have changed since the plan.
 		return "Plan again and check the difference. To ignore such changes, set `overwrite = true`."
 	case errors.Is(e.Err, api.ErrProtected):
 		return "Add the block `rollout` to the resource. To change all members at once, set `protect = false`."
-	case tls:
+	case tlsFailed:
 		return "Check the TLS settings: `ca_pem` or `ca_file` (trusted certificates), " +
 			"`tls_server_name` (expected name), and `client_cert_...` and `client_key_...` " +
 			"(client certificate). The address must be the `rpc_tls_addr` of the agent."
@@ -123,7 +131,8 @@ func (e *Error) Hint() string {
 		hint := "Wait until the failed nodes are back, or run `gossip force-leave NAME` for " +
 			"nodes that will not return. Start nodes without a keyring file with `keyring_file`. " +
 			"Then apply again. "
-		if risks.Command == api.CommandRemoveKey { // a key that is being replaced keeps the require_all that it had
+		if risks.Command == api.CommandRemoveKey {
+			// Setting require_all would not help: a key that is being replaced keeps its old value.
 			return hint + "To ignore these nodes, run `gossip keys -force -remove KEY` first."
 		}
 		return hint + "To ignore these nodes, set `require_all = false`."
@@ -153,7 +162,7 @@ func (e *Error) Hint() string {
 		return "The agent did not respond in time. Check the agent, or increase `timeouts` or " +
 			"`request_timeout`."
 	case e.Permanent():
-		return ""
+		return "" // the advice below is for network errors
 	case strings.Contains(e.Addr, "ssh://"):
 		return "Check that `ssh -o BatchMode=yes` can log in there: the host key must be known, and a key " +
 			"with a passphrase must be in ssh-agent. The server must forward TCP, and the agent must " +

@@ -17,7 +17,9 @@ var ErrUnsupported = client.ErrUnsupported
 // waits up to event.Wait for receipts of all members. A Serf agent returns
 // [ErrUnsupported], and no event is fired. After an error that is neither [Error.Refused] nor
 // [Error.NotSent], the event may have been fired.
-func (a *Agent) Fire(ctx context.Context, event api.EventReceiptsRequest) (node string, receipts api.EventReceiptsResponse, err error) {
+func (a *Agent) Fire(
+	ctx context.Context, event api.EventReceiptsRequest,
+) (node string, receipts api.EventReceiptsResponse, err error) {
 	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, _ api.Stats) (err error) {
 		receipts, err = c.EventReceipts(ctx, event)
 		return err
@@ -30,16 +32,19 @@ var ErrNoReceipts = errors.New("the agent closed the connection before it report
 
 // FireAnyway is like Fire, but also fires the event if the agent cannot collect receipts: it runs Serf,
 // is isolated, or has not reached its cluster. It can return [ErrNoReceipts].
-func (a *Agent) FireAnyway(ctx context.Context, event api.EventReceiptsRequest) (node string, receipts api.EventReceiptsResponse, err error) {
+func (a *Agent) FireAnyway(
+	ctx context.Context, event api.EventReceiptsRequest,
+) (node string, receipts api.EventReceiptsResponse, err error) {
 	node, err = a.fire(ctx, event.Wait, func(ctx context.Context, c *client.Client, stats api.Stats) (err error) {
-		if stats["gossip"] != nil {
+		if stats["gossip"] != nil { // Serf agents lack this section
 			receipts, err = c.EventReceipts(ctx, event)
 			if errors.Is(err, client.ErrClosed) && ctx.Err() == nil {
 				return ErrNoReceipts
 			}
-			if _, refused := errors.AsType[*client.RemoteError](err); !refused { // the agent refuses only before it sends
+			if _, refused := errors.AsType[*client.RemoteError](err); !refused {
 				return err
 			}
+			// The agent refuses only before it sends the event, so it is not fired twice.
 		}
 		return c.UserEvent(ctx, event.Name, event.Payload, event.Coalesce)
 	})
@@ -47,7 +52,9 @@ func (a *Agent) FireAnyway(ctx context.Context, event api.EventReceiptsRequest) 
 }
 
 // fire calls send at most once, and returns the node name of the agent.
-func (a *Agent) fire(ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, api.Stats) error) (node string, err error) {
+func (a *Agent) fire(
+	ctx context.Context, wait time.Duration, send func(context.Context, *client.Client, api.Stats) error,
+) (node string, err error) {
 	err = a.write(ctx, "fire the event", func(ctx context.Context, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout+wait)
 		defer cancel()
@@ -64,19 +71,24 @@ func (a *Agent) fire(ctx context.Context, wait time.Duration, send func(context.
 // Query sends a query and returns the first response of each node. It ends at the timeout of the
 // query, or as soon as all expected nodes have responded. Filters of tags must match the whole
 // value. onResponse may be nil.
-func (a *Agent) Query(ctx context.Context, q api.QueryRequest, expected []string, onResponse func(node string, payload []byte)) (map[string][]byte, error) {
+func (a *Agent) Query(
+	ctx context.Context, q api.QueryRequest, expected []string, onResponse func(node string, payload []byte),
+) (map[string][]byte, error) {
 	responses := map[string][]byte{}
 	err := a.write(ctx, fmt.Sprintf("send the query %q", q.Name), func(ctx context.Context, c *client.Client) error {
+		// Agents accept a match anywhere in the value, so anchor the expressions.
 		sent := q
 		sent.FilterTags = make(map[string]string, len(q.FilterTags))
-		for tag, expr := range q.FilterTags { // agents accept a match anywhere in the value
+		for tag, expr := range q.FilterTags {
 			sent.FilterTags[tag] = "^(?:" + expr + ")$"
 		}
+
 		stream, err := c.Query(ctx, sent)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = stream.Close() }()
+
 		missing := make(map[string]bool, len(expected))
 		for _, node := range expected {
 			missing[node] = true
@@ -98,6 +110,7 @@ func (a *Agent) Query(ctx context.Context, q api.QueryRequest, expected []string
 					if onResponse != nil {
 						onResponse(record.From, record.Payload)
 					}
+
 					delete(missing, record.From)
 					if len(missing) == 0 && len(expected) > 0 {
 						return nil

@@ -14,9 +14,12 @@ func (a *Agent) ExternalObject(node, id string) *Object {
 	return a.object("external " + strings.ToLower(node) + "/" + id)
 }
 
-// RegisterExternal adds or replaces an external service, whose definition has this ID. An error
-// of check prevents that. It is not called if another resource of this run has changed the service.
-func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.ExternalRegisterRequest, check func() error) (err error) {
+// RegisterExternal adds or replaces an external service, whose definition has this ID. It first
+// calls check, whose error prevents the change. It skips check if another resource of this run has
+// removed or registered the service.
+func (a *Agent) RegisterExternal(
+	ctx context.Context, id string, req api.ExternalRegisterRequest, check func() error,
+) (err error) {
 	o := a.ExternalObject(req.Node, id)
 	o.Take(func() bool {
 		if !o.removed && !o.taken {
@@ -24,7 +27,9 @@ func (a *Agent) RegisterExternal(ctx context.Context, id string, req api.Externa
 				return false
 			}
 		}
-		err = a.read(ctx, fmt.Sprintf("register the external service %q", id), func(ctx context.Context, c *client.Client) error {
+
+		op := fmt.Sprintf("register the external service %q", id)
+		err = a.read(ctx, op, func(ctx context.Context, c *client.Client) error {
 			_, err := c.ExternalRegister(ctx, req)
 			return err
 		})
@@ -40,7 +45,9 @@ func (a *Agent) DeregisterExternal(ctx context.Context, node, id string, check f
 		if err := check(); err != nil {
 			return err
 		}
-		return a.read(ctx, fmt.Sprintf("deregister the external service %q", id), func(ctx context.Context, c *client.Client) error {
+
+		op := fmt.Sprintf("deregister the external service %q", id)
+		return a.read(ctx, op, func(ctx context.Context, c *client.Client) error {
 			return c.ExternalDeregister(ctx, api.ExternalDeregisterRequest{Node: node, ID: id})
 		})
 	})

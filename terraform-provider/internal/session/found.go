@@ -28,8 +28,9 @@ func (a *Agent) Found(ctx context.Context, cluster, store string) (founded bool,
 			return finalError{fmt.Errorf("the agent has the store %q, so it was not started with this invitation, which has %q; "+
 				"for a cluster that runs already, import the output of `gossip invite`", got, store)}
 		}
+
 		resp, err := c.ClusterFound(ctx, api.ClusterFoundRequest{})
-		founded = founded || resp.Founded
+		founded = founded || resp.Founded // an earlier try may have founded it
 		return err
 	})
 	return founded, err
@@ -49,13 +50,14 @@ func (a *Agent) AwaitReady(ctx context.Context, cluster string) error {
 // await repeats fn at an agent of the cluster until it succeeds, fails for good, or ctx ends.
 func (a *Agent) await(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
 	return poll.Until(ctx, readyPoll, 0, func(ctx context.Context) (bool, error) {
-		err := a.tryIn(ctx, op, cluster, fn)
+		err := a.tryInCluster(ctx, op, cluster, fn)
 		return err == nil, err
 	})
 }
 
-// tryIn runs fn once, if the agent belongs to the cluster.
-func (a *Agent) tryIn(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
+// tryInCluster runs fn once, if the agent belongs to the cluster.
+func (a *Agent) tryInCluster(ctx context.Context, op, cluster string, fn func(context.Context, *client.Client) error) error {
+	neverRetry := func(*Error) bool { return false }
 	return a.run(ctx, op, func(ctx context.Context, c *client.Client) error {
 		stats, err := c.Stats(ctx)
 		if err != nil {
@@ -66,5 +68,5 @@ func (a *Agent) tryIn(ctx context.Context, op, cluster string, fn func(context.C
 				"check `address` in the provider block", got, cluster)}
 		}
 		return fn(ctx, c)
-	}, func(*Error) bool { return false })
+	}, neverRetry)
 }

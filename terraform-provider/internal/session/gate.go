@@ -15,11 +15,14 @@ func (a *Agent) Gate(ctx context.Context, req api.GateRequest) (map[string]api.G
 	if len(req.Nodes) == 0 {
 		return nil, nil
 	}
+
 	var resp api.GateResponse
-	err := a.read(ctx, fmt.Sprintf("ask the members for the checks of %q", req.Service), func(ctx context.Context, c *client.Client) (err error) {
+	op := fmt.Sprintf("ask the members for the checks of %q", req.Service)
+	err := a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		resp, err = c.Gate(ctx, req)
 		return err
 	})
+
 	if errors.Is(err, ErrUnsupported) {
 		resp.Members = map[string]api.GateMember{}
 		err = nil

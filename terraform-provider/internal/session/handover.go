@@ -14,22 +14,23 @@ import (
 // object, and Terraform may destroy the old one last. The object must then stay. Each phase of a run
 // has one Object for it, in which these resources meet.
 type Object struct {
-	handover time.Duration
-	planned  *signal // a resource of the configuration has the object
-	held     *signal // that resource had it before this run
-	wanted   *signal // a resource has begun to take it
-	released *signal // a resource is being destroyed
+	handover time.Duration // the longest wait for the other resource
+	planned  *signal       // a resource of the configuration has the object
+	held     *signal       // that resource had it before this run
+	wanted   *signal       // a resource has begun to take it
+	released *signal       // a resource is being destroyed
 
 	reading sync.RWMutex // shared by the resources that are being read
 
-	mu       sync.Mutex // held while the object changes
-	read     bool
-	taken    bool
-	removed  bool
+	mu       sync.Mutex   // held while the object changes
+	read     bool         // a resource of the state has called Read
+	taken    bool         // a resource has created or written the object, so it must stay
+	removed  bool         // a resource has removed the object
 	refused  bool         // a resource could not create the entry, because it was not released yet
 	deletion *api.KVWrite // of an entry, by the resource that releases it
 }
 
+// signal is a flag that is set once, and that resources can wait for.
 type signal struct {
 	once sync.Once
 	done chan struct{}
@@ -39,12 +40,15 @@ func newSignal() *signal { return &signal{done: make(chan struct{})} }
 
 func (s *signal) set() { s.once.Do(func() { close(s.done) }) }
 
+// await waits until the signal is set, at most for limit, and reports whether it is set.
 func (s *signal) await(ctx context.Context, limit time.Duration) bool {
 	select {
 	case <-s.done:
 	case <-time.After(limit):
 	case <-ctx.Done():
 	}
+
+	// If several cases were ready, select may have chosen another one than the signal.
 	select {
 	case <-s.done:
 		return true
@@ -53,6 +57,7 @@ func (s *signal) await(ctx context.Context, limit time.Duration) bool {
 	}
 }
 
+// object returns the Object with this name, and creates it on first use.
 func (a *Agent) object(name string) *Object {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -94,13 +99,15 @@ const (
 	Renew Sharing = "renew"
 )
 
-// Read registers a resource of the state. Terraform plans a resource right after reading it, unless
-// it is no longer configured.
+// Read registers a resource of the state, and returns how it shares the object. A second resource
+// waits for the plan of the first one: Terraform plans a resource right after reading it, unless it
+// is no longer configured.
 func (o *Object) Read(ctx context.Context) Sharing {
 	o.mu.Lock()
 	first := !o.read
 	o.read = true
 	o.mu.Unlock()
+
 	switch {
 	case first:
 		return Alone
@@ -130,8 +137,10 @@ func (o *Object) PlanDestroy(ctx context.Context) (held bool) {
 	if o.held.await(ctx, o.handover/2) {
 		return true
 	}
+
+	// If another resource still waits for a slow agent, wait for that read, and then for its plan.
 	var limit time.Duration
-	if !o.reading.TryLock() { // the agent is slow, and the plan of another resource may follow
+	if !o.reading.TryLock() {
 		o.reading.Lock()
 		limit = o.handover / 2
 	}
@@ -144,7 +153,9 @@ func (o *Object) Take(create func() (ok bool)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.wanted.set()
-	o.taken = create() || o.taken
+	if ok := create(); ok {
+		o.taken = true
+	}
 }
 
 // Release calls remove, unless another resource of this run takes the object. It waits for that
@@ -152,13 +163,16 @@ func (o *Object) Take(create func() (ok bool)) {
 func (o *Object) Release(ctx context.Context, remove func() error) error {
 	o.released.set()
 	o.wanted.await(ctx, o.handover/4)
+
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.taken {
 		return nil
 	}
 	err := remove()
-	o.removed = o.removed || err == nil
+	if err == nil {
+		o.removed = true
+	}
 	return err
 }
 

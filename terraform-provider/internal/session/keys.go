@@ -31,15 +31,14 @@ type Keyring struct {
 	// Missing lists the nodes that do not have the key, or whose keys are unknown because they have
 	// failed.
 	Missing map[string][]api.KeyRisk
-	secrets map[string]string
+	secrets map[string]string // the keys themselves, in base64
 }
 
 // Complete reports whether all nodes have the key. A failed node counts as having it if the key was
 // complete before.
-func (k Keyring) Complete(id string, before bool) bool {
-	return k.Keys[id] >= k.Nodes && !slices.ContainsFunc(k.Missing[id], func(r api.KeyRisk) bool {
-		return r.Reason != api.KeyMemberAbsent || !before
-	})
+func (k Keyring) Complete(id string, wasComplete bool) bool {
+	lacksKey := func(r api.KeyRisk) bool { return r.Reason != api.KeyMemberAbsent || !wasComplete }
+	return k.Keys[id] >= k.Nodes && !slices.ContainsFunc(k.Missing[id], lacksKey)
 }
 
 // HasAbsent reports whether the keys of a node are unknown because it has failed.
@@ -117,6 +116,8 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 		if ring, err = listKeys(ctx, c); err != nil {
 			return err
 		}
+
+		// The list has only numbers of nodes. The check of an installation names those without a key.
 		ring.Missing = map[string][]api.KeyRisk{}
 		for id, key := range ring.secrets {
 			risks, err := c.CheckKey(ctx, api.CommandInstallKey, key)
@@ -153,7 +154,7 @@ func (a *Agent) HasKey(ctx context.Context, id string) (found, primary bool, err
 // PrimaryKeys returns how many nodes of the cluster with this name encrypt with each key. It ignores
 // nodes that do not respond, and tries only once.
 func (a *Agent) PrimaryKeys(ctx context.Context, cluster string) (nodes map[string]int, err error) {
-	err = a.tryIn(ctx, "list the keys", cluster, func(ctx context.Context, c *client.Client) error {
+	err = a.tryInCluster(ctx, "list the keys", cluster, func(ctx context.Context, c *client.Client) error {
 		ring, err := listKeys(ctx, c)
 		nodes = ring.Primary
 		if len(nodes) > 0 {
@@ -173,6 +174,7 @@ func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 		Primary: map[string]int{},
 		secrets: map[string]string{},
 	}
+
 	for key, nodes := range resp.Keys {
 		id, err := keyid.Of(key)
 		if err != nil {
@@ -192,15 +194,18 @@ func listKeys(ctx context.Context, c *client.Client) (Keyring, error) {
 // keyError converts the response of a key operation to an error. It is not permanent if nodes did
 // not respond: the agent sends a query, and responses can be late or lost.
 func keyError(resp api.KeyResponse, err error) error {
+	allFailed := resp.NumErr >= resp.NumResp
 	for _, message := range resp.Messages {
-		if strings.Contains(message, "encryption not enabled") && resp.NumErr >= resp.NumResp {
+		if strings.Contains(message, "encryption not enabled") && allFailed {
 			return finalError{ErrEncryptionOff}
 		}
 	}
+
 	var refusal *client.RemoteError
 	if !errors.As(err, &refusal) || resp.NumNodes == 0 {
 		return err
 	}
+
 	nodes := &NodesError{Done: resp.NumResp - resp.NumErr, Nodes: resp.NumNodes, Reasons: resp.Messages}
 	if nodes.unresponsive() > 0 {
 		return nodes
@@ -226,20 +231,24 @@ func (a *Agent) UndoInstallKey(ctx context.Context, key string, before membershi
 	if err != nil {
 		return err
 	}
+
 	now, err := a.View(ctx)
 	for _, m := range now.Members {
-		if earlier, _ := before.Member(m.Name); m.Status == membership.Failed && earlier.Status != membership.Failed {
+		earlier, _ := before.Member(m.Name)
+		if m.Status == membership.Failed && earlier.Status != membership.Failed {
 			return fmt.Errorf("%s has failed during the installation", m.Name)
 		}
 	}
 	return err
 }
 
+// installKey installs a key, and then checks that all nodes have it.
 func installKey(ctx context.Context, c *client.Client, key string) error {
 	if err := keyError(c.InstallKey(ctx, key)); err != nil {
 		return err
 	}
-	_, err := checkKey(ctx, c, api.CommandInstallKey, key, false)
+	const force = false
+	_, err := checkKey(ctx, c, api.CommandInstallKey, key, force)
 	return err
 }
 
@@ -250,19 +259,23 @@ func checkKey(ctx context.Context, c *client.Client, command, key string, force 
 	if err != nil || force || !slices.ContainsFunc(risks, api.KeyRisk.Certain) {
 		return risks, err
 	}
+
 	risks = slices.DeleteFunc(risks, func(r api.KeyRisk) bool { return !r.Certain() })
 	err = &KeyRisksError{Command: command, Risks: risks}
 	if !slices.ContainsFunc(risks, func(r api.KeyRisk) bool { return r.Reason == api.KeyMemberAbsent }) {
-		err = finalError{err} // failed nodes may come back
+		err = finalError{err} // a retry helps only with failed nodes, which may come back
 	}
 	return nil, err
 }
 
 // UseKey makes all nodes encrypt with an installed key. If nodes would lose contact with the
 // cluster, it changes nothing and returns a [*KeyRisksError]. With force, it continues and returns
-// these nodes. check gets the present primary keys, if the agent reports them, and can prevent the change.
-func (a *Agent) UseKey(ctx context.Context, id string, force bool, check func(ids ...string) error) (risks []api.KeyRisk, err error) {
-	err = a.changeInstalledKey(ctx, "set the primary key", id, func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
+// these nodes. check gets the present primary keys, if the agent reports them, and can prevent the
+// change.
+func (a *Agent) UseKey(
+	ctx context.Context, id string, force bool, check func(ids ...string) error,
+) (risks []api.KeyRisk, err error) {
+	use := func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
 		if risks, err = checkKey(ctx, c, api.CommandUseKey, key, force); err != nil {
 			return err
 		}
@@ -272,27 +285,31 @@ func (a *Agent) UseKey(ctx context.Context, id string, force bool, check func(id
 			}
 		}
 		return keyError(c.UseKey(ctx, key))
-	})
+	}
+
+	err = a.changeInstalledKey(ctx, "set the primary key", id, use)
 	return risks, err
 }
 
 // Reinstall installs a key that some nodes have on all nodes.
 func (a *Agent) Reinstall(ctx context.Context, id string) error {
-	return a.changeInstalledKey(ctx, "install the key", id, func(ctx context.Context, c *client.Client, _ Keyring, key string) error {
+	install := func(ctx context.Context, c *client.Client, _ Keyring, key string) error {
 		return installKey(ctx, c, key)
-	})
+	}
+	return a.changeInstalledKey(ctx, "install the key", id, install)
 }
 
 // RemoveKey removes a key from all nodes. If no node has it, it returns [ErrNoSuchKey]. It treats
 // nodes that would lose contact with the cluster like [Agent.UseKey].
 func (a *Agent) RemoveKey(ctx context.Context, id string, force bool) (risks []api.KeyRisk, err error) {
-	err = a.changeInstalledKey(ctx, "remove the key", id, func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
+	remove := func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
 		if ring.Primary[id] > 0 {
 			return finalError{ErrKeyInUse}
 		}
 		if risks, err = checkKey(ctx, c, api.CommandRemoveKey, key, force); err != nil {
 			return err
 		}
+
 		resp, err := c.RemoveKey(ctx, key)
 		for _, message := range resp.Messages {
 			if strings.Contains(message, "primary key is not allowed") { // text of memberlist, in gossip and Serf agents
@@ -300,12 +317,16 @@ func (a *Agent) RemoveKey(ctx context.Context, id string, force bool) (risks []a
 			}
 		}
 		return keyError(resp, err)
-	})
+	}
+
+	err = a.changeInstalledKey(ctx, "remove the key", id, remove)
 	return risks, err
 }
 
 // changeInstalledKey is like changeKeys, for an installed key. fn gets the keyrings and the key.
-func (a *Agent) changeInstalledKey(ctx context.Context, op, id string, fn func(context.Context, *client.Client, Keyring, string) error) error {
+func (a *Agent) changeInstalledKey(
+	ctx context.Context, op, id string, fn func(context.Context, *client.Client, Keyring, string) error,
+) error {
 	return a.changeKeys(ctx, op, func(ctx context.Context, c *client.Client) error {
 		ring, err := listKeys(ctx, c)
 		if err != nil {

@@ -14,7 +14,9 @@ func isSelf(peer string, self netip.AddrPort) bool {
 	if ap, err := netip.ParseAddrPort(peer); err == nil {
 		return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port()) == self
 	}
-	if addr, err := netip.ParseAddr(strings.TrimSuffix(strings.TrimPrefix(peer, "["), "]")); err == nil {
+
+	host := strings.TrimSuffix(strings.TrimPrefix(peer, "["), "]")
+	if addr, err := netip.ParseAddr(host); err == nil {
 		return netip.AddrPortFrom(addr.Unmap(), defaultGossipPort) == self
 	}
 	return false

@@ -20,7 +20,8 @@ import (
 // before its rollout. If the entry already has the value, the result is promoted and has no ID.
 func (a *Agent) StartRollout(ctx context.Context, write api.KVWrite, options api.RolloutOptions) (r api.Rollout, err error) {
 	readErr := a.takeEntry(ctx, write, func(write api.KVWrite) bool {
-		err = a.read(ctx, fmt.Sprintf("start a rollout of the entry %q", write.Key), func(ctx context.Context, c *client.Client) (err error) {
+		op := fmt.Sprintf("start a rollout of the entry %q", write.Key)
+		err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 			r, err = startRollout(ctx, c, write, options)
 			return err
 		})
@@ -29,30 +30,43 @@ func (a *Agent) StartRollout(ctx context.Context, write api.KVWrite, options api
 	return r, cmp.Or(readErr, err)
 }
 
-// startRollout may be repeated.
+// startRollout starts a rollout of write.Value, unless one runs or the entry has the value already.
+// So it is safe to repeat.
 func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, options api.RolloutOptions) (api.Rollout, error) {
 	list, err := c.RolloutList(ctx, write.Key)
 	if err != nil {
 		return api.Rollout{}, err
 	}
+
+	// If a rollout of this value runs already, return that one.
 	if i := slices.IndexFunc(list, unfinished); i >= 0 {
 		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: list[i].ID, Values: true})
-		if err != nil || r.Values != nil && bytes.Equal(r.Values.Candidate, write.Value) {
+		if err != nil {
 			return r, err
 		}
+		if r.Values != nil && bytes.Equal(r.Values.Candidate, write.Value) {
+			return r, nil
+		}
 	}
+
 	stable, exists, err := c.KVGetStable(ctx, write.Key)
 	if err != nil {
 		return api.Rollout{}, err
 	}
-	same := exists && bytes.Equal(stable.Value, write.Value)
-	promoted := slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Version == stable.Version })
-	switch {
-	case write.If != nil && *write.If != stable.Version && (!same || !promoted):
+	hasValue := exists && bytes.Equal(stable.Value, write.Value)
+
+	// Another version is no conflict if a rollout, as that of an earlier run, has promoted this value.
+	otherVersion := write.If != nil && *write.If != stable.Version
+	alreadyPromoted := hasValue &&
+		slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Version == stable.Version })
+	if otherVersion && !alreadyPromoted {
 		return api.Rollout{}, finalError{&EntryConflictError{Key: write.Key, Want: *write.If, Have: stable}}
-	case same && !slices.ContainsFunc(list, unfinished):
+	}
+
+	if hasValue && !slices.ContainsFunc(list, unfinished) { // there is nothing to roll out
 		return api.Rollout{Key: write.Key, State: api.RolloutPromoted, Version: stable.Version}, nil
 	}
+
 	return c.RolloutStart(ctx, api.RolloutStartRequest{
 		Key:     write.Key,
 		Value:   write.Value,
@@ -70,7 +84,7 @@ const approvalPoll = 500 * time.Millisecond
 // an approval. It returns the last known state, also with an error. The rollout continues when ctx ends.
 func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, error) {
 	addrs, _ := a.addrs()
-	for r.ID != "" {
+	for r.ID != "" { // without an ID, the entry had the value already
 		_, err := client.FollowRollout(ctx, a.clientConfig(addrs[0]), r.ID, func(now api.Rollout) {
 			if now.Revision != r.Revision {
 				logRollout(ctx, now)
@@ -80,6 +94,7 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 		if err != nil || !r.NeedsApproval {
 			return r, err
 		}
+
 		select {
 		case <-time.After(approvalPoll):
 		case <-ctx.Done():
@@ -89,7 +104,8 @@ func (a *Agent) FollowRollout(ctx context.Context, r api.Rollout) (api.Rollout, 
 	return r, nil
 }
 
-// logRollout omits the reason, in which a handler can quote a secret.
+// logRollout logs the progress of a rollout. It omits the reason, in which a handler can quote a
+// secret.
 func logRollout(ctx context.Context, r api.Rollout) {
 	tflog.Info(ctx, "rollout", map[string]any{
 		"key":     r.Key,
@@ -104,7 +120,8 @@ func logRollout(ctx context.Context, r api.Rollout) {
 
 // AbortRollout makes the members of a rollout return, unless it has ended. It does not wait.
 func (a *Agent) AbortRollout(ctx context.Context, r api.Rollout) error {
-	return a.read(ctx, fmt.Sprintf("abort the rollout of the entry %q", r.Key), func(ctx context.Context, c *client.Client) error {
+	op := fmt.Sprintf("abort the rollout of the entry %q", r.Key)
+	return a.read(ctx, op, func(ctx context.Context, c *client.Client) error {
 		now, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: r.ID})
 		if err == nil && !now.State.Ended() && now.State != api.RolloutRollingBack {
 			_, err = c.RolloutControl(ctx, api.RolloutControlRequest{Key: r.Key, ID: r.ID, Action: api.RolloutAbort})
@@ -131,7 +148,8 @@ func (a *Agent) UnfinishedRollouts(ctx context.Context, key string) ([]api.Rollo
 
 // Rollouts returns the running and past rollouts of a key, without their members.
 func (a *Agent) Rollouts(ctx context.Context, key string) (list []api.Rollout, err error) {
-	err = a.read(ctx, fmt.Sprintf("list the rollouts of the entry %q", key), func(ctx context.Context, c *client.Client) (err error) {
+	op := fmt.Sprintf("list the rollouts of the entry %q", key)
+	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		list, err = c.RolloutList(ctx, key)
 		if errors.Is(err, ErrUnsupported) {
 			return nil

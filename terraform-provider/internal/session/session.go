@@ -49,7 +49,7 @@ type Retry struct {
 // use.
 type Agent struct {
 	cfg     Config
-	unknown bool
+	unknown bool // the address is not known yet
 
 	mu      sync.Mutex
 	current string // the address in use; "" before the first connection
@@ -72,7 +72,7 @@ func (a *Agent) View(ctx context.Context) (membership.View, error) {
 	return view, err
 }
 
-// ViewOf is View for a caller that looks for services: see Require.
+// ViewOf is like View, but fails if the token may not read one of the services.
 func (a *Agent) ViewOf(ctx context.Context, services ...string) (membership.View, error) {
 	view, err := a.View(ctx)
 	if err != nil {
@@ -112,6 +112,8 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 	if err != nil {
 		return nil, membership.View{}, err
 	}
+
+	// If the agent reports external services, list their hosts together with the members.
 	list := c.View
 	if stats["gossip"][api.StatExternal] != "" {
 		list = c.Nodes
@@ -120,11 +122,13 @@ func (a *Agent) readView(ctx context.Context, c *client.Client) (api.Stats, memb
 	if err != nil {
 		return nil, membership.View{}, err
 	}
+
 	view := membership.NewView(stats["agent"]["name"], members)
 	view.Distrust = confidence.Distrust()
 	view.Datacenter = stats["gossip"][api.StatSites]
 	view.Scope = stats[api.StatsScope]["services"]
-	view.SinceContact, _ = time.ParseDuration(strings.TrimSuffix(stats["view"]["last_contact"], " ago")) // 0 if unknown
+	lastContact := strings.TrimSuffix(stats["view"]["last_contact"], " ago")
+	view.SinceContact, _ = time.ParseDuration(lastContact) // 0 if unknown
 	return stats, view, nil
 }
 
@@ -148,6 +152,7 @@ func (a *Agent) Join(ctx context.Context, node string, peers []string, replay bo
 		if node != "" && view.Observer != node {
 			return notSentError{finalError{&WrongNodeError{Want: node, Got: view.Observer}}}
 		}
+
 		self, _ := view.Member(view.Observer)
 		for _, peer := range peers {
 			result := PeerResult{Peer: peer, Self: isSelf(peer, self.Endpoint)}
@@ -214,17 +219,25 @@ func (a *Agent) write(ctx context.Context, op string, fn func(context.Context, *
 	return a.run(ctx, op, fn, (*Error).NotSent)
 }
 
-func (a *Agent) run(ctx context.Context, op string, fn func(context.Context, *client.Client) error, retry func(*Error) bool) error {
+// run calls fn with a new connection, and repeats it with growing pauses as Config.Retry allows. It
+// stops at a permanent error, or if mayRetry rejects the error. op names the operation in the log and
+// in the returned [*Error].
+func (a *Agent) run(
+	ctx context.Context, op string, fn func(context.Context, *client.Client) error, mayRetry func(*Error) bool,
+) error {
 	if a.unknown {
 		return &Error{Op: op, Err: ErrUnknownAddress}
 	}
+
 	ctx = tflog.NewSubsystem(ctx, "client")
 	if a.cfg.Token != "" { // this package does not log the token; other packages might
 		ctx = tflog.SubsystemMaskLogStrings(ctx, "client", a.cfg.Token)
 	}
+
 	pause := a.cfg.Retry.MinWait
 	var useful *Error // the last error that says more than "deadline exceeded"
-	for begin, try := time.Now(), 0; ; try++ {
+	begin := time.Now()
+	for try := 0; ; try++ {
 		start := time.Now()
 		addr, err := a.once(ctx, fn)
 		fields := map[string]any{"operation": op, "address": addr, "elapsed": time.Since(start).String()}
@@ -232,9 +245,11 @@ func (a *Agent) run(ctx context.Context, op string, fn func(context.Context, *cl
 			tflog.SubsystemDebug(ctx, "client", "request succeeded", fields)
 			return nil
 		}
+
 		failure := &Error{Op: op, Addr: addr, Err: err}
 		fields["error"] = err.Error()
-		more := try < a.cfg.Retry.Max
+
+		hasRetries := try < a.cfg.Retry.Max
 		var (
 			nodes       *NodesError
 			risks       *KeyRisksError
@@ -242,23 +257,28 @@ func (a *Agent) run(ctx context.Context, op string, fn func(context.Context, *cl
 		)
 		switch {
 		case errors.As(err, &nodes):
+			// Responses to a key operation can be late or lost, so try for at least the timeout.
 			useful = failure
-			more = more || time.Since(begin) < a.cfg.Timeout
+			hasRetries = hasRetries || time.Since(begin) < a.cfg.Timeout
 		case errors.As(err, &risks):
 			useful = failure
 		case errors.As(err, &unreachable) && ctx.Err() == nil:
-			if useful == nil || !timedOut(err) { // a connection can time out shortly before ctx reports its end
+			// A connection can time out shortly before ctx reports its end. That is not useful either.
+			if useful == nil || !timedOut(err) {
 				useful = failure
 			}
-			more = more || a.cfg.Retry.Max > 0 && ctx.Value(retryKey{}) != nil
+			untilDeadline := a.cfg.Retry.Max > 0 && ctx.Value(retryKey{}) != nil // see RetryUntilDeadline
+			hasRetries = hasRetries || untilDeadline
 		}
+
 		if useful != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			failure = useful
 		}
-		if ctx.Err() != nil || failure.Permanent() || !more || !retry(failure) {
+		if ctx.Err() != nil || failure.Permanent() || !hasRetries || !mayRetry(failure) {
 			tflog.SubsystemDebug(ctx, "client", "request failed", fields)
 			return failure
 		}
+
 		fields["retry_in"] = pause.String()
 		tflog.SubsystemDebug(ctx, "client", "request failed, retrying", fields)
 		select {
@@ -275,7 +295,8 @@ func timedOut(err error) bool {
 	return ok && netErr.Timeout()
 }
 
-// once connects to the first address that accepts, and runs fn. It returns this address.
+// once connects to the first address that accepts, and runs fn. It returns this address, or a list
+// of all if none accepts. A permanent error, such as a wrong token, ends the search.
 func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Client) error) (string, error) {
 	addrs, chosen := a.addrs()
 	var errs []error
@@ -288,11 +309,13 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 			errs = append(errs, err)
 			continue
 		}
+
+		// The first connection of the run checks the cluster, and chooses the address for all others.
 		if !chosen {
 			err = a.checkCluster(ctx, c)
 		}
 		if err == nil {
-			a.keep(addr)
+			a.chooseAddr(addr)
 			err = fn(ctx, c)
 		}
 		_ = c.Close()
@@ -337,7 +360,8 @@ func (a *Agent) addrs() (addrs []string, chosen bool) {
 	return a.cfg.Addrs, false
 }
 
-func (a *Agent) keep(addr string) {
+// chooseAddr makes all later requests use this address, unless another one was chosen before.
+func (a *Agent) chooseAddr(addr string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.current == "" {

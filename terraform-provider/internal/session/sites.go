@@ -17,36 +17,43 @@ import (
 // the site does not export one of the services.
 func (a *Agent) SiteView(ctx context.Context, datacenter string, services ...string) (membership.View, error) {
 	datacenter = strings.ToLower(datacenter)
-	var unknown error
-	view, err := a.readSites(ctx, "list the services of the site "+datacenter, func(ctx context.Context, c *client.Client, view *membership.View) error {
+	op := "list the services of the site " + datacenter
+
+	// A missing site is not returned as an Error, so that a wait continues: its gateway may be starting.
+	var noCopyErr error
+	view, err := a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
 		if datacenter == view.Datacenter {
 			return nil
 		}
+
 		nodes, confidence, err := c.SiteNodes(ctx, datacenter)
-		if declined(err) { // not an Error, so that a wait continues: the gateway may be starting
-			unknown = fmt.Errorf("the agent %s has no copy of the site %s: %w", view.Observer, datacenter, err)
+		if declined(err) {
+			noCopyErr = fmt.Errorf("the agent %s has no copy of the site %s: %w", view.Observer, datacenter, err)
 			return nil
 		}
 		if err == nil && len(services) > 0 {
 			err = c.CheckSite(ctx, datacenter, services...)
 		}
+
 		*view = view.WithNodes(datacenter, nodes)
 		view.SiteProblem = confidence.Distrust()
 		return err
 	})
-	return view, cmp.Or(err, unknown)
+	return view, cmp.Or(err, noCopyErr)
 }
 
 // FailoverView is View with the failover rule applied to the service of a filter. The rule skips
 // sites that are not up. If then no instance serves, the view has a SiteProblem.
 func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (membership.View, error) {
 	name := filter.Instance.Name
-	return a.readSites(ctx, "apply the failover rule of "+name, func(ctx context.Context, c *client.Client, view *membership.View) error {
-		// A site can fail or return between two requests, so its state is read on both sides.
+	op := "apply the failover rule of " + name
+	return a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
+		// A site can fail or return between two requests, so read its state before and after the nodes.
 		before, err := skippedSites(ctx, c, name)
 		if err != nil {
 			return err
 		}
+
 		nodes, confidence, err := c.FailoverNodes(ctx, name)
 		if err != nil {
 			return err
@@ -56,6 +63,7 @@ func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (mem
 		if filter.Serves(*view) {
 			return nil
 		}
+
 		after, err := skippedSites(ctx, c, name)
 		if skipped := cmp.Or(after, before); skipped != "" {
 			view.SiteProblem = "no instance of " + name + " gets traffic, and " + skipped
@@ -65,7 +73,9 @@ func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (mem
 }
 
 // readSites reads the view, and lets change complete it if the agent knows sites.
-func (a *Agent) readSites(ctx context.Context, op string, change func(context.Context, *client.Client, *membership.View) error) (view membership.View, err error) {
+func (a *Agent) readSites(
+	ctx context.Context, op string, change func(context.Context, *client.Client, *membership.View) error,
+) (view membership.View, err error) {
 	err = a.read(ctx, op, func(ctx context.Context, c *client.Client) (err error) {
 		if _, view, err = a.readView(ctx, c); err != nil {
 			return err
@@ -90,23 +100,33 @@ func skippedSites(ctx context.Context, c *client.Client, service string) (string
 	if declined(err) {
 		return "the failover rules are not known: " + err.Error(), nil
 	}
+
+	// The service's own rule takes precedence over the rule for all services.
 	for _, name := range []string{strings.ToLower(service), api.AnyService} {
-		if i := slices.IndexFunc(list.Rules, func(r api.FailoverRule) bool { return r.Service == name }); i >= 0 {
-			if problem := unreachable(list.Rules[i], sites); problem != "" || err != nil {
-				return problem, err
-			}
-			return withheld(ctx, c, list.Rules[i], sites, service)
+		i := slices.IndexFunc(list.Rules, func(r api.FailoverRule) bool { return r.Service == name })
+		if i < 0 {
+			continue
 		}
+
+		problem := describeUnreachable(list.Rules[i], sites)
+		if problem != "" || err != nil {
+			return problem, err
+		}
+		return describeUnexported(ctx, c, list.Rules[i], sites, service)
 	}
 	return "", err
 }
 
-// withheld describes a site of a rule that does not export a service, or returns "".
-func withheld(ctx context.Context, c *client.Client, rule api.FailoverRule, known api.SitesResponse, service string) (string, error) {
+// describeUnexported describes a site of a rule that does not export a service, or returns "".
+func describeUnexported(
+	ctx context.Context, c *client.Client, rule api.FailoverRule, known api.SitesResponse, service string,
+) (string, error) {
 	for _, site := range sitesOf(rule, known) {
-		if err := c.CheckSite(ctx, site.Name, service); declined(err) {
+		err := c.CheckSite(ctx, site.Name, service)
+		if declined(err) {
 			return err.Error(), nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return "", err
 		}
 	}
@@ -120,8 +140,8 @@ func sitesOf(rule api.FailoverRule, known api.SitesResponse) []api.Site {
 	})
 }
 
-// unreachable describes the sites of a rule that are not up.
-func unreachable(rule api.FailoverRule, known api.SitesResponse) string {
+// describeUnreachable describes the sites of a rule that are not up.
+func describeUnreachable(rule api.FailoverRule, known api.SitesResponse) string {
 	var problems []string
 	for _, site := range sitesOf(rule, known) {
 		if site.State != api.SiteUp {
@@ -136,7 +156,8 @@ func unreachable(rule api.FailoverRule, known api.SitesResponse) string {
 	return strings.Join(problems, "; ")
 }
 
-// declined reports whether the agent lacks a site, or the entries of its cluster. Both can change.
+// declined reports whether the agent has refused a request for another reason than the token. It
+// then lacks a site, or the entries of its cluster. Both can change.
 func declined(err error) bool {
 	_, refused := errors.AsType[*client.RemoteError](err)
 	return refused && !errors.Is(err, client.ErrAuth)

@@ -66,8 +66,8 @@ func (r *tagRun) claim(table map[string]string, id string, keys []string) (other
 	return others
 }
 
-// in returns a function that reports whether a table has a tag.
-func in[V any](r *tagRun, table map[string]V) func(key string) bool {
+// inTable returns a function that reports whether a table has a tag.
+func inTable[V any](r *tagRun, table map[string]V) func(key string) bool {
 	return func(key string) bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -84,7 +84,9 @@ func (r *tagRun) await(ctx context.Context, limit time.Duration, keys []string, 
 		r.mu.Lock()
 		changed := r.changed
 		r.mu.Unlock()
-		if !slices.ContainsFunc(keys, func(key string) bool { return !satisfies(key) }) {
+
+		pending := func(key string) bool { return !satisfies(key) }
+		if !slices.ContainsFunc(keys, pending) {
 			return
 		}
 		select {
@@ -125,17 +127,23 @@ func ownTags(ctx context.Context, c *client.Client) (node string, tags map[strin
 }
 
 // ChangeTags changes tags of the agent and waits until its member list shows them. Unless node is
-// "", the agent must have this name. ChangeTags returns the name of the agent and the result. If an
-// error occurs after the tags may have changed, it returns all three. Otherwise the name is "", and
-// the result has only the remaining tags that other resources had left for this change.
-func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Change) (changed string, result tagowner.Result, err error) {
+// "", the agent must have this name.
+//
+// If the tags may have changed, it returns the name of the agent and the result, also with an error.
+// Otherwise changedNode is "", and only result.Remaining is set: it has the tags that other resources
+// had handed over to this change, and that still exist.
+func (a *Agent) ChangeTags(
+	ctx context.Context, node string, change tagowner.Change,
+) (changedNode string, result tagowner.Result, err error) {
 	if err := a.handOver(ctx, change); err != nil {
 		return "", result, err
 	}
+
 	a.changing.Lock()
 	defer a.changing.Unlock()
-	others := tagowner.Others{Wanted: in(a.tags, a.tags.planned)}
+	others := tagowner.Others{Wanted: inTable(a.tags, a.tags.planned)}
 	a.tags.update(func() { others.Released = maps.Clone(a.tags.released) })
+
 	err = a.read(ctx, "change the agent's tags", func(ctx context.Context, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, a.cfg.Timeout)
 		defer cancel()
@@ -146,26 +154,37 @@ func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Cha
 		if node != "" && name != node {
 			return finalError{&WrongNodeError{Want: node, Got: name}}
 		}
+
 		next, err := change.Plan(now, others)
 		if err == nil {
-			err = update(ctx, c, next)
+			err = sendTags(ctx, c, next)
 		}
+
+		// After a rejection, no resource owns the tags that others have handed over. Release them.
 		var conflict *tagowner.ConflictError
-		if errors.As(err, &conflict) || (&Error{Err: err}).Refused() {
-			undo, _ := change.Undo(others).Plan(now, tagowner.Others{Wanted: func(string) bool { return false }}) // has no conflicts
-			undoErr := update(ctx, c, undo)
+		rejected := errors.As(err, &conflict) || (&Error{Err: err}).Refused()
+		if rejected {
+			noOthers := tagowner.Others{Wanted: func(string) bool { return false }}
+			undo, _ := change.Undo(others).Plan(now, noOthers) // releasing tags causes no conflicts
+			undoErr := sendTags(ctx, c, undo)
 			if undoErr == nil {
 				result.Remaining = append(result.Remaining, undo.Remaining...)
 			}
 			return finalError{errors.Join(err, undoErr)}
 		}
-		changed = name
+
+		changedNode = name
 		result = next
-		// If the response was lost, the next try finds these tags. They must not count as existing tags.
-		maps.Copy(others.Released, tagowner.Change{Owned: next.Owned}.Released())
+
+		// If the response was lost, the next try finds these tags. Record them as handed over, so
+		// that they do not count as tags that existed before.
+		releaseAll := tagowner.Change{Owned: next.Owned}
+		maps.Copy(others.Released, releaseAll.Released())
 		return err
 	})
-	if changed == "" { // a resource that releases these tags must not keep them for this one
+
+	// If nothing was set, a resource that releases these tags later must not keep them for this one.
+	if changedNode == "" {
 		a.tags.update(func() {
 			for _, key := range change.Taken() {
 				delete(a.tags.planned, key)
@@ -173,23 +192,27 @@ func (a *Agent) ChangeTags(ctx context.Context, node string, change tagowner.Cha
 		})
 	}
 	if err != nil {
-		return changed, result, err
+		return changedNode, result, err
 	}
-	err = poll.Until(ctx, 50*time.Millisecond, poll.MinTry, func(ctx context.Context) (bool, error) {
+	return changedNode, result, a.awaitTags(ctx, changedNode, result)
+}
+
+// awaitTags waits until the member list of the agent, whose name is node, shows the changed tags.
+func (a *Agent) awaitTags(ctx context.Context, node string, result tagowner.Result) error {
+	return poll.Until(ctx, 50*time.Millisecond, poll.MinTry, func(ctx context.Context) (bool, error) {
 		view, err := a.View(ctx)
 		if err != nil {
 			return false, err
 		}
-		if self, _ := view.Member(changed); !result.Shown(self.Tags) {
-			return false, fmt.Errorf("the member list of the agent %s does not show the new tags", changed)
+		if self, _ := view.Member(node); !result.Shown(self.Tags) {
+			return false, fmt.Errorf("the member list of the agent %s does not show the new tags", node)
 		}
 		return true, nil
 	})
-	return changed, result, err
 }
 
-// update sends the change to the agent, unless it is empty.
-func update(ctx context.Context, c *client.Client, change tagowner.Result) error {
+// sendTags sends the change to the agent, unless it is empty.
+func sendTags(ctx context.Context, c *client.Client, change tagowner.Result) error {
 	if len(change.Set) == 0 && len(change.Delete) == 0 {
 		return nil
 	}
@@ -202,6 +225,7 @@ func (a *Agent) handOver(ctx context.Context, change tagowner.Change) error {
 	released := change.Released()
 	taken := change.Taken()
 	a.tags.update(func() { maps.Copy(a.tags.released, released) })
+
 	if len(taken) > 0 {
 		_, now, err := a.Tags(ctx)
 		if err != nil {
@@ -211,8 +235,10 @@ func (a *Agent) handOver(ctx context.Context, change tagowner.Change) error {
 			_, exists := now[key]
 			return !exists
 		})
-		a.tags.await(ctx, a.cfg.Handover, taken, in(a.tags, a.tags.released))
+		a.tags.await(ctx, a.cfg.Handover, taken, inTable(a.tags, a.tags.released))
 	}
-	a.tags.await(ctx, a.cfg.Handover/4, slices.Collect(maps.Keys(released)), in(a.tags, a.tags.planned))
+
+	releasedKeys := slices.Collect(maps.Keys(released))
+	a.tags.await(ctx, a.cfg.Handover/4, releasedKeys, inTable(a.tags, a.tags.planned))
 	return nil
 }

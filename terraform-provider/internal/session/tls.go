@@ -20,11 +20,13 @@ func (c Config) endpoint(addr string) (string, func(context.Context, string, str
 	if !ok {
 		return addr, nil
 	}
+
 	return host, func(ctx context.Context, network, host string) (net.Conn, error) {
 		plain, err := new(net.Dialer).DialContext(ctx, network, host)
 		if err != nil {
 			return nil, err
 		}
+
 		cfg := c.TLS.Clone()
 		if cfg.ServerName == "" {
 			cfg.ServerName, _, _ = net.SplitHostPort(host) // ParseAddress has checked it
@@ -52,7 +54,7 @@ func isTLS(err error) (yes, final bool) {
 		record      tls.RecordHeaderError
 		alert       *net.OpError
 	)
-	final = errors.As(err, &certificate) || errors.As(err, &record) ||
-		errors.As(err, &alert) && alert.Op == "remote error" // crypto/tls reports an alert of the server like this
+	serverAlert := errors.As(err, &alert) && alert.Op == "remote error" // as crypto/tls reports it
+	final = errors.As(err, &certificate) || errors.As(err, &record) || serverAlert
 	return final || errors.As(err, &handshake), final
 }

@@ -59,8 +59,8 @@ func (e *ConflictError) Error() string {
 	return "these tags already exist with another value: " + strings.Join(e.Tags, ", ")
 }
 
-// Plan compares the change with the current tags of the agent. It can return a [*ConflictError].
-// All lists are sorted.
+// Plan compares the change with now, the current tags of the agent, and returns which tags to set
+// and to delete. It can return a [*ConflictError]. All lists are sorted.
 func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 	next := Result{Set: map[string]string{}, Owned: Tags{Set: c.Want, Previous: map[string]string{}}}
 	changed, deleted := c.sincePlan(now, others)
@@ -68,39 +68,54 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		return Result{}, &ConflictError{Tags: changed, SincePlan: true}
 	}
 	next.Restored = deleted
+
+	// Set the wanted tags, and record for each the value to restore when the resource releases it.
 	var conflicts []string
 	for _, key := range slices.Sorted(maps.Keys(c.Want)) {
 		current, exists := now[key]
 		if !exists || current != c.Want[key] {
 			next.Set[key] = c.Want[key]
 		}
-		previous, existed := c.Owned.Previous[key]
-		if _, owned := c.Owned.Set[key]; !owned {
-			if released, handed := others.Released[key]; !handed {
-				previous = current
-				existed = exists
-				if exists && current != c.Want[key] && !c.Overwrite {
-					conflicts = append(conflicts, key+"="+current)
-				}
-			} else if existed = released.Previous != nil; existed {
+
+		previous, hasPrevious := c.Owned.Previous[key]
+		_, owned := c.Owned.Set[key]
+		released, handedOver := others.Released[key]
+		switch {
+		case owned:
+		// The value to restore stays the same.
+		case handedOver:
+			// Inherit the value that the other resource would have restored.
+			hasPrevious = released.Previous != nil
+			if hasPrevious {
 				previous = *released.Previous
 			}
+		default:
+			// The tag is new to this resource. If it exists, something else has set it.
+			previous = current
+			hasPrevious = exists
+			if exists && current != c.Want[key] && !c.Overwrite {
+				conflicts = append(conflicts, key+"="+current)
+			}
 		}
-		if existed && exists { // nothing to restore if the tag was deleted in the meantime
+		if hasPrevious && exists { // nothing to restore if the tag was deleted in the meantime
 			next.Owned.Previous[key] = previous
 		}
 	}
 	if len(conflicts) > 0 {
 		return Result{}, &ConflictError{Tags: conflicts}
 	}
+
+	// Release the owned tags that are not wanted any more.
 	for _, key := range missing(c.Owned.Set, c.Want) {
 		current, exists := now[key]
-		previous, existed := c.Owned.Previous[key]
+		previous, hasPrevious := c.Owned.Previous[key]
 		switch {
-		case !exists, others.Wanted(key): // it stays for the other resource
-		case current != c.Owned.Set[key], existed && current == previous:
+		case !exists, others.Wanted(key):
+		// The tag is gone already, or it stays for another resource.
+		case current != c.Owned.Set[key], hasPrevious && current == previous:
+			// Something else has changed the tag, or it has its previous value already.
 			next.Remaining = append(next.Remaining, key+"="+current)
-		case existed:
+		case hasPrevious:
 			next.Set[key] = previous
 			next.Remaining = append(next.Remaining, key+"="+previous)
 		default:
@@ -115,10 +130,16 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 func (c Change) sincePlan(now map[string]string, others Others) (changed, deleted []string) {
 	for _, key := range slices.Sorted(maps.Keys(c.Want)) {
 		_, owned := c.Owned.Set[key]
-		_, handed := others.Released[key]
+		_, handedOver := others.Released[key]
+		if c.Shown == nil || !owned || handedOver {
+			continue
+		}
+
 		shown, existed := c.Shown[key]
-		switch current, exists := now[key]; {
-		case c.Shown == nil, !owned, handed, exists == existed && current == shown:
+		current, exists := now[key]
+		switch {
+		case exists == existed && current == shown:
+			// The tag is as the plan has shown it.
 		case !exists:
 			deleted = append(deleted, key)
 		case current != c.Want[key]:
@@ -141,8 +162,8 @@ func (c Change) Released() map[string]Release {
 	return released
 }
 
-// Undo returns the change that releases the tags that other resources left on the agent for c. It
-// is for a change that was rejected.
+// Undo is for a change that was rejected. Other resources may have left tags on the agent, because
+// c was to take them over. Undo returns the change that releases these tags.
 func (c Change) Undo(others Others) Change {
 	left := Tags{Set: map[string]string{}, Previous: map[string]string{}}
 	for _, key := range c.Taken() {

@@ -75,12 +75,17 @@ func (n notEmpty) ValidateSet(ctx context.Context, req validator.SetRequest, res
 	n.check(ctx, req.Path, req.ConfigValue, &resp.Diagnostics)
 }
 
-func (n notEmpty) check(ctx context.Context, at path.Path, value interface {
+// collection is a list or a set.
+type collection interface {
 	attr.Value
 	Elements() []attr.Value
-}, diags *diag.Diagnostics,
-) {
-	if value.IsNull() || value.IsUnknown() || slices.ContainsFunc(value.Elements(), func(e attr.Value) bool { return !e.IsNull() }) {
+}
+
+func (n notEmpty) check(ctx context.Context, at path.Path, value collection, diags *diag.Diagnostics) {
+	if value.IsNull() || value.IsUnknown() {
+		return
+	}
+	if slices.ContainsFunc(value.Elements(), func(e attr.Value) bool { return !e.IsNull() }) {
 		return
 	}
 	diags.AddAttributeError(at, "The value is empty", "It "+n.Description(ctx)+".")
@@ -133,6 +138,7 @@ func EventName() validator.String {
 	return text{"the name of a user event", func(s string) error { return checkName(s, "user") }}
 }
 
+// checkName checks that a handler can subscribe to s as KIND:NAME. kind is "user" or "query".
 func checkName(s, kind string) error {
 	switch {
 	case s == "":
@@ -159,7 +165,9 @@ func Seed() validator.String {
 		switch {
 		case !ok:
 			return checkPeer(s)
-		case kind == "exec" && strings.TrimSpace(rest) != "", kind == "srv" && rest != "" && !strings.ContainsAny(rest, ":/ \t"):
+		case kind == "exec" && strings.TrimSpace(rest) != "":
+			return nil
+		case kind == "srv" && rest != "" && !strings.ContainsAny(rest, ":/ \t"):
 			return nil
 		}
 		return errors.New("write an address, exec=COMMAND, or srv=NAME without a port")
@@ -225,7 +233,8 @@ func EntryValueBase64() validator.String {
 func entryValue(size func(string) int) validator.String {
 	return text{fmt.Sprintf("at most %d KiB", maxEntryValue>>10), func(s string) error {
 		if n := size(s); n > maxEntryValue {
-			return fmt.Errorf("the value has %d bytes, but the limit is %d; split it, or write a reference to the data", n, maxEntryValue)
+			return fmt.Errorf("the value has %d bytes, but the limit is %d; split it, or write a reference to the data",
+				n, maxEntryValue)
 		}
 		return nil
 	}}

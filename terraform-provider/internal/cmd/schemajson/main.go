@@ -24,6 +24,7 @@ func main() {
 	}
 }
 
+// run asks the provider for its schemas, and prints them. Any diagnostic counts as an error.
 func run(ctx context.Context) error {
 	server := providerserver.NewProtocol6(provider.New("dev")())()
 	schemas, err := server.GetProviderSchema(ctx, &tfprotov6.GetProviderSchemaRequest{})
@@ -34,9 +35,12 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, d := range append(schemas.Diagnostics, identities.Diagnostics...) {
-		return errors.New(d.Summary + ": " + d.Detail)
+
+	diags := append(schemas.Diagnostics, identities.Diagnostics...)
+	if len(diags) > 0 {
+		return errors.New(diags[0].Summary + ": " + diags[0].Detail)
 	}
+
 	return json.NewEncoder(os.Stdout).Encode(object{
 		"format_version": "1.0",
 		"provider_schemas": object{"gossip": object{
@@ -57,10 +61,11 @@ func run(ctx context.Context) error {
 // object is a JSON object.
 type object map[string]any
 
-func convert[S any](schemas map[string]S, one func(S) object) object {
+// convert returns an object with the result of toObject for each schema, by name.
+func convert[S any](schemas map[string]S, toObject func(S) object) object {
 	o := object{}
 	for name, s := range schemas {
-		o[name] = one(s)
+		o[name] = toObject(s)
 	}
 	return o
 }
@@ -80,6 +85,7 @@ func block(b *tfprotov6.SchemaBlock) object {
 	}
 }
 
+// attributes returns the JSON form of attributes, by name. Each has a type, or nested attributes.
 func attributes(list []*tfprotov6.SchemaAttribute) object {
 	o := object{}
 	for _, a := range list {
