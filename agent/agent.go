@@ -80,38 +80,39 @@ type Agent struct {
 	invitation *invitation.Invitation // nil without one
 	cluster    *cluster.Cluster
 
-	pipeline  *event.Pipeline
-	events    *event.Log
-	handlers  *handler.Runner
-	receipts  *receipt.Store // results of recent user events
-	kv        *entries.Store
-	storeSync *storesync.Sync
-	identity  *storesync.Identity
-	catchUp   *entries.CatchUp // nil without await_entry_handlers
-	catalog   *catalog.Catalog
-	externals *catalog.Externals
-	sites     *sites.Directory
-	gateway   *gateway.Gateway
-	rollbacks *rollback.Detector
-	services  *registry.Registry // of this agent
-	updates   *update.Updater
-	balancers *balancer.Balancers
-	rollouts  *rollout.Manager
-	installs  *follow.Installers
-	backend   *backend.Backend
-	frontend  *frontend.Frontend
-	checkRuns func() uint64
-	scripts   atomic.Int32      // entry handlers that run
-	dns       *dnsbridge.Bridge // nil if off
-	syslog    *syslog.Feed      // nil if off
+	pipeline       *event.Pipeline
+	events         *event.Log
+	handlers       *handler.Runner
+	receipts       *receipt.Store // results of recent user events
+	kv             *entries.Store
+	storeSync      *storesync.Sync
+	identity       *storesync.Identity
+	catchUp        *entries.CatchUp // nil without await_entry_handlers
+	catalog        *catalog.Catalog
+	externals      *catalog.Externals
+	sites          *sites.Directory
+	gateway        *gateway.Gateway
+	rollbacks      *rollback.Detector
+	services       *registry.Registry // of this agent
+	updates        *update.Updater
+	balancers      *balancer.Balancers
+	rollouts       *rollout.Manager
+	installs       *follow.Installers
+	backend        *backend.Backend
+	frontend       *frontend.Frontend
+	checkRuns      func() uint64
+	runningScripts atomic.Int32      // number of entry handlers that are running
+	dns            *dnsbridge.Bridge // nil if off
+	syslog         *syslog.Feed      // nil if off
 
-	// startedRollouts is rollouts for the entry handlers, which start earlier.
+	// startedRollouts has the same value as rollouts. The entry handlers read this copy, because
+	// they start before the rollouts do.
 	startedRollouts atomic.Pointer[rollout.Manager]
 
-	dataDir  string       // this agent's directory; "" if off
-	unusable error        // why it is off although it is configured
-	folder   *nodedir.Dir // nil if off
-	joined   int          // members contacted by start_join
+	dataDir    string       // this agent's directory; "" if off
+	dataDirErr error        // why the directory is off although data_dir is set
+	folder     *nodedir.Dir // nil if off
+	joined     int          // members contacted by start_join
 
 	host host.Host
 
@@ -122,13 +123,13 @@ type Agent struct {
 	done     chan struct{}
 	err      error // why done is closed
 
-	reload   sync.Mutex // serialises Reload
-	settings Config     // cfg with the reloaded settings
-	awaits   bool       // await_entry_handlers has been on in this run
+	reload         sync.Mutex // serialises Reload
+	settings       Config     // cfg with the reloaded settings
+	awaitsHandlers bool       // await_entry_handlers has been on in this run
 }
 
-// New validates the settings and reads the invitation, keyring and tags files. Nothing runs yet. It completes
-// the settings (config.Config.Complete) and logs warnings about them.
+// New validates the settings and reads the invitation, keyring and tags files. Nothing runs yet. It
+// completes the settings (config.Config.Complete) and logs warnings about them.
 func New(cfg Config, opts Options) (*Agent, error) {
 	cfg = cfg.Clone()
 	warnings, err := cfg.Complete()
@@ -143,6 +144,7 @@ func New(cfg Config, opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	a := &Agent{
 		cfg:        cfg,
 		settings:   cfg,
@@ -159,10 +161,12 @@ func New(cfg Config, opts Options) (*Agent, error) {
 			Hold:   opts.HoldLog,
 		}),
 	}
+
 	a.log = a.logs.Logger("agent")
 	for _, w := range warnings {
 		a.log.Warn(w)
 	}
+
 	if a.cluster, err = cluster.New(a.life, cfg, inv, a.logs); err != nil {
 		return nil, err
 	}

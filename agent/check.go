@@ -11,23 +11,27 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
 )
 
-// Check validates what Start would use: addresses, the size of the tags, folders, tokens, certificates, and the keys and files of DNS.
-// It does not listen, write, or contact other members, so it can run beside an agent with the same configuration. It takes the place of Start.
+// Check validates what Start would use: addresses, the size of the tags, folders, tokens,
+// certificates, and the keys and files of DNS. It does not listen, write, or contact other members,
+// so it can run beside an agent with the same configuration. Call it instead of Start.
 func (a *Agent) Check(ctx context.Context) error {
 	defer func() { _ = a.life.Stop(ctx) }() // nothing was started
+
 	var errs config.Errors
 	add := func(err error) {
 		if err != nil {
 			errs = append(errs, err)
 		}
 	}
-	var err error
-	a.addrs, err = a.cfg.Addresses(ctx)
-	add(err)
+
+	var addrErr error
+	a.addrs, addrErr = a.cfg.Addresses(ctx)
+	add(addrErr)
 	add(a.cluster.Check())
 	add(a.checkDataDir())
 	add(gateway.CheckFiles(a.cfg.Sites))
-	for _, file := range []struct{ setting, path string }{{"snapshot_path", a.cfg.SnapshotPath}, {"tags_file", a.cfg.TagsFile}} {
+
+	for _, file := range a.exclusiveFiles() {
 		if file.path == "" {
 			continue
 		}
@@ -35,10 +39,12 @@ func (a *Agent) Check(ctx context.Context) error {
 			add(fmt.Errorf("the folder of %s must exist: %w", file.setting, err))
 		}
 	}
-	if err == nil { // these parts need the addresses
+
+	if addrErr == nil { // these parts need the addresses
 		add(a.openFrontend())
 		add(a.checkDNS())
 	}
+
 	if len(errs) > 0 {
 		return errs
 	}
@@ -47,7 +53,8 @@ func (a *Agent) Check(ctx context.Context) error {
 
 func (a *Agent) checkDataDir() error {
 	if a.cfg.AwaitEntryHandlers && a.cfg.DataDir == "" {
-		return errors.New("await_entry_handlers needs a data_dir: otherwise each restart of the agent takes its services out of traffic")
+		return errors.New("await_entry_handlers needs a data_dir: " +
+			"otherwise each restart of the agent takes its services out of traffic")
 	}
 	return nil
 }

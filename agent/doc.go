@@ -1,9 +1,11 @@
-// Package agent is a whole agent as a value: what runs on every host of a cluster. It puts the parts together
-// (cluster, entries, catalog, backend, listeners), starts them bottom-up, and stops them in reverse. The command line
-// in cmd/gossip turns flags and signals into calls of this package; other programs may embed an agent the same way.
+// Package agent is a whole agent as a value: what runs on every host of a cluster. It puts the
+// parts together (cluster, entries, catalog, backend, listeners), starts them bottom-up, and stops
+// them in reverse. The command line in cmd/gossip turns flags and signals into calls of this
+// package; other programs may embed an agent the same way.
 //
 //	cfg := agent.DefaultConfig()
-//	cfg.NodeName, cfg.Tags["role"] = "web-1", "web"
+//	cfg.NodeName = "web-1"
+//	cfg.Tags["role"] = "web"
 //	a, err := agent.New(cfg, agent.Options{LogOutput: os.Stdout})
 //	...
 //	err = a.Start(ctx) // joins the configured members

@@ -16,18 +16,20 @@ import (
 	"github.com/gossip/gossip/agent/internal/storesync"
 )
 
-// openKV loads the key-value store.
+// openKV loads the key-value store, and starts its synchronisation with other members. Then it
+// starts the catalog, which keeps the services of the cluster in that store.
 func (a *Agent) openKV() error {
 	specs, _, err := handler.SplitEntries(a.cfg.EventHandlers)
 	if err != nil {
 		return err
 	}
+
 	log := a.logs.Logger("kv")
 	var saved []byte
 	a.kv, saved, err = entries.Open(a.life, entries.Config{
 		Self:           a.cfg.NodeName,
 		Dir:            a.dataDir,
-		Unusable:       a.unusable,
+		Unusable:       a.dataDirErr,
 		Limit:          a.cfg.KVLimit << 20,
 		WriteRate:      a.cfg.KVWriteRate,
 		TombstoneTTL:   a.cfg.KVTombstoneTTL,
@@ -36,38 +38,22 @@ func (a *Agent) openKV() error {
 		HandlerTimeout: a.cfg.HandlerTimeout,
 		Direction:      rollout.Direction,
 		Candidates:     rollout.Candidates,
-		Run: func(ctx context.Context, command string, env []string, input []byte) (string, error) {
-			script := handler.Script{
-				Command: command,
-				Event:   "entry",
-				Self:    a.handlerSelf(),
-				Env:     env,
-				Input:   input,
-				Timeout: a.cfg.HandlerTimeout,
-				Shell:   a.host.Shell,
-			}
-			if rollouts := a.startedRollouts.Load(); rollouts != nil {
-				finish := rollouts.DrainForRetry(ctx, env)
-				defer finish()
-			}
-			a.scripts.Add(1)
-			defer a.scripts.Add(-1)
-			return script.Run(ctx, a.life)
-		},
-		View:    a.View(),
-		Network: a.cluster.Gossip(),
-		Call:    a.cluster.Call,
-		Repairs: a.cluster.EntryRepairs(),
-		Now:     a.host.Now,
-		Log:     log,
+		Run:            a.runEntryHandler,
+		View:           a.View(),
+		Network:        a.cluster.Gossip(),
+		Call:           a.cluster.Call,
+		Repairs:        a.cluster.EntryRepairs(),
+		Now:            a.host.Now,
+		Log:            log,
 	})
 	if err != nil {
 		return err
 	}
 	a.life.OnStop("entries", a.kv.Stop)
-	var invited string
+
+	var invitedStore string // the ID of the store that the invitation names
 	if a.invitation != nil {
-		invited = a.invitation.Store
+		invitedStore = a.invitation.Store
 	}
 	a.storeSync = storesync.Start(a.life, storesync.Config{
 		Self:     a.cfg.NodeName,
@@ -76,7 +62,7 @@ func (a *Agent) openKV() error {
 		Repairs:  a.cluster.EntryRepairs(),
 		View:     a.View(),
 		Cluster:  a.cluster,
-		Invited:  invited,
+		Invited:  invitedStore,
 		Adopt:    a.cfg.KVConflict == config.ConflictAdopt,
 		Rollouts: rollout.Unfinished,
 		Now:      a.host.Now,
@@ -84,14 +70,19 @@ func (a *Agent) openKV() error {
 	})
 	a.life.OnStop("comparisons", a.storeSync.Stop)
 	a.identity = a.storeSync.Identity()
-	if invited != "" && a.dataDir != "" {
-		if err := nodedir.Consume(a.cfg.DataDir, nodedir.MoveFile, invited, a.identity.MoveIn); err != nil {
+
+	// The setup of an invited host can leave marker files in data_dir: the host has moved here from
+	// another cluster, or it founds this one. Each marker is acted on once, and then removed.
+	if invitedStore != "" && a.dataDir != "" {
+		if err := nodedir.Consume(a.cfg.DataDir, nodedir.MoveFile, invitedStore, a.identity.MoveIn); err != nil {
 			return fmt.Errorf("cannot put the entries of the former cluster aside: %w", err)
 		}
-		if err := nodedir.Consume(a.cfg.DataDir, nodedir.FounderFile, invited, a.storeSync.Declare); err != nil {
+		if err := nodedir.Consume(a.cfg.DataDir, nodedir.FounderFile, invitedStore, a.storeSync.Declare); err != nil {
 			return fmt.Errorf("cannot found the cluster: %w", err)
 		}
 	}
+
+	// Answer the messages and requests of other members about the store.
 	replicator := a.kv.Replicator()
 	a.cluster.HandleEntries(replicator.Receive, replicator.CollectDirect)
 	a.cluster.Handle(peer.KindCompare, replicator.AnswerUnnamed)
@@ -99,6 +90,37 @@ func (a *Agent) openKV() error {
 	a.cluster.Handle(peer.KindComparePublic, replicator.AnswerPublic)
 	a.cluster.Handle(peer.KindClaim, a.identity.AnswerClaim)
 	a.cluster.Handle(peer.KindOrigin, a.identity.AnswerOrigin)
+
+	a.startCatalog()
+	return nil
+}
+
+// runEntryHandler runs the command of an entry handler. If the handler repeats the failed install
+// of an undo or a repair, the host is drained meanwhile.
+func (a *Agent) runEntryHandler(ctx context.Context, command string, env []string, input []byte) (string, error) {
+	script := handler.Script{
+		Command: command,
+		Event:   "entry",
+		Self:    a.handlerSelf(),
+		Env:     env,
+		Input:   input,
+		Timeout: a.cfg.HandlerTimeout,
+		Shell:   a.host.Shell,
+	}
+
+	if rollouts := a.startedRollouts.Load(); rollouts != nil {
+		finish := rollouts.DrainForRetry(ctx, env)
+		defer finish()
+	}
+
+	a.runningScripts.Add(1)
+	defer a.runningScripts.Add(-1)
+	return script.Run(ctx, a.life)
+}
+
+// startCatalog follows the services of members and the external services in the store. It also
+// starts the detector for members that have gone back to a version without registered services.
+func (a *Agent) startCatalog() {
 	a.catalog = catalog.New(catalog.Config{
 		Self:          a.cfg.NodeName,
 		Store:         a.kv,
@@ -107,11 +129,13 @@ func (a *Agent) openKV() error {
 		Log:           a.logs.Logger("services"),
 	})
 	a.externals = catalog.FollowExternals(catalog.Config{Store: a.kv, View: a.View(), Log: a.logs.Logger("services")})
+
 	a.life.Every(catalog.SweepInterval, func(now time.Time) {
 		a.catalog.Sweep(now)
 		a.externals.Sweep(now)
 	})
 	a.life.Go(func() { a.catalog.Announce(a.life) })
+
 	a.rollbacks = rollback.New(rollback.Config{
 		View:      a.View(),
 		ProbeKind: peer.KindEntry,
@@ -124,5 +148,4 @@ func (a *Agent) openKV() error {
 	})
 	a.cluster.Handle(peer.KindRollback, a.rollbacks.Answer)
 	a.life.Go(func() { a.rollbacks.Run(a.life) })
-	return nil
 }

@@ -13,21 +13,33 @@ import (
 	"github.com/gossip/gossip/agent/safefile"
 )
 
-// lockFiles makes sure that no other agent writes the files that this agent keeps up to date. The keyring file is not among
-// them: agents that share one write the same keys.
-func (a *Agent) lockFiles() error {
-	if a.cfg.KeyringFile != "" {
-		safefile.RemoveLeftovers(a.cfg.KeyringFile) // they have keys
-	}
-	for _, file := range []struct{ setting, path string }{
+// configuredFile is a path together with the setting that names it. The path is "" if it is not set.
+type configuredFile struct{ setting, path string }
+
+// exclusiveFiles returns the files that this agent keeps up to date, and no other agent may write.
+// The keyring file is not among them: agents that share one write the same keys.
+func (a *Agent) exclusiveFiles() []configuredFile {
+	return []configuredFile{
 		{"snapshot_path", a.cfg.SnapshotPath},
 		{"tags_file", a.cfg.TagsFile},
-	} {
+	}
+}
+
+// lockFiles locks the exclusive files until the agent stops, and removes the temporary files of
+// interrupted saves. It fails only if another agent holds one of the locks.
+func (a *Agent) lockFiles() error {
+	if a.cfg.KeyringFile != "" {
+		safefile.RemoveLeftovers(a.cfg.KeyringFile) // the leftovers contain keys
+	}
+
+	for _, file := range a.exclusiveFiles() {
 		if file.path == "" {
 			continue
 		}
+
 		lock, err := filelock.Acquire(file.path, a.owner())
-		if held := (*filelock.HeldError)(nil); errors.As(err, &held) {
+		var held *filelock.HeldError
+		if errors.As(err, &held) {
 			return fmt.Errorf("%s: %w; stop that agent, or set another file for this one", file.setting, err)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
@@ -37,6 +49,7 @@ func (a *Agent) lockFiles() error {
 			a.log.Warn("another agent that uses the same file would not be noticed", "setting", file.setting, "err", err)
 			continue
 		}
+
 		safefile.RemoveLeftovers(file.path)
 		a.life.OnStop("lock of "+file.setting, func(context.Context) error { return lock.Release() })
 	}
@@ -49,12 +62,14 @@ func (a *Agent) owner() string {
 }
 
 // openDataDir opens and locks this agent's directory in data_dir. If the directory is unusable and
-// has no data, the agent runs without it, because its answers are still right. Clients then get an error
-// for each change that a restart would lose, unless it is the default and data_dir does not exist.
+// has no data, the agent runs without it, because its answers are still right. Clients then get an
+// error for each change that a restart would lose. They get none if the user has not chosen a
+// data_dir, and the default one does not exist.
 func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
 		return a.checkDataDir()
 	}
+
 	dir, err := nodedir.Open(nodedir.Config{
 		Path:           a.cfg.NodeDir(),
 		Node:           a.cfg.NodeName,
@@ -64,16 +79,20 @@ func (a *Agent) openDataDir() error {
 	})
 	switch {
 	case errors.Is(err, nodedir.ErrUnusable):
-		a.log.Warn("this agent will forget its cluster and its entries at a restart; set data_dir to a directory that it can write to",
+		a.log.Warn("this agent will forget its cluster and its entries at a restart; "+
+			"set data_dir to a directory that it can write to",
 			"data_dir", a.cfg.DataDir, "err", err)
-		_, missing := os.Stat(a.cfg.DataDir)
-		if missing == nil || a.cfg.DataDirSet || a.cfg.DataDir != config.DefaultDataDir() {
-			a.unusable = fmt.Errorf("data_dir: %w; repair or change it, and restart the agent", err)
+
+		_, statErr := os.Stat(a.cfg.DataDir)
+		defaultIsMissing := statErr != nil && !a.cfg.DataDirSet && a.cfg.DataDir == config.DefaultDataDir()
+		if !defaultIsMissing {
+			a.dataDirErr = fmt.Errorf("data_dir: %w; repair or change it, and restart the agent", err)
 		}
 		return nil
 	case err != nil:
 		return fmt.Errorf("data_dir: %w", err)
 	}
+
 	a.life.OnStop("lock of data_dir", func(context.Context) error { return dir.Close() })
 	a.dataDir = a.cfg.NodeDir()
 	a.folder = dir

@@ -12,36 +12,47 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// uninstalled is the output of an instance that awaits its release. After a downgrade, 0.5.0 continues
+// uninstalledReason is the output of an instance that awaits its release. After a downgrade, 0.5.0 continues
 // the hold only with exactly this text.
-const uninstalled = entries.HoldReason + ": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
+const uninstalledReason = entries.HoldReason +
+	": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
 
 // holdUninstalled keeps each new instance of a deployed service out of traffic until its release is
 // installed: the image of a new host may run an older one. await_entry_handlers does not cover a
-// reload, and would take the other services of the host out, too. before are the instances so far.
-// Call the result when the handlers of cfg run.
+// reload, and would take the other services of the host out, too.
+//
+// before has the instances from before this start or reload. Call await once the handlers of cfg
+// run: it starts goroutines that end each hold after the install.
 func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
 	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
+
+	// Find the services that are new on this host, and have a handler for their release.
 	var names []string
 	for _, s := range cfg.Services {
 		deployed := slices.ContainsFunc(specs, func(h handler.EntrySpec) bool {
 			return slices.Contains(h.Prefixes, api.DeployKey(s.Name))
 		})
-		if deployed && !slices.ContainsFunc(before, func(i service.Instance) bool { return i.Name == s.Name }) {
+		existed := slices.ContainsFunc(before, func(i service.Instance) bool { return i.Name == s.Name })
+		if deployed && !existed {
 			names = append(names, s.Name)
 		}
 	}
+
+	// Services that were waiting for their release continue to wait.
 	for _, i := range before {
 		if i.WhyMaintenance() == service.AwaitsRelease {
 			names = append(names, i.Name)
 		}
 	}
+
 	var held []string
 	for _, name := range names {
-		if a.services.HoldService(name, uninstalled) {
+		newlyHeld := a.services.HoldService(name, uninstalledReason)
+		if newlyHeld {
 			held = append(held, name)
 		}
 	}
+
 	return func() {
 		for _, name := range held {
 			a.endHoldAfterInstall(name)
@@ -49,6 +60,8 @@ func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await fu
 	}
 }
 
+// endHoldAfterInstall waits in the background until the handlers have installed the release of a
+// service, and then returns the service to traffic.
 func (a *Agent) endHoldAfterInstall(name string) {
 	a.life.Go(func() {
 		if a.kv.AwaitCaughtUp(a.life, api.DeployKey(name)) {
@@ -57,21 +70,29 @@ func (a *Agent) endHoldAfterInstall(name string) {
 	})
 }
 
-// holds is entries.Traffic.
-type holds struct {
+// trafficHolds implements entries.Traffic: it keeps services out of traffic while entry handlers catch up.
+type trafficHolds struct {
 	*registry.Registry
 	installs        *follow.Installers
 	endAfterInstall func(name string)
 }
 
-// HoldAlone applies to the handlers of 'gossip service init'. Those of the user may change any service.
-func (h holds) HoldAlone(key string, missed bool) bool {
-	name := path.Base(path.Dir(key))
-	if _, followed, _ := h.installs.Report(name); !followed || key != api.DeployKey(name) {
+// HoldAlone reports whether a single service waits for the handlers of key, so that the whole host
+// need not. If the host has missed the entry, it begins that wait. This applies only to the handlers
+// of 'gossip service init', because those of the user may change any service.
+func (h trafficHolds) HoldAlone(key string, missed bool) bool {
+	name := path.Base(path.Dir(key)) // the NAME of deploy/NAME/release
+	_, hasInstaller, _ := h.installs.Report(name)
+	if !hasInstaller || key != api.DeployKey(name) {
 		return false
 	}
-	if missed && h.HoldService(name, uninstalled) {
+	if !missed {
+		return h.HoldsService(name)
+	}
+
+	newlyHeld := h.HoldService(name, uninstalledReason)
+	if newlyHeld {
 		h.endAfterInstall(name)
 	}
-	return missed || h.HoldsService(name)
+	return true
 }

@@ -66,7 +66,7 @@ func TestMissedReleaseHoldsOnlyItsService(t *testing.T) {
 			f.Stop(cfg.NodeName)
 			start()
 			expect("after a restart", 0, held)
-			f.must(f.nth(1).services.Maintenance("", true, uninstalled))
+			f.must(f.nth(1).services.Maintenance("", true, uninstalledReason))
 			expect("with a misleading reason", time.Second, "operator operator")
 			f.must(f.nth(1).services.Maintenance("", false, ""))
 			f.write(nthName(0), key, "v2")

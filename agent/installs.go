@@ -11,8 +11,10 @@ import (
 // startInstalls connects to the installers of this host.
 func (a *Agent) startInstalls() {
 	a.installs = follow.New(a.life, a.host.DialInstaller)
-	// A handler that has lacked a key would otherwise pause for up to 5 minutes.
+	// Retry when the installer gets keys. A handler that has failed for lack of a key would
+	// otherwise pause for up to 5 minutes.
 	a.installs.OnKeys = func(service string) { a.kv.RetryHandlers(api.DeployKey(service)) }
+
 	specs, _, _ := handler.SplitEntries(a.cfg.EventHandlers) // they are validated
 	a.followInstalls(specs)
 }

@@ -49,13 +49,14 @@ func (a *Agent) Tags() map[string]string {
 
 // Keys carries out a key command on every member: api.CommandInstallKey, CommandUseKey,
 // CommandRemoveKey or, without a key, CommandListKeys. It ends when every live member has answered, or
-// after keyPatience. The response is complete even with an error.
+// after a time limit of at least 10 seconds. The response is complete even with an error.
 func (a *Agent) Keys(ctx context.Context, command, key string) (api.KeyResponse, error) {
 	return a.session().Keys(ctx, command, key)
 }
 
-// CheckKey returns the members that a key command would lock out of the cluster. See api.CheckKeyResponse. Members that do not
-// answer are asked twice, because the network may lose an answer.
+// CheckKey returns the members that a key command would lock out of the cluster. See
+// api.CheckKeyResponse. Members that do not answer are asked twice, because the network may lose an
+// answer.
 func (a *Agent) CheckKey(ctx context.Context, req api.CheckKeyRequest) (resp api.CheckKeyResponse, err error) {
 	return a.session().CheckKey(ctx, req)
 }
@@ -127,7 +128,8 @@ func (a *Agent) EventReceipts(ctx context.Context, req api.EventReceiptsRequest)
 	return a.session().EventReceipts(ctx, req)
 }
 
-// FollowEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
+// FollowEvent is EventReceipts, and reports the receipt of each member whenever its status changes.
+// Several goroutines call report.
 func (a *Agent) FollowEvent(
 	ctx context.Context, req api.EventReceiptsRequest, report func(api.EventReceipt),
 ) (api.EventReceiptsResponse, error) {
@@ -139,7 +141,8 @@ func (a *Agent) Why(ctx context.Context, req api.WhyRequest) (api.WhyResponse, e
 	return a.session().Why(ctx, req)
 }
 
-// Doctor tests the network between this agent and other members. It returns peer.ErrUnknownMember for an unknown name.
+// Doctor tests the network between this agent and other members. It returns
+// peer.ErrUnknownMember for an unknown name.
 func (a *Agent) Doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
 	return a.session().Doctor(ctx, req)
 }

@@ -28,24 +28,31 @@ func reloadHook(r Reloader) func(context.Context) (api.ReloadResponse, error) {
 	return r.Reload
 }
 
-// Reload applies the settings that can change while the agent runs: log level, event handlers, services, tags, sites, the access of
-// clients, and the keys and access rules of DNS. It returns the settings in use, because the caller handles signals by them. Tags that were changed at run
-// time stay. Other changes are only logged. After an error nothing has changed, except if valid tags could not be saved or
-// announced. Then all other settings are applied, and the error says so.
+// Reload applies the settings that can change while the agent runs: log level, event handlers,
+// services, tags, sites, the access of clients, and the keys and access rules of DNS. Tags that were
+// changed at run time stay. Changes of other settings are only logged. It returns the settings in
+// use, because the caller handles signals by them.
+//
+// After an error nothing has changed, except if valid tags could not be saved or announced. Then all
+// other settings are applied, and the error says so.
 func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.reload.Lock()
 	defer a.reload.Unlock()
+
 	cfg = cfg.Clone()
 	warnings, err := cfg.Complete()
-	if err == nil {
-		cfg, _, err = config.Accept(cfg)
+	if err != nil {
+		return a.settings, err
 	}
+	cfg, _, err = config.Accept(cfg)
 	if err != nil {
 		return a.settings, err
 	}
 	for _, w := range warnings {
 		a.log.Warn(w)
 	}
+
+	// Take the reloadable settings from cfg, and validate all of them before applying any.
 	next := a.settings.Reload(cfg)
 	level, err := logs.ParseLevel(next.LogLevel)
 	if err != nil {
@@ -55,7 +62,7 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err != nil {
 		return a.settings, err
 	}
-	specs, err := handler.ParseAll(events)
+	eventSpecs, err := handler.ParseAll(events)
 	if err != nil {
 		return a.settings, err
 	}
@@ -73,32 +80,44 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	if err := a.cluster.Tags().Check(next.Tags); err != nil {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)
 	}
+
+	// A new deployed service must be held before it is registered. The wait for its install begins
+	// at the end, when the new handlers run.
 	var before []service.Instance
 	for _, s := range a.services.Services() {
 		before = append(before, s.Instance)
 	}
-	defer a.holdUninstalled(next, before)()
+	awaitInstalls := a.holdUninstalled(next, before)
+	defer awaitInstalls()
+
 	// This is the last step that can refuse, and the first that changes something.
 	if err := a.services.Configure(next.Services, next.Checks); err != nil {
 		return a.settings, err
 	}
-	if kept := a.backend.WithKeyring(a.settings.Kept(cfg)); len(kept) > 0 {
-		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(kept, ", "))
+
+	needRestart := a.backend.WithKeyring(a.settings.Kept(cfg))
+	if len(needRestart) > 0 {
+		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(needRestart, ", "))
 	}
+
+	// Apply the remaining settings.
 	a.logs.SetLevel(level)
-	a.handlers.Replace(specs)
+	a.handlers.Replace(eventSpecs)
 	a.followInstalls(entrySpecs)
 	a.kv.SetHandlers(entrySpecs)
-	if next.AwaitEntryHandlers && !a.awaits {
-		a.awaits = true
+	if next.AwaitEntryHandlers && !a.awaitsHandlers {
+		// This reload turns the setting on. The next start must know how long the agent was away.
+		a.awaitsHandlers = true
 		a.life.Go(func() { a.kv.MarkCaughtUp(a.life) })
 	}
 	reloadDNS()
 	a.gateway.Configure(next.Sites)
 	reloadAccess()
 	a.backend.SetCredentials(credentialFiles(next))
+
 	a.backend.SetPending(a.settings.Kept(cfg))
 	a.settings = next
+
 	if err := a.cluster.Tags().Configure(next.Tags); err != nil {
 		return next, fmt.Errorf("failed to update tags: %w (%w)", err, config.ErrOthersApplied)
 	}
@@ -106,6 +125,8 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	return next, nil
 }
 
+// credentialFiles returns the paths of the tokens, certificates and keys that cfg puts to use. The
+// certificate of DNS is listed only if it differs from that of the agent.
 func credentialFiles(cfg Config) access.Files {
 	files := access.Files{Tokens: cfg.TokensFile, Cert: cfg.TLSCert, Key: cfg.TLSKey, ClusterTokens: cfg.ClusterTokens}
 	if cfg.TLSCert != "" {

@@ -29,6 +29,7 @@ func (a *Agent) startRollouts() {
 	})
 	a.startedRollouts.Store(a.rollouts)
 	a.life.OnStop("rollouts", a.rollouts.Stop)
+
 	a.cluster.Handle(peer.KindRollout, a.rollouts.Answer)
 	a.cluster.Handle(peer.KindEntry, a.rollouts.AnswerEntry)
 }

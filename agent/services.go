@@ -36,10 +36,11 @@ func (a *Agent) startServices() {
 		Resolve:         dnsbridge.Resolver(a.cfg, a.View()),
 		TaggedAddresses: a.addrs.Tagged,
 		Boot:            a.host.BootID(),
-		Unusable:        a.unusable,
+		Unusable:        a.dataDirErr,
 		Address:         a.cluster.Address().String(),
 	}
 	a.services = registry.New(cfg)
+
 	checks := check.New(check.Config{
 		Log: cfg.Log,
 		Changed: func(id string, result check.Result) {
@@ -53,15 +54,24 @@ func (a *Agent) startServices() {
 		Simulate: a.host.Check,
 	})
 	a.life.OnStop("checks", checks.Stop)
+
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
-	defer a.holdUninstalled(a.cfg, cfg.Before)()
-	a.awaits = a.cfg.AwaitEntryHandlers
-	if a.awaits {
-		published := len(cfg.Before) > 0
-		a.catchUp = a.kv.NewCatchUp(holds{a.services, a.installs, a.endHoldAfterInstall}, published, !published && a.services.HasServices())
+
+	// Begin the holds before the registry publishes anything. The goroutines that end them are
+	// deferred until the registry runs.
+	awaitInstalls := a.holdUninstalled(a.cfg, cfg.Before)
+	defer awaitInstalls()
+
+	a.awaitsHandlers = a.cfg.AwaitEntryHandlers
+	if a.awaitsHandlers {
+		traffic := trafficHolds{Registry: a.services, installs: a.installs, endAfterInstall: a.endHoldAfterInstall}
+		published := len(cfg.Before) > 0 // the last run has left instances in the store
+		withdrawn := !published && a.services.HasServices()
+		a.catchUp = a.kv.NewCatchUp(traffic, published, withdrawn)
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
 	}
+
 	a.services.Start(checks)
 	a.life.OnStop("services", func(context.Context) error {
 		a.services.Stop()
@@ -71,8 +81,10 @@ func (a *Agent) startServices() {
 	a.startUpdates()
 }
 
-// checkWorker is check.Config.Worker. It reads the latest report, which costs nothing. The gate needs a
-// fresh look, and so does a new status: the report may be older than the last look.
+// checkWorker runs the check of a worker, and returns its status and output. If the installer's
+// latest report confirms the status last, it uses that report, which costs nothing. Otherwise it
+// asks for a fresh observation. The gate needs one, and so does a new status, because the report may
+// be older than the last observation.
 func (a *Agent) checkWorker(ctx context.Context, name string, last service.Status) (service.Status, string) {
 	report, _, _ := a.installs.Report(name)
 	if status, output := report.Check(); status == last {
@@ -81,32 +93,43 @@ func (a *Agent) checkWorker(ctx context.Context, name string, last service.Statu
 	return a.installs.Look(ctx, name).Check()
 }
 
-// publisher returns registry.Config.Publish. It logs each new instance that only this host can use,
-// because files and Consul's API have no other way to warn.
+// publisher returns the function by which the registry publishes the instances of this agent. That
+// function warns once about each instance that only this host can use, because configuration files
+// and Consul's API have no other way to warn.
 func (a *Agent) publisher() func([]service.Instance) {
 	log := a.logs.Logger("services")
 	warned := map[string]bool{}
 	return func(instances []service.Instance) {
 		a.catalog.Publish(instances)
-		self, listed := a.View().Roster().Member(a.cfg.NodeName)
-		before := warned
+
+		// The set is rebuilt each time, so that it forgets instances that are gone or corrected.
+		warnedBefore := warned
 		warned = map[string]bool{}
-		for n := 0; listed && n < len(instances); n++ {
-			i := &instances[n]
-			if !view.HostOnly(self.Addr, i) {
+		self, listed := a.View().Roster().Member(a.cfg.NodeName)
+		if !listed {
+			return
+		}
+
+		for n := range instances {
+			instance := &instances[n]
+			if !view.HostOnly(self.Addr, instance) {
 				continue
 			}
-			warned[i.ID] = true
-			if !before[i.ID] {
-				log.Warn("a service has a loopback address, so clients on other hosts cannot use it", "id", i.ID, "address", i.Address)
+			warned[instance.ID] = true
+			if !warnedBefore[instance.ID] {
+				log.Warn("a service has a loopback address, so clients on other hosts cannot use it",
+					"id", instance.ID, "address", instance.Address)
 			}
 		}
 	}
 }
 
-// prelude is cluster.SavedStore.Prelude. Without it, the old instances of this agent would get traffic.
-func (a *Agent) prelude() [][]byte {
-	if !a.services.Outdated() && (a.catchUp == nil || !a.catchUp.HeldAtStart()) {
+// earlyEntries returns messages with the newest entries of this agent's instances, which members should
+// get before they learn of this start. Without them, the old instances would get traffic. It returns
+// nil unless the old results of checks are outdated, or the agent has started with a hold.
+func (a *Agent) earlyEntries() [][]byte {
+	needed := a.services.Outdated() || (a.catchUp != nil && a.catchUp.HeldAtStart())
+	if !needed {
 		return nil
 	}
 	return a.kv.Replicator().Messages(a.catalog.Newest())
@@ -123,6 +146,7 @@ func (a *Agent) startUpdates() {
 	})
 	a.cluster.Handle(peer.KindBalancer, a.balancers.Answer)
 	a.balancers.Watch(a.life)
+
 	a.updates = update.New(update.Config{
 		Confirm:  a.balancers.Confirm,
 		Parts:    a.balancers.Parts,

@@ -5,7 +5,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
 )
 
-// openSites follows the copies of other sites in the store. The gateway starts when the agent can send entries.
+// openSites follows the copies of other sites in the store, and creates the gateway. Start
+// configures the gateway later, when the agent can send entries.
 func (a *Agent) openSites() {
 	log := a.logs.Logger("sites")
 	a.sites = sites.Follow(a.life, sites.Config{
@@ -17,6 +18,7 @@ func (a *Agent) openSites() {
 		Log:        log,
 	})
 	a.life.Go(a.followTakeovers)
+
 	a.gateway = gateway.New(a.life, gateway.Config{
 		Self:       a.cfg.NodeName,
 		Datacenter: a.cfg.Datacenter,

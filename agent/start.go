@@ -21,8 +21,8 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// eventLog is the number of events by which a stream may be behind: two seconds at the maximum rate.
-const eventLog = 8192
+// eventLogSize is the number of events by which a stream may be behind: two seconds at the maximum rate.
+const eventLogSize = 8192
 
 // Start starts the agent and joins the configured members. After an error, everything that was
 // started has been stopped again.
@@ -32,6 +32,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 			_ = a.Stop(ctx) // the first error matters more
 		}
 	}()
+
 	began := time.Now()
 	a.host = host.From(ctx)
 	if err := a.startSyslog(); err != nil {
@@ -43,11 +44,15 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if a.addrs.Notice != "" {
 		a.log.Info(a.addrs.Notice)
 	}
-	a.log.Info("Serf agent starting", "node", a.cfg.NodeName, "gossip", a.opts.Version) // programs wait for Serf's text
+	// Programs wait for this text of Serf.
+	a.log.Info("Serf agent starting", "node", a.cfg.NodeName, "gossip", a.opts.Version)
+
+	// Lock and check the files. The key of an invitation is saved before the data directory is
+	// opened: once the agent has a folder there, the old keyring counts as used.
 	if err := a.lockFiles(); err != nil {
 		return err
 	}
-	if err := a.cluster.SaveInvitedKey(); err != nil { // first: with a folder in data_dir, the old keyring counts as used
+	if err := a.cluster.SaveInvitedKey(); err != nil {
 		return err
 	}
 	if err := a.openDataDir(); err != nil {
@@ -57,16 +62,24 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if err := registry.CheckFile(a.servicesFile()); err != nil {
 		return err
 	}
-	for _, step := range []func() error{a.startEvents, a.openCluster, a.openKV} {
-		if err := step(); err != nil {
-			return err
-		}
+
+	// Start the parts from the bottom up. They stop in reverse order.
+	if err := a.startEvents(); err != nil {
+		return err
+	}
+	if err := a.openCluster(); err != nil {
+		return err
+	}
+	if err := a.openKV(); err != nil {
+		return err
 	}
 	a.startInstalls()
 	a.startServices()
 	a.openSites()
 	a.startRollouts()
 	a.openBackend()
+
+	// Open the ports, and join the cluster.
 	if err := a.listen(); err != nil {
 		return err
 	}
@@ -75,6 +88,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if a.joined, err = a.cluster.JoinSeeds(ctx); err != nil {
 		return err
 	}
+
 	if a.dns != nil && a.host.Store != nil {
 		a.life.OnStop("DNS sockets", a.storeSockets)
 	}
@@ -82,7 +96,8 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	return nil
 }
 
-// storeSockets lets DNS queries wait for the next run of the agent.
+// storeSockets hands the DNS sockets to systemd when the agent stops, so that queries wait for its
+// next run.
 func (a *Agent) storeSockets(context.Context) error {
 	for _, f := range a.dns.Release() {
 		if err := a.host.Store(f); err != nil {
@@ -116,12 +131,14 @@ func (a *Agent) startEvents() error {
 	if err != nil {
 		return err
 	}
-	a.events = event.NewLog(eventLog)
+
+	a.events = event.NewLog(eventLogSize)
 	a.pipeline = event.StartPipeline(event.PipelineConfig{
 		Out:        a.events,
 		Coalesce:   event.DefaultCoalesceConfig(),
 		Superseded: a.receipts.Superseded,
 	})
+
 	a.handlers = handler.Start(handler.Config{
 		Events:  a.events,
 		Self:    a.handlerSelf,
@@ -136,6 +153,7 @@ func (a *Agent) startEvents() error {
 			metrics.AddSample([]string{"agent", "invoke", cluster.MetricName(command)}, float32(took.Seconds()*1000))
 		},
 	}, specs)
+
 	a.life.OnStop("handlers", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, handlerGrace)
 		defer cancel()
@@ -155,7 +173,8 @@ func (a *Agent) startEvents() error {
 // handlerSelf describes this agent to scripts.
 func (a *Agent) handlerSelf() handler.Self { return handler.Self{Name: a.cfg.NodeName, Tags: a.Tags()} }
 
-// emit sends an event to the handlers and the streams.
+// emit sends an event to the handlers and the streams. A user event is skipped unless this agent is
+// in its audience. Otherwise its arrival is recorded for receipts, and so is its loss.
 func (a *Agent) emit(e event.Event) {
 	user, _ := e.(*event.User)
 	if user != nil {
@@ -166,7 +185,9 @@ func (a *Agent) emit(e event.Event) {
 		e = user
 		a.receipts.Heard(user)
 	}
-	if !a.pipeline.Emit(e) {
+
+	queued := a.pipeline.Emit(e)
+	if !queued {
 		metrics.IncrCounter([]string{"gossip", "events", "dropped"}, 1)
 		if user != nil {
 			a.receipts.Gone(user)
@@ -186,13 +207,15 @@ func (a *Agent) inAudience(audience event.Audience) bool {
 	return audience.Includes(a.cfg.NodeName, instances)
 }
 
+// openCluster prepares the membership, without listening yet. The hooks for the sites, the catalog
+// and the rollback detector are closures, because these parts are created later.
 func (a *Agent) openCluster() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	return a.cluster.Open(
 		cluster.Place{
 			Addrs:       a.addrs,
 			Dir:         a.dataDir,
-			Unusable:    a.unusable,
+			Unusable:    a.dataDirErr,
 			FormerNames: a.formerNames(),
 			Transport:   a.host.Transport,
 			DNS:         a.host.DNS,
@@ -212,6 +235,7 @@ func (a *Agent) openCluster() error {
 	)
 }
 
+// openBackend creates the backend, which carries out the operations of clients on all other parts.
 func (a *Agent) openBackend() {
 	a.backend = backend.New(a.life, backend.Config{
 		Self:          a.cfg.NodeName,
@@ -240,11 +264,13 @@ func (a *Agent) openBackend() {
 		Folders:       a.folders,
 		Hang:          a.watchdog.Err,
 	})
+
 	a.backend.SetCredentials(credentialFiles(a.cfg))
 	a.backend.FollowTokens()
 	a.backend.AnswerMembers()
 }
 
+// openFrontend creates the servers for RPC and HTTP. They do not listen yet.
 func (a *Agent) openFrontend() error {
 	f, err := frontend.New(a.life, frontend.Config{
 		Settings: a.cfg,
@@ -255,10 +281,11 @@ func (a *Agent) openFrontend() error {
 		Logs:     a.logs,
 		Quit:     a.quit,
 	})
-	if err == nil {
-		a.frontend = f
+	if err != nil {
+		return err
 	}
-	return err
+	a.frontend = f
+	return nil
 }
 
 // listen opens the ports, after all parts exist that answer on them.
@@ -266,13 +293,18 @@ func (a *Agent) listen() error {
 	if err := a.openFrontend(); err != nil {
 		return err
 	}
-	a.life.OnStop("cluster", a.cluster.Stop) // again, so that it stops before these parts
+
+	// Parts stop in reverse order. The cluster is registered a second time, so that it stops before
+	// the parts that have started since openCluster.
+	a.life.OnStop("cluster", a.cluster.Stop)
 	a.life.OnStop("listeners", a.frontend.Stop)
+
 	saved := a.identity.Saved()
-	saved.Prelude = a.prelude()
+	saved.Prelude = a.earlyEntries()
 	if err := a.cluster.Listen(saved, a.identity.State); err != nil {
 		return err
 	}
+
 	if err := a.frontend.StartRPC(); err != nil {
 		return err
 	}
@@ -289,6 +321,7 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.Server.Addr = a.addrs.DNS
 	cfg.Server.TLSAddr = a.addrs.DNSTLS
 	cfg.AwaitSync = true
@@ -310,27 +343,33 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 // does not start. If the default address is in use, it runs without DNS, because several agents may
 // run on one host.
 func (a *Agent) startDNS() error {
+	// Whatever happens, close the descriptors that were inherited from the last run.
 	defer func() {
 		for _, f := range a.host.Inherited {
 			_ = f.Close()
 		}
 	}()
+
 	if a.addrs.DNS == "" {
 		return nil
 	}
+
 	bridge, err := a.newDNS()
 	if err != nil {
 		return err
 	}
 	err = bridge.Start()
-	if errors.Is(err, errno.AddrInUse) && !a.cfg.DNSAddrSet && a.addrs.DNSTLS == "" {
-		a.logs.Logger("dns").Warn("no DNS: the default address is taken, perhaps by another agent; choose one with -dns-addr",
+	onlyDefaultAddr := !a.cfg.DNSAddrSet && a.addrs.DNSTLS == ""
+	if errors.Is(err, errno.AddrInUse) && onlyDefaultAddr {
+		a.logs.Logger("dns").Warn(
+			"no DNS: the default address is taken, perhaps by another agent; choose one with -dns-addr",
 			"addr", a.addrs.DNS)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	a.dns = bridge
 	a.backend.SetDNS(bridge)
 	a.life.OnStop("DNS", func(context.Context) error { return bridge.Close() })

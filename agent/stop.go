@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// handlerGrace is how long a stop waits for event handlers, so that the log has the results of quick ones. Others continue
-// without the agent.
+// handlerGrace is how long a stop waits for event handlers, so that the log has the results of quick
+// ones. Others continue without the agent.
 const handlerGrace = 250 * time.Millisecond
 
 // Stop stops the agent immediately and waits for everything it started. Pending work is cancelled
@@ -26,7 +26,7 @@ func (a *Agent) Stop(ctx context.Context) error {
 // HandlersBusy reports whether a handler runs, or an event waits for one.
 func (a *Agent) HandlersBusy() bool {
 	stats := a.handlers.Stats()
-	return stats.Running+stats.Waiting > 0 || a.scripts.Load() > 0
+	return stats.Running+stats.Waiting > 0 || a.runningScripts.Load() > 0
 }
 
 // Done is closed when the agent should be stopped: after a leave over RPC, a lost vote about its

@@ -7,12 +7,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// takeoverRest merges the changes of a busy cluster for followTakeovers.
-const takeoverRest = 100 * time.Millisecond
+// takeoverPause is the pause between two passes of followTakeovers. It batches the changes of a busy
+// cluster.
+const takeoverPause = 100 * time.Millisecond
 
-// followTakeovers shows the registry the other instances of its services, until the agent stops. Those in
-// other sites count for services with a failover rule.
+// followTakeovers passes each change of the views to the registry, until the agent stops. So the
+// registry notices when another instance may have replaced one of its own, such as a promoted
+// replica. Instances in other sites count only for services with a failover rule.
 func (a *Agent) followTakeovers() {
+	allServices := func(string) bool { return true }
 	last, changes := a.sites.Watch()
 	for {
 		select {
@@ -21,18 +24,20 @@ func (a *Agent) followTakeovers() {
 		case <-a.life.Done():
 			return
 		}
-		next, newer := a.sites.Watch()
-		a.services.NoteTakeovers(last.Local, next.Local, func(string) bool { return true })
+
+		next, nextChanges := a.sites.Watch()
+		a.services.NoteTakeovers(last.Local, next.Local, allServices)
 		for _, site := range next.Sites {
-			old := &view.Snapshot{}
+			old := &view.Snapshot{} // for a new site
 			if was := last.Site(site.Name); was != nil {
 				old = was.Snapshot
 			}
 			a.services.NoteTakeovers(old, site.Snapshot, next.HasRule)
 		}
+
 		last = next
-		changes = newer
-		if life.Sleep(a.life, takeoverRest) != nil {
+		changes = nextChanges
+		if life.Sleep(a.life, takeoverPause) != nil {
 			return
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/selfcheck"
 )
 
-// startWatchdog is the last step of the start, which may take any time.
+// startWatchdog begins to check that no part of the agent hangs. It is the last step of Start,
+// because the start itself may take any time. began is when Start was called.
 func (a *Agent) startWatchdog(began time.Time) {
 	parts := []selfcheck.Part{
 		{Name: "store", Pass: a.kv.Pass},
@@ -19,6 +20,7 @@ func (a *Agent) startWatchdog(began time.Time) {
 	if a.dns != nil {
 		parts = append(parts, selfcheck.Part{Name: "DNS zone", Pass: a.dns.Pass})
 	}
+
 	a.watchdog.Start(a.life, selfcheck.Config{
 		Parts:    parts,
 		Progress: map[string]func() uint64{"core": a.cluster.Steps},
@@ -29,6 +31,7 @@ func (a *Agent) startWatchdog(began time.Time) {
 	})
 }
 
+// saveHang saves the stacks of a hanging agent in the data directory, if any, and logs the hang.
 func (a *Agent) saveHang(hang error) {
 	defer a.log.Error(hang.Error()) // last, because the log may be what blocks
 	if a.dataDir == "" {
@@ -39,6 +42,8 @@ func (a *Agent) saveHang(hang error) {
 	}
 }
 
+// recordCrashes makes a crash save its stacks in the data directory. It does nothing if the agent is
+// only a part of its process.
 func (a *Agent) recordCrashes() {
 	if !a.host.OwnsProcess || a.dataDir == "" {
 		return
