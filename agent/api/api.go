@@ -56,7 +56,7 @@ type RequestHeader struct {
 type ResponseHeader struct {
 	Seq   uint64
 	Error string // empty on success
-	// Detail explains an Error whose text clients compare. Serf and earlier releases ignore it.
+	// Detail explains an Error whose text clients compare. Serf and earlier versions ignore it.
 	Detail string `codec:",omitempty"`
 }
 
@@ -99,7 +99,7 @@ type MembersFilteredRequest struct {
 	Tags   map[string]string
 	Status string
 	Name   string
-	// NoServices leaves out Member.Registered. Agents of earlier releases ignore it.
+	// NoServices leaves out Member.Registered. Agents of earlier versions ignore it.
 	NoServices bool `codec:",omitempty"`
 	// External also lists external nodes: see Member.External.
 	External bool `codec:",omitempty"`
@@ -111,11 +111,11 @@ type MembersFilteredRequest struct {
 
 // StatsScope is a section of the Stats for a token with a scope. For each of "keys", "services" and
 // "events" that the scope limits, it has a text with the names that the token may read. Earlier
-// releases lack it.
+// versions lack it.
 const StatsScope = "scope"
 
 // StatReady is a key in the section "view" of the Stats: "true" or "false", as /readyz answers.
-// Earlier releases lack it.
+// Earlier versions lack it.
 const StatReady = "ready"
 
 // StatsWaits is the section of the Stats that has the reason for each wait, while StatReady is "false".
@@ -217,28 +217,52 @@ type Member struct {
 	Site string `codec:",omitempty" json:",omitempty"`
 }
 
-// Instances returns all services that the member offers: registered ones and those of its tags. The error names tags that cannot be
-// read; the other instances are returned nevertheless.
+// Instances returns all services that the member offers: registered ones and those of its tags. The
+// error names tags that cannot be read; the other instances are returned nevertheless.
 func (m *Member) Instances() ([]service.Instance, error) {
 	return service.Instances(m.Tags, m.Registered)
 }
 
 // Equal reports whether all fields are equal.
 func (m *Member) Equal(o *Member) bool {
-	return m.Name == o.Name && m.Addr.Equal(o.Addr) && m.Port == o.Port && m.Status == o.Status &&
-		m.ProtocolMin == o.ProtocolMin && m.ProtocolMax == o.ProtocolMax && m.ProtocolCur == o.ProtocolCur &&
-		m.External == o.External && m.Site == o.Site && m.Damped == o.Damped && m.Held == o.Held && m.Note == o.Note && m.Since == o.Since && m.Until == o.Until &&
-		m.DelegateMin == o.DelegateMin && m.DelegateMax == o.DelegateMax && m.DelegateCur == o.DelegateCur &&
-		slices.Equal(m.Down, o.Down) && equalTags(m.Tags, o.Tags) && equalInstances(m.Registered, o.Registered)
+	if m.Name != o.Name || !m.Addr.Equal(o.Addr) || m.Port != o.Port {
+		return false
+	}
+	if m.External != o.External || m.Site != o.Site {
+		return false
+	}
+
+	if m.ProtocolMin != o.ProtocolMin || m.ProtocolMax != o.ProtocolMax || m.ProtocolCur != o.ProtocolCur {
+		return false
+	}
+	if m.DelegateMin != o.DelegateMin || m.DelegateMax != o.DelegateMax || m.DelegateCur != o.DelegateCur {
+		return false
+	}
+
+	if m.Status != o.Status || m.Damped != o.Damped || m.Held != o.Held {
+		return false
+	}
+	if m.Note != o.Note || m.Since != o.Since || m.Until != o.Until {
+		return false
+	}
+
+	return slices.Equal(m.Down, o.Down) && equalTags(m.Tags, o.Tags) && equalInstances(m.Registered, o.Registered)
 }
 
-// equalTags and equalInstances are quick for values that two views of a watch share.
+// equalTags compares tags. It is quick if two views of a watch share the map.
 func equalTags(a, b map[string]string) bool {
 	return reflect.ValueOf(a).Pointer() == reflect.ValueOf(b).Pointer() || maps.Equal(a, b)
 }
 
+// equalInstances compares instances. It is quick if two views of a watch share the slice.
 func equalInstances(a, b []service.Instance) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.EqualFunc(a, b, service.Instance.Equal))
+	if len(a) != len(b) {
+		return false
+	}
+	if len(a) == 0 || &a[0] == &b[0] {
+		return true
+	}
+	return slices.EqualFunc(a, b, service.Instance.Equal)
 }
 
 // TagsRequest changes the agent's own tags. Deletions come first.
@@ -266,7 +290,7 @@ type QueryRequest struct {
 	Name        string
 	Payload     []byte
 	// Reasons asks for a record of type QueryRecordSilent for each live member that the filters
-	// select and that has not responded. Serf agents and earlier releases ignore it.
+	// select and that has not responded. Serf agents and earlier versions ignore it.
 	Reasons bool `codec:",omitempty"`
 }
 
@@ -354,12 +378,12 @@ type QueryEventRecord struct {
 	Payload []byte
 }
 
-// FilterRevision is a stream filter for a RevisionRecord after each change of the agent's member list. Serf rejects it with
-// ErrInvalidFilter.
+// FilterRevision is a stream filter for a RevisionRecord after each change of the agent's member
+// list. Serf rejects it with ErrInvalidFilter.
 const FilterRevision = "x-gossip-revision"
 
-// RevisionRecord has the revision of the agent's member list after a change; its Event is FilterRevision. A slow reader gets only
-// the newest revision.
+// RevisionRecord has the revision of the agent's member list after a change; its Event is
+// FilterRevision. A slow reader gets only the newest revision.
 type RevisionRecord struct {
 	Event    string
 	Revision uint64

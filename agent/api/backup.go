@@ -60,7 +60,7 @@ type KVReadersRequest struct{}
 // KVReadersResponse is the result of a KVReadersRequest.
 type KVReadersResponse struct {
 	Readers []KVReader // sorted by member
-	// Unknown names the members that are down, do not answer, or run an earlier release.
+	// Unknown names the members that are down, do not answer, or run an earlier version.
 	Unknown []string
 }
 

@@ -22,7 +22,7 @@ const StoreRemedy = "run 'gossip cluster adopt' on each host with the wrong stor
 
 // Store describes the entries of an agent as a whole.
 type Store struct {
-	ID        string    `json:"id"`     // "" if release 384c772 has created the store
+	ID        string    `json:"id"`     // "" if version 0.2.0 has created the store
 	Member    string    `json:"member"` // an agent that has it
 	Entries   int       `json:"entries"`
 	LastWrite time.Time `json:"last_write,omitzero"` // zero if it is not known
@@ -30,13 +30,14 @@ type Store struct {
 
 func (s Store) String() string {
 	id := s.ID
-	noun := "entries"
 	if id == "" {
 		id = "without an ID"
 	}
+	noun := "entries"
 	if s.Entries == 1 {
 		noun = "entry"
 	}
+
 	if s.LastWrite.IsZero() {
 		return fmt.Sprintf("%s (%d %s)", id, s.Entries, noun)
 	}

@@ -17,8 +17,11 @@ const maxRelease = 200
 // Programs can use a release as an argument, and as the name of a file.
 func CheckRelease(release string) error {
 	invalid := func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-+:@", r)
+		letter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+		digit := '0' <= r && r <= '9'
+		return !letter && !digit && !strings.ContainsRune("._-+:@", r)
 	}
+
 	switch {
 	case release == "":
 		return errors.New("the release is empty")

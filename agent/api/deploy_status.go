@@ -80,34 +80,49 @@ func (s DeployStatus) Unfinished() *Deploy {
 }
 
 // Complete returns nil if no deploy is in progress, and each host that is not left out runs the release.
+// Otherwise the error has the reason. Of several hosts that are behind, it explains only the first.
 func (s DeployStatus) Complete() error {
-	behind := slices.DeleteFunc(slices.Clone(s.Hosts), func(h DeployHost) bool {
-		return h.State.LeftOut() || h.Runs(s.Release) && h.Files == s.Files
-	})
-	switch d := s.Unfinished(); {
-	case d != nil:
-		return fmt.Errorf("the deploy of %s is %s", cmp.Or(d.Release, s.Service), d.State)
+	unfinished := s.Unfinished()
+	switch {
+	case unfinished != nil:
+		return fmt.Errorf("the deploy of %s is %s", cmp.Or(unfinished.Release, s.Service), unfinished.State)
 	case s.Refusal != "":
 		return errors.New(s.Refusal)
 	case s.Release == "":
 		return fmt.Errorf("%s has no release", s.Service)
-	case len(behind) == 0:
+	}
+
+	var behind []DeployHost
+	for _, h := range s.Hosts {
+		upToDate := h.Runs(s.Release) && h.Files == s.Files
+		if !upToDate && !h.State.LeftOut() {
+			behind = append(behind, h)
+		}
+	}
+	if len(behind) == 0 {
 		return nil
 	}
-	h := behind[0]
+
 	more := ""
 	if len(behind) > 1 {
 		more = fmt.Sprintf(" and %d more", len(behind)-1)
 	}
-	cause := strings.TrimSuffix(string(h.State)+": "+h.Detail, ": ")
-	if d := h.Observed.Find(DifferenceUnknown); h.State == HostReady && d != nil {
-		cause = "not known: " + d.Text
-	} else if h.State == HostReady && h.Release == s.Release {
-		cause = "it still has other files"
-	} else if h.State == HostReady {
-		cause = "it still has " + cmp.Or(h.Release, "no release")
+	return fmt.Errorf("%s is the release of %s, but is not ready on %s%s (%s)",
+		s.Release, s.Service, behind[0].Name, more, whyBehind(behind[0], s.Release))
+}
+
+// whyBehind explains why a host does not count as running the stable release and its files.
+func whyBehind(h DeployHost, release string) string {
+	if h.State != HostReady {
+		return strings.TrimSuffix(string(h.State)+": "+h.Detail, ": ")
 	}
-	return fmt.Errorf("%s is the release of %s, but is not ready on %s%s (%s)", s.Release, s.Service, h.Name, more, cause)
+	if unknown := h.Observed.Find(DifferenceUnknown); unknown != nil {
+		return "not known: " + unknown.Text
+	}
+	if h.Release == release {
+		return "it still has other files"
+	}
+	return "it still has " + cmp.Or(h.Release, "no release")
 }
 
 // Deploy is a rollout of DeployKey, without its members.
@@ -136,7 +151,7 @@ const (
 
 	HostNoHandler HostState = "no-handler"
 	HostNoCheck   HostState = "no-check"
-	HostOutdated  HostState = "old-agent" // it runs Serf, or a release of gossip without deploys
+	HostOutdated  HostState = "old-agent" // it runs Serf, or a version of gossip without deploys
 )
 
 // LeftOut reports whether a deploy succeeds without the host.
@@ -167,8 +182,8 @@ type DeployHost struct {
 // Acceptance says which releases a host with keys installs.
 type Acceptance struct {
 	Keys []string `json:"keys"` // the IDs of those that it can read
-	// AnyTag holds until its first install with files. Then it accepts only Tag, its last one, until one
-	// release with files has replaced another.
+	// AnyTag means that the host accepts each tag without files. That ends with its first install with
+	// files. Then it accepts only Tag, its last tag, until one release with files has replaced another.
 	AnyTag bool   `json:"any_tag,omitempty"`
 	Tag    string `json:"tag,omitempty"`
 }
@@ -180,6 +195,19 @@ func (h DeployHost) Runs(release string) bool {
 
 // NeedsRepair reports whether a deploy of the stable release installs it again on the host.
 func (h DeployHost) NeedsRepair() bool {
-	drifts := (h.State == HostReady || h.State == HostCritical) && slices.ContainsFunc(h.Drift(), Drift.Repairable)
-	return h.Installer && (drifts || h.State == HostFailed || h.State == HostDiffers || h.State == HostCritical && h.Observed.Failure() != nil)
+	if !h.Installer {
+		return false
+	}
+
+	repairableDrift := slices.ContainsFunc(h.Drift(), Drift.Repairable)
+	switch h.State {
+	case HostFailed, HostDiffers:
+		return true
+	case HostCritical:
+		return repairableDrift || h.Observed.Failure() != nil
+	case HostReady:
+		return repairableDrift
+	default:
+		return false
+	}
 }

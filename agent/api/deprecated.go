@@ -14,7 +14,7 @@ func (c *Confidence) Doubt() string { return c.Distrust() }
 const UnknownLogLevelPrefix = "Unknown log level: "
 
 // FilterDropped is a stream filter for a DroppedRecord whenever the agent drops events of the
-// stream. Serf rejects it with ErrInvalidFilter, and so does release 384c772.
+// stream. Serf rejects it with ErrInvalidFilter, and so does version 0.2.0.
 //
 // Deprecated: To follow the members, use [FilterRevision] or client.Watcher, which miss no change.
 const FilterDropped = "x-gossip-dropped"

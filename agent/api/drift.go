@@ -21,7 +21,7 @@ type InstallStatus struct {
 	Drift   []Drift         `json:"drift,omitempty"`
 }
 
-// Drift returns that of Install, which may be nil.
+// Drift returns Install.Drift, or nil if Install is nil.
 func (h DeployHost) Drift() []Drift {
 	if h.Install == nil {
 		return nil

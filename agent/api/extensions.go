@@ -7,8 +7,9 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Commands that Serf does not have. A Serf agent refuses them with ErrUnsupportedCommand and closes the connection. Each has a
-// request and a response, named after it. The JSON names of their fields are the keys in msgpack, too.
+// Commands that Serf does not have. A Serf agent refuses them with ErrUnsupportedCommand and closes
+// the connection. Each has a request and a response, named after it. The JSON names of their fields
+// are the keys in msgpack, too.
 const (
 	// CommandEventReceipts sends a user event and waits for its results on the members.
 	CommandEventReceipts = "x-gossip-event"
@@ -45,7 +46,7 @@ type VersionsResponse struct {
 // Values of VersionsResponse.Versions for agents that do not report a version.
 const (
 	VersionSerf    = "serf"    // a Serf agent
-	VersionEarlier = "earlier" // a gossip agent of a release without CommandVersions
+	VersionEarlier = "earlier" // a gossip agent of a version without CommandVersions
 )
 
 // Duration is a time.Duration that JSON shows in seconds.
@@ -80,8 +81,8 @@ const (
 // EventReceiptsResponse has the results of a user event.
 type EventReceiptsResponse struct {
 	LTime uint64 `json:"ltime"` // the event's Lamport time
-	// OK: all members that were alive when the event was sent, have not left and can give receipts received the event,
-	// and no handler failed.
+	// OK means that all members have received the event, and no handler has failed. Only members count
+	// that were alive when the event was sent, have not left, and can give receipts.
 	OK       bool           `json:"ok"`
 	Took     Duration       `json:"seconds"`
 	Receipts []EventReceipt `json:"members"` // of the members that were alive when the event was sent, sorted by name
@@ -159,9 +160,9 @@ type CheckKeyRequest struct {
 	Key     string // standard base64
 }
 
-// CheckKeyResponse lists the members with a problem, sorted by name. For CommandInstallKey these are the members that do not
-// have the key, for the others the members that would lose contact with the cluster, now or after a restart. Members that left
-// are not checked.
+// CheckKeyResponse lists the members with a problem, sorted by name. For CommandInstallKey these are
+// the members that do not have the key, for the others the members that would lose contact with the
+// cluster, now or after a restart. Members that left are not checked.
 type CheckKeyResponse struct{ Risks []KeyRisk }
 
 // KeyRisk is a member with a problem.
@@ -253,7 +254,9 @@ type Diagnosis struct {
 
 // Finding is the result of one check of 'gossip doctor' or 'gossip dns check'.
 type Finding struct {
-	Check  string `json:"check"` // such as udp, tcp, size, clock, address, load, view, rpc, dns, members, entries, handlers, resolver, sites
+	// Check names what was tested, such as udp, tcp, size, clock, address, load, view, rpc, dns,
+	// members, entries, handlers, resolver or sites.
+	Check  string `json:"check"`
 	Level  Level  `json:"level"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"` // of a warning or a fault

@@ -62,8 +62,8 @@ type KVWrite struct {
 // KVWriteResponse has the new versions, without values. Deleting what does not exist makes none.
 type KVWriteResponse struct {
 	Entries []Entry `json:"entries"`
-	// Unsaved is why this agent could not save the entries to its disk; "" if it has, or keeps no files. They are in memory and
-	// are sent to the other members in any case.
+	// Unsaved is why this agent could not save the entries to its disk; "" if it has, or keeps no
+	// files. They are in memory and are sent to the other members in any case.
 	Unsaved string `json:"unsaved,omitempty"`
 	// Superseded has the keys whose rollouts this write has ended.
 	Superseded []string `json:"superseded_rollouts,omitempty"`
@@ -142,7 +142,7 @@ type KVListRequest struct {
 	Stale bool
 	// Stable reads the stable values, also on a member that has the candidate of a rollout. Export implies it.
 	Stable bool
-	// Whole refuses the request unless the token may read all keys that begin with Key. Earlier releases
+	// Whole refuses the request unless the token may read all keys that begin with Key. Earlier versions
 	// ignore it; they make the same check for a request without Prefix.
 	Whole bool `codec:",omitempty"`
 }
@@ -157,13 +157,13 @@ type KVListResponse struct {
 	Index uint64 `json:"index"`
 }
 
-// KVWatchRequest waits for changes of the entries whose keys begin with Prefix. Agent and Position are those of the last response.
-// The zero values ask where to start: the response has Resync.
+// KVWatchRequest waits for changes of the entries whose keys begin with Prefix. Agent and Position
+// are those of the last response. The zero values ask where to start: the response has Resync.
 type KVWatchRequest struct {
 	Prefix   string
 	Agent    uint64
 	Position uint64
-	Wait     time.Duration // maximum time to wait, up to MaxKVWait; 0 means that
+	Wait     time.Duration // maximum time to wait, up to MaxKVWait; 0 means MaxKVWait
 }
 
 // MaxKVWait is the maximum of KVWatchRequest.Wait.
@@ -174,7 +174,8 @@ type KVWatchResponse struct {
 	Agent    uint64 // identifies the run of the agent
 	Position uint64
 	Changes  []Entry // the newest version of each entry that changed, deletions included
-	// Resync: the changes since the last response are not known any more. List all entries, then go on with this position.
+	// Resync means that the changes since the last response are not known any more. List all entries,
+	// then go on with this position.
 	Resync bool
 }
 
@@ -201,8 +202,8 @@ type KVStatusRequest struct {
 
 // KVStatusResponse has the state of all members that are not failed or gone, sorted by name.
 type KVStatusResponse struct {
-	// OK: all members that run gossip have the same, and no handler has failed. With Handled, all handlers have succeeded.
-	// It is false while the key has a rollout.
+	// OK means that all members that run gossip have the same, and no handler has failed. With
+	// Handled, all handlers have succeeded. It is false while the key has a rollout.
 	OK      bool       `json:"ok"`
 	Entry   *Entry     `json:"entry,omitempty"` // on this agent, without its value
 	Members []KVMember `json:"members"`

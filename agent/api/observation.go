@@ -59,7 +59,10 @@ func (o *Observation) Find(code DifferenceCode) *Difference {
 }
 
 func (o *Observation) first(matches func(DifferenceCode) bool) *Difference {
-	for i := 0; o != nil && i < len(o.Differences); i++ {
+	if o == nil {
+		return nil
+	}
+	for i := range o.Differences {
 		if matches(o.Differences[i].Code) {
 			return &o.Differences[i]
 		}

@@ -23,7 +23,12 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 	if o.Drain == nil && !o.NoDrain {
 		o.Drain = new(Duration(DefaultRolloutDrain))
 	}
-	drain := *cmp.Or(o.Drain, new(Duration))
+
+	var drain Duration
+	if o.Drain != nil {
+		drain = *o.Drain
+	}
+
 	switch {
 	case o.Service == "" && len(o.ServiceTags) > 0:
 		return o, errors.New("tags of a service require the name of the service")
@@ -44,14 +49,25 @@ func (o RolloutOptions) Complete() (RolloutOptions, error) {
 	case slices.Contains(o.IgnoreChecks, ""):
 		return o, errors.New("a check to ignore needs an ID or a name")
 	}
+
 	if _, err := o.ErrorShare(); err != nil {
 		return o, err
 	}
-	for i, d := range []time.Duration{time.Duration(*o.Watch), time.Duration(drain), time.Duration(o.Timeout)} {
-		if d < 0 || d > maxRolloutDuration {
-			return o, fmt.Errorf("invalid %s %v: use a time between 0s and 24h", []string{"watch", "drain", "timeout"}[i], d)
+
+	durations := []struct {
+		option string
+		value  time.Duration
+	}{
+		{"watch", time.Duration(*o.Watch)},
+		{"drain", time.Duration(drain)},
+		{"timeout", time.Duration(o.Timeout)},
+	}
+	for _, d := range durations {
+		if d.value < 0 || d.value > maxRolloutDuration {
+			return o, fmt.Errorf("invalid %s %v: use a time between 0s and 24h", d.option, d.value)
 		}
 	}
+
 	if _, err := parseAmount(o.MaxUnavailable); err != nil {
 		return o, fmt.Errorf("invalid max-unavailable: %w", err)
 	}
@@ -66,7 +82,8 @@ func (o RolloutOptions) ErrorShare() (float64, error) {
 	}
 	digits, percent := strings.CutSuffix(o.MaxErrors, "%")
 	share, err := strconv.ParseFloat(digits, 64)
-	if valid := share >= 0 && share < 100; err != nil || !percent || !valid {
+	inRange := share >= 0 && share < 100
+	if err != nil || !percent || !inRange {
 		return 0, fmt.Errorf("invalid max-errors %q: use a percentage below 100%%, such as 5%% or 0.5%%", o.MaxErrors)
 	}
 	return share / 100, nil
@@ -79,15 +96,17 @@ func (o RolloutOptions) Sizes(total int) (waveEnds []int, maxUnavailable int, er
 	if err != nil {
 		return nil, 0, err
 	}
+
 	for i, a := range waves {
-		waveEnds = append(waveEnds, a.of(total, 99))
+		waveEnds = append(waveEnds, a.of(total, roundUp))
 		if i > 0 && waveEnds[i] < waveEnds[i-1] {
 			return nil, 0, fmt.Errorf("the waves %q do not grow: with %d members, wave %d has %d and wave %d has %d",
 				o.Waves, total, i, waveEnds[i-1], i+1, waveEnds[i])
 		}
 	}
+
 	limit, err := parseAmount(o.MaxUnavailable)
-	return waveEnds, limit.of(total, 0), err
+	return waveEnds, limit.of(total, roundDown), err
 }
 
 // amount is a number or a percentage of members.
@@ -99,13 +118,20 @@ type amount struct {
 func parseAmount(text string) (amount, error) {
 	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.Atoi(digits)
-	if err != nil || n < 1 || percent && n > 100 {
+	if err != nil || n < 1 || (percent && n > 100) {
 		return amount{}, fmt.Errorf("%q is neither a number from 1 nor a percentage from 1%% to 100%%", text)
 	}
 	return amount{n, percent}, nil
 }
 
-// of returns the number of members, at least one. A percentage is rounded up with round 99, and down with 0.
+// Ways to round a percentage of members: amount.of adds them before it divides by 100.
+const (
+	roundDown = 0
+	roundUp   = 99
+)
+
+// of returns the amount as a number of members out of total. A percentage is rounded by roundUp or
+// roundDown, and yields at least one member.
 func (a amount) of(total, round int) int {
 	if a.percent {
 		return max(1, (a.n*total+round)/100)
@@ -113,17 +139,32 @@ func (a amount) of(total, round int) int {
 	return min(a.n, total)
 }
 
+// parseWaves parses a list such as "1,25%,100%". Each number must exceed the previous number, each
+// percentage must exceed the previous percentage, and nothing may follow 100%. Numbers and
+// percentages can be compared with each other only in Sizes, which knows the total.
 func parseWaves(text string) (waves []amount, err error) {
-	last := map[bool]int{}
+	var lastNumber, lastPercent int
 	for part := range strings.SplitSeq(text, ",") {
 		a, err := parseAmount(part)
 		if err != nil {
 			return nil, fmt.Errorf("invalid waves: %w", err)
 		}
-		if a.n <= last[a.percent] || last[true] == 100 {
-			return nil, fmt.Errorf("the waves %q do not grow; each includes those before it, as in %s", text, DefaultRolloutWaves)
+
+		previous := lastNumber
+		if a.percent {
+			previous = lastPercent
 		}
-		last[a.percent], waves = a.n, append(waves, a)
+		if a.n <= previous || lastPercent == 100 {
+			return nil, fmt.Errorf("the waves %q do not grow; each includes those before it, as in %s",
+				text, DefaultRolloutWaves)
+		}
+
+		if a.percent {
+			lastPercent = a.n
+		} else {
+			lastNumber = a.n
+		}
+		waves = append(waves, a)
 	}
 	return waves, nil
 }

@@ -12,7 +12,8 @@ const (
 )
 
 // ErrTokenUnchecked refuses a token while the agent may lack tokens or revocations of its cluster.
-const ErrTokenUnchecked ProtocolError = "the agent is not ready, and cannot check this token yet; try again, or run 'sudo gossip doctor' on its host"
+const ErrTokenUnchecked ProtocolError = "the agent is not ready, and cannot check this token yet; " +
+	"try again, or run 'sudo gossip doctor' on its host"
 
 // Token describes a token, without its secret.
 type Token struct {

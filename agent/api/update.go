@@ -159,7 +159,7 @@ type BalancerAnswer struct {
 	// Rates answer a question with Rates. The agent adds up those of one instance.
 	Rates *List[InstanceRequests]
 	// Hosts, in the answer to a question with Report, are the host names that it passes to services.
-	// Releases up to 0.6.0 give none.
+	// Versions up to 0.6.0 give none.
 	Hosts *List[string] `codec:",omitempty"`
 }
 
@@ -173,7 +173,7 @@ type BalancerProblem struct {
 	Level    Level    `json:"level"` // LevelOK is a note
 	Text     string   `json:"text"`
 	Remedy   string   `json:"remedy,omitempty"` // on the host of the load balancer
-	// Code names the kind of the problem, and never changes. Releases up to 0.5.0 give none.
+	// Code names the kind of the problem, and never changes. Versions up to 0.5.0 give none.
 	Code string `json:"code,omitempty"`
 	// Node is the host of the instance, with CodeInstanceRequestsFail.
 	Node string `json:"node,omitempty"`
@@ -186,10 +186,10 @@ type BalancerResponses struct {
 	Total  uint64 `json:"total"`
 	Errors uint64 `json:"errors"` // with a status 5xx, also from the load balancer in place of a response
 
-	// Tracked means that Sent and Waiting are current. Releases up to 0.5.0 have neither.
+	// Tracked means that Sent and Waiting are current. Versions up to 0.5.0 have neither.
 	Tracked bool   `json:"tracked,omitempty"`
 	Sent    uint64 `json:"sent,omitempty"`    // requests, also open and abandoned ones
-	Waiting uint64 `json:"waiting,omitempty"` // no counter: at most so many await their response now
+	Waiting uint64 `json:"waiting,omitempty"` // a gauge: at most so many await their response now
 }
 
 // List is an optional list in a type that programs may compare with ==. nil is empty.

@@ -21,17 +21,18 @@ func newHandle() *codec.MsgpackHandle {
 // Coders are reused, because creating one costs more than a small message.
 var (
 	encoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), handle) }}
-	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nothing, handle) }}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(idleBuffer, handle) }}
 )
 
-// nothing is the buffer of an idle coder, so that it keeps no message in memory.
-var nothing = []byte{}
+// idleBuffer is the buffer of an idle coder, so that it keeps no message in memory.
+var idleBuffer = []byte{}
 
-// Append appends v, a struct of package api, to b.
+// Append appends the encoding of v, a struct of package api, to b. The largest and the most frequent
+// messages take a fast path without reflection.
 func Append(b []byte, v any) ([]byte, error) {
 	switch v := v.(type) {
 	case api.ResponseHeader:
-		if v.Detail == "" {
+		if v.Detail == "" { // the fast path lacks this field
 			return appendResponseHeader(b, &v), nil
 		}
 	case api.UserEventRecord:
@@ -55,6 +56,8 @@ func Decode(b []byte, v any) error {
 		return decodeMembersResponse(b, v)
 	case *api.WatchRecord:
 		return decodeWatchRecord(b, v)
+
+		// These three responses have other keys if the agent runs version 0.1.0.
 	case *api.EventReceiptsResponse:
 		return decodeEither(b, v, "ok", "OK", fromOldReceipts)
 	case *api.DoctorResponse:
@@ -62,13 +65,15 @@ func Decode(b []byte, v any) error {
 	case *api.WhyResponse:
 		err := decodeEither(b, v, "known", "Known", fromOldWhy)
 		markMisread(v.Observers)
-		v.SetObservers(v.Observers)
+		v.SetObservers(v.Observers) // fills in the deprecated Witnesses
 		return err
 	}
+
 	_, err := decodeValue(b, v)
 	return err
 }
 
+// appendValue appends v to b with the msgpack library, which uses reflection.
 func appendValue(b []byte, v any) ([]byte, error) {
 	e := encoders.Get().(*codec.Encoder)
 	out := b[len(b):] // uses the room behind b if it is enough
@@ -77,7 +82,8 @@ func appendValue(b []byte, v any) ([]byte, error) {
 		return b, fmt.Errorf("encoding %T: %w", v, err)
 	}
 	b = append(b, out...)
-	idle := nothing
+
+	idle := idleBuffer
 	e.ResetBytes(&idle)
 	encoders.Put(e)
 	return b, nil
@@ -92,13 +98,15 @@ func decodeValue(b []byte, v any) (n int, err error) {
 			err = fmt.Errorf("decoding %T: %v", v, p)
 		}
 	}()
+
 	d := decoders.Get().(*codec.Decoder)
 	d.ResetBytes(b)
 	if err := d.Decode(v); err != nil {
 		return 0, fmt.Errorf("decoding %T: %w", v, err)
 	}
 	n = d.NumBytesRead()
-	d.ResetBytes(nothing)
+
+	d.ResetBytes(idleBuffer)
 	decoders.Put(d) // after an error it is not reused
 	return n, nil
 }

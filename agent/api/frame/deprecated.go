@@ -8,7 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// Release 28bc16d has other keys in three responses, and a request does not show the release of
+// Version 0.1.0 has other keys in three responses, and a request does not show the version of
 // its client. So these responses have both sets of keys: each client ignores the unknown ones.
 // The types below are the old format and must not change.
 
@@ -75,7 +75,8 @@ type oldFinding struct {
 	Text, Remedy string
 }
 
-// withOldKeys returns the value to encode for v.
+// withOldKeys returns the value to encode for v: with both sets of keys if v is one of the three
+// responses, and otherwise v itself.
 func withOldKeys(v any) any {
 	switch v := v.(type) {
 	case api.EventReceiptsResponse:
@@ -108,6 +109,7 @@ func decodeEither[Old, T any](b []byte, v *T, key, oldKey string, convert func(O
 		_, err := decodeValue(b, v)
 		return err
 	}
+
 	if keys[oldKey] == nil {
 		return fmt.Errorf("decoding %T: unknown format; use the same version as the agent", v)
 	}
@@ -121,21 +123,22 @@ func decodeEither[Old, T any](b []byte, v *T, key, oldKey string, convert func(O
 
 func toOldReceipts(v api.EventReceiptsResponse) oldReceipts {
 	run := func(h api.HandlerRun) oldRun { return oldRun{h.Command, h.State, h.Error, h.Exit, h.Took} }
-	return oldReceipts{v.LTime, v.OK, v.Took, each(v.Receipts, func(r api.EventReceipt) oldReceipt {
-		return oldReceipt{r.Node, r.Status, r.Took, each(r.Handlers, run), r.More}
-	})}
+	receipts := convertAll(v.Receipts, func(r api.EventReceipt) oldReceipt {
+		return oldReceipt{r.Node, r.Status, r.Took, convertAll(r.Handlers, run), r.More}
+	})
+	return oldReceipts{v.LTime, v.OK, v.Took, receipts}
 }
 
 func fromOldReceipts(v oldReceipts) api.EventReceiptsResponse {
 	run := func(h oldRun) api.HandlerRun {
 		return api.HandlerRun{Command: h.Command, State: h.State, Error: h.Error, Exit: h.Exit, Took: h.Took}
 	}
-	receipts := each(v.Receipts, func(r oldReceipt) api.EventReceipt {
+	receipts := convertAll(v.Receipts, func(r oldReceipt) api.EventReceipt {
 		return api.EventReceipt{
 			Node:     r.Node,
 			Status:   r.Status,
 			Took:     r.Took,
-			Handlers: each(r.Handlers, run),
+			Handlers: convertAll(r.Handlers, run),
 			More:     r.More,
 		}
 	})
@@ -153,15 +156,16 @@ func toOldWhy(v api.WhyResponse) oldWhy {
 		Since:   toNanos(v.Since),
 		Until:   toNanos(v.Until),
 		Dropped: v.Dropped,
-		Witnesses: each(v.Observers, func(o api.Observer) oldObserver {
+		Witnesses: convertAll(v.Observers, func(o api.Observer) oldObserver {
 			return oldObserver{o.Node, o.Error, toNanos(o.Began), o.Flaps, o.Skew}
 		}),
-		Entries: each(v.Entries, func(e api.WhyEntry) oldEntry {
+		Entries: convertAll(v.Entries, func(e api.WhyEntry) oldEntry {
 			return oldEntry{toNanos(e.Time), toNanos(e.Last), e.By, e.Kind, e.Text, e.LTime, e.Count}
 		}),
 	}
 }
 
+// fromOldWhy converts the history of a member from the format of version 0.1.0.
 func fromOldWhy(v oldWhy) api.WhyResponse {
 	return api.WhyResponse{
 		Known:   v.Known,
@@ -173,10 +177,10 @@ func fromOldWhy(v oldWhy) api.WhyResponse {
 		Since:   fromNanos(v.Since),
 		Until:   fromNanos(v.Until),
 		Dropped: v.Dropped,
-		Observers: each(v.Witnesses, func(o oldObserver) api.Observer {
+		Observers: convertAll(v.Witnesses, func(o oldObserver) api.Observer {
 			return api.Observer{Node: o.Node, Error: o.Error, Began: fromNanos(o.Began), Flaps: o.Flaps, Skew: o.Skew}
 		}),
-		Entries: each(v.Entries, func(e oldEntry) api.WhyEntry {
+		Entries: convertAll(v.Entries, func(e oldEntry) api.WhyEntry {
 			return api.WhyEntry{
 				Time:  fromNanos(e.Time),
 				Last:  fromNanos(e.Last),
@@ -190,11 +194,12 @@ func fromOldWhy(v oldWhy) api.WhyResponse {
 	}
 }
 
-// markMisread gives an error to observers whose answer the agent did not understand. Releases
-// 28bc16d and 384c772 read each other's history as an empty one, with a clock at zero.
+// markMisread gives an error to observers whose answer the agent did not understand. Versions
+// 0.1.0 and 0.2.0 read each other's history as an empty one, with a clock at zero.
 func markMisread(observers []api.Observer) {
 	for i, o := range observers {
-		if o.Skew == math.MinInt64 || o.Began.Add(time.Duration(o.Skew)).Equal(time.Unix(0, 0)) {
+		clockAtZero := o.Skew == math.MinInt64 || o.Began.Add(time.Duration(o.Skew)).Equal(time.Unix(0, 0))
+		if clockAtZero {
 			observers[i] = api.Observer{Node: o.Node, Error: "the agent cannot read its answer; ask a newer agent"}
 		}
 	}
@@ -202,36 +207,37 @@ func markMisread(observers []api.Observer) {
 
 func toOldDoctor(v api.DoctorResponse) oldDoctor {
 	finding := func(f api.Finding) oldFinding { return oldFinding{f.Check, f.Level, f.Text, f.Remedy} }
-	members := each(v.Members, func(m api.Diagnosis) oldDiagnosis {
-		return oldDiagnosis{m.Node, m.Addr, m.Status, m.Serf, each(m.Findings, finding)}
+	members := convertAll(v.Members, func(m api.Diagnosis) oldDiagnosis {
+		return oldDiagnosis{m.Node, m.Addr, m.Status, m.Serf, convertAll(m.Findings, finding)}
 	})
-	return oldDoctor{v.Healthy, v.Verdict, each(v.Local, finding), members, v.Took}
+	return oldDoctor{v.Healthy, v.Verdict, convertAll(v.Local, finding), members, v.Took}
 }
 
+// fromOldDoctor converts the result of a network test from the format of version 0.1.0.
 func fromOldDoctor(v oldDoctor) api.DoctorResponse {
 	finding := func(f oldFinding) api.Finding {
 		return api.Finding{Check: f.Check, Level: f.Level, Text: f.Text, Remedy: f.Remedy}
 	}
-	members := each(v.Members, func(m oldDiagnosis) api.Diagnosis {
+	members := convertAll(v.Members, func(m oldDiagnosis) api.Diagnosis {
 		return api.Diagnosis{
 			Node:     m.Node,
 			Addr:     m.Addr,
 			Status:   m.Status,
 			Serf:     m.Serf,
-			Findings: each(m.Findings, finding),
+			Findings: convertAll(m.Findings, finding),
 		}
 	})
 	return api.DoctorResponse{
 		Healthy: v.Healthy,
 		Verdict: v.Verdict,
-		Local:   each(v.Local, finding),
+		Local:   convertAll(v.Local, finding),
 		Members: members,
 		Took:    v.Took,
 	}
 }
 
-// each converts a list. The result is never nil, which JSON would show as null.
-func each[From, To any](list []From, convert func(From) To) []To {
+// convertAll converts a list. The result is never nil, which JSON would show as null.
+func convertAll[From, To any](list []From, convert func(From) To) []To {
 	out := make([]To, len(list))
 	for i, v := range list {
 		out[i] = convert(v)

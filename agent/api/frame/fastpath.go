@@ -11,8 +11,8 @@ import (
 // file handles them without reflection: encoding takes a tenth of the time, and decoding a quarter.
 // The bytes are the same.
 
-// typical is the number of bytes of a member with some tags.
-const typical = 256
+// typicalMemberSize is the number of bytes of a member with some tags.
+const typicalMemberSize = 256
 
 func appendResponseHeader(b []byte, h *api.ResponseHeader) []byte {
 	c := msgpack.Encoder(b)
@@ -36,13 +36,13 @@ func appendUserEvent(b []byte, e *api.UserEventRecord) []byte {
 }
 
 func appendMembersResponse(b []byte, resp *api.MembersResponse) []byte {
-	c := msgpack.Encoder(slices.Grow(b, typical*len(resp.Members)))
+	c := msgpack.Encoder(slices.Grow(b, typicalMemberSize*len(resp.Members)))
 	membersResponse(&c, resp)
 	return c.Bytes()
 }
 
 func appendMemberEvent(b []byte, e *api.MemberEventRecord) []byte {
-	c := msgpack.Encoder(slices.Grow(b, typical*len(e.Members)))
+	c := msgpack.Encoder(slices.Grow(b, typicalMemberSize*len(e.Members)))
 	c.Object(func(c *msgpack.Codec) {
 		msgpack.Field(c, "Event", &e.Event, msgpack.Text)
 		msgpack.Field(c, "Members", &e.Members, members)
@@ -57,6 +57,7 @@ func decodeMembersResponse(b []byte, resp *api.MembersResponse) error {
 	return c.Err()
 }
 
+// membersResponse encodes or decodes resp, depending on the direction of c.
 func membersResponse(c *msgpack.Codec, resp *api.MembersResponse) {
 	c.Object(func(c *msgpack.Codec) {
 		if !c.Writing() || resp.Confidence != nil {
@@ -67,7 +68,7 @@ func membersResponse(c *msgpack.Codec, resp *api.MembersResponse) {
 }
 
 func appendWatchRecord(b []byte, r *api.WatchRecord) []byte {
-	c := msgpack.Encoder(slices.Grow(b, typical*len(r.Members)))
+	c := msgpack.Encoder(slices.Grow(b, typicalMemberSize*len(r.Members)))
 	watchRecord(&c, r)
 	return c.Bytes()
 }
@@ -79,9 +80,12 @@ func decodeWatchRecord(b []byte, r *api.WatchRecord) error {
 	return c.Err()
 }
 
+// watchRecord encodes or decodes r, depending on the direction of c. Encoding leaves out empty
+// fields, except for Revision.
 func watchRecord(c *msgpack.Codec, r *api.WatchRecord) {
 	c.Object(func(c *msgpack.Codec) {
 		decoding := !c.Writing()
+
 		if decoding || r.Confidence != nil {
 			msgpack.Field(c, "Confidence", &r.Confidence, reflected)
 		}
@@ -109,10 +113,12 @@ func watchRecord(c *msgpack.Codec, r *api.WatchRecord) {
 
 func members(c *msgpack.Codec, list *[]api.Member) { msgpack.List(c, list, member) }
 
-// member lists the fields in alphabetical order (Serf reference 4.4).
+// member encodes or decodes m, depending on the direction of c. The fields are in alphabetical order
+// (Serf reference 4.4). Those that Serf lacks are encoded only if they have a value.
 func member(c *msgpack.Codec, m *api.Member) {
 	c.Object(func(c *msgpack.Codec) {
 		decoding := !c.Writing()
+
 		msgpack.Field(c, "Addr", &m.Addr, msgpack.Blob)
 		if decoding || m.Damped {
 			msgpack.Field(c, "Damped", &m.Damped, msgpack.Flag)
@@ -156,10 +162,13 @@ func member(c *msgpack.Codec, m *api.Member) {
 	})
 }
 
-// reflected is a value of strings and numbers alone, so that encoding it cannot fail.
+// reflected encodes or decodes v with the msgpack library. v must consist of strings and numbers
+// alone, so that encoding it cannot fail.
 func reflected[T any](c *msgpack.Codec, v *T) {
-	c.Other(func(b []byte) []byte {
+	encode := func(b []byte) []byte {
 		b, _ = appendValue(b, *v)
 		return b
-	}, func(b []byte) (int, error) { return decodeValue(b, v) })
+	}
+	decode := func(b []byte) (int, error) { return decodeValue(b, v) }
+	c.Other(encode, decode)
 }

@@ -42,36 +42,42 @@ func (r *Reader) Wait() error {
 // a value, the error is io.ErrUnexpectedEOF, and before a value io.EOF.
 func (r *Reader) Next(buf []byte, limit int) ([]byte, error) {
 	s := scan{r: r.br, buf: buf[:0], limit: limit}
-	// left[d] is the number of missing values at depth d.
+
+	// left is a stack with an element for each open map or array: left[d] is the number of values
+	// that are still to be read at depth d. Depth 0 has only the message itself.
 	var left [maxDepth]int
 	depth := 0
 	left[0] = 1
 	for {
+		// Close the maps and arrays that are complete.
 		for left[depth] == 0 {
 			if depth == 0 {
 				return s.buf, nil
 			}
 			depth--
 		}
+
 		left[depth]--
-		n, err := s.value()
+		children, err := s.value()
 		if err != nil {
 			if errors.Is(err, io.EOF) && len(s.buf) > 0 {
 				err = io.ErrUnexpectedEOF
 			}
 			return s.buf, err
 		}
-		if n == 0 {
+		if children == 0 {
 			continue
 		}
-		if n > limit-len(s.buf) { // each value takes a byte at least
+
+		// The value opens a map or an array.
+		if children > limit-len(s.buf) { // each value takes a byte at least
 			return s.buf, tooLarge(limit)
 		}
 		depth++
 		if depth == maxDepth {
 			return s.buf, ErrTooDeep
 		}
-		left[depth] = n
+		left[depth] = children
 	}
 }
 
@@ -84,7 +90,8 @@ type scan struct {
 	limit int
 }
 
-// value reads one value without the values inside, and returns their number.
+// value reads one value. Of a map or an array, it reads only the header, and returns how many keys
+// and values follow.
 func (s *scan) value() (children int, err error) {
 	b, err := s.r.ReadByte()
 	if err != nil {
@@ -94,18 +101,25 @@ func (s *scan) value() (children int, err error) {
 		return 0, tooLarge(s.limit)
 	}
 	s.buf = append(s.buf, b)
-	h := &msgpack.Heads[b]
-	if !h.Valid {
+
+	head := &msgpack.Heads[b]
+	if !head.Valid {
 		return 0, fmt.Errorf("%w: byte 0x%02x begins no value", ErrMalformed, b)
 	}
-	n := 0
-	if h.Width > 0 {
-		n, err = s.length(h.Width)
-		if err != nil || h.Each > 0 {
-			return n * h.Each, err
-		}
+	if head.Width == 0 {
+		// The first byte alone determines the size.
+		return head.Items, s.take(head.Size)
 	}
-	return h.Items, s.take(h.Size + n)
+
+	// A length follows. It counts the elements of a map or an array, and otherwise bytes.
+	length, err := s.length(head.Width)
+	if err != nil {
+		return 0, err
+	}
+	if head.Each > 0 {
+		return length * head.Each, nil // each element is one value in an array, and two in a map
+	}
+	return head.Items, s.take(head.Size + length)
 }
 
 // length reads a big-endian length. Lengths above the limit are errors, so the result fits an
@@ -115,6 +129,7 @@ func (s *scan) length(width int) (int, error) {
 	if err := s.take(width); err != nil {
 		return 0, err
 	}
+
 	var n uint32
 	switch width {
 	case 1:
@@ -124,6 +139,7 @@ func (s *scan) length(width int) (int, error) {
 	default:
 		n = binary.BigEndian.Uint32(s.buf[at:])
 	}
+
 	if uint64(n) > uint64(s.limit) {
 		return 0, tooLarge(s.limit)
 	}
