@@ -11,10 +11,11 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// replica is the sink of api.CommandWatch. It merges changes as they arrive, so its memory does not
-// depend on how often they are taken.
+// replica is the client's copy of the agent's members, built from the records of api.CommandWatch.
+// The reader of the connection adds records, and the Watcher calls take at its own pace. Changes are
+// merged as they arrive, so memory does not depend on how often they are taken.
 type replica struct {
-	heard chan struct{} // capacity 1; signals each record, and the end
+	updated chan struct{} // capacity 1; signals each record, and the end
 
 	mu         sync.Mutex
 	members    []api.Member           // as last taken, sorted by name
@@ -26,44 +27,57 @@ type replica struct {
 }
 
 func newReplica() *replica {
-	return &replica{heard: make(chan struct{}, 1), members: []api.Member{}, changed: map[string]*api.Member{}}
+	return &replica{updated: make(chan struct{}, 1), members: []api.Member{}, changed: map[string]*api.Member{}}
 }
 
+// record receives one record of the watch. A revision can span several records, which are applied
+// together when the last one arrives. Only an invalid record ends the watch.
 func (r *replica) record(body []byte) (last bool) {
 	record, err := decodeWatchRecord(body)
 	if err != nil {
 		r.end(err)
 		return true
 	}
+
 	defer r.signal()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.partial = append(r.partial, record)
 	if record.More {
 		return false
 	}
+
 	for _, part := range r.partial {
-		for _, name := range part.Removed {
-			r.changed[name] = nil
-			if r.taken(name) == nil {
-				delete(r.changed, name)
-			}
-		}
-		for _, m := range part.Members {
-			old, ok := r.changed[m.Name]
-			if !ok {
-				old = r.taken(m.Name)
-			}
-			if old != nil {
-				m.Registered = mergeInstances(old.Registered, m.Registered, part.Deregistered[m.Name])
-			}
-			r.changed[m.Name] = &m
-		}
+		r.apply(part)
 	}
 	r.partial = nil
 	r.confidence = record.Confidence
 	r.fresh = true
 	return false
+}
+
+// apply merges a record into the changes since the last take. The caller holds mu.
+func (r *replica) apply(part api.WatchRecord) {
+	for _, name := range part.Removed {
+		if r.lastTaken(name) == nil {
+			delete(r.changed, name) // it came and went between two takes
+		} else {
+			r.changed[name] = nil
+		}
+	}
+
+	// A record has only the changed instances of a member. Add the others from its latest state.
+	for _, m := range part.Members {
+		old, ok := r.changed[m.Name]
+		if !ok {
+			old = r.lastTaken(m.Name)
+		}
+		if old != nil {
+			m.Registered = mergeInstances(old.Registered, m.Registered, part.Deregistered[m.Name])
+		}
+		r.changed[m.Name] = &m
+	}
 }
 
 func (r *replica) end(err error) {
@@ -75,13 +89,13 @@ func (r *replica) end(err error) {
 
 func (r *replica) signal() {
 	select {
-	case r.heard <- struct{}{}:
+	case r.updated <- struct{}{}:
 	default:
 	}
 }
 
-// taken returns a member of the last take, or nil. The caller holds mu.
-func (r *replica) taken(name string) *api.Member {
+// lastTaken returns a member of the last take, or nil. The caller holds mu.
+func (r *replica) lastTaken(name string) *api.Member {
 	if i, ok := findMember(r.members, name); ok {
 		return &r.members[i]
 	}
@@ -93,7 +107,9 @@ func (r *replica) taken(name string) *api.Member {
 func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if len(r.changed) > 0 {
+		// Merge the changes into a copy of the sorted list, because readers share the old one.
 		next := make([]api.Member, 0, len(r.members)+len(r.changed))
 		rest := r.members
 		for _, name := range slices.Sorted(maps.Keys(r.changed)) {
@@ -101,7 +117,7 @@ func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok b
 			next = append(next, rest[:i]...)
 			rest = rest[i:]
 			if known {
-				rest = rest[1:]
+				rest = rest[1:] // it is replaced or removed
 			}
 			if m := r.changed[name]; m != nil {
 				next = append(next, *m)
@@ -110,6 +126,7 @@ func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok b
 		r.members = slices.Clip(append(next, rest...))
 		r.changed = map[string]*api.Member{}
 	}
+
 	ok = r.fresh
 	r.fresh = false
 	return r.members, r.confidence, ok, r.err
@@ -126,17 +143,22 @@ func mergeInstances(old, changed []service.Instance, gone []string) []service.In
 	if len(changed)+len(gone) == 0 {
 		return old
 	}
+
 	merged := make([]service.Instance, 0, len(old)+len(changed))
-	for _, i := range old {
-		for len(changed) > 0 && changed[0].ID < i.ID {
+	for _, instance := range old {
+		// Add the new and changed instances that sort before this one.
+		for len(changed) > 0 && changed[0].ID < instance.ID {
 			merged = append(merged, changed[0])
 			changed = changed[1:]
 		}
-		_, deregistered := slices.BinarySearch(gone, i.ID)
-		if !deregistered && (len(changed) == 0 || changed[0].ID != i.ID) {
-			merged = append(merged, i)
+
+		_, deregistered := slices.BinarySearch(gone, instance.ID)
+		replaced := len(changed) > 0 && changed[0].ID == instance.ID
+		if !deregistered && !replaced {
+			merged = append(merged, instance)
 		}
 	}
+
 	merged = append(merged, changed...)
 	if len(merged) == 0 {
 		return nil

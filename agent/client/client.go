@@ -59,10 +59,11 @@ type Config struct {
 	SSHBatchMode bool
 }
 
-// Pinned returns a Config that keeps the present token of AuthKeyFile. A new one can have another scope.
+// Pinned returns a Config that keeps the present token of AuthKeyFile, even if the file is replaced
+// later. A new token can have another scope.
 func (cfg Config) Pinned() Config {
 	if cfg.AuthKeyFile != "" {
-		token, _ := textfile.ReadFile(cfg.AuthKeyFile) // AuthKey applies
+		token, _ := textfile.ReadFile(cfg.AuthKeyFile) // after an error, AuthKey applies
 		cfg.AuthKey = cmp.Or(strings.TrimSpace(string(token)), cfg.AuthKey)
 		cfg.AuthKeyFile = ""
 	}
@@ -75,9 +76,9 @@ type Client struct {
 	timeout time.Duration
 	conn    net.Conn
 
-	writing chan struct{} // has a token while there is no write
-	done    chan struct{} // closed with the connection
-	reader  sync.WaitGroup
+	writeLock chan struct{} // a lock that a select can wait for; holds a value while it is free
+	done      chan struct{} // closed with the connection
+	reader    sync.WaitGroup
 
 	mu      sync.Mutex
 	seq     uint64
@@ -87,12 +88,12 @@ type Client struct {
 
 // pending is a request that waits for its answer or for records.
 type pending struct {
-	command  string
-	body     bool       // a body follows the answer
-	answered bool       // records follow
-	reply    chan reply // buffered, because the caller may have stopped waiting
-	sink     sink       // receives the records; nil for plain calls
-	after    func()     // called with the answer; may be nil
+	command     string
+	expectsBody bool       // a body follows the answer
+	answered    bool       // the answer has arrived, so further messages are records
+	reply       chan reply // buffered, because the caller may have stopped waiting
+	sink        sink       // receives the records; nil for plain calls
+	onAnswer    func()     // called with the answer; may be nil
 }
 
 type reply struct {
@@ -116,10 +117,11 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	network, addr := splitAddr(cfg.Addr)
-	secure, err := cfg.TLS.Load(cfg.Addr)
+	tlsConfig, err := cfg.TLS.Load(cfg.Addr)
 	if err != nil {
 		return nil, err
 	}
+
 	dial := cfg.Dialer
 	if dial == nil {
 		if strings.HasPrefix(cfg.Addr, "ssh://") {
@@ -127,14 +129,16 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		}
 		dial = new(net.Dialer).DialContext
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
 	conn, err := dial(ctx, network, addr)
 	if err != nil {
 		return nil, err // net's errors name operation and address
 	}
-	if secure != nil {
-		encrypted := tls.Client(conn, secure)
+
+	if tlsConfig != nil {
+		encrypted := tls.Client(conn, tlsConfig)
 		if err := encrypted.HandshakeContext(ctx); err != nil {
 			_ = conn.Close()
 			return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
@@ -144,18 +148,20 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return open(ctx, cfg, addr, conn)
 }
 
-// open greets the agent. After an error, conn is closed.
+// open starts a Client on conn, and performs the handshake and the authentication. After an error,
+// conn is closed.
 func open(ctx context.Context, cfg Config, addr string, conn net.Conn) (*Client, error) {
 	c := &Client{
-		addr:    addr,
-		timeout: cfg.Timeout,
-		conn:    conn,
-		writing: make(chan struct{}, 1),
-		done:    make(chan struct{}),
-		pending: make(map[uint64]*pending),
+		addr:      addr,
+		timeout:   cfg.Timeout,
+		conn:      conn,
+		writeLock: make(chan struct{}, 1),
+		done:      make(chan struct{}),
+		pending:   make(map[uint64]*pending),
 	}
-	c.writing <- struct{}{}
+	c.writeLock <- struct{}{}
 	c.reader.Go(c.read)
+
 	if err := c.greet(ctx, cfg.Pinned().AuthKey); err != nil {
 		_ = c.Close() // the reason to close matters more
 		return nil, err
@@ -174,6 +180,8 @@ func splitAddr(s string) (network, addr string) {
 	return "tcp", strings.TrimPrefix(strings.TrimPrefix(s, "tls://"), "tcp://")
 }
 
+// greet performs the handshake, and authenticates if there is a token. While the agent cannot check
+// the token yet, greet retries for up to tokenWait, or half of the timeout if that is shorter.
 func (c *Client) greet(ctx context.Context, authKey string) error {
 	if err := c.call(ctx, api.CommandHandshake, api.HandshakeRequest{Version: api.Version}, nil); err != nil {
 		return err
@@ -181,7 +189,9 @@ func (c *Client) greet(ctx context.Context, authKey string) error {
 	if authKey == "" {
 		return nil
 	}
-	for end := time.Now().Add(min(tokenWait, c.timeout/2)); ; {
+
+	end := time.Now().Add(min(tokenWait, c.timeout/2))
+	for {
 		err := c.call(ctx, api.CommandAuth, api.AuthRequest{AuthKey: authKey}, nil)
 		if !errors.Is(err, api.ErrTokenUnchecked) || time.Now().After(end) {
 			return err
@@ -195,7 +205,10 @@ func (c *Client) greet(ctx context.Context, authKey string) error {
 }
 
 // An agent that has just started needs a moment until it can check the tokens of its cluster.
-const tokenWait, tokenPause = 3 * time.Second, 100 * time.Millisecond
+const (
+	tokenWait  = 3 * time.Second
+	tokenPause = 100 * time.Millisecond
+)
 
 // Close closes the connection, and ends all calls and streams. It may be called more than once.
 func (c *Client) Close() error {
@@ -231,13 +244,15 @@ func (c *Client) fail(err error) {
 // can have both an error and a body.
 func (c *Client) call(ctx context.Context, command string, req, resp any) error {
 	limit := c.timeout
-	if waits(command) {
+	if waitsForMembers(command) {
 		limit *= slowFactor
 	}
-	r, _, err := c.roundTrip(ctx, limit, &pending{command: command, body: resp != nil}, req)
+
+	r, _, err := c.roundTrip(ctx, limit, &pending{command: command, expectsBody: resp != nil}, req)
 	if err != nil {
 		return err
 	}
+
 	if resp != nil && r.body != nil {
 		if err := frame.Decode(r.body, resp); err != nil {
 			return fmt.Errorf("%s: the agent's answer makes no sense: %w", command, err)
@@ -246,19 +261,24 @@ func (c *Client) call(ctx context.Context, command string, req, resp any) error 
 	return r.err
 }
 
-// roundTrip sends a request and waits for its answer. err means that there was none; an error of
-// the agent is in the reply.
-func (c *Client) roundTrip(ctx context.Context, limit time.Duration, p *pending, req any) (r reply, seq uint64, err error) {
+// roundTrip sends a request and waits for its answer. limit applies only if ctx has no deadline. err
+// means that there was no answer; an error of the agent is in the reply. seq is the sequence number
+// of the request, or 0 if sending it has failed.
+func (c *Client) roundTrip(
+	ctx context.Context, limit time.Duration, p *pending, req any,
+) (r reply, seq uint64, err error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
+
 	p.reply = make(chan reply, 1)
 	seq, err = c.send(ctx, p, req)
 	if err != nil {
 		return reply{}, seq, err
 	}
+
 	select {
 	case r = <-p.reply:
 		if errors.Is(r.err, ErrClosed) {
@@ -270,11 +290,13 @@ func (c *Client) roundTrip(ctx context.Context, limit time.Duration, p *pending,
 	}
 }
 
-// send registers p and writes the request. After an error p is forgotten.
+// send writes a request with a new sequence number, which it returns. It registers p under that
+// number, so that the reader can pass the answer on. After an error p is forgotten.
 func (c *Client) send(ctx context.Context, p *pending, req any) (seq uint64, err error) {
 	if err := ctx.Err(); err != nil {
 		return 0, fmt.Errorf("%s: %w", p.command, err)
 	}
+
 	c.mu.Lock()
 	if c.err != nil {
 		defer c.mu.Unlock()
@@ -292,14 +314,17 @@ func (c *Client) send(ctx context.Context, p *pending, req any) (seq uint64, err
 		return 0, fmt.Errorf("%s: %w", p.command, err)
 	}
 
+	// Only one request is written at a time.
 	select {
-	case <-c.writing:
+	case <-c.writeLock:
 	case <-c.done:
 		return 0, fmt.Errorf("%s: %w", p.command, c.Err())
 	case <-ctx.Done():
 		return 0, fmt.Errorf("%s: %w", p.command, ctx.Err())
 	}
-	defer func() { c.writing <- struct{}{} }()
+	defer func() { c.writeLock <- struct{}{} }()
+
+	// Register p before the answer can arrive. The connection may have been closed during the wait.
 	c.mu.Lock()
 	if c.err != nil {
 		defer c.mu.Unlock()
@@ -307,6 +332,7 @@ func (c *Client) send(ctx context.Context, p *pending, req any) (seq uint64, err
 	}
 	c.pending[seq] = p
 	c.mu.Unlock()
+
 	// ctx does not end the write, because half a request would break the connection.
 	_ = c.conn.SetWriteDeadline(time.Now().Add(c.timeout)) // fails on a closed connection only, as Write then does
 	if _, err := c.conn.Write(msg); err != nil {

@@ -9,14 +9,15 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// call sends a request and returns the response. If the agent returns an error and a response, both are returned.
+// call sends a request and returns the response. If the agent returns an error and a response,
+// both are returned.
 func call[Resp any](ctx context.Context, c *Client, command string, req any) (resp Resp, err error) {
 	err = c.call(ctx, command, req, &resp)
 	return resp, err
 }
 
-// waits reports whether a command waits for other members, and not only for the agent.
-func waits(command string) bool {
+// waitsForMembers reports whether a command waits for other members, and not only for the agent.
+func waitsForMembers(command string) bool {
 	switch command {
 	case api.CommandJoin, api.CommandLeave, api.CommandForceLeave, api.CommandGate,
 		api.CommandInstallKey, api.CommandUseKey, api.CommandRemoveKey, api.CommandListKeys, api.CommandCheckKey,
@@ -34,14 +35,15 @@ func (c *Client) Members(ctx context.Context) ([]api.Member, error) {
 	return members, err
 }
 
-// View lists all members as Members does, and returns how reliable the list is; nil if the agent does not report it, as Serf.
+// View lists all members as Members does, and returns how reliable the list is. That is nil if the
+// agent does not report it, as with Serf.
 func (c *Client) View(ctx context.Context) ([]api.Member, *api.Confidence, error) {
 	resp, err := call[api.MembersResponse](ctx, c, api.CommandMembers, nil)
 	return resp.Members, resp.Confidence, err
 }
 
-// MembersFiltered lists the members that match all filters, in no order. Serf does not group a filter before it anchors it, so
-// write "(alive|left)" and not "alive|left" (Serf reference 4.4).
+// MembersFiltered lists the members that match all filters, in no order. Serf does not group a filter
+// before it anchors it, so write "(alive|left)" and not "alive|left" (Serf reference 4.4).
 func (c *Client) MembersFiltered(ctx context.Context, req api.MembersFilteredRequest) ([]api.Member, error) {
 	// A Serf agent closes the connection on an invalid expression.
 	if err := checkFilters(req); err != nil {
@@ -51,6 +53,7 @@ func (c *Client) MembersFiltered(ctx context.Context, req api.MembersFilteredReq
 	return resp.Members, err
 }
 
+// checkFilters returns an error if a filter of the request is not a valid regular expression.
 func checkFilters(req api.MembersFilteredRequest) error {
 	check := func(what, expr string) error {
 		if _, err := regexp.Compile("^(?:" + expr + ")$"); err != nil {
@@ -58,6 +61,7 @@ func checkFilters(req api.MembersFilteredRequest) error {
 		}
 		return nil
 	}
+
 	if err := check("names", req.Name); err != nil {
 		return err
 	}
@@ -72,8 +76,8 @@ func checkFilters(req api.MembersFilteredRequest) error {
 	return nil
 }
 
-// Join makes the agent join the cluster of the given gossip addresses and returns how many of them it reached; one is enough
-// for success. With replay, the agent delivers past user events.
+// Join makes the agent join the cluster of the given gossip addresses and returns how many of them
+// it reached; one is enough for success. With replay, the agent delivers past user events.
 func (c *Client) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	resp, err := c.JoinWith(ctx, api.JoinRequest{Existing: addrs, Replay: replay})
 	return int(resp.Num), err
@@ -84,19 +88,20 @@ func (c *Client) JoinWith(ctx context.Context, req api.JoinRequest) (api.JoinRes
 	return call[api.JoinResponse](ctx, c, api.CommandJoin, req)
 }
 
-// Leave makes the agent leave the cluster and exit. It returns after the leave, which takes a second or more. The agent closes
-// the connection soon after.
+// Leave makes the agent leave the cluster and exit. It returns after the leave, which takes a second
+// or more. The agent closes the connection soon after.
 func (c *Client) Leave(ctx context.Context) error {
 	return c.call(ctx, api.CommandLeave, nil, nil)
 }
 
-// ForceLeave marks a failed member as left; with prune, all members also forget it at once. An unknown name is no error.
+// ForceLeave marks a failed member as left; with prune, all members also forget it at once.
+// An unknown name is no error.
 func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error {
 	return c.call(ctx, api.CommandForceLeave, api.ForceLeaveRequest{Node: node, Prune: prune}, nil)
 }
 
-// UserEvent sends a user event. With coalesce, receivers may skip all but the newest event of this name. Name and payload
-// together may have 512 bytes, unless the agent is configured otherwise.
+// UserEvent sends a user event. With coalesce, receivers may skip all but the newest event of this
+// name. Name and payload together may have 512 bytes, unless the agent is configured otherwise.
 func (c *Client) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
 	return c.call(ctx, api.CommandEvent, api.EventRequest{Name: name, Payload: payload, Coalesce: coalesce}, nil)
 }
@@ -122,8 +127,8 @@ func (c *Client) Coordinate(ctx context.Context, node string) (coord api.Coordin
 	return resp.Coord, resp.Ok, err
 }
 
-// InstallKey adds a gossip key, in standard base64, to the keyring of every member. If members fail, the response has the
-// reasons; the other key commands do the same.
+// InstallKey adds a gossip key, in standard base64, to the keyring of every member. If members fail,
+// the response has the reasons; the other key commands do the same.
 func (c *Client) InstallKey(ctx context.Context, key string) (api.KeyResponse, error) {
 	return call[api.KeyResponse](ctx, c, api.CommandInstallKey, api.KeyRequest{Key: key})
 }
@@ -145,8 +150,8 @@ func (c *Client) ListKeys(ctx context.Context) (api.KeyResponse, error) {
 
 // Serf agents do not have the following commands. They return ErrUnsupported and close the connection.
 
-// EventReceipts sends a user event and waits for its results on the members, at most req.Wait. The agent does not handle other
-// requests of this Client in the meantime.
+// EventReceipts sends a user event and waits for its results on the members, at most req.Wait. The
+// agent does not handle other requests of this Client in the meantime.
 func (c *Client) EventReceipts(ctx context.Context, req api.EventReceiptsRequest) (api.EventReceiptsResponse, error) {
 	if req.Wait <= 0 {
 		req.Wait = api.DefaultReceiptWait
@@ -179,9 +184,10 @@ func (c *Client) Reload(ctx context.Context, req api.ReloadRequest) (api.ReloadR
 	return call[api.ReloadResponse](ctx, c, api.CommandReload, req)
 }
 
-// CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or CommandRemoveKey) would lock out of
-// the cluster, and changes nothing. See api.CheckKeyResponse. Serf and release 28bc16d cannot name members that lack a key or
-// do not answer: KeyRisk.Member is then a number, such as "2 of 5 members".
+// CheckKey returns the members that a key command (api.CommandInstallKey, CommandUseKey or
+// CommandRemoveKey) would lock out of the cluster, and changes nothing. See api.CheckKeyResponse. Serf
+// and version 0.1.0 cannot name members that lack a key or do not answer: KeyRisk.Member is then a
+// number, such as "2 of 5 members".
 func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	stats, err := c.Stats(ctx)
 	if err != nil {
@@ -194,22 +200,25 @@ func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRi
 	return resp.Risks, err
 }
 
-// checkKeyByCounts derives the risks from the lists of members and keys, which all agents have.
+// checkKeyByCounts is CheckKey for an agent that lacks the command. It derives the risks from the
+// lists of members and keys, which all agents have.
 func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list, err := c.ListKeys(ctx)
-	if err != nil && list.NumResp == 0 {
+	if err != nil && list.NumResp == 0 { // if only some members fail, the counts are still usable
 		return nil, err
 	}
-	have := list.Keys[key]
-	if have == 0 && command != api.CommandInstallKey {
-		return nil, nil // no member would do anything
+
+	withKey := list.Keys[key]
+	if withKey == 0 && command != api.CommandInstallKey {
+		return nil, nil // no member can use or remove a key that it lacks
 	}
+
 	var risks []api.KeyRisk
-	some := func(n int, reason, text string) {
+	addCount := func(n int, reason, text string) {
 		if n > 0 {
 			risks = append(risks, api.KeyRisk{
 				Member: fmt.Sprintf("%d of %d members", n, list.NumNodes),
@@ -218,12 +227,20 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 			})
 		}
 	}
-	some(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
-	if command != api.CommandRemoveKey {
-		some(list.NumResp-list.NumErr-have, api.KeyMissing, "do not have the key")
-	} else if n := list.PrimaryKeys[key]; n < have { // otherwise all members refuse
-		some(n, api.KeyInUse, "encrypt with the key")
+
+	// The list of keys has only counts, so these risks name no member.
+	addCount(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
+	if command == api.CommandRemoveKey {
+		// If all members with the key encrypt with it, they all refuse, and none is locked out.
+		if encrypting := list.PrimaryKeys[key]; encrypting < withKey {
+			addCount(encrypting, api.KeyInUse, "encrypt with the key")
+		}
+	} else {
+		addCount(list.NumResp-list.NumErr-withKey, api.KeyMissing, "do not have the key")
 	}
+
+	// A failed member misses the command. A member without a keyring file would return to its old
+	// key at a restart.
 	for _, m := range members {
 		switch {
 		case m.Status == api.StatusFailed:
@@ -236,6 +253,7 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 			})
 		}
 	}
+
 	sort.Slice(risks, func(i, j int) bool { return risks[i].Member < risks[j].Member })
 	return risks, nil
 }

@@ -80,18 +80,23 @@ func (r DeployRequest) Check() error {
 	case r.FilesDir != "" && r.Key == nil:
 		return errors.New("files require the deploy key; 'gossip service keygen' writes one")
 	case r.Undo:
-		return nil
+		return nil // it has no release or pace of its own to check
 	case r.Options.Restart:
 		_, err := r.options().Complete()
 		return err
 	case r.Release == "latest":
-		return errors.New(`"latest" is no release: hosts would run different images, and a rollback would change nothing; ` +
-			"use a tag that never changes, such as a version or a commit ID")
+		return errors.New(`"latest" is no release: hosts would run different images, ` +
+			"and a rollback would change nothing; use a tag that never changes, such as a version or a commit ID")
+	}
+
+	if err := api.CheckRelease(r.Release); err != nil {
+		return err
 	}
 	_, err := r.options().Complete()
-	return cmp.Or(api.CheckRelease(r.Release), err)
+	return err
 }
 
+// options returns the options of the rollout for this request.
 func (r DeployRequest) options() api.RolloutOptions {
 	o := r.Options
 	o.Service = r.Service
@@ -102,9 +107,13 @@ func (r DeployRequest) options() api.RolloutOptions {
 
 // DeployStatus returns the release of a service, what its hosts run, and its last deploys.
 func (c *Client) DeployStatus(ctx context.Context, service string) (api.DeployStatus, error) {
-	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, api.DeployStatusRequest{Service: service})
-	if err != nil || service == "" || len(resp.Services) == 0 {
-		return api.DeployStatus{}, cmp.Or(err, errNoService)
+	req := api.DeployStatusRequest{Service: service}
+	resp, err := call[api.DeployStatusResponse](ctx, c, api.CommandDeployStatus, req)
+	if err != nil {
+		return api.DeployStatus{}, err
+	}
+	if service == "" || len(resp.Services) == 0 {
+		return api.DeployStatus{}, errNoService
 	}
 	return resp.Services[0], nil
 }
@@ -127,115 +136,169 @@ func (c *Client) DeployRetire(ctx context.Context, service string) error {
 // Deploy waits up to Options.Timeout for its start.
 func Deploy(ctx context.Context, cfg Config, req DeployRequest) (DeployResult, error) {
 	d := &deploy{DeployRequest: req, cfg: cfg, key: api.DeployKey(req.Service)}
-	err := req.Check()
 	d.id.Tag = req.Release
+
+	// After an error, the later steps are skipped, but the result is still filled in.
+	err := req.Check()
 	if err == nil {
 		d.content, err = req.read()
 	}
 	if err == nil {
 		err = d.run(ctx)
 	}
+
+	// If a rollout has failed, fetch the log of the host on which it did.
 	var log *api.DeployLog
-	if err != nil && d.own != nil && ctx.Err() == nil {
-		log = d.log(ctx)
+	if err != nil && d.ownRollout != nil && ctx.Err() == nil {
+		log = d.fetchFailureLog(ctx)
 	}
 	if d.client != nil {
 		_ = d.client.Close()
 	}
-	return DeployResult{req.Service, d.id.Tag, d.id.Files, d.changes, d.previous, d.own, append([]api.DeployHost{}, d.status.Hosts...), log}, err
+
+	return DeployResult{
+		Service:  req.Service,
+		Release:  d.id.Tag,
+		Files:    d.id.Files,
+		Changes:  d.changes,
+		Previous: d.previous,
+		Rollout:  d.ownRollout,
+		Hosts:    append([]api.DeployHost{}, d.status.Hosts...), // never nil
+		Log:      log,
+	}, err
 }
 
 const (
 	deployPoll = 500 * time.Millisecond
-	// deployRetries is how often a step is repeated that another deploy may have come before.
+	// deployRetries is how often one call of Deploy repeats steps that may have lost a race with
+	// another deploy.
 	deployRetries = 5
 )
 
-// deploy is one call of Deploy.
+// deploy is the state of one call of Deploy. Other calls for the same service can run at the same
+// time, so it keeps reading the status, and gives way to a release that was announced later.
 type deploy struct {
 	DeployRequest
 	content
-	forged   bool // the stable value claims to be the release, without its signature
-	changes  []FileChange
-	cfg      Config
-	client   *Client
-	key      string
-	previous string
-	status   api.DeployStatus // the latest
-	own      *api.Rollout     // whose result is that of this deploy
-	repair   bool
-	retries  int
-	queued   time.Time // since when it waits for other rollouts
-	noted    []string
+	forged      bool // the stable value claims to be the release, without its signature
+	changes     []FileChange
+	cfg         Config
+	client      *Client          // see withClient
+	key         string           // of the entry that has the release
+	previous    string           // the stable release at the start
+	status      api.DeployStatus // from the latest refresh
+	ownRollout  *api.Rollout     // whose result is that of this deploy; nil until one is started or adopted
+	repair      bool             // the rollout to start is a repair
+	retries     int              // used so far, out of deployRetries
+	queuedSince time.Time        // since when it waits for other rollouts
+	noted       []string         // the texts that Note has received
 
+	// What an install has done with the containers is requested once, and reported once.
 	askedForActions, notedActions bool
 }
 
+// run carries out a valid request, and waits for its result.
 func (d *deploy) run(ctx context.Context) error {
 	if err := d.awaitHosts(ctx); err != nil {
 		return err
 	}
 	d.previous = d.status.Release
-	if other := d.status.Unfinished(); d.repeats(other) {
+
+	// An earlier call may have left the same undo or restart paused.
+	if other := d.status.Unfinished(); d.repeatsPaused(other) {
 		d.adopt(ctx, *other)
 		return d.finish(ctx)
 	}
+
 	if d.Undo {
 		return d.undo(ctx)
 	}
 	if d.Options.Restart {
 		return d.restart(ctx)
 	}
+
+	// Find out whether the release would be refused. A dry run ends here.
 	if err := d.compareFiles(ctx); err != nil {
 		return err
 	}
 	if err := d.plan(ctx); err != nil || d.DryRun {
 		return err
 	}
+
 	if err := d.announce(ctx); err != nil {
 		return err
 	}
-	for d.own == nil {
+	return d.rollOut(ctx)
+}
+
+// rollOut makes the announced release the stable one, and waits for the result. A service has only
+// one rollout at a time. So it first deals with any unfinished deploy, until it has started or
+// adopted a rollout of its release.
+func (d *deploy) rollOut(ctx context.Context) error {
+	for d.ownRollout == nil {
 		if err := d.refresh(ctx); err != nil {
 			return err
 		}
-		var err error
-		switch other := d.status.Unfinished(); {
-		case d.overtaken():
+		if d.overtaken() {
 			return d.overtakenError()
+		}
+
+		other := d.status.Unfinished()
+		if other != nil && other.Release == "" {
+			// The value of a rollout can arrive after its plan. Wait for it while retries are left.
+			if again := d.awaitRetry(ctx); again {
+				continue
+			}
+		}
+
+		var err error
+		switch {
 		case other == nil && d.deployed():
+			// The release is stable already, so at most a repair is needed.
 			d.awaitObservations(ctx)
 			return d.verify(ctx)
 		case other == nil:
 			err = d.start(ctx)
-		case other.Release == "" && d.retry(ctx): // a value can arrive after its plan
 		case idOf(*other) != d.id || other.State == api.RolloutRollingBack:
+			// The unfinished deploy will not install this release, and must end first.
 			err = d.replace(ctx, *other)
-		case other.NoDriver: // it may be rolling back, which shows afterwards
+		case other.NoDriver:
+			// It has this release, but may be rolling back. That shows only once it has a driver.
 			err = d.takeOver(ctx, other.Rollout)
 		default:
+			// An earlier call is deploying the same release.
 			d.adopt(ctx, *other)
 		}
-		if _, refused := errors.AsType[*RemoteError](err); err != nil && (!refused || !d.retry(ctx)) {
+		if err == nil {
+			continue
+		}
+
+		// The agent may have refused because another deploy came first. Other errors are final.
+		if _, refused := errors.AsType[*RemoteError](err); !refused {
+			return err
+		}
+		if again := d.awaitRetry(ctx); !again {
 			return err
 		}
 	}
 	return d.finish(ctx)
 }
 
+// awaitHosts reads the status until the hosts allow a deploy, for up to AwaitHosts. If they do not,
+// it returns the last reason. It does not wait if the agent lacks deploys, or refuses the token.
 func (d *deploy) awaitHosts(ctx context.Context) error {
-	for until := time.Now().Add(d.AwaitHosts); ; {
-		err := d.refresh(ctx)
-		switch included := slices.DeleteFunc(slices.Clone(d.status.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() }); {
-		case err != nil || d.Undo:
-		case d.status.Refusal != "":
-			err = errors.New(d.status.Refusal)
-		case len(included) < d.MinHosts:
-			err = fmt.Errorf("only %d of %d hosts have the service %s", len(included), d.MinHosts, d.Service)
+	deadline := time.Now().Add(d.AwaitHosts)
+	for {
+		err := d.checkHosts(ctx)
+		if err == nil {
+			return nil
 		}
-		if err == nil || errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth) || !time.Now().Before(until) {
+
+		permanent := errors.Is(err, ErrUnsupported) || errors.Is(err, ErrAuth)
+		if permanent || !time.Now().Before(deadline) {
 			return err
 		}
+
 		d.note("waiting, because %v", err)
 		if !pause(ctx) {
 			return err
@@ -243,31 +306,64 @@ func (d *deploy) awaitHosts(ctx context.Context) error {
 	}
 }
 
-// plan returns each refusal that it can before anything is changed.
+// checkHosts reads the status, and returns why no deploy can start: the agent refuses, or fewer than
+// MinHosts hosts would take part. An undo is exempt from both rules.
+func (d *deploy) checkHosts(ctx context.Context) error {
+	if err := d.refresh(ctx); err != nil {
+		return err
+	}
+	if d.Undo {
+		return nil
+	}
+	if d.status.Refusal != "" {
+		return errors.New(d.status.Refusal)
+	}
+
+	included := 0
+	for _, h := range d.status.Hosts {
+		if !h.State.LeftOut() {
+			included++
+		}
+	}
+	if included < d.MinHosts {
+		return fmt.Errorf("only %d of %d hosts have the service %s", included, d.MinHosts, d.Service)
+	}
+	return nil
+}
+
+// plan tries the deploy without changing anything, so that a refusal comes before the first change.
+// In a dry run, the planned rollout becomes the result.
 func (d *deploy) plan(ctx context.Context) error {
 	other := d.status.Unfinished()
 	switch {
 	case d.DryRun && d.deployed() && d.repairable():
+		// The release is stable, but some hosts need a repair. In a dry run, this only plans it.
 		return d.startRepair(ctx)
 	case other == nil && d.deployed():
+		// The release is stable, so there is no rollout to plan.
 		return nil
 	case other != nil && idOf(*other) != d.id:
-		if err := d.mayReplace(ctx, *other); err != nil {
+		// The deploy of another release would have to be aborted.
+		if err := d.checkReplaceable(ctx, *other); err != nil {
 			return err
 		}
 		if d.DryRun {
 			d.note("the deploy of %s has not ended, and would be aborted", idOf(*other))
 		}
 	}
-	plan, err := d.request(ctx, true)
+
+	const dryRun = true
+	plan, err := d.requestRollout(ctx, dryRun)
 	if err == nil && d.DryRun {
-		d.own = &plan
+		d.ownRollout = &plan
 	}
 	return err
 }
 
+// announce records the release as the newest request, so that earlier deploys give way. It also
+// protects the key, so that only rollouts can change it.
 func (d *deploy) announce(ctx context.Context) error {
-	return d.with(ctx, func(c *Client) error {
+	return d.withClient(ctx, func(c *Client) error {
 		_, err := call[api.Done](ctx, c, api.CommandDeployAnnounce, api.DeployAnnounceRequest{
 			Service: d.Service,
 			Release: d.id.Tag,
@@ -281,6 +377,7 @@ func (d *deploy) announce(ctx context.Context) error {
 	})
 }
 
+// requestOnce asks the agent to start the rollout of the release, or with dryRun to plan it.
 func (d *deploy) requestOnce(ctx context.Context, dryRun bool) (r api.Rollout, err error) {
 	req := api.RolloutStartRequest{
 		Key:      d.key,
@@ -290,31 +387,38 @@ func (d *deploy) requestOnce(ctx context.Context, dryRun bool) (r api.Rollout, e
 		SudoUser: d.SudoUser,
 	}
 	req.Options.Repair = d.repair
-	err = d.with(ctx, func(c *Client) (err error) {
+	err = d.withClient(ctx, func(c *Client) (err error) {
 		r, err = c.RolloutStart(ctx, req)
 		return err
 	})
 	return r, err
 }
 
+// start starts the rollout of the release, and makes it that of this deploy.
 func (d *deploy) start(ctx context.Context) error {
-	r, err := d.request(ctx, false)
+	const dryRun = false
+	r, err := d.requestRollout(ctx, dryRun)
 	if err != nil {
 		return err
 	}
+	d.ownRollout = &r
+
 	// A newer deploy that came during the start may have found nothing to abort, and nothing to do.
-	d.own = &r
-	if d.refresh(ctx) == nil && d.overtaken() {
-		_ = d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutAbort}) // finish reports the result
+	// So this one aborts itself, and finish reports the result.
+	if err := d.refresh(ctx); err == nil && d.overtaken() {
+		_ = d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutAbort})
 	}
 	return nil
 }
 
+// undo starts a rollout of the previous release, and waits for its result. A dry run only plans it.
+// The agent chooses the release, so d.id is known only after the start.
 func (d *deploy) undo(ctx context.Context) error {
 	if len(d.status.Deploys) == 0 {
 		return fmt.Errorf("no deploy of %s is known, so there is nothing to undo", d.Service)
 	}
-	err := d.with(ctx, func(c *Client) error {
+
+	err := d.withClient(ctx, func(c *Client) error {
 		r, err := c.RolloutUndo(ctx, api.RolloutUndoRequest{
 			Key:      d.key,
 			ID:       d.UndoID,
@@ -325,17 +429,19 @@ func (d *deploy) undo(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.own = &r
+		d.ownRollout = &r
 		d.id, err = d.releaseOf(ctx, c, r)
 		return err
 	})
 	if err != nil || d.DryRun {
 		return err
 	}
+
 	return d.finish(ctx)
 }
 
-// releaseOf returns the candidate of an undo. A dry run has none, but the rollout that it undoes has it.
+// releaseOf returns the release that an undo installs, which is its candidate. A dry run has no ID
+// and no candidate, so the release is then the old stable value of the rollout that it undoes.
 func (d *deploy) releaseOf(ctx context.Context, c *Client, undo api.Rollout) (bundle.ID, error) {
 	r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: cmp.Or(undo.ID, undo.Undoes), Values: true})
 	switch {
@@ -347,11 +453,13 @@ func (d *deploy) releaseOf(ctx context.Context, c *Client, undo api.Rollout) (bu
 	return bundle.IDOf(r.Values.Candidate), nil
 }
 
-// mayReplace returns why the deploy of another release must be left alone.
-func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
+// checkReplaceable returns an error if the unfinished deploy of another release must not be aborted.
+// With Force, each deploy may be aborted.
+func (d *deploy) checkReplaceable(ctx context.Context, other api.Deploy) error {
 	if d.Options.Force {
 		return nil
 	}
+
 	if other.Undoes != "" && other.State != api.RolloutRollingBack {
 		return fmt.Errorf("an undo to %s has not ended; wait for it, or use -force to abort it", idOf(other))
 	}
@@ -359,23 +467,30 @@ func (d *deploy) mayReplace(ctx context.Context, other api.Deploy) error {
 		return fmt.Errorf("the paused deploy of %s may still run a migration; "+
 			"finish it with 'gossip rollout resume %s', or use -force to stop it", idOf(other), other.ID)
 	}
-	if len(other.Repaired) > 0 && !other.NeedsApproval && !other.NoDriver {
+	pausedByFault := !other.NeedsApproval && !other.NoDriver
+	if len(other.Repaired) > 0 && pausedByFault {
 		return fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+
 			"to avoid that, repair each failed host or stop its agent, run 'gossip rollout resume %s', and deploy again; "+
 			"or use -force to abort it", idOf(other), phrase.Some(other.Repaired), other.ID)
 	}
-	return d.with(ctx, func(c *Client) error {
+
+	// Only the full status has the members, and so shows whether a rollback has failed on one.
+	return d.withClient(ctx, func(c *Client) error {
 		r, err := c.RolloutStatus(ctx, api.RolloutStatusRequest{ID: other.ID})
-		return cmp.Or(err, d.uncleanRollback(idOf(other), r))
+		if err != nil {
+			return err
+		}
+		return d.checkRollback(idOf(other), r)
 	})
 }
 
-// replace returns when another deploy has ended, or has lost its driver.
+// replace gets another deploy out of the way: it aborts that deploy unless it is rolling back
+// already, and waits for the rollback. nil means that the caller should read the status again.
 func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 	if other.State == api.RolloutRollingBack {
 		d.note("waiting for the rollback of %s", idOf(other))
 	} else {
-		if err := d.mayReplace(ctx, other); err != nil {
+		if err := d.checkReplaceable(ctx, other); err != nil {
 			return err
 		}
 		d.note("aborting the deploy of %s, which has not ended", idOf(other))
@@ -383,110 +498,112 @@ func (d *deploy) replace(ctx context.Context, other api.Deploy) error {
 			return err
 		}
 	}
+
 	r, err := d.follow(ctx, other)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case !d.Options.Force:
-		err = d.uncleanRollback(idOf(other), r)
 	}
-	if err == nil && !r.State.Ended() && !d.retry(ctx) {
-		err = fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.id, idOf(other), r.Reason)
+	if !d.Options.Force {
+		if err := d.checkRollback(idOf(other), r); err != nil {
+			return err
+		}
 	}
-	return err
+	if r.State.Ended() {
+		return nil
+	}
+
+	// The rollback is paused, as after the loss of its driver.
+	if again := d.awaitRetry(ctx); again {
+		return nil
+	}
+	return fmt.Errorf("%s was not deployed, because the rollback of %s is paused: %s", d.id, idOf(other), r.Reason)
 }
 
-// adopt makes the rollout of an earlier call the own one. If that is paused, the cause may have ended.
+// adopt makes the rollout of an earlier call that of this deploy. If the rollout is paused, and not
+// for an approval, the agent is asked to test the cause again, because it may have ended.
 func (d *deploy) adopt(ctx context.Context, other api.Deploy) {
 	d.id = idOf(other)
-	d.own = &other.Rollout
+	d.ownRollout = &other.Rollout
 	d.note("the deploy of %s has not ended; following it", d.id)
 	if other.State != api.RolloutPaused || other.NeedsApproval {
 		return
 	}
-	// After a refusal, finish reports the pause.
-	if d.control(ctx, api.RolloutControlRequest{ID: other.ID, Action: api.RolloutRetry}) == nil {
+
+	// If the agent refuses, finish reports the pause.
+	err := d.control(ctx, api.RolloutControlRequest{ID: other.ID, Action: api.RolloutRetry})
+	if err == nil {
 		d.note("testing the cause of its pause again")
 	}
 }
 
-// repeats reports whether a paused rollout is the undo or the restart that this call asks for.
-func (d *deploy) repeats(other *api.Deploy) bool {
+// repeatsPaused reports whether a paused rollout is the undo or the restart that this call asks for.
+// It is always false in a dry run, and with Force.
+func (d *deploy) repeatsPaused(other *api.Deploy) bool {
 	if other == nil || other.State != api.RolloutPaused || d.DryRun || d.Options.Force {
 		return false
 	}
-	return d.Options.Restart && other.Options.Restart || d.Undo && other.Undoes != "" && (d.UndoID == "" || d.UndoID == other.Undoes)
+
+	sameRestart := d.Options.Restart && other.Options.Restart
+	bothUndo := d.Undo && other.Undoes != ""
+	sameUndo := bothUndo && (d.UndoID == "" || d.UndoID == other.Undoes)
+	return sameRestart || sameUndo
 }
 
-// takeOver makes this agent the driver. With the revision, it cannot approve a wave that has just ended.
+// takeOver makes this agent the driver, by resuming the rollout. It names the revision, so that the
+// resume cannot approve a wave that has just ended.
 func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
 	d.note("the driver %s is lost; taking over", r.Driver)
 	return d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutResume, Revision: r.Revision})
 }
 
-// finish waits for the result of the own rollout.
+// finish waits for the result of this deploy's rollout. It continues to wait after the loss of the
+// driver, and with AwaitApproval during the wait for an approval. Any other pause is an error.
 func (d *deploy) finish(ctx context.Context) error {
 	for {
-		r, err := d.follow(ctx, api.Deploy{Rollout: *d.own, Release: d.id.Tag, Files: d.id.Files})
-		d.own = &r
-		switch {
-		case err != nil:
+		r, err := d.follow(ctx, api.Deploy{Rollout: *d.ownRollout, Release: d.id.Tag, Files: d.id.Files})
+		d.ownRollout = &r
+		if err != nil {
 			return err
+		}
+
+		switch {
 		case r.State == api.RolloutPromoted && len(failedHosts(r)) == 0:
 			return d.verify(ctx)
 		case r.NoDriver:
-			if err := d.takeOver(ctx, r); err != nil && !d.retry(ctx) {
-				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w", d.id, r.Driver, err)
+			err := d.takeOver(ctx, r)
+			if err == nil {
+				continue
+			}
+			if again := d.awaitRetry(ctx); !again {
+				return fmt.Errorf("the deploy of %s has lost its driver %s, and this agent cannot take over: %w",
+					d.id, r.Driver, err)
 			}
 		case r.NeedsApproval && d.AwaitApproval:
-			d.note("%v", d.failure(r))
+			d.note("%v", d.failure(r)) // the text says how to approve
 			if !pause(ctx) {
 				return fmt.Errorf("%w: %w", ctx.Err(), d.failure(r))
 			}
-		case d.refresh(ctx) == nil && d.overtaken():
-			return d.overtakenError()
 		default:
+			// The rollout has not succeeded. A newer deploy may have aborted it.
+			if err := d.refresh(ctx); err == nil && d.overtaken() {
+				return d.overtakenError()
+			}
 			return d.failure(r)
 		}
 	}
 }
 
-// verify waits until the hosts run the stable release. A rollout is promoted without hosts that were
-// critical before, or that have just joined.
+// verify waits until the hosts run the stable release, at most for the timeout. A promotion does not
+// prove that: a rollout is promoted without hosts that were critical before, or have just joined.
 func (d *deploy) verify(ctx context.Context) error {
 	limit := d.timeout()
-	for until := time.Now().Add(limit); ; {
-		err := d.refresh(ctx)
-		if err == nil {
-			if other := d.status.Unfinished(); d.overtaken() || d.stable() != d.id || other != nil && idOf(*other) != d.id {
-				return d.overtakenError()
-			}
-			err = d.status.Complete()
-			if err == nil && d.own == nil && time.Now().Before(until) {
-				err = d.starting()
-			}
-			if err == nil && !d.repairable() { // a host with drift is ready, too
-				d.noteResult()
-				return nil
-			}
-			if crashing := d.stillCrashing(); crashing != nil {
-				return crashing
-			}
-			// A host that installs may yet fail, and then belongs to the repair.
-			installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool {
-				return h.State == api.HostInstalling
-			})
-			if d.repairable() && (!installing || !time.Now().Before(until)) {
-				if err = d.startRepair(ctx); err == nil {
-					return d.finish(ctx)
-				} else if !d.retry(ctx) {
-					return err
-				}
-			}
-		}
-		if errors.Is(err, ErrAuth) || !time.Now().Before(until) {
+	deadline := time.Now().Add(limit)
+	for {
+		done, err := d.verifyOnce(ctx, deadline)
+		if done || errors.Is(err, ErrAuth) || !time.Now().Before(deadline) {
 			return err
 		}
+
 		d.note("waiting up to %v, because %v", limit, err)
 		if !pause(ctx) {
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
@@ -494,17 +611,69 @@ func (d *deploy) verify(ctx context.Context) error {
 	}
 }
 
+// verifyOnce reads what the hosts run. If some need a repair, and this call of Deploy has had no
+// rollout yet, it carries the repair out. With done, err is the result of the deploy. Otherwise err
+// is the reason to wait.
+func (d *deploy) verifyOnce(ctx context.Context, deadline time.Time) (done bool, err error) {
+	if err := d.refresh(ctx); err != nil {
+		return false, err
+	}
+
+	// Give way if another release was announced, has become stable, or is being rolled out.
+	other := d.status.Unfinished()
+	otherRollsOut := other != nil && idOf(*other) != d.id
+	if d.overtaken() || d.stable() != d.id || otherRollsOut {
+		return true, d.overtakenError()
+	}
+
+	notReadyErr := d.status.Complete()
+	if notReadyErr == nil && d.ownRollout == nil && time.Now().Before(deadline) {
+		// A repair is still possible, so wait for starting containers, which may need one.
+		notReadyErr = d.checkStarting()
+	}
+
+	// A host with drift counts as ready, but may still need a repair.
+	needsRepair := d.repairable()
+	if notReadyErr == nil && !needsRepair {
+		d.noteResult()
+		return true, nil
+	}
+	if err := d.stillCrashing(); err != nil {
+		return true, err // a wait would not help
+	}
+	if !needsRepair {
+		return false, notReadyErr
+	}
+
+	// Put off the repair while a host installs: it may yet fail, and then belongs to the repair.
+	installing := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool {
+		return h.State == api.HostInstalling
+	})
+	if installing && time.Now().Before(deadline) {
+		return false, notReadyErr
+	}
+
+	if err := d.startRepair(ctx); err != nil {
+		again := d.awaitRetry(ctx)
+		return !again, err
+	}
+	return true, d.finish(ctx)
+}
+
 // overtaken reports whether another release was announced after this one.
+// An undo or a restart announces nothing, and so is never overtaken.
 func (d *deploy) overtaken() bool {
 	return !d.Undo && !d.Options.Restart && d.status.Requested != "" && d.requested() != d.id
 }
 
+// refresh reads d.status from the agent. After an error, the old status stays.
 func (d *deploy) refresh(ctx context.Context) error {
-	return d.with(ctx, func(c *Client) error {
+	return d.withClient(ctx, func(c *Client) error {
 		status, err := c.DeployStatus(ctx, d.Service)
 		switch {
 		case errors.Is(err, ErrUnsupported):
-			return fmt.Errorf("%w: it runs Serf or an earlier release of gossip; upgrade it, or use 'gossip rollout start'", err)
+			return fmt.Errorf("%w: it runs Serf or an earlier release of gossip; "+
+				"upgrade it, or use 'gossip rollout start'", err)
 		case err == nil:
 			d.status = status
 		}
@@ -514,26 +683,28 @@ func (d *deploy) refresh(ctx context.Context) error {
 
 func (d *deploy) control(ctx context.Context, req api.RolloutControlRequest) error {
 	req.Key = d.key
-	return d.with(ctx, func(c *Client) error {
+	return d.withClient(ctx, func(c *Client) error {
 		_, err := c.RolloutControl(ctx, req)
 		return err
 	})
 }
 
-// follow returns the last known state, also with an error.
-func (d *deploy) follow(ctx context.Context, one api.Deploy) (api.Rollout, error) {
-	_, err := FollowRollout(ctx, d.cfg, one.ID, func(r api.Rollout) {
-		one.Rollout = r
+// follow reports the progress of a deploy until it has ended or is paused. It returns the last known
+// state, also with an error.
+func (d *deploy) follow(ctx context.Context, followed api.Deploy) (api.Rollout, error) {
+	_, err := FollowRollout(ctx, d.cfg, followed.ID, func(r api.Rollout) {
+		followed.Rollout = r
 		if d.Progress != nil {
-			d.Progress(one)
+			d.Progress(followed)
 		}
 		d.noteFirstHost(ctx, r)
 	})
-	return one.Rollout, err
+	return followed.Rollout, err
 }
 
-// with connects unless the connection is open. The agent may have restarted during a rollout.
-func (d *deploy) with(ctx context.Context, f func(*Client) error) (err error) {
+// withClient calls f with a connection to the agent. It connects again if the last connection is closed,
+// because the agent may have restarted during a rollout.
+func (d *deploy) withClient(ctx context.Context, f func(*Client) error) (err error) {
 	if d.client == nil || d.client.Err() != nil {
 		if d.client, err = Dial(ctx, d.cfg); err != nil {
 			return fmt.Errorf("cannot connect to the agent: %w", err)
@@ -542,19 +713,22 @@ func (d *deploy) with(ctx context.Context, f func(*Client) error) (err error) {
 	return f(d.client)
 }
 
-// note passes on each text once.
+// note passes a text to Note, unless it has done so before.
 func (d *deploy) note(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); d.Note != nil && !slices.Contains(d.noted, text) {
+	text := fmt.Sprintf(format, args...)
+	if d.Note != nil && !slices.Contains(d.noted, text) {
 		d.noted = append(d.noted, text)
 		d.Note(text)
 	}
 }
 
-func (d *deploy) retry(ctx context.Context) bool {
+// awaitRetry uses up one retry, and pauses before it. It reports false if none is left, or ctx has ended.
+func (d *deploy) awaitRetry(ctx context.Context) bool {
 	d.retries++
 	return d.retries <= deployRetries && pause(ctx)
 }
 
+// pause waits for deployPoll. It reports false if ctx ends first.
 func pause(ctx context.Context) bool {
 	select {
 	case <-time.After(deployPoll):

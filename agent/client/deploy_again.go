@@ -9,23 +9,30 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// restart installs the present release again on all hosts.
+// restart installs the present release again on all hosts, and waits for the result. A dry run only
+// plans the rollout.
 func (d *deploy) restart(ctx context.Context) error {
 	if other := d.status.Unfinished(); other != nil {
-		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'", idOf(*other), other.ID)
+		return fmt.Errorf("the deploy of %s has not ended; wait for it, or run 'gossip rollout abort %s'",
+			idOf(*other), other.ID)
 	}
-	d.id, d.value = d.stable(), []byte(d.status.Release)
+
+	d.id = d.stable()
+	d.value = []byte(d.status.Release)
 	if d.id.Tag == "" {
 		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
 	}
+
+	// If the release has files, this replaces the tag in d.value by the whole stable value.
 	if err := d.compareFiles(ctx); err != nil {
 		return err
 	}
-	r, err := d.request(ctx, d.DryRun)
+
+	r, err := d.requestRollout(ctx, d.DryRun)
 	if err != nil {
 		return err
 	}
-	d.own = &r
+	d.ownRollout = &r
 	if d.DryRun {
 		return nil
 	}
@@ -35,20 +42,24 @@ func (d *deploy) restart(ctx context.Context) error {
 // repairable reports whether the release is stable, but some hosts do not run it. Each call of Deploy
 // starts at most one rollout, so a repair that does not last is an error.
 func (d *deploy) repairable() bool {
-	return d.own == nil && d.status.Unfinished() == nil && slices.ContainsFunc(d.status.Hosts, api.DeployHost.NeedsRepair)
+	return d.ownRollout == nil &&
+		d.status.Unfinished() == nil &&
+		slices.ContainsFunc(d.status.Hosts, api.DeployHost.NeedsRepair)
 }
 
-// startRepair installs the release again on these hosts.
+// startRepair starts a rollout that installs the stable release again on the hosts that need it. A
+// dry run only plans it.
 func (d *deploy) startRepair(ctx context.Context) error {
 	d.repair = true
-	r, err := d.request(ctx, d.DryRun)
+	r, err := d.requestRollout(ctx, d.DryRun)
 	if err == nil {
-		d.own = &r
+		d.ownRollout = &r
 	}
 	return err
 }
 
-// awaitObservations lets the installers see a change that came just before this call. They look once a second.
+// awaitObservations lets the installers see a change that came just before this call.
+// They look once a second.
 func (d *deploy) awaitObservations(ctx context.Context) {
 	const lag = 1500 * time.Millisecond
 	if slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Observed != nil }) {
@@ -59,8 +70,8 @@ func (d *deploy) awaitObservations(ctx context.Context) {
 	}
 }
 
-// starting returns an error while a container may yet turn out to need a repair.
-func (d *deploy) starting() error {
+// checkStarting returns an error while a container may yet turn out to need a repair.
+func (d *deploy) checkStarting() error {
 	for _, h := range d.status.Hosts {
 		if found := h.Observed.Find(api.DifferenceStarting); found != nil && !h.State.LeftOut() {
 			return fmt.Errorf("on %s, %s", h.Name, found.Text)

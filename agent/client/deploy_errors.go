@@ -23,47 +23,63 @@ func (d *deploy) failure(r api.Rollout) error {
 	case kind.Repair:
 		what = "the repair of " + d.Service
 	}
-	switch failed := failedHosts(r); {
+
+	switch {
 	case r.State == api.RolloutPromoted:
+		// The release has become stable despite failed hosts.
+		failed := failedHosts(r)
 		var names []string
 		for _, m := range failed {
 			names = append(names, m.Name)
 		}
-		return fmt.Errorf("%s is the release of %s, but has failed on %s (repair that, and run 'gossip deploy %[2]s %[4]s'): %[5]s",
+		return fmt.Errorf("%s is the release of %s, but has failed on %s "+
+			"(repair that, and run 'gossip deploy %[2]s %[4]s'): %[5]s",
 			d.id, d.Service, phrase.Some(names), d.id.Tag, failed[0].Error)
 	case r.NeedsApproval:
-		return fmt.Errorf("%s has passed wave %d, and %w; run 'gossip rollout resume %s' or 'gossip rollout abort %[4]s'",
+		return fmt.Errorf("%s has passed wave %d, and %w; "+
+			"run 'gossip rollout resume %s' or 'gossip rollout abort %[4]s'",
 			what, r.Wave, ErrNeedsApproval, r.ID)
 	case r.State == api.RolloutPaused:
-		return fmt.Errorf("%s is paused until 'gossip rollout resume %s' or 'gossip rollout abort %[2]s': %s", what, r.ID, r.Reason)
-	case r.State != api.RolloutRolledBack, kind.OfRollout(r) == kind.Repair:
+		return fmt.Errorf("%s is paused until 'gossip rollout resume %s' or 'gossip rollout abort %[2]s': %s",
+			what, r.ID, r.Reason)
+	case r.State == api.RolloutRolledBack && kind.OfRollout(r) != kind.Repair:
+		return fmt.Errorf("%s has failed, and %s%s: %s", what, d.stateAfterRollback(r), d.undoRemedies(r), r.Reason)
+	default:
+		// The rollout was superseded, or is a repair, which has no other release to return to.
 		return fmt.Errorf("%s has failed: %s", what, r.Reason)
 	}
-	var stuck []string
+}
+
+// stateAfterRollback returns a clause that says what the hosts run after a rollback.
+func (d *deploy) stateAfterRollback(r api.Rollout) string {
+	var stuck []string // hosts that may still run the failed release
 	for _, m := range r.Members {
 		restored := m.Phase == api.PhaseWithdrawn && d.id.Files != "" // the host has its own files again
 		if m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped && !restored {
 			stuck = append(stuck, m.Name)
 		}
 	}
-	state := d.Service + " keeps " + d.stable().String()
+
+	firstRelease := r.StableVersion == 0
 	switch {
-	case r.StableVersion == 0 && len(stuck) > 0:
-		state = "without an earlier release, " + phrase.Some(stuck) + " may still run it"
-	case r.StableVersion == 0:
-		state = d.Service + " has no release"
+	case firstRelease && len(stuck) > 0:
+		return "without an earlier release, " + phrase.Some(stuck) + " may still run it"
+	case firstRelease:
+		return d.Service + " has no release"
 	case len(stuck) > 0:
-		state = fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.stable(), d.Service)
+		return fmt.Sprintf("%s did not return to %s (see 'gossip deploy %s')", phrase.Some(stuck), d.stable(), d.Service)
+	default:
+		return d.Service + " keeps " + d.stable().String()
 	}
-	return fmt.Errorf("%s has failed, and %s%s: %s", what, state, d.waysBack(r), r.Reason)
 }
 
-// waysBack returns the remedies for an undo that was rolled back, in parentheses, or "".
-func (d *deploy) waysBack(r api.Rollout) string {
+// undoRemedies returns the remedies for an undo that was rolled back, in parentheses, or "".
+func (d *deploy) undoRemedies(r api.Rollout) string {
 	var ways []string
 	if d.id.Files != d.stable().Files {
 		ways = append(ways, fmt.Sprintf("its files may have a password that no longer works; "+
-			"to go back with the present files, run 'gossip deploy %s %s -files DIR -key-file FILE'", d.Service, d.id.Tag))
+			"to go back with the present files, run 'gossip deploy %s %s -files DIR -key-file FILE'",
+			d.Service, d.id.Tag))
 	}
 	if r.Blamed != "" {
 		ways = append(ways, "to accept the failed requests, repeat the undo with -force")
@@ -74,44 +90,64 @@ func (d *deploy) waysBack(r api.Rollout) string {
 	return " (" + strings.Join(ways, "; ") + ")"
 }
 
-// stillCrashing returns an error if the own rollout has reached all hosts, and only containers or units
-// are down. They were down before, or the rollout would have failed, so a wait would not help.
+// stillCrashing returns an error if this deploy's rollout has reached all hosts, and the only fault is
+// that containers or units crash or are stopped. They were down before, or the rollout would have
+// failed, so a wait would not help.
 func (d *deploy) stillCrashing() error {
+	if d.ownRollout == nil {
+		return nil // this deploy has had no rollout
+	}
+
 	var hosts, causes []string
 	for _, h := range d.status.Hosts {
 		if h.State.LeftOut() || h.Runs(d.id.Tag) {
 			continue
 		}
-		found := cmp.Or(h.Observed.Find(api.DifferenceCrashing), h.Observed.Find(api.DifferenceStopped))
-		if h.State != api.HostDiffers || h.Release != d.id.Tag || found == nil {
-			return nil
+
+		found := h.Observed.Find(api.DifferenceCrashing)
+		if found == nil {
+			found = h.Observed.Find(api.DifferenceStopped)
 		}
+		installedButDown := h.State == api.HostDiffers && h.Release == d.id.Tag && found != nil
+		if !installedButDown {
+			return nil // this host is behind for another reason
+		}
+
 		hosts = append(hosts, h.Name)
 		if !slices.Contains(causes, found.Text) {
 			causes = append(causes, found.Text)
 		}
 	}
-	if d.own == nil || hosts == nil {
+
+	if len(hosts) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s is the release of %s, but is not ready on %s (%s: %s)", d.id.Tag, d.Service, phrase.Some(hosts), api.HostDiffers, strings.Join(causes, "; "))
+	return fmt.Errorf("%s is the release of %s, but is not ready on %s (%s: %s)",
+		d.id.Tag, d.Service, phrase.Some(hosts), api.HostDiffers, strings.Join(causes, "; "))
 }
 
 func failedHosts(r api.Rollout) []api.RolloutMember {
 	return slices.DeleteFunc(slices.Clone(r.Members), func(m api.RolloutMember) bool { return m.Error == "" })
 }
 
-// log returns the log of the host that has failed the own rollout, or nil.
-func (d *deploy) log(ctx context.Context) *api.DeployLog {
-	req := api.DeployLogRequest{Service: d.Service, ID: d.own.ID, Host: d.own.Blamed}
-	if failed := failedHosts(*d.own); req.Host == "" && len(failed) > 0 {
+// fetchFailureLog fetches the log of the host that has failed this deploy's rollout: the one that is blamed for
+// failed requests, or else the first with an error. Only hosts with the installer keep a log. The
+// result is nil if there is none, or if it cannot be read, which is reported as a note.
+func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
+	req := api.DeployLogRequest{Service: d.Service, ID: d.ownRollout.ID, Host: d.ownRollout.Blamed}
+	if failed := failedHosts(*d.ownRollout); req.Host == "" && len(failed) > 0 {
 		req.Host = failed[0].Name
 	}
-	if !slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Name == req.Host && h.Installer }) {
+
+	hasInstaller := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool {
+		return h.Name == req.Host && h.Installer
+	})
+	if !hasInstaller {
 		return nil
 	}
+
 	var log api.DeployLog
-	err := d.with(ctx, func(c *Client) (err error) {
+	err := d.withClient(ctx, func(c *Client) (err error) {
 		log, err = call[api.DeployLog](ctx, c, api.CommandDeployLog, req)
 		return err
 	})
@@ -121,27 +157,31 @@ func (d *deploy) log(ctx context.Context) *api.DeployLog {
 	if err != nil {
 		d.note("cannot read the log of %s: %v", req.Host, err)
 	}
+
 	if log.Text == "" {
 		return nil
 	}
 	return &log
 }
 
+// overtakenError names the release that has replaced this one: the one that was announced later, or
+// else the one that is being rolled out, or else the stable one.
 func (d *deploy) overtakenError() error {
 	newer := d.stable()
-	if other := d.status.Unfinished(); d.overtaken() {
+	if d.overtaken() {
 		newer = d.requested()
-	} else if other != nil {
+	} else if other := d.status.Unfinished(); other != nil {
 		newer = idOf(*other)
 	}
 	return fmt.Errorf("the deploy of %s was replaced by a newer one, of %s", d.id, cmp.Or(newer.String(), "no release"))
 }
 
-// uncleanRollback returns an error if a host has failed to return from another release.
-func (d *deploy) uncleanRollback(other bundle.ID, r api.Rollout) error {
+// checkRollback returns an error if a host has failed to return from another release.
+func (d *deploy) checkRollback(other bundle.ID, r api.Rollout) error {
 	for _, m := range r.Members {
 		if m.Phase == api.PhaseReturnFailed {
-			return fmt.Errorf("%s was not deployed, because the rollback of %s has failed on %s (use -force to deploy anyway): %s",
+			return fmt.Errorf("%s was not deployed, because the rollback of %s has failed on %s "+
+				"(use -force to deploy anyway): %s",
 				d.id, other, m.Name, m.Error)
 		}
 	}

@@ -19,10 +19,10 @@ type FileChange struct {
 
 // content is what a request deploys.
 type content struct {
-	id     bundle.ID
-	value  []byte
-	files  []bundle.File
-	reader *bundle.HostKey // nil without a key
+	id      bundle.ID
+	value   []byte          // of the entry: the tag, or the sealed tag and files
+	files   []bundle.File   // nil without FilesDir
+	hostKey *bundle.HostKey // opens sealed files and encrypted logs; nil without a key
 }
 
 // FilesID returns the api.DeployStatus.Files that the request would bring. It contacts no agent.
@@ -31,20 +31,24 @@ func (r DeployRequest) FilesID() (string, error) {
 	return c.id.Files, err
 }
 
+// read returns what the request deploys. Without FilesDir, the value is only the tag, and a key is
+// kept to decrypt logs. With FilesDir, the tag and the files are sealed with the deploy key.
 func (r DeployRequest) read() (c content, err error) {
 	c.id.Tag = r.Release
 	c.value = []byte(r.Release)
 	if r.Key == nil && r.FilesDir == "" {
 		return c, nil
 	}
+
 	key, err := bundle.ReadDeployKey(bytes.NewReader(r.Key), r.Service)
 	if err != nil {
 		return c, fmt.Errorf("cannot use the key file: %w", err)
 	}
-	c.reader = new(key.Host())
+	c.hostKey = new(key.Host())
 	if r.FilesDir == "" {
 		return c, nil
 	}
+
 	if c.files, err = bundle.ReadFolder(r.FilesDir); err != nil {
 		return c, err
 	}
@@ -68,13 +72,13 @@ func (d *deploy) requested() bundle.ID {
 // deployed reports whether the stable value is the release of the request.
 func (d *deploy) deployed() bool { return d.stable() == d.id && !d.forged }
 
-// compareFiles reads the stable value if it has files. Any member can write a value with the right clear
-// line, so it counts as equal only if its signature is valid. The present tag without a folder stands
-// for the present files, so that a repair needs no key.
+// compareFiles compares the files of the request with those of the stable release. It sets d.changes
+// and d.forged. If the request has no files, but the tag of a stable release with files, it takes
+// over that release instead.
 func (d *deploy) compareFiles(ctx context.Context) error {
 	var stable api.Entry
 	if d.status.Files != "" {
-		err := d.with(ctx, func(c *Client) (err error) {
+		err := d.withClient(ctx, func(c *Client) (err error) {
 			stable, _, err = c.KVGetStable(ctx, d.key)
 			return err
 		})
@@ -82,32 +86,45 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 			return err
 		}
 	}
-	id := bundle.IDOf(stable.Value)
+	stableID := bundle.IDOf(stable.Value)
+
 	if d.files == nil {
-		if id.Files != "" && id.Tag == d.id.Tag {
-			d.id = id
+		// The present tag without a folder stands for the present files, so a repair needs no key.
+		if stableID.Files != "" && stableID.Tag == d.id.Tag {
+			d.id = stableID
 			d.value = stable.Value
 		}
 		return nil
 	}
-	_, old, err := bundle.Open(stable.Value, d.Service, *d.reader)
-	d.forged = err != nil && id == d.id
-	if d.forged || err != nil && id.Files != "" && d.DryRun {
-		d.note("the files of the present release %s cannot be compared: %v", id, err)
-	} else if err == nil || id.Files == "" {
-		d.changes = compare(old, d.files)
-		if d.Compared != nil {
-			d.Compared(d.changes)
+
+	// Any member can write a value whose unencrypted line has the right ID. So the value counts as
+	// this release only if its signature is valid.
+	_, old, err := bundle.Open(stable.Value, d.Service, *d.hostKey)
+	d.forged = err != nil && stableID == d.id
+	unreadable := err != nil && stableID.Files != ""
+	if d.forged || unreadable {
+		// Neither is an error here. Files that this key cannot open are mentioned only in a dry run.
+		if d.forged || d.DryRun {
+			d.note("the files of the present release %s cannot be compared: %v", stableID, err)
 		}
+		return nil
+	}
+
+	// If the stable release has no files, all files count as added.
+	d.changes = diffFiles(old, d.files)
+	if d.Compared != nil {
+		d.Compared(d.changes)
 	}
 	return nil
 }
 
-func compare(old, next []bundle.File) (list []FileChange) {
+// diffFiles lists the files that next adds, changes or removes, sorted by name.
+func diffFiles(old, next []bundle.File) (list []FileChange) {
 	before := map[string]bundle.File{}
 	for _, f := range old {
 		before[f.Name] = f
 	}
+
 	for _, f := range next {
 		if was, found := before[f.Name]; !found {
 			list = append(list, FileChange{f.Name, "added"})
@@ -116,6 +133,7 @@ func compare(old, next []bundle.File) (list []FileChange) {
 		}
 		delete(before, f.Name)
 	}
+
 	for name := range before {
 		list = append(list, FileChange{name, "removed"})
 	}
@@ -128,13 +146,13 @@ func (d *deploy) decrypt(log api.DeployLog) (api.DeployLog, error) {
 	if !log.Encrypted {
 		return log, nil
 	}
-	if d.reader == nil {
+	if d.hostKey == nil {
 		remedy := "give -key-file " + d.Service + ".deploy-key"
 		if log.File != "" {
 			remedy += ", or read " + log.File + " there as root"
 		}
 		return api.DeployLog{}, fmt.Errorf("it is encrypted; to see it, %s", remedy)
 	}
-	text, err := d.reader.OpenOutput(log.Text)
+	text, err := d.hostKey.OpenOutput(log.Text)
 	return api.DeployLog{Host: log.Host, Text: text, File: log.File}, err
 }

@@ -8,26 +8,36 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// noteFirstHost names what the first host of the own rollout has done. It asks the hosts only once.
+// noteFirstHost reports what the install has done with the containers, once this deploy's rollout
+// has updated its first host. It asks the hosts only once.
 func (d *deploy) noteFirstHost(ctx context.Context, r api.Rollout) {
-	if d.Note == nil || d.own == nil || d.own.ID != r.ID {
+	if d.Note == nil || d.ownRollout == nil || d.ownRollout.ID != r.ID {
 		return
 	}
+
 	updated := slices.ContainsFunc(r.Members, func(m api.RolloutMember) bool { return m.Phase == api.PhaseUpdated })
-	if !updated || d.askedForActions || !slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Installer }) {
+	hasInstaller := slices.ContainsFunc(d.status.Hosts, func(h api.DeployHost) bool { return h.Installer })
+	if !updated || !hasInstaller || d.askedForActions {
 		return
 	}
+
 	d.askedForActions = true
-	if d.refresh(ctx) == nil { // otherwise noteResult names them
+	if err := d.refresh(ctx); err == nil { // otherwise noteResult reports the actions
 		d.noteActions()
 	}
 }
 
+// noteActions reports what this deploy's rollout has done with the containers of one host, once.
 func (d *deploy) noteActions() {
+	if d.notedActions {
+		return
+	}
 	for _, h := range d.status.Hosts {
-		if i := h.Install; !d.notedActions && i != nil && i.Rollout == d.own.ID && len(i.Actions) > 0 {
+		install := h.Install
+		if install != nil && install.Rollout == d.ownRollout.ID && len(install.Actions) > 0 {
 			d.notedActions = true
-			d.note("containers on %s: %s", h.Name, actionsText(i.Actions))
+			d.note("containers on %s: %s", h.Name, actionsText(install.Actions))
+			return
 		}
 	}
 }
@@ -42,6 +52,7 @@ func actionsText(list []api.ServiceAction) string {
 		}
 		names[a.Action] = append(names[a.Action], a.Name)
 	}
+
 	for _, action := range actions {
 		groups = append(groups, action+" "+strings.Join(names[action], ", "))
 	}
@@ -50,9 +61,10 @@ func actionsText(list []api.ServiceAction) string {
 
 // noteResult names each drift that remains after a success, with one of its hosts.
 func (d *deploy) noteResult() {
-	if d.own != nil {
+	if d.ownRollout != nil {
 		d.noteActions()
 	}
+
 	named := map[string]bool{}
 	for _, h := range d.status.Hosts {
 		for _, drift := range h.Drift() {

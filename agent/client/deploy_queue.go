@@ -16,10 +16,11 @@ import (
 // all take the same free place on different agents.
 const queuePoll = time.Second
 
-// request is requestOnce, but waits while the cluster is at its limit of rollouts, as after a commit
-// that changes many services.
-func (d *deploy) request(ctx context.Context, dryRun bool) (api.Rollout, error) {
-	for stable := d.stable(); ; {
+// requestRollout asks the agent to start the rollout, or with dryRun to plan it. It waits while the cluster
+// is at its limit of rollouts, as after a commit that changes many services.
+func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, error) {
+	stable := d.stable()
+	for {
 		r, refusal := d.requestOnce(ctx, dryRun)
 		if !errors.Is(refusal, running.ErrLimit) {
 			return r, refusal
@@ -27,27 +28,34 @@ func (d *deploy) request(ctx context.Context, dryRun bool) (api.Rollout, error) 
 		if err := d.awaitTurn(ctx, refusal); err != nil {
 			return r, err
 		}
-		switch err := d.refresh(ctx); {
-		case err != nil:
+
+		// Another deploy of this service may have come during the wait.
+		if err := d.refresh(ctx); err != nil {
 			return r, err
+		}
+		switch {
 		case d.overtaken():
 			return r, d.overtakenError()
-		case d.status.Unfinished() != nil, d.stable() != stable: // the caller decides again
+		case d.status.Unfinished() != nil, d.stable() != stable:
+			// The error wraps the agent's refusal, so that the caller decides again.
 			return r, fmt.Errorf("another deploy of %s came first, after a wait: %w", d.Service, refusal)
 		}
 	}
 }
 
-// awaitTurn pauses before the next start, or returns why there is none.
+// awaitTurn pauses before the next attempt to start. It returns an error if ctx ends, or if the deploy
+// has been waiting for its whole timeout.
 func (d *deploy) awaitTurn(ctx context.Context, refusal error) error {
-	if d.queued.IsZero() {
-		d.queued = time.Now()
+	if d.queuedSince.IsZero() {
+		d.queuedSince = time.Now()
 	}
-	left := d.timeout() - time.Since(d.queued)
+	left := d.timeout() - time.Since(d.queuedSince)
 	if left <= 0 {
-		d.retries = deployRetries // they would exceed the timeout
-		return fmt.Errorf("the deploy of %s has not started within %v (repeat it, or raise its timeout): %w", d.id, d.timeout(), refusal)
+		d.retries = deployRetries // leave no retries, which would exceed the timeout
+		return fmt.Errorf("the deploy of %s has not started within %v (repeat it, or raise its timeout): %w",
+			d.id, d.timeout(), refusal)
 	}
+
 	d.note("waiting up to %v, because %v", d.timeout(), refusal)
 	select {
 	case <-time.After(min(left, queuePoll+rand.N(queuePoll))):

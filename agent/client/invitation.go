@@ -11,7 +11,7 @@ func (c *Client) Invite(ctx context.Context, req api.InviteRequest) (api.InviteR
 	return call[api.InviteResponse](ctx, c, api.CommandInvite, req)
 }
 
-// ClusterFound founds the cluster on an invited agent that waits for it. On a host that is only cut off
+// ClusterFound founds the cluster on an invited agent that waits for it. On a host that is only isolated
 // from its cluster, that causes empty answers.
 func (c *Client) ClusterFound(ctx context.Context, req api.ClusterFoundRequest) (api.ClusterFoundResponse, error) {
 	return call[api.ClusterFoundResponse](ctx, c, api.CommandClusterFound, req)

@@ -20,6 +20,7 @@ func (c *Client) KVWrite(ctx context.Context, writes ...api.KVWrite) (api.KVWrit
 // nothing is written, and the error is that of KVProtect.
 func (c *Client) KVChange(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	if i := slices.IndexFunc(req.Writes, func(w api.KVWrite) bool { return w.Protect }); i >= 0 {
+		// This read only tests whether the agent knows protected keys.
 		if _, err := c.KVProtected(ctx, api.KVProtectedRequest{Prefix: req.Writes[i].Key, Stale: true}); err != nil {
 			return api.KVWriteResponse{}, err
 		}
@@ -39,7 +40,8 @@ func (c *Client) KVProtected(ctx context.Context, req api.KVProtectedRequest) ([
 	return resp.Keys, err
 }
 
-// KVRoom checks whether writes would fit into the store. Earlier agents return ErrUnsupported and close the connection.
+// KVRoom checks whether writes would fit into the store. Earlier agents return ErrUnsupported
+// and close the connection.
 func (c *Client) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
 	return call[api.KVRoomResponse](ctx, c, api.CommandKVRoom, req)
 }
@@ -100,14 +102,21 @@ func (c *Client) KVExport(ctx context.Context, prefix string, stale bool) iter.S
 	return c.kvPages(ctx, api.KVListRequest{Key: prefix, Prefix: true, Export: true, Stale: stale})
 }
 
+// kvPages yields the entries of a list, one response at a time. It ends after the first error.
 func (c *Client) kvPages(ctx context.Context, first api.KVListRequest) iter.Seq2[[]api.Entry, error] {
 	return func(yield func([]api.Entry, error) bool) {
-		for req := first; ; {
+		req := first
+		for {
 			resp, err := call[api.KVListResponse](ctx, c, api.CommandKVList, req)
 			if !req.NoData {
 				withValues(resp.Entries)
 			}
-			if !yield(resp.Entries, err) || err != nil || !resp.More || len(resp.Entries) == 0 {
+			if !yield(resp.Entries, err) {
+				return
+			}
+
+			lastPage := !resp.More || len(resp.Entries) == 0
+			if err != nil || lastPage {
 				return
 			}
 			req.After = resp.Entries[len(resp.Entries)-1].Key
@@ -125,7 +134,8 @@ func (c *Client) KVHistory(ctx context.Context, key string) ([]api.Entry, error)
 func (c *Client) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
 	if _, ok := ctx.Deadline(); !ok { // the wait can be longer than the usual time limit
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, min(max(req.Wait, 0), api.MaxReceiptWait)+slowFactor*c.timeout)
+		wait := min(max(req.Wait, 0), api.MaxReceiptWait)
+		ctx, cancel = context.WithTimeout(ctx, wait+slowFactor*c.timeout)
 		defer cancel()
 	}
 	return call[api.KVStatusResponse](ctx, c, api.CommandKVStatus, req)
@@ -137,9 +147,10 @@ func (c *Client) KVFreeze(ctx context.Context, frozen bool, reason string) error
 	return err
 }
 
-// KVWatch follows the entries whose keys begin with prefix until ctx ends, the connection is lost, or f returns an error. It
-// first calls f with all entries, then with changes, deletions included. If all is true, keys that are not among the entries do
-// not exist: at the start, and after changes were missed. The connection cannot be used for anything else in the meantime.
+// KVWatch follows the entries whose keys begin with prefix until ctx ends, the connection is lost, or
+// f returns an error. It first calls f with all entries, then with changes, deletions included. If all
+// is true, keys that are not among the entries do not exist: at the start, and after changes were
+// missed. The connection cannot be used for anything else in the meantime.
 func (c *Client) KVWatch(ctx context.Context, prefix string, f func(entries []api.Entry, all bool) error) error {
 	req := api.KVWatchRequest{Prefix: prefix, Wait: c.timeout}
 	for {
@@ -149,8 +160,11 @@ func (c *Client) KVWatch(ctx context.Context, prefix string, f func(entries []ap
 		}
 		req.Agent = resp.Agent
 		req.Position = resp.Position
+
 		if resp.Resync {
-			if resp.Changes, err = c.KVList(ctx, prefix, true); err != nil {
+			// The agent does not know the changes since the last position, so list all entries.
+			const withData = true
+			if resp.Changes, err = c.KVList(ctx, prefix, withData); err != nil {
 				return err
 			}
 		}
@@ -162,9 +176,10 @@ func (c *Client) KVWatch(ctx context.Context, prefix string, f func(entries []ap
 	}
 }
 
-// FollowEntries keeps a list of the entries whose keys begin with prefix, sorted by key, and calls f after each change. It connects
-// again when the connection is lost. It returns when ctx ends, or if the agent does not know the command or rejects the token. failed
-// is called with the reason of each other failure, and may be nil.
+// FollowEntries keeps a list of the entries whose keys begin with prefix, sorted by key, and calls f
+// after each change. It connects again when the connection is lost. It returns when ctx ends, or if
+// the agent does not know the command or rejects the token. failed is called with the reason of each
+// other failure, and may be nil.
 func FollowEntries(ctx context.Context, cfg Config, prefix string, f func([]api.Entry), failed func(error)) error {
 	backoff := DefaultMinBackoff
 	for {
@@ -180,34 +195,38 @@ func FollowEntries(ctx context.Context, cfg Config, prefix string, f func([]api.
 		case failed != nil:
 			failed(err)
 		}
+
 		select {
 		case <-time.After(backoff):
 		case <-ctx.Done():
+			// The next attempt fails at once, and ends the loop.
 		}
 		backoff = min(2*backoff, DefaultMaxBackoff)
 	}
 }
 
+// followEntries is FollowEntries for one connection.
 func followEntries(ctx context.Context, cfg Config, prefix string, f func([]api.Entry)) error {
 	c, err := Dial(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
 	var list []api.Entry
 	return c.KVWatch(ctx, prefix, func(changes []api.Entry, all bool) error {
 		if all {
 			list = changes
 		} else {
-			list = merge(list, changes)
+			list = mergeEntries(list, changes)
 		}
 		f(list)
 		return nil
 	})
 }
 
-// merge returns a new list with the changes.
-func merge(list, changes []api.Entry) []api.Entry {
+// mergeEntries returns a new list with the changes.
+func mergeEntries(list, changes []api.Entry) []api.Entry {
 	list = slices.Clone(list)
 	for _, e := range changes {
 		i, found := slices.BinarySearchFunc(list, e.Key, func(e api.Entry, key string) int {
@@ -217,6 +236,7 @@ func merge(list, changes []api.Entry) []api.Entry {
 		case e.Deleted && found:
 			list = slices.Delete(list, i, i+1)
 		case e.Deleted:
+			// The key is not in the list, so there is nothing to delete.
 		case found:
 			list[i] = e
 		default:

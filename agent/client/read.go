@@ -32,7 +32,8 @@ func (c *Client) read() {
 
 // fail ends a pending request, because the connection was closed.
 func (p *pending) fail(err error) {
-	if !p.answered && p.command == api.CommandMembersFiltered && err != ErrClosed { //nolint:errorlint // not by Close
+	closedByCaller := err == ErrClosed //nolint:errorlint // all causes except Close wrap it
+	if !p.answered && p.command == api.CommandMembersFiltered && !closedByCaller {
 		err = fmt.Errorf("%w without an answer, as Serf does on an invalid regular expression", err)
 	}
 	if !p.answered {
@@ -43,18 +44,22 @@ func (p *pending) fail(err error) {
 	}
 }
 
+// readAll passes each message of the agent to the request with its sequence number, until reading
+// fails. A message is a header and perhaps a body. The header does not say whether a body follows:
+// that depends on the request.
 func (c *Client) readAll() error {
 	in := frame.NewReader(c.conn)
 	var header, body []byte // reused
-	ahead := false          // header has been read already
+	haveHeader := false     // the last round has read the next header already
 	for {
 		var err error
-		if !ahead {
+		if !haveHeader {
 			if header, err = in.Next(header, maxHeader); err != nil {
 				return err
 			}
 		}
-		ahead = false
+		haveHeader = false
+
 		var h api.ResponseHeader
 		if err := frame.Decode(header, &h); err != nil {
 			return err
@@ -71,35 +76,42 @@ func (c *Client) readAll() error {
 				return err
 			}
 			if looksLikeHeader(body) {
+				// It had none, and this value begins the next message.
 				header, body = body, header
-				ahead = true
+				haveHeader = true
 			}
 		case p.answered:
+			// A record of an open stream.
 			if body, err = in.Next(body, maxBody); err != nil {
 				return err
 			}
-			if p.sink.record(body) {
+			last := p.sink.record(body)
+			if last {
 				c.forget(h.Seq)
 				p.sink.end(nil)
 			}
 		default:
+			// The answer to a request.
 			if err := c.answer(in, h, p); err != nil {
 				return err
 			}
 		}
+
 		if cap(body) > maxHeader { // do not keep the largest message in memory
 			body = nil
 		}
 	}
 }
 
-// answer passes the response on to p.
+// answer reads the body that follows the header h, if any, and passes the response on to p. Only a
+// stream that the agent has accepted stays pending. The error is that of the connection.
 func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) error {
 	var r reply
 	if h.Error != "" {
 		r.err = &RemoteError{Command: p.command, Message: h.Error, Detail: h.Detail}
 	}
-	if p.body && !bodyless(h.Error) {
+
+	if p.expectsBody && !bodyless(h.Error) {
 		var err error
 		if r.body, err = in.Next(nil, maxBody); err != nil {
 			if r.err == nil {
@@ -112,9 +124,10 @@ func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) erro
 			return err
 		}
 	}
+
 	p.answered = true
-	if p.after != nil {
-		p.after()
+	if p.onAnswer != nil {
+		p.onAnswer()
 	}
 	if p.sink == nil || r.err != nil {
 		c.forget(h.Seq)
@@ -140,9 +153,15 @@ func bodyless(message string) bool {
 
 // looksLikeHeader reports whether a value is a response header. No body has these two keys.
 func looksLikeHeader(value []byte) bool {
+	const mapOfTwo = 0x82 // the first byte of a msgpack map with two keys
+	if value[0] != mapOfTwo {
+		return false
+	}
+
 	var h struct {
 		Error *string
 		Seq   *uint64
 	}
-	return value[0] == 0x82 && frame.Decode(value, &h) == nil && h.Error != nil && h.Seq != nil
+	err := frame.Decode(value, &h)
+	return err == nil && h.Error != nil && h.Seq != nil
 }

@@ -13,21 +13,43 @@ import (
 // FollowRollout. If the agent is too old for an option, the error wraps ErrUnsupported.
 func (c *Client) RolloutStart(ctx context.Context, req api.RolloutStartRequest) (api.Rollout, error) {
 	if hasNewOptions(req.Options) || req.Options.Deploy {
+		// Earlier agents ignore unknown options. The plan of a dry run shows which ones they know.
 		dry := req
 		dry.DryRun = true
 		plan, err := call[api.Rollout](ctx, c, api.CommandRolloutStart, dry)
-		switch {
-		case err == nil && !plan.Existing && req.Options.Deploy && !plan.Options.Deploy:
-			return api.Rollout{}, fmt.Errorf("%w: it would ignore the rules of a deploy; upgrade it", ErrUnsupported)
-		case err == nil && req.Options.Restart && !plan.Options.Restart, err == nil && !plan.Existing && req.Options.Repair && !plan.Options.Repair:
-			return api.Rollout{}, fmt.Errorf("%w: it cannot restart or repair a service; upgrade it", ErrUnsupported)
-		case err == nil && !plan.Existing && !req.Options.Deploy && hasNewOptions(req.Options) && !hasNewOptions(plan.Options):
-			return api.Rollout{}, fmt.Errorf("%w: it would ignore ignore-check, pause-after, max-errors and force; upgrade it", ErrUnsupported)
-		case err != nil || req.DryRun:
+		if err != nil {
 			return plan, err
+		}
+		if err := checkOptionsKnown(req.Options, plan); err != nil {
+			return api.Rollout{}, err
+		}
+		if req.DryRun {
+			return plan, nil
 		}
 	}
 	return call[api.Rollout](ctx, c, api.CommandRolloutStart, req)
+}
+
+// checkOptionsKnown returns an error with ErrUnsupported if the plan of a dry run lacks options that
+// were requested. If the agent has returned an existing rollout, its options are those of an earlier
+// request, and only Restart is compared.
+func checkOptionsKnown(requested api.RolloutOptions, plan api.Rollout) error {
+	isNew := !plan.Existing
+	ignoresDeploy := isNew && requested.Deploy && !plan.Options.Deploy
+	ignoresRestart := requested.Restart && !plan.Options.Restart
+	ignoresRepair := isNew && requested.Repair && !plan.Options.Repair
+	ignoresNewOptions := isNew && hasNewOptions(requested) && !hasNewOptions(plan.Options)
+
+	switch {
+	case ignoresDeploy:
+		return fmt.Errorf("%w: it would ignore the rules of a deploy; upgrade it", ErrUnsupported)
+	case ignoresRestart || ignoresRepair:
+		return fmt.Errorf("%w: it cannot restart or repair a service; upgrade it", ErrUnsupported)
+	case ignoresNewOptions && !requested.Deploy: // an agent that knows deploys also knows these options
+		return fmt.Errorf("%w: it would ignore ignore-check, pause-after, max-errors and force; upgrade it",
+			ErrUnsupported)
+	}
+	return nil
 }
 
 // RolloutUndo starts a rollout of the value that a key had before its latest promotion.
@@ -52,29 +74,31 @@ func (c *Client) RolloutControl(ctx context.Context, req api.RolloutControlReque
 	return call[api.Rollout](ctx, c, api.CommandRolloutControl, req)
 }
 
-// rolloutPatience is how long FollowRollout waits for an agent that restarts.
-const rolloutPatience = 30 * time.Second
+// agentRestartWait is how long FollowRollout waits for an agent that restarts.
+const agentRestartWait = 30 * time.Second
 
 // FollowRollout calls f, which may be nil, with each state of a rollout until it has ended or is
 // paused. It returns the last state. Only api.RolloutPromoted without a Reason means success;
 // the error is nil for the other states too. If the agent cannot be reached, or the driver is lost,
 // FollowRollout waits for 30 seconds. The rollout continues when ctx ends.
 func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollout)) (last api.Rollout, err error) {
-	answered := time.Now()
+	lastAnswer := time.Now()
 	for backoff := DefaultMinBackoff; ; backoff = min(2*backoff, time.Second) {
 		err = followRollout(ctx, cfg, id, func(r api.Rollout) {
-			answered = time.Now()
+			lastAnswer = time.Now()
 			if f != nil && r.Revision != last.Revision {
 				f(r)
 			}
 			last = r
 		})
+
 		switch {
 		case err == nil, errors.Is(err, ErrUnsupported), errors.Is(err, ErrAuth):
 			return last, err
-		case time.Since(answered) > rolloutPatience:
+		case time.Since(lastAnswer) > agentRestartWait:
 			return last, fmt.Errorf("the result of rollout %s is unknown: %w", id, err)
 		}
+
 		select {
 		case <-time.After(backoff):
 		case <-ctx.Done():
@@ -83,24 +107,36 @@ func FollowRollout(ctx context.Context, cfg Config, id string, f func(api.Rollou
 	}
 }
 
+// followRollout is FollowRollout for one connection. It calls f with each response, and returns nil
+// when the rollout has ended or is paused. A pause because of a lost driver counts only after
+// agentRestartWait, because the driver may return.
 func followRollout(ctx context.Context, cfg Config, id string, f func(api.Rollout)) error {
 	c, err := Dial(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	driven := time.Now()
-	for req := (api.RolloutStatusRequest{ID: id, Wait: min(c.timeout, rolloutPatience/6)}); ; {
+
+	driverSeen := time.Now()
+	req := api.RolloutStatusRequest{ID: id, Wait: min(c.timeout, agentRestartWait/6)}
+	for {
 		r, err := c.RolloutStatus(ctx, req)
 		if err != nil {
 			return err
 		}
 		f(r)
+
 		if !r.NoDriver {
-			driven = time.Now()
+			driverSeen = time.Now()
 		}
-		if r.State.Ended() || r.State == api.RolloutPaused && (!r.NoDriver || time.Since(driven) > rolloutPatience) {
+		if r.State.Ended() {
 			return nil
+		}
+		if r.State == api.RolloutPaused {
+			awaitsDriver := r.NoDriver && time.Since(driverSeen) <= agentRestartWait
+			if !awaitsDriver {
+				return nil
+			}
 		}
 		req.After = r.Revision
 	}

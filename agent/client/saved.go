@@ -47,11 +47,12 @@ func ReadMembers(path string) ([]api.Member, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	var list []api.Member
+
 	text, err := textfile.Read(f, maxMembersFile)
-	if err == nil {
-		list, err = ParseMembers(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	list, err := ParseMembers(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -64,8 +65,8 @@ const maxMembersFile = 128 << 20
 // listedStatuses are the statuses in a list of members. Serf also has "none".
 var listedStatuses = []string{api.StatusAlive, api.StatusLeaving, api.StatusLeft, api.StatusFailed, "none"}
 
-// ParseMembers reads a list of members. An empty or incomplete list is an error, because it would remove
-// members.
+// ParseMembers reads a list of members as 'gossip members -format json' prints it. An empty or
+// incomplete list is an error, because it would remove members.
 func ParseMembers(text []byte) ([]api.Member, error) {
 	var f struct {
 		Members []ListedMember `json:"members"`
@@ -76,11 +77,13 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 	if len(f.Members) == 0 {
 		return nil, errors.New("it lists no members; write it with 'gossip members -format json'")
 	}
+
 	seen := make(map[string]bool, len(f.Members))
 	list := make([]api.Member, 0, len(f.Members))
 	for i, m := range f.Members {
-		addr, err := parseAddress(m.Addr)
 		m.Status = strings.ToLower(strings.TrimSpace(m.Status))
+		var addr netip.AddrPort
+		var err error
 		switch {
 		case m.Name == "":
 			err = errors.New("it has no name")
@@ -90,10 +93,13 @@ func ParseMembers(text []byte) ([]api.Member, error) {
 			err = errors.New("it has no status")
 		case !slices.Contains(listedStatuses, m.Status):
 			err = fmt.Errorf("the status is %q, but must be alive, leaving, left or failed", m.Status)
+		default:
+			addr, err = parseAddress(m.Addr)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("member %d (%q): %w", i+1, m.Name, err)
 		}
+
 		seen[m.Name] = true
 		list = append(list, api.Member{
 			Name:        m.Name,

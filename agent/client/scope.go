@@ -19,15 +19,16 @@ func (c *Client) CheckServices(ctx context.Context, names ...string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	// Each release with scopes checks the names in Failover, and all others ignore them. No member has
-	// the status.
+
+	// Each version with scopes checks the names in Failover, and all others ignore them. No member has
+	// the status "-", so the answer is empty.
 	req := api.MembersFilteredRequest{External: true, Failover: names, Status: "-"}
 	_, err := call[api.MembersResponse](ctx, c, api.CommandMembersFiltered, req)
 	return explainScope(err, names)
 }
 
 // CheckSite returns an error if the link to another site may not copy one of the services. SiteNodes
-// then lacks it, whether or not it runs there. Earlier releases return no error.
+// then lacks it, whether or not it runs there. Earlier versions return no error.
 func (c *Client) CheckSite(ctx context.Context, datacenter string, names ...string) error {
 	req := api.MembersFilteredRequest{External: true, Datacenter: datacenter, Tags: map[string]string{}, Status: "-"}
 	for _, name := range names {
@@ -37,9 +38,11 @@ func (c *Client) CheckSite(ctx context.Context, datacenter string, names ...stri
 	return err
 }
 
+// explainScope adds the names of the required services to an ErrAuth. Other errors stay as they are.
 func explainScope(err error, names []string) error {
 	if errors.Is(err, ErrAuth) && len(names) > 0 {
-		return fmt.Errorf("the token must be allowed to read the services %s: %w", strings.Trim(fmt.Sprintf("%q", names), "[]"), err)
+		quoted := strings.Trim(fmt.Sprintf("%q", names), "[]")
+		return fmt.Errorf("the token must be allowed to read the services %s: %w", quoted, err)
 	}
 	return err
 }

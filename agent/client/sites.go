@@ -31,7 +31,7 @@ func (c *Client) SiteIdentity(ctx context.Context) (api.SiteIdentity, error) {
 	return c.SiteReport(ctx, api.SiteIdentityRequest{})
 }
 
-// SiteReport is SiteIdentity for a gateway. Agents of earlier releases ignore the request.
+// SiteReport is SiteIdentity for a gateway. Agents of earlier versions ignore the request.
 func (c *Client) SiteReport(ctx context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
 	return call[api.SiteIdentity](ctx, c, api.CommandSiteIdentity, req)
 }
@@ -42,7 +42,7 @@ func (c *Client) FailoverList(ctx context.Context) (api.FailoverListResponse, er
 }
 
 // FailoverCheck reports for each rule which site would take over now. If the agent is of an earlier
-// release, the error is ErrUnsupported.
+// version, the error is ErrUnsupported.
 func (c *Client) FailoverCheck(ctx context.Context) (api.FailoverCheckResponse, error) {
 	return call[api.FailoverCheckResponse](ctx, c, api.CommandFailoverCheck, api.FailoverCheckRequest{})
 }
@@ -78,7 +78,8 @@ func (c *Client) siteMembers(ctx context.Context, req api.MembersFilteredRequest
 	return resp.Members, resp.Confidence, err
 }
 
-// requireSites keeps an earlier agent from answering with its own members.
+// requireSites returns an error if the agent does not know sites. Such an agent would answer a request
+// about another site with its own members.
 func (c *Client) requireSites(ctx context.Context) error {
 	stats, err := c.Stats(ctx)
 	if err == nil && stats["gossip"][api.StatSites] == "" {
@@ -102,6 +103,7 @@ func (c *Client) WatchExports(ctx context.Context, receive func(api.WatchRecord,
 	return err
 }
 
+// recordSink is a sink that passes each record of a watch to a function, without a queue.
 type recordSink func(api.WatchRecord, error)
 
 func (receive recordSink) record(body []byte) (last bool) {
@@ -116,7 +118,8 @@ func (receive recordSink) end(err error) {
 	}
 }
 
-// decodeWatchRecord returns an error that ends the watch, because all later changes depend on the record.
+// decodeWatchRecord decodes a record. An error must end the watch, because all later changes depend on
+// the record.
 func decodeWatchRecord(body []byte) (record api.WatchRecord, err error) {
 	if err := frame.Decode(body, &record); err != nil {
 		return record, fmt.Errorf("%s: the agent sent an invalid record: %w", api.CommandWatch, err)

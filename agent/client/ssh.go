@@ -41,21 +41,33 @@ func ParseSSHAddr(addr string) (user, host, port string, err error) {
 		return "", "", "", errors.New(`the address is not ssh://[USER@]HOST[:PORT]; ` +
 			`a user or host must not begin with "-", and an IPv6 address needs brackets`)
 	}
-	if ip, _ := netip.ParseAddr(m[3]); m[3] != "" && !ip.Is6() {
-		return "", "", "", fmt.Errorf("%q: %q is not an IPv6 address", addr, m[3])
+	user = m[1]
+	hostname := m[2]
+	bracketed := m[3]
+	port = m[4]
+
+	if bracketed != "" {
+		if ip, _ := netip.ParseAddr(bracketed); !ip.Is6() {
+			return "", "", "", fmt.Errorf("%q: %q is not an IPv6 address", addr, bracketed)
+		}
 	}
-	if n, err := strconv.ParseUint(m[4], 10, 16); m[4] != "" && (err != nil || n == 0) {
-		return "", "", "", fmt.Errorf("%q: port %q is not a number from 1 to 65535", addr, m[4])
+	if port != "" {
+		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+			return "", "", "", fmt.Errorf("%q: port %q is not a number from 1 to 65535", addr, port)
+		}
 	}
-	return m[1], m[2] + m[3], m[4], nil
+	return user, cmp.Or(hostname, bracketed), port, nil
 }
 
+// sshArgs returns the arguments with which ssh connects its standard input and output to the agent.
 func sshArgs(cfg Config) ([]string, error) {
 	user, host, port, err := ParseSSHAddr(cfg.Addr)
 	if err != nil {
 		return nil, err
 	}
-	// As a master, ssh would outlive the connection, or end other sessions with it. It still uses one.
+
+	// As a control master, ssh would outlive the connection, or end other sessions with it. It still
+	// uses a master that exists.
 	args := []string{"-W", api.DefaultAddr, "-o", "ControlMaster=no"}
 	if cfg.SSHBatchMode {
 		args = append(args, "-o", "BatchMode=yes")
@@ -72,34 +84,44 @@ func sshArgs(cfg Config) ([]string, error) {
 // sshLogins has a semaphore (chan struct{}) for each command line of ssh.
 var sshLogins sync.Map
 
-// dialSSH is Dial for ssh://. Only the first answer of the agent shows that the login has succeeded.
+// dialSSH is Dial for ssh://. It limits the concurrent logins at one address. A login counts until
+// the agent has answered, because only that shows that it has succeeded.
 func dialSSH(ctx context.Context, cfg Config) (*Client, error) {
 	args, err := sshArgs(cfg)
 	if err != nil {
 		return nil, err
 	}
-	logins, limit := 1, max(cfg.Timeout, sshPromptTime) // prompts share one terminal
+
+	// Prompts share one terminal, so only one login may ask at a time.
+	maxLogins := 1
+	timeout := max(cfg.Timeout, sshPromptTime)
 	if cfg.SSHBatchMode {
-		logins = sshBatchLogins
-		limit = cfg.Timeout
+		maxLogins = sshBatchLogins
+		timeout = cfg.Timeout
 	}
-	stored, _ := sshLogins.LoadOrStore(strings.Join(args, " "), make(chan struct{}, logins))
+
+	stored, _ := sshLogins.LoadOrStore(strings.Join(args, " "), make(chan struct{}, maxLogins))
+	semaphore := stored.(chan struct{})
 	select {
-	case stored.(chan struct{}) <- struct{}{}:
-		defer func() { <-stored.(chan struct{}) }()
+	case semaphore <- struct{}{}:
+		defer func() { <-semaphore }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%s: waiting for another login: %w", cfg.Addr, ctx.Err())
 	}
+
 	conn, err := startSSH(args)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", cfg.Addr, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := open(ctx, cfg, cfg.Addr, conn)
-	switch { // after an error, ssh has ended
-	case err == nil:
+	if err == nil {
 		return c, nil
+	}
+
+	// open has closed conn, so ssh has ended. Its messages may explain a timeout or a lost connection.
+	switch {
 	case ctx.Err() != nil && conn.messages.String() != "":
 		return nil, fmt.Errorf("%w; ssh printed: %s", err, &conn.messages)
 	case errors.Is(err, ErrClosed) && conn.failure != nil:
@@ -120,20 +142,25 @@ type sshConn struct {
 	failure  error // nil if ssh has succeeded or was stopped
 }
 
+// startSSH runs ssh, and returns a connection to its standard input and output. Closing the
+// connection stops ssh.
 func startSSH(args []string) (*sshConn, error) {
 	ctx, stop := context.WithCancel(context.Background())
-	near, far := net.Pipe()
-	c := &sshConn{Conn: near, stop: stop}
+	clientEnd, sshEnd := net.Pipe()
+	c := &sshConn{Conn: clientEnd, stop: stop}
+
 	cmd := exec.CommandContext(ctx, "ssh", args...)
-	cmd.Stdout = far
+	cmd.Stdout = sshEnd
 	cmd.Stderr = &c.messages
 	cmd.WaitDelay = sshStopTime
 	cmd.Cancel = func() error {
-		if cmd.Process.Signal(syscall.SIGTERM) == nil { // at a prompt, ssh then restores the terminal
+		// Prefer SIGTERM: at a prompt, ssh then restores the terminal.
+		if err := cmd.Process.Signal(syscall.SIGTERM); err == nil {
 			return nil
 		}
 		return cmd.Process.Kill()
 	}
+
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -142,15 +169,18 @@ func startSSH(args []string) (*sshConn, error) {
 		stop()
 		return nil, err
 	}
+
 	c.running.Go(func() {
-		_, _ = io.Copy(stdin, far) // the exit of ssh reports the cause
+		_, _ = io.Copy(stdin, sshEnd) // the exit of ssh reports the cause
 		_ = stdin.Close()
 	})
+
+	// When ssh exits, record why, and only then end the output, so that Read can report the cause.
 	c.running.Go(func() {
 		if err := cmd.Wait(); err != nil && ctx.Err() == nil {
 			c.failure = fmt.Errorf("ssh failed: %s", cmp.Or(c.messages.String(), err.Error()))
 		}
-		_ = far.Close()
+		_ = sshEnd.Close()
 	})
 	return c, nil
 }

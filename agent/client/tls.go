@@ -30,11 +30,13 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 	case (f.Cert == "") != (f.Key == ""):
 		return nil, errors.New("a client certificate requires both its file and that of its key")
 	}
+
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: host}
+
 	if f.CA != "" {
 		text, err := textfile.ReadFile(f.CA)
 		if err != nil {
@@ -45,6 +47,7 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 			return nil, fmt.Errorf("%s has no certificate in PEM format", f.CA)
 		}
 	}
+
 	if f.Cert != "" {
 		chain, errChain := textfile.ReadFile(f.Cert)
 		key, errKey := textfile.ReadFile(f.Key)
@@ -55,7 +58,9 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("client certificate %s with key %s: %w", f.Cert, f.Key, err)
 		}
-		// With Certificates, a certificate of another authority is not sent, and is reported as missing.
+
+		// With cfg.Certificates, Go would not send a certificate of an authority that the agent does not
+		// accept, and the agent would report it as missing.
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return cfg, nil

@@ -35,12 +35,14 @@ const importPart = 768 << 10
 // added; it is safe to call it again.
 func (c *Client) TokenImport(ctx context.Context, req api.TokenImportRequest) (all api.TokenImportResponse, _ error) {
 	for rest := req.Records; len(rest) > 0; {
+		// Send the next records, until they reach the size importPart.
 		n := 0
 		for size := 0; n < len(rest) && size < importPart; n++ {
 			size += len(rest[n])
 		}
 		req.Records = rest[:n]
 		rest = rest[n:]
+
 		resp, err := call[api.TokenImportResponse](ctx, c, api.CommandTokenImport, req)
 		if err != nil {
 			return all, err

@@ -21,19 +21,24 @@ import (
 func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest, change func(context.Context) error,
 	progress func(api.ServiceUpdateRecord),
 ) error {
+	// The change must end at the timeout. The agent keeps the drain for api.UpdateGrace beyond that,
+	// so the wait for its records has a later limit.
 	timeout := cmp.Or(req.Timeout, api.DefaultUpdateTimeout)
-	changing, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the update took more than %v", timeout))
+	changeCtx, cancelChange := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the update took more than %v", timeout))
+	defer cancelChange()
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout+2*api.UpdateGrace, errors.New("the agent does not answer"))
 	defer cancel()
-	ctx, cancel = context.WithTimeoutCause(ctx, timeout+2*api.UpdateGrace, errors.New("the agent does not answer"))
-	defer cancel()
-	records, err := subscribe(ctx, c, api.CommandServiceUpdate, req, eventQueue, func(body []byte) (r api.ServiceUpdateRecord, ok, last bool) {
+
+	decode := func(body []byte) (r api.ServiceUpdateRecord, ok, last bool) {
 		err := frame.Decode(body, &r)
 		return r, err == nil, r.Step == api.UpdateDone || r.Step == api.UpdateFailed
-	})
+	}
+	records, err := subscribe(ctx, c, api.CommandServiceUpdate, req, eventQueue, decode)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = records.Close() }()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -52,10 +57,13 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 			if r.Step != api.UpdateReady {
 				continue
 			}
-			if err := whileDrained(changing, records, change, progress); err != nil {
+
+			// The service is drained. Make the change, and ask the agent to verify it.
+			if err := whileDrained(changeCtx, records, change, progress); err != nil {
 				return err
 			}
-			if _, err := call[api.Done](ctx, c, api.CommandServiceUpdateFinish, api.ServiceUpdateFinishRequest{ID: r.ID}); err != nil {
+			finish := api.ServiceUpdateFinishRequest{ID: r.ID}
+			if _, err := call[api.Done](ctx, c, api.CommandServiceUpdateFinish, finish); err != nil {
 				return fmt.Errorf("the change was made, but not verified: %w", err)
 			}
 		}
@@ -63,57 +71,69 @@ func (c *Client) ServiceUpdate(ctx context.Context, req api.ServiceUpdateRequest
 }
 
 // whileDrained calls change with a context that ends if the agent ends the update or is lost.
+// Meanwhile, a goroutine reads the records, and passes them to progress. The result is the error of
+// change, or else the reason why the drain has ended early.
 func whileDrained(ctx context.Context, records *Stream[api.ServiceUpdateRecord], change func(context.Context) error,
 	progress func(api.ServiceUpdateRecord),
 ) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	var lost error
+	var drainErr error
 	var watching sync.WaitGroup
 	defer func() {
 		cancel(nil)
 		watching.Wait()
-		err = cmp.Or(err, lost)
+		err = cmp.Or(err, drainErr)
 	}()
+
 	watching.Go(func() {
-		for lost == nil {
+		for drainErr == nil {
 			select {
 			case <-ctx.Done():
 				return
 			case r, open := <-records.C():
 				switch {
 				case !open:
-					lost = fmt.Errorf("the drain has ended, because the agent was lost: %w", cmp.Or(records.Err(), ErrClosed))
+					drainErr = fmt.Errorf("the drain has ended, because the agent was lost: %w",
+						cmp.Or(records.Err(), ErrClosed))
 				case r.Step == api.UpdateFailed:
-					lost = &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
+					drainErr = &RemoteError{Command: api.CommandServiceUpdate, Message: r.Text}
 				case progress != nil:
 					progress(r)
 				}
 			}
 		}
-		cancel(lost)
+		cancel(drainErr)
 	})
+
 	return change(ctx)
 }
 
 // ServeBalancer announces a load balancer, and answers the questions of updates until ctx or the
 // connection ends. answer returns the fields Done and Text of api.BalancerAnswer, and must not wait.
-func (c *Client) ServeBalancer(ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) (done bool, text string)) error {
+func (c *Client) ServeBalancer(
+	ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) (done bool, text string),
+) error {
 	return c.AnswerBalancer(ctx, req, func(q api.BalancerQuestion) (a api.BalancerAnswer) {
 		a.Done, a.Text = answer(q)
 		return a
 	})
 }
 
-// AnswerBalancer is ServeBalancer with whole answers. It sets their Name and ID.
-func (c *Client) AnswerBalancer(ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer) error {
-	questions, err := subscribe(ctx, c, api.CommandBalancer, req, eventQueue, func(body []byte) (q api.BalancerQuestion, ok, last bool) {
+// AnswerBalancer announces a load balancer, and answers the agent's questions until ctx or the
+// connection ends. Unlike in ServeBalancer, answer returns whole answers, except for Name and ID.
+func (c *Client) AnswerBalancer(
+	ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer,
+) error {
+	decode := func(body []byte) (q api.BalancerQuestion, ok, last bool) {
 		err := frame.Decode(body, &q)
 		return q, err == nil, false
-	})
+	}
+	questions, err := subscribe(ctx, c, api.CommandBalancer, req, eventQueue, decode)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = questions.Close() }()
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -122,6 +142,7 @@ func (c *Client) AnswerBalancer(ctx context.Context, req api.BalancerRequest, an
 			if !open {
 				return cmp.Or(questions.Err(), ErrClosed)
 			}
+
 			a := answer(q)
 			a.Name = req.Name
 			a.ID = q.ID

@@ -104,7 +104,7 @@ func (v View) Steady() []api.Member {
 // Watcher follows the members of one agent, and reconnects after errors. It gets the full state
 // once for each connection, and then only changes. Each view is one revision of the agent.
 //
-// Serf agents and earlier releases do not send changes. There, the Watcher lists the members again
+// Serf agents and earlier versions do not send changes. There, the Watcher lists the members again
 // after each event. Changes of a Serf agent show after a second or more, because it coalesces
 // member events.
 type Watcher struct {
@@ -128,8 +128,11 @@ func NewWatcher(cfg WatcherConfig) *Watcher {
 		cfg.MaxBackoff = DefaultMaxBackoff
 	}
 	cfg.MaxBackoff = max(cfg.MaxBackoff, cfg.MinBackoff)
-	cfg.Services, cfg.Failover = slices.Clone(cfg.Services), slices.Clone(cfg.Failover)
+
+	cfg.Services = slices.Clone(cfg.Services)
+	cfg.Failover = slices.Clone(cfg.Failover)
 	cfg.Require = slices.Clone(cfg.Require)
+
 	cfg.Rest = max(cfg.Rest, 1)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -148,12 +151,13 @@ func (w *Watcher) Watch() (View, <-chan struct{}) {
 // have ended then. It can be called only once.
 func (w *Watcher) Run(ctx context.Context) error {
 	w.mu.Lock()
-	again := w.running
+	alreadyStarted := w.running
 	w.running = true
 	w.mu.Unlock()
-	if again {
+	if alreadyStarted {
 		return errors.New("client: the watcher runs already, or did")
 	}
+
 	backoff := w.cfg.MinBackoff
 	for {
 		listed, err := w.follow(ctx)
@@ -161,9 +165,12 @@ func (w *Watcher) Run(ctx context.Context) error {
 			w.disconnected(ctx.Err())
 			return ctx.Err()
 		}
-		if w.disconnected(err) {
+		isNewError := w.disconnected(err)
+		if isNewError {
 			w.cfg.Logger.Warn("not connected to the agent", "addr", w.cfg.Client.Addr, "error", err)
 		}
+
+		// Pause before the next attempt. A connection that has worked resets the backoff.
 		if listed {
 			backoff = w.cfg.MinBackoff
 		}
@@ -171,6 +178,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
+			// The next attempt fails at once, and ends the loop.
 		}
 		backoff = min(2*backoff, w.cfg.MaxBackoff)
 	}
@@ -184,10 +192,14 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 		return false, err
 	}
 	defer func() { _ = c.Close() }() // it never fails
+
+	// If the agent refuses the statistics, it is treated as one without api.CommandWatch.
 	stats, err := c.Stats(ctx)
-	if refused := (*RemoteError)(nil); err != nil && !errors.As(err, &refused) {
+	var refusal *RemoteError
+	if err != nil && !errors.As(err, &refusal) {
 		return false, err
 	}
+
 	from := origin{node: stats["agent"]["name"], datacenter: stats["gossip"][api.StatSites]}
 	if stats["gossip"][api.StatWatch] == "" {
 		return w.followLists(ctx, c, from)
@@ -198,7 +210,9 @@ func (w *Watcher) follow(ctx context.Context) (listed bool, err error) {
 // origin names the agent of a view.
 type origin struct{ node, datacenter string }
 
-// followChanges is follow for an agent with api.CommandWatch.
+// followChanges subscribes to the changes of an agent with api.CommandWatch, and publishes complete
+// revisions as views. It returns when the watch fails, the agent stays silent, or ctx ends. listed
+// reports whether it has published a view.
 func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (listed bool, err error) {
 	state := newReplica()
 	since := time.Now()
@@ -211,25 +225,33 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 		Failover:    w.cfg.Failover,
 		AllSites:    w.cfg.AllSites,
 	}
+
 	if err := c.CheckServices(ctx, w.cfg.Require...); err != nil {
 		return false, err
 	}
 	if _, err := c.subscribe(ctx, api.CommandWatch, req, state); err != nil {
 		return false, explainScope(err, w.cfg.Services)
 	}
-	for limit := c.timeout; ; {
+
+	// The first list is due at once. After that, the agent may be silent until its next heartbeat.
+	maxSilence := c.timeout
+	for {
 		select {
-		case <-state.heard:
-		case <-time.After(limit):
-			return listed, fmt.Errorf("%s: waiting for the agent at %s: %w", api.CommandWatch, c.addr, context.DeadlineExceeded)
+		case <-state.updated:
+			// A record has arrived, or the watch has ended.
+		case <-time.After(maxSilence):
+			return listed, fmt.Errorf("%s: waiting for the agent at %s: %w",
+				api.CommandWatch, c.addr, context.DeadlineExceeded)
 		case <-ctx.Done():
 			return listed, ctx.Err()
 		}
+
+		// Publish a complete revision even if the watch has failed after it.
 		start := time.Now()
 		members, confidence, ok, err := state.take()
 		if ok {
 			listed = true
-			limit = heartbeat + c.timeout
+			maxSilence = heartbeat + c.timeout
 			w.publish(members, confidence, from, since)
 		}
 		if err != nil {
@@ -239,14 +261,16 @@ func (w *Watcher) followChanges(ctx context.Context, c *Client, from origin) (li
 	}
 }
 
-// followLists is follow for other agents. Events only trigger a new list, so a lost or late event
-// costs time but causes no error.
+// followLists follows an agent without api.CommandWatch: it lists all members after each event, and
+// at least every Resync. Events only trigger a new list, so a lost or late event costs time but
+// causes no error. listed reports whether it has published a view.
 func (w *Watcher) followLists(ctx context.Context, c *Client, from origin) (listed bool, err error) {
 	// Subscribe first, so that no change after the list is missed.
 	events, err := subscribeMembers(ctx, c)
 	if err != nil {
 		return false, err
 	}
+
 	since := time.Now()
 	resync := time.NewTimer(w.cfg.Resync)
 	defer resync.Stop()
@@ -272,6 +296,7 @@ func (w *Watcher) followLists(ctx context.Context, c *Client, from origin) (list
 				return listed, err
 			}
 		case <-resync.C:
+			// No event has arrived. List the members to confirm the view.
 		case <-ctx.Done():
 			return listed, ctx.Err()
 		}
@@ -280,8 +305,9 @@ func (w *Watcher) followLists(ctx context.Context, c *Client, from origin) (list
 
 // rest pauses after a view whose work began at start.
 func (w *Watcher) rest(ctx context.Context, start time.Time) {
+	pause := min(time.Duration(w.cfg.Rest)*time.Since(start), maxPause)
 	select {
-	case <-time.After(min(time.Duration(w.cfg.Rest)*time.Since(start), maxPause)):
+	case <-time.After(pause):
 	case <-ctx.Done():
 	}
 }
@@ -325,11 +351,13 @@ func drain(events *EventStream) error {
 	}
 }
 
-// publish replaces the view if it differs. members are sorted by name.
+// publish makes members, which are sorted by name, the newest view. since is the start of the
+// connection. If nothing has changed, the view keeps its Rev, and readers are not woken.
 func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from origin, since time.Time) {
 	if last, _ := w.Watch(); !last.Connected {
 		w.cfg.Logger.Info("connected to the agent", "addr", w.cfg.Client.Addr, "members", len(members))
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := View{
@@ -342,7 +370,12 @@ func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from
 		Datacenter: from.datacenter,
 		Rev:        w.view.Rev,
 	}
-	if w.view.Connected && w.view.Node == from.node && sameConfidence(w.view.Confidence, confidence) && slices.EqualFunc(w.view.Members, members, sameMember) {
+
+	unchanged := w.view.Connected &&
+		w.view.Node == from.node &&
+		sameConfidence(w.view.Confidence, confidence) &&
+		slices.EqualFunc(w.view.Members, members, sameMember)
+	if unchanged {
 		next.Members = w.view.Members // readers may compare pointers
 		w.view = next
 		return
@@ -352,14 +385,14 @@ func (w *Watcher) publish(members []api.Member, confidence *api.Confidence, from
 
 // sameConfidence reports whether the values are equal.
 func sameConfidence(a, b *api.Confidence) bool {
-	return a == b || a != nil && b != nil && *a == *b
+	return a == b || (a != nil && b != nil && *a == *b)
 }
 
 func sameMember(a, b api.Member) bool { return a.Equal(&b) }
 
 // disconnected publishes why there is no connection, and keeps the members. It reports whether the
 // error is new.
-func (w *Watcher) disconnected(err error) (news bool) {
+func (w *Watcher) disconnected(err error) (isNewError bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next := w.view
@@ -368,7 +401,9 @@ func (w *Watcher) disconnected(err error) (news bool) {
 	}
 	next.Connected = false
 	next.Err = err
-	if !w.view.Connected && w.view.Err != nil && w.view.Err.Error() == err.Error() {
+
+	repeated := !w.view.Connected && w.view.Err != nil && w.view.Err.Error() == err.Error()
+	if repeated {
 		w.view = next
 		return false
 	}
