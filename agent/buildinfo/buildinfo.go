@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// number is the one source of the version. Between two releases, it ends in -dev.
+// number is the one source of the version. Between two published versions, it ends in -dev.
 //
 //go:embed VERSION
 var number string
@@ -20,7 +20,7 @@ const ownModules = "github.com/gossip/gossip/"
 
 // Info identifies a build.
 type Info struct {
-	// Version is never empty. It ends in -dev if the build is not a release.
+	// Version is never empty. It ends in -dev if the build is not a published version.
 	Version string
 	// Commit has at least 12 digits, and ends in -dirty if files had changed. It is empty if the
 	// build did not record it.
@@ -34,8 +34,12 @@ func Read(version, commit string) Info {
 	if build, ok := debug.ReadBuildInfo(); ok {
 		recorded = parse(build)
 	}
-	unreleased := "v" + strings.TrimSuffix(strings.TrimSpace(number), "-dev") + "-dev"
-	return Info{cmp.Or(version, recorded.Version, unreleased), cmp.Or(commit, recorded.Commit)}
+
+	base := strings.TrimSuffix(strings.TrimSpace(number), "-dev")
+	return Info{
+		Version: cmp.Or(version, recorded.Version, "v"+base+"-dev"),
+		Commit:  cmp.Or(commit, recorded.Commit),
+	}
 }
 
 // String returns the version, followed by the commit if it is known.
@@ -46,19 +50,25 @@ func (i Info) String() string {
 	return i.Version + " (commit " + i.Commit + ")"
 }
 
+// parse returns the version and the commit that the go command has recorded. Each can be empty.
 func parse(build *debug.BuildInfo) Info {
 	var info Info
 	if build.Main.Version != "(devel)" {
 		info.Version = build.Main.Version
 	}
+
 	// "go install PATH@COMMIT" records the commit only as the end of a pseudo-version.
-	if m := regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`).FindStringSubmatch(info.Version); m != nil {
+	pseudoVersion := regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
+	if m := pseudoVersion.FindStringSubmatch(info.Version); m != nil {
 		info.Commit = m[1]
 	}
-	// Only a tag names a release.
-	if strings.HasPrefix(build.Main.Path, ownModules) && (info.Commit != "" || strings.HasSuffix(info.Version, "+dirty")) {
+
+	// Only a tag names a version of gossip. A pseudo-version or a changed checkout does not.
+	untagged := info.Commit != "" || strings.HasSuffix(info.Version, "+dirty")
+	if untagged && strings.HasPrefix(build.Main.Path, ownModules) {
 		info.Version = ""
 	}
+
 	for _, s := range build.Settings {
 		if s.Key == "vcs.revision" {
 			info.Commit = s.Value

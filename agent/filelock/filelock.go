@@ -1,5 +1,6 @@
-// Package filelock makes sure that only one process at a time uses a file that it keeps up to date. The lock is held by the
-// operating system and ends with the process, so nothing has to be cleaned up after a crash.
+// Package filelock makes sure that only one process at a time uses a file that it keeps up to date.
+// The lock is held by the operating system and ends with the process, so nothing has to be cleaned up
+// after a crash.
 package filelock
 
 import (
@@ -33,8 +34,8 @@ func (e *HeldError) Error() string {
 // Lock is held until Release or until the process ends.
 type Lock struct{ file *os.File }
 
-// Acquire locks the file at path, which need not exist, without waiting. owner is shown to others that try. If another agent
-// has the lock, the error is a *HeldError.
+// Acquire locks the file at path, which need not exist, without waiting. owner is shown to others
+// that try. If another agent has the lock, the error is a *HeldError.
 func Acquire(path, owner string) (*Lock, error) {
 	l, err := Open(Resolve(path) + suffix)
 	if errors.Is(err, ErrHeld) {
@@ -44,6 +45,7 @@ func Acquire(path, owner string) (*Lock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
+
 	// The owner is only information. A full disk must not prevent the lock.
 	if err := l.file.Truncate(0); err == nil {
 		_, _ = l.file.WriteString(owner + "\n")
@@ -51,7 +53,8 @@ func Acquire(path, owner string) (*Lock, error) {
 	return l, nil
 }
 
-// Open creates and locks a file that is used for nothing else, without waiting. The error wraps ErrHeld if it is locked.
+// Open creates and locks a file that is used for nothing else, without waiting.
+// The error wraps ErrHeld if it is locked.
 func Open(path string) (*Lock, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {

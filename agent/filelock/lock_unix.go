@@ -16,6 +16,6 @@ func lock(f *os.File) error {
 	return err
 }
 
-// unlock is needed although Close follows: a child process that was forked a moment ago has a copy of the descriptor until it
-// runs its program.
+// unlock is needed although Close follows: a child process that was forked a moment ago has a copy of
+// the descriptor until it runs its program.
 func unlock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }

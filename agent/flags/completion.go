@@ -48,34 +48,42 @@ complete -c PROGRAM -f -n FUNCTION -a '$FUNCTION_names'
 // returns what the last one can be. If that takes more than a second, there is no result.
 func Completion(program string, args []string, complete func(words []string) []string) (string, error) {
 	switch {
-	case len(args) > 1 && args[0] == "words":
+	case len(args) > 1 && args[0] == "words": // a request of the script for zsh or fish
 		return lines(candidates(complete, args[1:])), nil
-	case len(args) == 3 && args[0] == "line":
+	case len(args) == 3 && args[0] == "line": // a request of the script for bash
 		return lines(completeLine(complete, args[1], args[2])), nil
 	case len(args) != 1:
 		return "", errors.New("name one shell: bash, zsh or fish")
 	case scripts[args[0]] == "":
 		return "", fmt.Errorf("there is no completion for %q, only for bash, zsh and fish", args[0])
 	}
+
 	function := "_" + strings.ReplaceAll(program, "-", "_")
 	return strings.NewReplacer("PROGRAM", program, "FUNCTION", function).Replace(scripts[args[0]]), nil
 }
 
-// Complete parses all words but the last with fs, and returns what the last can be: a flag, a result of
-// value, or a result of argument, which gets the earlier arguments.
-func Complete(fs *flag.FlagSet, words []string, argument func(before []string) []string, value func(*flag.Flag) []string) (found []string) {
+// Complete parses all words but the last with fs, and returns what the last can be: the name of a
+// flag, a value of a flag, or an argument. value lists the values of a flag. argument lists what can
+// follow the earlier arguments.
+func Complete(
+	fs *flag.FlagSet, words []string, argument func(before []string) []string, value func(*flag.Flag) []string,
+) (found []string) {
 	before := words[:len(words)-1]
 	last := words[len(words)-1]
 	args, err := Parse(fs, before)
 	if err != nil {
+		// If the earlier words end with a flag that lacks its value, the last word is that value.
 		if name, ok := strings.CutPrefix(err.Error(), "flag needs an argument: -"); ok {
 			return value(fs.Lookup(name))
 		}
 		return nil
 	}
+
 	if !strings.HasPrefix(last, "-") || slices.Contains(before, "--") {
 		return argument(args)
 	}
+
+	// The last word is a flag. In the form -name=, complete its value, and otherwise its name.
 	name, _, hasValue := strings.Cut(last, "=")
 	if f := fs.Lookup(strings.TrimLeft(name, "-")); f != nil && hasValue {
 		for _, v := range value(f) {
@@ -83,24 +91,37 @@ func Complete(fs *flag.FlagSet, words []string, argument func(before []string) [
 		}
 		return found
 	}
+
 	fs.VisitAll(func(f *flag.Flag) { found = append(found, "-"+f.Name) })
 	return found
 }
 
-// candidates returns the results of complete that continue the last word, and that a terminal can show.
+// candidates returns the results of complete that can be offered for the last word, sorted and
+// without duplicates. It returns nil if complete takes longer than completionTime.
 func candidates(complete func([]string) []string, words []string) []string {
 	last := words[len(words)-1]
 	result := make(chan []string, 1)
 	go func() { result <- complete(words) }()
 	select {
 	case found := <-result:
-		return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(found))), func(name string) bool {
-			return name == "" || !strings.HasPrefix(name, last) || last == "" && name[0] == '-' ||
-				!utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsGraphic(r) })
-		})
+		found = slices.Compact(slices.Sorted(slices.Values(found)))
+		return slices.DeleteFunc(found, func(name string) bool { return !canOffer(name, last) })
 	case <-time.After(completionTime):
 		return nil
 	}
+}
+
+// canOffer reports whether name continues what the user has typed, and a terminal can show it.
+func canOffer(name, typed string) bool {
+	if name == "" || !strings.HasPrefix(name, typed) {
+		return false
+	}
+	if typed == "" && name[0] == '-' {
+		return false // it would be read as a flag
+	}
+
+	invisible := func(r rune) bool { return !unicode.IsGraphic(r) }
+	return utf8.ValidString(name) && !strings.ContainsFunc(name, invisible)
 }
 
 func lines(list []string) string {
@@ -116,9 +137,12 @@ func completeLine(complete func([]string) []string, line, tail string) []string 
 	head, ok := strings.CutSuffix(line, tail)
 	words, _ := splitLine(line)
 	kept, quote := splitLine(head)
-	if !ok || len(words) < 2 || len(kept) != len(words) {
+	tailInLastWord := ok && len(kept) == len(words)
+	if !tailInLastWord || len(words) < 2 {
 		return nil
 	}
+
+	// Bash keeps the part of the last word before tail, so the results leave it out.
 	found := candidates(complete, words[1:])
 	for i, name := range found {
 		found[i] = quoted(strings.TrimPrefix(name, kept[len(kept)-1]), quote)
@@ -132,51 +156,72 @@ func splitLine(line string) (words []string, quote rune) {
 	var word strings.Builder
 	inWord := false
 	escaped := false
+
 	for _, r := range line {
 		switch {
 		case escaped:
+			// Within double quotes, a backslash escapes only some characters, and stays before others.
 			escaped = false
 			if quote != 0 && !strings.ContainsRune("\"\\$`", r) {
 				word.WriteByte('\\')
 			}
 			word.WriteRune(r)
-		case r == '\\' && quote != '\'':
+		case r == '\\' && quote != '\'': // within single quotes, a backslash is literal
 			escaped = true
-		case r == quote:
+		case r == quote: // the closing quote
 			quote = 0
-		case quote != 0 || !strings.ContainsRune("'\" \t\n", r):
+		case quote != 0: // quoted text
 			word.WriteRune(r)
-		case r == '\'' || r == '"':
+		case r == '\'' || r == '"': // an opening quote
 			quote = r
-		default:
+		case r == ' ' || r == '\t' || r == '\n':
 			if inWord {
 				words = append(words, word.String())
 				inWord = false
 				word.Reset()
 			}
 			continue
+		default:
+			word.WriteRune(r)
 		}
 		inWord = true
 	}
 	return append(words, word.String()), quote
 }
 
-// quoted returns a text as bash must read it within a quote, or with 0 outside of one.
+// quoted escapes a text so that bash reads it literally. quote is the quotation mark that is open
+// where the text is inserted, or 0 if there is none.
 func quoted(text string, quote rune) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
 		case quote == '\'' && r == '\'', quote == '"' && r == '!':
+			// A backslash does not work here. Close the quote, escape the character, and open it again.
 			fmt.Fprintf(&b, `%c\%c%[1]c`, quote, r)
-			continue
-		case quote == '"' && strings.ContainsRune("\"\\$`", r),
-			quote == 0 && r < utf8.RuneSelf && !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:@%+=,", r):
+		case needsBackslash(r, quote):
 			b.WriteByte('\\')
+			b.WriteRune(r)
+		default:
+			b.WriteRune(r)
 		}
-		b.WriteRune(r)
 	}
-	if quote != 0 && strings.HasSuffix(b.String(), string(quote)) { // bash would take that for the closing quote
+
+	// Bash would take a quotation mark at the end for the closing one, so add the real one.
+	if quote != 0 && strings.HasSuffix(b.String(), string(quote)) {
 		b.WriteRune(quote)
 	}
 	return b.String()
+}
+
+// needsBackslash reports whether r must be escaped within a quote, or with 0 outside of one.
+func needsBackslash(r, quote rune) bool {
+	switch quote {
+	case '"':
+		return strings.ContainsRune("\"\\$`", r)
+	case 0:
+		literal := r >= utf8.RuneSelf || unicode.IsLetter(r) || unicode.IsDigit(r)
+		return !literal && !strings.ContainsRune("_-./:@%+=,", r)
+	default:
+		return false
+	}
 }

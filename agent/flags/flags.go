@@ -1,5 +1,5 @@
-// Package flags parses command lines in which flags and arguments may stand in any order. Package flag alone stops at the
-// first argument and returns all flags behind it as arguments.
+// Package flags parses command lines in which flags and arguments may stand in any order. Package
+// flag alone stops at the first argument and returns all flags behind it as arguments.
 package flags
 
 import (
@@ -7,19 +7,21 @@ import (
 	"strings"
 )
 
-// Parse parses args with fs and returns the arguments that are no flags. "--" ends the flags: all that follows it is an
-// argument. On an error it returns the arguments that were found before it.
+// Parse parses args with fs and returns the arguments that are no flags. "--" ends the flags: all
+// that follows it is an argument. On an error it returns the arguments that were found before it.
 func Parse(fs *flag.FlagSet, args []string) (words []string, err error) {
 	for len(args) > 0 {
 		if args[0] == "--" {
 			return append(words, args[1:]...), nil
 		}
-		n := length(fs, args)
+
+		n := flagLength(fs, args)
 		if n == 0 {
 			words = append(words, args[0])
 			args = args[1:]
 			continue
 		}
+
 		if err := fs.Parse(args[:n]); err != nil {
 			return words, err
 		}
@@ -31,7 +33,7 @@ func Parse(fs *flag.FlagSet, args []string) (words []string, err error) {
 // First returns the index of the first argument that is neither a flag nor the value of one, or -1.
 func First(fs *flag.FlagSet, args []string) int {
 	for i := 0; i < len(args) && args[i] != "--"; {
-		n := length(fs, args[i:])
+		n := flagLength(fs, args[i:])
 		if n == 0 {
 			return i
 		}
@@ -46,8 +48,9 @@ func TakesValue(f *flag.Flag) bool {
 	return !ok || !b.IsBoolFlag()
 }
 
-// length returns how many arguments the flag at the start of args takes up: 0 if there is none, 2 if its value follows.
-func length(fs *flag.FlagSet, args []string) int {
+// flagLength returns how many arguments the flag at the start of args takes up: 0 if there is
+// none, 2 if its value follows.
+func flagLength(fs *flag.FlagSet, args []string) int {
 	name, dashed := strings.CutPrefix(args[0], "-")
 	if !dashed || name == "" {
 		return 0

@@ -7,38 +7,48 @@ import (
 	"strings"
 )
 
-// mostSuggestions limits the names in one suggestion.
-const mostSuggestions = 3
+// maxSuggestions limits the names in one suggestion.
+const maxSuggestions = 3
 
 // Suggest returns the end of a message about an unknown word, such as `; did you mean "status"?`.
-// It returns "" if no name is similar.
+// It suggests the names with the smallest edit distance, or else those that begin with the word. It
+// returns "" if there are none, or more than three.
 func Suggest(word string, names []string) string {
 	typed := []rune(strings.ToLower(word))
-	best := min(len(strings.TrimLeft(string(typed), "-"))/3, 2) // short words resemble too many others
-	var similar, longer []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+
+	// Allow one edit for every three characters, and at most two: short words resemble too many
+	// others. The limit falls when a closer name is found.
+	length := len(strings.TrimLeft(string(typed), "-"))
+	maxDistance := min(length/3, 2)
+
+	var similar, withPrefix []string
+	unique := slices.Compact(slices.Sorted(slices.Values(names)))
+	for _, name := range unique {
 		lower := []rune(strings.ToLower(name))
 		if name == word {
 			continue
 		}
 		if len(typed) > 2 && strings.HasPrefix(string(lower), string(typed)) {
-			longer = append(longer, strconv.Quote(name))
+			withPrefix = append(withPrefix, strconv.Quote(name))
 		}
-		if max(len(lower)-len(typed), len(typed)-len(lower)) > best {
-			continue
+
+		lengthDiff := max(len(lower)-len(typed), len(typed)-len(lower))
+		if lengthDiff > maxDistance {
+			continue // the distance is at least as large
 		}
 		switch d := distance(typed, lower); {
-		case d < best:
-			best = d
+		case d < maxDistance:
+			maxDistance = d
 			similar = []string{strconv.Quote(name)}
-		case d == best:
+		case d == maxDistance:
 			similar = append(similar, strconv.Quote(name))
 		}
 	}
+
 	if len(similar) == 0 {
-		similar = longer
+		similar = withPrefix
 	}
-	if len(similar) == 0 || len(similar) > mostSuggestions {
+	if len(similar) == 0 || len(similar) > maxSuggestions {
 		return ""
 	}
 	return fmt.Sprintf("; did you mean %s?", strings.Join(similar, " or "))
@@ -46,21 +56,28 @@ func Suggest(word string, names []string) string {
 
 // distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into b.
 func distance(a, b []rune) int {
-	before := make([]int, len(b)+1)
+	// This is the table of the Damerau-Levenshtein algorithm, of which only the last three rows are
+	// kept. After round i, row[j] is the distance between a[:i+1] and b[:j].
+	twoAbove := make([]int, len(b)+1)
 	above := make([]int, len(b)+1)
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range a {
-		before, above, row = above, row, before
+		twoAbove, above, row = above, row, twoAbove // reuse the oldest row
 		row[0] = i + 1
 		for j := range b {
-			row[j+1] = min(above[j+1], row[j], above[j]) + 1
 			if a[i] == b[j] {
 				row[j+1] = above[j]
-			} else if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				row[j+1] = min(row[j+1], before[j-1]+1)
+				continue
+			}
+
+			row[j+1] = min(above[j+1], row[j], above[j]) + 1 // delete, insert or replace
+			swapped := i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j]
+			if swapped {
+				row[j+1] = min(row[j+1], twoAbove[j-1]+1)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 )
 
-// NewerError reports data that a later release has written. This is not damage: the caller must
+// NewerError reports data that a later version has written. This is not damage: the caller must
 // not rename, overwrite or delete the data, or continue as if there were none.
 type NewerError struct {
 	Name      string // the path of the file, or another name by which a user finds the data

@@ -59,6 +59,7 @@ func (q *Queue[T]) Close(wait time.Duration) bool {
 		close(q.lines)
 	}
 	q.mu.Unlock()
+
 	select {
 	case <-q.done:
 		return true
@@ -67,31 +68,36 @@ func (q *Queue[T]) Close(wait time.Duration) bool {
 	}
 }
 
+// run writes the queued lines until the queue is closed. If lines were dropped or could not be
+// written, it reports their number before the next line.
 func (q *Queue[T]) run() {
 	defer close(q.done)
-	lost := 0
-	var reason error
+
+	lost := 0          // lines whose loss is not reported yet
+	var writeErr error // of the last failed write; nil if lines were only dropped
 	for line := range q.lines {
 		q.mu.Lock()
 		lost += q.dropped
 		q.dropped = 0
 		q.mu.Unlock()
+
 		if lost > 0 {
 			text := fmt.Sprintf("%d log lines were lost", lost)
-			if reason != nil {
-				text += ": " + reason.Error()
+			if writeErr != nil {
+				text += ": " + writeErr.Error()
 			}
 			if err := q.write(q.note(text)); err != nil {
-				lost = lost + 1
-				reason = err
+				lost++ // the log still fails, so this line is given up, too
+				writeErr = err
 				continue
 			}
 			lost = 0
-			reason = nil
+			writeErr = nil
 		}
+
 		if err := q.write(line); err != nil {
 			lost = 1
-			reason = err
+			writeErr = err
 		}
 	}
 }
@@ -105,10 +111,11 @@ type Output struct{ *Queue[[]byte] }
 
 // NewOutput returns an Output for w. line formats the message about lost lines.
 func NewOutput(w io.Writer, line func(text string) []byte) Output {
-	return Output{New(func(p []byte) error {
+	write := func(p []byte) error {
 		_, err := w.Write(p)
 		return err
-	}, line)}
+	}
+	return Output{New(write, line)}
 }
 
 // Write never fails and never waits.

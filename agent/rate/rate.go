@@ -13,9 +13,10 @@ type Bucket struct {
 	last    time.Time // time of the last change of missing
 }
 
+// refill adds the tokens for the time since the last refill.
 func (b *Bucket) refill(now time.Time) {
-	if gone := now.Sub(b.last); gone > 0 {
-		b.missing = max(0, b.missing-gone.Seconds()*b.PerSecond)
+	if elapsed := now.Sub(b.last); elapsed > 0 {
+		b.missing = max(0, b.missing-elapsed.Seconds()*b.PerSecond)
 		b.last = now
 	}
 }
@@ -36,8 +37,8 @@ func (b *Bucket) Drain(now time.Time, n float64) {
 	b.missing = max(b.missing, min(b.missing+n, b.Burst))
 }
 
-// Reserve takes n tokens, and returns how long to wait until they are available. If that is longer than most, it takes none and
-// returns false. Reservations are served in their order.
+// Reserve takes n tokens, and returns how long to wait until they are available. If that is longer
+// than most, it takes none and returns false. Reservations are served in their order.
 func (b *Bucket) Reserve(now time.Time, n float64, most time.Duration) (wait time.Duration, ok bool) {
 	wait = b.Wait(now, n)
 	if wait > most {

@@ -8,7 +8,7 @@ import (
 
 func tempPattern(path string) string { return "." + filepath.Base(path) + ".*.tmp" }
 
-// tempName matches the names of tempPattern, and those that agents up to release 478d30e4 gave to
+// tempName matches the names of tempPattern, and those that agents up to version 0.3.0 gave to
 // JSON files. Only the former have the name of their file in the group.
 var tempName = regexp.MustCompile(`^\.(?:(.+)\.[0-9]+\.tmp|.+\.json\.[0-9]+)$`)
 
@@ -18,15 +18,21 @@ func RemoveLeftovers(path string) {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
+
 	dir := filepath.Dir(path)
 	name := filepath.Base(path)
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		dir = path
-		name = ""
+		name = "" // all files
 	}
-	files, _ := os.ReadDir(dir) // they only take space
+
+	files, _ := os.ReadDir(dir) // errors are ignored, because leftovers only take space
 	for _, f := range files {
-		if m := tempName.FindStringSubmatch(f.Name()); m != nil && f.Type().IsRegular() && (name == "" || name == m[1]) {
+		match := tempName.FindStringSubmatch(f.Name())
+		if match == nil || !f.Type().IsRegular() {
+			continue
+		}
+		if name == "" || name == match[1] {
 			_ = os.Remove(filepath.Join(dir, f.Name()))
 		}
 	}

@@ -46,6 +46,8 @@ func Create(path string, data []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
+
+	// Unlike a rename, a link fails if another process has created the file in the meantime.
 	err = os.Link(s.temp, path)
 	if err != nil && !errors.Is(err, fs.ErrExist) {
 		err = s.Rename() // the file system has no hard links
@@ -67,6 +69,7 @@ type Staged struct {
 // installed. Its name begins with a dot, so patterns such as conf.d/*.conf do not match it. Call
 // Rename or Discard afterwards.
 func Stage(path string, data []byte, opts Options) (*Staged, error) {
+	// Replace the file that a symbolic link names, and not the link.
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	} else if !errors.Is(err, fs.ErrNotExist) {
@@ -75,17 +78,19 @@ func Stage(path string, data []byte, opts Options) (*Staged, error) {
 	old, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		old = nil
+		old = nil // the file is new
 	case err != nil:
 		return nil, err
 	case !old.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
+
 	// CreateTemp uses mode 0600, so others cannot open the file before it has its owner and mode.
 	f, err := os.CreateTemp(filepath.Dir(path), tempPattern(path))
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a file in the directory of %s: %w", path, cause(err))
 	}
+
 	s := &Staged{target: path, temp: f.Name()}
 	err = fill(f, data, opts, old)
 	if closeErr := f.Close(); err == nil {
@@ -106,13 +111,10 @@ func cause(err error) error {
 	return err
 }
 
+// fill gives the temporary file f its owner, its mode and its content, in this order. old describes
+// the file that it will replace, and is nil if there is none.
 func fill(f *os.File, data []byte, opts Options, old fs.FileInfo) (err error) {
-	mode := opts.NewMode
-	if mode == 0 {
-		mode = 0o600
-	}
 	if old != nil {
-		mode = old.Mode().Perm()
 		err = keepOwner(f, old)
 	}
 	if err == nil && opts.Chown != nil {
@@ -121,14 +123,27 @@ func fill(f *os.File, data []byte, opts Options, old fs.FileInfo) (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot set the owner: %w", cause(err))
 	}
-	if opts.Mode != 0 {
+
+	var mode fs.FileMode
+	switch {
+	case opts.Mode != 0:
 		mode = opts.Mode
+	case old != nil:
+		mode = old.Mode().Perm()
+	case opts.NewMode != 0:
+		mode = opts.NewMode
+	default:
+		mode = 0o600
 	}
 	if err := f.Chmod(mode); err != nil && runtime.GOOS != "windows" {
 		return err
 	}
-	if _, err := f.Write(data); err != nil || opts.NoSync {
+
+	if _, err := f.Write(data); err != nil {
 		return err
+	}
+	if opts.NoSync {
+		return nil
 	}
 	return f.Sync()
 }

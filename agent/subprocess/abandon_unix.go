@@ -8,8 +8,11 @@ import (
 	"syscall"
 )
 
-// abandon passes the output of the command to a cat that discards it, and ends with the last writer.
+// abandon lets the command outlive this program. It hands the pipe with the command's output to the
+// program cat, so that the command gets no SIGPIPE. cat discards the output, and ends when the last
+// writer closes the pipe. Errors are ignored, because this program is about to exit.
 func (p *Process) abandon() {
+	// Duplicate the read end, and close the original, which ends the reader in this process.
 	raw, err := p.out.SyscallConn()
 	if err != nil {
 		return
@@ -26,6 +29,7 @@ func (p *Process) abandon() {
 	}
 	defer func() { _ = out.Close() }()
 	_ = p.out.Close()
+
 	_ = syscall.SetNonblock(int(out.Fd()), false) // cat fails if a read would block
 	cat := exec.Command("cat")
 	cat.Stdin = out

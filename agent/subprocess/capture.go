@@ -31,6 +31,7 @@ const (
 func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	stdout := &head{limit: limit, exceeded: cancel}
 	stderr := &tail{keep: captureErrors}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
@@ -38,24 +39,29 @@ func Capture(ctx context.Context, argv []string, limit int) ([]byte, error) {
 	cmd.Stderr = stderr
 	cmd.WaitDelay = captureGrace
 	cmd.Env = withoutSupervisor(cmd.Environ())
+
 	g, err := startGroup(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	err = cmd.Wait()
 	g.stopRest()
+
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		// ErrWaitDelay means that the command has succeeded, but left a program with its output open.
 		return stdout.buf, nil
 	}
+
 	end, _ := stderr.take()
-	said := strings.TrimSpace(string(end))
-	if said == "" {
+	message := strings.TrimSpace(string(end))
+	if message == "" {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: %q", err, said[strings.LastIndexByte(said, '\n')+1:])
+	lastLine := message[strings.LastIndexByte(message, '\n')+1:]
+	return nil, fmt.Errorf("%w: %q", err, lastLine)
 }
 
 // head keeps what is written to it, up to a limit.

@@ -21,17 +21,21 @@ type Process struct {
 	output  tail
 }
 
-// Start runs argv in a process group of its own. When ctx ends before the command exits, the command and its
-// child processes get SIGTERM, which sudo passes on, and SIGKILL 2 s later. Windows kills them at once.
-// env is its whole environment, input its standard input. The last keep bytes of standard
-// output and standard error together are kept for Output. The command does not get the variables
-// with which this process reports to systemd.
+// Start runs argv in a process group of its own. When ctx ends before the command exits, the command
+// and its child processes get SIGTERM, which sudo passes on, and SIGKILL 2 s later. Windows kills them
+// at once.
+//
+// env is its whole environment, input its standard input. The last keep bytes of standard output and
+// standard error together are kept for Output. The command does not get the variables with which this
+// process reports to systemd.
 func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Process, error) {
 	p := &Process{
 		cmd:    exec.CommandContext(ctx, argv[0], argv[1:]...),
 		ended:  make(chan struct{}),
 		output: tail{keep: keep},
 	}
+
+	// The command gets copies of stdin and stdout. This process keeps only the other ends.
 	stdin, in, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("create a pipe: %w", err)
@@ -45,18 +49,23 @@ func Start(ctx context.Context, argv, env []string, input []byte, keep int) (*Pr
 	defer func() { _ = stdout.Close() }()
 	p.in = in
 	p.out = out
-	// With files in place of readers and writers, Wait returns as soon as the command exits, and the pipes stay
-	// open for programs that it leaves behind.
-	p.cmd.Env = env
+
+	// With files in place of readers and writers, Wait returns as soon as the command exits, and the
+	// pipes stay open for programs that it leaves behind.
 	p.cmd.Stdin = stdin
 	p.cmd.Stdout = stdout
 	p.cmd.Stderr = stdout
+
+	// Environ completes Env: for nil, it returns the variables of this process.
+	p.cmd.Env = env
 	p.cmd.Env = withoutSupervisor(p.cmd.Environ())
+
 	if p.group, err = startGroup(ctx, p.cmd); err != nil {
 		p.close()
 		return nil, err
 	}
 	running.Store(p, nil)
+
 	p.pipes.Go(func() {
 		_, _ = p.in.Write(input) // a command need not read its input
 		_ = p.in.Close()
@@ -140,6 +149,7 @@ func (t *tail) Write(b []byte) (int, error) {
 	defer t.mu.Unlock()
 	n := len(b)
 	t.total += int64(n)
+
 	b = b[max(0, n-t.keep):]
 	if len(t.buf)+len(b) > 2*t.keep {
 		t.buf = append(t.buf[:0], t.end()...)
@@ -151,6 +161,7 @@ func (t *tail) Write(b []byte) (int, error) {
 // end returns the last keep bytes. The caller holds mu.
 func (t *tail) end() []byte { return t.buf[max(0, len(t.buf)-t.keep):] }
 
+// take returns the kept bytes, and the number of all bytes written. Later writes are only counted.
 func (t *tail) take() (end []byte, total int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,8 +8,10 @@ import (
 	"time"
 )
 
-// defaultSlack is that of Linux. relaxedSlack is the precision that Go's timers have anyway.
-const defaultSlack, relaxedSlack = uintptr(50 * time.Microsecond), uintptr(time.Millisecond)
+const (
+	defaultSlack = uintptr(50 * time.Microsecond) // that of Linux
+	relaxedSlack = uintptr(time.Millisecond)      // the precision that Go's timers have anyway
+)
 
 var relaxed atomic.Bool
 

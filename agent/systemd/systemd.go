@@ -25,6 +25,7 @@ func Notify(state string) error {
 	if path[0] == '@' { // an abstract socket
 		path = "\x00" + path[1:]
 	}
+
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
 		return fmt.Errorf("service manager: %w", err)

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// secretForm matches what users give by mistake in place of the path of its file. A folder can come
-// before it, because programs make paths absolute.
+// secretForm matches a secret that a user has given by mistake in place of the path of its file. A
+// folder can come before it, because programs make paths absolute.
 var secretForm = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(strings.Join([]string{
 		`\b[A-Z2-7]{26}\s*$`,        // a token

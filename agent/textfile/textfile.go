@@ -27,6 +27,7 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
+
 	text, err := Read(f, MaxSize)
 	if _, named := errors.AsType[*fs.PathError](err); err != nil && !named {
 		err = &fs.PathError{Op: "read", Path: path, Err: err}
@@ -42,10 +43,14 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// After an error, text has what comes before the fault, which gives the number of its line.
 	text, err := toUTF8(data)
 	text = toLF(bytes.TrimPrefix(text, []byte("\uFEFF")))
+
 	// A crash can leave zeros at the end of a file. Some parsers can use the text before them.
-	if i := bytes.IndexByte(bytes.TrimRight(text, "\x00"), 0); err == nil && i >= 0 {
+	beforePadding := bytes.TrimRight(text, "\x00")
+	if i := bytes.IndexByte(beforePadding, 0); err == nil && i >= 0 {
 		text = text[:i]
 		err = errZero
 	}
@@ -61,63 +66,97 @@ var (
 	errUTF32 = errors.New("the text is UTF-32; save it as UTF-8")
 )
 
-// readAll needs no more memory than limit to refuse endless input, and none for a large file.
+// readAll reads r to its end, and fails if it has more than limit bytes. It collects parts instead of
+// growing one buffer, so refusing endless input takes only about limit bytes of memory. A regular
+// file that is too large is refused without reading it.
 func readAll(r io.Reader, limit int) ([]byte, error) {
-	tooLarge := fmt.Errorf("it is larger than the limit of %d bytes", limit)
+	errTooLarge := fmt.Errorf("it is larger than the limit of %d bytes", limit)
 	if limit%(1<<20) == 0 {
-		tooLarge = fmt.Errorf("it is larger than the limit of %d MiB", limit>>20)
+		errTooLarge = fmt.Errorf("it is larger than the limit of %d MiB", limit>>20)
 	}
-	next := 4096
+
+	partSize := 4096
 	if f, ok := r.(fs.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			if info.Size() > int64(limit) {
-				return nil, tooLarge
+				return nil, errTooLarge
 			}
-			next = int(info.Size()) + 1
+			partSize = int(info.Size()) + 1 // with the extra byte, the first part reaches the end of the file
 		}
 	}
+
 	var parts [][]byte
-	for size := 0; ; next = min(2*size, 1<<20) {
-		part := make([]byte, next)
-		n := 0
-		var err error
-		for n < len(part) && err == nil {
-			var more int
-			more, err = r.Read(part[n:])
-			n += more
+	size := 0
+	for {
+		part, err := readPart(r, partSize)
+		parts = append(parts, part)
+		size += len(part)
+		if size > limit {
+			return nil, errTooLarge
 		}
-		parts = append(parts, part[:n])
-		size = size + n
-		switch {
-		case size > limit:
-			return nil, tooLarge
-		case err == nil:
-		case !errors.Is(err, io.EOF):
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
 			return nil, err
-		case len(parts) == 1:
-			return parts[0], nil
-		default:
-			return bytes.Join(parts, nil), nil
 		}
+		partSize = min(2*size, 1<<20)
 	}
+
+	if len(parts) == 1 {
+		return parts[0], nil
+	}
+	return bytes.Join(parts, nil), nil
 }
 
-// toUTF8 converts UTF-16, which > writes in Windows PowerShell. Without a byte order mark, UTF-16
-// is recognised if it begins with an ASCII character. With an error, it returns the text before it.
+// readPart reads until it has size bytes, or r returns an error. Unlike io.ReadFull, it returns that
+// error unchanged.
+func readPart(r io.Reader, size int) ([]byte, error) {
+	part := make([]byte, size)
+	filled := 0
+	for filled < size {
+		n, err := r.Read(part[filled:])
+		filled += n
+		if err != nil {
+			return part[:filled], err
+		}
+	}
+	return part, nil
+}
+
+// toUTF8 converts UTF-16, which the operator > writes in Windows PowerShell. It refuses UTF-32, and
+// returns other data unchanged. With an error, it returns the text before the fault.
 func toUTF8(data []byte) ([]byte, error) {
 	var head [4]byte
 	copy(head[:], data)
-	var order binary.ByteOrder
-	switch more := head[2] != 0 || head[3] != 0; {
-	case len(data) >= 4 && (head == [4]byte{0xFF, 0xFE, 0, 0} || head == [4]byte{0, 0, 0xFE, 0xFF}):
+
+	utf32Mark := head == [4]byte{0xFF, 0xFE, 0, 0} || head == [4]byte{0, 0, 0xFE, 0xFF}
+	if len(data) >= 4 && utf32Mark {
 		return nil, errUTF32
-	case head[0] == 0xFF && head[1] == 0xFE, head[0] != 0 && head[1] == 0 && more:
-		order = binary.LittleEndian
-	case head[0] == 0xFE && head[1] == 0xFF, head[0] == 0 && head[1] != 0 && more:
-		order = binary.BigEndian
+	}
+
+	littleEndianMark := head[0] == 0xFF && head[1] == 0xFE
+	bigEndianMark := head[0] == 0xFE && head[1] == 0xFF
+
+	// Without a byte order mark, UTF-16 is recognised if it begins with an ASCII character, whose high
+	// byte is zero, and has a second character.
+	hasSecond := head[2] != 0 || head[3] != 0
+	littleEndianASCII := head[0] != 0 && head[1] == 0 && hasSecond
+	bigEndianASCII := head[0] == 0 && head[1] != 0 && hasSecond
+
+	switch {
+	case littleEndianMark || littleEndianASCII:
+		return decodeUTF16(data, binary.LittleEndian)
+	case bigEndianMark || bigEndianASCII:
+		return decodeUTF16(data, binary.BigEndian)
 	default:
 		return data, nil
 	}
+}
+
+// decodeUTF16 converts UTF-16 to UTF-8. If data has a broken surrogate pair or an odd length, it
+// returns the text before the fault, and errUTF16.
+func decodeUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	text := make([]byte, 0, len(data)/2)
 	for ; len(data) >= 2; data = data[2:] {
 		r := rune(order.Uint16(data))
@@ -133,6 +172,7 @@ func toUTF8(data []byte) ([]byte, error) {
 		}
 		text = utf8.AppendRune(text, r)
 	}
+
 	if len(data) > 0 {
 		return text, errUTF16
 	}
