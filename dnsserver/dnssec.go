@@ -47,7 +47,7 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 	isProofType := qtype == dns.TypeNSEC || qtype == dns.TypeRRSIG
 	switch {
 	case outcome == zone.NoData, outcome == zone.Dynamic:
-	// The name exists, and the zone stores no records of this type for it.
+		// The name exists, and the zone stores no records of this type for it.
 	case outcome == zone.NXDomain && !s.settings.NXDomain && isProofType:
 		// In compact denial every name has these two types, so an answer is required (RFC 4035
 		// section 3.1.3.1).

@@ -29,7 +29,7 @@ func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 
 	switch {
 	case set.Order == zone.OrderStable || set.Type == zone.TypeTXT:
-	// The records keep the order that they have in the zone.
+		// The records keep the order that they have in the zone.
 	case set.Order == zone.OrderNearest && p.distances != nil:
 		// The nearest come first. Records in the same band of distance are shuffled.
 		rank := set.Rank(p.distances())

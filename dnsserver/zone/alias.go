@@ -3,8 +3,10 @@ package zone
 // maxAliases is how many aliases inside the zone one query follows. They may form a loop.
 const maxAliases = 8
 
-// follow replaces aliases for names of this server by the addresses of the first name that has any.
-// Forwarders such as dnsmasq do not follow a CNAME record themselves.
+// follow resolves a result that consists of aliases (CNAME), because forwarders such as dnsmasq do
+// not follow them. It returns the addresses of the first target in this server's zones that has
+// any. If it meets a target outside these zones first, or r has no aliases, it returns r unchanged.
+// aliases counts the aliases that the query has followed; nil means none yet.
 func (z *Zone) follow(r Result, t Type, aliases *int) Result {
 	if r.Answer == nil || r.Answer.Type != TypeCNAME {
 		return r
@@ -12,6 +14,7 @@ func (z *Zone) follow(r Result, t Type, aliases *int) Result {
 	if aliases == nil {
 		aliases = new(int)
 	}
+
 	result := Result{NoData, r.Zone, nil}
 	for _, name := range r.Answer.Names {
 		wire, err := ParseName(name)
@@ -19,21 +22,25 @@ func (z *Zone) follow(r Result, t Type, aliases *int) Result {
 		if err != nil || *aliases > maxAliases {
 			break
 		}
-		switch next := z.lookup(wire, t, aliases); next.Outcome {
+
+		next := z.lookup(wire, t, aliases)
+		switch next.Outcome {
 		case Success:
-			return Result{Success, r.Zone, next.Answer.through(r.Answer)}
+			return Result{Success, r.Zone, next.Answer.viaAlias(r.Answer)}
 		case Refused:
 			return r // the client must ask another server
 		case Unsure:
-			result.Outcome = Unsure
+			result.Outcome = Unsure // unless a later target has addresses
 		default:
+			// This target has no addresses, so try the next one.
 		}
 	}
 	return result
 }
 
-// through returns the records as an answer in place of an alias: they are not valid for longer.
-func (s *RRset) through(alias *RRset) *RRset {
+// viaAlias returns the records as an answer in place of an alias. They get the shorter of both TTLs,
+// and are stale if the alias is.
+func (s *RRset) viaAlias(alias *RRset) *RRset {
 	if s.TTL <= alias.TTL && (s.Stale || !alias.Stale) {
 		return s
 	}

@@ -3,6 +3,7 @@ package zone
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -19,7 +20,8 @@ import (
 // service can be in an answer, the answer is NXDOMAIN. The zones are not transferred, signed or
 // stored: a query is translated to the name in the main zone.
 
-// newAltZones returns the alternative zones.
+// newAltZones returns the empty alternative zones with these origins. No zone may be inside another
+// one.
 func newAltZones(main *Zone, origins []string) ([]*Zone, error) {
 	var zones []*Zone
 	for _, name := range origins {
@@ -50,38 +52,46 @@ func withApex(zones []*Zone, serial uint32, hosts []*Host, primary *Host) []*Zon
 	return next
 }
 
-// lookupAlt looks a name up in the alternative zones.
+// lookupAlt looks a name up in the alternative zones. It returns Refused if none contains the name.
 func (z *Zone) lookupAlt(key []byte, t Type) Result {
 	i := slices.IndexFunc(z.alt, func(a *Zone) bool { return a.origin.contains(key) })
 	if i < 0 {
 		return Result{Outcome: Refused}
 	}
-	in := z.alt[i]
-	rel := key[len(in.origin.key):]
+	alt := z.alt[i]
+	rel := key[len(alt.origin.key):]
 	if z.trust == NotReady {
-		return Result{Unready, in, nil}
+		return Result{Unready, alt, nil}
 	}
-	site, n, exists := z.altName(in, rel)
+
+	site, n, exists := z.altName(alt, rel)
 	g, isGroup := n.source.(*group)
 	set := n.answer(t)
-	switch empty := n.hasNoMembers(); {
+	empty := n.hasNoMembers()
+	switch {
 	case site.trust == NotReady:
-		return Result{Unsure, in, nil}
+		// The members of that site are not known yet.
+		return Result{Unsure, alt, nil}
 	case set != nil && t == TypeSRV && isGroup:
-		return Result{Success, in, z.fromSite(site, g.altSRV(set, z.origin, in.origin))}
+		// The SRV records of a service need Consul's form.
+		return Result{Success, alt, z.fromSite(site, g.altSRV(set, z.origin, alt.origin))}
 	case set != nil:
-		return Result{Success, in, z.fromSite(site, set)}
+		return Result{Success, alt, z.fromSite(site, set)}
 	case site.trust == Doubtful && (empty || !exists):
-		return Result{Unsure, in, nil}
+		// The member list may be incomplete, so a negative answer may be wrong.
+		return Result{Unsure, alt, nil}
 	case !exists && z.inUnknownAltSite(rel):
-		return Result{Unsure, in, nil}
+		// The name may belong to a site that this server does not know.
+		return Result{Unsure, alt, nil}
 	case !exists, empty && isGroup:
-		return Result{NXDomain, in, nil}
+		// As in Consul, a service without a usable instance does not exist.
+		return Result{NXDomain, alt, nil}
 	}
-	return Result{NoData, in, nil}
+	return Result{NoData, alt, nil}
 }
 
-// inUnknownAltSite is inUnknownSite for a key below the origin of an alternative zone.
+// inUnknownAltSite reports whether a missing name of an alternative zone may belong to a site or a
+// route that this server does not know. In a known site, only names below "query" can.
 func (z *Zone) inUnknownAltSite(rel []byte) bool {
 	rel = bytes.TrimPrefix(rel, []byte("dc\x00"))
 	if _, rest, named := z.site(rel); named {
@@ -98,20 +108,23 @@ func (z *Zone) altName(in *Zone, rel []byte) (site *Zone, n Name, exists bool) {
 		n, _ = in.names.get(rel)
 		return z, n, true
 	}
-	rel, marked := bytes.CutPrefix(rel, []byte("dc\x00"))
-	site, rel, named := z.site(rel)
+
+	rel, hasDCLabel := bytes.CutPrefix(rel, []byte("dc\x00"))
+	site, rel, hasSite := z.site(rel)
 	switch {
 	case len(rel) == 0:
-		return z, Name{}, true
-	case marked && !named:
-		return z, Name{}, false
+		return z, Name{}, true // only "dc" or a site, which have names below them
+	case hasDCLabel && !hasSite:
+		return z, Name{}, false // "dc" without the name of a known site
 	}
-	site, rel = z.query(site, rel)
+	site, rel = z.routeQuery(site, rel)
 	n, exists = site.consulName(rel)
 	return site, n, exists
 }
 
-// consulName is altName for a key without a datacenter.
+// consulName translates the key of a name in Consul's form, without its datacenter, and finds that
+// name in the zone. A name also exists if there are names below it. A key has the labels in reverse
+// order, each followed by a zero octet.
 func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	labels := bytes.Split(rel[:len(rel)-1], []byte{0})
 	fixed := 2 // labels before one that may contain dots
@@ -119,23 +132,31 @@ func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	case kind == nodeLabel:
 		fixed = 1
 	case kind == serviceLabel, kind == addrLabel:
+		// These begin with the same two labels as in the main zone.
 	case strings.HasPrefix(kind, "_"):
+		// _SERVICE._TAG, without "service".
 		labels = slices.Insert(labels, 0, []byte(serviceLabel))
 	default:
 		return Name{}, false
 	}
+
+	// The labels after the fixed ones are one node or tag with dots. It is stored as one label.
 	key := append(bytes.Join(labels[:min(fixed, len(labels))], []byte{0}), 0)
 	if len(labels) > fixed {
 		rest := labels[fixed:]
 		slices.Reverse(rest)
-		key = append(append(key, bytes.Join(rest, []byte(escapedDot))...), 0)
+		key = append(key, bytes.Join(rest, []byte(escapedDot))...)
+		key = append(key, 0)
 	}
 	n, _, exists = z.names.find(key)
-	switch { // the end of a name with dots is an empty non-terminal
-	case exists:
-	case string(labels[0]) == nodeLabel:
+	if exists {
+		return n, true
+	}
+
+	// The end of a name with dots is an empty non-terminal: example.node for db1.example.node.
+	if string(labels[0]) == nodeLabel {
 		_, _, exists = z.names.find(rel)
-	default:
+	} else {
 		_, _, exists = z.dottedTags.find(rel)
 	}
 	return n, exists
@@ -153,17 +174,14 @@ func (g *group) altSRV(set *RRset, main, alt *origin) *RRset {
 	if cached := g.alt.Load(); cached != nil && cached.origin == alt {
 		return cached.set
 	}
-	divisor := uint16(0)
+
+	var divisor uint16 // of all weights
 	for _, rr := range set.SRV {
-		for a, b := divisor, rr.Weight; ; a, b = b, a%b {
-			if b == 0 {
-				divisor = a
-				break
-			}
-		}
+		divisor = gcd(divisor, rr.Weight)
 	}
+
 	next := &RRset{Type: TypeSRV, TTL: set.TTL, Stale: set.Stale, Order: set.Order, Answers: set.Answers}
-	hosts := map[*Host]*Host{}
+	hosts := map[*Host]*Host{} // the target in the alternative zone for each one in the main zone
 	for _, rr := range set.SRV {
 		h := hosts[rr.Target]
 		if h == nil {
@@ -173,11 +191,21 @@ func (g *group) altSRV(set *RRset, main, alt *origin) *RRset {
 			}
 			hosts[rr.Target] = h
 		}
-		rr.Priority = max(rr.Priority, rr.Priority+1)
-		rr.Weight = rr.Weight / divisor
+		if rr.Priority < math.MaxUint16 {
+			rr.Priority++
+		}
+		rr.Weight /= divisor
 		rr.Target = h
 		next.SRV = append(next.SRV, rr)
 	}
 	g.alt.Store(&altSRV{alt, next})
 	return next
+}
+
+// gcd returns the greatest common divisor.
+func gcd(a, b uint16) uint16 {
+	for b != 0 {
+		a, b = b, a%b
+	}
+	return a
 }

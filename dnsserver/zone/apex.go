@@ -40,8 +40,8 @@ func (z *Zone) primary() *Host {
 	return z.cfg.fallbackNS
 }
 
-// hosts returns the name servers of the NS set.
-func (z *Zone) hosts() []*Host {
+// nameServers returns the name servers of the NS set.
+func (z *Zone) nameServers() []*Host {
 	var hosts []*Host
 	for _, h := range z.servers.all() {
 		hosts = append(hosts, h)
@@ -73,5 +73,7 @@ func (z *Zone) setApex(hosts []*Host, primary *Host) {
 			Minimum: z.cfg.negativeTTL,
 		},
 	}
-	z.names, _ = z.names.with([]item[Name]{{"", Name{shapeApex, &apexSets{z.soa, z.ns, z.ptr}}}})
+
+	apex := Name{shape: shapeApex, source: &apexSets{soa: z.soa, ns: z.ns, ptr: z.ptr}}
+	z.names, _ = z.names.with([]item[Name]{{key: "", value: apex}})
 }

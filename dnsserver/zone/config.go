@@ -92,7 +92,8 @@ func (s *settings) policyFor(label string) *policy {
 
 const maxOrigin = 150 // octets; leaves room for two full labels and the fixed ones
 
-// New returns an empty zone.
+// New validates the configuration, and returns a zone without members, together with its reverse
+// and alternative zones.
 func New(cfg Config) (*Zone, error) {
 	wire, err := ParseName(cfg.Origin)
 	if err != nil {
@@ -102,8 +103,10 @@ func New(cfg Config) (*Zone, error) {
 		return nil, fmt.Errorf("zone %q: the root cannot be served; name a zone such as \"gossip.\"", cfg.Origin)
 	}
 	if len(wire) > maxOrigin {
-		return nil, fmt.Errorf("zone %q: the name has %d octets; at most %d leave room for names below it", cfg.Origin, len(wire), maxOrigin)
+		return nil, fmt.Errorf("zone %q: the name has %d octets; at most %d leave room for names below it",
+			cfg.Origin, len(wire), maxOrigin)
 	}
+
 	s := &settings{
 		self:       cfg.Self,
 		datacenter: strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
@@ -113,29 +116,10 @@ func New(cfg Config) (*Zone, error) {
 		return nil, fmt.Errorf("zone: %w", err)
 	}
 	s.fallbackNS = &Host{Name: "ns." + s.origin.text, A: &RRset{Type: TypeA}, AAAA: &RRset{Type: TypeAAAA}}
-	if s.nodeTTL, err = seconds("node", cfg.NodeTTL); err == nil {
-		s.negativeTTL, err = seconds("negative", cfg.NegativeTTL)
-	}
-	if err == nil {
-		s.defaultPolicy, err = newPolicy("service", Policy{TTL: cfg.ServiceTTL, Order: cfg.Order, Answers: cfg.Answers})
-	}
-	s.nodePolicy = policy{ttl: s.nodeTTL, order: OrderStable}
-	for name, p := range cfg.Services {
-		if err != nil {
-			break
-		}
-		label, ok := Label(name)
-		if !ok {
-			err = fmt.Errorf("service %q has no DNS label: remove its settings or rename it", name)
-			break
-		}
-		var made policy
-		made, err = newPolicy(fmt.Sprintf("service %q:", name), p)
-		s.services[label] = &made
-	}
-	if err != nil {
+	if err := s.setPolicies(&cfg); err != nil {
 		return nil, fmt.Errorf("zone %q: %w", cfg.Origin, err)
 	}
+
 	z := &Zone{cfg: s, origin: s.origin, serial: cfg.Serial}
 	if z.reverse, err = reverseZones(s, cfg.Reverse, cfg.Serial); err != nil {
 		return nil, fmt.Errorf("zone %q: %w", cfg.Origin, err)
@@ -144,19 +128,50 @@ func New(cfg Config) (*Zone, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Add the names and records that exist without members.
 	names := z.names.edit()
 	for k, n := range fixedNames(s) {
 		names.set(k, n)
 	}
 	z.names, _ = names.done()
-	z.setApex(z.hosts(), z.primary())
+	z.setApex(z.nameServers(), z.primary())
 	for _, r := range z.reverse {
-		r.setApex(z.hosts(), z.primary())
+		r.setApex(z.nameServers(), z.primary())
 	}
-	z.alt = withApex(alt, z.serial, z.hosts(), z.primary())
+	z.alt = withApex(alt, z.serial, z.nameServers(), z.primary())
 	return z, nil
 }
 
+// setPolicies validates and stores the TTLs, the default policy, and the policies of services.
+func (s *settings) setPolicies(cfg *Config) error {
+	var err error
+	if s.nodeTTL, err = seconds("node", cfg.NodeTTL); err != nil {
+		return err
+	}
+	if s.negativeTTL, err = seconds("negative", cfg.NegativeTTL); err != nil {
+		return err
+	}
+
+	s.defaultPolicy, err = newPolicy("service", Policy{TTL: cfg.ServiceTTL, Order: cfg.Order, Answers: cfg.Answers})
+	if err != nil {
+		return err
+	}
+	s.nodePolicy = policy{ttl: s.nodeTTL, order: OrderStable}
+
+	for name, p := range cfg.Services {
+		label, ok := Label(name)
+		if !ok {
+			return fmt.Errorf("service %q has no DNS label: remove its settings or rename it", name)
+		}
+		validated, err := newPolicy(fmt.Sprintf("service %q:", name), p)
+		if err != nil {
+			return err
+		}
+		s.services[label] = &validated
+	}
+	return nil
+}
 func newPolicy(what string, p Policy) (policy, error) {
 	ttl, err := seconds(what, p.TTL)
 	switch {

@@ -10,8 +10,11 @@ import (
 //
 // Deprecated: Use Lookup.
 func (z *Zone) Find(qname []byte, t Type) (Result, bool) {
-	if r := z.Lookup(qname, t); r.Answer == z.Lookup(qname, t).Answer {
-		return r, true
+	// Two lookups return the same set only if it is stored.
+	first := z.Lookup(qname, t)
+	second := z.Lookup(qname, t)
+	if first.Answer == second.Answer {
+		return first, true
 	}
 	return Result{}, false
 }
@@ -34,10 +37,12 @@ func (s *RRset) Equal(o *RRset) bool {
 	switch {
 	case s == o:
 		return true
-	case s == nil || o == nil || s.Type != o.Type || s.TTL != o.TTL || s.Len() != o.Len():
+	case s == nil || o == nil:
+		return false
+	case s.Type != o.Type || s.TTL != o.TTL || s.Len() != o.Len():
 		return false
 	case s.Type == TypeSOA:
-		return s.SOA == o.SOA || s.SOA != nil && o.SOA != nil && *s.SOA == *o.SOA
+		return s.SOA == o.SOA || (s.SOA != nil && o.SOA != nil && *s.SOA == *o.SOA)
 	case s.Type == TypeCNAME:
 		return slices.Equal(s.Names, o.Names)
 	}
@@ -71,7 +76,8 @@ func (d Delta) Apart() iter.Seq2[*RRset, *RRset] {
 	return func(yield func(gone, added *RRset) bool) {
 		for _, t := range Types {
 			gone, added := Apart(d.Old.Set(t), d.New.Set(t))
-			if t != TypeSOA && (gone != nil || added != nil) && !yield(gone, added) {
+			differs := gone != nil || added != nil
+			if t != TypeSOA && differs && !yield(gone, added) {
 				return
 			}
 		}

@@ -36,7 +36,7 @@ func (d Delta) RRsets() iter.Seq2[*RRset, *RRset] {
 func Diff(old, now *Zone) iter.Seq[Delta] {
 	return func(yield func(Delta) bool) {
 		for k, pair := range diff(old.names, now.names) {
-			if !yield(Delta{text(k, now.origin.text), pair[0], pair[1]}) {
+			if !yield(Delta{Owner: text(k, now.origin.text), Old: pair[0], New: pair[1]}) {
 				return
 			}
 		}
@@ -73,8 +73,9 @@ func diffRRset(old, now *RRset) (removed, added *RRset) {
 	case old == now:
 		return nil, nil
 	case old == nil || now == nil || old.TTL != now.TTL:
-		return old, now
+		return old, now // all records differ
 	}
+
 	// Most records are at the same position in both. The others are stored with their index.
 	onlyOld := map[recordKey]int{}
 	onlyNow := map[recordKey]int{}
@@ -89,13 +90,18 @@ func diffRRset(old, now *RRset) (removed, added *RRset) {
 			onlyNow[now.key(i)] = i
 		}
 	}
+
+	// A record that has only moved is no difference.
 	for k := range onlyOld {
 		if _, moved := onlyNow[k]; moved {
 			delete(onlyOld, k)
 			delete(onlyNow, k)
 		}
 	}
-	return old.subset(slices.Sorted(maps.Values(onlyOld))), now.subset(slices.Sorted(maps.Values(onlyNow)))
+
+	removedAt := slices.Sorted(maps.Values(onlyOld))
+	addedAt := slices.Sorted(maps.Values(onlyNow))
+	return old.subset(removedAt), now.subset(addedAt)
 }
 
 // subset returns a set with only these records, or nil if there are none.

@@ -27,6 +27,7 @@ func (s *RRset) Rank(distances *Distances) *Ranking {
 	if r := s.ranking.Load(); r != nil && r.distances == distances {
 		return r
 	}
+
 	n := s.Len()
 	r := &Ranking{Order: make([]int32, n), Bands: make([]int32, n), distances: distances}
 	rtt := make([]time.Duration, n)
@@ -35,6 +36,8 @@ func (s *RRset) Rank(distances *Distances) *Ranking {
 		r.Order[i] = int32(i)
 		rtt[i], known[i] = distances.RTT[s.Member(i)]
 	}
+
+	// Sort by SRV priority, and then by round-trip time. Unknown times come last.
 	slices.SortStableFunc(r.Order, func(a, b int32) int {
 		if c := cmp.Compare(s.priority(a), s.priority(b)); c != 0 {
 			return c
@@ -49,12 +52,15 @@ func (s *RRset) Rank(distances *Distances) *Ranking {
 		}
 		return 0
 	})
+
+	// Divide the order into bands of records that count as equally near as the band's first one.
 	for start := 0; start < n; {
 		first := r.Order[start]
 		end := start + 1
 		for end < n {
 			next := r.Order[end]
-			if s.priority(next) != s.priority(first) || known[next] != known[first] || rtt[next]-rtt[first] > distances.Band {
+			equallyNear := known[next] == known[first] && rtt[next]-rtt[first] <= distances.Band
+			if s.priority(next) != s.priority(first) || !equallyNear {
 				break
 			}
 			end++
@@ -63,6 +69,7 @@ func (s *RRset) Rank(distances *Distances) *Ranking {
 			r.Bands[start] = int32(end)
 		}
 	}
+
 	s.ranking.Store(r)
 	return r
 }

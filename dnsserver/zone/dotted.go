@@ -49,11 +49,13 @@ func (u *update) setDottedTag(k string, n Name) {
 	start := strings.LastIndexByte(k[:len(k)-1], 0) + 1
 	parent := k[:start]
 	parts := splitDots(k[start : len(k)-1])
-	switch depth := strings.Count(parent, "\x00"); {
-	case parts == nil, depth < 2: // the name of a service has no second form
-	case depth == 2 && strings.HasPrefix(parent, string(serviceKey)):
+	depth := strings.Count(parent, "\x00") // labels of the parent
+	switch {
+	case parts == nil, depth < 2:
+		// The label cannot be split, or it is the name of a service, which has no second form.
+	case depth == 2 && strings.HasPrefix(parent, string(serviceKey)): // TAG.SERVICE.service
 		u.dottedTags.set(parent+key(parts...), n)
-	default:
+	default: // VALUE.KEY, below a service or below "tag"
 		u.dottedValues.set(parent+key(parts...), n)
 	}
 }

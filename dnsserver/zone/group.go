@@ -21,12 +21,16 @@ type group struct {
 	alt                      atomic.Pointer[altSRV]
 }
 
-// edit makes g the successor of another group, which may be nil. It reports false if they do not
-// differ. The changes are as for tree.with.
+// edit fills the new group g with the members of old, which may be nil, and applies the changes. It
+// reports whether the members differ. The changes must be sorted by member, without duplicates, and
+// are overwritten. A nil entry removes a member.
 func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 	if old == nil {
 		old = new(group)
 	}
+
+	// Update the counts that decide which instances get traffic. Collect the edits, so that the
+	// record sets of old can be patched instead of built again.
 	g.ranks = old.ranks.clone()
 	var edits []entryEdit
 	for _, c := range changes {
@@ -40,6 +44,7 @@ func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 		g.ranks.add(was, -1)
 		g.ranks.add(c.value, 1)
 	}
+
 	g.active = g.ranks.selection()
 	g.entries, changed = old.entries.with(changes)
 	g.reuseSets(old, edits)
@@ -87,23 +92,26 @@ func (s *RRset) markStale(p *entry) {
 	}
 }
 
-// addrSet returns the addresses of one family. Members may share an address, but a record set has
-// no duplicates (RFC 2181 section 5).
+// addrSet builds the A or AAAA records of the instances that get traffic. Members may share an
+// address, but a record set has no duplicates (RFC 2181 section 5).
 func (g *group) addrSet(t Type) *RRset {
 	set := newSet(t, g.policy)
-	n := 0
+
+	// Count the addresses first, including duplicates.
+	total := 0
 	for p := range g.selected(g.active) {
 		for h := range p.hosts(g.active) {
-			n += len(h.addrs(t))
+			total += len(h.addrs(t))
 		}
 		set.markStale(p) // even without addresses: they may be unknown
 	}
-	if n == 0 {
+	if total == 0 {
 		return set
 	}
-	set.Addrs = make([]netip.Addr, 0, n)
+
+	set.Addrs = make([]netip.Addr, 0, total)
 	var weights []uint64
-	seen := make(map[netip.Addr]struct{}, n)
+	seen := make(map[netip.Addr]struct{}, total)
 	for p := range g.selected(g.active) {
 		for h := range p.hosts(g.active) {
 			for _, a := range h.addrs(t) {
@@ -112,6 +120,7 @@ func (g *group) addrSet(t Type) *RRset {
 				}
 				seen[a] = struct{}{}
 				set.Addrs = append(set.Addrs, a)
+				// Ordering by distance needs the members, and a limited answer needs the weights.
 				if g.policy.order == OrderNearest {
 					set.Members = append(set.Members, p.member)
 				}
@@ -121,8 +130,10 @@ func (g *group) addrSet(t Type) *RRset {
 			}
 		}
 	}
+
 	set.Weights = fitWeights(weights)
-	set.patchable = len(set.Addrs) == n && !set.Stale
+	// A later generation can patch the set only if no address is shared or stale.
+	set.patchable = len(set.Addrs) == total && !set.Stale
 	return set
 }
 
@@ -158,6 +169,7 @@ func (g *group) cnameSet() *RRset {
 	if g.set(TypeA).Len()+g.set(TypeAAAA).Len() > 0 {
 		return set
 	}
+
 	for p := range g.selected(g.active) {
 		for h := range p.hosts(g.active) {
 			if h != p.host && !slices.Contains(set.Names, h.Name) {
@@ -175,6 +187,7 @@ func (g *group) cnameSet() *RRset {
 // "no traffic".
 const srvWeightScale = 256
 
+// scaledWeight returns the SRV weight for w, if top is the largest weight in the set.
 func scaledWeight(w, top uint32) uint16 {
 	w = max(w, 1)
 	top = max(top, 1)
@@ -184,55 +197,67 @@ func scaledWeight(w, top uint32) uint16 {
 	return uint16((uint64(w)*0xffff + uint64(top) - 1) / uint64(top))
 }
 
-// srvSet returns the SRV records of the selected instances.
-func srvSet(policy *policy, sel selection, parts iter.Seq[*entry]) *RRset {
+// srvSet builds the SRV records of the selected instances, sorted by priority and without
+// duplicates. Instances without a port, and hosts without a name, get no record.
+func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 	set := newSet(TypeSRV, policy)
-	var top uint32
-	n := 0
-	for p := range parts {
+
+	// Find the largest weight, which determines the scale of all weights.
+	var maxWeight uint32
+	selected := 0
+	for p := range entries {
 		set.markStale(p)
-		for _, i := range p.instances {
-			if sel.has(i) {
-				top = max(top, i.weight)
-				n++
+		for _, inst := range p.instances {
+			if sel.has(inst) {
+				maxWeight = max(maxWeight, inst.weight)
+				selected++
 			}
 		}
 	}
-	set.SRV = make([]SRV, 0, n)
-	n = 0
-	shared := map[string]*Host{}
+
+	set.SRV = make([]SRV, 0, selected)
+	built := 0                   // records, including duplicates
+	shared := map[string]*Host{} // by name
 	seen := map[SRV]struct{}{}
-	for p := range parts {
-		for _, i := range p.instances {
-			if i.port == 0 || !sel.has(i) || i.host.Name == "" {
+	for p := range entries {
+		for _, inst := range p.instances {
+			if inst.port == 0 || !sel.has(inst) || inst.host.Name == "" {
 				continue
 			}
-			n++
+			built++
 			rr := SRV{
-				Priority: i.priority,
-				Weight:   scaledWeight(i.weight, top),
-				Port:     i.port,
-				Target:   i.host,
+				Priority: inst.priority,
+				Weight:   scaledWeight(inst.weight, maxWeight),
+				Port:     inst.port,
+				Target:   inst.host,
 				member:   p.member,
 			}
-			if i.host != p.host { // other members may publish the same address or host name
-				if h := shared[i.host.Name]; h != nil {
+
+			// If the instance has its own address or host name, other members may publish the same.
+			// Use one Host for each name, and skip records that differ only in their member.
+			if inst.host != p.host {
+				if h := shared[inst.host.Name]; h != nil {
 					rr.Target = h
 				}
-				shared[i.host.Name] = rr.Target
-				same := rr
-				same.member = ""
-				if _, dup := seen[same]; dup {
+				shared[inst.host.Name] = rr.Target
+				withoutMember := rr
+				withoutMember.member = ""
+				if _, dup := seen[withoutMember]; dup {
 					continue
 				}
-				seen[same] = struct{}{}
+				seen[withoutMember] = struct{}{}
 			}
 			set.SRV = append(set.SRV, rr)
 		}
 	}
+
 	slices.SortStableFunc(set.SRV, func(a, b SRV) int { return cmp.Compare(a.Priority, b.Priority) })
 	set.SRV = slices.Compact(set.SRV)
-	set.patchable = len(set.SRV) == n && top <= 0xffff/srvWeightScale && !set.Stale
+
+	// A later generation can patch the set only if no record depends on another member.
+	noDuplicates := len(set.SRV) == built
+	fixedScale := maxWeight <= 0xffff/srvWeightScale
+	set.patchable = noDuplicates && fixedScale && !set.Stale
 	return set
 }
 
@@ -267,7 +292,7 @@ func (g *group) ptrSet() *RRset {
 	set := newSet(TypePTR, &policy{ttl: g.policy.ttl, order: OrderStable})
 	for p := range g.selected(g.active.withBackups()) {
 		switch {
-		case g.instanceSuffix == "":
+		case g.instanceSuffix == "": // the group of an address
 			set.Names = append(set.Names, p.host.Name)
 		case g.hasInstance(p):
 			set.Names = append(set.Names, p.host.label()+g.instanceSuffix)

@@ -19,6 +19,9 @@ type instance struct {
 	rank           rank
 }
 
+// newInstance returns the instance for one of the member's services, with the rank that decides
+// whether it is in answers. An instance that drains or has an invalid address is excluded. old is the
+// previous version of the node, whose hosts are reused.
 func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	i := instance{service: s.Name, host: n.host, rank: rankExcluded}
 	if s.Drain {
@@ -29,6 +32,7 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 		i.host = n.host
 		return i
 	}
+
 	i.port = s.Port
 	i.weight = cmp.Or(s.Share, uint32(s.Weight))
 	i.priority = s.Priority
@@ -36,6 +40,7 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	case s.Critical && s.KeepCritical:
 		i.rank = rankKept
 	case s.Critical:
+		// It stays excluded.
 	case s.Flapping || n.flapping:
 		i.rank = rankFlapping
 	default:
@@ -57,11 +62,15 @@ func (h *Host) label() string {
 	return label
 }
 
-// target returns the host of a service, or nil if its address is not valid.
+// target returns the host that the records of a service point to, or nil if its address is not
+// valid. That is the member's host, unless the service has another address or a host name. Such
+// hosts are also added to n.targets.
 func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 	if s.Address == "" {
 		return n.host
 	}
+
+	// A host name is used as it is. An IP address gets a name below "addr".
 	name := strings.ToLower(strings.TrimSuffix(s.Address, ".")) + "."
 	addr, err := netip.ParseAddr(s.Address)
 	if err == nil {
@@ -74,10 +83,14 @@ func (n *node) target(cfg *settings, s *Service, old *node) *Host {
 	if _, err := ParseName(name); err != nil || addr.IsUnspecified() {
 		return nil
 	}
+
+	// Reuse an equal host of this node or of its previous version: hosts are compared by pointer
+	// to find out what has changed.
 	h := n.newTarget(name, addr, s.Resolved)
 	same := func(p *entry) bool {
 		return p.host.Name == name && p.host.A.Stale == n.stale &&
-			slices.Equal(p.host.addrs(TypeA), h.addrs(TypeA)) && slices.Equal(p.host.addrs(TypeAAAA), h.addrs(TypeAAAA))
+			slices.Equal(p.host.addrs(TypeA), h.addrs(TypeA)) &&
+			slices.Equal(p.host.addrs(TypeAAAA), h.addrs(TypeAAAA))
 	}
 	if i := slices.IndexFunc(n.targets, same); i >= 0 {
 		return n.targets[i].host
@@ -125,20 +138,24 @@ func serviceTags(s *Service) []string {
 	return slices.Compact(labels)
 }
 
-// newTagged returns the instances by tag. all has all instances, in the order of the services.
+// newTagged returns an entry for each tag of one service on this member, with the instances that
+// have the tag. all has all instances, in the order of services. If an entry would be equal to all,
+// or to the tag's entry in old, that one is reused.
 func (n *node) newTagged(services []labelled, all *entry, old []taggedEntry) (tagged []taggedEntry) {
-	if len(services) == 1 { // as usual
+	if len(services) == 1 { // the usual case: the only instance has all tags
 		for _, l := range serviceTags(services[0].Service) {
 			tagged = append(tagged, taggedEntry{l, all})
 		}
 		return tagged
 	}
+
 	byTag := map[string][]instance{}
 	for i, s := range services {
 		for _, l := range serviceTags(s.Service) {
 			byTag[l] = append(byTag[l], all.instances[i])
 		}
 	}
+
 	for _, l := range sortedKeys(byTag) {
 		var was *entry
 		if i := slices.IndexFunc(old, func(t taggedEntry) bool { return t.label == l }); i >= 0 {
@@ -183,5 +200,6 @@ func (p *entry) hosts(sel selection) iter.Seq[*Host] {
 // connectable reports whether the member has an instance with a port that clients can connect to.
 // Only these are listed for DNS-SD.
 func (p *entry) connectable(sel selection) bool {
-	return p.host.Name != "" && slices.ContainsFunc(p.instances, func(i instance) bool { return i.port != 0 && sel.has(i) })
+	return p.host.Name != "" &&
+		slices.ContainsFunc(p.instances, func(i instance) bool { return i.port != 0 && sel.has(i) })
 }

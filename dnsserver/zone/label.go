@@ -28,6 +28,8 @@ func NodeLabel(name string, others []string) (string, bool) {
 // exactLabel is Label with escaped capitals, so that no two names share a label.
 func exactLabel(name string) (string, bool) { return label(name, true) }
 
+// label implements Label and exactLabel. If exact is set, capitals are escaped instead of converted
+// to lower case.
 func label(name string, exact bool) (string, bool) {
 	if name == "" || len(name) > maxLabel {
 		return "", false
@@ -35,6 +37,7 @@ func label(name string, exact bool) (string, bool) {
 	if isLabel(name) {
 		return name, true
 	}
+
 	var b strings.Builder
 	for i := range len(name) {
 		c := name[i]
@@ -65,6 +68,7 @@ func isLabel(name string) bool {
 	return name != "" && len(name) <= maxLabel
 }
 
+// mustEscape reports whether the byte at i cannot stay as it is in a label.
 func mustEscape(name string, i int) bool {
 	switch c := name[i]; {
 	case 'a' <= c && c <= 'z', '0' <= c && c <= '9':
@@ -72,7 +76,8 @@ func mustEscape(name string, i int) bool {
 	case c == '-':
 		return i == 0 || i == len(name)-1
 	case c == '_':
-		return i == 0 || len(name) >= i+4 && lowerByte(name[i+1]) == 'x' && isHex(name[i+2]) && isHex(name[i+3])
+		looksLikeEscape := len(name) >= i+4 && lowerByte(name[i+1]) == 'x' && isHex(name[i+2]) && isHex(name[i+3])
+		return i == 0 || looksLikeEscape
 	default:
 		return true
 	}

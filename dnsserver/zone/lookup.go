@@ -44,10 +44,14 @@ func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 	if !ok {
 		return Result{Outcome: Refused}
 	}
+
 	in := z.zoneFor(k)
 	if in == nil {
-		return z.follow(z.lookupAlt(bytes.Clone(k), t), t, aliases) // a copy, so that the buffer stays on the stack
+		r := z.lookupAlt(bytes.Clone(k), t) // a copy, so that the buffer stays on the stack
+		return z.follow(r, t, aliases)
 	}
+
+	// Names of sites and queries are computed. All others are stored, relative to their origin.
 	rel := k[len(in.origin.key):]
 	if in == z && z.knowsSites() && z.trust != NotReady {
 		if r, ok := z.lookupSite(rel, t); ok {
@@ -77,7 +81,7 @@ func (z *Zone) resultAt(in *Zone, n Name, t Type) Result {
 		return Result{Success, in, set}
 	}
 	if z.trust == Doubtful && n.hasNoMembers() {
-		return Result{Unsure, in, nil}
+		return Result{Unsure, in, nil} // the member list may be incomplete
 	}
 	return Result{NoData, in, nil}
 }

@@ -50,9 +50,16 @@ type Service struct {
 }
 
 func (s *Service) equal(o *Service) bool {
-	return s.Name == o.Name && s.Address == o.Address && s.Port == o.Port && s.Weight == o.Weight &&
-		s.Priority == o.Priority && s.Critical == o.Critical && s.Drain == o.Drain && slices.Equal(s.Tags, o.Tags) &&
-		s.KeepCritical == o.KeepCritical && s.Flapping == o.Flapping && s.Share == o.Share && slices.Equal(s.Resolved, o.Resolved)
+	if s.Name != o.Name || s.Address != o.Address || s.Port != o.Port {
+		return false
+	}
+	if s.Weight != o.Weight || s.Share != o.Share || s.Priority != o.Priority {
+		return false
+	}
+	if s.Critical != o.Critical || s.KeepCritical != o.KeepCritical || s.Drain != o.Drain || s.Flapping != o.Flapping {
+		return false
+	}
+	return slices.Equal(s.Tags, o.Tags) && slices.Equal(s.Resolved, o.Resolved)
 }
 
 // Change replaces the member Name by Member, or removes it if Member is nil.

@@ -55,13 +55,18 @@ func (n Name) Set(t Type) *RRset {
 
 // answer returns the records that answer a query for a type: those of the type, or else an alias.
 func (n Name) answer(t Type) *RRset {
-	set := n.Set(t)
-	if g, ok := n.source.(*group); ok && set == nil && n.shape == shapeService && (t == TypeA || t == TypeAAAA) {
+	if set := n.Set(t); set != nil {
+		return set
+	}
+
+	// A service whose instances have only unresolved host names has aliases instead of addresses.
+	wantsServiceAddr := n.shape == shapeService && (t == TypeA || t == TypeAAAA)
+	if g, ok := n.source.(*group); ok && wantsServiceAddr {
 		if alias := g.cname.get(g.cnameSet); alias.Len() > 0 {
 			return alias
 		}
 	}
-	return set
+	return nil
 }
 
 // Sets yields the record sets that have records, ordered by type.
@@ -88,7 +93,7 @@ func (n Name) hasNoMembers() bool {
 		return from.down
 	case *group:
 		for range from.selected(from.active) {
-			return false
+			return false // at least one member is selected
 		}
 		return true
 	}
@@ -130,16 +135,22 @@ const (
 // fixedNames returns the names that do not depend on members.
 func fixedNames(cfg *settings) map[string]Name {
 	names := map[string]Name{key(statusLabel): {shape: shapeDynamic}}
-	for _, labels := range [][]string{{nodeLabel}, {serviceLabel}, {tagLabel}, {tcpLabel, serviceLabel}, {udpLabel, serviceLabel}, {tcpLabel}} {
+	parents := [][]string{
+		{nodeLabel}, {serviceLabel}, {tagLabel}, {tcpLabel, serviceLabel}, {udpLabel, serviceLabel}, {tcpLabel},
+	}
+	for _, labels := range parents {
 		names[key(labels...)] = Name{shape: shapeEmpty}
 	}
+
+	// For DNS-SD: the browse domains point to this zone, and the list of services starts empty.
 	for _, l := range browseDomains {
-		names[key(l, "_dns-sd", udpLabel)] = Name{shapePointers, &singleSet{&RRset{
+		toOrigin := &RRset{
 			Type:  TypePTR,
 			TTL:   cfg.nodeTTL,
 			Order: OrderStable,
 			Names: []string{cfg.origin.text},
-		}}}
+		}
+		names[key(l, "_dns-sd", udpLabel)] = Name{shapePointers, &singleSet{toOrigin}}
 	}
 	names[serviceListKey] = Name{shapePointers, newServiceList(cfg)}
 	return names

@@ -11,16 +11,16 @@ import (
 // node holds the names and record sets of one member. It is immutable, and shares what did not
 // change with its predecessor.
 type node struct {
-	name       string
-	label      string // "" if the member has no name of its own
-	tags       map[string]string
-	services   []*Service // see update.share
-	nameserver bool
-	live       bool
-	down       bool
-	flapping   bool
-	stale      bool
-	plain      bool // the name of each service is its label
+	name           string
+	label          string // "" if the member has no name of its own
+	tags           map[string]string
+	services       []*Service // equal ones are shared between members, see update.share
+	nameserver     bool
+	live           bool
+	down           bool
+	flapping       bool
+	stale          bool
+	namesAreLabels bool // the name of each service is its label
 
 	host      *Host      // LABEL.node; never nil
 	nsHost    *Host      // ns-LABEL; nil if the label is too long
@@ -34,12 +34,12 @@ type node struct {
 // labelTag is a tag as DNS labels.
 type labelTag struct{ key, value string }
 
-// offer is a service of one member.
+// offer is a service that one member offers, with all its instances on that member.
 type offer struct {
 	label  string
 	entry  *entry
 	tagged []taggedEntry // ordered by tag
-	browse *instanceSets // nil if clients cannot connect
+	browse *instanceSets // the records for DNS-SD; nil if clients cannot connect
 }
 
 // taggedEntry has the instances with a tag.
@@ -48,8 +48,9 @@ type taggedEntry struct {
 	entry *entry
 }
 
-// newNode builds the node of a member with this label. old is its previous version, or nil. The caller
-// sets services.
+// newNode builds the node of a member with this label. old is its previous version, or nil. Parts
+// that have not changed are taken from old, because changes are found by comparing pointers. The
+// caller sets the field services.
 func newNode(cfg *settings, m *Member, label string, old *node) *node {
 	if old == nil {
 		old = &node{}
@@ -69,9 +70,12 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		stale:      m.Stale && !m.Down,
 		txt:        &RRset{Type: TypeTXT, TTL: ttl},
 	}
+
+	// The addresses, and the host names that point to them.
 	a, aaaa := normalAddrs(m)
-	if h := old.host; h != nil && old.label == label && old.stale == n.stale && slices.Equal(h.A.Addrs, a) && slices.Equal(h.AAAA.Addrs, aaaa) {
-		n.host = h
+	sameLabelAndTTL := old.host != nil && old.label == label && old.stale == n.stale
+	if sameLabelAndTTL && old.host.hasAddrs(a, aaaa) {
+		n.host = old.host
 		n.nsHost = old.nsHost
 	} else {
 		n.host = &Host{
@@ -86,7 +90,10 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 			}
 		}
 	}
-	if old.txt != nil && old.down == n.down && old.stale == n.stale && maps.Equal(old.tags, m.Tags) {
+
+	// The tags. A member that is down has no TXT records, but the names of its tags still exist.
+	sameStatus := old.down == n.down && old.stale == n.stale
+	if old.txt != nil && sameStatus && maps.Equal(old.tags, m.Tags) {
 		n.txt = old.txt
 		n.tagLabels = old.tagLabels
 	} else {
@@ -96,17 +103,27 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		n.txt.Stale = n.stale
 		n.tagLabels = labelTags(m.Tags)
 	}
+
+	// In groups by tag, the member itself counts as one instance.
 	itself := instance{host: n.host}
 	if !n.live {
 		itself.rank = rankExcluded
 	}
 	n.tagEntry = n.newEntry([]instance{itself}, old.tagEntry)
+
 	n.offers = n.newOffers(cfg, m.Services, old)
-	n.plain = !slices.ContainsFunc(m.Services, func(s Service) bool { return !isLabel(s.Name) })
+	n.namesAreLabels = !slices.ContainsFunc(m.Services, func(s Service) bool { return !isLabel(s.Name) })
 	return n
 }
 
-// newOffers groups the services by label: names that differ only in case share one.
+// hasAddrs reports whether the host has exactly these IPv4 and IPv6 addresses, in this order.
+func (h *Host) hasAddrs(a, aaaa []netip.Addr) bool {
+	return slices.Equal(h.A.Addrs, a) && slices.Equal(h.AAAA.Addrs, aaaa)
+}
+
+// newOffers returns one offer for each label among the services, ordered by label. Names that differ
+// only in case share one, and services without a label are left out. Parts that have not changed are
+// taken from old, the previous version of the node.
 func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 	services = normalServices(services, n.live)
 	all := make([]labelled, 0, len(services))
@@ -116,6 +133,8 @@ func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b labelled) int { return cmp.Compare(a.label, b.label) })
+
+	// Count the labels first, so that the slice has no unused capacity.
 	count := 0
 	for range byLabel(all) {
 		count++
@@ -126,13 +145,17 @@ func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 		if i, ok := old.findOffer(l); ok {
 			was = old.offers[i]
 		}
+
 		instances := make([]instance, len(group))
 		for i, s := range group {
 			instances[i] = n.newInstance(cfg, s.Service, old)
 		}
 		o := offer{label: l, entry: n.newEntry(instances, was.entry)}
 		o.tagged = n.newTagged(group, o.entry, was.tagged)
-		if o.entry.connectable(upTo(rankKept)) && len(l) < maxLabel && cfg.origin.fits(o.instanceKey()) {
+
+		// DNS-SD lists the offer if clients can connect, and NODE._SERVICE._tcp is a valid name.
+		roomForUnderscore := len(l) < maxLabel
+		if o.entry.connectable(upTo(rankKept)) && roomForUnderscore && cfg.origin.fits(o.instanceKey()) {
 			o.browse = was.browse
 			if was.entry != o.entry || old.txt != n.txt {
 				o.browse = &instanceSets{policy: cfg.policyFor(l), entry: o.entry, tags: n.txt}
@@ -152,7 +175,8 @@ type labelled struct {
 // byLabel yields the services of each label. They must be ordered by it.
 func byLabel(services []labelled) iter.Seq2[string, []labelled] {
 	return func(yield func(string, []labelled) bool) {
-		for start, end := 0, 1; start < len(services); end++ {
+		start := 0
+		for end := 1; start < len(services); end++ {
 			if end < len(services) && services[end].label == services[start].label {
 				continue
 			}
@@ -172,8 +196,13 @@ func (n *node) findOffer(label string) (int, bool) {
 
 // matches reports whether newNode would return an equal node for the member.
 func (n *node) matches(m *Member) bool {
-	return n.sameHost(m) && len(n.services) == len(m.Services) &&
-		slices.EqualFunc(normalServices(n.serviceValues(), n.live), normalServices(m.Services, n.live), func(a, b Service) bool { return a.equal(&b) })
+	if !n.sameHost(m) || len(n.services) != len(m.Services) {
+		return false
+	}
+
+	have := normalServices(n.serviceValues(), n.live)
+	want := normalServices(m.Services, n.live)
+	return slices.EqualFunc(have, want, func(a, b Service) bool { return a.equal(&b) })
 }
 
 func (n *node) serviceValues() []Service {
@@ -184,13 +213,13 @@ func (n *node) serviceValues() []Service {
 	return values
 }
 
-// sameHost is matches without the services.
+// sameHost reports whether the member is unchanged in everything except its services.
 func (n *node) sameHost(m *Member) bool {
 	a, aaaa := normalAddrs(m)
-	return n.nameserver == m.Nameserver && n.live == (m.Live && !m.Down) && n.down == m.Down && n.flapping == m.Flapping &&
-		n.stale == (m.Stale && !m.Down) &&
-		slices.Equal(n.host.A.Addrs, a) && slices.Equal(n.host.AAAA.Addrs, aaaa) &&
-		maps.Equal(n.tags, m.Tags)
+	live := m.Live && !m.Down
+	stale := m.Stale && !m.Down
+	sameStatus := n.live == live && n.down == m.Down && n.flapping == m.Flapping && n.stale == stale
+	return sameStatus && n.nameserver == m.Nameserver && n.host.hasAddrs(a, aaaa) && maps.Equal(n.tags, m.Tags)
 }
 
 func (n *node) hasKey(key string) bool {

@@ -11,6 +11,8 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 	if below {
 		return Result{NoData, in, nil} // an empty non-terminal (RFC 8020)
 	}
+
+	// Two kinds of names are not stored there: a service with several tags, and a tag with dots.
 	if base, rest := splitTags(rel); rest != nil {
 		if outcome, set := in.lookupTags(base, rest, t); outcome != NXDomain {
 			return Result{outcome, in, set}
@@ -19,11 +21,12 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 	if n, exists := in.findDottedTag(rel); exists {
 		return z.resultAt(in, n, t)
 	}
+
 	if z.trust == Doubtful {
 		return Result{Unsure, in, nil} // the name may belong to a member that is not listed
 	}
 	if in == z && z.inUnknownSite(rel) {
-		return Result{Unsure, in, nil}
+		return Result{Unsure, in, nil} // it may belong to a site that this server does not know
 	}
 	return Result{NXDomain, in, nil}
 }

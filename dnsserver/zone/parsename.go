@@ -21,18 +21,24 @@ func ParseName(text string) ([]byte, error) {
 		}
 		return nil, fmt.Errorf("%q is not a domain name: it is empty", text)
 	}
+
 	var wire []byte
 	for label := range strings.SplitSeq(rest, ".") {
 		if label == "" || len(label) > maxLabel {
-			return nil, fmt.Errorf("%q is not a domain name: label %q must have 1 to %d characters", text, label, maxLabel)
+			return nil, fmt.Errorf("%q is not a domain name: label %q must have 1 to %d characters",
+				text, label, maxLabel)
 		}
 		for _, c := range []byte(label) {
-			if c != '-' && c != '_' && (c < '0' || c > '9') && (lowerByte(c) < 'a' || lowerByte(c) > 'z') {
+			isLetter := 'a' <= lowerByte(c) && lowerByte(c) <= 'z'
+			isDigit := '0' <= c && c <= '9'
+			if !isLetter && !isDigit && c != '-' && c != '_' {
 				return nil, fmt.Errorf("%q is not a domain name: character %q is not allowed", text, c)
 			}
 		}
-		wire = append(append(wire, byte(len(label))), label...)
+		wire = append(wire, byte(len(label)))
+		wire = append(wire, label...)
 	}
+
 	wire = append(wire, 0)
 	if len(wire) > maxName {
 		return nil, fmt.Errorf("%q is not a domain name: it has more than %d octets", text, maxName)
@@ -77,21 +83,25 @@ func parseKey(wire []byte, buf *[maxName]byte) (key []byte, ok bool) {
 	if len(wire) == 0 || len(wire) > maxName {
 		return nil, false
 	}
+
 	// Fill buf from the end: in a key, the zero octet of a label takes the place of its length.
 	end := len(wire) - 1
 	for i := 0; ; {
 		size := int(wire[i])
 		if size == 0 {
+			// The empty label of the root must be the last octet.
 			return buf[:len(wire)-1], i == len(wire)-1
 		}
 		if size > maxLabel || i+1+size >= len(wire) {
 			return nil, false
 		}
+
 		end -= size + 1
 		for j, c := range wire[i+1 : i+1+size] {
 			c = lowerByte(c)
 			if c == 0 {
-				c = 1 // not in the zone either, and no separator
+				// A zero octet would act as a separator. No name in the zone has a 1 either.
+				c = 1
 			}
 			buf[end+j] = c
 		}

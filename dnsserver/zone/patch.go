@@ -25,21 +25,33 @@ type patchBase struct {
 
 // reuseSets lets the record sets of a group be patched from those of its predecessor.
 func (g *group) reuseSets(old *group, edits []entryEdit) {
-	if g.entries.len() < minPatchSize || len(edits) > maxEdits || !g.active.equal(old.active) || g.policy.order != OrderRandom || g.policy.answers > 0 {
+	if g.entries.len() < minPatchSize || len(edits) > maxEdits {
+		return
+	}
+	if !g.active.equal(old.active) {
+		return // another selection also affects the members that have not changed
+	}
+	if g.policy.order != OrderRandom || g.policy.answers > 0 {
 		return // all records are needed if their order or number matters
 	}
-	for _, pair := range [][2]*lazySet{{&g.a, &old.a}, {&g.aaaa, &old.aaaa}, {&g.srv, &old.srv}} {
-		if b := pair[1].nextBase(edits, g.active); b != nil {
-			pair[0].base.Store(b)
+
+	inherit := func(next, previous *lazySet) {
+		if b := previous.nextBase(edits, g.active); b != nil {
+			next.base.Store(b)
 		}
 	}
+	inherit(&g.a, &old.a)
+	inherit(&g.aaaa, &old.aaaa)
+	inherit(&g.srv, &old.srv)
 }
 
 // nextBase returns the base for the record set after these edits, or nil if there is none.
 func (l *lazySet) nextBase(edits []entryEdit, sel selection) *patchBase {
-	if set := l.p.Load(); set != nil {
+	if set := l.built.Load(); set != nil {
 		return &patchBase{set, edits, sel}
 	}
+
+	// The set was never built, so extend its own base.
 	b := l.base.Load()
 	if b == nil || len(b.edits)+len(edits) > maxEdits {
 		return nil
@@ -52,26 +64,28 @@ func (b *patchBase) patched() *RRset {
 	if b == nil || !b.set.patchable {
 		return nil
 	}
+
 	old := b.set
 	set := &RRset{Type: old.Type, TTL: old.TTL, patchable: true}
-	ok := true
 	sel := b.active
 	if set.Type == TypeSRV {
-		sel = sel.withBackups()
+		sel = sel.withBackups() // SRV records list all priorities
 		set.SRV = append(make([]SRV, 0, len(old.SRV)+len(b.edits)), old.SRV...)
 	} else {
 		set.Addrs = append(make([]netip.Addr, 0, len(old.Addrs)+len(b.edits)), old.Addrs...)
 	}
+
 	for _, e := range b.edits {
 		if sel.hasAny(e.old) {
-			ok = ok && set.removeEntry(e.old, sel)
+			if ok := set.removeEntry(e.old, sel); !ok {
+				return nil
+			}
 		}
 		if sel.hasAny(e.now) {
-			ok = ok && set.addEntry(e.now, sel)
+			if ok := set.addEntry(e.now, sel); !ok {
+				return nil
+			}
 		}
-	}
-	if !ok {
-		return nil
 	}
 	return set
 }
@@ -96,29 +110,34 @@ func (s *RRset) removeEntry(p *entry, sel selection) bool {
 	return true
 }
 
-// addEntry adds a member's records. It reports false if other records depend on them.
+// addEntry adds a member's records to a set that is being patched. It reports false if they would
+// affect other records. The set must then be built from scratch.
 func (s *RRset) addEntry(p *entry, sel selection) bool {
 	if p.host.A.Stale {
-		return false
+		return false // the whole set becomes stale
 	}
+
 	if s.Type != TypeSRV {
 		for h := range p.hosts(sel) {
 			for _, a := range h.addrs(s.Type) {
 				if slices.Contains(s.Addrs, a) {
-					return false
+					return false // the address is shared
 				}
 				s.Addrs = append(s.Addrs, a)
 			}
 		}
 		return true
 	}
+
+	// Build the SRV records of this member alone, and insert each at the end of its priority.
 	one := srvSet(&policy{}, sel, func(yield func(*entry) bool) { yield(p) })
 	if !one.patchable {
 		return false
 	}
 	for _, rr := range one.SRV {
-		if rr.Target != p.host && slices.ContainsFunc(s.SRV, func(o SRV) bool { return o.Target.Name == rr.Target.Name }) {
-			return false
+		sameTarget := func(o SRV) bool { return o.Target.Name == rr.Target.Name }
+		if rr.Target != p.host && slices.ContainsFunc(s.SRV, sameTarget) {
+			return false // the instance's own address or host name is shared
 		}
 		i := sort.Search(len(s.SRV), func(i int) bool { return s.SRV[i].Priority > rr.Priority })
 		s.SRV = slices.Insert(s.SRV, i, rr)

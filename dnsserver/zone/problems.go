@@ -30,36 +30,46 @@ func (z *Zone) Problems() []Problem {
 	return slices.Clone(z.problems.list)
 }
 
+// findProblems visits all members. It finds the names of nodes and services that have no DNS label,
+// and those that differ from another name only in case.
 func (z *Zone) findProblems() []Problem {
 	var found []Problem
 	add := func(member, format string, args ...any) {
 		found = append(found, Problem{member, fmt.Sprintf(format, args...)})
 	}
-	renamed := map[string]bool{} // labels that differ from the name of a service
+
+	respelled := map[string]bool{} // labels that differ from the name of a service
 	for _, n := range z.members.all() {
 		if n.label != n.name {
 			z.checkLabel(n, add)
 		}
-		if n.plain {
-			continue
+		if n.namesAreLabels {
+			continue // the name of each service is its label
 		}
+
 		published := 0
 		for _, o := range n.offers {
 			published += len(o.entry.instances)
 			for _, i := range o.entry.instances {
 				if i.service != o.label {
-					renamed[o.label] = true
+					respelled[o.label] = true
 				}
 			}
 		}
-		for i := 0; published < len(n.services) && i < len(n.services); i++ {
-			if _, ok := Label(n.services[i].Name); !ok {
-				add(n.name, "service name %q of node %q has no DNS label (more than %d characters once escaped): it is not published; give it a shorter name",
-					n.services[i].Name, n.name, maxLabel)
+
+		if published >= len(n.services) {
+			continue // all services have a label
+		}
+		for _, s := range n.services {
+			if _, ok := Label(s.Name); !ok {
+				add(n.name, "service name %q of node %q has no DNS label (more than %d characters once escaped): "+
+					"it is not published; give it a shorter name",
+					s.Name, n.name, maxLabel)
 			}
 		}
 	}
-	for label := range renamed {
+
+	for label := range respelled {
 		z.checkSpelling(label, add)
 	}
 	slices.SortFunc(found, func(a, b Problem) int {
@@ -72,21 +82,26 @@ func (z *Zone) findProblems() []Problem {
 func (z *Zone) checkLabel(n *node, add func(member, format string, args ...any)) {
 	label, ok := Label(n.name)
 	if !ok {
-		add(n.name, "node name %q has no DNS label (more than %d characters once escaped): it has no name in %s and no SRV records; give it a shorter name",
+		add(n.name, "node name %q has no DNS label (more than %d characters once escaped): "+
+			"it has no name in %s and no SRV records; give it a shorter name",
 			n.name, maxLabel, z.Origin())
 		return
 	}
 	if n.label == label {
 		return
 	}
+
+	// Another node has the label.
 	owner, _ := z.names.get([]byte(key(label, nodeLabel)))
 	first := owner.source.(*node).name
 	if n.label == "" {
-		add(n.name, "node name %q differs from %q in case only, and escaped it is too long: it has no name in %s and no SRV records; rename one",
+		add(n.name, "node name %q differs from %q in case only, and escaped it is too long: "+
+			"it has no name in %s and no SRV records; rename one",
 			n.name, first, z.Origin())
 		return
 	}
-	add(n.name, "node name %q differs from %q in case only: it is published as %s; rename one", n.name, first, n.host.Name)
+	add(n.name, "node name %q differs from %q in case only: it is published as %s; rename one",
+		n.name, first, n.host.Name)
 }
 
 // checkSpelling adds a problem for each spelling of a service name except the preferred one.
@@ -102,7 +117,8 @@ func (z *Zone) checkSpelling(label string, add func(member, format string, args 
 	}
 	names := slices.SortedFunc(maps.Keys(members), compareSpellings)
 	for _, name := range names[1:] {
-		add(members[name], "service name %q differs from %q in case only: both are found as %s.%s.%s; spell it alike on all nodes",
+		add(members[name], "service name %q differs from %q in case only: "+
+			"both are found as %s.%s.%s; spell it alike on all nodes",
 			name, names[0], label, serviceLabel, z.Origin())
 	}
 }

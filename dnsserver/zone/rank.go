@@ -30,6 +30,7 @@ type ranks struct {
 
 func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups)} }
 
+// add counts the instances of a member in (n = 1) or out (n = -1). The entry may be nil.
 func (r *ranks) add(p *entry, n int32) {
 	if p == nil {
 		return
@@ -37,6 +38,7 @@ func (r *ranks) add(p *entry, n int32) {
 	for _, i := range p.instances {
 		switch {
 		case i.rank == rankExcluded:
+			// It never gets traffic, so it is not counted.
 		case i.priority == 0:
 			r.first[i.rank] += n
 		default:
@@ -53,7 +55,10 @@ func (r *ranks) add(p *entry, n int32) {
 	}
 }
 
-// selection returns which instances get traffic.
+// selection returns which instances get traffic: the steady ones of the best (lowest) priority that
+// has a steady or flapping instance. Flapping instances are included where they outnumber the steady
+// ones of their priority. If no priority has either kind, the critical instances with KeepCritical
+// are selected, again of their best priority.
 func (r *ranks) selection() selection {
 	usable := upTo(rankSteady)
 	kept := upTo(rankKept)
@@ -70,10 +75,12 @@ func (r *ranks) selection() selection {
 			kept.priority = min(kept.priority, priority)
 		}
 	}
+
 	visit(0, r.first)
 	for priority, c := range r.backups {
 		visit(priority, c)
 	}
+
 	if !anyUsable {
 		return kept
 	}
@@ -83,8 +90,8 @@ func (r *ranks) selection() selection {
 
 // selection describes the instances in an answer.
 type selection struct {
-	rank     rank     // the worst
-	priority uint16   // the worst
+	rank     rank     // the worst rank that is selected
+	priority uint16   // the worst (highest) priority that is selected
 	undamped []uint16 // priorities with too few steady instances, so that flapping ones are selected
 }
 
@@ -98,7 +105,10 @@ func (s selection) withBackups() selection {
 }
 
 func (s selection) has(i instance) bool {
-	return i.priority <= s.priority && (i.rank <= s.rank || i.rank == rankFlapping && slices.Contains(s.undamped, i.priority))
+	if i.priority > s.priority {
+		return false
+	}
+	return i.rank <= s.rank || (i.rank == rankFlapping && slices.Contains(s.undamped, i.priority))
 }
 
 // hasAny reports whether an instance of the member is selected.

@@ -5,31 +5,42 @@ import "slices"
 // Most changes concern only the state of some instances, such as the result of a check. They cost as
 // much as these instances, however many others the member has.
 
-// restate applies a change of that kind. It reports false for any other change.
-func (u *update) restate(old *node, m *Member) bool {
-	if old.label == "" || len(u.labelConflicts) > 0 && u.contested(old) || !old.sameHost(m) {
+// applyStateChange is the fast path for a member whose instances have changed only in their state. It builds
+// only the affected services again. For any other change it does nothing and reports false.
+func (u *update) applyStateChange(old *node, m *Member) bool {
+	hasLabelConflict := len(u.labelConflicts) > 0 && u.hasLabelConflict(old)
+	if old.label == "" || hasLabelConflict || !old.sameHost(m) {
 		return false
 	}
-	labels, ok := restatedLabels(old.services, m.Services)
+	labels, ok := changedServiceLabels(old.services, m.Services)
 	if !ok {
 		return false
 	}
+
+	// Take all instances of the affected services, also those that have not changed.
 	var services []Service
 	for i := range m.Services {
 		if l, _ := Label(m.Services[i].Name); labels[l] {
 			services = append(services, m.Services[i])
 		}
 	}
+
+	// Nodes are immutable, so work on a copy. Clip keeps appends out of the old node's array.
 	n := *old
-	n.services, n.offers, n.targets = u.share(m.Services, old), slices.Clone(old.offers), slices.Clip(old.targets)
+	n.services = u.share(m.Services, old)
+	n.offers = slices.Clone(old.offers)
+	n.targets = slices.Clip(old.targets)
+
 	changed := false
 	for _, o := range n.newOffers(u.cfg, services, old) {
 		at, _ := old.findOffer(o.label)
 		if was := old.offers[at]; was.entry == o.entry && slices.Equal(was.tagged, o.tagged) {
-			continue
+			continue // no answer shows the change
 		}
 		n.offers[at] = o
 		changed = true
+
+		// Update each group that has the service, and its name for DNS-SD.
 		u.offerGroups(&n, o, func(k string, p *entry) bool {
 			changesOf(u.groups, k).set(n.name, p)
 			return true
@@ -40,6 +51,7 @@ func (u *update) restate(old *node, m *Member) bool {
 			u.names.delete(o.instanceKey())
 		}
 	}
+
 	if changed {
 		u.changed = true
 		u.members.set(n.name, &n)
@@ -48,18 +60,19 @@ func (u *update) restate(old *node, m *Member) bool {
 	return true
 }
 
-// contested reports whether another member claims the label of a node.
-func (u *update) contested(n *node) bool {
+// hasLabelConflict reports whether another member claims the label of a node.
+func (u *update) hasLabelConflict(n *node) bool {
 	label, _ := Label(n.name)
 	return len(u.labelConflicts[label]) > 0
 }
 
-// restatedLabels returns the labels of the services that differ. It reports false if the lists
+// changedServiceLabels returns the labels of the services that differ. It reports false if the lists
 // differ in more than states, so that groups or targets may come or go.
-func restatedLabels(old []*Service, now []Service) (labels map[string]bool, ok bool) {
+func changedServiceLabels(old []*Service, now []Service) (labels map[string]bool, ok bool) {
 	if len(old) != len(now) {
 		return nil, false
 	}
+
 	labels = map[string]bool{}
 	for i := range now {
 		a := old[i]
@@ -67,12 +80,24 @@ func restatedLabels(old []*Service, now []Service) (labels map[string]bool, ok b
 		if a.equal(b) {
 			continue
 		}
+
 		l, ok := Label(a.Name)
-		if !ok || a.Name != b.Name || a.Address != b.Address || a.Address != "" && a.Drain != b.Drain ||
-			!slices.Equal(a.Tags, b.Tags) || !slices.Equal(a.Resolved, b.Resolved) {
+		if !ok || !sameNamesAndTarget(a, b) {
 			return nil, false
 		}
 		labels[l] = true
 	}
 	return labels, true
+}
+
+// sameNamesAndTarget reports whether two versions of an instance are in the same groups, and point
+// to the same host.
+func sameNamesAndTarget(a, b *Service) bool {
+	if a.Name != b.Name || a.Address != b.Address {
+		return false
+	}
+	if a.Address != "" && a.Drain != b.Drain {
+		return false // an instance that drains has no target for its own address
+	}
+	return slices.Equal(a.Tags, b.Tags) && slices.Equal(a.Resolved, b.Resolved)
 }

@@ -12,7 +12,8 @@ import (
 // maxReverse limits the number of reverse zones. One network makes at most 128.
 const maxReverse = 1024
 
-// reverseZones returns the empty zones for networks, sorted by key.
+// reverseZones returns the empty reverse zones for networks, sorted by key. Networks inside others
+// are ignored.
 func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zone, error) {
 	var clean []netip.Prefix
 	for _, p := range networks {
@@ -21,6 +22,7 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 		}
 		clean = append(clean, netip.PrefixFrom(p.Addr().WithZone(""), p.Bits()).Masked())
 	}
+
 	// Larger networks first, so that networks inside them are found.
 	sort.Slice(clean, func(i, j int) bool { return clean[i].Bits() < clean[j].Bits() })
 	var zones []*Zone
@@ -30,6 +32,7 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 			continue
 		}
 		kept = append(kept, p)
+
 		for _, name := range reverseOrigins(p) {
 			o, err := newOrigin(name)
 			if err != nil {
@@ -41,9 +44,11 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 			zones = append(zones, &Zone{cfg: cfg, origin: o, serial: serial})
 		}
 		if len(zones) > maxReverse {
-			return nil, fmt.Errorf("the reverse networks make more than %d zones; list wider ones that end at whole octets (IPv4) or nibbles (IPv6)", maxReverse)
+			return nil, fmt.Errorf("the reverse networks make more than %d zones; "+
+				"list wider ones that end at whole octets (IPv4) or nibbles (IPv6)", maxReverse)
 		}
 	}
+
 	slices.SortFunc(zones, func(a, b *Zone) int { return strings.Compare(a.origin.key, b.origin.key) })
 	return zones, nil
 }
@@ -51,23 +56,27 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 // reverseOrigins returns the names of the zones that cover exactly this network. If it does not end
 // at a whole octet or nibble, there are up to 128.
 func reverseOrigins(p netip.Prefix) []string {
-	step := 8
+	// Each label of a reverse name is one digit: an octet for IPv4, a nibble for IPv6.
+	digitBits := 8
 	if p.Addr().Is6() {
-		step = 4
+		digitBits = 4
 	}
-	digits := (p.Bits() + step - 1) / step
-	spare := digits*step - p.Bits()
+	digits := (p.Bits() + digitBits - 1) / digitBits
+	spare := digits*digitBits - p.Bits() // bits of the last digit that the network leaves open
+
+	// There is one zone for each value of these bits.
 	octets := p.Addr().AsSlice()
 	var names []string
 	for i := range 1 << spare {
 		at := slices.Clone(octets)
 		if digits > 0 {
-			last := digits*step - 1 // bit
+			last := digits*digitBits - 1 // position of the last digit's lowest bit
 			at[last/8] |= byte(i << (7 - last%8))
 		}
 		addr, _ := netip.AddrFromSlice(at)
 		labels := strings.Split(ReverseName(addr), ".")
-		names = append(names, strings.Join(labels[len(octets)*8/step-digits:], "."))
+		hostDigits := len(octets)*8/digitBits - digits // they come first in the name
+		names = append(names, strings.Join(labels[hostDigits:], "."))
 	}
 	return names
 }
@@ -102,6 +111,7 @@ func (z *Zone) pointers(h *Host) []pointer {
 	if len(z.reverse) == 0 || h.Name == "" {
 		return nil
 	}
+
 	var out []pointer
 	for _, addrs := range [][]netip.Addr{h.A.Addrs, h.AAAA.Addrs} {
 		for _, a := range addrs {
@@ -113,9 +123,9 @@ func (z *Zone) pointers(h *Host) []pointer {
 			k, _ := parseKey(wire, &buf)
 			in := z.zoneFor(k)
 			if in == nil || in == z {
-				continue
+				continue // no reverse zone has the address
 			}
-			out = append(out, pointer{slices.Index(z.reverse, in), string(k[len(in.origin.key):])})
+			out = append(out, pointer{zone: slices.Index(z.reverse, in), key: string(k[len(in.origin.key):])})
 		}
 	}
 	return out

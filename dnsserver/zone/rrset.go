@@ -49,7 +49,9 @@ type RRset struct {
 	// Members has the member of each address, if Order is OrderNearest.
 	Members []string
 
-	patchable bool // see patchBase: no duplicates, no common weight scale, no stale records
+	// patchable says that a later generation may copy the set and edit single members (patch.go).
+	// That requires no merged duplicates, no weights scaled by the largest one, and no stale records.
+	patchable bool
 
 	wireFormat atomic.Pointer[any]
 	ranking    atomic.Pointer[Ranking]
@@ -128,19 +130,20 @@ type SOA struct {
 // lazySet builds a record set at its first use, so that updates do not build sets that are never
 // needed.
 type lazySet struct {
-	p    atomic.Pointer[RRset]
-	base atomic.Pointer[patchBase] // nil once built, or to build from scratch
+	built atomic.Pointer[RRset]
+	base  atomic.Pointer[patchBase] // nil once built, or to build from scratch
 }
 
+// get returns the set. At the first use it patches an earlier set if possible, or else calls build.
 func (l *lazySet) get(build func() *RRset) *RRset {
-	if set := l.p.Load(); set != nil {
+	if set := l.built.Load(); set != nil {
 		return set
 	}
 	set := l.base.Load().patched()
 	if set == nil {
 		set = build()
 	}
-	l.p.Store(set) // concurrent calls store equal sets
+	l.built.Store(set) // concurrent calls store equal sets
 	l.base.Store(nil)
 	return set
 }

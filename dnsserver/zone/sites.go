@@ -48,6 +48,7 @@ func NewSite(cfg Config, name string) (*Zone, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	policies := []*policy{&z.cfg.defaultPolicy}
 	for _, p := range z.cfg.services {
 		policies = append(policies, p)
@@ -66,7 +67,7 @@ func (z *Zone) WithSites(sites Sites) *Zone {
 	next := *z
 	next.sites = &sites
 	if z.sites != nil && !slices.Equal(z.computedLabels(), next.computedLabels()) {
-		return next.advance(z.serial, z.hosts(), z.primary())
+		return next.advance(z.serial, z.nameServers(), z.primary())
 	}
 	return &next
 }
@@ -93,7 +94,9 @@ func (z *Zone) computedLabels() []string {
 		labels = append(labels, z.cfg.datacenter)
 	}
 	labels = slices.DeleteFunc(labels, func(label string) bool { return label == "" || isKind([]byte(label)) })
-	return slices.Compact(slices.Sorted(slices.Values(append(labels, queryLabel))))
+	labels = append(labels, queryLabel)
+	slices.Sort(labels)
+	return slices.Compact(labels)
 }
 
 // HasSites reports whether the zone has other sites.
@@ -110,20 +113,27 @@ func isKind(label []byte) bool {
 	return false
 }
 
-// inUnknownSite reports whether a key without a name has the form of a name that only a site or a
-// route could deny. Resolvers cache NXDOMAIN and do not ask their next server, which may know it.
+// inUnknownSite reports whether a name that was not found may belong to a site or a route that this
+// server does not know. Such a name must not get NXDOMAIN: resolvers cache that, and do not ask
+// their next server, which may know the name.
 func (z *Zone) inUnknownSite(rel []byte) bool {
 	if z.sites == nil {
 		return false
 	}
 	site, rest := cutLabel(rel)
 	if isKind(site) {
+		// The name has no site. Only names below "query" depend on routes.
 		return z.sites.Unknown && string(site) == queryLabel
 	}
+
+	// Names in a site have the form NAME.KIND.SITE or _SERVICE._TAG.SITE.
 	kind, rest := cutLabel(rest)
-	if len(rest) == 0 || bytes.HasPrefix(site, []byte("_")) || !isKind(kind) && !bytes.HasPrefix(kind, []byte("_")) {
+	validSite := !bytes.HasPrefix(site, []byte("_"))
+	validKind := isKind(kind) || bytes.HasPrefix(kind, []byte("_"))
+	if len(rest) == 0 || !validSite || !validKind {
 		return false
 	}
+
 	// Search lists make names such as web.service.gossip.gossip. After SERVFAIL, musl would not try
 	// the next name.
 	isOrigin := func(other *Zone) bool { return other.origin.contains(rel) }
@@ -150,13 +160,16 @@ func (z *Zone) site(rel []byte) (site *Zone, rest []byte, found bool) {
 	return z, rel, false
 }
 
-// query translates a key below query to one below service, and returns the zone that has it. Other
-// keys stay as they are. site is z, or one of its sites.
-func (z *Zone) query(site *Zone, rel []byte) (*Zone, []byte) {
+// routeQuery translates the key of SERVICE.query to that of SERVICE.service, and returns the zone to look
+// it up in. site is the zone that the name asks for: z, or one of its sites. Only for z does the
+// service's route choose the zone. Other keys, and their site, are returned unchanged.
+func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 	label, name := cutLabel(rel)
 	if !z.knowsSites() || string(label) != queryLabel {
 		return site, rel
 	}
+
+	// The name is SERVICE, or _SERVICE._tcp as in RFC 2782.
 	service, rest := cutLabel(name)
 	if protocol := string(service); protocol == tcpLabel || protocol == udpLabel {
 		service, rest = cutLabel(rest)
@@ -165,36 +178,42 @@ func (z *Zone) query(site *Zone, rel []byte) (*Zone, []byte) {
 	if len(rest) > 0 { // a route is for all instances, not for those with a tag
 		return site, rel
 	}
+
 	route, routed := z.sites.Routes[string(service)]
 	if !routed {
 		route = z.sites.Others
 	}
-	if site == z && route.Unsure {
-		site = z.WithTrust(Doubtful)
-	} else if other := z.sites.Zones[route.Site]; site == z && other != nil {
-		site = other
+	if site == z {
+		if route.Unsure {
+			site = z.WithTrust(Doubtful) // answer from this site, but deny nothing
+		} else if other := z.sites.Zones[route.Site]; other != nil {
+			site = other
+		}
 	}
 	return site, slices.Concat(serviceKey, name)
 }
 
-// lookupSite looks up a key of the main zone. It reports false if that is not about a site or a query.
+// lookupSite answers for the names NAME.SITE and SERVICE.query. rel is the key relative to the main
+// zone. It reports false for all other names.
 func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
-	site, rel, named := z.site(rel)
-	if label, _ := cutLabel(rel); !named && string(label) != queryLabel {
+	site, rel, hasSite := z.site(rel)
+	if label, _ := cutLabel(rel); !hasSite && string(label) != queryLabel {
 		return Result{}, false
 	}
-	site, rel = z.query(site, rel)
+
+	site, rel = z.routeQuery(site, rel)
+	kind, _ := cutLabel(rel)
 	var r Result
-	switch label, _ := cutLabel(rel); {
+	switch {
 	case len(rel) == 0:
-		r.Outcome = NoData
+		r.Outcome = NoData // the name of the site itself
 	case site.trust == NotReady:
-		r.Outcome = Unsure
-	case string(label) == serviceLabel, string(label) == nodeLabel, string(label) == addrLabel, string(label) == tagLabel:
+		r.Outcome = Unsure // the members of that site are not known yet
+	case isKind(kind) && string(kind) != queryLabel:
 		r = site.lookupStored(site, rel, t)
 		r.Answer = z.fromSite(site, r.Answer)
 		if r.Outcome == NXDomain && z.withheld(site, rel) {
-			r = Result{Outcome: Unsure}
+			r = Result{Outcome: Unsure} // the service may run there without being in the copy
 		}
 	default:
 		r.Outcome = NXDomain
@@ -203,17 +222,23 @@ func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
 	return r, true
 }
 
-// withheld applies Sites.Withholds to a key of a site.
+// withheld reports whether a key names a service that the zone of another site would lack even if
+// the service ran there (Sites.Withholds).
 func (z *Zone) withheld(site *Zone, rel []byte) bool {
 	kind, rest := cutLabel(rel)
 	if site.origin == z.origin || z.sites.Withholds == nil || string(kind) != serviceLabel {
 		return false
 	}
+
 	service, rest := cutLabel(rest)
 	if bytes.HasPrefix(service, []byte("_")) { // a protocol or a tag
 		service, _ = cutLabel(rest)
 	}
-	return len(service) > 0 && z.sites.Withholds(site.cfg.datacenter, string(bytes.TrimPrefix(service, []byte("_"))))
+	if len(service) == 0 {
+		return false
+	}
+	service = bytes.TrimPrefix(service, []byte("_"))
+	return z.sites.Withholds(site.cfg.datacenter, string(service))
 }
 
 // fromSite marks the records of another site as stale if it is Doubtful. set may be nil. Marking each

@@ -20,24 +20,27 @@ func splitTags(rel []byte) (base, rest []byte) {
 	return rel[:end], rel[end:]
 }
 
-// lookupTags looks up a service by several tags. If the name starts with a KEY, it exists if a
-// member matches the other tags and has the key. The cost is that of the smallest group among the
-// service with each single tag.
+// lookupTags answers for a service with several member tags, which must all match. base is the key
+// of the service. rest has the labels KEY, VALUE, KEY, VALUE and so on, each followed by a zero
+// octet. If the last KEY has no VALUE, the name has no records, but exists if a matching member has
+// that key. The cost is that of the smallest group of the service with one of the tags.
 func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
+	// Find the stored group of the service with each single tag.
 	var groups []*group
 	var policy *policy
 	k := append(make([]byte, 0, maxName), base...)
-	var first []byte // a KEY without VALUE
+	var keyWithoutValue []byte // a KEY without VALUE
 	for len(rest) > 0 {
 		size := 1 + bytes.IndexByte(rest, 0)
 		if size == len(rest) {
-			first = rest[:size-1]
+			keyWithoutValue = rest[:size-1]
 			break
 		}
-		size += 1 + bytes.IndexByte(rest[size:], 0)
-		n, ok := z.names.get(append(k[:len(base)], rest[:size]...))
-		g, is := n.source.(*group)
-		if !ok || !is || n.shape != shapeService {
+		size += 1 + bytes.IndexByte(rest[size:], 0) // KEY and VALUE
+		k = append(k[:len(base)], rest[:size]...)
+		n, ok := z.names.get(k)
+		g, isGroup := n.source.(*group)
+		if !ok || !isGroup || n.shape != shapeService {
 			return NXDomain, nil
 		}
 		policy = g.policy
@@ -46,31 +49,34 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 		}
 		rest = rest[size:]
 	}
+
 	match := intersection(groups)
-	if first != nil {
+	if keyWithoutValue != nil {
 		match = slices.DeleteFunc(match, func(p *entry) bool {
 			n, _ := z.members.get([]byte(p.member))
-			return !n.hasKey(string(first))
+			return !n.hasKey(string(keyWithoutValue))
 		})
 	}
 	switch {
 	case len(match) == 0:
 		return NXDomain, nil
-	case first != nil:
+	case keyWithoutValue != nil:
 		return NoData, nil
 	}
-	parts := make(groupChanges, 0, len(match))
+
+	// Answer from a temporary group of the matching members.
+	members := make(groupChanges, 0, len(match))
 	for _, p := range match {
-		parts.set(p.member, p)
+		members.set(p.member, p)
 	}
 	g := &group{policy: policy}
-	g.edit(nil, parts.final())
+	g.edit(nil, members.final())
 	n := Name{shapeService, g}
 	switch set := n.answer(t); {
 	case set != nil:
 		return Success, set
 	case z.trust == Doubtful && n.hasNoMembers():
-		return Unsure, nil
+		return Unsure, nil // the member list may be incomplete
 	}
 	return NoData, nil
 }
@@ -85,10 +91,13 @@ func intersection(groups []*group) []*entry {
 	}
 	for _, g := range groups[1:] {
 		c := cursor[*entry]{leaves: g.entries.leaves}
-		match = slices.DeleteFunc(match, func(p *entry) bool {
-			_, in := c.seek(p.member)
-			return !in
-		})
+		kept := match[:0]
+		for _, p := range match {
+			if _, found := c.seek(p.member); found {
+				kept = append(kept, p)
+			}
+		}
+		match = kept
 	}
 	return match
 }

@@ -27,7 +27,9 @@ func (t tree[V]) len() int { return t.count }
 
 // findLeaf returns the index of the leaf for a key; 0 in an empty tree.
 func findLeaf[V comparable](leaves [][]item[V], key []byte) int {
-	lo, hi := 0, len(leaves) // search for the first leaf that starts after the key
+	// Search for the first leaf that starts after the key.
+	lo := 0
+	hi := len(leaves)
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if leaves[mid][0].key > string(key) {
@@ -54,26 +56,30 @@ func findItem[V comparable](leaf []item[V], key []byte) int {
 	return lo
 }
 
-// get does not allocate.
+// get returns the value of a key. It does not allocate.
 func (t tree[V]) get(key []byte) (value V, ok bool) {
 	value, ok, _ = t.find(key)
 	return value, ok
 }
 
-// find is like get. If the key does not exist, it also reports whether longer keys begin with it.
+// find returns the value of a key, and whether the key exists. prefix reports whether any key of the
+// tree begins with it, the key itself included.
 func (t tree[V]) find(key []byte) (value V, ok, prefix bool) {
 	if len(t.leaves) == 0 {
 		return value, false, false
 	}
+
+	// Find the first item that is not before the key. It may start the next leaf.
 	i := findLeaf(t.leaves, key)
 	at := findItem(t.leaves[i], key)
 	if at == len(t.leaves[i]) {
-		i = i + 1
+		i++
 		at = 0
 		if i == len(t.leaves) {
 			return value, false, false
 		}
 	}
+
 	it := &t.leaves[i][at]
 	if len(it.key) < len(key) || it.key[:len(key)] != string(key) {
 		return value, false, false
@@ -99,42 +105,52 @@ func (t tree[V]) all() iter.Seq2[string, V] {
 // with returns the tree after changes, which must be sorted by key without duplicates. A zero value
 // deletes a key. If nothing changes, it returns the same tree. The changes are overwritten.
 func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
+	// Drop the changes that have no effect, and count the items of the new tree.
 	var zero V
 	next.count = t.count
-	changes = slices.DeleteFunc(changes, func(c item[V]) bool {
+	effective := changes[:0]
+	for _, c := range changes {
 		old, had := t.get([]byte(c.key))
 		switch {
 		case old == c.value:
-			return true
+			continue
 		case !had:
 			next.count++
 		case c.value == zero:
 			next.count--
 		}
-		return false
-	})
+		effective = append(effective, c)
+	}
+	clear(changes[len(effective):])
+	changes = effective
 	if len(changes) == 0 {
 		return t, false
 	}
+
 	leaves := make([][]item[V], 0, len(t.leaves)+len(changes)/maxLeaf+1)
 	rest := t.leaves
 	for len(changes) > 0 {
+		// Share the leaves before the next change.
 		i := findLeaf(rest, []byte(changes[0].key))
 		leaves = append(leaves, rest[:i]...)
 		rest = rest[i:]
-		var leaf []item[V]
-		n := len(changes)
+
+		// Merge the next leaf with all changes that sort before the leaf after it.
+		var leaf []item[V] // stays empty in an empty tree
 		if len(rest) > 0 {
 			leaf = rest[0]
 			rest = rest[1:]
 		}
+		n := len(changes)
 		if len(rest) > 0 {
 			n = findItem(changes, []byte(rest[0][0].key))
 		}
 		leaf = mergeLeaf(leaf, changes[:n])
 		changes = changes[n:]
+
+		// A leaf that is too large is split into parts of equal size. An empty one is dropped.
 		split := len(leaf) > maxLeaf
-		for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- { // of equal size
+		for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- {
 			size := (len(leaf) + parts - 1) / parts
 			part := leaf[:size:size]
 			if split { // otherwise, one part would keep old versions of all others in memory
@@ -166,35 +182,38 @@ func mergeLeaf[V comparable](leaf, changes []item[V]) []item[V] {
 	return append(out, leaf...)
 }
 
-// diff yields the differences in order; a zero value means that the key does not exist. Shared
-// leaves cost one comparison each.
+// diff yields the keys whose values differ, in order, with the old and the new value. A zero value
+// means that the key does not exist. Shared leaves cost one comparison each.
 func diff[V comparable](old, now tree[V]) iter.Seq2[string, [2]V] {
 	return func(yield func(string, [2]V) bool) {
 		a := cursor[V]{leaves: old.leaves}
 		b := cursor[V]{leaves: now.leaves}
 		for {
-			if a.at == 0 && b.at == 0 && len(a.leaves) > 0 && len(b.leaves) > 0 && &a.leaves[0][0] == &b.leaves[0][0] {
-				a.leaves, b.leaves = a.leaves[1:], b.leaves[1:]
+			if a.atLeafStart() && b.atLeafStart() && &a.leaves[0][0] == &b.leaves[0][0] {
+				// Both trees share this leaf.
+				a.leaves = a.leaves[1:]
+				b.leaves = b.leaves[1:]
 				continue
 			}
-			x, okX := a.peek()
-			y, okY := b.peek()
+
+			oldItem, hasOld := a.peek()
+			newItem, hasNew := b.peek()
 			var key string
 			var pair [2]V
 			switch {
-			case !okX && !okY:
+			case !hasOld && !hasNew:
 				return
-			case !okY || okX && x.key < y.key:
-				key = x.key
-				pair[0] = x.value
+			case !hasNew || (hasOld && oldItem.key < newItem.key): // removed
+				key = oldItem.key
+				pair[0] = oldItem.value
 				a.next()
-			case !okX || y.key < x.key:
-				key = y.key
-				pair[1] = y.value
+			case !hasOld || newItem.key < oldItem.key: // added
+				key = newItem.key
+				pair[1] = newItem.value
 				b.next()
-			default:
-				key = x.key
-				pair = [2]V{x.value, y.value}
+			default: // in both trees
+				key = oldItem.key
+				pair = [2]V{oldItem.value, newItem.value}
 				a.next()
 				b.next()
 			}
@@ -211,6 +230,7 @@ type cursor[V comparable] struct {
 	at     int // in the first leaf
 }
 
+func (c *cursor[V]) atLeafStart() bool { return c.at == 0 && len(c.leaves) > 0 }
 func (c *cursor[V]) peek() (item[V], bool) {
 	if len(c.leaves) == 0 {
 		return item[V]{}, false

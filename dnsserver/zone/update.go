@@ -31,6 +31,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		return z
 	}
 	u.finishGroups()
+
 	next := &Zone{
 		cfg:            z.cfg,
 		origin:         z.origin,
@@ -49,7 +50,8 @@ func (z *Zone) Update(changes []Change) *Zone {
 	next.dottedTags, _ = u.dottedTags.done()
 	next.dottedValues, _ = u.dottedValues.done()
 	next.servers, _ = u.servers.done()
-	hosts := next.hosts()
+
+	hosts := next.nameServers()
 	primary := next.primary()
 	next.setApex(hosts, primary)
 	next.reverse = u.finishReverse(hosts, primary)
@@ -75,18 +77,31 @@ type update struct {
 	renamed           bool // names of members or services may have changed
 }
 
+// change adds, replaces or removes one member. That can also change the labels of members whose
+// names differ from its name only in case.
 func (u *update) change(c Change) {
 	old, _ := u.members.get(c.Name)
-	if c.Member == nil && old == nil || c.Member != nil && old != nil && (u.restate(old, c.Member) || old.matches(c.Member)) {
-		return
+	if c.Member == nil && old == nil {
+		return // there is nothing to remove
+	}
+	if c.Member != nil && old != nil {
+		if applied := u.applyStateChange(old, c.Member); applied {
+			return // only the states of instances had changed
+		}
+		if old.matches(c.Member) {
+			return // no answer would change
+		}
 	}
 	u.changed = true
 	u.renamed = true
+
 	label, ok := Label(c.Name)
 	if !ok {
-		u.replace(old, u.make(c, "", old))
+		// The member gets no name of its own, but it is still in the groups of its services.
+		u.replace(old, u.buildNode(c, "", old))
 		return
 	}
+
 	// If names differ only in case, the first member gets the label. The others get escaped
 	// capitals, so that each SRV target has one member.
 	before := u.claimants(label)
@@ -96,7 +111,7 @@ func (u *update) change(c Change) {
 			after = append(after, n)
 		}
 	}
-	if n := u.make(c, label, old); n != nil {
+	if n := u.buildNode(c, label, old); n != nil {
 		after = append(after, n)
 	}
 	slices.SortFunc(after, compareClaimants)
@@ -109,6 +124,8 @@ func (u *update) change(c Change) {
 			after[i] = n.relabelled(u.cfg, want)
 		}
 	}
+
+	// Remove the replaced nodes first, because their successors may have the same names.
 	for _, n := range before {
 		if !slices.Contains(after, n) {
 			u.unlink(n)
@@ -139,7 +156,8 @@ func compareSpellings(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-func (u *update) make(c Change, label string, old *node) *node {
+// buildNode builds the node for a change, or returns nil if the change removes the member.
+func (u *update) buildNode(c Change, label string, old *node) *node {
 	if c.Member == nil {
 		return nil
 	}
@@ -160,6 +178,7 @@ func (u *update) share(services []Service, old *node) []*Service {
 			shared[i] = old.services[i]
 			continue
 		}
+
 		shared[i] = u.services[s.Name]
 		if shared[i] == nil || !shared[i].equal(s) {
 			shared[i] = new(*s)
@@ -251,6 +270,8 @@ func (u *update) link(n *node) {
 	if n.label != "" {
 		u.setNode(n.label, Name{shapeNode, n})
 	}
+
+	// Name servers get ns-NODE. So does this agent in any case: the SOA record names it.
 	serves := n.nameserver && n.live
 	if n.nsHost != nil && (serves || n.name == u.cfg.self) {
 		u.names.set(key(nsPrefix+n.label), Name{shapeHost, n.nsHost})
@@ -258,6 +279,7 @@ func (u *update) link(n *node) {
 			u.servers.set(n.name, n.nsHost)
 		}
 	}
+
 	for k, p := range u.groupsOf(n) {
 		changesOf(u.groups, k).set(n.name, p)
 	}
@@ -343,38 +365,46 @@ func changesOf[K comparable](groups map[K]*groupChanges, key K) *groupChanges {
 	return g
 }
 
-// finishGroups stores the changed groups and the names that depend on services.
+// finishGroups applies the collected changes to each group. For services it also updates the names
+// that show the same group in another form (RFC 2782, DNS-SD), and the DNS-SD list of services.
 func (u *update) finishGroups() {
 	list := newServiceList(u.cfg)
 	if n, ok := u.names.get(serviceListKey); ok {
 		list.labels = n.source.(*serviceList).labels
 	}
 	services := list.labels.edit()
+
 	for k, changes := range u.groups {
 		var before *group
 		if n, ok := u.names.get(k); ok {
 			before = n.source.(*group)
 		}
+
 		rest, isService := strings.CutPrefix(k, string(serviceKey))
 		if !isService {
+			// VALUE.KEY.tag or ADDRESS.addr. Both have only address records.
 			g := &group{policy: &u.cfg.defaultPolicy}
 			if strings.HasPrefix(k, key(addrLabel)) {
 				g.policy = &u.cfg.nodePolicy
 			}
-			if g.edit(before, changes.final()) {
+			if changed := g.edit(before, changes.final()); changed {
 				u.setGroup(k, shapeTag, g)
 			}
 			continue
 		}
+
+		// SERVICE.service, with or without a tag.
 		label, tag, _ := strings.Cut(rest, "\x00")
 		g := &group{
 			policy:         u.cfg.policyFor(label),
 			instanceSuffix: "._" + label + "." + tcpLabel + "." + u.cfg.origin.text,
 		}
-		if !g.edit(before, changes.final()) {
+		if changed := g.edit(before, changes.final()); !changed {
 			continue
 		}
 		u.setGroup(k, shapeService, g)
+
+		// The other forms begin with _SERVICE.
 		if len(label) == maxLabel {
 			continue // no room for the underscore
 		}
@@ -391,20 +421,25 @@ func (u *update) finishGroups() {
 			services.delete(label)
 		}
 	}
+
 	if labels, changed := services.done(); changed {
 		list.labels = labels
 		u.names.set(serviceListKey, Name{shapePointers, list})
 	}
 }
 
-// setRFC2782 sets _SERVICE._TAG.service. _tcp and _udp are the service with all tags.
+// setRFC2782 sets the name _SERVICE._TAG.service, if the tag can have one.
 func (u *update) setRFC2782(label, tag string, g *group) {
 	k := key("_"+label, "_"+tag, serviceLabel)
-	if tag != "tcp" && tag != "udp" && !strings.Contains(tag, "\x00") && len(tag) < maxLabel && u.cfg.origin.fits(k) {
+	isProtocol := tag == "tcp" || tag == "udp"   // _tcp and _udp are the service with all tags
+	isMemberTag := strings.Contains(tag, "\x00") // two labels: KEY and VALUE
+	fits := len(tag) < maxLabel && u.cfg.origin.fits(k)
+	if !isProtocol && !isMemberTag && fits {
 		u.setGroup(k, shapeRFC2782, g)
 	}
 }
 
+// setGroup stores a group at a name. An empty group deletes the name.
 func (u *update) setGroup(key string, shape shape, g *group) {
 	var n Name
 	if g.entries.len() > 0 {
@@ -414,35 +449,42 @@ func (u *update) setGroup(key string, shape shape, g *group) {
 	u.setDottedTag(key, n)
 }
 
-// finishReverse returns the reverse zones after the update.
+// finishReverse returns the reverse zones after the update. A zone gets a new generation only if its
+// PTR records, its name servers (hosts) or its primary have changed.
 func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 	names := make([]map[string]Name, len(u.zone.reverse)) // changed names by zone
 	for p, changes := range u.pointers {
+		// A zone for a single address has its group at the origin: the key is "", and ptr holds it.
 		before := u.zone.reverse[p.zone].ptr
 		if n, ok := u.zone.reverse[p.zone].names.get([]byte(p.key)); ok && p.key != "" {
 			before = n.source.(*group)
 		}
+
 		g := &group{policy: &u.cfg.nodePolicy}
-		if !g.edit(before, changes.final()) {
+		if changed := g.edit(before, changes.final()); !changed {
 			continue
 		}
-		g.active = upTo(rankExcluded) // leaving members, too
+		g.active = upTo(rankExcluded) // members that are leaving keep their PTR records
 		if names[p.zone] == nil {
 			names[p.zone] = map[string]Name{}
 		}
-		names[p.zone][p.key] = Name{}
+		names[p.zone][p.key] = Name{} // deletes the name
 		if g.entries.len() > 0 {
 			names[p.zone][p.key] = Name{shapePointers, g}
 		}
 	}
+
 	reverse := slices.Clone(u.zone.reverse)
 	for i, old := range reverse {
-		if names[i] == nil && slices.Equal(old.ns.NS, hosts) && old.soa.SOA.Primary == primary.Name {
+		sameServers := slices.Equal(old.ns.NS, hosts) && old.soa.SOA.Primary == primary.Name
+		if names[i] == nil && sameServers {
 			continue
 		}
+
 		next := *old
 		next.serial = nextSerial(old.serial)
 		if own, ok := names[i][""]; ok {
+			// The group at the origin is stored by setApex.
 			next.ptr, _ = own.source.(*group)
 			delete(names[i], "")
 		}

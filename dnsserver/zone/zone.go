@@ -57,13 +57,13 @@ type Zone struct {
 	labelConflicts map[string][]*node // by label: other members whose names differ only in case
 	problems       *problemCache      // nil without members
 	reverse        []*Zone            // by key of the origin
-	alt            []*Zone            // see newAltZones
+	alt            []*Zone            // the zones with Consul's names
 	sites          *Sites             // nil without WithSites
 }
 
 // origin is the name of a zone.
 type origin struct {
-	key  string // see key
+	key  string // its labels in reverse order, see the function key
 	text string // in lower case, with the last dot
 }
 
@@ -148,13 +148,13 @@ func (o *origin) contains(key []byte) bool {
 // reverse, has a serial after past (RFC 1982). It returns z itself if that is already the case.
 func (z *Zone) Advance(origin string, past uint32) *Zone {
 	if z.Origin() == origin {
-		return z.advance(past, z.hosts(), z.primary())
+		return z.advance(past, z.nameServers(), z.primary())
 	}
 	for i, r := range z.reverse {
 		if r.Origin() != origin {
 			continue
 		}
-		if later := r.advance(past, z.hosts(), z.primary()); later != r {
+		if later := r.advance(past, z.nameServers(), z.primary()); later != r {
 			next := *z
 			next.reverse = slices.Clone(z.reverse)
 			next.reverse[i] = later
