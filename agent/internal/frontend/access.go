@@ -21,6 +21,7 @@ func (f *Frontend) openAccess() (err error) {
 	if _, _, err := f.socketAccess(); err != nil {
 		return err
 	}
+
 	cfg, err := f.accessConfig(f.cfg.Settings)
 	if err != nil {
 		return err
@@ -32,10 +33,12 @@ func (f *Frontend) openAccess() (err error) {
 	if f.cfg.Backend != nil { // a check of the settings has none
 		f.cfg.Backend.OnTokens(f.access.Check)
 	}
+
 	if f.cfg.Settings.TLSCert == "" {
 		return nil
 	}
-	f.tls, err = httpserver.LoadTLS(f.cfg.Settings.TLSCert, f.cfg.Settings.TLSKey, f.cfg.Settings.TLSClientCA, func(err error) {
+	settings := &f.cfg.Settings
+	f.tls, err = httpserver.LoadTLS(settings.TLSCert, settings.TLSKey, settings.TLSClientCA, func(err error) {
 		f.log.Error("the previous certificate stays in use", "err", err)
 	})
 	return err
@@ -67,14 +70,17 @@ func explainTokensFile(err error) error {
 		"and create the tokens with 'gossip token new'", err)
 }
 
-// accessConfig translates settings.
+// accessConfig converts the settings to the rules that give each client its level. It fails if a
+// listener for other hosts would have no client with credentials.
 func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) {
+	// Without any setting for access, RPC is open to every client that can reach it.
+	openRPC := !hasTokens(s) && len(s.TLSClientLevels) == 0 && s.DefaultLevel == "" && s.AdminGroup == ""
 	cfg = access.Config{
 		TokensFile: s.TokensFile,
 		Secret:     string(s.RPCAuth),
 		Names:      map[string]access.Level{},
 		AdminGroup: s.AdminGroup,
-		OpenRPC:    !hasTokens(s) && len(s.TLSClientLevels) == 0 && s.DefaultLevel == "" && s.AdminGroup == "",
+		OpenRPC:    openRPC,
 		Failed: func(err error) {
 			if errors.Is(err, fs.ErrNotExist) {
 				f.log.Error("the tokens file is missing; its tokens are rejected", "err", err)
@@ -86,6 +92,8 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 	if s.ClusterTokens {
 		cfg.Cluster = f.cfg.Backend.Tokens
 	}
+
+	// Clients on this host that have no token get default_level, or else this level.
 	level := access.Operate
 	if s.RPCAuth != "" {
 		level = access.None // this secret protects the agent from other users of the host, too
@@ -93,12 +101,14 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 	if cfg.Default, err = access.ParseLevel(cmp.Or(s.DefaultLevel, level.String())); err != nil {
 		return cfg, err
 	}
+
 	if err := f.checkExposure(s); err != nil {
 		return cfg, err
 	}
 	if cfg.Admins, err = f.admins(s.AdminGroup); err != nil {
 		return cfg, err
 	}
+
 	for name, text := range s.TLSClientLevels {
 		if name == "" || s.TLSClientCA == "" {
 			return cfg, errors.New("tls_client_levels requires tls_client_ca, and a name for each level")
@@ -122,7 +132,8 @@ func (f *Frontend) exposureOf(cfg access.Config) backend.Exposure {
 	return e
 }
 
-// reportExposure passes it to doctor, and warns if RPC is open to other hosts.
+// reportExposure passes the exposure to the backend, for "gossip doctor". It warns if RPC is open
+// to other hosts.
 func (f *Frontend) reportExposure() {
 	f.cfg.Backend.SetRPC(f.rpcAddr, f.exposure)
 	if !f.exposure.RPCRestricted && f.rpcRemote {
@@ -132,7 +143,8 @@ func (f *Frontend) reportExposure() {
 	}
 }
 
-// admins returns access.Config.Admins.
+// admins returns a function that names the local user of a connection, and reports whether that user
+// is an administrator under admin_group. Without a group, it returns nil.
 func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), error) {
 	if groupName == "" {
 		return nil, nil //nolint:nilnil // users do not differ
@@ -144,6 +156,7 @@ func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), erro
 	if err != nil {
 		return nil, fmt.Errorf("admin_group %w", err)
 	}
+
 	return func(conn net.Conn) (string, bool) {
 		name, admin, err := localuser.Identify(conn, group)
 		if err != nil {
@@ -156,8 +169,12 @@ func (f *Frontend) admins(groupName string) (func(net.Conn) (string, bool), erro
 // reachableByUsers reports whether every user of this host can connect without TLS.
 func (f *Frontend) reachableByUsers() bool {
 	mode, _, _ := f.socketAccess() // openAccess has reported the error
+	socketOpenToAll := mode&0o002 != 0
 	return slices.ContainsFunc([]string{f.cfg.Addrs.RPC, f.cfg.Addrs.HTTP}, func(addr string) bool {
-		return addr != "" && (!strings.HasPrefix(addr, "unix://") || mode&0o002 != 0)
+		if strings.HasPrefix(addr, "unix://") {
+			return socketOpenToAll
+		}
+		return addr != ""
 	})
 }
 
@@ -166,11 +183,19 @@ func (f *Frontend) checkExposure(s config.Config) error {
 	if hasTokens(s) {
 		return nil
 	}
-	for _, l := range []struct {
+
+	listeners := []struct {
 		setting, addr string
 		tls           bool
-	}{{"http_addr", f.cfg.Addrs.HTTP, false}, {"https_addr", f.cfg.Addrs.HTTPS, true}, {"rpc_tls_addr", f.cfg.Addrs.RPCTLS, true}} {
-		if l.addr == "" || strings.HasPrefix(l.addr, "unix://") || l.tls && len(s.TLSClientLevels) > 0 {
+	}{
+		{setting: "http_addr", addr: f.cfg.Addrs.HTTP},
+		{setting: "https_addr", addr: f.cfg.Addrs.HTTPS, tls: true},
+		{setting: "rpc_tls_addr", addr: f.cfg.Addrs.RPCTLS, tls: true},
+	}
+	for _, l := range listeners {
+		usesTCP := l.addr != "" && !strings.HasPrefix(l.addr, "unix://")
+		acceptsCertificates := l.tls && len(s.TLSClientLevels) > 0
+		if !usesTCP || acceptsCertificates {
 			continue
 		}
 		addr, err := net.ResolveTCPAddr("tcp", l.addr)
@@ -180,11 +205,13 @@ func (f *Frontend) checkExposure(s config.Config) error {
 		if isLocal(addr) {
 			continue
 		}
+
 		missing := "tokens_file or cluster_tokens"
 		if l.tls {
 			missing += " or tls_client_levels"
 		}
-		return fmt.Errorf("the %s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1", l.setting, l.addr, missing)
+		return fmt.Errorf("the %s %s is open to the network, and no client has a token: set %s, or listen on 127.0.0.1",
+			l.setting, l.addr, missing)
 	}
 	return nil
 }

@@ -17,11 +17,13 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/errno"
 )
 
-// StartHTTP starts the HTTP server if it is enabled, without and with TLS.
+// StartHTTP serves Consul's API, the web page and the monitoring endpoints on the HTTP and HTTPS
+// addresses that are set. dnsAddr is the DNS address that Consul's API reports; "" if DNS is off.
 func (f *Frontend) StartHTTP(dnsAddr string) error {
 	if f.cfg.Addrs.HTTP == "" && f.cfg.Addrs.HTTPS == "" {
 		return nil
 	}
+
 	status := &monitoring.Server{
 		Collect: func(c access.Caller, p *monitoring.Page) error { return f.cfg.Backend.As(c).Metrics(p) },
 		Ready:   f.cfg.Backend.Ready,
@@ -50,6 +52,8 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 		Log: f.cfg.Logs.Std(),
 	})
 	f.life.OnStop("HTTP", func(context.Context) error { return server.Close() })
+
+	const withTLS, withoutTLS = true, false
 	serve := func(l net.Listener, tls bool) {
 		f.life.Go(func() {
 			if err := server.Serve(l, tls); err != nil {
@@ -57,14 +61,16 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 			}
 		})
 	}
+
 	l, err := f.listenHTTP()
 	if err != nil {
 		return err
 	}
-	if l != nil {
+	if l != nil { // nil if HTTP is off, or if its default address is in use
 		f.httpAddr = l.Addr()
-		serve(l, false)
+		serve(l, withoutTLS)
 	}
+
 	if f.cfg.Addrs.HTTPS == "" {
 		return nil
 	}
@@ -72,19 +78,20 @@ func (f *Frontend) StartHTTP(dnsAddr string) error {
 		return err
 	}
 	f.httpsAddr = l.Addr()
-	serve(l, true)
+	serve(l, withTLS)
 	return nil
 }
 
-// listenHTTP opens the listener without TLS, or returns nil if there is none. As for DNS, the agent runs without HTTP if the default
-// address is in use.
+// listenHTTP opens the listener without TLS, or returns nil if there is none. As for DNS, the agent
+// runs without HTTP if the default address is in use.
 func (f *Frontend) listenHTTP() (net.Listener, error) {
 	if f.cfg.Addrs.HTTP == "" {
 		return nil, nil //nolint:nilnil // no listener is not a fault
 	}
 	l, err := f.openListener("HTTP", f.cfg.Addrs.HTTP)
 	if errors.Is(err, errno.AddrInUse) && !f.cfg.Settings.HTTPAddrSet {
-		f.cfg.Logs.Logger("http").Warn("no HTTP: the default address is taken, perhaps by Consul or another agent; choose one with -http-addr",
+		f.cfg.Logs.Logger("http").Warn(
+			"no HTTP: the default address is taken, perhaps by Consul or another agent; choose one with -http-addr",
 			"addr", f.cfg.Addrs.HTTP)
 		return nil, nil //nolint:nilnil // as above
 	}

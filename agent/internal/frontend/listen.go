@@ -15,17 +15,25 @@ import (
 
 // listen opens HOST:PORT or unix://PATH for HTTP or RPC clients.
 func (f *Frontend) listen(addr string) (net.Listener, error) {
-	if f.cfg.Sockets != nil {
+	if f.cfg.Sockets != nil { // a simulated network
 		return f.cfg.Sockets.Listen(addr), nil
 	}
+
 	path, unix := strings.CutPrefix(addr, "unix://")
 	if !unix {
 		return new(net.ListenConfig).Listen(f.life, "tcp", addr)
 	}
+	return f.listenUnix(path)
+}
+
+// listenUnix opens a Unix socket with the mode and group of the settings.
+func (f *Frontend) listenUnix(path string) (net.Listener, error) {
 	mode, group, err := f.socketAccess()
 	if err != nil {
 		return nil, err
 	}
+
+	// An existing file is replaced only if it is a socket that accepts no connection.
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
 		return nil, fmt.Errorf("%s exists and is not a socket", path)
 	}
@@ -33,6 +41,7 @@ func (f *Frontend) listen(addr string) (net.Listener, error) {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%s: %w", path, errno.AddrInUse)
 	}
+
 	// The socket starts in a private folder, so that no client can connect before it has its mode.
 	dir, err := os.MkdirTemp(filepath.Dir(path), "")
 	if err != nil {
@@ -44,20 +53,27 @@ func (f *Frontend) listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = os.Chmod(private, mode)
-	if err == nil && group >= 0 {
-		if err = os.Chown(private, -1, group); err != nil {
-			err = fmt.Errorf("the user of the agent must be a member of socket_group %q: %w", f.cfg.Settings.SocketGroup, err)
-		}
-	}
-	if err == nil {
-		err = os.Rename(private, path)
-	}
-	if err != nil {
+
+	if err := f.publishSocket(private, path, mode, group); err != nil {
 		_ = l.Close()
 		return nil, err
 	}
 	return socket{l, path}, nil
+}
+
+// publishSocket sets the mode of a socket, and its group unless that is -1. Then it moves the
+// socket from its private folder to path.
+func (f *Frontend) publishSocket(private, path string, mode fs.FileMode, group int) error {
+	if err := os.Chmod(private, mode); err != nil {
+		return err
+	}
+	if group >= 0 {
+		if err := os.Chown(private, -1, group); err != nil {
+			return fmt.Errorf("the user of the agent must be a member of socket_group %q: %w",
+				f.cfg.Settings.SocketGroup, err)
+		}
+	}
+	return os.Rename(private, path)
 }
 
 // socketAccess returns the mode of Unix sockets, and the ID of their group or -1.
@@ -70,6 +86,7 @@ func (f *Frontend) socketAccess() (mode fs.FileMode, group int, err error) {
 		}
 		mode = 0o660
 	}
+
 	if f.cfg.Settings.SocketMode != "" {
 		bits, err := strconv.ParseUint(f.cfg.Settings.SocketMode, 8, 9)
 		if err != nil {

@@ -11,18 +11,22 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/errno"
 )
 
-// StartRPC starts the RPC listener. An RPC client can stop the agent.
+// StartRPC starts the RPC listener, and the one with TLS if it is set. The agent quits when a
+// listener fails, or when a client has made it leave the cluster.
 func (f *Frontend) StartRPC() error {
 	log := f.cfg.Logs.Logger("agent.ipc")
 	l, err := f.listen(f.cfg.Addrs.RPC)
 	if errors.Is(err, errno.AddrInUse) {
-		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr", f.cfg.Addrs.RPC, err)
+		return fmt.Errorf("cannot listen for RPC on %s: the address is taken (%w); choose another with -rpc-addr",
+			f.cfg.Addrs.RPC, err)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot listen for RPC: %w; choose another address with -rpc-addr", err)
 	}
-	f.rpcAddr, f.rpcRemote = l.Addr().String(), !isLocal(l.Addr())
+	f.rpcAddr = l.Addr().String()
+	f.rpcRemote = !isLocal(l.Addr())
 	f.reportExposure()
+
 	open := func(c access.Caller) rpc.Backend { return f.cfg.Backend.As(c) }
 	audit := access.Audit{Log: f.cfg.Logs.Logger("access")}
 	server := rpc.New(rpc.Config{Access: f.access.Caller, Watch: f.access.Watch, Audit: audit, Logger: log}, open)
@@ -31,6 +35,7 @@ func (f *Frontend) StartRPC() error {
 			f.cfg.Quit(fmt.Errorf("RPC listener failed: %w", err))
 		}
 	})
+
 	if f.cfg.Addrs.RPCTLS != "" {
 		secure, err := f.openListener("RPC-TLS", f.cfg.Addrs.RPCTLS)
 		if err != nil {
@@ -44,6 +49,7 @@ func (f *Frontend) StartRPC() error {
 			}
 		})
 	}
+
 	f.life.Go(func() {
 		select {
 		case <-server.Left():

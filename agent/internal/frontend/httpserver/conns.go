@@ -32,7 +32,7 @@ const (
 type conns struct {
 	// Programs on this host share an address, so clientLimit does not apply to them.
 	limit, clientLimit int
-	configured         int // limit, if the process may open enough files
+	configured         int // the setting; limit is lower if the process may open too few files
 	refusedLimit       int
 	log                *log.Logger
 
@@ -41,7 +41,7 @@ type conns struct {
 	count    map[netip.Addr]int
 	unused   list.List                  // of *conn, oldest first
 	refused  list.List                  // likewise
-	places   map[net.Conn]*list.Element // in refused
+	places   map[net.Conn]*list.Element // the element of each connection in refused
 	logged   time.Time
 	unlogged int // connections refused since logged
 }
@@ -81,27 +81,35 @@ func (s *conns) accept(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// add returns a connection that must be closed, or nil.
+// add registers a new connection. If that exceeds a limit, the oldest unused connection gives way,
+// which may be the new one. add returns a connection that the caller must close, or nil.
 func (s *conns) add(c *conn) (evicted *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open[c.nc], c.unused = c, s.unused.PushBack(c)
+
+	c.unused = s.unused.PushBack(c)
+	s.open[c.nc] = c
 	s.count[c.addr]++
+
 	oldest := s.unused.Front()
 	var reason string
 	switch {
 	case s.count[c.addr] > s.clientLimit && !c.addr.IsLoopback():
+		// Only a connection of the same client helps. The search ends at c at the latest.
 		for oldest.Value.(*conn).addr != c.addr {
 			oldest = oldest.Next()
 		}
 		reason = fmt.Sprintf("too many connections from %s: http_max_connections_per_client is %d", c.addr, s.clientLimit)
 	case len(s.open) > s.limit && s.limit < s.configured:
-		reason = fmt.Sprintf("too many connections: the agent's limit of open files allows %d; raise it (LimitNOFILE, ulimit -n)", s.limit)
+		reason = fmt.Sprintf("too many connections: the agent's limit of open files allows %d; "+
+			"raise it (LimitNOFILE, ulimit -n)", s.limit)
 	case len(s.open) > s.limit:
 		reason = fmt.Sprintf("too many connections: http_max_connections is %d", s.limit)
-	default:
+	default: // within all limits
 		return nil
 	}
+
+	// An idle connection is closed at once. Any other stays open, so that its request gets an answer.
 	evicted = oldest.Value.(*conn)
 	s.remove(evicted)
 	if evicted.idle {
@@ -120,7 +128,9 @@ func (s *conns) refuse(c *conn, reason string) (evicted *conn) {
 		s.logged = time.Now()
 		s.unlogged = 0
 	}
-	s.places[c.nc], c.expiry = s.refused.PushBack(c), time.AfterFunc(refusalTime, c.close)
+
+	s.places[c.nc] = s.refused.PushBack(c)
+	c.expiry = time.AfterFunc(refusalTime, c.close)
 	if s.refused.Len() <= s.refusedLimit {
 		return nil
 	}
@@ -150,18 +160,21 @@ func (s *conns) isRefused(c *conn) bool {
 	return c.refusal != ""
 }
 
-// changed follows the state of a connection.
+// changed is the ConnState hook of net/http. It forgets closed connections, and lists idle ones as
+// unused.
 func (s *conns) changed(nc net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.open[nc]
 	if c == nil { // evicted
 		if place := s.places[nc]; place != nil && state == http.StateClosed {
-			s.refused.Remove(place).(*conn).expiry.Stop()
+			closed := s.refused.Remove(place).(*conn)
+			closed.expiry.Stop()
 			delete(s.places, nc)
 		}
 		return
 	}
+
 	c.idle = state == http.StateIdle
 	switch {
 	case state == http.StateClosed:

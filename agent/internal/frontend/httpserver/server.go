@@ -95,6 +95,7 @@ func New(cfg Config) *Server {
 	if name, err := os.Hostname(); err == nil {
 		s.hosts[strings.ToLower(name)] = true
 	}
+
 	var life context.Context
 	life, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
@@ -153,6 +154,8 @@ func (s *Server) Close() error {
 	return s.http.Close()
 }
 
+// serve passes a request to its handler, if it comes from no other web site, the caller has the
+// required level, and the connection is within the limits.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff") // a browser must not run a value as a script
 	h := s.handler(r.URL.Path)
@@ -161,15 +164,19 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	needs := h.Level(r)
-	foreign := s.cross.Check(r) != nil
-	if foreign && (needs == access.None || !proxiedPage(r)) || embedded(r) {
-		s.cfg.Audit.Refused(access.Caller{
-			Name: access.Anonymous,
-			Addr: r.RemoteAddr,
-		}, r.Method+" "+r.URL.Path, "comes from another web site")
+
+	// Behind a proxy, a request of the agent's own page also looks cross-origin. It may pass if it
+	// has the page's token, but only to a handler for which that token is checked.
+	crossOrigin := s.cross.Check(r) != nil
+	fromOtherSite := crossOrigin && (needs == access.None || !proxiedPage(r))
+	if fromOtherSite || embeddedByOtherSite(r) {
+		anonymous := access.Caller{Name: access.Anonymous, Addr: r.RemoteAddr}
+		s.cfg.Audit.Refused(anonymous, r.Method+" "+r.URL.Path, "comes from another web site")
 		http.Error(w, "requests of other web sites are rejected", http.StatusForbidden)
 		return
 	}
+
+	// A request that needs no level is answered even above the connection limits.
 	c := r.Context().Value(connKey{}).(*conn)
 	if needs == access.None {
 		if s.conns.isRefused(c) {
@@ -178,45 +185,42 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r)
 		return
 	}
-	client := access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}
-	reason := ""
-	check := r.Header[access.CheckHeader] != nil
-	switch {
-	case foreign:
-		client.TLS = nil // only the token counts: a browser presents its certificate for any page
-	case !c.addr.IsLoopback():
-	case !s.local(r.Host):
-		reason = ", because the Host header does not name this host; or use localhost"
-	case check && needs > access.Read, r.Header[access.ScopedCheckHeader] != nil:
-		reason = ", because the request comes from a health check"
-	default:
-		client.Local = true
-	}
+
+	client, hint := s.clientOf(r, c, needs, crossOrigin)
 	identified := s.cfg.Guard.Caller(client)
-	if identified.Unchecked {
+	if identified.Unchecked { // the agent cannot tell at the moment whether the token is valid
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, api.ErrTokenUnchecked.Error(), http.StatusServiceUnavailable)
 		return
 	}
+
+	// A health check without a token may only read, because its output shows the answer.
 	caller := identified
 	caller.Addr = r.RemoteAddr
-	if check && client.Local && client.Token == "" { // the output of the check shows the answer
+	if fromHealthCheck(r) && client.Local && client.Token == "" {
 		caller.Level = min(caller.Level, access.Read)
 	}
+
+	// Refuse a caller whose level is too low, with the most specific hint.
 	if caller.Unprivileged {
-		reason = ", or a user in admin_group"
+		hint = ", or a user in admin_group"
 	}
 	if expiry := caller.Expiry(); expiry != "" {
-		reason = "; " + expiry
+		hint = "; " + expiry
 	}
 	if caller.Level < needs {
-		s.cfg.Audit.Refused(caller, r.Method+" "+r.URL.Path, caller.Lacks(needs)) // the query may have a token
-		http.Error(w, fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, reason), http.StatusForbidden)
+		// Log only the path, because the query may have a token.
+		s.cfg.Audit.Refused(caller, r.Method+" "+r.URL.Path, caller.Lacks(needs))
+		text := fmt.Sprintf("Permission denied: this needs a token of level %s%s", needs, hint)
+		http.Error(w, text, http.StatusForbidden)
 		return
 	}
+
 	if !readBody(w, r, needs) {
 		return
 	}
+
+	// Above a connection limit, only a vital request is answered, as the last of its connection.
 	if refusal := s.conns.use(c); refusal != "" {
 		w.Header().Set("Connection", "close")
 		if s.cfg.Vital == nil || !s.cfg.Vital(r) {
@@ -226,18 +230,49 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		s.conns.extend(c)
 	}
-	if client.Token != "" || needs == access.Read { // a reload must get its answer, and only reads last
-		defer s.cfg.Guard.Watch(client, identified, c.close)()
+
+	// Close the connection if the client's rights change during the request. Writes without a token
+	// are exempt: they end soon, and a reload that changes the rights must still get its answer.
+	if client.Token != "" || needs == access.Read {
+		stopWatching := s.cfg.Guard.Watch(client, identified, c.close)
+		defer stopWatching()
 	}
+
 	if batch, ok := c.nc.(*batchConn); ok {
 		w = batchWriter{w, batch}
 	}
 	h.ServeHTTP(sharingWriter{w}, r.WithContext(access.WithCaller(r.Context(), caller)))
 }
 
-// embedded reports whether a page of another site has sent the request, other than by a link. Even
+// clientOf returns the credentials of a request, including whether it has the rights of a program on
+// this host. If a request over loopback lacks them, hint can say why, for the end of a refusal.
+func (s *Server) clientOf(r *http.Request, c *conn, needs access.Level, crossOrigin bool) (client access.Client, hint string) {
+	client = access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}
+
+	// A client could gain rights by registering a check that calls the agent. So a check counts as
+	// local only for reads, and never if a token with a scope has registered it.
+	checkWrites := fromHealthCheck(r) && needs > access.Read
+	scopedCheck := r.Header[access.ScopedCheckHeader] != nil
+
+	switch {
+	case crossOrigin:
+		client.TLS = nil // only the token counts: a browser presents its certificate for any page
+	case !c.addr.IsLoopback(): // another host has only its token or certificate
+	case !s.isLocalHost(r.Host): // may be DNS rebinding
+		hint = ", because the Host header does not name this host; or use localhost"
+	case checkWrites || scopedCheck:
+		hint = ", because the request comes from a health check"
+	default:
+		client.Local = true
+	}
+	return client, hint
+}
+
+func fromHealthCheck(r *http.Request) bool { return r.Header[access.CheckHeader] != nil }
+
+// embeddedByOtherSite reports whether a page of another site has sent the request, other than by a link. Even
 // a GET can make the agent ask all members, and its status shows whether an entry exists.
-func embedded(r *http.Request) bool {
+func embeddedByOtherSite(r *http.Request) bool {
 	site := r.Header.Get("Sec-Fetch-Site")
 	return (site == "cross-site" || site == "same-site") && r.Header.Get("Sec-Fetch-Dest") != "document"
 }
@@ -279,9 +314,9 @@ func token(r *http.Request) string {
 	return r.URL.Query().Get("token")
 }
 
-// local reports whether a Host header names this host. A web page can let its own host name point to 127.0.0.1 (DNS rebinding). Then
-// the browser sends that name.
-func (s *Server) local(host string) bool {
+// isLocalHost reports whether a Host header is a name of this host, an IP address, or empty. A web page can
+// let its own host name point to 127.0.0.1 (DNS rebinding). Then the browser sends that name.
+func (s *Server) isLocalHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -296,6 +331,7 @@ func readBody(w http.ResponseWriter, r *http.Request, needs access.Level) bool {
 	if r.ContentLength == 0 {
 		return true
 	}
+
 	limit := int64(maxBody)
 	if needs == access.Read {
 		limit = maxReadBody

@@ -22,11 +22,14 @@ func (w sharingWriter) Write(p []byte) (sent int, err error) {
 	if len(p) < sharedSize {
 		return w.ResponseWriter.Write(p)
 	}
+
 	shared := unique.Make(string(p))
 	part := make([]byte, sharedPart)
-	for text := shared.Value(); sent < len(text) && err == nil; {
+	text := shared.Value()
+	for sent < len(text) && err == nil {
+		size := copy(part, text[sent:])
 		var n int
-		n, err = w.ResponseWriter.Write(part[:copy(part, text[sent:])])
+		n, err = w.ResponseWriter.Write(part[:size])
 		sent += n
 	}
 	runtime.KeepAlive(shared) // so that later clients find it

@@ -23,6 +23,7 @@ func LoadTLS(cert, key, clientCA string, report func(error)) (*tls.Config, error
 	if clientCA == "" {
 		return cfg, nil
 	}
+
 	cfg.ClientAuth = tls.RequireAndVerifyClientCert
 	cfg.SessionTicketsDisabled = true // each connection is verified with the current authorities
 	a := &authorities{path: clientCA, report: report, cfg: cfg}
@@ -40,6 +41,8 @@ type authorities struct {
 	failure string // the last reported error
 }
 
+// config returns the settings for a handshake. It reads the file again at most once a second. If that
+// fails, the previous authorities stay in use, and a repeated error is reported only once.
 func (a *authorities) config(*tls.ClientHelloInfo) (*tls.Config, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

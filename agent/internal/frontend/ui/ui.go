@@ -1,5 +1,5 @@
-// Package ui serves the web page: static files without any data. The page reads its data from packages webapi and consulapi, which
-// check what the browser may do.
+// Package ui serves the web page: static files without any data. The page reads its data from
+// packages webapi and consulapi, which check what the browser may do.
 package ui
 
 import (
@@ -24,8 +24,8 @@ const (
 //go:embed page
 var page embed.FS
 
-// headers of all answers. Names and values of members are untrusted: the browser runs only the scripts of the page, and refuses to
-// interpret text as HTML (trusted types).
+// headers are sent with each file. Names and values of members are untrusted: the browser runs only
+// the scripts of the page, and refuses to interpret text as HTML (trusted types).
 var headers = map[string]string{
 	"Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
@@ -36,7 +36,7 @@ var headers = map[string]string{
 	"Cache-Control":                "no-cache", // ask whether the agent has a new version
 }
 
-// types do not depend on the tables of the host.
+// types has the media type of each file extension, so that it does not depend on the host's tables.
 var types = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
@@ -50,13 +50,14 @@ type Handler struct{}
 // Level returns access.None: the page has a form for the token.
 func (Handler) Level(*http.Request) access.Level { return access.None }
 
-// ServeHTTP answers a request.
+// ServeHTTP serves the embedded files below /ui/, and redirects / and /ui there.
 func (Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/" || r.URL.Path+"/" == home {
 		w.Header().Set("Location", home[1:]) // relative, because a proxy may serve the agent below a path
 		w.WriteHeader(http.StatusFound)
 		return
 	}
+
 	name, ok := strings.CutPrefix(r.URL.Path, home)
 	if name == "" {
 		name = "index.html"
@@ -71,10 +72,11 @@ func (Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "method "+r.Method+" not allowed", http.StatusMethodNotAllowed)
 		return
 	}
+
 	for key, value := range headers {
 		w.Header().Set(key, value)
 	}
 	w.Header().Set("Content-Type", types[path.Ext(name)])
-	w.Header().Set("ETag", fmt.Sprintf("%q", fmt.Sprintf("%x", sha256.Sum256(content))))
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256(content)))
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }
