@@ -42,7 +42,12 @@ var agentEndpoints = map[string]endpoint{
 // maxDefinition is the limit for the body of a registration, in bytes.
 const maxDefinition = 1 << 20
 
-// level of Consul's API that clients compare with. Nomad needs 1.8.0.
+// strictFields is off: unknown fields of a definition are ignored if they are empty, because newer
+// clients send more fields.
+const strictFields = false
+
+// consulVersion is the version of Consul that the agent reports. Clients compare it with the version
+// that they require: Nomad needs 1.8.0.
 const consulVersion = "1.16.0"
 
 // self describes this agent. Prometheus, Fabio and Nomad do not start without some of the fields.
@@ -52,12 +57,14 @@ func (s *Server) self(q *query) (answer, error) {
 	if !ok {
 		return answer{}, errors.New("the agent is starting")
 	}
-	port := -1
-	addrs := []string{}
+
+	dnsPort := -1 // DNS is off
+	dnsAddrs := []string{}
 	if host, text, err := net.SplitHostPort(s.cfg.DNSAddr); err == nil {
-		port, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
-		addrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
+		dnsPort, _ = strconv.Atoi(text) // SplitHostPort of a listener's address returns a number
+		dnsAddrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
 	}
+
 	known, err := q.backend.Coordinate(m.Name) // without one, all numbers are 0
 	if err != nil {
 		return answer{}, err
@@ -66,6 +73,7 @@ func (s *Server) self(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+
 	coord := known.Coord
 	coord.Vec = notNil(coord.Vec)
 	return answer{body: map[string]any{
@@ -83,8 +91,8 @@ func (s *Server) self(q *query) (answer, error) {
 			"ConnectEnabled": false,
 			"GRPCPort":       -1,
 			"GRPCTLSPort":    -1,
-			"DNSPort":        port,
-			"DNSAddrs":       addrs,
+			"DNSPort":        dnsPort,
+			"DNSAddrs":       dnsAddrs,
 		},
 		"Coord":  coord,
 		"Member": newMember(m),
@@ -102,7 +110,8 @@ func (s *Server) members(q *query) (answer, error) {
 	return answer{body: list}, nil
 }
 
-// localService returns a service of this agent as it was registered. Clients compare it with what they have sent.
+// localService returns a service of this agent as it was registered.
+// Clients compare it with what they have sent.
 func (q *query) localService(r backend.LocalService) serviceShape {
 	ip, _ := netip.ParseAddr(r.Address) // a host name is no address
 	s := serviceShape{
@@ -122,8 +131,8 @@ func (q *query) localService(r backend.LocalService) serviceShape {
 	return s
 }
 
-// localCheck returns a check of this agent.
-func (q *query) localCheck(c backend.LocalCheck, of *backend.LocalService) checkShape {
+// localCheck converts a check of this agent. owner is its service, or nil for a check of the node.
+func (q *query) localCheck(c backend.LocalCheck, owner *backend.LocalService) checkShape {
 	shape := checkShape{
 		Node:        q.view.Load().Local,
 		CheckID:     c.ID,
@@ -136,8 +145,10 @@ func (q *query) localCheck(c backend.LocalCheck, of *backend.LocalService) check
 		Timeout:     duration(c.Timeout),
 		ServiceTags: []string{},
 	}
-	if of != nil && c.ServiceID != "" {
-		shape.ServiceID, shape.ServiceName, shape.ServiceTags = of.ID, of.Name, notNil(of.Tags)
+	if owner != nil && c.ServiceID != "" {
+		shape.ServiceID = owner.ID
+		shape.ServiceName = owner.Name
+		shape.ServiceTags = notNil(owner.Tags)
 	}
 	return shape
 }
@@ -174,31 +185,38 @@ func (q *query) find(id string) (backend.LocalService, error) {
 	}
 	i := slices.IndexFunc(services, func(r backend.LocalService) bool { return r.ID == id })
 	if i < 0 {
-		return backend.LocalService{}, unknown("service", id)
+		return backend.LocalService{}, unknownID("service", id)
 	}
 	return services[i], nil
 }
 
-func unknown(what, id string) error {
-	return &statusError{http.StatusNotFound, fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", what, id, what, what)}
+func unknownID(what, id string) error {
+	text := fmt.Sprintf("Unknown %s ID %q. Ensure that the %s ID is passed, not the %s name.", what, id, what, what)
+	return &statusError{http.StatusNotFound, text}
 }
 
-// agentService returns a service of this agent. It waits while its hash is that of the query.
+// agentService returns a service of this agent. If the client sends the current hash of the service
+// in ?hash, the answer waits for a change, or for the end of the wait time.
 func (s *Server) agentService(q *query) (answer, error) {
-	ctx, cancel := q.patience()
+	ctx, cancel := q.waitContext()
 	defer cancel()
+
 	for {
 		_, newer := q.view.Watch() // each change of a definition is published
 		r, err := q.find(q.arg)
 		if err != nil {
 			return answer{}, err
 		}
-		if shape := q.localService(r); shape.ContentHash != q.values.Get("hash") || ctx.Err() != nil {
+		shape := q.localService(r)
+		changed := shape.ContentHash != q.values.Get("hash")
+		if changed || ctx.Err() != nil {
 			return answer{body: shape, hash: shape.ContentHash}, nil
 		}
+
 		select {
-		case <-newer:
+		case <-newer: // compare again
 		case <-ctx.Done():
+			// If only the wait time is over, the next round sends the unchanged service.
 			if q.Context().Err() != nil {
 				return answer{}, errGone
 			}
@@ -206,6 +224,7 @@ func (s *Server) agentService(q *query) (answer, error) {
 	}
 }
 
+// agentChecks returns the checks of this agent by ID, with those that stand for maintenance.
 func (s *Server) agentChecks(q *query) (answer, error) {
 	services := map[string]*backend.LocalService{}
 	local, err := q.backend.LocalServices()
@@ -215,6 +234,7 @@ func (s *Server) agentChecks(q *query) (answer, error) {
 	for _, r := range local {
 		services[r.ID] = &r
 	}
+
 	checks := map[string]checkShape{}
 	all, err := q.backend.LocalChecks()
 	if err != nil {
@@ -276,10 +296,13 @@ func (s *Server) healthByID(q *query) (answer, error) {
 	return answer{body: q.localHealth(r), code: healthCode(r.Instance.Status)}, nil
 }
 
+// healthByName returns the health of this agent's instances of a service. The worst one decides the
+// HTTP status. Without an instance, the status is 404, and the text form is "critical".
 func (s *Server) healthByName(q *query) (answer, error) {
 	if err := q.backend.SeeServices(q.arg); err != nil {
 		return answer{}, err
 	}
+
 	list := []localHealth{}
 	worst := service.Passing
 	local, err := q.backend.LocalServices()
@@ -294,6 +317,7 @@ func (s *Server) healthByName(q *query) (answer, error) {
 			}
 		}
 	}
+
 	a := answer{body: list, code: healthCode(worst)}
 	if len(list) == 0 {
 		a.code = http.StatusNotFound
@@ -319,11 +343,12 @@ func readObject(q *query) (map[string]any, error) {
 	return object, nil
 }
 
-// done returns the answer to a change of the registry.
-func done(what, id string, err error) (answer, error) {
+// registryAnswer converts the result of a change of the registry to Consul's answer. what is "service" or
+// "check", for the error about an unknown ID.
+func registryAnswer(what, id string, err error) (answer, error) {
 	switch {
 	case backend.Unknown(err):
-		return answer{}, unknown(what, id)
+		return answer{}, unknownID(what, id)
 	case errors.Is(err, atomicfile.ErrNotSaved):
 		return answer{}, &statusError{http.StatusInternalServerError, err.Error()}
 	case errors.Is(err, backend.ErrNotTTL):
@@ -336,9 +361,9 @@ func done(what, id string, err error) (answer, error) {
 	return answer{}, nil
 }
 
-// register adds a service. Unknown fields are ignored if they are empty, because newer clients send more.
+// register adds a service to this agent.
 func (s *Server) register(q *query) (answer, error) {
-	replace, err := q.is("replace-existing-checks")
+	replace, err := q.boolParam("replace-existing-checks")
 	if err != nil {
 		return answer{}, err
 	}
@@ -346,16 +371,17 @@ func (s *Server) register(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	d, err := definition.ServiceFromObject(object, false)
+
+	d, err := definition.ServiceFromObject(object, strictFields)
 	if err != nil {
 		return answer{}, badRequest(err.Error())
 	}
-	return done("service", d.ID, q.backend.Register(d, replace))
+	return registryAnswer("service", d.ID, q.backend.Register(d, replace))
 }
 
 func (s *Server) deregister(q *query) (answer, error) {
 	_, err := q.backend.ServiceDeregister(q.Context(), api.ServiceDeregisterRequest{ID: q.arg})
-	return done("service", q.arg, err)
+	return registryAnswer("service", q.arg, err)
 }
 
 // maintenance takes a service, or without an ID all services of this agent, out of traffic.
@@ -371,12 +397,13 @@ func (s *Server) maintenance(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, badRequest(fmt.Sprintf("Invalid value for enable: %q", text))
 	}
+
 	_, err = q.backend.ServiceMaintenance(q.Context(), api.ServiceMaintenanceRequest{
 		ID:     q.arg,
 		On:     on,
 		Reason: q.values.Get("reason"),
 	})
-	return done("service", q.arg, err)
+	return registryAnswer("service", q.arg, err)
 }
 
 func (s *Server) registerCheck(q *query) (answer, error) {
@@ -384,20 +411,23 @@ func (s *Server) registerCheck(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	c, err := definition.CheckFromObject(object, false)
+	c, err := definition.CheckFromObject(object, strictFields)
 	if err != nil {
 		return answer{}, badRequest(err.Error())
 	}
-	if err := q.backend.RegisterCheck(c); backend.Unknown(err) {
+
+	err = q.backend.RegisterCheck(c)
+	if backend.Unknown(err) { // the unknown ID is that of the check's service
 		return answer{}, &statusError{http.StatusNotFound, fmt.Sprintf("ServiceID %q does not exist", c.ServiceID)}
-	} else if err != nil {
-		return done("check", c.ID, err)
+	}
+	if err != nil {
+		return registryAnswer("check", c.ID, err)
 	}
 	return answer{}, nil
 }
 
 func (s *Server) deregisterCheck(q *query) (answer, error) {
-	return done("check", q.arg, q.backend.DeregisterCheck(q.arg))
+	return registryAnswer("check", q.arg, q.backend.DeregisterCheck(q.arg))
 }
 
 // report returns an endpoint that sets the status of a ttl check.
@@ -416,6 +446,7 @@ func (s *Server) updateCheck(q *query) (answer, error) {
 	if err := json.Unmarshal(body, &update); err != nil {
 		return answer{}, badRequest("Request decode failed: " + err.Error())
 	}
+
 	status := service.Status(update.Status)
 	if !slices.Contains([]service.Status{service.Passing, service.Warning, service.Critical}, status) {
 		return answer{}, badRequest(fmt.Sprintf("Invalid check status: '%s'", definition.Printable(update.Status)))
@@ -425,5 +456,5 @@ func (s *Server) updateCheck(q *query) (answer, error) {
 
 func (q *query) setCheck(status service.Status, output string) (answer, error) {
 	_, err := q.backend.CheckUpdate(q.Context(), api.CheckUpdateRequest{ID: q.arg, Status: status, Output: output})
-	return done("check", q.arg, err)
+	return registryAnswer("check", q.arg, err)
 }

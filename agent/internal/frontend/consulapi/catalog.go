@@ -14,25 +14,26 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// catalog has the nodes and services of the latest view. Each has the index of its last change, so that an answer gets a new
-// index only if its content has changed. Indexes are times (see indexUnit): they grow, also over a restart of the
-// agent. Names are compared without case. Safe for concurrent use.
+// catalog gives Consul's blocking queries an index that grows only when the content of their answer
+// changes. It has the nodes and services of the latest view, each with the index of its last change.
+// Indexes are times (see indexUnit), so they also grow over a restart of the agent. Names are
+// compared without case. Safe for concurrent use.
 //
 // Most clients follow a few services. So it has only the services that were asked for, until a client
 // asks for all, or for more than maxFollowed.
 type catalog struct {
 	datacenter string
 
-	mu       sync.Mutex
-	snap     *view.Snapshot
-	index    uint64          // of the last change
-	removed  uint64          // of the last removal of a node or service
-	hosts    uint64          // of the last change of a node, apart from its health
-	defined  uint64          // likewise of a node or an instance
-	restated uint64          // of the last change of the state of another site
-	followed map[string]bool // by name in lower case, as services; nil means all
-	nodes    map[string]*node
-	services map[string]serviceNodes
+	mu              sync.Mutex
+	snap            *view.Snapshot
+	index           uint64          // of the last change
+	removalIndex    uint64          // of the last removal of a node or service
+	hostIndex       uint64          // of the last change of a node, apart from its health
+	definitionIndex uint64          // of the last change of a node or an instance, apart from its health
+	siteStateIndex  uint64          // of the last change of the state of another site
+	followed        map[string]bool // names in lower case, like the keys of services; nil means all
+	nodes           map[string]*node
+	services        map[string]serviceNodes
 }
 
 const maxFollowed = 64
@@ -49,7 +50,7 @@ type host struct {
 	addr   netip.Addr
 	shape  nodeShape
 	check  checkShape        // serfHealth
-	own    *service.Instance // see view.Member
+	own    *service.Instance // the node's own checks, maintenance and tagged addresses; may be nil
 
 	external *view.External // nil for a member
 }
@@ -79,12 +80,12 @@ func (n *node) find(name, id string) *instance {
 type instance struct {
 	service.Instance
 	standing
-	state  service.State
-	reason string // of the state
-	node   *host  // not the node, which would keep old versions of its other instances
-	index  uint64
-	create uint64
-	modify uint64 // index of the last change of the definition
+	state       service.State
+	reason      string // of the state
+	node        *host  // not the node, which would keep old versions of its other instances
+	index       uint64 // of the last change, including health
+	createIndex uint64 // of its first appearance
+	modifyIndex uint64 // index of the last change of the definition
 
 	once   sync.Once
 	health []byte // JSON of healthShape
@@ -93,20 +94,21 @@ type instance struct {
 func newCatalog() *catalog {
 	now := newIndex(0)
 	return &catalog{
-		index:    now,
-		removed:  now,
-		hosts:    now,
-		defined:  now,
-		snap:     &view.Snapshot{},
-		followed: map[string]bool{},
-		nodes:    map[string]*node{},
-		services: map[string]serviceNodes{},
+		index:           now,
+		removalIndex:    now,
+		hostIndex:       now,
+		definitionIndex: now,
+		snap:            &view.Snapshot{},
+		followed:        map[string]bool{},
+		nodes:           map[string]*node{},
+		services:        map[string]serviceNodes{},
 	}
 }
 
 // indexUnit is the unit of indexes in microseconds. It keeps them within the 14 digits that Lua prints.
 const indexUnit = 100
 
+// newIndex returns the current time as an index, and at least last+1.
 func newIndex(last uint64) uint64 {
 	return max(last+1, uint64(max(1, time.Now().UnixMicro()/indexUnit))) //nolint:gosec // above zero
 }
@@ -118,14 +120,21 @@ func (c *catalog) update(snap *view.Snapshot) {
 	if snap.Rev <= c.snap.Rev {
 		return
 	}
+
 	names := snap.Marks.Changed(c.snap.Marks)
 	for was, is := range view.Changes(c.snap.Nodes(), snap.Nodes()) {
 		names = append(names, cmp.Or(is, was).Name)
 	}
-	if is, was := snap.Confidence, c.snap.Confidence; is.Site != "" && (is.Synced != was.Synced || is.Isolated != was.Isolated) {
+
+	// The answers about another site also change when it becomes up, stale or down.
+	current := snap.Confidence
+	previous := c.snap.Confidence
+	stateChanged := current.Synced != previous.Synced || current.Isolated != previous.Isolated
+	if current.Site != "" && stateChanged {
 		c.index = newIndex(c.index)
-		c.restated = c.index
+		c.siteStateIndex = c.index
 	}
+
 	c.snap = snap
 	c.refresh(names)
 }
@@ -142,6 +151,7 @@ func (c *catalog) follow(name string) {
 	default:
 		c.followed[strings.ToLower(name)] = true
 	}
+
 	var names []string
 	for _, m := range c.snap.Nodes() {
 		if c.mayOffer(m) {
@@ -165,46 +175,49 @@ func (c *catalog) mayOffer(m *view.Member) bool {
 	return slices.ContainsFunc(fromTags, followed)
 }
 
-// refresh updates the nodes of members.
+// refresh updates the named nodes from the view, and then the lists of their services.
 func (c *catalog) refresh(names []string) {
-	nodes, services := map[string]bool{}, map[string]bool{} // that change
+	changedNodes := map[string]bool{}
+	changedServices := map[string]bool{}
 	for _, name := range names {
-		c.replace(name, nodes, services)
+		c.replace(name, changedNodes, changedServices)
 	}
-	c.rebuild(nodes, services)
+	c.rebuild(changedNodes, changedServices)
 }
 
-// replace updates or removes a node, and adds it and its services to those that change.
-func (c *catalog) replace(name string, nodes, services map[string]bool) {
-	old, next, index := c.nodes[name], (*node)(nil), newIndex(c.index)
-	if m, ok := c.snap.Node(name); ok && m.Status != view.StatusLeft && m.Status != view.StatusNone {
-		if old != nil || c.mayOffer(m) {
-			next = c.newNode(m, old, index)
-		}
+// replace updates, adds or removes one node according to the view, and advances the indexes that
+// this affects. It records what clients see as changed in changedNodes and changedServices.
+func (c *catalog) replace(name string, changedNodes, changedServices map[string]bool) {
+	old := c.nodes[name] // nil if the node is new
+	index := newIndex(c.index)
+
+	var next *node // stays nil if the node does not belong in the catalog
+	m, known := c.snap.Node(name)
+	inCluster := known && m.Status != view.StatusLeft && m.Status != view.StatusNone
+	if inCluster && (old != nil || c.mayOffer(m)) {
+		next = c.newNode(m, old, index)
 	}
 	if old == nil && next == nil {
 		return
 	}
-	if old == nil || next == nil || next.shape.ModifyIndex != old.shape.ModifyIndex {
-		c.hosts = index
-		c.defined = index
+
+	addedOrRemoved := old == nil || next == nil
+	if addedOrRemoved || next.shape.ModifyIndex != old.shape.ModifyIndex {
+		c.hostIndex = index
+		c.definitionIndex = index
 	}
-	changed := old == nil || next == nil || next.host != old.host
-	for _, pair := range [][2]*node{{old, next}, {next, old}} {
-		if pair[0] == nil {
-			continue
-		}
-		for _, i := range pair[0].instances {
-			other := pair[1].find(i.Name, i.ID)
-			if other != i {
-				services[strings.ToLower(i.Name)] = true
-				changed = true
-			}
-			if other == nil || other.modify != i.modify {
-				c.defined = index
-			}
-		}
+
+	// newNode reuses the host and the instances that are unchanged, so pointers can be compared.
+	changed := addedOrRemoved || next.host != old.host
+	if old != nil {
+		removedOrChanged := c.markDifferences(old, next, index, changedServices)
+		changed = changed || removedOrChanged
 	}
+	if next != nil {
+		addedOrChanged := c.markDifferences(next, old, index, changedServices)
+		changed = changed || addedOrChanged
+	}
+
 	if next != nil {
 		next.index = index
 		if !changed {
@@ -213,18 +226,37 @@ func (c *catalog) replace(name string, nodes, services map[string]bool) {
 		c.nodes[name] = next
 	} else {
 		delete(c.nodes, name)
-		c.removed = index
+		c.removalIndex = index
 	}
 	if changed {
-		nodes[name] = true
+		changedNodes[name] = true
 		c.index = index
 	}
 }
 
-// rebuild updates the lists of the services that change, each once, because in a large cluster many members change together.
-func (c *catalog) rebuild(nodes, services map[string]bool) {
+// markDifferences reports whether n has instances that are missing or different in another version
+// of the node, which may be nil. It adds their services to changedServices. If more than their
+// health differs, index becomes the index of the last change of a definition.
+func (c *catalog) markDifferences(n, other *node, index uint64, changedServices map[string]bool) (differs bool) {
+	for _, i := range n.instances {
+		counterpart := other.find(i.Name, i.ID)
+		if counterpart != i {
+			changedServices[strings.ToLower(i.Name)] = true
+			differs = true
+		}
+		if counterpart == nil || counterpart.modifyIndex != i.modifyIndex {
+			c.definitionIndex = index
+		}
+	}
+	return differs
+}
+
+// rebuild updates the instance lists of the changed services. It builds each list only once, because
+// in a large cluster many members change together.
+func (c *catalog) rebuild(changedNodes, changedServices map[string]bool) {
+	// Collect the current instances of the changed nodes, by service.
 	added := map[string][]*instance{}
-	for name := range nodes {
+	for name := range changedNodes {
 		if n := c.nodes[name]; n != nil {
 			for _, i := range n.instances {
 				name := strings.ToLower(i.Name)
@@ -232,16 +264,19 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 			}
 		}
 	}
-	for name := range services {
+
+	// In each list, they replace the previous instances of those nodes.
+	for name := range changedServices {
 		list := slices.DeleteFunc(slices.Clone(c.services[name].list), func(i *instance) bool {
-			return nodes[i.node.shape.Node]
+			return changedNodes[i.node.shape.Node]
 		})
 		list = append(list, added[name]...)
 		if len(list) == 0 {
 			delete(c.services, name)
-			c.removed = c.index
+			c.removalIndex = c.index
 			continue
 		}
+
 		slices.SortFunc(list, func(a, b *instance) int {
 			return cmp.Or(strings.Compare(a.node.shape.Node, b.node.shape.Node), strings.Compare(a.ID, b.ID))
 		})
@@ -250,13 +285,15 @@ func (c *catalog) rebuild(nodes, services map[string]bool) {
 	}
 }
 
-// newNode returns the node of a member. What has not changed since old keeps its index and its instances.
+// newNode builds the node of a member, with its instances of the followed services. old is the
+// previous version, or nil. Its unchanged parts are reused with their indexes; the others get index.
 func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
-	var was *host
+	var oldHost *host
 	if old != nil {
-		was = old.host
+		oldHost = old.host
 	}
-	n := &node{host: c.newHost(m, c.snap.Marks.Of(m.Name), was, index)}
+	n := &node{host: c.newHost(m, c.snap.Marks.Of(m.Name), oldHost, index)}
+
 	var registered []service.Instance
 	for i := range m.Registered {
 		if c.follows(m.Registered[i].Name) {
@@ -264,30 +301,32 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 		}
 	}
 	services, _ := service.Instances(m.Tags, registered) // the DNS server logs tags that cannot be read
+
 	for _, s := range services {
 		if !c.follows(s.Name) {
 			continue
 		}
-		i := old.find(s.Name, s.ID)
-		if i == nil || n.host != was || !i.Equal(s) {
-			create := index
-			modify := index
-			if i != nil {
-				create = i.create
-				if sameDefinition(i.Instance, s) {
-					modify = i.modify
-				}
-			}
-			i = &instance{
-				Instance: s,
-				node:     n.host,
-				index:    index,
-				create:   create,
-				modify:   modify,
-				standing: standing{unit: service.DefaultWeight},
-			}
-			i.state, i.reason = service.Classify(n.member, s)
+		previous := old.find(s.Name, s.ID)
+		if previous != nil && n.host == oldHost && previous.Equal(s) {
+			n.instances = append(n.instances, previous)
+			continue
 		}
+
+		i := &instance{
+			Instance:    s,
+			node:        n.host,
+			index:       index,
+			createIndex: index,
+			modifyIndex: index,
+			standing:    standing{unit: service.DefaultWeight},
+		}
+		if previous != nil {
+			i.createIndex = previous.createIndex
+			if sameDefinition(previous.Instance, s) {
+				i.modifyIndex = previous.modifyIndex
+			}
+		}
+		i.state, i.reason = service.Classify(n.member, s)
 		n.instances = append(n.instances, i)
 	}
 	return n
@@ -313,11 +352,13 @@ func sameDefinition(a, b service.Instance) bool {
 	return a.Equal(b)
 }
 
-// newHost returns old, which may be nil, if clients would see no difference.
+// newHost converts a member to Consul's node with its serfHealth check. old is the previous version,
+// or nil. It is returned if clients would see no difference. Otherwise the changed parts get index.
 func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
 	if m.External != nil {
 		return c.externalHost(m, old, index)
 	}
+
 	status := service.Passing
 	output := "Agent alive and reachable"
 	switch {
@@ -330,27 +371,35 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 		status = service.Critical
 		output = "the agent is leaving the cluster"
 	}
+
 	member := m.Node(mark)
 	addr := m.Addr.Unmap()
-	create := index
-	modify := index
 	var own *service.Instance
 	if m.Own != nil {
 		own = new(*m.Own) // m.Own would keep old versions of the member's instances
 	}
+
 	sameNode := old != nil && old.external == nil && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta)
-	if sameNode && output == old.check.Output && member.Flapping == old.member.Flapping && slices.Equal(member.Down, old.member.Down) {
-		if own == old.own || own != nil && old.own != nil && own.Equal(*old.own) { // own has the tagged addresses
+	if sameNode {
+		sameHealth := output == old.check.Output &&
+			member.Flapping == old.member.Flapping &&
+			slices.Equal(member.Down, old.member.Down)
+		if sameHealth && equalInstances(own, old.own) { // own has the tagged addresses
 			return old
 		}
 	}
+
+	// A change of health alone does not advance the ModifyIndex of the node.
 	tagged := nodeAddresses(m)
+	modify := index
 	if sameNode && maps.Equal(tagged, old.shape.TaggedAddresses) {
 		modify = old.shape.ModifyIndex
 	}
+	create := index
 	if old != nil {
 		create = old.shape.CreateIndex
 	}
+
 	return &host{
 		member: member,
 		addr:   addr,
@@ -378,6 +427,14 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 	}
 }
 
+// equalInstances reports whether two instances are equal, or both nil.
+func equalInstances(a, b *service.Instance) bool {
+	if a == b {
+		return true
+	}
+	return a != nil && b != nil && a.Equal(*b)
+}
+
 // nodeAddresses returns the tagged addresses of a member, with those that Consul adds.
 func nodeAddresses(m *view.Member) map[string]string {
 	tagged := map[string]string{}
@@ -386,8 +443,10 @@ func nodeAddresses(m *view.Member) map[string]string {
 		if ip.Is6() {
 			family = "_ipv6"
 		}
-		tagged[name], tagged[name+family] = ip.String(), ip.String()
+		tagged[name] = ip.String()
+		tagged[name+family] = ip.String()
 	}
+
 	wan, err := netip.ParseAddr(m.WANAddress())
 	if err != nil {
 		wan = m.Addr.Unmap()
@@ -405,7 +464,7 @@ func (c *catalog) service(name string) serviceNodes {
 	if s, ok := c.services[strings.ToLower(name)]; ok {
 		return s
 	}
-	return serviceNodes{index: c.removed}
+	return serviceNodes{index: c.removalIndex}
 }
 
 // node returns a node, or nil, and the index of its last change.
@@ -414,6 +473,7 @@ func (c *catalog) node(name string) (*node, uint64) {
 	defer c.mu.Unlock()
 	n := c.nodes[name]
 	if n == nil {
+		// Without an exact match, ignore case. Of several matches, take the first in sorted order.
 		for other, candidate := range c.nodes {
 			if strings.EqualFold(other, name) && (n == nil || other < n.shape.Node) {
 				n = candidate
@@ -421,7 +481,7 @@ func (c *catalog) node(name string) (*node, uint64) {
 		}
 	}
 	if n == nil {
-		return nil, c.removed
+		return nil, c.removalIndex
 	}
 	return n, n.index
 }
@@ -459,21 +519,21 @@ func (c *catalog) lastChange() uint64 {
 func (c *catalog) lastState() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.restated
+	return c.siteStateIndex
 }
 
 // lastHost returns the index of the last change of a node, apart from its health.
 func (c *catalog) lastHost() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.hosts
+	return c.hostIndex
 }
 
 // lastDefinition returns the index of the last change of a node or service, apart from their health.
 func (c *catalog) lastDefinition() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.defined
+	return c.definitionIndex
 }
 
 // ip returns the address of the instance, or the zero address if it has a host name.
@@ -489,6 +549,7 @@ func (i *instance) ip() netip.Addr {
 	return ip
 }
 
+// shape returns the instance as Consul's service object.
 func (i *instance) shape() serviceShape {
 	var d service.Detail
 	if i.Detail != nil {
@@ -503,15 +564,17 @@ func (i *instance) shape() serviceShape {
 		Meta:              notNilMap(i.Meta),
 		Port:              int(i.Port),
 		Weights:           i.weights(),
-		CreateIndex:       i.create,
-		ModifyIndex:       i.modify,
+		CreateIndex:       i.createIndex,
+		ModifyIndex:       i.modifyIndex,
 		SocketPath:        d.SocketPath,
 		EnableTagOverride: d.EnableTagOverride,
 	}
 }
 
+// catalogShape returns the instance with its node, as an item of /v1/catalog/service/NAME.
 func (i *instance) catalogShape() catalogShape {
-	n, s := i.node.shape, i.shape()
+	n := i.node.shape
+	s := i.shape()
 	return catalogShape{
 		ID:                       n.ID,
 		Node:                     n.Node,

@@ -31,25 +31,27 @@ var catalogEndpoints = map[string]endpoint{
 	"GET health/state/":          (*Server).healthState,
 }
 
-// joined returns an error until the agent has reached its cluster. With an empty answer, clients
+// checkSynced returns an error until the agent has reached its cluster. With an empty answer, clients
 // would remove all servers. Status 500 is what Consul answers without a leader: clients keep their
 // data and try again.
-func (q *query) joined() error {
+func (q *query) checkSynced() error {
 	if c := q.view.Load().Confidence; !c.Synced {
 		return &statusError{http.StatusInternalServerError, c.Distrust()}
 	}
 	return nil
 }
 
-// view waits until the index of a part of the catalog is above that of the query. name is the
-// service of that part, or "" if it needs all.
-func (s *Server) view(q *query, name string, index func() uint64) (uint64, error) {
+// awaitCatalog updates the catalog, and returns the index of the part that a request reads. For a blocking
+// query, it first waits until that index is above the client's, or until the wait time is over.
+// name is the service of that part, or "" for all services. index returns the part's current index.
+func (s *Server) awaitCatalog(q *query, name string, index func() uint64) (uint64, error) {
 	if strings.HasSuffix(q.URL.Path, "/") && q.arg == "" {
 		return 0, badRequest("Missing name of the service or node")
 	}
 	if err := q.canAnswer(name); err != nil {
 		return 0, err
 	}
+
 	s.catalog.follow(name)
 	newest, err := q.block(subject{
 		index: func() uint64 {
@@ -66,13 +68,17 @@ func (s *Server) view(q *query, name string, index func() uint64) (uint64, error
 			}
 		},
 	})
-	if err = cmp.Or(err, q.canAnswer(name)); err != nil { // the copy of a site can expire or shrink meanwhile
+
+	// Check again: the copy of another site can expire or shrink during the wait.
+	viewErr := q.canAnswer(name)
+	if err := cmp.Or(err, viewErr); err != nil {
 		return 0, err
 	}
 	return newest, nil
 }
 
-// address returns the address of this agent, in place of that of a leader. Clients only test that there is one.
+// address returns the address of this agent, in place of that of a leader.
+// Clients only test that there is one.
 func (q *query) address() string {
 	if m, ok := q.view.Load().Member(q.view.Load().Local); ok {
 		return m.AddrPort().String()
@@ -81,11 +87,11 @@ func (q *query) address() string {
 }
 
 func (s *Server) nodes(q *query) (answer, error) {
-	index, err := s.view(q, "", s.catalog.lastHost)
+	index, err := s.awaitCatalog(q, "", s.catalog.lastHost)
 	nodes, _ := s.catalog.all()
 	list := make([]nodeShape, 0, len(nodes))
 	for _, n := range nodes {
-		if q.allows(n.host) {
+		if q.matchesNodeMeta(n.host) {
 			list = append(list, n.shape)
 		}
 	}
@@ -94,11 +100,11 @@ func (s *Server) nodes(q *query) (answer, error) {
 
 // services returns the names of all services with the tags of all their instances.
 func (s *Server) services(q *query) (answer, error) {
-	index, err := s.view(q, "", s.catalog.lastDefinition)
+	index, err := s.awaitCatalog(q, "", s.catalog.lastDefinition)
 	names := map[string][]string{}
 	nodes, _ := s.catalog.all()
 	for _, n := range nodes {
-		if !q.allows(n.host) {
+		if !q.matchesNodeMeta(n.host) {
 			continue
 		}
 		for _, i := range n.instances {
@@ -107,6 +113,7 @@ func (s *Server) services(q *query) (answer, error) {
 			}
 		}
 	}
+
 	for name, tags := range names {
 		slices.Sort(tags)
 		names[name] = slices.Compact(tags)
@@ -116,24 +123,25 @@ func (s *Server) services(q *query) (answer, error) {
 
 // instances returns the instances of a service that the query selects.
 func (s *Server) instances(q *query) ([]*instance, uint64, error) {
-	index, err := s.view(q, q.arg, func() uint64 { return s.catalog.service(q.arg).index })
+	index, err := s.awaitCatalog(q, q.arg, func() uint64 { return s.catalog.service(q.arg).index })
 	list := s.catalog.service(q.arg).list
 	tags := q.values["tag"]
 	if len(tags) > 0 || q.has("node-meta") {
 		selector := service.Selector{Tags: tags, FoldCase: true}
 		list = subset(list, func(i *instance) bool {
-			return selector.Matches(i.node.member, i.Instance) && q.allows(i.node)
+			return selector.Matches(i.node.member, i.Instance) && q.matchesNodeMeta(i.node)
 		})
 	}
+
 	if err == nil && len(list) == 0 {
-		err = q.mayDeny()
+		err = q.checkNotIsolated()
 	}
 	return list, index, err
 }
 
-// mayDeny returns an error if the agent appears isolated. It then cannot know that a service has no
-// live member, and DNS answers SERVFAIL.
-func (q *query) mayDeny() error {
+// checkNotIsolated returns an error if the agent must not answer that a service has no live instance. An
+// agent that appears isolated cannot know that. DNS answers SERVFAIL in the same situation.
+func (q *query) checkNotIsolated() error {
 	if c := q.view.Load().Confidence; c.Isolated {
 		return &statusError{http.StatusInternalServerError, c.Distrust()}
 	}
@@ -152,14 +160,15 @@ func (s *Server) catalogService(q *query) (answer, error) {
 
 // healthService is the request that load balancers repeat, so the JSON text of each instance is kept.
 func (s *Server) healthService(q *query) (answer, error) {
-	passing, err := q.is("passing")
+	passing, err := q.boolParam("passing")
 	if err != nil {
 		return answer{}, err
 	}
+
 	instances, index, err := s.instances(q)
 	instances = filtered(q, instances, (*instance).healthShape)
-	if passing && err == nil && !slices.ContainsFunc(instances, func(i *instance) bool { return i.state != service.StateDown }) {
-		err = q.mayDeny()
+	if passing && err == nil && allDown(instances) {
+		err = q.checkNotIsolated()
 	}
 	if passing { // as in Consul, a warning is not passing
 		instances = subset(instances, func(i *instance) bool { return i.state.Usable() && i.Status == service.Passing })
@@ -167,9 +176,15 @@ func (s *Server) healthService(q *query) (answer, error) {
 	return answer{body: healthList{instances, passing}, index: index}, err
 }
 
+// allDown reports whether a list is empty, or has only instances that are down.
+func allDown(list []*instance) bool {
+	return !slices.ContainsFunc(list, func(i *instance) bool { return i.state != service.StateDown })
+}
+
+// healthList is the body of /v1/health/service/NAME. It is sent from the cached JSON of each instance.
 type healthList struct {
 	instances  []*instance
-	onlyActive bool
+	onlyActive bool // omit the instances on standby
 }
 
 func (l healthList) has(i *instance) bool { return !l.onlyActive || i.standby == "" }
@@ -191,17 +206,19 @@ const listPart = 128 << 10
 // parts are buffers for send. Load balancers ask for these lists often.
 var parts = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// send writes the list as JSON.
+// send writes the list as JSON, in parts of about listPart bytes.
 func (l healthList) send(w io.Writer) error {
 	part := parts.Get().(*bytes.Buffer)
-	separator := ""
 	defer parts.Put(part)
 	part.Reset()
+
 	part.WriteByte('[')
+	separator := ""
 	for _, i := range l.instances {
 		if !l.has(i) {
 			continue
 		}
+
 		text := i.healthText()
 		if part.Len()+len(text) >= listPart {
 			if _, err := part.WriteTo(w); err != nil {
@@ -212,6 +229,7 @@ func (l healthList) send(w io.Writer) error {
 		part.Write(text)
 		separator = ","
 	}
+
 	part.WriteByte(']')
 	_, err := part.WriteTo(w)
 	return err
@@ -233,7 +251,7 @@ func (i *instance) healthText() []byte {
 }
 
 func (s *Server) catalogNode(q *query) (answer, error) {
-	index, err := s.view(q, "", func() uint64 {
+	index, err := s.awaitCatalog(q, "", func() uint64 {
 		_, index := s.catalog.nodeOrID(q.arg)
 		return index
 	})
@@ -289,7 +307,7 @@ func (s *Server) healthChecks(q *query) (answer, error) {
 }
 
 func (s *Server) healthNode(q *query) (answer, error) {
-	index, err := s.view(q, "", func() uint64 {
+	index, err := s.awaitCatalog(q, "", func() uint64 {
 		_, index := s.catalog.node(q.arg)
 		return index
 	})
@@ -309,16 +327,19 @@ func (n *node) checks() []checkShape {
 	return list
 }
 
+// healthState lists the checks of all nodes that have the status in the path; "any" lists all.
 func (s *Server) healthState(q *query) (answer, error) {
 	state := service.Status(q.arg)
 	if !slices.Contains([]service.Status{"any", service.Passing, service.Warning, service.Critical}, state) {
-		return answer{}, &statusError{http.StatusBadRequest, "Invalid state " + strings.ToValidUTF8(q.arg, "?") + ": use any, passing, warning or critical"}
+		text := "Invalid state " + strings.ToValidUTF8(q.arg, "?") + ": use any, passing, warning or critical"
+		return answer{}, badRequest(text)
 	}
-	index, err := s.view(q, "", s.catalog.lastChange)
+
+	index, err := s.awaitCatalog(q, "", s.catalog.lastChange)
 	list := []checkShape{}
 	nodes, _ := s.catalog.all()
 	for _, n := range nodes {
-		if !q.allows(n.host) {
+		if !q.matchesNodeMeta(n.host) {
 			continue
 		}
 		for _, c := range n.checks() {

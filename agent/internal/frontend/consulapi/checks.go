@@ -15,7 +15,8 @@ const (
 	nodeMaintenanceID = "_node_maintenance"
 )
 
-// blankCheck returns the fields that all checks of an instance share. One without an ID is the node.
+// blankCheck returns the fields that all checks of an instance share. An instance without an ID
+// stands for the node itself.
 func blankCheck(node string, i *service.Instance) checkShape {
 	c := checkShape{Node: node, ServiceID: i.ID, ServiceTags: notNil(i.Tags)}
 	if i.ID != "" {
@@ -24,11 +25,14 @@ func blankCheck(node string, i *service.Instance) checkShape {
 	return c
 }
 
-// appendMaintenance adds the check that stands for the maintenance of an instance, if it is in its own.
+// appendMaintenance adds the check that stands for the maintenance of an instance, based on the blank
+// check c. An instance that only shares the maintenance of its node gets none.
 func appendMaintenance(list []checkShape, c checkShape, i *service.Instance) []checkShape {
-	if i.Status != service.Maintenance || i.Results != nil && i.Results.NodeMaintenance {
+	inherited := i.Results != nil && i.Results.NodeMaintenance
+	if i.Status != service.Maintenance || inherited {
 		return list
 	}
+
 	what := "service"
 	c.CheckID = maintenanceID + i.ID
 	c.Name = "Service Maintenance Mode"
@@ -39,7 +43,8 @@ func appendMaintenance(list []checkShape, c checkShape, i *service.Instance) []c
 	}
 	c.Status = service.Critical
 	c.Type = "maintenance"
-	c.Notes = cmp.Or(i.Output, "Maintenance mode is enabled for this "+what+", but no reason was provided. This is a default message.")
+	c.Notes = cmp.Or(i.Output,
+		"Maintenance mode is enabled for this "+what+", but no reason was provided. This is a default message.")
 	return append(list, c)
 }
 
@@ -71,6 +76,7 @@ func (h *host) ownChecks() []checkShape {
 	if h.own == nil {
 		return list
 	}
+
 	blank := blankCheck(h.shape.Node, h.own)
 	blank.CreateIndex = h.check.CreateIndex
 	blank.ModifyIndex = h.check.ModifyIndex
@@ -80,7 +86,8 @@ func (h *host) ownChecks() []checkShape {
 }
 
 // nodeChecks returns the checks of the node that count for the instance. The status of the instance
-// decides: a check that is worse has arrived before it, or the instance is one of a tag.
+// decides, so worse checks are omitted, except for serfHealth. A check can be worse if it has arrived
+// before the new status of the instance, or if the instance comes from a tag.
 func (i *instance) nodeChecks() []checkShape {
 	return slices.DeleteFunc(i.node.ownChecks(), func(c checkShape) bool {
 		return c.CheckID != i.node.check.CheckID && c.Status.Worse(i.checkStatus())
@@ -97,22 +104,32 @@ func (i *instance) checkStatus() service.Status {
 
 func (i *instance) lacksChecks() bool { return i.Detail == nil || len(i.Detail.Checks) == 0 }
 
-// checks returns the checks of the instance, without those of its node.
+// checks returns the checks of the instance, without those of its node. Consul's clients derive
+// health only from checks, so it adds up to two that the node has not published: a default check
+// if the instance has none, and "Out of traffic" if no check shows why it must not get traffic.
 func (i *instance) checks() []checkShape {
 	blank := blankCheck(i.node.shape.Node, &i.Instance)
-	blank.CreateIndex = i.create
+	blank.CreateIndex = i.createIndex
 	blank.ModifyIndex = i.index
 	list := i.node.publishedChecks(blank, &i.Instance)
+
+	// The status is explained if it is passing, or if a check of the node or the instance shows it.
 	status := i.checkStatus()
-	explained := status == service.Passing || i.node.own != nil && !i.Status.Worse(i.node.own.Status) ||
-		slices.ContainsFunc(list, func(c checkShape) bool { return c.Status == status })
+	shownByNode := i.node.own != nil && !i.Status.Worse(i.node.own.Status)
+	hasStatus := func(c checkShape) bool { return c.Status == status }
+	explained := status == service.Passing || shownByNode || slices.ContainsFunc(list, hasStatus)
+
+	// No check shows that an instance is on standby, is draining, or is down on a held member: one
+	// that is unreachable, but whose serfHealth still passes.
 	reason := i.standby
-	if i.state == service.StateDraining || i.state == service.StateDown && i.node.member.Held { // serfHealth passes
+	downOnHeldMember := i.state == service.StateDown && i.node.member.Held
+	if i.state == service.StateDraining || downOnHeldMember {
 		reason = i.reason
 	}
 	outOfTraffic := service.Result{Status: service.Critical, Output: reason}
+
 	if i.lacksChecks() {
-		// Fabio and others ignore an instance without a check. Earlier releases publish only the status.
+		// Fabio and others ignore an instance without a check. Earlier versions publish only the status.
 		c := blank
 		defaults := service.DefaultCheck(i.ID, i.Name)
 		c.CheckID = defaults.ID
@@ -126,7 +143,9 @@ func (i *instance) checks() []checkShape {
 	} else if !explained && reason == "" { // the checks of the node have not arrived yet
 		outOfTraffic = service.Result{Status: status, Output: cmp.Or(i.Output, string(i.Status))}
 	}
-	if c := blank; outOfTraffic.Output != "" {
+
+	if outOfTraffic.Output != "" {
+		c := blank
 		c.CheckID = trafficID + i.ID
 		c.Name = "Out of traffic"
 		c.Status = outOfTraffic.Status

@@ -21,7 +21,7 @@ var eventEndpoints = map[string]endpoint{
 	"GET coordinate/node/": (*Server).coordinates,
 }
 
-// maxPayload is above every limit for user events, whose error is better.
+// maxPayload is above every limit for user events, so that clients get the clearer error of that limit.
 const maxPayload = 64 << 10
 
 type eventShape struct {
@@ -64,6 +64,7 @@ func (s *Server) fire(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+
 	audience := event.Audience{Node: q.values.Get("node"), Service: q.values.Get("service"), Tag: q.values.Get("tag")}
 	sent, err := q.backend.FireEvent(q.Context(), q.arg, payload, audience)
 	if err != nil {
@@ -74,22 +75,25 @@ func (s *Server) fire(q *query) (answer, error) {
 	return answer{body: shape}, nil
 }
 
-// events lists the latest user events. Clients expect an index that is made from the ID of the last one.
-// It has no order, so a query blocks only while its index is equal.
+// events lists the latest user events, or those with the name in ?name. Clients expect an index that
+// is made from the ID of the last event. Such indexes have no order, so a query blocks only while
+// the client's index equals the current one.
 func (s *Server) events(q *query) (answer, error) {
-	next, err := q.backend.Subscribe()
+	cursor, err := q.backend.Subscribe()
 	if err != nil {
 		return answer{}, err
 	}
 	ctx, cancel := context.WithTimeout(q.Context(), q.wait)
 	defer cancel()
-	for name := q.values.Get("name"); ; {
+
+	name := q.values.Get("name")
+	for {
 		all, err := q.backend.UserEvents()
 		if err != nil {
 			return answer{}, err
 		}
 		list := []eventShape{}
-		index := uint64(1)
+		index := uint64(1) // of an empty list
 		for _, e := range all {
 			if name == "" || e.Name == name {
 				id := eventID(e)
@@ -100,7 +104,10 @@ func (s *Server) events(q *query) (answer, error) {
 		if index != q.index || ctx.Err() != nil {
 			return answer{body: list, index: index}, nil
 		}
-		if errors.Is(awaitUser(ctx, next, name), event.ErrLogClosed) || q.Context().Err() != nil {
+
+		// If only the wait time is over, the next round sends the unchanged list.
+		err = awaitUser(ctx, cursor, name)
+		if errors.Is(err, event.ErrLogClosed) || q.Context().Err() != nil {
 			return answer{}, errGone
 		}
 	}
@@ -110,8 +117,11 @@ func (s *Server) events(q *query) (answer, error) {
 func awaitUser(ctx context.Context, events *event.Cursor, name string) error {
 	for {
 		e, err := events.Next(ctx)
-		if u, ok := e.(*event.User); err != nil || ok && (name == "" || u.Name == name) {
+		if err != nil {
 			return err
+		}
+		if u, ok := e.(*event.User); ok && (name == "" || u.Name == name) {
+			return nil
 		}
 	}
 }
@@ -141,6 +151,7 @@ func (s *Server) coordinates(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
+
 	type node struct {
 		Node, Segment string
 		Coord         api.Coordinate
@@ -154,11 +165,13 @@ func (s *Server) coordinates(q *query) (answer, error) {
 		if err != nil {
 			return answer{}, err
 		}
-		if coord := known.Coord; known.Ok {
+		if known.Ok {
+			coord := known.Coord
 			coord.Vec = notNil(coord.Vec)
 			list = append(list, node{Node: m.Name, Coord: coord})
 		}
 	}
+
 	if q.arg != "" && len(list) == 0 {
 		return answer{index: index}, &statusError{http.StatusNotFound, ""}
 	}

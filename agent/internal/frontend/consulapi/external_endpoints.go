@@ -28,6 +28,8 @@ type reportedCheck struct {
 	Definition                                    map[string]any
 }
 
+// registerExternal adds or updates an external node, which runs no agent, with the service and the
+// checks in the request.
 func (s *Server) registerExternal(q *query) (answer, error) {
 	var body struct {
 		Datacenter, ID, Node, Address string
@@ -40,6 +42,7 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 	if err := q.readRequest(&body, &body.Datacenter); err != nil {
 		return answer{}, err
 	}
+
 	r := external.Registration{
 		Name:     body.Node,
 		KeepNode: body.SkipNodeUpdate,
@@ -57,6 +60,7 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 		}
 		r.Service = &d
 	}
+
 	if body.Check != nil {
 		body.Checks = append(body.Checks, *body.Check)
 	}
@@ -78,7 +82,8 @@ func (s *Server) registerExternal(q *query) (answer, error) {
 // catalogDefinition reads a service as the catalog has it: its name is in the field Service, and
 // weights of 0 are the defaults.
 func catalogDefinition(object map[string]any) (definition.Service, error) {
-	for _, key := range []string{"CreateIndex", "ModifyIndex", "ContentHash", "Datacenter"} { // clients send back what they have read
+	// Clients send back what they have read, including these fields.
+	for _, key := range []string{"CreateIndex", "ModifyIndex", "ContentHash", "Datacenter"} {
 		delete(object, key)
 	}
 	for key, value := range object {
@@ -88,7 +93,7 @@ func catalogDefinition(object map[string]any) (definition.Service, error) {
 			break
 		}
 	}
-	return definition.ServiceFromObject(object, false)
+	return definition.ServiceFromObject(object, strictFields)
 }
 
 func (s *Server) deregisterExternal(q *query) (answer, error) {
@@ -99,7 +104,8 @@ func (s *Server) deregisterExternal(q *query) (answer, error) {
 	return q.changeExternal(external.Deregistration{Name: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID})
 }
 
-// readRequest decodes the body, and checks the datacenter that it names.
+// readRequest decodes the body. datacenter points to a field of body, which must then be empty or
+// name this agent's datacenter.
 func (q *query) readRequest(body any, datacenter *string) error {
 	text, err := readBody(q, maxRegistration)
 	if err != nil {
@@ -116,44 +122,50 @@ func (q *query) readRequest(body any, datacenter *string) error {
 
 func (q *query) changeExternal(req external.Request) (answer, error) {
 	err := q.backend.ChangeExternal(q.Context(), req)
-	if _, later := errors.AsType[backend.UnavailableError](err); later {
-		return answer{}, err
-	} else if err != nil {
+	if _, unavailable := errors.AsType[backend.UnavailableError](err); unavailable {
+		return answer{}, err // not the client's mistake, so it may try again
+	}
+	if err != nil {
 		return answer{}, rejected(err)
 	}
 	return answer{body: true}, nil
 }
 
-// externalHost is newHost for an external node, which has no serfHealth.
+// externalHost converts an external node, which runs no agent, to Consul's node. old is the previous
+// version, or nil. It is returned if nothing has changed. Otherwise the changed parts get index.
 func (c *catalog) externalHost(m *view.Member, old *host, index uint64) *host {
-	x := m.External
+	ext := m.External
 	h := &host{
 		member:   m.Node(view.Mark{}),
 		addr:     m.Addr.Unmap(),
 		own:      m.Own,
-		external: x,
+		external: ext,
 		shape: nodeShape{
-			ID:          x.ID,
+			ID:          ext.ID,
 			Node:        m.Name,
-			Address:     x.Address,
+			Address:     ext.Address,
 			Datacenter:  c.datacenter,
-			Meta:        notNilMap(x.Meta),
+			Meta:        notNilMap(ext.Meta),
 			CreateIndex: index,
 			ModifyIndex: index,
 		},
 	}
-	if len(x.TaggedAddresses) > 0 {
-		h.shape.TaggedAddresses = x.TaggedAddresses
+	if len(ext.TaggedAddresses) > 0 {
+		h.shape.TaggedAddresses = ext.TaggedAddresses
 	}
+
 	if old != nil {
 		h.shape.CreateIndex = old.shape.CreateIndex
-		if x.Equal(old.external) {
-			if h.own == old.own || h.own != nil && old.own != nil && h.own.Equal(*old.own) {
+		if ext.Equal(old.external) {
+			if equalInstances(h.own, old.own) {
 				return old
 			}
+			// Only the node's checks have changed.
 			h.shape.ModifyIndex = old.shape.ModifyIndex
 		}
 	}
+
+	// There is no serfHealth check, but the node's other checks take their indexes from this field.
 	h.check.CreateIndex = h.shape.CreateIndex
 	h.check.ModifyIndex = index
 	return h

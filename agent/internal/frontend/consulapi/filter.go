@@ -48,15 +48,19 @@ func (q *query) selects(shape any) bool {
 	return ok
 }
 
-// filtered returns the instances whose shapes ?filter selects. As with tags, backups and damping apply
-// among these only, so the filter does not see the check that says so.
+// filtered returns the instances whose shapes ?filter selects. As with tags, backups and damping
+// apply only among the selected instances. So the filter sees each one without its standby check.
 func filtered[S any](q *query, list []*instance, shape func(*instance) S) []*instance {
 	if q.filter == nil {
 		return list
 	}
-	return subset(list, func(i *instance) bool { return q.selects(shape(i.with(standing{unit: i.unit}))) })
+	return subset(list, func(i *instance) bool {
+		withoutStandby := i.withStanding(standing{unit: i.unit})
+		return q.selects(shape(withoutStandby))
+	})
 }
 
+// keep removes the items that ?filter does not select, in place.
 func keep[S any](q *query, list []S) []S {
 	if q.filter == nil {
 		return list
@@ -64,6 +68,7 @@ func keep[S any](q *query, list []S) []S {
 	return slices.DeleteFunc(list, func(s S) bool { return !q.selects(s) })
 }
 
+// keepValues removes the values that ?filter does not select from a map.
 func keepValues[S any](q *query, shapes map[string]S) {
 	if q.filter != nil {
 		maps.DeleteFunc(shapes, func(_ string, s S) bool { return !q.selects(s) })
@@ -89,6 +94,7 @@ func (q *query) refine(body any) (_ any, err error) {
 	case map[string]checkShape:
 		keepValues(q, b)
 	}
+
 	if q.filterErr != nil {
 		return nil, badRequest("Failed to evaluate the filter: " + q.filterErr.Error())
 	}

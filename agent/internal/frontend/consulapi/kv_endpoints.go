@@ -22,15 +22,17 @@ var kvEndpoints = map[string]endpoint{
 	"DELETE kv/": (*Server).kvDelete,
 }
 
-// kvGet returns entries. The index also counts for entries that do not exist, so that clients can wait for them.
+// kvGet returns one entry, with ?recurse all entries below a prefix, or with ?keys only their keys.
+// A 404 also has an index, so that clients can wait for an entry that does not exist yet.
 func (s *Server) kvGet(q *query) (answer, error) {
 	recurse := q.has("recurse")
 	keys := q.has("keys")
 	if q.arg == "" && !recurse && !keys {
 		return answer{}, badRequest("Missing key name")
 	}
-	many := recurse || keys
-	watched, err := q.backend.KVIndex(q.arg, many)
+
+	isList := recurse || keys
+	watched, err := q.backend.KVIndex(q.arg, isList)
 	if err != nil {
 		return answer{}, err
 	}
@@ -38,29 +40,35 @@ func (s *Server) kvGet(q *query) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	req := api.KVListRequest{Key: q.arg, Prefix: many, NoData: keys}
-	first, err := q.backend.KVList(q.Context(), req)
+
+	req := api.KVListRequest{Key: q.arg, Prefix: isList, NoData: keys}
+	firstPage, err := q.backend.KVList(q.Context(), req)
 	if err != nil {
 		return answer{}, err
 	}
-	switch entries := q.entries(req, first); {
-	case keys && (len(first.Entries) > 0 || q.arg == ""):
+
+	entries := q.entries(req, firstPage) // reads further pages on demand
+	switch {
+	case keys && (len(firstPage.Entries) > 0 || q.arg == ""): // the keys of an empty store are [], not a 404
 		names, err := keyNames(entries, q.arg, q.values.Get("separator"))
 		return answer{body: names, index: index}, err
-	case len(first.Entries) == 0:
+	case len(firstPage.Entries) == 0:
 		return answer{index: index}, &statusError{http.StatusNotFound, ""}
-	case q.has("raw") && !many:
-		return answer{body: first.Entries[0].Value, index: index, plain: true}, nil
-	case first.More:
+	case q.has("raw") && !isList:
+		return answer{body: firstPage.Entries[0].Value, index: index, plain: true}, nil
+	case firstPage.More: // more than one page
 		return answer{body: kvStream{entries, index}, index: index}, nil
 	}
-	list := make([]kvShape, len(first.Entries))
-	for i, e := range first.Entries {
-		list[i] = toKVShape(e, index, many)
+
+	list := make([]kvShape, len(firstPage.Entries))
+	for i, e := range firstPage.Entries {
+		list[i] = toKVShape(e, index, isList)
 	}
 	return answer{body: list, index: index}, nil
 }
 
+// toKVShape converts an entry for an answer with an index. A single entry has that index as its
+// ModifyIndex. In a list, each entry has its own version instead, but at most that index.
 func toKVShape(e api.Entry, index uint64, inList bool) kvShape {
 	if inList {
 		index = min(index, backend.ShortVersion(e.Version)) // clients may wait with it
@@ -77,7 +85,8 @@ func toKVShape(e api.Entry, index uint64, inList bool) kvShape {
 	}
 }
 
-// entries continues a list after its first part. An error ends it.
+// entries yields the entries of the first part of a list, and then requests the other parts. An
+// error ends the sequence.
 func (q *query) entries(req api.KVListRequest, part api.KVListResponse) iter.Seq2[api.Entry, error] {
 	return func(yield func(api.Entry, error) bool) {
 		for {
@@ -105,14 +114,16 @@ type kvStream struct {
 	index   uint64
 }
 
+// send writes the entries as a JSON array. There must be at least one.
 func (s kvStream) send(w io.Writer) error {
+	const inList = true
 	out := bufio.NewWriterSize(w, 32<<10)
 	before := byte('[')
 	for e, err := range s.entries {
 		if err != nil {
 			return err
 		}
-		text, err := json.Marshal(toKVShape(e, s.index, true))
+		text, err := json.Marshal(toKVShape(e, s.index, inList))
 		if err != nil {
 			return err
 		}
@@ -122,6 +133,7 @@ func (s kvStream) send(w io.Writer) error {
 		}
 		before = ','
 	}
+
 	_ = out.WriteByte(']')
 	return out.Flush()
 }
@@ -142,13 +154,15 @@ func keyNames(entries iter.Seq2[api.Entry, error], prefix, separator string) ([]
 	return slices.Compact(names), nil // the entries are sorted
 }
 
-// write checks the parameters of a write and carries it out.
+// write carries out a put or a deletion, and gives each error its HTTP status. It refuses
+// check-and-set and locks, which need a leader.
 func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 	for _, name := range []string{"cas", "acquire", "release"} {
 		if q.has(name) {
 			return answer{}, &statusError{http.StatusNotImplemented, "?" + name + ": " + errSessions}
 		}
 	}
+
 	resp, err := q.backend.KVWrite(q.Context(), api.KVWriteRequest{Writes: []api.KVWrite{w}})
 	switch {
 	case errors.Is(err, backend.ErrKey):
@@ -162,7 +176,8 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 	case err != nil:
 		return answer{}, err
 	case resp.Unsaved != "" && len(resp.Entries) > 0:
-		return answer{}, errors.New("the change was sent to the other members, but this agent cannot save it on its disk: " + resp.Unsaved)
+		return answer{}, errors.New("the change was sent to the other members, " +
+			"but this agent cannot save it on its disk: " + resp.Unsaved)
 	}
 	return answer{body: true}, nil
 }
@@ -195,7 +210,7 @@ func (s *Server) kvDelete(q *query) (answer, error) {
 // readBody reads the body of a request. Errors are of type *statusError.
 func readBody(q *query, limit int64) ([]byte, error) {
 	body, err := io.ReadAll(http.MaxBytesReader(nil, q.Body, limit))
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		return nil, &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("the body is too large: the limit is %d bytes", limit)}
 	}
 	if err != nil {

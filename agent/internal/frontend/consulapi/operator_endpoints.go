@@ -42,12 +42,13 @@ func (s *Server) join(q *query) (answer, error) {
 	if q.arg == "" {
 		return answer{}, badRequest("Missing address")
 	}
-	_, err := q.backend.Join(q.Context(), []string{q.arg}, false)
+	const replayEvents = false
+	_, err := q.backend.Join(q.Context(), []string{q.arg}, replayEvents)
 	return answer{}, err
 }
 
 func (s *Server) forceLeave(q *query) (answer, error) {
-	prune, err := q.is("prune")
+	prune, err := q.boolParam("prune")
 	if err != nil {
 		return answer{}, err
 	}

@@ -19,8 +19,9 @@ import (
 const (
 	defaultWait = 5 * time.Minute
 	maxWait     = 10 * time.Minute
-	// foreignWait is how long a query waits whose index is above that of this agent. The client got it from another agent, or this
-	// agent is behind. To answer at once would let the client loop. To block would miss changes.
+	// foreignWait is how long a query waits whose index is above that of this agent. The client got
+	// it from another agent, or this agent is behind. To answer at once would let the client loop.
+	// To block would miss changes.
 	foreignWait = time.Second
 )
 
@@ -52,7 +53,7 @@ type query struct {
 
 	scope      *access.Scope
 	datacenter string         // of this agent
-	site       string         // the other one that view has, or ""
+	site       string         // the other datacenter that view shows, or "" for this one
 	filter     *filter.Filter // nil selects all
 	filterErr  error
 
@@ -62,8 +63,9 @@ type query struct {
 	maxStale time.Duration // maximum age of the copy of a site; 0 means any
 }
 
-// newQuery checks the parameters that all endpoints take.
+// newQuery parses and checks the parameters that all endpoints take.
 func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
+	// ParseQuery rejects semicolons unless they are escaped.
 	values, err := url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B"))
 	if err != nil {
 		return nil, badRequest("Invalid query parameters")
@@ -72,19 +74,10 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 	if q.has("stale") && q.has("consistent") {
 		return nil, badRequest("Cannot specify ?stale with ?consistent, conflicting semantics.")
 	}
-	for _, scope := range [][2]string{{"ns", "X-Consul-Namespace"}, {"partition", "X-Consul-Partition"}} {
-		name := scope[0]
-		for _, value := range []string{values.Get(name), r.Header.Get(scope[1])} {
-			if value != "" && value != "default" {
-				return nil, badRequest(`Invalid query parameter: "` + name + `" - Namespaces and partitions are a Consul Enterprise feature`)
-			}
-		}
+	if err := q.refuseUnsupported(); err != nil {
+		return nil, err
 	}
-	for _, name := range []string{"peer", "sameness-group", "wan"} { // they ask for another cluster
-		if value := values.Get(name); value != "" && (name != "wan" || value != "0" && value != "false") {
-			return nil, badRequest("?" + name + " is not supported: for the services of another site, use ?dc")
-		}
-	}
+
 	if text := values.Get("index"); text != "" {
 		if q.index, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return nil, badRequest("Invalid index")
@@ -101,6 +94,7 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 			return nil, badRequest("Invalid max_stale value")
 		}
 	}
+
 	q.wait = min(q.wait, maxWait)
 	if q.wait == 0 {
 		q.wait = defaultWait
@@ -108,10 +102,36 @@ func newQuery(r *http.Request, arg, datacenter string) (*query, error) {
 	return q, nil
 }
 
+// refuseUnsupported returns an error if the request asks for a namespace, a partition or another
+// cluster in a way that only Consul has.
+func (q *query) refuseUnsupported() error {
+	enterprise := []struct{ param, header string }{
+		{"ns", "X-Consul-Namespace"},
+		{"partition", "X-Consul-Partition"},
+	}
+	for _, feature := range enterprise {
+		for _, value := range []string{q.values.Get(feature.param), q.Header.Get(feature.header)} {
+			if value != "" && value != "default" {
+				return badRequest(`Invalid query parameter: "` + feature.param +
+					`" - Namespaces and partitions are a Consul Enterprise feature`)
+			}
+		}
+	}
+
+	for _, name := range []string{"peer", "sameness-group", "wan"} { // they ask for another cluster
+		value := q.values.Get(name)
+		switchedOff := name == "wan" && (value == "0" || value == "false")
+		if value != "" && !switchedOff {
+			return badRequest("?" + name + " is not supported: for the services of another site, use ?dc")
+		}
+	}
+	return nil
+}
+
 func (q *query) has(name string) bool { return q.values.Has(name) }
 
-// is returns the value of a switch. Without a value, it is on.
-func (q *query) is(name string) (bool, error) {
+// boolParam returns the value of a switch. Without a value, it is on.
+func (q *query) boolParam(name string) (bool, error) {
 	text := q.values.Get(name)
 	if text == "" {
 		return q.has(name), nil
@@ -123,8 +143,8 @@ func (q *query) is(name string) (bool, error) {
 	return on, nil
 }
 
-// allows reports whether a node has all the tags of the parameter node-meta.
-func (q *query) allows(n *host) bool {
+// matchesNodeMeta reports whether a node has all the tags of the parameter node-meta.
+func (q *query) matchesNodeMeta(n *host) bool {
 	return !slices.ContainsFunc(q.values["node-meta"], func(pair string) bool {
 		key, value, _ := strings.Cut(pair, ":")
 		return n.shape.Meta[key] != value
@@ -135,19 +155,23 @@ func (q *query) allows(n *host) bool {
 type subject struct {
 	// index returns the index of the present content, at least 1.
 	index func() uint64
-	// watch returns a function that waits until the index may have changed since the call of watch, or until ctx ends.
+	// watch returns a function that waits until the index may have changed since the call of
+	// watch, or until ctx ends.
 	watch func() func(ctx context.Context)
 }
 
-// block waits until the index of the subject is above that of the query, or until the time is over, and returns it.
+// block implements a blocking query. It waits until the index of the subject is above the client's,
+// or until the wait time is over, and returns the subject's index. A query without an index does not
+// wait. If the request itself ends, the error is errGone.
 func (q *query) block(s subject) (uint64, error) {
 	if q.index == 0 {
 		return s.index(), nil
 	}
-	ctx, cancel := q.patience()
+
+	ctx, cancel := q.waitContext()
 	defer cancel()
 	for {
-		wait := s.watch()
+		wait := s.watch() // before reading the index, so that no change is missed
 		index := s.index()
 		switch {
 		case index > q.index || ctx.Err() != nil:
@@ -156,7 +180,9 @@ func (q *query) block(s subject) (uint64, error) {
 			}
 			return index, nil
 		case index < q.index:
-			q.index = 0 // any change is news for this client
+			// The client is ahead of this agent, so its index cannot be compared. Answer after any
+			// change, or after foreignWait.
+			q.index = 0
 			short, end := context.WithTimeout(ctx, foreignWait)
 			wait(short)
 			end()
@@ -166,9 +192,9 @@ func (q *query) block(s subject) (uint64, error) {
 	}
 }
 
-// patience returns a context that ends when the query has waited long enough. Part of the time is
+// waitContext returns a context that ends when the query has waited long enough. Part of the time is
 // random, so that clients do not return together.
-func (q *query) patience() (context.Context, context.CancelFunc) {
+func (q *query) waitContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(q.Context(), q.wait+rand.N(q.wait/16+1)) //nolint:gosec // spreads load
 }
 

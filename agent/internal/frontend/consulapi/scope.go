@@ -14,15 +14,20 @@ type scopedServers struct {
 	byScope map[[2]string]*Server
 }
 
-// forCaller returns the Server for the callers with a scope, which may be nil. site is "" for this one.
+// forCaller returns the Server that caches the view of a site for the callers with a scope, and
+// creates it if needed. A nil scope has no limits, and the site "" is this agent's own.
 func (s *Server) forCaller(scope *access.Scope, site string) *Server {
 	if scope == nil && site == "" {
 		return s
 	}
-	servers, key := &s.scoped, [2]string{scope.Key(), site}
+
+	servers := &s.scoped
+	key := [2]string{scope.Key(), site}
 	servers.mu.Lock()
 	defer servers.mu.Unlock()
+
 	if servers.byScope[key] == nil {
+		// A full cache starts again empty.
 		if servers.byScope == nil || len(servers.byScope) >= access.MaxCachedScopes {
 			servers.byScope = map[[2]string]*Server{}
 		}
@@ -36,12 +41,15 @@ func (s *Server) forCaller(scope *access.Scope, site string) *Server {
 	return servers.byScope[key]
 }
 
-// checkScope refuses a request whose answer would be empty because of the caller's scope. partial
-// reports whether the list of the endpoint with this path may lack names.
+// checkScope refuses a request whose answer would be empty because of the scope of the caller's
+// token. path is that of the endpoint, without its argument. partial reports whether the answer is a
+// list in which the scope may hide names.
 func (q *query) checkScope(caller access.Caller, path string) (partial bool, err error) {
 	if caller.Scope == nil {
 		return false, nil
 	}
+
+	// ?node-meta selects by tags, and tags can publish services. Those must be in the scope.
 	meta := map[string]string{}
 	for _, pair := range q.values["node-meta"] {
 		key, value, _ := strings.Cut(pair, ":")
@@ -50,6 +58,8 @@ func (q *query) checkScope(caller access.Caller, path string) (partial bool, err
 	if err := q.backend.SeeServices(service.OfTags(meta)...); err != nil {
 		return false, err
 	}
+
+	// limited reports whether the scope hides any name that begins with prefix.
 	limited := func(kind access.Kind, prefix string) bool {
 		return access.AllowAll(caller, access.See, kind, prefix) != nil
 	}
@@ -59,7 +69,8 @@ func (q *query) checkScope(caller access.Caller, path string) (partial bool, err
 	case "catalog/nodes", "catalog/node/", "catalog/node-services/", "health/node/", "agent/services", "agent/checks":
 		return limited(access.Services, ""), nil
 	case "kv/":
-		return (q.has("recurse") || q.has("keys")) && limited(access.Entries, q.arg), nil
+		isList := q.has("recurse") || q.has("keys")
+		return isList && limited(access.Entries, q.arg), nil
 	case "event/list":
 		name := q.values.Get("name")
 		return name == "" && limited(access.Events, ""), q.backend.SeeEvents(name)

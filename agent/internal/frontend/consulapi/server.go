@@ -75,7 +75,7 @@ type Server struct {
 	cfg      Config
 	catalog  *catalog
 	queries  queryIndexes
-	root     *Server // has the others
+	root     *Server // the Server without a scope and site; its field scoped has all others
 	scoped   scopedServers
 	encoders chan struct{} // has a token for each long list that is being encoded
 }
@@ -104,7 +104,8 @@ type answer struct {
 	partial bool // the list may lack names outside the scope of the caller
 }
 
-// endpoints by method and path. A path that ends with a slash has an argument. Requests take the longest path that fits.
+// endpoints has all endpoints, by path and then by method. A path that ends with a slash has an
+// argument. Requests take the longest path that fits.
 var endpoints = map[string]map[string]endpoint{}
 
 func init() { //nolint:gochecknoinits // the tables of the other files refer to methods that refer to this one
@@ -149,7 +150,8 @@ func find(path string) (methods map[string]endpoint, arg string) {
 // Level returns the level below which the backend would certainly refuse a request.
 func (s *Server) Level(r *http.Request) access.Level {
 	path := strings.TrimPrefix(r.URL.Path, Prefix)
-	switch methods, arg := find(path); {
+	methods, arg := find(path)
+	switch {
 	case method(r) == http.MethodGet || methods[method(r)] == nil:
 		return access.Read
 	case strings.HasPrefix(path, "event/"):
@@ -163,7 +165,10 @@ func (s *Server) Level(r *http.Request) access.Level {
 // Vital reports whether a request concerns this agent and waits for no change. If such requests were
 // refused, a client that leaks connections would let the TTL checks of all other programs expire.
 func Vital(r *http.Request) bool {
-	return strings.HasPrefix(r.URL.Path, Prefix+"status/") || strings.HasPrefix(r.URL.Path, Prefix+"agent/") && r.URL.Query().Get("hash") == ""
+	if strings.HasPrefix(r.URL.Path, Prefix+"status/") {
+		return true
+	}
+	return strings.HasPrefix(r.URL.Path, Prefix+"agent/") && r.URL.Query().Get("hash") == ""
 }
 
 // method returns the method that answers a request.
@@ -195,13 +200,22 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if a.allow != "" {
 			w.Header().Set("Allow", a.allow)
 		}
-		if a.index == 0 || code != http.StatusNotFound { // else it is an answer about something that does not exist
+
+		// A 404 with an index is a regular answer: the client can wait for the thing to appear.
+		notFoundYet := code == http.StatusNotFound && a.index != 0
+		if !notFoundYet {
 			http.Error(w, err.Error(), code)
 			return
 		}
 		a.code = code
 	}
-	header := w.Header()
+
+	a.setHeaders(w.Header())
+	s.writeBody(w, a)
+}
+
+// setHeaders adds the headers with the index, age, completeness and hash of the answer.
+func (a answer) setHeaders(header http.Header) {
 	if a.index != 0 {
 		header.Set("X-Consul-Index", strconv.FormatUint(a.index, 10))
 		header["X-Consul-Knownleader"] = knownLeader // some clients do not use the answer otherwise
@@ -218,28 +232,36 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if a.hash != "" {
 		header.Set("X-Consul-ContentHash", a.hash)
 	}
+}
+
+// writeBody sends the status and the body of an answer. Two kinds of long lists are streamed.
+func (s *Server) writeBody(w http.ResponseWriter, a answer) {
+	header := w.Header()
 	var body []byte
 	switch b := a.body.(type) {
-	case nil:
+	case nil: // an empty body
 	case []byte:
 		body = b
 	case kvStream:
 		header["Content-Type"] = jsonType
-		if b.send(w) != nil {
-			panic(http.ErrAbortHandler) // closes the connection, so that the client takes no part for the whole
+		if err := b.send(w); err != nil {
+			// Close the connection, so that the client does not take a part for the whole list.
+			panic(http.ErrAbortHandler)
 		}
 		return
 	case healthList:
 		header["Content-Type"] = jsonType
 		header.Set("Content-Length", strconv.Itoa(b.size()))
-		_ = b.send(w) // the client has disconnected
+		_ = b.send(w) // fails only if the client has disconnected
 		return
 	default:
+		var err error
 		if body, err = s.encode(b); err != nil {
 			http.Error(w, "cannot encode the answer: "+err.Error(), http.StatusInternalServerError)
 			return
 		}
 	}
+
 	header["Content-Type"] = jsonType
 	if a.plain {
 		header.Set("Content-Type", "text/plain; charset=utf-8")
@@ -248,7 +270,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if a.code != 0 {
 		w.WriteHeader(a.code)
 	}
-	_, _ = w.Write(body) // the client has disconnected
+	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
 // longList is the number of elements from which lists take turns to be encoded. More encoders than
@@ -263,6 +285,9 @@ func (s *Server) encode(body any) ([]byte, error) {
 	return json.Marshal(body)
 }
 
+// answer finds the endpoint of a request, checks the parameters and the caller's scope, calls the
+// endpoint, and applies ?filter and ?near. With an error, the answer can still have the allowed
+// methods, or the index of something that does not exist.
 func (s *Server) answer(r *http.Request) (answer, error) {
 	path := strings.TrimPrefix(r.URL.Path, Prefix)
 	if err := refuse(method(r), path); err != nil {
@@ -272,11 +297,12 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 	if methods == nil {
 		return answer{}, &statusError{http.StatusNotFound, "Invalid URL path: not a recognized HTTP API endpoint"}
 	}
-	e, ok := methods[method(r)]
+	handle, ok := methods[method(r)]
 	if !ok {
 		return answer{allow: strings.Join(slices.Sorted(maps.Keys(methods)), ", ")},
 			&statusError{http.StatusMethodNotAllowed, "method " + r.Method + " not allowed"}
 	}
+
 	q, err := newQuery(r, arg, s.cfg.Datacenter)
 	if err != nil {
 		return answer{}, err
@@ -287,27 +313,35 @@ func (s *Server) answer(r *http.Request) (answer, error) {
 	if q.view, err = q.backend.View(); err != nil {
 		return answer{}, err
 	}
-	if err := cmp.Or(q.selectSite(path), q.readFilter(strings.TrimSuffix(path, arg))); err != nil {
+
+	endpointPath := strings.TrimSuffix(path, arg)
+	siteErr := q.selectSite(path)
+	filterErr := q.readFilter(endpointPath)
+	if err := cmp.Or(siteErr, filterErr); err != nil {
 		return answer{}, err
 	}
-	partial, err := q.checkScope(caller, strings.TrimSuffix(path, arg))
+	partial, err := q.checkScope(caller, endpointPath)
 	if err != nil {
 		return answer{}, err
 	}
-	a, err := e(s.forCaller(caller.Scope, q.site), q)
+
+	a, err := handle(s.forCaller(caller.Scope, q.site), q)
 	a.partial = partial
 	if err != nil {
 		return a, err
 	}
+
 	a.body, err = q.refine(a.body)
-	if err = cmp.Or(err, q.markStale(&a)); err != nil {
+	staleErr := q.markStale(&a)
+	if err := cmp.Or(err, staleErr); err != nil {
 		return answer{}, err
 	}
 	return a, nil
 }
 
-// refused has the answers to requests that gossip does not support, by the beginning of their path. An invented answer would be worse: a
-// program that believes that it holds a lock destroys data. Clients show the text, and do not try again.
+// refused has the answers to requests that gossip does not support, by the beginning of their path.
+// An invented answer would be worse: a program that believes that it holds a lock destroys data.
+// Clients show the text, and do not try again.
 var refused = []struct {
 	path string
 	code int
@@ -332,10 +366,12 @@ var refused = []struct {
 
 const (
 	errSessions = "sessions and locks need a leader, which this cluster does not have"
-	errQueries  = "prepared queries cannot be defined or listed: each service has one, /v1/query/SERVICE/execute, with the rule of 'gossip failover set'"
-	errMesh     = "service mesh is not available"
+	errQueries  = "prepared queries cannot be defined or listed: each service has one, " +
+		"/v1/query/SERVICE/execute, with the rule of 'gossip failover set'"
+	errMesh = "service mesh is not available"
 )
 
+// refuse returns the error for an unsupported request, or nil. Prepared queries can only be executed.
 func refuse(method, path string) error {
 	if method == http.MethodGet && strings.HasPrefix(path, "query/") {
 		return nil

@@ -12,8 +12,9 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// The types below have the fields that clients read, with Consul's names. Lists and objects are never null, because some clients
-// fail on that. Only the tagged addresses of a node are null without any: Java's client requires "wan" in the object.
+// The types below have the fields that clients read, with Consul's names. Lists and objects are never
+// null, because some clients fail on that. The exception is a node without tagged addresses: Java's
+// client requires "wan" in that object, so it is null.
 
 type nodeShape struct {
 	ID              string // UUID
@@ -161,7 +162,8 @@ func newMember(m *view.Member) memberShape {
 // nodeID returns a UUID that is the same on all agents.
 func nodeID(name string) string {
 	sum := sha256.Sum256([]byte(name))
-	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80 // version 8, made from own data (RFC 9562, section 5.8)
+	sum[6] = sum[6]&0x0f | 0x80 // version 8, made from own data (RFC 9562, section 5.8)
+	sum[8] = sum[8]&0x3f | 0x80 // the variant
 	text := hex.EncodeToString(sum[:16])
 	return text[:8] + "-" + text[8:12] + "-" + text[12:16] + "-" + text[16:20] + "-" + text[20:]
 }

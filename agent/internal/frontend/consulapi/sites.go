@@ -15,7 +15,6 @@ import (
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/backend"
 	"github.com/gossip/gossip/agent/internal/sites/failover"
-	"github.com/gossip/gossip/agent/service"
 )
 
 var siteEndpoints = map[string]endpoint{
@@ -25,12 +24,14 @@ var siteEndpoints = map[string]endpoint{
 
 var errNoPath = &statusError{http.StatusInternalServerError, "No path to datacenter"}
 
-// selectSite applies ?dc for the endpoint of a path.
+// selectSite applies ?dc: if it names another site, the query reads the copy of that site. Endpoints
+// about this agent ignore a known site, and those that other sites do not share are refused.
 func (q *query) selectSite(path string) error {
 	name := q.values.Get("dc")
 	if name == "" || name == q.datacenter {
 		return nil
 	}
+
 	site, err := q.backend.SiteView(name)
 	switch {
 	case errors.As(err, new(backend.UnknownSiteError)):
@@ -39,22 +40,27 @@ func (q *query) selectSite(path string) error {
 		return err
 	case strings.HasPrefix(path, "agent/"), path == "catalog/datacenters": // clients add it to all requests
 		return nil
-	case method(q.Request) != http.MethodGet || !slices.ContainsFunc([]string{"catalog/", "health/", "query/"}, func(part string) bool {
-		return strings.HasPrefix(path, part)
-	}):
+	case method(q.Request) != http.MethodGet || !isAboutServices(path):
 		return badRequest("sites share only their services, and only for reading; send this request to an agent in " + name)
 	}
+
 	q.view = site
 	q.site = name
 	return nil
 }
 
-// canAnswer returns an error unless the view has all that there is of a service. name may be "".
+// isAboutServices reports whether a path belongs to the endpoints that can answer for another site.
+func isAboutServices(path string) bool {
+	return strings.HasPrefix(path, "catalog/") || strings.HasPrefix(path, "health/") || strings.HasPrefix(path, "query/")
+}
+
+// canAnswer returns an error unless the view is complete, and the caller may see the service in the
+// site of the query. If name is "", it checks only the view.
 func (q *query) canAnswer(name string) error {
 	if name == "" {
-		return q.joined()
+		return q.checkSynced()
 	}
-	return cmp.Or(q.backend.SeeSiteServices(q.site, name), q.joined())
+	return cmp.Or(q.backend.SeeSiteServices(q.site, name), q.checkSynced())
 }
 
 // markStale adds the headers of an answer from the last copy of a site. A client that asks for
@@ -64,8 +70,10 @@ func (q *query) markStale(a *answer) error {
 	if q.site == "" || !c.Isolated {
 		return nil
 	}
+
 	age, err := q.backend.SiteAge(q.site)
-	if q.has("consistent") || q.maxStale > 0 && age > q.maxStale {
+	tooOld := q.maxStale > 0 && age > q.maxStale
+	if q.has("consistent") || tooOld {
 		return &statusError{http.StatusInternalServerError, c.Distrust()}
 	}
 	a.stale = max(age, time.Millisecond)
@@ -84,8 +92,8 @@ func (s *Server) datacenters(q *query) (answer, error) {
 	return answer{body: names}, err
 }
 
-// executed is the result of a prepared query.
-type executed struct {
+// preparedQueryResult is the result of a prepared query.
+type preparedQueryResult struct {
 	Service    string
 	Nodes      healthList
 	DNS        struct{ TTL string }
@@ -100,11 +108,11 @@ func (l healthList) MarshalJSON() ([]byte, error) {
 	return text.Bytes(), err
 }
 
-// routed is the source of the answer to a prepared query.
-type routed struct {
+// resolvedRoute is the source of the answer to a prepared query.
+type resolvedRoute struct {
 	route     failover.Route
 	instances serviceNodes
-	wait      func(context.Context)
+	wait      func(context.Context) // blocks until the route or the instances may have changed
 	err       error
 }
 
@@ -122,48 +130,66 @@ func (s *Server) execute(q *query) (answer, error) {
 	if err := q.canAnswer(name); err != nil {
 		return answer{}, err
 	}
-	var now routed
+
+	// Each read of the index resolves the route again. block reads the index before it waits, so
+	// it waits for a change of the latest result.
+	var latest resolvedRoute
 	index, err := q.block(subject{
-		watch: func() func(context.Context) { return func(ctx context.Context) { now.wait(ctx) } },
+		watch: func() func(context.Context) { return func(ctx context.Context) { latest.wait(ctx) } },
 		index: func() uint64 {
-			now = s.resolve(q, name)
-			return s.queries.index(name, now.route, now.instances.index)
+			latest = s.resolve(q, name)
+			return s.queries.index(name, latest.route, latest.instances.index)
 		},
 	})
-	if err := cmp.Or(err, now.err, q.canAnswer(name)); err != nil {
+
+	// Check again: the copy of another site can expire or shrink during the wait.
+	viewErr := q.canAnswer(name)
+	if err := cmp.Or(err, latest.err, viewErr); err != nil {
 		return answer{}, err
 	}
-	list := slices.DeleteFunc(slices.Clone(now.instances.list), func(i *instance) bool {
+
+	list := slices.DeleteFunc(slices.Clone(latest.instances.list), func(i *instance) bool {
 		return !i.state.Usable() || i.standby != ""
 	})
-	if len(list) == 0 && now.route.Unsure {
-		return answer{}, &statusError{http.StatusInternalServerError, "only sites that are unreachable, or do not export it, may have instances of " + name}
-	} else if len(list) == 0 && !slices.ContainsFunc(now.instances.list, func(i *instance) bool { return i.state != service.StateDown }) {
-		err = q.mayDeny()
+
+	// Answer with no instances only if this agent can know that there are none.
+	if len(list) == 0 && latest.route.Unsure {
+		text := "only sites that are unreachable, or do not export it, may have instances of " + name
+		return answer{}, &statusError{http.StatusInternalServerError, text}
 	}
-	if err == nil && now.route.Site == "" {
+	if len(list) == 0 && allDown(latest.instances.list) {
+		if err := q.checkNotIsolated(); err != nil {
+			return answer{}, err
+		}
+	}
+
+	if latest.route.Site == "" { // other sites share no coordinates
 		list, err = nearest(q, list, func(i *instance) string { return i.node.shape.Node })
+		if err != nil {
+			return answer{}, err
+		}
 	}
 	if limit > 0 {
 		list = list[:min(len(list), int(limit))]
 	}
-	body := executed{
+
+	body := preparedQueryResult{
 		Service:    name,
 		Nodes:      healthList{instances: list},
-		Datacenter: cmp.Or(now.route.Site, q.site, q.datacenter),
-		Failovers:  now.route.Attempts,
-	}
-	if err != nil {
-		return answer{}, err
+		Datacenter: cmp.Or(latest.route.Site, q.site, q.datacenter),
+		Failovers:  latest.route.Attempts,
 	}
 	return answer{body: body, index: index}, nil
 }
 
-// resolve returns the route of a service with the instances at its end. With ?dc, no rule applies.
-func (s *Server) resolve(q *query, name string) routed {
+// resolve applies the failover rule of a service, and returns the selected site with the service's
+// instances there. If the client has chosen a site with ?dc, no rule applies.
+func (s *Server) resolve(q *query, name string) resolvedRoute {
 	for {
 		route, changes, err := q.backend.Route(name)
-		r := routed{route: route, err: err}
+		r := resolvedRoute{route: route, err: err}
+
+		// Read from the view of the query, unless the rule fails over to another site.
 		source := s
 		store := q.view
 		if q.site != "" {
@@ -182,10 +208,13 @@ func (s *Server) resolve(q *query, name string) routed {
 		if r.err != nil {
 			return r
 		}
+
 		source.catalog.follow(name)
 		source.catalog.update(store.Load())
 		r.instances = source.catalog.service(name)
-		if again, _, _ := q.backend.Route(name); again == route { // else the instances are newer than the route
+
+		// If the route has changed meanwhile, the instances are newer than the route. Start again.
+		if again, _, _ := q.backend.Route(name); again == route {
 			return r
 		}
 	}
@@ -206,6 +235,8 @@ type queryIndex struct {
 // maxQueries limits the memory for names that clients choose. Forgetting one only ends a query early.
 const maxQueries = 4096
 
+// index returns the index of the prepared query for a service. It grows when the route changes, or
+// source, which is the index of the instances.
 func (x *queryIndexes) index(name string, route failover.Route, source uint64) uint64 {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -19,27 +19,27 @@ type standing struct {
 	unit    uint32 // the share that is shown as weight 1
 }
 
-// with returns a copy of the instance with another standing.
-func (i *instance) with(s standing) *instance {
+// withStanding returns a copy of the instance with another standing.
+func (i *instance) withStanding(s standing) *instance {
 	return &instance{
-		Instance: i.Instance,
-		node:     i.node,
-		state:    i.state,
-		reason:   i.reason,
-		index:    i.index,
-		create:   i.create,
-		modify:   i.modify,
-		standing: s,
+		Instance:    i.Instance,
+		node:        i.node,
+		state:       i.state,
+		reason:      i.reason,
+		index:       i.index,
+		createIndex: i.createIndex,
+		modifyIndex: i.modifyIndex,
+		standing:    s,
 	}
 }
 
-// ranked reports whether other instances can take the traffic of this one.
-func (i *instance) ranked() bool { return i.Priority > 0 || i.state == service.StateFlapping }
+// canBeStandby reports whether other instances can take the traffic of this one.
+func (i *instance) canBeStandby() bool { return i.Priority > 0 || i.state == service.StateFlapping }
 
-// standbys returns standing.standby for each instance.
+// standbys returns for each instance why it gets no traffic although it is usable, or "".
 func standbys(list []*instance) []string {
 	reasons := make([]string, len(list))
-	if !slices.ContainsFunc(list, (*instance).ranked) {
+	if !slices.ContainsFunc(list, (*instance).canBeStandby) {
 		return reasons
 	}
 	candidates := make([]service.Candidate, len(list))
@@ -62,6 +62,7 @@ func weightUnit(list []*instance) uint32 {
 		if i.Weight == math.MaxUint16 { // a registered weight, which is a multiple
 			continue
 		}
+		// Euclid's algorithm for the greatest common divisor.
 		for rest := i.Share(); rest != 0; {
 			unit, rest = rest, unit%rest
 		}
@@ -79,10 +80,13 @@ func (c *catalog) updateStandings(list []*instance) {
 		if old.standing == now {
 			continue
 		}
-		list[at] = old.with(now)
+		list[at] = old.withStanding(now)
 		list[at].index = c.index
+
+		// Nodes are immutable, so a copy replaces the node.
 		n := *c.nodes[old.node.member.Name]
-		n.index, n.instances = c.index, slices.Clone(n.instances)
+		n.index = c.index
+		n.instances = slices.Clone(n.instances)
 		n.instances[slices.Index(n.instances, old)] = list[at]
 		c.nodes[n.member.Name] = &n
 	}
@@ -95,12 +99,12 @@ func subset(list []*instance, wanted func(*instance) bool) []*instance {
 		return list
 	}
 	list = slices.DeleteFunc(slices.Clone(list), unwanted)
-	if !slices.ContainsFunc(list, (*instance).ranked) {
+	if !slices.ContainsFunc(list, (*instance).canBeStandby) {
 		return list
 	}
 	for at, standby := range standbys(list) {
 		if i := list[at]; i.standby != standby {
-			list[at] = i.with(standing{standby, i.unit})
+			list[at] = i.withStanding(standing{standby, i.unit})
 		}
 	}
 	return list
