@@ -45,7 +45,7 @@ func Until(ctx context.Context, pause, minTry time.Duration, try func(context.Co
 		case errors.As(err, &final) && final.Permanent():
 			return err
 		case err != nil && cutShort && last != nil:
-		// Keep the earlier error, which says more than a timeout.
+			// Keep the earlier error, which says more than a timeout.
 		default:
 			last = err
 		}

@@ -63,9 +63,11 @@ func (a *agentAction[M]) ModifyPlan(ctx context.Context, req action.ModifyPlanRe
 	if a.shared == nil || resp.Diagnostics.HasError() {
 		return
 	}
+
 	if a.check != nil {
 		a.check(&model, a.shared, &resp.Diagnostics)
 	}
+
 	if !preflight.ValueBool() {
 		return
 	}

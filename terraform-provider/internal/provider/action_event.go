@@ -20,6 +20,7 @@ type eventActionModel struct {
 	actionModel
 }
 
+// newEventAction returns the action gossip_event.
 func newEventAction() action.Action {
 	attributes := eventAttributes()
 	attributes["payload"] = optionalString("Payload as text. Conflicts with `payload_base64`.",
@@ -29,6 +30,7 @@ func newEventAction() action.Action {
 		"did not receive the event or its handler failed. Not supported by Serf agents. Without it, the action waits up to "+
 		"5 seconds, and only warns of failed handlers.",
 		validate.Duration(time.Millisecond))
+
 	return &agentAction[eventActionModel]{
 		name: "event",
 		description: "Fires a user event each time it is invoked. Requires Terraform 1.14 or newer; for older " +
@@ -43,19 +45,25 @@ func newEventAction() action.Action {
 	}
 }
 
+// invoke fires the event. With wait_timeout, it waits for the receipts, and prints each as
+// progress.
 func (m *eventActionModel) invoke(ctx context.Context, sh *shared, progress func(string), diags *diag.Diagnostics) {
 	event, err := m.event()
 	if err != nil {
 		addError(diags, "The payload is not valid", err)
 		return
 	}
-	var wait *receiptsModel
+
+	var wait *receiptsModel // nil without wait_timeout
 	if known(m.WaitTimeout) {
 		wait = &receiptsModel{Timeout: m.WaitTimeout}
 	}
-	node, receipts, err := sh.fire(ctx, objectDuration(m.Timeouts, "invoke", defaultEventTimeout), firing{EventReceiptsRequest: event, diags: diags}, wait)
+	timeout := objectDuration(m.Timeouts, "invoke", defaultEventTimeout)
+	node, receipts, err := sh.fire(ctx, timeout, firing{EventReceiptsRequest: event, diags: diags}, wait)
 	addFireWarnings(diags, event.Name, receipts)
-	if len(receipts.Receipts) > 0 || err == nil {
+
+	fired := err == nil || len(receipts.Receipts) > 0
+	if fired {
 		progress(fmt.Sprintf("fired %s at %s", event.Name, node))
 	}
 	for _, receipt := range receipts.Receipts {

@@ -38,16 +38,23 @@ func newRejoinAction() action.Action {
 	}
 }
 
+// invoke joins the agent to the peers. It fails if none of them is reached.
 func (m *rejoinModel) invoke(ctx context.Context, sh *shared, progress func(string), diags *diag.Diagnostics) {
 	peers := elements(m.Peers)
 	slices.Sort(peers)
 	ctx, cancel := operation(ctx, objectDuration(m.Timeouts, "invoke", defaultJoinTimeout))
 	defer cancel()
-	results, err := sh.agent.Join(ctx, "", peers, false)
+
+	const (
+		anyNode      = ""
+		replayEvents = false
+	)
+	results, err := sh.agent.Join(ctx, anyNode, peers, replayEvents)
 	if err != nil {
 		addError(diags, "The agent could not join", err)
 		return
 	}
+
 	if reached(results) == 0 {
 		diags.AddError("No peer could be reached", "Result for each peer:\n"+peerLines(results))
 		return

@@ -78,7 +78,8 @@ func optionalObject(description string, attributes map[string]schema.Attribute) 
 	return schema.SingleNestedAttribute{Optional: true, MarkdownDescription: description, Attributes: attributes}
 }
 
-// replaceOnChange makes a change of these attributes replace the resource.
+// replaceOnChange makes a change of the named attributes replace the resource, unless the change
+// has no effect, such as from null to empty. It modifies the map, and returns it.
 func replaceOnChange(attributes map[string]schema.Attribute, names ...string) map[string]schema.Attribute {
 	replace := ignoreEmpty{replace: true}
 	for _, name := range names {

@@ -50,7 +50,8 @@ func (d *dataSource[M]) Schema(_ context.Context, _ datasource.SchemaRequest, re
 	})
 }
 
-// Read retries an unreachable agent until the timeout, but only if the configuration has timeouts.
+// Read calls fetch, and saves its results. It retries an unreachable agent until the timeout, but
+// only if the configuration has timeouts.
 func (d *dataSource[M]) Read(ctx context.Context, req datasource.ReadRequest, resp *datasource.ReadResponse) {
 	var (
 		model    M
@@ -61,11 +62,13 @@ func (d *dataSource[M]) Read(ctx context.Context, req datasource.ReadRequest, re
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	if !timeouts.IsNull() {
 		ctx = session.RetryUntilDeadline(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, objectDuration(timeouts, "read", defaultReadTimeout))
 	defer cancel()
+
 	d.fetch(&model, ctx, d.shared, &resp.Diagnostics)
 	if !resp.Diagnostics.HasError() {
 		resp.Diagnostics.Append(resp.State.Set(ctx, &model)...)

@@ -35,10 +35,12 @@ type agentModel struct {
 	Stats      map[string]string `tfsdk:"stats"`
 }
 
+// newAgentDataSource returns the data source gossip_agent.
 func newAgentDataSource() datasource.DataSource {
 	attributes := memberAttributes()
 	attributes["include_stats"] = optionalBool("Whether to return `stats`. They change in nearly " +
 		"every run. Defaults to `false`.")
+
 	attributes["endpoint"] = computedString("Gossip address as `host:port`, with IPv6 in brackets. " +
 		"Other agents can join it.")
 	attributes["encrypted"] = computedBool("Whether gossip is encrypted.")
@@ -64,6 +66,7 @@ func newAgentDataSource() datasource.DataSource {
 	attributes["stats"] = computedMap(types.StringType, "Statistics of the agent as `section.key`, "+
 		"such as `serf.event_time`. Empty unless `include_stats` is `true`. Do not use them in "+
 		"`triggers`, since they change all the time.")
+
 	return &dataSource[agentModel]{
 		name: "agent",
 		description: "Reads the state of the agent: its name, addresses and tags, and how it sees " +
@@ -73,6 +76,7 @@ func newAgentDataSource() datasource.DataSource {
 	}
 }
 
+// fetch reads the statistics of the agent, and its own entry in the member list.
 func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	stats, view, err := sh.agent.Stats(ctx)
 	if err != nil {
@@ -86,10 +90,13 @@ func (m *agentModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnost
 				membership.Summary(view.Members)+". It may be starting or leaving. Try again.")
 		return
 	}
+
 	warnOfScope(diags, view)
 	m.setResults(stats, view, self)
+
+	// The feature "rollouts" requires a request of its own.
 	if len(m.Features) == 0 {
-		return
+		return // a Serf agent
 	}
 	if ok, err := sh.agent.HasRollouts(ctx); err != nil {
 		addError(diags, "The agent could not be read", err)
@@ -108,11 +115,13 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	m.Tags = self.Tags
 	m.Protocol = types.Int64Value(self.Protocol)
 	m.Services = serviceNames(self)
+
 	m.Encrypted = types.BoolValue(stats["serf"]["encrypted"] == "true")
 	m.Isolated = types.BoolValue(view.Isolated() || stats["view"]["isolated"] == "true")
 	m.Doubt = types.StringValue(view.Distrust)
 	m.Version = types.StringValue(stats["gossip"]["version"])
 	m.Cluster = types.StringValue(stats["gossip"]["cluster"])
+
 	m.Features = []string{}
 	if _, isGossip := stats["gossip"]; isGossip { // all gossip agents have these
 		m.Features = []string{"confidence", "entries", "primary_keys", "receipts"}
@@ -121,6 +130,7 @@ func (m *agentModel) setResults(stats api.Stats, view membership.View, self memb
 	if view.Datacenter != "" {
 		m.Features = append(m.Features, "sites")
 	}
+
 	m.Counts = view.Counts()
 	m.Stats = map[string]string{}
 	if !m.IncludeStats.ValueBool() {

@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/gossip/gossip/agent/api"
-	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
 type coordinatesModel struct {
@@ -32,6 +31,7 @@ type coordinatesModel struct {
 	Nearest  []string           `tfsdk:"nearest"`
 }
 
+// newCoordinatesDataSource returns the data source gossip_coordinates.
 func newCoordinatesDataSource() datasource.DataSource {
 	return &dataSource[coordinatesModel]{
 		name: "coordinates",
@@ -57,6 +57,8 @@ func newCoordinatesDataSource() datasource.DataSource {
 	}
 }
 
+// fetch estimates the round-trip time from one node, by default the agent, to each of the nodes, by
+// default all alive members.
 func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	nodes := elements(m.Nodes)
 	if m.Nodes.IsNull() {
@@ -65,10 +67,11 @@ func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Di
 			addError(diags, "The members could not be read", err)
 			return
 		}
-		for _, m := range (membership.Filter{Statuses: []string{membership.Alive}}).Select(view.Members) {
-			nodes = append(nodes, m.Name)
+		for _, member := range aliveMembers(view) {
+			nodes = append(nodes, member.Name)
 		}
 	}
+
 	from := m.From.ValueString()
 	asked := nodes
 	if from != "" {
@@ -79,6 +82,7 @@ func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Di
 		addError(diags, "The coordinates could not be read", err)
 		return
 	}
+
 	from = cmp.Or(from, self)
 	origin, ok := found[from]
 	if !ok {
@@ -87,6 +91,7 @@ func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Di
 				"may have just started, or coordinates are disabled.")
 		return
 	}
+
 	m.Observer = types.StringValue(self)
 	m.RTTms = map[string]float64{}
 	m.Unknown = []string{}
@@ -94,15 +99,17 @@ func (m *coordinatesModel) fetch(ctx context.Context, sh *shared, diags *diag.Di
 		if coordinate, ok := found[node]; !ok {
 			m.Unknown = append(m.Unknown, node)
 		} else if node != from {
-			m.RTTms[node] = math.Round(rtt(origin, coordinate).Seconds()*1e6) / 1e3
+			microseconds := math.Round(rtt(origin, coordinate).Seconds() * 1e6)
+			m.RTTms[node] = microseconds / 1e3
 		}
 	}
 	m.Unknown = sortedUnique(m.Unknown)
+
 	m.Nearest = slices.SortedFunc(maps.Keys(m.RTTms), func(a, b string) int {
 		return cmp.Or(cmp.Compare(m.RTTms[a], m.RTTms[b]), cmp.Compare(a, b))
 	})
 	if m.Nearest == nil {
-		m.Nearest = []string{}
+		m.Nearest = []string{} // Terraform shows nil as null
 	}
 }
 

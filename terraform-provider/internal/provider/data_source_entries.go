@@ -9,8 +9,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
-
-	"github.com/gossip/gossip/terraform-provider/internal/membership"
 )
 
 type entriesModel struct {
@@ -24,6 +22,7 @@ type entriesModel struct {
 	Versions     map[string]int64  `tfsdk:"versions"`
 }
 
+// newEntriesDataSource returns the data source gossip_entries.
 func newEntriesDataSource() datasource.DataSource {
 	return &dataSource[entriesModel]{
 		name: "entries",
@@ -47,15 +46,18 @@ func newEntriesDataSource() datasource.DataSource {
 	}
 }
 
+// fetch reads the entries with the prefix. It applies guard, because an isolated agent may lack
+// entries.
 func (m *entriesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	entries, err := sh.agent.Entries(ctx, m.Prefix.ValueString())
 	if err == nil {
-		_, _, err = selectMembers(ctx, sh.agent, nil, m.Guard.rule(), membership.Filter{})
+		err = checkGuard(ctx, sh.agent, m.Guard.rule())
 	}
 	if err != nil {
 		addError(diags, "The entries could not be read", err)
 		return
 	}
+
 	m.Keys = make([]string, 0, len(entries))
 	m.Values = map[string]string{}
 	m.ValuesBase64 = map[string]string{}

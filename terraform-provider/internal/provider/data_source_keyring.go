@@ -22,6 +22,7 @@ type keyringModel struct {
 	Consistent types.Bool          `tfsdk:"consistent"`
 }
 
+// newKeyringDataSource returns the data source gossip_keyring.
 func newKeyringDataSource() datasource.DataSource {
 	return &dataSource[keyringModel]{
 		name: "keyring",
@@ -45,12 +46,15 @@ func newKeyringDataSource() datasource.DataSource {
 	}
 }
 
+// fetch reads the fingerprints of the keys. They are consistent if all nodes have all keys, and at
+// most one primary key is reported.
 func (m *keyringModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	ring, err := sh.agent.Keyring(ctx)
 	if err != nil {
 		addError(diags, "The keys could not be read", err)
 		return
 	}
+
 	m.KeyIDs = sortedUnique(slices.Collect(maps.Keys(ring.Keys)))
 	m.Installed = make(map[string]int64, len(ring.Keys))
 	consistent := len(ring.Primary) <= 1 && len(ring.Missing) == 0
@@ -58,12 +62,14 @@ func (m *keyringModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 		m.Installed[id] = int64(nodes)
 		consistent = consistent && nodes == ring.Nodes
 	}
+
 	m.Missing = make(map[string][]string, len(ring.Missing))
 	for id, risks := range ring.Missing {
 		for _, r := range risks {
 			m.Missing[id] = append(m.Missing[id], r.Member)
 		}
 	}
+
 	m.PrimaryID = types.StringNull()
 	if id, ok := ring.CommonPrimary(); ok {
 		m.PrimaryID = types.StringValue(id)

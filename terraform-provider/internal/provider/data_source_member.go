@@ -32,6 +32,7 @@ type oneMemberModel struct {
 	Services []string          `tfsdk:"services"`
 }
 
+// newMemberDataSource returns the data source gossip_member.
 func newMemberDataSource() datasource.DataSource {
 	attributes := memberAttributes()
 	attributes["name"] = schema.StringAttribute{
@@ -50,6 +51,7 @@ func newMemberDataSource() datasource.DataSource {
 	attributes["guard"] = guardAttribute()
 	attributes["observer"] = computedString(descObserver)
 	attributes["endpoint"] = computedString("Gossip address as `host:port`, with IPv6 in brackets.")
+
 	return &dataSource[oneMemberModel]{
 		name: "member",
 		description: "Reads one member of the agent's own site by name. " +
@@ -60,6 +62,8 @@ func newMemberDataSource() datasource.DataSource {
 	}
 }
 
+// fetch reads the member with the name and the status, by default alive. With wait, it waits for
+// it.
 func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	name := m.Name.ValueString()
 	status := membership.Alive
@@ -74,20 +78,23 @@ func (m *oneMemberModel) fetch(ctx context.Context, sh *shared, diags *diag.Diag
 	if wait != nil {
 		wait.Min = 1
 	}
+
 	view, selected, err := selectMembers(ctx, sh.agent, wait, m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, fmt.Sprintf("The member %q could not be read", name), err)
 		return
 	}
 	if len(selected) == 0 {
-		detail := fmt.Sprintf("%s does not know a member with this name. It sees: %s.", view.Observer, membership.Summary(view.Members))
-		if m, ok := view.Member(name); ok {
+		detail := fmt.Sprintf("%s does not know a member with this name. It sees: %s.",
+			view.Observer, membership.Summary(view.Members))
+		if found, ok := view.Member(name); ok { // it exists, with another status
 			detail = fmt.Sprintf("%s sees it as %s. Set `status` to this value, or use `wait` to "+
-				"wait for the change.", view.Observer, m.Status)
+				"wait for the change.", view.Observer, found.Status)
 		}
 		diags.AddAttributeError(path.Root("name"), fmt.Sprintf("No member %q with status %s", name, status), detail)
 		return
 	}
+
 	member := selected[0]
 	warnOfScope(diags, view)
 	m.Observer = types.StringValue(view.Observer)

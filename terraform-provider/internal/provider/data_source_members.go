@@ -33,6 +33,7 @@ type membersModel struct {
 	Digest    types.String           `tfsdk:"digest"`
 }
 
+// newMembersDataSource returns the data source gossip_members.
 func newMembersDataSource() datasource.DataSource {
 	return &dataSource[membersModel]{
 		name: "members",
@@ -74,6 +75,7 @@ func newMembersDataSource() datasource.DataSource {
 	}
 }
 
+// fetch lists the members that match the arguments, by default all alive ones.
 func (m *membersModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := membership.Filter{Statuses: elements(m.Status)}
 	if filter.Statuses == nil {
@@ -88,12 +90,14 @@ func (m *membersModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 		}
 		filter.Name = expr
 	}
+
 	view, selected, err := selectMembers(ctx, sh.agent, waitCondition(m.Wait), m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, "The members could not be read", err)
 		return
 	}
 	warnOfScope(diags, view)
+
 	m.Observer = types.StringValue(view.Observer)
 	m.Members = make([]memberModel, 0, len(selected))
 	m.Names = make([]string, 0, len(selected))

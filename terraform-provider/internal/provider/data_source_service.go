@@ -33,6 +33,7 @@ type serviceModel struct {
 	Digest    types.String             `tfsdk:"digest"`
 }
 
+// newServiceDataSource returns the data source gossip_service.
 func newServiceDataSource() datasource.DataSource {
 	attributes := instanceArgumentAttributes()
 	attributes["name"] = schema.StringAttribute{
@@ -63,6 +64,7 @@ func newServiceDataSource() datasource.DataSource {
 	attributes["total"] = computedInt64("Number of instances.")
 	attributes["digest"] = computedString("SHA-256 of the instances, in hexadecimal. It changes only when " +
 		"an instance changes. Use it in `triggers`.")
+
 	return &dataSource[serviceModel]{
 		name: "service",
 		description: "Lists the instances of a service that get traffic by the same rule as in DNS, and " +
@@ -76,6 +78,8 @@ func newServiceDataSource() datasource.DataSource {
 	}
 }
 
+// fetch lists the instances of the service: in the agent's own site, in the site datacenter, or as
+// the failover rule selects them.
 func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	filter.Instance.Name = m.Name.ValueString()
@@ -83,30 +87,35 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 	if m.Failover.ValueBool() {
 		read = func(ctx context.Context) (membership.View, error) { return sh.agent.FailoverView(ctx, filter) }
 	}
+
 	view, selected, err := selectFrom(ctx, sh.agent, read, waitCondition(m.Wait), m.Guard.rule(), filter)
 	if err != nil {
 		addError(diags, "The service could not be read", err)
 		return
 	}
 	warnOfSite(diags, view)
+
 	m.Observer = types.StringValue(view.Observer)
 	m.Instances = make([]siteInstanceModel, 0, len(selected))
 	m.Endpoints = make([]string, 0, len(selected))
 	m.Addresses = make([]string, 0, len(selected))
 	m.ByNode = make(map[string]instanceModel, len(selected))
-	first := map[string]membership.Member{}
-	for _, one := range selected {
-		shown := newSiteInstanceModel(view, one)
-		if one.Traffic != service.TrafficBackup {
+	chosen := map[string]membership.Member{} // the instance of each node in by_node
+	for _, instance := range selected {
+		shown := newSiteInstanceModel(view, instance)
+		m.Instances = append(m.Instances, shown)
+
+		// The lists endpoints and addresses omit backups.
+		if instance.Traffic != service.TrafficBackup {
 			if shown.Endpoint != "" {
 				m.Endpoints = append(m.Endpoints, shown.Endpoint)
 			}
 			m.Addresses = append(m.Addresses, shown.Address)
 		}
-		m.Instances = append(m.Instances, shown)
-		if other, ok := first[one.Name]; !ok || replaces(one, other) {
-			m.ByNode[one.Name] = shown.instanceModel
-			first[one.Name] = one
+
+		if earlier, ok := chosen[instance.Name]; !ok || replaces(instance, earlier) {
+			m.ByNode[instance.Name] = shown.instanceModel
+			chosen[instance.Name] = instance
 		}
 	}
 	m.Total = types.Int64Value(int64(len(selected)))
@@ -115,6 +124,13 @@ func (m *serviceModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagno
 
 // replaces reports whether by_node has an instance instead of an earlier one with the same node name.
 func replaces(one, earlier membership.Member) bool {
-	return one.Traffic != service.TrafficNone && (earlier.Traffic == service.TrafficNone ||
-		one.Site != earlier.Site && one.Instance.Priority < earlier.Instance.Priority)
+	if one.Traffic == service.TrafficNone {
+		return false
+	}
+	if earlier.Traffic == service.TrafficNone {
+		return true
+	}
+
+	// Both are available. If two sites have a node of this name, the lower priority value wins.
+	return one.Site != earlier.Site && one.Instance.Priority < earlier.Instance.Priority
 }

@@ -40,6 +40,7 @@ func newServicesDataSource() datasource.DataSource {
 	}
 }
 
+// fetch lists the selected instances of all services, and their endpoints without those of backups.
 func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	filter := m.filter()
 	view, selected, err := selectFrom(ctx, sh.agent, m.reader(sh.agent, filter), nil, m.Guard.rule(), filter)
@@ -49,17 +50,21 @@ func (m *servicesModel) fetch(ctx context.Context, sh *shared, diags *diag.Diagn
 	}
 	warnOfSite(diags, view)
 	m.Observer = types.StringValue(view.Observer)
+
+	// Each service on an alive node is listed, also if none of its instances is selected.
 	m.Endpoints = map[string][]string{}
-	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}).Select(view.Nodes()) {
+	alive := membership.Filter{Statuses: []string{membership.Alive}, Tags: filter.Tags}
+	for _, member := range alive.Select(view.Nodes()) {
 		for _, name := range serviceNames(member) {
 			m.Endpoints[name] = []string{}
 		}
 	}
+
 	m.Instances = make([]siteInstanceModel, 0, len(selected))
-	for _, one := range selected {
-		shown := newSiteInstanceModel(view, one)
+	for _, instance := range selected {
+		shown := newSiteInstanceModel(view, instance)
 		m.Instances = append(m.Instances, shown)
-		if shown.Endpoint != "" && one.Traffic != service.TrafficBackup {
+		if shown.Endpoint != "" && instance.Traffic != service.TrafficBackup {
 			m.Endpoints[shown.Service] = append(m.Endpoints[shown.Service], shown.Endpoint)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
+// serviceKeyText matches the text of a deploy key or a host key.
 var serviceKeyText = regexp.MustCompile(`gossip-(deploy|host)-key-\d+:`)
 
 // checkFiles validates the arguments, and reads no file.
@@ -52,17 +53,22 @@ func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	id := types.StringUnknown()
-	if plan.FilesDir.IsNull() || known(plan.FilesDir) && known(plan.KeyFile) && known(plan.Service) {
-		request := session.DeployRequest{Service: plan.Service.ValueString(), Release: "any"} // the tag is no part of the ID
-		switch read, err := plan.addFiles(&request); {
+	filesKnown := known(plan.FilesDir) && known(plan.KeyFile) && known(plan.Service)
+	if plan.FilesDir.IsNull() || filesKnown {
+		// The release is no part of the ID. Without files_dir, the ID is null.
+		request := session.DeployRequest{Service: plan.Service.ValueString(), Release: "any"}
+		presentID, err := plan.addFiles(&request)
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
+			// The apply may create the folder or the key, so the ID stays unknown.
 			resp.Diagnostics.AddWarning(fmt.Sprintf("The files of %q are not known yet", request.Service),
 				explain(err)+"\n\nThe apply fails unless this path exists by then.")
 		case err != nil:
 			addError(&resp.Diagnostics, "The files cannot be deployed", err)
 		default:
-			id = read
+			id = presentID
 		}
 	}
 	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("files_id"), id)...)

@@ -42,23 +42,28 @@ func (expectWarning) Description(context.Context) string {
 func (w expectWarning) MarkdownDescription(ctx context.Context) string { return w.Description(ctx) }
 
 func (expectWarning) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	switch clearly, possibly := classifyExpect(req.ConfigValue.ValueString()); {
+	clearly, possibly := classifyExpect(req.ConfigValue.ValueString())
+	switch {
 	case clearly:
-		resp.Diagnostics.AddAttributeWarning(req.Path, "A regular expression in expect is deprecated", "Rename expect to expect_regex.")
+		resp.Diagnostics.AddAttributeWarning(req.Path, "A regular expression in expect is deprecated",
+			"Rename expect to expect_regex.")
 	case possibly:
 		resp.Diagnostics.AddAttributeWarning(req.Path, "expect is compared as text",
 			"If the value is a regular expression, rename expect to expect_regex. Otherwise the gate fails after the event was fired.")
 	}
 }
 
-// deprecatedFunction is a function that exists for the configurations that use it.
+// deprecatedFunction is a provider function that is kept only for existing configurations.
 type deprecatedFunction struct {
-	name, summary, instead string
-	parameters             []function.Parameter
-	result                 function.Return
-	run                    func(arguments) (any, error)
+	name       string
+	summary    string
+	instead    string // what to use in its place
+	parameters []function.Parameter
+	result     function.Return
+	run        func(arguments) (any, error)
 }
 
+// deprecatedFunctions returns a constructor for each deprecated function.
 func deprecatedFunctions() (all []func() function.Function) {
 	text := func(name, description string) function.Parameter {
 		return function.StringParameter{Name: name, MarkdownDescription: description}
@@ -69,25 +74,59 @@ func deprecatedFunctions() (all []func() function.Function) {
 		ElementType:         types.StringType,
 		MarkdownDescription: "Tags.",
 	}}
-	for _, f := range []deprecatedFunction{
-		{"parse_address", "Host and port of an address.", "Use the attributes address and port of data sources.",
-			[]function.Parameter{text("address", "`host`, `host:port` or `[IPv6]:port`.")},
-			function.ObjectReturn{AttributeTypes: addressType},
-			func(a arguments) (any, error) { return splitAddress(a.text(0)) }},
-		{"format_address", "Host and port as one address.", "Use the attribute endpoint of data sources.",
-			[]function.Parameter{text("host", "Host name or IP address."), port}, function.StringReturn{},
-			func(a arguments) (any, error) { return joinAddress(a.text(0), a[1].(types.Int64).ValueInt64()) }},
-		{"parse_tags", "Tags from a text.", "Use split and a for expression.",
-			[]function.Parameter{text("text", "Tags such as `role=web,zone=a`.")}, function.MapReturn{ElementType: types.StringType},
-			func(a arguments) (any, error) { return parseTags(a.text(0)) }},
-		{"format_tags", "Tags as a text, sorted by key.", "Use join and a for expression.", tags, function.StringReturn{},
-			func(a arguments) (any, error) { return formatTags(a.tags()) }},
-		{"tags_size", "Size of encoded tags in bytes.", "The provider reports tags that are too large.", tags, function.Int64Return{},
-			func(a arguments) (any, error) { return tagsSize(a.tags()), nil }},
-		{"event_size", "Size of the name and payload of an event in bytes.", "The provider reports events that are too large.",
-			[]function.Parameter{text("name", "Name of the event."), text("payload", "Payload as text.")}, function.Int64Return{},
-			func(a arguments) (any, error) { return len(a.text(0)) + len(a.text(1)), nil }},
-	} {
+
+	functions := []deprecatedFunction{
+		{
+			name:       "parse_address",
+			summary:    "Host and port of an address.",
+			instead:    "Use the attributes address and port of data sources.",
+			parameters: []function.Parameter{text("address", "`host`, `host:port` or `[IPv6]:port`.")},
+			result:     function.ObjectReturn{AttributeTypes: addressType},
+			run:        func(a arguments) (any, error) { return splitAddress(a.text(0)) },
+		},
+		{
+			name:       "format_address",
+			summary:    "Host and port as one address.",
+			instead:    "Use the attribute endpoint of data sources.",
+			parameters: []function.Parameter{text("host", "Host name or IP address."), port},
+			result:     function.StringReturn{},
+			run:        func(a arguments) (any, error) { return joinAddress(a.text(0), a[1].(types.Int64).ValueInt64()) },
+		},
+		{
+			name:       "parse_tags",
+			summary:    "Tags from a text.",
+			instead:    "Use split and a for expression.",
+			parameters: []function.Parameter{text("text", "Tags such as `role=web,zone=a`.")},
+			result:     function.MapReturn{ElementType: types.StringType},
+			run:        func(a arguments) (any, error) { return parseTags(a.text(0)) },
+		},
+		{
+			name:       "format_tags",
+			summary:    "Tags as a text, sorted by key.",
+			instead:    "Use join and a for expression.",
+			parameters: tags,
+			result:     function.StringReturn{},
+			run:        func(a arguments) (any, error) { return formatTags(a.tags()) },
+		},
+		{
+			name:       "tags_size",
+			summary:    "Size of encoded tags in bytes.",
+			instead:    "The provider reports tags that are too large.",
+			parameters: tags,
+			result:     function.Int64Return{},
+			run:        func(a arguments) (any, error) { return tagsSize(a.tags()), nil },
+		},
+		{
+			name:       "event_size",
+			summary:    "Size of the name and payload of an event in bytes.",
+			instead:    "The provider reports events that are too large.",
+			parameters: []function.Parameter{text("name", "Name of the event."), text("payload", "Payload as text.")},
+			result:     function.Int64Return{},
+			run:        func(a arguments) (any, error) { return len(a.text(0)) + len(a.text(1)), nil },
+		},
+	}
+
+	for _, f := range functions {
 		all = append(all, func() function.Function { return f })
 	}
 	return all
@@ -136,12 +175,15 @@ func (a arguments) tags() map[string]string {
 var addressType = map[string]attr.Type{"host": types.StringType, "port": types.Int64Type, "is_ipv6": types.BoolType}
 
 func checkHost(host string) error {
-	if _, err := netip.ParseAddr(host); host == "" || strings.ContainsAny(host, " \t\n/[]") || err != nil && strings.Contains(host, ":") {
+	_, err := netip.ParseAddr(host)
+	strayColon := err != nil && strings.Contains(host, ":") // only an IPv6 address may have colons
+	if host == "" || strings.ContainsAny(host, " \t\n/[]") || strayColon {
 		return fmt.Errorf("%q is neither a host name nor an IP address", host)
 	}
 	return nil
 }
 
+// splitAddress returns the result of parse_address. The port is null if the text has none.
 func splitAddress(text string) (attr.Value, error) {
 	host := text
 	port := types.Int64Null()
@@ -155,6 +197,7 @@ func splitAddress(text string) (attr.Value, error) {
 	} else if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
 		host = text[1 : len(text)-1]
 	}
+
 	return types.ObjectValueMust(addressType, map[string]attr.Value{
 		"host":    types.StringValue(host),
 		"port":    port,
@@ -187,6 +230,7 @@ func parseTags(text string) (map[string]string, error) {
 	return tags, nil
 }
 
+// formatTags returns the tags as KEY=VALUE,... It rejects a tag that parseTags would not read back.
 func formatTags(tags map[string]string) (string, error) {
 	var pairs []string
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
@@ -201,6 +245,8 @@ func formatTags(tags map[string]string) (string, error) {
 
 // tagsSize counts a leading byte and a msgpack map. Serf writes no strings with an 8-bit length.
 func tagsSize(tags map[string]string) int {
+	// header returns the size of the msgpack header for the length n. Lengths below short fit in
+	// one byte.
 	header := func(n, short int) int {
 		switch {
 		case n < short:

@@ -47,9 +47,12 @@ func explain(err error) string {
 		guard   *membership.GuardError
 		site    *membership.SiteError
 	)
-	if errors.As(err, &wait) && wait.LastError == nil && !errors.Is(wait.Cause, context.Canceled) {
+
+	conditionNotMet := errors.As(err, &wait) && wait.LastError == nil && !errors.Is(wait.Cause, context.Canceled)
+	if conditionNotMet {
 		text += "\n\nCheck the missing members, or increase the timeout."
 	}
+
 	switch {
 	case errors.As(err, &failure):
 		if hint := failure.Hint(); hint != "" {

@@ -16,54 +16,58 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/session"
 )
 
-// entrySeenKey is where the private state has an entrySeen.
-const entrySeenKey = "seen"
+// entryObservationKey is where the private state has an entryObservation.
+const entryObservationKey = "seen"
 
-// entrySeen is what a refresh has found apart from the value. Terraform plans again during the apply,
-// and requires the same result, so the plan does not ask the agent itself.
-type entrySeen struct {
+// entryObservation is what a refresh has found apart from the value. Terraform plans again during
+// the apply, and requires the same result, so the plan does not ask the agent itself.
+type entryObservation struct {
 	Protected bool   `json:"protected,omitempty"`
 	Rollout   string `json:"rollout,omitempty"` // the ID of a rollout that has not ended
 }
 
-func loadEntrySeen(ctx context.Context, private privateState, diags *diag.Diagnostics) (seen entrySeen) {
-	data, d := private.GetKey(ctx, entrySeenKey)
+func loadEntryObservation(ctx context.Context, private privateState, diags *diag.Diagnostics) (seen entryObservation) {
+	data, d := private.GetKey(ctx, entryObservationKey)
 	diags.Append(d...)
 	if json.Unmarshal(data, &seen) != nil {
-		return entrySeen{}
+		return entryObservation{}
 	}
 	return seen
 }
 
-func (s entrySeen) save(ctx context.Context, private privateState, diags *diag.Diagnostics) {
+func (s entryObservation) save(ctx context.Context, private privateState, diags *diag.Diagnostics) {
 	var data []byte // removes the key
-	if s != (entrySeen{}) {
+	if s != (entryObservation{}) {
 		data, _ = json.Marshal(s) // has only texts
 	}
-	diags.Append(private.SetKey(ctx, entrySeenKey, data)...)
+	diags.Append(private.SetKey(ctx, entryObservationKey, data)...)
 }
 
-// reviewRollouts warns if rollouts may have left members with another value than the entry's. It returns
-// the ID of one that has not ended, or "".
+// reviewRollouts warns if rollouts may have left members with another value than the entry's. It
+// returns the ID of one that has not ended, or "". With secret, it hides the output of handlers.
 func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) string {
 	key := entry.Key
 	list, err := r.agent.Rollouts(ctx, key)
-	if readFailed(diags, "The rollouts of the entry could not be read", err, false) {
+	const importing = false
+	if readFailed(diags, "The rollouts of the entry could not be read", err, importing) {
 		return ""
 	}
-	// Other keys do not justify a request to each member in each refresh.
-	rejected := slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted })
-	list = slices.DeleteFunc(list, func(r api.Rollout) bool { return r.State.Ended() })
-	if len(list) == 0 {
-		if rejected {
+
+	i := slices.IndexFunc(list, func(r api.Rollout) bool { return !r.State.Ended() })
+	if i < 0 {
+		// All have ended. Only one that was not promoted justifies asking each member in each
+		// refresh.
+		if slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted }) {
 			r.warnFailedHandlers(ctx, entry, secret, diags)
 		}
 		return ""
 	}
+
+	unfinished := list[i]
 	diags.AddWarning(fmt.Sprintf("A rollout of the entry %q has not ended", key), fmt.Sprintf("Rollout %s is %s, and %d of %d "+
 		"members are updated. If the configuration has another value, the apply ends that rollout. For details, run "+
-		"`gossip rollout status %s`.", list[0].ID, list[0].State, list[0].Updated, list[0].Total, key))
-	return list[0].ID
+		"`gossip rollout status %s`.", unfinished.ID, unfinished.State, unfinished.Updated, unfinished.Total, key))
+	return unfinished.ID
 }
 
 // warnFailedHandlers names the members whose handlers have failed with the present value. An agent
@@ -81,19 +85,23 @@ func (r *entryResource) warnFailedHandlers(ctx context.Context, entry api.Entry,
 	}
 }
 
-// handlerLines returns a line for each member with a handler that matches.
+// handlerLines returns a line for each member with a handler that matches. With secret, it hides
+// the output of handlers.
 func handlerLines(status api.KVStatusResponse, secret bool, matches func(api.KVHandler) bool) string {
 	const shown = 20
 	if secret {
 		concealEntryStatus(status)
 	}
+
 	var lines []string
 	for _, m := range status.Members {
 		if i := slices.IndexFunc(m.Handlers, matches); i >= 0 {
 			h := m.Handlers[i]
-			lines = append(lines, strings.TrimRight(fmt.Sprintf("\n  - %s: handler %s: %s: %s", m.Name, h.Command, h.State, h.Output), ": "))
+			line := fmt.Sprintf("\n  - %s: handler %s: %s: %s", m.Name, h.Command, h.State, h.Output)
+			lines = append(lines, strings.TrimRight(line, ": "))
 		}
 	}
+
 	if len(lines) > shown {
 		lines = append(lines[:shown], fmt.Sprintf("\n  - and %d more", len(lines)-shown))
 	}
@@ -109,10 +117,14 @@ func (c *entryChange) warnFailures(ctx context.Context) {
 	if err != nil {
 		return // the entry is written, and only wait requires a result
 	}
+
+	// Ignore the members that do not have this version.
 	status.Members = slices.DeleteFunc(status.Members, func(m api.KVMember) bool {
 		return m.Status == api.KVOther || m.Status == api.KVMissing
 	})
-	if lines := handlerLines(status, true, func(h api.KVHandler) bool { return h.State == "failed" }); lines != "" {
+	const secret = true // Terraform does not tell a provider which values are sensitive
+	lines := handlerLines(status, secret, func(h api.KVHandler) bool { return h.State == "failed" })
+	if lines != "" {
 		c.diags.AddWarning(fmt.Sprintf("Handlers of the entry %q have failed", c.write.Key), "The entry was written, and the agents "+
 			"repeat these handlers:"+lines+"\n\nTo make this an error, set `wait`. For details, run `gossip kv status "+c.write.Key+"`.")
 	}
@@ -134,11 +146,13 @@ type entryChange struct {
 // run changes the value and the protection, and sets the version of the plan. It reports whether the
 // entry has the value.
 func (c *entryChange) run(ctx context.Context) bool {
-	seen := loadEntrySeen(ctx, c.private, c.diags)
+	seen := loadEntryObservation(ctx, c.private, c.diags)
 	ok := c.change(ctx, seen)
 	switch {
 	case !c.unprotected:
-	case !ok: // the entry may belong to another configuration
+		// No protection was removed, so there is nothing to restore or report.
+	case !ok:
+		// Restore the protection: the entry may belong to another configuration.
 		c.setProtection(context.WithoutCancel(ctx), true)
 	case !seen.Protected:
 		c.diags.AddWarning(fmt.Sprintf("The protection of the entry %q was removed", c.write.Key),
@@ -147,15 +161,28 @@ func (c *entryChange) run(ctx context.Context) bool {
 	return ok
 }
 
-func (c *entryChange) change(ctx context.Context, seen entrySeen) bool {
-	protect := known(c.plan.Protect) && !c.plan.Protect.Equal(c.state.Protect)
-	if protect && !c.prepareProtection(ctx) {
-		return false
+// change carries out the steps of run in order, and reports whether the entry has the value. A
+// protection is removed before the write, and set after it. seen is what the last refresh has
+// found.
+func (c *entryChange) change(ctx context.Context, seen entryObservation) bool {
+	protectionChanges := known(c.plan.Protect) && !c.plan.Protect.Equal(c.state.Protect)
+	if protectionChanges {
+		if ok := c.prepareProtection(ctx); !ok {
+			return false
+		}
 	}
-	// Without the block rollout, a new value ends a rollout by itself.
-	if !c.state.Version.IsNull() && (known(c.plan.Rollout) || c.plan.sameValue(c.state)) && !c.endOtherRollout(ctx, seen.Rollout) {
-		return false
+
+	// An update must end a rollout of another value. A plain write of a new value does so by
+	// itself.
+	isUpdate := !c.state.Version.IsNull()
+	plainWrite := !known(c.plan.Rollout) && !c.plan.sameValue(c.state)
+	if isUpdate && !plainWrite {
+		if ok := c.endOtherRollout(ctx, seen.Rollout); !ok {
+			return false
+		}
 	}
+
+	// The plan leaves the version unknown if the value may have to be written.
 	if c.plan.Version.IsUnknown() {
 		version := c.writeValue(ctx, &seen)
 		if c.diags.HasError() {
@@ -163,9 +190,14 @@ func (c *entryChange) change(ctx context.Context, seen entrySeen) bool {
 		}
 		c.plan.Version = types.Int64Value(int64(version)) //nolint:gosec // below 2^53
 	}
-	if protect && c.plan.Protect.ValueBool() && !c.setProtection(ctx, true) {
-		c.plan.Protect = types.BoolValue(false)
+
+	if protectionChanges && c.plan.Protect.ValueBool() {
+		if ok := c.setProtection(ctx, true); !ok {
+			c.plan.Protect = types.BoolValue(false) // the state gets the value, but no protection
+		}
 	}
+
+	// Record what a refresh would find after this change.
 	seen.Rollout = ""
 	if known(c.plan.Protect) {
 		seen.Protected = c.plan.Protect.ValueBool()
@@ -174,18 +206,24 @@ func (c *entryChange) change(ctx context.Context, seen entrySeen) bool {
 	return true
 }
 
-// writeValue returns the version of the entry with the value.
-func (c *entryChange) writeValue(ctx context.Context, seen *entrySeen) uint64 {
+// writeValue gives the entry its value, by a rollout or a plain write, and returns its version.
+// After a failure, c.diags has an error.
+func (c *entryChange) writeValue(ctx context.Context, seen *entryObservation) uint64 {
 	if known(c.plan.Rollout) {
 		rollout := c.rollOut(ctx)
-		if rollout.ID != "" && !rollout.State.Ended() { // for a plan without a refresh
+		if rollout.ID != "" && !rollout.State.Ended() {
+			// The next plan must know of this rollout, also without a refresh.
 			seen.Rollout = rollout.ID
 			seen.save(ctx, c.private, c.diags)
 		}
 		return rollout.Version
 	}
-	if seen.Rollout != "" && c.plan.sameValue(c.state) && loadSharing(ctx, c.private, c.diags) != session.Renew {
-		// The members have returned. Another write would run the handlers on all of them.
+
+	// If the update has only aborted a rollout, the members have returned to this value. Another
+	// write would run the handlers on all of them, so skip it if the version is unchanged. With
+	// Renew, the write is still needed to take the entry over from another resource.
+	onlyAborted := seen.Rollout != "" && c.plan.sameValue(c.state)
+	if onlyAborted && loadSharing(ctx, c.private, c.diags) != session.Renew {
 		reading, cancel := operation(ctx, c.timeout)
 		defer cancel()
 		entry, _, err := c.agent.Entry(reading, c.write.Key)
@@ -197,13 +235,16 @@ func (c *entryChange) writeValue(ctx context.Context, seen *entrySeen) uint64 {
 			return entry.Version
 		}
 	}
+
 	return c.put(ctx, c.write, c.timeout, c.diags)
 }
 
 // prepareProtection removes the protection, or checks that the agent can set it after the write.
+// It reports whether the change can continue.
 func (c *entryChange) prepareProtection(ctx context.Context) bool {
 	ctx, cancel := operation(ctx, c.timeout)
 	defer cancel()
+
 	if !c.plan.Protect.ValueBool() {
 		entry, _, err := c.agent.Entry(ctx, c.write.Key)
 		if err != nil {
@@ -214,6 +255,7 @@ func (c *entryChange) prepareProtection(ctx context.Context) bool {
 		c.unprotected = ok && entry.Protected
 		return ok
 	}
+
 	err := c.agent.CanProtect(ctx, c.write.Key)
 	if err != nil {
 		addError(c.diags, "The entry cannot be protected, and was not changed", err)
@@ -221,6 +263,8 @@ func (c *entryChange) prepareProtection(ctx context.Context) bool {
 	return err == nil
 }
 
+// setProtection turns the protection of the entry on or off, and reports whether that has
+// succeeded.
 func (c *entryChange) setProtection(ctx context.Context, on bool) bool {
 	ctx, cancel := operation(ctx, c.timeout)
 	defer cancel()
@@ -235,16 +279,17 @@ func (c *entryChange) setProtection(ctx context.Context, on bool) bool {
 
 // endOtherRollout aborts a rollout of another value, and waits until its members have returned. It
 // aborts only the rollout that the plan has shown. It reports whether the change can continue.
-func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool {
-	rollout, err := c.abortOther(ctx, planned)
+func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) bool {
+	rollout, err := c.abortOther(ctx, plannedID)
 	if err == nil && rollout.ID == "" {
-		return true
+		return true // there was nothing to abort
 	}
 	if err == nil {
 		following, cancel := context.WithTimeout(ctx, c.rolloutTimeout)
 		defer cancel()
 		rollout, err = c.agent.FollowRollout(following, rollout)
 	}
+
 	if c.secret {
 		concealRollout(&rollout)
 	}
@@ -253,11 +298,14 @@ func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool 
 		return m.Phase == api.PhaseReturnFailed
 	})
 	addWarnings(c.diags, fmt.Sprintf("Warnings of the aborted rollout of %q", c.write.Key), rollout.Warnings)
+
 	switch {
 	case err != nil:
+		// The abort or the wait has failed; it is reported below.
 	case rollout.State != api.RolloutRolledBack:
 		err = fmt.Errorf("rollout %s is %s: %s%s", rollout.ID, rollout.State, rollout.Reason, notes)
-	case unhealthy && c.plan.sameValue(c.state): // a new value may repair them
+	case unhealthy && c.plan.sameValue(c.state):
+		// With a new value, the change would continue, because that value may repair these members.
 		err = fmt.Errorf("rollout %s was aborted, but members are not healthy:%s", rollout.ID, notes)
 	default:
 		c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),
@@ -269,8 +317,9 @@ func (c *entryChange) endOtherRollout(ctx context.Context, planned string) bool 
 	return false
 }
 
-// abortOther returns the rollout that it has aborted. It has no ID if there is none.
-func (c *entryChange) abortOther(ctx context.Context, planned string) (api.Rollout, error) {
+// abortOther aborts an unfinished rollout, and returns it. The result has no ID if there is nothing
+// to abort. It is an error if the rollout is not plannedID, which the plan has shown.
+func (c *entryChange) abortOther(ctx context.Context, plannedID string) (api.Rollout, error) {
 	ctx, cancel := operation(ctx, c.timeout)
 	defer cancel()
 	list, err := c.agent.UnfinishedRollouts(ctx, c.write.Key)
@@ -278,10 +327,18 @@ func (c *entryChange) abortOther(ctx context.Context, planned string) (api.Rollo
 		return api.Rollout{}, err
 	}
 	rollout := list[0]
-	if same, err := c.agent.RollsOut(ctx, rollout.ID, c.write.Value); err != nil || same && known(c.plan.Rollout) && rollout.State != api.RolloutRollingBack {
+
+	// If the rollout has the configured value and is not rolling back, this change follows it
+	// instead.
+	sameValue, err := c.agent.RollsOut(ctx, rollout.ID, c.write.Value)
+	if err != nil {
 		return api.Rollout{}, err
 	}
-	if rollout.ID != planned {
+	if sameValue && known(c.plan.Rollout) && rollout.State != api.RolloutRollingBack {
+		return api.Rollout{}, nil
+	}
+
+	if rollout.ID != plannedID {
 		return api.Rollout{}, fmt.Errorf("rollout %s has not ended, and the plan did not show it; nothing was changed", rollout.ID)
 	}
 	return rollout, c.agent.AbortRollout(ctx, rollout)

@@ -60,7 +60,8 @@ func rolloutBlock() schema.Block {
 	}
 }
 
-// rolloutAttributes returns those of the block. gossip_deploy has some of them, too.
+// rolloutAttributes returns the attributes of the block rollout. gossip_deploy has some of them,
+// too.
 func rolloutAttributes() map[string]schema.Attribute {
 	// An empty set is an error: it would select all members, not none.
 	set := func(description string) schema.Attribute {
@@ -71,6 +72,7 @@ func rolloutAttributes() map[string]schema.Attribute {
 			Validators:          []validator.Set{validate.NotEmpty(), setvalidator.NoNullValues()},
 		}
 	}
+
 	return map[string]schema.Attribute{
 		"service": optionalString("Selects the members with this service. Without it, all services of a member "+
 			"are drained and checked.", stringvalidator.LengthAtLeast(1)),
@@ -108,6 +110,7 @@ func rolloutAttributes() map[string]schema.Attribute {
 	}
 }
 
+// optionalTime returns a duration, or nil if the value is null or unknown.
 func optionalTime(v types.String) *api.Duration {
 	if !known(v) {
 		return nil
@@ -147,32 +150,39 @@ func (r *entryResource) ValidateConfig(ctx context.Context, req resource.Validat
 	if !known(argument) {
 		return
 	}
+
+	// Replace the unknown values by null.
 	values := argument.Attributes()
-	mayBeSelected := false
+	selectorUnknown := false
 	for name, v := range values {
 		raw, err := v.ToTerraformValue(ctx)
 		if err == nil && !raw.IsFullyKnown() {
-			mayBeSelected = mayBeSelected || name == "service" || name == "tags" || name == "names"
-			values[name], err = v.Type(ctx).ValueFromTerraform(ctx, tftypes.NewValue(raw.Type(), nil))
+			if name == "service" || name == "tags" || name == "names" {
+				selectorUnknown = true
+			}
+			null := tftypes.NewValue(raw.Type(), nil)
+			values[name], err = v.Type(ctx).ValueFromTerraform(ctx, null)
 		}
 		if err != nil {
 			addError(&resp.Diagnostics, "The block rollout could not be read", err)
 			return
 		}
 	}
+
 	options, diags := rolloutOptions(ctx, types.ObjectValueMust(argument.AttributeTypes(ctx), values))
 	if diags.HasError() {
 		return // a null element, which the validator of its attribute reports
 	}
-	if mayBeSelected {
-		options.Service = "unknown"
+	if selectorUnknown {
+		options.Service = "unknown" // a placeholder, because a rollout must select members
 	}
 	if _, err := options.Complete(); err != nil {
 		resp.Diagnostics.AddAttributeError(path.Root("rollout"), "The rollout is not valid", explain(err))
 	}
 }
 
-// rollOut changes the entry by a rollout, and returns its last state.
+// rollOut changes the entry by a rollout, waits for it, and returns its last state. Unless the
+// value was promoted, it adds an error to c.diags.
 func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 	write := c.write
 	diags := c.diags
@@ -181,10 +191,11 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 	if diags.HasError() {
 		return api.Rollout{}
 	}
+
 	starting, cancel := operation(ctx, c.timeout)
 	defer cancel()
 	rollout, err := c.agent.StartRollout(starting, write, options)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil { // after an interruption, it may have started
 		addError(diags, "The rollout could not be started", err)
 		return api.Rollout{}
 	}
@@ -193,16 +204,20 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 		defer cancel()
 		rollout, err = c.agent.FollowRollout(following, rollout)
 	}
+
+	// If the wait has ended early, name the cause.
 	switch {
 	case ctx.Err() != nil && err != nil:
 		err = errors.New("the run was interrupted")
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NoDriver:
 		err = nil // it is paused, and no agent continues it
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NeedsApproval:
-		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`", rollout.Wave, rollout.ID)
+		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`",
+			rollout.Wave, rollout.ID)
 	case errors.Is(err, context.DeadlineExceeded) && rollout.ID != "":
 		err = fmt.Errorf("%d of %d members were updated within the timeout", rollout.Updated, rollout.Total)
 	}
+
 	if c.secret {
 		concealRollout(&rollout)
 	}
@@ -258,7 +273,8 @@ func rolloutMembers(r api.Rollout) string {
 		if strings.Contains(r.Reason, m.Name+" failed: "+m.Error) {
 			m.Error = ""
 		}
-		if text := strings.Trim(cmp.Or(m.Note, phaseNotes[m.Phase])+"; "+m.Error, "; "); text != "" {
+		note := cmp.Or(m.Note, phaseNotes[m.Phase])
+		if text := strings.Trim(note+"; "+m.Error, "; "); text != "" {
 			lines = append(lines, fmt.Sprintf("\n  - %s (%s): %s", m.Name, m.Phase, text))
 		}
 	}

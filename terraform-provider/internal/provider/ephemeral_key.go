@@ -58,12 +58,14 @@ func (e *keyEphemeral) Schema(_ context.Context, _ ephemeral.SchemaRequest, resp
 	}
 }
 
+// Open generates a new random key, and returns it with its fingerprint.
 func (e *keyEphemeral) Open(ctx context.Context, req ephemeral.OpenRequest, resp *ephemeral.OpenResponse) {
 	var model keyEphemeralModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &model)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	length := defaultKeyLength
 	if known(model.Length) {
 		length = int(model.Length.ValueInt64())
@@ -74,6 +76,7 @@ func (e *keyEphemeral) Open(ctx context.Context, req ephemeral.OpenRequest, resp
 		resp.Diagnostics.AddError("The key could not be generated", sentence(err.Error()))
 		return
 	}
+
 	model.Key = types.StringValue(key)
 	model.KeyID = types.StringValue(id)
 	resp.Diagnostics.Append(resp.Result.Set(ctx, &model)...)

@@ -117,9 +117,12 @@ func (sh *shared) fire(ctx context.Context, timeout time.Duration, event firing,
 	return node, receipts, checkReceipts(receipts, wait.AcceptFailures.ValueInt64())
 }
 
+// fireFunc is [session.Agent.Fire] or [session.Agent.FireAnyway].
+type fireFunc func(context.Context, api.EventReceiptsRequest) (node string, _ api.EventReceiptsResponse, _ error)
+
 // send calls fire, and returns receipts that may be printed.
 func (f firing) send(
-	ctx context.Context, timeout time.Duration, fire func(context.Context, api.EventReceiptsRequest) (string, api.EventReceiptsResponse, error),
+	ctx context.Context, timeout time.Duration, fire fireFunc,
 ) (string, api.EventReceiptsResponse, error) {
 	ctx, cancel := operation(ctx, timeout+f.Wait)
 	defer cancel()
@@ -130,20 +133,25 @@ func (f firing) send(
 	return node, receipts, err
 }
 
-// fireAndWarn fires an event without wait. It warns of failures, but not of slow or silent members.
+// fireAndWarn fires an event that has no argument wait, and returns the node name of the agent. It
+// waits only briefly, and warns of failures, but not of slow or silent members.
 func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event firing) (string, error) {
 	event.Wait = briefWait
-	event.secret = true
+	event.secret = true // Terraform does not tell a provider which values are sensitive
 	node, response, err := event.send(ctx, timeout, sh.agent.FireAnyway)
-	if errors.Is(err, session.ErrNoReceipts) { // as an error, an event that restarts agents could never be applied
+	if errors.Is(err, session.ErrNoReceipts) {
+		// If this were an error, an event that restarts agents could never be applied.
 		event.diags.AddWarning(fmt.Sprintf("The result of the event %q is unknown", event.Name), "The agent closed the connection "+
-			"after the request, as it does if a handler restarts it. If members lack the event, fire it again; for a resource, use `-replace`.")
+			"after the request, as it does if a handler restarts it. "+
+			"If members lack the event, fire it again; for a resource, use `-replace`.")
 		return node, nil
 	}
+
 	members := len(response.Receipts)
 	response.Receipts = slices.DeleteFunc(response.Receipts, func(r api.EventReceipt) bool {
-		return r.Status != api.ReceiptFailed && r.Status != api.ReceiptLost &&
-			!slices.ContainsFunc(r.Handlers, func(h api.HandlerRun) bool { return h.State == api.HandlerFailed })
+		failed := r.Status == api.ReceiptFailed || r.Status == api.ReceiptLost ||
+			slices.ContainsFunc(r.Handlers, func(h api.HandlerRun) bool { return h.State == api.HandlerFailed })
+		return !failed
 	})
 	if lines := failures(response); len(lines) > 0 {
 		event.diags.AddWarning(fmt.Sprintf("Handlers of the event %q have failed", event.Name), printable(fmt.Sprintf(
@@ -212,6 +220,7 @@ func addFireError(diags *diag.Diagnostics, event, next string, err error) {
 	case errors.As(err, &failure) && !failure.NotSent() && !failure.Refused():
 		detail += "\n\nThe event may have been fired."
 	}
+
 	if next != "" {
 		detail += " " + next
 	}
@@ -229,6 +238,7 @@ func failures(response api.EventReceiptsResponse) []string {
 		api.ReceiptWaiting: "did not handle the event in time",
 		api.ReceiptRunning: "the handler was still running",
 	}
+
 	var lines []string
 	for _, receipt := range response.Receipts {
 		if receipt.Acceptable() {
@@ -236,6 +246,7 @@ func failures(response api.EventReceiptsResponse) []string {
 		}
 		reason := cmp.Or(reasons[receipt.Status],
 			fmt.Sprintf("the result %q cannot be read; upgrade the provider and its agent", receipt.Status))
+
 		var runs []string
 		for _, run := range receipt.Handlers {
 			if run.State != "ok" {
@@ -246,6 +257,7 @@ func failures(response api.EventReceiptsResponse) []string {
 				runs = append(runs, text)
 			}
 		}
+
 		line := "  - " + receipt.Node + ": " + reason
 		if len(runs) > 0 {
 			line += " (" + strings.TrimSpace(strings.Join(runs, "; ")) + ")"

@@ -53,19 +53,24 @@ type gateModel struct {
 	secret bool // the payload of the event is write-only
 }
 
+// gateAttribute returns the schema of the argument gate.
 func gateAttribute() schema.Attribute {
 	query := queryAttributes()
 	sibling := func(name string) path.Expression { return path.MatchRelative().AtParent().AtName(name) }
 	healthyFor := optionalDuration("How long to watch `service` after its checks have passed. A member whose check becomes worse "+
-		"in this time has failed, unless its next run passes. The watch ends with a fresh run of all checks, and is a part of `timeout`. Defaults to `0s`.", 0)
+		"in this time has failed, unless its next run passes. "+
+		"The watch ends with a fresh run of all checks, and is a part of `timeout`. Defaults to `0s`.", 0)
 	healthyFor.Validators = append(healthyFor.Validators, stringvalidator.AlsoRequires(sibling("service")))
+
 	return optionalObject("After the event, waits until enough members respond to a query as expected, have a healthy "+
 		"service, or both. If too few do so in time, the apply fails and lists the other members. Changing only `gate` "+
 		"neither fires the event nor repeats the query.", map[string]schema.Attribute{
 		"query": optionalString("Name of the query. Handlers subscribe to it as `query:NAME`; their output is the response. "+
 			"Set `query`, `service` or both.", validate.QueryName(), stringvalidator.AtLeastOneOf(sibling("service"))),
 		"service": optionalString("Name of a service. A member counts only if each check of the service and of the node is "+
-			"no worse than before the event, in a run after the handlers, and all its instances can take requests. Without `query`, the gate applies to the members that offer the service.", stringvalidator.LengthAtLeast(1)),
+			"no worse than before the event, in a run after the handlers, and all its instances can take requests. "+
+			"Without `query`, the gate applies to the members that offer the service.",
+			stringvalidator.LengthAtLeast(1)),
 		"healthy_for": healthyFor,
 		"ignore_checks": schema.SetAttribute{
 			ElementType:         types.StringType,
@@ -81,7 +86,9 @@ func gateAttribute() schema.Attribute {
 		},
 		"covered_tags": optionalMap("For a deployment in waves: the tags that select a wave, each with a regular expression "+
 			"for the values of all waves. The apply warns about members that match `service` and the other `filter_tags`, but "+
-			"are in no wave. It also warns about members of the wave that ran the handler, but do not match the other `filter_tags`.", mapvalidator.ValueStringsAre(validate.NameRegex())),
+			"are in no wave. It also warns about members of the wave that ran the handler, "+
+			"but do not match the other `filter_tags`.",
+			mapvalidator.ValueStringsAre(validate.NameRegex())),
 		"check_handlers": schema.BoolAttribute{
 			Optional: true,
 			MarkdownDescription: "Whether to wait first, up to `timeout` and at most `10m`, until the handlers of the event have " +
@@ -119,9 +126,12 @@ func (m *gateModel) rule() (gateRule, error) {
 	case known(m.Expect):
 		expect = regexp.QuoteMeta(strings.TrimSpace(m.Expect.ValueString()))
 		if regex, _ := classifyExpect(m.Expect.ValueString()); regex {
+			// This is deprecated: the response may match expect as text, or as a regular
+			// expression.
 			expect += "|" + m.Expect.ValueString()
 		}
 	}
+
 	expression, err := membership.CompileName(expect)
 	return gateRule{
 		expect:     expression,
@@ -139,8 +149,10 @@ func (m *gateModel) query() api.QueryRequest {
 	}.query()
 }
 
-// evaluate checks all conditions once.
-func (m *gateModel) evaluate(ctx context.Context, sh *shared, rule gateRule, health *serviceGate, handlers handlerResults) (result gateResult, err error) {
+// evaluate checks all conditions once. health is nil for a gate without a service.
+func (m *gateModel) evaluate(
+	ctx context.Context, sh *shared, rule gateRule, health *serviceGate, handlers handlerResults,
+) (result gateResult, err error) {
 	if known(m.Query) {
 		queried, responses, err := sh.sendQuery(ctx, m.query(), nil)
 		if err != nil {
@@ -166,26 +178,31 @@ func (m *gateModel) wait(ctx context.Context, sh *shared, health *serviceGate, h
 	if !known(m.Query) {
 		what = fmt.Sprintf("the check of the service %q", m.Service.ValueString())
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, duration(m.Timeout, defaultGateTimeout))
 	defer cancel()
-	var result *gateResult
-	err = poll.Until(ctx, duration(m.Interval, defaultGateInterval), m.query().Timeout+poll.MinTry, func(ctx context.Context) (bool, error) {
+	interval := duration(m.Interval, defaultGateInterval)
+	minTry := m.query().Timeout + poll.MinTry // a query in progress is completed
+	var result *gateResult                    // of the last evaluation that was completed
+	err = poll.Until(ctx, interval, minTry, func(ctx context.Context) (bool, error) {
 		latest, err := m.evaluate(ctx, sh, rule, health, handlers)
 		if err != nil {
 			return false, err
 		}
 		latest.secret = m.secret
 		result = &latest
-		return result.passed() || result.hopeless, nil
+		return result.passed() || result.cannotPass, nil
 	})
+
 	var end *poll.Error
 	switch {
 	case err == nil && !result.passed():
+		// The wait has ended early, because the gate cannot pass any more.
 		return nil, fmt.Errorf("result of %s: %s", what, result)
 	case err == nil:
 		return result.expected, nil
 	case errors.As(err, &end):
-		return nil, &gateError{what, result, end}
+		return nil, &gateError{what: what, result: result, end: end}
 	default:
 		return nil, err
 	}
@@ -193,7 +210,7 @@ func (m *gateModel) wait(ctx context.Context, sh *shared, health *serviceGate, h
 
 // gateError reports that too few members responded as expected in time.
 type gateError struct {
-	what   string      // was repeated
+	what   string      // the query or the check that was repeated
 	result *gateResult // of the last query that was completed, or nil
 	end    *poll.Error
 }

@@ -30,7 +30,8 @@ func (m *gateModel) selected(view membership.View) ([]membership.Member, error) 
 	}), nil
 }
 
-// services returns those that the token must be allowed to read for selected.
+// services returns the services that the token must be allowed to read, so that the gate selects
+// the right members.
 func (m *gateModel) services() []string {
 	names := service.OfTagFilter(m.query().FilterTags)
 	if known(m.Service) {
@@ -45,56 +46,71 @@ func (m *gateModel) offeredBy(member membership.Member) bool {
 	})
 }
 
-// warnUncovered names the members that are in no wave, if this is the first one; m may be nil.
+// warnUncovered is for a deployment in waves, where covered_tags has the tags that select the
+// waves, with the values of all waves. It warns of members that match the rest of the gate, but are
+// in no wave. Only the first wave warns. m may be nil.
 func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	if m == nil || !known(m.CoveredTags) || len(m.Earlier.Elements()) > 0 {
 		return
 	}
+
 	covered, _ := mapElements(m.CoveredTags)
-	others := m.query().FilterTags
-	maps.DeleteFunc(others, func(tag, _ string) bool {
-		_, ok := covered[tag]
-		return ok
-	})
-	wanted, err1 := aliveWithTags(others)
-	inWave, err2 := aliveWithTags(covered)
+	otherTags := m.query().FilterTags
+	for tag := range covered {
+		delete(otherTags, tag)
+	}
+	wanted, wantedErr := aliveWithTags(otherTags)
+	anyWave, waveErr := aliveWithTags(covered)
+
 	ctx, cancel := operation(ctx, defaultRequestTimeout)
 	defer cancel()
-	view, err3 := sh.agent.View(ctx)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	view, viewErr := sh.agent.View(ctx)
+	if err := errors.Join(wantedErr, waveErr, viewErr); err != nil {
 		diags.AddWarning("Cannot check whether all members are in a wave", explain(err))
 		return
 	}
+
 	var names []string
 	for _, member := range wanted.Select(view.Members) {
-		if len(inWave.Select([]membership.Member{member})) == 0 && (!known(m.Service) || m.offeredBy(member)) {
+		hasService := !known(m.Service) || m.offeredBy(member)
+		if hasService && !selects(anyWave, member) {
 			names = append(names, member.Name)
 		}
 	}
 	if len(names) > 0 {
+		tagNames := strings.Join(slices.Sorted(maps.Keys(covered)), " and ")
 		diags.AddWarning("Members are in no wave", fmt.Sprintf("These members are in no wave, and do not get the release: %s. "+
-			"Set their tag %s, or exclude them with `filter_tags`.", strings.Join(names, ", "), strings.Join(slices.Sorted(maps.Keys(covered)), " and ")))
+			"Set their tag %s, or exclude them with `filter_tags`.", strings.Join(names, ", "), tagNames))
 	}
 }
 
-// addLeft adds the selected members that have left to those that were down. With leave_on_terminate,
-// an agent that is only stopped has left. m may be nil.
+// selects reports whether a filter selects this member.
+func selects(filter membership.Filter, member membership.Member) bool {
+	return len(filter.Select([]membership.Member{member})) > 0
+}
+
+// addLeft extends down, the members that have missed the event, by the members of the gate that
+// have left. They may return: with leave_on_terminate, an agent that is only stopped has left. m
+// may be nil.
 func (m *gateModel) addLeft(ctx context.Context, sh *shared, down []string, diags *diag.Diagnostics) []string {
 	if m == nil {
 		return down
 	}
-	filter, err1 := aliveWithTags(m.query().FilterTags)
+
+	filter, filterErr := aliveWithTags(m.query().FilterTags)
 	filter.Statuses = []string{membership.Leaving, membership.Left}
 	ctx, cancel := context.WithTimeout(ctx, defaultRequestTimeout)
 	defer cancel()
-	view, err2 := sh.agent.View(ctx)
-	if err := errors.Join(err1, err2); err != nil {
+	view, viewErr := sh.agent.View(ctx)
+	if err := errors.Join(filterErr, viewErr); err != nil {
 		diags.AddWarning("Cannot check whether selected members have left", explain(err))
 		return down
 	}
+
 	for _, member := range filter.Select(view.Members) {
 		// The services of a member that has left may no longer be known.
-		if !slices.Contains(down, member.Name) && (!known(m.Service) || len(member.Services) == 0 || m.offeredBy(member)) {
+		mayHaveService := !known(m.Service) || len(member.Services) == 0 || m.offeredBy(member)
+		if mayHaveService && !slices.Contains(down, member.Name) {
 			down = append(down, member.Name+" (left)")
 		}
 	}
@@ -107,36 +123,44 @@ func (m *gateModel) warnUnselected(ctx context.Context, sh *shared, receipts api
 	if m == nil || !known(m.CoveredTags) {
 		return
 	}
-	tags := m.query().FilterTags
-	maps.DeleteFunc(tags, func(tag, _ string) bool {
+
+	// The filter_tags that are also in covered_tags select the wave.
+	waveTags := m.query().FilterTags
+	maps.DeleteFunc(waveTags, func(tag, _ string) bool {
 		_, ok := m.CoveredTags.Elements()[tag]
 		return !ok
 	})
-	inWave, err1 := aliveWithTags(tags)
-	selected, err2 := aliveWithTags(m.query().FilterTags)
+	inWave, waveErr := aliveWithTags(waveTags)
+	inGate, gateErr := aliveWithTags(m.query().FilterTags)
+
 	ctx, cancel := context.WithTimeout(ctx, defaultRequestTimeout)
 	defer cancel()
-	view, err3 := sh.agent.View(ctx)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	view, viewErr := sh.agent.View(ctx)
+	if err := errors.Join(waveErr, gateErr, viewErr); err != nil {
 		diags.AddWarning("Cannot check whether other members ran the handler", explain(err))
 		return
 	}
+
 	statuses := map[string]string{}
 	for _, r := range receipts.Receipts {
 		statuses[r.Node] = r.Status
 	}
 	var names []string
 	for _, member := range inWave.Select(view.Members) {
-		switch status := statuses[member.Name]; {
-		case status == api.ReceiptNoHandler, len(selected.Select([]membership.Member{member})) > 0:
+		status := statuses[member.Name]
+		switch {
+		case status == api.ReceiptNoHandler, selects(inGate, member):
+			// The member has run nothing, or the gate checks it.
 		case status == api.ReceiptOK, status == api.ReceiptFailed, status == api.ReceiptRunning:
 			names = append(names, member.Name)
 		default:
 			names = append(names, member.Name+" (not confirmed)")
 		}
 	}
+
 	if len(names) > 0 {
-		diags.AddWarning("Unselected members ran the handler: "+strings.Join(names[:min(len(names), 3)], ", "), fmt.Sprintf(
+		firstNames := strings.Join(names[:min(len(names), 3)], ", ")
+		diags.AddWarning("Unselected members ran the handler: "+firstNames, fmt.Sprintf(
 			"These members are in the wave, but do not match `filter_tags`: %s. All members receive all events, so they "+
 				"may have installed the release, and the gate has not checked them. Let the handler compare the tags, use "+
 				"another name for the event, or use `gossip_deploy`.", strings.Join(names, ", ")))
@@ -149,7 +173,8 @@ type handlerResults struct {
 	died   []string          // they count again if they return, as after a reboot
 }
 
-// faults returns why these members do not count, if the approved ones meet the other conditions.
+// faults returns why members do not count for the gate, by name. approved has the members that meet
+// the other conditions; a member that died is excused if it is among them.
 func (h handlerResults) faults(approved []string) map[string]string {
 	faults := map[string]string{}
 	for _, node := range h.died {
@@ -161,15 +186,20 @@ func (h handlerResults) faults(approved []string) map[string]string {
 	return faults
 }
 
-// fire is shared.fire; m may be nil. If the gate checks handlers, it also returns their
-// results, and a [*receiptsError] if the gate cannot pass with them.
+// fire fires the event, and returns the node name of the agent and the receipts. If the gate checks
+// handlers, it also returns their results, and a [*receiptsError] if the gate cannot pass with
+// them. m is nil without a gate, and wait is nil without the argument wait.
 func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration, event firing, wait *receiptsModel) (
 	node string, receipts api.EventReceiptsResponse, handlers handlerResults, err error,
 ) {
-	if m == nil || known(m.Query) && !m.CheckHandlers.ValueBool() {
+	// A gate without a query always checks the handlers.
+	checksHandlers := m != nil && (!known(m.Query) || m.CheckHandlers.ValueBool())
+	if !checksHandlers {
 		node, receipts, err = sh.fire(ctx, timeout, event, wait)
 		return node, receipts, handlers, err
 	}
+
+	// Select the members before the event can change them.
 	reading, cancel := operation(ctx, timeout)
 	defer cancel()
 	view, err := sh.agent.ViewOf(reading, m.services()...)
@@ -180,33 +210,49 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 	if err != nil {
 		return "", receipts, handlers, err
 	}
+
 	if wait != nil {
 		node, receipts, err = sh.fire(ctx, timeout, event, wait)
 	} else {
 		node, receipts, err = m.fireForReceipts(ctx, sh, timeout, event)
 	}
-	failed := map[string]string{}
-	handlers.failed = failed
-	for _, r := range receipts.Receipts {
-		selected := slices.ContainsFunc(members, func(member membership.Member) bool { return member.Name == r.Node })
-		switch {
-		case !selected:
-		case r.Status == api.ReceiptDied && known(m.Query):
-			handlers.died = append(handlers.died, r.Node)
-		// Without a query, only the receipt shows that the health is that of the new release.
-		case r.Status == api.ReceiptFailed, !known(m.Query) && !r.Acceptable():
-			line := failures(api.EventReceiptsResponse{Receipts: []api.EventReceipt{r}})[0]
-			failed[r.Node] = strings.TrimPrefix(line, "  - "+r.Node+": ")
-		}
-	}
-	if rule, _ := m.rule(); err == nil && len(failed) > 0 && len(members)-len(failed) < rule.required(len(members)) {
+	handlers = m.evaluateReceipts(receipts, members)
+
+	rule, _ := m.rule() // an error concerns only the expected response, which is not used here
+	required := rule.required(len(members))
+	remaining := len(members) - len(handlers.failed)
+	if err == nil && len(handlers.failed) > 0 && remaining < required {
 		err = &receiptsError{
 			members:  len(members),
-			accepted: int64(max(len(members)-rule.required(len(members)), 0)),
-			failed:   faultLines(failed),
+			accepted: int64(max(len(members)-required, 0)),
+			failed:   faultLines(handlers.failed),
 		}
 	}
 	return node, receipts, handlers, err
+}
+
+// evaluateReceipts returns those members of the gate whose handlers did not succeed.
+func (m *gateModel) evaluateReceipts(receipts api.EventReceiptsResponse, members []membership.Member) handlerResults {
+	handlers := handlerResults{failed: map[string]string{}}
+	for _, r := range receipts.Receipts {
+		selected := slices.ContainsFunc(members, func(member membership.Member) bool { return member.Name == r.Node })
+		if !selected {
+			continue
+		}
+
+		// Without a query, only the receipt shows that the health is that of the new release.
+		unconfirmed := !known(m.Query) && !r.Acceptable()
+		switch {
+		case r.Status == api.ReceiptDied && known(m.Query):
+			// The member can still return, and respond to the query.
+			handlers.died = append(handlers.died, r.Node)
+		case r.Status == api.ReceiptFailed, unconfirmed:
+			// Keep only the reason from the line "  - NODE: REASON".
+			line := failures(api.EventReceiptsResponse{Receipts: []api.EventReceipt{r}})[0]
+			handlers.failed[r.Node] = strings.TrimPrefix(line, "  - "+r.Node+": ")
+		}
+	}
+	return handlers
 }
 
 // fireForReceipts fires an event, and returns the receipts that it can get. A gate with a query also
@@ -217,12 +263,17 @@ func (m *gateModel) fireForReceipts(ctx context.Context, sh *shared, timeout tim
 	waiting := event
 	waiting.Wait = min(duration(m.Timeout, defaultGateTimeout), api.MaxReceiptWait)
 	node, receipts, err := waiting.send(ctx, timeout, sh.agent.Fire)
+
 	failure, ok := errors.AsType[*session.Error](err)
+	mayBeFired := ok && !failure.NotSent() && !failure.Refused()
 	switch {
 	case !known(m.Query):
+		// The gate depends on the receipts, so each error counts.
 	case errors.Is(err, session.ErrUnsupported):
+		// A Serf agent has fired nothing. Fire the event without waiting for receipts.
 		return sh.fire(ctx, timeout, event, nil)
-	case ok && !failure.NotSent() && !failure.Refused() && ctx.Err() == nil:
+	case mayBeFired && ctx.Err() == nil:
+		// The agent may have restarted. The query shows whether the event has arrived.
 		err = nil
 	}
 	return node, receipts, err

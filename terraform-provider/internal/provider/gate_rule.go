@@ -22,7 +22,10 @@ func (r gateRule) required(queried int) int {
 	if r.minCount == 0 && r.minPercent == 0 {
 		return max(queried, 1)
 	}
-	return max(1, r.minCount, int(math.Ceil(r.minPercent*float64(queried)/100-1e-9)))
+
+	const tolerance = 1e-9 // a rounding error must not add a member
+	byPercent := int(math.Ceil(r.minPercent*float64(queried)/100 - tolerance))
+	return max(1, r.minCount, byPercent)
 }
 
 // evaluate applies the rule to the responses. It ignores responses of members that were not
@@ -54,22 +57,29 @@ func (r gateRule) admit(members []string) gateResult {
 	}
 }
 
-// reject takes members out of a result, each with its reason. They count as members of the gate,
-// also if they have failed since.
+// reject marks the members in faults as not passing, each with its reason. A member that the result
+// lacks, as one that has failed before the query, is added to the total. That can raise the number
+// of required members.
 func (r gateRule) reject(result gateResult, faults map[string]string) gateResult {
 	if result.rejected == nil {
 		result.rejected = map[string]string{}
 	}
+
 	for node, why := range faults {
-		others := len(result.expected) + len(result.silent)
-		is := func(name string) bool { return name == node }
-		result.expected, result.silent = slices.DeleteFunc(result.expected, is), slices.DeleteFunc(result.silent, is)
-		if _, responded := result.unexpected[node]; !responded && result.rejected[node] == "" && others == len(result.expected)+len(result.silent) {
+		_, responded := result.unexpected[node]
+		counted := responded || result.rejected[node] != "" ||
+			slices.Contains(result.expected, node) || slices.Contains(result.silent, node)
+		if !counted {
 			result.queried++
 		}
+
+		isNode := func(name string) bool { return name == node }
+		result.expected = slices.DeleteFunc(result.expected, isNode)
+		result.silent = slices.DeleteFunc(result.silent, isNode)
 		delete(result.unexpected, node)
 		result.rejected[node] = why
 	}
+
 	result.required = r.required(result.queried)
 	return result
 }
@@ -84,15 +94,15 @@ func faultLines(faults map[string]string) (lines []string) {
 
 // gateResult is the result of one query. Names are sorted.
 type gateResult struct {
-	required   int
-	queried    int
+	required   int               // number of members that must pass
+	queried    int               // number of all members of the gate
 	expected   []string          // members that responded as expected
 	unexpected map[string]string // other responses, by member
 	silent     []string          // members that did not respond
 	rejected   map[string]string // why other members do not count
-	noQuery    bool
-	hopeless   bool // waiting cannot make it pass
-	secret     bool // responses and the output of checks can quote a write-only payload
+	noQuery    bool              // the gate checks only a service
+	cannotPass bool              // waiting cannot make it pass
+	secret     bool              // responses and the output of checks can quote a write-only payload
 }
 
 func (r gateResult) passed() bool { return len(r.expected) >= r.required }
@@ -112,7 +122,9 @@ func (r gateResult) String() string {
 	if r.queried == 0 {
 		b.WriteString("; no alive member matches the filters")
 	}
+
 	if r.secret {
+		// Name the members, but hide their texts. This changes only the copy r.
 		hidden := map[string]string{}
 		for node := range r.rejected {
 			hidden[node] = "did not pass; " + concealed
@@ -123,6 +135,7 @@ func (r gateResult) String() string {
 		r.rejected = hidden
 		r.unexpected = nil
 	}
+
 	for i, line := range faultLines(r.rejected) {
 		if i == maxMembers {
 			fmt.Fprintf(&b, "\n  - %d more did not pass", len(r.rejected)-maxMembers)

@@ -18,28 +18,31 @@ import (
 	"github.com/gossip/gossip/terraform-provider/internal/poll"
 )
 
-// noteWait is how long checks that do not pass get for another run before the event.
-const noteWait = 15 * time.Second
+// baselineWait is how long checks that do not pass get for another run before the event.
+const baselineWait = 15 * time.Second
 
 // serviceGate is the part of a gate that watches a service, in this wave and in earlier ones.
+// Before the event, it records the checks of each member as a baseline. Afterwards they must be no
+// worse: a check that was bad already is excused.
 type serviceGate struct {
 	*gateModel
 	sh      *shared
-	own     *wave
-	earlier []*wave
-	left    []string // members of earlier waves
+	own     *wave    // the members of this event
+	earlier []*wave  // from the argument earlier
+	left    []string // members of earlier waves that have left the cluster
 }
 
-// prepare checks the earlier waves, and notes the baseline. It returns nil for a gate without a
-// service; m may be nil.
+// prepare runs before the event. It checks the earlier waves, and records the baseline. It returns
+// nil for a gate without a service; m may be nil.
 func (m *gateModel) prepare(ctx context.Context, sh *shared, timeout time.Duration) (*serviceGate, error) {
 	if m == nil || !known(m.Service) {
 		return nil, nil
 	}
+
 	g := &serviceGate{
 		gateModel: m,
 		sh:        sh,
-		own:       &wave{Service: m.Service.ValueString(), Members: map[string]*watched{}},
+		own:       &wave{Service: m.Service.ValueString(), Members: map[string]*watchedMember{}},
 	}
 	for _, text := range elements(m.Earlier) {
 		w, err := parseWave(text)
@@ -48,25 +51,30 @@ func (m *gateModel) prepare(ctx context.Context, sh *shared, timeout time.Durati
 		}
 		g.earlier = append(g.earlier, w)
 	}
+
 	if err := g.checkEarlier(ctx); err != nil {
 		return g, err
 	}
-	ctx, cancel := operation(ctx, timeout+noteWait)
+
+	ctx, cancel := operation(ctx, timeout+baselineWait)
 	defer cancel()
-	return g, g.note(ctx)
+	return g, g.recordBaselines(ctx)
 }
 
+// parseWave decodes the attribute baseline of an earlier event. Its members have passed their gate,
+// so they start in the phase watching.
 func parseWave(text string) (*wave, error) {
+	errInvalid := errors.New("`earlier` accepts only the attribute `baseline` of other gossip_event resources")
+
 	w := &wave{}
-	valid := json.Unmarshal([]byte(text), w) == nil && w.Service != ""
-	for _, m := range w.Members {
-		valid = valid && m != nil && m.Baseline != nil
-		if valid {
-			m.phase = watching
-		}
+	if err := json.Unmarshal([]byte(text), w); err != nil || w.Service == "" {
+		return nil, errInvalid
 	}
-	if !valid {
-		return nil, errors.New("`earlier` accepts only the attribute `baseline` of other gossip_event resources")
+	for _, m := range w.Members {
+		if m == nil || m.Baseline == nil {
+			return nil, errInvalid
+		}
+		m.phase = watching
 	}
 	return w, nil
 }
@@ -85,6 +93,7 @@ func (g *serviceGate) checkEarlier(ctx context.Context) error {
 	if len(g.earlier) == 0 {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, duration(g.Timeout, defaultGateTimeout))
 	defer cancel()
 	err := poll.Until(ctx, duration(g.Interval, defaultGateInterval), poll.MinTry, func(ctx context.Context) (bool, error) {
@@ -92,8 +101,10 @@ func (g *serviceGate) checkEarlier(ctx context.Context) error {
 		if err != nil {
 			return false, err
 		}
-		return true, g.pollEarlier(ctx, view, true)
+		return true, g.pollEarlier(ctx, view, endWatch)
 	})
+
+	// The fresh run has ended the watches, but they must continue until this gate passes.
 	for _, w := range g.earlier {
 		for _, m := range w.Members {
 			if m.phase == ending {
@@ -107,7 +118,7 @@ func (g *serviceGate) checkEarlier(ctx context.Context) error {
 // earlierError reports that too few members of an earlier wave are healthy.
 type earlierError struct {
 	result gateResult
-	final  bool
+	final  bool // waiting cannot repair it
 }
 
 func (e *earlierError) Error() string {
@@ -117,6 +128,9 @@ func (e *earlierError) Error() string {
 // Permanent ends the gate at once.
 func (e *earlierError) Permanent() bool { return e.final }
 
+// pollEarlier reads the checks of the earlier waves; with end, it asks for a fresh run. It returns
+// an [*earlierError] if a wave has too few healthy members. Members that have left are not
+// required.
 func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end bool) (failure error) {
 	for _, w := range g.earlier {
 		g.left = append(g.left, w.dropLeft(view)...)
@@ -127,24 +141,30 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 		if w.Required <= 0 {
 			continue
 		}
+
 		rule := gateRule{minCount: w.Required}
 		faults := map[string]string{}
-		for _, name := range w.names(func(m *watched) bool { return m.fault != "" }) {
+		for _, name := range w.names(func(m *watchedMember) bool { return m.fault != "" }) {
 			faults[name] = w.Members[name].fault
 		}
-		if result := rule.reject(rule.admit(names), faults); !result.passed() {
-			result.secret = g.secret
-			if len(names)-len(w.names(isBroken)) < w.Required {
-				return &earlierError{result, true}
-			}
-			failure = &earlierError{result: result}
+		result := rule.reject(rule.admit(names), faults)
+		if result.passed() {
+			continue
 		}
+
+		// A broken member never counts again, but the others may recover.
+		result.secret = g.secret
+		notBroken := len(names) - len(w.names(isBroken))
+		if notBroken < w.Required {
+			return &earlierError{result: result, final: true}
+		}
+		failure = &earlierError{result: result}
 	}
 	return failure
 }
 
-// note records the checks of the selected members.
-func (g *serviceGate) note(ctx context.Context) error {
+// recordBaselines records the checks of the selected members before the event, as their baselines.
+func (g *serviceGate) recordBaselines(ctx context.Context) error {
 	view, err := g.view(ctx)
 	if err != nil {
 		return err
@@ -153,13 +173,15 @@ func (g *serviceGate) note(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// First give the checks that do not pass another run, since the baseline would excuse them.
 	ignore := elements(g.IgnoreChecks)
 	req := api.GateRequest{
 		Nodes:   memberNames(members),
 		Service: g.own.Service,
 		Step:    api.GateRetry,
 		Ignore:  ignore,
-		Wait:    noteWait,
+		Wait:    baselineWait,
 	}
 	answers, err := g.sh.agent.Gate(ctx, req)
 	if err != nil {
@@ -168,91 +190,107 @@ func (g *serviceGate) note(ctx context.Context) error {
 	if err := g.checkIgnored(ctx, view, answers); err != nil {
 		return err
 	}
+
+	// Then ask for the baselines.
 	req.Step = api.GateNote
 	req.Wait = 0
 	if answers, err = g.sh.agent.Gate(ctx, req); err != nil {
 		return err
 	}
 	for _, member := range members {
-		switch answer := answers[member.Name]; {
+		answer := answers[member.Name]
+		switch {
 		case answer.Unsupported:
-			g.own.Members[member.Name] = &watched{
+			// Serf or an earlier version: only the status in the member list is known.
+			g.own.Members[member.Name] = &watchedMember{
 				Baseline:   gate.Note(statusChecks(member, g.own.Service), ignore),
 				StatusOnly: true,
 			}
 		case answer.Baseline != nil:
-			g.own.Members[member.Name] = &watched{Baseline: answer.Baseline}
+			g.own.Members[member.Name] = &watchedMember{Baseline: answer.Baseline}
 		default:
-			g.add(member.Name)
+			g.addWithoutBaseline(member.Name)
 		}
 	}
-	return g.distrustInstalled(ctx)
+
+	return g.dropExcusesOfInstalled(ctx)
 }
 
-// add adds a member without a baseline. All its checks must pass.
-func (g *serviceGate) add(name string) {
-	g.own.Members[name] = &watched{Baseline: &gate.Baseline{Ignore: elements(g.IgnoreChecks)}}
+// addWithoutBaseline adds a member without a baseline. All its checks must pass.
+func (g *serviceGate) addWithoutBaseline(name string) {
+	g.own.Members[name] = &watchedMember{Baseline: &gate.Baseline{Ignore: elements(g.IgnoreChecks)}}
 }
 
 // checkIgnored returns an error for a name in ignore_checks that no member has. The check may exist
 // only in another wave, so it asks the other members before it fails.
 func (g *serviceGate) checkIgnored(ctx context.Context, view membership.View, answers map[string]api.GateMember) error {
+	// statusCheck is always valid: it stands for the checks of members that do not report them.
 	unknown := slices.DeleteFunc(elements(g.IgnoreChecks), func(name string) bool { return name == statusCheck })
-	drop := func(answers map[string]api.GateMember) {
-		for _, answer := range answers {
-			if answer.Unsupported || answer.Error != "" {
-				unknown = nil
-			}
-			for _, i := range answer.Instances {
-				for _, c := range i.Checks {
-					unknown = slices.DeleteFunc(unknown, func(name string) bool { return c.Is([]string{name}) })
-				}
-			}
-		}
-	}
-	drop(answers)
+	unknown = unmatchedChecks(unknown, answers)
 	if len(unknown) == 0 {
 		return nil
 	}
+
 	others := slices.DeleteFunc(slices.Clone(view.Members), func(m membership.Member) bool {
 		return m.Status != membership.Alive || !g.offeredBy(m)
 	})
-	answers, err := g.sh.agent.Gate(ctx, api.GateRequest{Nodes: memberNames(others), Service: g.own.Service})
-	drop(answers)
+	otherAnswers, err := g.sh.agent.Gate(ctx, api.GateRequest{Nodes: memberNames(others), Service: g.own.Service})
+	unknown = unmatchedChecks(unknown, otherAnswers)
 	if err != nil || len(unknown) == 0 || len(others) == 0 {
 		return err
 	}
 	return fmt.Errorf("no member with the service %q has the check %q of `ignore_checks`", g.own.Service, unknown[0])
 }
 
-// distrustInstalled removes the excuses of members that already run the release, if they cannot
-// remember their checks from before it. An earlier apply may have broken them.
-func (g *serviceGate) distrustInstalled(ctx context.Context) error {
+// unmatchedChecks removes the names of the checks that the answers have, and returns the rest. If a
+// member has not reported its checks, it may have any of them, so the result is empty.
+func unmatchedChecks(names []string, answers map[string]api.GateMember) []string {
+	for _, answer := range answers {
+		if answer.Unsupported || answer.Error != "" {
+			return nil
+		}
+		for _, instance := range answer.Instances {
+			for _, check := range instance.Checks {
+				names = slices.DeleteFunc(names, func(name string) bool { return check.Is([]string{name}) })
+			}
+		}
+	}
+	return names
+}
+
+// dropExcusesOfInstalled removes the excuses of members that already run the release, if they
+// cannot remember their checks from before it. An earlier apply may have broken them. A member runs
+// the release if it responds to the query as expected.
+func (g *serviceGate) dropExcusesOfInstalled(ctx context.Context) error {
 	query := g.query()
-	query.FilterNodes = g.own.names(func(m *watched) bool {
+	query.FilterNodes = g.own.names(func(m *watchedMember) bool {
 		return m.StatusOnly && slices.ContainsFunc(m.Baseline.Instances, func(n gate.Noted) bool { return len(n.Bad) > 0 })
 	})
 	if !known(g.Query) || len(query.FilterNodes) == 0 {
 		return nil
 	}
+
 	rule, err := g.rule()
 	if err != nil {
 		return err
 	}
 	queried, responses, err := g.sh.sendQuery(ctx, query, nil)
 	for _, name := range rule.evaluate(queried, responses).expected {
-		g.own.Members[name].Baseline.Limit(&gate.Baseline{})
+		g.own.Members[name].Baseline.Limit(&gate.Baseline{}) // an empty baseline excuses nothing
 	}
 	return err
 }
 
-// evaluate takes the members out of a result whose service is not healthy. Without a query, it makes
-// the result.
-func (g *serviceGate) evaluate(ctx context.Context, rule gateRule, result gateResult, handlers handlerResults) (gateResult, error) {
+// evaluate gets the result of the query, and rejects the members whose handlers have failed or
+// whose service is not healthy. Without a query, it starts from all selected members.
+func (g *serviceGate) evaluate(
+	ctx context.Context, rule gateRule, result gateResult, handlers handlerResults,
+) (gateResult, error) {
 	view, err := g.view(ctx)
 	if err != nil {
 		return result, err
 	}
+
 	if !known(g.Query) {
 		members, err := g.selected(view)
 		if err != nil {
@@ -261,42 +299,66 @@ func (g *serviceGate) evaluate(ctx context.Context, rule gateRule, result gateRe
 		result = rule.admit(memberNames(members))
 	}
 	result = rule.reject(result, handlers.faults(result.expected))
-	lost := map[string]string{} // the release may have ended the member or its registration
+	result = rule.reject(result, g.lostMembers(view, result))
+
+	// Members that were not selected before the event have no baseline.
+	for _, name := range result.expected {
+		if g.own.Members[name] == nil {
+			g.addWithoutBaseline(name)
+		}
+	}
+
+	// Read the checks. If the gate passes with them, confirm that with a fresh run.
+	result, err = g.pollWaves(ctx, rule, result, view, keepWatching)
+	if err == nil && result.passed() {
+		result, err = g.pollWaves(ctx, rule, result, view, endWatch)
+	}
+	if err != nil {
+		return result, err
+	}
+
+	g.own.Required = result.required
+	tolerated := max(result.queried-result.required, 0)
+	result.cannotPass = len(g.own.names(isBroken)) > tolerated
+	return result, nil
+}
+
+// lostMembers returns the members of this wave that are broken, have failed, or have lost the
+// service, each with the reason. The release may have caused that, so they must not just drop out
+// of the gate.
+func (g *serviceGate) lostMembers(view membership.View, result gateResult) map[string]string {
+	lost := map[string]string{}
 	for name, m := range g.own.Members {
 		member, _ := view.Member(name)
 		switch {
 		case result.rejected[name] != "":
+			// The result has a reason already.
 		case m.phase == broken:
 			lost[name] = m.fault
 		case member.Status == membership.Failed:
 			lost[name] = "is no longer alive"
 		case member.Status == membership.Alive && !known(g.Query) && !g.offeredBy(member):
-			lost[name] = outOfTraffic(member, g.own.Service, false)
+			// Without a query, the gate selects by the service, so the result lacks this member.
+			const acceptCritical = false
+			lost[name] = outOfTraffic(member, g.own.Service, acceptCritical)
 		}
 	}
-	result = rule.reject(result, lost)
-	for _, name := range result.expected {
-		if g.own.Members[name] == nil {
-			g.add(name)
-		}
+	return lost
+}
+
+// pollWaves reads the checks of this wave and of the earlier ones, and rejects the members of this
+// wave that do not count yet. With end, it asks for a fresh run; in this wave only with
+// healthy_for.
+func (g *serviceGate) pollWaves(
+	ctx context.Context, rule gateRule, result gateResult, view membership.View, end bool,
+) (gateResult, error) {
+	watch := duration(g.HealthyFor, 0)
+	if err := g.own.poll(ctx, g.sh.agent, view, result.expected, end && watch > 0); err != nil {
+		return result, err
 	}
 
-	watch := duration(g.HealthyFor, 0)
-	for _, end := range []bool{false, true} {
-		if err := g.own.poll(ctx, g.sh.agent, view, result.expected, end && watch > 0); err != nil {
-			return result, err
-		}
-		result = rule.reject(result, g.own.faults(time.Now(), view, result.expected, watch))
-		if err := g.pollEarlier(ctx, view, end); err != nil {
-			return result, err
-		}
-		if !result.passed() {
-			break
-		}
-	}
-	g.own.Required = result.required
-	result.hopeless = len(g.own.names(isBroken)) > max(result.queried-result.required, 0)
-	return result, nil
+	result = rule.reject(result, g.own.faults(time.Now(), view, result.expected, watch))
+	return result, g.pollEarlier(ctx, view, end)
 }
 
 // finish reports the result to the members, adds the warnings, and returns the attribute baseline.
@@ -310,22 +372,28 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 			diags.AddWarning(summary, explain(fmt.Errorf(detail, strings.Join(names, ", "))))
 		}
 	}
+
+	// Members keep their baseline until they are accepted. For broken members of earlier waves,
+	// that acceptance is undone.
 	ctx, cancel := context.WithTimeout(ctx, poll.MinTry)
 	defer cancel()
-	silent := g.own.mark(ctx, g.sh.agent, api.GateAccept, approved)
+	silent := g.own.sendResult(ctx, g.sh.agent, api.GateAccept, approved)
 	for _, w := range g.earlier {
-		silent = append(silent, w.mark(ctx, g.sh.agent, api.GateReject, w.names(isBroken))...)
+		silent = append(silent, w.sendResult(ctx, g.sh.agent, api.GateReject, w.names(isBroken))...)
 	}
-	warn("Members did not get the result of the gate", "the next gate may compare the checks of these members with another baseline: %s", silent)
+
+	warn("Members did not get the result of the gate",
+		"the next gate may compare the checks of these members with another baseline: %s", silent)
+	statusOnly := g.own.names(func(m *watchedMember) bool { return m.StatusOnly })
 	warn("The gate cannot see single checks", "these members, or the agent of the provider, run Serf or an earlier release: %s. "+
 		"The gate knows only the last status of their instances, so set `healthy_for` above the interval of the checks. "+
-		"In `ignore_checks`, only \""+statusCheck+"\" applies to them", g.own.names(func(m *watched) bool {
-		return m.StatusOnly
-	}))
-	warn("Members of earlier waves were not watched", "these members have left the cluster: %s", slices.Sorted(slices.Values(g.left)))
+		"In `ignore_checks`, only \""+statusCheck+"\" applies to them", statusOnly)
+	warn("Members of earlier waves were not watched",
+		"these members have left the cluster: %s", slices.Sorted(slices.Values(g.left)))
 
+	// The attribute has the approved members, which later waves continue to watch.
 	var excused []string
-	passed := wave{Service: g.own.Service, Members: map[string]*watched{}}
+	passed := wave{Service: g.own.Service, Members: map[string]*watchedMember{}}
 	for _, name := range approved {
 		passed.Members[name] = g.own.Members[name]
 		for _, fault := range g.own.Members[name].excused {
@@ -333,6 +401,7 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 		}
 	}
 	warn("Checks have warnings", "these checks did not pass before the event either, so the gate accepts them: %s", excused)
+
 	passed.Required = min(g.own.Required, len(approved))
 	text, _ := json.Marshal(passed) // has only texts and numbers
 	return types.StringValue(string(text))

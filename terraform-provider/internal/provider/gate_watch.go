@@ -25,28 +25,38 @@ const resultWait = 2 * time.Second
 // does not report them.
 const statusCheck = "status"
 
+// The values of the parameter end. The watch of a member ends with a fresh run of all its checks.
+const (
+	keepWatching = false
+	endWatch     = true
+)
+
 // wave is the members of one event. The attribute baseline has it as JSON, for later gates.
 type wave struct {
-	Service  string              `json:"service"`
-	Required int                 `json:"required"` // members that must stay healthy
-	Members  map[string]*watched `json:"members"`
+	Service  string                    `json:"service"`
+	Required int                       `json:"required"` // members that must stay healthy
+	Members  map[string]*watchedMember `json:"members"`
 }
 
-// watched is one member.
-type watched struct {
+// watchedMember is the health of one member of a wave. After the event, its checks must be no worse
+// than in Baseline, and stay so during the watch (healthy_for).
+type watchedMember struct {
 	Baseline *gate.Baseline `json:"baseline"`
-	// StatusOnly means that the member or the agent runs Serf or an earlier release.
+	// StatusOnly means that the member or the agent runs Serf or an earlier version.
 	StatusOnly bool `json:"status_only,omitempty"`
 
 	phase   phase
-	since   time.Time // of the watch
-	fault   string    // why the member does not count, or ""
-	excused []*gate.CheckError
-	standby bool // an ignored check is critical
-	// A worse run is repeated once. again means that this is due, and repeated that no pass has followed.
-	again, repeated bool
+	since   time.Time          // start of the watch
+	fault   string             // why the member does not count, or ""
+	excused []*gate.CheckError // checks that do not pass, and did not before the event
+	standby bool               // an ignored check is critical
+
+	// A check that becomes worse during the watch gets one more run.
+	retryDue bool // this run is due
+	retried  bool // it was made, and the member has not passed since
 }
 
+// phase is the progress of a member through the gate.
 type phase int
 
 const (
@@ -58,11 +68,11 @@ const (
 )
 
 // step returns what to ask of a member that runs the release. With end, its watch ends.
-func (w *watched) step(end bool) api.GateStep {
+func (w *watchedMember) step(end bool) api.GateStep {
 	switch {
 	case w.phase == unverified:
 		return api.GateChanged
-	case w.phase == verifying, w.again:
+	case w.phase == verifying, w.retryDue:
 		return api.GateRetry
 	case w.phase == watching && end:
 		return api.GateWatched
@@ -70,25 +80,33 @@ func (w *watched) step(end bool) api.GateStep {
 	return api.GateRead
 }
 
-// observe judges the answer to a step.
-func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMember, member membership.Member, name string) {
+// observe compares the member's answer to a step with the baseline, and updates phase and fault.
+func (w *watchedMember) observe(
+	now time.Time, step api.GateStep, answer api.GateMember, member membership.Member, serviceName string,
+) {
 	if answer.Error != "" {
 		w.fault = "its checks cannot be read: " + answer.Error
 		return
 	}
+
+	// If the member does not report its checks, use the status of its instances. A baseline of
+	// single checks does not apply to that.
 	if answer.Unsupported && !w.StatusOnly {
 		w.StatusOnly = true
 		w.Baseline = &gate.Baseline{Ignore: w.Baseline.Ignore}
 	}
 	if w.StatusOnly {
-		answer.Instances = statusChecks(member, name)
+		answer.Instances = statusChecks(member, serviceName)
 	}
+
+	// These steps have started the checks again.
 	switch step {
 	case api.GateChanged:
 		w.phase = verifying
 	case api.GateWatched:
 		w.phase = ending
 	}
+
 	stage := gate.Watched
 	if w.phase == verifying {
 		stage = gate.Changed
@@ -96,37 +114,47 @@ func (w *watched) observe(now time.Time, step api.GateStep, answer api.GateMembe
 	verdict := w.Baseline.Judge(answer.Instances, stage)
 	w.fault = ""
 	w.excused = verdict.Excused
-	w.again, w.repeated = false, (w.again || w.repeated) && verdict.Err() != nil
+	retried := w.retryDue || w.retried
+	w.retried = retried && verdict.Err() != nil
+	w.retryDue = false
 	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
 		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool {
 			return c.Is(w.Baseline.Ignore) && c.Status == service.Critical
 		})
 	})
+
 	switch {
 	case verdict.Err() != nil:
 		w.fault = verdict.Err().Error()
-	case verdict.Critical() != nil: // nothing shows that the release works there
+	case verdict.Critical() != nil:
+		// The check is no worse than before, but nothing shows that the release works there.
 		w.fault = verdict.Critical().Error() + "; it was critical before, too (see ignore_checks)"
 	case w.phase == verifying:
+		// The member has passed, so its watch begins.
 		w.phase = watching
 		w.since = now
 	}
+
+	// Decide about a check that has become worse during the watch.
 	switch {
 	case verdict.Worse == nil, w.phase == verifying:
-	case w.StatusOnly: // the status may be a late result of the restart
+		// There is none, or the watch has not begun and the check may still recover.
+	case w.StatusOnly:
+		// The status may be a late result of the restart, so verify the member again.
 		w.phase = verifying
-	case !w.repeated && canRun(answer.Instances, verdict.Worse):
-		w.again = true
+	case !w.retried && canRun(answer.Instances, verdict.Worse):
+		w.retryDue = true
 	default:
 		w.phase = broken
 		w.fault = "became worse during the watch: " + w.fault
 	}
 }
 
-// canRun reports whether the agent of a member can run a check again.
+// canRun reports whether the agent of a member can run a check again. It cannot run a TTL check.
 func canRun(list []gate.Instance, check *gate.CheckError) bool {
+	runnable := func(c gate.Check) bool { return !c.TTL && c.Is([]string{check.Check}) }
 	return slices.ContainsFunc(list, func(i gate.Instance) bool {
-		return i.ID == check.Instance && slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return !c.TTL && c.Is([]string{check.Check}) })
+		return i.ID == check.Instance && slices.ContainsFunc(i.Checks, runnable)
 	})
 }
 
@@ -150,15 +178,17 @@ func statusChecks(member membership.Member, name string) (list []gate.Instance) 
 	return list
 }
 
-// outOfTraffic returns why an instance of a service gets no requests, or "". With mayFail, it accepts
-// critical instances.
-func outOfTraffic(member membership.Member, name string, mayFail bool) string {
+// outOfTraffic returns why a member's instance of the named service gets no requests, or "" if all
+// do. With acceptCritical, it does not report critical instances.
+func outOfTraffic(member membership.Member, name string, acceptCritical bool) string {
 	why := fmt.Sprintf("has no service %q", name)
 	for _, i := range member.Services {
 		if i.Name != name {
 			continue
 		}
-		if state, reason := service.Classify(member.Node, i); !state.Usable() && (state != service.StateCritical || !mayFail) {
+		state, reason := service.Classify(member.Node, i)
+		accepted := acceptCritical && state == service.StateCritical
+		if !state.Usable() && !accepted {
 			return strings.TrimSuffix(fmt.Sprintf("%s does not serve, because %s: %s", i.ID, reason, i.Output), ": ")
 		}
 		why = ""
@@ -166,30 +196,38 @@ func outOfTraffic(member membership.Member, name string, mayFail bool) string {
 	return why
 }
 
-// poll asks the named members for their checks, and judges them. With end, their watches end.
+// poll asks the named members for their checks, and evaluates them. With end, their watches end.
 func (w *wave) poll(ctx context.Context, agent *session.Agent, view membership.View, names []string, end bool) error {
 	if err := w.ask(ctx, agent, view, names, end); err != nil {
 		return err
 	}
-	return w.ask(ctx, agent, view, w.names(func(m *watched) bool { return m.again }), end)
+
+	// Checks that have just become worse get their one more run at once.
+	retry := w.names(func(m *watchedMember) bool { return m.retryDue })
+	return w.ask(ctx, agent, view, retry, end)
 }
 
-// ask sends each named member its next step.
+// ask sends each named member its next step, and evaluates the answer. With end, their watches end.
 func (w *wave) ask(ctx context.Context, agent *session.Agent, view membership.View, names []string, end bool) error {
+	// Group the members by step, so that each step needs one request.
 	steps := map[api.GateStep][]string{}
 	for _, name := range names {
 		m := w.Members[name]
 		member, _ := view.Member(name)
 		switch {
 		case m.phase == broken:
+			// This is final, so there is nothing to ask.
 		case member.Status != membership.Alive:
 			m.fault = "is no longer alive"
 		case m.StatusOnly:
+			// The member cannot answer, so its status in the view is used.
 			m.observe(time.Now(), m.step(end), api.GateMember{}, member, w.Service)
 		default:
-			steps[m.step(end)] = append(steps[m.step(end)], name)
+			step := m.step(end)
+			steps[step] = append(steps[step], name)
 		}
 	}
+
 	for step, nodes := range steps {
 		ignore := w.Members[nodes[0]].Baseline.Ignore // the same for the whole wave
 		answers, err := agent.Gate(ctx, api.GateRequest{
@@ -202,6 +240,7 @@ func (w *wave) ask(ctx context.Context, agent *session.Agent, view membership.Vi
 		if err != nil {
 			return err
 		}
+
 		for _, name := range nodes {
 			member, _ := view.Member(name)
 			answer, ok := answers[name]
@@ -214,7 +253,8 @@ func (w *wave) ask(ctx context.Context, agent *session.Agent, view membership.Vi
 	return nil
 }
 
-// faults returns why members that run the release do not count yet, by name.
+// faults returns why members that run the release do not count yet, by name. To count, a member
+// must be healthy and in traffic for the time watch. A fault restarts that time.
 func (w *wave) faults(now time.Time, view membership.View, names []string, watch time.Duration) map[string]string {
 	faults := map[string]string{}
 	for _, name := range names {
@@ -222,8 +262,12 @@ func (w *wave) faults(now time.Time, view membership.View, names []string, watch
 		member, _ := view.Member(name)
 		why := m.fault
 		if m.phase != broken && member.Status == membership.Alive {
-			why = cmp.Or(outOfTraffic(member, w.Service, m.standby || why != ""), why)
+			// A critical instance is not reported if its check is ignored, or if there is a fault
+			// already.
+			acceptCritical := m.standby || why != ""
+			why = cmp.Or(outOfTraffic(member, w.Service, acceptCritical), why)
 		}
+
 		if why != "" && m.phase == watching {
 			m.since = now
 		}
@@ -238,19 +282,21 @@ func (w *wave) faults(now time.Time, view membership.View, names []string, watch
 }
 
 // names returns the sorted names of the members that meet a condition.
-func (w *wave) names(is func(*watched) bool) []string {
+func (w *wave) names(is func(*watchedMember) bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.Members)), func(name string) bool {
 		return !is(w.Members[name])
 	})
 }
 
-func anyMember(*watched) bool  { return true }
-func isBroken(m *watched) bool { return m.phase == broken }
+func anyMember(*watchedMember) bool  { return true }
+func isBroken(m *watchedMember) bool { return m.phase == broken }
 
-// dropLeft removes the members that have left, and returns them.
+// dropLeft removes the members that have left, unless they are broken, and returns them.
 func (w *wave) dropLeft(view membership.View) (left []string) {
 	for name, m := range w.Members {
-		if member, _ := view.Member(name); m.phase != broken && member.Status != membership.Failed && member.Status != membership.Alive {
+		member, _ := view.Member(name)
+		hasLeft := member.Status != membership.Failed && member.Status != membership.Alive
+		if hasLeft && m.phase != broken {
 			delete(w.Members, name)
 			left = append(left, name)
 		}
@@ -259,8 +305,9 @@ func (w *wave) dropLeft(view membership.View) (left []string) {
 	return left
 }
 
-// mark sends a step to the named members that keep a baseline, and returns those that did not answer.
-func (w *wave) mark(ctx context.Context, agent *session.Agent, step api.GateStep, names []string) []string {
+// sendResult sends a step to the named members that keep a baseline, and returns those that did not
+// answer.
+func (w *wave) sendResult(ctx context.Context, agent *session.Agent, step api.GateStep, names []string) []string {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return w.Members[name].StatusOnly })
 	answers, err := agent.Gate(ctx, api.GateRequest{Nodes: names, Service: w.Service, Step: step})
 	return slices.DeleteFunc(names, func(name string) bool { return err == nil && answers[name].Error == "" })

@@ -29,12 +29,12 @@ func TestWatchOfAMember(t *testing.T) {
 		"only a status: warning":  {true, []service.Status{p, p, w}, "warning"},
 		"only a status: restart":  {true, []service.Status{p, p, c, p}, ""},
 	} {
-		var m *watched
+		var m *watchedMember
 		for _, status := range tt.statuses {
 			member := membership.Member{Services: []service.Instance{{ID: "web", Name: "web", Status: status}}}
 			checks := statusChecks(member, "web")
 			if m == nil {
-				m = &watched{Baseline: gate.Note(checks, nil), StatusOnly: tt.statusOnly}
+				m = &watchedMember{Baseline: gate.Note(checks, nil), StatusOnly: tt.statusOnly}
 			} else if m.phase != broken {
 				m.observe(time.Now(), m.step(false), api.GateMember{Instances: checks}, member, "web")
 			}

@@ -30,6 +30,7 @@ type instanceArguments struct {
 	Guard           *guardModel  `tfsdk:"guard"`
 }
 
+// instanceArgumentAttributes returns the schema of instanceArguments.
 func instanceArgumentAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
 		"datacenter": optionalString("Site whose instances to list. Another site has only the services "+
@@ -122,6 +123,8 @@ func instanceAttributes() map[string]schema.Attribute {
 	}
 }
 
+// newInstanceModel converts the selected instance of a member. Its lists and maps are never nil,
+// which Terraform would show as null.
 func newInstanceModel(m membership.Member) instanceModel {
 	i := m.Instance
 	shown := instanceModel{

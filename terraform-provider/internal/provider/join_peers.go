@@ -23,7 +23,7 @@ const membersKey = "members"
 func saveMembers(ctx context.Context, private privateState, view membership.View, diags *diag.Diagnostics) {
 	self, _ := view.Member(view.Observer)
 	var addresses []string
-	for _, m := range (membership.Filter{Statuses: []string{membership.Alive}}).Select(view.Members) {
+	for _, m := range aliveMembers(view) {
 		addresses = append(addresses, m.Endpoint.String())
 		if m.Endpoint.Port() == self.Endpoint.Port() {
 			addresses = append(addresses, m.Endpoint.Addr().String())
@@ -49,10 +49,13 @@ func (m *joinModel) addsOnlyMembers(state *joinModel, members []string) bool {
 	if m.Peers.IsUnknown() || int64(len(peers)) < m.MinContacted.ValueInt64() {
 		return false
 	}
+
 	for _, element := range peers {
 		if element.IsNull() || slices.ContainsFunc(state.Peers.Elements(), element.Equal) {
 			continue
 		}
+
+		// Compare the address in its canonical form, in which members has it.
 		text, _ := element.(types.String)
 		peer := text.ValueString() // empty if unknown
 		if endpoint, err := netip.ParseAddrPort(peer); err == nil {

@@ -24,6 +24,7 @@ func (l *keyList) ListResourceConfigSchema(_ context.Context, _ list.ListResourc
 	}
 }
 
+// List returns the keys of the cluster, sorted by fingerprint, up to the limit of the request.
 func (l *keyList) List(ctx context.Context, req list.ListRequest, stream *list.ListResultsStream) {
 	ring, err := l.agent.Keyring(ctx)
 	if err != nil {
@@ -32,18 +33,22 @@ func (l *keyList) List(ctx context.Context, req list.ListRequest, stream *list.L
 		stream.Results = list.ListResultsStreamDiagnostics(diags)
 		return
 	}
+
 	stream.Results = func(push func(list.ListResult) bool) {
 		for i, id := range slices.Sorted(maps.Keys(ring.Keys)) {
 			if int64(i) >= req.Limit {
 				return
 			}
+
 			result := req.NewListResult(ctx)
 			result.DisplayName = id
 			result.Diagnostics.Append(result.Identity.Set(ctx, keyIdentity{types.StringValue(id)})...)
 			if req.IncludeResource {
+				const wasComplete = false // there is no earlier state
+				complete := ring.Complete(id, wasComplete)
 				result.Diagnostics.Append(result.Resource.SetAttribute(ctx, path.Root("key_id"), id)...)
 				result.Diagnostics.Append(result.Resource.SetAttribute(ctx, path.Root("require_all"), true)...)
-				result.Diagnostics.Append(result.Resource.SetAttribute(ctx, path.Root("complete"), ring.Complete(id, false))...)
+				result.Diagnostics.Append(result.Resource.SetAttribute(ctx, path.Root("complete"), complete)...)
 			}
 			if !push(result) {
 				return

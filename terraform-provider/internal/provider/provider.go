@@ -139,11 +139,13 @@ func (p *gossipProvider) Schema(_ context.Context, _ provider.SchemaRequest, res
 	}
 }
 
+// providerAttributes returns the schema of the provider block.
 func providerAttributes() map[string]rsschema.Attribute {
 	token := optionalString("Token from `gossip token new`, or the `rpc_auth` of the agent. " +
 		"Its level and scope apply. Can be an ephemeral value. Defaults to the " +
 		"environment variable `" + envToken + "`, then to no token.")
 	token.Sensitive = true
+
 	attributes := map[string]rsschema.Attribute{
 		"address": optionalString("RPC address of the agent: `host:port`, `tcp://host:port` or "+
 			"`unix:///path`. Use `tls://host:port` for the `rpc_tls_addr` of the agent. "+
@@ -186,6 +188,7 @@ func providerAttributes() map[string]rsschema.Attribute {
 			"the agent reports another name or none, the provider rejects all operations. Serf agents report "+
 			"none. Defaults to no check.", stringvalidator.LengthAtLeast(1)),
 	}
+
 	maps.Copy(attributes, tlsAttributes())
 	return attributes
 }
@@ -197,19 +200,22 @@ func (p *gossipProvider) ConfigValidators(context.Context) []provider.ConfigVali
 	)
 }
 
-// Configure does not connect, so that a run that needs no agent works without one.
+// Configure reads the provider block, and passes a client to all data sources, resources and
+// actions. It does not connect, so that a run that needs no agent works without one.
 func (p *gossipProvider) Configure(ctx context.Context, req provider.ConfigureRequest, resp *provider.ConfigureResponse) {
 	var model providerModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &model)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	limit := int64(defaultEventSizeLimit)
 	if known(model.EventSizeLimit) {
 		limit = model.EventSizeLimit.ValueInt64()
 	}
 	sh := &shared{eventSizeLimit: limit}
 	if !req.Config.Raw.IsFullyKnown() {
+		// The block depends on a resource that does not exist yet.
 		if req.ClientCapabilities.DeferralAllowed {
 			resp.Deferred = &provider.Deferred{Reason: provider.DeferredReasonProviderConfigUnknown}
 		}
@@ -222,6 +228,7 @@ func (p *gossipProvider) Configure(ctx context.Context, req provider.ConfigureRe
 		cfg.Handover = p.handover
 		sh.agent = session.New(cfg)
 	}
+
 	resp.DataSourceData = sh
 	resp.ResourceData = sh
 	resp.ActionData = sh
@@ -239,7 +246,7 @@ func (m providerModel) session(ctx context.Context, diags *diag.Diagnostics) ses
 	}
 
 	var addrs []string
-	from := path.Root("address")
+	from := path.Root("address") // the attribute that an error names
 	switch {
 	case !m.Addresses.IsNull():
 		from = path.Root("addresses")

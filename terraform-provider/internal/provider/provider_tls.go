@@ -50,12 +50,18 @@ func tlsValidators() []provider.ConfigValidator {
 	}
 }
 
-// tls returns the TLS settings, or nil if no address uses TLS.
+// tls returns the TLS settings, or nil if no address uses TLS. In that case, certificates and a
+// server name are errors, because they would have no effect.
 func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config {
 	if !slices.ContainsFunc(addrs, session.UsesTLS) {
-		for name, v := range map[string]types.String{
-			"ca_pem": m.CAPEM, "ca_file": m.CAFile, "client_cert_pem": m.CertPEM, "client_cert_file": m.CertFile, "tls_server_name": m.ServerName,
-		} {
+		settings := map[string]types.String{
+			"ca_pem":           m.CAPEM,
+			"ca_file":          m.CAFile,
+			"client_cert_pem":  m.CertPEM,
+			"client_cert_file": m.CertFile,
+			"tls_server_name":  m.ServerName,
+		}
+		for name, v := range settings {
 			if !v.IsNull() {
 				diags.AddAttributeError(path.Root(name), "No address uses TLS",
 					"The connection would not use TLS: `"+name+"` applies only to "+
@@ -64,7 +70,8 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 		}
 		return nil
 	}
-	// read returns a PEM text and the attribute that it comes from.
+
+	// read returns the text from NAME_pem or NAME_file, and that attribute. It is nil without both.
 	read := func(name string, pem, file types.String) ([]byte, path.Path) {
 		switch {
 		case !pem.IsNull():
@@ -79,6 +86,7 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 		}
 		return text, from
 	}
+
 	cfg := &tls.Config{
 		MinVersion:         tls.VersionTLS12,
 		ServerName:         m.ServerName.ValueString(),
@@ -89,12 +97,14 @@ func (m providerModel) tls(addrs []string, diags *diag.Diagnostics) *tls.Config 
 			"not verified",
 			"Anyone on the network path can read the token and impersonate the agent.")
 	}
+
 	if ca, from := read("ca", m.CAPEM, m.CAFile); ca != nil {
 		cfg.RootCAs = x509.NewCertPool()
 		if !cfg.RootCAs.AppendCertsFromPEM(ca) {
 			diags.AddAttributeError(from, "Invalid CA certificates", "no PEM certificate found.")
 		}
 	}
+
 	cert, from := read("client_cert", m.CertPEM, m.CertFile)
 	key, _ := read("client_key", m.KeyPEM, m.KeyFile)
 	if cert != nil && key != nil {

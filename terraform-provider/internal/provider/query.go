@@ -112,6 +112,7 @@ func (sh *shared) sendQuery(ctx context.Context, query api.QueryRequest, onRespo
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, member := range filter.Select(view.Members) {
 		if len(query.FilterNodes) == 0 || slices.Contains(query.FilterNodes, member.Name) {
 			queried = append(queried, member.Name)
@@ -120,6 +121,7 @@ func (sh *shared) sendQuery(ctx context.Context, query api.QueryRequest, onRespo
 	if len(queried) == 0 {
 		return nil, nil, nil
 	}
+
 	responses, err = sh.agent.Query(ctx, query, queried, onResponse)
 	return queried, responses, err
 }

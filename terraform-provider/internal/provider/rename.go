@@ -18,16 +18,22 @@ const (
 	clusterKind    = "gossip_cluster"
 )
 
-// report adds the diagnostic for an asset that one plan destroys and creates.
+// report adds the diagnostic for an asset that one plan destroys and creates: an error for an
+// invitation or a cluster, and otherwise a warning.
 func (a asset) report(diags *diag.Diagnostics) {
-	if harm, ok := map[string]string{
-		invitationKind: "The new one would have another key, so new hosts could not join the cluster.",
-		clusterKind:    "The new one would found the cluster again, perhaps on a host that is only cut off.",
-	}[a.kind]; ok {
+	var harm string
+	switch a.kind {
+	case invitationKind:
+		harm = "The new one would have another key, so new hosts could not join the cluster."
+	case clusterKind:
+		harm = "The new one would found the cluster again, perhaps on a host that is only cut off."
+	}
+	if harm != "" {
 		diags.AddError(fmt.Sprintf("This plan destroys the %s of %q and creates another", a.kind, a.name), harm+
 			" If you have renamed the resource, add a `moved` block. Otherwise remove the old one in an apply of its own.")
 		return
 	}
+
 	// Of several warnings with the same summary, Terraform shows only one.
 	summary := fmt.Sprintf("This plan may delete the %s %q", a.kind, a.name)
 	if a == membershipAsset {
@@ -42,6 +48,7 @@ func (a asset) report(diags *diag.Diagnostics) {
 func (r *resourceBase) planRename(req resource.ModifyPlanRequest, state, plan asset, diags *diag.Diagnostics) {
 	switch {
 	case r.shared == nil:
+		// Terraform only validates.
 	case req.State.Raw.IsNull():
 		r.renames.created(plan, diags)
 	case state != plan:
@@ -60,6 +67,7 @@ type renames struct {
 	roles map[asset]role
 }
 
+// role is a set of flags for what the resources of a plan do with an asset.
 type role int
 
 const (
@@ -68,7 +76,7 @@ const (
 	isCreated                    // a new resource has it
 )
 
-// add requires mu.
+// add gives an asset one more role. The caller must hold mu.
 func (r *renames) add(a asset, more role) {
 	if r.roles == nil {
 		r.roles = map[asset]role{}
@@ -83,25 +91,33 @@ func (r *renames) stored(a asset) {
 	r.add(a, isStored)
 }
 
+// destroyed registers an asset that the plan destroys, and reports it if the plan may also create
+// it.
 func (r *renames) destroyed(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(a, isDestroyed)
-	if (r.roles[a]|r.roles[asset{kind: a.kind}])&isCreated != 0 {
+
+	unnamed := asset{kind: a.kind} // a new asset whose name is not known yet may be this one
+	if r.roles[a]&isCreated != 0 || r.roles[unnamed]&isCreated != 0 {
 		a.report(diags)
 	}
 }
 
+// created registers an asset that the plan creates, and reports it if the plan may also destroy it.
 func (r *renames) created(a asset, diags *diag.Diagnostics) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(a, isCreated)
-	if r.roles[a]&(isStored|isDestroyed) != 0 && a.name != "" {
-		a.report(diags)
-	}
+
 	if a.name != "" {
+		if r.roles[a]&(isStored|isDestroyed) != 0 {
+			a.report(diags)
+		}
 		return
 	}
+
+	// The name is not known yet, so it may be any destroyed asset of this kind.
 	for other, role := range r.roles {
 		if other.kind == a.kind && role&isDestroyed != 0 {
 			other.report(diags)

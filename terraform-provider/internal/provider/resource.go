@@ -45,6 +45,7 @@ func (r *resourceBase) nodeGone(ctx context.Context, err error) bool {
 func readFailed(diags *diag.Diagnostics, summary string, err error, importing bool) bool {
 	switch {
 	case err == nil, errors.Is(err, session.ErrUnknownAddress):
+		// There is nothing to report.
 	case session.Unreachable(err) && !importing:
 		diags.AddWarning(summary, explain(err)+"\n\nTerraform keeps the last known state, which may differ from the "+
 			"cluster. A change of this resource waits for the agent. When the agent is back, plan again.")
@@ -72,7 +73,10 @@ func oneTime(name string) oneTimeResource { return oneTimeResource{resourceBase{
 // return to its arguments plans no change.
 func mayHaveActed(err error) bool {
 	failure, ok := errors.AsType[*session.Error](err)
-	return !ok || !failure.NotSent() && !failure.Refused()
+	if !ok {
+		return true
+	}
+	return !failure.NotSent() && !failure.Refused()
 }
 
 // Read keeps the state.

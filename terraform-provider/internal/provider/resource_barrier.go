@@ -56,12 +56,14 @@ func (r *barrierResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 	}
 }
 
+// Create waits until enough members with the tags are alive, and saves their names and the time.
 func (r *barrierResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan barrierModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	filter := membership.Filter{Statuses: []string{membership.Alive}}
 	filter.Tags, _ = mapElements(plan.Tags)
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultBarrierTimeout))
@@ -72,12 +74,9 @@ func (r *barrierResource) Create(ctx context.Context, req resource.CreateRequest
 		addError(&resp.Diagnostics, "The barrier condition was not met", err)
 		return
 	}
-	names := make([]string, 0, len(selected))
-	for _, m := range selected {
-		names = append(names, m.Name)
-	}
+
 	var diags diag.Diagnostics
-	plan.Names, diags = types.ListValueFrom(ctx, types.StringType, names)
+	plan.Names, diags = types.ListValueFrom(ctx, types.StringType, memberNames(selected))
 	resp.Diagnostics.Append(diags...)
 	plan.MetAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)

@@ -91,22 +91,28 @@ func (r *clusterResource) Schema(_ context.Context, _ resource.SchemaRequest, re
 	}
 }
 
+// ModifyPlan rejects a rename, which would found the cluster again. For an existing resource, it
+// warns if the cluster uses another key than the invitation, and ignores a change of only key_id.
 func (r *clusterResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var plan, state clusterModel
 	if r.planDestroy(ctx, req, resp, &state) {
 		return
 	}
+
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if req.State.Raw.IsNull() {
 		r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
 		return
 	}
+
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
 	r.checkKey(ctx, &plan, &resp.Diagnostics)
-	// States of 0.5.0 have no key_id. A planned change would make the results of dependent data sources unknown.
+
+	// If only key_id differs, plan no change, which would make the results of dependent data
+	// sources unknown. States of version 0.5.0 have no key_id.
 	planned := plan.Invitation.Attributes()
 	saved := state.Invitation.Attributes()
 	planned["key_id"] = saved["key_id"]
@@ -128,10 +134,13 @@ func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diag
 	if r.shared == nil || !r.refreshing.Load() || !known(id) || !known(name) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, keyCheckTimeout)
 	defer cancel()
-	switch nodes, err := r.agent.PrimaryKeys(ctx, plan.name()); {
+	nodes, err := r.agent.PrimaryKeys(ctx, plan.name())
+	switch {
 	case errors.Is(err, session.ErrUnknownAddress):
+		// There is no agent to ask yet.
 	case err != nil:
 		diags.AddWarning(fmt.Sprintf("Cannot check whether the cluster %s uses the key of its invitation", name), explain(err))
 	case nodes[id.ValueString()] == 0:
@@ -141,12 +150,15 @@ func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diag
 	}
 }
 
+// Create founds the cluster, unless its invitation was imported, and waits until the agent is
+// ready.
 func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan clusterModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultClusterTimeout))
 	defer cancel()
 	var (
@@ -159,8 +171,10 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 	if err == nil {
 		err = r.agent.AwaitReady(ctx, plan.name())
 	}
+
 	switch {
-	case err != nil && founded: // after an error, the next apply would found again, perhaps on another host
+	case err != nil && founded:
+		// Only warn: after an error, the next apply would found again, perhaps on another host.
 		resp.Diagnostics.AddWarning("The cluster is founded, but the agent has a problem", explain(err))
 	case err != nil && plan.imported():
 		addError(&resp.Diagnostics, "The agent has not joined the imported cluster", err)
@@ -169,6 +183,7 @@ func (r *clusterResource) Create(ctx context.Context, req resource.CreateRequest
 		addError(&resp.Diagnostics, "The cluster could not be founded", err)
 		return
 	}
+
 	plan.Founded = types.BoolValue(founded)
 	r.renames.applied(plan.asset())
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)

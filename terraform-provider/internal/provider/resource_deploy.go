@@ -91,10 +91,12 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 	}
 	attributes["timeout"] = optionalDuration("Time for the handlers and checks of one member. "+
 		"If 16 other rollouts are running, the deploy also waits this long for its start. Defaults to `2m`.", time.Millisecond)
+
 	shared := rolloutAttributes()
 	for _, name := range []string{"waves", "watch", "drain", "pause_after"} {
 		attributes[name] = shared[name]
 	}
+
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Deploys a release to the hosts of a service, as `gossip deploy` does. The apply succeeds only " +
 			"if each host that is up, and not in maintenance, has the release and passes its checks. After a failure, the " +
@@ -107,12 +109,7 @@ func (r *deployResource) Schema(_ context.Context, _ resource.SchemaRequest, res
 
 // request returns the deploy of a model, without its files. Unknown values count as not set.
 func (m deployModel) request() session.DeployRequest {
-	var waves []string
-	for _, element := range m.Waves.Elements() {
-		if wave, ok := element.(types.String); ok && known(wave) {
-			waves = append(waves, wave.ValueString())
-		}
-	}
+	waves := elements(m.Waves)
 	return session.DeployRequest{
 		Service: m.Service.ValueString(),
 		Release: m.Release.ValueString(),
@@ -137,6 +134,8 @@ func (r *deployResource) ValidateConfig(ctx context.Context, req resource.Valida
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
+	// Use a placeholder for required values that are not known yet.
 	for _, v := range []*types.String{&config.Service, &config.Release} {
 		if !known(*v) {
 			*v = types.StringValue("unknown")
@@ -160,6 +159,7 @@ func (r *deployResource) Create(ctx context.Context, req resource.CreateRequest,
 	}
 }
 
+// Update deploys the release of the plan. After a failure, the state keeps the earlier release.
 func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var plan, state deployModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -167,11 +167,14 @@ func (r *deployResource) Update(ctx context.Context, req resource.UpdateRequest,
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	shown := append(loadPending(ctx, req.Private, &resp.Diagnostics), state.releaseName())
 	if r.deploy(ctx, &plan, plan.request(), "update", shown, &resp.Diagnostics) {
 		savePending(ctx, resp.Private, nil, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
-	} else { // so that the earlier release is applied again, also without a refresh
+	} else {
+		// The hosts may run either release. Mark the state as incomplete, so that the earlier
+		// release is applied again, also without a refresh.
 		savePending(ctx, resp.Private, append(shown, plan.releaseName()), &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("complete"), false)...)
 	}
@@ -196,10 +199,12 @@ func pendingReleases(status api.DeployStatus) []string {
 	return nil
 }
 
-// deploy reports whether the hosts run the release. It sets the ID of files that the plan does not know.
-// shown has the releases that the plan has shown.
+// deploy deploys the release of the plan, and reports whether the hosts run it. It sets
+// plan.FilesID if that is unknown. action is "create" or "update". shown has the releases that the
+// plan has shown; if the cluster has yet another one, an update fails, and a creation warns.
 func (r *deployResource) deploy(
-	run context.Context, plan *deployModel, req session.DeployRequest, action string, shown []string, diags *diag.Diagnostics,
+	runCtx context.Context, plan *deployModel, req session.DeployRequest, action string, shown []string,
+	diags *diag.Diagnostics,
 ) bool {
 	id, err := plan.addFiles(&req)
 	if err != nil {
@@ -209,8 +214,9 @@ func (r *deployResource) deploy(
 	if plan.FilesID.IsUnknown() {
 		plan.FilesID = id
 	}
+
 	timeout := objectDuration(plan.Timeouts, action, defaultRolloutWait)
-	ctx, cancel := operation(run, timeout)
+	ctx, cancel := operation(runCtx, timeout)
 	defer cancel()
 	expected := expectation{
 		object: fmt.Sprintf("the release of %q", req.Service),
@@ -225,6 +231,7 @@ func (r *deployResource) deploy(
 		}
 		return expected.check(found...)
 	})
+
 	var warnings []string
 	if result.Rollout != nil {
 		warnings = result.Rollout.Warnings
@@ -235,52 +242,64 @@ func (r *deployResource) deploy(
 		}
 	}
 	addWarnings(diags, fmt.Sprintf("Warnings of the deploy of %q", req.Service), warnings)
-	details := "For details, run `gossip deploy " + req.Service + "`."
-	switch {
-	case err == nil:
-	case ctx.Err() != nil:
-		if run.Err() != nil {
-			err = errors.New("the run was interrupted")
-		} else {
-			err = fmt.Errorf("the timeout of %v has passed: %w", timeout, err)
-		}
-		diags.AddError("The result of the deploy is not known", explain(err)+"\n\nA deploy that has started continues. "+
-			"Apply again to wait for its result, or apply the earlier release to return. "+details)
-	default:
-		diags.AddError("The deploy has not succeeded", explain(err)+plan.logText(result)+"\n\n"+details)
+	if err == nil {
+		return true
 	}
-	return err == nil
+
+	details := "For details, run `gossip deploy " + req.Service + "`."
+	if ctx.Err() == nil {
+		diags.AddError("The deploy has not succeeded", explain(err)+plan.logText(result)+"\n\n"+details)
+		return false
+	}
+
+	// The wait has ended before the deploy.
+	if runCtx.Err() != nil {
+		err = errors.New("the run was interrupted")
+	} else {
+		err = fmt.Errorf("the timeout of %v has passed: %w", timeout, err)
+	}
+	diags.AddError("The result of the deploy is not known", explain(err)+"\n\nA deploy that has started continues. "+
+		"Apply again to wait for its result, or apply the earlier release to return. "+details)
+	return false
 }
 
+// Read updates the state with the present release of the service, and warns if its deploy is not
+// complete. If the service has no release, it removes the resource from the state.
 func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state deployModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	status, err := r.agent.DeployStatus(ctx, state.Service.ValueString())
 	if err == nil && status.Release == "" { // an isolated agent may not have received the release
-		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
+		err = checkGuard(ctx, r.agent, membership.Guard{RefuseIsolated: true})
 	}
-	switch {
-	case readFailed(&resp.Diagnostics, "The deploy could not be read", err, state.Release.IsNull()):
-	case status.Release == "":
+	importing := state.Release.IsNull()
+	if readFailed(&resp.Diagnostics, "The deploy could not be read", err, importing) {
+		return
+	}
+	if status.Release == "" {
 		resp.State.RemoveResource(ctx)
-	default:
-		savePending(ctx, resp.Private, pendingReleases(status), &resp.Diagnostics)
-		incomplete := status.Complete()
-		if incomplete != nil {
-			resp.Diagnostics.AddWarning(fmt.Sprintf("The deploy of %q is not complete", status.Service), explain(incomplete)+
-				"\n\nThe apply deploys the release of the configuration, and aborts a deploy of another one.")
-		}
-		state.Release = types.StringValue(status.Release)
-		state.Complete = types.BoolValue(incomplete == nil)
-		state.FilesID = types.StringNull()
-		if status.Files != "" {
-			state.FilesID = types.StringValue(status.Files)
-		}
-		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+		return
 	}
+
+	// The plan shows an unfinished deploy, so the apply may replace it.
+	savePending(ctx, resp.Private, pendingReleases(status), &resp.Diagnostics)
+	incompleteErr := status.Complete()
+	if incompleteErr != nil {
+		resp.Diagnostics.AddWarning(fmt.Sprintf("The deploy of %q is not complete", status.Service), explain(incompleteErr)+
+			"\n\nThe apply deploys the release of the configuration, and aborts a deploy of another one.")
+	}
+
+	state.Release = types.StringValue(status.Release)
+	state.Complete = types.BoolValue(incompleteErr == nil)
+	state.FilesID = types.StringNull()
+	if status.Files != "" {
+		state.FilesID = types.StringValue(status.Files)
+	}
+	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 
 // Delete removes only the state. The hosts keep their release, and new hosts still get it.

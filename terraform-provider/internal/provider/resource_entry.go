@@ -102,7 +102,8 @@ func (r *entryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 				"it before you destroy the resource. Defaults to `false`: the entry stays, with a warning."),
 			"wait": optionalObject("Waits until all live members have the entry and their handlers have "+
 				"succeeded. Otherwise, the apply fails and lists the other members. Members that run Serf "+
-				"are ignored. Without `wait` and `rollout`, the apply waits up to 5 seconds, and only warns of failed handlers.", map[string]schema.Attribute{
+				"are ignored. Without `wait` and `rollout`, the apply waits up to 5 seconds, "+
+				"and only warns of failed handlers.", map[string]schema.Attribute{
 				"timeout": optionalDuration("Maximum time to wait. Defaults to `30s`; at most `10m`.", time.Millisecond),
 			}),
 			"timeouts": timeoutsAttribute(map[string]string{
@@ -124,35 +125,47 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 		path.MatchRoot("value"), path.MatchRoot("value_base64"), path.MatchRoot("value_wo"))}
 }
 
-// ModifyPlan plans a new version if the value changes or a rollout may change it, and complete as true if wait is set.
+// ModifyPlan plans a new version if the value changes or a rollout may change it, and complete as
+// true if wait is set. It also warns if a rename of the resource may delete the entry.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var plan, state entryModel
-	seen := loadEntrySeen(ctx, req.Private, &resp.Diagnostics)
+	seen := loadEntryObservation(ctx, req.Private, &resp.Diagnostics)
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	}
 	state.stays = state.staysBehind(seen.Protected)
-	if req.Plan.Raw.IsNull() {
+
+	if req.Plan.Raw.IsNull() { // the resource is destroyed
 		r.planRemoval(ctx, resp, &state)
-		if known(state.Rollout) && !state.stays { // the new resource may belong to another provider block
+		// With a rollout, always warn. A rename is not detected if the new resource belongs to
+		// another provider block.
+		if known(state.Rollout) && !state.stays {
 			state.asset().report(&resp.Diagnostics)
 		}
 		return
 	}
+
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
+	// Register the entry, for other resources of this plan that have the same key.
 	plan.stays = state.stays && plan.Key.Equal(state.Key)
 	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
 	if r.shared != nil && known(plan.Key) {
-		plan.object(r.agent).Plan(plan.Key.Equal(state.Key))
+		held := plan.Key.Equal(state.Key)
+		plan.object(r.agent).Plan(held)
 	}
+
+	// An unknown version causes an update. Apart from a new value, that is needed to take the entry
+	// over from a resource that is destroyed, and to end an unfinished rollout.
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 	plan.Version = state.Version
 	if renew || seen.Rollout != "" || !plan.sameValue(&state) {
 		plan.Version = types.Int64Unknown()
 	}
+
 	switch {
 	case plan.Wait.IsUnknown():
 		plan.Complete = types.BoolUnknown()
@@ -167,8 +180,12 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 
 // sameValue reports whether the state has the key and the value of the plan m.
 func (m *entryModel) sameValue(state *entryModel) bool {
-	return !state.Version.IsNull() && m.Key.Equal(state.Key) && m.Value.Equal(state.Value) &&
-		m.ValueBase64.Equal(state.ValueBase64) && m.ValueWOVersion.Equal(state.ValueWOVersion)
+	if state.Version.IsNull() || !m.Key.Equal(state.Key) {
+		return false
+	}
+	return m.Value.Equal(state.Value) &&
+		m.ValueBase64.Equal(state.ValueBase64) &&
+		m.ValueWOVersion.Equal(state.ValueWOVersion)
 }
 
 // writeOnly reports whether the model has value_wo. A refresh can remove its value_wo_version.
@@ -176,7 +193,8 @@ func (m *entryModel) writeOnly() bool {
 	return !m.Key.IsNull() && m.Value.IsNull() && m.ValueBase64.IsNull()
 }
 
-// staysBehind reports whether destroying the resource leaves the entry.
+// staysBehind reports whether destroying the resource leaves the entry. protected means that the
+// agent has reported the entry as protected.
 func (m *entryModel) staysBehind(protected bool) bool {
 	return (protected || m.Protect.ValueBool()) && !m.DeleteProtected.ValueBool()
 }
@@ -192,7 +210,8 @@ func (r *entryResource) Update(ctx context.Context, req resource.UpdateRequest, 
 
 // apply writes the entry if its value changes, waits for the members, and saves the state.
 func (r *entryResource) apply(
-	ctx context.Context, operationName string, planned tfsdk.Plan, configured tfsdk.Config, saved *tfsdk.State, private privateState, diags *diag.Diagnostics,
+	ctx context.Context, operationName string, planned tfsdk.Plan, configured tfsdk.Config,
+	saved *tfsdk.State, private privateState, diags *diag.Diagnostics,
 ) {
 	var plan, config, state entryModel
 	diags.Append(planned.Get(ctx, &plan)...)
@@ -203,11 +222,12 @@ func (r *entryResource) apply(
 	if diags.HasError() {
 		return
 	}
-	var limit time.Duration
+
+	var waitLimit time.Duration
 	if known(plan.Wait) {
-		limit = min(objectDuration(plan.Wait, "timeout", defaultEntryWait), api.MaxReceiptWait)
+		waitLimit = min(objectDuration(plan.Wait, "timeout", defaultEntryWait), api.MaxReceiptWait)
 	}
-	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + limit
+	timeout := objectDuration(plan.Timeouts, operationName, defaultEntryTimeout) + waitLimit
 	change := entryChange{
 		entryResource:  r,
 		plan:           &plan,
@@ -220,18 +240,20 @@ func (r *entryResource) apply(
 		rolloutTimeout: objectDuration(plan.Timeouts, operationName, defaultRolloutWait),
 	}
 	var err error
-	if change.write.Value, err = config.bytes(); err != nil {
+	if change.write.Value, err = config.bytes(); err != nil { // only the configuration has value_wo
 		addError(diags, "The value is not valid", err)
 		return
 	}
-	if !change.run(ctx) {
+
+	if ok := change.run(ctx); !ok {
 		return // the state keeps the earlier value
 	}
+
 	if known(plan.Wait) {
 		ctx, cancel := operation(ctx, timeout)
 		defer cancel()
 		version := uint64(plan.Version.ValueInt64()) //nolint:gosec // not negative
-		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, limit)
+		status, err := r.agent.EntryStatus(ctx, plan.Key.ValueString(), version, waitLimit)
 		if change.secret {
 			concealEntryStatus(status)
 		}
@@ -245,6 +267,7 @@ func (r *entryResource) apply(
 					plan.Key.ValueString()+"`.")
 		}
 	} else if !known(plan.Rollout) && !plan.Version.Equal(state.Version) {
+		// After a plain write without wait, failed handlers cause only a warning.
 		change.warnFailures(ctx)
 	}
 	diags.Append(saved.Set(ctx, &plan)...)
@@ -301,6 +324,7 @@ func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
 	if status.Isolated != "" {
 		return fmt.Errorf("the agent may not reach all members: %s", status.Isolated)
 	}
+
 	reasons := map[string]string{
 		api.KVOther:   "has another version",
 		api.KVMissing: "does not have the entry",
@@ -324,84 +348,110 @@ func checkEntryStatus(status api.KVStatusResponse, version uint64) error {
 	return fmt.Errorf("%d of %d members have not applied the entry:%s", len(lines), len(status.Members), strings.Join(lines, ""))
 }
 
+// Read updates the state with the present entry, or removes the resource if the entry is gone. It
+// also records what the plan needs to know: the protection, an unfinished rollout, and whether
+// another resource has the same entry.
 func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state entryModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	defer state.object(r.agent).Reading()()
+
+	doneReading := state.object(r.agent).Reading()
+	defer doneReading()
 	entry, exists, err := r.agent.Entry(ctx, state.Key.ValueString())
 	if err == nil && !exists { // an isolated agent may not have received the entry
-		_, _, err = selectMembers(ctx, r.agent, nil, membership.Guard{RefuseIsolated: true}, membership.Filter{})
+		err = checkGuard(ctx, r.agent, membership.Guard{RefuseIsolated: true})
 	}
-	switch {
-	case readFailed(&resp.Diagnostics, "The entry could not be read", err, state.Version.IsNull()):
-	case !exists:
+	importing := state.Version.IsNull()
+	if readFailed(&resp.Diagnostics, "The entry could not be read", err, importing) {
+		return
+	}
+	if !exists {
 		resp.State.RemoveResource(ctx)
-	default:
-		state.refresh(entry)
-		if known(state.Protect) {
-			state.Protect = types.BoolValue(entry.Protected)
-		}
-		rollout := r.reviewRollouts(ctx, entry, state.writeOnly(), &resp.Diagnostics)
-		entrySeen{Protected: entry.Protected, Rollout: rollout}.save(ctx, resp.Private, &resp.Diagnostics)
-		if !state.staysBehind(entry.Protected) {
-			r.renames.stored(state.asset())
-		}
-		saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
-		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
+		return
 	}
+
+	state.refresh(entry)
+	if known(state.Protect) {
+		state.Protect = types.BoolValue(entry.Protected)
+	}
+
+	rollout := r.reviewRollouts(ctx, entry, state.writeOnly(), &resp.Diagnostics)
+	seen := entryObservation{Protected: entry.Protected, Rollout: rollout}
+	seen.save(ctx, resp.Private, &resp.Diagnostics)
+	if !state.staysBehind(entry.Protected) {
+		r.renames.stored(state.asset()) // for the warning that a rename may delete the entry
+	}
+	sharing := state.object(r.agent).Read(ctx)
+	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 
 // refresh updates the state with the present entry. It never adds the value of value_wo.
 func (m *entryModel) refresh(entry api.Entry) {
 	version := types.Int64Value(int64(entry.Version)) //nolint:gosec // below 2^53
-	// Agents that write without contact can choose the same version.
+
+	// Compare the value, too: agents that write without contact can choose the same version.
 	value, _ := m.bytes()
 	writeOnly := m.writeOnly()
 	if m.Version.Equal(version) && (writeOnly || bytes.Equal(value, entry.Value)) {
 		return
 	}
+
 	imported := m.Version.IsNull()
 	m.Version = version
 	switch {
 	case !imported && writeOnly:
-		m.ValueWOVersion = types.StringNull() // differs from the configuration, so the next apply writes the value again
+		// Null differs from the configuration, so the next apply writes the value again.
+		m.ValueWOVersion = types.StringNull()
 	case m.ValueBase64.IsNull() && utf8.Valid(entry.Value):
 		m.Value = types.StringValue(string(entry.Value))
 	default:
-		m.Value, m.ValueBase64 = types.StringNull(), types.StringValue(base64.StdEncoding.EncodeToString(entry.Value))
+		m.Value = types.StringNull()
+		m.ValueBase64 = types.StringValue(base64.StdEncoding.EncodeToString(entry.Value))
 	}
 }
 
+// Delete deletes the entry, unless another resource has it, too. A protected entry stays with a
+// warning, unless delete_protected is set.
 func (r *entryResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state entryModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultEntryTimeout))
 	defer cancel()
 	key := state.Key.ValueString()
-	deleted := api.KVWriteResponse{}
-	err := error(api.ErrProtected)
-	if state.staysBehind(false) { // also if the agent does not know the mark
+	evenProtected := state.DeleteProtected.ValueBool()
+	var (
+		deleted api.KVWriteResponse
+		err     error
+	)
+	if state.Protect.ValueBool() && !evenProtected {
+		// Send no deletion: the entry must also stay if the agent does not know of its protection.
 		r.agent.LeaveEntry(state.write(&state))
+		err = api.ErrProtected
 	} else {
-		deleted, err = r.agent.DeleteEntry(ctx, state.write(&state), state.DeleteProtected.ValueBool())
+		deleted, err = r.agent.DeleteEntry(ctx, state.write(&state), evenProtected)
 	}
-	if errors.Is(err, api.ErrProtected) && !state.DeleteProtected.ValueBool() {
+
+	switch {
+	case errors.Is(err, api.ErrProtected) && !evenProtected:
 		resp.Diagnostics.AddWarning(fmt.Sprintf("The protected entry %q was not deleted", key), fmt.Sprintf("The entry stays in the "+
 			"cluster. If no other resource has it, delete it with `gossip kv unprotect %s` and `gossip kv rm %[1]s`.", key))
-	} else if err != nil {
+	case err != nil:
 		addError(&resp.Diagnostics, "The entry could not be deleted", err)
-		// Terraform can plan the next destroy from this state, without the result of the refresh.
+		// Save the present version: Terraform can plan the next destroy from this state, without
+		// the result of the refresh.
 		if conflict, ok := errors.AsType[*session.EntryConflictError](err); ok {
 			state.refresh(conflict.Have)
 			resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		}
-	} else if deleted.Unsaved != "" {
+	case deleted.Unsaved != "":
 		resp.Diagnostics.AddWarning("The deletion was not saved on the disk of the agent", "The other members got the "+
 			"deletion, but the agent has it only in memory: "+deleted.Unsaved)
 	}

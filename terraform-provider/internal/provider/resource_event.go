@@ -124,6 +124,7 @@ func (r *eventResource) ConfigValidators(context.Context) []resource.ConfigValid
 		path.MatchRoot("payload"), path.MatchRoot("payload_base64"), path.MatchRoot("payload_wo"))}
 }
 
+// ModifyPlan checks the size of the event, and of that in on_destroy.
 func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
 		return // destroy
@@ -133,13 +134,15 @@ func (r *eventResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	r.checkEvent(config.arguments(), &resp.Diagnostics)
 	if known(config.OnDestroy) {
 		var last destroyEventModel
 		resp.Diagnostics.Append(config.OnDestroy.As(ctx, &last, objectOptions)...)
 		var problems diag.Diagnostics
 		r.checkEvent(eventArguments{Name: last.Name, Payload: last.Payload}, &problems)
-		for _, p := range problems { // only a warning: releases accept it, and agents may have a higher limit
+		// Only warn: earlier versions accept such an event, and agents may have a higher limit.
+		for _, p := range problems {
 			resp.Diagnostics.AddAttributeWarning(path.Root("on_destroy"), "The event of on_destroy is too large", p.Detail())
 		}
 	}
@@ -154,6 +157,9 @@ func (m *eventModel) arguments() eventArguments {
 	return arguments
 }
 
+// Create fires the event, and waits for the receipts and the gate, if the resource has these
+// arguments. If it fails when members may have got the event, it still saves the state. The
+// resource is then tainted, and the next apply fires the event again.
 func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan, config eventModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -161,17 +167,18 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	event, err := config.arguments().event()
 	if err != nil {
 		addError(&resp.Diagnostics, "The payload is not valid", err)
 	}
-	var wait *receiptsModel
+	var wait *receiptsModel // nil without the argument
 	if known(plan.Wait) {
 		wait = &receiptsModel{}
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
 	secret := !config.PayloadWO.IsNull()
-	var gate *gateModel
+	var gate *gateModel // nil without the argument; its methods around the event accept that
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
@@ -181,6 +188,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		return
 	}
 
+	// Before the event, check the earlier waves, and record the present health of the service.
 	gate.warnUncovered(ctx, r.shared, &resp.Diagnostics)
 	timeout := objectDuration(plan.Timeouts, "create", defaultEventTimeout)
 	health, err := gate.prepare(ctx, r.shared, timeout)
@@ -189,18 +197,22 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		resp.Diagnostics.AddAttributeError(path.Root("gate"), fmt.Sprintf("The event %q was not fired", event.Name), explain(err))
 		return
 	}
-	node, receipts, handlers, err := gate.fire(ctx, r.shared, timeout, firing{event, secret, &resp.Diagnostics}, wait)
-	if err == nil || len(receipts.Receipts) > 0 {
+
+	toFire := firing{EventReceiptsRequest: event, secret: secret, diags: &resp.Diagnostics}
+	node, receipts, handlers, fireErr := gate.fire(ctx, r.shared, timeout, toFire, wait)
+	fired := fireErr == nil || len(receipts.Receipts) > 0
+	if fired {
 		receipts.Down = gate.addLeft(ctx, r.shared, receipts.Down, &resp.Diagnostics)
 		gate.warnUnselected(ctx, r.shared, receipts, &resp.Diagnostics)
 	}
 	addFireWarnings(&resp.Diagnostics, event.Name, receipts)
-	if err != nil {
-		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", err)
-		if node == "" || !mayHaveActed(err) {
-			return
+	if fireErr != nil {
+		addFireError(&resp.Diagnostics, event.Name, "The next apply fires the event again.", fireErr)
+		if node == "" || !mayHaveActed(fireErr) {
+			return // no member has got the event, so there is nothing to save
 		}
 	}
+
 	plan.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
 	plan.FiredBy = types.StringValue(node)
 	plan.LamportTime = types.Int64Null()
@@ -217,7 +229,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 
 	approved := []string{}
 	plan.Baseline = types.StringNull()
-	if gate != nil && err == nil {
+	if gate != nil && fireErr == nil {
 		passed, err := gate.wait(ctx, r.shared, health, handlers)
 		approved = append(approved, passed...)
 		plan.Baseline = health.finish(ctx, approved, &resp.Diagnostics)
@@ -228,6 +240,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	}
 	plan.Approved, diags = types.ListValueFrom(ctx, types.StringType, approved)
 	resp.Diagnostics.Append(diags...)
+
 	if resp.Diagnostics.HasError() { // replacing the tainted resource must not fire another event
 		plan.OnDestroy = types.ObjectNull(plan.OnDestroy.AttributeTypes(ctx))
 	}
@@ -246,6 +259,7 @@ func (r *eventResource) Delete(ctx context.Context, req resource.DeleteRequest, 
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	event := firing{
 		EventReceiptsRequest: api.EventReceiptsRequest{
 			Name:    last.Name.ValueString(),

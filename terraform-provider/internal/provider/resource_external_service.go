@@ -67,6 +67,7 @@ func (r *externalServiceResource) Schema(_ context.Context, _ resource.SchemaReq
 			Validators:          []validator.Int64{int64validator.Between(1, math.MaxUint16)},
 		}
 	}
+
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Registers a service that runs on no member, such as a managed database. DNS, load " +
 			"balancers and `gossip_service` list it like other instances. No agent checks it. It replaces an " +
@@ -129,6 +130,7 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	if r.planDestroy(ctx, req, resp, &externalServiceModel{}) {
 		return
 	}
+
 	var plan, state externalServiceModel
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -137,12 +139,20 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if r.shared != nil && known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown() {
-		plan.object(r.agent).Plan(plan.object(r.agent) == state.object(r.agent))
+
+	// Register the service, so that a renamed resource hands it over.
+	identityKnown := known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown()
+	if r.shared != nil && identityKnown {
+		object := plan.object(r.agent)
+		held := object == state.object(r.agent)
+		object.Plan(held)
 	}
 	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
+
 	endpoint := plan.endpoint()
 	if loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew {
+		// Another resource with this service is probably destroyed. Cause an update that takes it
+		// over.
 		endpoint = types.StringUnknown()
 	}
 	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("endpoint"), endpoint)...)
@@ -157,7 +167,11 @@ func (r *externalServiceResource) Update(ctx context.Context, req resource.Updat
 	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 }
 
-func (r *externalServiceResource) register(ctx context.Context, operationName string, planned tfsdk.Plan, saved *tfsdk.State, diags *diag.Diagnostics) {
+// register creates or updates the service, and saves the state. If the cluster has a definition
+// that the plan did not show, an update fails, and a creation replaces it with a warning.
+func (r *externalServiceResource) register(
+	ctx context.Context, operationName string, planned tfsdk.Plan, saved *tfsdk.State, diags *diag.Diagnostics,
+) {
 	var plan, state externalServiceModel
 	if !saved.Raw.IsNull() {
 		diags.Append(saved.Get(ctx, &state)...)
@@ -166,6 +180,7 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 	if diags.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultExternalTimeout))
 	defer cancel()
 	meta, _ := mapElements(plan.Meta)
@@ -178,12 +193,15 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 		"meta":    meta,
 		"weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
 	})
+
+	// The cluster may have the definition of the plan, or that of the state.
 	var warnings diag.Diagnostics
 	expected := plan.expectation(&warnings)
 	expected.create = saved.Raw.IsNull()
 	if !expected.create {
 		expected.values = append(expected.values, state.definition())
 	}
+
 	if err == nil {
 		request := api.ExternalRegisterRequest{Node: plan.Node.ValueString(), Definition: definition}
 		err = r.agent.RegisterExternal(ctx, plan.id(), request, func() error {
@@ -191,48 +209,63 @@ func (r *externalServiceResource) register(ctx context.Context, operationName st
 			if err != nil {
 				return err
 			}
-			if present := plan; present.find(ctx, view, diags) {
-				return expected.check(present.definition())
+			present := plan // a copy, which gets the values of the cluster
+			if found := present.refreshFromView(ctx, view, diags); !found {
+				return expected.check()
 			}
-			return expected.check()
+			return expected.check(present.definition())
 		})
 	}
+
 	if err != nil {
 		addError(diags, "The external service could not be registered", err)
 		return
 	}
-	if len(warnings) > 0 && !plan.object(r.agent).HandedOver(ctx) { // the plan has shown a rename
+
+	// Drop the warnings if another resource hands the service over: the plan has shown that rename.
+	if len(warnings) > 0 && !plan.object(r.agent).HandedOver(ctx) {
 		diags.Append(warnings...)
 	}
 	plan.Endpoint = plan.endpoint()
 	diags.Append(saved.Set(ctx, &plan)...)
 }
 
+// Read updates the state with the registered service, or removes the resource if the service is
+// gone.
 func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state externalServiceModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	defer state.object(r.agent).Reading()()
+	importing := state.Name.IsNull()
+
+	doneReading := state.object(r.agent).Reading()
+	defer doneReading()
 	view, err := r.agent.View(ctx)
-	if readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
+	if readFailed(&resp.Diagnostics, "The external service could not be read", err, importing) {
 		return
 	}
-	if state.find(ctx, view, &resp.Diagnostics) {
-		saveSharing(ctx, resp.Private, state.object(r.agent).Read(ctx), &resp.Diagnostics)
+	if found := state.refreshFromView(ctx, view, &resp.Diagnostics); found {
+		sharing := state.object(r.agent).Read(ctx)
+		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		return
 	}
-	// An isolated agent may not have received the service, and a scope may hide it. An import has no name yet.
-	err = cmp.Or(membership.Guard{RefuseIsolated: true}.Check(view), r.agent.Require(ctx, view, cmp.Or(state.Name.ValueString(), "*")))
-	if !readFailed(&resp.Diagnostics, "The external service could not be read", err, state.Name.IsNull()) {
-		resp.State.RemoveResource(ctx)
+
+	// The service may only seem to be gone: an isolated agent may not have received it, and the
+	// scope of the token may hide it. An import has no name yet, so it requires the right to read
+	// all services.
+	guardErr := membership.Guard{RefuseIsolated: true}.Check(view)
+	scopeErr := r.agent.Require(ctx, view, cmp.Or(state.Name.ValueString(), "*"))
+	if readFailed(&resp.Diagnostics, "The external service could not be read", cmp.Or(guardErr, scopeErr), importing) {
+		return
 	}
+	resp.State.RemoveResource(ctx)
 }
 
-// find reports whether the view has the service, and if so, updates the model with it.
-func (m *externalServiceModel) find(ctx context.Context, view membership.View, diags *diag.Diagnostics) bool {
+// refreshFromView reports whether the view has the service, and if so, updates the model with it.
+func (m *externalServiceModel) refreshFromView(ctx context.Context, view membership.View, diags *diag.Diagnostics) bool {
 	for _, node := range view.External {
 		at := slices.IndexFunc(node.Services, func(i service.Instance) bool { return i.ID == m.id() })
 		if strings.EqualFold(node.Name, m.Node.ValueString()) && at >= 0 {
@@ -261,21 +294,32 @@ func (m *externalServiceModel) expectation(diags *diag.Diagnostics) expectation 
 	}
 }
 
-// refresh updates the state with the selected instance of a node. Equal values keep their form.
+// refresh updates the state with the selected instance of a node. Equal values keep their form,
+// such as null for the default, so that the plan shows no change.
 func (m *externalServiceModel) refresh(ctx context.Context, node membership.Member, diags *diag.Diagnostics) {
 	i := node.Instance
-	if imported := m.Name.IsNull(); i.ID != i.Name {
+	imported := m.Name.IsNull()
+	if i.ID != i.Name {
 		m.InstanceID = types.StringValue(i.ID)
 	} else if imported {
-		m.InstanceID = types.StringNull()
+		m.InstanceID = types.StringNull() // it defaults to the name
 	}
-	m.Name, m.Address, m.Port = types.StringValue(i.Name), types.StringValue(node.InstanceAddress()), types.Int64Null()
+
+	m.Name = types.StringValue(i.Name)
+	m.Address = types.StringValue(node.InstanceAddress())
+	m.Port = types.Int64Null()
 	if i.Port != 0 {
 		m.Port = types.Int64Value(int64(i.Port))
 	}
-	if weight := int64(cmp.Or(i.Weights, &service.Weights{Passing: 1}).Passing); weight != m.weight() {
+
+	weight := int64(1)
+	if i.Weights != nil {
+		weight = int64(i.Weights.Passing)
+	}
+	if weight != m.weight() {
 		m.Weight = types.Int64Value(weight)
 	}
+
 	var problems diag.Diagnostics
 	if !slices.Equal(elements(m.Tags), i.Tags) {
 		m.Tags, problems = types.ListValueFrom(ctx, types.StringType, i.Tags)
@@ -288,24 +332,32 @@ func (m *externalServiceModel) refresh(ctx context.Context, node membership.Memb
 	m.Endpoint = m.endpoint()
 }
 
+// Delete deregisters the service, unless another resource has it, too. It fails if the definition
+// in the cluster differs from that of the state.
 func (r *externalServiceResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state externalServiceModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultExternalTimeout))
 	defer cancel()
 	expected := state.expectation(&resp.Diagnostics)
 	err := r.agent.DeregisterExternal(ctx, state.Node.ValueString(), state.id(), func() error {
 		view, err := r.agent.View(ctx)
-		if err != nil || !state.find(ctx, view, &resp.Diagnostics) {
+		if err != nil {
 			return err
+		}
+		// From here on, state has the values of the cluster.
+		if found := state.refreshFromView(ctx, view, &resp.Diagnostics); !found {
+			return nil
 		}
 		return expected.check(state.definition())
 	})
 	if err != nil {
-		// Terraform can plan the next destroy from this state, without the result of the refresh.
+		// Save these values: Terraform can plan the next destroy from this state, without the
+		// result of the refresh.
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 		addError(&resp.Diagnostics, "The external service could not be deregistered", err)
 	}

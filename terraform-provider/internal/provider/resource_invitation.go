@@ -52,6 +52,7 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 	key.Validators = append(key.Validators, validate.Key())
 	text := computedString("Text of the invitation, for `invitation_file` or `GOSSIP_INVITATION` of the agents.")
 	text.Sensitive = true
+
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "Makes the invitation of a cluster before any host exists: its name, key, store ID " +
 			"and seeds. No agent is contacted. Agents that start with it wait until `gossip_cluster` founds the " +
@@ -81,7 +82,9 @@ func (r *invitationResource) Schema(_ context.Context, _ resource.SchemaRequest,
 }
 
 // ValidateConfig checks the name and the known seeds by the rules of the agent.
-func (r *invitationResource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+func (r *invitationResource) ValidateConfig(
+	ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse,
+) {
 	var config invitationModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
 	if resp.Diagnostics.HasError() {
@@ -92,6 +95,9 @@ func (r *invitationResource) ValidateConfig(ctx context.Context, req resource.Va
 	}
 }
 
+// ModifyPlan guards against changes after which new hosts could not join. Renaming the resource or
+// the cluster is an error, and discarding or changing the key causes a warning. For an update, it
+// also plans the text of the invitation.
 func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var plan, state invitationModel
 	if r.planDestroy(ctx, req, resp, &state) {
@@ -100,6 +106,7 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 				"runs, you can import the output of `gossip invite`.")
 		return
 	}
+
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
@@ -108,6 +115,7 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 		r.planRename(req, asset{}, plan.asset(), &resp.Diagnostics)
 		return
 	}
+
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
@@ -124,12 +132,14 @@ func (r *invitationResource) ModifyPlan(ctx context.Context, req resource.Modify
 			"New hosts can join only if the cluster has the new key. Unless it has, pass the key to gossip_key "+
 				"and gossip_primary_key.")
 	}
+
 	plan.update(&state, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &plan)...)
 }
 
-// update sets the results from the arguments and the store ID, as far as they are known. With the
-// arguments of the state, the text stays as it is: a change of user data can replace machines.
+// update computes the key ID and the text of the invitation, as far as the arguments are known. If
+// key and seeds are those of the state, the text stays as it is: it goes into the user data of
+// machines, where a change can replace them.
 func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics) {
 	m.Invitation = types.StringUnknown()
 	m.KeyID = types.StringUnknown()
@@ -142,6 +152,7 @@ func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics
 		return
 	}
 	m.KeyID = types.StringValue(id)
+
 	if m.Seeds.IsUnknown() || slices.ContainsFunc(m.Seeds.Elements(), attr.Value.IsUnknown) {
 		return
 	}
@@ -149,6 +160,7 @@ func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics
 		m.Invitation = state.Invitation
 		return
 	}
+
 	key, _ := base64.StdEncoding.DecodeString(m.Key.ValueString()) // keyid has checked it
 	text, err := invitation.Invitation{
 		Cluster: state.Cluster.ValueString(),
@@ -162,12 +174,14 @@ func (m *invitationModel) update(state *invitationModel, diags *diag.Diagnostics
 	m.Invitation = types.StringValue(text)
 }
 
+// Create makes an invitation with a new store ID, and with a random key unless one is configured.
 func (r *invitationResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan invitationModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	made, err := invitation.New(plan.Cluster.ValueString(), elements(plan.Seeds))
 	if err != nil {
 		addError(&resp.Diagnostics, "The invitation is not valid", err)
@@ -178,10 +192,12 @@ func (r *invitationResource) Create(ctx context.Context, req resource.CreateRequ
 	}
 	plan.StoreID = types.StringValue(made.Store)
 	plan.Imported = types.BoolValue(false)
-	plan.update(&invitationModel{Cluster: plan.Cluster}, &resp.Diagnostics)
+	emptyState := &invitationModel{Cluster: plan.Cluster}
+	plan.update(emptyState, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	r.renames.applied(plan.asset())
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
@@ -193,6 +209,7 @@ func (r *invitationResource) ImportState(ctx context.Context, req resource.Impor
 		addError(&resp.Diagnostics, "The invitation cannot be imported", err)
 		return
 	}
+
 	seeds, diags := types.ListValueFrom(ctx, types.StringType, read.Seeds)
 	resp.Diagnostics.Append(diags...)
 	state := invitationModel{
@@ -203,6 +220,8 @@ func (r *invitationResource) ImportState(ctx context.Context, req resource.Impor
 		StoreID:    types.StringValue(read.Store),
 		Imported:   types.BoolValue(true),
 	}
+
+	// Compute the key ID. The text stays that of the file, because the arguments are equal.
 	imported := state
 	imported.update(&state, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &imported)...)

@@ -156,30 +156,41 @@ func (r *joinResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 	}
 }
 
-// ModifyPlan always plans joined as true, so that an isolated agent causes an update.
+// ModifyPlan always plans joined as true, so that an isolated agent causes an update. It leaves
+// contacted unknown if the apply must join.
 func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if r.planDestroy(ctx, req, resp, &joinModel{}) {
 		return
 	}
+
 	var plan joinModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
+	// Register the resource, so that a rename does not make the agent leave without a warning.
+	exists := !req.State.Raw.IsNull()
 	if r.shared != nil {
-		r.agent.JoinObject().Plan(!req.State.Raw.IsNull())
-		if req.State.Raw.IsNull() {
+		r.agent.JoinObject().Plan(exists)
+		if !exists {
 			r.renames.created(membershipAsset, &resp.Diagnostics)
 		}
 	}
+
 	plan.Joined = types.BoolValue(true)
 	plan.Node = types.StringUnknown()
 	plan.Contacted = types.Int64Unknown()
-	if !req.State.Raw.IsNull() {
+	if exists {
 		var state joinModel
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		plan.Node = state.Node
-		if !plan.joinsAgain(&state, loadMembers(ctx, req.Private, &resp.Diagnostics)) && loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Renew {
+
+		// With Renew, the join takes the membership over from a resource that is probably
+		// destroyed.
+		members := loadMembers(ctx, req.Private, &resp.Diagnostics)
+		mustJoin := plan.joinsAgain(&state, members) || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
+		if !mustJoin {
 			plan.Contacted = state.Contacted
 		}
 	}
@@ -189,9 +200,11 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 // joinsAgain reports whether the update from state to m requires a join. members are the
 // gossip addresses of the alive members.
 func (m *joinModel) joinsAgain(state *joinModel, members []string) bool {
-	return !state.Joined.ValueBool() ||
-		!sameSet(m.Peers, state.Peers) && !m.addsOnlyMembers(state, members) ||
-		!m.MinContacted.Equal(state.MinContacted) ||
+	hasNewPeers := !sameSet(m.Peers, state.Peers) && !m.addsOnlyMembers(state, members)
+	if !state.Joined.ValueBool() || hasNewPeers {
+		return true
+	}
+	return !m.MinContacted.Equal(state.MinContacted) ||
 		!m.ReplayEvents.Equal(state.ReplayEvents) ||
 		!m.Wait.Equal(state.Wait) ||
 		!sameMap(m.Triggers, state.Triggers)
@@ -207,8 +220,9 @@ func (r *joinResource) Update(ctx context.Context, req resource.UpdateRequest, r
 }
 
 // apply joins the agent if ModifyPlan has planned it, and saves the plan.
-func (r *joinResource) apply(ctx context.Context, planned tfsdk.Plan, operationName string, state *tfsdk.State, identity *tfsdk.ResourceIdentity,
-	diags *diag.Diagnostics,
+func (r *joinResource) apply(
+	ctx context.Context, planned tfsdk.Plan, operationName string,
+	state *tfsdk.State, identity *tfsdk.ResourceIdentity, diags *diag.Diagnostics,
 ) {
 	var plan joinModel
 	diags.Append(planned.Get(ctx, &plan)...)
@@ -233,7 +247,9 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	defer r.agent.JoinObject().Reading()()
+
+	doneReading := r.agent.JoinObject().Reading()
+	defer doneReading()
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, joinIdentity{state.Node})...)
 	view, err := r.agent.View(ctx)
 	if err == nil && view.Observer != state.Node.ValueString() {
@@ -242,22 +258,29 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 			Err: &session.WrongNodeError{Want: state.Node.ValueString(), Got: view.Observer},
 		}
 	}
+	if r.nodeGone(ctx, err) { // the host was rebuilt with another node name
+		resp.State.RemoveResource(ctx)
+		return
+	}
+
+	importing := state.Joined.IsNull()
 	var (
 		failure *session.Error
 		wrong   *session.WrongNodeError
 	)
 	switch {
-	case r.nodeGone(ctx, err):
-		resp.State.RemoveResource(ctx)
-	case errors.As(err, &wrong), session.Unreachable(err) && state.Joined.IsNull(): // an import has no state to keep
+	case errors.As(err, &wrong), session.Unreachable(err) && importing:
+		// Another node responds although this one still exists, or an import has no state to keep.
 		addError(&resp.Diagnostics, "The members could not be read", err)
 	case err == nil:
 		state.Joined = types.BoolValue(view.Joined())
-		state.imported(view)
+		state.completeImport(view)
 		saveMembers(ctx, resp.Private, view, &resp.Diagnostics)
-		saveSharing(ctx, resp.Private, r.agent.JoinObject().Read(ctx), &resp.Diagnostics)
+		sharing := r.agent.JoinObject().Read(ctx)
+		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 	case ctx.Err() == nil && errors.As(err, &failure) && !failure.Refused():
+		// The agent was not reached, and the run was not interrupted.
 		resp.Diagnostics.AddWarning("The members could not be read", explain(err)+" Terraform "+
 			"keeps the last known state.")
 	default:
@@ -265,14 +288,15 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	}
 }
 
-// imported completes the state after an import, so that Terraform can generate a configuration. The
-// alive members become peers.
-func (m *joinModel) imported(view membership.View) {
+// completeImport completes the state after an import, so that Terraform can generate a
+// configuration. The alive members become peers.
+func (m *joinModel) completeImport(view membership.View) {
 	if !m.Peers.IsNull() || view.Alone() {
 		return
 	}
+
 	var endpoints []string
-	for _, member := range (membership.Filter{Statuses: []string{membership.Alive}}).Select(view.Members) {
+	for _, member := range aliveMembers(view) {
 		if member.Name != view.Observer {
 			endpoints = append(endpoints, member.Endpoint.String())
 		}
@@ -280,6 +304,7 @@ func (m *joinModel) imported(view membership.View) {
 	if len(endpoints) == 0 {
 		return
 	}
+
 	var peers []attr.Value
 	for _, endpoint := range sortedUnique(endpoints) { // a rebuilt host may appear under two names
 		peers = append(peers, types.StringValue(endpoint))
@@ -291,6 +316,8 @@ func (m *joinModel) imported(view membership.View) {
 	m.OnDestroy = types.StringValue(destroyNone)
 }
 
+// Delete makes the agent leave if on_destroy asks for that, unless another resource keeps it
+// joined.
 func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state joinModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -298,6 +325,7 @@ func (r *joinResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 		loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultJoinTimeout))
 	defer cancel()
 	err := r.agent.JoinObject().Release(ctx, func() error { return r.agent.Leave(ctx, state.Node.ValueString()) })
@@ -344,13 +372,15 @@ func (r *joinResource) join(ctx context.Context, timeout time.Duration, m *joinM
 // waitForMembers waits until the agent sees another member, and then for the conditions of wait.
 func (r *joinResource) waitForMembers(ctx context.Context, wait *membership.Wait) (membership.View, error) {
 	everyone := membership.Filter{Statuses: []string{membership.Alive}}
-	company, cancel := context.WithTimeout(ctx, memberListDelay)
+	briefCtx, cancel := context.WithTimeout(ctx, memberListDelay)
 	defer cancel()
-	view, _, err := membership.Wait{Min: 2, Poll: 50 * time.Millisecond}.Until(company, r.agent.View, membership.Guard{}, everyone)
+	anotherMember := membership.Wait{Min: 2, Poll: 50 * time.Millisecond}
+	view, _, err := anotherMember.Until(briefCtx, r.agent.View, membership.Guard{}, everyone)
 	if err != nil {
 		return view, fmt.Errorf("no other member appeared; perhaps the only peer that was "+
 			"reached is the agent itself: %w", err)
 	}
+
 	if wait == nil {
 		return view, nil
 	}

@@ -124,35 +124,47 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 	if r.planDestroy(ctx, req, resp, &keyModel{}) {
 		return
 	}
+
 	var config, plan, state keyModel
 	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
-	if !req.State.Raw.IsNull() {
+
+	// Unless the key is replaced, register it, so that a renamed resource hands it over.
+	creating := req.State.Raw.IsNull()
+	if !creating {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		if config.hasDifferentKey(&state) {
 			resp.RequiresReplace.Append(path.Root("key_wo_version"), path.Root("generate"))
 		} else if r.shared != nil {
-			state.object(r.agent).Plan(true)
+			const held = true // the state has the key, too
+			state.object(r.agent).Plan(held)
 		}
 	}
-	if r.shared != nil && req.State.Raw.IsNull() && !config.KeyWO.IsNull() {
+	if r.shared != nil && creating && !config.KeyWO.IsNull() {
 		id, _ := keyid.Of(config.KeyWO.ValueString()) // "" if it is not known yet
-		r.renames.created((&keyModel{KeyID: types.StringValue(id)}).asset(), &resp.Diagnostics)
+		created := keyModel{KeyID: types.StringValue(id)}
+		r.renames.created(created.asset(), &resp.Diagnostics)
 	}
+
 	// A configuration that Terraform generates for an imported key has neither attribute.
-	if config.KeyWO.IsNull() && config.Generate.IsNull() && (req.State.Raw.IsNull() || len(resp.RequiresReplace) > 0) {
+	hasNoKey := config.KeyWO.IsNull() && config.Generate.IsNull()
+	installsKey := creating || len(resp.RequiresReplace) > 0
+	if hasNoKey && installsKey {
 		resp.Diagnostics.AddError("No key to install",
 			"Set either key_wo or generate. Only an imported key needs neither.")
 	}
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
+	sharing := loadSharing(ctx, req.Private, &resp.Diagnostics)
 	switch {
-	case loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew:
+	case sharing == session.Renew:
+		// Another resource with this key is probably destroyed. Cause an update that takes it over.
 		plan.Complete = types.BoolUnknown()
 	case plan.RequireAll.ValueBool():
 		plan.Complete = types.BoolValue(true)
-	case req.State.Raw.IsNull() || plan.KeyID.IsUnknown():
+	case creating || plan.KeyID.IsUnknown():
 		plan.Complete = types.BoolUnknown()
 	default:
 		plan.Complete = state.Complete
@@ -168,7 +180,10 @@ func (m *keyModel) hasDifferentKey(state *keyModel) bool {
 		return false // key_wo may be a new ephemeral value
 	}
 	imported := state.KeyWOVersion.IsNull() && state.Generate.IsNull()
-	return !m.hasSameKey(state) && !(imported && m.Generate.ValueBool())
+	if imported && m.Generate.ValueBool() {
+		return false // the imported key counts as the generated one
+	}
+	return !m.hasSameKey(state)
 }
 
 // hasSameKey reports whether key_wo in the configuration m is the key of the state.
@@ -180,6 +195,8 @@ func (m *keyModel) hasSameKey(state *keyModel) bool {
 	return err == nil && id == state.KeyID.ValueString()
 }
 
+// Create installs the configured key, or a generated one, on all nodes. If that fails, it removes
+// the key again, unless it existed before.
 func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan, config keyModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -187,6 +204,7 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	key := config.KeyWO.ValueString()
 	if plan.Generate.ValueBool() {
 		key = keyid.New(32)
@@ -198,12 +216,13 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", defaultKeyTimeout))
 	defer cancel()
 	plan.KeyID = types.StringValue(id)
 	plan.Complete = types.BoolValue(true)
-	remains := false
-	adopted := false
+	leftBehind := false // the installation has failed, and could not be undone
+	adopted := false    // the key existed before, and destroying this resource would remove it
 	r.agent.KeyObject(id).Take(func() bool {
 		var before membership.View
 		existed, primary, err := r.agent.HasKey(ctx, id)
@@ -215,18 +234,23 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 			addError(&resp.Diagnostics, "The key could not be installed on all nodes", err)
 			return false
 		}
-		plan.setComplete(r.agent.InstallKey(ctx, key), &resp.Diagnostics)
+
+		err = r.agent.InstallKey(ctx, key)
+		plan.setComplete(err, &resp.Diagnostics)
 		if resp.Diagnostics.HasError() && !existed {
-			remains = !r.undoInstall(ctx, id, key, before, &resp.Diagnostics)
+			undone := r.undoInstall(ctx, id, key, before, &resp.Diagnostics)
+			leftBehind = !undone
 		}
 		return !resp.Diagnostics.HasError()
 	})
+
 	switch {
-	case remains: // Terraform saves it as tainted, so the next apply removes it
+	case leftBehind: // Terraform saves it as tainted, so the next apply removes it
 		plan.Complete = types.BoolValue(false)
 	case resp.Diagnostics.HasError():
 		return // nothing is saved: the key is gone, or it existed before and must stay
 	case adopted && !r.agent.KeyObject(id).HandedOver(ctx):
+		// This is no rename: no other resource of this run releases the key.
 		resp.Diagnostics.AddWarning(fmt.Sprintf("The key %s was installed already", id), "Destroying this resource removes it "+
 			"from all nodes. If another configuration manages it, remove the resource from one of them with `terraform state rm`.")
 	}
@@ -250,16 +274,18 @@ func (r *keyResource) undoInstall(ctx context.Context, id, key string, before me
 	return err == nil
 }
 
-// setComplete adds a warning or an error if the key was not installed on all nodes.
+// setComplete gets the error of an installation. If only some nodes lack the key and require_all is
+// false, it sets complete to false, and warns. It adds any other error to diags.
 func (m *keyModel) setComplete(err error, diags *diag.Diagnostics) {
 	var (
 		nodes *session.NodesError
 		risks *session.KeyRisksError
 	)
-	some := errors.As(err, &nodes) && nodes.Done > 0 || errors.As(err, &risks)
+	partlyInstalled := (errors.As(err, &nodes) && nodes.Done > 0) || errors.As(err, &risks)
 	switch {
 	case err == nil:
-	case some && !m.RequireAll.ValueBool():
+		// All nodes have the key.
+	case partlyInstalled && !m.RequireAll.ValueBool():
 		m.Complete = types.BoolValue(false)
 		diags.AddWarning("Some nodes do not have the key", explain(err))
 	default:
@@ -267,35 +293,45 @@ func (m *keyModel) setComplete(err error, diags *diag.Diagnostics) {
 	}
 }
 
+// Read checks whether all nodes have the key. It removes the resource from the state if none has
+// it.
 func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state keyModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	defer state.object(r.agent).Reading()()
+
+	doneReading := state.object(r.agent).Reading()
+	defer doneReading()
 	// The framework requires the identity even if the resource is then removed from the state.
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{state.KeyID})...)
 	ring, err := r.agent.Keyring(ctx)
-	if readFailed(&resp.Diagnostics, "The keys could not be read", err, state.RequireAll.IsNull()) {
+	importing := state.RequireAll.IsNull()
+	if readFailed(&resp.Diagnostics, "The keys could not be read", err, importing) {
 		return
 	}
+
 	id := state.KeyID.ValueString()
-	// After a failed installation, only a failed node may have the key. It must be removed on its return.
+	// After a failed installation, a failed node may be the only one with the key. Keep the
+	// resource, so that the key is removed when that node returns.
 	leftover := state.RequireAll.ValueBool() && !state.Complete.ValueBool() && ring.HasAbsent()
 	if ring.Keys[id] == 0 && !leftover {
 		resp.State.RemoveResource(ctx)
 		return
 	}
+
 	state.Complete = types.BoolValue(ring.Complete(id, state.Complete.ValueBool()))
-	saveSharing(ctx, resp.Private, r.agent.KeyObject(id).Read(ctx), &resp.Diagnostics)
+	sharing := r.agent.KeyObject(id).Read(ctx)
+	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 	if !known(state.RequireAll) { // imported
 		state.RequireAll = types.BoolValue(true)
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
 }
 
-// Update installs the key again if a node does not have it. Other changes do not need the agent.
+// Update installs the key again if a node does not have it, or to take it over from another
+// resource that is destroyed. Other changes do not need the agent.
 func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var plan, state, config keyModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
@@ -304,6 +340,7 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	if config.hasDifferentKey(&state) { // key_wo has changed since the plan
 		resp.Diagnostics.AddAttributeError(path.Root("key_wo"), "The key has changed since the "+
 			"plan",
@@ -311,34 +348,44 @@ func (r *keyResource) Update(ctx context.Context, req resource.UpdateRequest, re
 				". Apply again, with a value that does not change between plan and apply.")
 		return
 	}
+
 	renew := loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
-	if renew || plan.Complete.ValueBool() && !state.Complete.ValueBool() {
+	repair := plan.Complete.ValueBool() && !state.Complete.ValueBool()
+	if renew || repair {
 		ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "update", defaultKeyTimeout))
 		defer cancel()
 		plan.Complete = types.BoolValue(true)
 		state.object(r.agent).Take(func() bool {
-			if renew && config.hasSameKey(&state) { // the other resource may have removed it
-				plan.setComplete(r.agent.InstallKey(ctx, config.KeyWO.ValueString()), &resp.Diagnostics)
+			var err error
+			if renew && config.hasSameKey(&state) {
+				// The other resource may have removed the key, so use that of the configuration.
+				err = r.agent.InstallKey(ctx, config.KeyWO.ValueString())
 			} else {
-				plan.setComplete(r.agent.Reinstall(ctx, state.KeyID.ValueString()), &resp.Diagnostics)
+				// Copy the key from the nodes that have it.
+				err = r.agent.Reinstall(ctx, state.KeyID.ValueString())
 			}
+			plan.setComplete(err, &resp.Diagnostics)
 			return !resp.Diagnostics.HasError()
 		})
 	}
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	saveSharing(ctx, resp.Private, session.Alone, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 	resp.Diagnostics.Append(resp.Identity.Set(ctx, keyIdentity{plan.KeyID})...)
 }
 
+// Delete removes the key from all nodes, unless another resource has it, too. It fails for a
+// primary key.
 func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state keyModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	if resp.Diagnostics.HasError() || loadSharing(ctx, req.Private, &resp.Diagnostics) != session.Alone {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultKeyTimeout))
 	defer cancel()
 	force := known(state.RequireAll) && !state.RequireAll.ValueBool()
@@ -347,8 +394,10 @@ func (r *keyResource) Delete(ctx context.Context, req resource.DeleteRequest, re
 		warnRisks(risks, &resp.Diagnostics)
 		return err
 	})
+
 	switch {
-	case err == nil, errors.Is(err, session.ErrNoSuchKey): // already removed
+	case err == nil, errors.Is(err, session.ErrNoSuchKey):
+		// The key is released, or was gone already.
 	case errors.Is(err, session.ErrKeyInUse):
 		resp.Diagnostics.AddError("The key is in use and was not removed", fmt.Sprintf("Nodes "+
 			"encrypt with the key %s. First set another primary key with gossip_primary_key. If "+

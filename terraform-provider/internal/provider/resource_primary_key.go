@@ -85,11 +85,15 @@ func (r *primaryKeyResource) Create(ctx context.Context, req resource.CreateRequ
 	}
 }
 
-// use makes all nodes encrypt with the key. shown has the primary keys that the plan has shown.
-func (r *primaryKeyResource) use(ctx context.Context, operationName string, plan primaryKeyModel, shown []string, diags *diag.Diagnostics) {
+// use makes all nodes encrypt with the key. shown has the primary keys that the plan has shown; if
+// the cluster has yet another one, an update fails, and a creation warns.
+func (r *primaryKeyResource) use(
+	ctx context.Context, operationName string, plan primaryKeyModel, shown []string, diags *diag.Diagnostics,
+) {
 	if diags.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, operationName, defaultKeyTimeout))
 	defer cancel()
 	expected := expectation{
@@ -98,7 +102,8 @@ func (r *primaryKeyResource) use(ctx context.Context, operationName string, plan
 		values: append([]string{plan.KeyID.ValueString()}, shown...),
 		diags:  diags,
 	}
-	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), known(plan.RequireAll) && !plan.RequireAll.ValueBool(), expected.check)
+	force := known(plan.RequireAll) && !plan.RequireAll.ValueBool()
+	risks, err := r.agent.UseKey(ctx, plan.KeyID.ValueString(), force, expected.check)
 	warnRisks(risks, diags)
 	if errors.Is(err, session.ErrNoSuchKey) {
 		err = errors.Join(err, errors.New("install the key with gossip_key first, and use its key_id"))
@@ -115,20 +120,26 @@ func (r *primaryKeyResource) Read(ctx context.Context, req resource.ReadRequest,
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	ring, err := r.agent.Keyring(ctx)
-	if readFailed(&resp.Diagnostics, "The keys could not be read", err, state.Consistent.IsNull()) {
+	importing := state.Consistent.IsNull()
+	if readFailed(&resp.Diagnostics, "The keys could not be read", err, importing) {
 		return
 	}
+
 	if id, ok := ring.CommonPrimary(); ok {
 		state.KeyID = types.StringValue(id)
 	}
-	if state.KeyID.ValueString() == importedPrimary {
+	if state.KeyID.ValueString() == importedPrimary { // still the import ID, so no common key was found
 		resp.Diagnostics.AddError("The primary key cannot be imported", "Nodes have different "+
 			"primary keys, or the provider is connected to a Serf agent, which does not report "+
 			"it. Add the resource and run apply instead.")
 		return
 	}
 	state.Consistent = types.BoolValue(len(ring.Primary) <= 1)
+
+	// Remember the other primary keys, so that the apply does not take them for changes since the
+	// plan.
 	delete(ring.Primary, state.KeyID.ValueString())
 	savePending(ctx, resp.Private, slices.Collect(maps.Keys(ring.Primary)), &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
@@ -143,6 +154,7 @@ func (r *primaryKeyResource) Update(ctx context.Context, req resource.UpdateRequ
 		r.use(ctx, "update", plan, shown, &resp.Diagnostics)
 	}
 	if resp.Diagnostics.HasError() {
+		// Some nodes may use the new key already, which the next apply must accept.
 		savePending(ctx, resp.Private, append(shown, plan.KeyID.ValueString()), &resp.Diagnostics)
 		return
 	}

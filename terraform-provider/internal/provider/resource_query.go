@@ -63,12 +63,15 @@ func (r *queryResource) Schema(_ context.Context, _ resource.SchemaRequest, resp
 	}
 }
 
+// Create sends the query, and saves the responses. If it fails when members may have got the query,
+// it still saves the state. The resource is then tainted, and the next apply sends the query again.
 func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var plan queryModel
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	query := plan.query()
 	query.RelayFactor = uint8(plan.RelayFactor.ValueInt64()) //nolint:gosec // a validator limits it
 	ctx, cancel := operation(ctx, objectDuration(plan.Timeouts, "create", plan.defaultTimeout()))
@@ -83,6 +86,7 @@ func (r *queryResource) Create(ctx context.Context, req resource.CreateRequest, 
 			return
 		}
 	}
+
 	plan.setResults(ctx, responses, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &plan)...)
 }
@@ -97,6 +101,7 @@ func (m *queryModel) setResults(ctx context.Context, responses map[string][]byte
 			text[node] = string(payload)
 		}
 	}
+
 	var more diag.Diagnostics
 	m.Responses, more = types.MapValueFrom(ctx, types.StringType, text)
 	diags.Append(more...)

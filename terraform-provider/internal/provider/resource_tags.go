@@ -54,7 +54,8 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 			"here. Destroying it deletes them. Tags that existed before, for example from the " +
 			"configuration of the agent, get their previous values back. Tags that were changed " +
 			"by something else in the meantime are kept.\n\nTo rename the resource, use " +
-			"a `moved` block. Without it, the tags may be missing until the new resource is created. Only one resource of a configuration " +
+			"a `moved` block. Without it, the tags may be missing until the new resource is created. " +
+			"Only one resource of a configuration " +
 			"may set a tag. Avoid `create_before_destroy`: the new resource would treat the tags " +
 			"of the old one as existing tags and keep them when it is destroyed.\n\nWithout " +
 			"`data_dir` or `tags_file`, the agent loses these tags when it restarts. The next plan then sets " +
@@ -93,7 +94,8 @@ func (r *tagsResource) Schema(ctx context.Context, _ resource.SchemaRequest, res
 	}
 }
 
-// ownership is stored in the private state of the resource.
+// ownership records which tags the resource has set, and their values before. It is stored in the
+// private state.
 type ownership struct {
 	Format int    `json:"format"`
 	ID     string `json:"id"` // distinguishes the resources of one run
@@ -112,7 +114,7 @@ type privateState interface {
 }
 
 // loadOwnership reads the private state. Without one, after an import or with a state of an earlier
-// version, the resource owns the tags in its state.
+// version, the resource owns the tags in its state. state is nil if the caller needs only the ID.
 func loadOwnership(ctx context.Context, private privateState, state *tagsModel, diags *diag.Diagnostics) ownership {
 	var o ownership
 	text, more := private.GetKey(ctx, ownershipKey)
@@ -126,6 +128,7 @@ func loadOwnership(ctx context.Context, private privateState, state *tagsModel, 
 			diags.AddError("The private state cannot be read", sentence(err.Error()))
 		}
 	}
+
 	if o.ID == "" {
 		o.ID = rand.Text()
 	}
@@ -146,11 +149,12 @@ func (o ownership) save(ctx context.Context, private privateState, diags *diag.D
 }
 
 // ModifyPlan rejects tags that certainly exceed the size limit, and tags that another resource also
-// sets.
+// sets. It also registers created and destroyed tags, for the warning about a renamed resource.
 func (r *tagsResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if r.shared == nil {
 		return // only validation
 	}
+
 	var plan, state tagsModel
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -161,18 +165,22 @@ func (r *tagsResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		}
 		return
 	}
+
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 	o := loadOwnership(ctx, req.Private, nil, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	o.save(ctx, resp.Private, &resp.Diagnostics) // a replacement is planned twice, but is one resource
-	var keys []string                            // also those with unknown values
+	// Save the ID: a replacement is planned twice, and must not count as two resources.
+	o.save(ctx, resp.Private, &resp.Diagnostics)
+
+	var keys []string // also those with unknown values
 	for key, value := range plan.Tags.Elements() {
 		if !value.IsNull() {
 			keys = append(keys, key)
 		}
 	}
+
 	if req.State.Raw.IsNull() {
 		if plan.Tags.IsUnknown() {
 			r.renames.created(asset{kind: "tag"}, &resp.Diagnostics)
@@ -181,11 +189,13 @@ func (r *tagsResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 			r.renames.created(asset{"tag", key}, &resp.Diagnostics)
 		}
 	}
+
 	if others := r.agent.PlanTags(o.ID, keys); len(others) > 0 {
 		resp.Diagnostics.AddAttributeError(path.Root("tags"), "Two resources set the same tag", fmt.Sprintf(
 			"Another gossip_tags resource of this configuration sets %s on the same agent. "+
 				"Remove it from one of them. Otherwise they overwrite each other's changes.", strings.Join(others, ", ")))
 	}
+
 	size := 0
 	set, _ := mapElements(plan.Tags)
 	for key, value := range set {
@@ -204,10 +214,13 @@ func (r *tagsResource) Create(ctx context.Context, req resource.CreateRequest, r
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	r.apply(ctx, objectDuration(plan.Timeouts, "create", defaultTagsTimeout), ownership{ID: rand.Text()}, &plan, &resp.State, resp.Private, &resp.Diagnostics)
+
+	timeout := objectDuration(plan.Timeouts, "create", defaultTagsTimeout)
+	r.apply(ctx, timeout, ownership{ID: rand.Text()}, &plan, &resp.State, resp.Private, &resp.Diagnostics)
 }
 
-// Read reads the owned tags.
+// Read updates the state with the present values of the owned tags. It removes the resource if all
+// of them are gone, or if the host was rebuilt with another node name.
 func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var state tagsModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -215,6 +228,7 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	node, tags, err := r.agent.Tags(ctx)
 	if err == nil && node != state.Node.ValueString() {
 		err = &session.Error{
@@ -226,35 +240,44 @@ func (r *tagsResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		resp.State.RemoveResource(ctx)
 		return
 	}
-	if names := service.OfTags(o.Set); err == nil && len(names) > 0 { // a scope hides the tags of other services
+
+	// The scope of a token hides the tags of other services. Fail, so that they do not seem
+	// deleted.
+	if names := service.OfTags(o.Set); err == nil && len(names) > 0 {
 		_, err = r.agent.ViewOf(ctx, names...)
 	}
-	if readFailed(&resp.Diagnostics, "The tags could not be read", err, false) {
+	const importing = false // ImportState reads the tags itself
+	if readFailed(&resp.Diagnostics, "The tags could not be read", err, importing) {
 		return
 	}
+
+	// Null elements set no tag. They stay in the state, as the configuration has them.
 	present := map[string]types.String{}
 	for key, value := range state.Tags.Elements() {
 		if value.IsNull() {
 			present[key] = types.StringNull()
 		}
 	}
-	gone := len(o.Set) > 0
+	allGone := len(o.Set) > 0
 	for key := range o.Set {
 		if value, ok := tags[key]; ok {
-			gone = false
+			allGone = false
 			present[key] = types.StringValue(value)
 		}
 	}
-	if gone {
+	if allGone {
 		resp.State.RemoveResource(ctx)
 		return
 	}
+
 	// A tag that another resource also owns is reported as missing. If this resource remains, the next
 	// apply sets the tag again while the other resource releases it.
-	for _, key := range r.agent.ReadTags(o.ID, slices.Collect(maps.Keys(o.Set))) {
+	sharedKeys := r.agent.ReadTags(o.ID, slices.Collect(maps.Keys(o.Set)))
+	for _, key := range sharedKeys {
 		delete(o.Set, key)
 		delete(present, key)
 	}
+
 	var diags diag.Diagnostics
 	state.Tags, diags = types.MapValueFrom(ctx, types.StringType, present)
 	resp.Diagnostics.Append(diags...)
@@ -270,13 +293,16 @@ func (r *tagsResource) Update(ctx context.Context, req resource.UpdateRequest, r
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	r.apply(ctx, objectDuration(plan.Timeouts, "update", defaultTagsTimeout), o, &plan, &resp.State, resp.Private, &resp.Diagnostics)
+
+	timeout := objectDuration(plan.Timeouts, "update", defaultTagsTimeout)
+	r.apply(ctx, timeout, o, &plan, &resp.State, resp.Private, &resp.Diagnostics)
 }
 
 // apply changes the tags and writes the state. It also writes the state after an error if the agent
 // may have changed, because the next apply must know which tags the resource owns.
-func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o ownership, plan *tagsModel, state *tfsdk.State, private privateState,
-	diags *diag.Diagnostics,
+func (r *tagsResource) apply(
+	ctx context.Context, timeout time.Duration, o ownership, plan *tagsModel,
+	state *tfsdk.State, private privateState, diags *diag.Diagnostics,
 ) {
 	var prior tagsModel
 	if !state.Raw.IsNull() {
@@ -291,6 +317,7 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 	if diags.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, timeout)
 	defer cancel()
 	change := tagowner.Change{Owned: o.Tags, Want: want, Shown: shown, Overwrite: plan.Overwrite.ValueBool()}
@@ -300,8 +327,9 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 	}
 	warnRemaining(cmp.Or(node, "The agent"), result.Remaining, diags)
 	if node == "" {
-		return
+		return // the change was not made
 	}
+
 	for _, key := range result.Restored {
 		warnRestored(fmt.Sprintf("the tag %q of %s", key, node), diags)
 	}
@@ -310,6 +338,7 @@ func (r *tagsResource) apply(ctx context.Context, timeout time.Duration, o owner
 	ownership{ID: o.ID, Tags: result.Owned}.save(ctx, private, diags)
 }
 
+// Delete releases the owned tags: it deletes them, or restores their previous values.
 func (r *tagsResource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var state tagsModel
 	resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -317,11 +346,12 @@ func (r *tagsResource) Delete(ctx context.Context, req resource.DeleteRequest, r
 	if resp.Diagnostics.HasError() {
 		return
 	}
+
 	ctx, cancel := operation(ctx, objectDuration(state.Timeouts, "delete", defaultTagsTimeout))
 	defer cancel()
 	node, result, err := r.agent.ChangeTags(ctx, state.Node.ValueString(), tagowner.Change{Owned: o.Tags})
 	if r.nodeGone(ctx, err) {
-		return // together with the node
+		return // the tags are gone together with the node
 	}
 	if err != nil {
 		addError(&resp.Diagnostics, "The tags could not be changed", err)
@@ -341,7 +371,7 @@ func warnRemaining(node string, left []string, diags *diag.Diagnostics) {
 
 // ImportState imports tags of the agent. The ID is NODE for all tags, or NODE:KEY,KEY for some.
 func (r *tagsResource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
-	want, list, some := strings.Cut(req.ID, ":")
+	want, list, hasList := strings.Cut(req.ID, ":")
 	node, tags, err := r.agent.Tags(ctx)
 	if err == nil && node != want {
 		err = &session.WrongNodeError{Want: want, Got: node}
@@ -350,7 +380,8 @@ func (r *tagsResource) ImportState(ctx context.Context, req resource.ImportState
 		addError(&resp.Diagnostics, "The tags could not be imported", err)
 		return
 	}
-	if some {
+
+	if hasList {
 		chosen := map[string]string{}
 		for _, key := range strings.Split(list, ",") {
 			value, ok := tags[key]
@@ -363,6 +394,7 @@ func (r *tagsResource) ImportState(ctx context.Context, req resource.ImportState
 		}
 		tags = chosen
 	}
+
 	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("node"), node)...)
 	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("tags"), tags)...)
 	resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root("overwrite"), false)...)

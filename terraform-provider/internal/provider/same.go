@@ -23,7 +23,8 @@ func (ignoreEmpty) Description(context.Context) string {
 
 func (m ignoreEmpty) MarkdownDescription(ctx context.Context) string { return m.Description(ctx) }
 
-// plan returns the planned value, and whether to replace the resource.
+// plan returns the planned value, and whether to replace the resource. exists is false if the
+// resource is created or destroyed. same means that state and planned have the same effect.
 func plan[T attr.Value](m ignoreEmpty, exists bool, state, planned T, same bool) (T, bool) {
 	switch {
 	case !exists:
@@ -61,15 +62,17 @@ func (m ignoreEmpty) PlanModifyInt64(_ context.Context, req planmodifier.Int64Re
 
 // sameMap reports whether two maps have the same elements. Unknown elements are different.
 func sameMap(a, b types.Map) bool {
-	left, ok := mapElements(a)
-	right, okay := mapElements(b)
-	return ok && okay && maps.Equal(left, right)
+	left, leftKnown := mapElements(a)
+	right, rightKnown := mapElements(b)
+	return leftKnown && rightKnown && maps.Equal(left, right)
 }
 
 // sameSet is like sameMap, for sets.
 func sameSet(a, b types.Set) bool {
-	isUnknown := func(v attr.Value) bool { return v.IsUnknown() }
-	if a.IsUnknown() || b.IsUnknown() || slices.ContainsFunc(a.Elements(), isUnknown) || slices.ContainsFunc(b.Elements(), isUnknown) {
+	hasUnknown := func(s types.Set) bool {
+		return s.IsUnknown() || slices.ContainsFunc(s.Elements(), attr.Value.IsUnknown)
+	}
+	if hasUnknown(a) || hasUnknown(b) {
 		return false
 	}
 	return slices.Equal(sortedUnique(elements(a)), sortedUnique(elements(b)))

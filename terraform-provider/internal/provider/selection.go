@@ -132,8 +132,24 @@ func guardAttribute() schema.Attribute {
 	})
 }
 
-// selectMembers returns the members that match the filter, if necessary after waiting.
-func selectMembers(ctx context.Context, agent *session.Agent, wait *membership.Wait, guard membership.Guard, filter membership.Filter) (membership.View, []membership.Member, error) {
+// aliveMembers returns the members of a view that are alive.
+func aliveMembers(view membership.View) []membership.Member {
+	alive := membership.Filter{Statuses: []string{membership.Alive}}
+	return alive.Select(view.Members)
+}
+
+// checkGuard reads the member list of the agent, and returns an error if guard rejects it.
+func checkGuard(ctx context.Context, agent *session.Agent, guard membership.Guard) error {
+	_, _, err := selectMembers(ctx, agent, nil, guard, membership.Filter{})
+	return err
+}
+
+// selectMembers returns the view of the agent, and the members that match the filter. Unless wait
+// is nil, it waits for that condition. It fails if guard rejects the view, or if the token may not
+// read a service of the filter.
+func selectMembers(
+	ctx context.Context, agent *session.Agent, wait *membership.Wait, guard membership.Guard, filter membership.Filter,
+) (membership.View, []membership.Member, error) {
 	return selectFrom(ctx, agent, agent.View, wait, guard, filter)
 }
 
@@ -141,9 +157,10 @@ func selectMembers(ctx context.Context, agent *session.Agent, wait *membership.W
 type viewReader func(context.Context) (membership.View, error)
 
 // selectFrom is selectMembers for any view of the agent.
-func selectFrom(ctx context.Context, agent *session.Agent, from viewReader, wait *membership.Wait, guard membership.Guard, filter membership.Filter) (
-	membership.View, []membership.Member, error,
-) {
+func selectFrom(
+	ctx context.Context, agent *session.Agent, from viewReader,
+	wait *membership.Wait, guard membership.Guard, filter membership.Filter,
+) (membership.View, []membership.Member, error) {
 	read := func(ctx context.Context) (membership.View, error) {
 		view, err := from(ctx)
 		if err != nil {
@@ -151,6 +168,7 @@ func selectFrom(ctx context.Context, agent *session.Agent, from viewReader, wait
 		}
 		return view, agent.Require(ctx, view, filter.Services()...)
 	}
+
 	if wait != nil {
 		return wait.Until(ctx, read, guard, filter)
 	}
@@ -164,8 +182,9 @@ func selectFrom(ctx context.Context, agent *session.Agent, from viewReader, wait
 // warnOfScope reports that the tags and services of members lack what the token may not read.
 func warnOfScope(diags *diag.Diagnostics, view membership.View) {
 	if view.Scope != "" {
-		diags.AddWarning("Tags and services of members may be missing", explain(errors.New("the token may read only these services: "+view.Scope+
-			". The results lack all others, and the tags that publish them. To select by a service, use gossip_service")))
+		cause := errors.New("the token may read only these services: " + view.Scope +
+			". The results lack all others, and the tags that publish them. To select by a service, use gossip_service")
+		diags.AddWarning("Tags and services of members may be missing", explain(cause))
 	}
 }
 

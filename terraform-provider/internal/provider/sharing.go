@@ -40,7 +40,9 @@ type sharer interface {
 
 // planDestroy reports whether a plan destroys the resource. If so, it reads the state, and lets
 // Delete keep an object that another resource holds, or else warns of a rename.
-func (r *resourceBase) planDestroy(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, state sharer) bool {
+func (r *resourceBase) planDestroy(
+	ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, state sharer,
+) bool {
 	if !req.Plan.Raw.IsNull() {
 		return false
 	}
@@ -58,7 +60,10 @@ func (r *resourceBase) planRemoval(ctx context.Context, resp *resource.ModifyPla
 	if r.shared == nil || resp.Diagnostics.HasError() {
 		return
 	}
-	if object := state.object(r.agent); object != nil && object.PlanDestroy(ctx) {
+
+	object := state.object(r.agent)
+	heldByOther := object != nil && object.PlanDestroy(ctx)
+	if heldByOther {
 		saveSharing(ctx, resp.Private, session.Keep, &resp.Diagnostics)
 	} else {
 		r.renames.destroyed(state.asset(), &resp.Diagnostics)

@@ -14,7 +14,7 @@ import (
 // objects without a version or an owner; entries and tags have these, and the argument overwrite.
 type expectation struct {
 	object string // such as `the release of "web"`
-	create bool
+	create bool   // the resource is being created
 	// values are the one of the configuration, and those that the plan has shown.
 	values []string
 	diags  *diag.Diagnostics
@@ -27,10 +27,12 @@ func (e expectation) check(found ...string) error {
 		return slices.Contains(e.values, value)
 	})
 	list := strings.Join(sortedUnique(others), " and ")
+
 	switch {
 	case len(found) == 0 && !e.create:
 		warnRestored(e.object, e.diags)
 	case len(others) == 0:
+		// The cluster has no unexpected value.
 	case e.create:
 		e.diags.AddWarning("This apply replaces "+e.object, printable("The cluster had "+list+", which the plan did not show. "+
 			"If another configuration manages it, remove the resource from one of them with `terraform state rm`. "+

@@ -66,7 +66,7 @@ func (a *Agent) Deploy(
 
 	switch {
 	case err != nil || result.Files == plannedFiles:
-	// The result of the client stands.
+		// The result of the client stands.
 	case plannedFiles == "":
 		// Asked for the present tag without files, the client keeps the present files.
 		err = fmt.Errorf("the hosts keep %s with its files, but the configuration has none; set `files_dir` and `key_file`. "+

@@ -64,7 +64,8 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 }
 
 // takeEntry claims an entry for one resource, and calls change to write it. If change returns true,
-// no other resource of this run deletes the entry afterwards. The error is that of reading the entry.
+// no other resource of this run deletes the entry afterwards. The error is that of reading the
+// entry.
 //
 // When a resource is renamed, the new one writes the entry while the old one deletes it, in any
 // order. takeEntry adapts the condition write.If, so that this is no conflict.

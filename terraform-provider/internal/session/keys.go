@@ -117,7 +117,8 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 			return err
 		}
 
-		// The list has only numbers of nodes. The check of an installation names those without a key.
+		// The list has only numbers of nodes. The check of an installation names those without a
+		// key.
 		ring.Missing = map[string][]api.KeyRisk{}
 		for id, key := range ring.secrets {
 			risks, err := c.CheckKey(ctx, api.CommandInstallKey, key)

@@ -55,7 +55,8 @@ func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, opti
 	}
 	hasValue := exists && bytes.Equal(stable.Value, write.Value)
 
-	// Another version is no conflict if a rollout, as that of an earlier run, has promoted this value.
+	// Another version is no conflict if a rollout, as that of an earlier run, has promoted this
+	// value.
 	otherVersion := write.If != nil && *write.If != stable.Version
 	alreadyPromoted := hasValue &&
 		slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Version == stable.Version })

@@ -220,8 +220,8 @@ func (a *Agent) write(ctx context.Context, op string, fn func(context.Context, *
 }
 
 // run calls fn with a new connection, and repeats it with growing pauses as Config.Retry allows. It
-// stops at a permanent error, or if mayRetry rejects the error. op names the operation in the log and
-// in the returned [*Error].
+// stops at a permanent error, or if mayRetry rejects the error. op names the operation in the log
+// and in the returned [*Error].
 func (a *Agent) run(
 	ctx context.Context, op string, fn func(context.Context, *client.Client) error, mayRetry func(*Error) bool,
 ) error {
@@ -263,7 +263,8 @@ func (a *Agent) run(
 		case errors.As(err, &risks):
 			useful = failure
 		case errors.As(err, &unreachable) && ctx.Err() == nil:
-			// A connection can time out shortly before ctx reports its end. That is not useful either.
+			// A connection can time out shortly before ctx reports its end. That is not useful
+			// either.
 			if useful == nil || !timedOut(err) {
 				useful = failure
 			}
@@ -310,7 +311,8 @@ func (a *Agent) once(ctx context.Context, fn func(context.Context, *client.Clien
 			continue
 		}
 
-		// The first connection of the run checks the cluster, and chooses the address for all others.
+		// The first connection of the run checks the cluster, and chooses the address for all
+		// others.
 		if !chosen {
 			err = a.checkCluster(ctx, c)
 		}

@@ -129,9 +129,9 @@ func ownTags(ctx context.Context, c *client.Client) (node string, tags map[strin
 // ChangeTags changes tags of the agent and waits until its member list shows them. Unless node is
 // "", the agent must have this name.
 //
-// If the tags may have changed, it returns the name of the agent and the result, also with an error.
-// Otherwise changedNode is "", and only result.Remaining is set: it has the tags that other resources
-// had handed over to this change, and that still exist.
+// If the tags may have changed, it returns the name of the agent and the result, also with an
+// error. Otherwise changedNode is "", and only result.Remaining is set: it has the tags that other
+// resources had handed over to this change, and that still exist.
 func (a *Agent) ChangeTags(
 	ctx context.Context, node string, change tagowner.Change,
 ) (changedNode string, result tagowner.Result, err error) {
@@ -183,7 +183,8 @@ func (a *Agent) ChangeTags(
 		return err
 	})
 
-	// If nothing was set, a resource that releases these tags later must not keep them for this one.
+	// If nothing was set, a resource that releases these tags later must not keep them for this
+	// one.
 	if changedNode == "" {
 		a.tags.update(func() {
 			for _, key := range change.Taken() {

@@ -82,7 +82,7 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		released, handedOver := others.Released[key]
 		switch {
 		case owned:
-		// The value to restore stays the same.
+			// The value to restore stays the same.
 		case handedOver:
 			// Inherit the value that the other resource would have restored.
 			hasPrevious = released.Previous != nil
@@ -111,7 +111,7 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 		previous, hasPrevious := c.Owned.Previous[key]
 		switch {
 		case !exists, others.Wanted(key):
-		// The tag is gone already, or it stays for another resource.
+			// The tag is gone already, or it stays for another resource.
 		case current != c.Owned.Set[key], hasPrevious && current == previous:
 			// Something else has changed the tag, or it has its previous value already.
 			next.Remaining = append(next.Remaining, key+"="+current)
