@@ -30,18 +30,24 @@ func (s *session) deleteEntry(r *http.Request) (any, error) {
 	return s.write(r, api.KVWrite{Key: r.URL.Query().Get("key"), Delete: true})
 }
 
-func protectEntry(remove bool) func(*session, *http.Request) (any, error) {
-	return func(s *session, r *http.Request) (any, error) {
-		return s.backend.KVProtect(r.Context(), api.KVProtectRequest{Key: r.URL.Query().Get("key"), Remove: remove})
-	}
+func (s *session) protectEntry(r *http.Request) (any, error) {
+	return s.backend.KVProtect(r.Context(), api.KVProtectRequest{Key: r.URL.Query().Get("key")})
+}
+
+func (s *session) unprotectEntry(r *http.Request) (any, error) {
+	return s.backend.KVProtect(r.Context(), api.KVProtectRequest{Key: r.URL.Query().Get("key"), Remove: true})
 }
 
 // option reads a parameter that is true if it is present without a value.
 func option(r *http.Request, name string) (bool, error) {
 	params := r.URL.Query()
-	on, err := strconv.ParseBool(cmp.Or(params.Get(name), strconv.FormatBool(params.Has(name))))
+	text := params.Get(name)
+	if text == "" {
+		return params.Has(name), nil
+	}
+	on, err := strconv.ParseBool(text)
 	if err != nil {
-		return false, fmt.Errorf("invalid %s %q: use true or false", name, params.Get(name))
+		return false, fmt.Errorf("invalid %s %q: use true or false", name, text)
 	}
 	return on, nil
 }

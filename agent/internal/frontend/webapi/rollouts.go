@@ -78,6 +78,7 @@ func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 				return false
 			}
 		}
+
 		select {
 		case <-time.After(rolloutInterval):
 			return true
@@ -114,9 +115,11 @@ func (s *session) undoRollout(r *http.Request) (any, error) {
 	})
 }
 
+// repeatRollout starts an earlier rollout again. With ?if, the key must have that version.
 func (s *session) repeatRollout(r *http.Request) (any, error) {
 	var version *uint64
-	if text := r.FormValue("if"); r.Form.Has("if") {
+	text := r.FormValue("if") // also fills r.Form
+	if r.Form.Has("if") {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {
 			return nil, fmt.Errorf("invalid if %q: use the version of the key, or 0 if it must not exist", text)

@@ -25,23 +25,28 @@ func (s *session) listFailover(r *http.Request) (any, error) {
 	if err != nil || name == "" {
 		return resp, err
 	}
+
+	// Keep the rule that applies to the service, and the checks of that rule.
 	rules := failover.Rules{}
 	for _, rule := range resp.Rules {
 		rules[rule.Service] = rule
 	}
-	own := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}
+	selected := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}
 	if rule, found := rules.For(name); found {
-		own.Rules = append(own.Rules, rule)
-		own.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool {
+		selected.Rules = append(selected.Rules, rule)
+		selected.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool {
 			return c.Rule != rule.Service
 		})
 	}
-	other := func(f api.Failover) bool { return !strings.EqualFold(f.Service, name) }
-	for i, check := range own.Checks {
-		own.Checks[i].Services = slices.DeleteFunc(slices.Clone(check.Services), other)
+
+	// A rule can cover several services. Remove the others from its checks and the active failovers.
+	otherService := func(f api.Failover) bool { return !strings.EqualFold(f.Service, name) }
+	for i, check := range selected.Checks {
+		selected.Checks[i].Services = slices.DeleteFunc(slices.Clone(check.Services), otherService)
 	}
-	own.Active = slices.DeleteFunc(append(own.Active, resp.Active...), other)
-	return own, nil
+	selected.Active = append(selected.Active, resp.Active...)
+	selected.Active = slices.DeleteFunc(selected.Active, otherService)
+	return selected, nil
 }
 
 func (s *session) checkFailover(r *http.Request) (any, error) {
@@ -57,8 +62,8 @@ type siteList struct {
 	api.FailoverListResponse
 }
 
-// ageless returns the list without the ages of the copies, which a client advances by itself.
-func (l siteList) ageless() siteList {
+// withoutAges returns the list without the ages of the copies, which a client advances by itself.
+func (l siteList) withoutAges() siteList {
 	l.Sites = slices.Clone(l.Sites)
 	for i, site := range l.Sites {
 		if site.Age != nil {
@@ -68,14 +73,17 @@ func (l siteList) ageless() siteList {
 	return l
 }
 
-// sites sends "sites" at once, and after each change. Without sites, it has no timer.
+// sites sends a "sites" message with the other sites and the failover rules, at once and after each
+// change, but at most once per sitesInterval. While nothing changes, no timer runs.
 func (s *session) sites(ctx context.Context, send func(message) bool) {
 	var shown siteList
-	for seesRules := true; ; {
+	seesRules := true
+	for {
 		changes, err := s.backend.SiteChanges()
 		if err != nil {
 			return
 		}
+
 		// Before the agent has joined, the lists come with an error that is also the problem of each site.
 		next := siteList{FailoverListResponse: api.FailoverListResponse{
 			Rules:  []api.FailoverRule{},
@@ -85,20 +93,26 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 		if access.Denied(err) {
 			return
 		}
-		if seesRules { // each refusal is logged
+
+		// If the caller may not see the rules, do not ask again, because each refusal is logged.
+		if seesRules {
 			rules, err := s.backend.FailoverList(ctx, api.FailoverListRequest{})
 			seesRules = !access.Denied(err)
 			if seesRules {
 				next.FailoverListResponse = rules
 			}
 		}
-		if ageless := next.ageless(); !reflect.DeepEqual(ageless, shown) {
+
+		// A copy that has only become older is no change.
+		if ageless := next.withoutAges(); !reflect.DeepEqual(ageless, shown) {
 			shown = ageless
 			if !send(message{kind: "sites", data: next}) {
 				return
 			}
 		}
-		if len(next.Active)+len(next.Checks) == 0 { // only these count local instances
+
+		// Local changes matter only to active failovers and checks, which count local instances.
+		if len(next.Active)+len(next.Checks) == 0 {
 			changes.Local = nil
 		}
 		select {
@@ -107,7 +121,7 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 		case <-ctx.Done():
 			return
 		}
-		if life.Sleep(ctx, sitesInterval) != nil {
+		if err := life.Sleep(ctx, sitesInterval); err != nil {
 			return
 		}
 	}

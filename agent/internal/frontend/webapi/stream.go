@@ -60,37 +60,44 @@ type Instance struct {
 	Share   uint32          `json:"share"`
 }
 
-// decided is a snapshot with the instances of each member.
-type decided struct {
+// trafficSnapshot is a snapshot with the traffic decision for each instance, and the version of each agent.
+// Both maps are by the name of the member.
+type trafficSnapshot struct {
 	*view.Snapshot
 	instances map[string][]Instance
 	versions  map[string]string
 }
 
-func (s *session) decide(snap *view.Snapshot) decided {
+func (s *session) decide(snap *view.Snapshot) trafficSnapshot {
 	d := decide(snap)
 	d.versions = s.versions.load()
 	return d
 }
 
-func decide(snap *view.Snapshot) decided {
+// decide computes which instances of a snapshot get traffic.
+func decide(snap *view.Snapshot) trafficSnapshot {
 	var candidates []service.Candidate
 	for _, m := range snap.Nodes() { // the page also shows members that left
 		candidates = service.Selector{}.Append(candidates, m.Node(snap.Marks.Of(m.Name)), m.Registered)
 	}
+
 	instances := make(map[string][]Instance, len(snap.Members))
 	for _, d := range service.SelectEach(candidates) {
 		if d.State == service.StateServing && d.Traffic == service.TrafficActive {
 			d.Reason = ""
 		}
-		instances[d.Node.Name] = append(instances[d.Node.Name], Instance{d.Instance, d.State, d.Traffic, d.Reason, d.Instance.Share()})
+		instance := Instance{d.Instance, d.State, d.Traffic, d.Reason, d.Instance.Share()}
+		instances[d.Node.Name] = append(instances[d.Node.Name], instance)
 	}
-	return decided{Snapshot: snap, instances: instances}
+	return trafficSnapshot{Snapshot: snap, instances: instances}
 }
 
-func (d decided) view() View { return change(decided{Snapshot: &view.Snapshot{}}, d) }
+// view returns all members, as the change from an empty snapshot.
+func (d trafficSnapshot) view() View { return change(trafficSnapshot{Snapshot: &view.Snapshot{}}, d) }
 
-func (d decided) member(m *view.Member) Member {
+// member converts a member or an external node for the API. Services is never nil, and only a live
+// member has a version.
+func (d trafficSnapshot) member(m *view.Member) Member {
 	if m.External != nil {
 		return Member{
 			Name:     m.Name,
@@ -100,6 +107,7 @@ func (d decided) member(m *view.Member) Member {
 			Services: append([]Instance{}, d.instances[m.Name]...),
 		}
 	}
+
 	mark := d.Marks.Of(m.Name)
 	version := ""
 	if m.Status == view.StatusAlive {
@@ -130,7 +138,7 @@ func present(m *view.Member) *view.Member {
 
 // change returns what differs between two snapshots. A change of one member can change the traffic
 // of others.
-func change(old, next decided) View {
+func change(old, next trafficSnapshot) View {
 	v := View{
 		Node:     next.Local,
 		Revision: next.Rev,
@@ -138,12 +146,16 @@ func change(old, next decided) View {
 		Waits:    next.Confidence.Waits(),
 		Members:  []Member{},
 	}
+
+	// Find the nodes that are removed or changed. Members and external nodes are separate lists, so
+	// a node that changes its kind is removed from its old list.
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
 		was = present(was)
 		m = present(m)
 		switch {
-		case was == nil, m != nil && (was.External == nil) == (m.External == nil):
+		case was == nil: // new, so there is nothing to remove
+		case m != nil && (was.External == nil) == (m.External == nil): // stays in its list
 		case was.External == nil:
 			v.Removed = append(v.Removed, was.Name)
 		default:
@@ -156,18 +168,23 @@ func change(old, next decided) View {
 	for _, name := range next.Marks.Changed(old.Marks) {
 		changed[name] = true
 	}
+
+	// Send the changed nodes, and those whose version or traffic has changed.
 	sameTraffic := func(a, b Instance) bool { return a.Traffic == b.Traffic }
 	for _, m := range next.Nodes() {
 		if present(m) == nil {
 			continue
 		}
-		if changed[m.Name] || old.versions[m.Name] != next.versions[m.Name] ||
-			!slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic) {
-			if m.External == nil {
-				v.Members = append(v.Members, next.member(m))
-			} else {
-				v.External = append(v.External, next.member(m))
-			}
+		unchanged := !changed[m.Name] &&
+			old.versions[m.Name] == next.versions[m.Name] &&
+			slices.EqualFunc(old.instances[m.Name], next.instances[m.Name], sameTraffic)
+		if unchanged {
+			continue
+		}
+		if m.External == nil {
+			v.Members = append(v.Members, next.member(m))
+		} else {
+			v.External = append(v.External, next.member(m))
 		}
 	}
 	return v
@@ -191,33 +208,36 @@ type message struct {
 // source passes messages to send until ctx ends, or send returns false.
 type source func(ctx context.Context, send func(message) bool)
 
-// stream sends the messages of the sources until the client disconnects.
+// stream runs each source in a goroutine, and writes their messages as server-sent events. It ends
+// when the client disconnects or reads too slowly, or after a message that is marked as the last.
 func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 	ctx, cancel := context.WithCancel(r.Context())
 	messages := make(chan message)
+	send := func(m message) bool {
+		select {
+		case messages <- m:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+
 	var sources sync.WaitGroup
 	for _, source := range from {
-		sources.Go(func() {
-			source(ctx, func(m message) bool {
-				select {
-				case messages <- m:
-					return true
-				case <-ctx.Done():
-					return false
-				}
-			})
-		})
+		sources.Go(func() { source(ctx, send) })
 	}
 	defer sources.Wait()
-	defer cancel()
+	defer cancel() // runs first, and ends the sources
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // or nginx holds messages back until its buffer is full
+
 	conn := http.NewResponseController(w)
 	idle := time.NewTicker(keepAlive)
 	defer idle.Stop()
 	for {
-		text := []byte(": idle\n\n")
+		var text []byte
 		last := false
 		select {
 		case m := <-messages:
@@ -232,69 +252,89 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 			text = fmt.Appendf(text, "data: %s\n\n", data)
 			last = m.last
 		case <-idle.C:
+			text = []byte(": idle\n\n") // a comment, which keeps the connection alive
 		case <-ctx.Done():
 			return
 		}
+
 		_ = conn.SetWriteDeadline(time.Now().Add(maxDelay)) // not supported by tests
-		if _, err := w.Write(text); err != nil || conn.Flush() != nil || last {
+		if _, err := w.Write(text); err != nil {
+			return
+		}
+		if err := conn.Flush(); err != nil || last {
 			return
 		}
 	}
 }
 
-// members sends a "view" with all members, then a "change" with those that have changed. After an interruption, a client gets a new
-// "view".
+// members sends a "view" with all members, and then a "change" whenever members or their versions
+// have changed. After an interruption, a client gets a new "view".
 func (s *session) members(ctx context.Context, send func(message) bool) {
 	snap, newer := s.view.Watch()
 	shown := s.decide(snap)
-	for m := (message{kind: "view", id: snap.Rev, data: shown.view()}); send(m); {
+	if !send(message{kind: "view", id: snap.Rev, data: shown.view()}) {
+		return
+	}
+
+	for {
+		// Wait for a change.
 		select {
 		case <-newer:
 		case <-s.versions.changed:
 		case <-ctx.Done():
 			return
 		}
+
+		// Pause, so that changes in quick succession become one message.
 		select {
 		case <-time.After(minInterval):
 		case <-ctx.Done():
 			return
 		}
+
 		old := shown
 		snap, newer = s.view.Watch()
 		shown = s.decide(snap)
-		m = message{kind: "change", id: snap.Rev, data: change(old, shown)}
+		if !send(message{kind: "change", id: snap.Rev, data: change(old, shown)}) {
+			return
+		}
 	}
 }
 
 // maxChanges limits the entries in a message. Above it, the client must read the list again.
 const maxChanges = 100
 
-// entries sends "entries" with those that have changed, except for those of the agents themselves.
+// entries sends an "entries" message with the entries that have changed, without their values, and
+// without the agents' own entries. If "more" is true, the client must read the whole list again.
 func (s *session) entries(ctx context.Context, send func(message) bool) {
 	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
-	for !access.Denied(err) && ctx.Err() == nil {             // other errors end, as a conflict of two stores does
+
+	// Only a refusal is final. Other errors, such as a conflict of two stores, pass.
+	for !access.Denied(err) && ctx.Err() == nil {
 		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
 		changes := last.Changes
-		all := last.Resync
-		if len(changes) == 0 && !all {
-			select { // the store of an agent that stops returns at once
+		if len(changes) == 0 && !last.Resync {
+			// Avoid a busy loop: while the agent stops, KVWatch returns at once.
+			select {
 			case <-time.After(minInterval):
 			case <-ctx.Done():
 			}
 			continue
 		}
+
 		list := []api.Entry{}
 		for _, e := range changes[:min(len(changes), maxChanges)] {
 			e.Value = nil
 			list = append(list, e)
 		}
-		if !send(message{kind: "entries", data: map[string]any{"entries": list, "more": all || len(changes) > maxChanges}}) {
+		more := last.Resync || len(changes) > maxChanges
+		if !send(message{kind: "entries", data: map[string]any{"entries": list, "more": more}}) {
 			return
 		}
 	}
 }
 
-// userEvent is a user event. The payload is text, or base64 if it is none.
+// userEvent is a user event. Its payload is in Text if it is UTF-8, and otherwise in Payload, as base64.
 type userEvent struct {
 	Time    time.Time `json:"time"`
 	Name    string    `json:"name"`
@@ -321,6 +361,7 @@ func (s *session) events(past bool) source {
 		if err != nil {
 			return
 		}
+
 		if past {
 			list := []userEvent{}
 			for _, a := range cursor.Past() {
@@ -328,13 +369,17 @@ func (s *session) events(past bool) source {
 			}
 			send(message{kind: "past", data: list})
 		}
+
 		for {
 			e, err := cursor.Next(ctx)
-			if lost := (*event.LostError)(nil); errors.As(err, &lost) {
+			if lost, ok := errors.AsType[*event.LostError](err); ok {
 				send(message{kind: "lost", data: map[string]uint64{"events": lost.Lost}})
-			} else if err != nil {
+				continue
+			}
+			if err != nil {
 				return
-			} else if user, ok := e.(*event.User); ok {
+			}
+			if user, ok := e.(*event.User); ok {
 				send(message{kind: "event", data: newUserEvent(user, time.Now())})
 			}
 		}

@@ -17,7 +17,8 @@ type targetGroup struct {
 	Labels  map[string]string `json:"labels"`
 }
 
-// targets returns the instances of a service, also those of failed members: their metrics must be missed.
+// targets returns the instances of a service that have a port, as targets for Prometheus. It includes
+// those of failed members, so that Prometheus notices that their metrics are missing.
 func (s *session) targets(r *http.Request) (any, error) {
 	name := r.FormValue("service")
 	if name == "" {
@@ -29,6 +30,7 @@ func (s *session) targets(r *http.Request) (any, error) {
 	if c := s.view.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
 		return nil, errors.New(c.Distrust())
 	}
+
 	groups := []targetGroup{}
 	for _, m := range s.view.Load().Nodes() {
 		if m.Status == view.StatusLeft || m.Status == view.StatusNone {
@@ -39,10 +41,12 @@ func (s *session) targets(r *http.Request) (any, error) {
 			if i.Name != name || i.Port == 0 {
 				continue
 			}
+
 			host := i.Address
 			if host == "" {
 				host = m.Addr.Unmap().String()
 			}
+
 			labels := map[string]string{
 				"__meta_gossip_node":       m.Name,
 				"__meta_gossip_service":    i.Name,
@@ -55,7 +59,8 @@ func (s *session) targets(r *http.Request) (any, error) {
 			for key, value := range i.Meta {
 				labels["__meta_gossip_meta_"+labelName(key)] = value
 			}
-			groups = append(groups, targetGroup{[]string{net.JoinHostPort(host, strconv.Itoa(int(i.Port)))}, labels})
+			target := net.JoinHostPort(host, strconv.Itoa(int(i.Port)))
+			groups = append(groups, targetGroup{Targets: []string{target}, Labels: labels})
 		}
 	}
 	return groups, nil
@@ -64,7 +69,8 @@ func (s *session) targets(r *http.Request) (any, error) {
 // labelName replaces characters that the names of labels cannot have.
 func labelName(key string) string {
 	return strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' {
+		switch {
+		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9':
 			return r
 		}
 		return '_'

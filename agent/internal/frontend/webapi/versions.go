@@ -11,7 +11,7 @@ import (
 )
 
 // A stream asks all members for their versions again after versionsPeriod, because a quick restart
-// with another release does not change the view. In large clusters it waits versionsPace per member.
+// with another version does not change the view. In large clusters it waits versionsPace per member.
 const (
 	versionsPeriod = 15 * time.Second
 	versionsPace   = 20 * time.Millisecond
@@ -40,7 +40,7 @@ func (v *versions) store(known map[string]string) {
 	v.known = known
 	select {
 	case v.changed <- struct{}{}:
-	default:
+	default: // a signal is already pending
 	}
 }
 
@@ -50,20 +50,29 @@ func (s *session) askVersions(ctx context.Context, names []string) map[string]st
 	return resp.Versions
 }
 
-// followVersions keeps s.versions up to date. It asks members that join or return at once.
+// followVersions keeps s.versions up to date. It asks all members at the start and then periodically,
+// and a member that joins or returns at once. It sends nothing: the source members reports changes.
 func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 	last := s.view.Load().Members
-	all := time.NewTimer(0)
-	defer all.Stop()
+	askAll := time.NewTimer(0)
+	defer askAll.Stop()
+
 	for {
 		snap, newer := s.view.Watch()
 		var joined []string
 		for was, m := range view.Changes(last, snap.Members) {
-			if m != nil && m.Status == view.StatusAlive && (was == nil || was.Status != m.Status || was.DelegateMax != m.DelegateMax) {
+			if m == nil || m.Status != view.StatusAlive {
+				continue
+			}
+			// Another highest protocol version shows a restart with another program, such as Serf.
+			becameAlive := was == nil || was.Status != m.Status
+			if becameAlive || was.DelegateMax != m.DelegateMax {
 				joined = append(joined, m.Name)
 			}
 		}
 		last = snap.Members
+
+		// Forget their old versions, also if they do not answer.
 		if len(joined) > 0 {
 			known := map[string]string{}
 			maps.Copy(known, s.versions.load())
@@ -73,11 +82,12 @@ func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 			maps.Copy(known, s.askVersions(ctx, joined))
 			s.versions.store(known)
 		}
+
 		select {
-		case <-all.C:
+		case <-askAll.C:
 			s.versions.store(s.askVersions(ctx, nil))
-			all.Reset(max(versionsPeriod, time.Duration(len(last))*versionsPace))
-		case <-newer:
+			askAll.Reset(max(versionsPeriod, time.Duration(len(last))*versionsPace))
+		case <-newer: // look for members that have joined
 		case <-ctx.Done():
 			return
 		}

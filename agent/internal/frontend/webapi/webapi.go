@@ -1,5 +1,5 @@
-// Package webapi serves what Consul's API does not have, for the web page and for programs: the members with their history, tests of
-// the network, and a stream of all changes.
+// Package webapi serves what Consul's API does not have, for the web page and for programs: the
+// members with their history, tests of the network, and a stream of all changes.
 package webapi
 
 import (
@@ -148,8 +148,8 @@ var endpoints = map[string]endpoint{
 	"entries/put":    {http.MethodPost, (*session).putEntry},
 	"entries/delete": {http.MethodPost, (*session).deleteEntry},
 
-	"entries/protect":   {http.MethodPost, protectEntry(false)},
-	"entries/unprotect": {http.MethodPost, protectEntry(true)},
+	"entries/protect":   {http.MethodPost, (*session).protectEntry},
+	"entries/unprotect": {http.MethodPost, (*session).unprotectEntry},
 
 	"rollouts":        {http.MethodGet, (*session).listRollouts},
 	"rollouts/status": {http.MethodGet, (*session).rolloutStatus},
@@ -211,7 +211,8 @@ func (s *Server) Level(r *http.Request) access.Level {
 	if path == "event" {
 		return access.Needs(access.Change, access.Events)
 	}
-	if (strings.HasPrefix(path, "rollouts/") || strings.HasPrefix(path, "entries/")) && endpoints[path].method == http.MethodPost {
+	aboutEntries := strings.HasPrefix(path, "rollouts/") || strings.HasPrefix(path, "entries/")
+	if aboutEntries && endpoints[path].method == http.MethodPost {
 		return access.Needs(access.Change, access.Entries)
 	}
 	if name, ok := strings.CutPrefix(path, "level/"); ok {
@@ -229,45 +230,40 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	(&session{backend: backend, view: members}).serve(w, r)
+	current := &session{backend: backend, view: members}
+	current.serve(w, r)
 }
 
+// fail answers with an error, and the HTTP status that fits it.
 func fail(w http.ResponseWriter, err error) {
 	code := http.StatusBadRequest
-	if access.Denied(err) {
+	switch {
+	case access.Denied(err):
 		code = http.StatusForbidden
-	} else if errors.Is(err, ops.ErrUnknownRollout) {
+	case errors.Is(err, ops.ErrUnknownRollout):
 		code = http.StatusNotFound
-	} else if errors.Is(err, api.ErrProtected) || errors.Is(err, ops.ErrRolloutChanged) {
+	case errors.Is(err, api.ErrProtected), errors.Is(err, ops.ErrRolloutChanged):
 		code = http.StatusConflict
-	} else if errors.Is(err, errUnsaved) {
+	case errors.Is(err, errUnsaved):
 		code = http.StatusInternalServerError
 	}
 	http.Error(w, err.Error(), code)
 }
 
+// serve answers with the JSON result of an endpoint. Two requests get server-sent events instead: the
+// stream of all changes, and a user event whose client asks for the receipts as they arrive.
 func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	path, _ := route(r)
 	e, ok := endpoints[path]
+	postToLevel := r.Method == http.MethodPost && strings.HasPrefix(path, "level/") // allowed besides GET
 	switch {
 	case path == streamPath && r.Method == http.MethodGet:
-		sources := []source{s.members, s.entries, s.events(r.URL.Query().Has("past"))}
-		if r.URL.Query().Has("rollouts") {
-			sources = append(sources, s.rollouts)
-		}
-		if r.URL.Query().Has("sites") {
-			sources = append(sources, s.sites)
-		}
-		if r.URL.Query().Has("versions") {
-			s.versions.changed = make(chan struct{}, 1)
-			sources = append(sources, s.followVersions)
-		}
-		stream(w, r, sources...)
+		s.streamChanges(w, r)
 		return
 	case !ok:
 		http.NotFound(w, r)
 		return
-	case r.Method != e.method && (r.Method != http.MethodPost || !strings.HasPrefix(path, "level/")):
+	case r.Method != e.method && !postToLevel:
 		w.Header().Set("Allow", e.method)
 		http.Error(w, "method "+r.Method+" not allowed", http.StatusMethodNotAllowed)
 		return
@@ -275,6 +271,7 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 		stream(w, r, s.followEvent(r))
 		return
 	}
+
 	body, err := e.serve(s, r)
 	if err != nil {
 		fail(w, err)
@@ -286,9 +283,25 @@ func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(append(text, '\n')) // the client has disconnected
+	_, _ = w.Write(append(text, '\n')) // fails only if the client has disconnected
 }
 
+// streamChanges streams members, entries and user events, and the parts that the parameters add.
+func (s *session) streamChanges(w http.ResponseWriter, r *http.Request) {
+	params := r.URL.Query()
+	sources := []source{s.members, s.entries, s.events(params.Has("past"))}
+	if params.Has("rollouts") {
+		sources = append(sources, s.rollouts)
+	}
+	if params.Has("sites") {
+		sources = append(sources, s.sites)
+	}
+	if params.Has("versions") {
+		s.versions.changed = make(chan struct{}, 1)
+		sources = append(sources, s.followVersions)
+	}
+	stream(w, r, sources...)
+}
 func eventRequest(r *http.Request) api.EventReceiptsRequest {
 	wait, _ := strconv.Atoi(r.FormValue("wait")) // 0 is the default
 	return api.EventReceiptsRequest{
