@@ -21,9 +21,13 @@ func (c *conn) handshakeTLS() bool {
 		return true
 	}
 	err := secure.HandshakeContext(c.ctx)
-	if err == nil || errors.Is(err, io.EOF) || c.ctx.Err() != nil { // EOF: a check of the port
-		return err == nil
+	if err == nil {
+		return true
 	}
+	if errors.Is(err, io.EOF) || c.ctx.Err() != nil { // EOF: a check of the port
+		return false
+	}
+
 	c.srv.mu.Lock()
 	defer c.srv.mu.Unlock()
 	if time.Since(c.srv.tlsLogged) >= time.Minute {
@@ -33,30 +37,35 @@ func (c *conn) handshakeTLS() bool {
 	return false
 }
 
-// identify returns the caller with a token, or without one.
+// identify returns the credentials of the connection with a token, which may be "", and the caller
+// that they stand for.
 func (c *conn) identify(token string) (access.Client, access.Caller) {
-	tcp, ok := c.nc.RemoteAddr().(*net.TCPAddr)
-	client := access.Client{Token: token, RPC: true, Local: !ok || tcp.IP.IsLoopback(), Peer: &access.Peer{Conn: c.nc}}
+	tcp, isTCP := c.nc.RemoteAddr().(*net.TCPAddr)
+	local := !isTCP || tcp.IP.IsLoopback()
+	client := access.Client{Token: token, RPC: true, Local: local, Peer: &access.Peer{Conn: c.nc}}
 	if secure, ok := c.nc.(*tls.Conn); ok {
 		client.TLS = new(secure.ConnectionState())
 	}
+
 	switch {
 	case c.srv.cfg.Access != nil:
 		return client, c.srv.cfg.Access(client)
-	case token != "":
+	case token != "": // without access rules, no token is valid
 		return client, access.Caller{}
 	}
 	return client, access.Caller{Name: access.Anonymous, Level: access.Operate}
 }
 
-// become makes all further requests those of a caller, until its rights change.
-func (c *conn) become(client access.Client, caller access.Caller) {
+// setCaller makes all further requests those of a caller, until its rights change.
+func (c *conn) setCaller(client access.Client, caller access.Caller) {
 	if watch := c.srv.cfg.Watch; watch != nil {
 		c.unwatch()
 		c.unwatch = watch(client, caller, c.revoke)
 	}
 	caller.Addr = c.name
-	c.caller, c.level, c.backend = caller.Name, caller.Level, c.srv.open(caller)
+	c.caller = caller.Name
+	c.level = caller.Level
+	c.backend = c.srv.open(caller)
 }
 
 // revoke ends the connection and its streams at once. Only a command of changesAccess is still answered.
@@ -69,9 +78,10 @@ func (c *conn) revoke() {
 	}
 }
 
-// changesAccess is call for a command that may take the rights of its own client. That must learn the result.
+// changesAccess is like call, for a command that may revoke the rights of its own client. That client
+// must still get the result, so its connection stays open until the answer is sent.
 func changesAccess[Req, Resp any](method func(Backend, context.Context, Req) (Resp, error)) command {
-	return with(func(c *conn, _ uint64, req Req) answer {
+	return withBody(func(c *conn, _ uint64, req Req) answer {
 		c.setAnswering(true)
 		return result(method(c.backend, c.srv.ctx, req))
 	})
@@ -89,12 +99,12 @@ func (c *conn) permit(command string) api.ProtocolError {
 		return ""
 	}
 	c.srv.cfg.Logger.Warn("Client sending commands before auth: client: " + c.name)
-	c.refused(c.caller, command)
+	c.auditRefusal(c.caller, command)
 	return api.ErrAuthRequired
 }
 
-// refused logs a command of a caller without a level.
-func (c *conn) refused(caller, command string) {
+// auditRefusal logs a command of a caller without a level.
+func (c *conn) auditRefusal(caller, command string) {
 	c.srv.cfg.Audit.Refused(access.Caller{
 		Name: cmp.Or(caller, access.Anonymous),
 		Addr: c.name,

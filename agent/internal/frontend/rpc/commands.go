@@ -15,8 +15,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// Backend is a backend.Session. Its methods are called from many goroutines at a time. The client gets the text of their errors, so
-// Serf's texts must come from here. If the context ends, the client has disconnected or the server closes.
+// Backend is a backend.Session. Its methods are called from many goroutines at a time. The client
+// gets the text of their errors, so Serf's texts must come from here. If the context ends, the client
+// has disconnected or the server closes.
 type Backend interface {
 	// View returns the store of the members.
 	View() (*view.Store, error)
@@ -36,8 +37,8 @@ type Backend interface {
 	UserEvent(name string, payload []byte, coalesce bool) error
 	// UpdateTags deletes the tags named in del, then sets those in set.
 	UpdateTags(ctx context.Context, set map[string]string, del []string) error
-	// Query starts a query. The channel has the acks and responses, then one record of type api.QueryRecordDone, and is then
-	// closed. After ctx has ended, the channel is not read any more.
+	// Query starts a query. The channel has the acks and responses, then one record of type
+	// api.QueryRecordDone, and is then closed. After ctx has ended, the channel is not read any more.
 	Query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error)
 	// Keys carries out a key command. If it fails, the response has the results so far.
 	Keys(ctx context.Context, command, key string) (api.KeyResponse, error)
@@ -109,28 +110,28 @@ type Backend interface {
 
 // commands has all commands by name. It is never modified.
 var commands = map[string]command{
-	api.CommandHandshake:       with((*conn).handshake),
-	api.CommandAuth:            with((*conn).authenticate),
-	api.CommandEvent:           with((*conn).userEvent),
-	api.CommandForceLeave:      with((*conn).forceLeave),
-	api.CommandJoin:            with((*conn).join),
-	api.CommandMembers:         plain((*conn).listMembers),
-	api.CommandMembersFiltered: with((*conn).filterMembers),
-	api.CommandTags:            with((*conn).updateTags),
-	api.CommandStream:          waits(with((*conn).startStream), nil),
-	api.CommandMonitor:         waits(with((*conn).startMonitor), nil),
-	api.CommandStop:            with((*conn).stopStream),
-	api.CommandLeave:           plain((*conn).leave),
-	api.CommandQuery:           with((*conn).startQuery),
-	api.CommandRespond:         with((*conn).respond),
+	api.CommandHandshake:       withBody((*conn).handshake),
+	api.CommandAuth:            withBody((*conn).authenticate),
+	api.CommandEvent:           withBody((*conn).userEvent),
+	api.CommandForceLeave:      withBody((*conn).forceLeave),
+	api.CommandJoin:            withBody((*conn).join),
+	api.CommandMembers:         withoutBody((*conn).listMembers),
+	api.CommandMembersFiltered: withBody((*conn).filterMembers),
+	api.CommandTags:            withBody((*conn).updateTags),
+	api.CommandStream:          waits(withBody((*conn).startStream), nil),
+	api.CommandMonitor:         waits(withBody((*conn).startMonitor), nil),
+	api.CommandStop:            withBody((*conn).stopStream),
+	api.CommandLeave:           withoutBody((*conn).leave),
+	api.CommandQuery:           withBody((*conn).startQuery),
+	api.CommandRespond:         withBody((*conn).respond),
 	api.CommandInstallKey:      changeKey(api.CommandInstallKey),
 	api.CommandUseKey:          changeKey(api.CommandUseKey),
 	api.CommandRemoveKey:       changeKey(api.CommandRemoveKey),
-	api.CommandListKeys:        plain(func(c *conn) answer { return c.keys(api.CommandListKeys, "") }),
-	api.CommandStats:           plain(func(c *conn) answer { return result(c.backend.Stats()) }),
-	api.CommandGetCoordinate:   with((*conn).coordinate),
+	api.CommandListKeys:        withoutBody(func(c *conn) answer { return c.keys(api.CommandListKeys, "") }),
+	api.CommandStats:           withoutBody(func(c *conn) answer { return result(c.backend.Stats()) }),
+	api.CommandGetCoordinate:   withBody((*conn).coordinate),
 
-	api.CommandWatch:         waits(with((*conn).startWatch), nil),
+	api.CommandWatch:         waits(withBody((*conn).startWatch), nil),
 	api.CommandEventReceipts: call(Backend.EventReceipts),
 	api.CommandCheckKey:      call(Backend.CheckKey),
 	api.CommandWhy:           call(Backend.Why),
@@ -209,15 +210,15 @@ type command struct {
 
 // call returns a command that passes its request to the backend and returns the response.
 func call[Req, Resp any](method func(Backend, context.Context, Req) (Resp, error)) command {
-	return with(func(c *conn, _ uint64, req Req) answer {
+	return withBody(func(c *conn, _ uint64, req Req) answer {
 		return result(method(c.backend, c.ctx, req))
 	})
 }
 
 func result[Resp any](resp Resp, err error) answer { return answer{err: err, body: resp} }
 
-// with returns a command whose body is a Req.
-func with[Req any](run func(c *conn, seq uint64, req Req) answer) command {
+// withBody returns a command whose body is a Req.
+func withBody[Req any](run func(c *conn, seq uint64, req Req) answer) command {
 	return command{
 		body: true,
 		run: func(c *conn, h api.RequestHeader, body []byte) (answer, error) {
@@ -230,8 +231,8 @@ func with[Req any](run func(c *conn, seq uint64, req Req) answer) command {
 	}
 }
 
-// plain returns a command without a body.
-func plain(run func(c *conn) answer) command {
+// withoutBody returns a command without a body.
+func withoutBody(run func(c *conn) answer) command {
 	return command{run: func(c *conn, _ api.RequestHeader, _ []byte) (answer, error) { return run(c), nil }}
 }
 
@@ -243,7 +244,7 @@ func (c *conn) handshake(_ uint64, req api.HandshakeRequest) answer {
 		return answer{err: api.ErrHandshakeDone}
 	}
 	c.greeted = true
-	c.become(c.identify(""))
+	c.setCaller(c.identify(""))
 	return answer{}
 }
 
@@ -254,10 +255,10 @@ func (c *conn) authenticate(_ uint64, req api.AuthRequest) answer {
 	}
 	if caller.Level == access.None {
 		c.srv.cfg.Logger.Warn("Client with an invalid authentication token: client: "+c.name, "caller", caller.Name)
-		c.refused(caller.Name, api.CommandAuth)
+		c.auditRefusal(caller.Name, api.CommandAuth)
 		return answer{err: api.ErrInvalidToken, detail: caller.Expiry()}
 	}
-	c.become(client, caller)
+	c.setCaller(client, caller)
 	return answer{}
 }
 
@@ -278,6 +279,7 @@ func (c *conn) updateTags(_ uint64, req api.TagsRequest) answer {
 	return answer{err: c.backend.UpdateTags(c.ctx, req.Tags, req.DeleteTags)}
 }
 
+// leave leaves the cluster. After the answer, it signals Server.Left, even if the leave has failed.
 func (c *conn) leave() answer {
 	err := c.backend.Leave(c.ctx)
 	if access.Denied(err) {
@@ -287,12 +289,15 @@ func (c *conn) leave() answer {
 	if err != nil {
 		c.srv.cfg.Logger.Error("leave failed: " + err.Error())
 	}
-	return answer{err: err, then: func() { c.srv.leftOnce.Do(func() { close(c.srv.left) }) }}
+	signalLeft := func() {
+		c.srv.leftOnce.Do(func() { close(c.srv.left) })
+	}
+	return answer{err: err, afterReply: signalLeft}
 }
 
 // changeKey returns a command that changes the gossip keys.
 func changeKey(name string) command {
-	return with(func(c *conn, _ uint64, req api.KeyRequest) answer { return c.keys(name, req.Key) })
+	return withBody(func(c *conn, _ uint64, req api.KeyRequest) answer { return c.keys(name, req.Key) })
 }
 
 // keys sends the body even on error, and in it a map of messages even if there are none, as Serf does.
@@ -315,5 +320,6 @@ func (c *conn) coordinate(_ uint64, req api.CoordinateRequest) answer {
 // reserved reports whether a query name belongs to Serf. Clients may send a ping without payload
 // (Serf reference 2.10).
 func reserved(req api.QueryRequest) bool {
-	return strings.HasPrefix(req.Name, "_serf_") && (req.Name != "_serf_ping" || len(req.Payload) > 0)
+	plainPing := req.Name == "_serf_ping" && len(req.Payload) == 0
+	return strings.HasPrefix(req.Name, "_serf_") && !plainPing
 }

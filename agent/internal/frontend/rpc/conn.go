@@ -21,23 +21,24 @@ const (
 	maxHeader = 4 << 10 // bytes of a request header
 	// writeChunk is how many bytes a client must read within Config.WriteTimeout.
 	writeChunk = 256 << 10
-	// lastGasp is the time limit for the last answer of a connection that is closed.
-	lastGasp = 250 * time.Millisecond
+	// closeGrace is the time limit for the last answer of a connection that is closed.
+	closeGrace = 250 * time.Millisecond
 )
 
-// conn is one client. The goroutine of serve reads. That one and those of streams write.
+// conn is the connection of one client. Only the goroutine of serve reads from it. The goroutines of
+// streams and queries also write to it.
 type conn struct {
 	srv    *Server
 	nc     net.Conn
 	name   string // for the log
-	client string // see clientOf
+	client string // the IP address, for the limit per client
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	// Only serve uses these.
 	in       *frame.Reader
 	greeted  bool         // the handshake is done
-	caller   string       // its name
+	caller   string       // the name of the caller
 	level    access.Level // what the client may do after the handshake
 	backend  Backend      // for this client; nil before the handshake
 	unwatch  func()       // stops watching the token
@@ -48,7 +49,7 @@ type conn struct {
 
 	mu        sync.Mutex
 	closing   bool
-	answering bool      // see revoke
+	answering bool      // the current answer is sent even if the client's rights are revoked
 	idle      time.Time // since when the connection waits for a request; zero if it has one
 	waiting   bool      // its request is one that waits for changes
 	streams   streams
@@ -76,12 +77,16 @@ func newConn(s *Server, nc net.Conn) *conn {
 // serve handles requests until the client closes the connection, a request ends it, or the server
 // closes.
 func (c *conn) serve() {
-	c.readDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
+	c.setReadDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
 	if c.handshakeTLS() {
 		c.srv.cfg.Logger.Info("Accepted client: " + c.name)
-		for c.ctx.Err() == nil && c.request() {
+		for c.ctx.Err() == nil {
+			if !c.serveRequest() {
+				break
+			}
 		}
 	}
+
 	c.unwatch()
 	c.cancel()
 	c.tasks.Wait()
@@ -107,11 +112,11 @@ func (c *conn) shutdown() {
 	c.cancel()
 	// On a closed connection these fail, which does not matter.
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	_ = c.nc.SetWriteDeadline(time.Now().Add(lastGasp))
+	_ = c.nc.SetWriteDeadline(time.Now().Add(closeGrace))
 }
 
-// readDeadline sets the deadline for reading; the zero time means none.
-func (c *conn) readDeadline(t time.Time) {
+// setReadDeadline sets the deadline for reading; the zero time means none.
+func (c *conn) setReadDeadline(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closing {
@@ -126,27 +131,40 @@ func (c *conn) linger() {
 	if !ok || half.CloseWrite() != nil {
 		return
 	}
-	if c.nc.SetReadDeadline(time.Now().Add(lastGasp)) == nil {
+	if c.nc.SetReadDeadline(time.Now().Add(closeGrace)) == nil {
 		_, _ = io.CopyN(io.Discard, c.nc, int64(c.srv.cfg.MaxBody)) // until the client closes it
 	}
 }
 
-// request reads a request and answers it. It returns false if it was the last one.
-func (c *conn) request() bool {
-	if c.level > access.None {
-		c.readDeadline(time.Time{})
+// awaitRequest waits for the first byte of a request. It returns false if the connection has ended.
+//
+// A client with a level may wait without a limit, and then has RequestTimeout for the request. For any
+// other client, the deadline for the handshake and authentication stays in force.
+func (c *conn) awaitRequest() bool {
+	authorized := c.level > access.None
+	if authorized {
+		c.setReadDeadline(time.Time{})
 	}
 	c.setIdle(true)
 	if err := c.in.Wait(); err != nil {
-		c.hungUp(err)
+		c.logDisconnect(err)
 		return false
 	}
+
 	// Clients without a level stay idle, so that their unfinished requests cannot lock out others.
-	if !c.setIdle(c.level == access.None) {
+	if open := c.setIdle(!authorized); !open {
 		return false
 	}
-	if c.level > access.None {
-		c.readDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
+	if authorized {
+		c.setReadDeadline(time.Now().Add(c.srv.cfg.RequestTimeout))
+	}
+	return true
+}
+
+// serveRequest reads one request and answers it. It returns false if the connection must end.
+func (c *conn) serveRequest() bool {
+	if !c.awaitRequest() {
+		return false
 	}
 
 	raw, err := c.in.Next(nil, maxHeader)
@@ -158,6 +176,7 @@ func (c *conn) request() bool {
 		c.srv.cfg.Logger.Error(fmt.Sprintf("failed to decode request header: %v: client: %s", err, c.name))
 		return false
 	}
+
 	// Some client libraries send an empty map behind every command. Serf handles it as a repetition
 	// of the last command, and the libraries ignore the second answer.
 	stray := c.bodyless && h.Command == ""
@@ -166,11 +185,14 @@ func (c *conn) request() bool {
 		return true
 	}
 
+	// A missing handshake or an unknown command ends the connection.
 	refusal := c.refusal(h.Command)
 	if refusal == api.ErrHandshakeRequired || refusal == api.ErrUnsupportedCommand {
 		c.reply(h.Seq, answer{err: refusal})
 		return false
 	}
+
+	// After any other refusal, the connection goes on, so the body must be read first.
 	cmd := commands[h.Command]
 	c.bodyless = !cmd.body
 	var body []byte
@@ -182,15 +204,16 @@ func (c *conn) request() bool {
 	if refusal != "" {
 		return c.reply(h.Seq, answer{err: refusal})
 	}
+
 	metrics.IncrCounter([]string{"agent", "ipc", "command"}, 1)
 	a, err := c.run(cmd, h, body)
 	if err != nil {
 		return c.undecodable(h, err)
 	}
 	ok := c.reply(h.Seq, a)
-	c.setAnswering(false)
-	if a.then != nil {
-		a.then()
+	c.setAnswering(false) // from here on, a revocation closes the connection at once
+	if a.afterReply != nil {
+		a.afterReply()
 	}
 	return ok
 }
@@ -208,11 +231,12 @@ func (c *conn) refusal(command string) api.ProtocolError {
 	return c.permit(command)
 }
 
-// hungUp logs why there is no further request, unless the client has just closed the connection.
-func (c *conn) hungUp(err error) {
+// logDisconnect logs why there is no further request, unless the client has just closed the connection.
+func (c *conn) logDisconnect(err error) {
 	var ne net.Error
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe), c.ctx.Err() != nil:
+		// The client or the server has closed the connection, which is normal.
 	case errors.As(err, &ne) && ne.Timeout():
 		c.srv.cfg.Logger.Warn("Closed client that neither shook hands nor authenticated: " + c.name)
 	default:
@@ -230,10 +254,10 @@ func (c *conn) undecodable(h api.RequestHeader, err error) bool {
 
 // answer is the result of a command.
 type answer struct {
-	err    error
-	detail string // of err
-	body   any    // nil: none; []byte: already encoded
-	then   func() // called after the answer was written, or could not be
+	err        error
+	detail     string // of err
+	body       any    // nil: none; []byte: already encoded
+	afterReply func() // called after the answer was written, or could not be
 }
 
 // reply writes an answer.
@@ -245,40 +269,18 @@ func (c *conn) reply(seq uint64, a answer) bool {
 	return c.send(api.ResponseHeader{Seq: seq, Error: text, Detail: a.detail}, a.body)
 }
 
-// record writes a record of the stream that the request with this number started.
-func (c *conn) record(seq uint64, body any) bool {
+// sendRecord writes a record of the stream that the request with this number started.
+func (c *conn) sendRecord(seq uint64, body any) bool {
 	return c.send(api.ResponseHeader{Seq: seq}, body)
 }
 
-// send writes header and body together. If that fails, it closes the connection and returns false.
+// send writes header and body together. body is nil, encoded bytes, or a value to encode. If send
+// fails, it closes the connection and returns false.
 func (c *conn) send(h api.ResponseHeader, body any) bool {
 	c.writing.Lock()
 	defer c.writing.Unlock()
-	msg, err := frame.Append(c.out[:0], h)
-	var tail []byte
-	switch body := body.(type) {
-	case nil:
-	case []byte:
-		if len(body) > writeChunk {
-			tail = body // shared, and too large to copy
-		} else {
-			msg = append(msg, body...)
-		}
-	default:
-		if err == nil {
-			msg, err = frame.Append(msg, body)
-		}
-	}
-	if cap(msg) <= writeChunk {
-		c.out = msg
-	}
-	if err == nil {
-		err = c.write(msg)
-	}
-	if err == nil {
-		err = c.write(tail)
-	}
-	if err != nil {
+
+	if err := c.writeMessage(h, body); err != nil {
 		if c.ctx.Err() == nil {
 			c.srv.cfg.Logger.Warn(fmt.Sprintf("Failed to write, closing client: %v: client: %s", err, c.name))
 		}
@@ -288,11 +290,44 @@ func (c *conn) send(h api.ResponseHeader, body any) bool {
 	return true
 }
 
+// writeMessage encodes and writes the message of send. The caller holds c.writing.
+func (c *conn) writeMessage(h api.ResponseHeader, body any) error {
+	msg, err := frame.Append(c.out[:0], h)
+	var largeBody []byte // written after msg: it is shared, and too large to copy
+	switch body := body.(type) {
+	case nil: // only the header
+	case []byte:
+		if len(body) > writeChunk {
+			largeBody = body
+		} else {
+			msg = append(msg, body...)
+		}
+	default:
+		if err == nil {
+			msg, err = frame.Append(msg, body)
+		}
+	}
+
+	// Keep the buffer for the next message, unless it has grown large.
+	if cap(msg) <= writeChunk {
+		c.out = msg
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := c.write(msg); err != nil {
+		return err
+	}
+	return c.write(largeBody)
+}
+
+// write sends b in chunks, each with its own deadline.
 func (c *conn) write(b []byte) error {
 	for len(b) > 0 {
 		chunk := b[:min(len(b), writeChunk)]
 		b = b[len(chunk):]
-		c.writeDeadline()
+		c.extendWriteDeadline()
 		if _, err := c.nc.Write(chunk); err != nil {
 			return err
 		}
@@ -300,7 +335,7 @@ func (c *conn) write(b []byte) error {
 	return nil
 }
 
-func (c *conn) writeDeadline() {
+func (c *conn) extendWriteDeadline() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.closing { // otherwise shutdown has set it

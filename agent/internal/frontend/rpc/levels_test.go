@@ -47,5 +47,5 @@ func TestLevelOfEachCommand(t *testing.T) {
 func denied(c *conn, command string) bool {
 	defer func() { _ = recover() }()
 	a, _ := c.run(commands[command], api.RequestHeader{}, []byte{0x80}) // an empty map
-	return errors.Is(a.err, api.ErrAuthRequired) && a.body == nil && a.then == nil
+	return errors.Is(a.err, api.ErrAuthRequired) && a.body == nil && a.afterReply == nil
 }

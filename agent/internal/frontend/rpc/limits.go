@@ -19,22 +19,30 @@ func clientOf(nc net.Conn) string {
 	return addr
 }
 
-// admit adds a connection, or returns false if there is no room for it. At a limit, the longest idle connection of the client with the
-// most connections is closed: clients that keep connections open, or forget them, must not lock out others. The caller holds s.mu.
+// admit adds a connection, or returns false if there is no room for it. The caller holds s.mu.
 func (s *Server) admit(c *conn) bool {
-	if len(s.conns) >= s.cfg.MaxPerClient { // below that, no limit can be reached
-		count := s.perClient()
-		switch {
-		case count[c.client] >= s.cfg.MaxPerClient+s.cfg.Reserve:
-			count = map[string]int{c.client: count[c.client]} // it makes room for itself
-		case len(s.conns) < s.cfg.MaxConns+s.cfg.Reserve:
-			count = nil
-		}
-		if count != nil && !s.closeIdle(count) {
-			return false
-		}
+	if !s.makeRoom(c.client) {
+		return false
 	}
 	s.conns[c] = struct{}{}
+	return true
+}
+
+// makeRoom reports whether a client may have one more connection. At a limit, it closes an idle one:
+// clients that keep connections open, or forget them, must not lock out others. The caller holds s.mu.
+func (s *Server) makeRoom(client string) bool {
+	if len(s.conns) < s.cfg.MaxPerClient { // no limit can be reached
+		return true
+	}
+
+	count := s.perClient()
+	if count[client] >= s.cfg.MaxPerClient+s.cfg.Reserve {
+		// The client is at its own limit, so one of its own connections must go.
+		return s.closeIdle(map[string]int{client: count[client]})
+	}
+	if len(s.conns) >= s.cfg.MaxConns+s.cfg.Reserve {
+		return s.closeIdle(count)
+	}
 	return true
 }
 
@@ -54,11 +62,15 @@ func waits(cmd command, empty any) command {
 	}
 }
 
-// admitWaiting marks a connection as waiting, unless the others that wait have reached a limit.
+// admitWaiting marks a connection as waiting for changes. It returns false if the waiting connections
+// of all clients, or of this one, have reached their limit. That keeps the reserve free.
 func (s *Server) admitWaiting(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.conns) > s.cfg.MaxPerClient && !c.isWaiting() {
+
+	// A connection that waits already needs no further place.
+	limitPossible := len(s.conns) > s.cfg.MaxPerClient
+	if limitPossible && !c.isWaiting() {
 		all := 0
 		own := 0
 		for other := range s.conns {
@@ -74,6 +86,7 @@ func (s *Server) admitWaiting(c *conn) bool {
 			return false
 		}
 	}
+
 	c.setWaiting(true)
 	return true
 }
@@ -91,11 +104,13 @@ func (c *conn) isWaiting() bool {
 }
 
 func (s *Server) limitError() error {
-	return fmt.Errorf("too many RPC connections are in use: the limits are %d, and %d for one address", s.cfg.MaxConns, s.cfg.MaxPerClient)
+	return fmt.Errorf("too many RPC connections are in use: the limits are %d, and %d for one address",
+		s.cfg.MaxConns, s.cfg.MaxPerClient)
 }
 
 func (s *Server) logRefusal(c *conn) {
-	s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name, "limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
+	s.cfg.Logger.Warn("Refused client, all connections are in use: "+c.name,
+		"limit", s.cfg.MaxConns, "per_client", s.cfg.MaxPerClient)
 }
 
 // A connection without room waits refusalTime for its first request, whose answer names the limits.
@@ -110,12 +125,18 @@ func (s *Server) refuse(c *conn) {
 	defer s.wg.Done()
 	ctx, cancel := context.WithTimeout(s.ctx, refusalTime)
 	context.AfterFunc(ctx, c.abort)
+
 	var h api.RequestHeader
-	if raw, err := c.in.Next(nil, maxHeader); err == nil && frame.Decode(raw, &h) == nil {
+	raw, err := c.in.Next(nil, maxHeader)
+	if err == nil {
+		err = frame.Decode(raw, &h)
+	}
+	if err == nil {
 		c.reply(h.Seq, answer{err: s.limitError()})
 		c.linger()
 	}
 	cancel()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refusing--
@@ -133,8 +154,9 @@ func (s *Server) perClient() map[string]int {
 	return count
 }
 
-// closeIdle closes the longest idle connection of the client with the most connections that has any; clients without a count are
-// left alone. The caller holds s.mu.
+// closeIdle closes one idle connection, and reports whether it did. It prefers the client with the
+// most connections, and then the connection that has been idle longest. count has the number of
+// connections by client; clients that it lacks are left alone. The caller holds s.mu.
 func (s *Server) closeIdle(count map[string]int) bool {
 	var victim *conn
 	var since time.Time
@@ -143,18 +165,29 @@ func (s *Server) closeIdle(count map[string]int) bool {
 		if !ok || count[c.client] == 0 {
 			continue
 		}
-		if victim == nil || count[c.client] > count[victim.client] || count[c.client] == count[victim.client] && idle.Before(since) {
-			victim = c
-			since = idle
+		if victim != nil {
+			hasMore := count[c.client] > count[victim.client]
+			winsTie := count[c.client] == count[victim.client] && idle.Before(since)
+			if !hasMore && !winsTie {
+				continue
+			}
 		}
+		victim = c
+		since = idle
 	}
-	if victim == nil || !victim.closeIfIdle() {
+
+	if victim == nil {
+		return false
+	}
+	if closed := victim.closeIfIdle(); !closed { // a request has just arrived
 		return false
 	}
 	delete(s.conns, victim)
+
 	s.evicted++
 	if now := time.Now(); now.Sub(s.evictionLogged) >= evictionLogPause {
-		s.cfg.Logger.Warn("Closed the longest idle client to make room: "+victim.name, "idle", now.Sub(since).Round(time.Millisecond),
+		s.cfg.Logger.Warn("Closed the longest idle client to make room: "+victim.name,
+			"idle", now.Sub(since).Round(time.Millisecond),
 			"connections", len(s.conns)+1, "closed", s.evicted)
 		s.evictionLogged = now
 		s.evicted = 0
@@ -162,7 +195,8 @@ func (s *Server) closeIdle(count map[string]int) bool {
 	return true
 }
 
-// setIdle notes that the connection waits for a request, or has one. It returns false if the connection was closed in the meantime.
+// setIdle notes that the connection waits for a request, or has one. It returns false if the
+// connection was closed in the meantime.
 func (c *conn) setIdle(idle bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -173,7 +207,8 @@ func (c *conn) setIdle(idle bool) bool {
 	return !c.closing
 }
 
-// idleSince returns since when the connection has had no request; ok is false if it has one, or streams and queries.
+// idleSince returns since when the connection has had no request; ok is false if it has
+// one, or streams and queries.
 func (c *conn) idleSince() (since time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

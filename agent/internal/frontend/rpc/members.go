@@ -37,7 +37,7 @@ func (m *memberCache) answer(snap *view.Snapshot) answer {
 	return answer{body: m.body}
 }
 
-// listed returns the members, if a client asks for it with the external nodes.
+// listed returns the members. If external is set, it includes the external nodes.
 func listed(snap *view.Snapshot, external bool) []*view.Member {
 	if external {
 		return snap.Nodes()
@@ -69,7 +69,9 @@ func convert(members []*view.Member, marks view.Marks) []api.Member {
 // feed returns the newest snapshot, and how to wait for the next.
 type feed func() (*view.Snapshot, sites.Changes)
 
-// openFeed returns the nodes of a site, or those of this one with the failover of some services.
+// openFeed returns a feed of the nodes of a site; "" is this one. If failover names services, the feed
+// has this site's nodes and those that the services fail over to. external and allSites are the
+// options of the request: see api.WatchRequest. With an error, the feed must not be called.
 func (c *conn) openFeed(datacenter string, failover []string, external, allSites bool) (feed, error) {
 	if len(failover) == 0 {
 		members, err := c.backend.SiteView(datacenter)
@@ -78,6 +80,7 @@ func (c *conn) openFeed(datacenter string, failover []string, external, allSites
 			return snap, sites.Changes{Local: newer}
 		}, err
 	}
+
 	if datacenter != "" || !external {
 		return nil, errors.New("failover requires External, and cannot be combined with Datacenter")
 	}
@@ -96,25 +99,34 @@ func (c *conn) listMembers() answer {
 	return c.srv.members.answer(members.Load())
 }
 
+// filterMembers lists the members that match a request. An error also has a body, because clients
+// always read one.
 func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 	if err := c.backend.SeeSiteServices(req.Datacenter, service.OfTagFilter(req.Tags)...); err != nil {
 		return answer{err: err, body: api.MembersResponse{}}
 	}
-	source, err := c.openFeed(req.Datacenter, req.Failover, req.External, false)
+	const allSites = false // only a watch has this option
+	source, err := c.openFeed(req.Datacenter, req.Failover, req.External, allSites)
 	if err != nil {
 		return answer{err: err, body: api.MembersResponse{}}
 	}
 	snap, _ := source()
+
 	f, err := newMemberFilter(req)
 	if err != nil {
-		// Serf hangs up. Its clients take an error, too, but always read a body.
+		// Serf closes the connection here, but its clients also accept an error.
 		c.srv.cfg.Logger.Warn(err.Error())
 		return answer{err: err, body: response(snap, nil)}
 	}
+
+	// The plain list of all members of this site is cached.
 	nodes := listed(snap, req.External)
-	if f.all() && !req.NoServices && len(nodes) == len(snap.Members) && req.Datacenter == "" && len(req.Failover) == 0 {
+	unfiltered := f.all() && !req.NoServices
+	onlyLocalMembers := len(nodes) == len(snap.Members) && req.Datacenter == "" && len(req.Failover) == 0
+	if unfiltered && onlyLocalMembers {
 		return c.srv.members.answer(snap)
 	}
+
 	var found []*view.Member
 	for _, m := range nodes {
 		if f.match(m) {

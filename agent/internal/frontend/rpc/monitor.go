@@ -5,7 +5,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/logs"
 )
 
-// startMonitor subscribes to log lines: those in the ring, then new ones.
+// startMonitor streams log lines: first the recent ones that the log has kept, then new ones. The
+// stream starts after the answer is written. A slow client loses lines, which is logged.
 func (c *conn) startMonitor(seq uint64, req api.MonitorRequest) answer {
 	ring, err := c.backend.Log()
 	if err != nil {
@@ -15,23 +16,27 @@ func (c *conn) startMonitor(seq uint64, req api.MonitorRequest) answer {
 	if err != nil {
 		return answer{err: err} // Serf's text
 	}
-	ctx, st, err := c.addStream(seq, true)
+
+	ctx, st, err := c.addStream(seq, logMonitor)
 	if err != nil {
 		return answer{err: err}
 	}
 	lines := ring.Subscribe(level)
-	return answer{then: func() {
+
+	return answer{afterReply: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)
 			defer lines.Close()
-			told := overflow{conn: c, what: "logs"}
+
+			drops := dropLog{conn: c, what: "logs"}
 			for {
 				select {
 				case line := <-lines.C():
-					if !c.record(seq, api.LogRecord{Log: line}) {
+					if !c.sendRecord(seq, api.LogRecord{Log: line}) {
 						return
 					}
-					told.add(lines.Dropped() - told.lost)
+					newlyDropped := lines.Dropped() - drops.lost
+					drops.add(newlyDropped)
 				case <-ctx.Done():
 					return
 				}

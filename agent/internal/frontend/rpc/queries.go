@@ -12,6 +12,7 @@ func (c *conn) startQuery(seq uint64, req api.QueryRequest) answer {
 	if reserved(req) {
 		return answer{err: api.ErrReservedQuery}
 	}
+
 	if !c.addTask() {
 		return answer{err: errTooMany}
 	}
@@ -20,13 +21,18 @@ func (c *conn) startQuery(seq uint64, req api.QueryRequest) answer {
 		c.removeTask()
 		return answer{err: err}
 	}
-	return answer{then: func() {
+
+	// The records must follow the answer to the request.
+	return answer{afterReply: func() {
 		c.tasks.Go(func() {
 			defer c.removeTask()
 			for {
 				select {
 				case r, ok := <-records:
-					if !ok || !c.record(seq, r) {
+					if !ok { // the query is done
+						return
+					}
+					if !c.sendRecord(seq, r) {
 						return
 					}
 				case <-c.ctx.Done():
@@ -37,6 +43,7 @@ func (c *conn) startQuery(seq uint64, req api.QueryRequest) answer {
 	}}
 }
 
+// addTask counts a query towards maxTasks. It returns false at that limit.
 func (c *conn) addTask() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,18 +76,26 @@ type pendingQueries struct {
 func (c *conn) addQuery(q *event.Query) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	p := &c.queries
 	if p.byID == nil {
 		p.byID = make(map[uint64]*event.Query)
 		p.first = 1
 	}
+
+	// Forget the oldest queries while they have expired, or while there is no room for one more. Most
+	// queries expire in the order of their IDs.
 	now := time.Now()
-	for ; p.first <= p.last; p.first++ { // most deadlines are in this order
-		if old := p.byID[p.first]; old != nil && now.Before(old.Deadline) && p.last-p.first < maxPending-1 {
+	for ; p.first <= p.last; p.first++ {
+		oldest := p.byID[p.first]
+		answerable := oldest != nil && now.Before(oldest.Deadline)
+		hasRoom := p.last-p.first < maxPending-1
+		if answerable && hasRoom {
 			break
 		}
 		delete(p.byID, p.first)
 	}
+
 	p.last++
 	p.byID[p.last] = q
 	return p.last
@@ -95,5 +110,7 @@ func (c *conn) respond(_ uint64, req api.RespondRequest) answer {
 		q = nil
 	}
 	c.mu.Unlock()
+
+	// For an unknown or expired query, q is nil, and the backend returns the error.
 	return answer{err: c.backend.Respond(q, req.Payload)}
 }

@@ -32,9 +32,9 @@ type Config struct {
 	Access func(access.Client) access.Caller
 	// Watch is that of access.Guard. A connection is closed when its rights change. Optional.
 	Watch func(access.Client, access.Caller, func()) (stop func())
-	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a limit, the longest idle connection is
-	// closed to make room. If none is idle, the new connection is refused. Defaults: 1024 or what the limit of open
-	// files allows, and half of MaxConns.
+	// MaxConns and MaxPerClient limit the connections of all clients and of one IP address. At a
+	// limit, the longest idle connection is closed to make room. If none is idle, the new connection
+	// is refused. Defaults: 1024 or what the limit of open files allows, and half of MaxConns.
 	MaxConns, MaxPerClient int
 	// Reserve is the number of connections above both limits. Clients that wait for changes cannot use
 	// them up, so that results of checks and commands of operators get through. Default: 64 or what the
@@ -97,6 +97,7 @@ func New(cfg Config, open func(access.Caller) Backend) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
+
 	s := &Server{
 		cfg:       cfg,
 		open:      open,
@@ -119,6 +120,7 @@ func (s *Server) Serve(l net.Listener) error {
 		return l.Close()
 	}
 	defer s.untrack(l)
+
 	const maxPause = time.Second
 	pause := time.Duration(0)
 	for {
@@ -133,14 +135,16 @@ func (s *Server) Serve(l net.Listener) error {
 		case !temporary(err):
 			return err
 		}
+
+		// The process may be out of file descriptors. Free one, and retry with a growing pause.
 		s.mu.Lock()
-		s.closeIdle(s.perClient()) // that frees a file descriptor
+		s.closeIdle(s.perClient())
 		s.mu.Unlock()
 		pause = min(max(2*pause, 5*time.Millisecond), maxPause)
 		s.cfg.Logger.Error("Failed to accept client: "+err.Error(), "retry_in", pause)
 		select {
 		case <-time.After(pause):
-		case <-s.ctx.Done():
+		case <-s.ctx.Done(): // the next Accept fails, and ends the loop
 		}
 	}
 }
@@ -171,27 +175,33 @@ func (s *Server) untrack(l net.Listener) {
 	s.wg.Done()
 }
 
-// accept starts the goroutine of a connection, or rejects it.
+// accept starts the goroutine of a new connection. If there is no room, the client gets an error that
+// names the limits. If too many clients wait for that error already, the connection is just closed.
 func (s *Server) accept(nc net.Conn) {
 	metrics.IncrCounter([]string{"agent", "ipc", "accept"}, 1)
 	c := newConn(s, nc)
+
 	s.mu.Lock()
 	closed := s.ctx.Err() != nil
-	admitted := !closed && s.admit(c)
-	told := !closed && !admitted && s.refusing < descriptors.RPCRefused.Cap(maxRefusing)
-	if told {
+	admitted := false
+	if !closed {
+		admitted = s.admit(c)
+	}
+	sendRefusal := !closed && !admitted && s.refusing < descriptors.RPCRefused.Cap(maxRefusing)
+	if sendRefusal {
 		s.refusing++
 	}
-	if admitted || told {
+	if admitted || sendRefusal {
 		s.wg.Add(1)
 	}
 	s.mu.Unlock()
+
 	switch {
 	case closed:
 		c.abort()
 	case !admitted:
 		s.logRefusal(c)
-		if told {
+		if sendRefusal {
 			go s.refuse(c)
 		} else {
 			c.abort()

@@ -33,10 +33,18 @@ type stream struct {
 	monitor bool
 }
 
-// addStream registers a stream. The caller must start it or remove it.
+// The values of the parameter monitor of addStream. A connection can have only one log monitor.
+const (
+	logMonitor     = true
+	ordinaryStream = false
+)
+
+// addStream registers a stream under the number of its request. ctx ends when the stream is stopped.
+// The caller must start the stream or remove it.
 func (c *conn) addStream(seq uint64, monitor bool) (ctx context.Context, st *stream, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	switch {
 	case monitor && c.streams.monitor:
 		return nil, nil, api.ErrMonitorExists
@@ -45,6 +53,7 @@ func (c *conn) addStream(seq uint64, monitor bool) (ctx context.Context, st *str
 	case c.streams.tasks >= maxTasks:
 		return nil, nil, errTooMany
 	}
+
 	if c.streams.running == nil {
 		c.streams.running = make(map[uint64]*stream)
 	}
@@ -71,24 +80,27 @@ func (c *conn) removeStream(seq uint64, st *stream) {
 // streamed returns a command that begins a stream. The method returns the function that sends the
 // records. Unlike a call, that function notices at once when the client is gone.
 func streamed[Req, Record any](method func(Backend, Req) (func(context.Context, func(Record)), error)) command {
-	return with(func(c *conn, seq uint64, req Req) answer {
+	return withBody(func(c *conn, seq uint64, req Req) answer {
 		run, err := method(c.backend, req)
 		if err != nil {
 			return answer{err: err}
 		}
-		ctx, st, err := c.addStream(seq, false)
+
+		ctx, st, err := c.addStream(seq, ordinaryStream)
 		if err != nil {
+			// Run the stream with an ended context, so that it only releases what the method holds.
 			ended, cancel := context.WithCancel(c.ctx)
 			cancel()
-			run(ended, func(Record) {}) // releases what the method holds
+			run(ended, func(Record) {})
 			return answer{err: err}
 		}
-		return answer{then: func() {
+
+		return answer{afterReply: func() {
 			c.tasks.Go(func() {
 				defer c.removeStream(seq, st)
 				run(ctx, func(r Record) {
 					if ctx.Err() == nil {
-						c.record(seq, r)
+						c.sendRecord(seq, r)
 					}
 				})
 			})
@@ -113,10 +125,12 @@ func (c *conn) stopStream(_ uint64, req api.StopRequest) answer {
 type streamFilter struct {
 	events    event.Filter
 	noEvents  bool // only extensions were requested
-	revisions bool
-	dropped   bool
+	revisions bool // send a record for each new snapshot of the members
+	dropped   bool // send a record when events are lost
 }
 
+// parseStreamFilter splits a comma-separated filter into gossip's two extensions and Serf's event
+// filter.
 func parseStreamFilter(text string) (f streamFilter, err error) {
 	var rest []string
 	for _, element := range strings.Split(text, ",") {
@@ -129,6 +143,7 @@ func parseStreamFilter(text string) (f streamFilter, err error) {
 			rest = append(rest, element)
 		}
 	}
+
 	if len(rest) == 0 {
 		f.noEvents = true
 		return f, nil
@@ -147,6 +162,8 @@ func (c *conn) startStream(seq uint64, req api.StreamRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
+
+	// The caller must be allowed to see the user events and queries that it names.
 	for _, s := range f.events.Selectors() {
 		if s.Type == event.TypeUser || s.Type == event.TypeQuery {
 			if err := c.backend.SeeEvents(s.Name); err != nil {
@@ -154,6 +171,8 @@ func (c *conn) startStream(seq uint64, req api.StreamRequest) answer {
 			}
 		}
 	}
+
+	// Subscribe before the answer is sent, so that nothing after the request is missed.
 	members, err := c.backend.View()
 	if err != nil {
 		return answer{err: err}
@@ -162,14 +181,16 @@ func (c *conn) startStream(seq uint64, req api.StreamRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
-	ctx, st, err := c.addStream(seq, false)
+	ctx, st, err := c.addStream(seq, ordinaryStream)
 	if err != nil {
 		return answer{err: err}
 	}
 	_, changed := members.Watch()
-	return answer{then: func() {
+
+	return answer{afterReply: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)
+
 			var revisions sync.WaitGroup
 			defer revisions.Wait()
 			if f.revisions {
@@ -193,39 +214,47 @@ func (c *conn) streamRevisions(ctx context.Context, seq uint64, members *view.St
 		}
 		var snap *view.Snapshot
 		snap, changed = members.Watch()
-		if !c.record(seq, api.RevisionRecord{Event: api.FilterRevision, Revision: snap.Rev}) {
+		if !c.sendRecord(seq, api.RevisionRecord{Event: api.FilterRevision, Revision: snap.Rev}) {
 			return
 		}
 	}
 }
 
-// streamEvents sends the events that the filter selects. The event log is the queue: a client that is further behind than its
-// length loses the oldest events, which is logged.
+// streamEvents sends the events that the filter selects. The event log is the queue: a client that
+// is further behind than its length loses the oldest events, which is logged.
 func (c *conn) streamEvents(ctx context.Context, seq uint64, cursor *event.Cursor, f streamFilter) {
-	told := overflow{conn: c, what: "event"}
+	drops := dropLog{conn: c, what: "event"}
 	for {
 		e, err := cursor.Next(ctx)
 		var lost *event.LostError
 		switch {
 		case errors.As(err, &lost):
-			told.add(lost.Lost)
-			if f.dropped && !c.record(seq, droppedRecord{Event: filterDropped, Dropped: lost.Lost}) {
-				return
+			drops.add(lost.Lost)
+			if f.dropped {
+				if !c.sendRecord(seq, droppedRecord{Event: filterDropped, Dropped: lost.Lost}) {
+					return
+				}
 			}
 			continue
 		case err != nil: // the client, the stream or the agent ends
 			return
 		}
+
 		if !f.events.Match(e) {
 			continue
 		}
-		if body := c.eventRecord(e); body != nil && !c.record(seq, body) {
+		body := c.eventRecord(e)
+		if body == nil {
+			continue
+		}
+		if !c.sendRecord(seq, body) {
 			return
 		}
 	}
 }
 
-// eventRecord returns the body of an event's record, or nil if the protocol has none.
+// eventRecord returns the body of an event's record, or nil if the protocol has none. It registers a
+// query under a new ID, so that the client can respond.
 func (c *conn) eventRecord(e event.Event) any {
 	switch e := e.(type) {
 	case *event.Member:
@@ -251,15 +280,15 @@ func (c *conn) eventRecord(e event.Event) any {
 	}
 }
 
-// overflow logs how many records a slow client has lost, at most once a second.
-type overflow struct {
+// dropLog logs how many records a slow client has lost, at most once a second.
+type dropLog struct {
 	conn *conn
 	what string
 	lost uint64
 	last time.Time
 }
 
-func (o *overflow) add(n uint64) {
+func (o *dropLog) add(n uint64) {
 	o.lost += n
 	if n == 0 || time.Since(o.last) < time.Second {
 		return

@@ -24,11 +24,12 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	if err != nil {
 		return answer{err: err}
 	}
-	ctx, st, err := c.addStream(seq, false)
+
+	ctx, st, err := c.addStream(seq, ordinaryStream)
 	if err != nil {
 		return answer{err: err}
 	}
-	return answer{then: func() {
+	return answer{afterReply: func() {
 		c.tasks.Go(func() {
 			defer c.removeStream(seq, st)
 			c.streamChanges(ctx, seq, members, req)
@@ -36,15 +37,18 @@ func (c *conn) startWatch(seq uint64, req api.WatchRequest) answer {
 	}}
 }
 
-// streamChanges has no queue: it compares the snapshot that the client has with the newest one.
+// streamChanges sends the records of a watch until it ends. There is no queue: it compares the
+// snapshot that the client has with the newest one, so a slow client gets merged changes.
 func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req api.WatchRequest) {
 	wanted := newSelection(req)
 	sent := &view.Snapshot{}
-	var heartbeat <-chan time.Time
-	for due := true; ctx.Err() == nil; {
+	var heartbeat <-chan time.Time // restarts with each record; nil if the client wants none
+	due := true                    // the first record and heartbeats are sent even without a change
+
+	for ctx.Err() == nil {
 		snap, changed := members()
 		for record := range wanted.records(sent, snap, req, due) {
-			if !c.record(seq, record) {
+			if !c.sendRecord(seq, record) {
 				return
 			}
 			if req.Heartbeat > 0 {
@@ -53,20 +57,23 @@ func (c *conn) streamChanges(ctx context.Context, seq uint64, members feed, req 
 		}
 		sent = snap
 		due = false
+
 		select {
-		case <-changed.Local:
-		case <-changed.Sites:
+		case <-changed.Local: // compare again
+		case <-changed.Sites: // compare again
 		case <-heartbeat:
 			due = true
-		case <-ctx.Done():
+		case <-ctx.Done(): // ends the loop
 		}
 	}
 }
 
 // selection has the services of a watch.
 type selection struct {
-	names    map[string]bool // nil means all
-	failover []string        // in any case, because the instance of a tag such as role=WEB has their priority
+	names map[string]bool // nil means all
+	// failover is compared without case, because the instance of a tag such as role=WEB gets the
+	// priority of these services.
+	failover []string
 }
 
 func newSelection(req api.WatchRequest) selection {
@@ -81,11 +88,14 @@ func newSelection(req api.WatchRequest) selection {
 }
 
 func (s selection) has(i *service.Instance) bool {
-	return s.names == nil || s.names[i.Name] || slices.ContainsFunc(s.failover, func(name string) bool { return strings.EqualFold(name, i.Name) })
+	if s.names == nil || s.names[i.Name] {
+		return true
+	}
+	return slices.ContainsFunc(s.failover, func(name string) bool { return strings.EqualFold(name, i.Name) })
 }
 
-// records yields the changes from one snapshot to another. If there are none, it yields a record
-// only with always.
+// records yields the changes from one snapshot to another, in records of about recordItems items. All
+// but the last have More set. If nothing has changed, it yields a record only if always is set.
 func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, always bool) iter.Seq[api.WatchRecord] {
 	return func(yield func(api.WatchRecord) bool) {
 		record := api.WatchRecord{Revision: next.Rev}
@@ -98,13 +108,17 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 				}
 				record = api.WatchRecord{Revision: next.Rev}
 				items = 0
-				always = true
+				always = true // the client waits for a last record, even an empty one
 			}
+
 			if is == nil {
 				record.Removed = append(record.Removed, was.Name)
-				items = items + 1
+				items++
 				continue
 			}
+
+			// A record has only the instances that have changed. So m equals before only if the member
+			// itself is the same, and no instance is new or changed.
 			var before api.Member
 			if was != nil {
 				before = toWatched(was, old, req)
@@ -113,20 +127,27 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 			changed, gone := s.diff(before.Registered, m.Registered)
 			before.Registered = nil
 			m.Registered = changed
+			if len(gone) == 0 && m.Equal(&before) {
+				// Equal ignores the checks of the node, which only an export to another site has.
+				nodeChecksChanged := req.Export && !was.SameChecks(is)
+				if !nodeChecksChanged {
+					continue
+				}
+			}
+
 			if len(gone) > 0 {
 				if record.Deregistered == nil {
 					record.Deregistered = map[string][]string{}
 				}
 				record.Deregistered[m.Name] = gone
-			} else if m.Equal(&before) && (!req.Export || was.SameChecks(is)) {
-				continue
 			}
 			record.Members = append(record.Members, m)
-			items = items + 1 + len(changed) + len(gone)
+			items += 1 + len(changed) + len(gone)
 			if req.Export {
 				addDetails(&record, m, is.Own)
 			}
 		}
+
 		if always || items > 0 || next.Confidence.Confidence != old.Confidence.Confidence {
 			record.Confidence = confidence(next)
 			yield(record)
@@ -143,6 +164,8 @@ func toWatched(m *view.Member, snap *view.Snapshot, req api.WatchRequest) api.Me
 	return view.ToAPI(m, mark)
 }
 
+// addDetails adds what only another site needs: the checks of the member's instances, and those of
+// the node itself, which are in own unless that is nil.
 func addDetails(record *api.WatchRecord, m api.Member, own *service.Instance) {
 	if record.Details == nil {
 		record.Details = map[string][]api.InstanceDetail{}
@@ -162,43 +185,51 @@ func addDetails(record *api.WatchRecord, m api.Member, own *service.Instance) {
 	}
 }
 
-// changedMembers is view.NodeChanges for the nodes that a request selects.
+// changedMembers yields the old and the new version of each changed node that a request selects. A
+// version is nil if its snapshot lacks the node, or if the request does not select it there.
 func changedMembers(old, next *view.Snapshot, req api.WatchRequest) iter.Seq2[*view.Member, *view.Member] {
 	selected := func(m *view.Member) *view.Member {
 		switch {
-		case m == nil || m.External != nil && !req.External:
+		case m == nil:
+			return nil
+		case m.External != nil && !req.External:
 			return nil
 		case req.Export:
 			return m.Exported()
 		}
 		return m
 	}
+
 	return func(yield func(was, is *view.Member) bool) {
 		for was, is := range view.NodeChanges(old, next) {
 			was = selected(was)
 			is = selected(is)
-			if (was != nil || is != nil) && !yield(was, is) {
+			if was == nil && is == nil {
+				continue
+			}
+			if !yield(was, is) {
 				return
 			}
 		}
 	}
 }
 
-// diff compares the selected instances of two lists that are sorted by ID.
+// diff compares the selected instances of two lists that are sorted by ID. It returns those that are
+// new or changed in next, and the IDs of those that next lacks.
 func (s selection) diff(old, next []service.Instance) (changed []service.Instance, gone []string) {
 	for len(old)+len(next) > 0 {
 		switch {
-		case len(old) > 0 && !s.has(&old[0]):
+		case len(old) > 0 && !s.has(&old[0]): // not selected
 			old = old[1:]
-		case len(next) > 0 && !s.has(&next[0]):
+		case len(next) > 0 && !s.has(&next[0]): // not selected
 			next = next[1:]
-		case len(next) == 0 || len(old) > 0 && old[0].ID < next[0].ID:
+		case len(next) == 0, len(old) > 0 && old[0].ID < next[0].ID: // the lowest ID is only in old
 			gone = append(gone, old[0].ID)
 			old = old[1:]
-		case len(old) == 0 || next[0].ID < old[0].ID:
+		case len(old) == 0, next[0].ID < old[0].ID: // it is only in next
 			changed = append(changed, next[0])
 			next = next[1:]
-		default:
+		default: // it is in both
 			if !old[0].Equal(next[0]) {
 				changed = append(changed, next[0])
 			}
