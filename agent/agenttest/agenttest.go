@@ -53,14 +53,18 @@ func Start(t testing.TB, name string, change func(*agent.Config)) *agent.Agent {
 	if change != nil {
 		change(&cfg)
 	}
+
 	log := &harness.Buffer{Limit: 1 << 20}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("log of agent %s:\n%s", name, log)
 		}
 	})
+
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
+
+	// A restarted agent can find its port still in use for a moment, so Rebind retries.
 	var a *agent.Agent
 	err := loopback.Rebind(func() (err error) {
 		if a, err = agent.New(cfg, agent.Options{LogOutput: log}); err != nil {
@@ -71,6 +75,7 @@ func Start(t testing.TB, name string, change func(*agent.Config)) *agent.Agent {
 	if err != nil {
 		t.Fatalf("start agent %s: %v", name, err)
 	}
+
 	t.Cleanup(func() { Stop(t, a) })
 	return a
 }
@@ -101,11 +106,12 @@ func Cluster(t testing.TB, prefix string, n int, change func(i int, cfg *agent.C
 			}
 		})
 	}
+
 	for _, a := range agents {
 		WaitMembers(t, a, n, api.StatusAlive)
-		Poll(t, "a complete view", func() bool {
-			return a.Confidence().Synced
-		}, func() string { return fmt.Sprintf("%+v", a.Confidence()) })
+		synced := func() bool { return a.Confidence().Synced }
+		state := func() string { return fmt.Sprintf("%+v", a.Confidence()) }
+		Poll(t, "a complete view", synced, state)
 	}
 	return agents
 }

@@ -25,6 +25,7 @@ func Files(t testing.TB) (cert, key string, client *tls.Config) {
 			t.Fatal(err)
 		}
 	}
+
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	check(err)
 	template := &x509.Certificate{
@@ -36,11 +37,13 @@ func Files(t testing.TB) (cert, key string, client *tls.Config) {
 	check(err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
 	check(err)
+
 	dir := t.TempDir()
 	cert = filepath.Join(dir, "cert.pem")
 	key = filepath.Join(dir, "key.pem")
 	check(os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o600))
 	check(os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600))
+
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	check(err)
 	client = &tls.Config{

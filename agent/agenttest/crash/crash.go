@@ -11,7 +11,8 @@ type Image struct {
 	Dir string
 	// Confirmed is the number of calls of confirm before the crash.
 	Confirmed int
-	// PowerFailure means that content is lost which was not synced, and possibly such names, too.
+	// PowerFailure means that file content which was not synced is lost. Directory entries that
+	// were not synced may be lost, too.
 	PowerFailure bool
 }
 

@@ -14,29 +14,31 @@ import (
 	"strings"
 )
 
-// disk records the images of a folder.
+// disk tracks what a program has synced below a folder. From that it computes images: the files
+// that a crash at some moment would leave.
 type disk struct {
 	root      string
 	nodes     []*node // all files and folders that have existed
-	confirmed int
-	steps     int
+	confirmed int     // how many changes the program has reported as saved
+	steps     int     // how many crash points were recorded
 	images    []*image
-	known     map[[sha256.Size]byte]*image
+	known     map[[sha256.Size]byte]*image // the images by their checksum
 }
 
 // node is a file or folder, with what was synced of it.
 type node struct {
-	file    *os.File // keeps the system from using its number for another file
+	file    *os.File // keeps the system from using its inode number for another file
 	info    fs.FileInfo
-	content []byte
-	names   map[string]*node
+	content []byte           // of a file, at its last sync
+	names   map[string]*node // the entries of a folder, at its last sync
 }
 
+// image is the content of the folder after one crash.
 type image struct {
-	name      string
-	files     files
-	confirmed int
-	power     bool
+	name         string
+	files        files
+	confirmed    int
+	powerFailure bool
 }
 
 // files has contents by path. The path of a folder ends with a slash.
@@ -50,6 +52,7 @@ func (d *disk) close() {
 	}
 }
 
+// node returns the node of the file or folder at path. A renamed file keeps its node.
 func (d *disk) node(path string) (*node, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -58,12 +61,14 @@ func (d *disk) node(path string) (*node, error) {
 	if i := slices.IndexFunc(d.nodes, func(n *node) bool { return os.SameFile(n.info, info) }); i >= 0 {
 		return d.nodes[i], nil
 	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	d.nodes = append(d.nodes, &node{file: file, info: info})
-	return d.nodes[len(d.nodes)-1], nil
+	n := &node{file: file, info: info}
+	d.nodes = append(d.nodes, n)
+	return n, nil
 }
 
 // list returns the present files and folders in a folder.
@@ -81,32 +86,50 @@ func (d *disk) list(dir string) (map[string]*node, error) {
 // sync notes that the content of a file, or the names in a folder, survive a power failure.
 func (d *disk) sync(path string) error {
 	n, err := d.node(path)
-	switch {
-	case err != nil:
-	case n.info.IsDir():
+	if err != nil {
+		return err
+	}
+
+	if n.info.IsDir() {
 		n.names, err = d.list(path)
-	default:
+	} else {
 		n.content, err = os.ReadFile(path)
 	}
 	return err
 }
 
-// crash records the images of this moment. Of equal ones, it keeps the one with most confirmations.
-func (d *disk) crash(before string) error {
+// recordCrash records the images that a kill or a power failure would leave at this moment. before
+// names the step that the program is about to take. Of equal images, it keeps the one with the most
+// confirmations.
+func (d *disk) recordCrash(before string) error {
 	root, err := d.node(d.root)
 	if err != nil {
 		return err
 	}
+
 	d.steps++
-	for _, l := range []loss{{name: "kill"}, {"loss of content", true, false}, {"loss of content and names", true, true}} {
-		im := &image{fmt.Sprintf("%s before step %d (%s)", l.name, d.steps, before), files{}, d.confirmed, l.content}
+	losses := []loss{
+		{name: "kill"},
+		{name: "loss of content", content: true},
+		{name: "loss of content and names", content: true, names: true},
+	}
+	for _, l := range losses {
+		im := &image{
+			name:         fmt.Sprintf("%s before step %d (%s)", l.name, d.steps, before),
+			files:        files{},
+			confirmed:    d.confirmed,
+			powerFailure: l.content,
+		}
 		if err := d.collect(im.files, root, "", l); err != nil {
 			return err
 		}
-		if sum := im.sum(); d.known[sum] == nil {
-			d.known[sum], d.images = im, append(d.images, im)
-		} else if d.known[sum].confirmed < im.confirmed {
-			*d.known[sum] = *im
+
+		sum := im.sum()
+		if earlier := d.known[sum]; earlier == nil {
+			d.known[sum] = im
+			d.images = append(d.images, im)
+		} else if earlier.confirmed < im.confirmed {
+			*earlier = *im
 		}
 	}
 	return nil
@@ -118,14 +141,21 @@ type loss struct {
 	content, names bool
 }
 
+// collect adds to into what is left of the folder dir after the loss l, including subfolders.
+// prefix is the path of dir below the root. For what l loses, collect uses the state of the last
+// sync. It reads everything else from the real disk.
 func (d *disk) collect(into files, dir *node, prefix string, l loss) (err error) {
 	names := dir.names
 	if !l.names {
 		names, err = d.list(filepath.Join(d.root, prefix))
+		if err != nil {
+			return err
+		}
 	}
+
 	for name, n := range names {
-		switch path := prefix + name; {
-		case err != nil:
+		path := prefix + name
+		switch {
 		case n.info.IsDir():
 			into[path+"/"] = nil
 			err = d.collect(into, n, path+"/", l)
@@ -134,13 +164,17 @@ func (d *disk) collect(into files, dir *node, prefix string, l loss) (err error)
 		default:
 			into[path], err = os.ReadFile(filepath.Join(d.root, path))
 		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
+// sum returns a checksum of the paths, the contents, and whether the power has failed.
 func (im *image) sum() [sha256.Size]byte {
 	h := sha256.New()
-	fmt.Fprintln(h, im.power, im.files)
+	fmt.Fprintln(h, im.powerFailure, im.files)
 	for _, path := range slices.Sorted(maps.Keys(im.files)) {
 		h.Write(im.files[path])
 	}
@@ -155,6 +189,7 @@ func (f files) String() string {
 	return strings.Join(list, ", ")
 }
 
+// write creates the folder dir with the files in it.
 func (f files) write(dir string) error {
 	err := os.Mkdir(dir, 0o700)
 	for _, path := range slices.Sorted(maps.Keys(f)) {

@@ -18,69 +18,94 @@ import (
 // tracer lets only one thread at a time change the disk, so that each image is of one moment.
 type tracer struct {
 	disk    *disk
-	active  int   // the thread in such a system call, or 0
-	waiting []int // threads before one
+	active  int   // the thread that is in a system call which changes the disk, or 0
+	waiting []int // the threads that are stopped before such a call
 }
 
-// trace runs a command, and records the images of its steps.
+// syscallStop is the signal with which a thread stops at the entry or exit of a system call, under
+// PTRACE_O_TRACESYSGOOD.
+const syscallStop = unix.SIGTRAP | 0x80
+
+// trace runs a command under ptrace. It records images in d before each step, and at the end.
+// traced is false if the system does not permit tracing.
 func trace(cmd *exec.Cmd, d *disk) (traced bool, err error) {
 	runtime.LockOSThread() // only the thread that has started a process can trace it
 	defer runtime.UnlockOSThread()
 	defer d.close()
+
 	cmd.SysProcAttr = &syscall.SysProcAttr{Ptrace: true, Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		return !errors.Is(err, os.ErrPermission), err
 	}
 	defer func() { _ = cmd.Process.Release() }()
+
 	pid := cmd.Process.Pid
 	t := tracer{disk: d}
-	var failed error
+	var firstErr error
 	for first := true; ; first = false {
-		var status unix.WaitStatus
-		thread, err := unix.Wait4(-pid, &status, unix.WALL, nil)
-		for errors.Is(err, unix.EINTR) {
-			thread, err = unix.Wait4(-pid, &status, unix.WALL, nil)
-		}
+		thread, status, err := waitForThread(pid)
 		switch {
 		case err != nil:
 			return true, err
 		case thread == pid && !status.Stopped():
-			if failed == nil && status.ExitStatus() != 0 {
-				failed = fmt.Errorf("the work has failed with status %#x", status)
+			// The process has ended.
+			if firstErr == nil && status.ExitStatus() != 0 {
+				firstErr = fmt.Errorf("the work has failed with status %#x", status)
 			}
-			return true, errors.Join(failed, d.crash("end"))
+			return true, errors.Join(firstErr, d.recordCrash("end"))
 		case first:
-			err = unix.PtraceSetOptions(pid, unix.PTRACE_O_TRACESYSGOOD|unix.PTRACE_O_TRACECLONE|unix.PTRACE_O_EXITKILL)
+			// The process has stopped after its exec, so the options can be set.
+			const options = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_EXITKILL
+			err = unix.PtraceSetOptions(pid, options)
 		}
 		if err == nil {
 			err = t.handle(thread, status)
 		}
-		if err != nil && failed == nil {
-			failed = errors.Join(err, cmd.Process.Kill())
+
+		// The first error kills the process. The loop goes on until the process has ended.
+		if err != nil && firstErr == nil {
+			firstErr = errors.Join(err, cmd.Process.Kill())
 		}
 	}
 }
 
-// handle continues a thread that has stopped.
+// waitForThread waits until any thread in the process group of pid stops or ends.
+func waitForThread(pid int) (thread int, status unix.WaitStatus, err error) {
+	for {
+		thread, err = unix.Wait4(-pid, &status, unix.WALL, nil)
+		if !errors.Is(err, unix.EINTR) {
+			return thread, status, err
+		}
+	}
+}
+
+// handle reacts to a thread that has stopped or ended. A thread that is about to take a step is
+// queued, and any other continues at once. If no step is in progress, the next in the queue begins.
 func (t *tracer) handle(thread int, status unix.WaitStatus) error {
 	if thread == t.active {
-		t.active = 0
+		t.active = 0 // its step is over
 	}
-	switch signal := status.StopSignal(); {
+
+	signal := status.StopSignal()
+	switch {
 	case !status.Stopped():
-	case signal == unix.SIGTRAP|0x80:
-		if s, err := t.stepOf(thread); err != nil {
+	// The thread has ended, so there is nothing to resume.
+	case signal == syscallStop:
+		s, err := t.stepOf(thread)
+		if err != nil {
 			return err
-		} else if s.name != "" {
+		}
+		if s.name != "" {
 			t.waiting = append(t.waiting, thread)
 		} else {
 			resume(thread, 0)
 		}
 	case signal == unix.SIGTRAP, signal == unix.SIGSTOP: // a new thread
 		resume(thread, 0)
-	default:
+	default: // a signal for the program itself
 		resume(thread, signal)
 	}
+
 	for t.active == 0 && len(t.waiting) > 0 {
 		if err := t.begin(t.waiting[0]); err != nil {
 			return err
@@ -90,7 +115,8 @@ func (t *tracer) handle(thread int, status unix.WaitStatus) error {
 	return nil
 }
 
-// resume fails only for a thread that has ended meanwhile.
+// resume lets a thread run until its next stop, and delivers signal unless it is 0. The call fails
+// only for a thread that has ended meanwhile, so the error is ignored.
 func resume(thread int, signal unix.Signal) { _ = unix.PtraceSyscall(thread, int(signal)) }
 
 // begin records the images before the step of a thread, and lets it run.
@@ -100,19 +126,24 @@ func (t *tracer) begin(thread int) error {
 	if err != nil || s.name == "" {
 		return err
 	}
+
 	t.active = thread
 	if s.name == confirmStep {
 		t.disk.confirmed++
 	}
-	if err := t.disk.crash(s.name); err != nil || s.synced == "" {
+	if err := t.disk.recordCrash(s.name); err != nil || s.synced == "" {
 		return err
 	}
 	return t.disk.sync(s.synced)
 }
 
-// step is a system call that can change an image. Other calls have no name.
-type step struct{ name, synced string }
+// step is a system call that can change an image.
+type step struct {
+	name   string // empty for a call that is not a step
+	synced string // for a sync, the path of the file or folder
+}
 
+// confirmStep names a write to confirmFD, by which the program reports a change as saved.
 const confirmStep = "return"
 
 // syscallInfo is struct ptrace_syscall_info of Linux 5.3.
@@ -123,16 +154,19 @@ type syscallInfo struct {
 	args   [6]uint64
 }
 
-// stepOf returns the step before which a thread has stopped.
+// stepOf returns the step before which a thread has stopped. The step has no name if the call
+// cannot change an image, if the thread is leaving the call, or if the thread has ended (ESRCH).
 func (t *tracer) stepOf(thread int) (step, error) {
 	var call syscallInfo
-	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GET_SYSCALL_INFO, uintptr(thread), unsafe.Sizeof(call), uintptr(unsafe.Pointer(&call)), 0, 0)
+	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GET_SYSCALL_INFO,
+		uintptr(thread), unsafe.Sizeof(call), uintptr(unsafe.Pointer(&call)), 0, 0)
 	if errno != 0 && errno != unix.ESRCH {
 		return step{}, fmt.Errorf("cannot read a system call: %w", errno)
 	}
 	if call.op != unix.PTRACE_SYSCALL_INFO_ENTRY {
 		return step{}, nil
 	}
+
 	var s step
 	switch call.number {
 	case unix.SYS_OPENAT:
@@ -147,12 +181,14 @@ func (t *tracer) stepOf(thread int) (step, error) {
 		s.name = "mkdir"
 	case unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_FTRUNCATE, unix.SYS_FSYNC, unix.SYS_FDATASYNC:
 		file := fmt.Sprintf("/proc/%d/fd/%d", thread, call.args[0])
-		switch path, _ := os.Readlink(file); {
+		path, _ := os.Readlink(file)
+		switch {
 		case call.args[0] == confirmFD:
 			s.name = confirmStep
 		case !strings.HasPrefix(path+"/", t.disk.root+"/"):
+			// The file is outside the recorded folder.
 		case call.number == unix.SYS_FSYNC, call.number == unix.SYS_FDATASYNC:
-			s = step{"sync", file}
+			s = step{name: "sync", synced: file}
 		default:
 			s.name = "write"
 		}

@@ -34,7 +34,8 @@ func Host() string {
 	if runtime.GOOS != "linux" {
 		return "127.0.0.1"
 	}
-	return netip.AddrFrom4([4]byte{127, byte(1 + rand.IntN(254)), byte(rand.IntN(256)), byte(1 + rand.IntN(254))}).String()
+	ip := [4]byte{127, byte(1 + rand.IntN(254)), byte(rand.IntN(256)), byte(1 + rand.IntN(254))}
+	return netip.AddrFrom4(ip).String()
 }
 
 // FreeAddr returns host:port with a free TCP port. host must be an address of this machine. While
@@ -46,11 +47,14 @@ func FreeAddr(host string) (string, error) {
 		if _, taken := given.LoadOrStore(port, true); taken {
 			continue
 		}
+
+		// Claim the port, so that other test processes skip it.
 		claim, err := net.ListenPacket("udp", net.JoinHostPort(claims, port))
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue
 		}
 		given.Store(port, claim) // keeps the socket open
+
 		// Connect instead of listening: a child process that starts at the same time would inherit
 		// the listener, and keep the port in use for a moment.
 		addr := net.JoinHostPort(host, port)

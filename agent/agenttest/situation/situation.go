@@ -48,7 +48,7 @@ const port = 8080
 
 // row is an instance in the table. A row without a state does not match the tag of the client.
 type row struct {
-	node     byte
+	node     byte             // the number of the member, from 1
 	member   api.Member       // status and marks; alive by default
 	tag      string           // the value of svc:web, in place of a registration
 	instance service.Instance // passing by default
@@ -57,25 +57,31 @@ type row struct {
 	share    int // 1 by default
 }
 
+// build makes a situation with one instance for each row. The rows must be sorted by node, without
+// gaps. The first row of a node creates its member.
 func build(name string, rows ...row) Situation {
 	s := Situation{Name: name, Confidence: api.Confidence{Synced: true, VisibleShare: 1}}
 	for _, r := range rows {
 		if int(r.node) > len(s.Members) {
 			s.Members = append(s.Members, r.newMember())
 		}
-		m, i := &s.Members[r.node-1], r.newInstance()
+		m := &s.Members[r.node-1]
+		instance := r.newInstance()
 		if r.tag != "" {
 			m.Tags[service.TagPrefix+Service] = r.tag
 		} else {
-			m.Registered = append(m.Registered, i)
+			m.Registered = append(m.Registered, instance)
 		}
-		w := Want{Node: m.Name, ID: i.ID, State: r.state, Traffic: r.traffic, Share: max(r.share, 1)}
-		ip := cmp.Or(i.Address, m.Addr.String())
-		if len(i.Resolved) > 0 {
-			w.Host = i.Address
-			ip = i.Resolved[0]
+
+		// Requests go to the resolved host name, or else to the instance's address, or else to the
+		// member's address.
+		w := Want{Node: m.Name, ID: instance.ID, State: r.state, Traffic: r.traffic, Share: max(r.share, 1)}
+		ip := cmp.Or(instance.Address, m.Addr.String())
+		if len(instance.Resolved) > 0 {
+			w.Host = instance.Address
+			ip = instance.Resolved[0]
 		}
-		w.Addr = netip.AddrPortFrom(netip.MustParseAddr(ip), i.Port)
+		w.Addr = netip.AddrPortFrom(netip.MustParseAddr(ip), instance.Port)
 		if r.state != "" {
 			s.Want = append(s.Want, w)
 		}

@@ -17,17 +17,19 @@ const (
 )
 
 var (
-	critical = service.Instance{Status: service.Critical, Output: "not the primary"}
-	starting = service.Instance{Status: service.Critical, Output: "no result yet"}
-	kept     = service.Instance{Status: service.Critical, KeepCritical: true}
-	hanging  = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true}
-	replaced = service.Instance{Status: service.Critical, TimedOut: true}
-	flapping = service.Instance{Flapping: true}
+	critical     = service.Instance{Status: service.Critical, Output: "not the primary"}
+	starting     = service.Instance{Status: service.Critical, Output: "no result yet"}
+	keepCritical = service.Instance{Status: service.Critical, KeepCritical: true}
+	hanging      = service.Instance{Status: service.Critical, KeepCritical: true, TimedOut: true}
+	replaced     = service.Instance{Status: service.Critical, TimedOut: true}
+	flapping     = service.Instance{Flapping: true}
 
 	failed = api.Member{Status: api.StatusFailed}
 	held   = api.Member{Status: api.StatusFailed, Held: true}
 )
 
+// weighted returns an instance with its current weight, and the configured weights for the statuses
+// passing and warning.
 func weighted(status service.Status, weight, passing, warning uint16) service.Instance {
 	return service.Instance{
 		Status:  status,
@@ -36,6 +38,9 @@ func weighted(status service.Status, weight, passing, warning uint16) service.In
 	}
 }
 
+// checks returns the situations in which health checks, drains and maintenance decide about
+// traffic. In all tables, a row is one instance: node, member, tag and instance are the input, and
+// state, traffic and share are the expected result.
 func checks() []Situation {
 	return []Situation{
 		build("all pass",
@@ -98,23 +103,25 @@ func checks() []Situation {
 			row{node: 2, instance: service.Instance{Drain: true}, state: service.StateDraining, traffic: none},
 		),
 		build("keep_critical while none passes",
-			row{node: 1, instance: kept, state: service.StateCritical, traffic: active},
-			row{node: 2, instance: kept, state: service.StateCritical, traffic: active},
+			row{node: 1, instance: keepCritical, state: service.StateCritical, traffic: active},
+			row{node: 2, instance: keepCritical, state: service.StateCritical, traffic: active},
 			row{node: 3, instance: critical, state: service.StateCritical, traffic: none},
-			row{node: 4, member: failed, instance: kept, state: service.StateDown, traffic: none},
+			row{node: 4, member: failed, instance: keepCritical, state: service.StateDown, traffic: none},
 		),
 		build("keep_critical while one passes",
-			row{node: 1, instance: kept, state: service.StateCritical, traffic: none},
-			row{node: 2, instance: kept, state: service.StateCritical, traffic: none},
+			row{node: 1, instance: keepCritical, state: service.StateCritical, traffic: none},
+			row{node: 2, instance: keepCritical, state: service.StateCritical, traffic: none},
 			row{node: 3, state: service.StateServing, traffic: active},
 		),
 		build("keep_critical while a backup passes",
-			row{node: 1, instance: kept, state: service.StateCritical, traffic: none},
+			row{node: 1, instance: keepCritical, state: service.StateCritical, traffic: none},
 			row{node: 2, tag: "8080,p=1", state: service.StateServing, traffic: active},
 		),
 	}
 }
 
+// shares returns the situations in which priorities (p= in a tag) and weights (w=) divide the
+// traffic.
 func shares() []Situation {
 	return []Situation{
 		build("backups wait",
@@ -165,6 +172,8 @@ func shares() []Situation {
 	}
 }
 
+// damping returns the situations with flapping instances or members. These get traffic only if too
+// few others are steady.
 func damping() []Situation {
 	return []Situation{
 		build("half are steady",
@@ -195,7 +204,7 @@ func damping() []Situation {
 			},
 		),
 		build("a tag selects before damping",
-			row{node: 1},
+			row{node: 1}, // lacks the tag, so it is not in the result
 			row{
 				node:     2,
 				instance: service.Instance{Tags: []string{"v2"}, Flapping: true},
@@ -212,6 +221,8 @@ func damping() []Situation {
 	}
 }
 
+// members returns the situations with members that have failed or left. An isolated agent holds
+// failed members for some time, in which their instances still get traffic.
 func members() []Situation {
 	return []Situation{
 		build("members fail and leave",
@@ -238,6 +249,7 @@ func members() []Situation {
 	}
 }
 
+// addresses returns the situations in which instances share an address, or have a host name.
 func addresses() []Situation {
 	return []Situation{
 		build("two instances on a member",
