@@ -43,7 +43,7 @@ const outageTest = "outage"
 // sections are measured in this order. The page has the order of its template.
 var sections = []section{
 	{name: "idle", tests: []test{{"cost", (*bench).testIdle}}},
-	{name: "storm", tests: []test{{"small", testStorm(false)}, {"large", testStorm(true)}}},
+	{name: "storm", tests: []test{{"small", (*bench).testSmallStorm}, {"large", (*bench).testLargeStorm}}},
 	{name: "power", tests: []test{{"cut", (*bench).testPowerLoss}}},
 	{
 		name: "events",
@@ -125,7 +125,7 @@ var sections = []section{
 	},
 }
 
-// partOf names the test that includes another measurement.
+// partOf maps the name of a measurement without a test of its own to the test that includes it.
 var partOf = map[string]string{"query": "few", "bytes": "cost", "pause": "overlap", "change": "question"}
 
 const defaultPage = "docs/internals/performance.md"
@@ -159,28 +159,35 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	return run(ctx, sections, args, out)
 }
 
-// run measures the sections and tests that args name, or all. It continues after a failed test.
+// run measures the sections and tests that args name. Without names, it measures all sections but
+// the long ones. It prints all results, and also writes those of whole sections to the page, except
+// for long sections. It continues after a failed test.
 func run(ctx context.Context, all []section, args []string, out io.Writer) error {
 	set, names, err := parse(all, args)
 	if err != nil {
 		return err
 	}
+
 	measured := stamp(ctx)
 	if options := args[:len(args)-len(names)]; len(options) > 0 {
 		measured += " Options: `" + strings.Join(options, " ") + "`."
 	}
+
 	var failures []error
 	for _, s := range all {
-		whole := len(names) == 0 && !s.long || slices.Contains(names, s.name)
-		results := &table{}
+		byDefault := len(names) == 0 && !s.long
+		whole := byDefault || slices.Contains(names, s.name)
 		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool {
 			return !whole && !slices.Contains(names, t.name)
 		})
+
+		results := &table{}
 		failures = append(failures, s.measure(ctx, set, results))
 		fmt.Fprint(out, results)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
+
 		if whole && set.page != "" && !s.long {
 			results.note("%s", measured)
 			failures = append(failures, publish(set.page, s.name, results.page()))
@@ -194,13 +201,16 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 	if s.long {
 		set.timeout *= 3
 	}
+
 	failures := make([]error, len(s.tests))
 	alone := make(chan struct{})
 	run := func(i int, set settings) {
 		t := s.tests[i]
 		progress("%s: %s", s.name, t.name)
-		switch err := t.measure(ctx, set, results, alone); {
+		err := t.measure(ctx, set, results, alone)
+		switch {
 		case err == nil, ctx.Err() != nil:
+			// The test has passed, or the whole run was interrupted.
 		case errors.Is(err, netns.ErrNotAllowed):
 			results.note("**Not measured**: the test `%s` %v.", t.name, netns.ErrNotAllowed)
 		default:
@@ -209,13 +219,16 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 			failures[i] = fmt.Errorf("the test %s failed", t.name)
 		}
 	}
+
+	// The outage test runs in the background and ends last, so its timeout must cover all others.
 	var beside sync.WaitGroup
 	outage := slices.IndexFunc(s.tests, func(t test) bool { return t.name == outageTest })
 	if outage >= 0 {
-		patient := set
-		patient.timeout = set.outage + time.Duration(len(s.tests))*set.timeout
-		beside.Go(func() { run(outage, patient) })
+		extended := set
+		extended.timeout = set.outage + time.Duration(len(s.tests))*set.timeout
+		beside.Go(func() { run(outage, extended) })
 	}
+
 	for i := range s.tests {
 		if i != outage && ctx.Err() == nil {
 			run(i, set)
@@ -231,12 +244,15 @@ func progress(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, "bench: %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
+// measure runs the test with its own timeout, temporary folder and loopback subnet. The caller
+// closes alone when no other test runs.
 func (t test) measure(ctx context.Context, set settings, results *table, alone <-chan struct{}) error {
 	if t.name == containersTest {
 		set.timeout *= 2
 	}
 	ctx, cancel := context.WithTimeout(ctx, set.timeout)
 	defer cancel()
+
 	// In memory if possible: all agents share this host's disk, which would be measured otherwise.
 	dir, err := os.MkdirTemp("/dev/shm", "gossip-bench")
 	if err != nil {
@@ -245,6 +261,7 @@ func (t test) measure(ctx context.Context, set settings, results *table, alone <
 		}
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	// A listener reserves the subnet, so that several runs do not collide.
 	for subnet := 100; subnet < 200; subnet++ {
 		var reserved net.Listener
@@ -256,21 +273,25 @@ func (t test) measure(ctx context.Context, set settings, results *table, alone <
 	return err
 }
 
+// parse reads the command line. names are the sections and tests that it selects, if any.
 func parse(all []section, args []string) (s settings, names []string, err error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.StringVar(&s.gossip, "gossip", "bin/gossip", "the agent to measure")
-	f.StringVar(&s.packages, "packages", "", "the folder of the packages for the section containers; by default, they are built")
+	f.StringVar(&s.packages, "packages", "",
+		"the folder of the packages for the section containers; by default, they are built")
 	f.StringVar(&s.page, "page", defaultPage, "the page for the results of whole sections; empty: only print them")
 	f.BoolVar(&s.peers, "peers", true, "also measure Serf, etcd and Consul")
 	f.IntVar(&s.large, "n", 100, "agents of a large cluster")
 	f.IntVar(&s.small, "small", 30, "agents of a small cluster")
 	f.IntVar(&s.events, "events", 25, "number of events")
-	f.IntVar(&s.trials, "trials", 5, "number of killed agents, of power losses in each cluster, and of runs of each tool")
+	f.IntVar(&s.trials, "trials", 5,
+		"number of killed agents, of power losses in each cluster, and of runs of each tool")
 	f.IntVar(&s.silences, "silences", 24, "number of silent hosts")
 	f.IntVar(&s.repeated, "repeat", 20, "number of restarts")
 	f.DurationVar(&s.idle, "idle", 30*time.Second, "how long to measure idle agents")
 	f.DurationVar(&s.outage, "outage", time.Minute, "minimum time without a link between two sites")
 	f.DurationVar(&s.timeout, "timeout", 10*time.Minute, "time limit of a test")
+
 	var known []string
 	var list strings.Builder
 	for _, section := range all {
@@ -282,9 +303,11 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 		}
 	}
 	f.Usage = func() {
-		fmt.Fprintf(f.Output(), "Usage: make bench ARGS='[options] [section or test ...]'\n\nSections and their tests:%s\n\nOptions:\n", &list)
+		fmt.Fprintf(f.Output(),
+			"Usage: make bench ARGS='[options] [section or test ...]'\n\nSections and their tests:%s\n\nOptions:\n", &list)
 		f.PrintDefaults()
 	}
+
 	if err := f.Parse(args); err != nil {
 		return s, nil, err
 	}
@@ -309,8 +332,8 @@ func (b *bench) sleep(d time.Duration) {
 	}
 }
 
-// each runs f for all items at the same time.
-func each[T any](items []T, f func(T) error) error {
+// inParallel runs f for all items at the same time.
+func inParallel[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
 	var all sync.WaitGroup
 	for i, item := range items {
@@ -330,7 +353,7 @@ func untilError(steps ...func() error) error {
 	return nil
 }
 
-// inTurn runs f for one item after the other.
+// inTurn runs f for one item after the other, also after an error, and returns all errors.
 func inTurn[T any](items []T, f func(T) error) (err error) {
 	for _, item := range items {
 		err = errors.Join(err, f(item))

@@ -63,7 +63,7 @@ func TestLossyNetwork(t *testing.T) {
 	}
 	defer c.stop()
 	c.net.Lose(0.1)
-	if _, late, err := c.fire(10, 0, limit); err != nil || late > 0 {
+	if _, late, err := c.fire(10, 0, stepTimeout); err != nil || late > 0 {
 		t.Errorf("%d events did not reach all agents: %v", late, err)
 	}
 }
@@ -92,7 +92,7 @@ func TestCrowd(t *testing.T) {
 		_, err := l.join()
 		return err
 	}}
-	if err := join.measure(t.Context(), settings{gossip: buildAgent(t), timeout: limit}, &table{}, nil); errors.Is(err, os.ErrPermission) {
+	if err := join.measure(t.Context(), settings{gossip: buildAgent(t), timeout: stepTimeout}, &table{}, nil); errors.Is(err, os.ErrPermission) {
 		t.Skip(err) // before Linux 5.7, only root may bind a socket to an interface
 	} else if err != nil {
 		t.Error(err)
@@ -176,7 +176,7 @@ func TestOutageRunsBeside(t *testing.T) {
 			return nil
 		}},
 	}}
-	err := s.measure(t.Context(), settings{timeout: limit}, results)
+	err := s.measure(t.Context(), settings{timeout: stepTimeout}, results)
 	if want := "| first | 1 | 0: **missed** |\n| last | 2 |"; err != nil || !strings.Contains(results.String(), want) {
 		t.Errorf("%v:\n%s", err, results)
 	}

@@ -21,8 +21,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
-// limit is the timeout of each step.
-const limit = 2 * time.Minute
+// stepTimeout is the timeout of each step.
+const stepTimeout = 2 * time.Minute
 
 // pollEvery is the time between queries for a member's status, and so the precision, for both
 // programs.
@@ -44,9 +44,9 @@ type cluster struct {
 	invited int                  // the number of agents that have their settings
 	options func(i int) []string // further flags of an agent; optional
 
-	mu       sync.Mutex
-	hear     func(*agent, *api.UserEventRecord) // receives the events of streams
-	failures []failure
+	mu          sync.Mutex
+	onUserEvent func(*agent, *api.UserEventRecord) // receives the events of streams
+	failures    []failure
 }
 
 // agent is a process with an RPC connection.
@@ -56,11 +56,11 @@ type agent struct {
 	dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil: default
 	cmd     *exec.Cmd
 	rpc     *client.Client
-	pump    sync.WaitGroup
+	readers sync.WaitGroup // the goroutines that read streams of rpc, or answer queries
 }
 
-// with returns a function that runs f with a cluster of n agents.
-func (b *bench) with(n int, f func(*cluster) error) func(agentKind) error {
+// withCluster returns a function that runs f with a cluster of n agents.
+func (b *bench) withCluster(n int, f func(*cluster) error) func(agentKind) error {
 	return func(kind agentKind) error {
 		c, err := b.start(kind, n)
 		if err == nil {
@@ -74,7 +74,7 @@ func (b *bench) with(n int, f func(*cluster) error) func(agentKind) error {
 	}
 }
 
-// start is launch and settle.
+// start launches a cluster of n agents, and waits until the messages about their joins are sent.
 func (b *bench) start(kind agentKind, n int) (*cluster, error) {
 	c, err := b.launch(kind, n)
 	if err == nil {
@@ -102,25 +102,33 @@ func (b *bench) launch(kind agentKind, n int) (_ *cluster, err error) {
 	return c, c.populate(n)
 }
 
-// populate starts the n agents of an empty cluster: the first, and then groups. One by one would cost more
-// processor time, and all at once is the subject of testMassStart. It does not wait for Consul, which has
-// no RPC.
+// populate starts the n agents of an empty cluster, and waits until they know each other. It starts
+// the first agent alone, and then groups. Waiting for each agent would cost more processor time,
+// and a start of all at once is the subject of testMassStart. It does not wait for Consul, which
+// has no RPC.
 func (c *cluster) populate(n int) error {
 	const group = 20
 	if err := c.invite(n); err != nil {
 		return err
 	}
-	for connected := 0; len(c.agents) < n; {
+
+	connected := 0
+	for len(c.agents) < n {
 		if _, err := c.grow(); err != nil {
 			return err
 		}
-		if started := len(c.agents); c.kind.label == consul {
+		if c.kind.label == consul {
 			c.sleep(50 * time.Millisecond)
-		} else if started%group == 1 || started == n {
-			if err := each(c.agents[connected:], c.connect); err != nil {
+			continue
+		}
+
+		started := len(c.agents)
+		endOfGroup := started%group == 1 || started == n
+		if endOfGroup {
+			if err := inParallel(c.agents[connected:], c.connect); err != nil {
 				return err
 			}
-			if err := c.complete(c.agents[0], started); err != nil {
+			if err := c.awaitMembers(c.agents[0], started); err != nil {
 				return err
 			}
 			connected = started
@@ -129,15 +137,16 @@ func (c *cluster) populate(n int) error {
 	if c.kind.label == consul {
 		return nil
 	}
+
 	for i, a := range c.agents {
 		// If Serf has missed a join, it would wait for its next exchange of state. The first agent knows all.
 		if c.kind.label == serf && i > 0 {
-			if _, err := a.rpc.Join(c.ctx, []string{c.bind(0)}, false); err != nil {
+			if _, err := a.rpc.Join(c.ctx, []string{c.bind(0)}, false /* replay */); err != nil {
 				return fmt.Errorf("join of %s: %w", a.name, err)
 			}
 		}
 		// One after the other, because polling all of them would use more CPU time than the agents.
-		if err := c.complete(a, n); err != nil {
+		if err := c.awaitMembers(a, n); err != nil {
 			return err
 		}
 	}
@@ -169,6 +178,7 @@ func (c *cluster) bind(i int) string { return netip.AddrPortFrom(c.addr(i), c.po
 // dataDir returns the data directory of an agent, or the snapshot of Serf.
 func (c *cluster) dataDir(i int) string { return filepath.Join(c.dir, fmt.Sprint(c.id, agentName(i))) }
 
+// spawn starts the process of agent i. It neither connects to the agent, nor adds it to c.agents.
 func (c *cluster) spawn(i int) (*agent, error) {
 	if c.kind.label == consul {
 		return c.spawnConsul(i)
@@ -176,12 +186,14 @@ func (c *cluster) spawn(i int) (*agent, error) {
 	if err := c.invite(i + 1); err != nil {
 		return nil, err
 	}
+
 	a := &agent{name: agentName(i), rpcAddr: c.clientAddr(i, rpcPort)}
 	if c.net != nil {
 		a.dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return c.net.Dial(ctx, c.first+i, a.rpcAddr)
 		}
 	}
+
 	args := append(c.args(i), "-log-level=err")
 	if i > 0 && c.kind.label == serf {
 		args = append(args, "-join="+c.bind(0))
@@ -193,25 +205,33 @@ func (c *cluster) spawn(i int) (*agent, error) {
 
 // args returns the command line of a gossip or Serf agent, without Serf's seeds.
 func (c *cluster) args(i int) []string {
-	args := append([]string{"agent", "-node=" + agentName(i), "-bind=" + c.bind(i), "-rpc-addr=" + c.clientAddr(i, rpcPort).String()}, c.kind.flags...)
+	args := []string{
+		"agent",
+		"-node=" + agentName(i),
+		"-bind=" + c.bind(i),
+		"-rpc-addr=" + c.clientAddr(i, rpcPort).String(),
+	}
+	args = append(args, c.kind.flags...)
+
 	switch {
 	case c.kind.label == serf:
 		return append(args, "-encrypt="+peerKey)
 	case c.kind.plain:
+		// A plain agent has no configuration from 'gossip init' or 'gossip join'.
 		args = append(args, "-data-dir="+c.dataDir(i))
 	default:
 		args = append(args, "-config-dir="+c.configDir(i))
 	}
-	option := func(on bool, name string, port uint16) {
-		name += "="
-		if on {
-			name += c.clientAddr(i, port).String()
-		}
-		args = append(args, name)
+
+	// An empty address turns the server off.
+	var dnsAddr, httpAddr string
+	if c.kind.dns {
+		dnsAddr = c.clientAddr(i, dnsPort).String()
 	}
-	option(c.kind.dns, "-dns-addr", dnsPort)
-	option(c.kind.http, "-http-addr", httpPort)
-	return args
+	if c.kind.http {
+		httpAddr = c.clientAddr(i, httpPort).String()
+	}
+	return append(args, "-dns-addr="+dnsAddr, "-http-addr="+httpAddr)
 }
 
 // command returns the command of an agent, with its options.
@@ -221,7 +241,10 @@ func (c *cluster) command(i int, args []string) *exec.Cmd {
 	}
 	program := c.kind.path
 	if c.kind.ownRun {
-		program, args = "unshare", append([]string{"--mount", "sh", "-ec", `mount -n --bind "$0/run" /run; exec "$@"`, c.rootOf(i), program}, args...)
+		// A mount namespace gives the agent its own /run.
+		const script = `mount -n --bind "$0/run" /run; exec "$@"`
+		args = append([]string{"--mount", "sh", "-ec", script, c.rootOf(i), program}, args...)
+		program = "unshare"
 	}
 	return exec.CommandContext(c.ctx, program, args...) //nolint:gosec // the program that the user named
 }
@@ -262,7 +285,8 @@ func (c *cluster) clientAddr(i int, port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(c.addr(i), port)
 }
 
-// clusterStride separates the blocks of maxMass addresses of a larger cluster from other clusters.
+// A cluster of over maxMass agents needs several blocks of addresses. clusterStride is the distance
+// between them in the third byte, which leaves room for other clusters.
 const clusterStride = 10
 
 // addr returns an agent's gossip address.
@@ -270,15 +294,19 @@ func (c *cluster) addr(i int) netip.Addr {
 	if c.net != nil {
 		return c.net.Addr(c.first + i)
 	}
-	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(c.id + i/maxMass*clusterStride), byte(1 + i%maxMass)}) //nolint:gosec // few agents
+	block := c.id + i/maxMass*clusterStride
+	host := 1 + i%maxMass
+	return netip.AddrFrom4([4]byte{127, byte(c.subnet), byte(block), byte(host)}) //nolint:gosec // few agents
 }
 
 // newClient opens another RPC connection to the agent.
 func (a *agent) newClient(ctx context.Context) (*client.Client, error) {
-	return client.Dial(ctx, client.Config{Addr: a.rpcAddr.String(), Timeout: limit, Dialer: a.dial})
+	return client.Dial(ctx, client.Config{Addr: a.rpcAddr.String(), Timeout: stepTimeout, Dialer: a.dial})
 }
 
-// connect waits until the agent answers, and subscribes to its events.
+// connect waits until the agent answers over RPC, and subscribes to its events. In the background,
+// it answers each query with the agent's name, and passes user events to the function set by
+// listen.
 func (c *cluster) connect(a *agent) error {
 	var err error
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
@@ -286,37 +314,40 @@ func (c *cluster) connect(a *agent) error {
 		if err == nil {
 			break
 		}
-		if time.Since(began) > limit || c.ctx.Err() != nil {
+		if time.Since(began) > stepTimeout || c.ctx.Err() != nil {
 			return fmt.Errorf("%s does not answer: %w", a.name, err)
 		}
 	}
+
 	stream, err := a.rpc.Stream(c.ctx, "user,query")
 	if err != nil {
 		return fmt.Errorf("stream of %s: %w", a.name, err)
 	}
-	a.pump.Go(func() {
+	a.readers.Go(func() {
 		for e := range stream.C() {
 			c.mu.Lock()
-			hear := c.hear
+			onUserEvent := c.onUserEvent
 			c.mu.Unlock()
 			if q, ok := e.(*api.QueryEventRecord); ok {
-				a.pump.Go(func() { _ = a.rpc.Respond(c.ctx, q.ID, []byte(a.name)) }) // missing responses are counted
+				a.readers.Go(func() { _ = a.rpc.Respond(c.ctx, q.ID, []byte(a.name)) }) // missing responses are counted
 			}
-			if u, ok := e.(*api.UserEventRecord); ok && hear != nil {
-				hear(a, u)
+			if u, ok := e.(*api.UserEventRecord); ok && onUserEvent != nil {
+				onUserEvent(a, u)
 			}
 		}
 	})
+
 	if c.kind.failures {
 		return c.watchFailures(a)
 	}
 	return nil
 }
 
+// listen sets the function that receives the user events of all agents. nil removes it.
 func (c *cluster) listen(f func(*agent, *api.UserEventRecord)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hear = f
+	c.onUserEvent = f
 }
 
 // others returns all agents but one.
@@ -324,9 +355,9 @@ func (c *cluster) others(a *agent) []*agent {
 	return slices.DeleteFunc(slices.Clone(c.agents), func(b *agent) bool { return a == b })
 }
 
-// complete waits until an agent is ready, and sees exactly n members, all alive. It polls the
+// awaitMembers waits until an agent is ready, and sees exactly n members, all alive. It polls the
 // statistics, which take less CPU time than the list.
-func (c *cluster) complete(a *agent, n int) error {
+func (c *cluster) awaitMembers(a *agent, n int) error {
 	want := strconv.Itoa(n)
 	for began := time.Now(); ; time.Sleep(pollEvery) {
 		stats, err := a.rpc.Stats(c.ctx)
@@ -334,11 +365,14 @@ func (c *cluster) complete(a *agent, n int) error {
 			return fmt.Errorf("statistics of %s: %w", a.name, err)
 		}
 		ready := c.kind.label == serf || stats["view"][api.StatReady] == "true"
-		if s := stats["serf"]; ready && s["members"] == want && s["failed"] == "0" && s["left"] == "0" {
+		s := stats["serf"]
+		allAlive := s["members"] == want && s["failed"] == "0" && s["left"] == "0"
+		if ready && allAlive {
 			return nil
-		} else if time.Since(began) > limit {
+		}
+		if time.Since(began) > stepTimeout {
 			return fmt.Errorf("%s sees %s members, %s failed and %s left, after %v; there are %d; ready: %t",
-				a.name, s["members"], s["failed"], s["left"], limit, n, ready)
+				a.name, s["members"], s["failed"], s["left"], stepTimeout, n, ready)
 		}
 	}
 }
@@ -355,16 +389,16 @@ func (c *cluster) seenByAll(agents []*agent, name, status string) error {
 			if len(members) > 0 {
 				break
 			}
-			if time.Since(began) > limit {
-				return fmt.Errorf("%s does not list %s as %s after %v", a.name, name, status, limit)
+			if time.Since(began) > stepTimeout {
+				return fmt.Errorf("%s does not list %s as %s after %v", a.name, name, status, stepTimeout)
 			}
 		}
 	}
 	return nil
 }
 
-// end kills an agent and closes the connection.
-func (a *agent) end() {
+// kill kills an agent and closes the connection.
+func (a *agent) kill() {
 	_ = a.cmd.Process.Kill() // it may have ended already
 	_ = a.cmd.Wait()         // fails after a kill
 	a.disconnect()
@@ -373,7 +407,7 @@ func (a *agent) end() {
 func (a *agent) disconnect() {
 	if a.rpc != nil {
 		_ = a.rpc.Close()
-		a.pump.Wait()
+		a.readers.Wait()
 	}
 }
 
@@ -383,7 +417,7 @@ func (c *cluster) killAll() {
 		_ = a.cmd.Process.Kill()
 	}
 	for _, a := range c.agents {
-		a.end()
+		a.kill()
 	}
 }
 

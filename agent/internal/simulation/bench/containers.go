@@ -23,19 +23,29 @@ const swarm = "Swarm"
 // rollingCase is a release that both programs deploy.
 type rollingCase struct {
 	label, tag string
-	watched    bool
+	watched    bool   // whether the deploy watches updated hosts before it goes on
 	serves     string // the tag that runs afterwards
-	duration   target
+	duration   target // for the seconds until the command ends
 }
 
 var (
-	goodRelease  = rollingCase{"good release", "good", true, "good", noTarget}
-	badRelease   = rollingCase{"release that exits", "exits", true, "good", atMost(10)}
-	quickRelease = rollingCase{"no watches", "quick", false, "quick", noTarget}
-	largeRelease = rollingCase{"no watches, download of 20 s", "large", false, "large", noTarget}
+	goodRelease = rollingCase{label: "good release", tag: "good", watched: true, serves: "good", duration: noTarget}
+	badRelease  = rollingCase{
+		label:    "release that exits",
+		tag:      "exits",
+		watched:  true,
+		serves:   "good",
+		duration: atMost(10),
+	}
+	quickRelease = rollingCase{label: "no watches", tag: "quick", serves: "quick", duration: noTarget}
+	largeRelease = rollingCase{label: "no watches, download of 20 s", tag: "large", serves: "large", duration: noTarget}
 )
 
-// testContainers replaces the containers of four hosts behind HAProxy.
+// rollsBack reports whether the deploy is expected to fail, so that the previous release returns.
+func (c rollingCase) rollsBack() bool { return c.serves != c.tag }
+
+// testContainers replaces the containers of four hosts behind HAProxy, first with gossip and then
+// with Docker Swarm.
 func (b *bench) testContainers() error {
 	if os.Geteuid() != 0 {
 		return netns.ErrNotAllowed
@@ -46,6 +56,7 @@ func (b *bench) testContainers() error {
 		b.note("**Not measured**: Compose 2 is missing. `.ci/deps bench` installs it with micromamba.")
 		return nil
 	}
+
 	d := dockerHosts{b}
 	if err := d.build(); err != nil {
 		return err
@@ -55,6 +66,7 @@ func (b *bench) testContainers() error {
 		return err
 	}
 	defer stop()
+
 	if err := d.setUp(compose[0]); err != nil {
 		return err
 	}
@@ -81,27 +93,37 @@ func (d dockerHosts) composeAlone() (times []float64, err error) {
 	return times, err
 }
 
+// measureDeploys deploys each release with 'gossip deploy'. It also reports how much longer the
+// update of one host, its turn, takes than 'docker compose up' alone.
 func (d dockerHosts) measureDeploys() error {
+	if err := d.awaitRelease("gossip-first"); err != nil {
+		return err
+	}
+
 	var turns []float64
-	err := d.awaitRelease("gossip-first")
+	var err error // of the latest deploy
 	for _, c := range []rollingCase{goodRelease, badRelease, quickRelease, largeRelease} {
 		if err != nil {
 			return err
 		}
+
 		command := "gossip deploy web gossip-" + c.tag + " -waves 1,2"
 		if !c.watched {
 			command += " -watch 100ms"
 		}
-		if c.serves != c.tag {
-			command = "! " + command
+		if c.rollsBack() {
+			command = "! " + command // the command must fail
 		}
+
 		var out string
 		out, err = d.measure(gossip, c, command)
 		if c == goodRelease || c == quickRelease {
 			turns = append(turns, turnTimes(out)...)
 		}
 	}
-	alone, aloneErr := d.composeAlone() // last, because a container by hand changes the next rollback
+
+	// This comes last, because a container that is started by hand changes the next rollback.
+	alone, aloneErr := d.composeAlone()
 	if err := errors.Join(err, aloneErr); err != nil {
 		return err
 	}
@@ -112,7 +134,8 @@ func (d dockerHosts) measureDeploys() error {
 	return nil
 }
 
-// turnTimes returns the seconds from the first line of each host in the output of a deploy until it is updated.
+// turnTimes reads the output of a deploy, whose lines begin with the elapsed time, a host and its
+// phase. For each host, it returns the seconds from its first line until it is updated.
 func turnTimes(output string) (times []float64) {
 	began := map[string]time.Duration{}
 	for line := range strings.Lines(output) {
@@ -121,18 +144,23 @@ func turnTimes(output string) (times []float64) {
 			continue
 		}
 		at, err := time.ParseDuration(words[0])
-		switch start, seen := began[words[1]]; {
-		case err != nil:
-		case !seen:
-			began[words[1]] = at
-		case words[2] == "updated":
+		if err != nil {
+			continue
+		}
+
+		host := words[1]
+		if start, seen := began[host]; !seen {
+			began[host] = at
+		} else if words[2] == "updated" {
 			times = append(times, (at - start).Seconds())
 		}
 	}
 	return times
 }
 
-// measureSwarm takes over the port of the service. Without gossip-lbsync, HAProxy keeps its servers.
+// measureSwarm stops gossip on all hosts, and measures the same deploys with Docker Swarm. Swarm
+// takes over the port of the service. HAProxy keeps its servers, because gossip-lbsync is stopped
+// first.
 func (d dockerHosts) measureSwarm() error {
 	if !d.set.peers {
 		return nil
@@ -140,24 +168,27 @@ func (d dockerHosts) measureSwarm() error {
 	steps := []func() error{
 		d.on("systemctl stop gossip-lbsync gossip", dockerEdge),
 		d.on("systemctl stop gossip; cd /srv/web; docker compose down", dockerWebs...),
-		d.join(startDocker+"docker swarm init --advertise-addr 10.0.0.13 --availability drain", `docker swarm join --token .*`),
+		d.join(startDocker+"docker swarm init --advertise-addr 10.0.0.13 --availability drain",
+			`docker swarm join --token .*`),
 		d.on(`docker service create -d --name web --mode global --hostname '{{.Node.Hostname}}' -p mode=host,published=8080,target=8080 \
 			--health-cmd 'busybox wget -qO- http://127.0.0.1:8080/health' --health-interval 2s \
 			--update-failure-action rollback --no-resolve-image `+dockerImage+":gossip-large", dockerEdge),
 		func() error { return d.awaitRelease("gossip-large") },
 	}
+
 	for _, c := range []rollingCase{goodRelease, badRelease, largeRelease} {
 		watch := "--update-delay 0s --update-monitor 100ms"
 		if c.watched {
 			watch = "--update-delay 10s --update-monitor 10s"
 		}
 		state := "completed"
-		if c.serves != c.tag {
+		if c.rollsBack() {
 			state = "rollback_completed"
 		}
 		// The exit code of a rollback depends on the version of Docker.
 		command := fmt.Sprintf(`docker service update -q %s --image %s:swarm-%s web || true
-			until docker service inspect -f '{{.UpdateStatus.State}}' web | grep -x %s; do sleep 0.25; done`, watch, dockerImage, c.tag, state)
+			until docker service inspect -f '{{.UpdateStatus.State}}' web | grep -x %s; do sleep 0.25; done`,
+			watch, dockerImage, c.tag, state)
 		steps = append(steps, func() error {
 			_, err := d.measure(swarm, c, command)
 			return err
@@ -166,7 +197,9 @@ func (d dockerHosts) measureSwarm() error {
 	return untilError(steps...)
 }
 
-// measure runs a command on the edge, adds what clients get meanwhile, and returns its output.
+// measure runs the deploy command of a program on the edge host, while clients send requests. It
+// adds rows about the duration and about what the clients noticed, and returns the command's
+// output.
 func (d dockerHosts) measure(program string, c rollingCase, command string) (out string, err error) {
 	progress("%s: %s", program, c.label)
 	var start, end time.Time
@@ -183,10 +216,11 @@ func (d dockerHosts) measure(program string, c rollingCase, command string) (out
 		return "", err
 	}
 	fmt.Fprint(os.Stderr, out)
+
 	failed := 0.0
-	last := map[string]clientResult{}
-	gaps := map[string]float64{}
-	var changed time.Time
+	last := map[string]clientResult{} // by host: its latest answer
+	gaps := map[string]float64{}      // by host: the most seconds between two requests that it answered
+	var changed time.Time             // when the last host began to answer with another release
 	for _, r := range results {
 		if r.Error != "" {
 			failed++
@@ -203,11 +237,13 @@ func (d dockerHosts) measure(program string, c rollingCase, command string) (out
 	if len(gaps) != len(dockerWebs) {
 		return "", fmt.Errorf("%d hosts have answered the %d requests", len(gaps), len(results))
 	}
+
 	d.put(program, c.label+": until the command ends", "s", c.duration, end.Sub(start).Seconds())
 	if c == goodRelease {
 		d.put(program, c.label+": until all hosts serve it", "s", noTarget, changed.Sub(start).Seconds())
 	}
-	d.put(program, c.label+": longest time that a host is out", "s", noTarget, slices.Max(slices.Collect(maps.Values(gaps))))
+	longestGap := slices.Max(slices.Collect(maps.Values(gaps)))
+	d.put(program, c.label+": longest time that a host is out", "s", noTarget, longestGap)
 	d.put(program, c.label+": failed requests", "", atMost(0), failed)
 	return out, nil
 }

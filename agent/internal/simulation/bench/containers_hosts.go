@@ -89,7 +89,7 @@ func (d dockerHosts) shell(host, script string) (string, error) {
 // on returns a step that runs a script on some hosts at once.
 func (d dockerHosts) on(script string, hosts ...string) func() error {
 	return func() error {
-		return each(hosts, func(host string) error {
+		return inParallel(hosts, func(host string) error {
 			_, err := d.shell(host, script)
 			return err
 		})
@@ -103,7 +103,7 @@ func (d dockerHosts) upload(file, folder string, hosts ...string) func() error {
 		if err != nil {
 			return err
 		}
-		return each(hosts, func(host string) error {
+		return inParallel(hosts, func(host string) error {
 			cmd := d.command(host, "sudo install -D /dev/stdin "+filepath.Join(folder, filepath.Base(file)))
 			cmd.Stdin = bytes.NewReader(data)
 			_, err := outputOf(cmd)
@@ -126,7 +126,7 @@ func (d dockerHosts) build() error {
 func (d dockerHosts) setUp(compose string) error {
 	return untilError(
 		func() error {
-			return each(dockerWebs, func(host string) error {
+			return inParallel(dockerWebs, func(host string) error {
 				_, err := outputOf(exec.CommandContext(d.ctx, hostsScript, "start", d.dir, host))
 				return err
 			})
@@ -137,25 +137,29 @@ func (d dockerHosts) setUp(compose string) error {
 		d.on("dpkg -i gossip_*.deb\n"+startDocker+startProject, dockerWebs...),
 		d.join("dpkg -i gossip*.deb >/dev/null 2>&1; gossip init bench", `gossip join .*`),
 		d.on("gossip service init web -port 8080 -check /health -compose /srv/web/compose.yaml", dockerWebs...),
-		d.on("gossip deploy web gossip-first -watch 100ms -waves 100%\ngossip-lbsync init haproxy -service web -listen :80", dockerEdge),
+		d.on("gossip deploy web gossip-first -watch 100ms -waves 100%\n"+
+			"gossip-lbsync init haproxy -service web -listen :80", dockerEdge),
 	)
 }
 
-// join returns a step that creates a cluster on the edge. The web hosts run the command that it prints.
-func (d dockerHosts) join(create, command string) func() error {
+// join returns a step that runs the script create on the edge, to create a cluster. The web hosts
+// then run the join command from its output, which the regular expression pattern finds.
+func (d dockerHosts) join(create, pattern string) func() error {
 	return func() error {
 		out, err := d.shell(dockerEdge, create)
 		if err != nil {
 			return err
 		}
-		return d.on(regexp.MustCompile(command).FindString(out), dockerWebs...)()
+		command := regexp.MustCompile(pattern).FindString(out)
+		return d.on(command, dockerWebs...)()
 	}
 }
 
 // awaitRelease waits until HAProxy uses all web hosts, and each answers with a release.
 func (d dockerHosts) awaitRelease(release string) error {
-	return d.on(fmt.Sprintf(`until [ $(curl -s -w '%%header{x-host}\n' 'http://edge/?[1-8]' | paste - - | sort -u | grep -c ^%s) = %d ]; do
-		[ $SECONDS -lt 60 ] || { echo not all hosts serve %[1]s; false; }; sleep 0.2; done`, release, len(dockerWebs)), dockerOutside)()
+	const script = `until [ $(curl -s -w '%%header{x-host}\n' 'http://edge/?[1-8]' | paste - - | sort -u | grep -c ^%s) = %d ]; do
+		[ $SECONDS -lt 60 ] || { echo not all hosts serve %[1]s; false; }; sleep 0.2; done`
+	return d.on(fmt.Sprintf(script, release, len(dockerWebs)), dockerOutside)()
 }
 
 // clientResult is a line of "traffic load".
@@ -169,18 +173,21 @@ func (d dockerHosts) underLoad(work func() error) (results []clientResult, err e
 	var out bytes.Buffer
 	load := d.command(dockerOutside, "traffic load 20ms http://10.0.0.13/")
 	load.Stdout = &out
-	stop, err := load.StdinPipe()
+	stop, err := load.StdinPipe() // the load ends when its input is closed
 	if err == nil {
 		err = load.Start()
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	d.sleep(time.Second) // each host must answer before and after the work
 	err = work()
 	d.sleep(time.Second)
 	err = errors.Join(err, stop.Close(), load.Wait())
-	for lines := json.NewDecoder(&out); err == nil && lines.More(); {
+
+	lines := json.NewDecoder(&out)
+	for err == nil && lines.More() {
 		var r clientResult
 		err = lines.Decode(&r)
 		results = append(results, r)

@@ -26,7 +26,15 @@ import (
 )
 
 // Message types of memberlist (Serf reference 1.2).
-const pingType, ackType, pushPullType, compoundType, userType, compressType, crcType = 0, 2, 6, 7, 8, 9, 12
+const (
+	pingType     = 0
+	ackType      = 2
+	pushPullType = 6
+	compoundType = 7
+	userType     = 8
+	compressType = 9
+	crcType      = 12
+)
 
 // crowd plays thousands of members for one real agent. They answer probes, exchanges of state and
 // comparisons of entries. They share a store and a port, but each has its own loopback address.
@@ -35,8 +43,8 @@ type crowd struct {
 	members int
 	agent   netip.AddrPort
 	store   *kv.Store
-	// further, if set, returns the answers to other kinds of requests, or nil.
-	further func(member string, kind uint8, body []byte) []byte
+	// answerOther, if set, answers the kinds of requests that answer does not know, or returns nil.
+	answerOther func(member string, kind uint8, body []byte) []byte
 
 	udp      *net.UDPConn
 	tcp      net.Listener
@@ -60,11 +68,16 @@ func nameAt(ip []byte) string { return crowdName(int(binary.BigEndian.Uint16(ip[
 // listen starts to answer on all addresses of the loopback interface, and on no other. Call stop.
 func (c *crowd) listen(ctx context.Context) error {
 	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
-		failed := raw.Control(func(fd uintptr) {
-			err = errors.Join(syscall.BindToDevice(int(fd), "lo"), syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, syscall.IP_PKTINFO, 1))
+		controlErr := raw.Control(func(fd uintptr) {
+			err = errors.Join(
+				syscall.BindToDevice(int(fd), "lo"),
+				// IP_PKTINFO reports the destination of each packet, which identifies the member.
+				syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, syscall.IP_PKTINFO, 1),
+			)
 		})
-		return errors.Join(failed, err)
+		return errors.Join(controlErr, err)
 	}}
+
 	tcp, err := config.Listen(ctx, "tcp4", ":0")
 	if err != nil {
 		return err
@@ -75,9 +88,14 @@ func (c *crowd) listen(ctx context.Context) error {
 	}
 	c.tcp = tcp
 	c.udp = udp.(*net.UDPConn)
+
 	c.running.Go(c.servePackets)
 	c.running.Go(func() {
-		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
+		for {
+			conn, err := tcp.Accept()
+			if err != nil {
+				return
+			}
 			c.running.Go(func() { c.serveStream(conn) })
 		}
 	})
@@ -91,6 +109,7 @@ func (c *crowd) stop() {
 	c.running.Wait()
 }
 
+// servePackets answers the UDP packets of the agent until the socket is closed.
 func (c *crowd) servePackets() {
 	buf := make([]byte, 64<<10)
 	control := make([]byte, syscall.CmsgSpace(syscall.SizeofInet4Pktinfo))
@@ -102,21 +121,29 @@ func (c *crowd) servePackets() {
 		if n < 2 || from != c.agent {
 			continue
 		}
+
+		// The destination address is at offset 8 of struct in_pktinfo.
+		member := nameAt(control[syscall.CmsgLen(8):])
 		// With the same control message, the reply comes from the address that was asked.
-		if reply := c.answerPacket(nameAt(control[syscall.CmsgLen(8):]), buf[:n]); reply != nil {
+		if reply := c.answerPacket(member, buf[:n]); reply != nil {
 			_, _, _ = c.udp.WriteMsgUDPAddrPort(reply, control, from) // the agent asks again
 		}
 	}
 }
 
+// answerPacket returns a member's reply to a probe or a request. For other packets, it returns nil.
 func (c *crowd) answerPacket(member string, packet []byte) []byte {
 	if packet[0] == crcType {
-		packet = packet[5:]
+		packet = packet[5:] // skip the type and the checksum
 	}
 	if packet[0] == compoundType { // only its first part can be a probe
 		c.gossiped.Add(1)
-		packet = packet[2+2*int(packet[1]):][:binary.BigEndian.Uint16(packet[2:])]
+		// The header has the type, the number of parts, and two bytes for the length of each part.
+		parts := packet[2+2*int(packet[1]):]
+		firstLen := binary.BigEndian.Uint16(packet[2:])
+		packet = parts[:firstLen]
 	}
+
 	var ping struct{ SeqNo uint32 }
 	if packet[0] == pingType && codec.NewDecoderBytes(packet[1:], new(codec.MsgpackHandle)).Decode(&ping) == nil {
 		return memberlistMessage(ackType, ping)
@@ -127,49 +154,59 @@ func (c *crowd) answerPacket(member string, packet []byte) []byte {
 	return nil
 }
 
-// answer returns the answer to a request between agents, of at most limit bytes.
+// answer returns a member's encoded answer to a request of the agent. If the answer exceeds limit
+// bytes, it only reports the size that is needed. A request with a token may get a large answer.
 func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 	const kindToken, tokenSize = 254, 8
 	if r.Flags&wire.FlagToken != 0 {
 		r.Body = r.Body[tokenSize:]
 		limit = peer.MaxLarge
 	}
+
 	a := wire.Answer{ID: r.ID, From: member}
 	var err error
 	switch r.Kind {
-	case kindToken:
+	case kindToken: // the crowd does not check tokens, so any value will do
 		a.Body = make([]byte, tokenSize)
 	case peer.KindClaim: // the store has only services, and takes the ID of the agent
 		a.Body = r.Body
 	case peer.KindCompareIn:
+		// After its first line, the request is an ordinary comparison of entries.
 		_, r.Body, _ = bytes.Cut(r.Body, []byte("\n"))
 		fallthrough
 	case peer.KindCompare, peer.KindComparePublic:
 		a.Body, _, err = c.store.Answer(time.Now(), kv.AllEntries, r.Body, max(limit, peer.MaxPacket))
 	default:
-		if c.further != nil {
-			a.Body = c.further(member, r.Kind, r.Body)
+		if c.answerOther != nil {
+			a.Body = c.answerOther(member, r.Kind, r.Body)
 		}
-		// An answer to KindEntry shows that the member maintains its services.
+		// KindEntry succeeds even without a body: an answer shows that the member maintains its
+		// services.
 		if a.Body == nil && r.Kind != peer.KindEntry {
 			a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready
 		}
 	}
-	if need := len(a.Body) + wire.PeerOverhead + len(member); err != nil {
+
+	need := len(a.Body) + wire.PeerOverhead + len(member)
+	if err != nil {
 		a.Status = wire.StatusRefused
 	} else if need > limit {
-		a.Status, a.Body = wire.StatusTooLong, binary.AppendUvarint(nil, uint64(need)) //nolint:gosec // a length
+		a.Status = wire.StatusTooLong
+		a.Body = binary.AppendUvarint(nil, uint64(need)) //nolint:gosec // a length
 	}
 	return a.Encode(0)
 }
 
+// userHeader precedes a user message in a TCP stream of memberlist.
 type userHeader struct{ UserMsgLen int }
 
-// serveStream ignores errors: the agent repeats what has failed.
+// serveStream serves one TCP connection of the agent, with an exchange of state or with a request.
+// It ignores errors, because the agent repeats what has failed.
 func (c *crowd) serveStream(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
 	in := bufio.NewReader(conn)
-	switch first, _ := in.ReadByte(); first {
+	messageType, _ := in.ReadByte()
+	switch messageType {
 	case pushPullType, compressType:
 		c.running.Go(func() { _, _ = conn.Write(c.state()) })
 	case userType:
@@ -180,12 +217,17 @@ func (c *crowd) serveStream(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		answer := c.answer(nameAt(conn.LocalAddr().(*net.TCPAddr).IP.To4()), request, len(msg))
+
+		// The answer goes back over a new connection.
+		member := nameAt(conn.LocalAddr().(*net.TCPAddr).IP.To4())
+		answer := c.answer(member, request, len(msg))
 		if back, err := net.Dial("tcp", c.agent.String()); err == nil {
 			_, _ = back.Write(append(memberlistMessage(userType, userHeader{len(answer)}), answer...))
 			_ = back.Close()
 		}
 	}
+
+	// Discard the rest, such as the agent's own state, until the agent closes the connection.
 	_, _ = io.Copy(io.Discard, in)
 }
 
@@ -225,7 +267,8 @@ func (c *crowd) write(member int, writes ...kv.Write) ([]*kv.Entry, error) {
 
 // push sends an entry to the agent.
 func (c *crowd) push(e *kv.Entry) error {
-	_, err := c.udp.WriteToUDPAddrPort(e.AppendMessage([]byte{userType, byte(wire.TypeEntry)}, e.Writer, peer.MaxPacket), c.agent)
+	packet := e.AppendMessage([]byte{userType, byte(wire.TypeEntry)}, e.Writer, peer.MaxPacket)
+	_, err := c.udp.WriteToUDPAddrPort(packet, c.agent)
 	return err
 }
 

@@ -80,7 +80,8 @@ func (c *deployedCrowd) fill() error {
 	return nil
 }
 
-// addDeploy writes what the nth deploy of a service leaves in the store.
+// addDeploy writes what the nth deploy of a service leaves in the store: the release, and the
+// record of a rollout that has updated all hosts in one wave.
 func (c *deployedCrowd) addDeploy(id, name string, n int, hosts []string) error {
 	now := time.Now().UTC()
 	key := api.DeployKey(name)
@@ -89,6 +90,7 @@ func (c *deployedCrowd) addDeploy(id, name string, n int, hosts []string) error 
 	if err != nil {
 		return err
 	}
+
 	plan := decide.Plan{
 		ID:      id,
 		Key:     key,
@@ -101,20 +103,27 @@ func (c *deployedCrowd) addDeploy(id, name string, n int, hosts []string) error 
 	if plan.Options, err = (api.RolloutOptions{Service: name, Deploy: true}).Complete(); err != nil {
 		return err
 	}
+
 	end := decide.Progress{State: api.RolloutPromoted, Wave: 1, Ended: now, Results: map[string]decide.Result{}}
 	for _, host := range hosts {
 		plan.Members = append(plan.Members, decide.Planned{Name: host, Wave: 1})
 		end.Results[host] = decide.Result{Phase: api.PhaseUpdated}
 	}
+
 	part := func(name string, value []byte) kv.Write {
 		return kv.Write{Key: kv.RolloutPrefix + id + "/" + name, Value: value}
 	}
-	_, err = c.store.WriteReserved(now, part("stable", []byte(releaseName(n-1))), part("candidate", release),
-		part("plan", plainJSON(plan)), part("progress/"+plan.Starter, plainJSON(end)))
+	_, err = c.store.WriteReserved(now,
+		part("stable", []byte(releaseName(n-1))),
+		part("candidate", release),
+		part("plan", plainJSON(plan)),
+		part("progress/"+plan.Starter, plainJSON(end)),
+	)
 	return err
 }
 
-// answerStatus is crowd.further.
+// answerStatus answers what 'gossip status' asks a member: its version, the status of its store,
+// and the states of its deploys. It returns nil for other requests. It serves as crowd.answerOther.
 func (c *deployedCrowd) answerStatus(member string, kind uint8, body []byte) []byte {
 	switch kind {
 	case peer.KindVersion:
@@ -127,6 +136,7 @@ func (c *deployedCrowd) answerStatus(member string, kind uint8, body []byte) []b
 			return nil
 		}
 		c.records.Add(int64(len(question.Deploys)))
+
 		number, _ := strconv.Atoi(member[len("node-"):])
 		own := c.servicesOf(number)
 		states := map[string]api.DeployHost{}

@@ -15,9 +15,15 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// cluster starts agents that accept any rate of writes, with a new data directory for each.
-func (b *bench) cluster(n int, hosts bool) (*cluster, error) {
-	return b.start(b.gossip(agentKind{flags: []string{"-kv-write-rate=1000000"}, hosts: hosts}), n)
+// startStoreCluster starts n agents that accept any rate of writes, with a new data directory for
+// each.
+func (b *bench) startStoreCluster(n int) (*cluster, error) {
+	return b.start(b.storeAgents(), n)
+}
+
+// storeAgents returns the kind of gossip agents that accept any rate of writes.
+func (b *bench) storeAgents() agentKind {
+	return b.gossip(agentKind{flags: []string{"-kv-write-rate=1000000"}})
 }
 
 // write writes an entry through an agent.
@@ -48,24 +54,30 @@ func (c *cluster) writeMany(agents []*agent, prefix string, count, size int) err
 	return errors.Join(errs...)
 }
 
-// equal waits until the agents have this number of entries, and equal digests. It returns the time since began.
-func (c *cluster) equal(agents []*agent, entries int, began time.Time) (time.Duration, error) {
+// awaitEqualStores waits until the agents have this number of entries, and equal digests. It polls
+// one agent until it matches the first, and then goes on to the next. It returns the time since
+// began.
+func (c *cluster) awaitEqualStores(agents []*agent, entries int, began time.Time) (time.Duration, error) {
 	digest := ""
 	for i := 0; i < len(agents); {
 		stats, err := agents[i].rpc.Stats(c.ctx)
 		if err != nil {
 			return 0, err
 		}
+
 		kv := stats["kv"]
-		if kv["entries"] == fmt.Sprint(entries) && (i == 0 || kv["digest"] == digest) {
+		hasAll := kv["entries"] == fmt.Sprint(entries)
+		if hasAll && (i == 0 || kv["digest"] == digest) {
 			digest = kv["digest"]
 			i++
 			continue
 		}
-		if time.Since(began) > limit {
-			return 0, fmt.Errorf("%s has %s of %d entries after %v, digest %s; others have %s", agents[i].name, kv["entries"], entries, limit, kv["digest"], digest)
+
+		if time.Since(began) > stepTimeout {
+			return 0, fmt.Errorf("%s has %s of %d entries after %v, digest %s; others have %s",
+				agents[i].name, kv["entries"], entries, stepTimeout, kv["digest"], digest)
 		}
-		if kv["entries"] == fmt.Sprint(entries) {
+		if hasAll {
 			i = 0 // the digest of the first agent may have changed, too
 		}
 		time.Sleep(5 * time.Millisecond)
@@ -82,7 +94,7 @@ type seenKey struct {
 // awaitKey waits until n watchers have received a key.
 func awaitKey(seen <-chan seenKey, key string, n int, began time.Time) (time.Duration, error) {
 	last := began
-	deadline := time.After(limit)
+	deadline := time.After(stepTimeout)
 	for n > 0 {
 		select {
 		case s := <-seen:
@@ -91,7 +103,7 @@ func awaitKey(seen <-chan seenKey, key string, n int, began time.Time) (time.Dur
 				n--
 			}
 		case <-deadline:
-			return 0, fmt.Errorf("%d watchers did not receive %s within %v", n, key, limit)
+			return 0, fmt.Errorf("%d watchers did not receive %s within %v", n, key, stepTimeout)
 		}
 	}
 	return last.Sub(began), nil
@@ -99,11 +111,14 @@ func awaitKey(seen <-chan seenKey, key string, n int, began time.Time) (time.Dur
 
 // testSpread measures how long a write takes to all watchers, and the same with etcd in turn.
 func (b *bench) testSpread() error {
-	c, err := b.cluster(b.set.large, false)
+	c, err := b.startStoreCluster(b.set.large)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+
+	// Start a watcher on each agent. Each reports once to ready: nil when it has its first list, or
+	// the error that has ended it before.
 	ctx, cancel := context.WithCancel(b.ctx)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -113,13 +128,19 @@ func (b *bench) testSpread() error {
 	for _, a := range c.agents {
 		var first sync.Once
 		report := func(err error) { first.Do(func() { ready <- err }) }
-		watching.Go(func() { report(a.watchEntries(ctx, "spread/", seen, func() { report(nil) })) })
+		watching.Go(func() {
+			listed := func() { report(nil) }
+			err := a.watchEntries(ctx, "spread/", seen, listed)
+			report(err)
+		})
 	}
 	for range c.agents {
 		if err := <-ready; err != nil {
 			return err
 		}
 	}
+
+	// If etcd is measured, it gets as many watchers. Otherwise etcd stays nil.
 	var etcd *etcdCluster
 	if b.set.peers && b.installed("etcd", "--version") != "" && b.installed("etcdctl", "version") != "" {
 		if etcd, err = startEtcd(ctx, "etcd", b.dir, b.subnet); err != nil {
@@ -131,6 +152,9 @@ func (b *bench) testSpread() error {
 		}
 	}
 	b.sleep(3 * time.Second)
+
+	// Write to gossip and etcd alternately. A write runs in the background, because only its
+	// arrival at the watchers is timed.
 	var gossipTimes, etcdTimes []float64
 	value := bytes.Repeat([]byte("x"), 1024)
 	for i := range 30 {
@@ -143,6 +167,7 @@ func (b *bench) testSpread() error {
 		}
 		gossipTimes = append(gossipTimes, took.Seconds()*1000)
 		time.Sleep(200 * time.Millisecond)
+
 		if etcd == nil {
 			continue
 		}
@@ -154,8 +179,10 @@ func (b *bench) testSpread() error {
 		etcdTimes = append(etcdTimes, took.Seconds()*1000)
 		time.Sleep(200 * time.Millisecond)
 	}
+
 	report := func(program string, took []float64) {
-		b.put(program, fmt.Sprintf("a write of 1 KiB reaches watchers on all of %d agents, %d times", len(c.agents), len(took)), "ms", atMost(40), took...)
+		what := fmt.Sprintf("a write of 1 KiB reaches watchers on all of %d agents, %d times", len(c.agents), len(took))
+		b.put(program, what, "ms", atMost(40), took...)
 		b.put(program, "the median of them", "ms", relative(1, "etcd"), median(took))
 		b.put(program, "the slowest of them", "ms", atMost(100), slices.Max(took))
 	}
@@ -173,6 +200,7 @@ func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- see
 		return err
 	}
 	defer func() { _ = cl.Close() }()
+
 	err = cl.KVWatch(ctx, prefix, func(entries []api.Entry, all bool) error {
 		if all {
 			listed()
@@ -194,28 +222,32 @@ func (a *agent) watchEntries(ctx context.Context, prefix string, seen chan<- see
 // testReturn measures how long a member that was down takes to have what has changed.
 func (b *bench) testReturn() error {
 	const size, changes = 10, 1000
-	c, err := b.cluster(size, false)
+	c, err := b.startStoreCluster(size)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+
 	if err := c.writeMany(c.agents, "old/", 100, 100); err != nil {
 		return err
 	}
-	if _, err := c.equal(c.agents, 100, time.Now()); err != nil {
+	if _, err := c.awaitEqualStores(c.agents, 100, time.Now()); err != nil {
 		return err
 	}
+
+	// Kill one agent, and make the changes without it.
 	const gone = size / 2
-	c.agents[gone].end()
+	c.agents[gone].kill()
 	others := c.others(c.agents[gone])
 	if err := c.writeMany(others, "new/", changes, 100); err != nil {
 		return err
 	}
-	if _, err := c.equal(others, 100+changes, time.Now()); err != nil {
+	if _, err := c.awaitEqualStores(others, 100+changes, time.Now()); err != nil {
 		return err
 	}
 	b.sleep(10 * time.Second) // the others have marked it as failed
-	took, err := c.addEmpty(gone, 100+changes)
+
+	took, err := c.timeCatchUp(gone, 100+changes)
 	if err != nil {
 		return err
 	}
@@ -223,8 +255,9 @@ func (b *bench) testReturn() error {
 	return nil
 }
 
-// addEmpty starts an agent and returns how long it takes until it has the entries of the first agent.
-func (c *cluster) addEmpty(i, entries int) (time.Duration, error) {
+// timeCatchUp starts agent i, and returns how long it takes until it has the entries of the first
+// agent. The agent either replaces one that was killed, or is added to the cluster.
+func (c *cluster) timeCatchUp(i, entries int) (time.Duration, error) {
 	if err := c.invite(i + 1); err != nil {
 		return 0, err
 	}
@@ -233,21 +266,28 @@ func (c *cluster) addEmpty(i, entries int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	c.agents = append(c.agents[:min(i, len(c.agents))], append([]*agent{a}, c.agents[min(i+1, len(c.agents)):]...)...)
+	if i < len(c.agents) {
+		c.agents[i] = a
+	} else {
+		c.agents = append(c.agents, a)
+	}
+
 	if err := c.connect(a); err != nil {
 		return 0, err
 	}
-	return c.equal([]*agent{c.agents[0], a}, entries, began)
+	return c.awaitEqualStores([]*agent{c.agents[0], a}, entries, began)
 }
 
 // testNew measures how long a new member takes to have a large store, and how much memory all agents use.
 func (b *bench) testNew() error {
 	const entries, total = 20_000, 16 << 20
-	c, err := b.cluster(3, false)
+	c, err := b.startStoreCluster(3)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+
+	// In the background, track the largest growth in memory of the three original agents.
 	idle, err := c.agents[0].memory("RssAnon")
 	if err != nil {
 		return err
@@ -260,7 +300,8 @@ func (b *bench) testNew() error {
 	defer stopSampling()
 	first := slices.Clone(c.agents)
 	sampling.Go(func() {
-		for tick := time.NewTicker(20 * time.Millisecond); ; {
+		tick := time.NewTicker(20 * time.Millisecond)
+		for {
 			select {
 			case <-tick.C:
 			case <-done:
@@ -273,19 +314,22 @@ func (b *bench) testNew() error {
 			}
 		}
 	})
-	for done := 0; done < entries; done += 500 {
+
+	// Fill the store in batches.
+	for written := 0; written < entries; written += 500 {
 		var writes []api.KVWrite
 		for i := range 500 {
-			writes = append(writes, api.KVWrite{Key: fmt.Sprint("new/", done+i), Value: make([]byte, total/entries)})
+			writes = append(writes, api.KVWrite{Key: fmt.Sprint("new/", written+i), Value: make([]byte, total/entries)})
 		}
 		if _, err := c.agents[0].rpc.KVWrite(b.ctx, writes...); err != nil {
 			return err
 		}
 	}
-	if _, err := c.equal(c.agents, entries, time.Now()); err != nil {
+
+	if _, err := c.awaitEqualStores(c.agents, entries, time.Now()); err != nil {
 		return err
 	}
-	took, err := c.addEmpty(3, entries)
+	took, err := c.timeCatchUp(3, entries)
 	if err != nil {
 		return err
 	}
@@ -293,6 +337,7 @@ func (b *bench) testNew() error {
 	b.sleep(5 * time.Second) // it saves them
 	stopSampling()
 	sampling.Wait()
+
 	stats, err := c.agents[0].rpc.Stats(b.ctx)
 	if err != nil {
 		return err
@@ -306,11 +351,14 @@ func (b *bench) testNew() error {
 // testWriteRate writes 1,000 entries a second through three agents.
 func (b *bench) testWriteRate() error {
 	const rate, seconds, callers = 1000, 10, 8 // callers for each agent
-	c, err := b.cluster(3, false)
+	c, err := b.startStoreCluster(3)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+
+	// Each caller has its own connection. The callers take the writes in turn, and write k is due
+	// k/rate seconds after the start.
 	var all sync.WaitGroup
 	errs := make([]error, len(c.agents)*callers)
 	began := time.Now()
@@ -334,8 +382,10 @@ func (b *bench) testWriteRate() error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	b.add("three agents, 10,000 writes in 10 s: writes a second", "", noTarget, rate*seconds/time.Since(began).Seconds())
-	took, err := c.equal(c.agents, rate*seconds, time.Now())
+
+	achieved := rate * seconds / time.Since(began).Seconds()
+	b.add("three agents, 10,000 writes in 10 s: writes a second", "", noTarget, achieved)
+	took, err := c.awaitEqualStores(c.agents, rate*seconds, time.Now())
 	if err != nil {
 		return err
 	}
@@ -345,22 +395,27 @@ func (b *bench) testWriteRate() error {
 
 // testLossAndSplit writes while packets are lost, and on both sides of a partition.
 func (b *bench) testLossAndSplit() error {
-	c, err := b.cluster(b.set.small, true)
+	kind := b.storeAgents()
+	kind.hosts = true // network namespaces, between which packets can be dropped
+	c, err := b.start(kind, b.set.small)
 	if err != nil {
 		return err
 	}
 	defer c.stop()
+
 	c.net.Lose(0.1)
 	if err := c.writeMany(c.agents, "loss/", 200, 100); err != nil {
 		return err
 	}
-	took, err := c.equal(c.agents, 200, time.Now())
+	took, err := c.awaitEqualStores(c.agents, 200, time.Now())
 	if err != nil {
 		return err
 	}
 	c.net.Lose(0)
-	b.add(fmt.Sprintf("10 %% packet loss, %d agents: digests are equal after 200 writes", len(c.agents)), "ms", atMost(10000), ms(took))
+	b.add(fmt.Sprintf("10 %% packet loss, %d agents: digests are equal after 200 writes", len(c.agents)),
+		"ms", atMost(10000), ms(took))
 
+	// Split the cluster. Each second key is written on both sides, and its newer version must win.
 	half := len(c.agents) / 2
 	c.net.Split(half)
 	newest := map[string]api.Entry{}
@@ -379,13 +434,16 @@ func (b *bench) testLossAndSplit() error {
 			}
 		}
 	}
+
 	b.sleep(20 * time.Second) // each half marks the other as failed
-	c.net.Split(0)
-	if took, err = c.equal(c.agents, 200+len(newest), time.Now()); err != nil {
+	c.net.Split(0)            // ends the partition
+	if took, err = c.awaitEqualStores(c.agents, 200+len(newest), time.Now()); err != nil {
 		return err
 	}
-	b.add("partition into halves for 20 s, 100 writes on each side: digests are equal after the end of the partition", "ms", noTarget, ms(took))
-	list, err := c.agents[0].rpc.KVList(b.ctx, "", false)
+	b.add("partition into halves for 20 s, 100 writes on each side: digests are equal after the end of the partition",
+		"ms", noTarget, ms(took))
+
+	list, err := c.agents[0].rpc.KVList(b.ctx, "", false /* with values */)
 	if err != nil {
 		return err
 	}
@@ -401,7 +459,7 @@ func (b *bench) testLossAndSplit() error {
 
 // testRead compares the time to read an entry with that of the command 'stats'.
 func (b *bench) testRead() error {
-	c, err := b.cluster(1, false)
+	c, err := b.startStoreCluster(1)
 	if err != nil {
 		return err
 	}
@@ -410,6 +468,7 @@ func (b *bench) testRead() error {
 	if _, err := c.write(a, "read", make([]byte, 1024)); err != nil {
 		return err
 	}
+
 	var read, stats []float64
 	for range 5000 {
 		began := time.Now()
@@ -423,6 +482,7 @@ func (b *bench) testRead() error {
 		read = append(read, middle.Sub(began).Seconds()*1e6)
 		stats = append(stats, time.Since(middle).Seconds()*1e6)
 	}
+
 	b.add("read of one entry of 1 KiB over RPC", "µs", noTarget, median(read))
 	b.add("its time relative to that of `stats`", "", atMost(1.2), median(read)/median(stats))
 	return nil

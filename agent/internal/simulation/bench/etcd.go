@@ -27,23 +27,33 @@ type etcdCluster struct {
 	cancel   context.CancelFunc
 }
 
-// startEtcd starts the servers and waits until they accept writes.
-func startEtcd(ctx context.Context, path, dir string, net int) (*etcdCluster, error) {
+// startEtcd starts three servers of the program at path, and waits until they accept writes. They
+// have their data below dir, and the addresses 127.subnet.0.1 to 127.subnet.0.3.
+func startEtcd(ctx context.Context, path, dir string, subnet int) (*etcdCluster, error) {
 	e := &etcdCluster{seen: make(chan seenKey, 1000), cancel: func() {}}
 	var peers []string
 	for i := range 3 {
-		e.urls = append(e.urls, fmt.Sprintf("http://127.%d.0.%d:2379", net, i+1))
-		peers = append(peers, fmt.Sprintf("e%d=http://127.%d.0.%d:2380", i, net, i+1))
+		e.urls = append(e.urls, fmt.Sprintf("http://127.%d.0.%d:2379", subnet, i+1))
+		peers = append(peers, fmt.Sprintf("e%d=http://127.%d.0.%d:2380", i, subnet, i+1))
 	}
+
 	data, err := os.MkdirTemp(dir, "etcd")
 	if err != nil {
 		return nil, err
 	}
 	for i, url := range e.urls {
 		_, peer, _ := strings.Cut(peers[i], "=")
-		cmd := exec.Command(path, "--name", fmt.Sprint("e", i), "--data-dir", filepath.Join(data, fmt.Sprint(i)), "--logger", "zap", "--log-level", "error", //nolint:gosec // the program that the user named
-			"--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--initial-cluster", strings.Join(peers, ","))
+		cmd := exec.Command(path, //nolint:gosec // the program that the user named
+			"--name", fmt.Sprint("e", i),
+			"--data-dir", filepath.Join(data, fmt.Sprint(i)),
+			"--logger", "zap",
+			"--log-level", "error",
+			"--listen-client-urls", url,
+			"--advertise-client-urls", url,
+			"--listen-peer-urls", peer,
+			"--initial-advertise-peer-urls", peer,
+			"--initial-cluster", strings.Join(peers, ","),
+		)
 		cmd.Stderr = os.Stderr
 		if err := cmd.Start(); err != nil {
 			e.stop()
@@ -51,11 +61,12 @@ func startEtcd(ctx context.Context, path, dir string, net int) (*etcdCluster, er
 		}
 		e.servers = append(e.servers, cmd)
 	}
+
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err = e.put(ctx, 0, "start", nil); err == nil {
 			return e, nil
 		}
-		if time.Since(began) > limit || ctx.Err() != nil {
+		if time.Since(began) > stepTimeout || ctx.Err() != nil {
 			e.stop()
 			return nil, fmt.Errorf("etcd does not accept writes: %w", err)
 		}
@@ -98,11 +109,13 @@ func (e *etcdCluster) put(ctx context.Context, server int, key string, value []b
 	return err
 }
 
-// watch starts watchers of a prefix, each a process as on a host of its own, which send what they receive to seen.
+// watch starts watchers of a prefix, which send the keys that they receive to e.seen. Each is a
+// process of the etcdctl at path, as if it ran on its own host.
 func (e *etcdCluster) watch(ctx context.Context, path string, watchers int, prefix string) error {
 	ctx, e.cancel = context.WithCancel(ctx)
 	for i := range watchers {
-		cmd := exec.CommandContext(ctx, path, "--endpoints", e.urls[i%len(e.urls)], "watch", "--prefix", prefix) //nolint:gosec // the program that the user named
+		args := []string{"--endpoints", e.urls[i%len(e.urls)], "watch", "--prefix", prefix}
+		cmd := exec.CommandContext(ctx, path, args...) //nolint:gosec // the program that the user named
 		cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
 		out, err := cmd.StdoutPipe()
 		if err == nil {
@@ -111,6 +124,7 @@ func (e *etcdCluster) watch(ctx context.Context, path string, watchers int, pref
 		if err != nil {
 			return fmt.Errorf("watch etcd: %w", err)
 		}
+
 		e.watching.Go(func() {
 			for lines := bufio.NewScanner(out); lines.Scan(); {
 				if !strings.HasPrefix(lines.Text(), prefix) {

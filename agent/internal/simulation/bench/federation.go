@@ -35,7 +35,8 @@ const (
 var (
 	gateways = []int{1, 2}
 	ordinary = []int{0, 3, 4}
-	// offering have an instance of web0 and of db. In the first site, only the last has one of web0.
+	// The agents in offering have an instance of web0 and of db. In the first site, only the last
+	// of them has an instance of web0.
 	offering = []int{3, 4}
 )
 
@@ -66,10 +67,10 @@ var siteAgents = agentKind{dns: true, http: true}
 
 // federated runs f with sites of gossip, and then with sites of Consul.
 func (b *bench) federated(f func(*federation) error, names ...string) error {
-	return inTurn(b.withConsul(siteAgents), func(kind agentKind) error { return b.federate(kind, f, names...) })
+	return inTurn(b.gossipAndConsul(siteAgents), func(kind agentKind) error { return b.federate(kind, f, names...) })
 }
 
-// federate runs f with sites.
+// federate starts a site of one program for each name, runs f, and stops the sites.
 func (b *bench) federate(kind agentKind, f func(*federation) error, names ...string) error {
 	network, err := netns.New(siteSize * len(names))
 	if err != nil {
@@ -77,6 +78,7 @@ func (b *bench) federate(kind agentKind, f func(*federation) error, names ...str
 	}
 	defer network.Close()
 	network.Sites(siteSize, roundTrip)
+
 	fed := &federation{bench: b, net: network}
 	for _, name := range names {
 		s := fed.addSite(kind, name)
@@ -108,7 +110,8 @@ func (f *federation) addSite(kind agentKind, name string) *site {
 	return s
 }
 
-// start returns when the first site answers about the services of all.
+// start links and starts all sites, and registers their services. It returns when the first site,
+// the home site, answers DNS queries about the services of all.
 func (f *federation) start() error {
 	home := f.sites[0]
 	var others []string
@@ -118,7 +121,9 @@ func (f *federation) start() error {
 	if err := errors.Join(inTurn(f.sites, f.export), inTurn(f.sites, f.follow)); err != nil {
 		return err
 	}
-	err := each(f.sites, func(s *site) error {
+
+	// Two agents of each site offer both services, except that the home site has web0 only once.
+	err := inParallel(f.sites, func(s *site) error {
 		if err := s.start(); err != nil {
 			return err
 		}
@@ -132,9 +137,11 @@ func (f *federation) start() error {
 	if err != nil {
 		return err
 	}
+
+	// Let web0 fail over to the other sites. In Consul, a prepared query does that.
 	if home.kind.label == consul {
-		_, _, err = home.call(0, http.MethodPost, "query",
-			fmt.Sprintf(`{"Name": "web0", "Service": {"Service": "web0", "Failover": {"Datacenters": ["%s"]}}}`, strings.Join(others, `", "`)))
+		const query = `{"Name": "web0", "Service": {"Service": "web0", "Failover": {"Datacenters": ["%s"]}}}`
+		_, _, err = home.call(0, http.MethodPost, "query", fmt.Sprintf(query, strings.Join(others, `", "`)))
 	} else {
 		_, err = home.agents[0].rpc.FailoverSet(f.ctx, api.FailoverRule{
 			Service:     "web0",
@@ -142,14 +149,18 @@ func (f *federation) start() error {
 			ReturnAfter: api.Duration(time.Second),
 		})
 	}
-	err = errors.Join(err, home.answers("web0.query", home.addrs(offering[1])), home.answers("db.service", home.addrs(offering...)))
+
+	err = errors.Join(err,
+		home.awaitAnswer("web0.query", home.addrs(offering[1])),
+		home.awaitAnswer("db.service", home.addrs(offering...)))
 	for name, l := range home.links {
-		err = errors.Join(err, home.answers("web0.service."+name, l.to.addrs(offering...)))
+		err = errors.Join(err, home.awaitAnswer("web0.service."+name, l.to.addrs(offering...)))
 	}
-	f.sleep(2 * time.Second) // the messages about the start
+	f.sleep(2 * time.Second) // until the messages about the start are sent
 	return err
 }
 
+// start starts the agents of the site, and a DNS client on the host of each.
 func (s *site) start() error {
 	for _, i := range s.all {
 		conn, err := s.net.Listen(s.first + i)
@@ -171,7 +182,7 @@ func (s *site) end() {
 		_ = r.conn.Close()
 	}
 	for _, a := range s.agents {
-		a.end()
+		a.kill()
 	}
 }
 
@@ -187,10 +198,11 @@ func (f *federation) export(s *site) error {
 	return errors.Join(err, os.WriteFile(s.file("token"), []byte(secret), 0o600), s.certify())
 }
 
-// certify writes a certificate for the gateways.
+// certify writes the certificate of the site's authority, and a certificate and key that its
+// gateways share.
 func (s *site) certify() error {
 	until := time.Now().Add(24 * time.Hour)
-	seed := fmt.Appendf(nil, "%32d", s.id) // the network is not visible from outside
+	seed := fmt.Appendf(nil, "%32d", s.id) // a predictable key will do: the network is not visible from outside
 	signer := ed25519.NewKeyFromSeed(seed)
 	authority := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: s.name},
@@ -206,6 +218,7 @@ func (s *site) certify() error {
 	for _, i := range gateways {
 		leaf.IPAddresses = append(leaf.IPAddresses, s.addr(i).AsSlice())
 	}
+
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -213,10 +226,14 @@ func (s *site) certify() error {
 	ca, err1 := x509.CreateCertificate(rand.Reader, authority, authority, signer.Public(), signer)
 	cert, err2 := x509.CreateCertificate(rand.Reader, leaf, authority, public, signer)
 	key, err3 := x509.MarshalPKCS8PrivateKey(private)
+
 	write := func(name, kind string, der []byte) error {
 		return os.WriteFile(s.file(name), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
 	}
-	return errors.Join(err1, err2, err3, write("ca.pem", "CERTIFICATE", ca), write("cert.pem", "CERTIFICATE", cert), write("key.pem", "PRIVATE KEY", key))
+	return errors.Join(err1, err2, err3,
+		write("ca.pem", "CERTIFICATE", ca),
+		write("cert.pem", "CERTIFICATE", cert),
+		write("key.pem", "PRIVATE KEY", key))
 }
 
 // follow links a site to all others.
@@ -238,11 +255,13 @@ func (s *site) relink(l link) error {
 // configure writes the configuration of the gateways, and reloads those that run.
 func (s *site) configure() error {
 	var text strings.Builder
-	fmt.Fprintf(&text, "rpc_tls_addr = \"0.0.0.0:%d\"\ntls_cert = %q\ntls_key = %q\ntokens_file = %q\ndefault_level = \"operate\"\n",
+	fmt.Fprintf(&text, "rpc_tls_addr = \"0.0.0.0:%d\"\ntls_cert = %q\ntls_key = %q\n"+
+		"tokens_file = %q\ndefault_level = \"operate\"\n",
 		tlsPort, s.file("cert.pem"), s.file("key.pem"), s.file("tokens"))
 	for name, l := range s.links {
 		fmt.Fprintf(&text, "site %q {\naddresses = [%q, %q]\nca_file = %q\ntoken_file = %q\n%s\n}\n",
-			name, l.to.tlsAddr(gateways[0]), l.to.tlsAddr(gateways[1]), l.to.file("ca.pem"), l.to.file("token"), l.settings)
+			name, l.to.tlsAddr(gateways[0]), l.to.tlsAddr(gateways[1]),
+			l.to.file("ca.pem"), l.to.file("token"), l.settings)
 	}
 	if err := os.WriteFile(s.file("gateway.hcl"), []byte(text.String()), 0o600); err != nil || len(s.agents) == 0 {
 		return err
@@ -278,8 +297,8 @@ func (s *site) probe(name string, interval time.Duration, agents ...int) *probe 
 	return startProbe(s.ctx, name+" in "+s.name, interval, servers...)
 }
 
-// answers waits until all agents give an answer.
-func (s *site) answers(name, want string) error {
+// awaitAnswer waits until all agents give an answer.
+func (s *site) awaitAnswer(name, want string) error {
 	p := s.probe(name, pollEvery, s.all...)
 	defer p.stop()
 	_, err := p.await(want)
@@ -293,17 +312,18 @@ func (s *site) without(i int) []int { return slices.Delete(slices.Clone(s.all), 
 func (s *site) awaitSite(name string, ok func(api.Site) bool) (api.Site, error) {
 	for began := time.Now(); ; s.sleep(100 * time.Millisecond) {
 		resp, err := s.agents[0].rpc.Sites(s.ctx)
-		if i := slices.IndexFunc(resp.Sites, func(other api.Site) bool { return other.Name == name && ok(other) }); i >= 0 {
+		i := slices.IndexFunc(resp.Sites, func(other api.Site) bool { return other.Name == name && ok(other) })
+		if i >= 0 {
 			return resp.Sites[i], nil
 		}
-		if err != nil || time.Since(began) > limit {
+		if err != nil || time.Since(began) > stepTimeout {
 			return api.Site{}, errors.Join(err, fmt.Errorf("%s still reports %+v", s.name, resp.Sites))
 		}
 	}
 }
 
-// sound reports whether a site is up, and all gateways follow all its addresses.
-func sound(s api.Site) bool {
-	return s.State == api.SiteUp && len(s.Gateways) == len(gateways) &&
-		!slices.ContainsFunc(s.Gateways, func(g api.SiteGateway) bool { return !g.Connected || len(g.Problems) > 0 })
+// siteHealthy reports whether a site is up, and all gateways follow all its addresses.
+func siteHealthy(s api.Site) bool {
+	hasProblem := func(g api.SiteGateway) bool { return !g.Connected || len(g.Problems) > 0 }
+	return s.State == api.SiteUp && len(s.Gateways) == len(gateways) && !slices.ContainsFunc(s.Gateways, hasProblem)
 }

@@ -29,7 +29,8 @@ import (
 // A host refuses plain tags after releases with files, so each kind has its own service.
 const plainService, filesService = "plain", "files"
 
-// testFiles compares deploys of a plain tag with those of a value of full size.
+// testFiles compares deploys of a plain tag with deploys of files that fill the largest possible
+// value. Each agent has its own /run, where this process serves the sockets of its installers.
 func (b *bench) testFiles() error {
 	if exec.CommandContext(b.ctx, "unshare", "--mount", "true").Run() != nil {
 		return netns.ErrNotAllowed
@@ -38,13 +39,17 @@ func (b *bench) testFiles() error {
 	if err != nil {
 		return err
 	}
+
 	var serving sync.WaitGroup
 	defer serving.Wait()
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
+
 	kind := b.gossip(agentKind{http: true, ownRun: true, flags: []string{"-await-entry-handlers"}})
-	for name, keys := range map[string]install.Keys{plainService: nil, filesService: {key.Host()}} {
-		kind.flags = append(kind.flags, fmt.Sprintf("-event-handler=entry:%s=%q service install %s", api.DeployKey(name), kind.path, name))
+	keysByService := map[string]install.Keys{plainService: nil, filesService: {key.Host()}}
+	for name, keys := range keysByService {
+		handler := fmt.Sprintf("-event-handler=entry:%s=%q service install %s", api.DeployKey(name), kind.path, name)
+		kind.flags = append(kind.flags, handler)
 		for i := range b.set.small {
 			if err := serveInstaller(ctx, &serving, b.rootOf(i), name, keys); err != nil {
 				return err
@@ -64,7 +69,8 @@ func (noSystemd) Output(context.Context, install.Command) (string, error) {
 	return "", errors.ErrUnsupported
 }
 
-// serveInstaller answers on the socket of a service below root, until ctx ends.
+// serveInstaller runs the installer of a service in the background, on its socket below root, until
+// ctx ends. keys decrypt releases with files, and are nil for a service that gets plain tags.
 func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name string, keys install.Keys) error {
 	in := install.Installer{
 		Spec:     install.Spec{Service: name, Program: "/bin/true"},
@@ -72,22 +78,30 @@ func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name str
 		StateDir: root,
 		Log:      io.Discard,
 	}
+
 	socket := filepath.Join(root, protocol.SocketPath(name))
 	err := os.MkdirAll(filepath.Dir(socket), 0o700)
 	if keys != nil {
 		in.Dir = filepath.Join(root, name)
-		err = cmp.Or(err, os.Mkdir(in.Dir, 0o700), in.SetKeys(ctx, keys))
+		mkdirErr := os.Mkdir(in.Dir, 0o700)
+		keysErr := in.SetKeys(ctx, keys)
+		err = cmp.Or(err, mkdirErr, keysErr)
 	}
 	if err != nil {
 		return err
 	}
+
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	serving.Go(func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
 			serving.Go(func() {
 				_ = in.Serve(ctx, conn, conn) // the deploy reports the error
 				_ = conn.Close()
@@ -97,26 +111,34 @@ func serveInstaller(ctx context.Context, serving *sync.WaitGroup, root, name str
 	return nil
 }
 
+// compareDeploys registers both services on all agents, and measures the time that files add to a
+// deploy: twice with default options, and twice without watches and drains.
 func (c *webCluster) compareDeploys(key bundle.DeployKey) error {
-	process, err := serveTCP("127.0.0.1:0")
+	// The checks of all instances connect to this listener.
+	listener, err := serveTCP("127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = process.Close() }()
+	defer func() { _ = listener.Close() }()
 	for _, name := range []string{plainService, filesService} {
-		definition := fmt.Sprintf(`{"Name": %q, "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`, name, process.Addr())
-		err := each(c.all, func(i int) error {
+		definition := fmt.Sprintf(`{"Name": %q, "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`,
+			name, listener.Addr())
+		err := inParallel(c.all, func(i int) error {
 			_, _, err := c.call(i, http.MethodPut, "agent/service/register", definition)
 			return err
 		})
-		if err = cmp.Or(err, c.awaitEverywhere(name)); err != nil {
+		awaitErr := c.awaitEverywhere(name)
+		if err = cmp.Or(err, awaitErr); err != nil {
 			return err
 		}
 	}
+
+	// The first deploys are not measured, because a first release has no earlier value to keep.
 	hurried := api.RolloutOptions{Watch: new(api.Duration), Drain: new(api.Duration)}
-	if _, err := c.deployBoth(key, hurried); err != nil { // a first release has no earlier value to keep
+	if _, err := c.deployBoth(key, hurried); err != nil {
 		return err
 	}
+
 	measure := func(pace string, options api.RolloutOptions, goal target) error {
 		took, err := c.deployBoth(key, options)
 		if err == nil {
@@ -127,8 +149,11 @@ func (c *webCluster) compareDeploys(key bundle.DeployKey) error {
 		return err
 	}
 	for i := 0; i < 2 && err == nil; i++ {
-		err = cmp.Or(measure("default options", api.RolloutOptions{}, atMost(10)), measure("`-watch 0s -drain 0s`", hurried, noTarget))
+		defaultErr := measure("default options", api.RolloutOptions{}, atMost(10))
+		hurriedErr := measure("`-watch 0s -drain 0s`", hurried, noTarget)
+		err = cmp.Or(defaultErr, hurriedErr)
 	}
+
 	if load, _ := os.ReadFile("/proc/loadavg"); len(load) > 0 {
 		c.note("Load average of the machine over the last 5 minutes: %s.", strings.Fields(string(load))[1])
 	}
@@ -137,7 +162,9 @@ func (c *webCluster) compareDeploys(key bundle.DeployKey) error {
 
 // deployBoth returns the seconds of a deploy without files, and of one with new files.
 func (c *webCluster) deployBoth(key bundle.DeployKey, options api.RolloutOptions) (took [2]float64, err error) {
-	const files, overhead = 10, 450 // of names, the clear line and the signature
+	// Write random files that fill a value almost to its limit.
+	const files = 10
+	const overhead = 450 // bytes for the names, the unencrypted line and the signature
 	dir, err := os.MkdirTemp(c.dir, "v")
 	data := make([]byte, (bundle.MaxValue-overhead)/files)
 	for i := 0; i < files && err == nil; i++ {
@@ -147,11 +174,16 @@ func (c *webCluster) deployBoth(key bundle.DeployKey, options api.RolloutOptions
 	if err != nil {
 		return took, err
 	}
-	for i, req := range []client.DeployRequest{{Service: plainService}, {Service: filesService, FilesDir: dir, Key: []byte(key.Text())}} {
+
+	requests := []client.DeployRequest{
+		{Service: plainService},
+		{Service: filesService, FilesDir: dir, Key: []byte(key.Text())},
+	}
+	for i, req := range requests {
 		req.Release = filepath.Base(dir)
 		req.Options = options
 		began := time.Now()
-		result, err := client.Deploy(c.ctx, client.Config{Addr: c.agents[1].rpcAddr.String(), Timeout: limit}, req)
+		result, err := client.Deploy(c.ctx, client.Config{Addr: c.agents[1].rpcAddr.String(), Timeout: stepTimeout}, req)
 		if err != nil {
 			return took, err
 		}

@@ -24,7 +24,7 @@ func (b *bench) goBench(pkg, pattern string, args ...string) (goResults, error) 
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) } // also the test binary
-	cmd.WaitDelay = patience
+	cmd.WaitDelay = deliveryTimeout
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s: %w\n%s", cmd, err, out)
@@ -34,7 +34,8 @@ func (b *bench) goBench(pkg, pattern string, args ...string) (goResults, error) 
 
 // values returns a metric from all result lines of a benchmark.
 func (r goResults) values(benchmark, metric string) (values []float64) {
-	lines := regexp.MustCompile(`(?m)^Benchmark` + regexp.QuoteMeta(strings.ReplaceAll(benchmark, " ", "_")) + `(-\d+)?[ \t].*`)
+	name := regexp.QuoteMeta(strings.ReplaceAll(benchmark, " ", "_"))
+	lines := regexp.MustCompile(`(?m)^Benchmark` + name + `(-\d+)?[ \t].*`)
 	for _, line := range lines.FindAllString(string(r), -1) {
 		fields := strings.Fields(line)
 		if i := slices.Index(fields, metric); i > 0 {
@@ -61,7 +62,10 @@ func (b *bench) putGo(program string, r goRow, goal target, results goResults) e
 	return nil
 }
 
-// testDNS returns a test that compares DNS servers under one kind of load.
+// testDNS returns a test that compares DNS servers under one kind of load. load names it in the
+// table, and args are the flags of the Go benchmark that produce it. mixes lists the kinds of
+// queries, separated by commas. If the benchmark fails, the test still reports the results that it
+// has.
 func testDNS(load, mixes string, args ...string) func(*bench) error {
 	titles := map[string]string{
 		"A":        "one A record",
@@ -69,14 +73,17 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 		"SRV":      "20 SRV records",
 		"NXDOMAIN": "no such name",
 	}
+
 	return func(b *bench) error {
 		results, err := b.goBench("./dnsserver/internal/bench", "Servers",
 			append([]string{"-peers=nsd,knot,bind,coredns", "-burst=400ms", "-mix=" + mixes}, args...)...)
+
 		for _, program := range []string{gossip, "NSD", "Knot", "BIND", "CoreDNS"} {
 			id := strings.ToLower(program)
 			if _, version, ok := strings.Cut(string(results), "version of "+id); ok {
 				b.note("%s %s.", program, versionPattern.FindString(version))
 			}
+
 			for mix := range strings.SplitSeq(mixes, ",") {
 				name := "Servers/" + mix + "/" + id
 				what := load + ": " + titles[mix]
@@ -95,27 +102,34 @@ func testDNS(load, mixes string, args ...string) func(*bench) error {
 	}
 }
 
-// testBalancer returns a test of what the clients of a load balancer notice.
+// testBalancer returns a test of what the clients of a load balancer notice while members join and
+// leave. title is "HAProxy" or "nginx". For HAProxy, it compares gossip-lbsync with a template.
 func testBalancer(title string) func(*bench) error {
 	id := strings.ToLower(title)
-	columns := [][2]string{{gossip, "gossip-lbsync"}}
+	type column struct{ program, benchmark string }
+	columns := []column{{gossip, "gossip-lbsync"}}
 	if id == "haproxy" {
-		columns = append(columns, [2]string{"template", "template and reload"})
+		columns = append(columns, column{"template", "template and reload"})
 	}
+
 	return func(b *bench) error {
 		if b.installed(id, "-v") == "" {
 			return nil
 		}
+
 		results, err := b.goBench("./examples/tests/internal/lbbench", "Churn/"+id, "-length=20s")
-		for _, column := range columns {
-			program := column[0]
-			name := "Churn/" + id + ", " + column[1]
+		for _, col := range columns {
+			name := "Churn/" + id + ", " + col.benchmark
+			put := func(what, unit, metric string, goal target) error {
+				row := goRow{what: title + what, unit: unit, benchmark: name, metric: metric}
+				return b.putGo(col.program, row, goal, results)
+			}
 			err = errors.Join(err,
-				b.putGo(program, goRow{title + ", members join and leave: requests", "", name, "requests"}, noTarget, results),
-				b.putGo(program, goRow{title + ": failed requests", "", name, "failed"}, atMost(0), results),
-				b.putGo(program, goRow{title + ": reloads", "", name, "reloads"}, noTarget, results),
-				b.putGo(program, goRow{title + ": response time, p99", "ms", name, "p99-ms"}, noTarget, results),
-				b.putGo(program, goRow{title + ": slowest response", "ms", name, "max-ms"}, noTarget, results))
+				put(", members join and leave: requests", "", "requests", noTarget),
+				put(": failed requests", "", "failed", atMost(0)),
+				put(": reloads", "", "reloads", noTarget),
+				put(": response time, p99", "ms", "p99-ms", noTarget),
+				put(": slowest response", "ms", "max-ms", noTarget))
 		}
 		return err
 	}

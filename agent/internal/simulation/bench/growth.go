@@ -31,26 +31,30 @@ func (b *bench) testHost() error {
 			return err
 		}
 		for i, step := range []string{"`agent -check`", "start", "all checks fail"} {
-			b.add(fmt.Sprintf("%d services with %s checks, %s: processor time", many, kind, step), "ms", noTarget, ms(large[i]))
-			b.add(fmt.Sprintf("%s checks, %s: relative to %d services", kind, step, few), "", atMost(12), float64(large[i])/float64(small[i]))
+			b.add(fmt.Sprintf("%d services with %s checks, %s: processor time", many, kind, step),
+				"ms", noTarget, ms(large[i]))
+			b.add(fmt.Sprintf("%s checks, %s: relative to %d services", kind, step, few),
+				"", atMost(12), float64(large[i])/float64(small[i]))
 		}
 	}
 	return nil
 }
 
-// hostCosts returns the processor time for the check of the configuration, for the start until all of
-// n services pass, and until all have failed. Checks run every second.
+// hostCosts returns three processor times of an agent with n services: for 'agent -check', for the
+// start until all services pass, and from then until all have failed. kind is the type of their
+// checks: "tcp", or "alias", where all follow the TCP check of the first. Checks run every second.
 func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error) {
 	const settle = 3 * time.Second // an alias follows a second later
-	process, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return costs, err
 	}
-	web := serveHTTP(process, "good")
+	web := serveHTTP(listener, "good")
 	defer func() { _ = web.Close() }()
+
 	var text strings.Builder
 	for i := range n {
-		check := fmt.Sprintf("tcp = %q\ninterval = \"1s\"", process.Addr())
+		check := fmt.Sprintf("tcp = %q\ninterval = \"1s\"", listener.Addr())
 		if kind == "alias" && i > 0 {
 			check = `alias_service = "s0"`
 		}
@@ -60,7 +64,9 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 	if err := os.WriteFile(config, []byte(text.String()), 0o600); err != nil {
 		return costs, err
 	}
-	verify := exec.CommandContext(b.ctx, b.set.gossip, "agent", "-check", "-bind=127.0.0.1", "-config-file="+config) //nolint:gosec // the program that the user named
+
+	args := []string{"agent", "-check", "-bind=127.0.0.1", "-config-file=" + config}
+	verify := exec.CommandContext(b.ctx, b.set.gossip, args...) //nolint:gosec // the program that the user named
 	if out, err := verify.CombinedOutput(); err != nil {
 		return costs, fmt.Errorf("%s: %w: %s", verify, err, out)
 	}
@@ -80,14 +86,18 @@ func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error
 		}
 		return err
 	}
+
 	b.sleep(settle)
 	costs[1], err = c.agents[0].cpu()
 	if err := errors.Join(err, expect(0)); err != nil {
 		return costs, err
 	}
-	costs[2], err = c.used(func() error {
-		defer b.sleep(settle)
-		return web.Close()
+
+	// Without the server, all checks fail.
+	costs[2], err = c.cpuDuring(func() error {
+		err := web.Close()
+		b.sleep(settle)
+		return err
 	})
 	return costs, errors.Join(err, expect(n))
 }
@@ -98,15 +108,16 @@ const perMember, perService = 17, 170
 // testCatalog lets one agent join 10,000 members with 170,000 instances, and compares the cost of a
 // change with that among 1,000 instances.
 func (b *bench) testCatalog() error {
-	const few, many = 59, 10_000
+	const few, many = 59, 10_000 // members
 	what := fmt.Sprintf("%d instances on %d members: ", many*perMember, many)
-	var costs []float64
+	var costs []float64 // microseconds for a change, with few and with many members
 	err := inTurn([]int{few, many}, func(members int) error {
 		l := &largeCatalog{crowd: crowd{subnet: byte(b.subnet), members: members}} //nolint:gosec // below 200
 		if err := l.start(b); err != nil {
 			return err
 		}
 		defer l.stop()
+
 		ready, err := l.join()
 		if err != nil {
 			return err
@@ -116,6 +127,8 @@ func (b *bench) testCatalog() error {
 		if err != nil || members == few {
 			return err
 		}
+
+		// Only the large catalog has rows for the join and for memory.
 		b.add(what+"a new agent is ready, from its join", "s", noTarget, ready.Seconds())
 		memory, err := l.web.agents[0].memory("RssAnon")
 		b.add("its memory, without mapped files", "MiB", atMost(250), memory/(1<<20))
@@ -124,6 +137,7 @@ func (b *bench) testCatalog() error {
 	if err != nil {
 		return err
 	}
+
 	b.add("a change: processor time", "µs", noTarget, costs[1])
 	b.add(fmt.Sprintf("relative to %d instances", few*perMember), "", atMost(2), costs[1]/costs[0])
 	return nil
@@ -137,7 +151,8 @@ type largeCatalog struct {
 
 // instance returns instance k of a member. It has an HTTP check.
 func (l *largeCatalog) instance(member, k int, status service.Status) kv.Write {
-	name := fmt.Sprint("app-", (member*perMember+k)%max(perMember, l.members*perMember/perService))
+	services := max(perMember, l.members*perMember/perService)
+	name := fmt.Sprint("app-", (member*perMember+k)%services)
 	i := service.Instance{
 		ID:     name,
 		Name:   name,
@@ -149,12 +164,14 @@ func (l *largeCatalog) instance(member, k int, status service.Status) kv.Write {
 		Detail: &service.Detail{Checks: []service.Check{{Type: definition.TypeHTTP}}},
 	}
 	if status != service.Passing {
-		i.Output = service.DefaultCheck(name, name).Name + ": HTTP GET http://localhost:8080/health: 503 Service Unavailable"
+		i.Output = service.DefaultCheck(name, name).Name +
+			": HTTP GET http://localhost:8080/health: 503 Service Unavailable"
 	}
 	w, _ := catalog.Write(crowdName(member), i) // the time is valid
 	return w
 }
 
+// start fills the crowd's store with instances, and starts the agent and the crowd. Call stop.
 func (l *largeCatalog) start(b *bench) (err error) {
 	l.store = kv.New(kv.Config{Writer: crowdName(0), TombstoneTTL: time.Hour})
 	for member := range l.members {
@@ -166,6 +183,7 @@ func (l *largeCatalog) start(b *bench) (err error) {
 			return err
 		}
 	}
+
 	if l.web, err = b.startWeb(b.gossip(agentKind{plain: true, dns: true, http: true}), 1); err != nil {
 		return err
 	}
@@ -182,15 +200,16 @@ func (l *largeCatalog) stop() {
 	l.crowd.stop()
 }
 
-// join returns the time until HTTP and DNS have the instances.
+// join lets the agent join the crowd, and returns the time until HTTP and DNS have the instances.
 func (l *largeCatalog) join() (time.Duration, error) {
 	began := time.Now()
-	if _, err := l.web.agents[0].rpc.Join(l.web.ctx, []string{l.addr(0).String()}, false); err != nil {
+	if _, err := l.web.agents[0].rpc.Join(l.web.ctx, []string{l.addr(0).String()}, false /* replay */); err != nil {
 		return 0, err
 	}
 	if err := l.web.await("app-0", min(l.members, perService)); err != nil {
 		return 0, err
 	}
+
 	question := dnsclient.Question{
 		Server: netip.AddrPortFrom(l.agent.Addr(), dnsPort).String(),
 		Name:   "app-0.service.gossip.",
@@ -207,19 +226,27 @@ func (l *largeCatalog) join() (time.Duration, error) {
 func (l *largeCatalog) changeCost() (time.Duration, error) {
 	const changes, pause = 300, 50 * time.Millisecond
 	w := l.web
+
+	// Measure the agent at rest, after it has sent all gossip about its join.
 	err := l.drain(w.ctx)
 	w.sleep(10 * time.Second)
-	idle, err1 := w.used(func() error {
+	idle, err1 := w.cpuDuring(func() error {
 		w.sleep(changes * pause)
 		return nil
 	})
-	busy, err2 := w.used(func() error {
+
+	// The changes come in pairs: an instance fails, and passes again. Only the last instance stays
+	// critical, which shows afterwards that the changes have arrived.
+	busy, err2 := w.cpuDuring(func() error {
 		for n := range changes {
-			status := []service.Status{service.Critical, service.Passing}[n%2]
-			if n == changes-1 {
+			status := service.Passing
+			if n%2 == 0 || n == changes-1 {
 				status = service.Critical
 			}
-			member := (changes/2 - 1 - n/2) * 61 % l.members // ends with the first instance of app-0
+			// Each pair is for another member. The last is member 0, whose first instance is of
+			// app-0.
+			pairsLeft := changes/2 - 1 - n/2
+			member := pairsLeft * 61 % l.members
 			entries, err := l.write(member, l.instance(member, 0, status))
 			if err == nil {
 				err = l.push(entries[0])
@@ -231,5 +258,7 @@ func (l *largeCatalog) changeCost() (time.Duration, error) {
 		}
 		return nil
 	})
-	return (busy - idle) / changes, errors.Join(err, err1, err2, w.await("app-0", min(l.members, perService)-1))
+
+	arrivalErr := w.await("app-0", min(l.members, perService)-1)
+	return (busy - idle) / changes, errors.Join(err, err1, err2, arrivalErr)
 }

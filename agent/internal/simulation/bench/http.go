@@ -23,8 +23,9 @@ func (b *bench) webAgents() (c *cluster, url string, err error) {
 	}
 	for i := range 20 {
 		definition := fmt.Sprintf(`{"id": "web-%d", "name": "web", "port": %d}`, i, 8000+i)
-		if _, e := c.agents[0].rpc.ServiceRegister(b.ctx, api.ServiceRegisterRequest{Definition: []byte(definition)}); e != nil {
-			err = errors.Join(err, e)
+		req := api.ServiceRegisterRequest{Definition: []byte(definition)}
+		if _, registerErr := c.agents[0].rpc.ServiceRegister(b.ctx, req); registerErr != nil {
+			err = errors.Join(err, registerErr)
 		}
 	}
 	if err != nil {
@@ -34,7 +35,7 @@ func (b *bench) webAgents() (c *cluster, url string, err error) {
 	return c, fmt.Sprintf("http://%s:%d/v1/health/service/web", c.addr(0), httpPort), nil
 }
 
-// get returns the index of an answer.
+// get requests url, discards the body, and returns the index for blocking queries.
 func get(client *http.Client, url string) (index string, err error) {
 	resp, err := client.Get(url) //nolint:noctx // the client has a timeout
 	if err != nil {
@@ -58,8 +59,10 @@ func (b *bench) testRequests() error {
 		return err
 	}
 	defer c.stop()
-	client := &http.Client{Timeout: limit, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
+
+	client := &http.Client{Timeout: stepTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
 	defer client.CloseIdleConnections()
+	// round lets all clients send n requests each.
 	round := func(n int) error {
 		var all sync.WaitGroup
 		errs := make([]error, clients)
@@ -76,9 +79,12 @@ func (b *bench) testRequests() error {
 		all.Wait()
 		return errors.Join(errs...)
 	}
+
+	// A short round opens the connections before the measurement.
 	if err := round(10); err != nil {
 		return err
 	}
+
 	before, err := c.agents[0].cpu()
 	if err != nil {
 		return err
@@ -90,7 +96,8 @@ func (b *bench) testRequests() error {
 	if err != nil {
 		return err
 	}
-	b.add("`GET /v1/health/service/web` with 20 instances: processor time of a request", "µs", atMost(50), (after-before).Seconds()*1e6/clients/requests)
+	b.add("`GET /v1/health/service/web` with 20 instances: processor time of a request",
+		"µs", atMost(50), (after-before).Seconds()*1e6/clients/requests)
 	return nil
 }
 
@@ -102,7 +109,8 @@ func (b *bench) testBlocking() error {
 		return err
 	}
 	defer c.stop()
-	client := &http.Client{Timeout: limit, Transport: &http.Transport{MaxIdleConnsPerHost: queries}}
+
+	client := &http.Client{Timeout: stepTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: queries}}
 	defer client.CloseIdleConnections()
 	index, err := get(client, url)
 	if err != nil {
@@ -112,6 +120,8 @@ func (b *bench) testBlocking() error {
 	if err != nil {
 		return err
 	}
+
+	// These queries block until the service changes.
 	var waiting sync.WaitGroup
 	errs := make([]error, queries)
 	last := make([]time.Time, queries)
@@ -121,18 +131,20 @@ func (b *bench) testBlocking() error {
 			last[i] = time.Now()
 		})
 	}
-	b.sleep(settled)
+	b.sleep(settleTime)
 	after, err := c.agents[0].memory("RssAnon")
 	if err != nil {
 		return err
 	}
 	b.add(fmt.Sprintf("%d blocking queries: memory", queries), "MiB", atMost(30), (after-before)/(1<<20))
+
 	began := time.Now()
-	if err := c.agents[0].rpc.ServiceMaintenance(b.ctx, api.ServiceMaintenanceRequest{ID: "web-0", On: true}); err != nil {
+	change := api.ServiceMaintenanceRequest{ID: "web-0", On: true}
+	if err := c.agents[0].rpc.ServiceMaintenance(b.ctx, change); err != nil {
 		return err
 	}
 	waiting.Wait()
-	took := time.Duration(0)
+	var took time.Duration
 	for _, at := range last {
 		took = max(took, at.Sub(began))
 	}

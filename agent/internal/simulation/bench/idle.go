@@ -14,12 +14,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/simulation/netns"
 )
 
-// settled is the time until the exchanges of state and the gossip after a change have ended.
-const settled = 15 * time.Second
+// settleTime is the time until the exchanges of state and the gossip after a change have ended.
+const settleTime = 15 * time.Second
 
-// testIdle runs all clusters at the same time, so that other programs affect them equally.
+// testIdle measures the memory, processor time and traffic of idle agents, alone and in a small
+// cluster. It runs the clusters of all programs at the same time, so that other load on this host
+// affects them equally.
 func (b *bench) testIdle() error {
-	kinds := b.both(agentKind{dns: true, http: true})
+	kinds := b.gossipAndSerf(agentKind{dns: true, http: true})
+
 	// How much of a program is resident depends on how and when its file was written. So all are
 	// copied, as by an installation.
 	dir, err := os.MkdirTemp("", "gossip-bench")
@@ -29,10 +32,12 @@ func (b *bench) testIdle() error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	for i, k := range kinds {
 		kinds[i].path = filepath.Join(dir, k.label)
-		if out, err := exec.CommandContext(b.ctx, "cp", k.path, kinds[i].path).CombinedOutput(); err != nil { //nolint:gosec // the measured program
+		install := exec.CommandContext(b.ctx, "cp", k.path, kinds[i].path) //nolint:gosec // the measured program
+		if out, err := install.CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 	}
+
 	var clusters []*cluster
 	for _, n := range []int{1, b.set.small} {
 		for _, k := range kinds {
@@ -42,40 +47,13 @@ func (b *bench) testIdle() error {
 			}
 			defer c.stop()
 			for _, a := range c.agents {
-				a.disconnect()
+				a.disconnect() // an idle agent has no clients
 			}
 			clusters = append(clusters, c)
 		}
 	}
-	// report adds a row for each size, with a value for each agent.
-	report := func(what, unit string, goal func(*cluster) target, value func(*agent) (float64, error)) error {
-		return inTurn(clusters, func(c *cluster) error {
-			size := "one agent"
-			if len(c.agents) > 1 {
-				size = fmt.Sprint("each of ", len(c.agents))
-			}
-			return inTurn(c.agents, func(a *agent) error {
-				v, err := value(a)
-				if err == nil {
-					c.add(what+", "+size, unit, goal(c), v)
-				}
-				return err
-			})
-		})
-	}
-	memory := func(what, field string, goal func(*cluster) target) error {
-		return report(what, "MiB", goal, func(a *agent) (float64, error) {
-			v, err := a.memory(field)
-			return v / (1 << 20), err
-		})
-	}
-	likeSerf := func(c *cluster) target {
-		if len(c.agents) == 1 {
-			return noTarget
-		}
-		return relative(1, serf)
-	}
-	b.sleep(settled)
+
+	b.sleep(settleTime)
 	before := map[*agent]time.Duration{}
 	for _, c := range clusters {
 		err = errors.Join(err, inTurn(c.agents, func(a *agent) (err error) {
@@ -87,17 +65,46 @@ func (b *bench) testIdle() error {
 		return err
 	}
 	b.sleep(b.set.idle)
+
+	mebibytes := func(field string) func(*agent) (float64, error) {
+		return func(a *agent) (float64, error) {
+			v, err := a.memory(field)
+			return v / (1 << 20), err
+		}
+	}
+	coreShare := func(a *agent) (float64, error) {
+		after, err := a.cpu()
+		return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
+	}
+	resident := fmt.Sprintf("resident memory after %.0f s", (settleTime + b.set.idle).Seconds())
+	smallClusters := clusters[len(kinds):] // without the single agents
 	return errors.Join(
-		memory(fmt.Sprintf("resident memory after %.0f s", (settled+b.set.idle).Seconds()), "VmRSS", func(*cluster) target {
-			return noTarget
-		}),
-		memory("of that not from files", "RssAnon", likeSerf),
-		report("share of a core", "%", likeSerf, func(a *agent) (float64, error) {
-			after, err := a.cpu()
-			return 100 * (after - before[a]).Seconds() / b.set.idle.Seconds(), err
-		}),
-		each(clusters[len(kinds):], (*cluster).idleBytes), // last, because counting costs the senders processor time
+		reportIdle(clusters, resident, "MiB", noTarget, mebibytes("VmRSS")),
+		reportIdle(clusters, "of that not from files", "MiB", relative(1, serf), mebibytes("RssAnon")),
+		reportIdle(clusters, "share of a core", "%", relative(1, serf), coreShare),
+		inParallel(smallClusters, (*cluster).idleBytes), // last, because counting costs the senders processor time
 	)
+}
+
+// reportIdle adds a row for each size of cluster, with a value for each agent. The goal does not
+// apply to an agent that runs alone.
+func reportIdle(clusters []*cluster, what, unit string, goal target, value func(*agent) (float64, error)) error {
+	return inTurn(clusters, func(c *cluster) error {
+		size := "one agent"
+		rowGoal := noTarget
+		if len(c.agents) > 1 {
+			size = fmt.Sprint("each of ", len(c.agents))
+			rowGoal = goal
+		}
+
+		return inTurn(c.agents, func(a *agent) error {
+			v, err := value(a)
+			if err == nil {
+				c.add(what+", "+size, unit, rowGoal, v)
+			}
+			return err
+		})
+	})
 }
 
 // idleBytes measures the traffic of idle agents.
@@ -112,7 +119,8 @@ func (c *cluster) idleBytes() error {
 	}
 	c.sleep(period)
 	n := len(c.agents)
-	c.add(fmt.Sprint("traffic with IP headers, each of ", n), "B/s", noTarget, float64(counter.Stop())/float64(n)/period.Seconds())
+	perAgent := float64(counter.Stop()) / float64(n)
+	c.add(fmt.Sprint("traffic with IP headers, each of ", n), "B/s", noTarget, perAgent/period.Seconds())
 	return nil
 }
 

@@ -23,7 +23,11 @@ func (c *cluster) configDir(i int) string { return c.dataDir(i) + ".d" }
 // invite lets 'gossip init' and 'gossip join' write the files of the first n agents, if they have none.
 // Call it before a measurement that includes the start of an agent.
 func (c *cluster) invite(n int) error {
-	for ; c.kind.label == gossip && !c.kind.plain && c.invited < n; c.invited++ {
+	if c.kind.label != gossip || c.kind.plain {
+		return nil // these agents get all settings from flags
+	}
+
+	for ; c.invited < n; c.invited++ {
 		i := c.invited
 		args := []string{"join", "@" + filepath.Join(c.configDir(0), "invitation")}
 		if i == 0 {
@@ -32,8 +36,11 @@ func (c *cluster) invite(n int) error {
 				args = append(args, "-seed="+c.bind(seed))
 			}
 		}
-		args = append(args, "-no-start", "-node="+agentName(i), "-bind="+c.bind(i), "-config-dir="+c.configDir(i), "-data-dir="+c.dataDir(i))
-		if out, err := c.output(i, exec.CommandContext(c.ctx, c.kind.path, args...)); err != nil { //nolint:gosec // the measured program
+		args = append(args, "-no-start", "-node="+agentName(i), "-bind="+c.bind(i),
+			"-config-dir="+c.configDir(i), "-data-dir="+c.dataDir(i))
+
+		cmd := exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the measured program
+		if out, err := c.output(i, cmd); err != nil {
 			return fmt.Errorf("gossip %s for %s: %w: %s", args[0], agentName(i), err, out)
 		}
 	}

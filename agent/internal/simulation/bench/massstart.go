@@ -13,7 +13,7 @@ import (
 const (
 	// massLimit ends a mass start in which the agents do not find each other.
 	massLimit = 100 * time.Second
-	// massAfter is the time in which failures still count after that, until suspicions have ended.
+	// massAfter is how long failures still count after a mass start, until suspicions have ended.
 	massAfter = 15 * time.Second
 	// maxMass is the number of addresses in one block.
 	maxMass = 250
@@ -23,13 +23,14 @@ var massAgents = agentKind{dns: true, http: true}
 
 // testMassStart starts more agents at once than this host has processor time for.
 func (b *bench) testMassStart() error {
-	return inTurn(b.both(massAgents), func(kind agentKind) error {
+	return inTurn(b.gossipAndSerf(massAgents), func(kind agentKind) error {
 		c := &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1)), seeds: 1}
 		return c.massStart("new agents", b.set.large*3/2, relative(1, serf))
 	})
 }
 
-// testPowerCut starts even more, kills all, and starts them with their saved members.
+// testPowerCut starts even more agents than testMassStart, kills all, and starts them again with
+// their saved members.
 func (b *bench) testPowerCut() error {
 	c := &cluster{bench: b, kind: b.gossip(massAgents), id: int(b.clusters.Add(1)), seeds: 1}
 	return inTurn([]string{"new agents", "agents after a power cut"}, func(what string) error {
@@ -37,7 +38,9 @@ func (b *bench) testPowerCut() error {
 	})
 }
 
-// massStart reads the logs of the agents. Connections to them would add load, and miss their start.
+// massStart starts n agents at once, measures how long they take to find each other, and kills
+// them. agents describes them in the table. It follows the agents through their logs, because
+// connections to them would add load, and miss their start.
 func (c *cluster) massStart(agents string, n int, goal target) error {
 	n = min(n, maxMass)
 	c.agents = nil
@@ -45,6 +48,7 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 		return err
 	}
 	defer c.stop()
+
 	logs := make([]memberLog, n)
 	began := time.Now()
 	for i := range n {
@@ -52,8 +56,13 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 			return err
 		}
 	}
+
 	what := fmt.Sprintf("%d %s: ", n, agents)
-	for complete, _ := countLogs(logs); complete < n && c.ctx.Err() == nil; complete, _ = countLogs(logs) {
+	for {
+		complete, _ := countLogs(logs)
+		if complete >= n || c.ctx.Err() != nil {
+			break
+		}
 		if time.Since(began) >= massLimit {
 			c.note("%s, %sonly %d knew all others after %v.", c.kind.label, what, complete, massLimit)
 			break
@@ -61,6 +70,7 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 		c.sleep(pollEvery)
 	}
 	took := time.Since(began)
+
 	c.sleep(massAfter)
 	_, failures := countLogs(logs)
 	c.killAll() // while they overload the host, reading /proc would take minutes
@@ -68,6 +78,7 @@ func (c *cluster) massStart(agents string, n int, goal target) error {
 	for _, a := range c.agents {
 		used += a.cmd.ProcessState.UserTime() + a.cmd.ProcessState.SystemTime()
 	}
+
 	c.add(what+"false failures", "", atMost(0), float64(failures))
 	c.add(what+"all know all", "s", goal, took.Seconds())
 	c.add(what+fmt.Sprintf("processor time until %v later", massAfter), "s", noTarget, used.Seconds())
@@ -92,7 +103,8 @@ func (c *cluster) massArgs(i int) []string {
 		return c.args(i)
 	}
 	// By default, Serf waits 30 s if its seeds have not started yet.
-	return append(c.args(i), "-retry-join="+c.bind(0), "-retry-join="+c.bind(1), "-retry-interval=1s", "-snapshot="+c.dataDir(i))
+	return append(c.args(i), "-retry-join="+c.bind(0), "-retry-join="+c.bind(1),
+		"-retry-interval=1s", "-snapshot="+c.dataDir(i))
 }
 
 var memberLine = regexp.MustCompile(`EventMember(Join|Failed): `)

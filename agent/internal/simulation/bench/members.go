@@ -27,7 +27,7 @@ func (c *cluster) watchFailures(a *agent) error {
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", a.name, err)
 	}
-	a.pump.Go(func() {
+	a.readers.Go(func() {
 		for line := range lines.C() {
 			if _, after, ok := strings.Cut(line, "EventMemberFailed: "); ok {
 				member, _, _ := strings.Cut(after, " ")
@@ -52,7 +52,7 @@ func (c *cluster) victim(k int) int { return 1 + k%(len(c.agents)-1) }
 // restart kills an agent and starts it again after a time.
 func (c *cluster) restart(i int, after time.Duration) error {
 	began := time.Now()
-	c.agents[i].end()
+	c.agents[i].kill()
 	c.sleep(after - time.Since(began))
 	a, err := c.spawn(i)
 	if err != nil {
@@ -75,8 +75,9 @@ func (c *cluster) replace(i int) error {
 	return err
 }
 
+// testLeaves measures the time until all agents see that a member has left.
 func (b *bench) testLeaves() error {
-	return each(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
+	return inParallel(b.gossipAndSerf(agentKind{}), b.withCluster(b.set.small, func(c *cluster) error {
 		var leaving sync.WaitGroup
 		defer leaving.Wait()
 		for k := range 3 {
@@ -86,7 +87,8 @@ func (b *bench) testLeaves() error {
 			if err := c.seenByAll(c.others(a), a.name, "left"); err != nil {
 				return err
 			}
-			c.add(fmt.Sprintf("one of %d agents leaves: seen by all", len(c.agents)), "s", noTarget, time.Since(began).Seconds())
+			c.add(fmt.Sprintf("one of %d agents leaves: seen by all", len(c.agents)),
+				"s", noTarget, time.Since(began).Seconds())
 			if err := c.replace(c.victim(k)); err != nil {
 				return err
 			}
@@ -95,18 +97,20 @@ func (b *bench) testLeaves() error {
 	}))
 }
 
+// testKills measures the detection of a killed agent whose host is still up.
 func (b *bench) testKills() error {
 	what := fmt.Sprintf("one of %d agents is killed, its host is up, %d times", b.set.small, b.set.trials)
-	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		return c.detect(what, c.set.trials, relative(0.2, serf), func(i int) { c.agents[i].end() })
+	return inParallel(b.gossipAndSerf(agentKind{failures: true}), b.withCluster(b.set.small, func(c *cluster) error {
+		return c.detect(what, c.set.trials, relative(0.2, serf), func(i int) { c.agents[i].kill() })
 	}))
 }
 
-// testSilence needs many trials, which mostly wait. So it has several clusters of each program.
+// testSilence measures the detection of a host that drops all packets. It needs many trials, which
+// mostly wait, so it has several clusters of each program.
 func (b *bench) testSilence() error {
 	const copies = 3
 	var clusters []*cluster
-	for _, kind := range slices.Repeat(b.both(agentKind{failures: true, hosts: true}), copies) {
+	for _, kind := range slices.Repeat(b.gossipAndSerf(agentKind{failures: true, hosts: true}), copies) {
 		c, err := b.launch(kind, b.set.small) // in turn, or they would overload this host
 		if err != nil {
 			return fmt.Errorf("%s: %w", kind.label, err)
@@ -117,18 +121,21 @@ func (b *bench) testSilence() error {
 	b.settle(b.set.small)
 	trials := (b.set.silences + copies - 1) / copies
 	what := fmt.Sprintf("one of %d hosts drops all packets, %d times", b.set.small, trials*copies)
-	return each(clusters, func(c *cluster) error { return c.detect(what, trials, relative(0.65, serf), c.net.Isolate) })
+	return inParallel(clusters, func(c *cluster) error { return c.detect(what, trials, relative(0.65, serf), c.net.Isolate) })
 }
 
 // detect measures the time from a fault until all other agents have marked the member as failed.
+// In each trial, it applies fault to another agent, and restarts that agent afterwards.
 func (c *cluster) detect(what string, trials int, goal target, fault func(i int)) error {
 	for k := range trials {
 		i := c.victim(k)
 		began := time.Now()
 		fault(i)
+
+		seen := map[string]bool{} // the agents that have marked it
 		var last time.Time
-		for seen := map[string]bool{}; len(seen) < len(c.agents)-1; c.sleep(pollEvery) {
-			if time.Since(began) > limit || c.ctx.Err() != nil {
+		for len(seen) < len(c.agents)-1 {
+			if time.Since(began) > stepTimeout || c.ctx.Err() != nil {
 				return fmt.Errorf("only %d agents have marked %s as failed", len(seen), c.agents[i].name)
 			}
 			for _, f := range c.failuresSince(began) {
@@ -137,10 +144,13 @@ func (c *cluster) detect(what string, trials int, goal target, fault func(i int)
 					last = f.at
 				}
 			}
+			c.sleep(pollEvery)
 		}
 		c.add(what+": marked as failed by all", "s", goal, last.Sub(began).Seconds())
+
 		if c.net != nil {
-			c.agents[i].end() // it suspects the others by now
+			// The isolated agent suspects the others by now, so kill it before the isolation ends.
+			c.agents[i].kill()
 			c.net.Isolate(-1)
 		}
 		if err := c.replace(i); err != nil {
@@ -150,8 +160,9 @@ func (c *cluster) detect(what string, trials int, goal target, fault func(i int)
 	return nil
 }
 
-// harmless adds a row with the number of members that any agent marks as failed because of what f does.
-func (c *cluster) harmless(what string, f func() error) error {
+// countFalseFailures adds a row with the number of members that any agent marks as failed because
+// of what f does.
+func (c *cluster) countFalseFailures(what string, f func() error) error {
 	began := time.Now()
 	if err := f(); err != nil {
 		return err
@@ -166,22 +177,23 @@ func (c *cluster) failedSince(began time.Time) int {
 	members := map[string]bool{}
 	for _, f := range c.failuresSince(began) {
 		if !members[f.member] {
-			fmt.Fprintf(os.Stderr, "bench: %s: %s marked %s as failed after %v\n", c.kind.label, f.observer, f.member, f.at.Sub(began))
+			fmt.Fprintf(os.Stderr, "bench: %s: %s marked %s as failed after %v\n",
+				c.kind.label, f.observer, f.member, f.at.Sub(began))
 		}
 		members[f.member] = true
 	}
 	return len(members)
 }
 
-// repeat starts f for another agent at each of n intervals. It does not wait for the calls for
-// other agents.
+// repeat calls f n times, one interval apart, each time for the next victim. Calls for different
+// agents may overlap. Calls for the same agent run one after the other.
 func (c *cluster) repeat(n int, interval time.Duration, f func(i int) error) error {
 	began := time.Now()
-	turns := make([][]int, len(c.agents))
+	turns := make([][]int, len(c.agents)) // for each agent, the numbers of its calls
 	for k := range n {
 		turns[c.victim(k)] = append(turns[c.victim(k)], k)
 	}
-	return each(turns, func(turn []int) error {
+	return inParallel(turns, func(turn []int) error {
 		return inTurn(turn, func(k int) error {
 			c.sleep(time.Until(began.Add(time.Duration(k) * interval)))
 			return f(c.victim(k))
@@ -189,13 +201,15 @@ func (c *cluster) repeat(n int, interval time.Duration, f func(i int) error) err
 	})
 }
 
+// testRestarts counts the members that are marked as failed during quick, overlapping restarts.
 func (b *bench) testRestarts() error {
 	const down, interval = 900 * time.Millisecond, 500 * time.Millisecond
-	return b.with(b.set.small, func(c *cluster) error {
-		what := fmt.Sprintf("one of %d agents is killed and restarted, %d times, every %g s", len(c.agents), c.set.repeated, interval.Seconds())
+	return b.withCluster(b.set.small, func(c *cluster) error {
+		what := fmt.Sprintf("one of %d agents is killed and restarted, %d times, every %g s",
+			len(c.agents), c.set.repeated, interval.Seconds())
 		var mu sync.Mutex
 		var took []float64
-		err := c.harmless(what, func() error {
+		err := c.countFalseFailures(what, func() error {
 			return c.repeat(c.set.repeated, interval, func(i int) error {
 				began := time.Now()
 				err := c.restart(i, down)
@@ -214,10 +228,12 @@ const pause = 3 * time.Second
 
 func (c *cluster) freeze(i int) error { return netns.Freeze(c.agents[i].cmd.Process, pause) }
 
+// testOverlap counts the members that are marked as failed while several agents pause at once.
 func (b *bench) testOverlap() error {
 	const n, interval = 7, 700 * time.Millisecond
-	return each(b.both(agentKind{failures: true}), b.with(b.set.small, func(c *cluster) error {
-		what := fmt.Sprintf("%d of %d agents pause for %g s (SIGSTOP), one every %g s", n, len(c.agents), pause.Seconds(), interval.Seconds())
-		return c.harmless(what, func() error { return c.repeat(n, interval, c.freeze) })
+	return inParallel(b.gossipAndSerf(agentKind{failures: true}), b.withCluster(b.set.small, func(c *cluster) error {
+		what := fmt.Sprintf("%d of %d agents pause for %g s (SIGSTOP), one every %g s",
+			n, len(c.agents), pause.Seconds(), interval.Seconds())
+		return c.countFalseFailures(what, func() error { return c.repeat(n, interval, c.freeze) })
 	}))
 }

@@ -47,7 +47,8 @@ func publish(page, section, results string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return os.WriteFile(page, []byte(render(string(old), map[string]string{section: results})), 0o644) //nolint:gosec // documentation
+	text := render(string(old), map[string]string{section: results})
+	return os.WriteFile(page, []byte(text), 0o644) //nolint:gosec // documentation
 }
 
 // stamp returns the date, the commit and the machine.
@@ -56,13 +57,18 @@ func stamp(ctx context.Context) string {
 		out, _ := exec.CommandContext(ctx, program, args...).Output() //nolint:gosec // constants
 		return strings.TrimSpace(string(out))
 	}
+
 	commit := cmp.Or(output("git", "rev-parse", "--short", "HEAD"), "unknown")
 	if output("git", "status", "--porcelain", "--", ":!*.md") != "" {
 		commit += " with local changes"
 	}
+
 	cpus, _ := os.ReadFile("/proc/cpuinfo")
 	_, model, _ := strings.Cut(string(cpus), "model name\t: ")
 	model, _, _ = strings.Cut(model, "\n")
-	return fmt.Sprintf("Measured on %s at commit %s: %d cores (%s), Linux %s, %s.", time.Now().UTC().Format(time.DateOnly), commit,
-		runtime.NumCPU(), cmp.Or(model, runtime.GOARCH), versionPattern.FindString(output("uname", "-r")), runtime.Version())
+
+	date := time.Now().UTC().Format(time.DateOnly)
+	kernel := versionPattern.FindString(output("uname", "-r"))
+	return fmt.Sprintf("Measured on %s at commit %s: %d cores (%s), Linux %s, %s.",
+		date, commit, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH), kernel, runtime.Version())
 }

@@ -81,8 +81,9 @@ func (b *bench) testPowerLoss() error {
 	if haproxy == "" {
 		return nil
 	}
-	kinds := slices.Repeat(b.withConsul(agentKind{dns: true, http: true, hosts: true}), 2)
-	return each(kinds, b.withWeb(edgeHost+1+webHosts, func(c *webCluster) error {
+
+	kinds := slices.Repeat(b.gossipAndConsul(agentKind{dns: true, http: true, hosts: true}), 2)
+	return inParallel(kinds, b.withWeb(edgeHost+1+webHosts, func(c *webCluster) error {
 		e := &edge{webCluster: c, servers: map[int]*http.Server{}}
 		defer e.end()
 		err := untilError(
@@ -90,6 +91,7 @@ func (b *bench) testPowerLoss() error {
 			func() error { return inTurn(c.all[edgeHost+1:], e.serve) },
 			func() error { return c.await("web", webHosts) },
 			func() error { return e.startHAProxy(haproxy) })
+
 		for trial := 0; trial < b.set.trials && err == nil; trial++ {
 			err = e.losePower(edgeHost + 1 + trial%webHosts)
 		}
@@ -110,13 +112,14 @@ func (e *edge) serve(i int) error {
 	return err
 }
 
+// listen starts the web server of host i, which answers with the name of its agent.
 func (e *edge) listen(i int) error {
 	l, err := e.net.ListenTCP(i, 80)
 	if err != nil {
 		return err
 	}
 	s := &http.Server{
-		ReadHeaderTimeout: limit,
+		ReadHeaderTimeout: stepTimeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			e.paused.RLock()
 			defer e.paused.RUnlock()
@@ -135,19 +138,23 @@ func (e *edge) end() {
 	}
 }
 
-// startHAProxy lets 'gossip-lbsync init' add the frontend and the backend, or writes those for Consul.
+// startHAProxy starts HAProxy on the edge host. For Consul, its configuration has the frontend and
+// the backend from the start. For gossip, 'gossip-lbsync init' adds them, and 'gossip-lbsync run'
+// follows.
 func (e *edge) startHAProxy(haproxy string) error {
 	dir, err1 := os.MkdirTemp(e.dir, "lb")
 	lbsync, err2 := e.lbsync()
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
+
 	path := func(name string) string { return filepath.Join(dir, name) }
 	command := func(program string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(e.ctx, program, args...) //nolint:gosec // the programs that the user named
 		cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(haproxy)+":"+os.Getenv("PATH"))
 		return cmd
 	}
+	// start runs a program in the background, until the balancer stops.
 	start := func(program string, args ...string) error {
 		cmd := command(program, args...)
 		err := e.startOn(edgeHost, cmd)
@@ -156,6 +163,7 @@ func (e *edge) startHAProxy(haproxy string) error {
 		}
 		return err
 	}
+
 	e.balancer.socket = path("admin")
 	config := fmt.Sprintf(edgeConfig, e.balancer.socket)
 	if e.kind.label == consul {
@@ -166,11 +174,13 @@ func (e *edge) startHAProxy(haproxy string) error {
 		os.WriteFile(path("haproxy.cfg"), []byte(config), 0o600),
 		os.WriteFile(path("lbsync.hcl"), fmt.Appendf(nil, "state_dir = %q\n", path("state")), 0o600),
 		start(haproxy, "-W", "-S", path("master"), "-p", path("pid"), "-f", path("haproxy.cfg"), "-f", path("conf.d")),
-		e.awaitServers(0, webHosts))
+		e.awaitServers(0, webHosts)) // any number of servers: HAProxy only has to answer
 	if err != nil || e.kind.label == consul {
 		return err
 	}
-	setUp := command(lbsync, "init", "haproxy", "-service=web", "-listen=:80", "-pid-file="+path("pid"), "-config="+path("lbsync.hcl"))
+
+	setUp := command(lbsync, "init", "haproxy", "-service=web", "-listen=:80",
+		"-pid-file="+path("pid"), "-config="+path("lbsync.hcl"))
 	if out, err := e.output(edgeHost, setUp); err != nil {
 		return fmt.Errorf("gossip-lbsync init: %w: %s", err, out)
 	}
@@ -181,17 +191,18 @@ func (e *edge) startHAProxy(haproxy string) error {
 func (e *edge) awaitServers(least, most int) error {
 	for began := time.Now(); ; e.sleep(100 * time.Millisecond) {
 		text, err := e.balancer.ask(e.ctx, "show stat -1 4 -1") // 4: servers
-		if up := strings.Count(text, ",UP"); err == nil && up >= least && up <= most {
+		up := strings.Count(text, ",UP")
+		if err == nil && up >= least && up <= most {
 			return nil
 		}
-		if time.Since(began) > limit || e.ctx.Err() != nil {
+		if time.Since(began) > stepTimeout || e.ctx.Err() != nil {
 			return errors.Join(err, fmt.Errorf("HAProxy does not have %d servers: %s", most, text))
 		}
 	}
 }
 
-// visitor returns a client on the host of HAProxy.
-func (e *edge) visitor() *http.Client {
+// newHTTPClient returns a client on the host of HAProxy.
+func (e *edge) newHTTPClient() *http.Client {
 	return &http.Client{
 		Timeout: clientTimeout,
 		Transport: &http.Transport{
@@ -208,10 +219,11 @@ func (e *edge) pauseServers() error {
 	if err := e.awaitServers(webHosts, webHosts); err != nil {
 		return err
 	}
-	client := e.visitor()
+	client := e.newHTTPClient()
 	defer client.CloseIdleConnections()
 	began := time.Now()
 	p := startProbe(e.ctx, "HAProxy", requestEvery, func() string { return fetch(client, "http://127.0.0.1:80") })
+
 	e.paused.Lock()
 	e.sleep(serverPause)
 	e.paused.Unlock()
@@ -221,34 +233,43 @@ func (e *edge) pauseServers() error {
 	return nil
 }
 
-// losePower is one trial. The host is back at its end.
+// losePower is one trial. While clients send requests, host i stops sending packets. losePower adds
+// rows for what the clients notice until HAProxy has removed the host, and then brings the host
+// back.
 func (e *edge) losePower(i int) error {
 	if err := e.awaitServers(webHosts, webHosts); err != nil {
 		return err
 	}
-	client := e.visitor()
+
+	client := e.newHTTPClient()
 	defer client.CloseIdleConnections()
 	p := startProbe(e.ctx, "HAProxy", requestEvery, func() string { return fetch(client, "http://127.0.0.1:80") })
 	defer p.stop()
 	e.sleep(4*time.Second + rand.N(2*time.Second)) //nolint:gosec // any moment between two checks
+
+	// Isolate the host first, so that no other host sees its connections close.
 	began := time.Now()
 	e.net.Isolate(i)
-	e.agents[i].end()
+	e.agents[i].kill()
 	if err := errors.Join(e.servers[i].Close(), e.awaitServers(webHosts-1, webHosts-1)); err != nil {
 		return err
 	}
 	e.sleep(time.Second) // shows that no further request waits
 	p.stop()
-	if !slices.ContainsFunc(p.answers[0], func(a answer) bool { return a.text == agentName(i) }) {
+
+	answers := p.answers[0]
+	wasInUse := slices.ContainsFunc(answers, func(a answer) bool { return a.text == agentName(i) })
+	if !wasInUse {
 		return fmt.Errorf("%s got no request before its loss", agentName(i))
 	}
-	h := harmOf(p.answers[0], began)
+	h := harmOf(answers, began)
 	e.add("requests that fail, or wait for over 0.5 s", "", atMost(5), float64(h.slow+h.failed))
 	e.add("of these, those that fail", "", noTarget, float64(h.failed))
 	e.add("sum of the waiting of all requests", "s", noTarget, h.waited.Seconds())
 	e.add("from the loss until the last delayed request is sent", "s", relative(0.8, consul), h.lasts.Seconds())
 	e.add("longest wait for an answer", "s", noTarget, h.longest.Seconds())
-	e.net.Isolate(-1)
+
+	e.net.Isolate(-1) // ends the isolation
 	return errors.Join(e.listen(i), e.restart(i, 0))
 }
 
@@ -269,7 +290,7 @@ func fetch(client *http.Client, url string) string {
 type harm struct {
 	slow, failed int
 	lasts        time.Duration // from the fault until the last delayed or failed request was sent
-	longest      time.Duration // of the requests that have succeeded
+	longest      time.Duration // of the delayed requests that have succeeded
 	waited       time.Duration // by all requests, also the failed ones
 }
 
@@ -279,18 +300,19 @@ func harmOf(answers []answer, fault time.Time) (h harm) {
 		if a.received.Before(fault) {
 			continue
 		}
+
 		took := a.received.Sub(a.sent)
 		h.waited += took
 		switch {
 		case a.text == noAnswer:
 			h.failed++
 		case took > slowRequest:
-			h.slow = h.slow + 1
+			h.slow++
 			h.longest = max(h.longest, took)
 		case took > delayedRequest:
 			h.longest = max(h.longest, took)
 		default:
-			continue
+			continue // answered in time
 		}
 		h.lasts = max(h.lasts, a.sent.Sub(fault))
 	}

@@ -34,6 +34,8 @@ type answer struct {
 	text           string // empty while the question is open
 }
 
+// startProbe asks all servers once in each interval, until the probe is stopped or ctx ends. Each
+// of servers is a function that sends one question, and returns the answer as text.
 func startProbe(ctx context.Context, name string, interval time.Duration, servers ...func() string) *probe {
 	p := &probe{ctx: ctx, name: name, answers: make([][]answer, len(servers))}
 	ctx, cancel := context.WithCancel(ctx)
@@ -42,12 +44,14 @@ func startProbe(ctx context.Context, name string, interval time.Duration, server
 		cancel()
 		running.Wait()
 	}
+
 	running.Go(func() {
 		ticks := time.NewTicker(interval)
 		defer ticks.Stop()
 		for n := 0; ctx.Err() == nil; n++ {
 			p.mu.Lock()
 			for i, ask := range servers {
+				// Record question n at once, and fill in its answer when that arrives.
 				p.answers[i] = append(p.answers[i], answer{sent: time.Now()})
 				running.Go(func() {
 					text := ask()
@@ -68,36 +72,41 @@ func startProbe(ctx context.Context, name string, interval time.Duration, server
 // could be the turn of one of several backends.
 const stable = 5
 
-// await waits until all servers keep giving an answer. It returns the first such answer of the last server.
+// await waits until all servers keep answering with want. It returns the first such answer of the
+// server that was the last to change.
 func (p *probe) await(want string) (answer, error) {
 	for began := time.Now(); ; time.Sleep(pollEvery) {
 		last, other := p.state(want)
 		if other == "" {
 			return last, nil
 		}
-		if time.Since(began) > limit || p.ctx.Err() != nil {
+		if time.Since(began) > stepTimeout || p.ctx.Err() != nil {
 			return last, fmt.Errorf("%s: %s, not %s, after %v", p.name, other, want, time.Since(began).Round(time.Second))
 		}
 	}
 }
 
-// state returns the result of await, or what a server answers instead.
+// state checks whether the latest answers of each server are a run of want, at least stable long.
+// If so, last is the first answer of the run that began last, and other is empty. Otherwise, other
+// describes what a server answers instead.
 func (p *probe) state(want string) (last answer, other string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, answers := range p.answers {
+		// Go back to the start of the run. Open questions have no text, and are skipped.
 		var first answer
 		equal := 0
 		before := "too few answers"
 		for _, a := range slices.Backward(answers) {
 			if a.text == want {
 				first = a
-				equal = equal + 1
+				equal++
 			} else if a.text != "" {
 				before = a.text
 				break
 			}
 		}
+
 		if equal < stable {
 			return last, fmt.Sprintf("server %d has %s", i, before)
 		}
@@ -109,7 +118,7 @@ func (p *probe) state(want string) (last answer, other string) {
 }
 
 // count stops the probe. It returns the number of questions since a time, and of those whose answer
-// was not among the expected ones. It prints where the first series of these begin.
+// was not among the expected ones. It prints when a run of such answers begins, at most 10 times.
 func (p *probe) count(since time.Time, expected ...string) (asked, other float64) {
 	p.stop()
 	printed := 0
@@ -124,7 +133,8 @@ func (p *probe) count(since time.Time, expected ...string) (asked, other float64
 				other++
 				if a.text != before && printed < 10 {
 					printed++
-					fmt.Fprintf(os.Stderr, "bench: %s, server %d: %s after %v\n", p.name, i, a.text, a.sent.Sub(since).Round(time.Millisecond))
+					fmt.Fprintf(os.Stderr, "bench: %s, server %d: %s after %v\n",
+						p.name, i, a.text, a.sent.Sub(since).Round(time.Millisecond))
 				}
 			}
 			before = a.text

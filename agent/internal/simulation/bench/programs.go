@@ -39,13 +39,13 @@ func (b *bench) lbsync() (string, error) {
 	return filepath.Abs(filepath.Join(filepath.Dir(b.set.gossip), "gossip-lbsync"))
 }
 
-// both returns k for gossip and for Serf.
-func (b *bench) both(k agentKind) []agentKind {
+// gossipAndSerf returns k for gossip and for Serf.
+func (b *bench) gossipAndSerf(k agentKind) []agentKind {
 	return append([]agentKind{b.gossip(k)}, b.serf(k)...)
 }
 
-// withConsul returns k for gossip, and Consul if it is installed.
-func (b *bench) withConsul(k agentKind) []agentKind {
+// gossipAndConsul returns k for gossip, and Consul if it is installed.
+func (b *bench) gossipAndConsul(k agentKind) []agentKind {
 	kinds := []agentKind{b.gossip(k)}
 	if b.set.peers {
 		if path := b.installed("consul", "version"); path != "" {
@@ -56,27 +56,29 @@ func (b *bench) withConsul(k agentKind) []agentKind {
 }
 
 // serf completes k with a build of Serf, which it keeps in the user's cache directory. The result
-// is empty if Serf cannot be built.
+// is empty if peers are not measured, or if Serf cannot be built.
 func (b *bench) serf(k agentKind) []agentKind {
 	if !b.set.peers {
 		return nil
 	}
+
 	cache, err := os.UserCacheDir()
 	dir := filepath.Join(cache, "gossip-bench", "serf-"+serfVersion+"-"+runtime.Version())
-	build := exec.CommandContext(b.ctx, "go", "install")
-	build.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=")
-	build.Stderr = os.Stderr
-	build.Args = append(build.Args, "github.com/hashicorp/serf/cmd/serf@v"+serfVersion)
-	build.Env = append(build.Env, "GOBIN="+dir)
 	k.label = serf
 	k.path = filepath.Join(dir, "serf")
-	if _, missing := os.Stat(k.path); err == nil && missing != nil {
+	_, statErr := os.Stat(k.path)
+	cached := statErr == nil
+	if err == nil && !cached {
+		build := exec.CommandContext(b.ctx, "go", "install", "github.com/hashicorp/serf/cmd/serf@v"+serfVersion)
+		build.Env = append(os.Environ(), "GOFLAGS=", "CGO_ENABLED=", "GOBIN="+dir)
+		build.Stderr = os.Stderr
 		err = build.Run()
 	}
 	if err != nil {
 		b.note("**Not measured**: Serf could not be built (%v).", err)
 		return nil
 	}
+
 	b.note("Serf %s.", serfVersion)
 	return []agentKind{k}
 }

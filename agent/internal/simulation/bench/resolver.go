@@ -25,7 +25,8 @@ type resolver struct {
 
 // read passes replies to their questions until the socket is closed.
 func (r *resolver) read() {
-	for reply := make([]byte, 512); ; {
+	reply := make([]byte, 512)
+	for {
 		n, err := r.conn.Read(reply)
 		if err != nil {
 			return
@@ -38,10 +39,13 @@ func (r *resolver) read() {
 
 // ask sends a query once, and returns the answer as text.
 func (r *resolver) ask(query []byte) string {
-	id, replies := uint16(r.ids.Add(1)), make(chan []byte, 1) //nolint:gosec // it wraps around
+	id := uint16(r.ids.Add(1)) //nolint:gosec // it wraps around
+	replies := make(chan []byte, 1)
 	r.waiting.Store(id, replies)
 	defer r.waiting.Delete(id)
-	if _, err := r.conn.WriteToUDPAddrPort(append(binary.BigEndian.AppendUint16(nil, id), query[2:]...), r.server); err != nil {
+
+	packet := append(binary.BigEndian.AppendUint16(nil, id), query[2:]...) // the query with this ID
+	if _, err := r.conn.WriteToUDPAddrPort(packet, r.server); err != nil {
 		return err.Error()
 	}
 	select {
@@ -56,30 +60,36 @@ const dnsHeader, nxdomain = 12, "NXDOMAIN"
 
 // dnsQuestion returns a query for the A records of a name.
 func dnsQuestion(name string) []byte {
-	query := []byte{0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0}
+	query := []byte{0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0} // the header: ID 1, no flags, one question
 	for label := range strings.SplitSeq(name, ".") {
 		query = append(append(query, byte(len(label))), label...) //nolint:gosec // constants
 	}
-	return append(query, 0, 0, 1, 0, 1)
+	return append(query, 0, 0, 1, 0, 1) // the end of the name, type A, class IN
 }
 
 // dnsText returns the sorted addresses in the reply to a query, or why there are none.
+// It expects only A records in the answer section.
 func dnsText(query, reply []byte) string {
 	if len(reply) < len(query) {
 		return noAnswer
 	}
-	if code := reply[3] & 15; code != 0 && code != 3 {
+	const noError, nameError = 0, 3
+	if code := reply[3] & 15; code != noError && code != nameError {
 		return fmt.Sprint("RCODE ", code)
 	}
+
+	// The reply repeats the header and the question, and then has the answers.
 	var addrs []netip.Addr
 	rest := reply[len(query):]
-	for range binary.BigEndian.Uint16(reply[6:dnsHeader]) {
-		for len(rest) > 0 && rest[0] != 0 && rest[0] < 0xc0 { // the labels of the owner
+	answerCount := binary.BigEndian.Uint16(reply[6:dnsHeader])
+	for range answerCount {
+		// Skip the labels of the owner name. It ends with 0, or with a compression pointer (0xc0).
+		for len(rest) > 0 && rest[0] != 0 && rest[0] < 0xc0 {
 			rest = rest[min(len(rest), 1+int(rest[0])):]
 		}
 		size := 1 + 10 + 4 // the end of the owner, the fixed fields, the address
 		if len(rest) > 0 && rest[0] != 0 {
-			size++
+			size++ // a pointer has two bytes
 		}
 		if len(rest) < size {
 			return noAnswer

@@ -11,8 +11,9 @@ import (
 
 // testCalls measures requests on one connection, and a whole command.
 func (b *bench) testCalls() error {
-	return inTurn(b.both(agentKind{}), b.with(b.set.small, func(c *cluster) error {
+	return inTurn(b.gossipAndSerf(agentKind{}), b.withCluster(b.set.small, func(c *cluster) error {
 		a := c.agents[0]
+		// measure adds a row with the median time of n calls.
 		measure := func(what string, n int, call func() error) error {
 			var took []float64
 			for range n {
@@ -25,6 +26,7 @@ func (b *bench) testCalls() error {
 			c.add(what, "ms", noTarget, median(took))
 			return nil
 		}
+
 		return errors.Join(
 			measure(fmt.Sprintf("the request `members`, with %d members", len(c.agents)), 3000, func() error {
 				_, err := a.rpc.Members(c.ctx)
@@ -35,7 +37,8 @@ func (b *bench) testCalls() error {
 				return err
 			}),
 			measure("the whole command `members`", 50, func() error {
-				return exec.CommandContext(c.ctx, c.kind.path, "members", "-rpc-addr="+a.rpcAddr.String()).Run() //nolint:gosec // the measured program
+				args := []string{"members", "-rpc-addr=" + a.rpcAddr.String()}
+				return exec.CommandContext(c.ctx, c.kind.path, args...).Run() //nolint:gosec // the measured program
 			}),
 		)
 	}))

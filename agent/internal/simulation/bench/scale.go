@@ -34,7 +34,11 @@ type growing struct {
 // prepare writes the files of n agents with some instances each. Call stop.
 func (b *bench) prepare(kind agentKind, profile string, n, instances int) (*growing, error) {
 	kind.flags = []string{"-profile=" + profile}
-	g := &growing{&cluster{bench: b, kind: kind, id: int(b.clusters.Add(1)), seeds: 2}, make([]memberLog, n)}
+	g := &growing{
+		cluster: &cluster{bench: b, kind: kind, id: int(b.clusters.Add(1)), seeds: 2},
+		logs:    make([]memberLog, n),
+	}
+
 	err := g.invite(n)
 	for i := 0; i < n && instances > 0 && err == nil; i++ {
 		var text []byte
@@ -46,7 +50,7 @@ func (b *bench) prepare(kind agentKind, profile string, n, instances int) (*grow
 	return g, err
 }
 
-// growTo returns when n agents know each other.
+// growTo starts agents, one batch at a time, until n agents know each other.
 func (g *growing) growTo(n int) error {
 	for len(g.agents) < n {
 		began := time.Now()
@@ -55,7 +59,7 @@ func (g *growing) growTo(n int) error {
 				return err
 			}
 		}
-		err := g.within("they do not know each other", func() bool {
+		err := g.awaitOrStall("they do not know each other", func() bool {
 			complete, _ := countLogs(g.logs[:len(g.agents)])
 			return complete == len(g.agents)
 		})
@@ -67,18 +71,18 @@ func (g *growing) growTo(n int) error {
 	return nil
 }
 
-// within waits for a condition. If the start stalls, it notes that with the reason.
-func (g *growing) within(otherwise string, done func() bool) error {
+// awaitOrStall waits until done returns true. If memory runs out or batchLimit passes first, it
+// adds a note to the table, and returns errStalled. otherwise describes the state after a timeout.
+func (g *growing) awaitOrStall(otherwise string, done func() bool) error {
 	for began := time.Now(); !done() && g.ctx.Err() == nil; g.sleep(time.Second / 4) {
-		switch {
-		case memoryIsLow():
+		if memoryIsLow() {
 			g.note("%s with %d agents: the memory of the machine is used up.", g.kind.label, len(g.agents))
-		case time.Since(began) > batchLimit:
-			g.note("%s with %d agents: %s after %.0f s.", g.kind.label, len(g.agents), otherwise, batchLimit.Seconds())
-		default:
-			continue
+			return errStalled
 		}
-		return errStalled
+		if time.Since(began) > batchLimit {
+			g.note("%s with %d agents: %s after %.0f s.", g.kind.label, len(g.agents), otherwise, batchLimit.Seconds())
+			return errStalled
+		}
 	}
 	return g.ctx.Err()
 }
@@ -91,14 +95,17 @@ func memoryIsLow() bool {
 	return err == nil && kib < memoryFloor
 }
 
-// awaitReady asks one agent after the other. Serf has no readiness.
+// awaitReady waits until /readyz succeeds, on one agent after the other. Serf has no readiness.
 func (g *growing) awaitReady() error {
-	web := http.Client{Timeout: limit, Transport: &http.Transport{DisableKeepAlives: true}}
+	web := http.Client{Timeout: stepTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	next := 0
-	return g.within("some are not ready", func() bool {
+	return g.awaitOrStall("some are not ready", func() bool {
 		for ; g.kind.label == gossip && next < len(g.agents); next++ {
 			resp, err := web.Get(fmt.Sprintf("http://%s/readyz", g.clientAddr(next, httpPort)))
-			if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+			if err != nil {
+				return false
+			}
+			if err := resp.Body.Close(); err != nil || resp.StatusCode != http.StatusOK {
 				return false
 			}
 		}
@@ -120,27 +127,33 @@ func (b *bench) startWAN(kind agentKind) error {
 	return b.startInBatches(kind, "wan", 10*b.set.large, 0, atMost(1200))
 }
 
+// startInBatches measures how long n agents, with some instances each, take until all know each
+// other and are ready. It also counts the false failures meanwhile.
 func (b *bench) startInBatches(kind agentKind, profile string, n, instances int, goal target) error {
 	g, err := b.prepare(kind, profile, n, instances)
 	if err != nil {
 		return err
 	}
 	defer g.stop()
+
 	what := fmt.Sprintf("%d agents, `%s`, %d instances each: ", n, profile, instances)
 	began := time.Now()
 	if err = untilError(func() error { return g.growTo(n) }, g.awaitReady); err == nil {
 		g.add(what+"all know all, and are ready", "s", goal, time.Since(began).Seconds())
 		g.sleep(massAfter)
-	} else if errors.Is(err, errStalled) && kind.label != gossip { // a result, and no fault of the run
+	} else if errors.Is(err, errStalled) && kind.label != gossip {
+		// If a peer stalls, that is a result of the comparison, and the test has not failed.
 		err = nil
 	}
+
 	_, failures := countLogs(g.logs)
 	g.add(what+"false failures", "", atMost(0), float64(failures))
 	return err
 }
 
-// testJoinCost compares the processor time of each agent during a join with that just before it. The
-// medians leave out the periodic collections of garbage. Idle agents with the profile lan would hide it.
+// testJoinCost compares the processor time of each agent during a join with that just before it.
+// The medians leave out the periodic collections of garbage. The agents have the profile wan,
+// because with lan their idle work would hide the cost of a join.
 func (b *bench) testJoinCost() error {
 	const joins = 3
 	g, err := b.prepare(b.gossip(massAgents), "wan", 5*b.set.large+joins, 0)
@@ -148,15 +161,17 @@ func (b *bench) testJoinCost() error {
 		return err
 	}
 	defer g.stop()
+
 	for _, n := range []int{b.set.large, 5 * b.set.large} {
 		if err := untilError(func() error { return g.growTo(n) }, g.awaitReady); err != nil {
 			return err
 		}
-		g.sleep(2 * settled)
+		g.sleep(2 * settleTime)
+
 		for range joins {
-			idle, before := g.timeDuring(0)
-			busy, during := g.timeDuring(1)
-			if err := errors.Join(before, during); err != nil {
+			idle, idleErr := g.timeDuring(0) // without a join
+			busy, busyErr := g.timeDuring(1) // with one join
+			if err := errors.Join(idleErr, busyErr); err != nil {
 				return err
 			}
 			g.add(fmt.Sprintf("processor time of each of %d agents for one join", n), "ms", noTarget, busy-idle)
@@ -170,12 +185,15 @@ func (g *growing) timeDuring(joins int) (_ float64, err error) {
 	agents := slices.Clone(g.agents)
 	used := make([]float64, len(g.agents))
 	began := time.Now()
+	// The first read stores the processor time of each agent. The second leaves the difference.
 	read := func() {
 		for i, a := range agents {
-			cpu, failed := a.cpu()
-			used[i], err = ms(cpu)-used[i], errors.Join(err, failed)
+			cpu, readErr := a.cpu()
+			used[i] = ms(cpu) - used[i]
+			err = errors.Join(err, readErr)
 		}
 	}
+
 	read()
 	err = errors.Join(err, g.growTo(len(agents)+joins))
 	g.sleep(joinWindow - time.Since(began))

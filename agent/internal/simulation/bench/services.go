@@ -25,12 +25,17 @@ import (
 	"github.com/gossip/gossip/dnsserver/dnsclient"
 )
 
-// testCrash lets one instance of each of several services die. The others stay, because load balancers keep the last ones.
+// testCrash has crashes services with some instances each, and lets one instance of each die. The
+// others stay, because load balancers keep the last instances of a service.
 const crashes, instances = 5, 3
 
-// testCrash measures how long a service whose process has died stays in DNS on all agents, and in HAProxy.
+// These values say whether a wait is for an instance to appear or to disappear.
+const present, absent = true, false
+
+// testCrash measures how long a service whose process has died stays in DNS on all agents, and in
+// HAProxy. If HAProxy is not installed, the balancer is nil, and only DNS is measured.
 func (b *bench) testCrash() error {
-	c, err := b.services(b.set.small)
+	c, err := b.startDNSCluster(b.set.small)
 	if err != nil {
 		return err
 	}
@@ -40,7 +45,9 @@ func (b *bench) testCrash() error {
 		return err
 	}
 	defer balancer.stop()
+
 	for i := range crashes {
+		// Start the instances on neighbouring agents, and wait until DNS and HAProxy have them.
 		name := fmt.Sprint("web", i)
 		var processes []net.Listener
 		first := i * 7 % (len(c.agents) - instances)
@@ -53,10 +60,13 @@ func (b *bench) testCrash() error {
 			processes = append(processes, process)
 		}
 		for k := first; k < first+instances; k++ {
-			if err := errors.Join(c.resolved(name, k, true), balancer.await(b.ctx, name, c.agents[k].name, true)); err != nil {
+			err := errors.Join(c.awaitDNS(name, k, present), balancer.await(b.ctx, name, c.agents[k].name, present))
+			if err != nil {
 				return err
 			}
 		}
+
+		// End the first instance, and time its removal from HAProxy and from DNS side by side.
 		time.Sleep(time.Second + rand.N(time.Second)) //nolint:gosec // any moment between two checks
 		began := time.Now()
 		if err := processes[0].Close(); err != nil {
@@ -64,18 +74,21 @@ func (b *bench) testCrash() error {
 		}
 		var balanced time.Duration
 		var waiting sync.WaitGroup
-		var failed error
+		var balancerErr error
 		waiting.Go(func() {
-			failed = balancer.await(b.ctx, name, c.agents[first].name, false)
+			balancerErr = balancer.await(b.ctx, name, c.agents[first].name, absent)
 			balanced = time.Since(began)
 		})
-		err = c.resolved(name, first, false)
+		err = c.awaitDNS(name, first, absent)
 		took := time.Since(began)
 		waiting.Wait()
-		if err = errors.Join(err, failed); err != nil {
+		if err = errors.Join(err, balancerErr); err != nil {
 			return err
 		}
-		b.add(fmt.Sprintf("a process dies, with a tcp check every second: removed from DNS on all %d agents", len(c.agents)), "ms", atMost(1100), ms(took))
+
+		what := fmt.Sprintf("a process dies, with a tcp check every second: removed from DNS on all %d agents",
+			len(c.agents))
+		b.add(what, "ms", atMost(1100), ms(took))
 		if balancer != nil {
 			b.add("HAProxy sends it no more requests", "ms", atMost(1100), ms(balanced))
 		}
@@ -99,21 +112,21 @@ func (c *cluster) register(k int, name string) (net.Listener, error) {
 	return process, err
 }
 
-// services starts agents that answer DNS.
-func (b *bench) services(n int, flags ...string) (*cluster, error) {
+// startDNSCluster starts agents that answer DNS.
+func (b *bench) startDNSCluster(n int, flags ...string) (*cluster, error) {
 	return b.start(b.gossip(agentKind{flags: flags, dns: true}), n)
 }
 
-// resolved waits until the DNS of all agents has, or no longer has, the instance of a service on agent k. It asks one after the other,
-// to save processor time.
-func (c *cluster) resolved(name string, k int, want bool) error {
+// awaitDNS waits until the instance of a service on agent k is present, or absent, in the DNS of
+// all agents. It asks one agent after the other, to save processor time.
+func (c *cluster) awaitDNS(name string, k int, want bool) error {
 	for i, a := range c.agents {
 		for began := time.Now(); ; time.Sleep(2 * time.Millisecond) {
 			found, err := c.ask(i, name, k)
 			if err == nil && found == want {
 				break
 			}
-			if time.Since(began) > limit || c.ctx.Err() != nil {
+			if time.Since(began) > stepTimeout || c.ctx.Err() != nil {
 				return errors.Join(err, fmt.Errorf("the DNS of %s has %s on %s: %t", a.name, name, c.agents[k].name, found))
 			}
 		}
@@ -146,7 +159,8 @@ func (c *cluster) startBalancer(host, services int, settings string) (*balancer,
 	return c.startBalancerWith(host, services, settings, "check inter 1s fall 100")
 }
 
-// startBalancerWith also takes the options of each server.
+// startBalancerWith starts HAProxy and gossip-lbsync like startBalancer. options are appended to
+// each server line of HAProxy. It returns nil and no error if HAProxy is not installed.
 func (c *cluster) startBalancerWith(host, services int, settings, options string) (*balancer, error) {
 	b := c.bench
 	haproxy := b.installed("haproxy", "-v")
@@ -157,24 +171,29 @@ func (c *cluster) startBalancerWith(host, services int, settings, options string
 	if err != nil {
 		return nil, err
 	}
-	l := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", b.subnet)}
-	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n", c.agents[host].rpcAddr)
+	lb := &balancer{socket: filepath.Join(dir, "admin"), addr: fmt.Sprintf("127.%d.0.1:8080", b.subnet)}
+
+	// Write the configurations of gossip-lbsync and of HAProxy.
+	config := fmt.Sprintf("state_dir = \"state\"\nsource \"gossip\" {\n  address = %q\n  settle  = \"1s\"\n}\n",
+		c.agents[host].rpcAddr)
 	target := "target \"haproxy\" \"edge\" {\n  config = \"haproxy.cfg\"\n  file {\n    dest = \"backend.cfg\"\n  }\n" +
 		"  reload {\n    master = \"admin-master\"\n  }\n  runtime {\n    socket = \"admin\"\n  }\n"
 	for i := range services {
 		config += fmt.Sprintf("service \"web%d\" {\n  %s\n}\n", i, settings)
 		target += fmt.Sprintf("  backend \"web%d\" {\n    service = \"web%d\"\n    options = %q\n  }\n", i, i, options)
 	}
-	for name, text := range map[string]string{
+	files := map[string]string{
 		"lbsync.hcl": config + target + "}\n",
-		"haproxy.cfg": "global\n  stats socket " + l.socket + " level admin\n" +
+		"haproxy.cfg": "global\n  stats socket " + lb.socket + " level admin\n" +
 			"defaults\n  mode http\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n" +
-			"frontend web\n  bind " + l.addr + "\n  default_backend web0\n",
-	} {
+			"frontend web\n  bind " + lb.addr + "\n  default_backend web0\n",
+	}
+	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return nil, err
 		}
 	}
+
 	run := func(program string, args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(b.ctx, program, args...) //nolint:gosec // the programs that the user named
 		cmd.Dir = dir
@@ -184,19 +203,23 @@ func (c *cluster) startBalancerWith(host, services int, settings, options string
 	if err != nil {
 		return nil, err
 	}
+
+	// 'gossip-lbsync once' writes backend.cfg, which HAProxy needs for its start.
 	if out, err := c.output(host, run(lbsync, "once", "-no-reload", "-config", "lbsync.hcl")); err != nil {
 		return nil, fmt.Errorf("gossip-lbsync once: %w: %s", err, out)
 	}
-	for _, cmd := range []*exec.Cmd{
-		run(haproxy, "-W", "-S", l.socket+"-master", "-f", "haproxy.cfg", "-f", "backend.cfg"), run(lbsync, "run", "-config", "lbsync.hcl"),
-	} {
+	daemons := []*exec.Cmd{
+		run(haproxy, "-W", "-S", lb.socket+"-master", "-f", "haproxy.cfg", "-f", "backend.cfg"),
+		run(lbsync, "run", "-config", "lbsync.hcl"),
+	}
+	for _, cmd := range daemons {
 		if err := c.startOn(host, cmd); err != nil {
-			l.stop()
+			lb.stop()
 			return nil, err
 		}
-		l.processes = append(l.processes, cmd)
+		lb.processes = append(lb.processes, cmd)
 	}
-	return l, nil
+	return lb, nil
 }
 
 func (l *balancer) stop() {
@@ -221,12 +244,13 @@ func (l *balancer) await(ctx context.Context, backend, server string, want bool)
 		if err == nil && strings.Contains(line, ",UP") == want {
 			return nil
 		}
-		if time.Since(began) > limit || ctx.Err() != nil {
+		if time.Since(began) > stepTimeout || ctx.Err() != nil {
 			return errors.Join(err, fmt.Errorf("HAProxy has %s/%s: %q", backend, server, line))
 		}
 	}
 }
 
+// ask sends a command to the admin socket of HAProxy, and returns the reply.
 func (l *balancer) ask(ctx context.Context, command string) (string, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", l.socket)
 	if err != nil {
@@ -243,28 +267,34 @@ func (l *balancer) ask(ctx context.Context, command string) (string, error) {
 // testChecks measures what 100 services with http checks cost an agent.
 func (b *bench) testChecks() error {
 	const checks, period = 100, 20 * time.Second
-	process, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	web := serveHTTP(process, "good")
+	web := serveHTTP(listener, "good")
 	defer func() { _ = web.Close() }()
-	config, err := b.definitions(checks, fmt.Sprintf("http = \"http://%s/health\"\n    interval = \"10s\"", process.Addr()))
+	config, err := b.definitions(checks, fmt.Sprintf("http = \"http://%s/health\"\n    interval = \"10s\"", listener.Addr()))
 	if err != nil {
 		return err
 	}
+
+	// Two agents run at the same time: one without services, and one with them.
+	const bare, loaded = 0, 1
 	var memory, cpu [2]float64
-	flags := [][]string{nil, {"-config-file=" + config}}
-	err = each([]int{0, 1}, func(i int) error {
-		c, err := b.services(1, flags[i]...)
+	flags := [][]string{bare: nil, loaded: {"-config-file=" + config}}
+	err = inParallel([]int{bare, loaded}, func(i int) error {
+		c, err := b.startDNSCluster(1, flags[i]...)
 		if err != nil {
 			return err
 		}
-		b.sleep(settled)
+		b.sleep(settleTime)
 		before, err1 := c.agents[0].cpu()
 		b.sleep(period)
 		after, err2 := c.agents[0].cpu()
-		for range 5000 { // an agent without work has not collected garbage yet, which needs memory, too
+
+		// The garbage collector needs memory, too, and has not run yet in an agent without work.
+		// These requests make it run in both agents.
+		for range 5000 {
 			_, err = c.agents[0].rpc.Stats(b.ctx)
 		}
 		anon, err3 := c.agents[0].memory("RssAnon")
@@ -272,14 +302,17 @@ func (b *bench) testChecks() error {
 		if err := errors.Join(err, err1, err2, err3); err != nil {
 			return err
 		}
-		memory[i], cpu[i] = anon, (after-before).Seconds()/period.Seconds()
+		memory[i] = anon
+		cpu[i] = (after - before).Seconds() / period.Seconds()
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	b.add(fmt.Sprintf("%d services with http checks every 10 s: share of a core", checks), "%", atMost(1), 100*(cpu[1]-cpu[0]))
-	b.add("their memory", "MiB", atMost(5), (memory[1]-memory[0])/(1<<20))
+
+	what := fmt.Sprintf("%d services with http checks every 10 s: share of a core", checks)
+	b.add(what, "%", atMost(1), 100*(cpu[loaded]-cpu[bare]))
+	b.add("their memory", "MiB", atMost(5), (memory[loaded]-memory[bare])/(1<<20))
 	return nil
 }
 
@@ -290,7 +323,11 @@ func serveTCP(addr string) (net.Listener, error) {
 		return nil, err
 	}
 	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
 			_ = conn.Close()
 		}
 	}()
@@ -300,7 +337,7 @@ func serveTCP(addr string) (net.Listener, error) {
 // serveHTTP starts a web server that answers with a text.
 func serveHTTP(l net.Listener, text string) *http.Server {
 	s := &http.Server{
-		ReadHeaderTimeout: limit,
+		ReadHeaderTimeout: stepTimeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, text)
 		}),

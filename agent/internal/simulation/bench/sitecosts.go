@@ -24,20 +24,24 @@ func (f *federation) remoteQuestion() error {
 	// measure returns the processor time of f in seconds, and how long it took.
 	measure := func(f func() error) (cpu, took float64, err error) {
 		began := time.Now()
-		used, err := both.used(f)
+		used, err := both.cpuDuring(f)
 		return used.Seconds(), time.Since(began).Seconds(), err
 	}
 	names := []struct{ what, name, want string }{
-		{"a local name", "db.service", eu.addrs(offering...)}, {"a name in another site", "db.service.us", us.addrs(offering...)},
+		{"a local name", "db.service", eu.addrs(offering...)},
+		{"a name in another site", "db.service.us", us.addrs(offering...)},
 	}
+
+	// Each turn first measures the idle agents, whose share is subtracted from the time under load.
 	for range turns {
-		idle, rested, err := measure(func() error {
+		idle, idleSeconds, err := measure(func() error {
 			f.sleep(turn)
 			return nil
 		})
 		if err != nil {
 			return err
 		}
+
 		var costs []float64
 		for _, n := range names {
 			var answers int
@@ -48,16 +52,19 @@ func (f *federation) remoteQuestion() error {
 			if err != nil {
 				return err
 			}
-			cost := (used - idle*took/rested) * 1e6 / float64(answers)
+			cost := (used - idle*took/idleSeconds) * 1e6 / float64(answers)
 			costs = append(costs, cost)
 			eu.add("DNS, "+n.what+": processor time of all agents", "µs", noTarget, cost)
 		}
 		eu.add("relative to the local name", "", atMost(1.2), costs[1]/costs[0])
 	}
+
+	// Measure the latency of single questions, without load.
+	remote := names[1]
 	for range turns {
 		began := time.Now()
-		if got := eu.resolvers[offering[0]].ask(eu.question(names[1].name)); got != names[1].want {
-			return fmt.Errorf("%s: got %s", names[1].name, got)
+		if got := eu.resolvers[offering[0]].ask(eu.question(remote.name)); got != remote.want {
+			return fmt.Errorf("%s: got %s", remote.name, got)
 		}
 		eu.add("time for a single answer about another site", "ms", noTarget, ms(time.Since(began)))
 	}
@@ -65,6 +72,7 @@ func (f *federation) remoteQuestion() error {
 }
 
 // load keeps 64 questions open at an agent for a time, and returns the number of answers.
+// It fails if an answer differs from want.
 func (s *site) load(i int, name, want string, period time.Duration) (answers int, err error) {
 	const window = 64
 	conn, err := s.net.Listen(s.first + i)
@@ -72,11 +80,14 @@ func (s *site) load(i int, name, want string, period time.Duration) (answers int
 		return 0, err
 	}
 	defer func() { _ = conn.Close() }()
+
 	end := time.Now().Add(period)
 	query := s.question(name)
 	reply := make([]byte, 512)
-	_ = conn.SetDeadline(end.Add(patience))
-	for open := 0; ; open, answers = open-1, answers+1 {
+	_ = conn.SetDeadline(end.Add(deliveryTimeout))
+	open := 0
+	for {
+		// Refill the window until the time is up. After that, only collect the remaining answers.
 		for ; open < window && time.Now().Before(end); open++ {
 			if _, err := conn.WriteToUDPAddrPort(query, s.clientAddr(i, dnsPort)); err != nil {
 				return 0, err
@@ -85,10 +96,13 @@ func (s *site) load(i int, name, want string, period time.Duration) (answers int
 		if open == 0 {
 			return answers, nil
 		}
+
 		n, err := conn.Read(reply)
 		if got := dnsText(query, reply[:n]); got != want {
 			return 0, errors.Join(err, fmt.Errorf("%s: got %s", name, got))
 		}
+		open--
+		answers++
 	}
 }
 
@@ -102,7 +116,7 @@ func (b *bench) testCopyCosts() error {
 		eu := f.sites[0]
 		us := f.sites[1]
 		clear(us.links) // so that all traffic between the sites is that of one link
-		if err := errors.Join(us.configure(), eu.relink(link{us, "max_rate = 2000"})); err != nil {
+		if err := errors.Join(us.configure(), eu.relink(link{to: us, settings: "max_rate = 2000"})); err != nil {
 			return err
 		}
 		b.sleep(time.Second)
@@ -110,12 +124,14 @@ func (b *bench) testCopyCosts() error {
 	}, "eu", "us")
 }
 
-// copyMemory fills another site, and compares the memory of the agents before and after.
+// copyMemory measures the memory that the agents of s need for their copy of another site. It fills
+// that site with instances, and compares the memory before and after.
 func (s *site) copyMemory(other *site) error {
 	const count = copyNodes * copyPerNode
 	memory := func() (sizes []float64, err error) {
 		err = inTurn(s.all, func(i int) error {
-			// An agent without work has not collected garbage yet, which needs memory, too.
+			// The garbage collector needs memory, too, and has not run yet in an agent without
+			// work. These requests make it run.
 			_, err1 := s.load(i, "db.service.us", other.addrs(offering...), 300*time.Millisecond)
 			for range 1000 {
 				_, _ = s.agents[i].rpc.Stats(s.ctx)
@@ -126,18 +142,22 @@ func (s *site) copyMemory(other *site) error {
 		})
 		return sizes, err
 	}
+
 	before, err := memory()
 	if err != nil {
 		return err
 	}
-	empty, err := s.awaitSite(other.name, sound)
+
+	// Fill the other site, and wait until the copy has all new instances.
+	empty, err := s.awaitSite(other.name, siteHealthy)
 	if err != nil {
 		return err
 	}
-	if err := each(other.all, other.importNodes); err != nil {
+	if err := inParallel(other.all, other.importNodes); err != nil {
 		return err
 	}
-	if _, err := s.awaitSite(other.name, func(now api.Site) bool { return sound(now) && now.Instances == empty.Instances+count }); err != nil {
+	copied := func(now api.Site) bool { return siteHealthy(now) && now.Instances == empty.Instances+count }
+	if _, err := s.awaitSite(other.name, copied); err != nil {
 		return err
 	}
 	s.sleep(3 * time.Second)
@@ -145,33 +165,39 @@ func (s *site) copyMemory(other *site) error {
 	if err != nil {
 		return err
 	}
+
+	// growth returns the additional bytes for each instance, of each of some agents.
 	growth := func(agents []int) (sizes []float64) {
 		for _, i := range agents {
 			sizes = append(sizes, (after[i]-before[i])/count)
 		}
 		return sizes
 	}
-	s.add(fmt.Sprintf("a copy of %d instances on %d nodes: memory of an agent for each instance", count, copyNodes), "B", noTarget, growth(ordinary)...)
+	s.add(fmt.Sprintf("a copy of %d instances on %d nodes: memory of an agent for each instance", count, copyNodes),
+		"B", noTarget, growth(ordinary)...)
 	for _, size := range growth(gateways) {
-		s.add("further memory of a gateway, for each instance and address", "B", noTarget, (size-median(growth(ordinary)))/float64(len(gateways)))
+		further := size - median(growth(ordinary))
+		s.add("further memory of a gateway, for each instance and address", "B", noTarget, further/float64(len(gateways)))
 	}
 	return nil
 }
 
 func appName(k int) string { return fmt.Sprint("app-", k) }
 
-// importNodes writes an agent's share of the large site. Single registrations would take minutes.
+// importNodes registers agent i's share of the external nodes of the large site. It computes the
+// entries itself and writes them in batches, because single registrations would take minutes.
 func (s *site) importNodes(i int) error {
+	const services = copyNodes * copyPerNode / 100
 	var writes []api.KVWrite
 	empty := kv.New(kv.Config{Writer: s.agents[i].name, TombstoneTTL: time.Hour})
 	for n := i; n < copyNodes; n += siteSize {
 		for k := n * copyPerNode; k < (n+1)*copyPerNode; k++ {
 			d, err1 := definition.ServiceFromObject(map[string]any{
-				"name":    appName(k % (copyNodes * copyPerNode / 100)),
+				"name":    appName(k % services),
 				"address": fmt.Sprintf("10.78.%d.%d", n/250, 1+n%250),
 				"port":    8080.0,
 				"tags":    []any{"v1"},
-			}, true)
+			}, true /* strict */)
 			change, err2 := external.Registration{Name: crowdName(n), Service: &d}.Plan(empty)
 			if err := errors.Join(err1, err2); err != nil {
 				return err
@@ -179,6 +205,8 @@ func (s *site) importNodes(i int) error {
 			writes = append(writes, change.Writes...)
 		}
 	}
+
+	// If a batch exceeds the agent's write rate, wait and repeat it.
 	for batch := range slices.Chunk(writes, 100) {
 		_, err := s.agents[i].rpc.KVWrite(s.ctx, batch...)
 		for errors.Is(err, api.ErrWriteRate) {
@@ -198,34 +226,40 @@ type usage struct{ cpu, local, remote float64 }
 // usage returns what each agent uses while f runs.
 func (s *site) usage(f func() error) ([]usage, error) {
 	used := make([]usage, siteSize)
+	// The counters are subtracted before f and added after it, which leaves the difference.
 	read := func(sign float64) error {
 		return inTurn(s.all, func(i int) error {
 			cpu, err := s.agents[i].cpu()
 			local, remote := s.net.Traffic(s.first + i)
-			u := used[i]
-			used[i] = usage{u.cpu + sign*cpu.Seconds()*1e6, u.local + sign*float64(local), u.remote + sign*float64(remote)}
+			used[i].cpu += sign * cpu.Seconds() * 1e6
+			used[i].local += sign * float64(local)
+			used[i].remote += sign * float64(remote)
 			return err
 		})
 	}
 	return used, errors.Join(read(-1), f(), read(1))
 }
 
-// changeCosts measures single changes in another site, beyond the agents at rest. In all cases, each
-// agent gets a DNS question about each site after each pause.
+// changeCosts measures what one change in another site costs the agents of s. It compares three
+// equal periods: idle, with changes in the other site, and with changes in s itself. In all three,
+// each agent gets a DNS question about each site after each pause.
 func (s *site) changeCosts(other *site) error {
 	const changes, pause = 100, 100 * time.Millisecond
-	failing := other.addrs(offering[0])
+	failing := other.addrs(offering[0]) // the answer while the second instance fails
 	p := s.probe("web0.service."+other.name, pause, s.all...)
 	defer p.stop()
-	defer s.probe("web0.service", pause, s.all...).stop()
+	localProbe := s.probe("web0.service", pause, s.all...)
+	defer localProbe.stop()
+
 	idle, err1 := s.usage(func() error {
 		s.sleep(changes * pause)
 		return nil
 	})
+	// change lets an instance in a site fail and pass in turn.
 	change := func(at *site) (err error) {
 		began := time.Now()
 		for n := 0; n < changes && err == nil; n++ {
-			err = at.report(offering[1], "web0", n)
+			err = at.setCheck(offering[1], "web0", n)
 			s.sleep(time.Until(began.Add(time.Duration(n+1) * pause)))
 		}
 		return err
@@ -235,28 +269,36 @@ func (s *site) changeCosts(other *site) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
+
 	// Agents combine changes that follow each other closely, which would look cheaper.
 	if seen := p.series(failing); seen < siteSize*changes/4 {
 		return fmt.Errorf("DNS had only %d of %d failures", seen, siteSize*changes/2)
 	}
-	for _, role := range []struct {
+
+	roles := []struct {
 		name   string
 		agents []int
-	}{{"an agent", ordinary}, {"a gateway", gateways}} {
+	}{{"an agent", ordinary}, {"a gateway", gateways}}
+	for _, role := range roles {
 		for _, i := range role.agents {
-			s.add("a change in that site: processor time of "+role.name, "µs", noTarget, (busy[i].cpu-idle[i].cpu)/changes)
-			s.add("bytes that "+role.name+" sends for it in its own site", "B", noTarget, (busy[i].local-idle[i].local)/changes)
+			s.add("a change in that site: processor time of "+role.name, "µs", noTarget,
+				(busy[i].cpu-idle[i].cpu)/changes)
+			s.add("bytes that "+role.name+" sends for it in its own site", "B", noTarget,
+				(busy[i].local-idle[i].local)/changes)
 		}
 	}
 	for _, i := range ordinary {
 		if i != offering[1] { // the writer has more to do
-			s.add("an agent's processor time for it, relative to a change in its own site", "", noTarget, (busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
+			s.add("an agent's processor time for it, relative to a change in its own site", "", noTarget,
+				(busy[i].cpu-idle[i].cpu)/(own[i].cpu-idle[i].cpu))
 		}
 	}
 	addresses := float64(len(gateways))
 	for _, i := range gateways {
-		s.add("bytes between the sites for it, for each gateway and address", "B", noTarget, (busy[i].remote-idle[i].remote)/changes/addresses)
-		s.add("an idle link, for each gateway and address", "B/s", noTarget, idle[i].remote/(changes*pause).Seconds()/addresses)
+		s.add("bytes between the sites for it, for each gateway and address", "B", noTarget,
+			(busy[i].remote-idle[i].remote)/changes/addresses)
+		s.add("an idle link, for each gateway and address", "B/s", noTarget,
+			idle[i].remote/(changes*pause).Seconds()/addresses)
 	}
 	return nil
 }

@@ -19,8 +19,8 @@ import (
 
 var threeSites = []string{"eu", "us", "ap"}
 
-// finely is the time between two questions where milliseconds count.
-const finely = 5 * time.Millisecond
+// finePollEvery is the time between two questions where milliseconds count.
+const finePollEvery = 5 * time.Millisecond
 
 func (b *bench) testRemote() error {
 	return b.federated(func(f *federation) error { return untilError(f.remoteChange, f.remoteQuestion) }, threeSites...)
@@ -40,26 +40,30 @@ func (f *federation) remoteChange() error {
 	return nil
 }
 
-// changes lets an instance of a service fail n times. It returns the milliseconds until all agents of s
-// answer without it.
+// changes lets an instance of a service in the site origin fail and recover, n times. For each
+// failure, it returns the milliseconds until all agents of s answer a DNS query for name without
+// the instance.
 func (s *site) changes(name string, origin *site, service string, n int) (took []float64, err error) {
-	interval := finely
+	interval := finePollEvery
 	if s.kind.label == consul { // it forwards each question through three agents, which share the processors
 		interval = pollEvery
 	}
 	p := s.probe(name, interval, s.all...)
 	defer p.stop()
+
 	for range n {
 		if _, err := p.await(origin.addrs(offering...)); err != nil {
 			return nil, err
 		}
 		s.sleep(150*time.Millisecond + rand.N(100*time.Millisecond)) //nolint:gosec // any moment between two timers
+
 		began := time.Now()
-		if err := origin.report(offering[1], service, 0); err != nil {
+		if err := origin.setCheck(offering[1], service, checkFails); err != nil {
 			return nil, err
 		}
 		last, err := p.await(origin.addrs(offering[0]))
-		if err = errors.Join(err, origin.report(offering[1], service, 1)); err != nil {
+		recoverErr := origin.setCheck(offering[1], service, checkPasses)
+		if err = errors.Join(err, recoverErr); err != nil {
 			return nil, err
 		}
 		took = append(took, ms(last.received.Sub(began)))
@@ -74,7 +78,7 @@ func (b *bench) testFailover() error {
 	measure := func(f *federation) error {
 		eu := f.sites[0]
 		trials := min(5, b.set.trials)
-		var balanced *probe
+		var balanced *probe // requests through HAProxy; nil for Consul, or without HAProxy
 		if eu.kind.label == consul {
 			trials = 1 // it takes up to two minutes
 		} else {
@@ -85,11 +89,14 @@ func (b *bench) testFailover() error {
 			}
 			defer stop()
 		}
+
 		for trial := range trials {
 			if trial > 0 {
+				// Undo the faults of the previous trial: reconnect the site, and restart the agent.
 				f.net.Cut(-1)
-				_, err := eu.awaitSite("us", sound)
-				if err = errors.Join(err, eu.restart(offering[1], 0), eu.offer(offering[1], "web0")); err != nil {
+				_, err := eu.awaitSite("us", siteHealthy)
+				err = errors.Join(err, eu.restart(offering[1], 0), eu.offer(offering[1], "web0"))
+				if err != nil {
 					return err
 				}
 			}
@@ -99,20 +106,25 @@ func (b *bench) testFailover() error {
 		}
 		return nil
 	}
-	return each(b.withConsul(siteAgents), func(kind agentKind) error {
+
+	return inParallel(b.gossipAndConsul(siteAgents), func(kind agentKind) error {
 		return b.federate(kind, measure, threeSites...)
 	})
 }
 
-// failOver is one trial. balanced is nil without HAProxy.
+// failOver is one trial with two failovers of web0. First the agent of the only instance in eu is
+// killed, so that traffic moves to us. Then us drops all packets, so that it moves to ap. balanced
+// sends requests through HAProxy, and is nil without HAProxy.
 func (f *federation) failOver(balanced *probe) error {
 	eu := f.sites[0]
 	us := f.sites[1]
 	ap := f.sites[2]
 	names := eu.probe("web0.query", pollEvery, eu.without(offering[1])...)
 	defer names.stop()
-	// moved returns when DNS and HAProxy have begun to use the instances on some agents.
-	moved := func(to *site, agents ...int) (resolved, sent time.Time, err error) {
+
+	// awaitMove waits until DNS and HAProxy use the instances on some agents of a site. It returns the
+	// times at which each began to do so.
+	awaitMove := func(to *site, agents ...int) (resolved, sent time.Time, err error) {
 		var request answer
 		last, err := names.await(to.addrs(agents...))
 		if balanced != nil && err == nil {
@@ -120,33 +132,43 @@ func (f *federation) failOver(balanced *probe) error {
 		}
 		return last.received, request.sent, err
 	}
+
+	// step causes a fault, and adds rows for the time until the traffic has moved to a site.
 	step := func(what string, goal target, fault func(), to *site) error {
 		f.sleep(2*time.Second + rand.N(time.Second)) //nolint:gosec // any moment between two probes
 		began := time.Now()
 		fault()
-		resolved, sent, err := moved(to, offering...)
-		if err != nil && to == ap && eu.kind.label == consul && f.ctx.Err() == nil {
-			f.note("After the second site dropped all packets, Consul's DNS did not have the third within %.0f s.", limit.Seconds())
-			return nil
-		} else if err != nil {
+		resolved, sent, err := awaitMove(to, offering...)
+		if err != nil {
+			// If Consul does not reach the third site in time, that is a result, and not an error.
+			if to == ap && eu.kind.label == consul && f.ctx.Err() == nil {
+				f.note("After the second site dropped all packets, Consul's DNS did not have the third within %.0f s.",
+					stepTimeout.Seconds())
+				return nil
+			}
 			return err
 		}
+
 		eu.add(what+": DNS has the next site", "s", goal, resolved.Sub(began).Seconds())
 		if balanced != nil {
 			eu.add(what+": HAProxy sends requests there", "s", goal, sent.Sub(began).Seconds())
 		}
 		return nil
 	}
-	if _, _, err := moved(eu, offering[1]); err != nil {
+
+	if _, _, err := awaitMove(eu, offering[1]); err != nil {
 		return err
 	}
 	began := time.Now()
-	if err := step("the agent of the last local instance is killed", atMost(2), eu.agents[offering[1]].end, us); err != nil {
+	killAgent := eu.agents[offering[1]].kill
+	if err := step("the agent of the last local instance is killed", atMost(2), killAgent, us); err != nil {
 		return err
 	}
-	if err := step("that site drops all packets", atMost(5), func() { f.net.Cut(1) }, ap); err != nil {
+	cutSecondSite := func() { f.net.Cut(1) }
+	if err := step("that site drops all packets", atMost(5), cutSecondSite, ap); err != nil {
 		return err
 	}
+
 	asked, other := names.count(began, eu.addrs(offering[1]), us.addrs(offering...), ap.addrs(offering...))
 	eu.sum("questions during both failovers", noTarget, asked)
 	eu.sum("of these without an answer in 2 s, or without an instance", atMost(0), other)
@@ -161,10 +183,11 @@ func (c *cluster) sum(what string, goal target, n float64) { c.increase(c.kind.l
 func (f *federation) balance() (p *probe, stop func(), err error) {
 	var stops []func()
 	stop = func() {
-		for _, f := range slices.Backward(stops) {
-			f()
+		for _, stopOne := range slices.Backward(stops) {
+			stopOne()
 		}
 	}
+
 	for _, s := range f.sites {
 		for _, i := range offering {
 			l, err := f.net.ListenTCP(s.first+i, 80)
@@ -176,6 +199,7 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 			stops = append(stops, func() { _ = web.Close() })
 		}
 	}
+
 	eu := f.sites[0]
 	host := offering[0]
 	l, err := eu.startBalancer(host, 1, "failover = true")
@@ -186,6 +210,7 @@ func (f *federation) balance() (p *probe, stop func(), err error) {
 	if l == nil {
 		return nil, stop, nil
 	}
+
 	client := &http.Client{
 		Timeout: answerTime,
 		Transport: &http.Transport{
@@ -205,22 +230,30 @@ func (b *bench) testGateways() error {
 	return b.federate(b.gossip(siteAgents), func(f *federation) error {
 		eu := f.sites[0]
 		us := f.sites[1]
-		if err := errors.Join(eu.report(offering[1], "web0", 0), eu.answers("web0.query", us.addrs(offering...))); err != nil {
+		err := errors.Join(eu.setCheck(offering[1], "web0", checkFails), eu.awaitAnswer("web0.query", us.addrs(offering...)))
+		if err != nil {
 			return err
 		}
+
 		return inTurn([]syscall.Signal{syscall.SIGKILL, syscall.SIGTERM}, func(signal syscall.Signal) error {
 			return errors.Join(f.loseGateway(eu, signal), f.loseGateway(us, signal))
 		})
 	}, threeSites...)
 }
 
-// busyGateway returns the gateway of a site that the copy of us in eu passes through.
+// busyGateway returns the gateway on one side of the link through which the site eu gets its copy
+// of the site us. In eu, that is the gateway that writes the copy. In us, it is that gateway's
+// source.
 func (f *federation) busyGateway(side *site) (int, error) {
 	eu := f.sites[0]
-	us, err := eu.awaitSite("us", sound)
+	us, err := eu.awaitSite("us", siteHealthy)
 	for _, g := range us.Gateways {
+		if !g.Writing {
+			continue
+		}
 		for _, i := range gateways {
-			if g.Writing && (side == eu && g.Node == eu.agents[i].name || g.Source == side.tlsAddr(i)) {
+			isWriter := side == eu && g.Node == eu.agents[i].name
+			if isWriter || g.Source == side.tlsAddr(i) {
 				return i, nil
 			}
 		}
@@ -228,8 +261,10 @@ func (f *federation) busyGateway(side *site) (int, error) {
 	return 0, errors.Join(err, fmt.Errorf("no gateway writes the copy: %+v", us))
 }
 
-// loseGateway ends a gateway and starts it again: after SIGTERM at once, as in an upgrade, and after
-// SIGKILL when its absence has been noticed.
+// loseGateway ends a gateway and starts it again: after SIGTERM at once, as in an upgrade, and
+// after SIGKILL when its absence has been noticed. It counts the DNS answers in eu that are wrong
+// meanwhile, and measures how long a change in us takes to arrive if it happens just after the
+// gateway has ended.
 func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 	eu := f.sites[0]
 	us := f.sites[1]
@@ -237,19 +272,22 @@ func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 	if err != nil {
 		return err
 	}
+
 	what := "the remote gateway is"
-	absence := time.Duration(0)
-	agents := eu.all
+	var absence time.Duration
+	agents := eu.all // the agents that get DNS questions
 	if side == eu {
 		what = "the local gateway is"
 		agents = eu.without(victim)
 	}
 	if signal == syscall.SIGKILL {
-		what = what + " killed"
+		what += " killed"
 		absence = 6 * time.Second
 	} else {
 		what += " restarted"
 	}
+
+	// The answers about web0 must stay the same throughout. Those about db will change.
 	probes := []*probe{eu.probe("web0.query", pollEvery, agents...), eu.probe("web0.service.us", pollEvery, agents...)}
 	changing := eu.probe("db.service.us", pollEvery, agents...)
 	for _, p := range append(probes, changing) {
@@ -258,6 +296,8 @@ func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 			return err
 		}
 	}
+
+	// End the gateway, let an instance of db fail, and start the gateway again.
 	began := time.Now()
 	process := side.agents[victim].cmd
 	if err := process.Process.Signal(signal); err != nil {
@@ -265,14 +305,17 @@ func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 	}
 	_ = process.Wait() // fails after a signal
 	ended := time.Now()
-	if err := errors.Join(us.report(offering[1], "db", 0), side.restart(victim, absence)); err != nil {
+	err = errors.Join(us.setCheck(offering[1], "db", checkFails), side.restart(victim, absence))
+	if err != nil {
 		return err
 	}
 	last, err := changing.await(us.addrs(offering[0]))
 	f.sleep(4 * time.Second)
-	if err = errors.Join(err, us.report(offering[1], "db", 1)); err != nil {
+	recoverErr := us.setCheck(offering[1], "db", checkPasses)
+	if err = errors.Join(err, recoverErr); err != nil {
 		return err
 	}
+
 	for _, p := range probes {
 		_, other := p.count(began, us.addrs(offering...))
 		eu.sum(what+": changed or missing answers", atMost(0), other)
@@ -282,30 +325,34 @@ func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 }
 
 // testOutage cuts a link, changes the other site, and restores the link when no other test runs.
+// It measures how long DNS then takes to have the change.
 func (b *bench) testOutage() error {
 	turn := make(chan struct{}, 1) // the programs wait together, but are measured one after the other
-	return each(b.withConsul(siteAgents), func(kind agentKind) error {
+	return inParallel(b.gossipAndConsul(siteAgents), func(kind agentKind) error {
 		return b.federate(kind, func(f *federation) error {
 			eu := f.sites[0]
 			us := f.sites[1]
-			f.net.Cut(1)
-			if err := us.report(offering[1], "web0", 0); err != nil {
+			f.net.Cut(1) // us
+			if err := us.setCheck(offering[1], "web0", checkFails); err != nil {
 				return err
 			}
 			cut := time.Now()
 			b.sleep(b.set.outage)
+
 			<-b.alone
 			turn <- struct{}{}
 			defer func() { <-turn }()
 			if kind.label == gossip {
+				// Make sure that the outage was noticed.
 				if _, err := eu.awaitSite("us", func(s api.Site) bool { return s.State != api.SiteUp }); err != nil {
 					return err
 				}
 			}
+
 			p := eu.probe("web0.service.us", pollEvery, eu.all...)
 			defer p.stop()
 			began := time.Now()
-			f.net.Cut(-1)
+			f.net.Cut(-1) // restores the link
 			last, err := p.await(us.addrs(offering[0]))
 			if err != nil {
 				return err

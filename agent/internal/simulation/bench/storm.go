@@ -30,8 +30,9 @@ const (
 	stormChecks = 10
 	stormTurns  = 10
 	stormTurn   = 2 * time.Second
-	// steady is the number of instances of the service web, which the storm does not affect.
-	steady = 3
+	// steadyInstances is the number of instances of the service web, which the storm does not
+	// affect.
+	steadyInstances = 3
 )
 
 // webCluster is a cluster of gossip or of Consul. Both get the same requests over Consul's HTTP API.
@@ -44,23 +45,21 @@ type webCluster struct {
 
 var stormAgents = agentKind{dns: true, http: true, failures: true}
 
-// testStorm returns a test of a bad deploy in a small or a large cluster.
-func testStorm(large bool) func(*bench) error {
-	return func(b *bench) error {
-		n, cost, end := b.set.small, relative(0.3, consul), atMost(22)
-		if large {
-			n, cost, end = b.set.large, relative(0.7, consul), relative(1, consul)
-		}
-		return inTurn(b.withConsul(stormAgents), b.withWeb(n, func(c *webCluster) error {
-			steps := []func() error{c.fill, c.oneChange, c.readCost, func() error {
-				return c.storm(cost, end)
-			}, c.killOne}
-			if large {
-				steps = slices.Delete(steps, 2, 3) // the cost of a request does not depend on the size
-			}
-			return untilError(steps...)
-		}))
-	}
+// testSmallStorm measures a bad deploy in a small cluster, of gossip and of Consul.
+func (b *bench) testSmallStorm() error {
+	return inTurn(b.gossipAndConsul(stormAgents), b.withWeb(b.set.small, func(c *webCluster) error {
+		storm := func() error { return c.storm(relative(0.3, consul), atMost(22)) }
+		return untilError(c.fill, c.oneChange, c.readCost, storm, c.killOne)
+	}))
+}
+
+// testLargeStorm measures a bad deploy in a large cluster. It leaves out readCost, because the cost
+// of a request does not depend on the size.
+func (b *bench) testLargeStorm() error {
+	return inTurn(b.gossipAndConsul(stormAgents), b.withWeb(b.set.large, func(c *webCluster) error {
+		storm := func() error { return c.storm(relative(0.7, consul), relative(1, consul)) }
+		return untilError(c.fill, c.oneChange, storm, c.killOne)
+	}))
 }
 
 // withWeb returns a function that runs f with a cluster of n agents. Consul may have no leader yet.
@@ -90,12 +89,14 @@ func (b *bench) startWeb(kind agentKind, n int) (*webCluster, error) {
 // web adds an HTTP client for the first n agents.
 func (c *cluster) web(n int) *webCluster {
 	transport := &http.Transport{MaxIdleConnsPerHost: 8, DisableCompression: true}
-	w := &webCluster{cluster: c, checks: stormChecks, client: &http.Client{Timeout: limit, Transport: transport}}
+	w := &webCluster{cluster: c, checks: stormChecks, client: &http.Client{Timeout: stepTimeout, Transport: transport}}
 	hosts := map[string]int{}
 	for i := range n {
-		w.all, hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = append(w.all, i), i
+		w.all = append(w.all, i)
+		hosts[netip.AddrPortFrom(c.addr(i), httpPort).String()] = i
 	}
 	if c.net != nil {
+		// The address in a URL only selects the network namespace in which the client connects.
 		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return c.net.Dial(ctx, c.first+hosts[addr], c.clientAddr(hosts[addr], httpPort))
 		}
@@ -106,7 +107,8 @@ func (c *cluster) web(n int) *webCluster {
 func (c *cluster) spawnConsul(i int) (*agent, error) {
 	args := []string{
 		"agent", "-node=" + agentName(i), "-data-dir=" + c.dataDir(i), "-log-level=err", "-encrypt=" + peerKey,
-		"-bind=" + c.addr(i).String(), "-client=" + c.clientAddr(i, httpPort).Addr().String(), "-retry-join=" + c.addr(0).String(), "-retry-interval=1s",
+		"-bind=" + c.addr(i).String(), "-client=" + c.clientAddr(i, httpPort).Addr().String(),
+		"-retry-join=" + c.addr(0).String(), "-retry-interval=1s",
 		"-hcl=disable_update_check=true", "-hcl=performance{raft_multiplier=1}",
 	}
 	if i < consulServers {
@@ -146,15 +148,18 @@ func (c *webCluster) passing(i int, name, index string) (n int, next string, err
 func (c *webCluster) await(name string, want int) error { return c.awaitOn(c.all, name, want) }
 
 func (c *webCluster) awaitOn(agents []int, name string, want int) error {
-	return each(agents, func(i int) error {
-		for began, index := time.Now(), ""; ; {
+	return inParallel(agents, func(i int) error {
+		began := time.Now()
+		index := ""
+		for {
 			n, next, err := c.passing(i, name, index)
 			index = next
 			switch {
 			case err == nil && n == want:
 				return nil
-			case time.Since(began) > limit || c.ctx.Err() != nil:
-				return errors.Join(err, fmt.Errorf("%s lists %d instances of %s, not %d", c.agents[i].name, n, name, want))
+			case time.Since(began) > stepTimeout || c.ctx.Err() != nil:
+				return errors.Join(err,
+					fmt.Errorf("%s lists %d instances of %s, not %d", c.agents[i].name, n, name, want))
 			case err != nil:
 				c.sleep(200 * time.Millisecond)
 			}
@@ -171,9 +176,16 @@ func (c *webCluster) awaitEverywhere(name string) error {
 	return c.await(name, len(c.all))
 }
 
-// report sets the status of a service's check: to critical in even turns, to passing in odd ones.
-func (c *webCluster) report(i int, name string, turn int) error {
-	_, _, err := c.call(i, http.MethodPut, "agent/check/"+[]string{"fail", "pass"}[turn%2]+"/service:"+name, "")
+// checkFails and checkPasses are the turns for single calls of setCheck.
+const checkFails, checkPasses = 0, 1
+
+// setCheck sets the status of a service's check: to critical in even turns, to passing in odd ones.
+func (c *webCluster) setCheck(i int, name string, turn int) error {
+	action := "pass"
+	if turn%2 == checkFails {
+		action = "fail"
+	}
+	_, _, err := c.call(i, http.MethodPut, "agent/check/"+action+"/service:"+name, "")
 	return err
 }
 
@@ -184,18 +196,26 @@ func (c *webCluster) offer(i int, name string) error {
 	return err
 }
 
-// fill registers the services, and waits until the cluster is at rest.
+// fill registers the services s0, s1 and so on with all agents, and web with the last few. Then it
+// waits until the cluster is at rest.
 func (c *webCluster) fill() error {
-	err := errors.Join(c.await("web", 0), each(c.all, func(i int) error {
+	register := func(i int) error {
 		var names []string
 		for k := range c.checks {
 			names = append(names, fmt.Sprint("s", k))
 		}
-		if i >= len(c.all)-steady {
+		if i >= len(c.all)-steadyInstances {
 			names = append(names, "web")
 		}
 		return inTurn(names, func(name string) error { return c.offer(i, name) })
-	}), c.await("web", steady), c.awaitEverywhere(fmt.Sprint("s", c.checks-1)))
+	}
+
+	err := errors.Join(
+		c.await("web", 0), // until all agents answer
+		inParallel(c.all, register),
+		c.await("web", steadyInstances),
+		c.awaitEverywhere(fmt.Sprint("s", c.checks-1)),
+	)
 	c.sleep(10 * time.Second)
 	return err
 }
@@ -205,11 +225,12 @@ func (c *webCluster) row(what string) string { return fmt.Sprintf("%d agents: %s
 // oneChange measures how long a single change takes to reach a blocking query on each agent.
 func (c *webCluster) oneChange() error {
 	for turn := range 20 {
+		// One instance of web fails in even turns, and passes again in odd ones.
 		seen := make(chan error, 1)
-		go func() { seen <- c.await("web", steady-1+turn%2) }()
+		go func() { seen <- c.await("web", steadyInstances-1+turn%2) }()
 		c.sleep(400 * time.Millisecond)
 		began := time.Now()
-		if err := errors.Join(c.report(len(c.all)-1, "web", turn), <-seen); err != nil {
+		if err := errors.Join(c.setCheck(len(c.all)-1, "web", turn), <-seen); err != nil {
 			return err
 		}
 		c.add(c.row("one change reaches blocking queries on all"), "ms", relative(0.5, consul), ms(time.Since(began)))
@@ -217,8 +238,8 @@ func (c *webCluster) oneChange() error {
 	return nil
 }
 
-// used returns the processor time that all agents use while f runs.
-func (c *cluster) used(f func() error) (time.Duration, error) {
+// cpuDuring returns the processor time that all agents use while f runs.
+func (c *cluster) cpuDuring(f func() error) (time.Duration, error) {
 	total := func() (sum time.Duration, err error) {
 		err = inTurn(c.agents, func(a *agent) error {
 			used, err := a.cpu()
@@ -233,10 +254,11 @@ func (c *cluster) used(f func() error) (time.Duration, error) {
 	return after - before, errors.Join(err, err1, err2)
 }
 
+// readCost measures the processor time that the whole cluster spends on one health request.
 func (c *webCluster) readCost() error {
 	const clients, requests = 4, 1000
-	used, err := c.used(func() error {
-		return each(c.all[:clients], func(int) (err error) {
+	used, err := c.cpuDuring(func() error {
+		return inParallel(c.all[:clients], func(int) (err error) {
 			for k := 0; k < requests && err == nil; k++ {
 				_, _, err = c.passing(len(c.all)-1, "web", "")
 			}
@@ -244,29 +266,21 @@ func (c *webCluster) readCost() error {
 		})
 	})
 	if err == nil {
-		c.add(c.row("a health request, processor time of all"), "µs", relative(1, consul), used.Seconds()*1e6/clients/requests)
+		c.add(c.row("a health request, processor time of all"), "µs", relative(1, consul),
+			used.Seconds()*1e6/clients/requests)
 	}
 	return err
 }
 
-// storm changes all checks again and again. The targets are for its processor time and its end.
+// storm lets all checks fail and pass again and again, as in a bad deploy. cost is the target for
+// the processor time of all agents, and end for the time until all agents list all checks as
+// passing.
 func (c *webCluster) storm(cost, end target) error {
-	step := stormTurn / time.Duration(c.checks)
 	var took, used time.Duration
-	err := c.watched("storm", func() (err error) {
+	err := c.whilePolling("storm", func() (err error) {
 		began := time.Now()
-		used, err = c.used(func() error {
-			err := each(c.all, func(i int) (err error) {
-				offset := step * time.Duration(i) / time.Duration(len(c.all))
-				for k := 0; k < stormTurns*c.checks && err == nil; k++ {
-					c.sleep(time.Until(began.Add(time.Duration(k)*step + offset)))
-					err = c.report(i, fmt.Sprint("s", k%c.checks), k/c.checks)
-				}
-				return err
-			})
-			if err == nil {
-				err = untilError(func() error { return c.awaitEverywhere(fmt.Sprint("s", c.checks-1)) }, c.allPass)
-			}
+		used, err = c.cpuDuring(func() error {
+			err := c.flapChecks(began)
 			took = time.Since(began)
 			return err
 		})
@@ -279,43 +293,81 @@ func (c *webCluster) storm(cost, end target) error {
 	return err
 }
 
-// watched runs f, and meanwhile asks each agent about the service web once in each turn. It adds rows
-// with the wrong answers, and with the members that were marked as failed.
-func (c *webCluster) watched(what string, f func() error) error {
+// flapChecks changes each check of each agent once in each turn, and spreads the changes evenly
+// over the time from began. The last turn sets all checks to passing. It returns when all agents
+// list that.
+func (c *webCluster) flapChecks(began time.Time) error {
+	step := stormTurn / time.Duration(c.checks) // between two changes on one agent
+	err := inParallel(c.all, func(i int) error {
+		offset := step * time.Duration(i) / time.Duration(len(c.all))
+		for k := range stormTurns * c.checks {
+			c.sleep(time.Until(began.Add(time.Duration(k)*step + offset)))
+			name := fmt.Sprint("s", k%c.checks)
+			turn := k / c.checks
+			if err := c.setCheck(i, name, turn); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	if err := c.awaitEverywhere(fmt.Sprint("s", c.checks-1)); err != nil {
+		return err
+	}
+	return c.allPass()
+}
+
+// whilePolling runs f, and meanwhile asks each agent about the service web once in each turn. It
+// adds rows with the wrong answers, and with the members that were marked as failed.
+func (c *webCluster) whilePolling(what string, f func() error) error {
 	var asked, wrong atomic.Int64
 	began := time.Now()
 	done := make(chan struct{})
-	// With a shared client, two requests at once can open a spare connection. The agent closes that after
-	// 10 s without a request, and a starved client would use it all the same.
+
+	// The questions get their own HTTP client. If they shared that of f, two requests at once could
+	// open a spare connection. The agent closes that after 10 s without a request, and a client
+	// that lacks processor time would still use it.
 	c = c.web(len(c.all))
 	defer c.client.CloseIdleConnections()
+
 	var asking sync.WaitGroup
 	for _, i := range c.all {
 		asking.Go(func() {
-			for due := began.Add(stormTurn * time.Duration(i) / time.Duration(len(c.all))); ; due = due.Add(stormTurn) {
+			offset := stormTurn * time.Duration(i) / time.Duration(len(c.all)) // spreads the agents over a turn
+			for due := began.Add(offset); ; due = due.Add(stormTurn) {
 				select {
 				case <-done:
 					return
 				case <-time.After(time.Until(due)):
 				}
+
 				asked.Add(1)
 				text, _, err := c.call(i, http.MethodGet, "health/service/web?passing", "")
 				if c.ctx.Err() != nil {
 					return
 				}
 				err = cmp.Or(err, checkSteady(text, len(c.all)))
-				if err != nil && wrong.Add(1) <= 10 {
-					fmt.Fprintf(os.Stderr, "bench: %s: %s after %v: %v\n", c.kind.label, agentName(i), time.Since(began), err)
+				if err == nil {
+					continue
+				}
+				if count := wrong.Add(1); count <= 10 {
+					fmt.Fprintf(os.Stderr, "bench: %s: %s after %v: %v\n",
+						c.kind.label, agentName(i), time.Since(began), err)
 				}
 			}
 		})
 	}
+
 	err := f()
 	close(done)
 	asking.Wait()
 	if c.ctx.Err() != nil {
 		return c.ctx.Err() // the agents were stopped, so the counts mean nothing
 	}
+
 	c.add(c.row(what+", answers about another service"), "", noTarget, float64(asked.Load()))
 	c.add(c.row(what+", wrong ones"), "", atMost(0), float64(wrong.Load()))
 	if c.kind.failures {
@@ -334,7 +386,7 @@ func checkSteady(answer string, n int) error {
 	for _, instance := range instances {
 		got = append(got, instance.Node.Node)
 	}
-	for i := n - steady; i < n; i++ {
+	for i := n - steadyInstances; i < n; i++ {
 		want = append(want, agentName(i))
 	}
 	slices.Sort(got)
@@ -346,14 +398,14 @@ func checkSteady(answer string, n int) error {
 
 // allPass waits until no agent lists a critical check.
 func (c *webCluster) allPass() error {
-	return each(c.all, func(i int) error {
+	return inParallel(c.all, func(i int) error {
 		for began := time.Now(); ; c.sleep(200 * time.Millisecond) {
 			text, _, err := c.call(i, http.MethodGet, "health/state/critical", "")
 			n := strings.Count(text, `"CheckID"`)
 			if err == nil && n == 0 {
 				return nil
 			}
-			if time.Since(began) > limit || c.ctx.Err() != nil {
+			if time.Since(began) > stepTimeout || c.ctx.Err() != nil {
 				return errors.Join(err, fmt.Errorf("%s still lists %d critical checks", c.agents[i].name, n))
 			}
 		}
@@ -363,17 +415,18 @@ func (c *webCluster) allPass() error {
 // killOne measures how long the instance of a killed agent stays in the answers of the others.
 func (c *webCluster) killOne() error {
 	last := len(c.all) - 1
-	if err := c.await("web", steady); err != nil {
+	if err := c.await("web", steadyInstances); err != nil {
 		return err
 	}
 	seen := make(chan error, 1)
-	go func() { seen <- c.awaitOn(c.all[:last], "web", steady-1) }()
+	go func() { seen <- c.awaitOn(c.all[:last], "web", steadyInstances-1) }()
 	c.sleep(500 * time.Millisecond)
 	began := time.Now()
-	c.agents[last].end()
+	c.agents[last].kill()
 	if err := <-seen; err != nil {
 		return err
 	}
-	c.add(c.row("an agent is killed right after that: no other lists its instance"), "s", atMost(3), time.Since(began).Seconds())
+	c.add(c.row("an agent is killed right after that: no other lists its instance"),
+		"s", atMost(3), time.Since(began).Seconds())
 	return nil
 }

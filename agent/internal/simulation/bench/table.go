@@ -44,7 +44,8 @@ func relative(v float64, peer string) target { return target{set: true, most: v,
 func (t *table) put(program, what, unit string, goal target, values ...float64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if r := (row{what, unit, goal}); !slices.Contains(t.rows, r) {
+	r := row{what: what, unit: unit, target: goal}
+	if !slices.Contains(t.rows, r) {
 		t.rows = append(t.rows, r)
 	}
 	if program != gossip && !slices.Contains(t.peers, program) {
@@ -86,12 +87,15 @@ func (t *table) String() string { return t.markdown("target", t.verdict) }
 // page returns Markdown for the manual.
 func (t *table) page() string { return t.markdown("ratio", t.ratio) }
 
-// markdown leaves the last column out if it is empty.
+// markdown returns the table, with a column for each program, and then the notes. A further column
+// has the heading title, and the result of last for each row. It is left out if all its cells are
+// empty.
 func (t *table) markdown(title string, last func(row) string) string {
 	var out strings.Builder
 	line := func(cells []string) { fmt.Fprintf(&out, "| %s |\n", strings.Join(cells, " | ")) }
 	programs := append([]string{gossip}, t.peers...)
 	filled := slices.ContainsFunc(t.rows, func(r row) bool { return last(r) != "" })
+
 	if len(t.rows) > 0 {
 		head := append([]string{""}, programs...)
 		if filled {
@@ -99,6 +103,7 @@ func (t *table) markdown(title string, last func(row) string) string {
 		}
 		line(head)
 		line(slices.Repeat([]string{"---"}, len(head)))
+
 		for _, r := range t.rows {
 			cells := []string{r.what}
 			for _, p := range programs {
@@ -111,6 +116,7 @@ func (t *table) markdown(title string, last func(row) string) string {
 		}
 		out.WriteString("\n")
 	}
+
 	for _, n := range t.notes {
 		out.WriteString(n + "\n")
 	}
@@ -127,13 +133,15 @@ func (t *table) ratio(r row) string {
 	return number(median(own)/median(peer)) + " × " + r.target.of
 }
 
-// verdict returns the target of a row, and whether gossip meets it.
+// verdict returns the target of a row, and whether gossip meets it, such as "≤ 0.5 × Serf: met
+// (0.3)".
 func (t *table) verdict(r row) string {
 	if !r.target.set {
 		return ""
 	}
+
 	own := t.values[cell{r.what, gossip}]
-	peer := []float64{1}
+	peer := []float64{1} // the divisor for an absolute target
 	text := "≤ " + summary([]float64{r.target.most}, r.unit)
 	if r.target.of != "" {
 		peer = t.values[cell{r.what, r.target.of}]
@@ -141,6 +149,7 @@ func (t *table) verdict(r row) string {
 	} else if r.target.most == 0 {
 		text = "0"
 	}
+
 	if len(own) == 0 || len(peer) == 0 {
 		return text + ": **not measured**"
 	}
@@ -162,7 +171,9 @@ func summary(v []float64, unit string) string {
 		return "–"
 	}
 	text := strings.TrimSpace(number(median(v)) + " " + unit)
-	if low, high := number(slices.Min(v)), number(slices.Max(v)); low != high {
+	low := number(slices.Min(v))
+	high := number(slices.Max(v))
+	if low != high {
 		text += " (" + low + "–" + high + ")"
 	}
 	return text

@@ -25,11 +25,11 @@ func TestTools(t *testing.T) {
 	}
 	status := test{"status", func(b *bench) error {
 		return b.withTools(members, services, func(c *tools) error {
-			harness.Within(t, limit, 100*time.Millisecond, func() error { return healthy(c) })
+			harness.Within(t, stepTimeout, 100*time.Millisecond, func() error { return healthy(c) })
 			return nil
 		})
 	}}
-	if err := status.measure(t.Context(), settings{gossip: buildAgent(t), timeout: 2 * limit}, &table{}, nil); errors.Is(err, os.ErrPermission) {
+	if err := status.measure(t.Context(), settings{gossip: buildAgent(t), timeout: 2 * stepTimeout}, &table{}, nil); errors.Is(err, os.ErrPermission) {
 		t.Skip(err) // as in TestCrowd
 	} else if err != nil {
 		t.Error(err)

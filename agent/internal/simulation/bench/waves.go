@@ -35,7 +35,7 @@ func (b *bench) testSlowInstalls() error {
 // testScaling compares the deploys in twice a large cluster with one in a tenth of that.
 func (b *bench) testScaling() error {
 	many := min(2*b.set.large, maxMass)
-	few := max(many/10, steady)
+	few := max(many/10, steadyInstances)
 	small, err := b.deployCost(few, 1, noTarget)
 	if err != nil {
 		return err
@@ -47,23 +47,25 @@ func (b *bench) testScaling() error {
 	return err
 }
 
-// deployCost returns the processor time of one agent for one deploy, above that of an idle agent. goal is
-// for the time of the command.
+// deployCost runs some deploys in a cluster of n agents. It returns the median milliseconds of
+// processor time that one agent needs for one deploy, above those of an idle agent. goal is for the
+// time of the command.
 func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error) {
 	err = b.withApp(n, "", func(c *webCluster) error {
-		return c.watched("deploys", func() error {
-			idle, err := c.used(func() error {
-				c.sleep(settled)
+		return c.whilePolling("deploys", func() error {
+			idle, err := c.cpuDuring(func() error {
+				c.sleep(settleTime)
 				return nil
 			})
 			if err != nil {
 				return err
 			}
+
 			var costs []float64
 			for k := range deploys {
 				var took time.Duration
 				began := time.Now()
-				used, err := c.used(func() (err error) {
+				used, err := c.cpuDuring(func() (err error) {
 					took, err = c.deploy(fmt.Sprint("v", 1+k))
 					c.sleep(afterDeploy)
 					return err
@@ -71,7 +73,10 @@ func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error
 				if err != nil {
 					return err
 				}
-				costs = append(costs, (ms(used)-ms(idle)*time.Since(began).Seconds()/settled.Seconds())/float64(n))
+
+				// Subtract what idle agents would have used in the same time.
+				baseline := ms(idle) * time.Since(began).Seconds() / settleTime.Seconds()
+				costs = append(costs, (ms(used)-baseline)/float64(n))
 				c.add(c.row("time of the command"), "s", goal, took.Seconds())
 				c.add(c.row("processor time of each for one deploy, above idle"), "ms", noTarget, costs[k])
 			}
@@ -85,25 +90,30 @@ func (b *bench) deployCost(n, deploys int, goal target) (cost float64, err error
 // withApp runs f with n agents that have the service app. It is set up as by 'gossip service init', but
 // the handler only runs the commands in install, and stores the release.
 func (b *bench) withApp(n int, install string, f func(*webCluster) error) error {
-	process, err := serveTCP("127.0.0.1:0")
+	listener, err := serveTCP("127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = process.Close() }()
-	definition := fmt.Sprintf(`{"Name": "app", "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`, process.Addr())
+	defer func() { _ = listener.Close() }()
+	definition := fmt.Sprintf(`{"Name": "app", "Port": 80, "Check": {"TCP": %q, "Interval": "2s"}}`, listener.Addr())
+
 	kind := b.gossip(stormAgents)
 	kind.flags = []string{
-		fmt.Sprintf("-event-handler=entry:%s=%scat >%s$GOSSIP_SELF_NAME", api.DeployKey("app"), install, b.installedOn(n, "")), "-await-entry-handlers",
+		fmt.Sprintf("-event-handler=entry:%s=%scat >%s$GOSSIP_SELF_NAME",
+			api.DeployKey("app"), install, b.installedOn(n, "")),
+		"-await-entry-handlers",
 	}
+
 	return b.withWeb(n, func(c *webCluster) error {
 		c.checks = fleetChecks
 		register := func() error {
-			return each(c.all, func(i int) error {
+			return inParallel(c.all, func(i int) error {
 				_, _, err := c.call(i, http.MethodPut, "agent/service/register", definition)
 				return err
 			})
 		}
 		serving := func() error { return c.awaitEverywhere("app") }
+		// All instances must pass before f, and again after it.
 		return untilError(register, serving, c.fill, func() error { return f(c) }, serving, c.allPass)
 	})(kind)
 }
@@ -113,15 +123,19 @@ func (b *bench) installedOn(n int, name string) string {
 	return filepath.Join(b.dir, fmt.Sprintf("release-%d-%s", n, name))
 }
 
-// deploy runs 'gossip deploy' with its defaults, and tests what its exit code promises.
+// deploy runs 'gossip deploy' with its defaults, and returns its duration. It fails unless each
+// agent has installed the release when the command ends.
 func (c *webCluster) deploy(release string) (time.Duration, error) {
 	progress("%s", c.row("deploy of "+release))
 	began := time.Now()
-	cmd := exec.CommandContext(c.ctx, c.kind.path, "deploy", "-rpc-addr="+c.agents[1].rpcAddr.String(), "app", release) //nolint:gosec // the measured program
+	args := []string{"deploy", "-rpc-addr=" + c.agents[1].rpcAddr.String(), "app", release}
+	cmd := exec.CommandContext(c.ctx, c.kind.path, args...) //nolint:gosec // the measured program
 	if out, err := c.output(1, cmd); err != nil {
 		return 0, fmt.Errorf("gossip deploy: %w: %s", err, out)
 	}
-	return time.Since(began), inTurn(c.agents, func(a *agent) error {
+	took := time.Since(began)
+
+	return took, inTurn(c.agents, func(a *agent) error {
 		text, err := os.ReadFile(c.installedOn(len(c.agents), a.name))
 		if string(text) != release {
 			return cmp.Or(err, fmt.Errorf("%s has %q after the deploy of %s", a.name, text, release))
