@@ -29,8 +29,12 @@ func StartSerf(tb testing.TB, name, bind string, args ...string) *Serf {
 // which Serf opens last.
 func (s *Serf) Start(args ...string) {
 	s.tb.Helper()
-	args = append([]string{"agent", "-node=" + s.name, "-profile=local", "-log-level=debug", "-bind=" + s.Bind, "-rpc-addr=" + s.RPC}, args...)
+	common := []string{
+		"agent", "-node=" + s.name, "-profile=local", "-log-level=debug", "-bind=" + s.Bind, "-rpc-addr=" + s.RPC,
+	}
+	args = append(common, args...)
 	s.Process = Run(s.tb, exec.Command(Program(s.tb, "serf"), args...))
+
 	Eventually(s.tb, func() error {
 		if code, ended := s.Ended(); ended {
 			s.tb.Fatalf("serf has ended with code %d", code)

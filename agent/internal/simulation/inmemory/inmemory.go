@@ -26,7 +26,13 @@ func Addr(i int) netip.AddrPort {
 
 // Boot starts an agent at an address of the network. The agent opens no socket: unless the host has
 // Sockets, it gets new ones in memory.
-func Boot(ctx context.Context, agent interface{ Start(context.Context) error }, network *simnet.Network, addr netip.AddrPort, on host.Host) error {
+func Boot(
+	ctx context.Context,
+	agent interface{ Start(context.Context) error },
+	network *simnet.Network,
+	addr netip.AddrPort,
+	on host.Host,
+) error {
 	endpoint, err := network.Listen(addr)
 	if err != nil {
 		return err
@@ -91,7 +97,8 @@ func (c *Cluster[M]) Form(n int, change func(*config.Config)) {
 		c.StartNth(i, change)
 		time.Sleep(time.Millisecond)
 	}
-	c.T.Logf("%d agents know each other after %v", n, c.Sees(n, Everyone, 3*time.Second))
+	took := c.Sees(n, Everyone, 3*time.Second)
+	c.T.Logf("%d agents know each other after %v", n, took)
 	time.Sleep(30 * time.Second)
 }
 

@@ -37,7 +37,7 @@ type Net struct {
 	hosts   []*host
 	loss    atomic.Uint64 // share of lost packets, times 2^63
 	split   atomic.Int64  // hosts below this number have no connection to the others
-	silent  atomic.Int64  // 1 + the host that has no connection
+	silent  atomic.Int64  // 1 + the host that has no connection; 0 if there is none
 	passed  atomic.Uint64
 	lost    atomic.Uint64
 	wan     atomic.Pointer[wan] // nil: all hosts are in one site
@@ -57,6 +57,7 @@ func New(hosts int) (*Net, error) {
 	if hosts > MaxHosts {
 		return nil, fmt.Errorf("%d hosts are more than %d", hosts, MaxHosts)
 	}
+
 	n := &Net{}
 	for i := range hosts {
 		h, err := newHost(n.Addr(i))
@@ -69,6 +70,7 @@ func New(hosts int) (*Net, error) {
 		}
 		n.hosts = append(n.hosts, h)
 	}
+
 	for i, h := range n.hosts {
 		n.running.Go(func() { n.forward(i, h.tun) })
 	}
@@ -139,7 +141,8 @@ func (n *Net) Close() {
 	n.running.Wait()
 }
 
-// forward forwards the packets of a host.
+// forward is the switch port of one host. It reads the packets that the host sends, and delivers or
+// drops them, until the TUN device is closed.
 func (n *Net) forward(from int, tun *os.File) {
 	buf := make([]byte, mtu)
 	for {
@@ -151,20 +154,36 @@ func (n *Net) forward(from int, tun *os.File) {
 		if size < 20 || packet[0]>>4 != 4 {
 			continue // IPv6 neighbour discovery, which has no use here
 		}
-		to := index(packet[16:20])
-		silent := int(n.silent.Load()) - 1
-		switch {
-		case to < 0 || to >= len(n.hosts):
-		case from == silent || to == silent:
-			n.lost.Add(1)
-		case int64(from) < n.split.Load() != (int64(to) < n.split.Load()), rand.Uint64()>>1 < n.loss.Load(): //nolint:gosec // chance, no secret
-			n.lost.Add(1)
-		case n.crossSites(from, to, packet):
-		default:
-			n.hosts[from].local.Add(uint64(len(packet)))
-			n.deliver(to, packet)
+		to := index(packet[16:20]) // the destination in the IPv4 header
+		if to < 0 || to >= len(n.hosts) {
+			continue // no host has this address
 		}
+
+		if n.drops(from, to) {
+			n.lost.Add(1)
+			continue
+		}
+		if handled := n.crossSites(from, to, packet); handled {
+			continue
+		}
+		n.hosts[from].local.Add(uint64(len(packet)))
+		n.deliver(to, packet)
 	}
+}
+
+// drops decides whether a packet between two hosts is lost because of Isolate, Split or Lose.
+func (n *Net) drops(from, to int) bool {
+	silent := int(n.silent.Load()) - 1
+	if from == silent || to == silent {
+		return true
+	}
+
+	fromFirstSide := int64(from) < n.split.Load()
+	toFirstSide := int64(to) < n.split.Load()
+	if fromFirstSide != toFirstSide {
+		return true
+	}
+	return rand.Uint64()>>1 < n.loss.Load() //nolint:gosec // chance, no secret
 }
 
 func (n *Net) deliver(to int, packet []byte) {
@@ -182,6 +201,7 @@ func (h *host) do(f func()) {
 	<-done
 }
 
+// newHost starts a thread in a new network namespace. The thread runs the functions passed to do.
 func newHost(addr netip.Addr) (*host, error) {
 	h := &host{work: make(chan func())}
 	made := make(chan error)
@@ -217,6 +237,8 @@ func newTun(addr netip.Addr) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "tun"), nil
 }
 
+// configure makes the open device tun the interface eth0 of the thread's namespace, with addr in a
+// /16 network. It brings up that interface, and the loopback interface.
 func configure(tun int, addr netip.Addr) error {
 	ip := addr.As4()
 	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
@@ -224,6 +246,7 @@ func configure(tun int, addr netip.Addr) error {
 		return err
 	}
 	defer unix.Close(socket) //nolint:errcheck // nothing was written
+
 	const name = "eth0"
 	return errors.Join(
 		request(tun, name, unix.TUNSETIFF, func(r *unix.Ifreq) error {
@@ -280,22 +303,23 @@ type Bytes struct {
 	count atomic.Uint64
 }
 
-// CountBytes starts counting. It needs root.
+// CountBytes starts counting, with a packet socket on the loopback interface. It needs root.
 func CountBytes(port uint16) (*Bytes, error) {
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
 		return nil, err
 	}
-	all := int(binary.BigEndian.Uint16([]byte{unix.ETH_P_ALL >> 8, unix.ETH_P_ALL & 0xff}))
-	network := all<<8&0xff00 | all>>8 // in network byte order
-	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, network)
+
+	const allProtocols = unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8 // in network byte order
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, allProtocols)
 	if err != nil {
 		return nil, fmt.Errorf("listen to the loopback interface: %w", err)
 	}
+
 	b := &Bytes{fd: fd, done: make(chan struct{})}
-	tv := unix.Timeval{Usec: 100_000}
+	tv := unix.Timeval{Usec: 100_000} // a read times out, so that run notices Stop
 	err = errors.Join(
-		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: uint16(network), Ifindex: lo.Index}), //nolint:gosec // 16 bits
+		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: lo.Index}),
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, 64<<20),
 		unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv),
 	)
@@ -303,31 +327,45 @@ func CountBytes(port uint16) (*Bytes, error) {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("listen to the loopback interface: %w", err)
 	}
+
 	go b.run(port)
 	return b, nil
 }
 
+// run adds up the lengths of the UDP and TCP packets from or to port, until Stop.
 func (b *Bytes) run(port uint16) {
-	buf := make([]byte, 64)
+	buf := make([]byte, 64) // only the headers are needed
 	for {
 		select {
 		case <-b.done:
 			_ = unix.Close(b.fd)
-			b.done <- struct{}{}
+			b.done <- struct{}{} // Stop waits for this
 			return
 		default:
 		}
+
 		n, from, err := unix.Recvfrom(b.fd, buf, 0)
+		if err != nil {
+			continue // usually the timeout
+		}
 		link, ok := from.(*unix.SockaddrLinklayer)
-		if err != nil || !ok || link.Pkttype != unix.PACKET_OUTGOING || n < 24 || buf[0]>>4 != 4 {
+		if !ok || link.Pkttype != unix.PACKET_OUTGOING {
 			continue // each packet appears twice, out and in
 		}
-		head := int(buf[0]&15) * 4
-		if head+4 > n || buf[9] != unix.IPPROTO_UDP && buf[9] != unix.IPPROTO_TCP {
+		if n < 24 || buf[0]>>4 != 4 {
+			continue // too short for ports, or not IPv4
+		}
+
+		headerLen := int(buf[0]&15) * 4
+		hasPorts := buf[9] == unix.IPPROTO_UDP || buf[9] == unix.IPPROTO_TCP
+		if headerLen+4 > n || !hasPorts {
 			continue
 		}
-		if binary.BigEndian.Uint16(buf[head:]) == port || binary.BigEndian.Uint16(buf[head+2:]) == port {
-			b.count.Add(uint64(binary.BigEndian.Uint16(buf[2:])))
+		source := binary.BigEndian.Uint16(buf[headerLen:])
+		destination := binary.BigEndian.Uint16(buf[headerLen+2:])
+		if source == port || destination == port {
+			totalLen := binary.BigEndian.Uint16(buf[2:])
+			b.count.Add(uint64(totalLen))
 		}
 	}
 }

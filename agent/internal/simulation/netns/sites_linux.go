@@ -13,7 +13,7 @@ const wanQueue = 1 << 14
 type wan struct {
 	size   int
 	delay  time.Duration
-	cut    atomic.Int64 // 1 + the site that has no connection
+	cut    atomic.Int64 // 1 + the site that has no connection; 0 if there is none
 	queue  chan delayed
 	closed chan struct{}
 }
@@ -61,11 +61,13 @@ func (n *Net) crossSites(from, to int, packet []byte) bool {
 		n.lost.Add(1)
 		return true
 	}
+
 	n.hosts[from].remote.Add(uint64(len(packet)))
 	n.hosts[to].remote.Add(uint64(len(packet)))
 	select {
 	case w.queue <- delayed{to, time.Now().Add(w.delay), slices.Clone(packet)}:
 	default:
+		// The queue is full, so the packet is dropped.
 	}
 	return true
 }

@@ -36,16 +36,17 @@
 //     a pause or rollback in seeds without faults.
 //   - Sites have no TLS.
 //   - Invited hosts are set up as with -no-start, and their clients may do everything.
-//   - Procedures have no new host names, cloned images or earlier releases. Their model does not read
+//   - Procedures have no new host names, cloned images or earlier versions. Their model does not read
 //     the IDs of stores: it follows each entry, also into the files that are set aside.
 //   - Only procedures without invitations have a cluster with several stores. The other seeds give
 //     their cluster a name if a new host could be written to before it has met the others.
 //
-// A waiver may use only the steps of clients and operators, the faults and the bounds. What an agent
-// reports can add to its duties, and "not ready" needs a cause among the faults. losses_test.go derives
-// that, and which instances of lost members are held, from the true state of their ports (ports_test.go).
-// founding_test.go derives which invited hosts must or may have had the entries, and which ones neither
-// a seed nor a saved member leads to.
+// To excuse an agent from a guarantee, the model may use only the steps of clients and operators,
+// the faults and the bounds. What an agent reports can only add to what is required of it, and "not
+// ready" needs a cause among the faults. losses_test.go derives such causes, and which instances of
+// lost members are held, from the true state of their ports (ports_test.go). founding_test.go
+// derives which invited hosts must or may have had the entries, and which hosts cannot be reached
+// through a seed or a saved member.
 //
 // The generator fleet runs the procedures of operators on any number of clusters and stores. It has
 // its own steps (fleet_test.go) and model (fleetmodel_test.go). The others test one cluster with one

@@ -49,7 +49,7 @@ func TestModelAgrees(t *testing.T) {
 		w := New(Config{Nodes: agents, Timing: SerfLAN(), Network: LAN()})
 		w.StartAll(0)
 		s.at(0).gossip.Exchange(s.Name(1), addr(1).String())
-		compare("bytes of an exchange of state", float64(2*w.nodes[0].half().bytes), float64(s.net.Counters().StreamBytes-after.StreamBytes), 0.35)
+		compare("bytes of an exchange of state", float64(2*w.nodes[0].localState().bytes), float64(s.net.Counters().StreamBytes-after.StreamBytes), 0.35)
 
 		start := time.Now()
 		if err := s.Event(3, "x"); err != nil {

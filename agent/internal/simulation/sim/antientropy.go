@@ -12,7 +12,7 @@ import (
 // they wait for an exchange of state.
 type comparer struct {
 	schedule *antientropy.Schedule
-	timer    int  // number of the timer that counts
+	timer    int  // number of the latest timer; earlier ones do nothing when they fire
 	busy     bool // in a round
 }
 
@@ -41,6 +41,7 @@ func (n *node) join(peer int32, done func(ok bool)) {
 	})
 }
 
+// awaitRound schedules the next comparison, in place of one that is already scheduled.
 func (n *node) awaitRound() {
 	c := &n.comparer
 	c.timer++
@@ -53,39 +54,49 @@ func (n *node) awaitRound() {
 	})
 }
 
+// compareDigests is one round of anti-entropy. The agent asks a random live member for its digest,
+// and the schedule decides from the result whether a push/pull follows. Then the next round is
+// scheduled.
 func (n *node) compareDigests() {
 	c := &n.comparer
-	peers := n.pick(1, n.other)
+	peers := n.pick(1, n.isAlivePeer)
 	if len(peers) == 0 {
 		c.schedule.Skipped()
 		n.awaitRound()
 		return
 	}
+
 	c.busy = true
 	peer := peers[0]
-	life := n.life
+	runID := n.runID
 	members, hash := n.serf.live()
 	hash += uint64(n.incSum)
+
+	// The round ends with the answer or after a timeout. Without an answer, the members count as
+	// different.
 	result := antientropy.MembersDiffer
 	finish := n.once(func() {
-		if c.schedule.Compared(n.w.now.time(), result, members, hash) {
+		exchange := c.schedule.Compared(n.w.now.time(), result, members, hash)
+		if exchange {
 			n.pushPull(peer, func(bool) { n.awaitRound() })
 		} else {
 			n.awaitRound()
 		}
 	})
 	n.call(n.w.cfg.Timing.ProbeTimeout, finish)
+
 	n.request(peer, binary.Size(wire.DigestRequest{}), func(p *node) {
 		if p.conditions[n.id] == unknown {
-			return
+			return // the peer does not answer an agent that it does not know
 		}
 		p.request(n.id, binary.Size(wire.Digest{}), func(*node) {
-			if n.life == life {
-				diff := n.serf.compare(p.serf)
-				diff.Members = diff.Members || n.incSum != p.incSum
-				result = antientropy.ResultOf(diff)
-				finish()
+			if n.runID != runID {
+				return // this agent has restarted since its request
 			}
+			diff := n.serf.compare(p.serf)
+			diff.Members = diff.Members || n.incSum != p.incSum
+			result = antientropy.ResultOf(diff)
+			finish()
 		})
 	})
 }

@@ -16,8 +16,11 @@ func (w *World) Start(id int) { w.nodes[id].start() }
 func (w *World) StartAll(spare int) {
 	size := len(w.nodes) - spare
 	t := &w.cfg.Timing
+
+	// The hook must not see the joins of the set-up.
 	hook := w.onMember
 	w.onMember = nil
+
 	for i := range size {
 		n := &w.nodes[i]
 		n.reset()
@@ -29,12 +32,16 @@ func (w *World) StartAll(spare int) {
 				n.serf.join(id)
 			}
 		}
+
 		if t.Compare { // a state machine compares digests only after its first push/pull
 			own, _ := n.serf.state()
 			n.serf.merge(own)
 		}
+
+		// Choose a random order of probes, and a random phase for each ticker.
 		w.rand.Shuffle(size, func(i, j int) { n.list[i], n.list[j] = n.list[j], n.list[i] })
-		n.probeGrid, n.gossipGrid = w.now.plus(-n.random(t.ProbeInterval)), w.now.plus(-n.random(t.GossipInterval))
+		n.probeGrid = w.now.plus(-n.random(t.ProbeInterval))
+		n.gossipGrid = w.now.plus(-n.random(t.GossipInterval))
 		n.after(untilNext(w.now, n.probeGrid, t.ProbeInterval), probeTick, 0)
 		n.startAntiEntropy(n.random(n.pushPullInterval()))
 		n.tickAt = n.after(n.random(15*time.Second)+time.Millisecond, stateTick, 0)
@@ -87,25 +94,26 @@ func (w *World) PowerOff(id int) {
 	w.nodes[id].group = -1
 }
 
-// Leave lets an agent leave gracefully and end. Like a real agent, it waits until both of its
-// messages are sent, and then for them to propagate.
+// Leave lets an agent leave gracefully and end. Like a real agent, it sends Serf's leave intent,
+// then memberlist's dead message about itself, and then waits for them to propagate. Each step
+// begins when the message before it is sent, or after the timeout Broadcast.
 func (w *World) Leave(id int) {
 	n := &w.nodes[id]
 	t := &w.cfg.Timing
-	left := n.once(func() {
+	afterDeadMessage := n.once(func() {
 		n.call(t.Propagate, func() {
 			n.serf.leaveDone()
 			n.stop()
 		})
 	})
-	intent := n.once(func() {
+	afterIntent := n.once(func() {
 		n.leaving = true
-		n.onLeft = n.urgentDone(left)
+		n.onLeft = n.urgentDone(afterDeadMessage)
 		n.heardDead(w.accuse(deadMessage, n.id, n.id, n.inc))
-		n.call(t.Broadcast, left)
+		n.call(t.Broadcast, afterDeadMessage)
 	})
-	n.serf.leaveBegin(intent)
-	n.call(t.Broadcast, intent)
+	n.serf.leaveBegin(afterIntent)
+	n.call(t.Broadcast, afterIntent)
 }
 
 // once returns a function that calls f only the first time.
@@ -119,7 +127,8 @@ func (n *node) once(f func()) func() {
 	}
 }
 
-// leaveSent is called when memberlist's message about the leave has been sent.
+// leaveSent returns the function to call when memberlist's dead message about member id has been
+// sent. It is nil unless the message is about this agent's own leave.
 func (n *node) leaveSent(id int32) func() {
 	if id != n.id {
 		return nil
@@ -134,11 +143,14 @@ func (w *World) Freeze(id int, d time.Duration) {
 		return
 	}
 	n.frozen = true
-	life := n.life
+
+	runID := n.runID
 	w.later(d, func() {
-		if n.life != life || !n.frozen {
-			return
+		if n.runID != runID || !n.frozen {
+			return // the agent was stopped or restarted meanwhile
 		}
+
+		// Everything that was held back happens now.
 		n.frozen = false
 		held := n.held
 		n.held = nil

@@ -19,11 +19,11 @@ type eventKind uint8
 const (
 	arrive       eventKind = iota // packet arrives at node
 	probeTick                     // probe the next member
-	probeTimeout                  // timeout of the direct probe number x
-	probeEnd                      // end of probe number x
+	probeTimeout                  // timeout of the direct probe number arg
+	probeEnd                      // end of probe number arg
 	gossipTick
 	pushPullTick
-	suspicionEnd // end of the suspicion of member x
+	suspicionEnd // end of the suspicion of member arg
 	stateTick
 	call // call f
 )
@@ -36,15 +36,20 @@ type scheduled struct {
 	f      func()
 	packet *packet
 	node   int32  // the node that it is for, or noNode
-	life   uint32 // the event is dropped if the node has restarted since; 0 means never
-	x      uint32
-	what   eventKind
+	runID  uint32 // the event is dropped if the node has restarted since; 0 means never
+	arg    uint32 // the number of a probe or of a member, depending on the kind
+	kind   eventKind
 }
 
 // noNode is the node of events that are not for a node.
 const noNode int32 = -1
 
-func (e *scheduled) before(f *scheduled) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
+func (e *scheduled) before(f *scheduled) bool {
+	if e.at != f.at {
+		return e.at < f.at
+	}
+	return e.seq < f.seq
+}
 
 // eventQueue is a heap with four children per parent, which causes fewer cache misses than two.
 type eventQueue struct {
@@ -56,6 +61,8 @@ func (a *eventQueue) push(e scheduled) {
 	a.seq++
 	e.seq = a.seq
 	a.heap = append(a.heap, e)
+
+	// Sift up: move later parents down, until the place for e is free.
 	h := a.heap
 	i := len(a.heap) - 1
 	for i > 0 {
@@ -77,6 +84,8 @@ func (a *eventQueue) pop() scheduled {
 	h[len(h)-1] = scheduled{}
 	h = h[:len(h)-1]
 	a.heap = h
+
+	// Sift down from the root: move the earliest child up, until the place for last is free.
 	i := 0
 	for {
 		child := 4*i + 1

@@ -18,7 +18,7 @@ type healer struct {
 }
 
 func newHealer(m *machine) *healer {
-	return &healer{n: m.n, s: m.s, plan: contact.Plan{HealInterval: time.Minute, Rand: m.n.w.fork(m.n)}}
+	return &healer{n: m.n, s: m.s, plan: contact.Plan{HealInterval: time.Minute, Rand: m.n.w.newRand(m.n)}}
 }
 
 // observe records which members are removed, and why.
@@ -31,24 +31,34 @@ func (h *healer) observe(e *event.Member) {
 	}
 }
 
+// turn contacts the members that are due. If there are none, it waits for the next that the plan
+// has.
 func (h *healer) turn() {
-	n, facts := h.n, contact.Facts{Members: &view.Snapshot{Members: h.s.Members()}}
+	n := h.n
+	facts := contact.Facts{Members: &view.Snapshot{Members: h.s.Members()}}
 	due, next := h.plan.Due(n.w.now.time(), facts)
 	if len(due) > 0 {
 		h.contact(due, facts)
-	} else if h.running = !next.IsZero(); h.running {
+		return
+	}
+
+	h.running = !next.IsZero()
+	if h.running {
 		n.call(next.Sub(n.w.now.time()), h.turn)
 	}
 }
 
+// contact joins one due member after the other, and then begins the next turn.
 func (h *healer) contact(due []*contact.Row, facts contact.Facts) {
-	switch n := h.n; {
+	n := h.n
+	switch {
 	case n.leaving:
+		// An agent that leaves stops looking for members.
 	case len(due) == 0:
 		h.turn()
 	default:
 		n.join(n.w.find(due[0].Names[0]), func(ok bool) {
-			h.plan.Done(n.w.now.time(), due[0], ok, false, facts)
+			h.plan.Done(n.w.now.time(), due[0], ok, false /* refused */, facts)
 			h.contact(due[1:], facts)
 		})
 	}

@@ -15,7 +15,7 @@ func newMachines(cfg Config, heal bool) *World {
 	w := New(cfg)
 	w.newSerf = func(n *node) serf {
 		cfg := w.rules
-		cfg.Rand = w.fork(n)
+		cfg.Rand = w.newRand(n)
 		m := &machine{n: n, s: state.New(cfg, w.describe(n.id))}
 		if heal {
 			m.heal = newHealer(m)
@@ -60,13 +60,14 @@ func (m *machine) step(in state.Input, sent func()) error {
 	if err != nil {
 		return err
 	}
+
 	for _, e := range effects {
 		switch e := e.(type) {
 		case state.Broadcast:
 			var done func()
 			if e.Notify && sent != nil {
 				done = sent
-				sent = nil
+				sent = nil // this broadcast calls it
 			}
 			n.broadcast(m.message(e.Msg), done)
 		case state.Send:
@@ -81,17 +82,19 @@ func (m *machine) step(in state.Input, sent func()) error {
 			m.emit(e.Event)
 		}
 	}
+
 	if sent != nil {
 		n.call(0, sent)
 	}
+	// The input may need a tick before the one that is scheduled.
 	if n.tickAt > n.w.now {
 		n.wake()
 	}
 	return nil
 }
 
-// message returns the message that is being processed, if raw is the same: it is forwarded
-// unchanged.
+// message returns the message for an encoding. If raw is the very slice of the message that is
+// being processed, the machine forwards that message, and it is reused without decoding.
 func (m *machine) message(raw []byte) *message {
 	if h := m.handling; h != nil && len(raw) == len(h.raw) && &raw[0] == &h.raw[0] {
 		return h
@@ -99,6 +102,8 @@ func (m *machine) message(raw []byte) *message {
 	return m.n.w.user(raw)
 }
 
+// emit passes an event of the state machine to the hooks of the world, and to the healer. A reaped
+// member is reported with StatusNone. Updates of members are not reported to the hook.
 func (m *machine) emit(e event.Event) {
 	w := m.n.w
 	switch e := e.(type) {

@@ -22,13 +22,16 @@ func (s Spread) Complete() bool { return s.Reached == s.Of }
 
 // String returns the times in milliseconds.
 func (s Spread) String() string {
-	text := fmt.Sprintf("50 %% %d ms, 99 %% %d ms, 100 %% %d ms", s.Half.Milliseconds(), s.Most.Milliseconds(), s.All.Milliseconds())
+	text := fmt.Sprintf("50 %% %d ms, 99 %% %d ms, 100 %% %d ms",
+		s.Half.Milliseconds(), s.Most.Milliseconds(), s.All.Milliseconds())
 	if !s.Complete() {
 		text += fmt.Sprintf(" (only %d of %d)", s.Reached, s.Of)
 	}
 	return text
 }
 
+// spread sorts the times of the agents that were reached, and summarizes them. of counts all
+// agents.
 func spread(times []time.Duration, of int) Spread {
 	s := Spread{Reached: len(times), Of: of}
 	if len(times) == 0 {
@@ -36,11 +39,14 @@ func spread(times []time.Duration, of int) Spread {
 	}
 	slices.Sort(times)
 	at := func(share float64) time.Duration { return times[min(int(share*float64(len(times))), len(times)-1)] }
-	s.First, s.Half, s.Most, s.All = times[0], at(0.5), at(0.99), times[len(times)-1]
+	s.First = times[0]
+	s.Half = at(0.5)
+	s.Most = at(0.99)
+	s.All = times[len(times)-1]
 	return s
 }
 
-// median returns the median of each of the times.
+// median returns the median of each of the times. Reached and Of are those of the worst run.
 func median(all []Spread) Spread {
 	pick := func(f func(Spread) time.Duration) time.Duration {
 		times := make([]time.Duration, len(all))
@@ -101,7 +107,8 @@ func Measure(nodes int, seed uint64, timing Timing, network Network, progress fu
 	return measure(New(Config{Nodes: nodes + rounds, Seed: seed, Timing: timing, Network: network}), progress)
 }
 
-// measure is Measure with a world that has room for as many more agents as there are rounds.
+// measure runs the measurements of a Report, one after the other. The last agents of w, one for
+// each round, are spare: they start only for the joins, and later serve as the silent hosts.
 func measure(w *World, progress func(string)) Report {
 	nodes := len(w.nodes) - rounds
 	timing := w.cfg.Timing
@@ -115,11 +122,13 @@ func measure(w *World, progress func(string)) Report {
 
 	progress("user events")
 	var spreads []Spread
-	before, began := w.counters, w.Now()
+	before := w.counters
+	began := w.Now()
 	for i := range rounds {
 		spreads = append(spreads, w.measureEvent(i*nodes/rounds, fmt.Sprint("event ", i)))
 	}
 	r.Event = median(spreads)
+	// Subtract the packets that an idle agent would have sent in this time.
 	idle := r.Idle.BytesPerSecond * (1 - r.Idle.StreamShare) * (w.Now() - began).Seconds()
 	r.EventBytes = (float64(w.counters.PacketBytes-before.PacketBytes)/float64(nodes) - idle) / rounds
 
@@ -132,7 +141,7 @@ func measure(w *World, progress func(string)) Report {
 
 	progress("leaves")
 	spreads = nil
-	// Agents that have just joined are left out: in a large cluster they pass on membership news
+	// Agents that have just joined are left out: in a large cluster they pass on membership changes
 	// for minutes.
 	for i := range min(rounds, nodes/4) {
 		spreads = append(spreads, w.measureGone(nodes/2+i, view.StatusLeft, w.Leave, 30*time.Second))
@@ -156,7 +165,8 @@ func measure(w *World, progress func(string)) Report {
 
 	progress("packet loss")
 	r.False = w.measureFalse(nodes - 1)
-	r.Steps, r.Virtual = w.steps, w.Now()
+	r.Steps = w.steps
+	r.Virtual = w.Now()
 	if nodes <= coldLimit {
 		progress("cold start")
 		r.Cold = measureCold(nodes, w.cfg)
@@ -164,14 +174,17 @@ func measure(w *World, progress func(string)) Report {
 	return r
 }
 
-// coldLimit is the maximum number of agents for a cold start, because each sends news of each to
-// all others.
+// coldLimit is the maximum number of agents for a cold start, in which each agent gossips the join
+// of each other agent.
 const coldLimit = 1000
 
+// measureCold starts all agents of a new world 0.1 ms apart, and lets them join the first. It
+// returns the times at which they know all members.
 func measureCold(nodes int, cfg Config) Spread {
 	cfg.Nodes = nodes
 	w := New(cfg)
-	known := make([]int, nodes)
+
+	known := make([]int, nodes) // how many members each agent has seen alive
 	var times []time.Duration
 	w.onMember = func(at, _ int32, s view.Status) {
 		if s == view.StatusAlive {
@@ -181,6 +194,7 @@ func measureCold(nodes int, cfg Config) Spread {
 			}
 		}
 	}
+
 	for id := range nodes {
 		w.later(time.Duration(id)*time.Millisecond/10, func() {
 			w.Start(id)
@@ -220,6 +234,7 @@ func (w *World) running() int {
 // quiet is the pause between two measurements.
 const quiet = 3 * time.Second
 
+// measureEvent sends a user event, and waits until all running agents have it.
 func (w *World) measureEvent(from int, name string) Spread {
 	start := w.Now()
 	of := w.running()
@@ -238,6 +253,7 @@ func (w *World) measureEvent(from int, name string) Spread {
 	return spread(times, of)
 }
 
+// measureJoin starts agent id, lets it join through seed, and waits until all others see it alive.
 func (w *World) measureJoin(id, seed int) Spread {
 	start := w.Now()
 	of := w.running()

@@ -41,10 +41,11 @@ const (
 	segmentHeaders = 40
 	segmentSize    = 1448
 	handshake      = 7 * segmentHeaders // of a TCP connection, from SYN to the last FIN
-	smallest       = 16                 // minimum size of a message
+	minMessageSize = 16                 // minimum size of a message
 	metaSize       = 2                  // of a member without tags
 )
 
+// sizeUint returns the size of an integer in msgpack.
 func sizeUint(v uint32) int {
 	switch {
 	case v < 1<<7:
@@ -58,6 +59,7 @@ func sizeUint(v uint32) int {
 	}
 }
 
+// sizeRaw returns the size of a string of n bytes in msgpack.
 func sizeRaw(n int) int {
 	if n < 32 {
 		return n + 1
@@ -75,11 +77,16 @@ const (
 
 func (w *World) sizeAlive(id int32, inc uint32) int {
 	n := &w.nodes[id]
-	return 2 + fieldIncarnation + sizeUint(inc) + fieldNode + sizeRaw(len(n.name)) + 5 + 5 + 5 + 3 + 5 + sizeRaw(metaSize) + 4 + 7
+	const addr, port, versions = 5 + 5, 5 + 3, 4 + 7 // each with its key
+	return 2 + fieldIncarnation + sizeUint(inc) +
+		fieldNode + sizeRaw(len(n.name)) +
+		addr + port + 5 + sizeRaw(metaSize) + versions
 }
 
 func (w *World) sizeAccusation(id, from int32, inc uint32) int {
-	return 2 + fieldIncarnation + sizeUint(inc) + fieldNode + sizeRaw(len(w.nodes[id].name)) + fieldFrom + sizeRaw(len(w.nodes[from].name))
+	return 2 + fieldIncarnation + sizeUint(inc) +
+		fieldNode + sizeRaw(len(w.nodes[id].name)) +
+		fieldFrom + sizeRaw(len(w.nodes[from].name))
 }
 
 // sizeEntry is the size of a member in a push/pull.
@@ -108,6 +115,7 @@ func (w *World) alive(id int32, inc uint32) *message {
 	return m
 }
 
+// accuse returns a suspect or dead message about member id, sent by member from.
 func (w *World) accuse(k kind, id, from int32, inc uint32) *message {
 	return &message{kind: k, subject: id, from: from, inc: inc, size: w.sizeAccusation(id, from, inc)}
 }

@@ -125,7 +125,7 @@ func (s *modelCluster) Name(id int) string { return s.nodes[id].name }
 // State implements testCluster. A World has no revisions.
 func (s *modelCluster) State(id int) agentState {
 	n := &s.nodes[id]
-	state := agentState{Life: int(n.lives)}
+	state := agentState{Life: int(n.starts)}
 	if m, ok := n.serf.(*machine); ok {
 		state.Members = m.s.Members()
 		state.MemberTime, state.EventTime = uint64(m.s.Clocks().Member), uint64(m.s.Clocks().Event)

@@ -56,7 +56,8 @@ func (w *World) release(p *packet) {
 	w.free = append(w.free, p)
 }
 
-// send sends a packet. The caller must not use it afterwards.
+// send counts a packet with a payload of so many bytes, and schedules its arrival. A partition or
+// random loss can drop it, and it can arrive twice. The caller must not use p afterwards.
 func (w *World) send(from, to int32, p *packet, bytes int) {
 	p.from = from
 	bytes += packetHeaders
@@ -65,6 +66,7 @@ func (w *World) send(from, to int32, p *packet, bytes int) {
 	if w.onSend != nil {
 		w.onSend(from, to, p, bytes)
 	}
+
 	if !w.connected(from, to) {
 		w.lose(p, &w.counters.Cut)
 		return
@@ -73,15 +75,17 @@ func (w *World) send(from, to int32, p *packet, bytes int) {
 		w.lose(p, &w.counters.Lost)
 		return
 	}
+
 	if w.cfg.Network.Duplication > 0 && w.rand.Float64() < w.cfg.Network.Duplication {
+		// The copy needs its own list of messages, because packets are reused after their arrival.
 		twin := w.newPacket()
 		msgs := append(twin.msgs, p.msgs...)
 		*twin = *p
 		twin.msgs = msgs
 		w.counters.Duplicated++
-		w.eventQueue.push(scheduled{at: w.now.plus(w.cfg.Network.delay(w.rand)), node: to, what: arrive, packet: twin})
+		w.eventQueue.push(scheduled{at: w.now.plus(w.cfg.Network.delay(w.rand)), node: to, kind: arrive, packet: twin})
 	}
-	w.eventQueue.push(scheduled{at: w.now.plus(w.cfg.Network.delay(w.rand)), node: to, what: arrive, packet: p})
+	w.eventQueue.push(scheduled{at: w.now.plus(w.cfg.Network.delay(w.rand)), node: to, kind: arrive, packet: p})
 }
 
 // lose counts a lost packet.
@@ -90,7 +94,8 @@ func (w *World) lose(p *packet, counter *uint64) {
 	w.release(p)
 }
 
-// arrive delivers a packet, if the agent is running.
+// arrive delivers a packet, if the agent is running. For a frozen agent, the packet waits in the
+// socket buffer while that has room.
 func (w *World) arrive(n *node, e scheduled) {
 	switch {
 	case !n.up || !w.connected(e.packet.from, n.id):
@@ -142,25 +147,27 @@ func (n *node) sendWith(to int32, p *packet, size int) {
 	n.w.send(n.id, to, p, size)
 }
 
-// broadcasts takes messages from the queues that fit into room: first memberlist's, then Serf's by
-// queue.
+// broadcasts appends to list the queued messages that fit into room bytes: first memberlist's, and
+// then those of each of Serf's queues.
 func (n *node) broadcasts(list []*message, room int) []*message {
 	t := &n.w.cfg.Timing
-	if n.own.count > 0 {
-		list, room = n.own.take(list, room, compoundEach, limitOf(t.RetransmitMult, len(n.list)))
-		n.finish(&n.own)
+	if n.memberlistQueue.count > 0 {
+		list, room = n.memberlistQueue.take(list, room, compoundEach, retransmitLimit(t.RetransmitMult, len(n.list)))
+		n.finish(&n.memberlistQueue)
 	}
-	if n.queues[0].count+n.queues[1].count+n.queues[2].count == 0 {
+	if n.serfQueues[0].count+n.serfQueues[1].count+n.serfQueues[2].count == 0 {
 		return list
 	}
-	for i := range n.queues {
+
+	for i := range n.serfQueues {
 		mult := t.RetransmitMult
 		if t.Fanout > 0 && state.Queue(i) != state.QueueIntent {
+			// With eager push, events and queries have their own number of retransmissions.
 			mult = t.LazyMult
 		}
-		limit := limitOf(mult, n.serf.members())
-		list, room = n.queues[i].take(list, room, compoundEach, limit)
-		n.finish(&n.queues[i])
+		limit := retransmitLimit(mult, n.serf.members())
+		list, room = n.serfQueues[i].take(list, room, compoundEach, limit)
+		n.finish(&n.serfQueues[i])
 	}
 	return list
 }
@@ -173,12 +180,13 @@ func (n *node) finish(q *queue) {
 	q.finished = nil
 }
 
-// receive processes a packet.
+// receive handles the probe, answer or request in a packet, and then the gossip messages in it.
 func (n *node) receive(p *packet) {
 	w := n.w
 	if w.onArrive != nil {
 		w.onArrive(n.id, p)
 	}
+
 	switch p.purpose {
 	case ping:
 		if p.target == n.id {
@@ -199,6 +207,7 @@ func (n *node) receive(p *packet) {
 			n.probing.nacks++
 		}
 	}
+
 	for _, m := range p.msgs {
 		n.hear(m)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/gossip/gossip/agent/rate"
 )
 
-// piggyback models the type of the same name in package gossip: an agent with news about members
-// pings a few others, and the packets carry the news.
+// piggyback models the type of the same name in package gossip: an agent that has learned of a
+// change of a member pings a few others, and these packets carry its queued gossip.
 type piggyback struct {
 	budget  rate.Bucket
 	due     bool // a round is scheduled
@@ -19,7 +19,8 @@ const hurryPause = 20 * time.Millisecond
 
 func newPiggyback() piggyback { return piggyback{budget: rate.Bucket{PerSecond: 1, Burst: 4}} }
 
-// piggybackSoon schedules a round.
+// piggybackSoon schedules a round of pings, unless one is scheduled or eager push is off. While a
+// caller waits for a message to be sent, rounds repeat after hurryPause, and cost no budget.
 func (n *node) piggybackSoon(pause time.Duration) {
 	if n.piggyback.due || n.w.cfg.Timing.Fanout == 0 {
 		return
@@ -27,9 +28,15 @@ func (n *node) piggybackSoon(pause time.Duration) {
 	n.piggyback.due = true
 	n.call(pause, func() {
 		n.piggyback.due = false
-		if n.piggyback.waiting == 0 && (pause > 0 || !n.piggyback.budget.Take(n.w.now.time(), 1)) {
-			return
+		if n.piggyback.waiting == 0 {
+			if pause > 0 {
+				return // a repetition for a caller that has stopped waiting
+			}
+			if allowed := n.piggyback.budget.Take(n.w.now.time(), 1); !allowed {
+				return
+			}
 		}
+
 		for _, to := range n.pushTo(n.w.cfg.Timing.Fanout) {
 			n.pingOnly(to)
 		}
@@ -39,7 +46,8 @@ func (n *node) piggybackSoon(pause time.Duration) {
 	})
 }
 
-// urgentDone counts a caller that waits until done is called.
+// urgentDone registers a caller that waits for a message to be sent, which speeds up the gossip. It
+// returns the function that ends the wait and calls done. If done is nil, no caller waits.
 func (n *node) urgentDone(done func()) func() {
 	if done == nil {
 		return nil
@@ -52,13 +60,14 @@ func (n *node) urgentDone(done func()) func() {
 	})
 }
 
-// suspected answers a suspicion.
+// suspected spreads this agent's refutation at once, if eager push is on: it pings the member that
+// suspects this agent, and some others.
 func (n *node) suspected(by int32) {
 	if n.w.cfg.Timing.Fanout == 0 || by < 0 {
 		return
 	}
 	n.call(0, func() {
-		if n.other(by) {
+		if n.isAlivePeer(by) {
 			n.pingOnly(by)
 		}
 	})
@@ -79,7 +88,7 @@ func (n *node) sizeAck() int {
 	if n.payloadAt > 0 && n.w.now.minus(n.payloadAt) < n.w.cfg.Timing.PayloadPause {
 		return sizeAck - coordinateSize
 	}
-	n.payloadAt = max(n.w.now, 1)
+	n.payloadAt = max(n.w.now, 1) // 0 means never
 	return sizeAck
 }
 

@@ -11,7 +11,7 @@ type probing struct {
 	active   bool
 	missed   bool // the next tick came during the probe
 	reached  bool // by TCP
-	expected int  // number of nacks
+	expected int  // members that were asked for an indirect probe, and so should send a nack
 	nacks    int
 }
 
@@ -24,7 +24,7 @@ func (n *node) probeTick() {
 	n.probe()
 }
 
-// probe checks the next member.
+// probe schedules the next tick, and begins a probe of the next member with a direct ping.
 func (n *node) probe() {
 	w := n.w
 	t := &n.w.cfg.Timing
@@ -33,8 +33,10 @@ func (n *node) probe() {
 	if target == noNode {
 		return
 	}
+
 	w.nextProbe++
-	interval := t.ProbeInterval * time.Duration(n.health+1)
+	// As in memberlist, an agent with a worse awareness score waits longer for the answer.
+	interval := t.ProbeInterval * time.Duration(n.awareness+1)
 	n.probing = probing{
 		active:   true,
 		seq:      w.nextProbe,
@@ -42,6 +44,7 @@ func (n *node) probe() {
 		inc:      n.incs[target],
 		deadline: w.now.plus(interval),
 	}
+
 	p := w.newPacket()
 	p.purpose = ping
 	p.seq = n.probing.seq
@@ -50,6 +53,7 @@ func (n *node) probe() {
 	if n.conditions[target] == alive {
 		n.sendWith(target, p, size)
 	} else {
+		// The target is suspect. The ping carries the suspicion, so that the target can refute it.
 		accusation := w.accuse(suspectMessage, target, n.id, n.incs[target])
 		p.msgs = append(p.msgs, accusation)
 		w.send(n.id, target, p, size+accusation.size+compoundHead+2*compoundEach)
@@ -80,6 +84,7 @@ func (n *node) nextTarget() int32 {
 func (n *node) acked(p *packet) {
 	w := n.w
 	if r := p.relay; r != nil && p.seq == 0 {
+		// The ping was on behalf of another agent, which gets the first answer that comes in time.
 		if !r.acked && w.now <= r.until {
 			r.acked = true
 			back := w.newPacket()
@@ -89,13 +94,15 @@ func (n *node) acked(p *packet) {
 		}
 		return
 	}
+
 	if pr := &n.probing; pr.active && pr.seq == p.seq && w.now <= pr.deadline {
-		n.aware(-1)
-		n.probed()
+		n.adjustAwareness(-1)
+		n.finishProbe()
 	}
 }
 
-// probeFor probes a member for another agent.
+// probeFor probes a member for another agent. Without an answer in time, it sends that agent a
+// nack.
 func (n *node) probeFor(p *packet) {
 	w := n.w
 	t := &n.w.cfg.Timing
@@ -105,6 +112,7 @@ func (n *node) probeFor(p *packet) {
 	q.target = p.target
 	q.relay = r
 	n.sendWith(p.target, q, w.sizePing(n.id, p.target))
+
 	n.call(t.ProbeTimeout, func() {
 		if !r.acked {
 			back := w.newPacket()
@@ -115,16 +123,18 @@ func (n *node) probeFor(p *packet) {
 	})
 }
 
-// probeTimeout: without an answer to the direct probe, the agent asks others to probe the member,
-// and tries TCP.
+// probeTimeout handles the timeout of the direct ping of probe seq. If the probe is still open, the
+// agent asks others to probe the member, and tries TCP.
 func (n *node) probeTimeout(seq uint32) {
 	w := n.w
 	pr := &n.probing
 	if !pr.active || pr.seq != seq {
 		return
 	}
+
 	target := pr.target
-	for _, peer := range n.pick(w.cfg.Timing.IndirectChecks, func(id int32) bool { return id != target && n.other(id) }) {
+	canRelay := func(id int32) bool { return id != target && n.isAlivePeer(id) }
+	for _, peer := range n.pick(w.cfg.Timing.IndirectChecks, canRelay) {
 		p := w.newPacket()
 		p.purpose = indirect
 		p.seq = seq
@@ -132,41 +142,43 @@ func (n *node) probeTimeout(seq uint32) {
 		n.sendWith(peer, p, w.sizeIndirect(n.id, target))
 		pr.expected++
 	}
-	left := max(pr.deadline.minus(w.now), 0)
-	n.ring(target, left, func() {
+
+	remaining := max(pr.deadline.minus(w.now), 0)
+	n.probeByTCP(target, remaining, func() {
 		if n.probing.seq == seq {
 			n.probing.reached = true
 		}
 	})
-	n.after(left, probeEnd, seq)
+	n.after(remaining, probeEnd, seq)
 }
 
-// probeEnd: the probe has timed out.
+// probeEnd handles the deadline of probe seq. A member that has not even answered by TCP is
+// suspected.
 func (n *node) probeEnd(seq uint32) {
 	pr := &n.probing
 	if !pr.active || pr.seq != seq {
 		return
 	}
 	if pr.reached {
-		n.aware(-1)
+		n.adjustAwareness(-1)
 	} else {
-		n.aware(n.blame())
+		n.adjustAwareness(n.awarenessPenalty())
 		n.heardSuspect(n.w.accuse(suspectMessage, pr.target, n.id, pr.inc))
 	}
-	n.probed()
+	n.finishProbe()
 }
 
-// probed ends a probe. A missed tick is made up for at once.
-func (n *node) probed() {
+// finishProbe ends a probe. A missed tick is made up for at once.
+func (n *node) finishProbe() {
 	n.probing.active = false
 	if n.probing.missed {
 		n.probe()
 	}
 }
 
-// blame is the number of missing nacks. They suggest that this agent is the cause of the failed
-// probe.
-func (n *node) blame() int {
+// awarenessPenalty returns by how much a failed probe worsens the awareness score: the number of
+// missing nacks, which suggest that this agent is the cause. If no other member was asked, it is 1.
+func (n *node) awarenessPenalty() int {
 	pr := &n.probing
 	if pr.expected == 0 {
 		return 1

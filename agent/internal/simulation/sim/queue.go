@@ -24,14 +24,17 @@ type queue struct {
 	named    map[int32]place // memberlist's own messages, by member
 }
 
+// place has what is needed to find a message in a queue.
 type place struct {
 	tier int
 	size int
 	id   uint64
 }
 
-func order(size int, id uint64) func(p pending, _ struct{}) int {
-	return func(p pending, _ struct{}) int {
+// searchTier returns the index at which the message with a size and an ID is, or belongs, in a
+// tier. A tier has the largest messages first, and of equal sizes the newest.
+func searchTier(tier []pending, size int, id uint64) (i int, found bool) {
+	return slices.BinarySearchFunc(tier, size, func(p pending, size int) int {
 		switch {
 		case p.size != size:
 			return size - p.size
@@ -42,14 +45,14 @@ func order(size int, id uint64) func(p pending, _ struct{}) int {
 		default:
 			return 0
 		}
-	}
+	})
 }
 
 func (q *queue) insert(tier int, p pending) {
 	for len(q.tiers) <= tier {
 		q.tiers = append(q.tiers, nil)
 	}
-	i, _ := slices.BinarySearchFunc(q.tiers[tier], struct{}{}, order(p.size, p.id))
+	i, _ := searchTier(q.tiers[tier], p.size, p.id)
 	q.tiers[tier] = slices.Insert(q.tiers[tier], i, p)
 	if q.named != nil {
 		q.named[p.m.subject] = place{tier, p.size, p.id}
@@ -70,7 +73,7 @@ func (q *queue) addNamed(m *message, done func()) {
 	}
 	if at, ok := q.named[m.subject]; ok {
 		tier := q.tiers[at.tier]
-		if i, found := slices.BinarySearchFunc(tier, struct{}{}, order(at.size, at.id)); found {
+		if i, found := searchTier(tier, at.size, at.id); found {
 			old := tier[i]
 			q.tiers[at.tier] = slices.Delete(tier, i, i+1)
 			q.count--
@@ -88,25 +91,30 @@ func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, in
 	if q.count == 0 {
 		return list, room
 	}
+
+	// Messages that need further transmissions move to the next tier only at the end, so that this
+	// call does not take them twice.
 	type moved struct {
 		tier int
 		p    pending
 	}
 	var buf [32]moved
 	again := buf[:0]
+
 	for tier := range q.tiers {
 		i := 0
-		for i < len(q.tiers[tier]) && room-overhead >= smallest {
+		for i < len(q.tiers[tier]) && room-overhead >= minMessageSize {
 			items := q.tiers[tier]
 			if items[i].size > room-overhead {
-				// Messages before this one are too large.
-				size := room - overhead
-				n, _ := slices.BinarySearchFunc(items[i:], struct{}{}, order(size, math.MaxUint64))
-				i += n
+				// Skip to the first message that fits.
+				tooLarge, _ := searchTier(items[i:], room-overhead, math.MaxUint64)
+				i += tooLarge
 				continue
 			}
+
 			p := items[i]
 			if i == 0 {
+				// The first message can be removed without moving the others.
 				items[0] = pending{}
 				q.tiers[tier] = items[1:]
 			} else {
@@ -115,18 +123,22 @@ func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, in
 			q.count--
 			list = append(list, p.m)
 			room -= p.size + overhead
-			if tier+1 >= limit {
-				if q.named != nil {
-					delete(q.named, p.m.subject)
-				}
-				if p.done != nil {
-					q.finished = append(q.finished, p.done)
-				}
-			} else {
+
+			if tier+1 < limit {
 				again = append(again, moved{tier + 1, p})
+				continue
+			}
+
+			// This was the last transmission.
+			if q.named != nil {
+				delete(q.named, p.m.subject)
+			}
+			if p.done != nil {
+				q.finished = append(q.finished, p.done)
 			}
 		}
 	}
+
 	for _, a := range again {
 		q.insert(a.tier, a.p)
 	}
@@ -136,7 +148,7 @@ func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, in
 	return list, room
 }
 
-// limitOf returns the number of transmissions of a message in a cluster of n members.
-func limitOf(mult, n int) int {
+// retransmitLimit returns the number of transmissions of a message in a cluster of n members.
+func retransmitLimit(mult, n int) int {
 	return mult * int(math.Ceil(math.Log10(float64(n+1))))
 }

@@ -35,12 +35,13 @@ func (n *node) broadcast(m *message, done func()) {
 			n.sendUser(to, m)
 		}
 	}
-	n.queues[m.queueOf()].add(m, n.urgentDone(done))
+	n.serfQueues[m.queueOf()].add(m, n.urgentDone(done))
 	n.gossipSoon()
 }
 
-// pushTo chooses members as package gossip does: the live member whose name follows this one's, and
-// random others.
+// pushTo chooses up to k members for an eager push, as package gossip does: the live member whose
+// name follows this one's, and random others. With fewer than 9 other members, it chooses at most
+// 2.
 func (n *node) pushTo(k int) []int32 {
 	if len(n.list)-1 < 9 {
 		k = min(k, 2)

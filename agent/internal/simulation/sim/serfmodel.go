@@ -39,6 +39,7 @@ type modelState struct {
 	events        []*wire.EventSlot
 }
 
+// modelIntent is a join or leave intent about a member that memberlist has not reported yet.
 type modelIntent struct {
 	leave bool
 	time  uint32
@@ -49,7 +50,7 @@ func newSerfModel(n *node) serf {
 	c := &serfModel{
 		n:       n,
 		cfg:     n.w.rules,
-		rand:    n.w.fork(n),
+		rand:    n.w.newRand(n),
 		intents: map[int32]modelIntent{},
 		gone:    map[int32]instant{},
 		leaving: map[int32]instant{},
@@ -60,7 +61,8 @@ func newSerfModel(n *node) serf {
 	c.member.Increment()
 	c.event.Increment()
 	c.set(n.id, view.StatusAlive)
-	c.nextReap, c.nextReconnect = n.w.now.plus(c.cfg.ReapInterval), n.w.now.plus(c.cfg.ReconnectInterval)
+	c.nextReap = n.w.now.plus(c.cfg.ReapInterval)
+	c.nextReconnect = n.w.now.plus(c.cfg.ReconnectInterval)
 	return c
 }
 
@@ -89,7 +91,9 @@ func (c *serfModel) compare(peer serf) state.Difference {
 		Events:  c.eventsHash(p.event.Time()) != p.eventsHash(p.event.Time()),
 	}
 	for id := range c.gone {
-		d.Members = d.Members || c.statuses[id] == view.StatusFailed && p.statuses[id] == view.StatusLeft
+		if c.statuses[id] == view.StatusFailed && p.statuses[id] == view.StatusLeft {
+			d.Members = true // this agent has missed a leave
+		}
 	}
 	return d
 }
@@ -143,18 +147,23 @@ func (c *serfModel) startLeaving(id int32) {
 	c.set(id, view.StatusLeaving)
 }
 
-func (c *serfModel) remember(id int32, leave bool, t uint32) bool {
-	if old, ok := c.intents[id]; ok && t <= old.time {
+// remember keeps the newest intent about an unknown member until it joins. It reports whether this
+// intent is new.
+func (c *serfModel) remember(id int32, in modelIntent) bool {
+	if old, ok := c.intents[id]; ok && in.time <= old.time {
 		return false
 	}
-	c.intents[id] = modelIntent{leave, t, c.n.w.now}
+	in.heard = c.n.w.now
+	c.intents[id] = in
 	return true
 }
 
+// joinIntent applies a join intent with the Lamport time t. It reports whether to gossip it
+// further.
 func (c *serfModel) joinIntent(id int32, t uint32) bool {
 	c.member.Witness(lamport.Time(t))
 	if c.statuses[id] == view.StatusNone {
-		return c.remember(id, false, t)
+		return c.remember(id, modelIntent{time: t})
 	}
 	if t <= c.times[id] {
 		return false
@@ -166,17 +175,23 @@ func (c *serfModel) joinIntent(id int32, t uint32) bool {
 	return true
 }
 
+// leaveIntent applies a leave intent with the Lamport time t. It reports whether to gossip it
+// further.
 func (c *serfModel) leaveIntent(id int32, t uint32) bool {
 	c.member.Witness(lamport.Time(t))
 	if c.statuses[id] == view.StatusNone {
-		return c.remember(id, true, t)
+		return c.remember(id, modelIntent{leave: true, time: t})
 	}
-	if id == c.n.id && c.phase == state.PhaseAlive && t >= c.times[id] && t > 0 {
+
+	// If the intent is about this agent, which is not leaving, refute it with a newer join.
+	wronglyAboutSelf := id == c.n.id && c.phase == state.PhaseAlive
+	if wronglyAboutSelf && t >= c.times[id] && t > 0 {
 		c.announce()
 		return false
 	}
+
 	if t <= c.times[id] {
-		return false
+		return false // a duplicate, or outdated
 	}
 	c.times[id] = t
 	switch c.statuses[id] {
@@ -189,6 +204,7 @@ func (c *serfModel) leaveIntent(id int32, t uint32) bool {
 	return true
 }
 
+// announce broadcasts a join intent of this agent.
 func (c *serfModel) announce() {
 	t := c.member.Time()
 	c.joinIntent(c.n.id, uint32(t))
@@ -201,6 +217,8 @@ func (c *serfModel) joined() {
 	}
 }
 
+// leaveBegin broadcasts this agent's leave intent, and calls sent afterwards, or at once if it is
+// alone.
 func (c *serfModel) leaveBegin(sent func()) {
 	if c.phase != state.PhaseAlive {
 		return
@@ -208,6 +226,7 @@ func (c *serfModel) leaveBegin(sent func()) {
 	c.phase = state.PhaseLeaving
 	msg := &wire.Leave{LTime: c.member.Time(), Node: c.n.name}
 	c.member.Increment()
+
 	others := c.counts.Alive
 	if c.statuses[c.n.id] == view.StatusAlive {
 		others--
@@ -223,16 +242,16 @@ func (c *serfModel) leaveBegin(sent func()) {
 func (c *serfModel) leaveDone() { c.phase = state.PhaseLeft }
 
 func (c *serfModel) receive(m *message) {
-	news := false
+	isNew := false
 	switch d := m.decoded.(type) {
 	case *wire.Join:
-		news = m.subject != noNode && c.joinIntent(m.subject, uint32(d.LTime))
+		isNew = m.subject != noNode && c.joinIntent(m.subject, uint32(d.LTime))
 	case *wire.Leave:
-		news = m.subject != noNode && c.leaveIntent(m.subject, uint32(d.LTime))
+		isNew = m.subject != noNode && c.leaveIntent(m.subject, uint32(d.LTime))
 	case *wire.UserEvent:
-		news = c.deliver(d)
+		isNew = c.deliver(d)
 	}
-	if news {
+	if isNew {
 		c.n.broadcast(m, nil)
 	}
 }
@@ -248,7 +267,10 @@ func (c *serfModel) userEvent(name string, payload []byte) error {
 // deliver reports whether the event is new.
 func (c *serfModel) deliver(e *wire.UserEvent) bool {
 	c.event.Witness(e.LTime)
-	if c.ring.TooOld(e.LTime, c.event.Time()) || !c.ring.Add(e) {
+	if c.ring.TooOld(e.LTime, c.event.Time()) {
+		return false
+	}
+	if added := c.ring.Add(e); !added {
 		return false
 	}
 	if f := c.n.w.onEvent; f != nil {
@@ -257,6 +279,7 @@ func (c *serfModel) deliver(e *wire.UserEvent) bool {
 	return true
 }
 
+// state returns a copy of the tables for a push/pull, and the bytes that their encoding would have.
 func (c *serfModel) state() (any, int) {
 	s := &modelState{
 		member:   c.member,
@@ -265,8 +288,11 @@ func (c *serfModel) state() (any, int) {
 		times:    slices.Clone(c.times),
 		events:   c.ring.List(c.event.Time()),
 	}
+
 	size := 80 + sizeOfEvents(s.events)
 	for i, status := range s.statuses {
+		// The peer reads each time as that of a join. With the time of the leave itself, it would
+		// drop the leave intent as a duplicate.
 		if status == view.StatusLeaving && s.times[i] > 0 {
 			s.times[i]--
 		}
@@ -274,29 +300,40 @@ func (c *serfModel) state() (any, int) {
 			size += sizeRaw(len(c.n.w.nodes[i].name)) + sizeUint(s.times[i])
 		}
 		if status == view.StatusLeft {
-			size += sizeRaw(len(c.n.w.nodes[i].name))
+			size += sizeRaw(len(c.n.w.nodes[i].name)) // again, in the list of members that have left
 		}
 	}
 	return s, size
 }
 
+// merge applies a peer's state from a push/pull: its clocks, a leave intent for each member that
+// has left, a join intent for each other member, and its user events in the order of their times.
 func (c *serfModel) merge(state any) {
 	theirs := state.(*modelState)
+	// Witness moves a clock past the given time, so subtracting 1 only catches up with the peer.
 	c.member.Witness(theirs.member.Time() - 1)
 	c.event.Witness(theirs.event.Time() - 1)
+
+	// As in Serf, a leave counts as one tick after the member's latest intent.
 	for i, s := range theirs.statuses {
 		if s == view.StatusLeft {
 			c.leaveIntent(int32(i), theirs.times[i]+1)
 		}
 	}
+
 	now := uint32(c.member.Time())
 	for i, s := range theirs.statuses {
-		t := theirs.times[i]
-		if s == view.StatusNone || s == view.StatusLeft || c.statuses[i] != view.StatusNone && t <= c.times[i] && t < now {
+		if s == view.StatusNone || s == view.StatusLeft {
 			continue
 		}
-		c.joinIntent(int32(i), t)
+		// Skip an intent that would change neither the member nor the clock.
+		t := theirs.times[i]
+		alreadyApplied := c.statuses[i] != view.StatusNone && t <= c.times[i] && t < now
+		if !alreadyApplied {
+			c.joinIntent(int32(i), t)
+		}
 	}
+
 	slots := slices.Clone(theirs.events)
 	slices.SortStableFunc(slots, func(a, b *wire.EventSlot) int { return cmp.Compare(a.LTime, b.LTime) })
 	for _, slot := range slots {
@@ -323,28 +360,33 @@ func (c *serfModel) tick() {
 	}
 }
 
+// reap forgets other members that failed or left long enough ago, and old intents about unknown
+// members.
 func (c *serfModel) reap() {
 	now := c.n.w.now
 	if c.counts.Failed+c.counts.Left > 0 {
 		for i, s := range c.statuses {
 			id := int32(i)
-			keep := c.cfg.TombstoneTimeout
+			var keep time.Duration
 			switch s {
 			case view.StatusFailed:
 				keep = c.cfg.ReconnectTimeout
 			case view.StatusLeft:
+				keep = c.cfg.TombstoneTimeout
 			default:
 				continue
 			}
 			if id == c.n.id || now.minus(c.gone[id]) <= keep {
 				continue
 			}
+
 			c.set(id, view.StatusNone)
 			c.times[id] = 0
 			delete(c.gone, id)
 			c.emit(id, view.StatusNone)
 		}
 	}
+
 	for id, in := range c.intents {
 		if now.minus(in.heard) > c.cfg.RecentIntentTimeout {
 			delete(c.intents, id)
@@ -353,6 +395,7 @@ func (c *serfModel) reap() {
 }
 
 // challenge asks members that have been leaving for a long time for a sign of life.
+// It sends each a leave intent about itself, which a member that is alive refutes.
 func (c *serfModel) challenge() {
 	if c.counts.Leaving == 0 {
 		return
@@ -368,6 +411,8 @@ func (c *serfModel) challenge() {
 	}
 }
 
+// reconnect tries to join a random failed member. It does so with the probability failed/live, so
+// that the whole cluster makes about one attempt for each failed member in an interval.
 func (c *serfModel) reconnect() {
 	if c.counts.Failed == 0 {
 		return
@@ -376,6 +421,7 @@ func (c *serfModel) reconnect() {
 	if c.rand.Float64() > float64(c.counts.Failed)/float64(live) {
 		return
 	}
+
 	pick := c.rand.IntN(c.counts.Failed)
 	for i, s := range c.statuses {
 		if s != view.StatusFailed {

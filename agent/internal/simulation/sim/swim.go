@@ -26,37 +26,37 @@ type node struct {
 	name string
 
 	// State of the host, which survives a restart of the agent.
-	group int32
-	loss  float64
-	lives uint32
+	group  int32   // the partition that the host is in
+	loss   float64 // the share of packets that it loses
+	starts uint32  // how often the agent has started
 
 	// State of the agent.
 	up          bool
 	frozen      bool
-	leaving     bool   // memberlist is leaving
-	onLeft      func() // called when the leave has been sent
-	life        uint32
-	held        []scheduled
-	heldPackets int
+	leaving     bool        // memberlist is leaving
+	onLeft      func()      // called when the leave has been sent
+	runID       uint32      // the number of this run, by which events of earlier runs are recognised
+	held        []scheduled // events that wait for the end of a freeze
+	heldPackets int         // how many of them are packets
 
-	inc        uint32
-	health     int
+	inc        uint32 // this agent's incarnation number
+	awareness  int    // memberlist's awareness score; 0 is healthy
 	conditions []condition
-	incs       []uint32
-	incSum     uint32  // of live members
-	list       []int32 // members, in the order of probes
-	probeNext  int
+	incs       []uint32          // the incarnation numbers of members
+	incSum     uint32            // their sum over the live members
+	list       []int32           // members, in the order of probes
+	probeNext  int               // an index in list
 	changed    map[int32]instant // when a member became suspect or dead
 	suspicions map[int32]*suspicion
 	probing    probing
-	probeGrid  instant
-	gossipGrid instant
-	gossiping  bool // a gossip tick is scheduled
-	tickAt     instant
+	probeGrid  instant // when the probe ticker started
+	gossipGrid instant // when the gossip ticker started
+	gossiping  bool    // a gossip tick is scheduled
+	tickAt     instant // the next tick of the Serf layer; 0 if none is scheduled
 
-	own    queue
-	queues [3]queue
-	serf   serf
+	memberlistQueue queue    // memberlist's messages
+	serfQueues      [3]queue // Serf's messages, by state.Queue
+	serf            serf
 
 	comparer comparer
 	checking map[int32]bool // members that refused a connection
@@ -70,7 +70,7 @@ type suspicion struct {
 	start    instant
 	due      instant
 	min, max time.Duration
-	k        int
+	expected int     // the number of confirmations that shorten the timeout to min
 	from     []int32 // members that suspect; the first does not count as a confirmation
 }
 
@@ -93,20 +93,23 @@ func (n *node) start() {
 	n.schedule()
 }
 
-// reset is start without scheduled events.
+// reset begins a new run of the agent, in which it knows only itself. It does not start the
+// tickers.
 func (n *node) reset() {
 	w := n.w
-	n.lives++
-	n.life = n.lives
+	n.starts++
+	n.runID = n.starts
 	n.up = true
 	n.frozen = false
 	n.leaving = false
 	n.held = nil
 	n.heldPackets = 0
+
 	n.inc = 1
-	n.health = 0
+	n.awareness = 0
 	if n.conditions == nil {
-		n.conditions, n.incs = make([]condition, len(w.nodes)), make([]uint32, len(w.nodes))
+		n.conditions = make([]condition, len(w.nodes))
+		n.incs = make([]uint32, len(w.nodes))
 	}
 	clear(n.conditions)
 	clear(n.incs)
@@ -116,13 +119,15 @@ func (n *node) reset() {
 	n.probing = probing{}
 	n.changed = map[int32]instant{}
 	n.suspicions = map[int32]*suspicion{}
-	n.own = queue{}
-	n.queues = [3]queue{}
+
+	n.memberlistQueue = queue{}
+	n.serfQueues = [3]queue{}
 	n.gossiping = false
 	n.tickAt = 0
 	n.piggyback = newPiggyback()
 	n.payloadAt = 0
 	n.checking = map[int32]bool{}
+
 	n.serf = w.newSerf(n)
 	n.set(n.id, alive, n.inc)
 	n.serf.join(n.id)
@@ -155,21 +160,23 @@ func (n *node) stop() {
 	n.heldPackets = 0
 	n.changed = nil
 	n.suspicions = nil
-	n.own = queue{}
-	n.queues = [3]queue{}
+	n.memberlistQueue = queue{}
+	n.serfQueues = [3]queue{}
 }
 
 // queueMessage queues one of memberlist's messages.
 func (n *node) queueMessage(m *message, done func()) {
-	n.own.addNamed(m, done)
+	n.memberlistQueue.addNamed(m, done)
 	n.gossipSoon()
 }
 
 // pick returns up to k random members that ok accepts.
+// The result is valid until the next call, on any node.
 func (n *node) pick(k int, ok func(int32) bool) []int32 {
 	r := n.w.rand
 	picked := n.w.picked[:0]
 	if len(n.list) < 3*k {
+		// With few members, try each of them in a random order.
 		n.w.batch = append(n.w.batch[:0], n.list...)
 		r.Shuffle(len(n.w.batch), func(i, j int) { n.w.batch[i], n.w.batch[j] = n.w.batch[j], n.w.batch[i] })
 		for _, id := range n.w.batch {
@@ -178,6 +185,7 @@ func (n *node) pick(k int, ok func(int32) bool) []int32 {
 			}
 		}
 	} else {
+		// With many, draw at random, with a limited number of attempts.
 		for i := 0; i < 3*len(n.list) && len(picked) < k; i++ {
 			id := n.list[r.IntN(len(n.list))]
 			if ok(id) && !slices.Contains(picked, id) {
@@ -189,8 +197,8 @@ func (n *node) pick(k int, ok func(int32) bool) []int32 {
 	return picked
 }
 
-// other accepts live members except this one.
-func (n *node) other(id int32) bool { return id != n.id && n.conditions[id] == alive }
+// isAlivePeer accepts members that are alive and not suspect, except this one.
+func (n *node) isAlivePeer(id int32) bool { return id != n.id && n.conditions[id] == alive }
 
 // gossipSoon schedules the next gossip tick. Ticks without messages are left out.
 func (n *node) gossipSoon() {
@@ -207,12 +215,14 @@ func untilNext(now, grid instant, interval time.Duration) time.Duration {
 	return interval - now.minus(grid)%interval
 }
 
-// gossip is memberlist's gossip tick.
+// gossip is memberlist's gossip tick. It sends queued messages to a few random members, including
+// those that were marked as dead recently. It schedules another tick only if messages remain.
 func (n *node) gossip() {
 	w := n.w
 	t := &n.w.cfg.Timing
 	n.gossiping = false
-	for _, to := range n.pick(t.GossipNodes, func(id int32) bool {
+
+	getsGossip := func(id int32) bool {
 		switch n.conditions[id] {
 		case alive, suspect:
 			return id != n.id
@@ -221,31 +231,34 @@ func (n *node) gossip() {
 		default:
 			return false
 		}
-	}) {
+	}
+	for _, to := range n.pick(t.GossipNodes, getsGossip) {
 		w.scratch = n.broadcasts(w.scratch[:0], maxPacket-compoundHead)
 		if len(w.scratch) == 0 {
 			return
 		}
 		n.sendMessages(to, w.scratch)
 	}
-	if n.own.count+n.queues[0].count+n.queues[1].count+n.queues[2].count > 0 {
+
+	if n.memberlistQueue.count+n.serfQueues[0].count+n.serfQueues[1].count+n.serfQueues[2].count > 0 {
 		n.gossipSoon()
 	}
 }
 
-// refute announces that this agent is alive.
+// refute announces that this agent is alive, with an incarnation number above the suspected one.
 func (n *node) refute(suspected uint32) {
 	n.inc++
 	if suspected >= n.inc {
 		n.inc = suspected + 1
 	}
 	n.set(n.id, n.conditions[n.id], n.inc)
-	n.aware(1)
+	n.adjustAwareness(1)
 	n.queueMessage(n.w.alive(n.id, n.inc), nil)
 }
 
-func (n *node) aware(delta int) {
-	n.health = min(max(n.health+delta, 0), n.w.cfg.Timing.AwarenessMax-1)
+// adjustAwareness changes the awareness score within its limits. A positive delta makes it worse.
+func (n *node) adjustAwareness(delta int) {
+	n.awareness = min(max(n.awareness+delta, 0), n.w.cfg.Timing.AwarenessMax-1)
 }
 
 // heardAlive processes a message that a member is alive.
@@ -258,8 +271,10 @@ func (n *node) heardAlive(m *message) {
 		}
 		return
 	}
+
 	was := n.conditions[id]
 	if was == unknown {
+		// A new member gets a random place in the order of probes.
 		at := 0
 		if len(n.list) > 0 {
 			at = n.w.rand.IntN(len(n.list))
@@ -267,8 +282,9 @@ func (n *node) heardAlive(m *message) {
 		n.list = append(n.list, id)
 		n.list[at], n.list[len(n.list)-1] = n.list[len(n.list)-1], n.list[at]
 	} else if m.inc <= n.incs[id] {
-		return
+		return // a duplicate, or outdated
 	}
+
 	n.set(id, alive, m.inc)
 	if was != alive {
 		delete(n.suspicions, id)
@@ -276,6 +292,7 @@ func (n *node) heardAlive(m *message) {
 	}
 	n.queueMessage(m, nil)
 	if was == unknown || was.gone() {
+		// The member has joined or returned. A refuted suspicion does not concern the Serf layer.
 		n.piggybackSoon(0)
 		n.serf.join(id)
 	}
@@ -288,13 +305,16 @@ func (n *node) heardSuspect(m *message) {
 	if c == unknown || m.inc < n.incs[id] {
 		return
 	}
+
+	// If the member is already suspect, a message from another accuser shortens the timeout.
 	if s := n.suspicions[id]; s != nil {
 		if s.confirm(m.from) {
 			n.queueMessage(m, nil)
-			s.hurry(n, id)
+			s.shorten(n, id)
 		}
 		return
 	}
+
 	if c != alive {
 		return
 	}
@@ -303,49 +323,62 @@ func (n *node) heardSuspect(m *message) {
 		n.suspected(m.from)
 		return
 	}
+
 	n.queueMessage(m, nil)
 	n.set(id, suspect, m.inc)
 	n.changed[id] = n.w.now
+	n.startSuspicion(id, m.from)
+}
+
+// startSuspicion starts the timer after which a suspect member is marked as dead, with memberlist's
+// formulas. The timeout begins at its maximum, and confirmations shorten it to its minimum. If no
+// confirmations are expected, the minimum applies at once.
+func (n *node) startSuspicion(id, accuser int32) {
 	t := &n.w.cfg.Timing
-	k := t.SuspicionMult - 2
-	if len(n.list)-2 < k {
-		k = 0
+	expected := t.SuspicionMult - 2
+	if len(n.list)-2 < expected {
+		expected = 0 // too few members besides this agent and the suspect
 	}
+
+	// The minimum grows with the logarithm of the cluster's size.
 	scale := math.Max(1, math.Log10(math.Max(1, float64(len(n.list)))))
 	least := time.Duration(t.SuspicionMult) * time.Duration(scale*1000) * t.ProbeInterval / 1000
 	s := &suspicion{
-		start: n.w.now,
-		min:   least,
-		max:   least * time.Duration(t.SuspicionMaxMult),
-		k:     k,
-		from:  []int32{m.from},
+		start:    n.w.now,
+		min:      least,
+		max:      least * time.Duration(t.SuspicionMaxMult),
+		expected: expected,
+		from:     []int32{accuser},
 	}
+
 	timeout := s.max
-	if k < 1 {
+	if expected < 1 {
 		timeout = s.min
 	}
 	n.suspicions[id] = s
 	s.due = n.after(timeout, suspicionEnd, uint32(id))
 }
 
-// confirm reports whether the suspicion by another member is new.
+// confirm records that another member shares the suspicion. It returns false if that member was
+// counted before, or if there are enough confirmations.
 func (s *suspicion) confirm(from int32) bool {
-	if len(s.from)-1 >= s.k || slices.Contains(s.from, from) {
+	if len(s.from)-1 >= s.expected || slices.Contains(s.from, from) {
 		return false
 	}
 	s.from = append(s.from, from)
 	return true
 }
 
-// hurry moves the end of the suspicion according to the confirmations.
-func (s *suspicion) hurry(n *node, id int32) {
-	frac := math.Log(float64(len(s.from))) / math.Log(float64(s.k)+1)
+// shorten moves the end of the suspicion according to the confirmations.
+func (s *suspicion) shorten(n *node, id int32) {
+	frac := math.Log(float64(len(s.from))) / math.Log(float64(s.expected)+1)
 	raw := s.max.Seconds() - frac*(s.max.Seconds()-s.min.Seconds())
 	timeout := max(time.Duration(math.Floor(1000*raw))*time.Millisecond, s.min)
 	s.due = n.after(max(timeout-n.w.now.minus(s.start), 0), suspicionEnd, uint32(id))
 }
 
-// suspicionEnd: the member did not refute in time. Events that confirmations replaced are ignored.
+// suspicionEnd marks a member as dead that has not refuted a suspicion in time. It ignores timers
+// that were replaced after a confirmation.
 func (n *node) suspicionEnd(id int32) {
 	if s := n.suspicions[id]; s == nil || n.w.now < s.due || n.conditions[id] != suspect {
 		return
@@ -365,9 +398,11 @@ func (n *node) heardDead(m *message) {
 		return
 	}
 	if id == n.id && !n.leaving {
+		// This agent is wrongly reported as dead.
 		n.refute(m.inc)
 		return
 	}
+
 	n.queueMessage(m, n.leaveSent(id))
 	n.set(id, dead, m.inc)
 	if m.from == id {
@@ -383,13 +418,17 @@ func (n *node) heardDead(m *message) {
 func (n *node) forgetDead() {
 	now := n.w.now
 	keep := n.w.cfg.Timing.GossipToTheDead
-	n.list = slices.DeleteFunc(n.list, func(id int32) bool {
-		if !n.conditions[id].gone() || now.minus(n.changed[id]) <= keep {
-			return false
+
+	remaining := n.list[:0]
+	for _, id := range n.list {
+		expired := n.conditions[id].gone() && now.minus(n.changed[id]) > keep
+		if !expired {
+			remaining = append(remaining, id)
+			continue
 		}
 		n.set(id, unknown, 0)
 		delete(n.changed, id)
-		return true
-	})
+	}
+	n.list = remaining
 	n.w.rand.Shuffle(len(n.list), func(i, j int) { n.list[i], n.list[j] = n.list[j], n.list[i] })
 }

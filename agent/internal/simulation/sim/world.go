@@ -60,12 +60,14 @@ type World struct {
 	rules   state.Config // of the Serf layer, without the source of random numbers
 	newSerf func(*node) serf
 
-	nextProbe uint32
-	lastAlive []*message
-	free      []*packet
-	scratch   []*message
-	picked    []int32
-	batch     []int32
+	nextProbe uint32 // the number of the latest probe
+
+	// Caches and buffers that all nodes share, to avoid allocations.
+	lastAlive []*message // the latest alive message of each member
+	free      []*packet  // packets for reuse
+	scratch   []*message // the messages of a gossip tick
+	picked    []int32    // the result of pick
+	batch     []int32    // the members that pick shuffles
 
 	// Hooks for tests and measurements; may be nil.
 	onEvent  func(at int32, e *wire.UserEvent)           // a user event is delivered
@@ -87,6 +89,7 @@ func New(cfg Config) *World {
 	}
 	w.rules.GossipInterval = cfg.Timing.GossipInterval
 	w.rules.Quarantine = cfg.Timing.Quarantine
+
 	for i := range w.nodes {
 		n := &w.nodes[i]
 		n.w = w
@@ -97,9 +100,9 @@ func New(cfg Config) *World {
 	return w
 }
 
-// fork returns the random numbers for one run of an agent's Serf layer.
-func (w *World) fork(n *node) *rand.Rand {
-	return rand.New(rand.NewPCG(w.cfg.Seed, uint64(n.id)<<32|uint64(n.life))) //nolint:gosec // repeatable by design
+// newRand returns the random numbers for one run of an agent's Serf layer.
+func (w *World) newRand(n *node) *rand.Rand {
+	return rand.New(rand.NewPCG(w.cfg.Seed, uint64(n.id)<<32|uint64(n.runID))) //nolint:gosec // repeatable by design
 }
 
 // find returns the number of a node, or noNode.
@@ -136,6 +139,8 @@ func (w *World) RunUntil(done func() bool, limit time.Duration) bool {
 	return true
 }
 
+// step advances the time to the next event, and runs it. The timers of a stopped or restarted agent
+// are dropped. Those of a frozen agent wait for the end of the freeze.
 func (w *World) step() {
 	e := w.eventQueue.pop()
 	w.now = e.at
@@ -144,35 +149,39 @@ func (w *World) step() {
 		e.f()
 		return
 	}
+
 	n := &w.nodes[e.node]
-	if e.what == arrive {
+	if e.kind == arrive {
 		w.arrive(n, e)
 		return
 	}
-	if !n.up || e.life != 0 && e.life != n.life {
+
+	fromEarlierRun := e.runID != 0 && e.runID != n.runID
+	if !n.up || fromEarlierRun {
 		return
 	}
 	if n.frozen {
 		n.held = append(n.held, e)
 		return
 	}
-	n.happen(e)
+	n.dispatch(e)
 }
 
-func (n *node) happen(e scheduled) {
-	switch e.what {
+// dispatch calls the node's handler for an event.
+func (n *node) dispatch(e scheduled) {
+	switch e.kind {
 	case probeTick:
 		n.probeTick()
 	case probeTimeout:
-		n.probeTimeout(e.x)
+		n.probeTimeout(e.arg)
 	case probeEnd:
-		n.probeEnd(e.x)
+		n.probeEnd(e.arg)
 	case gossipTick:
 		n.gossip()
 	case pushPullTick:
 		n.pushPullTick()
 	case suspicionEnd:
-		n.suspicionEnd(int32(e.x))
+		n.suspicionEnd(int32(e.arg))
 	case stateTick:
 		n.stateTick()
 	case call:
@@ -182,15 +191,16 @@ func (n *node) happen(e scheduled) {
 	}
 }
 
-// after schedules a function for this run of the node.
-func (n *node) after(d time.Duration, what eventKind, x uint32) instant {
+// after schedules an event for this run of the node, and returns its time.
+func (n *node) after(d time.Duration, what eventKind, arg uint32) instant {
 	at := n.w.now.plus(d)
-	n.w.eventQueue.push(scheduled{at: at, node: n.id, life: n.life, what: what, x: x})
+	n.w.eventQueue.push(scheduled{at: at, node: n.id, runID: n.runID, kind: what, arg: arg})
 	return at
 }
 
+// call schedules a function for this run of the node.
 func (n *node) call(d time.Duration, f func()) {
-	n.w.eventQueue.push(scheduled{at: n.w.now.plus(d), node: n.id, life: n.life, what: call, f: f})
+	n.w.eventQueue.push(scheduled{at: n.w.now.plus(d), node: n.id, runID: n.runID, kind: call, f: f})
 }
 
 // later schedules a function that is not for a node.

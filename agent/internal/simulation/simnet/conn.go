@@ -22,11 +22,13 @@ type conn struct {
 	peer     netip.AddrPort
 }
 
-// carry passes on what one end writes, until it closes. Data in transit still arrives.
+// carry copies one direction of a connection from in to out, with the delay of the network. When in
+// closes, the data in transit still arrives, and then out is closed.
 func (n *Network) carry(from, to netip.AddrPort, in, out net.Conn) {
 	array := windows.Get().(*[window]byte)
 	defer windows.Put(array)
 	buf := array[:]
+
 	for {
 		k, err := in.Read(buf)
 		if err != nil {
@@ -36,8 +38,10 @@ func (n *Network) carry(from, to netip.AddrPort, in, out net.Conn) {
 		n.mu.Lock()
 		n.counters.StreamBytes += uint64(k)
 		n.mu.Unlock()
-		delay, ok := n.segment(from, to)
-		if !ok { // nothing arrives any more, not even the end
+
+		delay, ok := n.segmentDelay(from, to)
+		if !ok {
+			// The hosts are disconnected. Nothing more arrives, not even the close.
 			_, _ = io.Copy(io.Discard, in)
 			return
 		}
@@ -61,6 +65,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return n, closed(err)
 }
 
+// closed translates the error of a closed pipe into that of a closed socket.
 func closed(err error) error {
 	if errors.Is(err, io.ErrClosedPipe) {
 		return net.ErrClosed
@@ -70,7 +75,7 @@ func closed(err error) error {
 
 // Close closes both directions.
 func (c *conn) Close() error {
-	c.endpoint.drop(c)
+	c.endpoint.untrack(c)
 	return c.Conn.Close()
 }
 

@@ -99,12 +99,15 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 	if err != nil {
 		return fail(err)
 	}
+
+	// Repeat the handshake, as TCP does, until it gets through in both directions.
 	limit := time.NewTimer(timeout)
 	defer limit.Stop()
-	for again, connected := synRetry, false; !connected; again *= 2 {
-		there, sent := e.net.segment(e.addr, to)
-		back, answered := e.net.segment(to, e.addr)
-		wait := again
+	connected := false
+	for backoff := synRetry; !connected; backoff *= 2 {
+		there, sent := e.net.segmentDelay(e.addr, to)
+		back, answered := e.net.segmentDelay(to, e.addr)
+		wait := backoff
 		connected = sent && answered
 		if connected {
 			wait = there + back
@@ -117,6 +120,7 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 			return fail(net.ErrClosed)
 		}
 	}
+
 	local, err := e.net.connect(e, to)
 	if err != nil {
 		return fail(err)
@@ -124,34 +128,42 @@ func (e *Endpoint) DialTimeout(addr string, timeout time.Duration) (net.Conn, er
 	return local, nil
 }
 
-// connect creates a connection and passes the other end to the peer.
+// connect creates a connection and passes the other end to the peer. It is refused if no agent runs
+// at the address, if a firewall rejects it, or if the peer has too many connections to accept.
 func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	n.mu.Lock()
 	n.counters.Dials++
-	peer, rejected, lag := n.endpoints[to], n.rejects("tcp", e.addr, to), n.lag[to]
+	peer := n.endpoints[to]
+	rejected := n.rejects("tcp", e.addr, to)
+	lag := n.lag[to]
 	n.mu.Unlock()
 	if peer == nil || rejected {
 		return nil, errno.ConnRefused
 	}
-	near, here := net.Pipe()
-	far, there := net.Pipe()
-	local := &conn{near, e, to}
-	remote := &conn{far, peer, e.addr}
+
+	// Each side has its own pipe to the network, which carries the data between the two.
+	localEnd, localWire := net.Pipe()
+	remoteEnd, remoteWire := net.Pipe()
+	local := &conn{Conn: localEnd, endpoint: e, peer: to}
+	remote := &conn{Conn: remoteEnd, endpoint: peer, peer: e.addr}
 	go func() {
 		time.Sleep(lag)
-		n.carry(e.addr, to, here, there)
+		n.carry(e.addr, to, localWire, remoteWire)
 	}()
-	go n.carry(to, e.addr, there, here)
-	if !e.keep(local) {
+	go n.carry(to, e.addr, remoteWire, localWire)
+
+	// Either endpoint may have shut down meanwhile.
+	if !e.track(local) {
 		_ = local.Close()
 		_ = remote.Close()
 		return nil, net.ErrClosed
 	}
-	if !peer.keep(remote) {
+	if !peer.track(remote) {
 		_ = local.Close()
 		_ = remote.Close()
 		return nil, errno.ConnRefused
 	}
+
 	select {
 	case peer.streams <- remote:
 		return local, nil
@@ -165,8 +177,8 @@ func (n *Network) connect(e *Endpoint, to netip.AddrPort) (*conn, error) {
 	}
 }
 
-// keep stores a connection until it is closed. It returns false after Shutdown.
-func (e *Endpoint) keep(c *conn) bool {
+// track stores a connection until it is closed. It returns false after Shutdown.
+func (e *Endpoint) track(c *conn) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	select {
@@ -178,7 +190,7 @@ func (e *Endpoint) keep(c *conn) bool {
 	}
 }
 
-func (e *Endpoint) drop(c *conn) {
+func (e *Endpoint) untrack(c *conn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	delete(e.conns, c)
@@ -190,6 +202,7 @@ func (e *Endpoint) Shutdown() error {
 		e.net.mu.Lock()
 		delete(e.net.endpoints, e.addr)
 		e.net.mu.Unlock()
+
 		e.mu.Lock()
 		close(e.done)
 		var conns []*conn

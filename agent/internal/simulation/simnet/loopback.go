@@ -41,8 +41,9 @@ func (l *Loopback) Dial(ctx context.Context, network, addr string) (net.Conn, er
 		sockets = &l.packets
 	}
 	socket, _ := sockets.Load(addr)
+
 	switch s := socket.(type) {
-	case net.Conn:
+	case net.Conn: // UDP
 		return s, nil
 	case *listener:
 		client, server := net.Pipe()
@@ -52,6 +53,7 @@ func (l *Loopback) Dial(ctx context.Context, network, addr string) (net.Conn, er
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-s.open.Done():
+			// The listener is closed, so the connection is refused.
 		}
 	}
 	return nil, &net.OpError{Op: "dial", Net: network, Err: errno.ConnRefused}

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	packetDepth = 1024 // unread packets of an agent
-	streamDepth = 128  // connections that an agent has not accepted yet
-	heldDepth   = 256  // packets that wait for a frozen agent, in each direction
-	rto         = 200 * time.Millisecond
+	packetDepth = 1024                   // unread packets of an agent
+	streamDepth = 128                    // connections that an agent has not accepted yet
+	heldDepth   = 256                    // packets that wait for a frozen agent, in each direction
+	rto         = 200 * time.Millisecond // until TCP first repeats a lost segment
 )
 
 // Options has the properties of a network.
@@ -159,8 +159,9 @@ func (n *Network) Freeze(addr netip.AddrPort, d time.Duration) {
 	})
 }
 
-// unlessFrozen runs f, at once or at the end of the freeze.
-func (n *Network) unlessFrozen(addr netip.AddrPort, f func()) {
+// afterFreeze runs f at once, or at the end of the address's freeze. If too many wait, f is
+// dropped.
+func (n *Network) afterFreeze(addr netip.AddrPort, f func()) {
 	n.mu.Lock()
 	fr := n.frozen[addr]
 	switch {
@@ -181,8 +182,8 @@ func (n *Network) connected(a, b netip.AddrPort) bool {
 	return n.group(a) == n.group(b) && !n.drops(a, b)
 }
 
-// lucky reports whether a packet arrives. The caller holds the lock.
-func (n *Network) lucky(a, b netip.AddrPort) bool {
+// survivesLoss draws whether a packet escapes the random loss. The caller holds the lock.
+func (n *Network) survivesLoss(a, b netip.AddrPort) bool {
 	loss := max(n.loss, n.lossAt[a], n.lossAt[b])
 	return loss == 0 || n.rand.Float64() >= loss
 }
@@ -196,16 +197,16 @@ func (n *Network) delay(a, b netip.AddrPort) time.Duration {
 	return d + time.Duration(n.rand.Int64N(int64(n.opts.Jitter)))
 }
 
-// segment returns the latency of a part of a connection's data, including retransmissions and
+// segmentDelay returns the latency of a part of a connection's data, including retransmissions and
 // freezes, and whether it arrives at all.
-func (n *Network) segment(a, b netip.AddrPort) (time.Duration, bool) {
+func (n *Network) segmentDelay(a, b netip.AddrPort) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.connected(a, b) {
 		return 0, false
 	}
 	d := n.delay(a, b)
-	for again := rto; !n.lucky(a, b) && again < time.Minute; again *= 2 {
+	for again := rto; !n.survivesLoss(a, b) && again < time.Minute; again *= 2 {
 		d += again
 	}
 	for _, addr := range []netip.AddrPort{a, b} {
@@ -216,23 +217,26 @@ func (n *Network) segment(a, b netip.AddrPort) (time.Duration, bool) {
 	return d, true
 }
 
-// send sends a packet.
+// send schedules the arrival of a copy of a packet. It can be dropped by a partition, a firewall or
+// random loss, and can arrive twice. A freeze of the sender or the receiver delays it.
 func (n *Network) send(from, to netip.AddrPort, packet []byte) {
 	packet = slices.Clone(packet)
-	n.unlessFrozen(from, func() {
+	n.afterFreeze(from, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.counters.Packets++
 		n.counters.PacketBytes += uint64(len(packet))
+
 		switch {
 		case !n.connected(from, to), n.rejects("udp", from, to):
 			n.counters.Cut++
 			return
-		case !n.lucky(from, to):
+		case !n.survivesLoss(from, to):
 			n.counters.Lost++
 			return
 		}
-		arrive := func() { n.unlessFrozen(to, func() { n.deliver(from, to, packet) }) }
+
+		arrive := func() { n.afterFreeze(to, func() { n.deliver(from, to, packet) }) }
 		if n.duplicate > 0 && n.rand.Float64() < n.duplicate {
 			n.counters.Duplicated++
 			time.AfterFunc(n.delay(from, to)+n.lag[to], arrive)
@@ -249,6 +253,7 @@ func (n *Network) deliver(from, to netip.AddrPort, packet []byte) {
 		n.counters.Cut++
 		return
 	}
+
 	now := time.Now()
 	e.heard.Store(&now)
 	select {

@@ -27,6 +27,8 @@ func main() {
 	}
 }
 
+// simulate measures each cluster size that args select, with Serf's timing and with gossip's. It
+// prints the table of results to out, and what it is doing to progress.
 func simulate(args []string, out, progress io.Writer) error {
 	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	flags.SetOutput(progress)
@@ -34,30 +36,32 @@ func simulate(args []string, out, progress io.Writer) error {
 	seed := flags.Uint64("seed", 1, "seed; the same seed repeats the results")
 	loss := flags.Float64("loss", 0, "percentage of lost packets")
 	delay := flags.Duration("delay", 0, "one-way latency, a fifth of it random; 0 means that of a local network")
-	try := map[string]*time.Duration{}
-	for _, name := range []string{"probe-interval", "probe-timeout", "gossip-interval", "push-pull-interval"} {
-		try[name] = flags.Duration(name, 0, "value for gossip agents, instead of their profile's")
-	}
-	suspicion := flags.Int("suspicion-mult", 0, "value for gossip agents, instead of their profile's")
-	gossipNodes := flags.Int("gossip-nodes", 0, "value for gossip agents, instead of their profile's")
+	const override = "value for gossip agents, instead of their profile's"
+	probeInterval := flags.Duration("probe-interval", 0, override)
+	probeTimeout := flags.Duration("probe-timeout", 0, override)
+	gossipInterval := flags.Duration("gossip-interval", 0, override)
+	pushPullInterval := flags.Duration("push-pull-interval", 0, override)
+	suspicion := flags.Int("suspicion-mult", 0, override)
+	gossipNodes := flags.Int("gossip-nodes", 0, override)
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	network := sim.LAN()
 	network.Loss = *loss / 100
 	if *delay > 0 {
 		network.DelayMin = *delay * 4 / 5
 		network.DelayJitter = *delay / 5
 	}
+
 	gossip := sim.GossipLAN()
-	for name, place := range map[string]*time.Duration{
-		"probe-interval": &gossip.ProbeInterval, "probe-timeout": &gossip.ProbeTimeout,
-		"gossip-interval": &gossip.GossipInterval, "push-pull-interval": &gossip.PushPullInterval,
-	} {
-		*place = cmp.Or(*try[name], *place)
-	}
+	gossip.ProbeInterval = cmp.Or(*probeInterval, gossip.ProbeInterval)
+	gossip.ProbeTimeout = cmp.Or(*probeTimeout, gossip.ProbeTimeout)
+	gossip.GossipInterval = cmp.Or(*gossipInterval, gossip.GossipInterval)
+	gossip.PushPullInterval = cmp.Or(*pushPullInterval, gossip.PushPullInterval)
 	gossip.SuspicionMult = cmp.Or(*suspicion, gossip.SuspicionMult)
 	gossip.GossipNodes = cmp.Or(*gossipNodes, gossip.GossipNodes)
+
 	var counts []int
 	for text := range strings.SplitSeq(*sizes, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(text))
@@ -66,6 +70,7 @@ func simulate(args []string, out, progress io.Writer) error {
 		}
 		counts = append(counts, n)
 	}
+
 	debug.SetGCPercent(40) // collect garbage earlier, because the large tables stay in use
 	var results []result
 	for _, n := range counts {
@@ -113,7 +118,9 @@ func table(w io.Writer, results []result) error {
 		format := "%-7v %-9v %7v %7v %7v  %9v  %7v %7v  %8v  %7v %7v %8v  %6v  %8v %8v\n"
 		fmt.Fprintf(&b, format, cells...)
 	}
-	row("agents", "profile", "event", "99 %", "all", "B/event", "join", "leave", "crash", "silent", "false", "cold", "pkt/s", "B/s", "push/pull")
+
+	row("agents", "profile", "event", "99 %", "all", "B/event",
+		"join", "leave", "crash", "silent", "false", "cold", "pkt/s", "B/s", "push/pull")
 	for _, r := range results {
 		ms := func(d time.Duration) int64 { return d.Milliseconds() }
 		all := func(s sim.Spread) string {
@@ -125,8 +132,10 @@ func table(w io.Writer, results []result) error {
 		}
 		row(r.Nodes, r.Profile, ms(r.Event.Half), ms(r.Event.Most), all(r.Event), int(r.EventBytes),
 			all(r.Join), all(r.Leave), all(r.Crash), all(r.Silent), r.False, cold(r.Report),
-			fmt.Sprintf("%.1f", r.Idle.PacketsPerSecond), int(r.Idle.BytesPerSecond), fmt.Sprintf("%.0f %%", 100*r.Idle.StreamShare))
+			fmt.Sprintf("%.1f", r.Idle.PacketsPerSecond), int(r.Idle.BytesPerSecond),
+			fmt.Sprintf("%.0f %%", 100*r.Idle.StreamShare))
 	}
+
 	b.WriteString(`
 Times are in milliseconds of virtual time, and medians of five runs.
 event    until half, 99 % and all agents have received a user event; B/event: bytes that an agent sends for it
