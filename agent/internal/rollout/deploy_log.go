@@ -51,8 +51,11 @@ func (m *Manager) Log(ctx context.Context, req api.DeployLogRequest) (api.Deploy
 // request to the installer, and the answers are Pending until that has ended.
 func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 	plan := r.Plan
+	if !m.observed(plan) {
+		return logAnswer{}
+	}
 	failedHere := r.Report(m.cfg.Self).Error != "" || r.Current().Blamed == m.cfg.Self
-	if !m.observed(plan) || !failedHere {
+	if !failedHere {
 		return logAnswer{}
 	}
 

@@ -45,7 +45,7 @@ func (m *Manager) dispatchDownloads(all []decide.Rollout) {
 		p := r.Current()
 		switch {
 		case p.State != api.RolloutRunning:
-		// Its download, if any, is cancelled below.
+			// Its download, if any, is cancelled below.
 		case before[id] != nil && before[id].attempt == p.Attempt:
 			// Keep the download of this attempt.
 			m.downloads[id] = before[id]

@@ -127,10 +127,14 @@ func covers(confirmed *decide.Decision, next decide.Decision) bool {
 	sameStep := confirmed.Promote == next.Promote &&
 		confirmed.Watch == next.Watch &&
 		confirmed.Progress.Seq == next.Progress.Seq
+	if !sameStep {
+		return false
+	}
+
 	needsOthers := slices.ContainsFunc(next.Confirm, func(name string) bool {
 		return !slices.Contains(confirmed.Confirm, name)
 	})
-	return sameStep && !needsOthers
+	return !needsOthers
 }
 
 // cluster gathers what a decision about r needs to know of the members and of other rollouts.

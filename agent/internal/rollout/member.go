@@ -149,7 +149,7 @@ func (w *member) resume(r decide.Rollout, restored bool) {
 
 	switch {
 	case !w.report.Busy():
-	// There is no phase to continue.
+		// There is no phase to continue.
 	case !restored:
 		// The report came from other agents: this one has lost its data, and runs the stable value.
 		w.report = decide.Report{ID: w.plan.ID, Phase: api.PhaseWaiting}

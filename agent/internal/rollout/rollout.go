@@ -257,9 +257,11 @@ func (m *Manager) dispatch(restored bool) {
 
 // involved reports whether this member has work in a rollout.
 func (m *Manager) involved(r decide.Rollout, report decide.Report) bool {
+	if report.Busy() {
+		return true
+	}
 	p := r.Current()
-	admitted := !p.State.Ended() && slices.Contains(p.Admit, m.cfg.Self)
-	return report.Busy() || admitted
+	return !p.State.Ended() && slices.Contains(p.Admit, m.cfg.Self)
 }
 
 // markEnded removes a goroutine that has ended from running, and starts those that had to wait for

@@ -22,8 +22,10 @@ func instances(m *view.Member, o api.RolloutOptions) (list []service.Candidate, 
 
 	// Without a service, the tags of a member select it even if it has no instance.
 	matches := len(list) > 0 || (o.Service == "" && selector.Matches(node, service.Instance{}))
-	named := len(o.Members) == 0 || slices.Contains(o.Members, m.Name)
-	return list, matches && named
+	if !matches {
+		return list, false
+	}
+	return list, len(o.Members) == 0 || slices.Contains(o.Members, m.Name)
 }
 
 // up reports whether a member can do its part. If Serf has replaced its agent, the member is alive

@@ -167,7 +167,7 @@ func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (un
 		n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, nil, wanted)
 		switch {
 		case n.serving >= wanted:
-		// The service as a whole has enough instances.
+			// The service as a whole has enough instances.
 		case u.req.MinHealthy > 0:
 			// Waiting can only help if that many instances exist.
 			if n.exist >= wanted {

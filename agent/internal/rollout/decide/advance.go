@@ -125,8 +125,8 @@ func (s *step) advance() (watching bool) {
 	trafficMovedAway := len(s.Cluster.Away) > 0 && !s.Plan.Away // since the start
 	switch {
 	case c.out == 0 && (canaryUpdated || firstRestored):
-	// A canary, or the first good member of an undo or repair, is watched before the rest of its
-	// wave is admitted.
+		// A canary, or the first good member of an undo or repair, is watched before the rest of its
+		// wave is admitted.
 	case len(c.due) > 0 || c.out > 0:
 		// The wave is not complete.
 		s.admit(c)

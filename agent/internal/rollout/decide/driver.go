@@ -391,7 +391,7 @@ func (s *step) rollBack() {
 				broken = append(broken, m.Name)
 			}
 		case !m.Up:
-		// The member returns by itself when it is back.
+			// The member returns by itself when it is back.
 		case r.Phase == api.PhaseFailed && r.Broken, r.Phase == api.PhaseUpdated && m.Name == p.Blamed:
 			// Its checks or its requests fail.
 			harmful = append(harmful, m.Name)

@@ -86,8 +86,11 @@ func (list episodes) observe(problems []api.BalancerProblem, now time.Time) (nex
 
 	// Begin an episode for each new problem.
 	for _, p := range problems {
+		if len(next) >= 2*maxProblems {
+			break
+		}
 		known := slices.ContainsFunc(next, func(e episode) bool { return subjectOf(e.BalancerProblem) == subjectOf(p) })
-		if !known && len(next) < 2*maxProblems {
+		if !known {
 			next = append(next, episode{BalancerProblem: p, first: now, last: now, present: true})
 		}
 	}

@@ -63,7 +63,7 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		until := latest(l.at, h.since).Add(h.Limit)
 		switch {
 		case !lost:
-		// The member keeps the mark of the assessment.
+			// The member keeps the mark of the assessment.
 		case !l.listed || !now.Before(until):
 			// The member may be alive, but it was removed from the list, or its time is over.
 			last.lapsed[name] = true

@@ -101,7 +101,7 @@ func (l *Last) decideMember(round *holdRound, f *failure, m *view.Member) Verdic
 		case giveUp:
 			continue
 		case keepWaiting:
-		// It may be held in a later round.
+			// It may be held in a later round.
 		case holdUntested:
 			held = append(held, c.id)
 		case holdReached:
