@@ -41,6 +41,7 @@ func (d *drill) createCredentials() {
 func (d *drill) configureAccess(h *host, config map[string]any) {
 	_, err := os.Stat(d.path(h, "agent.json"))
 	isNew := err != nil
+
 	if d.fleet.tokens {
 		config["tokens_file"] = d.path(h, tokensFile)
 		config["default_level"] = "read"
@@ -48,9 +49,12 @@ func (d *drill) configureAccess(h *host, config map[string]any) {
 			d.installTokens(h)
 		}
 	}
+
 	if d.fleet.tls {
-		config["rpc_tls_addr"], config["tls_client_ca"] = tlsAddr, d.path(h, caFile)
-		config["tls_cert"], config["tls_key"] = d.path(h, "agent.pem"), d.path(h, "agent.key")
+		config["rpc_tls_addr"] = tlsAddr
+		config["tls_client_ca"] = d.path(h, caFile)
+		config["tls_cert"] = d.path(h, "agent.pem")
+		config["tls_key"] = d.path(h, "agent.key")
 		config["tls_client_levels"] = map[string]string{"client": "write", "old-client": "write"}
 		if isNew {
 			d.installCertificate(h)
@@ -124,12 +128,13 @@ func (d *drill) newAuthority() *certificate {
 	})
 }
 
-// issue writes the files NAME.pem and NAME.key.
+// issue creates a certificate for 127.0.0.1, and writes the files NAME.pem and NAME.key.
 func (d *drill) issue(authority *certificate, name string) {
-	d.save(d.sign(authority, &x509.Certificate{
+	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}), name)
+	}
+	d.save(d.sign(authority, template), name)
 }
 
 func (d *drill) save(c *certificate, name string) {
@@ -147,6 +152,7 @@ func (d *drill) sign(authority *certificate, template *x509.Certificate) *certif
 	if authority == nil {
 		authority = &certificate{Certificate: template, key: private}
 	}
+
 	der, err := x509.CreateCertificate(rand.Reader, template, authority.Certificate, public, authority.key)
 	d.must(err)
 	parsed, err := x509.ParseCertificate(der)

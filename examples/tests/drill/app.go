@@ -22,7 +22,7 @@ const (
 type flaw string
 
 const (
-	sound       flaw = "works"
+	noFlaw      flaw = "works"
 	dead        flaw = "fails its check and all requests"
 	stalled     flaw = "fails the second check of web"
 	fillsDisk   flaw = "makes the check of the node worse"
@@ -47,8 +47,8 @@ type apps struct {
 	sync.Mutex // guards the fields, and those of each app
 	releases   map[string]*release
 	all        []*app
-	live       bool // before, a handler has nothing to restart
-	primary    *host
+	live       bool  // the fleet is set up; until then, a handler restarts no web server
+	primary    *host // the only host on which the check /role passes
 }
 
 // app is the web server of a host, with its service manager.
@@ -58,14 +58,14 @@ type app struct {
 
 	release  *release
 	flaw     flaw // of the release on this host
-	broken   bool
+	broken   bool // it fails its check and all requests
 	server   *http.Server
 	starts   int
 	requests int
-	handling *release // by the last handler
+	handling *release // the release that the last handler has begun to install
 }
 
-// newRelease returns the next version.
+// newRelease returns a release with the next free name: v1, v2 and so on.
 func (d *drill) newRelease(f flaw) *release {
 	d.apps.Lock()
 	defer d.apps.Unlock()
@@ -80,24 +80,26 @@ func (d *drill) newRelease(f flaw) *release {
 
 func (r *release) flawOn(h *host) flaw {
 	if r.worksOn == h {
-		return sound
+		return noFlaw
 	}
 	return r.flaw
 }
 
-// locked returns a value that depends on the state of the web servers.
+// locked calls f while it holds the lock of the web servers, and returns its result.
 func locked[T any](d *drill, f func() T) T {
 	d.apps.Lock()
 	defer d.apps.Unlock()
 	return f()
 }
 
-func (d *drill) change(f func()) {
+// updateApps calls f while it holds the lock of the web servers.
+func (d *drill) updateApps(f func()) {
 	d.apps.Lock()
 	defer d.apps.Unlock()
 	f()
 }
 
+// serve starts an HTTP server in this process that listens in the network of a host.
 func (d *drill) serve(h *host, addr string, handler http.Handler) *http.Server {
 	var listener net.Listener
 	d.must(h.ns.do(func() (err error) {
@@ -121,11 +123,13 @@ func statusOf(healthy bool) int {
 	return http.StatusInternalServerError
 }
 
-// bootApp starts the service manager of a host, and the release of its image.
+// bootApp starts the web server of a host with the release of its image, and its service manager.
+// The manager is an HTTP server that answers the other checks of the host, and takes the commands
+// of its deploy handler.
 func (d *drill) bootApp(h *host) {
 	a := &app{host: h}
 	h.app = a
-	d.change(func() { d.apps.all = append(d.apps.all, a) })
+	d.updateApps(func() { d.apps.all = append(d.apps.all, a) })
 	d.oracle.Runs(h.id, d.original.name, d.hasHandler(h))
 	d.startApp(a, d.original)
 
@@ -133,36 +137,52 @@ func (d *drill) bootApp(h *host) {
 	mux.Handle("/api", d.check(func() int { return http.StatusOK }))
 	mux.Handle("/role", d.check(func() int { return statusOf(d.apps.primary == h) }))
 	mux.Handle("/disk", d.check(func() int {
-		levels := []int{http.StatusOK, http.StatusTooManyRequests, http.StatusInternalServerError}
+		// The flaw fillsDisk makes this check one level worse: passing, warning (429), critical.
+		usual := http.StatusOK
+		worse := http.StatusTooManyRequests
 		if d.fleet.nodeWarns {
-			levels = levels[1:]
+			usual = http.StatusTooManyRequests
+			worse = http.StatusInternalServerError
 		}
 		if a.flaw == fillsDisk {
-			return levels[1]
+			return worse
 		}
-		return levels[0]
+		return usual
 	}))
+
 	mux.HandleFunc("/deleted", func(http.ResponseWriter, *http.Request) {
 		d.step(h, "# the handler runs for a deletion")
-		d.judge(d.oracle.Uninstalling(h.id))
+		d.failOn(d.oracle.Uninstalling(h.id))
 	})
-	for path, action := range map[string]func(*app, *release){"/download/": d.download, "/restart/": d.restartApp} {
-		mux.HandleFunc(path+"{release}", func(w http.ResponseWriter, req *http.Request) {
-			if r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] }); r != nil {
-				action(a, r)
-			} else {
-				http.NotFound(w, req)
-			}
-		})
-	}
+	mux.Handle("/download/{release}", d.releaseCommand(a, d.download))
+	mux.Handle("/restart/{release}", d.releaseCommand(a, d.restartApp))
 	d.serve(h, managerAddr, mux)
 }
 
+// releaseCommand returns a handler that calls action with the release in the path of the request.
+func (d *drill) releaseCommand(a *app, action func(*app, *release)) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		r := locked(d, func() *release { return d.apps.releases[req.PathValue("release")] })
+		if r == nil {
+			http.NotFound(w, req)
+			return
+		}
+		action(a, r)
+	}
+}
+
+// download is the first step of a deploy handler. It takes the download time of the release.
 func (d *drill) download(a *app, r *release) {
 	if d.fleet.way.usesKey() {
-		d.judge(d.oracle.Installing(a.host.id, r.name))
+		d.failOn(d.oracle.Installing(a.host.id, r.name))
 	}
-	if locked(d, func() bool { a.handling = r; return d.apps.live }) {
+
+	var live bool
+	d.updateApps(func() {
+		a.handling = r
+		live = d.apps.live
+	})
+	if live {
 		d.step(a.host, "# the handler installs %s", r.name)
 		time.Sleep(r.download)
 	}
@@ -174,73 +194,100 @@ func (d *drill) restartApp(a *app, r *release) {
 	a.restarting.Lock()
 	defer a.restarting.Unlock()
 	h := a.host
-	if !locked(d, func() bool { return d.apps.live }) {
+
+	live := locked(d, func() bool { return d.apps.live })
+	if !live { // the fleet is still being set up, so only the oracle learns of the release
 		d.oracle.Restarted(h.id, r.name, time.Now())
 		return
 	}
+
 	d.step(h, "# the web server restarts with %s", r.name)
-	d.judge(d.oracle.Restarting(h.id, r.name, r.flawOn(h) != sound))
+	bad := r.flawOn(h) != noFlaw
+	d.failOn(d.oracle.Restarting(h.id, r.name, bad))
 	if d.fleet.newID {
-		_, _, _ = h.ns.send(http.MethodPut, httpAddr, "/v1/agent/service/deregister/"+d.instanceID(h), "") // the agent may be down
+		// The server will register itself under a new ID. The agent may be down, so ignore errors.
+		_, _, _ = h.ns.send(http.MethodPut, httpAddr, "/v1/agent/service/deregister/"+d.instanceID(h), "")
 	}
-	d.change(func() {
+
+	d.updateApps(func() {
 		_ = a.server.Close()
+		// A release with the flaw breaksNext breaks on the hosts that already run it.
 		for _, other := range without(d.apps.all, a) {
 			if other.release == r && r.flaw == breaksNext {
 				d.breakApp(other)
 			}
 		}
 	})
+
 	time.Sleep(startTime)
 	d.oracle.Restarted(h.id, r.name, time.Now())
 	d.startApp(a, r)
 	d.register(h)
 }
 
+// startApp starts the web server of a host with a release, which then shows its flaw.
 func (d *drill) startApp(a *app, r *release) {
 	d.apps.Lock()
 	defer d.apps.Unlock()
 	a.starts++
-	a.release, a.flaw = r, r.flawOn(a.host)
+	a.release = r
+	a.flaw = r.flawOn(a.host)
 	a.broken = a.flaw == dead
-	// A check that only warns leaves the instance in traffic, unless the failure is undone.
-	if a.flaw == failsHalf || a.flaw == dropsPosts || a.broken && d.fleet.checkWarns && !d.fleet.undoes() {
+
+	// The oracle must know if the host will fail requests while it gets traffic. A check that only
+	// warns leaves the instance in traffic, unless the failure is undone.
+	failsUndetected := a.flaw == failsHalf || a.flaw == dropsPosts
+	brokenInTraffic := a.broken && d.fleet.checkWarns && !d.fleet.undoes()
+	if failsUndetected || brokenInTraffic {
 		d.oracle.ReleaseBroke(a.host.id, time.Now())
 	}
-	if start := a.starts; a.flaw == breaksLater {
+
+	if a.flaw == breaksLater {
+		start := a.starts
 		time.AfterFunc(lifeTime, func() {
-			d.change(func() {
-				if a.starts == start {
+			d.updateApps(func() {
+				if a.starts == start { // it has not restarted since
 					d.breakApp(a)
 				}
 			})
 		})
 	}
+
+	a.server = d.serve(a.host, ":8080", d.appHandler(a))
+}
+
+// appHandler returns the pages of a web server: its two checks, /health and /queue, and /work for
+// users, which answers with the ID of the host after the given number of seconds.
+func (d *drill) appHandler(a *app) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health", d.check(func() int {
 		healthy := !a.broken
 		if !healthy && d.fleet.checkWarns {
-			return http.StatusTooManyRequests
+			return http.StatusTooManyRequests // a warning
 		}
 		return statusOf(healthy)
 	}))
 	mux.Handle("/queue", d.check(func() int { return statusOf(a.flaw != stalled) }))
+
 	mux.HandleFunc("/work/{seconds}", func(w http.ResponseWriter, req *http.Request) {
-		if !locked(d, func() bool { return d.accepts(a) }) {
+		accepted := locked(d, func() bool { return d.accepts(a) })
+		if !accepted {
 			http.Error(w, a.host.id, http.StatusInternalServerError)
 			return
 		}
-		if locked(d, func() bool { return a.flaw == dropsPosts && a.requests%7 == 0 }) {
-			panic(http.ErrAbortHandler)
+		dropped := locked(d, func() bool { return a.flaw == dropsPosts && a.requests%7 == 0 })
+		if dropped {
+			panic(http.ErrAbortHandler) // closes the connection without an answer
 		}
+
 		seconds, _ := strconv.Atoi(req.PathValue("seconds"))
 		time.Sleep(time.Duration(seconds) * time.Second)
 		fmt.Fprint(w, a.host.id)
 	})
-	a.server = d.serve(a.host, ":8080", mux)
+	return mux
 }
 
-// accepts reports whether a request of a user succeeds. The caller holds d.apps.
+// accepts counts a request of a user, and reports whether it succeeds. The caller holds d.apps.
 func (d *drill) accepts(a *app) bool {
 	a.requests++
 	if a.flaw == breaksInUse {

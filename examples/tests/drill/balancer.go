@@ -94,7 +94,9 @@ type balancer struct {
 	users       *load.Load
 }
 
-// installBalancer sets up the load balancer from nothing, and starts it with its users.
+// installBalancer sets up the load balancer from nothing, and starts it with its users. Depending
+// on the fleet, gossip-lbsync init writes the site and the target, or the operator writes them by
+// hand.
 func (d *drill) installBalancer() {
 	h := d.edge
 	kind := "haproxy"
@@ -107,32 +109,38 @@ func (d *drill) installBalancer() {
 		site = nginxSite
 		target = nginxTarget
 	}
-	lines := ""
-	service := ""
+
+	backendLines := ""
+	serviceOptions := ""
 	if d.fleet.sticky {
-		lines = `"cookie SRV insert indirect nocache"`
+		backendLines = `"cookie SRV insert indirect nocache"`
 	}
 	if d.fleet.failover {
-		service = " failover = true "
+		serviceOptions = " failover = true "
 	}
-	if d.fleet.keeps {
-		service = "\n  guard { keep_while_up = true }\n"
+	if d.fleet.keepWhileUp {
+		serviceOptions = "\n  guard { keep_while_up = true }\n"
 	}
-	byHand := fmt.Sprintf("service \"web\" {%s}\n%s", service, target)
+	byHand := fmt.Sprintf("service \"web\" {%s}\n%s", serviceOptions, target)
 	if d.fleet.usesInit() {
 		site = ""
 		byHand = ""
 	}
+
 	d.must(os.RemoveAll(d.path(h, "conf.d")))
 	d.must(os.Mkdir(d.path(h, "conf.d"), 0o755))
-	fill := strings.NewReplacer("DIR", d.path(h, ""), "LINES", lines, "SITE", site).Replace
+	fill := strings.NewReplacer("DIR", d.path(h, ""), "LINES", backendLines, "SITE", site).Replace
 	d.write("edge/balancer.conf", fill(config))
-	d.write("edge/lbsync.hcl", fill(fmt.Sprintf("state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\n%s", d.sourceOptions(), byHand)))
+	syncConfig := fmt.Sprintf("state_dir = \"DIR/lbsync\"\nsource \"gossip\" {\n%s}\n%s", d.sourceOptions(), byHand)
+	d.write("edge/lbsync.hcl", fill(syncConfig))
+
 	if !d.fleet.usesInit() {
-		d.lbsync("once", "-no-reload")
+		d.lbsync("once", "-no-reload") // the proxy does not start without the file of its servers
 		d.startBalancer()
 		return
 	}
+
+	// gossip-lbsync init adds the service to a proxy that already runs.
 	d.startProxy()
 	d.lbsync("init", kind, "-service", "web", "-listen", ":80", "-pid-file", d.path(h, "balancer.pid"))
 	d.startSync()
@@ -144,15 +152,29 @@ func (d *drill) installBalancer() {
 func (d *drill) awaitSync() {
 	d.step(d.edge, "wait until gossip-lbsync is in sync")
 	var r harness.Result
-	for due := time.Now().Add(commandLimit); time.Now().Before(due); time.Sleep(time.Second) {
+	due := time.Now().Add(commandLimit)
+	for time.Now().Before(due) {
 		r = d.run(d.edge, nil, "gossip-lbsync", "status", "-format", "json", "-config", d.path(d.edge, "lbsync.hcl"))
-		type target struct{ State string }
-		var status struct{ Targets []target }
-		if json.Unmarshal([]byte(r.Stdout), &status) == nil && len(status.Targets) > 0 && len(without(status.Targets, target{"in sync"})) == 0 {
+		if allInSync(r.Stdout) {
 			return
 		}
+		time.Sleep(time.Second)
 	}
-	d.stuck(d.edge, "has a gossip-lbsync that does not get in sync: %s", r.Stdout+r.Stderr)
+	d.failStuck(d.edge, "has a gossip-lbsync that does not get in sync: %s", r.Stdout+r.Stderr)
+}
+
+// allInSync reports whether the JSON of gossip-lbsync status has targets, and all are in sync.
+func allInSync(output string) bool {
+	var status struct{ Targets []struct{ State string } }
+	if err := json.Unmarshal([]byte(output), &status); err != nil {
+		return false
+	}
+	for _, target := range status.Targets {
+		if target.State != "in sync" {
+			return false
+		}
+	}
+	return len(status.Targets) > 0
 }
 
 // lbsync runs a command of gossip-lbsync that has to succeed.
@@ -160,7 +182,7 @@ func (d *drill) lbsync(args ...string) {
 	args = append(args, "-config", d.path(d.edge, "lbsync.hcl"))
 	d.step(d.edge, "gossip-lbsync %s", strings.Join(args, " "))
 	if r := d.run(d.edge, nil, "gossip-lbsync", args...); r.Code != 0 {
-		d.stuck(d.edge, "cannot run `gossip-lbsync %s`: %s", args[0], harness.LastLines(r.Stdout+r.Stderr, 4))
+		d.failStuck(d.edge, "cannot run `gossip-lbsync %s`: %s", args[0], harness.LastLines(r.Stdout+r.Stderr, 4))
 	}
 }
 
@@ -179,13 +201,21 @@ func (d *drill) spawnProxy(nginx bool, dir string) (proxy *harness.Process) {
 	config := dir + "/balancer.conf"
 	pidFile := dir + "/balancer.pid"
 	d.must(os.RemoveAll(pidFile))
+
 	if nginx {
-		proxy = d.spawn(h, "nginx", d.system("nginx"), "-p", dir, "-c", config)
+		proxy = d.spawn(h, "nginx", d.systemProgram("nginx"), "-p", dir, "-c", config)
 	} else {
-		proxy = d.spawn(h, "haproxy", d.system("haproxy"), "-W", "-S", dir+"/master.sock", "-p", pidFile, "-f", config, "-f", dir+"/conf.d")
+		proxy = d.spawn(h, "haproxy", d.systemProgram("haproxy"),
+			"-W", "-S", dir+"/master.sock", "-p", pidFile, "-f", config, "-f", dir+"/conf.d")
 	}
+
 	d.must(d.eventually(func() error {
-		if pid, _ := os.ReadFile(pidFile); len(pid) == 0 || !nginx && !strings.Contains(proxy.Log(), "Loading success") {
+		pid, _ := os.ReadFile(pidFile)
+		started := len(pid) > 0
+		if started && !nginx {
+			started = strings.Contains(proxy.Log(), "Loading success")
+		}
+		if !started {
 			return fmt.Errorf("the load balancer has not started: %s", harness.LastLines(proxy.Log(), 4))
 		}
 		return nil
@@ -213,32 +243,40 @@ func (d *drill) openBalancer() {
 func (d *drill) startRequests(ns *namespace) {
 	users := load.New(context.Background())
 	d.balancer.users = users
+	// Such a user sends a request in each interval, and does not wait for the answer.
 	user := func(interval time.Duration, client *http.Client, method, path string) {
 		users.Every(0, interval, func() { go d.request(client, method, path) })
 	}
+
 	switch {
 	case d.fleet.shares: // each user waits for its answer: at this rate, requests pile up on a busy machine
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			users.Every(0, shareInterval, func() { d.request(ns.client(), method, "/") })
 		}
-	case d.fleet.way == "":
+	case d.fleet.way == "": // a drill without deploys
 		user(requestInterval, ns.client(), http.MethodGet, "/")
-	case d.fleet.busy:
+	case d.fleet.busy: // many short requests, enough to judge the errors of one host
 		client := ns.client()
 		client.Transport = &http.Transport{DialContext: ns.dial, DisableKeepAlives: !d.fleet.keepAlive}
 		user(busyInterval, client, http.MethodPost, "/work/0")
-	default:
+	default: // other deploys
 		user(requestInterval, ns.client(), http.MethodPost, "/work/2")
 	}
+
+	// In some fleets, one more user keeps five long requests open.
 	if long := d.fleet.longRequest; long > 0 {
 		client := ns.client()
 		client.Timeout += long
 		user(long/5, client, http.MethodPost, fmt.Sprint("/work/", int(long.Seconds())))
 	}
-	for i := 0; d.fleet.sticky && i < stickyClients; i++ {
-		client := ns.client()
-		client.Jar, _ = cookiejar.New(nil) // it never fails
-		user(2*time.Second, client, http.MethodPost, "/work/2")
+
+	// Users with sticky sessions keep the cookie that names their server.
+	if d.fleet.sticky {
+		for range stickyClients {
+			client := ns.client()
+			client.Jar, _ = cookiejar.New(nil) // it never fails
+			user(2*time.Second, client, http.MethodPost, "/work/2")
+		}
 	}
 }
 
@@ -260,10 +298,11 @@ func (d *drill) killBalancer() {
 	d.balancer.proxy.Kill()
 }
 
+// request sends one request to the load balancer, and lets the oracle judge the result.
 func (d *drill) request(client *http.Client, method, path string) {
 	r := load.Request{Method: method, URL: "http://" + balancerAddr + path}.Send(context.Background(), client)
 	if errors.Is(r.Err, load.StatusError(r.Status)) {
 		r.Err = fmt.Errorf("%w: %.20q", r.Err, r.Body)
 	}
-	d.judge(d.oracle.Request(r.Start, r.End, r.Body, r.Err))
+	d.failOn(d.oracle.Request(r.Start, r.End, r.Body, r.Err))
 }

@@ -10,8 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// delayLine delays all packets that a host sends, and keeps their order. Not each kernel has netem.
-type delayLine struct{ least, swing atomic.Int64 }
+// delayLine delays all packets that a host sends, and keeps their order. It replaces netem, which
+// some kernels lack.
+type delayLine struct {
+	least atomic.Int64 // the minimum delay, in nanoseconds
+	swing atomic.Int64 // a further delay grows from 0 to this value, and then starts again
+}
 
 type delayedPacket struct {
 	data []byte
@@ -19,7 +23,8 @@ type delayedPacket struct {
 }
 
 // newDelayLine routes the packets of a host into a tun device, from which a raw socket sends them on.
-// late gets the time by which each packet has missed its turn.
+// addr is the address of the host. late is called for each packet, with the time by which it is
+// overdue.
 func newDelayLine(ns *namespace, addr string, late func(time.Duration)) (*delayLine, error) {
 	var tun, raw int
 	err := ns.do(func() error {
@@ -34,14 +39,18 @@ func newDelayLine(ns *namespace, addr string, late func(time.Duration)) (*delayL
 		if raw, err = unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.IPPROTO_RAW); err != nil {
 			return err
 		}
+
 		return errors.Join(
-			unix.IoctlIfreq(tun, unix.TUNSETIFF, request), unix.BindToDevice(raw, "eth0"),
-			os.WriteFile("/proc/sys/net/ipv4/conf/eth0/rp_filter", []byte("2"), 0o644), // replies still arrive there
+			unix.IoctlIfreq(tun, unix.TUNSETIFF, request),
+			unix.BindToDevice(raw, "eth0"),
+			// Replies still arrive on eth0, so the reverse path filter must be loose.
+			os.WriteFile("/proc/sys/net/ipv4/conf/eth0/rp_filter", []byte("2"), 0o644),
 			ip("link set slow up", "route add 10.0.0.0/25 dev slow src "+addr))
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create a delay line: %w", err)
 	}
+
 	l := new(delayLine)
 	queue := make(chan delayedPacket, 10000)
 	go l.receive(os.NewFile(uintptr(tun), "tun"), queue)
@@ -49,7 +58,8 @@ func newDelayLine(ns *namespace, addr string, late func(time.Duration)) (*delayL
 		for p := range queue {
 			time.Sleep(time.Until(p.due))
 			late(time.Since(p.due))
-			_ = unix.Sendto(raw, p.data, unix.MSG_DONTWAIT, &unix.SockaddrInet4{Addr: [4]byte(p.data[16:20])}) // the link may be down
+			destination := &unix.SockaddrInet4{Addr: [4]byte(p.data[16:20])} // from the IPv4 header
+			_ = unix.Sendto(raw, p.data, unix.MSG_DONTWAIT, destination)     // the link may be down
 		}
 	}()
 	return l, nil
@@ -60,6 +70,7 @@ func (l *delayLine) add(least, swing time.Duration) {
 	l.swing.Add(int64(swing))
 }
 
+// receive queues each IPv4 packet from the tun device, with the time at which it is to be sent.
 func (l *delayLine) receive(tun *os.File, queue chan<- delayedPacket) {
 	const period = 4000 // milliseconds in which the queue of a full link grows
 	defer close(queue)
@@ -69,8 +80,10 @@ func (l *delayLine) receive(tun *os.File, queue chan<- delayedPacket) {
 		if err != nil {
 			return
 		}
-		if now := time.Now(); data[0]>>4 == 4 {
-			queue <- delayedPacket{data[:n], now.Add(time.Duration(l.least.Load() + l.swing.Load()*(now.UnixMilli()%period)/period))}
+		now := time.Now()
+		if ipVersion := data[0] >> 4; ipVersion == 4 {
+			delay := time.Duration(l.least.Load() + l.swing.Load()*(now.UnixMilli()%period)/period)
+			queue <- delayedPacket{data[:n], now.Add(delay)}
 		}
 	}
 }

@@ -31,11 +31,11 @@ type deployer struct {
 	original   *release // what hosts boot with
 	options    []option
 	forced     bool   // service update gets -force
-	healthyFor string // of rolling-deploy
-	reach      int    // for the oracle, if it is not the first wave of a bad release
+	healthyFor string // the variable healthy_for of rolling-deploy; "" keeps its default
+	reach      int    // hosts that may start the release; 0 means one for a bad release, otherwise all
 
 	terraform *harness.Terraform
-	imported  bool
+	imported  bool // Terraform has the entry of the release in its state
 }
 
 // selection returns the options that select the web hosts.
@@ -43,7 +43,7 @@ func (d *drill) selection() []option {
 	options := []option{simpleOption("service", "web")}
 	switch {
 	case d.fleet.way == byDeploy:
-		options = nil
+		options = nil // the command has the service as its argument
 	case d.fleet.green:
 		options = append(options, option{"-service-tag=blue", `service_tags = ["blue"]`})
 	case d.fleet.standby:
@@ -54,7 +54,7 @@ func (d *drill) selection() []option {
 
 // announce tells the oracle what the operator asks for.
 func (d *drill) announce(r *release) {
-	deploy := oracle.Deploy{Release: r.name, Bad: r.flaw != sound, Reach: d.reach, Undoes: d.fleet.undoes()}
+	deploy := oracle.Deploy{Release: r.name, Bad: r.flaw != noFlaw, Reach: d.reach, Undoes: d.fleet.undoes()}
 	if deploy.Bad {
 		deploy.Reach = max(1, d.reach)
 	}
@@ -74,12 +74,13 @@ func (d *drill) background(h *host, args ...string) *harness.Process {
 	return d.spawn(h, "deploy", "gossip", args...)
 }
 
-// begin starts the command that deploys a release to all hosts. service update has none.
-func (d *drill) begin(r *release) *harness.Process {
+// startDeploy starts the command that deploys a release to all hosts. service update has none.
+func (d *drill) startDeploy(r *release) *harness.Process {
 	d.announce(r)
 	if d.fleet.way.usesTerraform() {
 		return d.apply(r)
 	}
+
 	var flags []string
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		flags = append(flags, o.flag)
@@ -94,12 +95,15 @@ func (d *drill) begin(r *release) *harness.Process {
 // deploy deploys a release in the way of the fleet, and reports whether that has succeeded.
 func (d *drill) deploy(r *release) bool {
 	if d.fleet.way != byUpdate {
-		return d.conclude(d.begin(r))
+		return d.awaitDeploy(d.startDeploy(r))
 	}
+
+	// With service update, the operator goes from host to host, and stops at the first failure.
 	d.announce(r)
 	report := oracle.Report{Succeeded: true}
 	for _, h := range d.webs() {
-		if locked(d, func() bool { return h.app.release == r }) {
+		upToDate := locked(d, func() bool { return h.app.release == r })
+		if upToDate {
 			continue
 		}
 		p := d.background(h, append(d.updateArgs(), d.stage.Path("install-web"), r.name)...)
@@ -109,7 +113,7 @@ func (d *drill) deploy(r *release) bool {
 			break
 		}
 	}
-	d.judge(d.oracle.Deployed(report, time.Now()))
+	d.failOn(d.oracle.Deployed(report, time.Now()))
 	return report.Succeeded
 }
 
@@ -118,8 +122,10 @@ func (d *drill) wait(p *harness.Process) int {
 	select {
 	case <-p.Done():
 	case <-time.After(deployLimit):
-		d.stuck(d.operator, "has a deploy that does not end:\n%s", harness.LastLines(p.Log(), 12))
+		d.failStuck(d.operator, "has a deploy that does not end:\n%s", harness.LastLines(p.Log(), 12))
 	}
+
+	// Print the end of the output, without Terraform's progress lines.
 	lines := slices.DeleteFunc(strings.Split(p.Log(), "\n"), func(line string) bool {
 		return strings.TrimSpace(line) == "" || strings.Contains(line, ": Still ")
 	})
@@ -127,10 +133,10 @@ func (d *drill) wait(p *harness.Process) int {
 	return p.Code()
 }
 
-// conclude shows the oracle the result of a command, and reports whether it has succeeded.
-func (d *drill) conclude(p *harness.Process) bool {
+// awaitDeploy shows the oracle the result of a command, and reports whether it has succeeded.
+func (d *drill) awaitDeploy(p *harness.Process) bool {
 	report := oracle.Report{Succeeded: d.wait(p) == 0, Output: p.Log()}
-	d.judge(d.oracle.Deployed(d.withStatus(report), time.Now()))
+	d.failOn(d.oracle.Deployed(d.withStatus(report), time.Now()))
 	return report.Succeeded
 }
 
@@ -166,7 +172,8 @@ func (s rolloutStatus) unfinished() bool {
 
 // withStatus adds what the status of the rollout reports.
 func (d *drill) withStatus(r oracle.Report) oracle.Report {
-	switch s := d.status(); {
+	s := d.status()
+	switch {
 	case s.State == "promoted" && r.Succeeded:
 		r.Updated = s.inPhase("updated")
 	case s.State == "rolled-back":
@@ -187,7 +194,7 @@ func (d *drill) abort() {
 			report.Returned = append(report.Returned, h.id)
 		}
 	}
-	d.judge(d.oracle.Deployed(report, time.Now()))
+	d.failOn(d.oracle.Deployed(report, time.Now()))
 }
 
 // resume continues a deploy that has stopped, and reports whether it has succeeded then.
@@ -196,19 +203,26 @@ func (d *drill) resume(r *release) bool {
 		return d.deploy(r)
 	}
 	d.announce(r)
-	if !d.conclude(d.background(d.operator, "rollout", "resume", d.fleet.key())) {
+	p := d.background(d.operator, "rollout", "resume", d.fleet.key())
+	if !d.awaitDeploy(p) {
 		return false
 	}
-	return d.fleet.way != byEntry || d.deploy(r) // Terraform accepts the result
+	if d.fleet.way == byEntry {
+		return d.deploy(r) // another apply, in which Terraform accepts the result
+	}
+	return true
 }
 
-// until waits for a moment in a deploy.
+// until waits until reached reports that the deploy p has come to the described moment. If the
+// deploy ends before that, the drill fails.
 func (d *drill) until(p *harness.Process, moment string, reached func() bool) {
-	for limit := time.Now().Add(deployLimit); !reached(); time.Sleep(200 * time.Millisecond) {
+	limit := time.Now().Add(deployLimit)
+	for !reached() {
 		if !p.Running() || time.Now().After(limit) {
-			d.conclude(p)
-			d.stuck(d.operator, "has a deploy that ends before %s", moment)
+			d.awaitDeploy(p)
+			d.failStuck(d.operator, "has a deploy that ends before %s", moment)
 		}
+		time.Sleep(200 * time.Millisecond)
 	}
 	d.step(nil, "# %s", moment)
 }
@@ -236,7 +250,8 @@ const providerConfig = `terraform {
 }
 `
 
-// terraformConfig returns the resources that deploy a release.
+// terraformConfig returns the Terraform code that deploys a release: a call of the module
+// rolling-deploy, or a gossip_entry with a rollout.
 func (d *drill) terraformConfig(r *release) string {
 	if d.fleet.way == byModule {
 		var waves []string
@@ -253,12 +268,13 @@ func (d *drill) terraformConfig(r *release) string {
 		}
 		return config + "}\n"
 	}
+
 	config := fmt.Sprintf("resource \"gossip_entry\" \"release\" {\n  key = %q\n  value = %q\n  rollout {\n", d.fleet.key(), r.name)
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		config += "    " + o.argument + "\n"
 	}
 	config += "  }\n}\n"
-	if !d.imported {
+	if !d.imported { // the set-up has written the key without Terraform
 		config += fmt.Sprintf("import {\n  to = gossip_entry.release\n  id = %q\n}\n", d.fleet.key())
 	}
 	return config
@@ -268,22 +284,25 @@ func (d *drill) terraformConfig(r *release) string {
 func (d *drill) apply(r *release) *harness.Process {
 	config := d.terraformConfig(r)
 	d.step(d.operator, "write main.tf:\n%s", config)
+
 	if d.terraform == nil {
 		var err error
 		d.terraform, err = d.stage.Terraform(providerConfig + config)
 		d.must(err)
 		if d.fleet.way == byModule {
-			d.must(os.CopyFS(filepath.Join(d.terraform.Dir, "rolling-deploy"), os.DirFS(filepath.Join(d.modules, "rolling-deploy"))))
+			module := os.DirFS(filepath.Join(d.modules, "rolling-deploy"))
+			d.must(os.CopyFS(filepath.Join(d.terraform.Dir, "rolling-deploy"), module))
 		}
 		if p := d.startTerraform("init"); p.Code() != 0 {
 			d.must(fmt.Errorf("terraform init: %s", p.Log()))
 		}
 	}
+
 	d.write("terraform/main.tf", providerConfig+config)
 	return d.startTerraform("apply", "-auto-approve")
 }
 
 func (d *drill) startTerraform(args ...string) *harness.Process {
 	d.step(d.operator, "terraform %s", strings.Join(args, " "))
-	return d.spawn(d.operator, "terraform", d.system("env"), d.terraform.Command(args...)...)
+	return d.spawn(d.operator, "terraform", d.systemProgram("env"), d.terraform.Command(args...)...)
 }

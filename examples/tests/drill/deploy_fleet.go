@@ -29,33 +29,33 @@ const (
 func (w way) usesKey() bool       { return w == byDeploy || w == byRollout || w == byEntry }
 func (w way) usesTerraform() bool { return w == byEntry || w == byModule }
 
-// deployFleet is the untidiness that matters to deploys. It is empty in other drills.
+// deployFleet has the traits of a fleet that matter to deploys. It is empty in other drills.
 type deployFleet struct {
-	way         way
-	protected   bool // the key of the release
-	api         bool // each host has a second service
-	standby     bool // each host has db, which is critical except on the primary
-	green       bool // each host has a second instance of web, which is stopped
-	newID       bool // the web server registers itself, with a new ID at each start
-	nodeWarns   bool
-	checkWarns  bool          // a failure of the check of web is a warning
-	interval    time.Duration // of all checks
-	slowHandler bool
-	noHandler   bool // on the first host
-	sudo        bool // the agent is not root, and its handler uses sudo
-	stubborn    bool // the handler ignores SIGTERM
-	nested      bool // the entry handler calls service update
-	staging     bool // the third host has another role, and the same handler
-	autoscaling bool // hosts get no traffic until their handlers are done
-	sticky      bool
-	longRequest time.Duration
-	busy        bool // enough requests to judge the errors of one host
-	keepAlive   bool // clients keep their connections
-	failover    bool // to a second site
+	way            way
+	protected      bool          // the key of the release is protected
+	api            bool          // each host has a second service
+	standby        bool          // each host has db, which is critical except on the primary
+	green          bool          // each host has a second instance of web, which is stopped
+	newID          bool          // the web server registers itself, with a new ID at each start
+	nodeWarns      bool          // the check of the node warns from the start
+	checkWarns     bool          // a failure of the check of web is a warning
+	interval       time.Duration // of all checks
+	slowHandler    bool          // the download of a release takes 4 s
+	noHandler      bool          // the first host has no deploy handler
+	sudo           bool          // the agent is not root, and its handler uses sudo
+	ignoresSIGTERM bool          // the handler ignores SIGTERM
+	nested         bool          // the entry handler calls service update
+	staging        bool          // the third host has another role, and the same handler
+	autoscaling    bool          // hosts get no traffic until their handlers are done
+	sticky         bool          // the load balancer has sticky sessions
+	longRequest    time.Duration // one more user sends requests of this length; 0 means none
+	busy           bool          // enough requests to judge the errors of one host
+	keepAlive      bool          // clients keep their connections
+	failover       bool          // web fails over to a second site
 }
 
-// chooseDeployFleet adds the traits of deploys. The first seeds take the ways in their order, so that
-// the fixed seeds cover them.
+// chooseDeployFleet draws the traits of deploys, and adjusts the rest of the fleet to them. ways
+// are the ways to deploy that the procedure applies to.
 func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f.deployFleet = deployFleet{
@@ -75,11 +75,18 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 		sticky:      chance(10),
 		longRequest: pick(r, 0, 0, 0, 0, 4*time.Second, 4*time.Second, 20*time.Second),
 	}
-	if seed-1 < uint64(len(ways)) {
+
+	if seed >= 1 && seed <= uint64(len(ways)) {
+		// The first seeds take the ways in their order, so that the fixed seeds cover them.
 		f.way = ways[seed-1]
-	} else if newRandom(spec{procedure: "way", seed: seed}).IntN(2) == 0 && slices.Contains(ways, byDeploy) { // the recommended way gets most seeds
-		f.way = byDeploy
+	} else {
+		// The recommended way gets most of the other seeds.
+		recommended := newRandom(spec{procedure: "way", seed: seed}).IntN(2) == 0
+		if recommended && slices.Contains(ways, byDeploy) {
+			f.way = byDeploy
+		}
 	}
+
 	f.webs = pick(r, 2, 3, 3, 4)
 	if f.way == byModule {
 		f.webs = min(f.webs, 3) // one host in each wave
@@ -87,6 +94,8 @@ func chooseDeployFleet(r *rand.Rand, f *fleet, ways []way, seed uint64) {
 	if f.sticky || f.longRequest > 10*time.Second {
 		f.webs = 2 // each drain takes long
 	}
+
+	// Drills of deploys do not use these traits.
 	f.tokens = false
 	f.tls = false
 	f.bootWrites = false
@@ -102,6 +111,7 @@ func (f *fleet) reconcile() {
 		f.green = false
 		f.newID = false
 	}
+
 	f.nginx = f.nginx && !f.sticky && !f.busy
 	f.green = f.green && !f.newID
 	f.nested = f.nested && f.way.usesKey() && !f.newID
@@ -128,7 +138,7 @@ func (f deployFleet) traits() []trait {
 		{f.newID, "a new ID at each start"}, {f.nodeWarns, "a node check that warns"},
 		{f.checkWarns, "a check whose failure is a warning"}, {f.interval > 0, "checks every " + f.interval.String()},
 		{f.slowHandler, "slow handlers"}, {f.noHandler, "a host without a handler"}, {f.sudo, "sudo"},
-		{f.stubborn, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
+		{f.ignoresSIGTERM, "a handler that ignores SIGTERM"}, {f.nested, "a handler that calls service update"},
 		{f.keepAlive, "kept connections"},
 		{f.staging, "a host of another role"}, {f.sticky, "sticky sessions"},
 		{f.longRequest > 0, "requests of " + f.longRequest.String()}, {f.failover, "a failover rule"},
@@ -175,10 +185,10 @@ func (d *drill) writeScript(name, text string) string {
 // prepareDeploys creates what the hosts need before they boot.
 func (d *drill) prepareDeploys() {
 	d.apps.releases = map[string]*release{}
-	d.original = d.newRelease(sound)
+	d.original = d.newRelease(noFlaw)
 	d.oracle.Manages(d.fleet.key(), d.original.name)
 	script := installScript
-	if d.fleet.stubborn {
+	if d.fleet.ignoresSIGTERM {
 		script = "trap '' TERM\n" + script
 	}
 	install := d.writeScript("install-web", script)
@@ -225,16 +235,22 @@ func (d *drill) writeHandler(h *host) string {
 	if d.fleet.sudo {
 		command = append([]string{"sudo"}, command...)
 	}
-	if d.fleet.way == byModule {
+	switch d.fleet.way {
+	case byModule:
 		script = eventScript
-	} else if d.fleet.way == byDeploy {
+	case byDeploy:
 		script = deployScript
 	}
-	// While the fleet is set up, there is no traffic to protect.
-	if d.fleet.way == byModule || d.fleet.nested && d.balancer.proxy != nil {
-		command = append(append([]string{d.stage.Program("gossip")}, d.updateArgs()...), command...)
+
+	// The handler of rolling-deploy installs through service update. A nested entry handler does so
+	// only once the load balancer runs: while the fleet is set up, there is no traffic to protect.
+	nested := d.fleet.nested && d.balancer.proxy != nil
+	if d.fleet.way == byModule || nested {
+		command = slices.Concat([]string{d.stage.Program("gossip")}, d.updateArgs(), command)
 	}
-	return d.writeScript(h.id+"/deploy", strings.NewReplacer("INSTALL", strings.Join(command, " "), "DIR/", d.path(h, "")+"/").Replace(script))
+
+	fill := strings.NewReplacer("INSTALL", strings.Join(command, " "), "DIR/", d.path(h, "")+"/")
+	return d.writeScript(h.id+"/deploy", fill.Replace(script))
 }
 
 func (d *drill) httpCheck(name, url string) map[string]any {
@@ -253,7 +269,7 @@ func (d *drill) instanceID(h *host) string {
 
 func (d *drill) webService(h *host) map[string]any {
 	health := d.httpCheck("health", webAddr+"/health")
-	if d.fleet.checkWarns && !d.fleet.newID { // the network cannot register a script
+	if d.fleet.checkWarns && !d.fleet.newID { // a script check cannot be registered through the HTTP API
 		delete(health, "http")
 		health["args"] = []string{"sh", "-c", "curl -sf http://" + webAddr + "/health || exit 1"}
 	}
@@ -266,7 +282,8 @@ func (d *drill) webService(h *host) map[string]any {
 	}
 }
 
-// register registers a web server that does so itself.
+// register registers the web server of a host with its agent, in a fleet whose servers register
+// themselves.
 func (d *drill) register(h *host) {
 	if d.fleet.newID && h.app != nil {
 		// If the agent is down or refuses, the oracle misses the instance.
@@ -278,50 +295,51 @@ func (d *drill) register(h *host) {
 func (d *drill) configureDeploys(h *host, config map[string]any) {
 	f := d.fleet
 	services := []any{}
-	if !f.newID {
+	if !f.newID { // otherwise the web server registers itself
 		services = append(services, d.webService(h))
 	}
-	for _, s := range []struct {
-		set             bool
-		id, name, check string
-		port            int
-		url             string
-	}{
-		{f.api, "api", "api", "api", 9000, managerAddr + "/api"},
-		{f.standby, "db", "db", "role", 9000, managerAddr + "/role"},
-		{f.green, "web-green", "web", "green", 8081, "127.0.0.1:8081/health"},
-	} {
-		if s.set {
-			services = append(services, map[string]any{
-				"id":    s.id,
-				"name":  s.name,
-				"port":  s.port,
-				"check": d.httpCheck(s.check, s.url),
-			})
-		}
+	addService := func(id, name string, port int, check map[string]any) {
+		services = append(services, map[string]any{"id": id, "name": name, "port": port, "check": check})
 	}
+	if f.api {
+		addService("api", "api", 9000, d.httpCheck("api", managerAddr+"/api"))
+	}
+	if f.standby {
+		addService("db", "db", 9000, d.httpCheck("role", managerAddr+"/role"))
+	}
+	if f.green {
+		addService("web-green", "web", 8081, d.httpCheck("green", "127.0.0.1:8081/health"))
+	}
+
 	tags := map[string]string{"role": "web", "wave": d.waveOf(h)}
 	if d.isStaging(h) {
 		tags["role"] = "staging"
 	}
-	config["services"], config["check"], config["tags"] = services, d.httpCheck("disk", managerAddr+"/disk"), tags
-	if f.autoscaling && d.offers("-await-entry-handlers", "agent") {
+	config["services"] = services
+	config["check"] = d.httpCheck("disk", managerAddr+"/disk")
+	config["tags"] = tags
+	if f.autoscaling && d.helpMentions("-await-entry-handlers", "agent") {
 		config["await_entry_handlers"] = true
 	}
+
+	// Add the deploy handler to the entry handler that all hosts have. service update needs none.
 	switch {
 	case !d.hasHandler(h):
+		// This host is in the other site, or is meant to lack the deploy handler.
 	case f.way.usesKey():
 		config["event_handlers"] = []string{handler, "entry:" + d.fleet.key() + "=" + d.writeHandler(h)}
 	case f.way == byModule:
 		config["event_handlers"] = []string{
-			handler, "user:deploy=" + d.writeHandler(h), "query:release=cat " + d.write(h.id+"/RELEASE", d.original.name),
+			handler,
+			"user:deploy=" + d.writeHandler(h),
+			"query:release=cat " + d.write(h.id+"/RELEASE", d.original.name),
 		}
 	}
 }
 
-// offers reports whether the help of a command has a word. With the programs of an earlier release,
-// the operator goes without a safeguard that they lack, and the drill shows the harm.
-func (d *drill) offers(word string, command ...string) bool {
+// helpMentions reports whether the help of a command has a word. With the programs of an earlier
+// version, the operator goes without a safeguard that they lack, and the drill shows the harm.
+func (d *drill) helpMentions(word string, command ...string) bool {
 	r, err := d.stage.Run(context.Background(), nil, "gossip", append(command, "-help")...)
 	d.must(err)
 	return strings.Contains(r.Stdout+r.Stderr, word)
@@ -332,7 +350,7 @@ func (d *drill) storeRelease() {
 	d.operator = d.pick(d.members(d.prod))
 	if d.fleet.way.usesKey() {
 		args := []string{"kv", "put", "-wait=30s"}
-		if d.fleet.protected && d.offers("-protect", "kv", "put") {
+		if d.fleet.protected && d.helpMentions("-protect", "kv", "put") {
 			args = append(args, "-protect")
 		}
 		d.gossip(d.edge, append(args, d.fleet.key(), d.original.name)...)
@@ -355,7 +373,7 @@ func (d *drill) awaitWebs() {
 
 // goLive lets handlers restart the web servers from now on.
 func (d *drill) goLive() {
-	d.change(func() { d.apps.live = true })
+	d.updateApps(func() { d.apps.live = true })
 	if d.fleet.nested {
 		for _, h := range d.webs() {
 			d.writeHandler(h)
@@ -368,20 +386,27 @@ func (d *drill) goLive() {
 func (d *drill) followRelease(h *host) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	client := h.ns.client()
-	index := ""
 	client.Timeout = 0
+	index := ""
+
 	stopAsking := every(requestInterval, func() {
 		url := "http://" + httpAddr + "/v1/kv/" + d.fleet.key() + "?raw&wait=10m&index=" + cmp.Or(index, "0")
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		d.must(err)
-		if resp, err := client.Do(req); err == nil {
-			defer resp.Body.Close()
-			if value, err := io.ReadAll(resp.Body); err == nil {
-				index = resp.Header.Get("X-Consul-Index")
-				d.oracle.Followed(h.id, string(value))
-			}
+		resp, err := client.Do(req)
+		if err != nil {
+			return
 		}
+		defer resp.Body.Close()
+
+		value, err := io.ReadAll(resp.Body)
+		if err != nil {
+			return
+		}
+		index = resp.Header.Get("X-Consul-Index")
+		d.oracle.Followed(h.id, string(value))
 	})
+
 	return func() {
 		cancel()
 		stopAsking()
@@ -395,6 +420,6 @@ func (d *drill) checkStored() {
 		if err != nil || status != http.StatusOK {
 			value = oracle.Deleted
 		}
-		d.judge(d.oracle.Stored(h.id, value))
+		d.failOn(d.oracle.Stored(h.id, value))
 	}
 }

@@ -37,30 +37,35 @@ type drill struct {
 	values    int          // written so far
 
 	modules string // the directory with rolling-deploy
-	// earlierBin is the directory with the programs of earlierRelease.
+	// earlierBin is the directory with the programs of earlierVersion.
 	earlierBin string
 	apps       apps
 	sites
 	deployer
 
-	// correct undoes the mistake that the operator has made, if there is one.
-	correct func()
-	stops   []string // the remedies so far
+	// undoMistake undoes the mistake that the operator has made, if there is one.
+	undoMistake func()
+	remedies    []string // the remedies that the operator has applied so far
 
 	output sync.Mutex
 }
 
+// newRandom returns a source of random numbers that depends only on the procedure and the seed.
 func newRandom(s spec) *rand.Rand {
 	name := fnv.New64a()
 	_, _ = name.Write([]byte(s.procedure))
 	return rand.New(rand.NewPCG(s.seed, name.Sum64()))
 }
 
+// runInside runs one drill, in the process that has its own namespaces: it chooses a fleet, sets it
+// up, runs the procedure, and exits with the verdict. A twin, which compares gossip with fixed
+// addresses, has other steps.
 func runInside(stage *harness.Stage, o options, s spec) {
 	if isTwin(s.procedure) {
 		runTwin(stage, s)
 		return
 	}
+
 	p, _ := findProcedure(s.procedure)
 	d := &drill{
 		stage:      stage,
@@ -70,24 +75,29 @@ func runInside(stage *harness.Stage, o options, s spec) {
 		seed:       s.seed,
 		modules:    o.modules,
 		earlierBin: o.earlier,
+		long:       s.watch >= longWatch,
 	}
-	d.long = s.watch >= longWatch
 	d.fleet = chooseFleet(d.random, p, s.seed)
-	d.fleet.invited = d.fleet.invited && d.offers("invite")
-	if d.fleet.way == byDeploy && !d.offers("-undo", "deploy") {
+
+	// The programs under test may be of an earlier version, without invitations or gossip deploy.
+	d.fleet.invited = d.fleet.invited && d.helpMentions("invite")
+	if d.fleet.way == byDeploy && !d.helpMentions("-undo", "deploy") {
 		d.fleet.way = byRollout
 	}
 	fmt.Printf("  Procedure: %s.\n  Fleet: %s.\n", p.title, d.fleet)
+
 	var err error
 	d.network, err = newNetwork(stage)
 	d.must(err)
 	d.setUp()
+
 	d.step(nil, "# the procedure begins")
 	p.run(d)
 	d.finish(s.watch)
+
 	verdict := "worked"
-	if len(d.stops) > 0 {
-		verdict = "stopped; remedies: " + strings.Join(d.stops, ", ")
+	if len(d.remedies) > 0 {
+		verdict = "stopped; remedies: " + strings.Join(d.remedies, ", ")
 	}
 	d.exit(0, verdict)
 }
@@ -106,13 +116,13 @@ func (d *drill) step(h *host, format string, args ...any) {
 }
 
 func (d *drill) exit(code int, verdict string) {
-	d.output.Lock() // for good: no step follows the verdict
+	d.output.Lock() // never unlocked, so that no step follows the verdict
 	fmt.Fprintln(os.Stderr, verdict)
 	os.Exit(code)
 }
 
-// judge ends the drill if the oracle has found harm.
-func (d *drill) judge(f *oracle.Finding) {
+// failOn ends the drill if the oracle has found harm.
+func (d *drill) failOn(f *oracle.Finding) {
 	if f != nil {
 		load, _ := os.ReadFile("/proc/loadavg")
 		d.step(nil, "# %s\n# load of the machine: %s", f, load)
@@ -120,9 +130,9 @@ func (d *drill) judge(f *oracle.Finding) {
 	}
 }
 
-// stuck ends the drill because the procedure can neither go on nor has a remedy.
-func (d *drill) stuck(h *host, format string, args ...any) {
-	d.judge(&oracle.Finding{Kind: oracle.Stuck, Host: h.id, Text: fmt.Sprintf(format, args...)})
+// failStuck ends the drill because the procedure can neither go on nor has a remedy.
+func (d *drill) failStuck(h *host, format string, args ...any) {
+	d.failOn(&oracle.Finding{Kind: oracle.Stuck, Host: h.id, Text: fmt.Sprintf(format, args...)})
 }
 
 // must ends the drill after an error of the drill itself, or of the machine.
@@ -135,8 +145,9 @@ func (d *drill) must(err error) {
 // chance reports true in one of n cases.
 func (d *drill) chance(n int) bool { return d.random.IntN(n) == 0 }
 
-// sometimes is like chance, but false for the first seed: the fixed drill takes the hardest case.
-func (d *drill) sometimes(n int) bool { return d.chance(n) && d.seed != 1 }
+// chanceUnlessFixed is like chance, but false for the first seed: the fixed drill takes the hardest
+// case.
+func (d *drill) chanceUnlessFixed(n int) bool { return d.chance(n) && d.seed != 1 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
@@ -148,6 +159,7 @@ func (d *drill) shuffled(hosts []*host) []*host {
 	return hosts
 }
 
+// without returns a copy of all that lacks the others.
 func without[T comparable](all []T, others ...T) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return slices.Contains(others, v) })
 }

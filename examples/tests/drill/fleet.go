@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ const (
 	mixed      storage = "a persistent data_dir on every second host" // only for a fleet
 )
 
+// seedForm is the way in which retry_join names the seeds.
 type seedForm string
 
 const (
@@ -29,21 +31,22 @@ const (
 	byCommand seedForm = "exec="
 )
 
-// fleet is the untidiness of a drill.
+// fleet describes the hosts of a drill and the habits of their operator. A procedure must also work
+// on an untidy fleet, such as one without disks, so the seed of the drill chooses these traits.
 type fleet struct {
-	webs             int // hosts with the service web; edge is one more host
-	named, keyed     bool
+	webs             int  // hosts with the service web; edge is one more host
+	named, keyed     bool // the cluster has a name; it has a gossip key
 	keyInSettings    bool // encrypt_key instead of keyring_file
 	invited          bool // hosts are set up by gossip init and gossip join
 	oneSeed          bool // the founder is the only seed
-	earlier          bool // the fleet starts with the programs of an earlier release
+	earlier          bool // the fleet starts with the programs of an earlier version
 	seeds            seedForm
 	leaveOnTerminate bool
 	storage          storage
 	nginx            bool // instead of HAProxy
 	tokens, tls      bool
 	bootWrites       bool          // boot scripts write on all hosts at once
-	writes, newHosts int           // still to come at the worst moments
+	writes, newHosts int           // how many of each are still to come in the middle of the procedure
 	pace             time.Duration // between two hosts of a roll: none for a script
 	careless         bool          // the operator forgets a step or takes a wrong key, if the procedure has one
 	shares           bool          // enough requests to judge the share of each host
@@ -57,6 +60,7 @@ type trait struct {
 	text string
 }
 
+// chooseFleet draws the traits of a fleet, and adjusts them to what the procedure requires.
 func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
 	f := fleet{
@@ -76,26 +80,35 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 		careless:         chance(2),
 		pace:             pick(r, 0, 5*time.Second),
 	}
+
 	if p.ways != nil {
 		chooseDeployFleet(r, &f, p.ways, seed)
 	}
 	if p.losesHosts() {
 		chooseLossFleet(r, &f, seed)
 	}
+
+	// Prepare a second candidate: the same fleet in the recommended set-up, with an invitation.
 	recommended := f
 	invited(&recommended)
 	if p.require != nil {
 		p.require(&f)
 		p.require(&recommended)
 	}
+
+	// Three of four seeds take that one, unless the procedure has removed a part of the set-up.
 	// The choice has its own source, so that the other choices of a seed stay as they are.
-	otherWay := newRandom(spec{procedure: p.name + " set-up", seed: seed}).IntN(4) == 0
-	if !otherWay && recommended.invited && recommended.named && recommended.keyed {
+	byHand := newRandom(spec{procedure: p.name + " set-up", seed: seed}).IntN(4) == 0
+	fitsProcedure := recommended.invited && recommended.named && recommended.keyed
+	if !byHand && fitsProcedure {
 		f = recommended
 	}
+
 	if f.shares { // so that the fixed seeds cover both load balancers
 		f.nginx = seed%2 == 0
 	}
+	// Some busy fleets have clients that keep their connections, and the first fixed seed always
+	// has.
 	f.keepAlive = f.busy && (f.careless || seed == 1)
 	f.reconcile()
 	// Without a name or key, stores that were written to before they met need not merge.
@@ -107,16 +120,17 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 func (f fleet) keepsData() bool { return f.storage == persistent || f.storage == mixed }
 
 // usesInit reports whether gossip-lbsync init sets up the load balancer, and nothing is edited.
-func (f fleet) usesInit() bool { return f.invited && !f.sticky && !f.keeps }
+func (f fleet) usesInit() bool { return f.invited && !f.sticky && !f.keepWhileUp }
 
 func (f fleet) String() string {
 	parts := []string{fmt.Sprintf("edge and %d web hosts", f.webs), "seeds by " + string(f.seeds), string(f.storage)}
-	for _, trait := range append([]trait{
+	general := []trait{
 		{f.invited, "an invitation"}, {f.oneSeed, "the founder as the only seed"}, {f.earlier, "an earlier release"},
 		{f.named, "a name"}, {f.keyed, "a key"}, {!f.named && !f.keyed, "no name or key"},
 		{f.leaveOnTerminate, "leave_on_terminate"}, {f.nginx, "nginx"}, {!f.nginx, "HAProxy"},
 		{f.usesInit(), "gossip-lbsync init"}, {f.tokens, "tokens"}, {f.tls, "TLS"},
-	}, append(f.traits(), f.lossTraits()...)...) {
+	}
+	for _, trait := range slices.Concat(general, f.traits(), f.lossTraits()) {
 		if trait.set {
 			parts = append(parts, trait.text)
 		}
@@ -196,9 +210,11 @@ func (d *drill) publishSeeds(c *cluster, seeds ...*host) {
 		names = append(names, h.name+"."+zone)
 		d.network.setRecords(h.name+"."+zone, h.addr)
 	}
+
 	list := addrs
 	switch d.fleet.seeds {
 	case byAddress:
+		// retry_join has the addresses themselves, so there is nothing to publish.
 	case byName:
 		list = []string{"seeds." + zone}
 		d.network.setRecords("seeds."+zone, addrs...)
@@ -214,26 +230,27 @@ func (d *drill) publishSeeds(c *cluster, seeds ...*host) {
 	}
 }
 
-// found starts the new hosts of a cluster, of which the first two are seeds, and writes its entries.
-// All clusters have app/db and app/flag, so that mixed stores overwrite each other.
-func (d *drill) found(c *cluster, hosts ...*host) {
+// foundCluster starts the new hosts of a cluster, of which the first two are seeds, and writes its
+// entries. All clusters have app/db and app/flag, so that mixed stores overwrite each other.
+func (d *drill) foundCluster(c *cluster, hosts ...*host) {
 	if d.fleet.oneSeed {
 		d.publishSeeds(c, hosts[0])
 	} else {
 		d.publishSeeds(c, hosts[:min(2, len(hosts))]...)
 	}
-	for i, group := range [][]*host{c.seeds, without(hosts, c.seeds...)} {
-		d.boot(group...)
-		if i == 0 && d.fleet.invited && hosts[0].storage != persistent { // its start has removed the founder's mark
-			d.gossip(hosts[0], "cluster", "found")
-		}
-		for _, h := range group {
-			if d.fleet.bootWrites {
-				d.tryWrite(h, "app/boot-"+h.id, d.newValue(c))
-			}
-		}
+
+	d.boot(c.seeds...)
+	// On a host without a persistent disk, the start has removed the founder's mark.
+	if d.fleet.invited && hosts[0].storage != persistent {
+		d.gossip(hosts[0], "cluster", "found")
 	}
-	d.await(hosts...)
+	d.writeAtBoot(c, c.seeds)
+
+	others := without(hosts, c.seeds...)
+	d.boot(others...)
+	d.writeAtBoot(c, others)
+
+	d.awaitReady(hosts...)
 	for _, key := range []string{"app/db", "app/flag", "app/old", "app/only-" + c.id} {
 		d.put(hosts[0], key)
 	}
@@ -241,6 +258,17 @@ func (d *drill) found(c *cluster, hosts ...*host) {
 	if d.fleet.invited {
 		d.gossip(hosts[0], "kv", "verify", "-wait=10s")
 		c.founded.Store(true)
+	}
+}
+
+// writeAtBoot writes an entry on each host that has just booted, if the fleet has such boot
+// scripts.
+func (d *drill) writeAtBoot(c *cluster, hosts []*host) {
+	if !d.fleet.bootWrites {
+		return
+	}
+	for _, h := range hosts {
+		d.tryWrite(h, "app/boot-"+h.id, d.newValue(c))
 	}
 }
 
@@ -252,20 +280,23 @@ func (d *drill) setUp() {
 	if deploys {
 		d.prepareDeploys()
 	}
+
 	hosts := d.newHosts(d.prod, d.fleet.webs)
 	d.edge = d.newHost(d.prod, "edge")
 	d.edge.web = false
-	if d.fleet.overlap {
+	if d.fleet.overlap { // both sites have the same private addresses, so edge needs a second one
 		d.edge.wan = "10.1.0.2"
 	}
 	d.apps.primary = hosts[0]
-	d.found(d.prod, append(hosts, d.edge)...)
+	d.foundCluster(d.prod, append(hosts, d.edge)...)
+
 	if deploys {
 		d.storeRelease()
 	}
 	if d.fleet.losses {
 		d.prepareLosses()
 	}
+
 	d.installBalancer()
 	d.settle()
 	if d.fleet.losses {

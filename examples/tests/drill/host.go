@@ -24,26 +24,26 @@ const commandLimit = time.Minute
 type host struct {
 	id         string // stays when the name changes
 	name, addr string
-	lan, wan   string // its own switch and its address for other sites, if sites have equal addresses
+	lan, wan   string // if sites have equal addresses: its switch, and its address for other sites
 	cluster    *cluster
 	storage    storage
-	web        bool
+	web        bool     // it has the service web
 	settings   settings // as in its files
-	on         bool
-	bin        string // the directory with its programs, if they are of an earlier release
+	on         bool     // it has power
+	bin        string   // the directory with its programs, if they are of an earlier version
 	// arriving is set while the host may still have the entries of another cluster.
 	arriving bool
 
 	ns     *namespace
-	agent  *harness.Process
+	agent  *harness.Process // nil while the agent is meant to be stopped
 	server *harness.Process
-	app    *app // instead of server, in a fleet with deploys
-	starts int
-	boots  int
+	app    *app   // instead of server, in a fleet with deploys
+	starts int    // programs started so far; numbers their logs
+	boots  int    // how often it got power
 	shown  string // the settings in the last step
 
 	stopWatching func()
-	looking      sync.Mutex // orders the looks at the agent, and guards handled
+	polling      sync.Mutex // serializes the polls of the agent, and guards handled
 	handled      int        // lines of the handler's file that the oracle has
 }
 
@@ -71,7 +71,10 @@ func (d *drill) newAddress() string {
 func (d *drill) newHost(c *cluster, id string) *host {
 	h := &host{id: id, name: id, addr: d.newAddress(), cluster: c, storage: d.fleet.storage, web: true}
 	if h.storage == mixed {
-		h.storage = []storage{persistent, emptyDir}[(len(d.hosts)+d.fleet.webs)%2]
+		h.storage = persistent
+		if (len(d.hosts)+d.fleet.webs)%2 == 1 {
+			h.storage = emptyDir
+		}
 	}
 	if d.fleet.earlier {
 		h.bin = d.earlierBin
@@ -104,46 +107,23 @@ func (d *drill) read(path string) string {
 	return string(text)
 }
 
-// configure writes the settings of a host. All others keep their defaults.
+// configure writes the files of a host: the settings s, and the services and handlers that the
+// fleet gives it. All other settings keep their defaults.
 func (d *drill) configure(h *host, s settings) {
+	// In a fleet with invitations, the first host creates the cluster, and the others join it.
 	if d.fleet.invited && s.invitation == "" {
 		s = d.initCluster(h)
 	} else if s.invitation != "" {
 		d.joinCluster(h, s)
 	}
-	config := map[string]any{}
-	if s.seeds != s.invitedSeeds {
-		config["retry_join"] = json.RawMessage(s.seeds)
-	}
-	if s.name != "" && s.invitation == "" {
-		config["cluster"] = s.name
-	}
-	if s.keys != "" && s.invitation == "" {
-		var keys []string
-		d.must(json.Unmarshal([]byte(s.keys), &keys))
-		if d.fleet.keyInSettings {
-			config["encrypt_key"] = keys[0]
-		} else {
-			config["keyring_file"] = d.path(h, "keyring")
-		}
-		if !d.fleet.keyInSettings && s.keys != h.settings.keys {
-			d.write(h.id+"/keyring", s.keys)
-			d.step(h, "echo '%s' >keyring", s.keys)
-		}
-	}
-	if s.encryptMode != "" {
-		config["encrypt_mode"] = s.encryptMode
-	}
-	if s.adopt {
-		config["kv_conflict"] = "adopt"
-	}
-	if d.fleet.leaveOnTerminate {
-		config["leave_on_terminate"] = true
-	}
+
+	// Print the settings that procedures change as a step, if they are new.
+	config := d.clusterConfig(h, s)
 	if shown := toJSON(config); shown != h.shown {
 		h.shown = shown
 		d.step(h, "set %s", shown)
 	}
+
 	config["data_dir"] = d.path(h, "data")
 	if h.storage == noDataDir {
 		config["data_dir"] = ""
@@ -167,6 +147,44 @@ func (d *drill) configure(h *host, s settings) {
 	h.settings = s
 }
 
+// clusterConfig returns the part of agent.json that follows from s. It leaves out what the
+// invitation provides. If the host has a keyring file and its keys change, it also writes that
+// file.
+func (d *drill) clusterConfig(h *host, s settings) map[string]any {
+	config := map[string]any{}
+	if s.seeds != s.invitedSeeds {
+		config["retry_join"] = json.RawMessage(s.seeds)
+	}
+	if s.name != "" && s.invitation == "" {
+		config["cluster"] = s.name
+	}
+
+	if s.keys != "" && s.invitation == "" {
+		var keys []string
+		d.must(json.Unmarshal([]byte(s.keys), &keys))
+		if d.fleet.keyInSettings {
+			config["encrypt_key"] = keys[0]
+		} else {
+			config["keyring_file"] = d.path(h, "keyring")
+			if s.keys != h.settings.keys {
+				d.write(h.id+"/keyring", s.keys)
+				d.step(h, "echo '%s' >keyring", s.keys)
+			}
+		}
+	}
+
+	if s.encryptMode != "" {
+		config["encrypt_mode"] = s.encryptMode
+	}
+	if s.adopt {
+		config["kv_conflict"] = "adopt"
+	}
+	if d.fleet.leaveOnTerminate {
+		config["leave_on_terminate"] = true
+	}
+	return config
+}
+
 // program returns the name or path under which a host has a program.
 func (h *host) program(name string) string {
 	if h.bin != "" && strings.HasPrefix(name, "gossip") {
@@ -185,8 +203,8 @@ func (d *drill) spawn(h *host, log, program string, args ...string) (p *harness.
 	return p
 }
 
-// system returns the path of a program that is not part of gossip.
-func (d *drill) system(name string) string {
+// systemProgram returns the path of a program that is not part of gossip.
+func (d *drill) systemProgram(name string) string {
 	path, err := harness.LookPath(name)
 	d.must(err)
 	return path
@@ -203,20 +221,27 @@ func (d *drill) powerOn(h *host) {
 	d.must(h.ns.setHostname(h.name))
 	h.on = true
 	h.boots++
+
 	if h.web && d.fleet.primary {
 		d.bootDatabase(h)
 	}
 	d.step(h, "power on as %s at %s, with %s", h.name, h.addr, h.storage)
-	if h.web && d.fleet.way != "" {
-		d.bootApp(h)
-	} else if h.web {
-		config := d.write(h.id+"/web.conf", strings.ReplaceAll(fmt.Sprintf(webConfig, h.id), "DIR", d.path(h, "")))
-		h.server = d.spawn(h, "web", d.system("nginx"), "-p", d.path(h, ""), "-c", config)
-		d.must(d.eventually(func() error {
-			_, _, err := h.ns.get(webAddr, "/")
-			return err
-		}))
+	if !h.web {
+		return
 	}
+
+	// A fleet with deploys has web servers that run releases. The others have a plain nginx.
+	if d.fleet.way != "" {
+		d.bootApp(h)
+		return
+	}
+	text := strings.ReplaceAll(fmt.Sprintf(webConfig, h.id), "DIR", d.path(h, ""))
+	config := d.write(h.id+"/web.conf", text)
+	h.server = d.spawn(h, "web", d.systemProgram("nginx"), "-p", d.path(h, ""), "-c", config)
+	d.must(d.eventually(func() error {
+		_, _, err := h.ns.get(webAddr, "/")
+		return err
+	}))
 }
 
 // boot powers hosts on, and starts their agents with the settings of their clusters.
@@ -237,13 +262,15 @@ func (d *drill) start(hosts ...*host) {
 		}
 		d.spawnAgent(h)
 	}
+
 	for _, h := range hosts {
-		if err := d.eventually(func() error {
+		err := d.eventually(func() error {
 			d.checkRunning(h)
 			_, _, err := h.ns.get(httpAddr, "/readyz")
 			return err
-		}); err != nil {
-			d.stuck(h, "does not answer: %v", err)
+		})
+		if err != nil {
+			d.failStuck(h, "does not answer: %v", err)
 		}
 		d.register(h)
 		d.watch(h)
@@ -260,7 +287,7 @@ func (d *drill) spawnAgent(h *host) {
 		args = append(args, unprivileged...)
 	}
 	args = slices.Concat(args, []string{d.stage.Program(h.program("gossip"))}, d.agentCommand(h))
-	h.agent = d.spawn(h, "agent", d.system("env"), args...)
+	h.agent = d.spawn(h, "agent", d.systemProgram("env"), args...)
 }
 
 func (d *drill) agentCommand(h *host) []string {
@@ -277,24 +304,26 @@ func (d *drill) newBoot(h *host) []string {
 	return []string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"`, id}
 }
 
-// supervise starts an agent again that has exited with that request. Any other exit ends the drill.
+// supervise restarts an agent that has exited and asks to be started again. Any other exit ends the
+// drill.
 func (d *drill) supervise(h *host) {
 	if h.agent.Running() {
 		return
 	}
-	if last := harness.LastLines(h.agent.Log(), 1); h.agent.Code() != 0 && strings.Contains(last, "start the agent again") {
+	last := harness.LastLines(h.agent.Log(), 1)
+	if h.agent.Code() != 0 && strings.Contains(last, "start the agent again") {
 		d.step(h, "# the agent has exited with %d: %s", h.agent.Code(), last)
 		h.stopWatching()
-		d.ended(h)
+		d.awaitExit(h)
 		d.start(h)
-		d.repaired("start again")
+		d.recordRemedy("start again")
 	}
 	d.checkRunning(h)
 }
 
 func (d *drill) checkRunning(h *host) {
 	if !h.agent.Running() {
-		d.stuck(h, "lost its agent, which exited with %d:\n%s", h.agent.Code(), harness.LastLines(h.agent.Log(), 5))
+		d.failStuck(h, "lost its agent, which exited with %d:\n%s", h.agent.Code(), harness.LastLines(h.agent.Log(), 5))
 	}
 }
 
@@ -320,7 +349,7 @@ func (d *drill) stop(hosts ...*host) {
 		d.must(h.agent.Signal(syscall.SIGTERM))
 	}
 	for _, h := range hosts {
-		d.ended(h)
+		d.awaitExit(h)
 	}
 }
 
@@ -328,14 +357,15 @@ func (d *drill) stop(hosts ...*host) {
 func (d *drill) leave(h *host) {
 	h.stopWatching()
 	d.gossip(h, "leave")
-	d.ended(h)
+	d.awaitExit(h)
 }
 
-func (d *drill) ended(h *host) {
+// awaitExit waits until the agent of a host has exited, and reports that to the oracle.
+func (d *drill) awaitExit(h *host) {
 	select {
 	case <-h.agent.Done():
 	case <-time.After(commandLimit):
-		d.stuck(h, "has an agent that does not exit")
+		d.failStuck(h, "has an agent that does not exit")
 	}
 	h.agent = nil
 	d.judgeHandler(h)
@@ -355,11 +385,13 @@ func (d *drill) restart(hosts ...*host) {
 func (d *drill) powerOff(hosts ...*host) {
 	for _, h := range hosts {
 		d.step(h, "power off")
+		// Report the loss to the oracle first, so that it excuses the requests that will fail.
 		if h.agent != nil {
 			h.stopWatching()
 			d.judgeHandler(h)
 			d.oracle.Broke(h.id, time.Now())
 		}
+
 		d.must(h.ns.disconnect())
 		h.on = false
 		if h.server != nil {
@@ -367,9 +399,11 @@ func (d *drill) powerOff(hosts ...*host) {
 		}
 		if h.agent != nil {
 			h.agent.Kill()
+			// The handler may have run since the report above. Report the loss again, so that the
+			// oracle allows the agent to repeat these runs, too.
 			d.judgeHandler(h)
-			d.oracle.Broke(h.id, time.Now()) // for the runs of the handler since the call above
-			d.ended(h)
+			d.oracle.Broke(h.id, time.Now())
+			d.awaitExit(h)
 		}
 	}
 }
@@ -383,7 +417,7 @@ func (d *drill) run(h *host, env []string, program string, args ...string) (r ha
 		return err
 	})
 	if ctx.Err() != nil {
-		d.stuck(h, "has a command that hangs: %v", err)
+		d.failStuck(h, "has a command that hangs: %v", err)
 	}
 	d.must(err)
 	return r
@@ -403,7 +437,7 @@ func (d *drill) try(h *host, args ...string) harness.Result {
 func (d *drill) gossip(h *host, args ...string) string {
 	r := d.try(h, args...)
 	if r.Code != 0 {
-		d.stuck(h, "cannot run `gossip %s`", strings.Join(args, " "))
+		d.failStuck(h, "cannot run `gossip %s`", strings.Join(args, " "))
 	}
 	return r.Stdout
 }

@@ -55,19 +55,21 @@ func (d *drill) seedOptions(c *cluster) (args []string) {
 	return args
 }
 
-// initCluster makes a host the founder of its cluster, and returns the settings of that.
+// initCluster makes a host the founder of its cluster, and returns the settings of the cluster.
 func (d *drill) initCluster(h *host) settings {
 	s := &h.cluster.settings
 	s.invitation = d.setUpHost(h, append([]string{"init", s.name}, d.seedOptions(h.cluster)...)...)
-	s.invitedSeeds, s.keys = s.seeds, d.readKeyring(h)
+	s.invitedSeeds = s.seeds
+	s.keys = d.readKeyring(h)
 	return *s
 }
 
 // joinCluster gives a host an invitation that it does not have yet.
 func (d *drill) joinCluster(h *host, s settings) {
-	switch had := h.settings; {
-	case had.invitation == s.invitation:
-	case had.invitation == "":
+	switch h.settings.invitation {
+	case s.invitation:
+	// The host has already joined with it.
+	case "":
 		d.setUpHost(h, "join", s.invitation)
 	default: // it comes from another cluster, or has missed a change of the key
 		d.setUpHost(h, "join", s.invitation, "-move")
@@ -90,7 +92,9 @@ func (d *drill) copySetup(source, clone *host) {
 	d.must(err)
 	for _, f := range files {
 		name := filepath.Join(configDir, f.Name())
-		d.write(filepath.Join(clone.id, name), strings.ReplaceAll(d.read(d.path(source, name)), d.path(source, ""), d.path(clone, "")))
+		text := d.read(d.path(source, name))
+		text = strings.ReplaceAll(text, d.path(source, ""), d.path(clone, ""))
+		d.write(filepath.Join(clone.id, name), text)
 	}
 	clone.settings = source.settings
 }
@@ -110,6 +114,7 @@ func (n *namespace) lookUpService(name string) []oracle.Lookup {
 	addrs, denied := n.resolve(name + ".service")
 	byDNS.Found = len(addrs) > 0
 	byDNS.Denied = denied
+
 	byHTTP := oracle.Lookup{Asked: time.Now(), What: "the service " + name}
 	var instances []json.RawMessage
 	err := n.getJSON("/v1/health/service/"+name, &instances)

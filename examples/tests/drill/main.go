@@ -57,24 +57,32 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.bin, "bin", "bin", "directory with gossip, gossip-lbsync and terraform-provider-gossip")
-	flag.StringVar(&o.earlier, "earlier", "", "directory with the programs to upgrade from (default: build "+earlierRelease+")")
+	flag.StringVar(&o.earlier, "earlier", "",
+		"directory with the programs to upgrade from (default: build "+earlierVersion+")")
 	flag.StringVar(&o.modules, "modules", "modules", "directory with the Terraform modules")
-	flag.StringVar(&o.procedure, "procedure", "", "run only this procedure, or those that match patterns such as 'loss-*,site-*': "+strings.Join(procedureNames(""), ", ")+
-		"; or compare with fixed addresses: twin:all, twin:pairs, twin:FAULT[+FAULT][@ROW]")
+	flag.StringVar(&o.procedure, "procedure", "",
+		"run only this procedure, or those that match patterns such as 'loss-*,site-*': "+
+			strings.Join(procedureNames(""), ", ")+
+			"; or compare with fixed addresses: twin:all, twin:pairs, twin:FAULT[+FAULT][@ROW]")
 	flag.Uint64Var(&o.seed, "seed", 0, "first seed; without -count and -time, the only one (default: from the clock)")
 	flag.IntVar(&o.count, "count", 0, "number of new drills")
 	flag.DurationVar(&o.duration, "time", 0, "start new drills for this time (default 10m without -seed, -count and -fixed)")
 	flag.DurationVar(&o.watch, "watch", shortWatch, "time to watch the fleet after the procedure")
 	flag.IntVar(&o.parallel, "parallel", maxParallel, "maximum number of drills at a time")
 	flag.BoolVar(&o.fixed, "fixed", false, "run the fixed seeds of each procedure")
-	flag.BoolVar(&o.long, "long", false, "run each procedure once, and watch the fleet for "+longWatch.String()+"; cuts last "+longCut.String())
+	flag.BoolVar(&o.long, "long", false,
+		"run each procedure once, and watch the fleet for "+longWatch.String()+"; cuts last "+longCut.String())
 	flag.BoolVar(&o.verbose, "v", false, "also print the steps of drills that pass")
 	inside := flag.String("inside", "", "internal: run one drill in this directory, in new namespaces")
 	flag.Parse()
-	if flag.NArg() > 0 || o.parallel < 1 || len(procedureNames(o.procedure)) == 0 && !isTwin(o.procedure) {
+
+	knownProcedure := len(procedureNames(o.procedure)) > 0 || isTwin(o.procedure)
+	if flag.NArg() > 0 || o.parallel < 1 || !knownProcedure {
 		flag.Usage()
 		os.Exit(2)
 	}
+
+	// runOne starts this program again for each drill, with -inside.
 	if *inside != "" {
 		runInside(&harness.Stage{Dir: *inside, Bin: o.bin}, o, spec{o.procedure, o.seed, o.watch})
 		return
@@ -85,9 +93,11 @@ func main() {
 	}
 }
 
-// specs returns the drills that the options select.
+// specs returns the drills that the options select: first those of -long and -fixed, and then
+// drills with consecutive seeds, until -count or -time is reached.
 func (o options) specs() iter.Seq[spec] {
 	names := procedureNames(o.procedure)
+	// Without a limit, -seed alone means one drill, and no seed means ten minutes.
 	if o.count == 0 && o.duration == 0 && !o.fixed {
 		if o.seed != 0 {
 			o.count = 1
@@ -101,16 +111,20 @@ func (o options) specs() iter.Seq[spec] {
 	if isTwin(o.procedure) {
 		return slices.Values(twinSpecs(o.procedure, o.seed, o.count))
 	}
+
 	var first []spec
 	for _, name := range names {
 		if o.long {
 			first = append(first, spec{name, o.seed, longWatch})
 		}
-		p, _ := findProcedure(name)
-		for seed := uint64(1); o.fixed && seed <= p.fixedSeeds(); seed++ {
-			first = append(first, spec{name, seed, o.watch})
+		if o.fixed {
+			p, _ := findProcedure(name)
+			for seed := uint64(1); seed <= p.fixedSeeds(); seed++ {
+				first = append(first, spec{name, seed, o.watch})
+			}
 		}
 	}
+
 	return func(yield func(spec) bool) {
 		start := time.Now()
 		for _, s := range first {
@@ -118,16 +132,27 @@ func (o options) specs() iter.Seq[spec] {
 				return
 			}
 		}
-		for n := 0; n < o.count || o.count == 0 && time.Since(start) < o.duration; n++ {
+
+		wantsMore := func(started int) bool {
+			if o.count != 0 {
+				return started < o.count
+			}
+			return time.Since(start) < o.duration
+		}
+		for n := 0; wantsMore(n); n++ {
+			if o.duration > 0 && time.Since(start) > o.duration {
+				return // -time also ends a run with -count
+			}
 			seed := o.seed + uint64(n)
-			if o.duration > 0 && time.Since(start) > o.duration || !yield(spec{names[seed%uint64(len(names))], seed, o.watch}) {
+			name := names[seed%uint64(len(names))]
+			if !yield(spec{name, seed, o.watch}) {
 				return
 			}
 		}
 	}
 }
 
-// supported returns why drills cannot run on this machine.
+// supported returns why drills cannot run on this machine, or nil if they can.
 func supported() error {
 	attributes, err := isolated()
 	if err != nil {
@@ -138,6 +163,7 @@ func supported() error {
 			return fmt.Errorf("%s is not installed; run `make deps`", program)
 		}
 	}
+
 	program, _ := harness.LookPath("ip")
 	probe := exec.Command(program, "link", "add", "name", "probe", "type", "veth")
 	probe.SysProcAttr = attributes
@@ -147,18 +173,21 @@ func supported() error {
 	return nil
 }
 
-// missing returns what a drill needs beyond the others, and this machine lacks.
+// missing returns an error if this machine lacks a program that only some drills need, and s is
+// one.
 func (o options) missing(s spec) error {
 	if isTwin(s.procedure) {
 		return missingForTwin(s.procedure)
 	}
 	p, _ := findProcedure(s.procedure)
 	f := chooseFleet(newRandom(s), p, s.seed)
-	for program, needed := range map[string]bool{"curl": f.way != "", "sudo": f.sudo, "setpriv": f.sudo, "nft": f.firewall} {
+	needs := map[string]bool{"curl": f.way != "", "sudo": f.sudo, "setpriv": f.sudo, "nft": f.firewall}
+	for program, needed := range needs {
 		if _, err := harness.LookPath(program); needed && err != nil {
 			return fmt.Errorf("%s is not installed; run `make deps`", program)
 		}
 	}
+
 	if !f.way.usesTerraform() && !f.plans {
 		return nil
 	}
@@ -183,7 +212,8 @@ func busy() bool {
 	return waiting > 4*runtime.NumCPU()*samples
 }
 
-// withPrograms checks the programs under test, and builds those of the earlier release if necessary.
+// withPrograms checks the programs under test, and builds those of the earlier version if
+// necessary.
 func (o options) withPrograms() (options, error) {
 	for _, program := range []string{"gossip", "gossip-lbsync"} {
 		if _, err := os.Stat(filepath.Join(o.bin, program)); err != nil {
@@ -200,13 +230,18 @@ func (o options) withPrograms() (options, error) {
 // each calls run for the selected drills, side by side as far as the machine allows.
 func (o options) each(ctx context.Context, run func(spec)) {
 	var running sync.WaitGroup
-	if isTwin(o.procedure) { // it is idle at first, so busy would admit too many
+	if isTwin(o.procedure) { // a twin is idle at first, so busy would admit too many
 		o.parallel = min(o.parallel, 6*runtime.NumCPU())
 	}
+
 	slots := make(chan struct{}, o.parallel)
 	for s := range o.specs() {
-		for busy() && len(slots) >= minParallel && ctx.Err() == nil {
-			continue // busy takes a second
+		// Wait while the machine is busy, unless only few drills run.
+		for {
+			overloaded := busy() // takes a second
+			if !overloaded || len(slots) < minParallel || ctx.Err() != nil {
+				break
+			}
 		}
 		slots <- struct{}{}
 		if ctx.Err() != nil {
@@ -220,6 +255,8 @@ func (o options) each(ctx context.Context, run func(spec)) {
 	running.Wait()
 }
 
+// runAll runs the selected drills, and prints the report of each and a summary. It returns an error
+// if a drill fails or the run is interrupted. With CI=true, a skipped drill is an error, too.
 func runAll(o options) error {
 	if err := supported(); err != nil {
 		return fmt.Errorf("drills cannot run here: %w", err)
@@ -228,9 +265,10 @@ func runAll(o options) error {
 	if err != nil {
 		return err
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var mu sync.Mutex
+	var mu sync.Mutex // guards results and the output
 	results := summary{skipped: map[string]int{}}
 	o.each(ctx, func(s spec) {
 		if err := o.missing(s); err != nil {
@@ -240,6 +278,7 @@ func runAll(o options) error {
 			results.skipped[err.Error()]++
 			return
 		}
+
 		report, passed := runOne(ctx, o, s)
 		if ctx.Err() != nil {
 			return
@@ -254,6 +293,7 @@ func runAll(o options) error {
 			results.failed = append(results.failed, line)
 		}
 	})
+
 	fmt.Print(results)
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
@@ -261,7 +301,8 @@ func runAll(o options) error {
 	return results.err(os.Getenv("CI") == "true")
 }
 
-// runOne runs a drill in new namespaces. After a failure, it keeps the files of the hosts.
+// runOne runs a drill as a child process in new namespaces, and returns the text to print. After a
+// failure, it keeps the files of the hosts. A drill that the user has interrupted is no failure.
 func runOne(interrupted context.Context, o options, s spec) (report string, passed bool) {
 	limit := drillLimit + s.watch
 	if s.watch >= longWatch {
@@ -269,6 +310,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	}
 	ctx, cancel := context.WithTimeout(interrupted, limit)
 	defer cancel()
+
 	stage, err1 := harness.New(o.bin)
 	self, err2 := os.Executable()
 	attributes, err3 := isolated()
@@ -277,6 +319,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return fmt.Sprintf("FAIL %s: %v\n", s, err), false
 	}
+
 	// The shell is the init process. As on a real host, it reaps the orphans of killed handlers.
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", `"$@"; exit $?`, "init", self,
 		"-inside", stage.Dir, "-bin", stage.Bin, "-modules", modules, "-earlier", earlier,
@@ -288,6 +331,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	// The programs get no proxy or token of the caller. As on a host with one processor, they spend no
 	// time on waking idle threads.
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}
+
 	start := time.Now()
 	err := cmd.Run()
 	summary, details, _ := strings.Cut(verdict.String(), "\n")
@@ -299,6 +343,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 		}
 		return report, true
 	}
+
 	if summary == "" {
 		summary = errors.Join(ctx.Err(), err).Error()
 	}
@@ -306,5 +351,6 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	if s.watch != shortWatch {
 		repeat += " ARGS=-watch=" + s.watch.String()
 	}
-	return fmt.Sprintf("FAIL %s: %s\n%s%s  Logs and data: %s\n  Repeat: %s\n\n", s, summary, &steps, details, stage.Dir, repeat), false
+	return fmt.Sprintf("FAIL %s: %s\n%s%s  Logs and data: %s\n  Repeat: %s\n\n",
+		s, summary, &steps, details, stage.Dir, repeat), false
 }

@@ -64,11 +64,11 @@ func currentNamespace() (*namespace, error) {
 	return &namespace{network, uts}, errors.Join(err1, err2)
 }
 
-// home is the namespace of the drill itself.
-var home = sync.OnceValues(currentNamespace)
+// drillNamespace is the namespace of the drill itself.
+var drillNamespace = sync.OnceValues(currentNamespace)
 
 func newNamespace() (n *namespace, err error) {
-	err = visit(func() error {
+	err = onLockedThread(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWUTS); err != nil {
 			return fmt.Errorf("create a namespace: %w", err)
 		}
@@ -83,7 +83,7 @@ func (n *namespace) path() string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getp
 
 // do calls f in the namespace. Sockets and processes that f itself creates stay there.
 func (n *namespace) do(f func() error) error {
-	return visit(func() error {
+	return onLockedThread(func() error {
 		if err := n.enter(); err != nil {
 			return err
 		}
@@ -115,33 +115,41 @@ func (n *namespace) dial(ctx context.Context, network, addr string) (conn net.Co
 	dialing.Lock()
 	unlock := sync.OnceFunc(dialing.Unlock)
 	defer unlock()
-	back, err := depart()
+
+	restore, err := lockThread()
 	if err != nil {
 		return nil, err
 	}
-	if err = n.enter(); err == nil {
-		dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error {
-			defer unlock()
-			return back()
-		}}
-		conn, err = dialer.DialContext(ctx, network, addr)
+
+	if err := n.enter(); err != nil {
+		return nil, cmp.Or(restore(), err)
 	}
-	return conn, cmp.Or(back(), err)
+
+	// Control runs when the socket exists, before it connects.
+	dialer := net.Dialer{Control: func(string, string, syscall.RawConn) error {
+		defer unlock()
+		return restore()
+	}}
+	conn, err = dialer.DialContext(ctx, network, addr)
+	restoreErr := restore() // in case Control has not run
+	return conn, cmp.Or(restoreErr, err)
 }
 
-// visit calls f, which may change the namespaces of its thread, and then returns the thread home.
-func visit(f func() error) error {
-	back, err := depart()
+// onLockedThread calls f, which may change the namespaces of its thread, and then restores those of
+// the drill.
+func onLockedThread(f func() error) error {
+	restore, err := lockThread()
 	if err != nil {
 		return err
 	}
 	err = f()
-	return cmp.Or(back(), err)
+	return cmp.Or(restore(), err)
 }
 
-// depart locks the goroutine to its thread, until it first calls back, which returns the thread home.
-func depart() (back func() error, err error) {
-	origin, err := home()
+// lockThread locks the goroutine to its thread. The first call of restore returns the thread to the
+// namespaces of the drill, and unlocks it. Later calls only repeat the result.
+func lockThread() (restore func() error, err error) {
+	origin, err := drillNamespace()
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,8 @@ type network struct {
 	records map[string][]string // by name: addresses, or the targets of a name that begins with _
 }
 
+// newNetwork creates the main switch, and starts the name server that all programs of the drill
+// use.
 func newNetwork(stage *harness.Stage) (*network, error) {
 	resolvConf, err := stage.Write("resolv.conf", "nameserver "+router+"\n")
 	if err != nil {
@@ -40,6 +42,7 @@ func newNetwork(stage *harness.Stage) (*network, error) {
 		"address add "+router+"/24 dev switch", "link set switch up"); err != nil {
 		return nil, err
 	}
+
 	conn, err := net.ListenPacket("udp", router+":53")
 	if err != nil {
 		return nil, err
@@ -83,13 +86,15 @@ func (n *network) plug(ns *namespace, lan, device, addr string) error {
 		n.switches = append(n.switches, lan)
 		commands = []string{"link add name " + lan + " up type bridge"}
 	}
+
 	n.ports++
 	octets := netip.MustParseAddr(addr).As4()
 	mac := net.HardwareAddr(append([]byte{2, 0}, octets[:]...))
-	if err := ip(append(commands,
+	commands = append(commands,
 		fmt.Sprintf("link add name port%d type veth peer name %s address %s netns %s", n.ports, device, mac, ns.path()),
 		fmt.Sprintf("link set port%d master %s up", n.ports, lan),
-	)...); err != nil {
+	)
+	if err := ip(commands...); err != nil {
 		return err
 	}
 	return ns.do(func() error { return ip("link set "+device+" up", "address add "+addr+"/24 dev "+device) })
@@ -130,7 +135,14 @@ func (n *network) serveNames(conn net.PacketConn) {
 
 // answer returns the reply to a DNS query, with A or SRV records, or nil for a malformed query.
 func (n *network) answer(query []byte) []byte {
-	const header, typeA, typeSRV, nxdomain = 12, 1, 33, 3
+	const (
+		header   = 12 // bytes before the question
+		typeA    = 1
+		typeSRV  = 33
+		nxdomain = 3
+	)
+
+	// Parse the question. Each label of its name follows its length.
 	var labels []string
 	end := header
 	for end < len(query) && query[end] != 0 {
@@ -138,34 +150,45 @@ func (n *network) answer(query []byte) []byte {
 		labels = append(labels, string(query[end+1:next]))
 		end = next
 	}
-	end += 5
+	end += 5 // the root label, the type and the class
 	if end > len(query) {
 		return nil
 	}
 	name := strings.ToLower(strings.Join(labels, "."))
-	kind := query[end-3]
+	kind := query[end-3] // the low byte of the type
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	values := n.records[name]
+
+	// The reply has the ID of the query, the flags of an authoritative answer, and the question.
 	reply := append([]byte{query[0], query[1], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[header:end]...)
 	if len(values) == 0 {
 		reply[3] |= nxdomain
 	}
+
+	service := strings.HasPrefix(name, "_")
 	for _, value := range values {
 		var data []byte
-		switch service := strings.HasPrefix(name, "_"); {
+		switch {
 		case kind == typeA && !service:
 			data = netip.MustParseAddr(value).AsSlice()
 		case kind == typeSRV && service:
-			data = binary.BigEndian.AppendUint16([]byte{0, 1, 0, 1}, 7946)
+			data = binary.BigEndian.AppendUint16([]byte{0, 1, 0, 1}, 7946) // priority 1, weight 1, port
 			for label := range strings.SplitSeq(value+".", ".") {
-				data = append(append(data, byte(len(label))), label...)
+				data = append(data, byte(len(label)))
+				data = append(data, label...)
 			}
 		default:
-			continue
+			continue // the name has no record of this type
 		}
-		reply[7]++
-		reply = append(append(reply, 0xc0, header, 0, kind, 0, 1, 0, 0, 0, 0, 0, byte(len(data))), data...)
+
+		reply[7]++                           // the number of answers
+		reply = append(reply, 0xc0, header)  // a pointer to the name in the question
+		reply = append(reply, 0, kind, 0, 1) // the type, and the class IN
+		reply = append(reply, 0, 0, 0, 0)    // the TTL
+		reply = append(reply, 0, byte(len(data)))
+		reply = append(reply, data...)
 	}
 	return reply
 }

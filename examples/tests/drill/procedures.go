@@ -69,12 +69,18 @@ var procedures = []procedure{
 	{"deploy-no-balancer", "deploy while the load balancer is dead", twoWebs, deployWithoutEdge, allWays},
 
 	{"deploy-bad", "deploy a release that makes a check worse", nil, deployBad, allWays},
-	{"deploy-late", "deploy a release that breaks during the watch", quickDrains, deployLate, []way{byRollout, byModule, byEntry, byDeploy}},
+	{
+		"deploy-late", "deploy a release that breaks during the watch",
+		quickDrains, deployLate, []way{byRollout, byModule, byEntry, byDeploy},
+	},
 	{"deploy-lagging", "deploy a release that breaks during the next wave", threeWebs, deployLagging, []way{byModule}},
 	{"deploy-errors", "deploy a release that fails or drops some requests", forErrors, deployErrors, deployFirst},
 	{"deploy-timeout", "deploy with a handler under sudo that exceeds its time", forTimeout, deployTimeout, byKey},
 
-	{"deploy-interrupt", "interrupt a deploy, and repeat or revert it", twoWebs, deployInterrupt, []way{byEntry, byRollout, byModule, byDeploy}},
+	{
+		"deploy-interrupt", "interrupt a deploy, and repeat or revert it",
+		twoWebs, deployInterrupt, []way{byEntry, byRollout, byModule, byDeploy},
+	},
 	{"deploy-restore", "restore a backup beside a deployed key", twoWebs, deployRestore, onlyRollout},
 
 	{"loss-gradual", "switch most hosts off, one by one", nil, loseGradually, nil},
@@ -88,7 +94,7 @@ var procedures = []procedure{
 	{"loss-partition", "cut a minority off", forPartition, partition, nil},
 	{"loss-network", "take the network of one host down", forLostNetwork, loseNetwork, nil},
 	{"loss-primary", "start a former primary after a power cut", withPrimary, losePrimary, nil},
-	{"loss-join", "start a new or failed host that changes a tag at once", welcoming, joinWithTag, nil},
+	{"loss-join", "start a new or failed host that changes a tag at once", withJoinHandlers, joinWithTag, nil},
 
 	{"site-link", "link a site, and fail over", smallSite, linkSites, nil},
 	{"site-rename", "rename a site, and fail over", smallSite, renameSite, nil},
@@ -128,7 +134,8 @@ func (p procedure) fixedSeeds() uint64 {
 	if p.ways != nil && p.require == nil {
 		return uint64(len(p.ways))
 	}
-	// On a new host, and on hosts that wait; with HAProxy, and with nginx.
+	// restore runs on a new host and on hosts that wait; restart-at-once with HAProxy and with
+	// nginx.
 	if p.name == "restore" || p.name == "restart-at-once" {
 		return 2
 	}

@@ -41,12 +41,13 @@ func (d *drill) repair() {
 	if !d.fleet.undoes() {
 		d.healthyFor = "0s" // the old release is known to work
 		d.deploy(d.original)
-		d.repaired("deploy the old release")
+		d.recordRemedy("deploy the old release")
 	}
 }
 
-func deployGood(d *drill) { d.deploy(d.newRelease(sound)) }
+func deployGood(d *drill) { d.deploy(d.newRelease(noFlaw)) }
 
+// deployBad deploys a release that makes a check worse.
 func deployBad(d *drill) {
 	r := d.newRelease(pick(d.random, dead, dead, dead, stalled, fillsDisk))
 	if d.fleet.standby && d.fleet.webs > 2 && !d.fleet.noHandler && d.chance(2) {
@@ -65,7 +66,8 @@ func deployLate(d *drill) {
 
 // deployLagging breaks the first wave of rolling-deploy while it deploys the second.
 func deployLagging(d *drill) {
-	d.reach, d.healthyFor = 2, pick(d.random, "", "0s")
+	d.reach = 2
+	d.healthyFor = pick(d.random, "", "0s")
 	d.deploy(d.newRelease(breaksNext))
 	d.reach = 0
 	d.repair()
@@ -73,11 +75,14 @@ func deployLagging(d *drill) {
 
 func forErrors(f *fleet) {
 	threeWebs(f)
-	f.busy, f.standby, f.longRequest = true, false, 0 // -max-errors requires -service
+	f.busy = true
+	f.standby = false // such a fleet selects its hosts by a tag, but -max-errors requires -service
+	f.longRequest = 0
 }
 
+// deployErrors deploys a release that passes its checks, but fails some requests.
 func deployErrors(d *drill) {
-	if d.fleet.way != byDeploy || d.sometimes(2) { // it is the default of gossip deploy
+	if d.fleet.way != byDeploy || d.chanceUnlessFixed(2) { // it is the default of gossip deploy
 		d.options = []option{simpleOption("max-errors", "5%")}
 	}
 	flaw := failsHalf
@@ -85,20 +90,20 @@ func deployErrors(d *drill) {
 		flaw = dropsPosts
 	}
 	d.deploy(d.newRelease(flaw))
-	if d.sometimes(3) {
-		d.deploy(d.newRelease(sound))
+	if d.chanceUnlessFixed(3) {
+		d.deploy(d.newRelease(noFlaw))
 	}
 }
 
 func forTimeout(f *fleet) {
 	twoWebs(f)
 	f.sudo = true
-	f.stubborn = f.careless
+	f.ignoresSIGTERM = f.careless
 	f.slowHandler = false
 }
 
 func deployTimeout(d *drill) {
-	r := d.newRelease(sound)
+	r := d.newRelease(noFlaw)
 	r.download = 14 * time.Second
 	d.step(nil, "# its download takes %s", r.download)
 	d.options = []option{simpleOption("timeout", "6s")}
@@ -112,7 +117,7 @@ func withFailover(f *fleet) {
 }
 
 func deployFailover(d *drill) {
-	if d.fleet.way == byUpdate || d.sometimes(2) {
+	if d.fleet.way == byUpdate || d.chanceUnlessFixed(2) {
 		deployGood(d)
 		return
 	}
@@ -131,37 +136,41 @@ func deployFix(d *drill) {
 	d.step(nil, "# the release breaks on all hosts")
 	d.oracle.Outage(time.Now(), d.fleet.interval)
 	for _, h := range d.webs() {
-		d.change(func() { h.app.broken = true })
+		d.updateApps(func() { h.app.broken = true })
 	}
 	d.pause(d.fleet.interval + oracle.Change)
 	deployGood(d)
 }
 
+// deployWithoutEdgeAgent deploys while the agent of the load balancer is stopped. The deploy may
+// stop if it names that host, and must then succeed after the agent has started.
 func deployWithoutEdgeAgent(d *drill) {
 	d.operator = d.pick(d.webs())
 	d.stop(d.edge)
 	d.pause(oracle.Change)
-	r := d.newRelease(sound)
+	r := d.newRelease(noFlaw)
 	d.oracle.Obstacle(d.edge.name)
 	deployed := d.deploy(r)
 	d.start(d.edge)
-	d.await(d.edge)
+	d.awaitReady(d.edge)
 	if !deployed {
-		d.repaired("start the agent of the load balancer")
+		d.recordRemedy("start the agent of the load balancer")
 		d.pause(oracle.Change)
 		d.resume(r)
 	}
 }
 
+// deployWithoutEdge deploys while the load balancer has no power. The deploy may stop if it names
+// that host, and the operator then overrides the stop.
 func deployWithoutEdge(d *drill) {
 	d.operator = d.pick(d.webs())
 	d.powerOff(d.edge)
 	d.killBalancer()
 	d.pause(oracle.Change)
-	r := d.newRelease(sound)
+	r := d.newRelease(noFlaw)
 	d.oracle.Obstacle(d.edge.name)
 	if !d.deploy(r) {
-		d.repaired("override the stop")
+		d.recordRemedy("override the stop")
 		d.forced = true
 		for _, h := range d.webs() {
 			d.writeHandler(h)
@@ -169,27 +178,32 @@ func deployWithoutEdge(d *drill) {
 		d.resume(r)
 	}
 	d.boot(d.edge)
-	d.await(d.edge)
+	d.awaitReady(d.edge)
 	d.startBalancer()
 }
 
+// deployInterrupt presses Ctrl-C during the first handler or the first watch of a deploy. Then the
+// operator returns to the old release, or repeats the deploy.
 func deployInterrupt(d *drill) {
-	if d.fleet.way == byEntry {
+	if d.fleet.way == byEntry { // a first apply imports the entry into Terraform's state
 		d.deploy(d.original)
 		d.imported = true
 	}
-	r := d.newRelease(sound)
-	p := d.begin(r)
+
+	r := d.newRelease(noFlaw)
+	p := d.startDeploy(r)
 	if d.fleet.way == byModule || d.chance(2) {
 		d.untilHandler(p, r)
 	} else {
 		d.untilWatch(p, r)
 	}
+
 	d.step(d.operator, "press Ctrl-C")
 	d.must(p.Signal(os.Interrupt))
-	d.oracle.Obstacle("")
-	d.conclude(p)
-	if d.fleet.way != byRollout && !d.sometimes(3) {
+	d.oracle.Obstacle("") // the command may fail with any output
+	d.awaitDeploy(p)
+
+	if d.fleet.way != byRollout && !d.chanceUnlessFixed(3) {
 		d.revert()
 	} else {
 		d.deploy(r)
@@ -206,28 +220,32 @@ func (d *drill) revert() {
 		if d.status().unfinished() {
 			d.abort()
 		}
-		d.repaired("rollout abort")
+		d.recordRemedy("rollout abort")
 		d.deploy(d.original)
 	}
 }
 
-// deployRestore restores deleted keys from a backup that also has the release, and repeats the first
-// step of rollouts.md.
+// deployRestore restores a deleted key from a backup that also has the key of the release. If that
+// key is protected, the operator also writes its current value again, which is the first step of
+// rollouts.md. Neither may make a host install a release.
 func deployRestore(d *drill) {
 	backup := d.backUp(d.edge).path
 	current := d.original
 	args := []string{"kv", "import", backup}
-	if d.fleet.protected && d.chance(2) {
-		current = d.newRelease(sound)
+	if d.fleet.protected && d.chance(2) { // the release in the backup becomes outdated
+		current = d.newRelease(noFlaw)
 		d.deploy(current)
-		if d.offers("-skip-protected", "kv", "import") {
+		if d.helpMentions("-skip-protected", "kv", "import") {
 			args = append(args, "-skip-protected")
 		}
 	}
+
 	const key = "app/flag"
 	value := strings.TrimSpace(d.gossip(d.edge, "kv", "get", key))
 	d.remove(d.edge, key)
 	d.settle()
+
+	// The import and the write run in random order.
 	steps := []func(){
 		func() {
 			report := d.oracle.Write(d.prod.id, key, value, time.Now())

@@ -6,6 +6,7 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
+// addHosts starts one or two new hosts. A careless operator leaves the first with a wrong key.
 func addHosts(d *drill) {
 	hosts := d.newHosts(d.prod, 1+d.random.IntN(2))
 	if d.fleet.careless && d.fleet.keyed {
@@ -14,7 +15,7 @@ func addHosts(d *drill) {
 	} else {
 		d.boot(hosts...)
 	}
-	d.worstMoment(hosts[0])
+	d.disturb(hosts[0])
 	for _, h := range hosts {
 		d.verify(h)
 	}
@@ -52,6 +53,7 @@ func (d *drill) retire(leave bool, hosts ...*host) {
 	d.powerOff(hosts...)
 }
 
+// removeHosts removes one web host, or all but one seed, with or without a leave.
 func removeHosts(d *drill) {
 	survivor := d.pick(d.prod.seeds)
 	hosts := d.shuffled(without(d.webs(), survivor))
@@ -59,6 +61,7 @@ func removeHosts(d *drill) {
 	if !most {
 		hosts = hosts[:1]
 	}
+
 	leave := d.chance(2)
 	if !leave && d.fleet.careless {
 		// Without force-leave, the survivors stay ready only if the hosts go one by one.
@@ -66,14 +69,16 @@ func removeHosts(d *drill) {
 	} else {
 		d.retire(leave, hosts...)
 	}
-	d.worstMoment(hosts[0])
+	d.disturb(hosts[0])
 	if !leave && !d.fleet.careless {
 		for _, h := range hosts {
-			d.forget(survivor, h.name)
+			d.forceLeave(survivor, h.name)
 		}
 	}
 }
 
+// replaceHosts replaces up to three web hosts, one at a time. The seed of the drill decides whether
+// the old hosts leave, and whether the new ones get their names and addresses.
 func replaceHosts(d *drill) {
 	hosts := d.shuffled(d.webs())
 	if d.chance(2) {
@@ -82,11 +87,13 @@ func replaceHosts(d *drill) {
 	leave := d.chance(2)
 	sameName := d.chance(2)
 	sameAddress := d.chance(2)
+
 	for _, old := range hosts[:min(3, len(hosts))] {
 		d.retire(leave, old)
-		if !leave && !d.fleet.careless {
-			d.forget(d.edge, old.name)
+		if !leave && !d.fleet.careless { // a careless operator omits force-leave
+			d.forceLeave(d.edge, old.name)
 		}
+
 		h := d.newHosts(d.prod, 1)[0]
 		if sameName {
 			h.name = old.name
@@ -94,36 +101,38 @@ func replaceHosts(d *drill) {
 		if sameAddress {
 			h.addr = old.addr
 		}
-		d.succeed(old, h)
+		d.replaceSeed(old, h)
 		d.boot(h)
-		d.worstMoment(h)
+		d.disturb(h)
 		d.verify(h)
 		d.settle() // the next host goes only when this one has taken over its requests
 	}
 }
 
-// succeed puts a host into the place that another one has among the seeds, if any.
-func (d *drill) succeed(old, h *host) {
+// replaceSeed puts a host into the place that another one has among the seeds, if any.
+func (d *drill) replaceSeed(old, h *host) {
 	c := h.cluster
 	if i := slices.Index(c.seeds, old); i >= 0 {
 		d.publishSeeds(c, slices.Replace(slices.Clone(c.seeds), i, i+1, h)...)
 	}
 }
 
+// restartHosts restarts all agents: one at a time or, if the entries survive that, after a stop of
+// all.
 func restartHosts(d *drill) {
 	hosts := d.shuffled(d.members(d.prod))
 	if d.chance(2) && d.fleet.keepsData() {
 		d.stop(hosts...)
 		for _, h := range hosts {
 			d.start(h)
-			d.worstMoment(h)
+			d.disturb(h)
 		}
-		d.await(hosts...)
+		d.awaitReady(hosts...)
 		return
 	}
 	for _, h := range hosts {
 		d.restart(h)
-		d.worstMoment(h)
+		d.disturb(h)
 		d.verify(h)
 	}
 }
@@ -141,20 +150,24 @@ func restartSeeds(d *drill) {
 	seeds := d.someSeeds()
 	// An instance without a saved result gets no traffic until its first check. So, as the manual asks,
 	// the agent of one instance stays up.
-	if len(without(d.webs(), seeds...)) == 0 && (d.fleet.leaveOnTerminate || d.fleet.storage != persistent) {
+	allInstances := len(without(d.webs(), seeds...)) == 0
+	losesResults := d.fleet.leaveOnTerminate || d.fleet.storage != persistent
+	if allInstances && losesResults {
 		seeds = without(seeds, d.webs()[0])
 	}
 	d.restart(seeds...)
-	d.worstMoment(seeds[0])
+	d.disturb(seeds[0])
 	for _, h := range seeds {
 		d.verify(h)
 	}
 }
 
+// rebuildSeeds switches one seed or all off, and boots them with empty disks.
 func rebuildSeeds(d *drill) {
 	seeds := d.someSeeds()
 	// A leave of the last instances would leave the load balancer without a server.
-	d.retire(d.chance(3) && len(seeds) < len(d.webs()), seeds...)
+	leave := d.chance(3) && len(seeds) < len(d.webs())
+	d.retire(leave, seeds...)
 	d.pause(oracle.Change)
 	for _, h := range seeds {
 		d.step(h, "empty the data directory")
@@ -165,38 +178,47 @@ func rebuildSeeds(d *drill) {
 	} else {
 		d.boot(seeds...)
 	}
-	d.worstMoment(seeds[0])
+	d.disturb(seeds[0])
 	for _, h := range seeds {
 		d.verify(h)
 	}
 }
 
+// replaceSeeds starts new hosts in place of one seed or all, gives the other hosts the new list of
+// seeds one at a time, and then retires the old seeds. A careless operator forgets one host.
 func replaceSeeds(d *drill) {
-	c, old := d.prod, d.someSeeds()
-	rest := d.shuffled(d.members(c))
+	c := d.prod
+	old := d.someSeeds()
+	rest := d.shuffled(d.members(c)) // the hosts that need the new list
 	hosts := d.newHosts(c, len(old))
 	seeds := append(without(c.seeds, old...), hosts...)
 	c.seedList = "new-" + c.id
+
 	// New hosts that list only each other found a cluster. If no host has a disk, a roll to them cannot
 	// carry the entries, so the new hosts first join through the old seeds. So do invited hosts.
-	if d.chance(4) || !d.fleet.keepsData() || d.fleet.invited {
+	joinOldSeeds := d.chance(4) || !d.fleet.keepsData() || d.fleet.invited
+	if joinOldSeeds {
 		d.boot(hosts...)
-		d.await(hosts...)
+		d.awaitReady(hosts...)
 		d.publishSeeds(c, seeds...)
 		rest = append(rest, hosts...)
 	} else {
 		d.publishSeeds(c, seeds...)
 		d.boot(hosts...)
-		d.await(hosts...)
+		d.awaitReady(hosts...)
 	}
 	for _, h := range hosts {
-		d.worstMoment(h)
+		d.disturb(h)
 	}
-	if forgotten := d.pick(rest); d.fleet.careless {
+
+	forgotten := d.pick(rest)
+	if d.fleet.careless {
 		d.mistake(forgotten.id+" keeps the old seeds", func() { d.restart(forgotten) })
 		rest = without(rest, forgotten)
 	}
 	d.roll(rest)
 	d.settle()
-	d.retire(true, old...)
+
+	const leave = true
+	d.retire(leave, old...)
 }

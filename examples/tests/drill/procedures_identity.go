@@ -10,6 +10,7 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
+// changeAddress gives a host another address, while its agent runs or is stopped.
 func changeAddress(d *drill) {
 	h := d.pick(d.members(d.prod))
 	running := d.chance(2)
@@ -20,49 +21,65 @@ func changeAddress(d *drill) {
 	d.step(h, "change the address to %s", h.addr)
 	d.oracle.Readdressed(h.id, h.addr, time.Now())
 	d.must(h.ns.setAddress(h.addr))
-	d.succeed(h, h)
+	d.replaceSeed(h, h) // if it is a seed, publish its new address
 	if !running {
 		d.configure(h, d.prod.settings)
 		d.start(h)
 	}
-	d.worstMoment(h)
-	d.await(h)
+	d.disturb(h)
+	d.awaitReady(h)
 }
 
+// changeName changes the name of one host, or of all.
 func changeName(d *drill) {
 	if d.chance(2) {
-		h := d.pick(d.members(d.prod))
-		old := h.name
-		d.stop(h)
-		h.name += "-renamed"
-		d.step(h, "hostname %s", h.name)
-		d.must(h.ns.setHostname(h.name))
-		d.start(h)
-		d.worstMoment(h)
-		d.await(h)
-		if !d.fleet.careless {
-			d.forget(d.pick(without(d.members(d.prod), h)), old)
-		}
-		return
+		renameOneHost(d)
+	} else {
+		renameAllHosts(d)
 	}
-	// After a power cut, DHCP gives all hosts new addresses, and names that follow from them.
+}
+
+// renameOneHost restarts an agent under a new host name. A careful operator then removes the old
+// name.
+func renameOneHost(d *drill) {
+	h := d.pick(d.members(d.prod))
+	old := h.name
+	d.stop(h)
+	h.name += "-renamed"
+	d.step(h, "hostname %s", h.name)
+	d.must(h.ns.setHostname(h.name))
+
+	d.start(h)
+	d.disturb(h)
+	d.awaitReady(h)
+	if !d.fleet.careless {
+		d.forceLeave(d.pick(without(d.members(d.prod), h)), old)
+	}
+}
+
+// renameAllHosts is a power cut after which DHCP gives all hosts new addresses, and names that
+// follow from them. The operator then removes the old names.
+func renameAllHosts(d *drill) {
 	hosts := d.shuffled(d.members(d.prod))
 	d.pause(oracle.Change) // agents save what they have received within this time
 	d.powerOff(hosts...)
 	d.killBalancer()
+
 	var old []string
 	for _, h := range hosts {
 		old = append(old, h.name)
-		h.name, h.addr = h.name+"-renamed", d.newAddress()
+		h.name += "-renamed"
+		h.addr = d.newAddress()
 		d.oracle.Readdressed(h.id, h.addr, time.Now())
 	}
+
 	d.publishSeeds(d.prod, d.prod.seeds...)
 	d.boot(hosts...)
 	d.startBalancer()
-	d.worstMoment(hosts[0])
-	d.await(hosts...)
+	d.disturb(hosts[0])
+	d.awaitReady(hosts...)
 	for _, name := range old {
-		d.forget(d.edge, name)
+		d.forceLeave(d.edge, name)
 	}
 }
 
@@ -88,12 +105,16 @@ func withDisk(hosts []*host) []*host {
 	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return h.storage != persistent })
 }
 
+// cloneHost starts one or two hosts from an image of a member of prod, in prod or in another
+// cluster.
 func cloneHost(d *drill) {
 	c := d.prod
 	if d.chance(3) {
 		c = d.foundStaging(1)
 	}
-	clones := d.image(d.pick(withDisk(d.members(d.prod))), c, 1+d.random.IntN(2))
+	source := d.pick(withDisk(d.members(d.prod)))
+	clones := d.image(source, c, 1+d.random.IntN(2))
+
 	// The image is out of date when it is used.
 	d.put(d.edge, "app/db")
 	d.remove(d.edge, "app/flag")
@@ -101,33 +122,36 @@ func cloneHost(d *drill) {
 		h.arriving = c != d.prod
 	}
 	d.boot(clones...)
-	d.worstMoment(clones[0])
-	d.await(clones...)
+	d.disturb(clones[0])
+	d.awaitReady(clones...)
 }
 
 func (d *drill) foundStaging(hosts int) *cluster {
 	c := d.newCluster("staging")
-	d.found(c, d.newHosts(c, hosts)...)
+	d.foundCluster(c, d.newHosts(c, hosts)...)
 	d.settle()
 	return c
 }
 
 func moveHosts(d *drill) {
 	moving := 1 + d.random.IntN(2)
-	from, to := d.prod, d.foundStaging(3-moving)
+	from := d.prod
+	to := d.foundStaging(3 - moving)
 	if d.chance(2) {
 		from, to = to, from
 	}
 	hosts := d.newHosts(from, moving)
 	d.boot(hosts...)
-	d.await(hosts...)
+	d.awaitReady(hosts...)
 	d.settle()
 	d.move(to, hosts...)
 }
 
 // move moves hosts that are no seeds to another cluster, all at the same time.
 func (d *drill) move(to *cluster, hosts ...*host) {
-	from, leave, s := hosts[0].cluster, d.chance(2), to.settings
+	from := hosts[0].cluster
+	leave := d.chance(2)
+	s := to.settings
 	if leave {
 		for _, h := range hosts {
 			d.leave(h)
@@ -135,20 +159,26 @@ func (d *drill) move(to *cluster, hosts ...*host) {
 	} else {
 		d.stop(hosts...)
 	}
+
+	// Sometimes the operator sets kv_conflict = "adopt" in advance.
 	s.adopt = d.chance(4)
 	for _, h := range hosts {
 		h.cluster = to
 		h.arriving = true
 		d.configure(h, s)
-		if s.adopt && d.try(h, append(d.agentCommand(h), "-check")...).Code != 0 {
-			d.configure(h, to.settings) // an earlier release does not have the setting
+		if s.adopt {
+			check := d.try(h, append(d.agentCommand(h), "-check")...)
+			if check.Code != 0 {
+				d.configure(h, to.settings) // an earlier version does not have the setting
+			}
 		}
 	}
+
 	d.start(hosts...)
-	d.worstMoment(hosts[0])
-	d.await(hosts...)
+	d.disturb(hosts[0])
+	d.awaitReady(hosts...)
 	for _, h := range hosts {
-		d.forget(from.seeds[0], h.name)
+		d.forceLeave(from.seeds[0], h.name)
 	}
 }
 
@@ -158,11 +188,13 @@ func forParting(f *fleet) {
 	f.named = false
 }
 
+// partClusters joins prod and staging by accident, and separates them again with a new key for
+// staging and the backups of both. Sometimes a host of staging then moves to prod on purpose.
 func partClusters(d *drill) {
 	staging := d.newCluster("staging")
 	staging.settings.keys = d.prod.settings.keys
 	hosts := d.newHosts(staging, 3)
-	d.found(staging, hosts...)
+	d.foundCluster(staging, hosts...)
 	d.settle()
 	prodBackup := d.backUp(d.edge)
 	stagingBackup := d.backUp(hosts[0])
@@ -194,21 +226,22 @@ func partClusters(d *drill) {
 		d.configure(h, restored.settings)
 	}
 	d.start(hosts...)
-	d.await(hosts...)
+	d.awaitReady(hosts...)
 	d.restore(hosts[0], stagingBackup)
 
 	d.step(nil, "# prod removes the members and entries of staging")
 	for _, h := range hosts {
-		d.forget(d.edge, h.name)
+		d.forceLeave(d.edge, h.name)
 	}
-	d.await(d.edge)
+	d.awaitReady(d.edge)
 	foreign := d.backUp(d.edge)
 	d.restore(d.edge, prodBackup)
 	for _, key := range slices.Sorted(maps.Keys(foreign.entries)) {
-		if prodBackup.entries[key] == oracle.Deleted {
+		if prodBackup.entries[key] == oracle.Deleted { // prod did not have this key
 			d.remove(d.edge, key)
 		}
 	}
+
 	d.settle()
 	d.pause(oracle.Change)
 	d.oracle.Parted(d.prod.id)
@@ -222,6 +255,7 @@ type backup struct {
 	entries map[string]string
 }
 
+// backUp exports the entries of a host to a new file.
 func (d *drill) backUp(h *host) backup {
 	text := d.gossip(h, "kv", "export")
 	var entries []struct {

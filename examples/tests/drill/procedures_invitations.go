@@ -27,9 +27,11 @@ func startApart(d *drill) {
 	d.bootApart(hosts, "drop", func() { d.gossip(hosts[1], "join", hosts[0].addr) })
 }
 
+// rebuildApart rebuilds all seeds with empty disks. At first, they reach only each other.
 func rebuildApart(d *drill) {
 	seeds := d.prod.seeds
-	d.retire(d.sometimes(3), seeds...)
+	leave := d.chanceUnlessFixed(3)
+	d.retire(leave, seeds...)
 	d.pause(oracle.Change)
 	for _, h := range seeds {
 		d.step(h, "empty the data directory")
@@ -42,53 +44,67 @@ func rebuildApart(d *drill) {
 	d.bootApart(seeds, verdict, func() {})
 }
 
-// bootApart starts hosts without data behind a firewall, and opens that after they have tried for a while.
-// Other seeds than the first choose the verdict of the firewall.
-func (d *drill) bootApart(hosts []*host, verdict string, meet func()) {
-	if other := pick(d.random, "drop", "reject"); d.seed != 1 {
-		verdict = other
+// bootApart starts hosts without data behind a firewall, and opens it after they have tried for a
+// while. Until then, they must neither accept a write, nor deny a key or service of their cluster.
+//
+// verdict is what the firewall does in the fixed drill, "drop" or "reject"; other drills draw it.
+// afterStart is called once the agents run.
+func (d *drill) bootApart(hosts []*host, verdict string, afterStart func()) {
+	drawn := pick(d.random, "drop", "reject")
+	if d.seed != 1 {
+		verdict = drawn
 	}
-	d.gossip(d.edge, "service", "register", "-name=db", "-port=5432")
+
+	d.gossip(d.edge, "service", "register", "-name=db", "-port=5432") // awaitAnswers asks for it
 	for _, h := range hosts {
 		d.powerOn(h)
 		d.configure(h, d.prod.settings)
 	}
-	_, heal := d.cut(hosts, verdict, true)
-	var right sync.WaitGroup
+	_, heal := d.cut(hosts, verdict, gossipPortOnly)
+
+	var answered sync.WaitGroup
 	for _, h := range hosts {
-		right.Go(func() { d.awaitAnswers(h) })
+		answered.Go(func() { d.awaitAnswers(h) })
 	}
 	d.start(hosts...)
-	meet()
+	afterStart()
 	d.pause(shortWatch + time.Duration(d.random.IntN(10))*time.Second)
+
 	value := d.newValue(d.prod)
-	d.oracle.Write(d.prod.id, "app/db", value, time.Now())(oracle.Refused)
+	report := d.oracle.Write(d.prod.id, "app/db", value, time.Now())
+	report(oracle.Refused)
 	if d.try(hosts[0], "kv", "put", "app/db", value).Code == 0 {
-		d.judge(&oracle.Finding{
+		d.failOn(&oracle.Finding{
 			Kind: oracle.SplitCluster,
 			Host: hosts[0].id,
 			Text: "accepts a write before it has reached its cluster",
 		})
 	}
+
 	heal()
 	for _, h := range hosts {
 		d.oracle.Reconnected(h.id, time.Now())
 	}
-	right.Wait()
+	answered.Wait()
 }
 
 // awaitAnswers asks an agent for a key and a service of other hosts, from before its start until it has both.
 func (d *drill) awaitAnswers(h *host) {
-	for ; ; time.Sleep(requestInterval) {
+	for {
 		lookups := append(h.ns.lookUpService("db"), h.ns.lookUpKey("app/only-prod"))
 		for _, l := range lookups {
-			d.judge(d.oracle.LookedUp(h.id, l))
+			d.failOn(d.oracle.LookedUp(h.id, l))
 		}
-		if !slices.ContainsFunc(lookups, func(l oracle.Lookup) bool { return !l.Found }) {
+		if allFound(lookups) {
 			d.step(h, "# it has the key and the service")
 			return
 		}
+		time.Sleep(requestInterval)
 	}
+}
+
+func allFound(lookups []oracle.Lookup) bool {
+	return !slices.ContainsFunc(lookups, func(l oracle.Lookup) bool { return !l.Found })
 }
 
 func forUpgrade(f *fleet) {
@@ -100,6 +116,8 @@ func forUpgrade(f *fleet) {
 	f.newHosts = 0
 }
 
+// upgradeAndInvite upgrades a cluster from a version without invitations, one host at a time. Then
+// a new host joins with an invitation.
 func upgradeAndInvite(d *drill) {
 	d.fleet.earlier = false
 	hosts := d.shuffled(d.members(d.prod))
@@ -110,9 +128,10 @@ func upgradeAndInvite(d *drill) {
 		if h == d.edge {
 			d.restartSync()
 		}
-		d.worstMoment(h)
+		d.disturb(h)
 		d.verify(h)
 	}
+
 	h := d.newHosts(d.prod, 1)[0]
 	h.storage = persistent
 	d.powerOn(h)

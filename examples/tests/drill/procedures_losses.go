@@ -9,39 +9,39 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
 )
 
-// most returns more than half of the hosts of prod. Edge and at least one instance survive.
-func (d *drill) most() []*host { return d.shuffled(d.webs())[:len(d.members(d.prod))/2+1] }
+// majority returns more than half of the hosts of prod. Edge and at least one instance survive.
+func (d *drill) majority() []*host { return d.shuffled(d.webs())[:len(d.members(d.prod))/2+1] }
 
 // loseGradually scales in without a leave. The operator removes no member.
 func loseGradually(d *drill) {
-	due := d.loseOneByOne(d.most()...)
+	due := d.loseOneByOne(d.majority()...)
 	d.pause(oracle.Change)
-	d.meanwhile(d.members(d.prod))
-	d.worstMoment(d.edge)
-	d.observe(due)
+	d.maybeRestartOne(d.members(d.prod))
+	d.disturb(d.edge)
+	d.watchUntil(due)
 }
 
 // loseSuddenly cuts the power of a rack. Later the power returns, or the operator removes its hosts.
 func loseSuddenly(d *drill) {
-	hosts := d.most()
+	hosts := d.majority()
 	began := time.Now()
 	due := d.lose(hosts...)
 	d.pause(oracle.Failover)
 	d.refuseRollout(d.pick(d.members(d.prod)))
-	d.meanwhile(d.members(d.prod))
-	d.endure(began, due)
-	if d.sometimes(3) {
+	d.maybeRestartOne(d.members(d.prod))
+	d.waitOutLoss(began, due)
+	if d.chanceUnlessFixed(3) {
 		d.revive(hosts...)
 		return
 	}
-	d.giveUp(hosts...)
+	d.removeLost(hosts...)
 }
 
 func withFirewall(f *fleet) { f.firewall = true }
 
 func keepingServers(f *fleet) {
 	f.firewall = true
-	f.keeps = true
+	f.keepWhileUp = true
 	f.nginx = false
 }
 
@@ -49,15 +49,16 @@ func keepingServers(f *fleet) {
 func closePort(verdicts ...string) func(*drill) {
 	return func(d *drill) {
 		least := 2
-		if d.sometimes(4) {
+		if d.chanceUnlessFixed(4) {
 			least = 1
 		}
-		side := d.minority(true, least)
+		const withEdge = true
+		side := d.minority(withEdge, least)
 		began := time.Now()
-		_, heal := d.cut(side, pick(d.random, verdicts...), true)
+		_, heal := d.cut(side, pick(d.random, verdicts...), gossipPortOnly)
 		d.pause(oracle.Failover)
-		d.meanwhile(side)
-		d.endure(began, began.Add(shortCut))
+		d.maybeRestartOne(side)
+		d.waitOutLoss(began, began.Add(shortCut))
 		d.refuseRollout(d.pick(side))
 		heal()
 	}
@@ -78,28 +79,30 @@ func forLostNetwork(f *fleet) {
 // isolate cuts hosts off, and tries to make changes on one of them.
 func (d *drill) isolate(side []*host, cut func() (due time.Time, heal func())) {
 	h := d.pick(side)
-	if !d.plan(h) {
-		d.stuck(h, "cannot run Terraform")
+	if !d.canPlan(h) {
+		d.failStuck(h, "cannot run Terraform")
 	}
 	began := time.Now()
 	due, heal := cut()
 	d.pause(oracle.Failover)
 	d.refuseChanges(h)
-	d.meanwhile(side)
-	d.worstMoment(d.pick(without(d.members(d.prod), side...)))
-	d.endure(began, due)
+	d.maybeRestartOne(side)
+	d.disturb(d.pick(without(d.members(d.prod), side...)))
+	d.waitOutLoss(began, due)
 	d.refuseChanges(h)
 	heal()
 }
 
 func partition(d *drill) {
-	side := d.minority(!d.sometimes(2), 2)
-	d.isolate(side, func() (time.Time, func()) { return d.cut(side, "drop", false) })
+	withEdge := !d.chanceUnlessFixed(2)
+	side := d.minority(withEdge, 2)
+	d.isolate(side, func() (time.Time, func()) { return d.cut(side, "drop", allPorts) })
 }
 
 // loseNetwork takes the interface of one host down.
 func loseNetwork(d *drill) {
-	side := d.minority(d.chance(2), 1)[:1]
+	withEdge := d.chance(2)
+	side := d.minority(withEdge, 1)[:1]
 	h := side[0]
 	d.isolate(side, func() (time.Time, func()) {
 		due := d.oracle.Cuts(oracle.Cut{Side: ids(side)}, time.Now())
@@ -121,55 +124,62 @@ func withPrimary(f *fleet) {
 }
 
 // losePrimary lets a replica take over after a power cut, and then starts the former primary again.
+// No agent may list the former primary by the result that its check had before the power cut.
 func losePrimary(d *drill) {
 	old := d.hosts[0]
 	next := d.hosts[1]
-	awaitPrimary := func(h *host) {
-		for _, on := range d.members(d.prod) {
-			d.judge(within(time.Until(d.oracle.Due()), func() *oracle.Finding {
-				if addrs := on.ns.lookUp("db.service"); !slices.Equal(addrs, []string{h.addr}) {
-					return &oracle.Finding{
-						Kind: oracle.Stuck,
-						Host: on.id,
-						Text: "lists as the primary: " + toJSON(addrs),
-					}
-				}
-				return nil
-			}))
-		}
-	}
-	awaitPrimary(old)
+	d.awaitPrimary(old)
 	d.pause(oracle.Change) // agents save their results within this time
+
 	d.lose(old)
 	d.step(next, "# becomes the primary")
-	d.change(func() { d.apps.primary = next })
+	d.updateApps(func() { d.apps.primary = next })
 	d.pause(time.Duration(5+d.random.IntN(16)) * time.Second)
-	awaitPrimary(next)
+	d.awaitPrimary(next)
+
 	d.oracle.Demoted(old.id)
-	// An old result may show only for the moment in which the member returns.
+	// Poll often, because an old result may show only for the moment in which the member returns.
 	poll := func(h *host) (stop func()) {
 		return every(20*time.Millisecond, func() {
-			d.judge(d.oracle.Primaries(h.id, time.Now(), h.ns.lookUp("db.service")))
+			d.failOn(d.oracle.Primaries(h.id, time.Now(), h.ns.lookUp("db.service")))
 		})
 	}
-	defer poll(d.edge)()
+	stopPollingEdge := poll(d.edge)
+	defer stopPollingEdge()
 	d.revive(old)
-	defer poll(old)()
-	d.await(old)
+	stopPollingOld := poll(old)
+	defer stopPollingOld()
+
+	d.awaitReady(old)
 	d.pause(oracle.Change + margin)
-	awaitPrimary(next)
+	d.awaitPrimary(next)
 }
 
-func welcoming(f *fleet) {
+// awaitPrimary requires that all agents list only this host for db by the oracle's deadline.
+func (d *drill) awaitPrimary(primary *host) {
+	for _, h := range d.members(d.prod) {
+		finding := within(time.Until(d.oracle.Due()), func() *oracle.Finding {
+			addrs := h.ns.lookUp("db.service")
+			if slices.Equal(addrs, []string{primary.addr}) {
+				return nil
+			}
+			return &oracle.Finding{Kind: oracle.Stuck, Host: h.id, Text: "lists as the primary: " + toJSON(addrs)}
+		})
+		d.failOn(finding)
+	}
+}
+
+func withJoinHandlers(f *fleet) {
 	f.webs = 3
-	f.welcomes = true
+	f.joinHandlers = true
 	f.restarts = false
 }
 
 // joinWithTag starts a new or a failed host, which changes a tag at once, as in ExecStartPost.
+// All other hosts must still run their member-join handler for it.
 func joinWithTag(d *drill) {
 	var h *host
-	if d.sometimes(2) {
+	if d.chanceUnlessFixed(2) {
 		h = d.pick(d.webs())
 		d.lose(h)
 		for _, other := range d.members(d.prod) {
@@ -178,17 +188,21 @@ func joinWithTag(d *drill) {
 	} else {
 		h = d.newHosts(d.prod, 1)[0]
 	}
-	d.pause(oracle.Change) // earlier runs of the handlers end
+
+	// Let earlier runs of the handlers end, and empty the files in which they note the members.
+	d.pause(oracle.Change)
 	others := d.members(d.prod)
 	for _, other := range others {
 		d.must(os.WriteFile(d.path(other, "handled.joined"), nil, 0o600))
 	}
+
 	d.revive(h)
 	d.gossip(h, "tags", "-set", "state=booted")
-	d.await(h)
+	d.awaitReady(h)
 	for _, other := range others {
-		d.judge(within(oracle.Change+margin, func() *oracle.Finding {
-			return d.oracle.Welcomed(other.id, h.id, strings.Fields(d.read(d.path(other, "handled.joined"))))
+		d.failOn(within(oracle.Change+margin, func() *oracle.Finding {
+			joined := strings.Fields(d.read(d.path(other, "handled.joined")))
+			return d.oracle.Welcomed(other.id, h.id, joined)
 		}))
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/examples/tests/internal/oracle"
@@ -21,15 +20,18 @@ func forOutliving(f *fleet) {
 func outliveSeeds(d *drill) {
 	added := d.newHosts(d.prod, 2)
 	d.boot(added...)
-	d.await(added...)
+	d.awaitReady(added...)
 	d.settle()
+
 	leave := d.chance(2)
 	for _, seed := range d.shuffled(d.prod.seeds) {
 		d.retire(leave, seed)
 		if !leave {
-			d.forget(d.edge, seed.name)
+			d.forceLeave(d.edge, seed.name)
 		}
 	}
+
+	// Each host gets a service of its own, for which a returning agent is asked.
 	hosts := d.members(d.prod)
 	for _, h := range hosts {
 		d.gossip(h, "service", "register", "-name=on-"+h.id, "-port=5432")
@@ -39,13 +41,13 @@ func outliveSeeds(d *drill) {
 	for _, h := range d.shuffled(hosts) {
 		d.goAway(h)
 		d.comeBack(h, without(hosts, h))
-		d.worstMoment(h)
+		d.disturb(h)
 		d.verify(h)
 		d.settle()
 		d.pause(oracle.Change)
 	}
 
-	// While its agent is away, the load balancer keeps the servers that leave.
+	// Edge goes first: while its agent is away, the load balancer keeps the servers that leave.
 	for _, h := range append([]*host{d.edge}, d.shuffled(d.webs())...) {
 		d.goAway(h)
 	}
@@ -54,43 +56,46 @@ func outliveSeeds(d *drill) {
 		d.comeBack(h, hosts[:i])
 		d.pause(oracle.Change)
 	}
-	d.await(hosts...)
+	d.awaitReady(hosts...)
 }
 
 // goAway ends an agent with a leave, or as systemd does. In the first fixed drill, all leave.
 func (d *drill) goAway(h *host) {
-	if d.sometimes(2) {
+	if d.chanceUnlessFixed(2) {
 		d.stop(h)
 	} else {
 		d.leave(h)
 	}
 }
 
-// comeBack starts an agent. From before its start, it asks for the services of hosts that have run for
-// longer than the bound, until the agent has all.
+// comeBack starts an agent, and requires that it has the services of the others within
+// oracle.Rejoin. The lookups begin before its start, and it may never deny one of these services.
+// So the others must have run for longer than a change takes to spread.
 func (d *drill) comeBack(h *host, others []*host) {
 	found := make(chan struct{})
 	go func() {
 		defer close(found)
-		for ; ; time.Sleep(requestInterval) {
+		for {
 			var lookups []oracle.Lookup
 			for _, other := range others {
 				lookups = append(lookups, h.ns.lookUpService("on-"+other.id)...)
 			}
 			for _, l := range lookups {
-				d.judge(d.oracle.LookedUp(h.id, l))
+				d.failOn(d.oracle.LookedUp(h.id, l))
 			}
-			if !slices.ContainsFunc(lookups, func(l oracle.Lookup) bool { return !l.Found }) {
+			if allFound(lookups) {
 				return
 			}
+			time.Sleep(requestInterval)
 		}
 	}()
+
 	d.start(h)
 	select {
 	case <-found:
 	case <-time.After(oracle.Rejoin):
 		d.showDoctor(h)
-		d.judge(&oracle.Finding{
+		d.failOn(&oracle.Finding{
 			Kind: oracle.SplitCluster,
 			Host: h.id,
 			Text: "lacks the services of the hosts that run",

@@ -12,6 +12,14 @@ const (
 	syncSettle = 10 * time.Second
 )
 
+// restartKind is a reason for which all agents restart. Its text completes "all hosts ...".
+type restartKind string
+
+const (
+	plainRestart   restartKind = "restart their agents"
+	packageUpgrade restartKind = "upgrade their packages"
+)
+
 // tenHosts is the recommended set-up, with enough requests to judge the share of each host.
 func tenHosts(f *fleet) {
 	*f = fleet{webs: 9, seeds: f.seeds, storage: persistent, writes: f.writes, shares: true}
@@ -22,33 +30,36 @@ func tenHosts(f *fleet) {
 // The upgrade comes first in the fixed drills, so that no removal has used up max_removal before it.
 func restartAtOnce(d *drill) {
 	fixed := d.seed <= 2
-	upgrades := []bool{true, false}
+	kinds := []restartKind{packageUpgrade, plainRestart}
 	if d.chance(3) && !fixed {
-		upgrades = []bool{false, true}
+		kinds = []restartKind{plainRestart, packageUpgrade}
 	}
+
 	d.oracle.Shares()
-	for i, upgrade := range upgrades {
+	for i, kind := range kinds {
 		if i > 0 {
 			d.pause(syncSettle)
 		}
-		// An agent that restarts late has seen the others fail, so settle does not protect their servers.
-		d.restartAll(upgrade, d.chance(2) || fixed)
-		d.worstMoment(d.edge)
-		d.await(d.members(d.prod)...)
+		// An agent that restarts late has seen the others fail, so the setting settle of
+		// gossip-lbsync does not protect their servers.
+		lateEdge := d.chance(2) || fixed
+		d.restartAll(kind, lateEdge)
+		d.disturb(d.edge)
+		d.awaitReady(d.members(d.prod)...)
 		d.settle()
 	}
 }
 
 // restartAll stops all agents at the same time, and starts each when it has ended. In an upgrade, they
-// return one by one, and gossip-lbsync restarts after its agent.
-func (d *drill) restartAll(upgrade, lateEdge bool) {
-	d.step(nil, "# all hosts %s", map[bool]string{
-		false: "restart their agents",
-		true:  "upgrade their packages",
-	}[upgrade])
+// return one by one, and gossip-lbsync restarts after its agent. With lateEdge, edge begins its
+// upgrade only after upgradeSpread.
+func (d *drill) restartAll(kind restartKind, lateEdge bool) {
+	d.step(nil, "# all hosts %s", kind)
+	upgrade := kind == packageUpgrade
 	for _, h := range d.members(d.prod) {
-		h.stopWatching() // a look in progress must not delay a stop
+		h.stopWatching() // a poll in progress must not delay a stop
 	}
+
 	var done sync.WaitGroup
 	for _, h := range d.members(d.prod) {
 		var before, down time.Duration

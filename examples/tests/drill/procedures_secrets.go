@@ -12,12 +12,16 @@ func nameCluster(d *drill) {
 	d.switchTo(s)
 }
 
-// switchTo gives prod a name or key that its running agents reject.
+// switchTo gives prod a name or key that its running agents reject. The right way is to restart all
+// agents at once; a careless operator forgets one.
 func (d *drill) switchTo(s settings) {
 	c := d.prod
 	hosts := d.shuffled(d.members(c))
 	old := c.settings
 	c.settings = s
+
+	// Half of the operators go host by host instead, and return to the old settings if the product
+	// stops them. So do all whose entries would not survive a stop of all agents.
 	if d.chance(2) || !d.fleet.keepsData() {
 		d.mistake("the change is rolled out like any other", func() {
 			c.settings = old
@@ -28,27 +32,34 @@ func (d *drill) switchTo(s settings) {
 			}
 		})
 		d.roll(hosts)
-		d.correct = nil // a roll that has reached its end is not undone
+		d.undoMistake = nil // a roll that has reached its end is not undone
 		return
 	}
-	// The forgotten host is not the only one with a disk.
-	if forgotten := d.pick(without(hosts, withDisk(hosts)[0])); d.fleet.careless {
+
+	// At least one host with a disk is not forgotten.
+	candidates := without(hosts, withDisk(hosts)[0])
+	forgotten := d.pick(candidates)
+	if d.fleet.careless {
 		d.mistake(forgotten.id+" is forgotten", func() { d.restart(forgotten) })
 		hosts = without(hosts, forgotten)
 	}
 	d.restart(hosts...)
-	d.worstMoment(hosts[0])
-	d.await(hosts...)
+	d.disturb(hosts[0])
+	d.awaitReady(hosts...)
 }
 
+// encryptCluster encrypts a running cluster in three rounds of restarts, one for each encrypt_mode.
 func encryptCluster(d *drill) {
 	c := d.prod
 	c.settings.keys = d.newKeyring()
 	modes := []string{"accept", "send", "require"}
+
+	// In one round, a careless operator skips one host, or gives it a wrong key.
 	faultyRound := pick(d.random, modes...)
 	victim := d.pick(d.members(c))
 	wrongKey := d.chance(2)
 	wrong := d.newKeyring()
+
 	for _, mode := range modes {
 		c.settings.encryptMode = mode
 		hosts := d.shuffled(d.members(c))
@@ -79,6 +90,8 @@ func forRotation(f *fleet) {
 	}
 }
 
+// rotateKey replaces the gossip key with the three steps of gossip keys: install, use and remove. A
+// key in the settings is replaced by a restart instead.
 func rotateKey(d *drill) {
 	c := d.prod
 	if d.fleet.keyInSettings {
@@ -87,12 +100,15 @@ func rotateKey(d *drill) {
 		d.switchTo(s)
 		return
 	}
+
 	var old []string
 	d.must(json.Unmarshal([]byte(c.settings.keys), &old))
 	hosts := d.shuffled(d.members(c))
 	key := d.newKey()
 	h := hosts[0]
 	absent := hosts[1]
+
+	// A careless operator begins while one agent is stopped.
 	if d.fleet.careless {
 		d.stop(absent)
 		if d.fleet.leaveOnTerminate {
@@ -109,15 +125,19 @@ func rotateKey(d *drill) {
 			})
 		}
 	}
+
 	steps := [][]string{{"keys", "-install", key}, {"keys", "-use", key}, {"keys", "-remove", old[0]}}
 	for _, step := range steps {
+		// After a failure, the operator corrects the mistake, installs the key again, and retries.
 		for d.try(h, step...).Code != 0 {
-			if !d.correctMistake() && time.Now().After(d.oracle.Due()) {
-				d.stuck(h, "cannot replace the key")
+			corrected := d.correctMistake()
+			if !corrected && time.Now().After(d.oracle.Due()) {
+				d.failStuck(h, "cannot replace the key")
 			}
 			time.Sleep(time.Second)
 			d.try(h, steps[0]...)
 		}
+
 		// The agents have changed their files. New hosts get a copy.
 		c.settings.keys = d.readKeyring(h)
 		if d.fleet.invited {
@@ -129,76 +149,98 @@ func rotateKey(d *drill) {
 				m.settings.invitation = c.settings.invitation
 			}
 		}
-		d.worstMoment(h)
-		d.await(without(d.members(c), absent)...)
+		d.disturb(h)
+		d.awaitReady(without(d.members(c), absent)...)
 	}
+
 	d.restart(h) // with the file that it has saved
 	d.verify(h)
 }
 
+// rotateTokens replaces the tokens of the operator and of gossip-lbsync: the hosts get the new
+// ones, the clients switch, and the old ones are removed. A careless operator forgets a host in the
+// first step.
 func rotateTokens(d *drill) {
 	forgotten := d.pick(d.members(d.prod))
-	distribute := func(skip *host) {
+	distribute := func(skip ...*host) {
 		d.step(nil, "copy the tokens file to the hosts")
-		for _, h := range without(d.members(d.prod), skip) {
+		for _, h := range without(d.members(d.prod), skip...) {
 			d.installTokens(h)
 		}
 	}
+
 	operator := d.newToken("operator-2", "operate")
 	balancer := d.newToken("balancer-2", "write")
 	if d.fleet.careless {
-		d.mistake(forgotten.id+" does not get the new tokens file", func() { distribute(nil) })
+		d.mistake(forgotten.id+" does not get the new tokens file", func() { distribute() })
 		distribute(forgotten)
 	} else {
-		distribute(nil)
+		distribute()
 	}
-	d.worstMoment(d.edge)
+	d.disturb(d.edge)
+
 	d.step(nil, "give the new tokens to the operator and to gossip-lbsync")
 	old := d.write("old.token", d.read(d.stage.Path(operatorToken)))
 	d.write(operatorToken, operator)
 	d.write(balancerToken, balancer)
 	d.restartSync()
-	d.tryEverywhere(nil, true)
+	d.tryEverywhere(nil, wantAccepted)
+
 	d.tool("token", "rm", "operator", "-tokens-file", d.stage.Path(tokensFile))
 	d.tool("token", "rm", "balancer", "-tokens-file", d.stage.Path(tokensFile))
-	distribute(nil)
-	d.tryEverywhere([]string{"GOSSIP_TOKEN_FILE=" + old}, false)
+	distribute()
+	d.tryEverywhere([]string{"GOSSIP_TOKEN_FILE=" + old}, wantRefused)
 	d.boot(d.newHosts(d.prod, 1)...) // the load balancer must still follow
 }
 
+// rotateCertificates replaces the certificate authority: all trust both authorities, the clients
+// and then the hosts get new certificates, and the old authority is removed. A careless operator
+// forgets a host in the first step.
 func rotateCertificates(d *drill) {
 	forgotten := d.pick(d.members(d.prod))
-	old, next := d.authority, d.newAuthority()
-	distribute := func(skip *host) {
-		for _, h := range without(d.members(d.prod), skip) {
+	old := d.authority
+	next := d.newAuthority()
+	// distribute gives the hosts the current ca.pem, and a certificate of d.authority.
+	distribute := func(skip ...*host) {
+		for _, h := range without(d.members(d.prod), skip...) {
 			d.installCertificate(h)
 		}
 	}
+
 	d.step(nil, "add the new authority to ca.pem of the hosts and clients")
 	d.write(caFile, old.pem+next.pem)
 	if d.fleet.careless {
-		d.mistake(forgotten.id+" does not get the new ca.pem", func() { distribute(nil) })
+		d.mistake(forgotten.id+" does not get the new ca.pem", func() { distribute() })
 		distribute(forgotten)
 	} else {
-		distribute(nil)
+		distribute()
 	}
-	d.worstMoment(d.edge)
+	d.disturb(d.edge)
+
 	d.step(nil, "give the clients certificates of the new authority")
 	d.authority = next
 	d.issue(next, "client")
 	d.issue(old, "old-client")
 	d.restartSync()
-	d.tryEverywhere(d.tlsEnv("client"), true)
+	d.tryEverywhere(d.tlsEnv("client"), wantAccepted)
+
 	d.step(nil, "give the hosts certificates of the new authority, then remove the old one")
-	distribute(nil)
+	distribute() // the new certificates
 	d.write(caFile, next.pem)
-	distribute(nil)
-	d.tryEverywhere(d.tlsEnv("client"), true)
-	d.tryEverywhere(d.tlsEnv("old-client"), false)
+	distribute() // ca.pem without the old authority
+	d.tryEverywhere(d.tlsEnv("client"), wantAccepted)
+	d.tryEverywhere(d.tlsEnv("old-client"), wantRefused)
+
 	d.restart(d.edge) // gossip-lbsync has to connect again
 	d.verify(d.edge)
-	d.boot(d.newHosts(d.prod, 1)...)
+	d.boot(d.newHosts(d.prod, 1)...) // the load balancer must still follow
 }
+
+// The results that tryEverywhere can require.
+const (
+	wantAccepted = true
+	wantRefused  = false
+)
 
 // tryEverywhere requires that all agents accept, or refuse, a client with this environment.
 func (d *drill) tryEverywhere(env []string, accept bool) {
@@ -206,18 +248,23 @@ func (d *drill) tryEverywhere(env []string, accept bool) {
 	for _, h := range d.members(d.prod) {
 		d.step(h, "%s", strings.TrimSpace(strings.Join(env, " ")+" gossip members"))
 		d.oracle.Acted(time.Now())
-		for start := time.Now(); ; time.Sleep(500 * time.Millisecond) {
+		start := time.Now()
+		for {
 			late := time.Now().After(d.oracle.Due())
 			r := d.run(h, env, "gossip", "members")
-			if (r.Code == 0) == accept {
+			if accepted := r.Code == 0; accepted == accept {
 				break
 			}
-			if late || time.Since(start) > notice && d.correct != nil {
+
+			// An operator who has made a mistake does not wait for the oracle's deadline.
+			noticesMistake := time.Since(start) > notice && d.undoMistake != nil
+			if late || noticesMistake {
 				d.step(h, "# exit code %d: %s", r.Code, r.Stderr)
 				if !d.correctMistake() {
-					d.stuck(h, "has not applied the changed files")
+					d.failStuck(h, "has not applied the changed files")
 				}
 			}
+			time.Sleep(500 * time.Millisecond)
 		}
 	}
 }

@@ -24,72 +24,80 @@ func overlapping(f *fleet) {
 	f.seeds = byAddress
 }
 
-// useSite starts the other site, links it, and sets a rule.
+// useSite starts the other site with this number of hosts, links it, and sets a rule: web fails
+// over if prod has fewer healthy instances than minimum.
 func (d *drill) useSite(hosts, minimum int) {
 	d.foundSite(hosts)
 	d.link("web")
 	d.awaitCopy()
 	d.setRule(minimum)
-	d.trustRule(minimum)
+	d.verifyRule(minimum)
 }
 
-// trustRule checks the rule as the manual asks. A mistake of the operator must show now, and not
+// verifyRule checks the rule as the manual asks. A mistake of the operator must show now, and not
 // in the next failover.
-func (d *drill) trustRule(minimum int) {
+func (d *drill) verifyRule(minimum int) {
 	d.checkSites()
 	d.minimum = minimum
 	d.oracle.Rule(minimum, time.Now())
 	d.pause(margin) // the load balancer checks its new backups
 }
 
-// checkSites runs the checks of the manual on edge until they pass.
+// checkSites runs the checks of the manual on edge until they pass: gossip failover check, if this
+// version has it, and gossip doctor.
 func (d *drill) checkSites() {
 	passes := func() bool {
-		if d.offers("failover check", "failover") && d.try(d.edge, "failover", "check").Code != 0 {
+		if d.helpMentions("failover check", "failover") && d.try(d.edge, "failover", "check").Code != 0 {
 			return false
 		}
 		// A host that is off may be a finding of doctor, but not a fault.
 		return d.try(d.edge, "doctor").Code == 0
 	}
-	if d.correct != nil {
-		for due := time.Now().Add(oracle.Change); passes(); time.Sleep(2 * time.Second) {
+
+	// If the operator has made a mistake, the checks must first fail. Then it is corrected.
+	if d.undoMistake != nil {
+		due := time.Now().Add(oracle.Change)
+		for passes() {
 			if time.Now().After(due) {
-				d.judge(&oracle.Finding{
+				d.failOn(&oracle.Finding{
 					Kind: oracle.FalseReport,
 					Host: d.edge.id,
 					Text: "finds no fault, although its failover rule cannot work",
 				})
 			}
+			time.Sleep(2 * time.Second)
 		}
 		d.correctMistake()
 	}
-	for ; !passes(); time.Sleep(2 * time.Second) {
+
+	for !passes() {
 		if time.Now().After(d.oracle.Due()) {
-			d.stuck(d.edge, "finds a fault in a failover that should work")
+			d.failStuck(d.edge, "finds a fault in a failover that should work")
 		}
+		time.Sleep(2 * time.Second)
 	}
 }
 
-// drainSite drains all local instances, or ends that, and watches the traffic move.
-func (d *drill) drainSite(on bool) {
+// drainSite turns the drain of all local instances "on" or "off", and watches the traffic move.
+func (d *drill) drainSite(state string) {
 	for _, h := range d.webs() {
-		d.oracle.Drains(h.id, on, time.Now())
-		d.gossip(h, "service", "drain", "web", map[bool]string{true: "on", false: "off"}[on])
+		d.oracle.Drains(h.id, state == "on", time.Now())
+		d.gossip(h, "service", "drain", "web", state)
 	}
-	d.observe(d.oracle.RuleDue())
+	d.watchUntil(d.oracle.RuleDue())
 }
 
 // failOverFrom switches local hosts off, at once or one by one.
 func (d *drill) failOverFrom(hosts []*host) {
-	d.observe(d.oracle.RuleDue().Add(-margin))
-	if d.sometimes(2) {
+	d.watchUntil(d.oracle.RuleDue().Add(-margin))
+	if d.chanceUnlessFixed(2) {
 		d.loseOneByOne(hosts...)
 	} else {
 		d.lose(hosts...)
 	}
-	d.observe(d.oracle.RuleDue().Add(margin))
-	d.meanwhile([]*host{d.edge})
-	d.giveUp(hosts...)
+	d.watchUntil(d.oracle.RuleDue().Add(margin))
+	d.maybeRestartOne([]*host{d.edge})
+	d.removeLost(hosts...)
 }
 
 func allOrMost(f *fleet) {
@@ -109,24 +117,26 @@ func fourWebs(f *fleet) {
 
 func loseBelowMinimum(d *drill) {
 	d.useSite(2, 2)
-	d.failOverFrom(d.most())
+	d.failOverFrom(d.majority())
 }
 
 // loseInOtherSite cuts the power of most hosts of the site that has the traffic. Its exporting agent survives.
 func loseInOtherSite(d *drill) {
 	d.useSite(pick(d.random, 3, 3, 5), 1)
-	d.drainSite(true)
+	d.drainSite("on")
 	hosts := d.members(d.gateway.cluster)
 	hosts = d.shuffled(without(hosts, d.gateway))[:len(hosts)/2+1]
-	if d.sometimes(3) {
+	if d.chanceUnlessFixed(3) {
 		d.loseOneByOne(hosts...)
 	} else {
 		d.lose(hosts...)
 	}
-	d.endure(time.Now(), d.oracle.RuleDue())
-	d.giveUp(hosts...)
+	d.waitOutLoss(time.Now(), d.oracle.RuleDue())
+	d.removeLost(hosts...)
 }
 
+// linkSites links a second site, and fails over to it. A careless operator misspells the service in
+// the token.
 func linkSites(d *drill) {
 	d.foundSite(2)
 	if d.fleet.careless {
@@ -142,24 +152,32 @@ func linkSites(d *drill) {
 		d.awaitCopy()
 	}
 	d.setRule(1)
-	d.trustRule(1)
-	d.drainSite(true)
+	d.verifyRule(1)
+	d.drainSite("on")
 }
 
+// renameSite gives the other site a new name, and then fails over to it. A careless operator leaves
+// the old name in the failover rule.
 func renameSite(d *drill) {
 	d.useSite(2, 1)
-	d.oracle.Rule(0, time.Now())
+	d.oracle.Rule(0, time.Now()) // no rule has to work during the change
+
+	// While the hosts of the site restart, edge and the rule have both names.
 	c := d.gateway.cluster
 	c.site = "usa"
 	d.follow(otherSite, c.site)
 	if !d.fleet.careless {
 		d.setRule(1)
 	}
+
 	for _, h := range d.members(c) { // the exporting agent is the first
 		d.restart(h)
 		d.verify(h)
 	}
 	d.awaitCopy()
+
+	// Remove the old name: first from the rule, which setRule takes from d.followed, then from
+	// edge.
 	d.followed = []string{c.site}
 	if d.fleet.careless {
 		d.mistake("the rule keeps the old name", func() { d.setRule(1) })
@@ -167,23 +185,27 @@ func renameSite(d *drill) {
 		d.setRule(1)
 	}
 	d.follow(c.site)
-	d.trustRule(1)
-	d.drainSite(true)
+	d.verifyRule(1)
+	d.drainSite("on")
 }
 
+// removeSite deletes the failover rule and the link to the other site, whose instances must then
+// disappear from DNS. A careless operator keeps the rule.
 func removeSite(d *drill) {
 	d.useSite(2, 1)
-	d.oracle.Rule(0, time.Now())
+	d.oracle.Rule(0, time.Now()) // no rule has to work from here on
+
 	deleteRule := func() { d.gossip(d.edge, "failover", "delete", "web") }
 	if d.fleet.careless {
 		d.mistake("the rule stays", deleteRule)
 	} else {
 		deleteRule()
 	}
-	d.follow()
+	d.follow() // edge follows no site
 	d.checkSites()
+
 	for _, h := range d.members(d.prod) {
-		d.judge(within(oracle.Change, func() *oracle.Finding {
+		d.failOn(within(oracle.Change, func() *oracle.Finding {
 			if addrs := h.ns.lookUp("web.service." + otherSite); len(addrs) > 0 {
 				return &oracle.Finding{
 					Kind: oracle.MixedClusters,
@@ -197,22 +219,25 @@ func removeSite(d *drill) {
 	d.powerOff(d.members(d.gateway.cluster)...)
 }
 
+// failOverAndBack moves the traffic to the other site and back, by a power cut or by a drain.
 func failOverAndBack(d *drill) {
 	d.useSite(2, 1+d.random.IntN(2))
-	if d.sometimes(2) {
+	if d.chanceUnlessFixed(2) {
 		hosts := d.webs()
 		d.pause(oracle.Change) // agents save what they have received within this time
 		d.lose(hosts...)
-		d.observe(d.oracle.RuleDue())
+		d.watchUntil(d.oracle.RuleDue())
 		d.revive(hosts...)
-		d.observe(d.oracle.RuleDue())
+		d.watchUntil(d.oracle.RuleDue())
 		return
 	}
-	d.drainSite(true)
-	d.worstMoment(d.edge)
-	d.drainSite(false)
+	d.drainSite("on")
+	d.disturb(d.edge)
+	d.drainSite("off")
 }
 
+// linkEqualAddresses fails over to a site that has the same private addresses as prod, so its hosts
+// must advertise WAN addresses. A careless operator forgets these.
 func linkEqualAddresses(d *drill) {
 	d.forgotWAN = d.fleet.careless
 	d.foundSite(2)
@@ -227,13 +252,15 @@ func linkEqualAddresses(d *drill) {
 			d.setRule(1)
 		})
 	}
+
 	d.link("web")
 	if d.forgotWAN {
-		d.pause(margin)
+		d.pause(margin) // no usable copy of the site will arrive
 	} else {
 		d.awaitCopy()
 	}
+
 	d.setRule(1)
-	d.trustRule(1)
-	d.drainSite(true)
+	d.verifyRule(1)
+	d.drainSite("on")
 }

@@ -45,14 +45,19 @@ func setClock(p *harness.Process, offset time.Duration) error {
 	if err := unix.Waitid(unix.P_PID, p.Pid(), new(unix.Siginfo), unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
 		return fmt.Errorf("freeze %s: %w", p.Name, err)
 	}
+
+	// Find the addresses of the vDSO.
 	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", p.Pid()))
 	if err != nil {
 		return err
 	}
 	var start, end int64
-	if _, err := fmt.Sscanf(string(regexp.MustCompile(`.*\[vdso\]`).Find(maps)), "%x-%x", &start, &end); err != nil {
+	mapping := regexp.MustCompile(`.*\[vdso\]`).Find(maps)
+	if _, err := fmt.Sscanf(string(mapping), "%x-%x", &start, &end); err != nil {
 		return fmt.Errorf("find the vDSO: %w", err)
 	}
+
+	// The vDSO is an ELF image. Find the function among its symbols.
 	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.Pid()), os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -67,6 +72,8 @@ func setClock(p *harness.Process, offset time.Duration) error {
 	if i < 0 {
 		return errors.Join(errors.New("the vDSO has no clock_gettime"), err)
 	}
+
+	// The machine code of the replacement.
 	number := func(n int64) []byte { return binary.LittleEndian.AppendUint32(nil, uint32(n)) }
 	code := slices.Concat(
 		[]byte{0xb8, 228, 0, 0, 0, 0x0f, 0x05},                    // the system call clock_gettime
@@ -74,11 +81,15 @@ func setClock(p *harness.Process, offset time.Duration) error {
 		[]byte{0x48, 0x81, 0x06}, number(int64(offset.Seconds())), // add to the seconds
 		[]byte{0xc3}, // return
 	)
+
+	// Write it into the padding at the end of the vDSO, and let the function jump there.
 	entry := start + int64(symbols[i].Value)
 	padding := end - int64(len(code))
 	if _, err := memory.WriteAt(code, padding); err != nil {
 		return err
 	}
-	_, err = memory.WriteAt(append([]byte{0xe9}, number(padding-entry-5)...), entry) // jump there
+	const jumpSize = 5 // the distance counts from the end of the instruction
+	jump := append([]byte{0xe9}, number(padding-entry-jumpSize)...)
+	_, err = memory.WriteAt(jump, entry)
 	return err
 }

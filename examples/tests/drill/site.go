@@ -21,8 +21,8 @@ type sites struct {
 	minimum   int      // of the failover rule; 0 without one
 	gateway   *host    // the agent of the other site that exports it
 	followed  []string // the names in the site blocks of edge
-	forgotWAN bool
-	tokens    int // created so far
+	forgotWAN bool     // the operator has not set advertise_addr_wan in the other site
+	tokens    int      // created so far
 }
 
 func (c *cluster) datacenter() string { return cmp.Or(c.site, c.id) }
@@ -33,16 +33,19 @@ func (h *host) outside() string { return cmp.Or(h.wan, h.addr) }
 // configureSite adds the settings of sites.md: edge follows the first host of the other site.
 func (d *drill) configureSite(h *host, config map[string]any) {
 	config["datacenter"] = h.cluster.datacenter()
-	if h.wan != "" {
+	if h.wan != "" { // both sites have the same private addresses, so the host has a second interface
 		config["advertise"] = h.addr
 	}
 	if h.wan != "" && h != d.edge && !d.forgotWAN {
 		config["advertise_addr_wan"] = h.wan
 	}
+
 	switch {
 	case h == d.gateway:
-		config["rpc_tls_addr"], config["tokens_file"] = "0.0.0.0:7374", d.stage.Path(tokensFile)
-		config["tls_cert"], config["tls_key"] = d.stage.Path("gateway.pem"), d.stage.Path("gateway.key")
+		config["rpc_tls_addr"] = "0.0.0.0:7374"
+		config["tokens_file"] = d.stage.Path(tokensFile)
+		config["tls_cert"] = d.stage.Path("gateway.pem")
+		config["tls_key"] = d.stage.Path("gateway.key")
 		config["default_level"] = "operate"
 	case h == d.edge && len(d.followed) > 0:
 		blocks := map[string]any{}
@@ -62,19 +65,22 @@ func (d *drill) configureSite(h *host, config map[string]any) {
 func (d *drill) foundSite(n int) {
 	c := d.newCluster(otherSite)
 	hosts := d.newHosts(c, n)
-	for i := 0; d.fleet.overlap && i < n; i++ {
-		h := hosts[i]
-		h.addr = d.hosts[i].addr
-		h.lan = otherSite
-		h.wan = fmt.Sprint("10.1.0.", 11+i)
-		d.oracle.Exposed(h.id, h.wan)
+	if d.fleet.overlap {
+		for i, h := range hosts {
+			h.addr = d.hosts[i].addr
+			h.lan = otherSite
+			h.wan = fmt.Sprint("10.1.0.", 11+i)
+			d.oracle.Exposed(h.id, h.wan)
+		}
 	}
+
 	d.gateway = hosts[0]
 	authority := d.newAuthority()
 	d.write(caFile, authority.pem)
-	d.save(d.sign(authority, &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(d.gateway.outside())}}), "gateway")
+	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(d.gateway.outside())}}
+	d.save(d.sign(authority, template), "gateway")
 	d.newToken("operator", "operate") // the agent needs a tokens file for its start
-	d.found(c, hosts...)
+	d.foundCluster(c, hosts...)
 	d.oracle.FailsOver(otherSite)
 }
 
@@ -82,7 +88,8 @@ func (d *drill) foundSite(n int) {
 func (d *drill) link(service string) {
 	d.sites.tokens++
 	name := fmt.Sprint("site-prod-", d.sites.tokens)
-	d.write(siteToken, d.tool("token", "new", name, "-level", "read", "-service", service, "-tokens-file", d.stage.Path(tokensFile)))
+	token := d.tool("token", "new", name, "-level", "read", "-service", service, "-tokens-file", d.stage.Path(tokensFile))
+	d.write(siteToken, token)
 	d.gossip(d.gateway, "reload")
 	d.follow(otherSite)
 }
@@ -99,30 +106,35 @@ func (d *drill) follow(names ...string) {
 func (d *drill) setRule(minimum int) {
 	r := d.try(d.edge, "failover", "set", "web", "-to", strings.Join(d.followed, ","), "-min-healthy", fmt.Sprint(minimum))
 	if r.Code != 0 && !d.correctMistake() {
-		d.stuck(d.edge, "cannot set the failover rule")
+		d.failStuck(d.edge, "cannot set the failover rule")
 	}
 }
 
 // awaitCopy waits until edge has a working instance of each host in the other site.
 func (d *drill) awaitCopy() {
 	c := d.gateway.cluster
-	if err := d.eventually(func() error {
+	err := d.eventually(func() error {
 		_, body, err := d.edge.ns.get(httpAddr, "/v1/health/service/web?dc="+c.datacenter())
-		var instances []json.RawMessage
-		if err == nil {
-			err = json.Unmarshal([]byte(body), &instances)
+		if err != nil {
+			return err
 		}
+		var instances []json.RawMessage
+		if err := json.Unmarshal([]byte(body), &instances); err != nil {
+			return err
+		}
+
 		for _, h := range d.members(c) {
 			works := func(i json.RawMessage) bool { // ?passing would also leave out hosts with a warning
 				return bytes.Contains(i, []byte(`"`+h.outside()+`"`)) && !bytes.Contains(i, []byte(`"critical"`))
 			}
-			if err == nil && !slices.ContainsFunc(instances, works) {
-				err = fmt.Errorf("it has no working instance of %s at %s: %.200s", h.id, h.outside(), body)
+			if !slices.ContainsFunc(instances, works) {
+				return fmt.Errorf("it has no working instance of %s at %s: %.200s", h.id, h.outside(), body)
 			}
 		}
-		return err
-	}); err != nil {
-		d.stuck(d.edge, "does not follow the site %s: %v", c.datacenter(), err)
+		return nil
+	})
+	if err != nil {
+		d.failStuck(d.edge, "does not follow the site %s: %v", c.datacenter(), err)
 	}
 }
 

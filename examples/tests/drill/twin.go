@@ -25,17 +25,19 @@ const (
 type twin struct {
 	*drill
 	machines []*machine // without edge
-	front    *machine   // edge
+	front    *machine   // edge, with the clients and the proxies
 	routes   []*route
-	primary  *machine
-	episodes []static.Episode
-	tables   int // of nftables, so far
+	primary  *machine         // has the primary of Redis
+	episodes []static.Episode // the faults, with their times
+	tables   int              // of nftables, so far
 
-	mu     sync.Mutex    // guards the fields below, and the pairs of the routes
-	work   time.Duration // of each new HTTP request
-	stalls []static.Episode
+	mu     sync.Mutex       // guards the fields below, and the pairs of the routes
+	work   time.Duration    // how long a server works on each new HTTP request
+	stalls []static.Episode // times in which the machine did not run the drill
 }
 
+// runTwin builds both set-ups, sends steady requests through them, injects the faults of the case,
+// and exits with the verdict.
 func runTwin(stage *harness.Stage, s spec) {
 	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed}
 	d.fleet = fleet{seeds: byAddress, storage: persistent}
@@ -54,17 +56,22 @@ func runTwin(stage *harness.Stage, s spec) {
 		}
 	})
 	if !t.awaitCalm(calmTime, commandLimit) {
-		d.stuck(d.edge, "fails requests without a fault:\n%s", t.timelines())
+		d.failStuck(d.edge, "fails requests without a fault:\n%s", t.timelines())
 	}
+
 	stopWatching := t.watchMachine()
 	t.inject(c.faults)
+	// Wait for the recovery, unless the case checks a requirement of its own instead of a
+	// comparison.
 	if !c.hasRequirement() {
 		t.awaitCalm(recoveryTime, static.Rejoin+2*recoveryTime) // the verdict counts what still fails
 	}
+
 	stopUsers()
 	requests.Wait()
 	stopWatching()
 	t.update(func() { t.episodes = append(t.episodes, t.stalls...) })
+	// Find the acknowledged writes that were lost.
 	for _, r := range t.routes {
 		t.readBack(r)
 	}
@@ -87,33 +94,40 @@ func (t *twin) inject(faults []fault) {
 		at time.Duration
 		do func()
 	}
+
+	// Schedule the beginning and the end of each fault. A second one begins during the first.
 	var actions []action
 	t.episodes = make([]static.Episode, len(faults))
 	for i, f := range faults {
-		m := t.machines[0]
-		at := time.Duration(0)
+		chosen := t.machines[0]
+		var at time.Duration
 		if i > 0 {
-			m = pick(t.random, t.machines[:2]...)
+			chosen = pick(t.random, t.machines[:2]...)
 			at = time.Duration(t.random.Int64N(int64(faults[0].duration() * 2 / 3)))
 		}
-		e, targets := &t.episodes[i], f.on(t, m)
-		e.Effect = f.effect
+		episode := &t.episodes[i]
+		targets := f.on(t, chosen)
+		episode.Effect = f.effect
 		for _, target := range targets {
-			e.Hosts = append(e.Hosts, target.id)
+			episode.Hosts = append(episode.Hosts, target.id)
 		}
-		var end func()
-		actions = append(actions, action{at, func() {
-			t.step(nil, "# %s begins on %s", f.name, e.Hosts)
-			e.Began = t.now()
-			end = f.begin(t, targets)
-			e.Applied = t.now()
-		}}, action{at + f.duration(), func() {
-			e.Ending = t.now()
-			end()
-			e.Ended = t.now()
+
+		var undo func()
+		begin := func() {
+			t.step(nil, "# %s begins on %s", f.name, episode.Hosts)
+			episode.Began = t.now()
+			undo = f.begin(t, targets)
+			episode.Applied = t.now()
+		}
+		end := func() {
+			episode.Ending = t.now()
+			undo()
+			episode.Ended = t.now()
 			t.step(nil, "# %s has ended", f.name)
-		}})
+		}
+		actions = append(actions, action{at, begin}, action{at + f.duration(), end})
 	}
+
 	slices.SortStableFunc(actions, func(a, b action) int { return cmp.Compare(a.at, b.at) })
 	start := time.Now()
 	for _, a := range actions {
@@ -128,13 +142,13 @@ func (t *twin) watchMachine() (stop func()) {
 	last := t.now()
 	return every(interval, func() {
 		now := t.now()
-		t.late(now - last - interval)
+		t.recordStall(now - last - interval)
 		last = now
 	})
 }
 
-// late records a stall if the drill is behind by the shortest timeout, that of twemproxy.
-func (t *twin) late(by time.Duration) {
+// recordStall records a stall if the drill is behind by the shortest timeout, that of twemproxy.
+func (t *twin) recordStall(by time.Duration) {
 	if by < 400*time.Millisecond {
 		return
 	}
@@ -142,7 +156,7 @@ func (t *twin) late(by time.Duration) {
 	defer t.mu.Unlock()
 	now := t.now()
 	if n := len(t.stalls); n > 0 && t.stalls[n-1].Ended >= now-by {
-		t.stalls[n-1].Ended = now
+		t.stalls[n-1].Ended = now // the last stall continues
 		return
 	}
 	t.step(nil, "# the machine has stalled for %.1f s", by.Seconds())
@@ -152,15 +166,29 @@ func (t *twin) late(by time.Duration) {
 // awaitCalm waits until all new requests have succeeded for a time, and reports whether they have.
 func (t *twin) awaitCalm(calm, limit time.Duration) bool {
 	due := t.now() + limit
-	for time.Sleep(calm); t.now() < due; time.Sleep(time.Second / 2) {
-		if !slices.ContainsFunc(t.routes, func(r *route) bool {
-			return slices.ContainsFunc(t.pairsSince(r, t.now()-calm), func(p static.Pair) bool {
-				return slices.ContainsFunc(p[:], func(q static.Request) bool {
-					return q.Err != nil || q.End == 0 && t.now()-q.Start > time.Second
-				})
-			})
-		}) {
+	time.Sleep(calm)
+	for t.now() < due {
+		if !t.failedWithin(calm) {
 			return true
+		}
+		time.Sleep(time.Second / 2)
+	}
+	return false
+}
+
+// failedWithin reports whether a request of the last period has failed on either side, or has been
+// open for over a second.
+func (t *twin) failedWithin(period time.Duration) bool {
+	for _, r := range t.routes {
+		for _, pair := range t.pairsSince(r, t.now()-period) {
+			for _, q := range pair {
+				if q.Err != nil {
+					return true
+				}
+				if q.End == 0 && t.now()-q.Start > time.Second {
+					return true
+				}
+			}
 		}
 	}
 	return false
@@ -185,8 +213,9 @@ func (t *twin) conclude(c twinCase) {
 	var worse, excepted []string
 	cells := slices.Repeat([]string{"–"}, len(static.Rows))
 	for _, r := range t.routes {
-		result := static.Compare(r.row, t.pairsSince(r, t.episodes[0].Began-calmTime), t.episodes)
-		if c.hasRequirement() {
+		pairs := t.pairsSince(r, t.episodes[0].Began-calmTime)
+		result := static.Compare(r.row, pairs, t.episodes)
+		if c.hasRequirement() { // the case has checked its own requirement, so the twin is only measured
 			result.Worse = ""
 			result.Exceptions = nil
 		}
@@ -198,6 +227,7 @@ func (t *twin) conclude(c twinCase) {
 			excepted = append(excepted, fmt.Sprintf("%s (%s)", name, r.row))
 		}
 	}
+
 	t.step(nil, "# failed requests and lost writes:\n%s", t.timelines())
 	line := fmt.Sprintf("\n| `%s` | %s |", c, strings.Join(cells, " | "))
 	switch {

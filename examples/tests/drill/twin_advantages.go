@@ -42,7 +42,7 @@ var advantages = []fault{
 // expect ends the drill unless a condition becomes true within a bound.
 func (t *twin) expect(bound time.Duration, what string, condition func() bool) {
 	start := time.Now()
-	t.judge(within(bound, func() *oracle.Finding {
+	t.failOn(within(bound, func() *oracle.Finding {
 		if condition() {
 			return nil
 		}
@@ -55,16 +55,22 @@ func (t *twin) expect(bound time.Duration, what string, condition func() bool) {
 	t.step(nil, "# after %.1f s, %s", time.Since(start).Seconds(), what)
 }
 
-// expectOnly requires that these hosts answer all requests through gossip, from within a bound on.
+// expectOnly requires that, within a bound, these hosts come to answer all requests through gossip.
 func (t *twin) expectOnly(bound time.Duration, hosts ...string) {
-	const window, open = 3 * time.Second, time.Second
+	const (
+		window = 3 * time.Second
+		open   = time.Second // a younger request may still wait for its answer
+	)
 	t.expect(bound+window, "all answers of 3 s are from "+strings.Join(hosts, " or "), func() bool {
-		return !slices.ContainsFunc(t.routes, func(r *route) bool {
-			return slices.ContainsFunc(t.pairsSince(r, t.now()-window), func(p static.Pair) bool {
+		for _, r := range t.routes {
+			for _, p := range t.pairsSince(r, t.now()-window) {
 				q := p[static.Gossip]
-				return q.Start < t.now()-open && !slices.Contains(hosts, q.Server)
-			})
-		})
+				if q.Start < t.now()-open && !slices.Contains(hosts, q.Server) {
+					return false
+				}
+			}
+		}
+		return true
 	})
 }
 
@@ -73,7 +79,7 @@ func (t *twin) forbid(since time.Duration, what string, bad func(static.Request)
 	for _, r := range t.routes {
 		for _, p := range t.pairsSince(r, since) {
 			if q := p[static.Gossip]; bad(q) {
-				t.stuck(t.edge, "has a request of the row %s at %.1f s that %s", r.row, q.Start.Seconds(), what)
+				t.failStuck(t.edge, "has a request of the row %s at %.1f s that %s", r.row, q.Start.Seconds(), what)
 			}
 		}
 	}
@@ -110,7 +116,9 @@ func drainServices(t *twin, m *machine) {
 func leaveCluster(t *twin, m *machine) { t.gossip(m.host, "leave") }
 
 // replacePrimary promotes a replica while the old primary still takes writes, and then drains the new
-// one. The check of the role is one that service init writes, because a timeout of these holds an instance.
+// one. No request may return to the old primary, whose check or agent the fault hang has blocked.
+// The check of the role is one that service init writes, because a timeout of these holds an
+// instance.
 func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
 		old := t.machines[0]
@@ -119,10 +127,12 @@ func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine)
 			m.setWorkers(func(w *worker) { w.replica = true })
 		}
 		t.expectOnly(hangBound, old.id)
+
 		end := hang(t, on)
 		t.pause(hangBound)
 		next.setWorkers(func(w *worker) { w.replica = false })
 		t.expectOnly(failureBound, next.id)
+
 		promoted := t.now()
 		drainServices(t, next)
 		t.pause(hangBound)
@@ -131,6 +141,8 @@ func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine)
 	}
 }
 
+// retireCache lets a cache leave or drain, and waits until it is out of all rings. When its servers
+// then stop, no request may fail.
 func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
 		m := on[0]
@@ -140,6 +152,7 @@ func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 				return strings.Contains(t.read(t.ringFile(r)), m.addr)
 			})
 		})
+
 		t.pause(margin)
 		stopped := t.now()
 		for _, s := range m.stores {
@@ -152,7 +165,7 @@ func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 }
 
 // reuseAddress switches a host off whose agent has been stopped for a time. A host without an agent
-// then gets its address, and has the same ports.
+// then gets its address, and has the same ports. No request may reach it.
 func reuseAddress(after time.Duration) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
 		cause(agentStopped)(t, on)
@@ -160,6 +173,7 @@ func reuseAddress(after time.Duration) func(*twin, []*machine) func() {
 		t.expect(margin, "the database is held", func() bool { return len(t.edge.ns.lookUp("db.service")) == 1 })
 		losePower(t, on)
 		t.pause(oracle.Change + margin)
+
 		stranger := t.addMachine("stranger")
 		stranger.addr = on[0].addr
 		t.powerOn(stranger.host)

@@ -39,6 +39,8 @@ func faultNames(list []fault) (names []string) {
 
 func allFaults() []fault { return slices.Concat(longFaults, advantages, shortFaults) }
 
+// parseTwinCase parses twin:FAULT[+FAULT][@ROW[+ROW]...]. Without rows, the case has those of the
+// last fault that names any, or else all.
 func parseTwinCase(procedure string) (c twinCase, err error) {
 	names, rows, hasRows := strings.Cut(strings.TrimPrefix(procedure, twinPrefix), "@")
 	all := allFaults()
@@ -56,6 +58,7 @@ func parseTwinCase(procedure string) (c twinCase, err error) {
 	if !hasRows {
 		return c, nil
 	}
+
 	c.rows = nil
 	for row := range strings.SplitSeq(rows, "+") {
 		if !slices.Contains(static.Rows, static.Row(row)) {

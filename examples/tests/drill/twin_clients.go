@@ -17,7 +17,8 @@ import (
 	"github.com/gossip/gossip/examples/tests/internal/static"
 )
 
-// sendPair sends the next request of a route to both sides at once.
+// sendPair sends the next request of a route through gossip and through the twin at once, and
+// records both results in r.pairs.
 func (t *twin) sendPair(r *route) {
 	var n int
 	var work time.Duration
@@ -26,6 +27,7 @@ func (t *twin) sendPair(r *route) {
 		work = t.work
 		r.pairs = append(r.pairs, static.Pair{{Start: t.now()}, {Start: t.now()}})
 	})
+
 	var sides sync.WaitGroup
 	for _, side := range static.Sides {
 		sides.Go(func() {
@@ -47,19 +49,19 @@ func (t *twin) sendPair(r *route) {
 	sides.Wait()
 }
 
-// call sends a GET or a POST, and returns the host that has answered. Without a proxy, the client takes
-// its addresses in turn.
+// call sends the nth HTTP request of a route to one side, and returns the host that has answered.
+// The server spends the time work on it. Without a proxy, the client takes its addresses in turn.
 func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (string, error) {
 	var addrs []string
 	port := r.port
 	switch {
-	case r.listen != 0:
+	case r.listen != 0: // through a proxy on edge
 		addrs = []string{"127.0.0.1"}
 		port = r.listen
-	case side == static.Gossip:
+	case side == static.Gossip: // by name
 		addrs = t.edge.ns.lookUp(r.service + ".service")
 		slices.Sort(addrs)
-	default:
+	default: // by fixed addresses
 		for _, m := range t.instances(r) {
 			addrs = append(addrs, m.addr)
 		}
@@ -67,8 +69,12 @@ func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (stri
 	if len(addrs) == 0 {
 		return "", errors.New("no address")
 	}
-	request := load.Request{URL: fmt.Sprintf("http://%s:%d/?work=%s", addrs[n%len(addrs)], port+int(side), work)}
-	if n%5 < 2 || work > 0 { // no number of instances divides 5, so each gets both methods
+
+	port += int(side) // the twin has the next higher port
+	request := load.Request{URL: fmt.Sprintf("http://%s:%d/?work=%s", addrs[n%len(addrs)], port, work)}
+	// Long requests, and two of five others, are POSTs. Five is no multiple of 2, 3 or 4 instances,
+	// so each instance gets both methods.
+	if n%5 < 2 || work > 0 {
 		request.Method = http.MethodPost
 	}
 	client := t.edge.ns.client()
@@ -88,7 +94,8 @@ func (t *twin) writeKey(r *route, side static.Side, n int) error {
 	command := redisCommand("SADD", keyOf(n), side.String())
 	want := ":1\r\n"
 	if r.row == static.Memcached {
-		command = fmt.Sprintf("add %s 0 0 1 noreply\r\n-\r\nappend %[1]s 0 0 %d\r\n%s\r\n", keyOf(n), len(side.String()), side)
+		command = fmt.Sprintf("add %s 0 0 1 noreply\r\n-\r\nappend %[1]s 0 0 %d\r\n%s\r\n",
+			keyOf(n), len(side.String()), side)
 		want = "STORED\r\n"
 	}
 	reply, err := r.pools[side].exchange(t.edge.ns, r.listen+int(side), command, oneLine)
@@ -108,12 +115,17 @@ func (t *twin) readBack(r *route) {
 		for n := range r.pairs {
 			if q := &r.pairs[n][side]; q.Err == nil {
 				found := t.findKey(&p, r, side, n)
-				q.Lost = !found && !t.findKey(&p, r, side, n) // one timeout is no loss
+				if !found { // try again, because one timeout is no loss
+					found = t.findKey(&p, r, side, n)
+				}
+				q.Lost = !found
 			}
 		}
 	}
 }
 
+// findKey reports whether the nth key has the name of the side. It reads through the proxy of that
+// side, except that it asks the primary directly.
 func (t *twin) findKey(p *pool, r *route, side static.Side, n int) bool {
 	ns := t.edge.ns
 	port := r.listen + int(side)
@@ -129,7 +141,9 @@ func (t *twin) findKey(p *pool, r *route, side static.Side, n int) bool {
 		want = side.String()
 		isLast = func(line string) bool { return line == "END\r\n" || strings.Contains(line, "ERROR") }
 	}
+
 	reply, err := p.exchange(ns, port, command, isLast)
+	// The reply of memcached repeats the key, which itself contains "twin".
 	return err == nil && strings.Contains(strings.ReplaceAll(reply, keyOf(n), ""), want)
 }
 
@@ -150,6 +164,7 @@ type pool struct {
 	idle net.Conn
 }
 
+// swap makes conn the idle connection, and returns the previous one. Both may be nil.
 func (p *pool) swap(conn net.Conn) net.Conn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,7 +173,8 @@ func (p *pool) swap(conn net.Conn) net.Conn {
 	return old
 }
 
-// exchange sends a command to a port on loopback, and returns the lines of the reply.
+// exchange sends a command to a port on loopback, and returns the lines of the reply, up to the one
+// for which isLast is true. After a complete reply, the connection returns to the pool.
 func (p *pool) exchange(ns *namespace, port int, command string, isLast func(line string) bool) (reply string, err error) {
 	conn := p.swap(nil)
 	if conn != nil && closedByPeer(conn) {
@@ -170,19 +186,28 @@ func (p *pool) exchange(ns *namespace, port int, command string, isLast func(lin
 			return "", err
 		}
 	}
+
 	_ = conn.SetDeadline(time.Now().Add(static.Patience))
-	_, err = io.WriteString(conn, command)
-	for lines := bufio.NewReader(conn); err == nil; {
-		var line string
-		line, err = lines.ReadString('\n')
+	if _, err := io.WriteString(conn, command); err != nil {
+		conn.Close()
+		return "", err
+	}
+
+	lines := bufio.NewReader(conn)
+	for {
+		line, err := lines.ReadString('\n')
 		reply += line
-		if err == nil && isLast(line) {
-			conn = p.swap(conn)
+		if err != nil {
+			conn.Close()
+			return reply, err
+		}
+		if isLast(line) {
 			break
 		}
 	}
-	if conn != nil {
-		conn.Close()
+
+	if displaced := p.swap(conn); displaced != nil {
+		displaced.Close()
 	}
-	return reply, err
+	return reply, nil
 }

@@ -29,7 +29,7 @@ const (
 type fault struct {
 	name   string
 	effect static.Effect
-	on     func(t *twin, chosen *machine) []*machine
+	on     func(t *twin, chosen *machine) []*machine // selects the hosts that it hits
 	begin  func(*twin, []*machine) (end func())
 
 	lasts   time.Duration // default: faultTime
@@ -122,7 +122,7 @@ func delay(least, swing time.Duration) func(*twin, []*machine) func() {
 		m := on[0]
 		if m.line == nil {
 			var err error
-			m.line, err = newDelayLine(m.ns, m.addr, t.late)
+			m.line, err = newDelayLine(m.ns, m.addr, t.recordStall)
 			t.must(err)
 		}
 		m.line.add(least, swing)
@@ -197,7 +197,7 @@ const diskSize = 4 << 20
 func mountDisks(t *twin) {
 	for _, dir := range t.disks() {
 		t.must(os.MkdirAll(dir, 0o755))
-		t.must(exec.Command(t.system("mount"), "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", diskSize), "disk", dir).Run())
+		t.must(exec.Command(t.systemProgram("mount"), "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", diskSize), "disk", dir).Run())
 	}
 }
 
@@ -225,9 +225,12 @@ func jumpClock(by time.Duration) func(*twin, []*machine) func() {
 			if p := t.balancer.sync; m == t.front && p != nil && p.Running() {
 				t.must(setClock(p, offset))
 			}
-			t.apply(m) // thaws them
+			t.apply(m) // setClock leaves the programs frozen; this thaws them
 		}
 		set(by)
+
+		// Verify the jump by the Date header of the agent, unless another fault keeps it from
+		// answering.
 		if !m.has(agentStopped, agentKilled, agentFrozen) {
 			t.expect(answerLimit, "the agent has the wrong date", func() bool {
 				r := load.Request{URL: "http://" + httpAddr + "/readyz"}.Send(context.Background(), m.ns.client())
@@ -243,9 +246,12 @@ func jumpClock(by time.Duration) func(*twin, []*machine) func() {
 // of the twin would wait for them, so its servers keep running.
 func updateDuringPosts(t *twin, on []*machine) func() {
 	m := on[0]
+	// For 2 s, the clients start long requests.
 	t.update(func() { t.work = 45 * time.Second })
 	t.pause(2 * time.Second)
 	t.update(func() { t.work = 0 })
+
+	// This server stands in for systemctl: a request for /SERVICE restarts it on gossip's side.
 	t.serve(m.host, managerAddr, http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
 		for _, w := range m.workers {
 			if w.side == static.Gossip && "/"+w.route.service == req.URL.Path {
@@ -255,14 +261,17 @@ func updateDuringPosts(t *twin, on []*machine) func() {
 			}
 		}
 	}))
+
 	var updates []*harness.Process
 	for _, r := range t.routes {
-		updates = append(updates, t.spawn(m.host, "update", "gossip", "service", "update", r.service, "--", "curl", "-fsS", managerAddr+"/"+r.service))
+		p := t.spawn(m.host, "update",
+			"gossip", "service", "update", r.service, "--", "curl", "-fsS", managerAddr+"/"+r.service)
+		updates = append(updates, p)
 	}
 	return func() {
 		for _, p := range updates {
 			if p.Code() != 0 {
-				t.stuck(m.host, "cannot update a service: %s", harness.LastLines(p.Log(), 4))
+				t.failStuck(m.host, "cannot update a service: %s", harness.LastLines(p.Log(), 4))
 			}
 		}
 	}

@@ -30,8 +30,8 @@ const (
 type machine struct {
 	*host
 	troubles map[trouble]int // the number of faults that cause each
-	offline  bool
-	hung     bool
+	offline  bool            // it was unplugged at the last apply
+	hung     bool            // its servers hung at the last apply
 	workers  []*worker
 	stores   []*store
 	line     *delayLine
@@ -43,6 +43,7 @@ type store struct {
 	process *harness.Process
 }
 
+// has reports whether the machine has any of the troubles.
 func (m *machine) has(troubles ...trouble) bool {
 	for _, tr := range troubles {
 		if m.troubles[tr] > 0 {
@@ -80,28 +81,39 @@ func (t *twin) apply(m *machine) {
 	}
 	m.offline = m.has(unplugged)
 	t.applyToServers(m)
-	if control(m.agent, m.has(agentKilled), m.has(agentStopped), m.has(agentFrozen)) {
+
+	agent := programFaults{killed: m.has(agentKilled), stopped: m.has(agentStopped), frozen: m.has(agentFrozen)}
+	if start := control(m.agent, agent); start {
 		t.spawnAgent(m.host)
 		t.awaitPort(m, httpAddr)
 		setFrozen(m.agent, m.has(agentFrozen))
 	}
-	if p := t.balancer.sync; m == t.front && p != nil && control(p, m.has(syncKilled), m.has(syncStopped), m.has(syncFrozen)) {
+
+	// Only edge can have a gossip-lbsync.
+	if m != t.front || t.balancer.sync == nil {
+		return
+	}
+	lbsync := programFaults{killed: m.has(syncKilled), stopped: m.has(syncStopped), frozen: m.has(syncFrozen)}
+	if start := control(t.balancer.sync, lbsync); start {
 		t.startSync()
 		setFrozen(t.balancer.sync, m.has(syncFrozen))
 	}
 }
 
+// programFaults is what the current faults do to a program. If no field is set, the program runs.
+type programFaults struct{ killed, stopped, frozen bool }
+
 // control ends, freezes or thaws a program, and reports whether it must be started.
-func control(p *harness.Process, killed, stopped, frozen bool) (start bool) {
+func control(p *harness.Process, f programFaults) (start bool) {
 	switch {
 	case p == nil || !p.Running():
-		return !killed && !stopped
-	case killed || stopped && frozen:
+		return !f.killed && !f.stopped
+	case f.killed, f.stopped && f.frozen: // a frozen program cannot react to SIGTERM
 		p.Kill()
-	case stopped:
+	case f.stopped:
 		p.Stop()
 	default:
-		setFrozen(p, frozen)
+		setFrozen(p, f.frozen)
 	}
 	return false
 }
@@ -114,11 +126,14 @@ func (t *twin) addServers(m *machine, r *route) {
 	}
 }
 
+// applyToServers starts, stops, pauses or continues the HTTP servers and stores of a machine, as
+// its troubles require.
 func (t *twin) applyToServers(m *machine) {
-	restart := m.hung && !m.has(serversHung)
+	restart := m.hung && !m.has(serversHung) // a hang has just ended
 	m.hung = m.has(serversHung)
 	down := m.has(serversDown)
 	paused := m.has(serversPaused, serversHung)
+
 	for _, w := range m.workers {
 		if down || restart {
 			w.stop()
@@ -128,11 +143,12 @@ func (t *twin) applyToServers(m *machine) {
 			t.startWorker(m, w)
 		}
 	}
+
 	for _, s := range m.stores {
 		if restart {
 			s.process.Kill()
 		}
-		if control(s.process, down, false, paused) {
+		if start := control(s.process, programFaults{killed: down, frozen: paused}); start {
 			t.startStore(m, s)
 			setFrozen(s.process, paused)
 		}
@@ -142,7 +158,8 @@ func (t *twin) applyToServers(m *machine) {
 // startStore starts memcached, or a Redis whose writes survive a crash.
 func (t *twin) startStore(m *machine, s *store) {
 	r := s.route
-	port, dir := fmt.Sprint(r.port), t.path(m.host, r.service)
+	port := fmt.Sprint(r.port)
+	dir := t.path(m.host, r.service)
 	program := "memcached"
 	args := []string{"-u", "root", "-t", "1", "-c", "100", "-o", "no_lru_maintainer,no_lru_crawler", "-p", port}
 	if r.row != static.Memcached {
@@ -156,7 +173,8 @@ func (t *twin) startStore(m *machine, s *store) {
 	if r.row == static.Primary && m != t.primary {
 		args = append(args, "--replicaof", t.primary.addr, port)
 	}
-	s.process = t.spawn(m.host, r.service, t.system(program), args...)
+
+	s.process = t.spawn(m.host, r.service, t.systemProgram(program), args...)
 	t.awaitPort(m, "127.0.0.1:"+port)
 }
 

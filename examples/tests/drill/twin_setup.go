@@ -103,7 +103,9 @@ func (t *twin) build(c twinCase) {
 			f.prepare(t)
 		}
 	}
-	t.found(t.prod, t.hosts...)
+
+	// Start the cluster, and then give the hosts their services.
+	t.foundCluster(t.prod, t.hosts...)
 	for _, r := range t.routes {
 		definition := t.define(r)
 		for _, m := range t.instances(r) {
@@ -115,6 +117,7 @@ func (t *twin) build(c twinCase) {
 		t.applyToServers(m)
 		t.gossip(m.host, "reload")
 	}
+
 	if t.fleet.failover {
 		t.linkSite()
 	}
@@ -127,7 +130,8 @@ func (t *twin) build(c twinCase) {
 
 // recipe returns the block of a page of the manual that has this beginning.
 func (t *twin) recipe(page, beginning string) string {
-	block := regexp.MustCompile(`(?s)` + regexp.QuoteMeta(beginning) + `.*?\n}\n`).FindString(t.read("docs/" + page))
+	pattern := regexp.MustCompile(`(?s)` + regexp.QuoteMeta(beginning) + `.*?\n}\n`)
+	block := pattern.FindString(t.read("docs/" + page))
 	if block == "" {
 		t.must(fmt.Errorf("%s has no block %q", page, beginning))
 	}
@@ -171,12 +175,16 @@ func (t *twin) serverLines(r *route, format string, port int) (lines string) {
 	return lines
 }
 
+// startProxies starts the HAProxy, nginx and twemproxy that the routes need, once for each side.
+// Those of the twin get fixed servers. Those of gossip are set up by gossip-lbsync init, or by the
+// recipe of the manual.
 func (t *twin) startProxies() {
 	const checked = "    server %s %s:%d check\n"
 	config := fmt.Sprintf("state_dir = %q\nsource \"gossip\" {}\n", t.path(t.edge, "lbsync"))
-	sites := map[string]string{} // of the twin, by program
-	var inits [][]string
-	var rings []*route
+	sites := map[string]string{} // the configuration of the twin, by program
+	var inits [][]string         // commands of gossip-lbsync: init PROGRAM ...
+	var rings []*route           // the routes through twemproxy
+
 	for _, r := range t.routes {
 		args := []string{"-service", r.service, "-listen", fmt.Sprint("127.0.0.1:", r.listen)}
 		switch r.row {
@@ -194,19 +202,23 @@ func (t *twin) startProxies() {
 		}
 	}
 	if len(inits)+len(rings) == 0 {
-		return
+		return // no route has a proxy
 	}
+
 	for kind, site := range sites {
-		t.startOwnProxy(kind, "static-"+kind, site)
-		t.startOwnProxy(kind, kind, "")
+		t.startOwnProxy(kind, "static-"+kind, site) // for the twin
+		t.startOwnProxy(kind, kind, "")             // for gossip; init adds its site
 	}
+
 	file := t.write("edge/lbsync.hcl", config)
 	for _, args := range inits {
-		t.lbsync(append(args, "-pid-file", t.path(t.edge, args[1]+"/balancer.pid"))...)
+		kind := args[1]
+		t.lbsync(append(args, "-pid-file", t.path(t.edge, kind+"/balancer.pid"))...)
 	}
 	for _, r := range rings {
 		t.write("edge/lbsync.hcl", t.read(file)+t.ringTarget(r))
 	}
+
 	t.startSync()
 	t.awaitSync()
 	for _, r := range rings {
@@ -222,7 +234,8 @@ func (t *twin) startOwnProxy(kind, name, site string) {
 		config = nginxConfig
 	}
 	t.must(os.MkdirAll(dir+"/conf.d", 0o755))
-	t.write("edge/"+name+"/balancer.conf", strings.NewReplacer("DIR", dir, "SITE", site, "maxconn 200", "maxconn 450").Replace(config))
+	fill := strings.NewReplacer("DIR", dir, "SITE", site, "maxconn 200", "maxconn 450")
+	t.write("edge/"+name+"/balancer.conf", fill.Replace(config))
 	t.spawnProxy(kind == "nginx", dir)
 }
 
@@ -232,14 +245,21 @@ func (t *twin) ringFile(r *route) string { return t.path(t.edge, "rings/"+r.serv
 func (t *twin) ringTarget(r *route) string {
 	t.must(os.MkdirAll(t.path(t.edge, "rings"), 0o755))
 	stats := fmt.Sprint(r.listen + 100)
+	restart := []string{"bash", t.write("restart-ring", restartRing), t.ringFile(r), stats}
+
+	// Each pair is a text of the recipe, and its replacement.
 	changes := []string{
-		`"cache"`, toJSON(r.service), `"memcached"`, toJSON(r.service), "22121", fmt.Sprint(r.listen), "22222", stats,
+		`"cache"`, toJSON(r.service),
+		`"memcached"`, toJSON(r.service),
+		"22121", fmt.Sprint(r.listen),
+		"22222", stats,
 		"/etc/nutcracker/nutcracker.yml", t.ringFile(r),
-		`["systemctl", "restart", "nutcracker"]`, toJSON([]string{"bash", t.write("restart-ring", restartRing), t.ringFile(r), stats}),
+		`["systemctl", "restart", "nutcracker"]`, toJSON(restart),
 	}
-	if r.row == static.Redis {
+	if r.row == static.Redis { // another protocol, and a timeout of 3 s
 		changes = append(changes, `pool "mc" {`, "pool \"redis\" {\n    redis = true", `"400"`, `"3000"`)
 	}
+
 	recipe := t.recipe("guide/recipes.md", `service "memcached" {`)
 	for change := range slices.Chunk(changes, 2) {
 		if !strings.Contains(recipe, change[0]) {
@@ -253,6 +273,6 @@ func (t *twin) ringTarget(r *route) string {
 func (t *twin) startFixedRing(r *route) {
 	ring := strings.ReplaceAll(t.read(t.ringFile(r)), fmt.Sprint(":", r.listen), fmt.Sprint(":", r.listen+1))
 	file := t.write("edge/static-"+r.service+".yml", ring)
-	t.spawn(t.edge, "nutcracker", t.system("nutcracker"), "-c", file, "-a", "127.0.0.1", "-s", fmt.Sprint(r.listen+101))
+	t.spawn(t.edge, "nutcracker", t.systemProgram("nutcracker"), "-c", file, "-a", "127.0.0.1", "-s", fmt.Sprint(r.listen+101))
 	t.awaitPort(t.front, fmt.Sprint("127.0.0.1:", r.listen+1))
 }

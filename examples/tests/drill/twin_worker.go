@@ -46,6 +46,7 @@ func (w *worker) stop() {
 	}
 }
 
+// set changes the state of the worker under its lock, and wakes the requests that wait.
 func (w *worker) set(change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -70,15 +71,27 @@ func (w *worker) ServeHTTP(rw http.ResponseWriter, req *http.Request) {
 	fmt.Fprint(rw, w.id)
 }
 
+// awaitTurn blocks a request until the queue has reached it and no fault holds it, or until ctx
+// ends. It reports whether the health check passes. A check waits in the queue, but does not
+// lengthen it.
 func (w *worker) awaitTurn(ctx context.Context, isCheck bool) (healthy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if !isCheck {
 		w.idleAt = time.Now().Add(max(0, time.Until(w.idleAt)) + w.cost)
 	}
 	due := w.idleAt
 	turn := time.After(time.Until(due))
-	for ctx.Err() == nil && (w.paused || isCheck && w.checkHangs || w.cost > 0 && time.Now().Before(due)) {
+	mustWait := func() bool {
+		hangs := isCheck && w.checkHangs
+		if w.paused || hangs {
+			return true
+		}
+		return w.cost > 0 && time.Now().Before(due)
+	}
+
+	for ctx.Err() == nil && mustWait() {
 		changed := w.changed
 		w.mu.Unlock()
 		select {

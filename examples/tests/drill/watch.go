@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	lookInterval = 3 * time.Second
+	pollInterval = 3 * time.Second
 	// answerLimit is long, because a request on a busy machine can wait for seconds.
 	answerLimit = 20 * time.Second
 )
@@ -71,7 +71,8 @@ func (n *namespace) lookUp(name string) []string {
 	return addrs
 }
 
-// resolve also reports whether the agent denies that the name has an address, which is no error.
+// resolve is like lookUp. It also reports whether the agent has answered that the name has no
+// address, as opposed to failing.
 func (n *namespace) resolve(name string) (addrs []string, denied bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), answerLimit)
 	defer cancel()
@@ -85,13 +86,21 @@ func (n *namespace) resolve(name string) (addrs []string, denied bool) {
 	for _, ip := range ips {
 		addrs = append(addrs, ip.String())
 	}
-	failure, failed := errors.AsType[*net.DNSError](err)
-	return addrs, failed && failure.IsNotFound
+	dnsErr, ok := errors.AsType[*net.DNSError](err)
+	return addrs, ok && dnsErr.IsNotFound
 }
 
-// view asks the agent what a user can ask it. Members and DNS are only judged when the fleet settles,
-// so it skips them unless full is set.
-func (n *namespace) view(full bool) oracle.View {
+// viewScope is how much a view includes. Members and DNS are only judged when the fleet settles.
+type viewScope int
+
+const (
+	entriesOnly viewScope = iota // readiness and entries
+	fullView                     // also members and DNS
+)
+
+// view asks the agent what a user can ask it. If the agent is not ready or a request fails, the
+// view has the cause, and no entries.
+func (n *namespace) view(scope viewScope) oracle.View {
 	status, body, err := n.get(httpAddr, "/readyz")
 	if err != nil {
 		return oracle.View{Cause: err.Error()}
@@ -99,6 +108,7 @@ func (n *namespace) view(full bool) oracle.View {
 	if status != http.StatusOK {
 		return oracle.View{Cause: body}
 	}
+
 	var entries []struct {
 		Key   string
 		Value []byte
@@ -110,9 +120,10 @@ func (n *namespace) view(full bool) oracle.View {
 	for _, e := range entries {
 		v.Entries[e.Key] = string(e.Value)
 	}
-	if !full {
+	if scope == entriesOnly {
 		return v
 	}
+
 	var members []struct {
 		Name, Addr string
 		Status     int
@@ -120,8 +131,9 @@ func (n *namespace) view(full bool) oracle.View {
 	if err := n.getJSON("/v1/agent/members", &members); err != nil {
 		return oracle.View{Ready: true, Cause: err.Error()}
 	}
+	const statusAlive = 1
 	for _, m := range members {
-		if m.Status == 1 {
+		if m.Status == statusAlive {
 			v.Alive[m.Name] = m.Addr
 		}
 	}
@@ -129,20 +141,23 @@ func (n *namespace) view(full bool) oracle.View {
 	return v
 }
 
-// look shows the oracle the answers of an agent, and the runs of its handler. The caller holds h.looking.
-func (d *drill) look(h *host, full bool) oracle.View {
-	v := h.ns.view(full)
-	d.judge(d.oracle.Saw(h.id, v))
+// poll shows the oracle the answers of an agent, and the runs of its handler. The caller holds
+// h.polling.
+func (d *drill) poll(h *host, scope viewScope) oracle.View {
+	v := h.ns.view(scope)
+	d.failOn(d.oracle.Saw(h.id, v))
 	d.judgeRuns(h)
 	return v
 }
 
 func (d *drill) judgeHandler(h *host) {
-	h.looking.Lock()
-	defer h.looking.Unlock()
+	h.polling.Lock()
+	defer h.polling.Unlock()
 	d.judgeRuns(h)
 }
 
+// judgeRuns shows the oracle the new complete lines in the file of the entry handler, one for each
+// run. The caller holds h.polling.
 func (d *drill) judgeRuns(h *host) {
 	text, err := os.ReadFile(d.path(h, "handled"))
 	if !os.IsNotExist(err) {
@@ -151,38 +166,43 @@ func (d *drill) judgeRuns(h *host) {
 	lines := strings.Split(string(text), "\n")
 	for ; h.handled < len(lines)-1; h.handled++ {
 		key, value, _ := strings.Cut(lines[h.handled], " ")
-		d.judge(d.oracle.HandlerRan(h.id, key, value, time.Now()))
+		d.failOn(d.oracle.HandlerRan(h.id, key, value, time.Now()))
 	}
 }
 
-// watch looks at an agent in the background, until h.stopWatching is called.
+// watch polls an agent in the background, and shows the oracle its answers, until h.stopWatching is
+// called.
 func (d *drill) watch(h *host) {
-	stopLooking := every(lookInterval, func() {
-		h.looking.Lock()
-		defer h.looking.Unlock()
-		d.look(h, false)
+	stopPolling := every(pollInterval, func() {
+		h.polling.Lock()
+		defer h.polling.Unlock()
+		d.poll(h, entriesOnly)
 		if h.cluster.founded.Load() {
-			d.judge(d.oracle.LookedUp(h.id, h.ns.lookUpKey("app/only-"+h.cluster.id)))
+			d.failOn(d.oracle.LookedUp(h.id, h.ns.lookUpKey("app/only-"+h.cluster.id)))
 		}
 	})
-	h.stopWatching = stopLooking
+	h.stopWatching = stopPolling
+
+	// A drill that deploys through a key also follows that key.
 	if d.fleet.way.usesKey() {
 		stopFollowing := d.followRelease(h)
 		h.stopWatching = func() {
-			stopLooking()
+			stopPolling()
 			stopFollowing()
 		}
 	}
+
+	// A drill that loses hosts has no deploys. It also judges DNS, most often on the load balancer.
 	if !d.fleet.losses {
 		return
 	}
-	interval := lookInterval
+	interval := pollInterval
 	if h == d.edge {
 		interval = requestInterval
 	}
-	stopAsking := every(interval, func() { d.ask(h) })
+	stopAsking := every(interval, func() { d.judgeDNS(h) })
 	h.stopWatching = func() {
-		stopLooking()
+		stopPolling()
 		stopAsking()
 	}
 }
@@ -192,9 +212,10 @@ func (d *drill) survey() []oracle.Finding {
 	for _, h := range d.hosts {
 		if h.agent != nil {
 			d.supervise(h)
-			h.looking.Lock()
-			defer h.looking.Unlock() // a short look must not replace the full one
-			d.look(h, true)
+			h.polling.Lock()
+			// Hold the lock until the verdict, so that no background poll replaces the full view.
+			defer h.polling.Unlock()
+			d.poll(h, fullView)
 		}
 	}
 	return d.oracle.Unsettled(time.Now())
