@@ -39,13 +39,13 @@ type Report struct {
 
 // program is the web server of a host.
 type program struct {
-	release    string
-	follows    bool   // the host has a handler
-	handled    string // the release of the last entry handler, once that has restarted the program
-	restarting bool
-	broken     time.Time // since when the release fails requests, if it does
-	joined     int       // deploys before the host started
-	followed   string    // the last answer to a blocking query for the key
+	release       string
+	hasHandler    bool   // the host has a handler
+	handled       string // the release of the last entry handler, once that has restarted the program
+	restarting    bool
+	brokenSince   time.Time // since when the release fails requests, if it does
+	deploysAtBoot int       // the number of deploys that had begun when the host booted
+	followed      string    // the last answer to a blocking query for the key
 }
 
 // deploys is the state of all deploys of a drill.
@@ -54,10 +54,10 @@ type deploys struct {
 	stable   string          // the release on which the hosts must end
 	open     map[string]bool // releases whose deploys have neither succeeded nor been undone
 	complete time.Time       // when a complete deploy has made it stable
-	present  Deploy
-	count    int
-	reached  map[string]bool // hosts that count against present.Reach
-	obstacle []string
+	current  Deploy          // the latest one
+	count    int             // deploys so far
+	reached  map[string]bool // hosts that count against current.Reach
+	obstacle []string        // a failure of a good release must name one of these words
 }
 
 // Manages records the key of the release, and the release that all hosts run.
@@ -70,7 +70,7 @@ func (o *Oracle) Manages(key, release string) {
 // Runs records the release with which a host boots, and whether it has a handler.
 func (o *Oracle) Runs(id, release string, follows bool) {
 	defer o.lock()()
-	o.host(id).program = program{release: release, follows: follows, joined: o.deploys.count}
+	o.host(id).program = program{release: release, hasHandler: follows, deploysAtBoot: o.deploys.count}
 }
 
 // Deploying records that the operator starts a deploy, or continues it with other limits.
@@ -81,7 +81,7 @@ func (o *Oracle) Deploying(d Deploy) {
 		s.reached = map[string]bool{}
 		s.count++
 	}
-	s.present = d
+	s.current = d
 	s.open[d.Release] = true
 }
 
@@ -95,29 +95,30 @@ func (o *Oracle) Obstacle(words ...string) {
 // FailsOver records that the hosts of this cluster may serve the load balancer.
 func (o *Oracle) FailsOver(cluster string) {
 	defer o.lock()()
-	o.backup = cluster
+	o.backupCluster = cluster
 }
 
 // Outage records that something which all hosts need fails for this time.
 func (o *Oracle) Outage(now time.Time, lasts time.Duration) {
 	defer o.lock()()
-	o.outage(now, now.Add(lasts+Change))
+	o.addOutage(now, now.Add(lasts+Change))
 }
 
 // ReleaseBroke records that a host fails requests although it gets traffic by its last checks.
 // Requests may fail until it has started another release.
 func (o *Oracle) ReleaseBroke(id string, now time.Time) {
 	defer o.lock()()
-	if p := &o.host(id).program; p.broken.IsZero() {
-		p.broken = now
+	if p := &o.host(id).program; p.brokenSince.IsZero() {
+		p.brokenSince = now
 	}
 }
 
+// judgeWanted finds a host that uses a release which is neither the stable one nor being deployed.
 func (s *deploys) judgeWanted(id, action, release string) *Finding {
 	if release == s.stable || s.open[release] {
 		return nil
 	}
-	return found(WrongRelease, id, "%s %s, which no deploy asks for; the hosts are to run %s", action, release, s.stable)
+	return newFinding(WrongRelease, id, "%s %s, which no deploy asks for; the hosts are to run %s", action, release, s.stable)
 }
 
 // Installing judges the start of the entry handler of the release.
@@ -125,7 +126,7 @@ func (o *Oracle) Installing(id, release string) *Finding {
 	defer o.lock()()
 	p := &o.host(id).program
 	if p.handled == release {
-		return found(NeedlessRun, id, "ran its handler again for %s", describe(o.deploys.key, release))
+		return newFinding(NeedlessRun, id, "ran its handler again for %s", describe(o.deploys.key, release))
 	}
 	p.handled = ""
 	return o.deploys.judgeWanted(id, "ran its handler for", release)
@@ -134,10 +135,12 @@ func (o *Oracle) Installing(id, release string) *Finding {
 // Uninstalling judges a run of that handler for a deletion.
 func (o *Oracle) Uninstalling(id string) *Finding {
 	defer o.lock()()
-	return found(LostEntry, id, "ran its handler for a deletion of %s", o.deploys.key)
+	return newFinding(LostEntry, id, "ran its handler for a deletion of %s", o.deploys.key)
 }
 
-// Restarting judges that a host stops its web server to start a release, which may be bad on it.
+// Restarting judges a host that stops its web server to start a release. bad is set if the release
+// is bad on this host. It finds a release that no deploy asks for, a release that reaches too many
+// hosts, and too many restarts at once. A host whose agent does not run is not judged.
 func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 	defer o.lock()()
 	h := o.host(id)
@@ -149,20 +152,25 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 	if f := s.judgeWanted(id, "starts", release); f != nil {
 		return f
 	}
-	if d := s.present; release == d.Release && bad == d.Bad {
+
+	// A host on which a bad release works does not count against the reach.
+	d := s.current
+	if release == d.Release && bad == d.Bad {
 		s.reached[id] = true
 		if d.Reach > 0 && len(s.reached) > d.Reach {
 			kind := WrongRelease
 			if bad {
 				kind = BadRelease
 			}
-			return found(kind, id, "starts %s, which has now reached %v instead of at most %d", release, slices.Sorted(maps.Keys(s.reached)), d.Reach)
+			reached := slices.Sorted(maps.Keys(s.reached))
+			return newFinding(kind, id, "starts %s, which has now reached %v instead of at most %d", release, reached, d.Reach)
 		}
 	}
+
 	// A host that boots during the deploy has had no traffic, so its restart takes no capacity away.
-	down := o.webs(func(p program) bool { return p.restarting && p.joined < s.count })
-	if limit := s.present.Unavailable; limit > 0 && len(down) > limit {
-		return found(LostCapacity, id, "restarts, so %v restart at once instead of at most %d", down, limit)
+	down := o.webs(func(p program) bool { return p.restarting && p.deploysAtBoot < s.count })
+	if limit := s.current.Unavailable; limit > 0 && len(down) > limit {
+		return newFinding(LostCapacity, id, "restarts, so %v restart at once instead of at most %d", down, limit)
 	}
 	return nil
 }
@@ -171,19 +179,19 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 func (o *Oracle) Restarted(id, release string, now time.Time) {
 	defer o.lock()()
 	p := &o.host(id).program
-	if !p.broken.IsZero() {
-		o.outage(p.broken, now)
+	if !p.brokenSince.IsZero() {
+		o.addOutage(p.brokenSince, now)
 	}
 	p.release = release
 	p.handled = release
 	p.restarting = false
-	p.broken = time.Time{}
+	p.brokenSince = time.Time{}
 }
 
 // webs returns the sorted IDs of the running web hosts of the load balancer that match.
 func (o *Oracle) webs(match func(program) bool) (ids []string) {
 	for id, h := range o.hosts {
-		if h.running && h.Web && h.Cluster == o.balanced && match(h.program) {
+		if h.running && h.Web && h.Cluster == o.localCluster && match(h.program) {
 			ids = append(ids, id)
 		}
 	}
@@ -191,22 +199,27 @@ func (o *Oracle) webs(match func(program) bool) (ids []string) {
 	return ids
 }
 
-// Deployed judges the end of the command of a deploy.
+// Deployed judges the report with which the command of a deploy has ended. After a success, its
+// release is the stable one. Hosts that are reported as returned must run the stable release.
 func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	defer o.lock()()
 	s := &o.deploys
-	o.extend(now.Add(Rejoin))
-	f := o.judgeFailure(r)
+	o.extendDeadline(now.Add(Rejoin))
+
+	var f *Finding
 	if r.Succeeded {
 		f = o.judgeSuccess(r)
-		s.stable = s.present.Release
-		if s.present.Complete {
+		s.stable = s.current.Release
+		if s.current.Complete {
 			s.complete = now
 		}
+	} else {
+		f = o.judgeFailure(r)
 	}
 	if f == nil {
 		f = o.judgeClaim(r.Returned, "returned", s.stable)
 	}
+
 	if r.Succeeded || r.RolledBack {
 		clear(s.open)
 	}
@@ -214,41 +227,52 @@ func (o *Oracle) Deployed(r Report, now time.Time) *Finding {
 	return f
 }
 
+// judgeSuccess finds a success that is false: the release is bad, an unselected host has got it
+// without notice, or a selected host does not run it.
 func (o *Oracle) judgeSuccess(r Report) *Finding {
 	s := &o.deploys
-	d := s.present
+	d := s.current
 	if d.Bad {
-		return found(BadRelease, "the deploy", "of %s reports success", d.Release)
+		return newFinding(BadRelease, "the deploy", "of %s reports success", d.Release)
 	}
+
 	for _, id := range d.Unselected {
-		if p := o.host(id).program; (p.restarting || p.release == d.Release) && !strings.Contains(r.Output, id) {
-			return found(FalseReport, id, "installs %s although it is not selected, and the output does not name it", d.Release)
+		p := o.host(id).program
+		installs := p.restarting || p.release == d.Release
+		if installs && !strings.Contains(r.Output, id) {
+			return newFinding(FalseReport, id, "installs %s although it is not selected, and the output does not name it", d.Release)
 		}
 	}
-	selected := slices.DeleteFunc(o.webs(func(p program) bool { return p.follows && p.joined < s.count }),
-		func(id string) bool { return slices.Contains(d.Unselected, id) })
+
+	// The deploy selects the hosts with a handler that had booted before it began.
+	selected := o.webs(func(p program) bool { return p.hasHandler && p.deploysAtBoot < s.count })
+	selected = slices.DeleteFunc(selected, func(id string) bool { return slices.Contains(d.Unselected, id) })
 	return o.judgeClaim(slices.Concat(r.Updated, selected), "updated", d.Release)
 }
 
+// judgeFailure finds a bad release that was not undone as expected, and a good one that has failed
+// without naming a known obstacle.
 func (o *Oracle) judgeFailure(r Report) *Finding {
-	d := o.deploys.present
+	d := o.deploys.current
 	words := o.deploys.obstacle
 	switch {
 	case d.Bad && d.Undoes && !r.RolledBack:
-		return found(BadRelease, "the deploy", "of %s has failed, and was not undone", d.Release)
+		return newFinding(BadRelease, "the deploy", "of %s has failed, and was not undone", d.Release)
 	case d.Bad:
+		// A bad release is meant to fail.
 	case len(words) == 0:
-		return found(Stuck, "the deploy", "of the good release %s fails", d.Release)
+		return newFinding(Stuck, "the deploy", "of the good release %s fails", d.Release)
 	case !slices.ContainsFunc(words, func(w string) bool { return strings.Contains(r.Output, w) }):
-		return found(Stuck, "the deploy", "of %s stops without naming one of %q", d.Release, words)
+		return newFinding(Stuck, "the deploy", "of %s stops without naming one of %q", d.Release, words)
 	}
 	return nil
 }
 
+// judgeClaim finds a running host that does not have the release which a report claims for it.
 func (o *Oracle) judgeClaim(ids []string, claim, release string) *Finding {
 	for _, id := range ids {
 		if h := o.host(id); h.running && h.program.release != release {
-			return found(FalseReport, id, "is reported as %s to %s, but runs %s", claim, release, h.program.release)
+			return newFinding(FalseReport, id, "is reported as %s to %s, but runs %s", claim, release, h.program.release)
 		}
 	}
 	return nil
@@ -256,8 +280,9 @@ func (o *Oracle) judgeClaim(ids []string, claim, release string) *Finding {
 
 // judgeAnswer judges the release of a host that has served a request.
 func (o *Oracle) judgeAnswer(id string, start time.Time) *Finding {
-	s, h := &o.deploys, o.host(id)
-	if s.complete.IsZero() || start.Before(s.complete) || h.Cluster != o.balanced {
+	s := &o.deploys
+	h := o.host(id)
+	if s.complete.IsZero() || start.Before(s.complete) || h.Cluster != o.localCluster {
 		return nil
 	}
 	return s.judgeWanted(id, "answers with", h.program.release)
@@ -274,10 +299,10 @@ func (o *Oracle) Stored(id, value string) *Finding {
 	defer o.lock()()
 	s := &o.deploys
 	if value != s.stable {
-		return found(LostEntry, id, "has %s, not %s", describe(s.key, value), s.stable)
+		return newFinding(LostEntry, id, "has %s, not %s", describe(s.key, value), s.stable)
 	}
 	if followed := o.host(id).program.followed; followed != value {
-		return found(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key, value), followed)
+		return newFinding(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key, value), followed)
 	}
 	return nil
 }
@@ -285,8 +310,8 @@ func (o *Oracle) Stored(id, value string) *Finding {
 // judgeRelease finds a host that has not arrived at the release on which it must end.
 func (o *Oracle) judgeRelease(id string, h *host) *Finding {
 	p := h.program
-	if p.follows && p.release != o.deploys.stable && !slices.Contains(o.deploys.present.Unselected, id) {
-		return found(WrongRelease, id, "runs %s, not %s", p.release, o.deploys.stable)
+	if p.hasHandler && p.release != o.deploys.stable && !slices.Contains(o.deploys.current.Unselected, id) {
+		return newFinding(WrongRelease, id, "runs %s, not %s", p.release, o.deploys.stable)
 	}
 	return nil
 }

@@ -27,10 +27,10 @@ type write struct {
 // gives reports whether the write can have led to the value.
 func (w write) gives(value string) bool { return w.value == value && w.outcome != Refused }
 
-// ledger has all writes to a cluster, by key and oldest first.
-type ledger struct {
+// writeLog has all writes to a cluster, by key and oldest first.
+type writeLog struct {
 	writes map[string][]write
-	mixed  *ledger // of a cluster that the operator has joined to this one
+	mixed  *writeLog // of a cluster that the operator has joined to this one
 }
 
 // disk is what a host has shown since its data directory was last empty.
@@ -53,15 +53,15 @@ func (d *disk) forgetSince(t time.Time) {
 	d.runs = slices.DeleteFunc(d.runs, func(r run) bool { return r.at.After(t) })
 }
 
-func (o *Oracle) ledger(cluster string) *ledger {
-	if o.ledgers[cluster] == nil {
-		o.ledgers[cluster] = &ledger{writes: map[string][]write{}}
+func (o *Oracle) writeLog(cluster string) *writeLog {
+	if o.writeLogs[cluster] == nil {
+		o.writeLogs[cluster] = &writeLog{writes: map[string][]write{}}
 	}
-	return o.ledgers[cluster]
+	return o.writeLogs[cluster]
 }
 
 // movedDisk returns the disk of a host that has left the cluster. Its handlers may remove each key.
-func (l *ledger) movedDisk() disk {
+func (l *writeLog) movedDisk() disk {
 	d := newDisk()
 	d.stale = map[string]bool{}
 	for key := range l.writes {
@@ -73,10 +73,10 @@ func (l *ledger) movedDisk() disk {
 // Write records a write or deletion before its command runs. Call report when it has ended.
 func (o *Oracle) Write(cluster, key, value string, now time.Time) (report func(Outcome)) {
 	defer o.lock()()
-	l := o.ledger(cluster)
+	l := o.writeLog(cluster)
 	index := len(l.writes[key])
 	l.writes[key] = append(l.writes[key], write{value: value})
-	o.extend(now.Add(Change))
+	o.extendDeadline(now.Add(Change))
 	return func(outcome Outcome) {
 		defer o.lock()()
 		l.writes[key][index].outcome = outcome
@@ -102,18 +102,19 @@ func (o *Oracle) Cloned(from, to string) {
 // and the instances of the other.
 func (o *Oracle) Joined(a, b string) {
 	defer o.lock()()
-	o.ledger(a).mixed, o.ledger(b).mixed = o.ledger(b), o.ledger(a)
+	o.writeLog(a).mixed = o.writeLog(b)
+	o.writeLog(b).mixed = o.writeLog(a)
 }
 
 // Parted records that the operator has removed the hosts and entries of the other cluster.
 func (o *Oracle) Parted(cluster string) {
 	defer o.lock()()
-	o.ledger(cluster).mixed = nil
+	o.writeLog(cluster).mixed = nil
 }
 
-// count returns how often the value was written.
-func (l *ledger) count(key, value string) (n int) {
-	for _, source := range []*ledger{l, l.mixed} {
+// count returns how often the value was written, in this cluster or in one that is joined to it.
+func (l *writeLog) count(key, value string) (n int) {
+	for _, source := range []*writeLog{l, l.mixed} {
 		if source == nil {
 			continue
 		}
@@ -130,54 +131,61 @@ func (l *ledger) count(key, value string) (n int) {
 func (o *Oracle) HandlerRan(id, key, value string, now time.Time) *Finding {
 	defer o.lock()()
 	h := o.host(id)
-	allowed := o.ledger(h.Cluster).count(key, value)
-	runs := 0
+	allowed := o.writeLog(h.Cluster).count(key, value)
 	if value == Deleted && h.disk.stale[key] {
-		allowed++
+		allowed++ // a host that has moved may remove each key of its former cluster once
 	}
+
 	h.disk.runs = append(h.disk.runs, run{key, value, now})
+	runs := 0
 	for _, r := range h.disk.runs {
 		if r.key == key && r.value == value {
 			runs++
 		}
 	}
+
 	switch {
 	case runs <= allowed:
 		return nil
 	case allowed > 0:
-		return found(NeedlessRun, id, "ran its handler again for %s", describe(key, value))
+		return newFinding(NeedlessRun, id, "ran its handler again for %s", describe(key, value))
 	case value == Deleted:
-		return found(LostEntry, id, "ran its handler for a deletion of %s, which no client deleted", key)
+		return newFinding(LostEntry, id, "ran its handler for a deletion of %s, which no client deleted", key)
 	}
-	return found(ForeignEntry, id, "ran its handler for %s, which no client wrote to %s", describe(key, value), h.Cluster)
+	return newFinding(ForeignEntry, id, "ran its handler for %s, which no client wrote to %s", describe(key, value), h.Cluster)
 }
 
-// judgeEntries finds foreign values, and values that are older than those which the host had.
-func (l *ledger) judgeEntries(id string, d *disk, entries map[string]string) *Finding {
+// judgeEntries finds values that no client wrote to the cluster, and values that are older than
+// those which the host had. It records in d how far the host has come in the writes of each key.
+func (l *writeLog) judgeEntries(id string, d *disk, entries map[string]string) *Finding {
 	for _, key := range slices.Sorted(maps.Keys(entries)) {
 		if l.count(key, entries[key]) == 0 {
-			return found(ForeignEntry, id, "has %s, which no client wrote to its cluster", describe(key, entries[key]))
+			return newFinding(ForeignEntry, id, "has %s, which no client wrote to its cluster", describe(key, entries[key]))
 		}
 	}
 	if l.mixed != nil {
 		return nil // the writes of two clusters have no common order
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(l.writes)) {
 		from, had := d.seen[key]
 		if !had && entries[key] == Deleted {
-			continue
+			continue // the key has not reached the host yet
 		}
+		// The value must come from the last write that the host has shown, or from a later one.
 		ahead := slices.IndexFunc(l.writes[key][from:], func(w write) bool { return w.gives(entries[key]) })
 		if ahead < 0 {
-			return found(LostEntry, id, "had %s, and now has %s", describe(key, l.writes[key][from].value), describe(key, entries[key]))
+			return newFinding(LostEntry, id, "had %s, and now has %s",
+				describe(key, l.writes[key][from].value), describe(key, entries[key]))
 		}
 		d.seen[key] = from + ahead
 	}
 	return nil
 }
 
-// judgeComplete requires the last confirmed write of each key or a later one, and the entries of a peer.
-func (l *ledger) judgeComplete(id string, entries, peer map[string]string) *Finding {
+// judgeComplete requires that each key has the value of its last confirmed write, or of a later
+// write whose outcome is unknown. The entries must also equal those of another member, peer.
+func (l *writeLog) judgeComplete(id string, entries, peer map[string]string) *Finding {
 	for _, key := range slices.Sorted(maps.Keys(l.writes)) {
 		valid := []string{Deleted}
 		for _, w := range l.writes[key] {
@@ -189,11 +197,12 @@ func (l *ledger) judgeComplete(id string, entries, peer map[string]string) *Find
 			}
 		}
 		if !slices.Contains(valid, entries[key]) {
-			return found(LostEntry, id, "has %s, not %s", describe(key, entries[key]), describe(key, valid[0]))
+			return newFinding(LostEntry, id, "has %s, not %s", describe(key, entries[key]), describe(key, valid[0]))
 		}
 	}
+
 	if !maps.Equal(entries, peer) {
-		return found(SplitCluster, id, "has the entries %v, but another member has %v", entries, peer)
+		return newFinding(SplitCluster, id, "has the entries %v, but another member has %v", entries, peer)
 	}
 	return nil
 }

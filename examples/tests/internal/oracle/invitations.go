@@ -28,11 +28,12 @@ func (o *Oracle) Reconnected(id string, now time.Time) {
 // LookedUp finds an agent that denies what exists, or still lacks it Change after Reconnected.
 func (o *Oracle) LookedUp(id string, l Lookup) *Finding {
 	defer o.lock()()
-	switch since := o.host(id).reconnected; {
+	since := o.host(id).reconnected
+	switch {
 	case l.Denied:
-		return found(FalseDenial, id, "denies %s, which its cluster has", l.What)
+		return newFinding(FalseDenial, id, "denies %s, which its cluster has", l.What)
 	case !l.Found && !since.IsZero() && l.Asked.Sub(since) > Change:
-		return found(SplitCluster, id, "still lacks %s, %v after the network works", l.What, Change)
+		return newFinding(SplitCluster, id, "still lacks %s, %v after the network works", l.What, Change)
 	}
 	return nil
 }
@@ -40,7 +41,7 @@ func (o *Oracle) LookedUp(id string, l Lookup) *Finding {
 // Accepted judges a request that an agent has accepted with a token. revoked is zero while that is valid.
 func Accepted(id string, asked, revoked time.Time) *Finding {
 	if late := asked.Sub(revoked); !revoked.IsZero() && late > Revocation {
-		return found(RevokedToken, id, "accepts a token %v after its revocation", late.Round(time.Millisecond))
+		return newFinding(RevokedToken, id, "accepts a token %v after its revocation", late.Round(time.Millisecond))
 	}
 	return nil
 }

@@ -52,57 +52,59 @@ type Cut struct {
 
 // presence is what the operator has done to a host, and what its agent has shown since.
 type presence struct {
-	up      time.Time // the start of its agent; zero from the moment at which that is to stop
-	lost    time.Time // when it was switched off, if it is off
-	sudden  bool      // it was lost together with at least half of its cluster
-	removed bool      // by force-leave
-	drained bool
-	demoted bool
+	startedAt  time.Time // the start of its agent; zero from the moment at which that is to stop
+	lostAt     time.Time // when it was switched off, if it is off
+	inMassLoss bool      // it was lost together with at least half of its cluster
+	removed    bool      // by force-leave
+	drained    bool
+	demoted    bool // another host became the primary while it was off
 	// seedless is set if its agent has started without its members, while no other seed had power.
 	seedless bool
 	wan      string          // its address for other sites, if that differs
-	ready    bool            // it was ready since its start
-	joined   bool            // it has listed an instance since its start
+	wasReady bool            // it was ready since its start
+	joined   bool            // it was ready or has listed an instance since its start
 	dropped  map[string]bool // unreachable hosts that it has stopped listing
 }
 
+// losses is the state of a drill in which hosts lose power or their network.
 type losses struct {
-	edge   string    // the host of the load balancer
-	opened time.Time // when the procedure began
-	step   time.Time // the last step; older answers are not judged
-	calm   time.Time // when the last repair has had its time
-	cut    *Cut
+	edge      string    // the host of the load balancer
+	began     time.Time // when the procedure began
+	lastStep  time.Time // the last step; older answers are not judged
+	repairDue time.Time // when the last repair must show on all agents
+	cut       *Cut      // nil while the network works
 	// minimum is that of the failover rule, or 0 without a rule that is meant to work.
 	minimum int
-	ruleDue time.Time
+	ruleDue time.Time // from then on, clients must get the site that the rule selects
 }
 
 // Opens records that the fleet is complete. Hosts that broke earlier excuse no request.
 func (o *Oracle) Opens(edge string, now time.Time) {
 	defer o.lock()()
 	o.losses.edge = edge
-	o.losses.opened = now
-	o.losses.step = now
+	o.losses.began = now
+	o.losses.lastStep = now
 	o.outages = nil
 }
 
-// where returns the IDs of the hosts of a cluster that match.
-func (o *Oracle) where(cluster string, match func(id string, h *host) bool) []string {
+// hostsWhere returns the IDs of the hosts of a cluster that match.
+func (o *Oracle) hostsWhere(cluster string, match func(id string, h *host) bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(o.hosts)), func(id string) bool {
 		return o.hosts[id].Cluster != cluster || !match(id, o.hosts[id])
 	})
 }
 
-// detection is the time until an unreachable member of a cluster gets no traffic.
-func (o *Oracle) detection(cluster string) time.Duration {
-	members := o.where(cluster, func(string, *host) bool { return true })
+// detectionTime is the time until an unreachable member of a cluster gets no traffic.
+func (o *Oracle) detectionTime(cluster string) time.Duration {
+	members := o.hostsWhere(cluster, func(string, *host) bool { return true })
 	return 15*time.Second + time.Duration(len(members))*5*time.Second
 }
 
 // Stopping records that the operator is about to stop an agent.
 func (o *Oracle) Stopping(id string, now time.Time) {
 	defer o.lock()()
-	o.host(id).up, o.losses.step = time.Time{}, now
+	o.host(id).startedAt = time.Time{}
+	o.losses.lastStep = now
 	o.postponeRule(now.Add(Rejoin))
 }
 
@@ -117,14 +119,15 @@ func (o *Oracle) Seedless(id string) {
 // The entries and the failover rule have gone with the other hosts.
 func (o *Oracle) Refounded(cluster string, now time.Time) {
 	defer o.lock()()
-	clear(o.ledger(cluster).writes)
+	clear(o.writeLog(cluster).writes)
 	o.postponeRule(now.Add(Rejoin))
 }
 
+// postponeRule gives the failover rule, if there is one, at least until due to take effect.
 func (o *Oracle) postponeRule(due time.Time) {
 	if o.losses.minimum > 0 && due.After(o.losses.ruleDue) {
 		o.losses.ruleDue = due
-		o.extend(due)
+		o.extendDeadline(due)
 	}
 }
 
@@ -133,22 +136,26 @@ func (o *Oracle) postponeRule(due time.Time) {
 func (o *Oracle) Loses(now time.Time, ids ...string) time.Time {
 	defer o.lock()()
 	cluster := o.host(ids[0]).Cluster
-	running := o.where(cluster, func(_ string, h *host) bool { return h.running })
+	running := o.hostsWhere(cluster, func(_ string, h *host) bool { return h.running })
 	for _, id := range ids {
 		h := o.host(id)
-		h.up = time.Time{}
-		h.lost = now
-		h.sudden = 2*len(ids) >= len(running)
+		h.startedAt = time.Time{}
+		h.lostAt = now
+		h.inMassLoss = 2*len(ids) >= len(running)
 	}
-	o.losses.step = now
-	due := now.Add(o.detection(cluster))
+	o.losses.lastStep = now
+
+	due := now.Add(o.detectionTime(cluster))
 	switch {
-	case cluster == o.backup:
-		o.outage(now, due.Add(Change+failedGrace))
+	case cluster == o.backupCluster:
+		// The hosts are in the other site, so their loss takes one more change to arrive.
+		o.addOutage(now, due.Add(Change+failedGrace))
 		o.postponeRule(due.Add(Change))
-	case o.serving() != o.balanced:
+	case o.servingCluster() != o.localCluster:
+		// Too few local instances remain, so the traffic must fail over.
 		o.losses.ruleDue = now.Add(Failover)
 	default:
+		// The traffic stays local. Until the loss is detected, web.query may have the lost hosts.
 		o.postponeRule(due)
 	}
 	return due
@@ -157,25 +164,28 @@ func (o *Oracle) Loses(now time.Time, ids ...string) time.Time {
 // Removed records that the operator has removed a lost host with force-leave.
 func (o *Oracle) Removed(id string, now time.Time) {
 	defer o.lock()()
-	o.host(id).removed, o.losses.calm = true, now.Add(Change)
-	o.extend(o.losses.calm)
+	o.host(id).removed = true
+	o.losses.repairDue = now.Add(Change)
+	o.extendDeadline(o.losses.repairDue)
 }
 
 // Returns records that a lost host is about to get power again.
 func (o *Oracle) Returns(id string, now time.Time) {
 	defer o.lock()()
 	h := o.host(id)
-	h.lost = time.Time{}
-	h.sudden = false
+	h.lostAt = time.Time{}
+	h.inMassLoss = false
 	h.removed = false
 	o.repair(now)
 	o.postponeRule(now.Add(Rejoin + returnAfter))
 }
 
+// repair records that a host or the network returns. Agents may list dropped hosts again, and have
+// the time Rejoin to do so.
 func (o *Oracle) repair(now time.Time) {
-	o.losses.step = now
-	o.losses.calm = now.Add(Rejoin)
-	o.extend(o.losses.calm)
+	o.losses.lastStep = now
+	o.losses.repairDue = now.Add(Rejoin)
+	o.extendDeadline(o.losses.repairDue)
 	for _, h := range o.hosts {
 		clear(h.dropped)
 	}
@@ -187,10 +197,10 @@ func (o *Oracle) Cuts(c Cut, now time.Time) time.Time {
 	defer o.lock()()
 	c.at = now
 	o.losses.cut = &c
-	o.losses.step = now
-	due := now.Add(o.detection(o.balanced))
+	o.losses.lastStep = now
+	due := now.Add(o.detectionTime(o.localCluster))
 	if !c.GossipOnly {
-		o.outage(now, due.Add(failedGrace))
+		o.addOutage(now, due.Add(failedGrace))
 	}
 	return due
 }
@@ -198,58 +208,77 @@ func (o *Oracle) Cuts(c Cut, now time.Time) time.Time {
 // Heals records that the network is about to work again.
 func (o *Oracle) Heals(now time.Time) {
 	defer o.lock()()
-	if o.stranded() {
-		o.outage(now, now.Add(Rejoin))
+	if o.balancerStranded() {
+		o.addOutage(now, now.Add(Rejoin))
 	}
 	o.losses.cut = nil
 	o.repair(now)
 }
 
+// cutOff reports whether a host is on the smaller side of a cut.
 func (o *Oracle) cutOff(id string) bool {
 	return o.losses.cut != nil && slices.Contains(o.losses.cut.Side, id)
 }
 
+// apart reports whether a cut separates two hosts.
 func (o *Oracle) apart(a, b string) bool { return o.cutOff(a) != o.cutOff(b) }
 
-// stranded reports whether a cut leaves the load balancer no server that it can reach.
-func (o *Oracle) stranded() bool {
+// balancerStranded reports whether a cut leaves the load balancer no server that it can reach.
+func (o *Oracle) balancerStranded() bool {
 	return o.losses.cut != nil && !o.losses.cut.GossipOnly &&
-		!slices.ContainsFunc(o.working(o.balanced), func(id string) bool { return !o.apart(id, o.losses.edge) })
+		!slices.ContainsFunc(o.working(o.localCluster), func(id string) bool { return !o.apart(id, o.losses.edge) })
 }
 
 // working returns the hosts of a cluster whose instances are meant to get traffic.
 func (o *Oracle) working(cluster string) []string {
-	return o.where(cluster, func(_ string, h *host) bool { return h.Web && h.lost.IsZero() && !h.drained })
+	return o.hostsWhere(cluster, func(_ string, h *host) bool { return h.Web && h.lostAt.IsZero() && !h.drained })
 }
 
 // steady reports whether the agent of a host has run for long enough that all bounds have passed.
 // An agent that starts without its data, and reaches no seed, only reports errors.
 func (o *Oracle) steady(h *host, now time.Time) bool {
-	return !h.up.IsZero() && (h.up.Before(o.losses.opened) || h.joined && now.Sub(h.up) > Rejoin)
+	if h.startedAt.IsZero() {
+		return false
+	}
+	if h.startedAt.Before(o.losses.began) {
+		return true // it has run since the set-up
+	}
+	return h.joined && now.Sub(h.startedAt) > Rejoin
 }
 
 // neighbours returns the steady hosts that an agent reaches, with its own.
 func (o *Oracle) neighbours(id string, now time.Time) []string {
-	return o.where(o.hosts[id].Cluster, func(other string, h *host) bool {
+	return o.hostsWhere(o.hosts[id].Cluster, func(other string, h *host) bool {
 		return o.steady(h, now) && !o.apart(id, other)
 	})
 }
 
-// Answered judges what an agent answers while hosts are lost.
+// reachesOthers reports whether an agent reaches a steady host other than its own.
+func (o *Oracle) reachesOthers(id string, now time.Time) bool {
+	return len(without(o.neighbours(id, now), id)) > 0
+}
+
+// Answered judges what an agent answers while hosts are lost: the addresses of web, the site that
+// the failover rule selects, and whether the agent is ready. It returns the first finding.
 func (o *Oracle) Answered(id string, a Answer) *Finding {
 	defer o.lock()()
-	v := o.host(id)
-	if o.losses.opened.IsZero() || v.up.IsZero() || a.Asked.Before(o.losses.step) {
+	agent := o.host(id)
+	// Ignore answers during the set-up, of an agent that is stopping, or from before the last step.
+	if o.losses.began.IsZero() || agent.startedAt.IsZero() || a.Asked.Before(o.losses.lastStep) {
 		return nil
 	}
-	if v.seedless && !v.joined {
+
+	// An agent without members and seeds may refuse to answer. Its first real answer counts as a
+	// start.
+	if agent.seedless && !agent.joined {
 		if a.refuses() {
 			return nil
 		}
-		o.postponeRule(a.Asked.Add(Rejoin)) // as after its start
+		o.postponeRule(a.Asked.Add(Rejoin))
 	}
-	v.joined = v.joined || a.Ready || len(a.Web) > 0
-	for _, other := range o.where(v.Cluster, func(_ string, h *host) bool { return h.Web }) {
+	agent.joined = agent.joined || a.Ready || len(a.Web) > 0
+
+	for _, other := range o.hostsWhere(agent.Cluster, func(_ string, h *host) bool { return h.Web }) {
 		if f := o.judgeDead(id, other, a); f != nil {
 			return f
 		}
@@ -263,78 +292,141 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 	return o.judgeReady(id, a)
 }
 
-// judgeDead finds an unreachable host that stays in the answers of an agent, or returns to them.
+// judgeDead finds that the agent id still lists the unreachable host other after the time for its
+// detection, or lists it again after it had dropped it.
 func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
-	v := o.hosts[id]
+	agent := o.hosts[id]
 	h := o.hosts[other]
-	since := h.lost
+	since := h.lostAt // since when the host is unreachable: by a power loss, or by a cut of all ports
 	if since.IsZero() && o.apart(id, other) && !o.losses.cut.GossipOnly {
 		since = o.losses.cut.at
 	}
-	// An agent may hold a host if it reaches no other member or no other instance, unless it has seen
-	// that host fail while most members answered.
-	near := o.neighbours(id, a.Asked)
-	survivor := len(without(near, id)) > 0 && slices.ContainsFunc(o.working(v.Cluster), func(w string) bool { return slices.Contains(near, w) })
-	sawLoss := !h.lost.IsZero() && !h.sudden && v.up.Before(h.lost)
-	restarted := v.up.After(since)
-	switch {
-	case since.IsZero() || !survivor && !sawLoss:
-		delete(v.dropped, other)
-	case !slices.Contains(a.Web, h.Addr):
-		v.dropped[other] = v.dropped[other] || len(a.Web) > 0
-	case v.dropped[other] && (a.Ready || !restarted):
-		return found(DeadAddress, id, "lists %s again, which it cannot reach since %s: %v", other, since.Format(time.TimeOnly), a.Web)
-	case min(a.Asked.Sub(since), a.Asked.Sub(v.up)) > o.detection(v.Cluster):
-		return found(DeadAddress, id, "still lists %s, which it cannot reach since %s: %v", other, since.Format(time.TimeOnly), a.Web)
+	if since.IsZero() || o.mayHold(id, other, a.Asked) {
+		delete(agent.dropped, other)
+		return nil
+	}
+
+	if !slices.Contains(a.Web, h.Addr) {
+		// An empty answer may be an error, so it does not show that the agent has dropped the host.
+		agent.dropped[other] = agent.dropped[other] || len(a.Web) > 0
+		return nil
+	}
+
+	// A dropped host may return only on an agent that has restarted since, and is not ready.
+	restarting := agent.startedAt.After(since) && !a.Ready
+	if agent.dropped[other] && !restarting {
+		return newFinding(DeadAddress, id, "lists %s again, which it cannot reach since %s: %v",
+			other, since.Format(time.TimeOnly), a.Web)
+	}
+
+	// The time for the detection counts from the loss, or from a later start of the agent.
+	elapsed := min(a.Asked.Sub(since), a.Asked.Sub(agent.startedAt))
+	if elapsed > o.detectionTime(agent.Cluster) {
+		return newFinding(DeadAddress, id, "still lists %s, which it cannot reach since %s: %v",
+			other, since.Format(time.TimeOnly), a.Web)
 	}
 	return nil
+}
+
+// mayHold reports whether the agent id may keep the unreachable host other in its answers. It may
+// if it reaches no other member or no working instance, unless it has seen that host fail while
+// most members answered.
+func (o *Oracle) mayHold(id, other string, now time.Time) bool {
+	agent := o.hosts[id]
+	h := o.hosts[other]
+	sawLoss := !h.lostAt.IsZero() && !h.inMassLoss && agent.startedAt.Before(h.lostAt)
+	if sawLoss {
+		return false
+	}
+
+	near := o.neighbours(id, now)
+	reachesMember := len(without(near, id)) > 0
+	reachesInstance := slices.ContainsFunc(o.working(agent.Cluster), func(w string) bool {
+		return slices.Contains(near, w)
+	})
+	return !reachesMember || !reachesInstance
 }
 
 func without(ids []string, id string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id })
 }
 
-// judgeWorking finds a host that works, and is missing in the answer of an agent.
+// judgeWorking finds that the host other works, and is missing in the answer of the agent id.
 func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
-	v := o.hosts[id]
+	agent := o.hosts[id]
 	h := o.hosts[other]
-	cut := o.losses.cut
-	switch {
-	case slices.Contains(a.Web, h.Addr) || h.drained || !o.steady(h, a.Asked) || a.Asked.Before(o.losses.calm):
-	case !o.apart(id, other):
-		if o.steady(v, a.Asked) || v.seedless && !a.refuses() {
-			return found(LostAddress, id, "does not list %s, which it reaches: %v", other, a.Web)
+	if slices.Contains(a.Web, h.Addr) {
+		return nil
+	}
+	// The host may be missing if it is drained, its agent is stopped or new, or a repair still
+	// spreads.
+	if h.drained || !o.steady(h, a.Asked) || a.Asked.Before(o.losses.repairDue) {
+		return nil
+	}
+
+	// An agent must list a host that it reaches once it has run for long enough. An agent that has
+	// started without seeds must do so as soon as it answers at all.
+	if !o.apart(id, other) {
+		answersWithoutSeeds := agent.seedless && !a.refuses()
+		if o.steady(agent, a.Asked) || answersWithoutSeeds {
+			return newFinding(LostAddress, id, "does not list %s, which it reaches: %v", other, a.Web)
 		}
-	case !o.cutOff(id) || !cut.GossipOnly && len(cut.Side) > 1:
-	case a.Ready:
-		return found(LostAddress, id, "is ready, and does not list %s, which works: %v", other, a.Web)
-	case v.up.Before(cut.at) && a.Asked.Sub(cut.at) < staleLimit:
-		return found(LostAddress, id, "does not hold %s, which works: %v", other, a.Web)
+		return nil
+	}
+
+	// The host is behind a cut. The larger side may drop it. So may a smaller side of several
+	// hosts, if all ports are cut.
+	cut := o.losses.cut
+	partitionedGroup := !cut.GossipOnly && len(cut.Side) > 1
+	if !o.cutOff(id) || partitionedGroup {
+		return nil
+	}
+
+	// The agent is alone, or only the gossip port is closed. It may not be ready with a shorter
+	// list, and must hold the hosts that it knew before the cut for dns_stale_limit.
+	if a.Ready {
+		return newFinding(LostAddress, id, "is ready, and does not list %s, which works: %v", other, a.Web)
+	}
+	if agent.startedAt.Before(cut.at) && a.Asked.Sub(cut.at) < staleLimit {
+		return newFinding(LostAddress, id, "does not hold %s, which works: %v", other, a.Web)
 	}
 	return nil
 }
 
-// judgeReady finds an agent that counts as isolated without a sudden loss that is still open.
+// judgeReady finds an agent that has stopped being ready, although it has no reason to count as
+// isolated.
 func (o *Oracle) judgeReady(id string, a Answer) *Finding {
-	v := o.hosts[id]
-	v.ready = v.ready || a.Ready
-	open := o.where(v.Cluster, func(_ string, h *host) bool { return h.sudden && !h.removed })
-	if a.Ready || !v.ready || o.cutOff(id) || len(open) > 0 || a.Asked.Before(o.losses.calm) || len(without(o.neighbours(id, a.Asked), id)) == 0 {
+	agent := o.hosts[id]
+	agent.wasReady = agent.wasReady || a.Ready
+	if a.Ready || !agent.wasReady {
+		return nil // it is ready, or still starts
+	}
+
+	// An agent may count as isolated on the smaller side of a cut, after half of its cluster was
+	// lost at once and not removed, while a repair still spreads, or if it reaches no other member.
+	lostAtOnce := o.hostsWhere(agent.Cluster, func(_ string, h *host) bool { return h.inMassLoss && !h.removed })
+	repairing := a.Asked.Before(o.losses.repairDue)
+	if o.cutOff(id) || len(lostAtOnce) > 0 || repairing || !o.reachesOthers(id, a.Asked) {
 		return nil
 	}
-	return found(Stuck, id, "is not ready, although it reaches most members that have not failed one by one or been removed")
+	return newFinding(Stuck, id, "is not ready, although it reaches most members that have not failed one by one or been removed")
 }
 
 // Balanced finds a server that works behind a closed gossip port, and gets no requests.
 func (o *Oracle) Balanced(now time.Time) *Finding {
 	defer o.lock()()
 	cut := o.losses.cut
-	if !o.cutOff(o.losses.edge) || !cut.GossipOnly || !cut.Keeps && now.Sub(cut.at) > staleLimit {
+	if !o.cutOff(o.losses.edge) || !cut.GossipOnly {
 		return nil
 	}
-	for _, id := range o.working(o.balanced) {
+	if !cut.Keeps && now.Sub(cut.at) > staleLimit {
+		return nil // the hold has ended, and gossip-lbsync is not set to keep the servers
+	}
+
+	for _, id := range o.working(o.localCluster) {
 		if h := o.hosts[id]; o.steady(h, now) && now.Sub(h.answered) > Change {
-			return found(LostAddress, id, "works, and gets no requests from the load balancer since %s", h.answered.Format(time.TimeOnly))
+			return newFinding(LostAddress, id, "works, and gets no requests from the load balancer since %s",
+				h.answered.Format(time.TimeOnly))
 		}
 	}
 	return nil
@@ -350,8 +442,8 @@ func (o *Oracle) Demoted(id string) {
 func (o *Oracle) Primaries(id string, asked time.Time, addrs []string) *Finding {
 	defer o.lock()()
 	for other, h := range o.hosts {
-		if h.demoted && asked.After(o.losses.step) && slices.Contains(addrs, h.Addr) {
-			return found(FormerPrimary, id, "lists %s, whose check has not passed since it lost power: %v", other, addrs)
+		if h.demoted && asked.After(o.losses.lastStep) && slices.Contains(addrs, h.Addr) {
+			return newFinding(FormerPrimary, id, "lists %s, whose check has not passed since it lost power: %v", other, addrs)
 		}
 	}
 	return nil
@@ -362,7 +454,7 @@ func (o *Oracle) Primaries(id string, asked time.Time, addrs []string) *Finding 
 func (o *Oracle) Welcomed(id, joined string, names []string) *Finding {
 	defer o.lock()()
 	if !slices.Contains(names, o.host(joined).Name) {
-		return found(MissedRun, id, "has not run member-join for %s, only for %v", joined, names)
+		return newFinding(MissedRun, id, "has not run member-join for %s, only for %v", joined, names)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ type Finding struct {
 
 func (f Finding) String() string { return fmt.Sprintf("%s: %s %s", f.Kind, f.Host, f.Text) }
 
-func found(kind Kind, host, format string, args ...any) *Finding {
+func newFinding(kind Kind, host, format string, args ...any) *Finding {
 	return &Finding{kind, host, fmt.Sprintf(format, args...)}
 }
 
@@ -75,6 +75,7 @@ type View struct {
 	Web     []string          // addresses of the service web in DNS
 }
 
+// host is all that the oracle knows about one machine.
 type host struct {
 	Member
 	presence
@@ -85,31 +86,31 @@ type host struct {
 	answered time.Time            // the last request that it served
 	left     map[string]time.Time // when it left other clusters
 
-	reconnected time.Time
+	reconnected time.Time // when its network began to work, if it started behind a firewall
 }
 
 // Oracle judges one drill. Hosts have IDs that stay when their names change. Its methods may be
 // called concurrently.
 type Oracle struct {
-	mu       sync.Mutex
-	hosts    map[string]*host
-	ledgers  map[string]*ledger
-	balanced string // the cluster with the load balancer
-	backup   string // the cluster to which it may fail over
-	deploys  deploys
-	losses   losses
-	shares   shares
-	outages  [][2]time.Time
-	due      time.Time
+	mu            sync.Mutex
+	hosts         map[string]*host
+	writeLogs     map[string]*writeLog
+	localCluster  string // the cluster with the load balancer
+	backupCluster string // the cluster to which it may fail over
+	deploys       deploys
+	losses        losses
+	shares        shares
+	outages       [][2]time.Time // from and until when requests may fail
+	due           time.Time      // when the bounds of all steps so far have passed
 }
 
 // New returns an oracle for a fleet whose load balancer belongs to this cluster.
 func New(balanced string) *Oracle {
 	return &Oracle{
-		hosts:    map[string]*host{},
-		ledgers:  map[string]*ledger{},
-		balanced: balanced,
-		deploys:  deploys{open: map[string]bool{}},
+		hosts:        map[string]*host{},
+		writeLogs:    map[string]*writeLog{},
+		localCluster: balanced,
+		deploys:      deploys{open: map[string]bool{}},
 	}
 }
 
@@ -135,33 +136,38 @@ func (o *Oracle) Started(id string, m Member, now time.Time) {
 	h := o.host(id)
 	if h.Cluster != "" && h.Cluster != m.Cluster {
 		h.left[h.Cluster] = now
-		h.disk = o.ledger(h.Cluster).movedDisk()
+		h.disk = o.writeLog(h.Cluster).movedDisk()
 	}
-	o.extend(now.Add(Rejoin))
+
+	o.extendDeadline(now.Add(Rejoin))
+	// A known name with another address takes longer to be accepted.
 	for _, other := range o.hosts {
 		if other.Name == m.Name && other.Addr != m.Addr {
-			o.extend(now.Add(NewAddress))
+			o.extendDeadline(now.Add(NewAddress))
 		}
 	}
-	h.up = now
-	h.ready = false
+
+	h.startedAt = now
+	h.wasReady = false
 	h.joined = false
 	h.seedless = false
-	h.Member, h.running, h.view = m, true, View{Cause: "has not answered yet"}
+	h.Member = m
+	h.running = true
+	h.view = View{Cause: "has not answered yet"}
 }
 
 // Stopped records that the agent of a host has ended.
 func (o *Oracle) Stopped(id string, now time.Time) {
 	defer o.lock()()
 	o.host(id).running = false
-	o.extend(now.Add(Rejoin))
+	o.extendDeadline(now.Add(Rejoin))
 }
 
 // Readdressed records that a host got another address. Its old address is dead.
 func (o *Oracle) Readdressed(id, addr string, now time.Time) {
 	defer o.lock()()
 	o.host(id).Addr = addr
-	o.outage(now, now.Add(NewAddress))
+	o.addOutage(now, now.Add(NewAddress))
 }
 
 // Broke records that a host lost power. Requests may fail until it gets no more traffic.
@@ -175,23 +181,26 @@ func (o *Oracle) Broke(id string, now time.Time) {
 		}
 	}
 	h.disk.forgetSince(now.Add(-unsaved))
-	if h.Cluster == o.balanced {
-		o.outage(now, now.Add(15*time.Second+time.Duration(members)*5*time.Second+failedGrace))
+	if h.Cluster == o.localCluster {
+		detection := 15*time.Second + time.Duration(members)*5*time.Second
+		o.addOutage(now, now.Add(detection+failedGrace))
 	}
 }
 
-func (o *Oracle) outage(from, until time.Time) {
+// addOutage records a time in which requests may fail.
+func (o *Oracle) addOutage(from, until time.Time) {
 	o.outages = append(o.outages, [2]time.Time{from, until})
-	o.extend(until)
+	o.extendDeadline(until)
 }
 
 // Acted records another step of the operator, such as a remedy. The bounds start again.
 func (o *Oracle) Acted(now time.Time) {
 	defer o.lock()()
-	o.extend(now.Add(Rejoin))
+	o.extendDeadline(now.Add(Rejoin))
 }
 
-func (o *Oracle) extend(due time.Time) {
+// extendDeadline gives the fleet at least until due to settle.
+func (o *Oracle) extendDeadline(due time.Time) {
 	if due.After(o.due) {
 		o.due = due
 	}
@@ -210,7 +219,11 @@ func (o *Oracle) Excused(start, end time.Time) bool {
 }
 
 func (o *Oracle) excused(start, end time.Time) bool {
-	if o.stranded() || len(o.webs(func(p program) bool { return !p.broken.IsZero() && !end.Before(p.broken) })) > 0 {
+	if o.balancerStranded() {
+		return true
+	}
+	broken := o.webs(func(p program) bool { return !p.brokenSince.IsZero() && !end.Before(p.brokenSince) })
+	if len(broken) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(o.outages, func(t [2]time.Time) bool { return !end.Before(t[0]) && start.Before(t[1]) })
@@ -226,12 +239,18 @@ func (o *Oracle) Request(start, end time.Time, id string, err error) *Finding {
 		if o.excused(start, end) {
 			return nil
 		}
-		return found(FailedRequest, "the load balancer", "failed while no host was broken: %v", err)
+		return newFinding(FailedRequest, "the load balancer", "failed while no host was broken: %v", err)
 	}
+
 	h := o.host(id)
 	h.answered = end
-	if h.Cluster != o.balanced && h.Cluster != o.backup && start.Sub(h.left[o.balanced]) > Rejoin && o.ledger(o.balanced).mixed == nil {
-		return found(MixedClusters, id, "of %s served a request for %s", h.Cluster, o.balanced)
+
+	// A host of another cluster may serve only if it has just moved there, or if the operator has
+	// joined the clusters.
+	foreign := h.Cluster != o.localCluster && h.Cluster != o.backupCluster
+	justMoved := start.Sub(h.left[o.localCluster]) <= Rejoin
+	if foreign && !justMoved && o.writeLog(o.localCluster).mixed == nil {
+		return newFinding(MixedClusters, id, "of %s served a request for %s", h.Cluster, o.localCluster)
 	}
 	return cmp.Or(o.judgeAnswer(id, start), o.judgeShare(id))
 }
@@ -244,32 +263,36 @@ func (o *Oracle) Saw(id string, v View) *Finding {
 	if !v.Ready || v.Entries == nil {
 		return nil
 	}
-	return o.ledger(h.Cluster).judgeEntries(id, &h.disk, v.Entries)
+	return o.writeLog(h.Cluster).judgeEntries(id, &h.disk, v.Entries)
 }
 
-// Unsettled returns all that separates the last views from a procedure that has worked.
+// Unsettled returns how the last views of the running agents differ from the result of a procedure
+// that has worked: in readiness, members, entries, release and traffic. A finding is harm only
+// after Due.
 func (o *Oracle) Unsettled(now time.Time) []Finding {
 	defer o.lock()()
 	var findings []Finding
-	first := map[string]*host{}
+	first := map[string]*host{} // by cluster: the first ready host, whose entries all others must have
 	for _, id := range slices.Sorted(maps.Keys(o.hosts)) {
 		h := o.hosts[id]
 		if !h.running {
 			continue
 		}
 		if !h.view.Ready || h.view.Entries == nil {
-			findings = append(findings, *found(Stuck, id, "is not ready: %s", h.view.Cause))
+			findings = append(findings, *newFinding(Stuck, id, "is not ready: %s", h.view.Cause))
 			continue
 		}
+
 		if first[h.Cluster] == nil {
 			first[h.Cluster] = h
 		}
-		for _, f := range []*Finding{
+		results := []*Finding{
 			o.judgeMembers(id, h),
-			o.ledger(h.Cluster).judgeComplete(id, h.view.Entries, first[h.Cluster].view.Entries),
+			o.writeLog(h.Cluster).judgeComplete(id, h.view.Entries, first[h.Cluster].view.Entries),
 			o.judgeRelease(id, h),
 			o.judgeTraffic(id, h, now),
-		} {
+		}
+		for _, f := range results {
 			if f != nil {
 				findings = append(findings, *f)
 			}
@@ -278,6 +301,8 @@ func (o *Oracle) Unsettled(now time.Time) []Finding {
 	return findings
 }
 
+// judgeMembers requires that a host lists exactly the running hosts of its cluster as alive, and
+// has exactly their undrained instances of web in DNS.
 func (o *Oracle) judgeMembers(id string, h *host) *Finding {
 	alive := map[string]string{}
 	web := []string{}
@@ -289,25 +314,28 @@ func (o *Oracle) judgeMembers(id string, h *host) *Finding {
 			}
 		}
 	}
+
+	// A missing member means a split. An extra one means that clusters are mixed.
 	for name, addr := range alive {
 		if h.view.Alive[name] != addr {
-			return found(SplitCluster, id, "lists %v as alive, not %v", h.view.Alive, alive)
+			return newFinding(SplitCluster, id, "lists %v as alive, not %v", h.view.Alive, alive)
 		}
 	}
 	if len(h.view.Alive) != len(alive) {
-		return found(MixedClusters, id, "lists %v as alive, not %v", h.view.Alive, alive)
+		return newFinding(MixedClusters, id, "lists %v as alive, not %v", h.view.Alive, alive)
 	}
+
 	slices.Sort(web)
 	if got := slices.Sorted(slices.Values(h.view.Web)); !slices.Equal(got, web) {
-		return found(SplitCluster, id, "has %v for web in DNS, not %v", got, web)
+		return newFinding(SplitCluster, id, "has %v for web in DNS, not %v", got, web)
 	}
 	return nil
 }
 
 // judgeTraffic finds a load balancer that no longer follows the members.
 func (o *Oracle) judgeTraffic(id string, h *host, now time.Time) *Finding {
-	if h.Web && !h.drained && h.Cluster == o.serving() && now.Sub(h.answered) > Change {
-		return found(Stuck, id, "gets no requests from the load balancer")
+	if h.Web && !h.drained && h.Cluster == o.servingCluster() && now.Sub(h.answered) > Change {
+		return newFinding(Stuck, id, "gets no requests from the load balancer")
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ const (
 	NoProof   // nothing shows that only one agent has stopped
 	Forgotten // reconnect_timeout is Forget
 	Overload  // queues grow, so that the checks of some instances time out before those of others
-	Stall     // no fault of the drill: its machine has not run it
+	Stall     // not injected: the machine gave the drill no processor time
 )
 
 // Episode is a fault in a drill.
@@ -38,6 +38,7 @@ type Episode struct {
 	Began, Applied, Ending, Ended time.Duration
 }
 
+// is reports whether the fault has any of the effects.
 func (e Episode) is(effects Effect) bool { return e.Effect&effects != 0 }
 
 func (e Episode) hits(host string) bool { return slices.Contains(e.Hosts, host) }
@@ -50,7 +51,8 @@ func (e Episode) recovery() time.Duration {
 	return Change
 }
 
-// during reports whether a request was open between a time after the beginning, and one after the end.
+// during reports whether a request was open at any time from afterBeginning after the beginning of
+// the fault until afterEnd after its end.
 func (e Episode) during(q Request, afterBeginning, afterEnd time.Duration) bool {
 	return q.End >= e.Began+afterBeginning && q.Start <= e.Ended+afterEnd
 }

@@ -22,10 +22,12 @@ const (
 type exception struct {
 	name string
 	rows []Row
-	// applies gets each episode with each other one. A fault that is alone gets an empty other one.
+	// applies reports whether the fault e, together with other, excuses a request. It is called for
+	// each ordered pair of faults, and for each fault alone, with an empty other.
 	applies func(q Request, e, other Episode) bool
 }
 
+// covers reports whether the exception excuses a request through gossip during these faults.
 func (x exception) covers(row Row, q Request, episodes []Episode) bool {
 	if !slices.Contains(x.rows, row) || q.Lost {
 		return false
@@ -91,36 +93,42 @@ var exceptions = []exception{
 		name: "Unreported change",
 		rows: checked,
 		applies: func(q Request, e, other Episode) bool {
+			// An instance recovers or becomes the primary, while e keeps that from being reported.
 			changed := other.Ending
 			if other.is(NewPrimary) {
 				changed = other.Began
 			}
-			return e.is(NoAgent|NoSync|PortClosed|FullDisk) && other.is(Down|Unreachable|Slow|NewPrimary) &&
-				e.Began <= changed+Change && q.End >= changed && e.during(q, 0, e.recovery())
+			blocksReport := e.is(NoAgent|NoSync|PortClosed|FullDisk) && e.Began <= changed+Change
+			afterChange := other.is(Down|Unreachable|Slow|NewPrimary) && q.End >= changed
+			return blocksReport && afterChange && e.during(q, 0, e.recovery())
 		},
 	},
 	{
 		name: "Restart during timeouts",
 		rows: checked,
 		applies: func(q Request, e, other Episode) bool {
-			return e.is(NoAgent) && other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits) &&
-				q.End >= e.Ending && other.during(q, 0, Change)
+			afterRestart := e.is(NoAgent) && q.End >= e.Ending
+			slowOnSameHost := other.is(Slow) && slices.ContainsFunc(other.Hosts, e.hits)
+			return afterRestart && slowOnSameHost && other.during(q, 0, Change)
 		},
 	},
 	{
 		name: "No hold after a restart",
 		rows: byName,
 		applies: func(q Request, e, other Episode) bool {
-			return e.is(NoAgent) && e.hits(Edge) && other.is(NoAgent|PortClosed) &&
-				q.End >= e.Ending && other.during(q, 0, other.recovery())
+			afterEdgeRestart := e.is(NoAgent) && e.hits(Edge) && q.End >= e.Ending
+			memberFailed := other.is(NoAgent|PortClosed) && other.during(q, 0, other.recovery())
+			return afterEdgeRestart && memberFailed
 		},
 	},
 	{
 		name: "Lost probe",
 		rows: byName,
 		applies: func(q Request, e, other Episode) bool {
-			return e.is(NoAgent|PortClosed|Delay) && (other.is(PacketLoss) || e.is(Delay) && other.is(Delay)) &&
-				q.End >= other.Began && e.during(q, 0, e.recovery())
+			held := e.is(NoAgent|PortClosed|Delay) && e.during(q, 0, e.recovery())
+			twoDelays := e.is(Delay) && other.is(Delay)
+			slowProbe := other.is(PacketLoss) || twoDelays
+			return held && slowProbe && q.End >= other.Began
 		},
 	},
 	{
@@ -134,7 +142,9 @@ var exceptions = []exception{
 		name: "End of a hold",
 		rows: checked,
 		applies: func(q Request, e, _ Episode) bool {
-			return e.is(NoProof) && e.during(q, Hold, Rejoin) || e.is(Forgotten) && e.during(q, Forget, Rejoin)
+			holdExpired := e.is(NoProof) && e.during(q, Hold, Rejoin)
+			memberForgotten := e.is(Forgotten) && e.during(q, Forget, Rejoin)
+			return holdExpired || memberForgotten
 		},
 	},
 }

@@ -35,19 +35,22 @@ func Timeline(row Row, pairs []Pair) string {
 			if q.Err == nil && !q.Lost {
 				continue
 			}
+			// A new series begins after a gap of over 3 s, and between a failure and a lost write.
 			if series == nil || q.Lost != last.Lost || q.Start-last.Start > 3*time.Second {
 				series = append(series, nil)
 			}
 			series[len(series)-1] = append(series[len(series)-1], q)
 			last = q
 		}
+
 		for _, s := range series {
 			end := s[len(s)-1]
 			what := "lost"
 			if end.Err != nil {
 				what = "failed: " + end.Err.Error()
 			}
-			fmt.Fprintf(&text, "%s, %s, %.1f to %.1f s: %d %s\n", row, side, s[0].Start.Seconds(), end.Start.Seconds(), len(s), what)
+			fmt.Fprintf(&text, "%s, %s, %.1f to %.1f s: %d %s\n",
+				row, side, s[0].Start.Seconds(), end.Start.Seconds(), len(s), what)
 		}
 	}
 	return text.String()

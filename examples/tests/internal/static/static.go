@@ -74,7 +74,8 @@ type Result struct {
 	Exceptions []string // that the verdict needs
 }
 
-// Compare judges the requests of a row.
+// Compare judges the requests of a row. While gossip is worse, it applies one exception after the
+// other, and names those that excuse a failure.
 func Compare(row Row, pairs []Pair, episodes []Episode) Result {
 	r := Result{Totals: sum(pairs), Worse: worse(pairs, episodes)}
 	for _, x := range append(slices.Clone(exceptions), stalled) {
@@ -108,18 +109,23 @@ func sum(pairs []Pair) (totals [2]Total) {
 	return totals
 }
 
+// worse returns how gossip is worse than the twin in these requests, or "". It leaves out the
+// requests that were open when a fault took servers away.
 func worse(pairs []Pair, episodes []Episode) string {
 	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p Pair) bool { return inFlight(p[Gossip], episodes) })
 	totals := sum(pairs)
 	gossip := totals[Gossip]
 	twin := totals[Twin]
 	random := slices.ContainsFunc(episodes, func(e Episode) bool { return e.is(PacketLoss) })
+	lostOnlyByGossip := func(p Pair) bool {
+		twinKeeps := p[Twin].Err == nil && !p[Twin].Lost
+		return p[Gossip].Lost && twinKeeps && !inFlight(p[Twin], episodes)
+	}
+
 	switch {
-	case slices.ContainsFunc(pairs, func(p Pair) bool {
-		return p[Gossip].Lost && p[Twin].Err == nil && !p[Twin].Lost && !inFlight(p[Twin], episodes)
-	}):
+	case slices.ContainsFunc(pairs, lostOnlyByGossip):
 		return "loses a write that the twin keeps"
-	case exceeds(gossip.Lost, twin.Lost, false):
+	case exceeds(gossip.Lost, twin.Lost, false): // random packet loss excuses no lost write
 		return fmt.Sprintf("loses %d writes, the twin %d", gossip.Lost, twin.Lost)
 	case exceeds(gossip.Failed, twin.Failed, random):
 		return fmt.Sprintf("fails %d requests, the twin %d", gossip.Failed, twin.Failed)
