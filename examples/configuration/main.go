@@ -38,7 +38,8 @@ type host struct {
 	haproxy, sync    *harness.Process
 }
 
-// start starts three hosts.
+// start starts three hosts, each with an agent, HAProxy and gossip-lbsync, and waits until all of
+// them answer with the release v1.
 func (e *example) start(ctx context.Context) error {
 	for _, name := range []string{"web-1", "web-2", "web-3"} {
 		h := &host{name: name, dir: e.Path(name)}
@@ -48,6 +49,7 @@ func (e *example) start(ctx context.Context) error {
 				return err
 			}
 		}
+
 		e.hosts = append(e.hosts, h)
 		if err := e.configure(h); err != nil {
 			return err
@@ -56,6 +58,7 @@ func (e *example) start(ctx context.Context) error {
 			return err
 		}
 	}
+
 	if err := e.run(ctx, "kv", "put", "web/release", "v1"); err != nil {
 		return err
 	}
@@ -68,19 +71,27 @@ func (e *example) start(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for _, h := range e.hosts { // HAProxy answers before gossip-lbsync follows changes
 		if err := e.InSync(ctx, h.dir+"/lbsync.hcl"); err != nil {
 			return err
 		}
 	}
-	return e.answer(ctx, "v1")
+	return e.waitForRelease(ctx, "v1")
 }
 
 // configure writes the files of a host, with its own paths and addresses.
 func (e *example) configure(h *host) error {
-	replace := strings.NewReplacer("/etc/gossip", h.dir, "/etc/haproxy", h.dir, "/run", h.dir, "/var/lib/gossip-lbsync", h.dir+"/state",
-		"127.0.0.1:7373", h.rpc, "127.0.0.1:8080", h.web,
-		"\nsudo gossip-lbsync", "\n"+e.Program("gossip-lbsync"))
+	replace := strings.NewReplacer(
+		"/etc/gossip", h.dir,
+		"/etc/haproxy", h.dir,
+		"/run", h.dir,
+		"/var/lib/gossip-lbsync", h.dir+"/state",
+		"127.0.0.1:7373", h.rpc,
+		"127.0.0.1:8080", h.web,
+		"\nsudo gossip-lbsync", "\n"+e.Program("gossip-lbsync"),
+	)
+
 	for _, name := range []string{"lbsync.hcl", "haproxy.cfg.tmpl", "verify"} {
 		text, err := files.ReadFile(name)
 		if err != nil {
@@ -111,7 +122,9 @@ func (e *example) startHAProxy(h *host) error {
 	if err != nil {
 		return err
 	}
-	if h.haproxy, err = e.Start(h.name+"-haproxy", program, "-W", "-p", h.dir+"/haproxy.pid", "-f", h.dir+"/haproxy.cfg"); err != nil {
+
+	h.haproxy, err = e.Start(h.name+"-haproxy", program, "-W", "-p", h.dir+"/haproxy.pid", "-f", h.dir+"/haproxy.cfg")
+	if err != nil {
 		return err
 	}
 	h.sync, err = e.Start(h.name+"-lbsync", "gossip-lbsync", "run", "-config", h.dir+"/lbsync.hcl")
@@ -123,7 +136,7 @@ func (e *example) change(ctx context.Context) error {
 	if err := e.run(ctx, "kv", "put", "-wait=30s", "web/release", "v2"); err != nil {
 		return err
 	}
-	return e.answer(ctx, "v2")
+	return e.waitForRelease(ctx, "v2")
 }
 
 // absence changes the entry while a host is down. It has the change soon after its return.
@@ -136,9 +149,11 @@ func (e *example) absence(ctx context.Context) error {
 	if err := e.hosts[0].agent.Sees(ctx, down.name, "failed"); err != nil {
 		return err
 	}
+
 	if err := e.run(ctx, "kv", "put", "-wait=30s", "web/release", "v3"); err != nil {
 		return err
 	}
+
 	e.Say("\n%s returns.", down.name)
 	if err := e.startAgent(ctx, down); err != nil {
 		return err
@@ -146,7 +161,7 @@ func (e *example) absence(ctx context.Context) error {
 	if err := e.startHAProxy(down); err != nil {
 		return err
 	}
-	if err := e.answer(ctx, "v3"); err != nil {
+	if err := e.waitForRelease(ctx, "v3"); err != nil {
 		return err
 	}
 	return e.run(ctx, "kv", "verify")
@@ -154,12 +169,15 @@ func (e *example) absence(ctx context.Context) error {
 
 // mistake writes a value that HAProxy rejects. All hosts keep their configuration, and say why.
 func (e *example) mistake(ctx context.Context) error {
-	if err := e.run(ctx, "kv", "put", "-wait=5s", "web/timeout", "soon"); err == nil {
+	err := e.run(ctx, "kv", "put", "-wait=5s", "web/timeout", "soon")
+	if err == nil {
 		return errors.New("a wrong value is accepted")
-	} else if !errors.Is(err, errFailed) {
+	}
+	if !errors.Is(err, errFailed) {
 		return err
 	}
-	if err := e.answer(ctx, "v3"); err != nil {
+
+	if err := e.waitForRelease(ctx, "v3"); err != nil {
 		return err
 	}
 	return e.run(ctx, "kv", "put", "-wait=30s", "web/timeout", "10s")
@@ -167,7 +185,8 @@ func (e *example) mistake(ctx context.Context) error {
 
 var errFailed = errors.New("the command failed")
 
-// run shows a command on the first host.
+// run runs a gossip command on the first host, and prints it with its output. An exit code other
+// than 0 is errFailed.
 func (e *example) run(ctx context.Context, args ...string) error {
 	e.Say("\n$ gossip %s", strings.Join(args, " "))
 	r, err := e.hosts[0].agent.Command(ctx, args[0], args[1:]...)
@@ -178,16 +197,17 @@ func (e *example) run(ctx context.Context, args ...string) error {
 	return err
 }
 
-// answer waits until HAProxy answers with a release on all hosts.
-func (e *example) answer(ctx context.Context, release string) error {
+// waitForRelease waits until HAProxy answers with a release on all hosts.
+func (e *example) waitForRelease(ctx context.Context, release string) error {
 	for _, h := range e.hosts {
-		if err := harness.Eventually(ctx, func() error {
+		err := harness.Eventually(ctx, func() error {
 			got, err := harness.Get(ctx, h.web)
 			if err == nil && got != release {
 				err = fmt.Errorf("%s answers with %q, not yet with %q", h.name, got, release)
 			}
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,8 @@ func site(name string) http.Handler {
 	})
 }
 
-// deploy deploys a good release and a bad one while clients send requests.
+// deploy deploys a good release, and then a bad one, which must be rolled back. If HAProxy runs,
+// clients send requests meanwhile, and none may fail.
 func (d *demo) deploy(ctx context.Context) error {
 	d.title("v43 is deployed. %s answers with status 500, so it is stopped and undone", badRelease)
 	rpc := "-rpc-addr=" + d.Agents["web-1"].RPC
@@ -40,14 +41,18 @@ func (d *demo) deploy(ctx context.Context) error {
 	if _, err := d.show(ctx, "gossip", "kv", "put", rpc, "-wait", releaseKey, "v42"); err != nil {
 		return err
 	}
+
 	var clients *load.Load
 	if d.balancer != nil {
 		clients = harness.StartLoad(d.balancer.Addr, 2, 20*time.Millisecond)
 		defer clients.Stop()
 	}
+
 	if _, err := d.show(ctx, "gossip", "deploy", "web", "v43", "-watch=3s", rpc); err != nil {
 		return err
 	}
+
+	// This command is expected to fail, so its exit code is not an error.
 	args := []string{"deploy", "web", badRelease, "-timeout=8s", rpc}
 	d.command("gossip", args...)
 	r, err := d.Run(ctx, nil, "gossip", args...)
@@ -58,6 +63,7 @@ func (d *demo) deploy(ctx context.Context) error {
 	if !strings.Contains(r.Stderr, "web keeps v43") {
 		return fmt.Errorf("the deploy was not rolled back; its exit code is %d", r.Code)
 	}
+
 	if clients == nil {
 		return nil
 	}

@@ -22,12 +22,16 @@ func main() {
 		fmt.Fprintln(os.Stderr, backend(os.Args[2], os.Args[3]))
 		os.Exit(1)
 	}
+
 	keep := flag.Bool("keep", false, "leave everything running at the end, and print how to use it")
 	harness.Main("demo", nil, func(ctx context.Context, shared *harness.Example) error {
-		d := &demo{Example: shared, began: time.Now(), pages: map[string]*page{}}
-		if err := harness.Steps(ctx, d.cluster, d.services, d.dns, d.balance, d.event, d.terraform, d.deploy, d.crash, d.failure); err != nil {
+		d := &demo{Example: shared, began: time.Now(), servers: map[string]*webServer{}}
+		err := harness.Steps(ctx,
+			d.cluster, d.services, d.dns, d.balance, d.event, d.terraform, d.deploy, d.crash, d.failure)
+		if err != nil {
 			return err
 		}
+
 		if *keep {
 			d.Keep = true
 			return d.explain(ctx)
@@ -53,13 +57,13 @@ type demo struct {
 	began time.Time
 	steps int
 
-	pages    map[string]*page  // the web servers, by member
-	balancer *harness.Balancer // nil if there is no HAProxy
+	servers  map[string]*webServer // the web servers, by member
+	balancer *harness.Balancer     // nil if there is no HAProxy
 	skipped  []string
 }
 
-// page is a web server.
-type page struct {
+// webServer is a web server.
+type webServer struct {
 	*harness.Process
 	addr string
 }
@@ -89,16 +93,22 @@ func (d *demo) skip(what string) {
 }
 
 // background prints the command line of a running program.
-func (d *demo) background(p *harness.Process) { d.Say("$ %s &", d.line(p.Args[0], p.Args[1:]...)) }
+func (d *demo) background(p *harness.Process) {
+	d.Say("$ %s &", d.commandLine(p.Args[0], p.Args[1:]...))
+}
 
 // command prints a command line.
-func (d *demo) command(program string, args ...string) { d.Say("$ %s", d.line(program, args...)) }
+func (d *demo) command(program string, args ...string) {
+	d.Say("$ %s", d.commandLine(program, args...))
+}
 
 // width is the maximum length of a line.
 const width = 110
 
-func (d *demo) line(program string, args ...string) string {
-	line := d.shown(program)
+// commandLine formats a command as a user would type it: quoted for the shell, and wrapped at
+// width.
+func (d *demo) commandLine(program string, args ...string) string {
+	line := d.displayPath(program)
 	column := len(line)
 	for _, arg := range args {
 		if strings.ContainsAny(arg, " $|&;<>()'\"*") {
@@ -114,8 +124,8 @@ func (d *demo) line(program string, args ...string) string {
 	return line
 }
 
-// shown returns the relative path of a program of gossip, or the name of another program.
-func (d *demo) shown(program string) string {
+// displayPath returns the relative path of a program of gossip, or the name of another program.
+func (d *demo) displayPath(program string) string {
 	if name := filepath.Base(program); !strings.HasPrefix(name, "gossip") {
 		return name
 	}

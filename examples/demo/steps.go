@@ -24,8 +24,8 @@ const handlerScript = `echo "  $GOSSIP_SELF_NAME handles $GOSSIP_USER_EVENT $(ca
 
 const webName = "web.service.gossip"
 
-// patience is the maximum duration of a step that takes seconds.
-const patience = 30 * time.Second
+// stepTimeout is the maximum duration of a step that takes seconds.
+const stepTimeout = 30 * time.Second
 
 // cluster starts two members, and a third agent that Terraform joins later.
 func (d *demo) cluster(ctx context.Context) error {
@@ -38,6 +38,7 @@ func (d *demo) cluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for i, name := range []string{"web-1", "web-2", "db-1"} {
 		host := harness.Loopback(i + 1)
 		role, _, _ := strings.Cut(name, "-")
@@ -45,10 +46,11 @@ func (d *demo) cluster(ctx context.Context) error {
 		if role == "web" {
 			args = append(args, "-event-handler=entry:"+releaseKey+"=sh "+install)
 		}
-		if first := d.Agents["web-1"]; name == "web-2" {
-			args = append(args, "-tag=zone=west", "-join="+first.Gossip)
+		if name == "web-2" {
+			args = append(args, "-tag=zone=west", "-join="+d.Agents["web-1"].Gossip)
 		}
-		ready, cancel := context.WithTimeout(ctx, patience)
+
+		ready, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		a, err := d.StartAgent(ready, harness.AgentConfig{Name: name, Host: host, Args: args})
 		if err != nil {
@@ -57,6 +59,7 @@ func (d *demo) cluster(ctx context.Context) error {
 		d.Agents[name] = a
 		d.background(a.Process)
 	}
+
 	if err := d.Agents["web-1"].Sees(ctx, "web-2", "alive"); err != nil {
 		return err
 	}
@@ -73,49 +76,58 @@ func (d *demo) services(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.pages[name] = &page{addr: addr}
-		if err := d.startPage(name); err != nil {
+		d.servers[name] = &webServer{addr: addr}
+		if err := d.startWebServer(name); err != nil {
 			return err
 		}
-		if _, err := d.show(ctx, "gossip", "service", "register", "-rpc-addr="+a.RPC, "-name=web", fmt.Sprintf("-port=%d", harness.Port(addr)),
-			"-check-http=http://"+addr+"/", "-interval=1s"); err != nil {
+
+		_, err = d.show(ctx, "gossip", "service", "register", "-rpc-addr="+a.RPC, "-name=web",
+			fmt.Sprintf("-port=%d", harness.Port(addr)), "-check-http=http://"+addr+"/", "-interval=1s")
+		if err != nil {
 			return err
 		}
 	}
-	if err := harness.Eventually(ctx, func() error {
+
+	err := harness.Eventually(ctx, func() error {
 		list, err := d.Agents["web-1"].Must(ctx, "service", "ls", "-all")
-		if err == nil && strings.Count(list, "passing") != len(d.pages) {
+		if err == nil && strings.Count(list, "passing") != len(d.servers) {
 			err = fmt.Errorf("not all services are healthy yet: %s", list)
 		}
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
-	_, err := d.show(ctx, "gossip", "service", "ls", "-all", "-rpc-addr="+d.Agents["web-1"].RPC)
+	_, err = d.show(ctx, "gossip", "service", "ls", "-all", "-rpc-addr="+d.Agents["web-1"].RPC)
 	return err
 }
 
-// startPage starts the web server of a member.
-func (d *demo) startPage(name string) error {
+// startWebServer starts the web server of a member.
+func (d *demo) startWebServer(name string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	p := d.pages[name]
+	p := d.servers[name]
 	p.Process, err = d.Start(name+"-page", self, "serve", p.addr, name)
 	return err
 }
 
-// resolved waits until DNS returns exactly these members.
-func (d *demo) resolved(ctx context.Context, names ...string) error {
+// waitForDNS waits until DNS returns exactly these members.
+func (d *demo) waitForDNS(ctx context.Context, names ...string) error {
 	return harness.Eventually(ctx, func() error {
-		answer, err := d.resolve(ctx, false, d.Agents["web-1"].DNS, webName, "SRV")
+		program, args := resolveCommand(d.Agents["web-1"].DNS, webName, "SRV")
+		r, err := d.Run(ctx, nil, program, args...)
+		if err != nil {
+			return err
+		}
+
 		for _, name := range []string{"web-1", "web-2"} {
-			if err == nil && strings.Contains(answer, name) != slices.Contains(names, name) {
-				err = fmt.Errorf("DNS answers %q, want %v", answer, names)
+			if strings.Contains(r.Stdout, name) != slices.Contains(names, name) {
+				return fmt.Errorf("DNS answers %q, want %v", r.Stdout, names)
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -131,34 +143,35 @@ func (d *demo) dns(ctx context.Context) error {
 		d.skip("dig is not on the PATH; asking with gossip resolve")
 	}
 	for _, kind := range []string{"A", "SRV"} {
-		if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, webName, kind); err != nil {
+		if err := d.resolve(ctx, d.Agents["web-1"].DNS, webName, kind); err != nil {
 			return err
 		}
 	}
 	d.Say("Tags are names, too. Only web-2 has the tag zone=west:")
-	_, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, "west.zone."+webName, "SRV")
+	return d.resolve(ctx, d.Agents["web-1"].DNS, "west.zone."+webName, "SRV")
+}
+
+// resolve asks the DNS server at the address dns, and prints the command and the answer.
+func (d *demo) resolve(ctx context.Context, dns, name, kind string) error {
+	program, args := resolveCommand(dns, name, kind)
+	_, err := d.show(ctx, program, args...)
 	return err
 }
 
-// resolve resolves a name with dig, or with gossip resolve if dig is missing.
-func (d *demo) resolve(ctx context.Context, show bool, dns, name, kind string) (string, error) {
-	program := "gossip"
-	args := []string{"resolve", "-dns-addr=" + dns, name, kind}
-	if dig, err := exec.LookPath("dig"); err == nil {
-		program = dig
-		args = []string{"@" + harness.Host(dns), "-p", fmt.Sprint(harness.Port(dns)), "+noall", "+answer", name, kind}
+// resolveCommand returns the command that resolves a name: dig, or gossip resolve if dig is
+// missing.
+func resolveCommand(dns, name, kind string) (program string, args []string) {
+	dig, err := exec.LookPath("dig")
+	if err != nil {
+		return "gossip", []string{"resolve", "-dns-addr=" + dns, name, kind}
 	}
-	if show {
-		return d.show(ctx, program, args...)
-	}
-	r, err := d.Run(ctx, nil, program, args...)
-	return r.Stdout, err
+	return dig, []string{"@" + harness.Host(dns), "-p", fmt.Sprint(harness.Port(dns)), "+noall", "+answer", name, kind}
 }
 
-// balance starts an HAProxy in front of the web servers.
+// balance starts an HAProxy in front of the web servers. Without HAProxy, the step is skipped.
 func (d *demo) balance(ctx context.Context) error {
 	d.title("HAProxy in front, kept in sync by gossip-lbsync")
-	ready, cancel := context.WithTimeout(ctx, patience)
+	ready, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	b, err := d.StartRuntimeBalancer(ready, d.Agents["web-1"])
 	if errors.Is(err, harness.ErrNoHAProxy) {
@@ -168,12 +181,14 @@ func (d *demo) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	d.balancer = b
 	d.background(b.HAProxy)
 	d.background(b.Sync)
-	if err := d.balanced(ready, "web-1", "web-2"); err != nil {
+	if err := d.waitForBalancer(ready, "web-1", "web-2"); err != nil {
 		return err
 	}
+
 	backend, err := os.ReadFile(b.Backend)
 	if err != nil {
 		return err
@@ -185,9 +200,11 @@ func (d *demo) balance(ctx context.Context) error {
 // curl requests the page of HAProxy several times, without curl if it is missing.
 func (d *demo) curl(ctx context.Context, times int) error {
 	url := "http://" + d.balancer.Addr + "/"
-	program, missing := exec.LookPath("curl")
+	program, err := exec.LookPath("curl")
+	hasCurl := err == nil
+
 	for range times {
-		if missing != nil {
+		if !hasCurl {
 			d.Say("GET %s", url)
 			body, err := harness.Get(ctx, d.balancer.Addr)
 			if err != nil {
@@ -196,6 +213,7 @@ func (d *demo) curl(ctx context.Context, times int) error {
 			d.Say("%s", body)
 			continue
 		}
+
 		d.command(program, url)
 		r, err := d.Run(ctx, []string{"no_proxy=*"}, program, url)
 		if err == nil && r.Code != 0 {
@@ -209,8 +227,8 @@ func (d *demo) curl(ctx context.Context, times int) error {
 	return nil
 }
 
-// balanced waits until HAProxy sends requests to exactly these members.
-func (d *demo) balanced(ctx context.Context, want ...string) error {
+// waitForBalancer waits until HAProxy sends requests to exactly these members.
+func (d *demo) waitForBalancer(ctx context.Context, want ...string) error {
 	var answers []string
 	for _, name := range want {
 		answers = append(answers, "hello from "+name)
@@ -229,18 +247,19 @@ func (d *demo) event(ctx context.Context) error {
 	if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+d.Agents["web-1"].RPC, "-wait", "deploy", "v41"); err != nil {
 		return err
 	}
-	return d.handled(ctx, "v41", "web-1", "web-2")
+	return d.waitForHandlers(ctx, "v41", "web-1", "web-2")
 }
 
-// handled waits until the handlers of these members have run, and shows their output.
-func (d *demo) handled(ctx context.Context, payload string, members ...string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// waitForHandlers waits until the handlers of these members have run, and shows their output.
+func (d *demo) waitForHandlers(ctx context.Context, payload string, members ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	return harness.Eventually(ctx, func() error {
 		b, err := os.ReadFile(d.Path("handled"))
 		if err != nil {
 			return err
 		}
+
 		var lines []string
 		for line := range strings.Lines(string(b)) {
 			if strings.Contains(line, payload) {
@@ -252,19 +271,22 @@ func (d *demo) handled(ctx context.Context, payload string, members ...string) e
 				return fmt.Errorf("the handler of %s has not run", m)
 			}
 		}
+
 		slices.Sort(lines)
 		d.Say("%s", strings.Join(lines, "\n"))
 		return nil
 	})
 }
 
-// terraform joins the third agent and fires an event.
+// terraform joins the third agent and fires an event, through Terraform. If Terraform is missing,
+// gossip commands do the same.
 func (d *demo) terraform(ctx context.Context) error {
 	d.title("Terraform joins db-1 and announces a release")
 	db := d.Agents["db-1"]
 	web := d.Agents["web-1"]
 	tf, err := d.Terraform(terraformConfig)
-	if errors.Is(err, harness.ErrNoTerraform) {
+	switch {
+	case errors.Is(err, harness.ErrNoTerraform):
 		d.skip(err.Error() + "; joining with gossip join")
 		if _, err := d.show(ctx, "gossip", "join", "-rpc-addr="+db.RPC, web.Gossip); err != nil {
 			return err
@@ -272,12 +294,15 @@ func (d *demo) terraform(ctx context.Context) error {
 		if _, err := d.show(ctx, "gossip", "event", "-rpc-addr="+db.RPC, "-wait", "deploy", "v42"); err != nil {
 			return err
 		}
-	} else if err != nil {
+	case err != nil:
 		return err
-	} else if err := d.apply(ctx, tf); err != nil {
-		return err
+	default:
+		if err := d.apply(ctx, tf); err != nil {
+			return err
+		}
 	}
-	if err := d.handled(ctx, "v42", "db-1", "web-1", "web-2"); err != nil {
+
+	if err := d.waitForHandlers(ctx, "v42", "db-1", "web-1", "web-2"); err != nil {
 		return err
 	}
 	if err := web.Sees(ctx, "db-1", "alive"); err != nil {
@@ -295,12 +320,20 @@ func (d *demo) apply(ctx context.Context, tf *harness.Terraform) error {
 	if _, err := tf.Must(ctx, "init"); err != nil {
 		return err
 	}
-	args := []string{"apply", "-auto-approve", "-var=agent=" + d.Agents["db-1"].RPC, "-var=peer=" + d.Agents["web-1"].Gossip, "-var=release=v42"}
+
+	args := []string{
+		"apply", "-auto-approve",
+		"-var=agent=" + d.Agents["db-1"].RPC,
+		"-var=peer=" + d.Agents["web-1"].Gossip,
+		"-var=release=v42",
+	}
 	d.command(tf.Name(), args...)
 	out, err := tf.Must(ctx, args...)
 	if err != nil {
 		return err
 	}
+
+	// Print the output from the summary of the plan on, without empty lines.
 	if i := strings.Index(out, "Plan: "); i >= 0 {
 		out = out[i:]
 	}
@@ -316,8 +349,8 @@ func (d *demo) apply(ctx context.Context, tf *harness.Terraform) error {
 // crash kills the web server of web-2, but not its agent, and starts it again.
 func (d *demo) crash(ctx context.Context) error {
 	d.title("The web server of web-2 crashes, but its agent runs")
-	d.Say("$ kill -9 %d", d.pages["web-2"].Pid())
-	d.pages["web-2"].Kill()
+	d.Say("$ kill -9 %d", d.servers["web-2"].Pid())
+	d.servers["web-2"].Kill()
 	if err := d.follow(ctx, "web-1"); err != nil {
 		return err
 	}
@@ -325,7 +358,7 @@ func (d *demo) crash(ctx context.Context) error {
 		return err
 	}
 	d.Say("\nThe web server runs again.")
-	if err := d.startPage("web-2"); err != nil {
+	if err := d.startWebServer("web-2"); err != nil {
 		return err
 	}
 	return d.follow(ctx, "web-1", "web-2")
@@ -354,14 +387,14 @@ func (d *demo) follow(ctx context.Context, names ...string) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := d.resolved(ctx, names...); err != nil {
+	if err := d.waitForDNS(ctx, names...); err != nil {
 		return err
 	}
 	d.Say("%4.1f s  DNS returns %s", time.Since(began).Seconds(), strings.Join(names, " and "))
 	if d.balancer == nil {
 		return nil
 	}
-	if err := d.balanced(ctx, names...); err != nil {
+	if err := d.waitForBalancer(ctx, names...); err != nil {
 		return err
 	}
 	d.Say("%4.1f s  HAProxy sends requests to %s", time.Since(began).Seconds(), strings.Join(names, " and "))
@@ -372,7 +405,7 @@ func (d *demo) follow(ctx context.Context, names ...string) error {
 func (d *demo) failure(ctx context.Context) error {
 	victim := d.Agents["web-2"]
 	d.title("web-2 fails: its web server and its agent are killed")
-	dying := []*harness.Process{d.pages["web-2"].Process, victim.Process}
+	dying := []*harness.Process{d.servers["web-2"].Process, victim.Process}
 	d.Say("$ kill -9 %d %d", dying[0].Pid(), dying[1].Pid())
 	for _, p := range dying {
 		p.Kill()
@@ -383,7 +416,7 @@ func (d *demo) failure(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if d.balancer != nil {
-		if err := d.balanced(ctx, "web-1"); err != nil {
+		if err := d.waitForBalancer(ctx, "web-1"); err != nil {
 			return err
 		}
 		since("HAProxy sends all requests to web-1")
@@ -392,14 +425,15 @@ func (d *demo) failure(ctx context.Context) error {
 		return err
 	}
 	since("web-1 marks web-2 as failed")
-	if err := d.resolved(ctx, "web-1"); err != nil {
+	if err := d.waitForDNS(ctx, "web-1"); err != nil {
 		return err
 	}
 	since("DNS no longer returns web-2")
+
 	if _, err := d.members(ctx); err != nil {
 		return err
 	}
-	if _, err := d.resolve(ctx, true, d.Agents["web-1"].DNS, webName, "A"); err != nil {
+	if err := d.resolve(ctx, d.Agents["web-1"].DNS, webName, "A"); err != nil {
 		return err
 	}
 	if d.balancer != nil {
@@ -419,12 +453,14 @@ func (d *demo) explain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	gossip := d.shown("gossip")
+
+	gossip := d.displayPath("gossip")
 	d.title("It keeps running")
 	d.Say("  %s members -rpc-addr=%s", gossip, a.RPC)
 	d.Say("  %s monitor -rpc-addr=%s", gossip, a.RPC)
 	d.Say("  %s resolve -dns-addr=%s web.service.gossip SRV", gossip, a.DNS)
-	d.Say("  %s agent -node=cache-1 -bind=%s:0 -rpc-addr=%s:0 -dns-addr= -tag=role=cache -tag=port=6379 -join=%s", gossip, harness.Loopback(4), harness.Loopback(4), a.Gossip)
+	d.Say("  %s agent -node=cache-1 -bind=%s:0 -rpc-addr=%s:0 -dns-addr= -tag=role=cache -tag=port=6379 -join=%s",
+		gossip, harness.Loopback(4), harness.Loopback(4), a.Gossip)
 	if d.balancer != nil {
 		d.Say("  curl http://%s/ # or any browser", d.balancer.Addr)
 	}

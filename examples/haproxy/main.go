@@ -46,11 +46,13 @@ func (e *example) start(ctx context.Context) error {
 	if e.addr, err = loopback.FreeAddr(harness.Loopback(1)); err != nil {
 		return err
 	}
-	if err := e.Unpack(files, map[string]string{"127.0.0.1:8080": e.addr, "127.0.0.1:7373": e.LB.RPC, "/run/haproxy": e.Dir}); err != nil {
+	replace := map[string]string{"127.0.0.1:8080": e.addr, "127.0.0.1:7373": e.LB.RPC, "/run/haproxy": e.Dir}
+	if err := e.Unpack(files, replace); err != nil {
 		return err
 	}
+
 	for _, name := range []string{"web-1", "web-2"} {
-		if err := e.member(ctx, name); err != nil {
+		if err := e.startMember(ctx, name); err != nil {
 			return err
 		}
 		if err := e.webs[name].Open(); err != nil {
@@ -60,26 +62,29 @@ func (e *example) start(ctx context.Context) error {
 			return err
 		}
 	}
-	// HAProxy does not start without both files. So write the second one first.
+
+	// HAProxy does not start without backend.cfg. So let gossip-lbsync write it first.
 	if err := e.WriteFirst(ctx, "lbsync.hcl"); err != nil {
 		return err
 	}
-	if _, err := e.Start("haproxy", haproxy, "-W", "-S", e.Path("master.sock"), "-f", "haproxy.cfg", "-f", "backend.cfg"); err != nil {
+	_, err = e.Start("haproxy", haproxy, "-W", "-S", e.Path("master.sock"), "-f", "haproxy.cfg", "-f", "backend.cfg")
+	if err != nil {
 		return err
 	}
-	if err := e.servers(ctx, "web-1 UP, web-2 UP"); err != nil {
+	if err := e.waitForServers(ctx, "web-1 UP, web-2 UP"); err != nil {
 		return err
 	}
 	if err := e.Follow(ctx, "lbsync.hcl"); err != nil {
 		return err
 	}
+
 	e.load = harness.StartLoad(e.addr, 4, 10*time.Millisecond)
 	e.Say("There are two members. Clients send requests all the time.")
-	return e.answers(ctx, "web-1", "web-2")
+	return e.waitForAnswers(ctx, "web-1", "web-2")
 }
 
-// member starts an agent that announces a web server, which does not listen yet.
-func (e *example) member(ctx context.Context, name string) error {
+// startMember starts an agent that announces a web server, which does not listen yet.
+func (e *example) startMember(ctx context.Context, name string) error {
 	pages := http.NewServeMux()
 	pages.Handle("/", harness.Web(name))
 	pages.HandleFunc("/slow", func(w http.ResponseWriter, _ *http.Request) {
@@ -97,20 +102,20 @@ func (e *example) member(ctx context.Context, name string) error {
 // join starts a member whose web server starts a second after its agent.
 func (e *example) join(ctx context.Context) error {
 	e.Say("\nweb-3 joins before its web server is ready.")
-	if err := e.member(ctx, "web-3"); err != nil {
+	if err := e.startMember(ctx, "web-3"); err != nil {
 		return err
 	}
-	if err := e.servers(ctx, "web-1 UP, web-2 UP, web-3 DOWN"); err != nil {
+	if err := e.waitForServers(ctx, "web-1 UP, web-2 UP, web-3 DOWN"); err != nil {
 		return err
 	}
-	if err := e.answers(ctx, "web-1", "web-2"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-2"); err != nil {
 		return err
 	}
 	e.Say("Its web server is ready now.")
 	if err := e.webs["web-3"].Open(); err != nil {
 		return err
 	}
-	return e.answers(ctx, "web-1", "web-2", "web-3")
+	return e.waitForAnswers(ctx, "web-1", "web-2", "web-3")
 }
 
 // drain drains a member with its tag, and ends the drain.
@@ -120,14 +125,14 @@ func (e *example) drain(ctx context.Context) error {
 	if _, err := e.Agents["web-2"].Must(ctx, "tags", "-set", tag+",drain"); err != nil {
 		return err
 	}
-	if err := e.answers(ctx, "web-1", "web-3"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-3"); err != nil {
 		return err
 	}
 	e.Say("$ gossip tags -set %s", tag)
 	if _, err := e.Agents["web-2"].Must(ctx, "tags", "-set", tag); err != nil {
 		return err
 	}
-	return e.answers(ctx, "web-1", "web-2", "web-3")
+	return e.waitForAnswers(ctx, "web-1", "web-2", "web-3")
 }
 
 // leave lets a member leave during requests that take two seconds, and stops its web server when
@@ -140,16 +145,18 @@ func (e *example) leave(ctx context.Context) error {
 	for i := range requests {
 		wg.Go(func() { bodies[i], errs[i] = harness.GetPath(ctx, e.addr, "/slow") })
 	}
+
 	e.Say("\n$ gossip leave    # on web-1, during %d requests that take 2s", requests)
 	if _, err := e.Agents["web-1"].Must(ctx, "leave"); err != nil {
 		return err
 	}
-	if err := e.servers(ctx, "web-2 UP, web-3 UP"); err != nil {
+	if err := e.waitForServers(ctx, "web-2 UP, web-3 UP"); err != nil {
 		return err
 	}
 	if err := e.webs["web-1"].Stop(ctx); err != nil {
 		return err
 	}
+
 	wg.Wait()
 	finished := 0
 	for i := range requests {
@@ -161,7 +168,7 @@ func (e *example) leave(ctx context.Context) error {
 		}
 	}
 	e.Say("All were answered, %d of them by web-1.", finished)
-	return e.answers(ctx, "web-2", "web-3")
+	return e.waitForAnswers(ctx, "web-2", "web-3")
 }
 
 // die kills a member and its web server.
@@ -169,17 +176,18 @@ func (e *example) die(ctx context.Context) error {
 	e.Say("\nweb-3 dies.")
 	e.webs["web-3"].Kill()
 	e.Agents["web-3"].Kill()
-	if err := e.servers(ctx, "web-2 UP, web-3 DOWN"); err != nil { // by HAProxy's own check
+	if err := e.waitForServers(ctx, "web-2 UP, web-3 DOWN"); err != nil { // by HAProxy's own check
 		return err
 	}
-	if err := e.answers(ctx, "web-2"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-2"); err != nil {
 		return err
 	}
+
 	if err := e.LB.Sees(ctx, "web-3", "failed"); err != nil {
 		return err
 	}
 	e.Say("Gossip marks it as failed.")
-	return e.servers(ctx, "web-2 UP")
+	return e.waitForServers(ctx, "web-2 UP")
 }
 
 // total stops the clients and prints their results.
@@ -196,8 +204,8 @@ func (e *example) total(context.Context) error {
 	return nil
 }
 
-// servers waits until HAProxy has exactly these servers.
-func (e *example) servers(ctx context.Context, want string) error {
+// waitForServers waits until HAProxy has exactly these servers.
+func (e *example) waitForServers(ctx context.Context, want string) error {
 	err := harness.Eventually(ctx, func() error {
 		servers, err := harness.HAProxyServers(e.Path("admin.sock"), "web")
 		if err != nil {
@@ -218,7 +226,7 @@ func (e *example) servers(ctx context.Context, want string) error {
 	return err
 }
 
-// answers waits until the clients get answers from exactly these members.
-func (e *example) answers(ctx context.Context, names ...string) error {
+// waitForAnswers waits until the clients get answers from exactly these members.
+func (e *example) waitForAnswers(ctx context.Context, names ...string) error {
 	return e.Answered(ctx, e.load, names...)
 }

@@ -46,32 +46,39 @@ func (e *example) start(ctx context.Context) error {
 	if err := e.Unpack(files, map[string]string{"127.0.0.1:8080": e.addr, "127.0.0.1:7373": e.LB.RPC}); err != nil {
 		return err
 	}
-	if err := e.member(ctx, "web-1"); err != nil {
+
+	if err := e.startMember(ctx, "web-1"); err != nil {
 		return err
 	}
 	if err := e.LB.Sees(ctx, "web-1", "alive"); err != nil {
 		return err
 	}
-	// nginx does not start without both files. So write the second one first.
+
+	// nginx does not start without upstream.conf. So let gossip-lbsync write it first.
 	if err := e.WriteFirst(ctx, "lbsync.hcl"); err != nil {
 		return err
 	}
 	if _, err := e.Start("nginx", nginx, "-p", e.Dir, "-c", "nginx.conf"); err != nil {
 		return err
 	}
-	if err := harness.Eventually(ctx, func() error { _, err := harness.Get(ctx, e.addr); return err }); err != nil {
+	err = harness.Eventually(ctx, func() error {
+		_, err := harness.Get(ctx, e.addr)
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if err := e.Follow(ctx, "lbsync.hcl"); err != nil {
 		return err
 	}
+
 	e.load = harness.StartLoad(e.addr, 4, 10*time.Millisecond)
 	e.Say("There is one member. Clients send requests all the time.")
-	return e.answers(ctx, "web-1")
+	return e.waitForAnswers(ctx, "web-1")
 }
 
-// member starts a web server and an agent that announces it.
-func (e *example) member(ctx context.Context, name string) error {
+// startMember starts a web server and an agent that announces it.
+func (e *example) startMember(ctx context.Context, name string) error {
 	web, err := harness.NewService(name, nil)
 	if err != nil {
 		return err
@@ -83,21 +90,23 @@ func (e *example) member(ctx context.Context, name string) error {
 	return e.Join(ctx, name, web.Tag("web"))
 }
 
-// join starts four members at the same time.
+// join starts four members at the same time. They may cause at most two reloads.
 func (e *example) join(ctx context.Context) error {
 	e.Say("\nFour members join.")
 	before, err := e.reloads()
 	if err != nil {
 		return err
 	}
+
 	for _, name := range []string{"web-2", "web-3", "web-4", "web-5"} {
-		if err := e.member(ctx, name); err != nil {
+		if err := e.startMember(ctx, name); err != nil {
 			return err
 		}
 	}
-	if err := e.answers(ctx, "web-1", "web-2", "web-3", "web-4", "web-5"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-2", "web-3", "web-4", "web-5"); err != nil {
 		return err
 	}
+
 	after, err := e.reloads()
 	e.Say("Reloads: %d.", after-before)
 	if err == nil && after-before > 2 {
@@ -112,7 +121,7 @@ func (e *example) leave(ctx context.Context) error {
 	if _, err := e.Agents["web-5"].Must(ctx, "leave"); err != nil {
 		return err
 	}
-	if err := e.answers(ctx, "web-1", "web-2", "web-3", "web-4"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-2", "web-3", "web-4"); err != nil {
 		return err
 	}
 	return e.webs["web-5"].Stop(ctx)
@@ -123,13 +132,13 @@ func (e *example) die(ctx context.Context) error {
 	e.Say("\nweb-4 dies.")
 	e.webs["web-4"].Kill()
 	e.Agents["web-4"].Kill()
-	if err := e.answers(ctx, "web-1", "web-2", "web-3"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-2", "web-3"); err != nil {
 		return err
 	}
 	if err := e.LB.Sees(ctx, "web-4", "failed"); err != nil {
 		return err
 	}
-	return e.listed(ctx, false, e.webs["web-4"].Addr)
+	return e.waitForRemoval(ctx, e.webs["web-4"].Addr)
 }
 
 // mistake adds an error to nginx.conf while a member joins, and fixes it.
@@ -142,27 +151,30 @@ func (e *example) mistake(ctx context.Context) error {
 	if _, err := e.Write("nginx.conf", string(good)+"nonsense;\n"); err != nil {
 		return err
 	}
-	if err := e.member(ctx, "web-6"); err != nil {
+	if err := e.startMember(ctx, "web-6"); err != nil {
 		return err
 	}
-	if err := harness.Eventually(ctx, func() error {
+
+	err = harness.Eventually(ctx, func() error {
 		r, err := e.Run(ctx, nil, "gossip-lbsync", "status", "-config", "lbsync.hcl")
 		if err == nil && !strings.Contains(r.Stdout, "nonsense") {
 			err = fmt.Errorf("gossip-lbsync does not report the error: %s", r.Stdout)
 		}
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	e.Say("gossip-lbsync reports the error, and nginx keeps its servers.")
-	if err := e.answers(ctx, "web-1", "web-2", "web-3"); err != nil {
+	if err := e.waitForAnswers(ctx, "web-1", "web-2", "web-3"); err != nil {
 		return err
 	}
+
 	e.Say("The error is fixed.")
 	if _, err := e.Write("nginx.conf", string(good)); err != nil {
 		return err
 	}
-	return e.answers(ctx, "web-1", "web-2", "web-3", "web-6")
+	return e.waitForAnswers(ctx, "web-1", "web-2", "web-3", "web-6")
 }
 
 // total stops the clients and prints their results.
@@ -184,18 +196,18 @@ func (e *example) reloads() (int, error) {
 	return harness.NginxReloads(e.Path("nginx-error.log"))
 }
 
-// listed waits until an address is, or is not, in nginx's upstream.
-func (e *example) listed(ctx context.Context, want bool, addr string) error {
+// waitForRemoval waits until an address is not in nginx's upstream.
+func (e *example) waitForRemoval(ctx context.Context, addr string) error {
 	return harness.Eventually(ctx, func() error {
 		text, err := os.ReadFile(e.Path("upstream.conf"))
-		if err == nil && strings.Contains(string(text), addr) != want {
-			err = fmt.Errorf("%s is among the servers: %t, not yet %t", addr, !want, want)
+		if err == nil && strings.Contains(string(text), addr) {
+			err = fmt.Errorf("%s is among the servers: true, not yet false", addr)
 		}
 		return err
 	})
 }
 
-// answers waits until the clients get answers from exactly these members.
-func (e *example) answers(ctx context.Context, names ...string) error {
+// waitForAnswers waits until the clients get answers from exactly these members.
+func (e *example) waitForAnswers(ctx context.Context, names ...string) error {
 	return e.Answered(ctx, e.load, names...)
 }

@@ -1,5 +1,5 @@
-// Command prometheus shows how Prometheus finds all agents through one of them, and reports a failed service and a failed host. Run it
-// with `go run ./examples/prometheus` after `make build`.
+// Command prometheus shows how Prometheus finds all agents through one of them, and reports a
+// failed service and a failed host. Run it with `go run ./examples/prometheus` after `make build`.
 package main
 
 import (
@@ -29,9 +29,9 @@ type example struct {
 	prometheus string // host:port
 }
 
-// start starts two agents that serve metrics.
+// start starts two agents that serve metrics, and writes the configuration with which Prometheus
+// asks the first agent for its targets.
 func (e *example) start(ctx context.Context) error {
-	join := "-join="
 	for _, name := range []string{"web-1", "web-2"} {
 		http, err := loopback.FreeAddr(harness.Loopback(1))
 		if err != nil {
@@ -40,16 +40,17 @@ func (e *example) start(ctx context.Context) error {
 		args := []string{fmt.Sprintf("-tag=svc:gossip=%d", harness.Port(http))}
 		if name == "web-1" {
 			// The rules wait for a minute, so that a restart is no alert. The example does not.
-			if err := e.Unpack(files, map[string]string{"127.0.0.1:8500": http, "15s": "1s", "for: 1m": "for: 1s"}); err != nil {
+			replace := map[string]string{"127.0.0.1:8500": http, "15s": "1s", "for: 1m": "for: 1s"}
+			if err := e.Unpack(files, replace); err != nil {
 				return err
 			}
 		} else {
-			args = append(args, join)
+			args = append(args, "-join="+e.Agents["web-1"].Gossip)
 		}
+
 		if e.Agents[name], err = e.StartAgent(ctx, harness.AgentConfig{Name: name, HTTP: http, Args: args}); err != nil {
 			return err
 		}
-		join = "-join=" + e.Agents[name].Gossip
 	}
 	return nil
 }
@@ -65,6 +66,7 @@ func (e *example) rules(ctx context.Context) error {
 			return err
 		}
 	}
+
 	promtool, err := harness.LookPath("promtool")
 	if err != nil {
 		return err
@@ -85,17 +87,23 @@ func (e *example) scrape(ctx context.Context) error {
 	if e.prometheus, err = loopback.FreeAddr(harness.Loopback(1)); err != nil {
 		return err
 	}
-	if _, err := e.Start("prometheus", program, "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+e.prometheus); err != nil {
+	_, err = e.Start("prometheus", program,
+		"--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+e.prometheus)
+	if err != nil {
 		return err
 	}
+
 	err = harness.Eventually(ctx, func() error {
 		text, err := harness.GetPath(ctx, e.prometheus, "/api/v1/query?query=gossip_members")
+		if err != nil {
+			return err
+		}
 		for _, name := range []string{"web-1", "web-2"} {
-			if err == nil && !strings.Contains(text, `"node":"`+name+`"`) {
-				err = fmt.Errorf("no metrics of %s yet: %s", name, text)
+			if !strings.Contains(text, `"node":"`+name+`"`) {
+				return fmt.Errorf("no metrics of %s yet: %s", name, text)
 			}
 		}
-		return err
+		return nil
 	})
 	e.Say("Prometheus has found both agents.")
 	return err
@@ -128,6 +136,7 @@ func (e *example) fires(ctx context.Context, alert, label, value string) error {
 		if err != nil {
 			return err
 		}
+
 		var answer struct {
 			Data struct {
 				Alerts []struct {
@@ -139,6 +148,7 @@ func (e *example) fires(ctx context.Context, alert, label, value string) error {
 		if err := json.Unmarshal([]byte(text), &answer); err != nil {
 			return err
 		}
+
 		for _, a := range answer.Data.Alerts {
 			if a.State == "firing" && a.Labels["alertname"] == alert && a.Labels[label] == value {
 				e.Say("%s fires for %s: %s", alert, value, a.Annotations["summary"])

@@ -18,6 +18,7 @@ func writeCertificate(certFile, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "us"},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -31,6 +32,7 @@ func writeCertificate(certFile, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	return errors.Join(
 		os.WriteFile(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600),
 		os.WriteFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600))

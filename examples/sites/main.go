@@ -44,22 +44,33 @@ func (e *example) secrets(ctx context.Context) error {
 	if err := writeCertificate(e.Path("us.pem"), e.Path("us-key.pem")); err != nil {
 		return err
 	}
+
 	e.Say("Each site has its own gossip key. The token for eu allows only the service web.\n")
+	commands := []string{
+		"keys init eu.keyring",
+		"keys init us.keyring",
+		"token new eu -level read -service web -tokens-file us.tokens",
+	}
 	var r harness.Result
-	for _, line := range []string{"keys init eu.keyring", "keys init us.keyring", "token new eu -level read -service web -tokens-file us.tokens"} {
+	for _, line := range commands {
 		e.Say("$ gossip %s", line)
 		if r, err = e.Run(ctx, nil, "gossip", strings.Fields(line)...); err != nil {
 			return err
-		} else if r.Code != 0 {
+		}
+		if r.Code != 0 {
 			return fmt.Errorf("gossip %s: %s", line, r.Stderr)
 		}
 	}
+
+	// The last command has printed the token.
 	return os.WriteFile(e.Path("us.token"), []byte(r.Stdout), 0o600)
 }
 
 // start starts the agents, and registers their services.
 func (e *example) start(ctx context.Context) (err error) {
 	e.Say("\nus-1 has web and db. eu-1 is the gateway to us. eu-2 has web, and gets all commands and questions below.")
+
+	// Both functions do nothing after the first error, which stays in err.
 	start := func(name string, args ...string) {
 		if err == nil {
 			e.Agents[name], err = e.StartAgent(ctx, harness.AgentConfig{Name: name, Args: args})
@@ -70,6 +81,7 @@ func (e *example) start(ctx context.Context) (err error) {
 			_, err = e.Agents[agent].Must(ctx, "service", "register", "-name="+name, "-address="+address, "-port=80")
 		}
 	}
+
 	start("us-1", "-config-file=us.hcl")
 	register("us-1", "web", webInUS)
 	register("us-1", "db", "198.51.100.20")
@@ -121,7 +133,8 @@ func (e *example) gossip(line, want string) func(context.Context) error {
 			r, err := e.Agents["eu-2"].Command(ctx, args[0], args[1:]...) // 'sites' exits with 1 while a site is not up
 			if err != nil {
 				return err
-			} else if !strings.Contains(r.Stdout, want) {
+			}
+			if !strings.Contains(r.Stdout, want) {
 				return fmt.Errorf("gossip %s does not print %q: %s%s", line, want, r.Stdout, r.Stderr)
 			}
 			e.Say("\n$ gossip %s\n%s", line, strings.TrimSpace(r.Stdout))
@@ -138,11 +151,14 @@ func (e *example) dig(name, want string) func(context.Context) error {
 			return err
 		}
 		server := e.Agents["eu-2"].DNS
+
 		return harness.Eventually(ctx, func() error {
-			r, err := e.Run(ctx, nil, program, "@"+harness.Host(server), "-p", strconv.Itoa(harness.Port(server)), "+noall", "+comments", "+answer", name)
+			r, err := e.Run(ctx, nil, program, "@"+harness.Host(server), "-p", strconv.Itoa(harness.Port(server)),
+				"+noall", "+comments", "+answer", name)
 			if err != nil {
 				return err
-			} else if answer(r.Stdout) != want {
+			}
+			if answer(r.Stdout) != want {
 				return fmt.Errorf("%s is not %s:\n%s", name, want, r.Stdout)
 			}
 			e.Say("\n$ dig %s\n%s", name, want)

@@ -23,8 +23,8 @@ import (
 //go:embed main.tf
 var plan string
 
-// patience is the maximum duration of a step that takes seconds.
-const patience = time.Minute
+// stepTimeout is the maximum duration of a step that takes seconds.
+const stepTimeout = time.Minute
 
 func main() {
 	harness.Main("terraform-deploy", []string{"haproxy"}, func(ctx context.Context, shared *harness.Example) error {
@@ -78,6 +78,7 @@ func (e *example) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	variables, err := json.Marshal(map[string]any{"program": e.Program("gossip"), "hosts": e.hosts})
 	if err != nil {
 		return err
@@ -99,11 +100,14 @@ func (e *example) newHost(ctx context.Context, name string) (host, error) {
 	if err != nil {
 		return h, err
 	}
-	for file, text := range map[string]string{"release": "none", "install": install, "agent.hcl": fmt.Sprintf(settings, port)} {
+
+	files := map[string]string{"release": "none", "install": install, "agent.hcl": fmt.Sprintf(settings, port)}
+	for file, text := range files {
 		if _, err := e.Write(filepath.Join(name, file), text); err != nil {
 			return h, err
 		}
 	}
+
 	for _, addr := range []*string{&h.RPC, &h.Gossip} {
 		if *addr, err = loopback.FreeAddr(harness.Loopback(1)); err != nil {
 			return h, err
@@ -113,15 +117,16 @@ func (e *example) newHost(ctx context.Context, name string) (host, error) {
 }
 
 // web starts a web server that returns its name and release, and returns its port. It stops when ctx ends.
-func (e *example) web(ctx context.Context, name, release string) (int, error) {
+func (e *example) web(ctx context.Context, name, releaseFile string) (int, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return 0, err
 	}
+
 	server := &http.Server{
 		ReadHeaderTimeout: 5 * time.Second,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			text, err := os.ReadFile(release)
+			text, err := os.ReadFile(releaseFile)
 			if err != nil {
 				http.Error(w, err.Error(), http.StatusInternalServerError)
 				return
@@ -129,6 +134,7 @@ func (e *example) web(ctx context.Context, name, release string) (int, error) {
 			fmt.Fprintf(w, "%s runs %s\n", name, text)
 		}),
 	}
+
 	go func() { _ = server.Serve(l) }() // until closed
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	return harness.Port(l.Addr().String()), nil
@@ -168,12 +174,12 @@ func (e *example) first(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ready, cancel := context.WithTimeout(ctx, patience)
+	ready, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if e.balancer, err = e.StartBalancer(ready, &harness.Agent{RPC: e.hosts["web-1"].RPC}); err != nil {
 		return err
 	}
-	return e.answers(ctx, "v1")
+	return e.waitForRelease(ctx, "v1")
 }
 
 // unchanged shows that a second apply changes nothing.
@@ -190,7 +196,7 @@ func (e *example) second(ctx context.Context) error {
 	if _, err := e.run(ctx, "apply", "v2"); err != nil {
 		return err
 	}
-	return e.answers(ctx, "v2")
+	return e.waitForRelease(ctx, "v2")
 }
 
 // failing deploys a release that web-2 cannot install, so the apply fails and the hosts return to v2.
@@ -204,7 +210,7 @@ func (e *example) failing(ctx context.Context) error {
 		return fmt.Errorf("a deploy that failed on web-2 ended with exit code %d: %s%s", r.Code, r.Stdout, r.Stderr)
 	}
 	e.Say("%s", strings.TrimSpace(r.Stderr))
-	return e.answers(ctx, "v2")
+	return e.waitForRelease(ctx, "v2")
 }
 
 // destroy stops the agents.
@@ -212,7 +218,7 @@ func (e *example) destroy(ctx context.Context) error {
 	if _, err := e.run(ctx, "destroy", "v2"); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	return harness.Eventually(ctx, func() error {
 		for name, h := range e.hosts {
@@ -225,9 +231,9 @@ func (e *example) destroy(ctx context.Context) error {
 	})
 }
 
-// answers waits until HAProxy reaches all hosts, and they run this release.
-func (e *example) answers(ctx context.Context, release string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// waitForRelease waits until HAProxy reaches all hosts, and they run this release.
+func (e *example) waitForRelease(ctx context.Context, release string) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	want := []string{"web-1 runs " + release, "web-2 runs " + release, "web-3 runs " + release}
 	err := harness.Answers(ctx, e.balancer.Addr, want...)

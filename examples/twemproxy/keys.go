@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 )
@@ -12,9 +13,9 @@ import (
 // keys is the number of keys in each pool.
 const keys = 1000
 
-// ask sends a command for each key over one connection, and returns how many of the lines that come back are want,
-// until there is one for each key that ends an answer: one of the last ones.
-func ask(addr string, command func(key string) string, want string, last ...string) (int, error) {
+// ask sends a command for each key over one connection, and returns how many lines of the replies
+// equal want. A reply ends with a line that begins with one of endPrefixes.
+func ask(addr string, command func(key string) string, want string, endPrefixes ...string) (int, error) {
 	conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
 	if err != nil {
 		return 0, err
@@ -23,21 +24,23 @@ func ask(addr string, command func(key string) string, want string, last ...stri
 	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
 		return 0, err
 	}
+
 	lines := bufio.NewScanner(conn)
 	matches := 0
 	for i := range keys {
 		if _, err := io.WriteString(conn, command(fmt.Sprintf("key-%d", i))); err != nil {
 			return 0, err
 		}
-		for over := false; !over; {
+		for {
 			if !lines.Scan() {
 				return 0, fmt.Errorf("%s closed the connection: %w", addr, lines.Err())
 			}
-			if lines.Text() == want {
+			line := lines.Text()
+			if line == want {
 				matches++
 			}
-			for _, l := range last {
-				over = over || strings.HasPrefix(lines.Text(), l)
+			if slices.ContainsFunc(endPrefixes, func(prefix string) bool { return strings.HasPrefix(line, prefix) }) {
+				break
 			}
 		}
 	}
@@ -46,9 +49,8 @@ func ask(addr string, command func(key string) string, want string, last ...stri
 
 // fillCache stores all keys in memcached.
 func fillCache(addr string) error {
-	n, err := ask(addr, func(key string) string {
-		return "set " + key + " 0 0 1\r\nx\r\n"
-	}, "STORED", "STORED", "SERVER_ERROR")
+	set := func(key string) string { return "set " + key + " 0 0 1\r\nx\r\n" }
+	n, err := ask(addr, set, "STORED", "STORED", "SERVER_ERROR")
 	if err == nil && n != keys {
 		err = fmt.Errorf("%d of %d keys were stored in memcached", n, keys)
 	}
@@ -71,8 +73,8 @@ func fillStore(addr string) error {
 	return err
 }
 
-// answers reports whether an address accepts connections.
-func answers(addr string) error {
+// checkPort returns an error unless an address accepts connections.
+func checkPort(addr string) error {
 	conn, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return err

@@ -21,12 +21,13 @@ import (
 var files embed.FS
 
 func main() {
-	harness.Main("twemproxy", []string{"nutcracker", "memcached", "redis-server"}, func(ctx context.Context, shared *harness.Example) error {
+	programs := []string{"nutcracker", "memcached", "redis-server"}
+	harness.Main("twemproxy", programs, func(ctx context.Context, shared *harness.Example) error {
 		e := &example{
-			Example: shared,
-			servers: map[string]*harness.Process{},
-			addrs:   map[string]string{},
-			held:    map[string]int{},
+			Example:   shared,
+			servers:   map[string]*harness.Process{},
+			addrs:     map[string]string{},
+			keyCounts: map[string]int{},
 		}
 		defer e.stop()
 		return harness.Steps(ctx, e.StartLB, e.start, e.move, e.die, e.leave)
@@ -36,10 +37,10 @@ func main() {
 // example is the state that the steps share.
 type example struct {
 	*harness.Example
-	cache, store string // of the pools
+	cache, store string // addresses of the pools of memcached and redis
 	servers      map[string]*harness.Process
 	addrs        map[string]string
-	held         map[string]int // keys by memcached
+	keyCounts    map[string]int // number of keys on each memcached, by member
 }
 
 // stop ends gossip-lbsync, and the nutcracker that it started.
@@ -49,6 +50,7 @@ func (e *example) stop() {
 			p.Stop()
 		}
 	}
+
 	text, err := os.ReadFile(e.Path("nutcracker.pid"))
 	if err != nil {
 		return // not started
@@ -61,7 +63,7 @@ func (e *example) stop() {
 }
 
 // start starts three memcached and two redis servers with an agent each, and gossip-lbsync, which starts
-// nutcracker.
+// nutcracker. It fills both pools, and notes how many keys each memcached has got.
 func (e *example) start(ctx context.Context) error {
 	var addrs [3]string
 	for i := range addrs {
@@ -72,12 +74,21 @@ func (e *example) start(ctx context.Context) error {
 	}
 	e.cache = addrs[0]
 	e.store = addrs[1]
-	if err := e.Unpack(files, map[string]string{"127.0.0.1:22121": e.cache, "127.0.0.1:22122": e.store, "127.0.0.1:22222": addrs[2],
-		"-s 22222": fmt.Sprintf("-s %d", harness.Port(addrs[2])), "127.0.0.1:7373": e.LB.RPC}); err != nil {
+	stats := addrs[2]
+
+	replace := map[string]string{
+		"127.0.0.1:22121": e.cache,
+		"127.0.0.1:22122": e.store,
+		"127.0.0.1:22222": stats,
+		"-s 22222":        fmt.Sprintf("-s %d", harness.Port(stats)),
+		"127.0.0.1:7373":  e.LB.RPC,
+	}
+	if err := e.Unpack(files, replace); err != nil {
 		return err
 	}
+
 	for _, name := range []string{"cache-1", "cache-2", "cache-3", "store-1", "store-2"} {
-		if err := e.server(ctx, name); err != nil {
+		if err := e.startServer(ctx, name); err != nil {
 			return err
 		}
 		service, _, _ := strings.Cut(name, "-")
@@ -88,25 +99,28 @@ func (e *example) start(ctx context.Context) error {
 	if err := e.Follow(ctx, "lbsync.hcl"); err != nil {
 		return err
 	}
+
 	if err := e.fill(ctx); err != nil {
 		return err
 	}
 	for _, name := range []string{"cache-1", "cache-2", "cache-3"} {
 		var err error
-		if e.held[name], err = cached(e.addrs[name]); err != nil {
+		if e.keyCounts[name], err = cached(e.addrs[name]); err != nil {
 			return err
 		}
 	}
-	e.Say("%d keys are in each pool; cache-1 holds %d, cache-2 %d, cache-3 %d.", keys, e.held["cache-1"], e.held["cache-2"], e.held["cache-3"])
+	e.Say("%d keys are in each pool; cache-1 holds %d, cache-2 %d, cache-3 %d.",
+		keys, e.keyCounts["cache-1"], e.keyCounts["cache-2"], e.keyCounts["cache-3"])
 	return nil
 }
 
-// server starts a memcached or redis, by its name, at a free address.
-func (e *example) server(ctx context.Context, name string) error {
+// startServer starts a memcached or redis, by its name, at a free address.
+func (e *example) startServer(ctx context.Context, name string) error {
 	addr, err := loopback.FreeAddr("127.0.0.1")
 	if err != nil {
 		return err
 	}
+
 	port := strconv.Itoa(harness.Port(addr))
 	argv := []string{"memcached", "-l", "127.0.0.1", "-p", port, "-U", "0", "-m", "8", "-t", "1", "-u", "nobody"}
 	if strings.HasPrefix(name, "store") {
@@ -116,11 +130,12 @@ func (e *example) server(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	e.addrs[name] = addr
 	if e.servers[name], err = e.Start(name+"-"+port, program, argv[1:]...); err != nil {
 		return err
 	}
-	return harness.Eventually(ctx, func() error { return answers(addr) })
+	return harness.Eventually(ctx, func() error { return checkPort(addr) })
 }
 
 // fill puts all keys into both pools.
@@ -133,16 +148,17 @@ func (e *example) move(ctx context.Context) error {
 	e.Say("\ncache-2 moves to another port.")
 	before := e.restarts()
 	old := e.servers["cache-2"]
-	if err := e.server(ctx, "cache-2"); err != nil {
+	if err := e.startServer(ctx, "cache-2"); err != nil {
 		return err
 	}
-	if _, err := e.Agents["cache-2"].Must(ctx, "tags", "-set", fmt.Sprintf("svc:cache=%d", harness.Port(e.addrs["cache-2"]))); err != nil {
+	tag := fmt.Sprintf("svc:cache=%d", harness.Port(e.addrs["cache-2"]))
+	if _, err := e.Agents["cache-2"].Must(ctx, "tags", "-set", tag); err != nil {
 		return err
 	}
-	if err := e.listed(ctx, e.addrs["cache-2"], true); err != nil {
+	if err := e.waitForListing(ctx, e.addrs["cache-2"], true); err != nil {
 		return err
 	}
-	if err := e.found(ctx, keys-e.held["cache-2"]); err != nil {
+	if err := e.waitForKeys(ctx, keys-e.keyCounts["cache-2"]); err != nil {
 		return err
 	}
 	old.Stop()
@@ -150,7 +166,7 @@ func (e *example) move(ctx context.Context) error {
 	return e.fill(ctx)
 }
 
-// die kills a memcached and a redis with their agents.
+// die kills a memcached and a redis with their agents. That must not restart nutcracker.
 func (e *example) die(ctx context.Context) error {
 	e.Say("\ncache-3 and store-2 die.")
 	before := e.restarts()
@@ -163,7 +179,8 @@ func (e *example) die(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := e.found(ctx, keys-e.held["cache-3"]); err != nil {
+
+	if err := e.waitForKeys(ctx, keys-e.keyCounts["cache-3"]); err != nil {
 		return err
 	}
 	if n := e.restarts() - before; n > 0 {
@@ -180,18 +197,18 @@ func (e *example) leave(ctx context.Context) error {
 	if _, err := e.Agents["cache-1"].Must(ctx, "leave"); err != nil {
 		return err
 	}
-	if err := e.listed(ctx, e.addrs["cache-1"], false); err != nil {
+	if err := e.waitForListing(ctx, e.addrs["cache-1"], false); err != nil {
 		return err
 	}
-	if err := e.found(ctx, e.held["cache-2"]); err != nil {
+	if err := e.waitForKeys(ctx, e.keyCounts["cache-2"]); err != nil {
 		return err
 	}
 	e.Say("Restarts: %d.", e.restarts()-before)
 	return nil
 }
 
-// found waits until the pool of memcached has this number of keys.
-func (e *example) found(ctx context.Context, want int) error {
+// waitForKeys waits until the pool of memcached has this number of keys.
+func (e *example) waitForKeys(ctx context.Context, want int) error {
 	err := harness.Eventually(ctx, func() error {
 		n, err := cached(e.cache)
 		if err == nil && n != want {
@@ -205,21 +222,23 @@ func (e *example) found(ctx context.Context, want int) error {
 	return err
 }
 
-// listed waits until an address is, or is not, in nutcracker's file, and that is what nutcracker has loaded.
-func (e *example) listed(ctx context.Context, addr string, want bool) error {
-	if err := harness.Eventually(ctx, func() error {
+// waitForListing waits until an address is in nutcracker's file or, if want is false, is not. Then
+// it waits until nutcracker has loaded that file.
+func (e *example) waitForListing(ctx context.Context, addr string, want bool) error {
+	err := harness.Eventually(ctx, func() error {
 		text, err := os.ReadFile(e.Path("pools.yml"))
 		if err == nil && strings.Contains(string(text), addr) != want {
 			err = fmt.Errorf("%s is among the servers: %t, not yet %t", addr, !want, want)
 		}
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	return e.InSync(ctx, "lbsync.hcl")
 }
 
-// restarts counts those of nutcracker.
+// restarts returns how often nutcracker has restarted.
 func (e *example) restarts() int {
 	text, err := os.ReadFile(e.Path("restarts"))
 	if err != nil {

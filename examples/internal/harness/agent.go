@@ -48,6 +48,8 @@ func (s *Stage) StartAgent(ctx context.Context, c AgentConfig) (*Agent, error) {
 		c.Program = "gossip"
 	}
 	a := &Agent{Name: c.Name, Gossip: c.Gossip, RPC: c.RPC, stage: s, program: c.Program, auth: c.Auth}
+
+	// Each address that the caller has left empty gets a free port. A Serf agent has no DNS.
 	addrs := []*string{&a.Gossip, &a.RPC}
 	if c.Program == "gossip" {
 		addrs = append(addrs, &a.DNS)
@@ -61,6 +63,7 @@ func (s *Stage) StartAgent(ctx context.Context, c AgentConfig) (*Agent, error) {
 			return nil, err
 		}
 	}
+
 	args := []string{"agent", "-node=" + a.Name, "-bind=" + a.Gossip, "-rpc-addr=" + a.RPC}
 	if a.DNS != "" {
 		args = append(args, "-dns-addr="+a.DNS, "-http-addr="+c.HTTP)
@@ -70,6 +73,7 @@ func (s *Stage) StartAgent(ctx context.Context, c AgentConfig) (*Agent, error) {
 		return nil, err
 	}
 	a.Process = p
+
 	return a, Eventually(ctx, func() error {
 		_, err := a.Members(ctx)
 		return err
@@ -89,7 +93,8 @@ func (a *Agent) Command(ctx context.Context, command string, args ...string) (Re
 func (a *Agent) Must(ctx context.Context, command string, args ...string) (string, error) {
 	r, err := a.Command(ctx, command, args...)
 	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s %s on %s: exit code %d: %s", command, strings.Join(args, " "), a.Name, r.Code, strings.TrimSpace(r.Stdout+r.Stderr))
+		err = fmt.Errorf("%s %s on %s: exit code %d: %s",
+			command, strings.Join(args, " "), a.Name, r.Code, strings.TrimSpace(r.Stdout+r.Stderr))
 	}
 	return r.Stdout, err
 }

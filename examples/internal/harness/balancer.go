@@ -35,7 +35,10 @@ func (s *Stage) StartRuntimeBalancer(ctx context.Context, agent *Agent) (*Balanc
 		s.Path("haproxy.sock")))
 }
 
-func (s *Stage) startBalancer(ctx context.Context, agent *Agent, block string) (*Balancer, error) {
+// startBalancer writes the configuration of HAProxy and gossip-lbsync, starts both, and waits until
+// HAProxy responds. runtimeBlock is inserted into lbsync.hcl before the reload block; it may be
+// empty.
+func (s *Stage) startBalancer(ctx context.Context, agent *Agent, runtimeBlock string) (*Balancer, error) {
 	haproxy, err := LookPath("haproxy")
 	if err != nil {
 		return nil, ErrNoHAProxy
@@ -44,18 +47,24 @@ func (s *Stage) startBalancer(ctx context.Context, agent *Agent, block string) (
 	if err != nil {
 		return nil, err
 	}
+
 	b := &Balancer{Addr: addr, Backend: s.Path("backend.cfg")}
-	if err := s.Unpack(balancerFiles, map[string]string{
-		"127.0.0.1:8080": addr, "127.0.0.1:7373": agent.RPC, "/run/haproxy": s.Dir,
-		"reload {": block + "reload {",
-	}); err != nil {
+	replace := map[string]string{
+		"127.0.0.1:8080": addr,
+		"127.0.0.1:7373": agent.RPC,
+		"/run/haproxy":   s.Dir,
+		"reload {":       runtimeBlock + "reload {",
+	}
+	if err := s.Unpack(balancerFiles, replace); err != nil {
 		return nil, err
 	}
+
 	// HAProxy starts only if the section of the backend exists. It may be empty.
 	if _, err := s.Write("backend.cfg", "backend web\n"); err != nil {
 		return nil, err
 	}
-	b.HAProxy, err = s.Start("haproxy", haproxy, "-W", "-S", s.Path("haproxy-master.sock"), "-f", s.Path("haproxy.cfg"), "-f", b.Backend)
+	b.HAProxy, err = s.Start("haproxy", haproxy,
+		"-W", "-S", s.Path("haproxy-master.sock"), "-f", s.Path("haproxy.cfg"), "-f", b.Backend)
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +72,7 @@ func (s *Stage) startBalancer(ctx context.Context, agent *Agent, block string) (
 	if err != nil {
 		return nil, err
 	}
+
 	return b, Eventually(ctx, func() error {
 		_, err := Get(ctx, b.Addr)
 		return err

@@ -31,26 +31,32 @@ type Example struct {
 func Main(name string, programs []string, run func(context.Context, *Example) error) {
 	bin := flag.String("bin", "bin", "directory with the programs that `make build` builds")
 	flag.Parse()
+
 	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	ctx, cancel := context.WithTimeout(interrupted, exampleLimit)
-	err := show(ctx, *bin, programs, run)
+	err := runExample(ctx, *bin, programs, run)
 	if err != nil && interrupted.Err() != nil {
 		err = errors.New("interrupted; everything it started is stopped")
 	}
 	cancel()
 	stop()
+
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		os.Exit(1)
 	}
 }
 
-func show(ctx context.Context, bin string, programs []string, run func(context.Context, *Example) error) error {
+// runExample checks that the required programs are installed, and calls run on a new stage. If run
+// fails before ctx ends, it prints the last log lines of each running program. It closes the stage
+// unless run has succeeded and set Keep.
+func runExample(ctx context.Context, bin string, programs []string, run func(context.Context, *Example) error) error {
 	for _, program := range programs {
 		if _, err := LookPath(program); err != nil {
 			return fmt.Errorf("%s is not on the PATH", program)
 		}
 	}
+
 	stage, err := New(bin)
 	if err != nil {
 		return err
@@ -61,6 +67,7 @@ func show(ctx context.Context, bin string, programs []string, run func(context.C
 			stage.Close()
 		}
 	}()
+
 	err = run(ctx, e)
 	if err != nil && ctx.Err() == nil {
 		for _, p := range e.Processes() {

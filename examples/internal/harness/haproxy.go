@@ -33,12 +33,16 @@ func HAProxyServers(socket, backend string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	rows := csv.NewReader(strings.NewReader(strings.TrimSpace(strings.TrimPrefix(reply, "# "))))
+
+	// The reply is CSV. Its first row has the names of the columns, after "# ".
+	text := strings.TrimSpace(strings.TrimPrefix(reply, "# "))
+	rows := csv.NewReader(strings.NewReader(text))
 	rows.FieldsPerRecord = -1
 	table, err := rows.ReadAll()
 	if err != nil || len(table) == 0 {
 		return nil, fmt.Errorf("statistics of HAProxy: %w: %s", err, reply)
 	}
+
 	column := map[string]int{}
 	for i, name := range table[0] {
 		column[name] = i

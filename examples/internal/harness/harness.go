@@ -105,12 +105,14 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	defer log.Close() // the child has its own descriptor
+
 	cmd := s.Cmd(context.Background(), nil, program, args...)
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
+
 	p := &Process{
 		Name:  name,
 		Args:  cmd.Args,
@@ -123,6 +125,7 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 		p.err = cmd.Wait()
 		close(p.done)
 	}()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.processes = append(s.processes, p)
@@ -133,7 +136,8 @@ func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 // process group is killed. Close does not stop it.
 func (s *Stage) Cmd(ctx context.Context, env []string, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Program(program), args...)
-	cmd.Dir, cmd.Env = s.Dir, append(s.environ(), env...)
+	cmd.Dir = s.Dir
+	cmd.Env = append(s.environ(), env...)
 	cmd.SysProcAttr = ownGroup()
 	endWithTest(cmd.SysProcAttr)
 	cmd.Cancel = func() error {
@@ -149,7 +153,8 @@ func (s *Stage) environ() []string {
 	if s.Env != nil {
 		return slices.Clone(s.Env)
 	}
-	return append(os.Environ(), "PATH="+os.Getenv("PATH")+string(os.PathListSeparator)+daemons, "STATE_DIRECTORY="+s.Path("state"))
+	path := os.Getenv("PATH") + string(os.PathListSeparator) + daemons
+	return append(os.Environ(), "PATH="+path, "STATE_DIRECTORY="+s.Path("state"))
 }
 
 // daemons is the directory of daemons on Debian. It is not on the PATH of a normal user.
@@ -159,7 +164,7 @@ const daemons = "/usr/sbin"
 func LookPath(name string) (string, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
-		if daemon, failed := exec.LookPath(filepath.Join(daemons, name)); failed == nil {
+		if daemon, daemonErr := exec.LookPath(filepath.Join(daemons, name)); daemonErr == nil {
 			return daemon, nil
 		}
 	}
@@ -246,10 +251,12 @@ func (s *Stage) Run(ctx context.Context, env []string, program string, args ...s
 	cmd.Stderr = &stderr
 	err := cmd.Run()
 	result := Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}
+
 	if ctx.Err() != nil {
 		return result, fmt.Errorf("%s %s: %w", filepath.Base(program), strings.Join(args, " "), ctx.Err())
 	}
-	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
+	var exit *exec.ExitError
+	if err != nil && !errors.As(err, &exit) {
 		return result, fmt.Errorf("run %s: %w", program, err)
 	}
 	return result, nil

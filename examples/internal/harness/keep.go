@@ -23,6 +23,7 @@ func (s *Stage) StopScript(ctx context.Context) (string, error) {
   if [ "$(started "$1")" = "$2" ]; then kill -9 "-$1"; else echo "$3 has ended already" >&2; fi
 }
 `)
+
 	for _, p := range s.Processes() {
 		when, err := exec.CommandContext(ctx, "sh", "-c", started+`started "$1"`, "sh", fmt.Sprint(p.Pid())).Output()
 		if err == nil && strings.TrimSpace(string(when)) == "" {
@@ -33,6 +34,7 @@ func (s *Stage) StopScript(ctx context.Context) (string, error) {
 		}
 		fmt.Fprintf(&script, "end %d '%s' %s\n", p.Pid(), strings.TrimRight(string(when), "\n"), p.Name)
 	}
+
 	fmt.Fprintf(&script, "rm -rf '%s'\n", s.Dir)
 	return script.String(), nil
 }

@@ -61,13 +61,14 @@ func (s *Service) Tag(service string) string {
 // Unpack copies files to the stage's directory and replaces text in them, such as fixed addresses with free ones. If
 // no file contains a text, it returns an error.
 func (s *Stage) Unpack(files fs.FS, replace map[string]string) error {
-	missing := map[string]bool{}
+	missing := map[string]bool{} // the texts that no file has contained so far
 	var pairs []string
 	for from, to := range replace {
 		missing[from] = true
 		pairs = append(pairs, from, to)
 	}
 	replacer := strings.NewReplacer(pairs...)
+
 	err := fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
@@ -84,6 +85,8 @@ func (s *Stage) Unpack(files fs.FS, replace map[string]string) error {
 		_, err = s.Write(name, replacer.Replace(string(text)))
 		return err
 	})
+
+	// Report any one of the missing texts.
 	for from := range missing {
 		return fmt.Errorf("unpack: no file has %s", from)
 	}
@@ -99,6 +102,7 @@ func (s *Stage) InSync(ctx context.Context, config string, required ...*Process)
 		if err != nil {
 			return err
 		}
+
 		var status struct {
 			Running bool `json:"running"`
 			Targets []struct {

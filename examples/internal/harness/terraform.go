@@ -43,6 +43,8 @@ func (s *Stage) Terraform(config string) (*Terraform, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Link the provider into a local mirror, under the registry names of Terraform and of OpenTofu.
 	mirror := s.Path("mirror")
 	for _, host := range []string{"registry.terraform.io", "registry.opentofu.org"} {
 		dir := filepath.Join(mirror, host, "gossip", "gossip", providerVersion, runtime.GOOS+"_"+runtime.GOARCH)
@@ -54,7 +56,9 @@ func (s *Stage) Terraform(config string) (*Terraform, error) {
 			return nil, err
 		}
 	}
-	rc, err := s.Write("cli.tfrc", fmt.Sprintf("disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = %q\n  }\n}\n", mirror))
+
+	const cliConfig = "disable_checkpoint = true\nprovider_installation {\n  filesystem_mirror {\n    path = %q\n  }\n}\n"
+	rc, err := s.Write("cli.tfrc", fmt.Sprintf(cliConfig, mirror))
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +66,7 @@ func (s *Stage) Terraform(config string) (*Terraform, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return &Terraform{
 		Program: program,
 		Dir:     filepath.Dir(main),
@@ -91,7 +96,8 @@ func (t *Terraform) Command(args ...string) []string {
 func (t *Terraform) Must(ctx context.Context, args ...string) (string, error) {
 	r, err := t.Run(ctx, args...)
 	if err == nil && r.Code != 0 {
-		err = fmt.Errorf("%s %s: exit code %d: %s", t.Name(), strings.Join(args, " "), r.Code, strings.TrimSpace(r.Stdout+r.Stderr))
+		err = fmt.Errorf("%s %s: exit code %d: %s",
+			t.Name(), strings.Join(args, " "), r.Code, strings.TrimSpace(r.Stdout+r.Stderr))
 	}
 	return r.Stdout, err
 }

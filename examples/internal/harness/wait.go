@@ -15,13 +15,17 @@ func Eventually(ctx context.Context, condition func() error, required ...*Proces
 	const shortest, longest = 20 * time.Millisecond, 500 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
 	defer cancel()
+
 	var last error
 	for pause := shortest; ; pause = min(pause*5/4, longest) {
-		ended := firstEnded(required) // first, because its last output may meet the condition
+		// Look for an ended program first, because its last output may still meet the condition.
+		ended := firstEnded(required)
 		err := condition()
 		if err == nil {
 			return nil
 		}
+
+		// After ctx has ended, the error may only say that. An earlier error is more useful.
 		if last == nil || ctx.Err() == nil {
 			last = err
 		}
@@ -29,6 +33,7 @@ func Eventually(ctx context.Context, condition func() error, required ...*Proces
 			return fmt.Errorf("%w; %s has ended (%v):\n%s",
 				last, ended.Name, ended.cmd.ProcessState, LastLines(ended.Log(), 8))
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("gave up waiting: %w", last)

@@ -71,7 +71,7 @@ func StartLoad(addr string, clients int, pause time.Duration) *load.Load {
 	return l
 }
 
-// AnsweredBy waits until exactly these Web servers respond to a load.
+// AnsweredBy waits until exactly these Web servers respond to a load. names must be sorted.
 func AnsweredBy(ctx context.Context, l *load.Load, names ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, WaitLimit)
 	defer cancel()
@@ -79,15 +79,20 @@ func AnsweredBy(ctx context.Context, l *load.Load, names ...string) error {
 	for _, name := range names {
 		want = append(want, "hello from "+name)
 	}
+
 	return Eventually(ctx, func() error {
-		l.Answers() // discard earlier responses
-		for from := l.Total(); l.Total() < from+40; {
+		// Discard earlier responses, and wait for a sample of new ones.
+		const sampleSize = 40
+		l.Answers()
+		sampleEnd := l.Total() + sampleSize
+		for l.Total() < sampleEnd {
 			select {
 			case <-ctx.Done():
 				return ctx.Err()
 			case <-time.After(10 * time.Millisecond):
 			}
 		}
+
 		if got := slices.Sorted(maps.Keys(l.Answers())); !slices.Equal(got, want) {
 			return fmt.Errorf("answers are %q, not yet %q", got, want)
 		}

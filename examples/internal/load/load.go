@@ -63,7 +63,8 @@ func (l *Load) AtRate(perSecond, maxOpen int, send func(n int)) {
 		open := make(chan struct{}, maxOpen)
 		start := time.Now()
 		for n := 0; l.ctx.Err() == nil; n++ {
-			time.Sleep(time.Until(start.Add(time.Duration(n) * time.Second / time.Duration(perSecond))))
+			due := start.Add(time.Duration(n) * time.Second / time.Duration(perSecond))
+			time.Sleep(time.Until(due))
 			open <- struct{}{}
 			l.running.Go(func() {
 				defer func() { <-open }()

@@ -38,6 +38,7 @@ func (r Request) Send(ctx context.Context, client *http.Client) Result {
 	return result
 }
 
+// send stores the status, header and body of the response in result.
 func (r Request) send(ctx context.Context, client *http.Client, result *Result) error {
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, strings.NewReader(r.Body))
 	if err != nil {
@@ -49,6 +50,7 @@ func (r Request) send(ctx context.Context, client *http.Client, result *Result) 
 		return err
 	}
 	defer resp.Body.Close()
+
 	body, err := io.ReadAll(resp.Body)
 	result.Status = resp.StatusCode
 	result.Header = resp.Header

@@ -102,6 +102,9 @@ func (f *Fleet) startBalancers(ctx context.Context) error {
 	return nil
 }
 
+// startBalancer starts the program name with args, waits until it answers, and starts its
+// gossip-lbsync. config is the configuration of the program, and target its block in that of
+// gossip-lbsync.
 func (f *Fleet) startBalancer(ctx context.Context, name, target, config string, args ...string) error {
 	s := f.stage
 	program, err1 := harness.LookPath(name)
@@ -112,21 +115,28 @@ func (f *Fleet) startBalancer(ctx context.Context, name, target, config string, 
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
+
 	if err := s.WriteFirst(ctx, name+".hcl"); err != nil {
 		return err
 	}
 	if _, err := s.Start(name, program, args...); err != nil {
 		return err
 	}
-	if err := harness.Eventually(ctx, func() error { _, err := harness.Get(ctx, addr); return err }); err != nil {
+	err := harness.Eventually(ctx, func() error {
+		_, err := harness.Get(ctx, addr)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+
 	b := &Balancer{Name: name, Addr: addr, stage: s}
 	f.Balancers = append(f.Balancers, b)
 	return b.StartSync(ctx)
 }
 
-// StartSync starts gossip-lbsync, again after Sync has ended, and waits until it is in sync.
+// StartSync starts gossip-lbsync, and waits until it is in sync. It may be called again after Sync
+// has ended.
 func (b *Balancer) StartSync(ctx context.Context) (err error) {
 	if b.Sync, err = b.stage.Start("lbsync-"+b.Name, "gossip-lbsync", "run", "-config", b.Name+".hcl"); err != nil {
 		return err

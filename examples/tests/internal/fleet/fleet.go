@@ -64,6 +64,7 @@ func Start(ctx context.Context, s *harness.Stage, cfg Config) (f *Fleet, err err
 	if err := f.Serving(ctx, cfg.Hosts); err != nil {
 		return f, err
 	}
+
 	if err := f.startBalancers(ctx); err != nil {
 		return f, err
 	}
@@ -81,20 +82,28 @@ func (f *Fleet) AddHost(ctx context.Context) (*Host, error) {
 	h := &Host{Name: fmt.Sprint("web-", len(f.Hosts)+1)}
 	h.Install = f.stage.Path(h.Name + "/install")
 	f.Hosts = append(f.Hosts, h)
+
 	web, err1 := loopback.FreeAddr(harness.Loopback(1))
 	rpc, err2 := loopback.FreeAddr(harness.Loopback(1))
 	self, err3 := os.Executable()
-	h.Web, h.CLI = web, f.stage.Program("gossip")+" -rpc-addr="+rpc
+	h.Web = web
+	h.CLI = f.stage.Program("gossip") + " -rpc-addr=" + rpc
+
+	// Write the files of the host. Its web server is this program; see RunWebServer.
 	_, err4 := f.stage.Write(h.Name+"/address", web)
 	service, err5 := f.stage.Write(h.Name+"/web.hcl", fmt.Sprintf(definition, harness.Port(web), web))
 	_, err6 := f.stage.Write(h.Name+"/install", install)
-	err := errors.Join(err1, err2, err3, err4, err5, err6, os.Chmod(h.Install, 0o755), os.Symlink(self, h.path("server")))
+	err7 := os.Chmod(h.Install, 0o755)
+	err8 := os.Symlink(self, h.path("server"))
+	err := errors.Join(err1, err2, err3, err4, err5, err6, err7, err8)
 	if err != nil {
 		return nil, err
 	}
+
 	if r, err := f.stage.Run(ctx, nil, "/bin/sh", h.Install, FirstRelease); err != nil || r.Code != 0 {
 		return nil, errors.Join(err, fmt.Errorf("install on %s: %s", h.Name, r.Stderr))
 	}
+
 	args := []string{"-config-file=" + service, "-join=" + f.LB.Gossip, "-tag=role=web"}
 	if f.cfg.Args != nil {
 		args = append(args, f.cfg.Args(h)...)
@@ -132,14 +141,16 @@ func (f *Fleet) allPrint(ctx context.Context, want, command string, args ...stri
 	for _, h := range f.Hosts {
 		agents = append(agents, h.Agent)
 	}
+
 	for _, a := range agents {
-		if err := harness.Eventually(ctx, func() error {
+		err := harness.Eventually(ctx, func() error {
 			r, err := a.Command(ctx, command, args...)
 			if err == nil && !strings.Contains(r.Stdout, want) {
 				err = fmt.Errorf("%s on %s does not print %q: %s%s", command, a.Name, want, r.Stdout, r.Stderr)
 			}
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -50,29 +50,43 @@ func RunWebServer() {
 	addr := os.Args[2]
 	release := os.Args[3]
 	start := time.Now()
-	go func() { // the server is in no process group of the stage
+
+	// The server is in no process group of the stage, so it must end by itself: when Fleet.Close
+	// has removed the file address, or after lifeTime.
+	go func() {
 		for exists("address") && time.Since(start) < lifeTime {
 			time.Sleep(time.Second)
 		}
 		os.Exit(0)
 	}()
+
 	time.Sleep(startTime)
 	if release == DoesNotStart {
 		os.Exit(1)
 	}
+
 	var l net.Listener
 	// The killed server holds the port until it gets a processor to exit.
-	if loopback.Rebind(func() (err error) { l, err = net.Listen("tcp", addr); return err }) != nil {
+	err := loopback.Rebind(func() (err error) {
+		l, err = net.Listen("tcp", addr)
+		return err
+	})
+	if err != nil {
 		os.Exit(1)
 	}
+
 	server := http.Server{
-		ReadHeaderTimeout: hang,
+		ReadHeaderTimeout: requestTimeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body)
 			if !strings.HasSuffix(r.URL.Path, "/health") {
 				time.Sleep(requestTime)
 			}
-			if release == Answers500 || release == BreaksLater && (time.Since(start) > BreakTime || exists("break")) {
+			broken := release == Answers500
+			if release == BreaksLater {
+				broken = time.Since(start) > BreakTime || exists("break")
+			}
+			if broken {
 				w.WriteHeader(http.StatusInternalServerError)
 			}
 			fmt.Fprintln(w, release)

@@ -20,6 +20,7 @@ func Stage(t testing.TB, bin string) *harness.Stage {
 	if bin == "" {
 		t.Fatal("set GOSSIP_BIN to the directory with the programs of gossip")
 	}
+
 	s, err := harness.New(bin)
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +38,8 @@ func Stage(t testing.TB, bin string) *harness.Stage {
 	return s
 }
 
-// Need returns the path of an external program. If it is not installed, the test is skipped.
+// Need returns the path of the first of these programs that is installed. If none is, the test is
+// skipped.
 func Need(t testing.TB, names ...string) string {
 	t.Helper()
 	if testing.Short() {

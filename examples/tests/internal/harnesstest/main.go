@@ -24,6 +24,7 @@ func Main(m *testing.M) {
 	os.Exit(run(m))
 }
 
+// run does the work of Main, and returns the exit code. Under -short, it builds nothing.
 func run(m *testing.M) int {
 	if err := os.Chdir("../.."); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -33,6 +34,7 @@ func run(m *testing.M) int {
 	if testing.Short() {
 		return m.Run()
 	}
+
 	bin = os.Getenv("GOSSIP_BIN")
 	if bin == "" {
 		dir, err := os.MkdirTemp("", "gossip-bin-")
@@ -42,9 +44,13 @@ func run(m *testing.M) int {
 		}
 		defer func() { _ = os.RemoveAll(dir) }()
 		bin = dir
-		for name, source := range map[string]string{
-			"gossip": "../agent/cmd/gossip", "gossip-lbsync": "../lbsync/cmd/gossip-lbsync", "terraform-provider-gossip": "../terraform-provider/cmd/terraform-provider-gossip",
-		} {
+
+		sources := map[string]string{
+			"gossip":                    "../agent/cmd/gossip",
+			"gossip-lbsync":             "../lbsync/cmd/gossip-lbsync",
+			"terraform-provider-gossip": "../terraform-provider/cmd/terraform-provider-gossip",
+		}
+		for name, source := range sources {
 			build := exec.Command("go", "build", "-o", filepath.Join(dir, name), ".")
 			build.Dir = source
 			if out, err := build.CombinedOutput(); err != nil {

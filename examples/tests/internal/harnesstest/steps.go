@@ -65,7 +65,7 @@ func Sees(ctx context.Context, t *testing.T, a *harness.Agent, member, status st
 	}
 }
 
-// Dig returns the lines of dig +short.
+// Dig returns the sorted lines of dig +short, with _ in place of each space.
 func Dig(ctx context.Context, t *testing.T, s *harness.Stage, a *harness.Agent, name, kind string) []string {
 	t.Helper()
 	host, port, err := net.SplitHostPort(a.DNS)

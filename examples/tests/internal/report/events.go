@@ -57,7 +57,7 @@ type running struct {
 // collector turns the output of a command into results, and prints a line for each package.
 type collector struct {
 	progress io.Writer
-	short    bool
+	short    bool   // the command has -short, so all skips are expected
 	partial  []byte // the beginning of the next line
 	running  map[testID]*running
 	text     strings.Builder // the lines that are no events
@@ -78,6 +78,7 @@ func (c *collector) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// flush handles the buffered line. A line that is no event is printed as it is.
 func (c *collector) flush() {
 	line := c.partial
 	c.partial = nil
@@ -90,16 +91,21 @@ func (c *collector) flush() {
 	fmt.Fprintf(c.progress, "%s", line)
 }
 
+// add applies an event to the test or package that it names. It collects the output, without the
+// progress lines of go test, and reports the result when the test or package ends.
 func (c *collector) add(e event) {
 	id := testID{cmp.Or(e.Package, e.ImportPath), e.Test}
 	if c.running[id] == nil {
 		c.running[id] = &running{}
 	}
 	test := c.running[id]
+
 	switch e.Action {
 	case "output", "build-output":
 		switch {
-		case test.concluded: // Go attributes the crash of a parallel test to the test that has ended last
+		case test.concluded:
+			// Go attributes the crash of a parallel test to the test that has ended last. So output
+			// after the end of a test goes to its package.
 			e.Test = ""
 			c.add(e)
 		case strings.HasPrefix(e.Output, "--- PASS"), strings.HasPrefix(e.Output, "--- SKIP"):
@@ -109,7 +115,7 @@ func (c *collector) add(e event) {
 		}
 	case "pause", "cont":
 		test.paused = e.Action == "pause"
-	case "attr":
+	case "attr": // a test can call t.Attr("skip", "expected")
 		if e.Key == "skip" {
 			test.skipExpected = e.Value == "expected"
 		}
@@ -135,6 +141,8 @@ func (c *collector) endTest(e event, test *running) {
 	}
 }
 
+// endPackage prints the line of a package. If it has failed, it saves that with any output of the
+// compiler, and fails the tests that were still running.
 func (c *collector) endPackage(e event, output string) {
 	if e.Action == pass {
 		fmt.Fprintf(c.progress, "ok   %6.1f s  %s\n", e.Elapsed, e.testID)
@@ -142,6 +150,7 @@ func (c *collector) endPackage(e event, output string) {
 	if e.Action != fail {
 		return
 	}
+
 	fmt.Fprintf(c.progress, "FAIL %6.1f s  %s\n", e.Elapsed, e.testID)
 	if build := c.running[testID{Package: e.FailedBuild}]; build != nil {
 		output = build.output.String() + output

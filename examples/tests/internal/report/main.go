@@ -8,7 +8,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -51,11 +50,15 @@ func run(command []string, file string, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
+
 	var saveErr error
 	failed := false
 	save := func(r result) {
 		failed = failed || r.failed()
-		saveErr = cmp.Or(saveErr, json.NewEncoder(f).Encode(r))
+		err := json.NewEncoder(f).Encode(r)
+		if saveErr == nil {
+			saveErr = err
+		}
 	}
 
 	events := newCollector(progress, slices.Contains(command, "-short"), save)
@@ -64,6 +67,7 @@ func run(command []string, file string, progress io.Writer) error {
 	cmd.Stderr = events
 	err = cmd.Run()
 	events.flush()
+
 	if err != nil && !failed {
 		save(result{
 			testID: testID{Package: strings.Join(command[:min(len(command), 3)], " ")},

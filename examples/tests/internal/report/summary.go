@@ -21,11 +21,13 @@ func summarize(w io.Writer, results []result, strict bool) bool {
 		}
 		byAction[r.Action] = append(byAction[r.Action], r)
 	}
+
 	printSlowest(w, byAction[pass])
 	printSkips(w, byAction[skip])
 	for _, r := range byAction[fail] {
 		fmt.Fprintf(w, "\nOutput of %s:\n%s\n", r.testID, excerpt(r.Output))
 	}
+
 	failures := innermost(byAction[fail])
 	fmt.Fprintf(w, "\n%d passed, %d failed, %d skipped (with subtests)\n",
 		len(byAction[pass]), len(failures), len(byAction[skip]))
@@ -35,7 +37,8 @@ func summarize(w io.Writer, results []result, strict bool) bool {
 	return len(failures) == 0
 }
 
-// merge keeps one result of a test that several commands have run, and sorts by name.
+// merge keeps one result of a test that several commands have run, and sorts by name. It prefers a
+// failure, then an unexpected skip, then a pass, and last an expected skip.
 func merge(results []result) []result {
 	rank := func(r result) int {
 		switch {
@@ -48,6 +51,7 @@ func merge(results []result) []result {
 		}
 		return 0
 	}
+
 	merged := map[testID]result{}
 	for _, r := range results {
 		if earlier, found := merged[r.testID]; !found || rank(r) > rank(earlier) {

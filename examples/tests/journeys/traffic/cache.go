@@ -44,7 +44,7 @@ func (c *cache) overwrite(target string, start time.Time) result {
 	return r
 }
 
-// swap stores a value, and returns the one before it, or 0.
+// swap stores a value in memcached, and returns the one before it, or 0.
 func swap(address, key string, value int) (old int, err error) {
 	conn, err := net.DialTimeout("tcp", address, timeout)
 	if err != nil {
@@ -52,8 +52,12 @@ func swap(address, key string, value int) (old int, err error) {
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(timeout))
+
 	fmt.Fprintf(conn, "get %[1]s\r\nset %[1]s 0 0 9\r\n%09d\r\n", key, value)
-	for in := bufio.NewReader(conn); ; {
+
+	// The replies are "VALUE ..." and the old value if the key exists, then "END", then "STORED".
+	in := bufio.NewReader(conn)
+	for {
 		line, err := in.ReadString('\n')
 		line = strings.TrimSpace(line)
 		switch {

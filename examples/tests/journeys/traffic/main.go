@@ -35,7 +35,8 @@ const (
 func main() {
 	switch {
 	case len(os.Args) == 3 && os.Args[1] == "serve":
-		log.Fatal(http.ListenAndServe(os.Getenv("ADDRESS")+":"+cmp.Or(os.Getenv("PORT"), "8080"), files(os.Args[2])))
+		addr := os.Getenv("ADDRESS") + ":" + cmp.Or(os.Getenv("PORT"), "8080")
+		log.Fatal(http.ListenAndServe(addr, files(os.Args[2])))
 	case len(os.Args) > 3 && os.Args[1] == "load":
 		interval, err := time.ParseDuration(os.Args[2])
 		if err != nil {
@@ -47,15 +48,23 @@ func main() {
 	}
 }
 
-// files answers each method. /crash closes the connection, as a worker that dies does. With the
-// variable FLAKY, so does each seventh POST. With VERSION=hangs, only /health answers. With
-// HTTPS_ONLY, it redirects as Django does behind a proxy.
+// files returns the web server. For all methods, it answers /health with the file health in dir,
+// and other paths with index.html. /headers prints the headers of the proxy. /crash closes the
+// connection, as a worker that dies does. The query can ask for a WebSocket, a long poll or a slow
+// answer.
+//
+// Environment variables change its behaviour:
+//   - With FLAKY, each seventh POST closes the connection.
+//   - With VERSION=hangs, only /health answers.
+//   - With HTTPS_ONLY, it redirects as Django does behind a proxy.
 func files(dir string) http.HandlerFunc {
 	host, _ := os.Hostname()
 	var posts atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost && os.Getenv("FLAKY") != "" && posts.Add(1)%7 == 0 {
-			panic(http.ErrAbortHandler)
+		if r.Method == http.MethodPost && os.Getenv("FLAKY") != "" {
+			if n := posts.Add(1); n%7 == 0 {
+				panic(http.ErrAbortHandler)
+			}
 		}
 		if os.Getenv("VERSION") == "hangs" && r.URL.Path != "/health" {
 			log.Print("waiting for a lock")
@@ -66,6 +75,7 @@ func files(dir string) http.HandlerFunc {
 			http.Redirect(w, r, "https://"+r.Host+r.RequestURI, http.StatusMovedPermanently)
 			return
 		}
+
 		w.Header().Set("X-Host", host)
 		name := "index.html"
 		switch r.URL.Path {
@@ -77,11 +87,13 @@ func files(dir string) http.HandlerFunc {
 		case "/health":
 			name = "health"
 		}
+
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if err != nil {
 			http.NotFound(w, r)
 			return
 		}
+
 		switch r.URL.RawQuery {
 		case "websocket", "reply":
 			serveWebSocket(w, r, text)
@@ -107,13 +119,19 @@ type result struct {
 	Stale bool
 }
 
-// printLoad keeps its connections, and sends each fifth request as POST, which no client or proxy may
-// repeat. A URL that ends in "?post" or "?get" gets only that method. If it ends in "?form", each POST
-// is an order for the shop. "?poll" makes long polls, and "?websocket" WebSockets. A slow answer delays
-// no other request. Results are printed in the order of their start.
+// printLoad sends a request to each URL in each interval until standard input ends, and prints the
+// results as JSON, in the order of their start. A slow answer delays no other request. It keeps its
+// connections, and sends each fifth request as POST, which no client or proxy may repeat.
 //
-// "?slow" makes slow POSTs. With "?close", each request needs a new connection, and so a lookup.
-// "memcache://ADDRESS" is a cache. "?page" also loads the scripts of the page.
+// "memcache://ADDRESS" is a cache. The end of any other URL can change its requests:
+//
+//	?get, ?post   only that method
+//	?form         each POST is an order for the shop
+//	?slow         slow POSTs
+//	?poll         long polls
+//	?websocket    WebSockets
+//	?close        a new connection, and so a lookup, for each request
+//	?page         also the scripts of the page
 func printLoad(interval time.Duration, urls []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), longest)
 	defer cancel()
@@ -121,11 +139,14 @@ func printLoad(interval time.Duration, urls []string) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
+
+	// Each request queues a channel for its result, which keeps the results in order.
 	pending := make(chan chan result, 1<<12)
 	client := &http.Client{Timeout: timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 4}}
 	if strings.HasSuffix(urls[0], "?poll") || strings.HasSuffix(urls[0], "?websocket") {
 		client.Timeout += hold
 	}
+
 	clients := load.New(ctx)
 	n := 0
 	var values cache
@@ -138,40 +159,45 @@ func printLoad(interval time.Duration, urls []string) {
 			if strings.HasSuffix(target, "?close") {
 				req.Header = http.Header{"Connection": {"close"}}
 			}
-			if strings.HasPrefix(target, cacheScheme) {
+			switch {
+			case strings.HasPrefix(target, cacheScheme):
 				go func() { done <- values.overwrite(target, start) }()
-				continue
-			}
-			if strings.HasSuffix(target, "?page") {
+			case strings.HasSuffix(target, "?page"):
 				go func() { done <- loadPage(client, target, start) }()
-				continue
+			default:
+				go func() { done <- send(client, req, start) }()
 			}
-			go func() { done <- send(client, req, start) }()
 		}
 		n++
 	}
+
 	clients.Every(interval, interval, round)
 	context.AfterFunc(ctx, func() {
 		clients.Stop()
 		round() // shows the state at the end, also of a very short load
 		close(pending)
 	})
+
 	out := json.NewEncoder(os.Stdout)
 	for done := range pending {
-		if out.Encode(<-done) != nil {
+		r := <-done
+		if err := out.Encode(r); err != nil {
 			return
 		}
 	}
 }
 
-// request returns the nth request to a URL.
+// request returns the nth request to a URL. Each fifth is a POST, unless the URL chooses the
+// method.
 func request(target string, n int) load.Request {
 	if strings.HasSuffix(target, "?websocket") {
 		return load.Request{Method: http.MethodGet, URL: target, Header: upgrade}
 	}
-	if strings.HasSuffix(target, "?get") || n%5 != 0 && !strings.HasSuffix(target, "?post") && !strings.HasSuffix(target, "?slow") {
+	isPost := n%5 == 0 || strings.HasSuffix(target, "?post") || strings.HasSuffix(target, "?slow")
+	if !isPost || strings.HasSuffix(target, "?get") {
 		return load.Request{Method: http.MethodGet, URL: target}
 	}
+
 	req := load.Request{Method: http.MethodPost, URL: target, Body: "order=1"}
 	if u, err := url.Parse(target); err == nil && u.RawQuery == "form" {
 		// Django accepts any token of this length if the cookie and the header agree.
@@ -188,11 +214,14 @@ func request(target string, n int) load.Request {
 	return req
 }
 
+// send sends an HTTP request, and returns its result. A WebSocket succeeds if it delivers a
+// message.
 func send(client *http.Client, req load.Request, start time.Time) result {
 	var kept atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { kept.Store(info.Reused) }}
 	got := req.Send(httptrace.WithClientTrace(context.Background(), trace), client)
 	r := result{URL: req.URL, Method: req.Method, Start: start, End: got.End}
+
 	if got.Status == http.StatusSwitchingProtocols && len(got.Body) > frameHeader {
 		got.Body = got.Body[frameHeader:]
 		got.Err = nil
@@ -202,8 +231,12 @@ func send(client *http.Client, req load.Request, start time.Time) result {
 		r.Body = got.Body
 		return r
 	}
+
 	r.Error = got.Err.Error()
-	r.Closed = got.Status == 0 && kept.Load() && (errors.Is(got.Err, io.EOF) ||
-		errors.Is(got.Err, syscall.ECONNRESET) || strings.Contains(r.Error, "server closed idle connection"))
+	if got.Status == 0 && kept.Load() { // no answer on a kept connection
+		r.Closed = errors.Is(got.Err, io.EOF) ||
+			errors.Is(got.Err, syscall.ECONNRESET) ||
+			strings.Contains(r.Error, "server closed idle connection")
+	}
 	return r
 }

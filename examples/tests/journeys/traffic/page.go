@@ -18,6 +18,7 @@ func loadPage(client *http.Client, target string, start time.Time) result {
 	if err != nil || page.Error != "" {
 		return page
 	}
+
 	scripts := scriptPath.FindAllStringSubmatch(page.Body, -1)
 	if len(scripts) == 0 {
 		page.Error = "the page has no script"

@@ -29,15 +29,17 @@ func serveWebSocket(w http.ResponseWriter, r *http.Request, message []byte) {
 	w.Header().Set("Connection", "Upgrade")
 	w.Header().Set("Upgrade", "websocket")
 	w.WriteHeader(http.StatusSwitchingProtocols)
+
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		panic(err)
 	}
 	defer conn.Close()
+
 	if r.URL.RawQuery != "reply" {
 		time.Sleep(hold)
 	} else if _, err := conn.Read(make([]byte, 128)); err != nil {
 		return
 	}
-	fmt.Fprintf(conn, "\x81%c%s", len(message), message)
+	fmt.Fprintf(conn, "\x81%c%s", len(message), message) // one text frame: its type, length and data
 }

@@ -34,16 +34,19 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 		t.Fatal(err)
 	}
 	defer log.Close()
+
 	cmd.Stdout = log
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p := &Process{cmd: cmd, log: log.Name(), done: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // fails after a kill
 		close(p.done)
 	}()
+
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
