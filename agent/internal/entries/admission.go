@@ -12,9 +12,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Admission decides who may use the entries of operators: members that name an ID of the store, and
-// clients unless the store may be of another cluster. It only enforces that. Package storesync
-// changes the IDs and the phase, one change at a time. Safe for concurrent use.
+// Admission keeps the entries of two clusters from mixing. A member may use the entries of
+// operators only if it names an ID of the store. Clients may use them unless the store may belong
+// to another cluster. Admission only enforces these rules: package storesync changes the IDs and
+// the phase, one change at a time. Safe for concurrent use.
 type Admission struct {
 	store  *Store
 	opened time.Time
@@ -28,11 +29,11 @@ type Admission struct {
 	mu       sync.Mutex
 	phase    kv.Phase
 	decided  chan struct{} // closed when the phase is no longer Starting
-	doubt    error         // see Start.Doubt
-	refusal  error         // see RefuseWrites
-	shared   bool
-	other    api.Store // in a conflict
-	conflict error
+	startErr error         // refuses clients during the start; see Start.Doubt
+	refusal  error         // refuses only writes; see RefuseWrites
+	shared   bool          // another agent has had an ID of the store
+	other    api.Store     // the store of the cluster, during a conflict
+	conflict error         // refuses clients during a conflict
 }
 
 // Entries returns the entries without any check, to describe them and to change their IDs.
@@ -43,10 +44,10 @@ func (a *Admission) ID() kv.ID { return a.store.kv.IDs()[0] }
 
 // HasID reports whether the store has an ID.
 func (a *Admission) HasID(name string) bool {
-	return slices.ContainsFunc(a.store.kv.IDs(), named(name))
+	return slices.ContainsFunc(a.store.kv.IDs(), idNamed(name))
 }
 
-func named(name string) func(kv.ID) bool { return func(id kv.ID) bool { return id.Name == name } }
+func idNamed(name string) func(kv.ID) bool { return func(id kv.ID) bool { return id.Name == name } }
 
 // ChangeIDs calls change while no entries are read or merged under an ID.
 func (a *Admission) ChangeIDs(change func()) {
@@ -55,13 +56,15 @@ func (a *Admission) ChangeIDs(change func()) {
 	change()
 }
 
-// under calls f if the store has an ID that match accepts. The IDs do not change until f returns.
-func (a *Admission) under(match func(kv.ID) bool, f func()) bool {
+// withID calls f if the store has an ID that match accepts, and reports whether it did. The IDs do
+// not change until f returns. While Resolve saves a new store, no ID is accepted.
+func (a *Admission) withID(match func(kv.ID) bool, f func()) bool {
 	a.idLock.RLock()
 	defer a.idLock.RUnlock()
 	if a.saving || !slices.ContainsFunc(a.store.kv.IDs(), match) {
 		return false
 	}
+
 	a.Share()
 	f()
 	return true
@@ -80,9 +83,11 @@ func (a *Admission) Share() {
 	first := !a.shared
 	a.shared = true
 	a.mu.Unlock()
+
 	if !first {
 		return
 	}
+
 	if !a.store.kv.Blank() {
 		a.store.kv.AddID()
 	}
@@ -119,11 +124,12 @@ func (a *Admission) RefuseWrites(refusal error) {
 	a.refusal = refusal
 }
 
-// writable is Usable for writes.
+// writable returns an error while the entries of operators must not be written: that of Usable, or
+// that of RefuseWrites.
 func (a *Admission) writable() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return cmp.Or(a.conflict, a.doubt, a.refusal)
+	return cmp.Or(a.conflict, a.startErr, a.refusal)
 }
 
 // Phase returns the phase.
@@ -140,15 +146,16 @@ func (a *Admission) Other() api.Store {
 	return a.other
 }
 
-// setPhase returns the phase until then.
+// setPhase enters a phase after the start, and returns the previous phase.
 func (a *Admission) setPhase(phase kv.Phase, other api.Store, conflict error) (was kv.Phase) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	was = a.phase
 	a.phase = phase
 	a.other = other
 	a.conflict = conflict
-	a.doubt = nil
+	a.startErr = nil
 	if was == kv.Starting {
 		close(a.decided)
 	}
@@ -157,7 +164,8 @@ func (a *Admission) setPhase(phase kv.Phase, other api.Store, conflict error) (w
 
 // Settle ends the start or a conflict.
 func (a *Admission) Settle() {
-	if a.setPhase(kv.Settled, api.Store{}, nil) == kv.InConflict && a.store.file != nil {
+	was := a.setPhase(kv.Settled, api.Store{}, nil)
+	if was == kv.InConflict && a.store.file != nil {
 		a.store.file.Release()
 	}
 	a.SaveSoon()
@@ -169,10 +177,12 @@ func (a *Admission) Suspend(other api.Store) (was kv.Phase) {
 	if s.file != nil {
 		s.file.Hold()
 	}
+
 	a.idLock.Lock()
 	defer a.idLock.Unlock()
 	conflict := fmt.Errorf("%w: this agent has the store %v, but %s has %v; %s",
 		api.ErrStoreConflict, s.Own(), other.Member, other, api.StoreRemedy)
+
 	was = a.setPhase(kv.InConflict, other, conflict)
 	if was == kv.Starting {
 		s.kv.ForgetOthers()
@@ -187,22 +197,25 @@ func (a *Admission) SetAside() (path string, err error) {
 }
 
 // Resolve changes a suspended store, and saves it in one step. No member gets an entry before that, so
-// a kill leaves the old store beside the other one, or the new store. Call Settle afterwards.
-func (a *Admission) Resolve(change func()) (unsaved error) {
+// a kill leaves the old store beside the other one, or the new store. An error means that the
+// change is only in memory. Call Settle afterwards.
+func (a *Admission) Resolve(change func()) (saveErr error) {
 	s := a.store
 	a.ChangeIDs(func() {
 		a.saving = true
 		change()
 	})
 	a.Share()
+
 	if s.file != nil {
 		s.file.Release()
 		s.save()
-		unsaved = s.file.Err()
+		saveErr = s.file.Err()
 	}
+
 	a.ChangeIDs(func() { a.saving = false })
 	s.followers.catchUp()
-	return unsaved
+	return saveErr
 }
 
 // Conflict returns an error while the cluster has another store.
@@ -216,10 +229,10 @@ func (a *Admission) Conflict() error {
 func (a *Admission) Usable() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return cmp.Or(a.conflict, a.doubt)
+	return cmp.Or(a.conflict, a.startErr)
 }
 
-// readable is Usable for a key or a prefix.
+// readable returns the error of Usable, unless the key or prefix is that of public entries.
 func (a *Admission) readable(key string) error {
 	if kv.Public(key) {
 		return nil
@@ -230,23 +243,31 @@ func (a *Admission) readable(key string) error {
 // decisionWait is how long a write waits for the first comparison with the cluster.
 const decisionWait = 2 * time.Second
 
-// awaitUsable is writable for writes that boot scripts send right after the start. A blank store waits
-// until it has the ID of its cluster: otherwise several hosts would each create a store. A store from kv.db
-// waits only just after its start, to learn of a freeze or a protection that was set while it was down.
+// awaitUsable returns the error of writable, but first gives a starting agent up to decisionWait to
+// meet its cluster, because boot scripts write right after the start.
+//
+// A blank store waits until it has the ID of its cluster: otherwise several hosts would each create
+// a store. A store from kv.db waits only just after its start, to learn of a freeze or a protection
+// that was set while the agent was down.
 func (a *Admission) awaitUsable(ctx context.Context) error {
 	s := a.store
 	needsCluster := func() bool { return s.kv.Blank() || time.Since(a.opened) < decisionWait }
 	if a.Phase() == kv.Settled && !needsCluster() {
 		return a.writable()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
+
+	// If clients are refused, wait until the phase Starting has ended.
 	if a.Usable() != nil {
 		select {
 		case <-a.decided:
 		case <-ctx.Done():
 		}
 	}
+
+	// Wait until the store has the entries of the cluster.
 	for needsCluster() && ctx.Err() == nil {
 		snap, changed := s.cfg.View.Watch()
 		if snap.Confidence.Synced {

@@ -22,11 +22,12 @@ var (
 )
 
 func (r asideReason) advice(path string) string {
-	return fmt.Sprintf("entries that %s were exported to %s; delete the file, or 'gossip kv import' it to overwrite these keys in this cluster", r.text, path)
+	return fmt.Sprintf("entries that %s were exported to %s; "+
+		"delete the file, or 'gossip kv import' it to overwrite these keys in this cluster", r.text, path)
 }
 
-// setAside saves entries in the format of an export, before they are dropped. It returns the path, if
-// there is a file.
+// setAside saves entries in the format of an export, before they are dropped. It returns the path
+// of the file, or "" if there are no entries or the agent has no directory.
 func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error) {
 	if len(entries) == 0 {
 		return "", nil
@@ -35,41 +36,52 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 		s.log.Warn("dropping entries that "+reason.text+"; set data_dir to keep a copy", "entries", len(entries))
 		return "", nil
 	}
+
 	var data bytes.Buffer
 	err := export.Write(&data, func(yield func(api.Entry) bool) {
 		for _, e := range entries {
-			out := ToAPI(e, true)
+			out := ToAPI(e, withValue)
 			out.Protected = s.kv.Protected(e.Key)
 			if !yield(out) {
 				return
 			}
 		}
 	})
-	path := filepath.Join(s.cfg.Dir, reason.prefix+s.cfg.Now().UTC().Format("20060102-150405.000")+".json")
+
+	timestamp := s.cfg.Now().UTC().Format("20060102-150405.000")
+	path := filepath.Join(s.cfg.Dir, reason.prefix+timestamp+".json")
 	if err == nil {
 		err = safefile.Write(path, data.Bytes(), safefile.Options{})
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot save entries that %s: %w", reason.text, err)
 	}
+
 	s.log.Warn(reason.advice(path), "entries", len(entries))
 	return path, nil
 }
 
 // Problems describes entries that were set aside, were damaged or do not fit.
 func (s *Store) Problems() (problems []string) {
-	switch stats, lack := s.Stats(), s.replicator.Lack(); {
-	case lack != nil:
-		problems = append(problems, lack.Error())
+	stats := s.Stats()
+	lackErr := s.replicator.Lack()
+	switch {
+	case lackErr != nil:
+		problems = append(problems, lackErr.Error())
 	case stats.Size-stats.TombstonesSize > stats.Limit:
-		problems = append(problems, "the entries exceed kv_limit, so their export cannot be imported with that limit; raise it on all agents")
+		problems = append(problems,
+			"the entries exceed kv_limit, so their export cannot be imported with that limit; raise it on all agents")
 	case s.kv.Free(s.cfg.Now()) < stats.Limit/10:
-		problems = append(problems, fmt.Sprintf("the store is over 90 %% full, and %d %% of it records deleted keys; raise kv_limit on all agents",
-			stats.TombstonesSize/max(stats.Size/100, 1)))
+		deletedPercent := stats.TombstonesSize / max(stats.Size/100, 1)
+		problems = append(problems, fmt.Sprintf(
+			"the store is over 90 %% full, and %d %% of it records deleted keys; raise kv_limit on all agents",
+			deletedPercent))
 	}
 	if s.file == nil {
 		return problems
 	}
+
+	// Exported entries and a damaged file are reported until the operator deletes their files.
 	files, _ := os.ReadDir(s.cfg.Dir) // Saved reports a folder that cannot be used
 	for _, file := range files {
 		path := filepath.Join(s.cfg.Dir, file.Name())

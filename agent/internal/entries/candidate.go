@@ -90,9 +90,10 @@ func (s *Store) AwaitHandlerTurn(ctx context.Context, key string) error {
 
 // AwaitHandlerRuns waits while a script runs for a key, whatever its result is. The error is that of ctx.
 func (s *Store) AwaitHandlerRuns(ctx context.Context, key string) error {
+	scriptRuns := func(r kvhandler.Result) bool { return r.State == kvhandler.Running && r.Blocked == "" }
 	for {
 		changed := s.handlers.Changed()
-		if !slices.ContainsFunc(s.handlers.Status(key), func(r kvhandler.Result) bool { return r.State == kvhandler.Running && r.Blocked == "" }) {
+		if !slices.ContainsFunc(s.handlers.Status(key), scriptRuns) {
 			return nil
 		}
 		select {
@@ -116,25 +117,29 @@ func (s *Store) AwaitHandlers(ctx context.Context, key string) error {
 	s.handlers.Retry(key)
 	for {
 		changed := s.handlers.Changed()
-		var open error
+
+		var unfinishedErr error
 		stamp := s.Get(key).Stamp()
 		for _, r := range s.handlers.Status(key) {
-			switch command := shorten(r.Command, maxHandlerCommand); {
+			command := shorten(r.Command, maxHandlerCommand)
+			hasOtherVersion := !r.Stamp.Matches(stamp)
+			switch {
 			case r.Blocked != "":
-				open = &HandlerError{command, "has not finished in time: " + r.Blocked}
-			case !r.Stamp.Matches(stamp) || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
-				open = &HandlerError{command, "has not finished in time"}
+				unfinishedErr = &HandlerError{command, "has not finished in time: " + r.Blocked}
+			case hasOtherVersion || r.State == kvhandler.Waiting || r.State == kvhandler.Running:
+				unfinishedErr = &HandlerError{command, "has not finished in time"}
 			case r.State == kvhandler.Failed:
 				return &HandlerError{command, "failed: " + shorten(r.Output, maxFailureOutput)}
 			}
 		}
-		if open == nil {
+		if unfinishedErr == nil {
 			return nil
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return open
+			return unfinishedErr
 		}
 	}
 }

@@ -47,24 +47,30 @@ type CatchUp struct {
 	store   *Store
 	traffic Traffic
 	path    string              // "" without a directory
-	had     map[string]kv.Stamp // at the start
-	behind  bool
-	oldest  kv.Version // that was missed, if behind
-	reason  string     // of the present hold
-	// patience ends the wait for the first attempts with entries that the host had.
-	patience time.Time
+	had     map[string]kv.Stamp // the entries that the host had when the agent started
+	behind  bool                // the host has missed entries, and its handlers have not caught up
+	oldest  kv.Version          // the oldest version that was missed, if behind
+	reason  string              // of the present hold; "" if there has been none
+	// attemptDeadline ends the wait for the first attempts of handlers with entries that the host
+	// had. It is zero if the agent has merely restarted.
+	attemptDeadline time.Time
 }
 
-// NewCatchUp begins the hold, unless the agent has merely restarted. Call it before the agent meets other
-// members, and then call Run. published means that the last run has left instances in the store, and
-// withdrawn that it has not, although the agent has services.
+// NewCatchUp takes the services out of traffic, unless the agent has merely restarted: it was away
+// so briefly that the host still takes traffic. Call it before the agent meets other members, and
+// then call Run.
+//
+// published means that the last run has left instances in the store. withdrawn means that it has
+// left none, although the agent has services.
 func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp {
 	c := &CatchUp{store: s, traffic: traffic, had: map[string]kv.Stamp{}}
 	all, _ := s.Watch("").Poll()
 	for _, e := range all {
 		c.had[e.Key] = e.Stamp()
 	}
-	restarted := published // if the last run did not have the setting
+
+	// There is no catchUpFile if the last run did not have the setting. Then published decides.
+	restarted := published
 	if s.cfg.Dir != "" {
 		c.path = filepath.Join(s.cfg.Dir, catchUpFile)
 		if info, err := os.Stat(c.path); err == nil {
@@ -72,11 +78,13 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 			oldest, _ := strconv.ParseUint(string(content), 10, 64) // if it is damaged, all entries count
 			c.behind = info.Size() > 0
 			c.oldest = kv.Version(oldest)
-			restarted = !c.behind && !withdrawn && time.Since(info.ModTime()).Abs() <= restartTime
+			justTookTraffic := func() bool { return time.Since(info.ModTime()).Abs() <= restartTime }
+			restarted = !c.behind && !withdrawn && justTookTraffic()
 		}
 	}
+
 	if !restarted {
-		c.patience = time.Now().Add(attemptWait)
+		c.attemptDeadline = time.Now().Add(attemptWait)
 		c.save()
 		c.hold(HoldReason)
 	}
@@ -84,13 +92,14 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 }
 
 // HeldAtStart reports whether the hold began with this run of the agent.
-func (c *CatchUp) HeldAtStart() bool { return !c.patience.IsZero() }
+func (c *CatchUp) HeldAtStart() bool { return !c.attemptDeadline.IsZero() }
 
 // Run ends the hold when the handlers have caught up. It returns when ctx ends.
 func (c *CatchUp) Run(ctx context.Context) {
 	if !c.await(ctx) {
 		return
 	}
+
 	c.behind = false
 	c.save()
 	if c.reason != "" {
@@ -110,6 +119,7 @@ func (s *Store) MarkCaughtUp(ctx context.Context) {
 	}
 }
 
+// beat records once in each heartbeat that the host takes traffic, and a last time when ctx ends.
 func (c *CatchUp) beat(ctx context.Context) {
 	for c.path != "" {
 		c.touch(time.Now())
@@ -120,22 +130,26 @@ func (c *CatchUp) beat(ctx context.Context) {
 	}
 }
 
-// await reports whether the handlers have caught up before ctx has ended.
+// await waits until the store is ready and the handlers have caught up, and keeps the reason of the
+// hold up to date. It reports false if ctx ends first.
 func (c *CatchUp) await(ctx context.Context) bool {
 	for {
 		_, members := c.store.cfg.View.Watch()
 		results := c.store.handlers.Changed()
-		unready := c.store.Ready() // first: entries may arrive during the next step
-		switch open := c.awaited(); {
+		notReadyErr := c.store.Ready() // first: entries may arrive during the next step
+		open := c.blockingEntries()
+
+		switch {
 		case len(open) > 0:
-			c.hold(explain(open))
-		case unready == nil:
+			c.hold(describeHold(open))
+		case notReadyErr == nil:
 			return true
-		case c.reason != "":
-			c.hold(HoldReason + ": " + shorten(unready.Error(), maxHandlerOutput))
-		default:
+		case c.reason != "": // the hold continues until the store is ready
+			c.hold(HoldReason + ": " + shorten(notReadyErr.Error(), maxHandlerOutput))
+		default: // after a mere restart, the host takes traffic while the store gets ready
 			c.touch(time.Now())
 		}
+
 		if !awaitChange(ctx, members, results) {
 			return false
 		}
@@ -157,6 +171,8 @@ func (s *Store) AwaitCaughtUp(ctx context.Context, key string) bool {
 	}
 }
 
+// awaitChange waits for a change of the members or of the results of handlers, at most for a
+// heartbeat, and then for catchUpPause. It reports false if ctx has ended.
 func awaitChange(ctx context.Context, members, results <-chan struct{}) bool {
 	select {
 	case <-members:
@@ -167,42 +183,55 @@ func awaitChange(ctx context.Context, members, results <-chan struct{}) bool {
 	return life.Sleep(ctx, catchUpPause) == nil
 }
 
-// awaited returns the entries that keep the host out of traffic.
-func (c *CatchUp) awaited() (list []kvhandler.Open) {
-	behind := c.behind
-	oldest := c.oldest
+// blockingEntries returns the unhandled entries that keep the host out of traffic. It also saves
+// the oldest version that the host has missed, so that the wait continues after a restart.
+func (c *CatchUp) blockingEntries() (list []kvhandler.Open) {
+	wasBehind := c.behind
+	savedOldest := c.oldest
+
 	for _, o := range c.store.handlers.Open() {
 		stamp := c.store.Get(o.Key).Stamp()
-		missed := !stamp.Matches(c.had[o.Key]) || behind && stamp.Version >= oldest
+		changedSinceStart := !stamp.Matches(c.had[o.Key])
+		missedEarlier := wasBehind && stamp.Version >= savedOldest
+		missed := changedSinceStart || missedEarlier
 		if c.traffic.HoldAlone(o.Key, missed) {
-			continue
+			continue // only one service waits for this key
 		}
-		if missed && (!c.behind || stamp.Version < c.oldest) {
-			c.behind = true
-			c.oldest = stamp.Version
-		}
-		if missed || !o.Failed && time.Now().Before(c.patience) {
+
+		if missed {
+			list = append(list, o)
+			if !c.behind || stamp.Version < c.oldest {
+				c.behind = true
+				c.oldest = stamp.Version
+			}
+		} else if !o.Failed && time.Now().Before(c.attemptDeadline) {
+			// The host had this entry, so it waits only for the first attempt of the handler.
 			list = append(list, o)
 		}
 	}
-	if c.behind != behind || c.oldest != oldest {
+
+	if c.behind != wasBehind || c.oldest != savedOldest {
 		c.save()
 	}
 	return list
 }
 
-// explain returns the reason of a hold. All readers see it, so it lacks the output of handlers.
-func explain(open []kvhandler.Open) string {
-	key := ""
+// describeHold returns the reason of a hold. All readers see it, so it lacks the output of
+// handlers.
+func describeHold(open []kvhandler.Open) string {
+	failedKey := ""
 	for _, o := range open {
 		if o.Failed {
-			key = max(key, o.Key)
+			failedKey = max(failedKey, o.Key)
 		}
 	}
+
+	hasOtherKey := func(o kvhandler.Open) bool { return o.Key != open[0].Key }
 	switch {
-	case key != "":
-		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why", HoldReason, shorten(key, maxHandlerCommand))
-	case !slices.ContainsFunc(open, func(o kvhandler.Open) bool { return o.Key != open[0].Key }):
+	case failedKey != "":
+		return fmt.Sprintf("%s: that of %q fails; 'gossip kv status' with this key shows why",
+			HoldReason, shorten(failedKey, maxHandlerCommand))
+	case !slices.ContainsFunc(open, hasOtherKey):
 		return fmt.Sprintf("%s: that of %q has not finished", HoldReason, shorten(open[0].Key, maxHandlerCommand))
 	}
 	return HoldReason
@@ -233,5 +262,6 @@ func (c *CatchUp) save() {
 	c.touch(time.Unix(0, 0))
 }
 
-// touch ignores errors: the next start then holds the services for a moment.
+// touch sets the modification time of the file. It ignores errors: the next start then holds the
+// services for a moment.
 func (c *CatchUp) touch(at time.Time) { _ = os.Chtimes(c.path, at, at) }

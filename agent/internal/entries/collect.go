@@ -21,10 +21,12 @@ import (
 const (
 	// busyRate is the number of changes, at once or in a second, above which they are collected. Below
 	// calmRate that ends; the gap outlasts the pauses between the packets of writers.
-	busyRate, calmRate = 50, 25
+	busyRate = 50
+	calmRate = 25
 	// Above largeCluster members, each agent forwards each change in three packets. A change then counts
 	// largeWeight times, or the drains of one wave would overload hosts before the first round.
-	largeCluster, largeWeight = 129, 4
+	largeCluster = 129
+	largeWeight  = 4
 	// roundPause is the time between two rounds. A change is late by half of it for each hop.
 	roundPause = 200 * time.Millisecond
 	// A writer that sends to all members pauses for one round for each peersPerRound of them, up to
@@ -43,14 +45,16 @@ const (
 
 // collector has the entries that wait for the next round. Safe for concurrent use.
 type collector struct {
-	mu                    sync.Mutex
-	load                  float64 // recent changes; it decays by a factor of e each second
-	measured              time.Time
-	userChange            time.Time // when an entry of a user last changed
-	ended                 time.Time // of the last rounds
-	busy                  bool      // rounds are running
-	othersChange          time.Time // when an entry of another member last changed
-	received, unsent, own batch     // unsent has the entries of other members
+	mu           sync.Mutex
+	load         float64   // recent changes; it decays by a factor of e each second
+	measured     time.Time // when load was last updated
+	userChange   time.Time // when an entry of a user last changed
+	ended        time.Time // of the last rounds
+	busy         bool      // rounds are running
+	othersChange time.Time // when an entry of another member last changed
+	received     batch     // entries that wait to be merged
+	unsent       batch     // entries of other members that wait to be forwarded
+	own          batch     // entries of this agent that wait to be sent
 	// direct has received entries that need no forwarding. Each arrives once, and in their order of
 	// arrival, those of one writer are neighbours in the store.
 	direct []*kv.Entry
@@ -59,8 +63,13 @@ type collector struct {
 // batch has the newest version of entries, by key.
 type batch map[string]*kv.Entry
 
+// add keeps an entry, unless the batch has that version or a newer one, or has no room for a new
+// key.
 func (b batch) add(e *kv.Entry) {
-	if old, known := b[e.Key]; known && old.Version < e.Version || !known && len(b) < maxCollected {
+	old, known := b[e.Key]
+	isNewer := known && old.Version < e.Version
+	fitsAsNewKey := !known && len(b) < maxCollected
+	if isNewer || fitsAsNewKey {
 		b[e.Key] = e
 	}
 }
@@ -78,26 +87,32 @@ func (b batch) take(n int) []*kv.Entry {
 	return taken
 }
 
-// count adds changes to the load, and returns that. The limit lets rounds end soon
+// addLoad adds changes to the load, and returns that. The limit lets rounds end soon
 // after a storm. The caller holds mu.
-func (c *collector) count(changes int) float64 {
+func (c *collector) addLoad(changes int) float64 {
 	now := time.Now()
-	c.load = min(c.load*math.Exp(-now.Sub(c.measured).Seconds())+float64(changes), 2*busyRate)
+	decay := math.Exp(-now.Sub(c.measured).Seconds())
+	c.load = min(c.load*decay+float64(changes), 2*busyRate)
 	c.measured = now
 	return c.load
 }
 
-// send reports whether new entries wait for a round, and whether the caller must start the rounds.
+// send adds new entries to the load, each weight times, and keeps them for the next round if the
+// load is high. Unless kept is true, the caller sends them at once. If start is true, the caller
+// must start Replicator.rounds. self is the name of this agent.
 func (c *collector) send(self string, entries []*kv.Entry, weight int) (kept, start bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	start = c.count(weight*len(entries)) > busyRate && !c.busy
+
+	load := c.addLoad(weight * len(entries))
+	start = load > busyRate && !c.busy
 	if start {
 		c.busy = true
 		c.received = batch{}
 		c.unsent = batch{}
 		c.own = batch{}
 	}
+
 	if c.busy {
 		for _, e := range entries {
 			if e.Writer == self {
@@ -123,7 +138,7 @@ func (c *collector) share(entries []*kv.Entry) (kept bool) {
 	return c.busy
 }
 
-// receive reports whether the entry of another agent waits for a round.
+// receive keeps the entry of another agent for the next round, if rounds are running.
 func (c *collector) receive(e *kv.Entry) (kept bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +171,7 @@ func (c *collector) takeDirect() (taken []*kv.Entry) {
 func (c *collector) countDirect(changes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.count(changes)
+	c.addLoad(changes)
 	if changes > 0 {
 		c.othersChange = c.measured
 	}
@@ -168,11 +183,14 @@ func (c *collector) take(from *batch, n int) []*kv.Entry {
 	return from.take(n)
 }
 
-// end reports whether the rounds are over, because the load is low and nothing waits.
+// end ends the rounds if the load is low and nothing waits. It reports whether they are over.
 func (c *collector) end() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.count(0) <= calmRate && len(c.received)+len(c.direct)+len(c.unsent)+len(c.own) == 0 {
+
+	load := c.addLoad(0)
+	waiting := len(c.received) + len(c.direct) + len(c.unsent) + len(c.own)
+	if load <= calmRate && waiting == 0 {
 		c.busy = false
 		c.received = nil
 		c.unsent = nil
@@ -189,8 +207,9 @@ func (c *collector) ownPause(peers, slowdown int) time.Duration {
 	defer c.mu.Unlock()
 	now := time.Now()
 	period := min(time.Duration(1+peers/peersPerRound)*roundPause, maxOwnPause)
-	if period == roundPause || now.Sub(c.othersChange) > 2*period*time.Duration(slowdown) {
-		return 0
+	onlyWriter := now.Sub(c.othersChange) > 2*period*time.Duration(slowdown)
+	if period == roundPause || onlyWriter {
+		return 0 // send in each round
 	}
 	return now.Truncate(period).Add(period * time.Duration(slowdown)).Sub(now)
 }
@@ -227,6 +246,7 @@ func (c *collector) isBusy() bool {
 func inRounds(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.InRounds }
 
 // collect keeps new entries for the next round if the load is high. It returns those to send at once.
+// These are all entries if one of them must not wait for a round.
 func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 	if len(entries) == 0 {
 		return nil
@@ -235,6 +255,7 @@ func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 		rep.noteUsers(entries)
 		return entries
 	}
+
 	weight := 1
 	if rep.inLargeCluster() {
 		weight = largeWeight
@@ -243,6 +264,7 @@ func (rep *Replicator) collect(entries []*kv.Entry) []*kv.Entry {
 	if start {
 		rep.life.Go(rep.rounds)
 	}
+
 	if kept {
 		return nil
 	}
@@ -268,37 +290,54 @@ func (rep *Replicator) noteUsers(entries []*kv.Entry) {
 	}
 }
 
-// compared sends on the new entries of a comparison, during rounds and shortly after. Either they have
-// overtaken their messages, which this agent will no longer forward, or a whole round was lost.
-func (rep *Replicator) compared(gained []*kv.Entry) {
+// forwardCompared forwards the entries that a comparison has brought, during rounds and shortly
+// after. Other members may lack them for two reasons. Either a whole round was lost, or the
+// comparison was faster than their messages, which this agent then does not forward because it has
+// the entries.
+func (rep *Replicator) forwardCompared(gained []*kv.Entry) {
+	// The reports of rollouts are forwarded by the relay.
 	if rep.Load().Rounds {
-		rep.noteUsers(rep.relayBatched(gained))
+		notRelayed := rep.relayBatched(gained)
+		rep.noteUsers(notRelayed)
 	}
 	if !rep.collector.recent() {
 		return
 	}
-	members := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
+
+	instances := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
 	rep.noteUsers(gained)
-	// This agent has lagged, or is new, so the others probably have these entries.
-	if len(members) > roundSize || rep.strained() || rep.Partial() && rep.inLargeCluster() {
-		return
+	if len(instances) > roundSize || rep.strained() {
+		return // this agent has lagged, so the others probably have these entries
 	}
-	if rep.cfg.Network.DirectPeers() > 0 { // their writers are about to send the newest ones to all
+	if rep.Partial() && rep.inLargeCluster() {
+		return // this agent is new, so the others probably have these entries
+	}
+
+	// In a small cluster, leave out the newest entries: their writers are about to send them to
+	// all.
+	if rep.cfg.Network.DirectPeers() > 0 {
 		now := rep.cfg.Now()
-		members = slices.DeleteFunc(members, func(e *kv.Entry) bool {
+		instances = slices.DeleteFunc(instances, func(e *kv.Entry) bool {
 			return now.Sub(e.Version.Time()).Abs() < maxOwnPause+roundPause
 		})
 	}
-	rep.pushTogether(members, false)
+	rep.pushTogether(instances, writtenByOthers)
 }
 
+// Values for the parameter own of pushTogether.
+const (
+	writtenBySelf   = true
+	writtenByOthers = false
+)
+
+// pushTogether sends entries to the same members, so that they share packets.
 func (rep *Replicator) pushTogether(entries []*kv.Entry, own bool) {
 	if len(entries) == 0 {
 		return
 	}
 	msgs := make([][]byte, 0, len(entries))
 	for _, e := range entries {
-		msgs = append(msgs, rep.pushed(e)...)
+		msgs = append(msgs, rep.pushMessages(e)...)
 	}
 	rep.cfg.Network.PushEntries(msgs, own)
 }
@@ -308,31 +347,33 @@ func (rep *Replicator) rounds() {
 	c := &rep.collector
 	rep.cfg.Repairs.Wake()
 	defer rep.cfg.Repairs.Wake()
+
 	// All agents begin their rounds together. Without an offset, each hop would take a whole pause.
-	if rep.inLargeCluster() && life.Sleep(rep.life, rand.N(roundPause)) != nil {
-		return
+	if rep.inLargeCluster() {
+		if err := life.Sleep(rep.life, rand.N(roundPause)); err != nil {
+			return
+		}
 	}
+
 	period := roundPause
 	pause := time.NewTicker(period)
 	defer pause.Stop()
-	var ownDue <-chan time.Time // nil: in each round
-	for due := time.Now(); ; {
-		c.countDirect(len(rep.merge(c.takeDirect()...)))
-		rep.Spread(rep.merge(c.take(&c.received, maxCollected)...)...)
-		rep.pushTogether(c.take(&c.unsent, roundSize), false)
+	var ownDue <-chan time.Time // ends the pause of this agent's own entries; nil if there is no pause
+	due := time.Now()           // when the present round should have begun
+	for {
+		rep.mergeAndForwardCollected()
 		if ownDue == nil {
-			own := c.take(&c.own, roundSize)
-			rep.pushTogether(own, true)
-			if wait := c.ownPause(rep.cfg.Network.DirectPeers(), rep.strain.Slowdown(time.Now())); wait > 0 && len(own) > 0 && len(own) < roundSize {
-				ownDue = time.After(wait)
-			}
+			ownDue = rep.pushOwnCollected()
 		}
-		count("rounds", 1)
+		countMetric("rounds", 1)
+
+		// A late round shows that the host lacks processor time. Then the pauses become longer.
 		rep.noteLateness(due)
 		if next := rep.stretched(roundPause); next != period {
 			period = next
 			pause.Reset(period)
 		}
+
 		if c.end() {
 			return
 		}
@@ -344,4 +385,33 @@ func (rep *Replicator) rounds() {
 			return
 		}
 	}
+}
+
+// mergeAndForwardCollected is the part of a round for the entries of other members.
+func (rep *Replicator) mergeAndForwardCollected() {
+	c := &rep.collector
+
+	// Entries that their writers have sent to all members need no forwarding.
+	newDirect := rep.merge(c.takeDirect()...)
+	c.countDirect(len(newDirect))
+
+	// During rounds, Spread adds the new entries to c.unsent.
+	newReceived := rep.merge(c.take(&c.received, maxCollected)...)
+	rep.Spread(newReceived...)
+	rep.pushTogether(c.take(&c.unsent, roundSize), writtenByOthers)
+}
+
+// pushOwnCollected is the part of a round for the entries of this agent. It returns a timer for
+// when to send the next ones, or nil if they go with the next round.
+func (rep *Replicator) pushOwnCollected() <-chan time.Time {
+	c := &rep.collector
+	own := c.take(&c.own, roundSize)
+	rep.pushTogether(own, writtenBySelf)
+
+	wait := c.ownPause(rep.cfg.Network.DirectPeers(), rep.strain.Slowdown(time.Now()))
+	moreMayWait := len(own) >= roundSize
+	if wait <= 0 || len(own) == 0 || moreMayWait {
+		return nil
+	}
+	return time.After(wait)
 }

@@ -27,16 +27,16 @@ type Compared struct {
 // CompareAll copies the entries of a member that are missing or older in this store, under an ID of
 // both stores. Its error is ErrOtherStore if the member lacks the ID.
 func (rep *Replicator) CompareAll(ctx context.Context, member, id string) (Compared, error) {
-	c := rep.connect(ctx, member)
-	ask := c.askIn(id)
+	conn := rep.connect(ctx, member)
+	ask := conn.askIn(id)
 	first := true
-	return rep.compare(c, kv.AllEntries, func(question []byte) ([]byte, error) {
+	return rep.compare(conn, kv.AllEntries, func(question []byte) ([]byte, error) {
 		answer, err := ask(question)
 		if err == nil {
 			rep.admission.Share()
-		}
-		if first && err == nil && !rep.complete.Load() && kv.DiffersFromComplete(answer) {
-			time.AfterFunc(behindTime, rep.fallBehind)
+			if first && !rep.complete.Load() && kv.DiffersFromComplete(answer) {
+				time.AfterFunc(behindTime, rep.fallBehind)
+			}
 		}
 		first = false
 		return answer, err
@@ -48,8 +48,12 @@ func (rep *Replicator) CompareAll(ctx context.Context, member, id string) (Compa
 // does not interrupt its answers, but a long transfer does (TestFounderIsNotReadyDuringTransfer).
 const behindTime = time.Second
 
+// fallBehind marks the agent as Behind if its store is still not complete.
 func (rep *Replicator) fallBehind() {
-	if !rep.complete.Load() && rep.life.Err() == nil && !rep.behind.Swap(true) {
+	if rep.complete.Load() || rep.life.Err() != nil {
+		return
+	}
+	if wasBehind := rep.behind.Swap(true); !wasBehind {
 		rep.cfg.View.Reassess()
 	}
 }
@@ -58,7 +62,10 @@ func (rep *Replicator) fallBehind() {
 func (rep *Replicator) Behind() bool { return rep.behind.Load() && !rep.complete.Load() }
 
 // An answer is slow if it has at least slowSize bytes, and has taken at least slowTime.
-const slowSize, slowTime = 256 << 10, 2 * time.Second
+const (
+	slowSize = 256 << 10
+	slowTime = 2 * time.Second
+)
 
 // untilSlow ends a comparison with ErrSlow after a slow answer. The next one continues
 // with another member, which helps if the slow link is that of this member.
@@ -84,14 +91,18 @@ func (rep *Replicator) ComparePublic(ctx context.Context, member string) (Compar
 // longComparison is the number of questions that only a large difference needs.
 const longComparison = 4
 
-// compare returns when the followers have the result.
+// compare copies the entries of a member that are missing or older in this store, and forwards
+// those that other members may lack. It returns when the callers of Store.Follow have received the
+// changes.
 func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compared, error) {
-	if !rep.patient.Load() {
+	if !rep.acceptSlow.Load() {
 		ask = untilSlow(ask)
 	}
 	blank := rep.kv.Blank()
-	questions := 0
 	synced := func() bool { return rep.cfg.View.Load().Confidence.Synced }
+
+	// During a long first transfer, the followers pause. They get all entries together afterwards.
+	questions := 0
 	result, err := rep.kv.Compare(rep.cfg.Now(), scope, func(question []byte) ([]byte, error) {
 		questions++
 		if questions >= longComparison && !synced() {
@@ -100,20 +111,29 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 		return ask(question)
 	})
 	rep.followers.loading.Store(false)
-	rep.patient.Store(errors.Is(err, ErrSlow) && (len(result.New) == 0 || result.Rejected > 0))
-	gained := rep.merged(c.member, result.Merged)
-	rep.compared(gained)
-	if blank && !rep.kv.Blank() && synced() { // a blank store drops pushed entries of operators, so it has not forwarded them
-		rep.Spread(slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool {
+
+	// If a slow answer has ended the comparison without progress, the next one must continue past
+	// it.
+	noProgress := len(result.New) == 0 || result.Rejected > 0
+	rep.acceptSlow.Store(errors.Is(err, ErrSlow) && noProgress)
+
+	gained := rep.afterMerge(c.member, result.Merged)
+	rep.forwardCompared(gained)
+
+	// A blank store drops pushed entries of operators, so it has not forwarded them yet.
+	if blank && !rep.kv.Blank() && synced() {
+		ofOperators := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool {
 			return kv.Public(e.Key) || kv.IsID(e.Key)
-		})...)
+		})
+		rep.Spread(ofOperators...)
 	}
+
 	rep.followers.catchUp()
 	return Compared{result, c.noUDP}, err
 }
 
-// Peek fetches the store of a member into memory. It changes neither store. Only a member of release
-// 384c772 answers without an ID.
+// Peek fetches the store of a member into memory. It changes neither store. Only a member of
+// version 0.2.0 answers without an ID.
 func (rep *Replicator) Peek(ctx context.Context, member, id string) (*kv.Store, kv.Compared, error) {
 	c := rep.connect(ctx, member)
 	scratch := rep.kv.Scratch(rep.cfg.Now())
@@ -128,13 +148,13 @@ func (rep *Replicator) Peek(ctx context.Context, member, id string) (*kv.Store, 
 // AskWait is the time for the first attempt of a question about entries.
 const AskWait = 100 * time.Millisecond
 
-// connection has the questions of one comparison or fetch.
+// connection sends the questions of one comparison or fetch to a member.
 type connection struct {
 	rep     *Replicator
 	call    func(kind uint8, body []byte) (peer.Reply, error)
 	member  string
 	noUDP   bool // the member answers by TCP only
-	earlier bool // the member's release lacks the last request
+	earlier bool // the member runs an earlier version, which does not know the last request
 }
 
 func (rep *Replicator) connect(ctx context.Context, member string) *connection {
@@ -150,7 +170,8 @@ func (rep *Replicator) connect(ctx context.Context, member string) *connection {
 func (c *connection) ask(kind uint8) kv.Ask {
 	return func(question []byte) ([]byte, error) {
 		reply, err := c.call(kind, question)
-		c.noUDP, c.earlier = c.noUDP || reply.NoUDP, peer.Predates(reply, err)
+		c.noUDP = c.noUDP || reply.NoUDP
+		c.earlier = peer.Predates(reply, err)
 		return reply.Body, err
 	}
 }
@@ -158,16 +179,18 @@ func (c *connection) ask(kind uint8) kv.Ask {
 // askIn asks for all entries. Each question names an ID that the member's store must have, because the
 // member may take another one at any time. Its error is ErrOtherStore then.
 func (c *connection) askIn(id string) kv.Ask {
-	unnamed := false
+	unnamed := false // the member has the ID, but its version knows only questions without one
 	return func(question []byte) (answer []byte, err error) {
 		if !unnamed {
 			answer, err = c.ask(peer.KindCompareIn)(append([]byte(id+"\n"), question...))
 			unnamed = c.earlier && c.earlierHas(id)
 		}
-		switch _, refused := errors.AsType[*peer.RefusedError](err); {
-		case unnamed:
+		if unnamed {
 			return c.ask(peer.KindCompare)(question)
-		case refused, c.earlier:
+		}
+
+		_, refused := errors.AsType[*peer.RefusedError](err)
+		if refused || c.earlier {
 			return nil, ErrOtherStore
 		}
 		return answer, err
@@ -175,6 +198,7 @@ func (c *connection) askIn(id string) kv.Ask {
 }
 
 // askPublic asks for the entries that agents write for themselves.
+// If the member's version does not know that request, it asks for all entries instead.
 func (c *connection) askPublic() kv.Ask {
 	kind := peer.KindComparePublic
 	return func(question []byte) ([]byte, error) {
@@ -193,14 +217,17 @@ func (rep *Replicator) AnswerIn(from string, question []byte, room int) (answer 
 	return rep.answerIn(from, string(id), question, room)
 }
 
+// answerIn answers a question about all entries, if the store has the ID. If the question shows
+// that this store is behind, it also requests a comparison with the member.
 func (rep *Replicator) answerIn(from, id string, question []byte, room int) (answer []byte, err error) {
 	behind := false
-	admitted := rep.admission.under(named(id), func() {
+	admitted := rep.admission.withID(idNamed(id), func() {
 		answer, behind, err = rep.kv.Answer(rep.cfg.Now(), kv.AllEntries, question, answerRoom(room))
 	})
 	if !admitted {
 		return nil, ErrOtherStore
 	}
+
 	if behind && from != rep.cfg.Self {
 		rep.cfg.Repairs.Differs(from)
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Earlier releases name no ID when they ask for entries or push them, so this agent asks them for
-// theirs. Release 384c772 knows no IDs, but saves and forwards them like all entries.
+// Earlier versions name no ID when they ask for entries or push them, so this agent asks them for
+// theirs. Version 0.2.0 knows no IDs, but saves and forwards them like all entries.
 
-// earlierMemory is how long a result about a member of an earlier release is used. It covers the
+// earlierMemory is how long a result about a member of an earlier version is used. It covers the
 // questions of one comparison, and is shorter than the move of a host.
 const earlierMemory = 3 * time.Second
 
@@ -24,18 +24,18 @@ const (
 	maxEarlier = 4096
 )
 
-// earlierPeers are the members of earlier releases that were met. Safe for concurrent use.
+// earlierPeers are the members of earlier versions that were met. Safe for concurrent use.
 type earlierPeers struct {
 	mu    sync.Mutex
 	known map[string]earlierPeer
 }
 
 type earlierPeer struct {
-	at     time.Time // of the last verdict
-	shares bool      // the verdict
+	at     time.Time // when shares was decided
+	shares bool      // all entries are exchanged with the member, not only the public ones
 }
 
-// NoteEarlier records whether all entries are exchanged with a member of an earlier release.
+// NoteEarlier records whether all entries are exchanged with a member of an earlier version.
 func (rep *Replicator) NoteEarlier(member string, shares bool) {
 	p := &rep.earlier
 	p.mu.Lock()
@@ -54,7 +54,7 @@ func (p *earlierPeers) get(member string) earlierPeer {
 
 func (one earlierPeer) sharesNow() bool { return one.shares && time.Since(one.at) < earlierMemory }
 
-// AskID asks a member of an earlier release what it has of an ID.
+// AskID asks a member of an earlier version what it has of an ID.
 func (rep *Replicator) AskID(ctx context.Context, member, id string) (Status, error) {
 	return decodeStatus(rep.connect(ctx, member).call(peer.KindEntry, []byte(kv.ClusterKey(id))))
 }
@@ -66,7 +66,7 @@ func decodeStatus(reply peer.Reply, err error) (status Status, _ error) {
 	return status, err
 }
 
-// earlierHas reports whether this store may take entries from a member of release 384c772.
+// earlierHas reports whether this store may take entries from a member of version 0.2.0.
 func (c *connection) earlierHas(id string) bool {
 	if c.rep.earlier.get(c.member).sharesNow() {
 		return true
@@ -75,27 +75,39 @@ func (c *connection) earlierHas(id string) bool {
 	return err == nil && status.Version != 0
 }
 
-// AnswerUnnamed is the peer.Handler for comparisons that name no ID.
+// AnswerUnnamed is the peer.Handler for comparisons that name no ID, which earlier versions start.
+// A member with the same store gets all entries, and one with another store only the public ones.
+// While that is undecided, the error is ErrStarting.
 func (rep *Replicator) AnswerUnnamed(from string, question []byte, room int) ([]byte, error) {
-	id, known := rep.admission.ID().Name, rep.earlier.get(from)
-	switch {
-	case rep.kv.Blank():
-		return rep.AnswerPublic(from, question, room)
-	case known.sharesNow():
-		return rep.answerIn(from, id, question, room)
-	}
-	apart := !known.shares && time.Since(known.at) < apartMemory
-	status, err := decodeStatus(rep.cfg.Call(rep.life, from, peer.KindEntry, []byte(kv.ClusterKey(id)), quickly))
-	switch {
-	case err == nil && (status.Version != 0 || status.Entries == 0 && rep.admission.Phase() == kv.Settled && !apart):
-		rep.NoteEarlier(from, true)
-		return rep.answerIn(from, id, question, room)
-	case apart:
+	id := rep.admission.ID().Name
+	known := rep.earlier.get(from)
+	if rep.kv.Blank() { // there are no entries of operators to give
 		return rep.AnswerPublic(from, question, room)
 	}
+	if known.sharesNow() {
+		return rep.answerIn(from, id, question, room)
+	}
+
+	// Ask the member for the entry of the ID. An empty member gets this store without having the
+	// ID, unless it has recently had another store.
+	hadOtherStore := !known.shares && time.Since(known.at) < apartMemory
+	status, err := decodeStatus(rep.cfg.Call(rep.life, from, peer.KindEntry, []byte(kv.ClusterKey(id)), oneQuickTry))
+	if err == nil {
+		hasID := status.Version != 0
+		mayTakeStore := !hasID && status.Entries == 0 && rep.admission.Phase() == kv.Settled && !hadOtherStore
+		if hasID || mayTakeStore {
+			rep.NoteEarlier(from, true)
+			return rep.answerIn(from, id, question, room)
+		}
+	}
+	if hadOtherStore {
+		return rep.AnswerPublic(from, question, room)
+	}
+
+	// A comparison that this agent starts decides whether the stores are the same.
 	rep.cfg.Repairs.Differs(from)
 	return nil, ErrStarting
 }
 
-// quickly is for a question of a peer.Handler, which delays all other answers.
-var quickly = peer.Options{Tries: 1, Wait: 50 * time.Millisecond}
+// oneQuickTry is for a question of a peer.Handler, which delays all other answers.
+var oneQuickTry = peer.Options{Tries: 1, Wait: 50 * time.Millisecond}

@@ -81,8 +81,8 @@ type Store struct {
 	log        hclog.Logger
 	life       *life.Group
 	kv         *kv.Store
-	file       *kvfile.File // nil without a directory
-	record     func() []byte
+	file       *kvfile.File  // nil without a directory
+	record     func() []byte // see Start.Record
 	handlers   *kvhandler.Runner
 	admission  *Admission
 	replicator *Replicator
@@ -95,14 +95,15 @@ type Store struct {
 	mu       sync.Mutex
 	writes   rate.Bucket
 	delayed  uint64    // writes above the rate
-	rejected uint64    // writes
-	warned   time.Time // about writes above the rate
+	rejected uint64    // writes that have failed, except for their condition
+	warned   time.Time // when the log last warned about writes above the rate
 }
 
 // writeBurst is how many times kv_write_rate may be written at once.
 const writeBurst = 5
 
-// Open loads the store. saved is the last Start.Record, or nil. Call Start, and Stop at the end.
+// Open creates the store, and loads its file if Config.Dir is set. saved is what Start.Record
+// returned in the last run, or nil. Call Start next, and Stop at the end.
 func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 	limit := float64(cfg.WriteRate)
 	s := &Store{
@@ -122,6 +123,7 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 		inbox:     inbox{wake: make(chan struct{}, 1)},
 		fetching:  map[string]kv.Version{},
 	}
+
 	s.kv = kv.New(kv.Config{
 		Writer:       cfg.Self,
 		Limit:        cfg.Limit,
@@ -132,11 +134,13 @@ func Open(ctx context.Context, cfg Config) (_ *Store, saved []byte, err error) {
 			return err
 		},
 	})
-	s.Reader, s.replicator.kv = s.kv.Local(), s.kv
+	s.Reader = s.kv.Local()
+	s.replicator.kv = s.kv
 	s.kv.SetPresence(kv.Presence{Since: cfg.Now()})
 	if cfg.Dir == "" {
 		return s, nil, nil
 	}
+
 	s.file, err = kvfile.Open(kvfile.Config{
 		Path:    filepath.Join(cfg.Dir, "kv.db"),
 		Store:   s.kv,
@@ -167,10 +171,11 @@ func (s *Store) Start(start Start) {
 	cfg := s.cfg
 	s.record = start.Record
 	s.admission.shared = start.Shared
-	s.admission.doubt = start.Doubt
+	s.admission.startErr = start.Doubt
+
 	handlers := kvhandler.Config{
 		Store:   s.Reader,
-		Ready:   s.whole,
+		Ready:   s.checkAllLoaded,
 		Run:     cfg.Run,
 		Dir:     cfg.Dir,
 		Timeout: cfg.HandlerTimeout,
@@ -179,10 +184,13 @@ func (s *Store) Start(start Start) {
 	if cfg.Direction != nil {
 		handlers.Direction = func(e *kv.Entry) []string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
-	handlers.Paused = func() bool { // before a founding, the store may have half a backup
+	// Before a cluster is founded, the store may have only half of a backup.
+	handlers.Paused = func() bool {
 		return s.admission.Usable() != nil || s.Unfounded()
 	}
-	handlers.OnTrial = s.hasCandidate // a repetition would restart the service without a drain
+	// Repeating a handler for the candidate of a rollout would restart the service without a drain.
+	handlers.OnTrial = s.hasCandidate
+
 	if s.file != nil {
 		handlers.Marks = s.file
 		s.save()
@@ -190,6 +198,7 @@ func (s *Store) Start(start Start) {
 		saving.Go(func() { s.file.Run(saving) })
 		s.life.OnStop("file", saving.Stop)
 	}
+
 	s.restoreCandidates()
 	s.handlers = kvhandler.Start(handlers, cfg.Handlers)
 	s.life.OnStop("handlers", func(ctx context.Context) error {
@@ -200,6 +209,7 @@ func (s *Store) Start(start Start) {
 		}
 		return nil
 	})
+
 	s.life.Go(s.replicator.mergeReceived)
 	s.life.Every(tickInterval, s.tick)
 }
@@ -248,6 +258,7 @@ func (s *Store) Info() map[string]string {
 	store := s.Stats()
 	id := s.admission.ID()
 	conflict := s.Conflict()
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stats := map[string]string{
@@ -264,6 +275,7 @@ func (s *Store) Info() map[string]string {
 		"writes_rejected": strconv.FormatUint(s.rejected, 10),
 		"frozen":          strconv.FormatBool(s.kv.Frozen() != nil),
 	}
+
 	if conflict != nil {
 		stats["store_conflict"] = conflict.Error()
 	}

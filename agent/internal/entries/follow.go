@@ -7,9 +7,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Follow calls apply with the entries below a prefix, and then with their changes; see kv.Watcher.
-// Calls do not overlap. The store is not ready until apply has received the cluster's entries.
-// catchUp returns when apply has received all present ones.
+// Follow calls apply with the entries below a prefix, and then in the background with their
+// changes. If all is true, apply gets all entries, as in kv.Watcher.Next. Calls do not overlap. The
+// store is not ready until apply has received the cluster's entries.
+//
+// The returned function applies the pending changes at once, and returns when apply has them.
 func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func()) {
 	var mu sync.Mutex
 	var used atomic.Bool // there are entries below the prefix
@@ -23,16 +25,29 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 		}
 	}
 	s.followers.add(catchUp)
+
+	// Begin to watch before the first call of apply, so that no change in between is missed.
 	first := s.Watch(prefix)
 	first.Continue(s.Changes())
 	catchUp()
+
 	s.life.Go(func() {
-		if !used.Load() && first.Wait(s.life) != nil { // a feature that is not in use costs no wake-ups
-			return
+		// Sleep until the prefix has an entry, so that a feature that is not in use costs no
+		// wake-ups.
+		if !used.Load() {
+			if err := first.Wait(s.life); err != nil {
+				return
+			}
 		}
-		// Any change wakes this loop. Otherwise, changes of other keys would push watcher out of the log.
-		for w := s.Watch(""); s.life.Err() == nil && w.Wait(s.life) == nil; {
-			w.Continue(s.Changes())
+
+		// Then wake for any key. Otherwise, changes of other keys would push watcher out of the
+		// store's log of changes.
+		anyChange := s.Watch("")
+		for s.life.Err() == nil {
+			if err := anyChange.Wait(s.life); err != nil {
+				return
+			}
+			anyChange.Continue(s.Changes())
 			if !s.followers.loading.Load() {
 				catchUp()
 			}

@@ -25,47 +25,24 @@ const (
 	saveWait = 2 * time.Second
 )
 
-// Write changes entries and sends the changes to the other members. It waits until they are saved
-// on this host.
+// Write applies the writes of a client, all or none, and sends the changes to the other members. It
+// waits until they are saved on this host. If only the save fails, resp.Unsaved has the reason.
 func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVWriteResponse, err error) {
 	if err := s.admission.awaitUsable(ctx); err != nil {
 		return resp, err
 	}
-	var writes []kv.Write
-	for _, w := range req.Writes {
-		if w.Protect && w.Delete {
-			return resp, errors.New("a deletion cannot protect a key")
-		}
-		if w.Protect && !req.Force { // a boot script that runs before the join would replace the release
-			if err := s.current(); err != nil {
-				return resp, fmt.Errorf("cannot tell whether %q is protected already: %w", w.Key, err)
-			}
-		}
-		if err := s.canDecide(w); err != nil {
-			return resp, err
-		}
-		if !w.Prefix {
-			writes = append(writes, kv.Write{
-				Key:     w.Key,
-				Value:   w.Value,
-				Flags:   w.Flags,
-				Delete:  w.Delete,
-				If:      (*kv.Version)(w.If),
-				Protect: w.Protect,
-			})
-			continue
-		}
-		if !w.Delete || w.If != nil {
-			return resp, errors.New("a prefix can only be deleted, and without a condition")
-		}
-		writes = append(writes, s.deletions(w.Key, writes)...)
+	writes, err := s.toWrites(req)
+	if err != nil {
+		return resp, err
 	}
+
 	entries, err := s.writeEntries(ctx, writes, req.Force)
 	if err != nil {
 		return resp, err
 	}
 	s.replicator.Spread(entries...)
 	resp = s.results(writes, entries)
+
 	if s.file == nil && len(entries) > 0 {
 		s.volatile.Do(func() {
 			s.log.Warn("entries are only in memory, and lost if all agents stop at the same time; set data_dir")
@@ -77,6 +54,44 @@ func (s *Store) Write(ctx context.Context, req api.KVWriteRequest) (resp api.KVW
 	return resp, nil
 }
 
+// toWrites checks the writes of a request, and converts them for the store. The deletion of a
+// prefix becomes one write for each key.
+func (s *Store) toWrites(req api.KVWriteRequest) ([]kv.Write, error) {
+	var writes []kv.Write
+	for _, w := range req.Writes {
+		if w.Protect && w.Delete {
+			return nil, errors.New("a deletion cannot protect a key")
+		}
+		// A boot script that runs before the join must not replace a release that the cluster
+		// protects.
+		if w.Protect && !req.Force {
+			if err := s.checkNoneMissing(); err != nil {
+				return nil, fmt.Errorf("cannot tell whether %q is protected already: %w", w.Key, err)
+			}
+		}
+		if err := s.canDecide(w); err != nil {
+			return nil, err
+		}
+
+		if w.Prefix {
+			if !w.Delete || w.If != nil {
+				return nil, errors.New("a prefix can only be deleted, and without a condition")
+			}
+			writes = append(writes, s.deletions(w.Key, writes)...)
+			continue
+		}
+		writes = append(writes, kv.Write{
+			Key:     w.Key,
+			Value:   w.Value,
+			Flags:   w.Flags,
+			Delete:  w.Delete,
+			If:      (*kv.Version)(w.If),
+			Protect: w.Protect,
+		})
+	}
+	return writes, nil
+}
+
 // deletions returns the writes that empty a prefix after earlier writes of the same request.
 func (s *Store) deletions(prefix string, earlier []kv.Write) (writes []kv.Write) {
 	add := func(key string) {
@@ -84,6 +99,7 @@ func (s *Store) deletions(prefix string, earlier []kv.Write) (writes []kv.Write)
 			writes = append(writes, kv.Write{Key: key, Delete: true})
 		}
 	}
+
 	s.kv.Each(prefix, "", func(e *kv.Entry) bool {
 		if !e.Deleted {
 			add(e.Key)
@@ -98,17 +114,19 @@ func (s *Store) deletions(prefix string, earlier []kv.Write) (writes []kv.Write)
 	return writes
 }
 
-// results describes the entries that writes have made, and the present ones of those that were left out
-// as equal, in the order of the writes.
+// results returns the response to writes, in their order. entries are those that the writes have
+// made. If the store has left out a write because the key had that value, the response has the
+// present entry.
 func (s *Store) results(writes []kv.Write, entries []*kv.Entry) api.KVWriteResponse {
 	resp := api.KVWriteResponse{Entries: make([]api.Entry, 0, len(writes))}
 	written := map[string]bool{}
 	for _, e := range entries {
 		written[e.Key] = true
 	}
+
 	for _, w := range writes {
 		if len(entries) > 0 && entries[0].Key == w.Key {
-			resp.Entries = append(resp.Entries, ToAPI(entries[0], false))
+			resp.Entries = append(resp.Entries, ToAPI(entries[0], withoutValue))
 			entries = entries[1:]
 		} else if e := s.Stored(w.Key); e != nil && !w.Delete && !written[w.Key] {
 			resp.Entries = append(resp.Entries, *e)
@@ -120,10 +138,14 @@ func (s *Store) results(writes []kv.Write, entries []*kv.Entry) api.KVWriteRespo
 
 // canDecide returns an error if a write depends on entries that this agent may lack.
 func (s *Store) canDecide(w api.KVWrite) error {
-	switch e := s.kv.Get(w.Key); {
-	case !w.Prefix && (e == nil || e.Deleted) && (w.Delete || w.If != nil):
-		return s.current()
-	case w.Prefix || w.If != nil:
+	e := s.kv.Get(w.Key)
+	keyMissing := !w.Prefix && (e == nil || e.Deleted)
+	conditional := w.If != nil
+
+	switch {
+	case keyMissing && (w.Delete || conditional): // the key may exist in the cluster
+		return s.checkNoneMissing()
+	case w.Prefix || conditional:
 		return s.Ready()
 	}
 	return nil
@@ -143,7 +165,8 @@ func (s *Store) awaitDisk(ctx context.Context) error {
 	return err
 }
 
-// Room checks writes without applying them.
+// Room checks writes without applying them. It returns how many bytes each would take, and what it
+// would change. For a request without writes, it returns the free space.
 func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error) {
 	usable := s.admission.writable
 	if req.Force { // a restore shows its changes before the agent accepts writes
@@ -152,18 +175,22 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 	if err := usable(); err != nil {
 		return resp, err
 	}
+
 	now := s.cfg.Now()
 	if s.kv.Frozen() != nil && !req.Force {
-		if _, err := s.kv.Write(now); err != nil { // has the reason
-			return resp, s.explain(err)
+		// A call without writes changes nothing, but its error has the reason of the freeze.
+		if _, err := s.kv.Write(now); err != nil {
+			return resp, s.addRemedy(err)
 		}
 	}
-	if err := s.current(); err != nil {
+
+	if err := s.checkNoneMissing(); err != nil {
 		resp.Incomplete = err.Error()
 	}
 	if len(req.Sizes) == 0 {
 		resp.Free = int64(s.kv.Free(now))
 	}
+
 	resp.Growth = make([]int, len(req.Sizes))
 	resp.Changes = make([]api.KeyChange, len(req.Sizes))
 	for i, w := range req.Sizes {
@@ -190,8 +217,8 @@ func changeBy(w api.KVSize, old *kv.Entry) string {
 	return ""
 }
 
-// explain adds the remedy to a refusal.
-func (s *Store) explain(err error) error {
+// addRemedy adds the remedy to a refusal.
+func (s *Store) addRemedy(err error) error {
 	if protected, ok := errors.AsType[*kv.ProtectedError](err); ok {
 		return explainProtection(protected)
 	}
@@ -205,11 +232,13 @@ func (s *Store) explain(err error) error {
 	return err
 }
 
-// writeEntries changes the store when it is the turn of the write.
+// writeEntries waits as long as the write rate requires, and then changes the store. With force, it
+// also changes a frozen store and protected keys.
 func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool) (entries []*kv.Entry, err error) {
 	if len(writes) == 0 {
 		return nil, nil
 	}
+
 	write := s.kv.Write
 	if force {
 		write = s.kv.Repair
@@ -217,13 +246,16 @@ func (s *Store) writeEntries(ctx context.Context, writes []kv.Write, force bool)
 	if err = s.awaitTurn(ctx, writes); err == nil {
 		entries, err = s.admission.change(func() ([]*kv.Entry, error) { return write(s.cfg.Now(), writes...) })
 	}
-	if _, conditional := errors.AsType[*kv.VersionError](err); err != nil && !conditional {
+
+	// A write whose condition has failed does not count as rejected.
+	_, conditionFailed := errors.AsType[*kv.VersionError](err)
+	if err != nil && !conditionFailed {
 		s.mu.Lock()
 		s.rejected++
 		s.mu.Unlock()
 		metrics.IncrCounter([]string{"gossip", "kv", "rejected"}, 1)
 	}
-	return entries, s.explain(err)
+	return entries, s.addRemedy(err)
 }
 
 const (
@@ -239,6 +271,7 @@ const (
 func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 	now := time.Now()
 	s.mu.Lock()
+	// The request waits only for its first entry. The others use up what is left of the rate.
 	wait, ok := s.writes.Reserve(now, 1, maxTurnWait)
 	s.writes.Drain(now, float64(len(writes)-1))
 	warn := wait > 0 && now.Sub(s.warned) > rateWarningPause
@@ -249,6 +282,7 @@ func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 		s.delayed++
 	}
 	s.mu.Unlock()
+
 	if warn {
 		s.log.Warn("clients write more entries than kv_write_rate allows; their writes are delayed", "key", writes[0].Key)
 	}
@@ -258,6 +292,7 @@ func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 	case wait == 0:
 		return nil
 	}
+
 	metrics.IncrCounter([]string{"gossip", "kv", "delayed"}, 1)
 	select {
 	case <-time.After(wait):
@@ -267,7 +302,13 @@ func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 	}
 }
 
-// ToAPI converts an entry for RPC.
+// Values for the parameter data of ToAPI.
+const (
+	withValue    = true
+	withoutValue = false
+)
+
+// ToAPI converts an entry for RPC. It includes the value only if data is true.
 func ToAPI(e *kv.Entry, data bool) api.Entry {
 	out := api.Entry{
 		Key:      e.Key,
@@ -289,24 +330,34 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 	return out
 }
 
-// List reads entries. Until the store is ready, it returns only single entries that exist. An
-// isolated agent also returns lists, unless they are empty.
+// List reads one entry, or those below a prefix. It returns an error instead of a result that may
+// be incomplete, unless req.Stale is set. So until the store is ready, it returns only single
+// entries that exist. An isolated agent also returns lists, unless they are empty or for an export.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	if err := s.admission.readable(req.Key); err != nil && (!req.Stale || !req.Export && errors.Is(err, api.ErrStoreConflict)) {
-		return api.KVListResponse{}, err
+	// Entries that may be of another cluster need req.Stale. In a conflict, they can only be
+	// exported.
+	if err := s.admission.readable(req.Key); err != nil {
+		refusedInConflict := errors.Is(err, api.ErrStoreConflict) && !req.Export
+		if !req.Stale || refusedInConflict {
+			return api.KVListResponse{}, err
+		}
 	}
 	req.Stable = req.Stable || req.Export
-	unready, outdated := s.Synced(), s.reachable() // before reading, because entries arrive in the meantime
+
+	// Check before reading, because entries arrive in the meantime.
+	unsyncedErr := s.Synced()
+	unsyncedOrIsolatedErr := s.checkReachable()
 	resp := s.list(req)
 	missing := len(resp.Entries) == 0
+
 	var err error
 	switch {
-	case req.Stale:
-	case outdated != nil && (missing || req.Export):
-		err = outdated
-	case unready != nil && req.Prefix:
-		err = unready
-	case (req.Prefix || missing) && !kv.Reserved(req.Key):
+	case req.Stale: // the client accepts what this agent has
+	case unsyncedOrIsolatedErr != nil && (missing || req.Export): // the cluster may have more
+		err = unsyncedOrIsolatedErr
+	case unsyncedErr != nil && req.Prefix: // a part of the list may not have arrived
+		err = unsyncedErr
+	case (req.Prefix || missing) && !kv.Reserved(req.Key): // entries of users may not have fit
 		err = s.replicator.Lack()
 	}
 	if err != nil {
@@ -315,6 +366,8 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	return resp, nil
 }
 
+// list reads one entry, or the next part of the entries below a prefix, without any check. A part
+// has about listPart bytes, and at least one entry.
 func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	entries := s.reader(req.Stable)
 	resp := api.KVListResponse{Entries: []api.Entry{}}
@@ -328,15 +381,23 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 		}
 		return resp
 	}
+
 	if req.After == "" { // before reading, so that a client that waits for a newer index misses nothing
 		resp.Index = s.listIndex(req)
 	}
+	const entryOverhead = 100 // bytes that an entry counts besides its key and value
 	size := 0
 	entries.Each(req.Key, req.After, func(e *kv.Entry) bool {
-		if e.Deleted || kv.Hidden(req.Key, e.Key) && (!req.Export || kv.Reserved(e.Key)) {
+		if e.Deleted {
 			return true
 		}
-		size += len(e.Key) + 100
+		// An export includes the hidden keys that users write, such as external services.
+		exported := req.Export && !kv.Reserved(e.Key)
+		if kv.Hidden(req.Key, e.Key) && !exported {
+			return true
+		}
+
+		size += len(e.Key) + entryOverhead
 		if !req.NoData {
 			size += len(e.Value)
 		}
@@ -357,35 +418,42 @@ func (s *Store) listIndex(req api.KVListRequest) uint64 {
 	return s.IndexOf(req.Key, req.Prefix).Value()
 }
 
-// Await waits for changes.
+// Await waits for changes below a prefix after req.Position, and returns them with the new
+// position. After req.Wait it returns none. If the changes since that position are not known, it
+// sets Resync: the client must then list the entries.
 func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
 	if err := s.admission.readable(req.Prefix); err != nil {
 		return api.KVWatchResponse{}, err
 	}
+
+	// A position is valid only in the run of the agent that has returned it.
 	resp := api.KVWatchResponse{Agent: s.run, Position: s.kv.Changes()}
 	if req.Agent != s.run || req.Position > resp.Position {
 		resp.Resync = true
 		return resp, nil
 	}
+
 	if req.Wait <= 0 || req.Wait > api.MaxKVWait {
 		req.Wait = api.MaxKVWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, req.Wait)
 	defer cancel()
+	// The wait also ends when the store stops.
 	defer context.AfterFunc(s.life, cancel)()
+
 	w := s.Watch(req.Prefix)
 	w.MaxBytes = maxKVResponse
 	w.Continue(req.Position)
 	for len(resp.Changes) == 0 {
-		changes, all, over := w.Next(ctx)
+		changes, fellBehind, waitErr := w.Next(ctx)
 		resp.Position = w.Position()
-		resp.Resync = all
-		if all || over != nil {
+		resp.Resync = fellBehind
+		if fellBehind || waitErr != nil {
 			break
 		}
 		for _, e := range changes {
 			if !kv.Hidden(req.Prefix, e.Key) {
-				resp.Changes = append(resp.Changes, ToAPI(e, true))
+				resp.Changes = append(resp.Changes, ToAPI(e, withValue))
 			}
 		}
 	}
@@ -398,9 +466,10 @@ func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHist
 	if err := s.admission.readable(req.Key); err != nil {
 		return resp, err
 	}
-	if err := s.current(); err != nil && s.kv.Get(req.Key) == nil {
+	if err := s.checkNoneMissing(); err != nil && s.kv.Get(req.Key) == nil {
 		return resp, err
 	}
+
 	var saved []*kv.Entry
 	if s.file != nil {
 		var err error
@@ -409,7 +478,7 @@ func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHist
 		}
 	}
 	for _, e := range s.kv.History(req.Key, saved...) {
-		resp.Entries = append(resp.Entries, ToAPI(e, true))
+		resp.Entries = append(resp.Entries, ToAPI(e, withValue))
 	}
 	return resp, nil
 }

@@ -35,7 +35,7 @@ func (s *Store) Protected(key string) bool { return s.kv.Protected(key) }
 
 // ProtectedKeys lists the keys with the mark.
 func (s *Store) ProtectedKeys(req api.KVProtectedRequest) ([]string, error) {
-	if err := s.current(); err != nil && !req.Stale {
+	if err := s.checkNoneMissing(); err != nil && !req.Stale {
 		return nil, err
 	}
 	return s.kv.ProtectedKeys(req.Prefix), nil

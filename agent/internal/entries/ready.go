@@ -27,22 +27,24 @@ func (s *Store) Synced() error {
 // Unfounded reports whether the agent is invited, and has never had a complete store.
 func (s *Store) Unfounded() bool { return s.cfg.View.Load().Confidence.Reason(view.WaitFounding) != "" }
 
-// reachable is Synced, and also returns an error while the agent is isolated.
-func (s *Store) reachable() error {
+// checkReachable is Synced, and also returns an error while the agent is isolated.
+func (s *Store) checkReachable() error {
 	if why := s.cfg.View.Load().Confidence.Distrust(); why != "" {
 		return errors.New(why)
 	}
 	return nil
 }
 
-// current returns an error unless a key that this agent lacks does not exist in the cluster.
-func (s *Store) current() error { return cmp.Or(s.reachable(), s.replicator.Lack()) }
+// checkNoneMissing returns an error if a key that this agent lacks may exist in the cluster: the
+// agent is not synced, is isolated, or lacks entries that did not fit.
+func (s *Store) checkNoneMissing() error { return cmp.Or(s.checkReachable(), s.replicator.Lack()) }
 
 // Usable returns an error while the entries of operators may be outdated copies, or of another cluster.
 func (s *Store) Usable() error { return cmp.Or(s.admission.Usable(), s.Synced()) }
 
 // Complete is Usable, and also returns an error if the cluster may have entries that this agent lacks.
-func (s *Store) Complete() error { return cmp.Or(s.admission.Usable(), s.current()) }
+func (s *Store) Complete() error { return cmp.Or(s.admission.Usable(), s.checkNoneMissing()) }
 
-// whole is current without regard to isolation.
-func (s *Store) whole() error { return cmp.Or(s.Ready(), s.replicator.Lack()) }
+// checkAllLoaded returns an error if the store is not ready, or lacks entries that did not fit. An
+// isolated agent gets no error.
+func (s *Store) checkAllLoaded() error { return cmp.Or(s.Ready(), s.replicator.Lack()) }

@@ -17,6 +17,7 @@ type inbox struct {
 	wake    chan struct{} // capacity 1
 }
 
+// received is a decoded message: an entry with its value, or the announcement of one.
 type received struct {
 	*kv.Entry
 	from string // the member that has the value; "" for a public entry that is complete
@@ -49,15 +50,24 @@ func (b *inbox) take() (waiting []received) {
 // Receive takes a message that another agent sent with Spread. It neither blocks nor retains raw.
 func (rep *Replicator) Receive(raw []byte) {
 	r, err := rep.decode(raw)
-	switch {
-	case err != nil:
-		count("damaged", 1)
-	case r.from == "" && inRounds(r.Entry) && rep.collector.receive(r.Entry):
-	case !rep.inbox.put(r):
-		count("dropped", 1)
+	if err != nil {
+		countMetric("damaged", 1)
+		return
+	}
+
+	if r.mayWaitForRound() {
+		if kept := rep.collector.receive(r.Entry); kept {
+			return
+		}
+	}
+	if queued := rep.inbox.put(r); !queued {
+		countMetric("dropped", 1)
 		rep.cfg.Repairs.Wake()
 	}
 }
+
+// mayWaitForRound reports whether the entry needs no fetch, and is of a kind that rounds collect.
+func (r received) mayWaitForRound() bool { return r.from == "" && inRounds(r.Entry) }
 
 // CollectDirect takes a message that its writer has sent to all members, if the entry can wait for a
 // round. Otherwise it reports false, and the message is for Receive.
@@ -66,28 +76,33 @@ func (rep *Replicator) CollectDirect(raw []byte) bool {
 		return false
 	}
 	r, err := rep.decode(raw)
-	return err == nil && r.from == "" && inRounds(r.Entry) && rep.collector.receiveDirect(r.Entry)
+	if err != nil || !r.mayWaitForRound() {
+		return false
+	}
+	return rep.collector.receiveDirect(r.Entry)
 }
 
+// decode reads a message, and decides whether its value must be fetched, and from which member.
 func (rep *Replicator) decode(raw []byte) (r received, err error) {
 	if r.Entry, r.from, err = kv.DecodeMessage(raw); err != nil {
 		return r, err
 	}
 	whole, tag, err := kv.Unbind(raw, r.Entry, r.from)
 	switch {
-	case whole != nil:
-		r.Entry, r.tag = whole, tag
+	case whole != nil: // the message has the value and the tag of its store
+		r.Entry = whole
+		r.tag = tag
 	case r.Partial() && inRounds(r.Entry):
-		r.from = "" // the store probably has the rest
+		r.from = "" // the message has the end of the value, and the store probably has the rest
 	case r.from == "" && !kv.Public(r.Key):
-		r.from = r.Writer // an earlier release names neither its store nor itself
+		r.from = r.Writer // an earlier version names neither its store nor itself
 	}
 	return r, err
 }
 
 // merge merges pushed entries that are public, and returns the new ones.
 func (rep *Replicator) merge(entries ...*kv.Entry) []*kv.Entry {
-	return rep.merged("a member", rep.kv.Merge(rep.cfg.Now(), entries...))
+	return rep.afterMerge("a member", rep.kv.Merge(rep.cfg.Now(), entries...))
 }
 
 // mergeBound merges the first entry, which has a tag, if it is of this store. Batched entries that follow it
@@ -101,7 +116,10 @@ func (rep *Replicator) mergeBound(list []received) int {
 		}
 		entries = append(entries, next.Entry)
 	}
-	if !rep.mergeUnder(func(id kv.ID) bool { return id.Tag() == r.tag }, r.from, entries...) && rep.kv.Blank() {
+
+	hasTag := func(id kv.ID) bool { return id.Tag() == r.tag }
+	matches := rep.mergeUnder(hasTag, r.from, entries...)
+	if !matches && rep.kv.Blank() { // a comparison lets a blank store take the member's ID
 		rep.cfg.Repairs.Differs(r.from)
 	}
 	return len(entries)
@@ -109,11 +127,18 @@ func (rep *Replicator) mergeBound(list []received) int {
 
 // mergeUnder merges and forwards entries if the store has an ID that match accepts.
 func (rep *Replicator) mergeUnder(match func(kv.ID) bool, from string, entries ...*kv.Entry) (matches bool) {
-	return rep.admission.under(match, func() {
+	return rep.admission.withID(match, func() {
 		if rep.admission.Phase() != kv.InConflict {
-			rep.Spread(rep.merged(from, rep.kv.Merge(rep.cfg.Now(), entries...))...)
+			rep.mergeAndSpread(from, entries)
 		}
 	})
+}
+
+// mergeAndSpread merges the entries of a member, and forwards those that are new.
+func (rep *Replicator) mergeAndSpread(from string, entries []*kv.Entry) {
+	result := rep.kv.Merge(rep.cfg.Now(), entries...)
+	gained := rep.afterMerge(from, result)
+	rep.Spread(gained...)
 }
 
 // mergeReceived merges and forwards received entries until the store stops.
@@ -124,21 +149,33 @@ func (rep *Replicator) mergeReceived() {
 		case <-rep.life.Done():
 			return
 		}
-		for list := rep.inbox.take(); len(list) > 0; {
+
+		list := rep.inbox.take()
+		for len(list) > 0 {
 			r := list[0]
 			taken := 1
-			switch e := r.Entry; {
-			case r.tag != 0:
+			switch {
+			case r.tag != 0: // an entry of an operator, with its value
 				taken = rep.mergeBound(list)
-			case r.from != "":
-				rep.fetch(e, r.from)
-			case !kv.Public(e.Key): // an ID that an earlier release forwards
+			case r.from != "": // an announcement without the value
+				rep.fetch(r.Entry, r.from)
+			case !kv.Public(r.Key): // an ID that an earlier version forwards; it is left to a comparison
 				rep.cfg.Repairs.Wake()
-			case inRounds(e) && rep.collector.receive(e): // rounds have begun since
 			default:
-				rep.Spread(rep.merge(e)...)
+				rep.mergeOrCollect(r.Entry)
 			}
 			list = list[taken:]
 		}
 	}
+}
+
+// mergeOrCollect merges and forwards a public entry from the inbox. If rounds have begun since the
+// entry arrived, it may wait for the next one instead.
+func (rep *Replicator) mergeOrCollect(e *kv.Entry) {
+	if inRounds(e) {
+		if kept := rep.collector.receive(e); kept {
+			return
+		}
+	}
+	rep.Spread(rep.merge(e)...)
 }

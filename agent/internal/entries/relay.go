@@ -28,7 +28,7 @@ type relay struct {
 	settled time.Time // when those that had to wait have reached all members
 }
 
-// add reports whether the caller must start Replicator.forward.
+// add queues entries. It reports whether the caller must start Replicator.forward.
 func (r *relay) add(entries []*kv.Entry) (start bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,11 +63,13 @@ func (r *relay) isBusy() bool {
 
 func batched(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.Batched }
 
-// relayBatched forwards the entries that share packets, and returns the others.
+// relayBatched queues the entries of other members that share packets (kv.Batched) for forwarding.
+// It returns the other entries. In a small cluster it queues none.
 func (rep *Replicator) relayBatched(entries []*kv.Entry) (others []*kv.Entry) {
 	if rep.cfg.Network.DirectPeers() > 0 { // their writers send them to all
 		return entries
 	}
+
 	var together []*kv.Entry
 	for _, e := range entries {
 		if e.Writer != rep.cfg.Self && batched(e) {
@@ -76,7 +78,14 @@ func (rep *Replicator) relayBatched(entries []*kv.Entry) (others []*kv.Entry) {
 			others = append(others, e)
 		}
 	}
-	if len(together) > 0 && !rep.collector.share(together) && rep.relay.add(together) {
+	if len(together) == 0 {
+		return others
+	}
+
+	if keptForRound := rep.collector.share(together); keptForRound {
+		return others
+	}
+	if start := rep.relay.add(together); start {
 		rep.life.Go(rep.forward)
 	}
 	return others
@@ -86,9 +95,15 @@ func (rep *Replicator) relayBatched(entries []*kv.Entry) (others []*kv.Entry) {
 func (rep *Replicator) forward() {
 	defer rep.cfg.Repairs.Wake()
 	var pause time.Duration
-	for entries := rep.relay.take(pause); len(entries) > 0; entries = rep.relay.take(pause) {
-		rep.pushTogether(entries, false)
-		pause = rep.stretched(min(time.Duration(max(len(rep.cfg.View.Roster().Members), 1))*relayPause, roundPause))
+	for {
+		entries := rep.relay.take(pause)
+		if len(entries) == 0 {
+			return
+		}
+		rep.pushTogether(entries, writtenByOthers)
+
+		members := max(len(rep.cfg.View.Roster().Members), 1)
+		pause = rep.stretched(min(time.Duration(members)*relayPause, roundPause))
 		due := time.Now().Add(pause/2 + rand.N(pause)) // with equal pauses, each hop would take a whole one
 		if life.Sleep(rep.life, time.Until(due)) != nil {
 			return

@@ -33,10 +33,12 @@ type Replicator struct {
 	complete atomic.Bool
 	lack     atomic.Pointer[error]
 	behind   atomic.Bool // see Behind
-	patient  atomic.Bool // the last comparison ended at a slow answer without progress, so the next one continues past it
+	// acceptSlow means that the last comparison ended at a slow answer without progress, so the
+	// next one continues past such answers.
+	acceptSlow atomic.Bool
 
 	mu       sync.Mutex
-	fetching map[string]kv.Version
+	fetching map[string]kv.Version // the versions whose values are being fetched, by key
 }
 
 // SetProgress sets whether the store has been compared with a complete one, and why it lacks entries
@@ -64,15 +66,15 @@ const maxPushes = 256
 func (rep *Replicator) Spread(entries ...*kv.Entry) {
 	entries = rep.collect(rep.relayBatched(entries))
 	for _, e := range entries[:min(len(entries), maxPushes)] {
-		rep.cfg.Network.PushEntry(rep.pushed(e), e.Writer == rep.cfg.Self)
+		rep.cfg.Network.PushEntry(rep.pushMessages(e), e.Writer == rep.cfg.Self)
 	}
 	if len(entries) > 0 {
 		rep.cfg.Repairs.Wake()
 	}
 }
 
-// pushed returns the messages for an entry that is sent by itself.
-func (rep *Replicator) pushed(e *kv.Entry) [][]byte {
+// pushMessages returns the messages for an entry that is sent by itself.
+func (rep *Replicator) pushMessages(e *kv.Entry) [][]byte {
 	if !kv.Public(e.Key) {
 		if pair := e.BoundPair(rep.admission.ID(), rep.cfg.Network.EntryRoom()); pair != nil {
 			return pair
@@ -101,11 +103,13 @@ func (rep *Replicator) Messages(list []*kv.Entry) (msgs [][]byte) {
 	return msgs
 }
 
-// merged logs and counts the result of a merge, fetches incomplete entries, and returns the new ones.
-func (rep *Replicator) merged(from string, m kv.Merged) []*kv.Entry {
+// afterMerge logs and counts the result of a merge, fetches incomplete entries, and returns the new
+// ones.
+func (rep *Replicator) afterMerge(from string, m kv.Merged) []*kv.Entry {
 	for _, e := range m.Incomplete {
 		rep.fetch(e, e.Writer)
 	}
+
 	if len(m.Lost) > 0 {
 		e := m.Lost[0]
 		rep.log.Warn("two agents changed an entry at the same time; the newer value wins, see 'gossip kv history'",
@@ -117,17 +121,19 @@ func (rep *Replicator) merged(from string, m kv.Merged) []*kv.Entry {
 	}
 	if len(m.Future) > 0 {
 		e := m.Future[0]
-		rep.log.Error("rejected an entry from the future; set the clock of this host or of the writer; if the writer's was wrong, also delete kv.db below its data_dir",
+		rep.log.Error("rejected an entry from the future; set the clock of this host or of the writer; "+
+			"if the writer's was wrong, also delete kv.db below its data_dir",
 			"key", e.Key, "writer", e.Writer, "time", e.Version.Time(), "other entries", len(m.Future)-1)
 	}
-	count("merged", len(m.New))
-	count("conflicts", len(m.Lost))
-	count("no_space", m.Rejected)
-	count("future", len(m.Future))
+
+	countMetric("merged", len(m.New))
+	countMetric("conflicts", len(m.Lost))
+	countMetric("no_space", m.Rejected)
+	countMetric("future", len(m.Future))
 	return m.New
 }
 
-func count(what string, n int) {
+func countMetric(what string, n int) {
 	if n > 0 {
 		metrics.IncrCounter([]string{"gossip", "kv", what}, float32(n))
 	}
@@ -141,15 +147,17 @@ func (rep *Replicator) fetch(e *kv.Entry, from string) {
 	if rep.kv.Has(e) {
 		return
 	}
+
 	rep.mu.Lock()
 	defer rep.mu.Unlock()
 	switch {
-	case rep.fetching[e.Key] >= e.Version:
+	case rep.fetching[e.Key] >= e.Version: // this version or a newer one is on its way
 		return
-	case len(rep.fetching) >= maxFetches:
+	case len(rep.fetching) >= maxFetches: // a comparison brings the value
 		rep.cfg.Repairs.Wake()
 		return
 	}
+
 	rep.fetching[e.Key] = e.Version
 	rep.life.Go(func() {
 		err := rep.fetchValue(e, from)
@@ -158,6 +166,7 @@ func (rep *Replicator) fetch(e *kv.Entry, from string) {
 			delete(rep.fetching, e.Key)
 		}
 		rep.mu.Unlock()
+
 		if errors.Is(err, ErrOtherStore) {
 			rep.cfg.Repairs.Differs(from)
 		} else if err != nil {
@@ -167,15 +176,18 @@ func (rep *Replicator) fetch(e *kv.Entry, from string) {
 	})
 }
 
+// fetchValue asks a member for an announced entry, and merges and forwards it. For an entry that is
+// not public, both stores must have the same ID.
 func (rep *Replicator) fetchValue(e *kv.Entry, from string) error {
 	if kv.Public(e.Key) {
 		return rep.kv.Fetch([]*kv.Entry{e}, rep.connect(rep.life, from).askPublic(), func(full []*kv.Entry) bool {
-			rep.Spread(rep.merged(from, rep.kv.Merge(rep.cfg.Now(), full...))...)
+			rep.mergeAndSpread(from, full)
 			return true
 		})
 	}
+
 	id := rep.admission.ID().Name
 	return rep.kv.Fetch([]*kv.Entry{e}, rep.connect(rep.life, from).askIn(id), func(full []*kv.Entry) bool {
-		return rep.mergeUnder(named(id), from, full...)
+		return rep.mergeUnder(idNamed(id), from, full...)
 	})
 }

@@ -12,6 +12,7 @@ func (s *Store) Restore(ctx context.Context, req api.KVRestoreRequest) (resp api
 	if err := s.admission.awaitUsable(ctx); err != nil {
 		return resp, err
 	}
+
 	saved := make([]kv.Entry, len(req.Entries))
 	for i, e := range req.Entries {
 		saved[i] = kv.Entry{
@@ -24,6 +25,7 @@ func (s *Store) Restore(ctx context.Context, req api.KVRestoreRequest) (resp api
 			Previous: kv.Version(e.Previous),
 		}
 	}
+
 	added, err := s.admission.change(func() (added []*kv.Entry, err error) {
 		added, resp.Newer, err = s.kv.Restore(s.cfg.Now(), req.Complete, saved)
 		return added, err

@@ -43,7 +43,8 @@ const (
 	maxHandlerOutput  = 250
 )
 
-// Status returns what this agent has of a key, or with an empty key of all entries.
+// Status returns this agent's version of a key, and the results of its handlers. With an empty key,
+// it returns the problems of the whole store instead.
 func (s *Store) Status(key string) Status {
 	stats := s.kv.Stats()
 	status := Status{Entries: stats.Entries, Digest: stats.Digest}
@@ -58,22 +59,29 @@ func (s *Store) Status(key string) Status {
 		}
 		return status
 	}
+
 	e := s.kv.Get(key)
 	stamp := e.Stamp()
 	status.Version = stamp.Version
 	status.Sum = stamp.Sum
 	status.Deleted = e != nil && e.Deleted
+
 	for _, r := range s.handlers.Status(key) {
 		switch {
-		case r.Blocked != "":
+		case r.Blocked != "": // show what the handler waits for
 			r.Output = r.Blocked
-		case !r.Stamp.Matches(stamp):
+		case !r.Stamp.Matches(stamp): // the result is for another version
 			r.State = kvhandler.Waiting
 			r.Output = ""
-		case r.Again:
+		case r.Again: // a retry counts as failed until it succeeds
 			r.State = kvhandler.Failed
 		}
-		status.Handlers = append(status.Handlers, HandlerStatus{shorten(r.Command, maxHandlerCommand), r.State, shorten(r.Output, maxHandlerOutput), r.Took})
+		status.Handlers = append(status.Handlers, HandlerStatus{
+			Command: shorten(r.Command, maxHandlerCommand),
+			State:   r.State,
+			Output:  shorten(r.Output, maxHandlerOutput),
+			Took:    r.Took,
+		})
 	}
 	return status
 }
@@ -102,6 +110,7 @@ func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	if err != nil || len(body) <= room {
 		return body, err
 	}
+
 	for i := range status.Handlers {
 		status.Handlers[i].Output = ""
 	}
@@ -149,7 +158,7 @@ func (s *Store) Stored(key string) *api.Entry {
 	if e == nil {
 		return nil
 	}
-	return new(ToAPI(e, false))
+	return new(ToAPI(e, withoutValue))
 }
 
 // Frozen reports whether the writes of users are stopped.

@@ -16,7 +16,11 @@ type Load struct {
 // Load returns the present load.
 func (rep *Replicator) Load() Load {
 	rounds := rep.collector.isBusy() || rep.relay.isBusy()
-	return Load{rounds, rounds && rep.collector.onlyMembers(), rep.strain.Slowdown(time.Now())}
+	return Load{
+		Rounds:      rounds,
+		OnlyMembers: rounds && rep.collector.onlyMembers(),
+		Slowdown:    rep.strain.Slowdown(time.Now()),
+	}
 }
 
 // noteLateness measures the strain by a round that was due at a time.
