@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// That a peer lacks an entry does not prove that the entry was deleted. Only if tombstones have been
-// forgotten which this agent never saw, it infers deletions from what the peer lacks.
+// That a peer lacks an entry does not prove that the entry was deleted. But if this agent was away
+// for long, the peer may have forgotten tombstones that this agent never saw. Only then does the
+// agent infer deletions from what the peer lacks.
 
 // Presence describes which deletions an agent knows.
 type Presence struct {
@@ -40,7 +41,7 @@ func (s *Store) SetPresence(p Presence) {
 	s.presence = p
 }
 
-// AdoptPresence is SetPresence for a store of a release that forgot all tombstones after their
+// AdoptPresence is SetPresence for a store of a version that forgot all tombstones after their
 // minimum age.
 func (s *Store) AdoptPresence(since, synced time.Time) {
 	s.SetPresence(Presence{Since: since, Synced: synced, Current: synced, Forgot: s.oldest(synced, 0)})
@@ -49,98 +50,115 @@ func (s *Store) AdoptPresence(since, synced time.Time) {
 // peerPresence is what another agent reports at the start of a comparison.
 type peerPresence struct {
 	Presence
-	at      time.Time
-	earlier bool // its release forgets all tombstones after kv_tombstone_ttl
+	at      time.Time // when the report arrived
+	earlier bool      // the agent runs an earlier version, which forgets all tombstones after kv_tombstone_ttl
 }
 
-// appendPresence appends the fields that earlier releases neither send nor read. Current is sent as
+// appendPresence appends the fields that earlier versions neither send nor read. Current is sent as
 // an age, because the clocks may differ.
 func (s *Store) appendPresence(b []byte, now time.Time) []byte {
 	var age uint64 // in seconds, plus 1; 0 if unknown
 	if current := s.presence.Current; !current.IsZero() {
 		age = uint64(math.Ceil(max(0, now.Sub(current).Seconds()))) + 1
 	}
-	return binary.AppendUvarint(binary.AppendUvarint(b, age), uint64(s.presence.Forgot))
+	b = binary.AppendUvarint(b, age)
+	return binary.AppendUvarint(b, uint64(s.presence.Forgot))
 }
 
 // peerPresence reads the end of a question or answer about digests.
 func (d *decoder) peerPresence(now time.Time, expired Version) peerPresence {
-	w := peerPresence{Presence: Presence{Expired: expired}, at: now, earlier: len(d.rest) == 0}
-	if w.earlier {
-		w.Current = now
-		w.Forgot = expired
+	peer := peerPresence{Presence: Presence{Expired: expired}, at: now, earlier: len(d.rest) == 0}
+	if peer.earlier {
+		peer.Current = now
+		peer.Forgot = expired
 	} else {
 		if age := min(d.number(), math.MaxInt32); age > 0 {
-			w.Current = now.Add(-time.Duration(age-1) * time.Second)
+			peer.Current = now.Add(-time.Duration(age-1) * time.Second)
 		}
-		w.Forgot = Version(d.number())
+		peer.Forgot = Version(d.number())
 	}
-	if max(w.Expired, w.Forgot) > maxVersion {
+	if max(peer.Expired, peer.Forgot) > maxVersion {
 		d.fail()
 	}
-	return w
+	return peer
 }
 
-// missed returns which entries of this store count as deleted if the peer lacks them, or nil if
-// none do. The caller holds mu.
-func (s *Store) missed(now time.Time, w peerPresence) func(*Entry) bool {
+// missedDeletions returns a test for the entries of this store that count as deleted if the peer
+// lacks them. It returns nil if this agent cannot have missed a deletion. The caller holds mu.
+func (s *Store) missedDeletions(now time.Time, peer peerPresence) func(*Entry) bool {
 	current := s.presence.Current
-	if now.Sub(current) <= s.cfg.TombstoneTTL || w.Since.After(current) || !max(w.Expired, w.Forgot).Time().After(current) {
+	awayForLong := now.Sub(current) > s.cfg.TombstoneTTL
+	peerBeganLater := peer.Since.After(current) // so it may never have had the entries
+	peerForgotSince := max(peer.Expired, peer.Forgot).Time().After(current)
+	if !awayForLong || peerBeganLater || !peerForgotSince {
 		return nil
 	}
+
 	return func(e *Entry) bool {
-		forgot := w.Forgot
-		if Reserved(e.Key) {
-			forgot = w.Expired
+		if e.Deleted || KindOf(e.Key).kept {
+			return false // a tombstone, or a kind of key that is never deleted
 		}
+
+		forgot := peer.Forgot
+		if Reserved(e.Key) {
+			forgot = peer.Expired
+		}
+		tombstoneMayBeGone := forgot.Time().After(current)
+
+		// The peer must have known an entry that was written while both agents were up to date.
 		written := e.Version.Time()
-		return !e.Deleted && !KindOf(e.Key).kept && forgot.Time().After(current) &&
-			!written.After(current) && !written.After(w.Current)
+		peerKnewEntry := !written.After(current) && !written.After(peer.Current)
+		return tombstoneMayBeGone && peerKnewEntry
 	}
 }
 
 // peerPresenceTime is how long entries are withheld after a peer has reported forgotten tombstones.
 const peerPresenceTime = time.Minute
 
-// hear notes the report of another agent. The caller holds mu.
-func (s *Store) hear(now time.Time, w peerPresence) {
-	if w.earlier {
+// notePeerPresence notes the report of another agent. The caller holds mu.
+func (s *Store) notePeerPresence(now time.Time, peer peerPresence) {
+	if peer.earlier {
 		s.metEarlier = now
 	}
-	if s.missed(now, w) != nil {
-		s.peerPresence = w
+	if s.missedDeletions(now, peer) != nil {
+		s.peerPresence = peer
 	}
 }
 
-// withheld returns which entries are not given to an agent, because they may have been deleted.
+// withheld returns a test for the entries that are not given to an agent, because they may have
+// been deleted. It returns nil if there are none. itsSince is the Presence.Since of that agent.
 func (s *Store) withheld(now, itsSince time.Time) func(*Entry) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	w := s.peerPresence
-	w.Since = itsSince
-	if now.Sub(w.at) > peerPresenceTime {
+	peer := s.peerPresence
+	peer.Since = itsSince
+	if now.Sub(peer.at) > peerPresenceTime {
 		return nil
 	}
-	return s.missed(now, w)
+	return s.missedDeletions(now, peer)
 }
 
-// drop removes entries that were deleted while this agent was away, after saving those of users.
+// drop removes entries that were deleted while this agent was away. Entries with reserved keys get
+// a tombstone. Those of users are saved with Config.Preserve, removed without a tombstone, and
+// returned.
 func (s *Store) drop(now time.Time, missed []*Entry) (dropped []*Entry, err error) {
 	var tombs []*Entry
 	for _, e := range missed {
 		switch {
-		case s.Get(e.Key) != e:
+		case s.Get(e.Key) != e: // the key has changed in the meantime, so it stays
 		case Reserved(e.Key):
 			tombs = append(tombs, e.burial())
 		default:
 			dropped = append(dropped, e)
 		}
 	}
+
 	if len(dropped) > 0 && s.cfg.Preserve != nil {
 		if err := s.cfg.Preserve(dropped); err != nil {
 			return nil, err
 		}
 	}
+
 	s.Merge(now, tombs...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,23 +172,26 @@ func (s *Store) drop(now time.Time, missed []*Entry) (dropped []*Entry, err erro
 	return dropped, nil
 }
 
-// synced notes that this store has all entries of the peer. The caller holds mu.
-func (s *Store) synced(now time.Time, w peerPresence) {
+// markSynced notes that this store has all entries of the peer. The caller holds mu.
+func (s *Store) markSynced(now time.Time, peer peerPresence) {
 	p := &s.presence
 	// If all agents were away, none is current. They catch up slowly, so that an agent that was not
 	// away can still be recognised.
-	if gap := now.Sub(p.Synced); !p.Current.IsZero() && gap > 0 && gap <= s.cfg.TombstoneTTL {
+	gap := now.Sub(p.Synced)
+	syncedRecently := gap > 0 && gap <= s.cfg.TombstoneTTL
+	if syncedRecently && !p.Current.IsZero() {
 		p.Current = p.Current.Add(2 * gap)
 	}
-	if w.Current.After(p.Current) {
-		p.Current = w.Current
+	if peer.Current.After(p.Current) {
+		p.Current = peer.Current
 	}
 	if p.Current.IsZero() || p.Current.After(now) {
 		p.Current = now
 	}
+
 	p.Synced = now
-	if w.Since.Before(p.Since) {
-		p.Since = w.Since
+	if peer.Since.Before(p.Since) {
+		p.Since = peer.Since
 	}
 }
 

@@ -2,12 +2,15 @@ package kv
 
 import "encoding/binary"
 
-// A message names no sender, so one with an entry of an operator must name its store. It is an
-// announcement, with a tag of the store and the value in place of the writer, who is named as the agent to
-// ask. So earlier releases fetch the value, as all agents do with a larger one, and the IDs are compared then.
-// All agents forward the same bytes, by which copies are recognised.
+// A message names no sender, so the message for an entry of an operator must name its store: it is
+// bound to that store. It has the form of an announcement, which is a message without the value.
+// Its field for the writer holds the tag of the store and the value. The writer is named as the
+// agent to ask.
+//
+// So earlier versions fetch the value, as all agents do with a larger one, and the IDs are compared
+// then. All agents forward the same bytes, by which copies are recognised.
 
-// maxBound is what earlier releases accept in place of the writer, less the tag.
+// maxBound is what earlier versions accept in place of the writer, less the tag.
 const maxBound = maxWriter - 8
 
 // Tag is the short form of an ID in messages.
@@ -29,7 +32,8 @@ func (e *Entry) AppendBound(b []byte, id ID, from string, limit int) []byte {
 }
 
 // BoundPair returns two messages for a value that is too long for AppendBound, or nil unless they fit into
-// limit bytes. The first has the value. Earlier releases drop it, and fetch what the second announces.
+// limit bytes. The first has the value. Earlier versions drop it, and fetch what the second
+// announces.
 func (e *Entry) BoundPair(id ID, limit int) [][]byte {
 	if len(e.Value) <= maxBound || len(e.Value) > limit {
 		return nil
@@ -43,16 +47,22 @@ func (e *Entry) BoundPair(id ID, limit int) [][]byte {
 }
 
 func (e *Entry) appendBound(b []byte, id ID) []byte {
+	tag := binary.BigEndian.AppendUint64(nil, uint64(id.Tag()))
 	announced := *e
-	announced.Writer = string(append(binary.BigEndian.AppendUint64(nil, uint64(id.Tag())), e.Value...))
-	return appendBytes(binary.BigEndian.AppendUint64(announced.appendHead(b, flagAnnounced|flagBound), e.sum), e.Writer)
+	announced.Writer = string(append(tag, e.Value...))
+
+	b = announced.appendHead(b, flagAnnounced|flagBound)
+	b = binary.BigEndian.AppendUint64(b, e.sum)
+	return appendBytes(b, e.Writer)
 }
 
 // Unbind completes an entry that DecodeMessage has read from msg, if that has its tag and value.
+// For any other message, e is nil.
 func Unbind(msg []byte, announced *Entry, from string) (e *Entry, tag Tag, err error) {
 	if msg[0]&(flagAnnounced|flagBound|flagTail) != flagAnnounced|flagBound {
 		return nil, 0, nil
 	}
+
 	d := decoder{rest: []byte(announced.Writer)}
 	whole := *announced
 	tag = Tag(d.uint64())

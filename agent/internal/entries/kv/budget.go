@@ -38,7 +38,10 @@ type usage struct {
 func newUsages() (all [budgets]usage) {
 	for b := range all {
 		all[b].tombs = btree.NewG(32, func(a, b *Entry) bool {
-			return a.Version < b.Version || a.Version == b.Version && a.Key < b.Key
+			if a.Version != b.Version {
+				return a.Version < b.Version
+			}
+			return a.Key < b.Key
 		})
 	}
 	return all
@@ -73,19 +76,23 @@ func (e *FullError) Error() string {
 	if e.Until.IsZero() {
 		return text + "delete entries, or raise kv_limit on all agents"
 	}
-	return text + fmt.Sprintf("%d bytes record deleted keys for kv_tombstone_ttl; wait until %s, or raise kv_limit on all agents",
+	return text + fmt.Sprintf("%d bytes record deleted keys for kv_tombstone_ttl; "+
+		"wait until %s, or raise kv_limit on all agents",
 		e.Deleted, e.Until.Format(time.RFC3339))
 }
 
 // free returns the bytes that are left for writes of users.
 func (s *Store) free() int { return max(0, s.cfg.Limit-s.used[ofUsers].size) }
 
-// room is free with the tombstones that may be forgotten or are spared. It stops counting at need.
+// room returns the bytes that are left for writes of users, including those of the tombstones that
+// may be forgotten or do not count against the limit. It stops counting at need.
 func (s *Store) room(now time.Time, need int) int {
 	_, freed := s.forgettable(now, need+s.used[ofUsers].size-s.cfg.Limit)
-	return max(0, s.cfg.Limit-s.used[ofUsers].size+freed+s.spared(now, freed))
+	return max(0, s.cfg.Limit-s.used[ofUsers].size+freed+s.exemptBytes(now, freed))
 }
 
+// fullError describes a write of need bytes that does not fit, and finds out when enough tombstones
+// may be forgotten for it.
 func (s *Store) fullError(now time.Time, need int) *FullError {
 	_, old := s.forgettable(now, s.used[ofUsers].size)
 	err := &FullError{Need: need, Free: s.room(now, need), Deleted: s.used[ofUsers].tombsSize - old}
@@ -108,22 +115,27 @@ func growth(old, e *Entry) int {
 	return e.size() - old.size()
 }
 
-// fits reports whether e may replace old. Changes of reserved entries have space that new ones cannot
-// take, so that the status of a service spreads in a full store. The caller holds mu.
+// fits reports whether the budget of e has room to replace old, which may be nil. Changes of
+// reserved entries have space that new ones cannot take, so that the status of a service spreads in
+// a full store. The caller holds mu.
 func (s *Store) fits(old, e *Entry) bool {
 	need := growth(old, e)
 	switch b := KindOf(e.Key).budget; {
 	case need <= 0:
 		return true
-	case b == ofUsers: // the writer may have spared tombstones, also if this agent has never been ahead
+	case b == ofUsers:
+		// Accept up to twice the limit. Tombstones up to aheadLimit do not count, because the
+		// writer may not have counted them, even if the versions have never been ahead of this
+		// agent's clock.
 		tombs := s.used[ofUsers].tombsSize
 		if e.Deleted {
 			tombs += need
 		}
-		return s.used[ofUsers].size+need-min(tombs, aheadLimit)-s.cfg.Limit <= s.cfg.Limit
+		counted := s.used[ofUsers].size + need - min(tombs, aheadLimit)
+		return counted-s.cfg.Limit <= s.cfg.Limit
 	case b == ofCopies:
 		return s.used[ofCopies].size+need <= copiesLimit
-	case old == nil || old.Deleted:
+	case old == nil || old.Deleted: // a new reserved key
 		return s.used[ofAgents].size+need <= 2*ReservedLimit
 	}
 	return s.used[ofAgents].size+need <= 4*ReservedLimit

@@ -6,7 +6,7 @@ import (
 )
 
 // ClusterKey returns the key of an ID; see package origin. As entries, IDs are saved and merged like
-// all others, also by earlier releases.
+// all others, also by earlier versions.
 func ClusterKey(id string) string { return clusterPrefix + id }
 
 // ID identifies a store.
@@ -16,7 +16,8 @@ type ID struct {
 	Birth string
 }
 
-// entry is the same on all agents, so it needs no message. Those of release 478d30e4 replace it.
+// entry returns the entry of an ID. It is the same on all agents, so it needs no message. An entry
+// that version 0.3.0 has written for the ID replaces it.
 func (id ID) entry() *Entry {
 	e := &Entry{Key: ClusterKey(id.Name), Version: 1, Created: 1}
 	if id.Birth != "" {
@@ -34,10 +35,14 @@ type operators struct {
 	tentative ID
 }
 
+// add counts an entry n times: 1 or -1.
 func (o *operators) add(e *Entry, n int) {
 	if IsID(e.Key) {
 		o.ids += n
-	} else if o.entries += n; n > 0 {
+		return
+	}
+	o.entries += n
+	if n > 0 {
 		o.newest = max(o.newest, e.Version)
 	}
 }
@@ -151,16 +156,18 @@ func (s *Store) Replace(other *Store, id ID) {
 	presence := other.Presence()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	s.removeIf("", func(e *Entry) bool { return !Public(e.Key) })
 	s.operators = operators{tentative: id}
 	for _, e := range entries {
 		s.replace(e)
 	}
 	s.keepID()
+
 	presence.Expired = max(presence.Expired, s.presence.Expired) // public entries stay
 	s.presence = presence
 	s.peerPresence = peerPresence{}
-	s.old = superseded{}
+	s.history = superseded{}
 	s.unsaved.reset()
 	s.changes.skip()
 }
@@ -189,7 +196,11 @@ func (s *Store) Gains(other *Store) (gains []*Entry) {
 func (s *Store) SharesVersion(other *Store) bool {
 	for _, e := range other.Private() {
 		own := s.Get(e.Key)
-		if own != nil && !IsID(e.Key) && (own.Created == e.Created || own.Version == e.Previous || own.Previous == e.Version) {
+		if own == nil || IsID(e.Key) {
+			continue
+		}
+		oneReplacedOther := own.Version == e.Previous || own.Previous == e.Version
+		if own.Created == e.Created || oneReplacedOther {
 			return true
 		}
 	}

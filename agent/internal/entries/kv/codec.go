@@ -8,12 +8,13 @@ import (
 	"unique"
 )
 
-// The format of an entry, in files and in messages: flags (1 byte), key, version, version less previous version, version
-// less version of the creation, writer, the client's flags, and the value. Numbers are varints, and texts have their
-// length in front.
+// The format of an entry, in files and in messages: flags (1 byte), key, version, version less
+// previous version, version less version of the creation, writer, the client's flags, and the
+// value. Numbers are varints, and texts have their length in front.
 const (
 	flagDeleted = 1
-	// flagAnnounced: instead of the value, the hash of the entry follows (8 bytes). The value is fetched separately.
+	// flagAnnounced: instead of the value, the hash of the entry follows (8 bytes). The value is
+	// fetched separately.
 	flagAnnounced = 2
 	// flagTail: an announcement has the end of the value; see tail.go.
 	flagTail = 4
@@ -112,34 +113,42 @@ func (d *decoder) uint64() uint64 {
 // maxWriter is the maximum length of a node name.
 const maxWriter = 512
 
-// entry reads an entry, or an announcement, which has no value.
+// entry reads an entry, or an announcement, which has a hash instead of the value. If the input is
+// invalid, it returns nil and sets d.bad.
 func (d *decoder) entry() (e *Entry, announced bool) {
 	head := d.take(1)
 	if d.bad {
 		return nil, false
 	}
-	e = &Entry{Deleted: head[0]&flagDeleted != 0, Key: string(d.bytes(MaxKey))}
+	flags := head[0]
+	announced = flags&flagAnnounced != 0
+
+	e = &Entry{Deleted: flags&flagDeleted != 0, Key: string(d.bytes(MaxKey))}
 	e.Version = Version(d.number())
 	e.Previous = e.Version - Version(d.number())
 	e.Created = e.Version - Version(d.number())
+
+	// Two forms of announcements carry other data in the field for the writer.
 	switch {
-	case head[0]&(flagAnnounced|flagTail) == flagAnnounced|flagTail:
+	case announced && flags&flagTail != 0: // the end of the value
 		if !e.readTail(d.bytes(maxWriter)) {
 			d.fail()
 		}
-	case head[0]&(flagAnnounced|flagBound) == flagAnnounced|flagBound:
+	case announced && flags&flagBound != 0: // the tag and the value, which Unbind takes out
 		e.Writer = string(d.bytes(MaxValue))
 	default:
 		e.Writer = sharedName(d.bytes(maxWriter), e.Key)
 	}
+
 	e.Flags = d.number()
-	announced = head[0]&flagAnnounced != 0
 	if announced {
 		e.sum = d.uint64()
 	} else if value := d.bytes(MaxValue); len(value) > 0 {
 		e.Value = append([]byte(nil), value...)
 	}
-	if e.Version == 0 || e.Version > maxVersion || e.Previous > e.Version || e.Created > e.Version || CheckKey(e.Key) != nil {
+
+	validVersions := e.Version != 0 && e.Version <= maxVersion && e.Previous <= e.Version && e.Created <= e.Version
+	if !validVersions || CheckKey(e.Key) != nil {
 		d.fail()
 	}
 	if d.bad {
@@ -160,8 +169,9 @@ func sharedName(name []byte, key string) string {
 	return unique.Make(string(name)).Value()
 }
 
-// AppendMessage appends the message that tells another member of the entry. If the entry does not fit into limit bytes, the
-// message only announces it, and names the agent from which it can be fetched.
+// AppendMessage appends the message that tells another member of the entry. If the entry does not
+// fit into limit bytes, the message only announces it, and names the agent from which it can be
+// fetched.
 func (e *Entry) AppendMessage(b []byte, from string, limit int) []byte {
 	start := len(b)
 	if e.omitted > 0 {
@@ -178,7 +188,8 @@ func (e *Entry) AppendMessage(b []byte, from string, limit int) []byte {
 	return appendBytes(e.appendAnnouncement(b[:start]), from)
 }
 
-// DecodeMessage decodes a message of AppendMessage. If the entry was only announced, from names the agent to ask.
+// DecodeMessage decodes a message of AppendMessage. If the entry was only announced, from names the
+// agent to ask.
 func DecodeMessage(b []byte) (e *Entry, from string, err error) {
 	d := decoder{rest: b}
 	e, announced := d.entry()
@@ -188,7 +199,8 @@ func DecodeMessage(b []byte) (e *Entry, from string, err error) {
 			e.Writer = from
 		}
 	}
-	if d.bad || len(d.rest) > 0 || announced && from == "" {
+	lacksSource := announced && from == ""
+	if d.bad || len(d.rest) > 0 || lacksSource {
 		return nil, "", fmt.Errorf("%w: %d bytes", ErrDamaged, len(b))
 	}
 	return e, from, nil

@@ -9,8 +9,9 @@ import (
 	"time"
 )
 
-// Two stores are compared as in the anti-entropy of Demers et al., "Epidemic Algorithms for Replicated Database
-// Maintenance" (1987). The asking agent sends questions to another one, and takes over what it lacks:
+// Two stores are compared as in the anti-entropy of Demers et al., "Epidemic Algorithms for
+// Replicated Database Maintenance" (1987). The asking agent sends questions to another one, and
+// takes over what it lacks:
 //
 //  1. The digests of both stores. If they are equal, so are the stores.
 //  2. The digests of all buckets, which show the buckets that differ.
@@ -64,9 +65,9 @@ func (s *Store) Digest() Digest {
 const (
 	askDigest  = 1 // digest, and which deletions the agent knows
 	askBuckets = 2 // digests of all buckets
-	askEntries = 3 // since, then buckets with the hashes of their entries
+	askEntries = 3 // Presence.Since, then buckets with the hashes of their entries
 	askValues  = 4 // hashes and keys of entries
-	askChanges = 5 // askEntries without new keys of users, for a full store; earlier releases refuse it
+	askChanges = 5 // askEntries without new keys of users, for a full store; earlier versions refuse it
 )
 
 const (
@@ -74,16 +75,16 @@ const (
 	questionSize = 64 << 10
 	// answerSize is about how many bytes of entries one answer has.
 	answerSize = 512 << 10
-	// inlineSize is the largest value in an answer to askEntries. Larger ones are announced, since the asking agent may have
-	// a newer one.
+	// inlineSize is the largest value in an answer to askEntries. Larger ones are announced, since
+	// the asking agent may have a newer one.
 	inlineSize = 8 << 10
 	// MaxAnswer is the size of the largest answer.
 	MaxAnswer = answerSize + MaxValue + 64<<10
 )
 
-// Answer answers a question of another agent. The answer ends soon after limit bytes: the rest is asked for again, or the whole
-// question if the answer is too long for a packet. behind reports that the other agent has entries that this store lacks, or has
-// forgotten more tombstones.
+// Answer answers a question of another agent. The answer ends soon after limit bytes: the rest is
+// asked for again, or the whole question if the answer is too long for a packet. behind reports
+// that the other agent has entries that this store lacks, or has forgotten more tombstones.
 func (s *Store) Answer(now time.Time, scope Scope, question []byte, limit int) (answer []byte, behind bool, err error) {
 	d := decoder{rest: question}
 	op := d.take(1)
@@ -91,47 +92,69 @@ func (s *Store) Answer(now time.Time, scope Scope, question []byte, limit int) (
 	if d.bad {
 		return nil, false, ErrDamaged
 	}
+
 	switch op[0] {
 	case askDigest:
 		return s.answerDigest(now, scope, &d)
 	case askBuckets:
-		answer, err = s.differing(scope, &d)
+		answer, err = s.answerBuckets(scope, &d)
 		return answer, false, err
 	case askEntries, askChanges:
-		return s.lacking(now, scope, op[0], &d, limit)
+		return s.answerEntries(now, scope, op[0], &d, limit)
 	case askValues:
-		answer, err = s.values(scope, &d, limit)
+		answer, err = s.answerValues(scope, &d, limit)
 		return answer, false, err
 	}
 	return nil, false, ErrDamaged
 }
 
+// answerDigest answers askDigest. The answer says whether the stores are equal, which deletions
+// this agent knows (its Presence), and whether it may lack entries. behind reports that the other
+// agent has forgotten newer tombstones than this one.
 func (s *Store) answerDigest(now time.Time, scope Scope, d *decoder) (answer []byte, behind bool, err error) {
 	digest := Digest(d.uint64())
-	w := d.peerPresence(now, Version(d.uint64()))
+	expired := Version(d.uint64())
+	peer := d.peerPresence(now, expired)
 	if d.bad {
 		return nil, false, ErrDamaged
 	}
+
 	var equal, partial byte
 	if s.cfg.Partial != nil && s.cfg.Partial() {
 		partial = 1
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if digest == s.digest(scope) {
 		equal = 1
 	}
-	if scope == PublicEntries {
-		return append(binary.BigEndian.AppendUint64(appendTime([]byte{equal}, now), 0), partial, 0, 0), false, nil
+
+	if scope == PublicEntries { // the answer has the same form, but says nothing of deletions
+		answer = appendTime([]byte{equal}, now)           // Presence.Since
+		answer = binary.BigEndian.AppendUint64(answer, 0) // Presence.Expired
+		answer = append(answer, partial)
+		return appendEmptyPresence(answer), false, nil
 	}
-	s.hear(now, w)
-	answer = binary.BigEndian.AppendUint64(appendTime([]byte{equal}, s.presence.Since), uint64(s.presence.Expired))
-	answer = s.appendPresence(append(answer, partial), now) // earlier releases neither send nor read these
-	return answer, w.Expired > s.presence.Expired || equal == 0 && w.Forgot > s.presence.Forgot, nil
+
+	s.notePeerPresence(now, peer)
+	answer = appendTime([]byte{equal}, s.presence.Since)
+	answer = binary.BigEndian.AppendUint64(answer, uint64(s.presence.Expired))
+	// Earlier versions neither send nor read the remaining fields.
+	answer = append(answer, partial)
+	answer = s.appendPresence(answer, now)
+
+	expiredMore := peer.Expired > s.presence.Expired
+	forgotMoreOfUsers := equal == 0 && peer.Forgot > s.presence.Forgot
+	return answer, expiredMore || forgotMoreOfUsers, nil
 }
 
-// values returns entries by hash and key, up to about limit bytes. One that has changed is empty.
-func (s *Store) values(scope Scope, d *decoder, limit int) (answer []byte, err error) {
+// appendEmptyPresence appends zeros for the two fields of Store.appendPresence.
+func appendEmptyPresence(b []byte) []byte { return append(b, 0, 0) }
+
+// answerValues returns entries by hash and key, up to about limit bytes. One that has changed is
+// empty.
+func (s *Store) answerValues(scope Scope, d *decoder, limit int) (answer []byte, err error) {
 	for len(d.rest) > 0 && len(answer) <= limit {
 		sum := d.uint64()
 		key := string(d.bytes(MaxKey))
@@ -156,8 +179,8 @@ func (d *decoder) time() time.Time { return time.UnixMilli(int64(min(d.uint64(),
 // short is the part of a bucket's digest that is sent.
 func short(bucket uint64) uint32 { return uint32(bucket >> 32) }
 
-// differing returns a bit for each bucket that differs.
-func (s *Store) differing(scope Scope, d *decoder) ([]byte, error) {
+// answerBuckets returns a bit for each bucket that differs.
+func (s *Store) answerBuckets(scope Scope, d *decoder) ([]byte, error) {
 	if len(d.rest) != 4*Buckets {
 		return nil, ErrDamaged
 	}
@@ -172,9 +195,14 @@ func (s *Store) differing(scope Scope, d *decoder) ([]byte, error) {
 	return out, nil
 }
 
-// lacking returns the entries that the other agent lacks, the number of buckets for which that is complete, and the hashes
-// that this store does not have.
-func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit int) (answer []byte, behind bool, err error) {
+// answerEntries answers askEntries or askChanges. The answer has three parts: the number of buckets
+// that it covers, the hashes in the question that this store does not have, and the entries that
+// the other agent lacks. It ends with the bucket that exceeds limit bytes. behind reports that
+// there are unknown hashes.
+func (s *Store) answerEntries(
+	now time.Time, scope Scope, op byte, d *decoder, limit int,
+) (answer []byte, behind bool, err error) {
+	// Read the hashes of the other agent's entries, by bucket.
 	since := d.time()
 	theirs := make(map[uint8]map[uint64]bool)
 	var order []uint8
@@ -191,6 +219,8 @@ func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit i
 		theirs[bucket] = set
 		order = append(order, bucket)
 	}
+
+	// Strike out the hashes that both stores have. Those that remain are unknown to this store.
 	withheld := s.withheld(now, since)
 	var entries, one []byte
 	done := 0
@@ -204,9 +234,13 @@ func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit i
 				delete(theirs[bucket], e.sum)
 				continue
 			}
-			if withheld != nil && withheld(e) || op == askChanges && !Reserved(e.Key) && e.Previous == 0 {
-				continue
+			if withheld != nil && withheld(e) {
+				continue // it may have been deleted while this agent was away
 			}
+			if op == askChanges && !Reserved(e.Key) && e.Previous == 0 {
+				continue // a new key of a user, and the other store is full
+			}
+
 			if len(e.Value) > inlineSize {
 				one = e.appendAnnouncement(one[:0])
 			} else {
@@ -219,6 +253,7 @@ func (s *Store) lacking(now time.Time, scope Scope, op byte, d *decoder, limit i
 		}
 		done++
 	}
+
 	answer = binary.AppendUvarint(nil, uint64(done))
 	answer = appendBytes(answer, unknown)
 	return append(answer, entries...), len(unknown) > 0, nil
@@ -257,42 +292,60 @@ type Compared struct {
 // Gained reports whether the comparison changed the store.
 func (c Compared) Gained() bool { return len(c.New)+len(c.Dropped)+c.Expired > 0 }
 
-// Compare takes over all that another agent has and this store lacks. After an error, a part of it may have been taken over.
-func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err error) {
+// digestQuestion returns the first question of a comparison. That for public entries says nothing
+// of deletions.
+func (s *Store) digestQuestion(now time.Time, scope Scope) []byte {
 	s.mu.RLock()
+	defer s.mu.RUnlock()
 	question := binary.BigEndian.AppendUint64([]byte{askDigest}, uint64(s.digest(scope)))
 	if scope == PublicEntries {
-		question = append(binary.BigEndian.AppendUint64(question, 0), 0, 0)
-	} else {
-		question = s.appendPresence(binary.BigEndian.AppendUint64(question, uint64(s.presence.Expired)), now)
+		question = binary.BigEndian.AppendUint64(question, 0) // Presence.Expired
+		return appendEmptyPresence(question)
 	}
-	s.mu.RUnlock()
-	answer, err := ask(question)
+	question = binary.BigEndian.AppendUint64(question, uint64(s.presence.Expired))
+	return s.appendPresence(question, now)
+}
+
+// Compare copies all entries in the scope that another agent has and this store lacks. For
+// AllEntries, it also forgets the tombstones that the other agent has forgotten. After an error, a
+// part of the entries may have been copied.
+func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err error) {
+	answer, err := ask(s.digestQuestion(now, scope))
 	if err != nil {
 		return c, err
 	}
 	d := decoder{rest: answer}
 	c, since, expired := d.digestAnswer()
-	w := d.peerPresence(now, expired)
-	w.Since = since
+	peer := d.peerPresence(now, expired)
+	peer.Since = since
 	if d.bad {
 		return c, ErrDamaged
 	}
-	c.OwnFuture = s.Stats().Newest > latest(now)
+	c.OwnFuture = s.Stats().Newest > maxAcceptedVersion(now)
+
 	if scope == PublicEntries {
-		w = peerPresence{earlier: w.earlier}
+		// Ignore what another store reports about its deletions.
+		peer = peerPresence{earlier: peer.earlier}
 	}
 	if !c.Equal {
-		err = s.fetch(now, scope, w, ask, &c)
+		err = s.fetchDifferences(now, scope, peer, ask, &c)
 	}
 	if err != nil || scope == PublicEntries {
 		return c, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c.Expired = s.forgetLike(now, w)
-	if c.Rejected == 0 && (!c.Partial || s.missed(now, w) == nil) {
-		s.synced(now, w)
+	c.Expired = s.forgetLike(now, peer)
+
+	// Record that this store is up to date, unless it has rejected entries, or may have missed
+	// deletions that an incomplete peer cannot show.
+	if c.Rejected > 0 {
+		return c, nil
+	}
+	deletionsUnknown := c.Partial && s.missedDeletions(now, peer) != nil
+	if !deletionsUnknown {
+		s.markSynced(now, peer)
 	}
 	return c, nil
 }
@@ -302,7 +355,10 @@ func (d *decoder) digestAnswer() (c Compared, since time.Time, expired Version) 
 	equal := d.take(1)
 	since = d.time()
 	expired = Version(d.uint64())
-	c.Equal, c.Partial = !d.bad && equal[0] == 1, len(d.rest) > 0 && d.take(1)[0]&1 != 0
+	c.Equal = !d.bad && equal[0] == 1
+	if len(d.rest) > 0 { // the answer of an earlier version ends here
+		c.Partial = d.take(1)[0]&1 != 0
+	}
 	return c, since, expired
 }
 
@@ -314,53 +370,70 @@ func DiffersFromComplete(answer []byte) bool {
 	return !d.bad && !c.Equal && !c.Partial
 }
 
-// fetch takes over the entries that differ, and drops those that were deleted without a trace.
-func (s *Store) fetch(now time.Time, scope Scope, w peerPresence, ask Ask, c *Compared) error {
+// fetchDifferences runs steps 2 and 3 of a comparison, and adds the results to c. It copies the
+// entries that differ. It also drops those that were deleted while this agent was away, and whose
+// tombstones the peer has forgotten.
+func (s *Store) fetchDifferences(now time.Time, scope Scope, peer peerPresence, ask Ask, c *Compared) error {
 	s.mu.Lock()
-	s.hear(now, w)
-	missed := s.missed(now, w)
+	s.notePeerPresence(now, peer)
+	missed := s.missedDeletions(now, peer) // nil unless this agent may have missed deletions
 	s.mu.Unlock()
+
 	buckets, err := s.askBuckets(scope, ask)
 	if err != nil {
 		return err
 	}
+
 	var lacking []*Entry
 	for len(buckets) > 0 {
 		op := byte(askEntries)
-		if c.Rejected > 0 && !w.earlier {
+		if c.Rejected > 0 && !peer.earlier { // this store is full
 			op = askChanges
 		}
-		question := appendTime([]byte{op}, s.Presence().Since)
-		var mine []*Entry
-		asked := 0
-		for ; asked < len(buckets) && len(question) < questionSize; asked++ {
-			entries := s.inBucket(scope, buckets[asked])
-			question = binary.AppendUvarint(append(question, buckets[asked]), uint64(len(entries)))
-			for _, e := range entries {
-				question = binary.BigEndian.AppendUint64(question, e.sum)
-			}
-			mine = append(mine, entries...)
-		}
+		question, asked, mine := s.entriesQuestion(op, scope, buckets)
 		answer, err := ask(question)
 		if err != nil {
 			return err
 		}
-		done, unknown, err := s.take(now, scope, answer, ask, c)
+
+		done, unknown, err := s.mergeAnswer(now, scope, answer, ask, c)
 		if err != nil {
 			return err
 		}
 		if done == 0 || done > asked {
 			return ErrDamaged
 		}
+
+		// That the peer lacks an entry counts only if the peer is complete and nothing was
+		// rejected.
 		if missed != nil && !c.Partial && c.Rejected == 0 {
-			lacking = append(lacking, slices.DeleteFunc(mine, func(e *Entry) bool {
-				return !unknown[e.sum] || !missed(e)
-			})...)
+			for _, e := range mine {
+				if unknown[e.sum] && missed(e) {
+					lacking = append(lacking, e)
+				}
+			}
 		}
 		buckets = buckets[done:]
 	}
+
 	c.Dropped, err = s.drop(now, lacking)
 	return err
+}
+
+// entriesQuestion returns a question with the hashes of as many buckets as questionSize allows.
+// asked is the number of these buckets, and mine has their entries.
+func (s *Store) entriesQuestion(op byte, scope Scope, buckets []uint8) (question []byte, asked int, mine []*Entry) {
+	question = appendTime([]byte{op}, s.Presence().Since)
+	for ; asked < len(buckets) && len(question) < questionSize; asked++ {
+		entries := s.inBucket(scope, buckets[asked])
+		question = append(question, buckets[asked])
+		question = binary.AppendUvarint(question, uint64(len(entries)))
+		for _, e := range entries {
+			question = binary.BigEndian.AppendUint64(question, e.sum)
+		}
+		mine = append(mine, entries...)
+	}
+	return question, asked, mine
 }
 
 // askBuckets returns the buckets that differ.
@@ -371,6 +444,7 @@ func (s *Store) askBuckets(scope Scope, ask Ask) (differ []uint8, err error) {
 		question = binary.BigEndian.AppendUint32(question, short(sum))
 	}
 	s.mu.RUnlock()
+
 	answer, err := ask(question)
 	if err != nil {
 		return nil, err
@@ -378,6 +452,9 @@ func (s *Store) askBuckets(scope Scope, ask Ask) (differ []uint8, err error) {
 	if len(answer) != Buckets/8 {
 		return nil, ErrDamaged
 	}
+
+	// The answer has one bit for each bucket. Each pass of the inner loop clears the lowest set
+	// bit.
 	for i, b := range answer {
 		for ; b != 0; b &= b - 1 {
 			differ = append(differ, uint8(i*8+bits.TrailingZeros8(b))) //nolint:gosec // below 256
@@ -386,9 +463,12 @@ func (s *Store) askBuckets(scope Scope, ask Ask) (differ []uint8, err error) {
 	return differ, nil
 }
 
-// take merges an answer to askEntries. It returns for how many buckets the answer is complete, and the hashes that the other
-// agent does not know.
-func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Compared) (done int, unknown map[uint64]bool, err error) {
+// mergeAnswer merges an answer to askEntries, fetches the large values that it only announces, and
+// adds the results to c. It returns how many buckets the answer covers, and the hashes that the
+// other agent does not know.
+func (s *Store) mergeAnswer(
+	now time.Time, scope Scope, answer []byte, ask Ask, c *Compared,
+) (done int, unknown map[uint64]bool, err error) {
 	d := decoder{rest: answer}
 	done = int(min(d.number(), Buckets+1)) //nolint:gosec // small
 	sums := d.bytes(uint64(len(answer)))
@@ -396,7 +476,12 @@ func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Comp
 	for ; len(sums) >= 8; sums = sums[8:] {
 		unknown[binary.BigEndian.Uint64(sums)] = true
 	}
-	var entries, changed, added []*Entry
+
+	var (
+		entries []*Entry // need no fetch
+		changed []*Entry // announced, and may fit even into a full store
+		added   []*Entry // announced, and take new space of users
+	)
 	for len(d.rest) > 0 {
 		one := decoder{rest: d.bytes(uint64(len(answer)))}
 		e, withoutValue := one.entry()
@@ -404,10 +489,10 @@ func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Comp
 			return 0, nil, ErrDamaged
 		}
 		switch {
-		case e.partial, len(e.Writer) > maxWriter: // only messages have these forms
+		case e.partial, len(e.Writer) > maxWriter: // only pushed messages have these forms
 			return 0, nil, ErrDamaged
-		case !scope.has(e.Key): // earlier releases answer with all entries
-		case !withoutValue || e.Version > latest(now):
+		case !scope.has(e.Key): // ignored: earlier versions answer with all entries
+		case !withoutValue || e.Version > maxAcceptedVersion(now):
 			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
 		case Reserved(e.Key) || s.holdsLarge(e.Key):
 			changed = append(changed, e)
@@ -415,6 +500,7 @@ func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Comp
 			added = append(added, e)
 		}
 	}
+
 	c.add(s.Merge(now, entries...))
 	err = s.Fetch(changed, ask, func(entries []*Entry) bool {
 		c.add(s.Merge(now, entries...))
@@ -423,6 +509,8 @@ func (s *Store) take(now time.Time, scope Scope, answer []byte, ask Ask, c *Comp
 	if err != nil || c.Rejected > 0 {
 		return done, unknown, err
 	}
+
+	// Fetch the values that take new space only until the store is full.
 	return done, unknown, s.Fetch(added, ask, func(entries []*Entry) bool {
 		c.add(s.Merge(now, entries...))
 		return c.Rejected == 0
@@ -448,9 +536,9 @@ func (s *Store) Has(e *Entry) bool {
 	return old != nil && (old.sum == e.sum || !e.newer(old))
 }
 
-// Fetch gets the values of announced entries from another agent, and passes them to merge a few at a time, until merge returns
-// false. It leaves out entries that the store has, or of which it has a newer version, and those that the other agent no longer
-// has.
+// Fetch gets the values of announced entries from another agent, and passes them to merge a few at
+// a time, until merge returns false. It leaves out entries that the store has, or of which it has a
+// newer version, and those that the other agent no longer has.
 func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) error {
 	announced = slices.DeleteFunc(announced, s.Has)
 	for len(announced) > 0 {
@@ -464,6 +552,8 @@ func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) er
 		if err != nil {
 			return err
 		}
+
+		// The answer has one item for each of the first entries of the question, in the same order.
 		d := decoder{rest: answer}
 		var entries []*Entry
 		done := 0
@@ -487,6 +577,7 @@ func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) er
 		if done == 0 {
 			return ErrDamaged
 		}
+
 		if !merge(entries) {
 			return nil
 		}

@@ -21,8 +21,8 @@ type Entry struct {
 	Key     string
 	Value   []byte // nil for a tombstone
 	Version Version
-	// Previous is the version that the writer replaced; 0 if the key did not exist. It shows whether the writer knew
-	// another version.
+	// Previous is the version that the writer replaced; 0 if the key did not exist. It shows
+	// whether the writer knew another version.
 	Previous Version
 	// Created is the version with which the key was created after its last deletion.
 	Created Version
@@ -41,7 +41,7 @@ type Entry struct {
 // opinion of another agent. Each write skips at least one version.
 func (e *Entry) Buried() bool { return e.Deleted && e.Version == e.Previous+1 && Reserved(e.Key) }
 
-// seal completes an entry. It must not change afterwards.
+// seal computes the bucket and the hashes of an entry. The entry must not change afterwards.
 func (e *Entry) seal() *Entry {
 	h := hash64(offset64, e.Key)
 	e.bucket = uint8(mix(h) >> 56)
@@ -67,8 +67,8 @@ func (e *Entry) sealed() *Entry {
 	return whole.seal()
 }
 
-// newer reports whether e replaces other. Every agent decides alike, in whatever order it hears of the two: the newer
-// version wins, then the greater name of the writer.
+// newer reports whether e replaces other. Every agent decides alike, in whatever order it hears of
+// the two: the newer version wins, then the greater name of the writer.
 func (e *Entry) newer(other *Entry) bool {
 	switch {
 	case other == nil:
@@ -86,7 +86,8 @@ func (e *Entry) newer(other *Entry) bool {
 // all agents. Otherwise handlers, watches and conditional writes would take it for the loser.
 func (e *Entry) reissue() *Entry {
 	again := *e
-	again.Version, again.Previous = e.Version+1, e.Version
+	again.Version = e.Version + 1
+	again.Previous = e.Version
 	return again.seal()
 }
 
@@ -113,7 +114,8 @@ func hash64(h uint64, s string) uint64 {
 	return h
 }
 
-// mix spreads each bit over all others (the finalizer of SplitMix64, Steele et al. 2014), so that sums of hashes differ.
+// mix spreads each bit over all others (the finalizer of SplitMix64, Steele et al. 2014), so that
+// sums of hashes differ.
 func mix(h uint64) uint64 {
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb
@@ -146,25 +148,26 @@ func checkUserKey(key string) error {
 	return CheckKey(key)
 }
 
-// A Version orders the writes of all agents: 41 bits for milliseconds since 2025 and 12 bits for writes in the same
-// millisecond (hybrid logical clocks, Kulkarni et al. 2014). It fits into the 53 bits of a number in JavaScript. 0 is
-// no version.
+// A Version orders the writes of all agents: 41 bits for milliseconds since 2025 and 12 bits for
+// writes in the same millisecond (hybrid logical clocks, Kulkarni et al. 2014). It fits into the 53
+// bits of a number in JavaScript. 0 is no version.
 type Version uint64
 
 const (
 	counterBits = 12
 	maxVersion  = Version(1)<<53 - 1
-	// lastClock is the newest version that a host clock may produce, in the year 2090. Clocks beyond it are wrong. The
-	// versions above it are left for agents that have heard of such a time.
+	// lastClock is the newest version that a host clock may produce, in the year 2090. Clocks
+	// beyond it are wrong. The versions above it are left for agents that have heard of such a
+	// time.
 	lastClock = maxVersion - Version(1461*24*time.Hour/time.Millisecond)<<counterBits
 )
 
-// maxAhead is how far an entry of another agent may be ahead of this host's clock. So a member with a wrong clock can neither use up
-// the versions, nor have deletions remembered for decades.
+// maxAhead is how far an entry of another agent may be ahead of this host's clock. So a member with
+// a wrong clock can neither use up the versions, nor have deletions remembered for decades.
 const maxAhead = 365 * 24 * time.Hour
 
-// latest returns the newest version that is accepted from other agents.
-func latest(now time.Time) Version {
+// maxAcceptedVersion returns the newest version that is accepted from other agents.
+func maxAcceptedVersion(now time.Time) Version {
 	if v := versionAt(now.Add(maxAhead)); v > 0 && versionAt(now) > 0 {
 		return v
 	}
@@ -187,10 +190,10 @@ func (v Version) Time() time.Time {
 	return epoch.Add(time.Duration(v>>counterBits) * time.Millisecond) //nolint:gosec // 41 bits
 }
 
-// next returns the version of a write now. It is newer than last, and leaves one version for a burial
-// or reissue. Unless last is the writer's own, the counter depends on the writer, so that two
-// writers rarely choose the same version, even if last is ahead of their clocks.
-func next(last Version, own bool, now time.Time, writer string) Version {
+// nextVersion returns the version of a write now. It is newer than last, and leaves one version for
+// a burial or reissue. Unless last is the writer's own, the counter depends on the writer, so that
+// two writers rarely choose the same version, even if last is ahead of their clocks.
+func nextVersion(last Version, own bool, now time.Time, writer string) Version {
 	first := Version(mix(hash64(offset64, writer)) >> (64 - counterBits))
 	if !own && last > 0 {
 		last += first

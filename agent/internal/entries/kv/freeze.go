@@ -2,8 +2,8 @@ package kv
 
 import "time"
 
-// Freeze stops the writes of users on all agents until Thaw. The store itself carries the news. Agents keep their own
-// entries up to date in the meantime.
+// Freeze stops the writes of users on all agents until Thaw. The freeze is an entry, and spreads
+// like any other. Agents keep their own entries up to date in the meantime.
 func (s *Store) Freeze(now time.Time, reason string) ([]*Entry, error) {
 	return s.WriteReserved(now, Write{Key: FreezeKey, Value: []byte(reason)})
 }

@@ -26,7 +26,7 @@ func (h *superseded) add(e *Entry) {
 
 // supersede keeps an earlier value. The caller holds mu.
 func (s *Store) supersede(e *Entry) {
-	s.old.add(e)
+	s.history.add(e)
 	s.unsaved.keep(e, s.HistoryLimit())
 }
 
@@ -39,21 +39,24 @@ func (h *superseded) has(e *Entry) bool {
 func (s *Store) History(key string, saved ...*Entry) []*Entry {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	out := slices.Clone(saved)
 	if e := s.get(key); e != nil {
 		out = append(out, e)
 	}
-	for _, e := range slices.Backward(s.old.entries) {
+	for _, e := range slices.Backward(s.history.entries) {
 		if e.Key == key {
 			out = append(out, e)
 		}
 	}
+
 	slices.SortStableFunc(out, func(a, b *Entry) int {
 		if a.newer(b) {
 			return -1
 		}
 		return 1
 	})
+	// A version can be both in memory and in the file.
 	out = slices.CompactFunc(out, func(a, b *Entry) bool { return a.sum == b.sum })
 	return out[:min(len(out), 1+KeptVersions)]
 }

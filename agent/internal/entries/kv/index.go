@@ -29,54 +29,75 @@ func (s *Store) Index(i *Index, key string, prefix bool) Version {
 	return s.Watch(key).index(i, prefix)
 }
 
+// index updates i and returns its value. If prefix is false, w.prefix is a single key. The watcher
+// must be new: it only serves to read the changes since the last update of i.
 func (w *Watcher) index(i *Index, prefix bool) Version {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	selected := func(key string) bool { return key == w.prefix || prefix && !Hidden(w.prefix, key) }
-	w.next, w.behind = i.next, i.value == 0
-	lost := w.lost()
-	changed := false
-	if !lost {
+
+	w.next = i.next
+	w.behind = i.value == 0
+	mayHaveChanged := w.missedChanges() // at the first use, or if the log does not reach back far enough
+	if !mayHaveChanged {
 		w.read(func(e *Entry) bool {
-			changed = selected(e.Key)
-			return !changed
+			mayHaveChanged = w.inIndex(e.Key, prefix)
+			return !mayHaveChanged
 		})
 	}
-	if lost || changed {
-		newest := Version(1)
-		sum := uint64(0)
-		content := uint64(0)
-		count := func(e *Entry) bool {
-			if selected(e.Key) {
-				newest = max(newest, e.Version)
-				if !e.Deleted {
-					sum += uint64(e.Version)
-					content += mix(uint64(e.content) | uint64(len(e.Value)+1)<<32)
-				}
-			}
-			return true
-		}
-		if prefix {
-			w.each(w.prefix, "", count)
-		} else if e := w.get(w.prefix); e != nil {
-			count(e)
-		}
-		if sum != i.sum {
-			i.value++
-		}
-		i.value, i.sum = max(i.value, newest), sum
-		if prefix {
-			newest = max(newest, s.presence.Expired, s.presence.Forgot)
-		}
-		if content != i.content || i.short == 0 {
-			i.short = max(i.short+1, newest.Short())
-			i.content = content
-		}
+	if mayHaveChanged {
+		w.recomputeIndex(i, prefix)
 	}
+
 	i.next = s.changes.next
 	if prefix { // a forgotten tombstone may have been below the prefix
 		i.value = max(i.value, s.presence.Expired, s.presence.Forgot)
 	}
 	return i.value
+}
+
+// inIndex reports whether a key that begins with w.prefix counts for the index.
+func (w *Watcher) inIndex(key string, prefix bool) bool {
+	if key == w.prefix {
+		return true
+	}
+	return prefix && !Hidden(w.prefix, key)
+}
+
+// recomputeIndex reads all entries of an index, and raises its two numbers if the entries have
+// changed. The caller holds the store's mu.
+func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
+	newest := Version(1)
+	var sum, content uint64
+	count := func(e *Entry) bool {
+		if w.inIndex(e.Key, prefix) {
+			newest = max(newest, e.Version)
+			if !e.Deleted {
+				sum += uint64(e.Version)
+				content += mix(uint64(e.content) | uint64(len(e.Value)+1)<<32)
+			}
+		}
+		return true
+	}
+	if prefix {
+		w.each(w.prefix, "", count)
+	} else if e := w.get(w.prefix); e != nil {
+		count(e)
+	}
+
+	// The index is the newest version, but it also rises after a change that brings no newer one.
+	if sum != i.sum {
+		i.value++
+	}
+	i.value = max(i.value, newest)
+	i.sum = sum
+
+	// The number for Content rises only if keys, values or flags have changed.
+	if prefix { // a forgotten tombstone may have been below the prefix
+		newest = max(newest, w.store.presence.Expired, w.store.presence.Forgot)
+	}
+	if content != i.content || i.short == 0 {
+		i.short = max(i.short+1, newest.Short())
+		i.content = content
+	}
 }

@@ -22,8 +22,8 @@ const (
 // Reports is the folder below RolloutPrefix in which the members of rollouts write.
 const Reports = "report"
 
-// A Kind says how the store treats the keys with a prefix. All releases must agree on Reserved and
-// Public, or their stores never become equal.
+// A Kind says how the store treats the keys with a prefix. All versions of gossip must agree on
+// Reserved and Public, or their stores never become equal.
 type Kind struct {
 	Prefix string
 	// Reserved entries are written only by agents. They have no history, are not exported, and their
@@ -70,7 +70,7 @@ var kinds = [...]Kind{
 	// No agent could write these again, so they are kept like entries of users.
 	{Prefix: ExternalPrefix, Previewed: true, budget: ofUsers},
 	{Prefix: FailoverPrefix, Previewed: true, budget: ofUsers},
-	{Prefix: reserved, Reserved: true, budget: ofAgents}, // of a later release
+	{Prefix: reserved, Reserved: true, budget: ofAgents}, // of a later version
 	{Previewed: true, budget: ofUsers},
 }
 
@@ -91,7 +91,13 @@ func Internal(key string) bool { return strings.HasPrefix(key, reserved) }
 // Hidden reports whether a key is left out of a list. Internal keys are listed only if the
 // prefix selects them.
 func Hidden(prefix, key string) bool {
-	return Internal(key) && (!Internal(prefix) || KindOf(key).Secret && !KindOf(prefix).Secret)
+	if !Internal(key) {
+		return false
+	}
+	if !Internal(prefix) {
+		return true
+	}
+	return KindOf(key).Secret && !KindOf(prefix).Secret
 }
 
 // Reserved is Kind.Reserved for a key.

@@ -16,12 +16,14 @@ func (s *Store) Override(key string, e *Entry) {
 	if e != nil {
 		s.overrides[key] = e.sealed()
 	}
-	e = s.visible(key)
+
+	// Report the change to watchers, if they see another entry than before.
+	after := s.visible(key)
 	switch {
-	case e == nil && before != nil:
+	case after == nil && before != nil:
 		s.changes.add(absent(key))
-	case e != nil && (before == nil || before.Version != e.Version):
-		s.changes.add(e)
+	case after != nil && (before == nil || before.Version != after.Version):
+		s.changes.add(after)
 	}
 }
 
@@ -61,18 +63,25 @@ func (s *Store) visible(key string) *Entry {
 	return s.get(key)
 }
 
+// eachVisible calls f as Each does, but merges the overrides into the stored entries, in the order
+// of their keys. An override hides the stored entry of its key. The caller holds mu.
 func (s *Store) eachVisible(prefix, after string, f func(*Entry) bool) {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.overrides)), func(key string) bool {
 		return !strings.HasPrefix(key, prefix) || key <= after
 	})
-	more := true
+
+	more := true // until f returns false
 	s.each(prefix, after, func(e *Entry) bool {
 		for ; more && len(keys) > 0 && keys[0] <= e.Key; keys = keys[1:] {
 			more = f(s.overrides[keys[0]])
 		}
-		more = more && (s.overrides[e.Key] != nil || f(e))
+		if more && s.overrides[e.Key] == nil {
+			more = f(e)
+		}
 		return more
 	})
+
+	// These overrides come after the last stored entry.
 	for ; more && len(keys) > 0; keys = keys[1:] {
 		more = f(s.overrides[keys[0]])
 	}

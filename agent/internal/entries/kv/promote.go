@@ -30,9 +30,11 @@ func (s *Store) Admits(now time.Time, w Write) error {
 	if s.Frozen() != nil {
 		return ErrFrozen
 	}
+
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if need := s.need(now, s.get(w.Key), &Entry{Key: w.Key, Value: w.Value}); need > s.free() && need > s.room(now, need) {
+	need := s.need(now, s.get(w.Key), &Entry{Key: w.Key, Value: w.Value})
+	if need > s.free() && need > s.room(now, need) {
 		return s.fullError(now, need)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 )
 
 // ProtectPrefix and a key are the mark of a key that only Promote and Repair may change. The mark is an
-// entry of its own, so earlier releases store and forward it, and it does not depend on the value.
+// entry of its own, so earlier versions store and forward it, and it does not depend on the value.
 
 // maxMarks keeps the marks from taking the room of services, and their list within one response.
 const maxMarks = 5000
@@ -25,7 +25,8 @@ func CheckProtectable(key string) error {
 	case Internal(key):
 		return fmt.Errorf("%w %q: keys that begin with %s cannot be rolled out or protected", ErrKey, key, reserved)
 	case len(ProtectPrefix)+len(key) > MaxKey:
-		return fmt.Errorf("%w %.32q...: it has %d bytes, and the limit for a protected key is %d", ErrKey, key, len(key), MaxKey-len(ProtectPrefix))
+		return fmt.Errorf("%w %.32q...: it has %d bytes, and the limit for a protected key is %d",
+			ErrKey, key, len(key), MaxKey-len(ProtectPrefix))
 	}
 	return CheckKey(key)
 }
@@ -93,19 +94,23 @@ func (s *Store) newMarks(keys []string) (marks []Write, err error) {
 	return marks, nil
 }
 
-// guard applies the rule for protected keys to the writes of a user. It leaves out those that would
-// change nothing, adds new marks, and without force refuses all changes.
-func (s *Store) guard(writes []Write, force bool) ([]Write, error) {
+// applyProtection applies the rules for protected keys to the writes of a user, and returns the
+// writes to make. If a key is protected or is about to be, a write that would change nothing is
+// left out. Without force, a change of a protected key fails all writes. The writes of new marks
+// are added at the end.
+func (s *Store) applyProtection(writes []Write, force bool) ([]Write, error) {
 	var refused, marking []string
 	allowed := make([]Write, 0, len(writes))
-	changed := map[string]bool{}
+	changed := map[string]bool{} // by an earlier write of this call
 	for _, w := range writes {
 		protected := s.protected(w.Key)
 		if w.Protect {
 			marking = append(marking, w.Key)
 		}
+
 		if protected || w.Protect {
 			old := s.get(w.Key)
+			// The condition of a write must hold even if the write is left out.
 			if err := w.check(old); err != nil {
 				return nil, err
 			}
@@ -113,12 +118,14 @@ func (s *Store) guard(writes []Write, force bool) ([]Write, error) {
 				continue
 			}
 		}
-		if protected && !force && !changed[w.Key] {
+
+		if protected && !force && !changed[w.Key] { // the error names each key once
 			refused = append(refused, w.Key)
 		}
 		allowed = append(allowed, w)
 		changed[w.Key] = true
 	}
+
 	if len(refused) > 0 {
 		return nil, &ProtectedError{refused}
 	}

@@ -13,11 +13,12 @@ const backupWriter = "(backup)"
 // the backup is from, its equal entries change nothing there, and newer ones replace them.
 //
 // complete is the time up to which the backup has all changes, or zero. It gives the version of an
-// entry that has none. newer has the keys that keep other content.
+// entry that has none. newer has the keys for which the store keeps a newer value or deletion.
 func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry, newer []string, err error) {
 	if complete.After(now) {
 		complete = now
 	}
+
 	entries := make([]*Entry, len(saved))
 	for i, e := range saved {
 		if e.Version == 0 {
@@ -31,13 +32,17 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 		}
 		entries[i] = e.seal()
 	}
+
 	s.noteAbsence(complete)
 	m := s.Merge(now, entries...)
 	if m.Rejected > 0 {
 		return m.New, nil, fmt.Errorf("%d entries do not fit into the store; raise kv_limit on all agents", m.Rejected)
 	}
+
 	for _, e := range entries {
-		if have := s.Get(e.Key); !have.exists() || have.Flags != e.Flags || !bytes.Equal(have.Value, e.Value) {
+		have := s.Get(e.Key)
+		restored := have.exists() && have.Flags == e.Flags && bytes.Equal(have.Value, e.Value)
+		if !restored {
 			newer = append(newer, e.Key)
 		}
 	}
@@ -52,7 +57,7 @@ func checkRestored(now time.Time, e *Entry) error {
 		return fmt.Errorf("%q: %w", e.Key, ErrValueSize)
 	case e.Version > maxVersion || e.Created > e.Version || e.Previous > e.Version || len(e.Writer) > maxWriter:
 		return fmt.Errorf("%q has an invalid version or writer", e.Key)
-	case e.Version > latest(now):
+	case e.Version > maxAcceptedVersion(now):
 		return fmt.Errorf("%q was written at %s, more than a year ahead of the clock of this host; set the clock",
 			e.Key, e.Version.Time().Format(time.RFC3339))
 	}

@@ -29,5 +29,5 @@ func (s *Store) Free(now time.Time) int {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	_, old := s.forgettable(now, s.used[ofUsers].size)
-	return s.cfg.Limit - s.used[ofUsers].size + old + s.spared(now, old)
+	return s.cfg.Limit - s.used[ofUsers].size + old + s.exemptBytes(now, old)
 }

@@ -6,13 +6,13 @@ import "hash/crc32"
 // without contact can choose the same one. The zero Stamp belongs to no entry.
 type Stamp struct {
 	Version Version
-	// Sum is a checksum of the writer and the value. It is 0 if unknown: earlier releases neither
+	// Sum is a checksum of the writer and the value. It is 0 if unknown: earlier versions neither
 	// save nor send it.
 	Sum uint32
 }
 
 // Stamp returns the stamp of an entry, which may be nil. Stamps are saved and sent to other agents,
-// so the checksum must not change between releases.
+// so the checksum must not change between versions of gossip.
 func (e *Entry) Stamp() Stamp {
 	if e == nil {
 		return Stamp{}

@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,9 +14,9 @@ import (
 type Config struct {
 	// Writer is the node name of this agent.
 	Writer string
-	// Limit is the size of the users' entries in bytes, tombstones and overhead included, above which writes of this agent are
-	// rejected. Entries of other agents are accepted up to twice the limit, so that agents that write at the same time
-	// stay equal.
+	// Limit is the size of the users' entries in bytes, tombstones and overhead included, above
+	// which writes of this agent are rejected. Entries of other agents are accepted up to twice the
+	// limit, so that agents that write at the same time stay equal.
 	Limit int
 	// TombstoneTTL is how long deletions are remembered at least.
 	TombstoneTTL time.Duration
@@ -43,13 +42,13 @@ type Store struct {
 	namesakes    namesakes
 	arrivals     arrivals
 	presence     Presence
-	peerPresence peerPresence // the latest that had forgotten tombstones which this agent missed
-	metEarlier   time.Time    // the last comparison with an earlier release
+	peerPresence peerPresence // the last report of a peer that has forgotten tombstones which this agent missed
+	metEarlier   time.Time    // the last comparison with an earlier version
 	unsaved      Unsaved
 	overrides    map[string]*Entry
-	old          superseded
+	history      superseded
 	changes      changeLog
-	lost         uint64 // values overwritten by agents that did not know them
+	conflicts    uint64 // values overwritten by agents that did not know them
 }
 
 // Reader is a Store without the methods that change it.
@@ -72,7 +71,10 @@ func New(cfg Config) *Store {
 		overrides: map[string]*Entry{},
 		tree:      btree.NewG(32, func(a, b *Entry) bool { return a.Key < b.Key }),
 		parts: btree.NewG(32, func(a, b *Entry) bool {
-			return a.bucket < b.bucket || a.bucket == b.bucket && a.Key < b.Key
+			if a.bucket != b.bucket {
+				return a.bucket < b.bucket
+			}
+			return a.Key < b.Key
 		}),
 	}
 }
@@ -82,7 +84,8 @@ var (
 	ErrFrozen = errors.New("the store is frozen; 'gossip kv thaw' allows writes again")
 	// ErrValueSize means that a value is too large.
 	ErrValueSize = fmt.Errorf("the value is too large: the limit is %d KiB", MaxValue>>10)
-	errClock     = errors.New("a member with a wrong clock has used up all versions; stop all agents, delete kv.db below their data_dir, and import an export")
+	errClock     = errors.New("a member with a wrong clock has used up all versions; " +
+		"stop all agents, delete kv.db below their data_dir, and import an export")
 )
 
 // VersionError means that a conditional write found another version.
@@ -106,7 +109,8 @@ type Write struct {
 	Value  []byte // the store keeps it
 	Flags  uint64
 	Delete bool
-	// Stable is the number of bytes at the start of the value that seldom change. Messages may leave them out.
+	// Stable is the number of bytes at the start of the value that seldom change. Messages may
+	// leave them out.
 	Stable int
 	// If, unless nil, is the version that the key must have on this agent; 0 means that it must not exist.
 	If *Version
@@ -114,13 +118,15 @@ type Write struct {
 	Protect bool
 }
 
-// Write applies writes of a user, all or none. It returns the new entries. Deleting a key that does not exist changes
-// nothing, nor does writing the value that a protected key has. Errors wrap ErrKey, ErrValueSize or
-// ErrFrozen, or are a *FullError, a *VersionError or a *ProtectedError.
+// Write applies writes of a user, all or none. It returns the new entries. Deleting a key that does
+// not exist changes nothing, nor does writing the value that a protected key has. Errors wrap
+// ErrKey, ErrValueSize or ErrFrozen, or are a *FullError, a *VersionError or a *ProtectedError.
 func (s *Store) Write(now time.Time, writes ...Write) ([]*Entry, error) {
 	return s.writeUser(now, writes, false)
 }
 
+// writeUser checks and applies the writes of a user. With force, it also changes a frozen store and
+// protected keys.
 func (s *Store) writeUser(now time.Time, writes []Write, force bool) ([]*Entry, error) {
 	for _, w := range writes {
 		if err := checkUserKey(w.Key); err != nil {
@@ -128,18 +134,21 @@ func (s *Store) writeUser(now time.Time, writes []Write, force bool) ([]*Entry, 
 		}
 	}
 	if e := s.Frozen(); e != nil && !force {
-		return nil, fmt.Errorf("%w; frozen by %q at %s: %.200q", ErrFrozen, e.Writer, e.Version.Time().Format(time.RFC3339), e.Value)
+		return nil, fmt.Errorf("%w; frozen by %q at %s: %.200q",
+			ErrFrozen, e.Writer, e.Version.Time().Format(time.RFC3339), e.Value)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	writes, err := s.guard(writes, force)
+	writes, err := s.applyProtection(writes, force)
 	if err != nil {
 		return nil, err
 	}
 	return s.write(now, writes)
 }
 
-// WriteReserved is Write for keys of the agent itself. It works in a frozen store, too, and in one that users have filled.
+// WriteReserved is Write for keys of the agent itself. It works in a frozen store, too, and in one
+// that users have filled.
 func (s *Store) WriteReserved(now time.Time, writes ...Write) ([]*Entry, error) {
 	for _, w := range writes {
 		if err := CheckKey(w.Key); err != nil {
@@ -151,7 +160,8 @@ func (s *Store) WriteReserved(now time.Time, writes ...Write) ([]*Entry, error) 
 	return s.write(now, writes)
 }
 
-// write applies writes, all or none. The caller holds mu.
+// write applies writes, all or none. If they do not fit, it first forgets old tombstones. The
+// caller holds mu.
 func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 	entries, need, err := s.prepare(now, writes)
 	for err == nil && need > s.free() {
@@ -159,10 +169,11 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 			return nil, s.fullError(now, need)
 		}
 		if !s.makeRoom(now, need+s.used[ofUsers].size-s.cfg.Limit) {
-			break // the rest is spared
+			break // the remaining tombstones have room of their own; see ahead.go
 		}
 		entries, need, err = s.prepare(now, writes) // a forgotten tombstone may be of one of the keys
 	}
+
 	for _, e := range entries {
 		s.put(e)
 	}
@@ -170,15 +181,19 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 	return entries, err
 }
 
-// prepare returns the entries of writes, and how many bytes the users' entries grow by them.
+// prepare checks writes and builds their entries, with new versions, but does not store them. need
+// is the number of bytes by which the entries of users would grow. The caller holds mu.
 func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need int, err error) {
-	if s.last >= maxVersion-Version(2*len(writes))-1<<counterBits {
+	// Each write takes two versions, and the first may also skip those of one millisecond.
+	versionsNeeded := Version(2*len(writes)) + 1<<counterBits
+	if s.last >= maxVersion-versionsNeeded {
 		return nil, 0, errClock
 	}
+
 	entries = make([]*Entry, 0, len(writes))
 	last := s.last
 	own := s.lastWriter == s.cfg.Writer
-	earlier := map[string]*Entry{} // of this call
+	earlier := map[string]*Entry{} // the entries of this call, which may write a key twice
 	for _, w := range writes {
 		if len(w.Value) > MaxValue {
 			return nil, 0, fmt.Errorf("%q: %w", w.Key, ErrValueSize)
@@ -187,21 +202,28 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 		if err := w.check(old); err != nil {
 			return nil, 0, err
 		}
-		old = cmp.Or(earlier[w.Key], old)
-		if w.Delete && (old == nil || old.Deleted && !old.Buried()) {
+		if pending := earlier[w.Key]; pending != nil {
+			old = pending
+		}
+		if w.Delete && nothingToDelete(old) {
 			continue
 		}
-		last = next(last, own, now, s.cfg.Writer)
+
+		last = nextVersion(last, own, now, s.cfg.Writer)
 		own = true
 		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
-			e.Value, e.Flags, e.omitted = w.Value, w.Flags, s.omitted(now, old, w)
+			e.Value = w.Value
+			e.Flags = w.Flags
+			e.omitted = s.omitted(now, old, w)
 		}
+
 		if !Reserved(e.Key) {
 			need += s.need(now, old, e)
 		} else if !s.fits(old, e) {
 			return nil, 0, ErrReservedFull
 		}
+
 		if old != nil {
 			e.Previous = old.Version
 			if !old.Deleted {
@@ -216,6 +238,17 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 	return entries, need, nil
 }
 
+// nothingToDelete reports whether the deletion of a key with the entry old needs no tombstone. A
+// tombstone of Bury is only the opinion of another agent, so a deletion replaces it.
+func nothingToDelete(old *Entry) bool {
+	if old == nil {
+		return true
+	}
+	return old.Deleted && !old.Buried()
+}
+
+// check returns a *VersionError if the write has a condition that old does not meet. old may be
+// nil.
 func (w Write) check(old *Entry) error {
 	if w.If == nil {
 		return nil
@@ -249,52 +282,87 @@ type Merged struct {
 func (s *Store) Merge(now time.Time, entries ...*Entry) (m Merged) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer func() { s.lost += uint64(len(m.Lost)) }()
+	defer func() { s.conflicts += uint64(len(m.Lost)) }()
+
 	for _, e := range entries {
-		e = e.sealed()
-		if e.Version > latest(now) {
-			m.Future = append(m.Future, e)
-			continue
-		}
-		old := s.get(e.Key)
-		if old != nil && old.sum == e.sum || old == nil && s.forgotten(now, e) {
-			continue
-		}
-		if e.partial {
-			whole := e.complete(old)
-			if whole == nil {
-				if e.newer(old) {
-					m.Incomplete = append(m.Incomplete, e)
-				}
-				continue
-			}
-			e = whole
-		}
-		if !e.newer(old) {
-			if old.Previous < e.Version && e.inHistory() && !s.old.has(e) {
-				m.Lost = append(m.Lost, e)
-				s.supersede(e)
-			}
-			continue
-		}
-		if s.postponed(now, old, e) {
-			continue
-		}
-		if !s.fits(old, e) && (Reserved(e.Key) || !s.makeRoom(now, e.size()) || !s.fits(s.get(e.Key), e)) {
-			m.Rejected++
-			continue
-		}
-		if old != nil && e.Previous < old.Version && old.inHistory() {
-			m.Lost = append(m.Lost, old)
-		}
-		if old != nil && old.Version == e.Version && !Reserved(e.Key) {
-			e = e.reissue()
-		}
-		s.put(e)
-		m.New = append(m.New, e)
+		s.mergeEntry(now, e.sealed(), &m)
 	}
 	s.noteArrivals(now)
 	return m
+}
+
+// mergeEntry stores the entry of another agent if it is newer than the present one, and adds the
+// result to m. The caller holds mu.
+func (s *Store) mergeEntry(now time.Time, e *Entry, m *Merged) {
+	if e.Version > maxAcceptedVersion(now) {
+		m.Future = append(m.Future, e)
+		return
+	}
+
+	old := s.get(e.Key)
+	if old != nil && old.sum == e.sum {
+		return // the store has this entry
+	}
+	if old == nil && s.forgotten(now, e) {
+		return // a tombstone that need not be remembered
+	}
+
+	// The message had only the end of the value. Take its start from the present entry.
+	if e.partial {
+		whole := e.complete(old)
+		if whole == nil {
+			if e.newer(old) {
+				m.Incomplete = append(m.Incomplete, e)
+			}
+			return
+		}
+		e = whole
+	}
+
+	// The present entry wins. If its writer did not know e, then e is lost, and goes into the
+	// history.
+	if !e.newer(old) {
+		unknownToWinner := old.Previous < e.Version
+		if unknownToWinner && e.inHistory() && !s.history.has(e) {
+			m.Lost = append(m.Lost, e)
+			s.supersede(e)
+		}
+		return
+	}
+
+	// Two agents with the same name must not correct each other's entries without a pause.
+	if mustWait := s.postponed(now, old, e); mustWait {
+		return
+	}
+	if fits := s.findRoom(now, old, e); !fits {
+		m.Rejected++
+		return
+	}
+
+	// e wins. If its writer did not know the present value, that value is lost.
+	if old != nil && e.Previous < old.Version && old.inHistory() {
+		m.Lost = append(m.Lost, old)
+	}
+	// If two writers chose the same version, the winner gets a higher one, so that readers notice
+	// it.
+	if old != nil && old.Version == e.Version && !Reserved(e.Key) {
+		e = e.reissue()
+	}
+	s.put(e)
+	m.New = append(m.New, e)
+}
+
+// findRoom reports whether e fits in place of old. For the entry of a user, it forgets old
+// tombstones if necessary. The caller holds mu.
+func (s *Store) findRoom(now time.Time, old, e *Entry) bool {
+	if s.fits(old, e) {
+		return true
+	}
+	if Reserved(e.Key) {
+		return false
+	}
+	freed := s.makeRoom(now, e.size())
+	return freed && s.fits(s.get(e.Key), e) // old may have been one of the forgotten tombstones
 }
 
 // Load fills an empty store with saved entries, without telling watchers.
@@ -309,7 +377,8 @@ func (s *Store) Load(entries ...*Entry) {
 	}
 }
 
-// put adds an entry that is newer than the present one. The caller holds mu, as for all methods with small letters.
+// put adds an entry that is newer than the present one, and reports it to watchers. With the first
+// entry of an operator, the tentative ID becomes an entry, too. The caller holds mu.
 func (s *Store) put(e *Entry) {
 	if s.operators.ids == 0 && !Public(e.Key) && !IsID(e.Key) {
 		s.keepID()
@@ -320,6 +389,7 @@ func (s *Store) put(e *Entry) {
 	s.changes.add(e)
 }
 
+// replace stores an entry, and returns the previous one or nil. The caller holds mu.
 func (s *Store) replace(e *Entry) *Entry {
 	old, known := s.tree.ReplaceOrInsert(e)
 	if known {
@@ -334,12 +404,14 @@ func (s *Store) replace(e *Entry) *Entry {
 	return old
 }
 
+// remove takes an entry out of the store, without a tombstone. The caller holds mu.
 func (s *Store) remove(e *Entry) {
 	s.tree.Delete(e)
 	s.parts.Delete(e)
 	s.count(e, -1)
 }
 
+// count adds an entry to the digests and sizes n times: 1 or -1. The caller holds mu.
 func (s *Store) count(e *Entry, n int) {
 	s.unsaved.touch(e.Key)
 	s.buckets[e.bucket] += uint64(n) * e.sum //nolint:gosec // wraps, as a sum does
@@ -369,8 +441,8 @@ func (s *Store) Get(key string) *Entry {
 	return s.get(key)
 }
 
-// Each calls f for the entries whose keys begin with prefix and are greater than after, in the order of their keys, until f
-// returns false. Tombstones are included. f must not call the store.
+// Each calls f for the entries whose keys begin with prefix and are greater than after, in the
+// order of their keys, until f returns false. Tombstones are included. f must not call the store.
 func (s *Store) Each(prefix, after string, f func(*Entry) bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -379,7 +451,13 @@ func (s *Store) Each(prefix, after string, f func(*Entry) bool) {
 
 func (s *Store) each(prefix, after string, f func(*Entry) bool) {
 	s.tree.AscendGreaterOrEqual(&Entry{Key: max(prefix, after)}, func(e *Entry) bool {
-		return strings.HasPrefix(e.Key, prefix) && (e.Key == after && after != "" || f(e))
+		if !strings.HasPrefix(e.Key, prefix) {
+			return false
+		}
+		if after != "" && e.Key == after {
+			return true
+		}
+		return f(e)
 	})
 }
 
@@ -409,6 +487,6 @@ func (s *Store) Stats() Stats {
 		CopiesSize:     s.used[ofCopies].size,
 		Digest:         s.digest(AllEntries),
 		Newest:         s.last,
-		Conflicts:      s.lost,
+		Conflicts:      s.conflicts,
 	}
 }

@@ -12,26 +12,37 @@ import (
 // version, and verifies the result by the hash of the entry.
 //
 // The message is an announcement, with the length of the start and the tail in place of the writer,
-// who is named as the agent to ask. So earlier releases, and agents that lack the start, fetch the value.
+// who is named as the agent to ask. So earlier versions, and agents that lack the start, fetch the
+// value.
 const (
 	// minStart is about what an announcement adds to a message.
 	minStart = 16
-	// maxTail is what earlier releases accept in place of the writer, less the length of the start.
+	// maxTail is what earlier versions accept in place of the writer, less the length of the start.
 	maxTail = maxWriter - 3
 	// startSpreads is how long a new start is sent whole. Until then it may be on its way, and be
 	// overtaken by the tail.
 	startSpreads = time.Second
-	// earlierMemory is how long values are sent whole after a comparison with an earlier release. Each
-	// of its agents would fetch the value, and send it to all members.
+	// earlierMemory is how long values are sent whole after a comparison with an earlier version.
+	// Each of its agents would fetch the value, and send it to all members.
 	earlierMemory = time.Hour
 )
 
 // omitted returns how many bytes the message of a write leaves out. The caller holds mu.
 func (s *Store) omitted(now time.Time, old *Entry, w Write) uint32 {
-	if old == nil || w.Stable < minStart || w.Stable > len(w.Value) || len(w.Value)-w.Stable > maxTail ||
-		!bytes.HasPrefix(old.Value, w.Value[:w.Stable]) ||
-		old.omitted == 0 && now.Sub(old.Version.Time()).Abs() < startSpreads || now.Sub(s.metEarlier) < earlierMemory {
+	if old == nil || w.Stable < minStart || w.Stable > len(w.Value) {
+		return 0 // there is no start that is worth leaving out
+	}
+	if len(w.Value)-w.Stable > maxTail {
 		return 0
+	}
+	if !bytes.HasPrefix(old.Value, w.Value[:w.Stable]) {
+		return 0 // the start has changed
+	}
+	if old.omitted == 0 && now.Sub(old.Version.Time()).Abs() < startSpreads {
+		return 0 // the start may still be on its way
+	}
+	if now.Sub(s.metEarlier) < earlierMemory {
+		return 0 // agents of an earlier version would each fetch the value
 	}
 	return uint32(w.Stable) //nolint:gosec // at most MaxValue
 }
@@ -60,7 +71,9 @@ func (e *Entry) readTail(b []byte) (ok bool) {
 	if n <= 0 || omitted > MaxValue-maxWriter || e.Deleted {
 		return false
 	}
-	e.partial, e.omitted, e.Value = true, uint32(omitted), bytes.Clone(b[n:])
+	e.partial = true
+	e.omitted = uint32(omitted)
+	e.Value = bytes.Clone(b[n:])
 	return true
 }
 
@@ -73,7 +86,8 @@ func (e *Entry) complete(old *Entry) *Entry {
 		return nil
 	}
 	whole := *e
-	whole.partial, whole.Value = false, slices.Concat(old.Value[:e.omitted], e.Value)
+	whole.partial = false
+	whole.Value = slices.Concat(old.Value[:e.omitted], e.Value)
 	if whole.seal().sum != e.sum {
 		return nil
 	}

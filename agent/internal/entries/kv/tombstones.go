@@ -5,8 +5,9 @@ import "time"
 // Tombstones of users' keys stay until the store needs their room, and for at least
 // Config.TombstoneTTL. Those of reserved keys stay for that time only: their writers repair them.
 
-// expiryTolerance is how much earlier an agent forgets a tombstone if another agent has forgotten it. Without it, stores
-// would differ until the clocks and timers of all agents have reached the same point.
+// expiryTolerance is how much earlier an agent forgets a tombstone if another agent has forgotten
+// it. Without it, stores would differ until the clocks and timers of all agents have reached the
+// same point.
 const expiryTolerance = 10 * time.Minute
 
 // oldest returns the version up to which tombstones have their minimum age, less a tolerance.
@@ -16,10 +17,14 @@ func (s *Store) oldest(now time.Time, tolerance time.Duration) Version {
 
 // forgotten reports whether an entry is a tombstone that need not be remembered any longer.
 func (s *Store) forgotten(now time.Time, e *Entry) bool {
-	if Reserved(e.Key) {
-		return e.Deleted && e.Version <= max(s.aged(now), min(s.presence.Expired, s.oldest(now, expiryTolerance)))
+	if !e.Deleted {
+		return false
 	}
-	return e.Deleted && e.Version <= s.presence.Forgot
+	if Reserved(e.Key) {
+		expiredInCluster := min(s.presence.Expired, s.oldest(now, expiryTolerance))
+		return e.Version <= max(s.aged(now), expiredInCluster)
+	}
+	return e.Version <= s.presence.Forgot
 }
 
 // arrivals measures how long the store has had its reserved tombstones. Their versions cannot show
@@ -30,28 +35,37 @@ type arrivals struct {
 	aged  Version   // up to which the store has had them for Config.TombstoneTTL
 }
 
+// arrival records when the store had the reserved tombstones up to a version.
 type arrival struct {
 	at   time.Time
 	upTo Version
 }
 
-// noteArrivals records what versions cannot show about the age of tombstones.
+// noteArrivals records the age of tombstones by this agent's clock: which reserved tombstones are
+// new, and which the store has had for Config.TombstoneTTL. It also notes whether the versions are
+// far ahead of the clock. The caller holds mu.
 func (s *Store) noteArrivals(now time.Time) {
 	s.noteAhead(now)
+
 	a := &s.arrivals
 	for len(a.young) > 0 && now.Sub(a.young[0].at) >= s.cfg.TombstoneTTL {
-		a.aged, a.young = a.young[0].upTo, a.young[1:]
+		a.aged = a.young[0].upTo
+		a.young = a.young[1:]
 	}
-	var newest Version
+
+	var newest Version // of all reserved tombstones
 	for _, u := range s.used[ofAgents:] {
 		if e, ok := u.tombs.Max(); ok {
 			newest = max(newest, e.Version)
 		}
 	}
-	switch last := len(a.young) - 1; {
-	case newest <= a.aged:
-	case last >= 0 && (newest <= a.young[last].upTo || now.Sub(a.young[last].at) < expiryTolerance):
-		a.young[last].upTo = max(a.young[last].upTo, newest)
+
+	last := len(a.young) - 1
+	switch {
+	case newest <= a.aged: // there is no young tombstone to record
+	case last >= 0 && newest <= a.young[last].upTo: // the last arrival covers it
+	case last >= 0 && now.Sub(a.young[last].at) < expiryTolerance: // close arrivals share a record
+		a.young[last].upTo = newest
 	default:
 		a.young = append(a.young, arrival{now, newest})
 	}
@@ -76,7 +90,11 @@ func (s *Store) Expire(now time.Time) int {
 func (s *Store) expire(now time.Time) (n int) {
 	s.noteArrivals(now)
 	for _, u := range s.used {
-		for e, ok := u.tombs.Min(); ok && s.forgotten(now, e); e, ok = u.tombs.Min() {
+		for {
+			e, ok := u.tombs.Min()
+			if !ok || !s.forgotten(now, e) {
+				break
+			}
 			s.remove(e)
 			s.presence.Expired = max(s.presence.Expired, e.Version)
 			n++
@@ -93,7 +111,8 @@ func (s *Store) forgettable(now time.Time, bytes int) (upTo Version, freed int) 
 		if e.Version > oldest || freed >= bytes {
 			return false
 		}
-		upTo, freed = e.Version, freed+e.size()
+		upTo = e.Version
+		freed += e.size()
 		return true
 	})
 	return upTo, freed
@@ -111,13 +130,13 @@ func (s *Store) makeRoom(now time.Time, bytes int) bool {
 
 // forgetLike forgets the tombstones that another agent has forgotten, so that the stores can be
 // equal. It returns their number.
-func (s *Store) forgetLike(now time.Time, w peerPresence) int {
-	s.presence.Expired = max(s.presence.Expired, w.Expired)
-	if w.earlier {
+func (s *Store) forgetLike(now time.Time, peer peerPresence) int {
+	s.presence.Expired = max(s.presence.Expired, peer.Expired)
+	if peer.earlier {
 		old, _ := s.forgettable(now, s.used[ofUsers].size)
 		s.presence.Forgot = max(s.presence.Forgot, old)
 	}
-	s.presence.Forgot = max(s.presence.Forgot, min(w.Forgot, s.oldest(now, expiryTolerance)))
+	s.presence.Forgot = max(s.presence.Forgot, min(peer.Forgot, s.oldest(now, expiryTolerance)))
 	return s.expire(now)
 }
 

@@ -42,7 +42,7 @@ func (s *Store) OnlyInstancesUnsaved() bool {
 	return !s.unsaved.Reset
 }
 
-// touch does nothing in a store without a file.
+// touch notes that a key has changed. It does nothing in a store without a file, where Keys is nil.
 func (u *Unsaved) touch(key string) {
 	if _, known := u.Keys[key]; !known && u.Keys != nil {
 		u.Keys[key] = nil
@@ -85,6 +85,8 @@ func (s *Store) TakeUnsaved() Unsaved {
 func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Begin with the returned changes, and add those that were made since TakeUnsaved.
 	newer := s.unsaved
 	s.unsaved = u
 	if newer.Reset {
@@ -96,6 +98,7 @@ func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
 			s.unsaved.keep(e, s.HistoryLimit())
 		}
 	}
+
 	if all {
 		s.each("", "", func(e *Entry) bool {
 			s.unsaved.touch(e.Key)

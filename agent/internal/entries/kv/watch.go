@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// A changeLog is a ring of the latest changes for watchers. A slow watcher delays neither the store nor others.
+// A changeLog is a ring of the latest changes for watchers. A slow watcher delays neither the store
+// nor others.
 type changeLog struct {
 	ring    []change // grows up to logSize
 	next    uint64   // number of the next change
@@ -14,15 +15,17 @@ type changeLog struct {
 	waiters waiters
 }
 
-// A change refers only to a tombstone, which the store may forget before a watcher reads it. Other
-// entries would keep overwritten values in memory.
+// A change names a key and its new version. It keeps the entry only for a tombstone, which the
+// store may forget before a watcher reads it. Other entries would keep overwritten values in
+// memory.
 type change struct {
 	key     string
 	version Version
 	tomb    *Entry
 }
 
-// logSize is the number of changes by which a watcher may be behind. Beyond it, the watcher gets all entries again.
+// logSize is the number of changes by which a watcher may be behind. Beyond it, the watcher gets
+// all entries again.
 const logSize = 4096
 
 func (l *changeLog) add(e *Entry) {
@@ -48,7 +51,8 @@ func (l *changeLog) skip() {
 
 // A Watcher follows the entries whose keys begin with a prefix. It is not safe for concurrent use.
 type Watcher struct {
-	// MaxBytes limits the size of the changes that Next returns at a time, except for all entries; 0 means no limit.
+	// MaxBytes limits the size of the changes that Next returns at a time, except for all entries;
+	// 0 means no limit.
 	MaxBytes int
 	// Skip selects the keys whose changes are left out, except among all entries. It may be nil.
 	Skip func(key string) bool
@@ -57,8 +61,8 @@ type Watcher struct {
 	get    func(key string) *Entry
 	each   func(prefix, after string, f func(*Entry) bool)
 	prefix string
-	next   uint64
-	behind bool
+	next   uint64 // number of the first unread change
+	behind bool   // the next read returns all entries
 }
 
 // Watch returns a watcher. Its first Next returns all entries. It need not be closed.
@@ -82,9 +86,9 @@ func (w *Watcher) Continue(position uint64) {
 	w.behind = false
 }
 
-// Next waits for changes and returns them, tombstones included, the newest version of each key once. If all is true, the
-// changes are all entries, and keys that are not among them do not exist: at the start, and when the watcher was too
-// slow. The error is that of ctx.
+// Next waits for changes and returns them, tombstones included, the newest version of each key
+// once. If all is true, the changes are all entries, and keys that are not among them do not exist:
+// at the start, and when the watcher was too slow. The error is that of ctx.
 func (w *Watcher) Next(ctx context.Context) (changes []*Entry, all bool, err error) {
 	for {
 		if err := ctx.Err(); err != nil {
@@ -103,19 +107,22 @@ func (w *Watcher) Next(ctx context.Context) (changes []*Entry, all bool, err err
 func (w *Watcher) Wait(ctx context.Context) error {
 	waiter := w.enlist()
 	if waiter == nil {
-		return nil
+		return nil // there are changes already
 	}
+
 	select {
 	case <-waiter.woken:
 		w.next = waiter.position
 		return nil
-	case <-ctx.Done():
+	case <-ctx.Done(): // continues below
 	}
+
+	// All changes during the wait were of other prefixes, unless one has woken the waiter just now.
 	log := &w.store.changes
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
 	w.next = log.next
-	if log.waiters.leave(w.prefix, waiter) {
+	if woken := log.waiters.leave(w.prefix, waiter); woken {
 		w.next = waiter.position
 	}
 	return ctx.Err()
@@ -126,7 +133,7 @@ func (w *Watcher) enlist() *waiter {
 	log := &w.store.changes
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()
-	if w.lost() {
+	if w.missedChanges() {
 		return nil
 	}
 	for ; w.next < log.next; w.next++ {
@@ -137,12 +144,14 @@ func (w *Watcher) enlist() *waiter {
 	return log.waiters.join(w.prefix)
 }
 
-// Poll is Next without waiting.
+// Poll returns the unread changes, up to about MaxBytes, without waiting. At the start, and when
+// the watcher was too slow, it returns all entries instead, and all is true.
 func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if w.lost() {
+
+	if w.missedChanges() {
 		w.behind = false
 		w.next = s.changes.next
 		w.each(w.prefix, "", func(e *Entry) bool {
@@ -151,6 +160,7 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 		})
 		return changes, true
 	}
+
 	size := 0
 	w.read(func(e *Entry) bool {
 		size += e.size()
@@ -163,9 +173,9 @@ func (w *Watcher) Poll() (changes []*Entry, all bool) {
 	return changes, false
 }
 
-// lost reports whether the log lacks changes that the watcher has not read. The caller holds the
-// store's mu.
-func (w *Watcher) lost() bool {
+// missedChanges reports whether the log lacks changes that the watcher has not read. The caller
+// holds the store's mu.
+func (w *Watcher) missedChanges() bool {
 	log := &w.store.changes
 	return w.behind || w.next < log.first || log.next-w.next > uint64(len(log.ring))
 }
@@ -175,10 +185,18 @@ func (w *Watcher) lost() bool {
 func (w *Watcher) read(f func(*Entry) bool) {
 	for log := &w.store.changes; w.next < log.next; w.next++ {
 		c := log.ring[w.next%logSize]
-		if !strings.HasPrefix(c.key, w.prefix) || w.Skip != nil && w.Skip(c.key) {
+		if !strings.HasPrefix(c.key, w.prefix) {
 			continue
 		}
-		if e := cmp.Or(w.get(c.key), c.tomb); e != nil && e.Version == c.version && !f(e) { // with another version, a newer change follows
+		if w.Skip != nil && w.Skip(c.key) {
+			continue
+		}
+
+		e := cmp.Or(w.get(c.key), c.tomb)
+		if e == nil || e.Version != c.version {
+			continue // with another version, a newer change follows
+		}
+		if !f(e) {
 			return
 		}
 	}

@@ -1,7 +1,7 @@
 package kv
 
-// Pass returns unless the store is blocked. The watchdog calls it, so the holder of a lock that
-// it takes must never wait for I/O.
+// Pass takes and releases the lock, so it returns unless the store is blocked. The watchdog calls
+// it, so the holder of that lock must never wait for I/O.
 func (s *Store) Pass() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
