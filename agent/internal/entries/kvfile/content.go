@@ -14,7 +14,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// The buckets of the file. Release 384c772 knows entries, handled and meta, and leaves the others
+// The buckets of the file. Version 0.2.0 knows entries, handled and meta, and leaves the others
 // unchanged.
 var (
 	entriesBucket = []byte("entries") // key: encoded entry
@@ -30,37 +30,41 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksum returns the record of an encoded entry for sumsBucket.
 func checksum(version kv.Version, encoded []byte) []byte {
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(make([]byte, 0, 12), uint64(version)), crc32.Checksum(encoded, castagnoli))
+	record := binary.BigEndian.AppendUint64(make([]byte, 0, 12), uint64(version))
+	return binary.BigEndian.AppendUint32(record, crc32.Checksum(encoded, castagnoli))
 }
 
-// load reads the file. Entries that cannot be read are skipped and reported as damage. current is
-// false if an earlier release wrote the file last.
+// load reads the file into the store. Entries that cannot be read are skipped and reported as
+// damage. origin is the saved result of Config.Origin. current is false if an earlier version wrote
+// the file last.
 func load(db *bbolt.DB, store *kv.Store) (origin []byte, current bool, err error) {
-	bad := 0
-	var broken error
+	unreadable := 0
+	var structureErr error
 	err = db.View(func(tx *bbolt.Tx) error {
 		meta := bucketOf(tx, metaBucket)
 		if err := checkFormat(db.Path(), meta); err != nil {
 			return err
 		}
 		origin, current = loadMeta(meta, uint64(tx.ID()), store) //nolint:gosec // not negative
+
 		entries := tx.Bucket(entriesBucket)
 		sums := bucketOf(tx, sumsBucket)
-		broken = checkStructure(tx, current)
+		structureErr = checkStructure(tx, current)
 		if entries == nil {
 			return nil
 		}
 		return entries.ForEach(func(key, value []byte) error {
 			if !loadEntry(store, key, value, sums, current) {
-				bad++
+				unreadable++
 			}
 			return nil
 		})
 	})
-	if err == nil && bad > 0 {
-		err = &damageError{fmt.Sprintf("%d entries cannot be read", bad)}
+
+	if err == nil && unreadable > 0 {
+		err = &damageError{fmt.Sprintf("%d entries cannot be read", unreadable)}
 	}
-	return origin, current, cmp.Or(err, broken)
+	return origin, current, cmp.Or(err, structureErr)
 }
 
 // loadEntry reports whether a saved entry is intact, and then loads it.
@@ -75,8 +79,10 @@ func loadEntry(store *kv.Store, key, value []byte, sums getter, current bool) bo
 
 // checkStructure finds damage that leaves the pages valid.
 func checkStructure(tx *bbolt.Tx, current bool) error {
+	written := tx.ID() > 1 // a new file has no buckets
+	onlyMarks := func() bool { return tx.Bucket(handledBucket) != nil && tx.Bucket(entriesBucket) == nil }
 	switch {
-	case tx.ID() > 1 && tx.Bucket(metaBucket) == nil && (tx.Bucket(handledBucket) == nil || tx.Bucket(entriesBucket) != nil):
+	case written && tx.Bucket(metaBucket) == nil && !onlyMarks():
 		return &damageError{"its list of buckets is incomplete"}
 	case current && count(tx.Bucket(entriesBucket)) != count(tx.Bucket(sumsBucket)):
 		return &damageError{"entries are missing"}
@@ -94,11 +100,16 @@ func count(b *bbolt.Bucket) (n int) {
 	return n
 }
 
-// intact checks an entry against its saved checksum. An earlier release changes entries without
-// their checksums, so one of another version then proves nothing.
+// intact checks an entry against its saved checksum. Earlier versions of gossip change entries
+// without their checksums. So unless the file is current, the checksum of another version of the
+// entry proves nothing.
 func intact(e *kv.Entry, encoded, saved []byte, current bool) bool {
 	sum := checksum(e.Version, encoded)
-	return bytes.Equal(sum, saved) || !current && !bytes.HasPrefix(saved, sum[:8])
+	if bytes.Equal(sum, saved) {
+		return true
+	}
+	sameVersion := bytes.HasPrefix(saved, sum[:8])
+	return !current && !sameVersion
 }
 
 // The size of one transaction. bbolt splits pages only at its end, so a large one is slow.
@@ -107,22 +118,30 @@ const (
 	batchKeys = 4096
 )
 
-// save writes changes and removes them from u. The checksums are complete after the last transaction.
-// The IDs are in the first one, so that a kill leaves no entry under those of another store.
-func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
+// keysInSaveOrder returns the changed keys, sorted, with the IDs of the store first. So the IDs are
+// in the first transaction, and a kill leaves no entry under those of another store.
+func keysInSaveOrder(u *kv.Unsaved) []string {
 	keys := make([]string, 0, len(u.Keys))
 	ids := 0
 	for key := range u.Keys {
 		keys = append(keys, key)
 		if kv.IsID(key) {
-			keys[ids], keys[len(keys)-1] = key, keys[ids]
+			last := len(keys) - 1
+			keys[ids], keys[last] = keys[last], keys[ids]
 			ids++
 		}
 	}
 	slices.Sort(keys[:ids])
 	slices.Sort(keys[ids:])
-	for first := true; first || len(keys) > 0; first = false {
-		n := 0
+	return keys
+}
+
+// save writes changes in one or more transactions, and removes them from u. The last transaction
+// also writes m, even if no key has changed. After it, all entries have checksums.
+func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
+	keys := keysInSaveOrder(u)
+	for {
+		n := 0 // keys in this transaction
 		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
 			if u.Reset {
 				if err := clearHistory(tx); err != nil {
@@ -133,33 +152,39 @@ func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 				return err
 			}
 			if n < len(keys) {
-				return nil
+				return nil // another transaction follows
 			}
 			return m.save(tx)
 		})
 		if err != nil {
 			return err
 		}
+
 		for _, key := range keys[:n] {
 			delete(u.Keys, key)
 		}
 		keys = keys[n:]
 		u.Reset = false
+		if len(keys) == 0 {
+			f.hasAllChecksums.Store(true)
+			return nil
+		}
 	}
-	f.complete.Store(true)
-	return nil
 }
 
-// saveBatch saves the first keys with their earlier values, and returns their number.
+// saveBatch saves as many of the first keys as one transaction may have, and returns their number.
+// It deletes a key that the store lacks. It adds the earlier values of the keys to the history.
 func saveBatch(tx *bbolt.Tx, store *kv.Store, keys []string, earlier map[string][]*kv.Entry) (n int, err error) {
-	entries, err1 := tx.CreateBucketIfNotExists(entriesBucket)
-	sums, err2 := tx.CreateBucketIfNotExists(sumsBucket)
-	past, err3 := openHistory(tx)
-	if err := errors.Join(err1, err2, err3); err != nil {
+	entries, entriesErr := tx.CreateBucketIfNotExists(entriesBucket)
+	sums, sumsErr := tx.CreateBucketIfNotExists(sumsBucket)
+	past, historyErr := openHistory(tx)
+	if err := errors.Join(entriesErr, sumsErr, historyErr); err != nil {
 		return 0, err
 	}
+
 	var key, encoded []byte // bbolt copies keys, but not values
-	for size := 0; n < min(len(keys), batchKeys) && size < batchSize; n++ {
+	size := 0
+	for ; n < min(len(keys), batchKeys) && size < batchSize; n++ {
 		key = append(key[:0], keys[n]...)
 		if e := store.Get(keys[n]); e == nil {
 			err = errors.Join(entries.Delete(key), sums.Delete(key))
@@ -168,6 +193,7 @@ func saveBatch(tx *bbolt.Tx, store *kv.Store, keys []string, earlier map[string]
 			size += len(encoded)
 			err = errors.Join(entries.Put(key, bytes.Clone(encoded)), sums.Put(key, checksum(e.Version, encoded)))
 		}
+
 		for _, e := range earlier[keys[n]] {
 			size += len(e.Value)
 			err = errors.Join(err, past.add(e))

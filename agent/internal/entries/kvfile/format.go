@@ -14,7 +14,7 @@ const formatVersion = 1
 
 var formatKey = []byte("format") // in meta: the version in decimal digits
 
-// checkFormat refuses a file of a later release.
+// checkFormat refuses a file of a later version.
 func checkFormat(path string, meta getter) error {
 	version, _ := strconv.Atoi(string(meta.Get(formatKey))) // 0 without a marker
 	return format.Check(path, version, formatVersion)
@@ -35,11 +35,12 @@ func checkBoltFormat(path string) error {
 		return fmt.Errorf("cannot open the file of entries: %w", err)
 	}
 	defer file.Close()
+
 	var header [8]byte
 	n, _ := file.ReadAt(header[:], boltVersionAt-4)
 	version := binary.NativeEndian.Uint32(header[4:])
 	if n < len(header) || binary.NativeEndian.Uint32(header[:]) != boltMagic || version > 255 {
-		return nil // damage
+		return nil // the header is damaged, and not of a later format
 	}
 	return format.Check("the bbolt database "+path, int(version), boltVersion)
 }

@@ -14,10 +14,11 @@ import (
 
 // history has the earlier values: kv.KeptVersions of each key, within a total size.
 type history struct {
-	// values has, under key, 0, version and checksum: the number in order, and the encoded entry. Its
-	// sequence is the total size.
+	// values maps an ID to a record. The ID is the key of the entry, a zero byte, its version and
+	// its checksum. The record is its number in the bucket order, and the encoded entry. The
+	// sequence of the bucket is the total size.
 	values *bbolt.Bucket
-	// order has the keys of values under rising numbers.
+	// order maps rising numbers to these IDs.
 	order *bbolt.Bucket
 }
 
@@ -45,16 +46,22 @@ func (h history) eachOf(key string, f func(id, record []byte)) {
 	}
 }
 
+// add saves an earlier value, and removes the oldest ones of its key beyond kv.KeptVersions.
 func (h history) add(e *kv.Entry) error {
 	encoded := e.Append(nil)
 	id := append([]byte(e.Key+"\x00"), checksum(e.Version, encoded)...)
 	if h.values.Get(id) != nil {
 		return nil
 	}
+
 	n, err := h.order.NextSequence()
 	number := binary.BigEndian.AppendUint64(nil, n)
 	record := append(bytes.Clone(number), encoded...)
-	err = errors.Join(err, h.order.Put(number, id), h.values.Put(id, record), h.values.SetSequence(h.values.Sequence()+size(id, record)))
+	err = errors.Join(err,
+		h.order.Put(number, id),
+		h.values.Put(id, record),
+		h.values.SetSequence(h.values.Sequence()+size(id, record)))
+
 	var ids [][]byte
 	h.eachOf(e.Key, func(id, _ []byte) { ids = append(ids, bytes.Clone(id)) })
 	for _, id := range ids[:max(0, len(ids)-kv.KeptVersions)] {
@@ -82,6 +89,7 @@ func (h history) trim(limit int) error {
 		ids = append(ids, bytes.Clone(id))
 		excess -= int64(size(id, h.values.Get(id))) //nolint:gosec // a size
 	}
+
 	for i, id := range ids {
 		if err := errors.Join(h.remove(id), h.order.Delete(numbers[i])); err != nil {
 			return err
@@ -92,7 +100,7 @@ func (h history) trim(limit int) error {
 
 // History returns the saved earlier values of a key. It leaves out damaged ones.
 func (f *File) History(key string) (entries []*kv.Entry, err error) {
-	err = f.update(func(db *bbolt.DB) error {
+	err = f.withDB(func(db *bbolt.DB) error {
 		return db.View(func(tx *bbolt.Tx) error {
 			h := history{values: tx.Bucket(historyBucket)}
 			if h.values == nil {
@@ -101,12 +109,13 @@ func (f *File) History(key string) (entries []*kv.Entry, err error) {
 			h.eachOf(key, func(id, record []byte) {
 				encoded := record[min(8, len(record)):]
 				e, err := kv.Decode(encoded)
-				if err == nil && bytes.HasSuffix(id, binary.BigEndian.AppendUint32(nil, crc32.Checksum(encoded, castagnoli))) {
+				sum := binary.BigEndian.AppendUint32(nil, crc32.Checksum(encoded, castagnoli))
+				if err == nil && bytes.HasSuffix(id, sum) {
 					entries = append(entries, e)
 				}
 			})
 			return nil
 		})
-	}, false)
+	}, skipIfNoFile)
 	return entries, err
 }

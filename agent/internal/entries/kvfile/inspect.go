@@ -14,21 +14,25 @@ import (
 
 var errInUse = errors.New("another agent uses the file; stop that agent, or set another data_dir for this one")
 
-// inspect returns a *damageError if bbolt must not use the pages of a file. It then loads the entries
-// of the other pages. It leaves errors of the headers to File.open.
+// inspect checks the pages of a file before bbolt uses them. For an intact file, it loads and
+// returns nothing. For a damaged one, it loads what the intact pages have into the store, and
+// returns the saved result of Config.Origin with a *damageError.
 func inspect(path string, store *kv.Store) (origin []byte, err error) {
 	var file *os.File
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: lockWait, OpenFile: keepHandle(&file)})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("cannot open the file of entries %s: %w", path, errInUse)
-	} else if err != nil {
-		return nil, nil
+	}
+	if err != nil {
+		return nil, nil // File.open reports errors of the headers
 	}
 	defer db.Close()
 	info, err := file.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the file of entries: %w", err)
 	}
+
+	// The first pass only looks for damage.
 	walk := func(visit func(bucket string, key, value []byte)) (uint64, error) {
 		return walkPages(file, info.Size(), db.Info().PageSize, visit)
 	}
@@ -36,19 +40,27 @@ func inspect(path string, store *kv.Store) (origin []byte, err error) {
 	if damage == nil {
 		return nil, nil
 	}
-	small := map[string]pairs{string(metaBucket): {}, string(sumsBucket): {}}
+
+	// The second pass copies the buckets that are needed to check the entries.
+	meta := pairs{}
+	sums := pairs{}
 	_, _ = walk(func(bucket string, key, value []byte) {
-		if b := small[bucket]; b != nil {
-			b[string(key)] = bytes.Clone(value)
+		switch bucket {
+		case string(metaBucket):
+			meta[string(key)] = bytes.Clone(value)
+		case string(sumsBucket):
+			sums[string(key)] = bytes.Clone(value)
 		}
 	})
-	if err := checkFormat(path, small[string(metaBucket)]); err != nil {
+	if err := checkFormat(path, meta); err != nil {
 		return nil, err
 	}
-	origin, current := loadMeta(small[string(metaBucket)], tx, store)
+	origin, current := loadMeta(meta, tx, store)
+
+	// The third pass loads the intact entries.
 	_, _ = walk(func(bucket string, key, value []byte) {
 		if bucket == string(entriesBucket) {
-			loadEntry(store, key, value, small[string(sumsBucket)], current)
+			loadEntry(store, key, value, sums, current)
 		}
 	})
 	return origin, damage

@@ -40,9 +40,11 @@ const (
 	// The delay is repeated up to maxDelays times while it brings floodChanges changes.
 	maxDelays    = 15
 	floodChanges = 1000
-	// stormPause follows saves of at least stormKeys entries within that time, all of them of agents.
-	// These change often, and their writers have them, too.
-	stormPause, stormKeys = 3 * time.Second, 16
+	// A storm is when at least stormKeys entries are saved within stormPause, all of them written
+	// by agents. The next save then waits for stormPause: these entries change often, and their
+	// writers have them, too.
+	stormPause = 3 * time.Second
+	stormKeys  = 16
 	// The pause is repeated up to maxPauses times while it brings stormKeys changes, all of instances.
 	// Each save would be outdated at once, and saves took a tenth of the processor time of a storm.
 	maxPauses = 10
@@ -65,17 +67,18 @@ type Config struct {
 
 // File is the file of a store. It is created with the first entry. Safe for concurrent use.
 type File struct {
-	keepOrigin atomic.Bool
-	cfg        Config
-	watcher    *kv.Watcher // of Run
-	complete   atomic.Bool // all entries in the file have checksums
+	keepOrigin      atomic.Bool
+	cfg             Config
+	watcher         *kv.Watcher // of Run
+	hasAllChecksums atomic.Bool // all entries in the file have checksums
 
-	writing     sync.Mutex
-	meta        meta      // as saved
-	pauseEnd    time.Time // see stormPause
-	counted     int       // entries of agents that were saved since countStart
-	countStart  time.Time
-	held, whole bool // see Hold and Release
+	writing      sync.Mutex
+	meta         meta      // as saved
+	pauseEnd     time.Time // see stormPause
+	counted      int       // entries of agents that were saved since countStart
+	countStart   time.Time
+	held         bool // between Hold and Release, nothing is saved
+	needsRewrite bool // after Release, the next save replaces the file in one step
 
 	marking      sync.Mutex // after writing, before mu
 	unsavedMarks markChanges
@@ -90,14 +93,15 @@ type File struct {
 	written chan struct{} // closed and replaced after each attempt to write
 	closed  bool
 	lost    bool  // the file was set aside, so all entries are unsaved
-	renamed bool  // that has happened in this run
-	broken  error // damage after that; it ends all saves
+	renamed bool  // a damaged file was set aside in this run
+	broken  error // the new file is damaged too, or the old one cannot be renamed; it ends all saves
 
 	hurry chan struct{} // capacity 1: a client waits for the next write
 }
 
-// Open loads the file into the empty store. A damaged file is renamed and reported in the log, after loading what can be read.
-// Open fails if another agent uses the file, if it has a newer format, or if it cannot be read at all.
+// Open loads the file into the empty store. A damaged file is renamed and reported in the log,
+// after loading what can be read. Open fails if another agent uses the file, if it has a newer
+// format, or if it cannot be read at all.
 func Open(cfg Config) (*File, error) {
 	f := &File{
 		cfg:          cfg,
@@ -106,33 +110,26 @@ func Open(cfg Config) (*File, error) {
 		written:      make(chan struct{}),
 		hurry:        make(chan struct{}, 1),
 	}
-	f.complete.Store(true)
+	f.hasAllChecksums.Store(true)
 	_ = os.Remove(f.nextPath()) // of a rewrite that was interrupted
 	if _, err := os.Stat(cfg.Path); errors.Is(err, fs.ErrNotExist) {
-		cfg.Store.TakeUnsaved()
+		cfg.Store.TakeUnsaved() // the first call makes the store track its changes
 		return f, nil
 	}
-	var db *bbolt.DB
-	var err error
-	if f.meta.origin, err = inspect(cfg.Path, cfg.Store); err == nil {
-		if db, err = f.open(); err != nil {
-			err = cmp.Or(checkBoltFormat(cfg.Path), err)
-		}
-	}
-	current := false
+
+	db, current, err := f.openAndLoad()
+	cfg.Store.TakeUnsaved() // the first call makes the store track its changes
+
+	// After damage, or if an earlier version wrote the file, all entries must be saved again.
+	saveAll := err != nil || !current
+	cfg.Store.ReturnUnsaved(cfg.Store.TakeUnsaved(), saveAll)
 	if err == nil {
-		err = guard(func() (err error) {
-			f.meta.origin, current, err = load(db, cfg.Store)
-			return err
-		})
-	}
-	cfg.Store.TakeUnsaved()
-	cfg.Store.ReturnUnsaved(cfg.Store.TakeUnsaved(), err != nil || !current)
-	if err == nil {
-		f.complete.Store(current)
+		f.hasAllChecksums.Store(current)
 		f.meta.Presence = cfg.Store.Presence()
 		return f, nil
 	}
+
+	// The agent continues only if the file is damaged and can be renamed.
 	if db != nil {
 		_ = guard(db.Close) // the first error matters more
 	}
@@ -146,6 +143,30 @@ func Open(cfg Config) (*File, error) {
 	return f, nil
 }
 
+// openAndLoad checks and opens an existing file, and loads it into the store. current is false if
+// an earlier version wrote the file last. If only the loading fails, db is still open.
+func (f *File) openAndLoad() (db *bbolt.DB, current bool, err error) {
+	f.meta.origin, err = inspect(f.cfg.Path, f.cfg.Store)
+	if err != nil {
+		return nil, false, err
+	}
+
+	db, err = f.open()
+	if err != nil {
+		// A file of a later bbolt looks damaged, but must not be set aside.
+		if formatErr := checkBoltFormat(f.cfg.Path); formatErr != nil {
+			err = formatErr
+		}
+		return db, false, err
+	}
+
+	err = guard(func() (err error) {
+		f.meta.origin, current, err = load(db, f.cfg.Store)
+		return err
+	})
+	return db, current, err
+}
+
 // A damageError means that the content of the file is not what was written.
 type damageError struct{ reason any }
 
@@ -153,11 +174,14 @@ func (e *damageError) Error() string { return fmt.Sprint(e.reason) }
 
 func isDamage(err error) bool {
 	_, ok := errors.AsType[*damageError](err)
-	return ok || errors.Is(err, berrors.ErrInvalid) || errors.Is(err, berrors.ErrChecksum) || errors.Is(err, berrors.ErrVersionMismatch)
+	return ok ||
+		errors.Is(err, berrors.ErrInvalid) ||
+		errors.Is(err, berrors.ErrChecksum) ||
+		errors.Is(err, berrors.ErrVersionMismatch)
 }
 
-// guard calls a function that uses the file. bbolt maps the file into memory. Damage can therefore cause a panic or, beyond
-// the end of the file, a memory fault. Both become a *damageError.
+// guard calls a function that uses the file. bbolt maps the file into memory. Damage can therefore
+// cause a panic or, beyond the end of the file, a memory fault. Both become a *damageError.
 func guard(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -180,29 +204,33 @@ func (f *File) open() (*bbolt.DB, error) {
 	if f.db != nil || f.broken != nil {
 		return f.db, f.broken
 	}
-	info, missing := os.Stat(f.cfg.Path)
+
+	info, statErr := os.Stat(f.cfg.Path)
+	existed := statErr == nil
 	err := guard(func() (err error) {
 		f.db, err = bbolt.Open(f.cfg.Path, 0o600, &bbolt.Options{Timeout: lockWait, OpenFile: keepHandle(&f.handle)})
 		return err
 	})
-	_, system := errors.AsType[*fs.PathError](err)
-	switch {
-	case errors.Is(err, berrors.ErrTimeout):
-		err = errInUse
-	case err != nil && missing == nil && !system && info.Size() < minSize:
-		err = &damageError{err}
-	}
 	if err != nil {
+		_, isSystemErr := errors.AsType[*fs.PathError](err)
+		switch {
+		case errors.Is(err, berrors.ErrTimeout):
+			err = errInUse
+		case existed && !isSystemErr && info.Size() < minSize: // the file was cut off
+			err = &damageError{err}
+		}
 		f.db = nil
-		if errors.Is(missing, fs.ErrNotExist) {
+		if errors.Is(statErr, fs.ErrNotExist) {
 			_ = os.Remove(f.cfg.Path) // a file that could not be completed, because the disk is full, looks damaged
 		}
 		return nil, fmt.Errorf("cannot open the file of entries %s: %w", f.cfg.Path, err)
 	}
-	if missing != nil {
-		err = safefile.SyncDir(f.cfg.Path)
+	if existed {
+		return f.db, nil
 	}
-	if err != nil {
+
+	// The name of a new file must be on the disk, too.
+	if err := safefile.SyncDir(f.cfg.Path); err != nil {
 		_ = guard(f.db.Close)
 		f.db = nil
 		return nil, errors.Join(fmt.Errorf("cannot create the file of entries: %w", err), os.Remove(f.cfg.Path))
@@ -225,25 +253,31 @@ func (f *File) Origin() []byte {
 
 // setAside renames the damaged file. The next write creates a new one with all entries. This happens
 // once in a run: if a new file fails too, the cause is elsewhere, and each file would stay in memory.
+//
+// damaged is the database in which the caller has found the damage, or nil during Open. The result
+// is errSetAside if saving can continue with a new file.
 func (f *File) setAside(damaged *bbolt.DB, damage error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if damaged != nil && damaged != f.db { // another user has found the damage first
 		return cmp.Or(f.broken, errSetAside)
 	}
+
 	if f.handle != nil { // Windows renames no open file, and after a panic, db.Close can wait forever
 		_ = f.handle.Close()
 	}
 	f.db = nil
 	f.handle = nil
 	f.lost = true
+
 	if f.renamed {
 		f.broken = fmt.Errorf("the new file of entries has failed, too (%w); check the disk, and restart the agent", damage)
 		return f.broken
 	}
 	aside := f.DamagedPath()
 	if err := safefile.Rename(f.cfg.Path, aside); err != nil {
-		f.broken = fmt.Errorf("the file is damaged (%w) and cannot be renamed; delete it, and restart the agent: %w", damage, err)
+		f.broken = fmt.Errorf("the file is damaged (%w) and cannot be renamed; delete it, and restart the agent: %w",
+			damage, err)
 		return f.broken
 	}
 	f.renamed = true
@@ -255,20 +289,25 @@ func (f *File) setAside(damaged *bbolt.DB, damage error) error {
 // Run writes changes until ctx ends. Then it writes the rest and closes the file.
 func (f *File) Run(ctx context.Context) {
 	retry := firstRetry
-	for ctx.Err() == nil && f.watcher.Wait(ctx) == nil { // Wait ignores ctx while changes are unsaved
+	for ctx.Err() == nil { // Wait ignores ctx while changes are unsaved
+		if err := f.watcher.Wait(ctx); err != nil {
+			break
+		}
 		f.collect(ctx)
-		if position, err := f.write(false); err == nil {
+		if position, err := f.write(regularSave); err == nil {
 			f.watcher.Continue(position)
 			retry = firstRetry
 			continue
 		}
+
 		select {
 		case <-time.After(retry):
 		case <-ctx.Done():
 		}
 		retry = min(2*retry, lastRetry)
 	}
-	_, _ = f.write(true) // reports its error
+
+	_, _ = f.write(finalSave) // reports its error
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
@@ -287,7 +326,10 @@ func (f *File) collect(ctx context.Context) {
 	pauseEnd := f.pauseEnd
 	f.writing.Unlock()
 	storm := time.Now().Before(pauseEnd)
-	for delays, pauses := 1, 1; ; {
+
+	delays := 1
+	pauses := 1
+	for {
 		before := f.cfg.Store.Changes()
 		select {
 		case <-time.After(max(batchDelay, time.Until(pauseEnd))):
@@ -296,11 +338,16 @@ func (f *File) collect(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		switch changes := f.cfg.Store.Changes() - before; {
-		case storm && changes >= stormKeys && pauses < maxPauses && f.cfg.Store.OnlyInstancesUnsaved():
+
+		changes := f.cfg.Store.Changes() - before
+		stormContinues := storm && changes >= stormKeys
+		switch {
+		case stormContinues && pauses < maxPauses && f.cfg.Store.OnlyInstancesUnsaved():
 			pauseEnd = time.Now().Add(stormPause)
-			pauses = pauses + 1
-		case changes >= floodChanges && delays < maxDelays, f.cfg.Loading != nil && f.cfg.Loading():
+			pauses++
+		case changes >= floodChanges && delays < maxDelays: // the flood continues
+			delays++
+		case f.cfg.Loading != nil && f.cfg.Loading(): // a new agent saves once, after it has fetched all entries
 			delays++
 		default:
 			return
@@ -330,10 +377,17 @@ func (f *File) KeepOrigin() { f.keepOrigin.Store(true) }
 
 // Save writes what has changed without a change of an entry: forgotten tombstones, the presence, the
 // origin and unsaved marks. Err reports a failure.
-func (f *File) Save() { _, _ = f.write(false) }
+func (f *File) Save() { _, _ = f.write(regularSave) }
 
-// attempt saves all changes, and returns their number since the start. With final, it also saves
-// small changes of the presence.
+// Values for the parameter final of write and attempt.
+const (
+	regularSave = false
+	finalSave   = true // the last one before the file is closed
+)
+
+// attempt saves all changes, and returns the number of the store's changes since the start. With
+// final, it also saves small changes of the presence. During a Hold it saves nothing. The caller
+// holds writing.
 func (f *File) attempt(final bool) (position uint64, err error) {
 	if f.held {
 		return f.cfg.Store.Changes(), nil
@@ -341,34 +395,44 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	if err := f.checkName(); err != nil {
 		return 0, err
 	}
-	store, m := f.cfg.Store, meta{Presence: f.cfg.Store.Presence()}
+
+	store := f.cfg.Store
+	m := meta{Presence: f.cfg.Store.Presence()}
 	if f.cfg.Origin != nil {
 		m.origin = f.cfg.Origin() // before the entries, so that these are never older
 	}
+
+	// If a damaged file was set aside, the new one needs all entries.
 	f.mu.Lock()
 	lost := f.lost
 	failed := f.err != nil
 	f.lost = false
 	f.mu.Unlock()
 	if lost {
-		store.ReturnUnsaved(store.TakeUnsaved(), true)
+		const allEntries = true
+		store.ReturnUnsaved(store.TakeUnsaved(), allEntries)
 	}
+
 	u := store.TakeUnsaved()
 	f.pace(time.Now(), &u)
-	if len(u.Keys) == 0 && !u.Reset && !f.whole && !failed && !final && !f.meta.outdated(m) {
+	replaceFile := u.Reset || f.needsRewrite
+	hasChanges := len(u.Keys) > 0 || replaceFile || f.meta.outdated(m)
+	if !hasChanges && !failed && !final {
 		return u.Position, nil
 	}
-	if u.Reset || f.whole {
+
+	if replaceFile {
 		err = f.rewrite(u, m)
 	} else {
-		err = f.update(func(db *bbolt.DB) error { return f.save(db, &u, m) }, len(u.Keys) > 0 || f.keepOrigin.Load())
+		create := len(u.Keys) > 0 || f.keepOrigin.Load()
+		err = f.withDB(func(db *bbolt.DB) error { return f.save(db, &u, m) }, create)
 	}
 	if err != nil {
-		store.ReturnUnsaved(u, false)
+		store.ReturnUnsaved(u, false) // only the keys that remain in u are unsaved
 		return 0, err
 	}
 	f.meta = m
-	f.whole = false
+	f.needsRewrite = false
 	return u.Position, nil
 }
 
@@ -380,29 +444,41 @@ func (f *File) checkName() error {
 	if f.db == nil {
 		return nil
 	}
+
 	open, err := f.handle.Stat()
 	if err != nil {
 		return err
 	}
 	named, err := os.Stat(f.cfg.Path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(open, named) {
+	replaced := err == nil && !os.SameFile(open, named)
+	if replaced || errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s was deleted or replaced while the agent runs; restart the agent, "+
 			"after 'gossip kv export' if no other member has its entries", f.cfg.Path)
 	}
 	return err
 }
 
-// write saves all changes, and reports the result to Flush and, if it is a new one, in the log.
+// write saves all changes, and the marks of handlers that could not be saved before. It reports the
+// result to Flush, and logs when saves begin or cease to fail. final and position are as for
+// attempt.
 func (f *File) write(final bool) (position uint64, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	for err = errSetAside; errors.Is(err, errSetAside); { // a new file is written next
-		if position, err = f.attempt(final); err == nil {
-			if marksErr := f.retryMarks(); errors.Is(marksErr, errSetAside) { // the handlers have reported other errors
+
+	// If the file is found damaged and is set aside, write a new one at once.
+	for {
+		position, err = f.attempt(final)
+		if err == nil {
+			// The handlers have reported all other errors of their marks.
+			if marksErr := f.retryMarks(); errors.Is(marksErr, errSetAside) {
 				err = marksErr
 			}
 		}
+		if !errors.Is(err, errSetAside) {
+			break
+		}
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -420,16 +496,24 @@ func (f *File) write(final bool) (position uint64, err error) {
 	return position, err
 }
 
-// update calls a function with the open file, if there is one or create is true.
-func (f *File) update(change func(*bbolt.DB) error, create bool) error {
+// Values for the parameter create of withDB.
+const (
+	createIfNoFile = true
+	skipIfNoFile   = false
+)
+
+// withDB calls a function with the open file. If there is no file, it creates one if create is
+// true, and otherwise does nothing. If the function finds damage, the file is set aside.
+func (f *File) withDB(change func(*bbolt.DB) error, create bool) error {
 	f.replacing.RLock()
 	defer f.replacing.RUnlock()
 	f.mu.Lock()
-	unused := !f.closed && f.db == nil && f.broken == nil && !create
+	noFile := !f.closed && f.db == nil && f.broken == nil
 	f.mu.Unlock()
-	if unused {
+	if noFile && !create {
 		return nil
 	}
+
 	db, err := f.open()
 	if err != nil {
 		return err
@@ -448,7 +532,8 @@ func (f *File) Err() error {
 	return f.err
 }
 
-// Flush waits until all present entries are in the file. It returns the error of the latest attempt if that failed.
+// Flush waits until all present entries are in the file. It returns the error of the latest attempt
+// if that failed.
 func (f *File) Flush(ctx context.Context) error {
 	wanted := f.cfg.Store.Changes()
 	for {
@@ -460,9 +545,11 @@ func (f *File) Flush(ctx context.Context) error {
 		if saved >= wanted || err != nil {
 			return err
 		}
+
+		// Ask Run to save without its delay, and wait for its next attempt.
 		select {
 		case f.hurry <- struct{}{}:
-		default:
+		default: // it has been asked already
 		}
 		select {
 		case <-written:

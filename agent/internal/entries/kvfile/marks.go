@@ -11,37 +11,40 @@ import (
 )
 
 // sumKey is where the bucket of a handler has the checksum of a mark. No entry has such a key, and
-// earlier releases skip values that are not 8 bytes long.
+// earlier versions skip values that are not 8 bytes long.
 func sumKey(key string) []byte { return []byte("\x00" + key) }
 
-// Handled returns the marks of a handler by key.
+// Handled returns the marks of a handler by key. A mark is the stamp of the entry that the handler
+// has last handled. The result includes the changes that could not be saved yet.
 func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
 	f.marking.Lock()
 	defer f.marking.Unlock()
+
 	marks := map[string]kv.Stamp{}
-	err := f.update(func(db *bbolt.DB) error {
+	err := f.withDB(func(db *bbolt.DB) error {
 		return db.View(func(tx *bbolt.Tx) error {
 			handled := tx.Bucket(handledBucket)
 			if handled == nil || handled.Bucket([]byte(handler)) == nil {
 				return nil
 			}
-			one := handled.Bucket([]byte(handler))
-			return one.ForEach(func(key, version []byte) error {
+			bucket := handled.Bucket([]byte(handler))
+			return bucket.ForEach(func(key, version []byte) error {
 				if len(version) != 8 {
-					return nil
+					return nil // a checksum; see sumKey
 				}
 				mark := kv.Stamp{Version: kv.Version(binary.BigEndian.Uint64(version))}
-				if sum := one.Get(sumKey(string(key))); len(sum) == 4 {
+				if sum := bucket.Get(sumKey(string(key))); len(sum) == 4 {
 					mark.Sum = binary.BigEndian.Uint32(sum)
 				}
 				marks[string(key)] = mark
 				return nil
 			})
 		})
-	}, false)
+	}, skipIfNoFile)
+
 	for id, mark := range f.unsavedMarks {
 		switch {
-		case id.handler != handler:
+		case id.handler != handler: // the mark of another handler
 		case mark == nil:
 			delete(marks, id.key)
 		default:
@@ -71,7 +74,9 @@ type markID struct{ handler, key string }
 // markChanges has new marks, and nil for those to remove.
 type markChanges map[markID]*kv.Stamp
 
-// changeMarks does not include unsaved marks: each script would then cost as much as all before it.
+// changeMarks saves changes of marks, or keeps them for retryMarks. It does not retry earlier ones
+// itself: each script would then cost as much as all before it.
+//
 // While entries are unsaved, marks wait for them. Otherwise a restart would find older entries than
 // marks, and run the handlers with those.
 func (f *File) changeMarks(changes markChanges) error {
@@ -107,16 +112,16 @@ func (f *File) retryMarks() error {
 }
 
 func (f *File) saveMarks(changes markChanges) error {
-	return f.update(func(db *bbolt.DB) error {
+	return f.withDB(func(db *bbolt.DB) error {
 		return f.commit(db, func(tx *bbolt.Tx) error {
 			handled, err := tx.CreateBucketIfNotExists(handledBucket)
 			if err != nil {
 				return err
 			}
 			for id, mark := range changes {
-				one, err := handled.CreateBucketIfNotExists([]byte(id.handler))
+				bucket, err := handled.CreateBucketIfNotExists([]byte(id.handler))
 				if err == nil {
-					err = putMark(one, id.key, mark)
+					err = putMark(bucket, id.key, mark)
 				}
 				if err != nil {
 					return err
@@ -124,7 +129,7 @@ func (f *File) saveMarks(changes markChanges) error {
 			}
 			return nil
 		})
-	}, true)
+	}, createIfNoFile)
 }
 
 func putMark(handler *bbolt.Bucket, key string, mark *kv.Stamp) error {

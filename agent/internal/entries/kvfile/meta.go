@@ -19,8 +19,8 @@ var (
 	expiredKey  = []byte("expired")
 	aheadKey    = []byte("ahead")
 	originKey   = []byte("origin") // see Config.Origin
-	// commitKey has the ID of the latest transaction of this release. If the file has a later one, an
-	// earlier release has written it since.
+	// commitKey has the ID of the latest transaction of this version. If the file has a later one,
+	// an earlier version has written it since.
 	commitKey = []byte("commit")
 )
 
@@ -53,36 +53,45 @@ func (m meta) save(tx *bbolt.Tx) error {
 		b.Put(originKey, m.origin))
 }
 
-// loadMeta restores the presence. current is false if an earlier release wrote the file last.
+// loadMeta restores the presence of the store from metaBucket, and returns the saved result of
+// Config.Origin. tx is the last transaction of the file. current is false if an earlier version
+// wrote it.
 func loadMeta(b getter, tx uint64, store *kv.Store) (origin []byte, current bool) {
 	current = string(b.Get(commitKey)) == strconv.FormatUint(tx, 10)
-	switch p, a := b.Get(presenceKey), b.Get(absenceKey); {
-	case len(p) != 16:
-	case len(a) == 16 && current:
+
+	presence := b.Get(presenceKey)
+	absence := b.Get(absenceKey)
+	switch {
+	case len(presence) != 16: // none is saved, so the store keeps its own
+	case len(absence) == 16 && current:
 		store.SetPresence(kv.Presence{
-			Since:   decodeTime(p),
-			Synced:  decodeTime(p[8:]),
-			Current: decodeTime(a),
-			Forgot:  kv.Version(binary.BigEndian.Uint64(a[8:])),
+			Since:   decodeTime(presence),
+			Synced:  decodeTime(presence[8:]),
+			Current: decodeTime(absence),
+			Forgot:  kv.Version(binary.BigEndian.Uint64(absence[8:])),
 		})
-	default:
-		store.AdoptPresence(decodeTime(p), decodeTime(p[8:]))
+	default: // an earlier version has not kept absenceKey up to date
+		store.AdoptPresence(decodeTime(presence), decodeTime(presence[8:]))
 	}
-	if p, expired := store.Presence(), b.Get(expiredKey); len(expired) == 8 {
+
+	if expired := b.Get(expiredKey); len(expired) == 8 {
+		p := store.Presence()
 		p.Expired = kv.Version(binary.BigEndian.Uint64(expired))
 		store.SetPresence(p)
 	}
-	if p, ahead := store.Presence(), b.Get(aheadKey); len(ahead) == 8 {
+	if ahead := b.Get(aheadKey); len(ahead) == 8 {
+		p := store.Presence()
 		p.Ahead = kv.Version(binary.BigEndian.Uint64(ahead))
 		store.SetPresence(p)
 	}
 	return bytes.Clone(b.Get(originKey)), current
 }
 
-// commit is db.Update. It notes that this release wrote the file last, once all entries have checksums.
+// commit is db.Update. It notes that this version wrote the file last, once all entries have
+// checksums.
 func (f *File) commit(db *bbolt.DB, change func(*bbolt.Tx) error) error {
 	return db.Update(func(tx *bbolt.Tx) error {
-		if err := change(tx); err != nil || !f.complete.Load() {
+		if err := change(tx); err != nil || !f.hasAllChecksums.Load() {
 			return err
 		}
 		b, err := tx.CreateBucketIfNotExists(metaBucket)

@@ -18,10 +18,13 @@ const (
 	elementSize    = 16
 	bucketSize     = 16 // root page and sequence; a small bucket has no root, and its page follows
 
-	branchPage, leafPage, freePage = 0x01, 0x02, 0x10
-	bucketElement                  = 0x01
-	longFreeList                   = 0xFFFF // the count is then the first element
-	noFreeList                     = math.MaxUint64
+	branchPage = 0x01
+	leafPage   = 0x02
+	freePage   = 0x10
+
+	bucketElement = 0x01
+	longFreeList  = 0xFFFF // the count is then the first element
+	noFreeList    = math.MaxUint64
 )
 
 var native = binary.NativeEndian
@@ -64,9 +67,14 @@ type place struct {
 	depth  int
 }
 
-// walkPages returns the last transaction of a file, and a *damageError unless its structure is intact.
-func walkPages(file io.ReaderAt, size int64, pageSize int, visit func(bucket string, key, value []byte)) (tx uint64, damage error) {
+// walkPages checks all pages of a file, and calls visit as walk.visit describes. It returns the
+// last transaction, and a *damageError unless the structure is intact.
+func walkPages(
+	file io.ReaderAt, size int64, pageSize int, visit func(bucket string, key, value []byte),
+) (tx uint64, damage error) {
 	w := walk{file: file, pageSize: uint64(pageSize), visit: visit} //nolint:gosec // a size
+
+	// The newer of the two headers applies.
 	var newest header
 	for page := range int64(2) {
 		if h, ok := readHeader(file, page*int64(pageSize)); !ok {
@@ -79,6 +87,8 @@ func walkPages(file io.ReaderAt, size int64, pageSize int, visit func(bucket str
 	if present < newest.pages {
 		w.fail("the file is cut off")
 	}
+
+	// Follow the tree from its root. Reading a page adds its children to w.pending.
 	w.used = make([]bool, min(present, newest.pages))
 	w.pending = []place{{page: newest.root}}
 	for len(w.pending) > 0 {
@@ -86,7 +96,7 @@ func walkPages(file io.ReaderAt, size int64, pageSize int, visit func(bucket str
 		at := w.pending[last]
 		w.pending = w.pending[:last]
 		if page := w.read(at.page); page != nil {
-			w.elements(page, at, false)
+			w.elements(page, at, ownPage)
 		}
 	}
 	if newest.free != noFreeList {
@@ -101,7 +111,7 @@ func (w *walk) fail(format string, args ...any) {
 	}
 }
 
-// claim reports whether a page exists, and is not used for anything else.
+// claim marks a page as used. It reports false if the page does not exist, or is used already.
 func (w *walk) claim(page uint64) bool {
 	if page < 2 || page >= uint64(len(w.used)) || w.used[page] {
 		w.fail("page %d is missing, or is used twice", page)
@@ -111,12 +121,15 @@ func (w *walk) claim(page uint64) bool {
 	return true
 }
 
-// read returns a page with its further ones, or nil. The result is valid until the next call.
+// read claims and returns a page, together with the overflow pages that follow it. It returns nil
+// if they are damaged. The result is valid until the next call.
 func (w *walk) read(page uint64) []byte {
-	var head [pageHeaderSize]byte
 	if !w.claim(page) {
 		return nil
 	}
+
+	// The header has the page's own number, and the number of overflow pages.
+	var head [pageHeaderSize]byte
 	at := int64(page * w.pageSize) //nolint:gosec // within the file
 	_, err := w.file.ReadAt(head[:], at)
 	pages := 1 + uint64(native.Uint32(head[12:]))
@@ -129,6 +142,7 @@ func (w *walk) read(page uint64) []byte {
 			return nil
 		}
 	}
+
 	if uint64(cap(w.buffer)) < pages*w.pageSize {
 		w.buffer = make([]byte, pages*w.pageSize)
 	}
@@ -140,31 +154,47 @@ func (w *walk) read(page uint64) []byte {
 	return content
 }
 
-// elements reads a branch or a leaf. A page within a value is a leaf without buckets.
+// Values for the parameter inline of elements.
+const (
+	ownPage    = false
+	inlinePage = true
+)
+
+// elements checks a branch or a leaf, queues the pages that it refers to, and visits its pairs.
+// inline means that the page is within the value of a small bucket. It must then be a leaf without
+// buckets.
 func (w *walk) elements(page []byte, at place, inline bool) {
 	kind := native.Uint16(page[8:])
 	count := int(native.Uint16(page[10:]))
-	if pageHeaderSize+count*elementSize > len(page) || kind != leafPage && (kind != branchPage || count == 0 || inline) {
+	validBranch := kind == branchPage && count > 0 && !inline
+	validKind := kind == leafPage || validBranch
+	if !validKind || pageHeaderSize+count*elementSize > len(page) {
 		w.fail("page %d has an invalid header", at.page)
 		return
 	}
+
 	for i := range count {
 		e := page[pageHeaderSize+i*elementSize:]
 		field := func(n int) uint64 { return uint64(native.Uint32(e[4*n:])) }
-		flags := field(0)
-		start := field(1)
-		keySize := field(2)
-		valueSize := field(3)
-		if kind == branchPage {
-			flags = 0
+		var flags, start, keySize, valueSize uint64
+		if kind == branchPage { // the number of the child page follows these fields
 			start = field(0)
 			keySize = field(1)
-			valueSize = 0
+		} else {
+			flags = field(0)
+			start = field(1)
+			keySize = field(2)
+			valueSize = field(3)
 		}
-		if keySize == 0 || start+keySize+valueSize > uint64(len(e)) || flags > bucketElement || flags != 0 && inline {
+
+		withinPage := start+keySize+valueSize <= uint64(len(e))
+		allowedBucket := flags == bucketElement && !inline
+		validFlags := flags == 0 || allowedBucket
+		if keySize == 0 || !withinPage || !validFlags {
 			w.fail("page %d has an invalid element", at.page)
 			continue
 		}
+
 		key := e[start:][:keySize]
 		value := e[start+keySize:][:valueSize]
 		switch {
@@ -178,22 +208,26 @@ func (w *walk) elements(page []byte, at place, inline bool) {
 	}
 }
 
+// bucket checks the value of a bucket, which has either the number of its root page, or its only
+// page.
 func (w *walk) bucket(value []byte, at place) {
 	switch {
 	case len(value) >= bucketSize && native.Uint64(value) != 0:
 		w.pending = append(w.pending, place{native.Uint64(value), at.bucket, at.depth})
 	case len(value) >= bucketSize+pageHeaderSize:
-		w.elements(value[bucketSize:], at, true)
+		w.elements(value[bucketSize:], at, inlinePage)
 	default:
 		w.fail("page %d has an invalid bucket", at.page)
 	}
 }
 
+// freeList checks the list of free pages: none of them may be in use.
 func (w *walk) freeList(number uint64) {
 	page := w.read(number)
 	if page == nil {
 		return
 	}
+
 	count := uint64(native.Uint16(page[10:]))
 	list := page[pageHeaderSize:]
 	if count == longFreeList {

@@ -140,7 +140,7 @@ func TestRepeatedPanic(t *testing.T) {
 	o.flush(t)
 	var first []byte
 	for i := range 3 {
-		err := o.update(func(*bbolt.DB) error { panic("a mistake") }, true)
+		err := o.withDB(func(*bbolt.DB) error { panic("a mistake") }, true)
 		if errors.Is(err, errSetAside) != (i == 0) {
 			t.Fatalf("panic %d: got %v", i, err)
 		}

@@ -28,21 +28,24 @@ func (f *File) SaveOrigin() error {
 	}
 	m := f.meta
 	m.origin = f.cfg.Origin()
-	return f.update(func(db *bbolt.DB) error { return f.commit(db, m.save) }, false)
+	return f.withDB(func(db *bbolt.DB) error { return f.commit(db, m.save) }, skipIfNoFile)
 }
 
 // Release ends Hold. The next save has all changes since, or none of them if the agent is killed.
 func (f *File) Release() {
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	f.held, f.whole = false, f.whole || f.held
+	if f.held {
+		f.needsRewrite = true
+	}
+	f.held = false
 }
 
 // nextPath is the name of a new file until it is complete.
 func (f *File) nextPath() string { return f.cfg.Path + ".new" }
 
-// rewrite saves changes in a copy of the file, and replaces the file by that. One transaction of this
-// size would be slow. The caller holds writing.
+// rewrite saves changes all or none: it writes them into a copy of the file, and replaces the file
+// by that. One transaction of this size would be slow. The caller holds writing.
 func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 	f.marking.Lock()
 	defer f.marking.Unlock()
@@ -52,12 +55,17 @@ func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 			err = fmt.Errorf("cannot replace the file of entries %s: %w", f.cfg.Path, err)
 		}
 	}()
-	err = f.update(func(db *bbolt.DB) error {
+
+	// Copy the file, if there is one.
+	err = f.withDB(func(db *bbolt.DB) error {
 		return db.View(func(tx *bbolt.Tx) error { return tx.CopyFile(f.nextPath(), 0o600) })
-	}, false)
+	}, skipIfNoFile)
 	if err != nil {
 		return err
 	}
+
+	// Save the changes in the copy. A separate File writes it, so that f is unchanged after a
+	// failure.
 	next, err := bbolt.Open(f.nextPath(), 0o600, &bbolt.Options{Timeout: lockWait})
 	if err != nil {
 		return err
@@ -68,11 +76,14 @@ func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 		if err := writer.save(next, &u, m); err != nil {
 			return err
 		}
-		return writer.commit(next, func(*bbolt.Tx) error { return nil }) // all entries have checksums now
+		// An empty transaction records that all entries have checksums.
+		return writer.commit(next, func(*bbolt.Tx) error { return nil })
 	})
 	if err := errors.Join(err, next.Close()); err != nil {
 		return err
 	}
+
+	// Put the copy in place. The file is opened again even if that fails.
 	f.replacing.Lock()
 	defer f.replacing.Unlock()
 	f.mu.Lock()
@@ -83,7 +94,7 @@ func (f *File) rewrite(u kv.Unsaved, m meta) (err error) {
 		_ = guard(old.Close)
 	}
 	if err = safefile.Rename(f.nextPath(), f.cfg.Path); err == nil {
-		f.complete.Store(true)
+		f.hasAllChecksums.Store(true)
 	}
 	_, openErr := f.open()
 	return errors.Join(err, openErr)

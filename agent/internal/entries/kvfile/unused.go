@@ -17,7 +17,7 @@ const unusedDays = 30
 func (f *File) Retain(now time.Time, handlers []string) error {
 	f.marking.Lock()
 	defer f.marking.Unlock()
-	return f.update(func(db *bbolt.DB) error {
+	return f.withDB(func(db *bbolt.DB) error {
 		var changes map[string][]byte
 		err := db.View(func(tx *bbolt.Tx) (err error) {
 			changes, err = countUnused(tx, now, handlers)
@@ -27,10 +27,12 @@ func (f *File) Retain(now time.Time, handlers []string) error {
 			return err
 		}
 		return f.commit(db, func(tx *bbolt.Tx) error { return saveUnused(tx, changes) })
-	}, false)
+	}, skipIfNoFile)
 }
 
-// countUnused returns the records of unusedBucket that change, and nil for those to remove.
+// countUnused counts the days on which handlers with marks are missing. It returns the records of
+// unusedBucket that change, and nil for those to remove. A record has the number of days (1 byte),
+// and the time at which the last one was counted (8 bytes).
 func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	handled := tx.Bucket(handledBucket)
@@ -38,13 +40,15 @@ func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]b
 	if handled == nil {
 		return changes, nil
 	}
+
 	return changes, handled.ForEachBucket(func(name []byte) error {
-		switch record := unused.Get(name); {
-		case slices.Contains(handlers, string(name)):
+		record := unused.Get(name)
+		switch {
+		case slices.Contains(handlers, string(name)): // it is configured, so any count ends
 			if record != nil {
 				changes[string(name)] = nil
 			}
-		case len(record) != 9:
+		case len(record) != 9: // it is missing for the first time
 			changes[string(name)] = encodeTime([]byte{0}, now)
 		case now.Sub(decodeTime(record[1:])).Abs() >= 24*time.Hour:
 			changes[string(name)] = encodeTime([]byte{record[0] + 1}, now)
@@ -53,11 +57,17 @@ func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]b
 	})
 }
 
+// saveUnused applies the result of countUnused, and removes the marks of a handler after
+// unusedDays.
 func saveUnused(tx *bbolt.Tx, changes map[string][]byte) error {
 	unused, err := tx.CreateBucketIfNotExists(unusedBucket)
+	if err != nil {
+		return err
+	}
+
 	for name, record := range changes {
-		switch key := []byte(name); {
-		case err != nil:
+		key := []byte(name)
+		switch {
 		case record == nil:
 			err = unused.Delete(key)
 		case record[0] >= unusedDays:
@@ -65,6 +75,9 @@ func saveUnused(tx *bbolt.Tx, changes map[string][]byte) error {
 		default:
 			err = unused.Put(key, record)
 		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
