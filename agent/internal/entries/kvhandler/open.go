@@ -19,7 +19,8 @@ func (r *Runner) Open() (list []Open) {
 			result := w.status(key)
 			present := result.Stamp.Matches(r.cfg.Store.Get(key).Stamp())
 			if !present || result.State != Done {
-				list = append(list, Open{key, result.Stuck || present && (result.State == Failed || result.Again)})
+				scriptFailed := present && (result.State == Failed || result.Again)
+				list = append(list, Open{Key: key, Failed: result.Stuck || scriptFailed})
 			}
 		}
 	}
@@ -35,7 +36,7 @@ func (r *Runner) Ran() bool {
 	})
 }
 
-// keys returns those of the tasks, and those that the worker has yet to learn of.
+// keys returns the keys of all tasks, and those in the store that the worker has yet to learn of.
 func (w *worker) keys() []string {
 	entries, _ := w.cfg.Store.Watch(commonPrefix(w.spec)).Poll()
 	w.mu.Lock()

@@ -1,6 +1,6 @@
-// Package kvhandler runs scripts for changed entries of the key-value store. Each entry that is new to this node is handled at
-// least once, also if it changed while the agent was down. If it changes several times in the meantime, only the newest version
-// is handled.
+// Package kvhandler runs scripts for changed entries of the key-value store. Each entry that is new
+// to this node is handled at least once, also if it changed while the agent was down. If it changes
+// several times in the meantime, only the newest version is handled.
 package kvhandler
 
 import (
@@ -55,7 +55,8 @@ type Config struct {
 	// Paused reports whether the entries may be those of another cluster. No script starts then. It
 	// may be nil.
 	Paused func() bool
-	// OnTrial reports whether a failed script of a key is repeated only by Retry. It may be nil.
+	// OnTrial reports whether this agent has the candidate of a rollout for a key. A failed script
+	// of that key is repeated only by Retry. It may be nil.
 	OnTrial func(key string) bool
 	// Run runs a command. The value of the entry is its standard input. output is the end of what it printed.
 	// When ctx ends, it stops the command. It passes ctx on to package subprocess.
@@ -71,8 +72,8 @@ type Config struct {
 	changes *changes
 }
 
-// Runner runs the handlers. Each handler runs one script at a time, and handlers do not wait for each other. Safe for
-// concurrent use.
+// Runner runs the handlers. Each handler runs one script at a time, and handlers do not wait for
+// each other. Safe for concurrent use.
 type Runner struct {
 	cfg     Config
 	workers sync.WaitGroup
@@ -118,8 +119,8 @@ func (r *Runner) retainMarks(delay time.Duration) {
 	})
 }
 
-// Replace sets the handlers. New handlers get all entries. A script that runs for a removed handler is not interrupted.
-// A new handler with the same command waits for it.
+// Replace sets the handlers. New handlers get all entries. A script that runs for a removed handler
+// is not interrupted. A new handler with the same command waits for it.
 func (r *Runner) Replace(specs []Spec) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -128,6 +129,8 @@ func (r *Runner) Replace(specs []Spec) {
 	}
 	defer r.cfg.changes.notify()
 	r.retainMarks(0)
+
+	// Stop the handlers that were removed, and remember them until their scripts have ended.
 	for text, w := range r.running {
 		if !slices.ContainsFunc(specs, func(s Spec) bool { return s.Text == text }) {
 			w.stop()
@@ -136,18 +139,20 @@ func (r *Runner) Replace(specs []Spec) {
 		}
 	}
 	r.removed = slices.DeleteFunc(r.removed, func(w *worker) bool { return w.over.Err() != nil })
+
+	// Start the new handlers.
 	for _, s := range specs {
 		if r.running[s.Text] != nil {
 			continue
 		}
 		w := newWorker(r.cfg, s)
 		r.running[s.Text] = w
-		before := slices.DeleteFunc(slices.Clone(r.removed), func(old *worker) bool {
+		predecessors := slices.DeleteFunc(slices.Clone(r.removed), func(old *worker) bool {
 			return old.spec.Command != s.Command
 		})
 		r.workers.Go(func() {
 			defer w.end()
-			for _, old := range before {
+			for _, old := range predecessors {
 				<-old.over.Done()
 			}
 			w.loop()
@@ -155,8 +160,8 @@ func (r *Runner) Replace(specs []Spec) {
 	}
 }
 
-// Stop starts no further script and waits for those that run until ctx ends. They are left alone then: one of them may be
-// restarting the agent.
+// Stop starts no further script and waits for those that run until ctx ends. They are left alone
+// then: one of them may be restarting the agent.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.stopped = true
@@ -165,6 +170,7 @@ func (r *Runner) Stop(ctx context.Context) error {
 		w.stop()
 	}
 	r.mu.Unlock()
+
 	idle := make(chan struct{})
 	go func() {
 		r.workers.Wait()
@@ -198,7 +204,10 @@ func (r *Runner) Stuck() (list []string) {
 		case w.stuck:
 			list = append(list, "an entry handler runs nothing: "+w.blocked+"; end them as root")
 		case w.running != nil && time.Since(w.since) > longRun:
-			list = append(list, fmt.Sprintf("the entry handler for %.64q has run for over %v, and its other entries wait; end it, or set handler_timeout", w.running.key, longRun))
+			list = append(list, fmt.Sprintf(
+				"the entry handler for %.64q has run for over %v, and its other entries wait; "+
+					"end it, or set handler_timeout",
+				w.running.key, longRun))
 		}
 		w.mu.Unlock()
 	}
@@ -229,7 +238,7 @@ func (r *Runner) workersOf(key string) []*worker {
 func (r *Runner) Failing() (count int, key string) {
 	for _, w := range r.all() {
 		if n, k := w.failing(); n > 0 {
-			count = count + n
+			count += n
 			key = max(key, k)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // Spec is a configured handler.
 type Spec = handler.EntrySpec
 
-// commonPrefix returns one that all keys of a handler have.
+// commonPrefix returns a prefix that all keys of a handler have.
 func commonPrefix(s Spec) string {
 	if len(s.Prefixes) == 1 {
 		return s.Prefixes[0]

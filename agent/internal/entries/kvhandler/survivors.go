@@ -66,14 +66,17 @@ func (w *worker) saveScript(key string, stamp kv.Stamp, tree *proctree.Tree) err
 	return safefile.Write(path, data, safefile.Options{Mode: 0o600, NoSync: true})
 }
 
-// outlast returns when no process of a stopped script runs, or the worker is stopped. They could undo
-// the work of the next script.
-func (w *worker) outlast(key string) {
+// awaitSurvivors cleans up after a script, and removes its scriptFile. If the script was stopped,
+// it first waits until all its processes have ended, because they could undo the work of the next
+// script. The handler counts as stuck in the meantime. If the worker is stopped first, the file
+// stays.
+func (w *worker) awaitSurvivors(key string) {
 	tree := w.tree.Swap(nil)
 	if tree == nil {
 		return
 	}
-	defer w.block("", false)
+	defer w.block("", notStuck)
+
 	for wait := dyingTime; tree.Stopped(); wait = survivorPoll {
 		ctx, cancel := context.WithTimeout(w.life, wait)
 		ended := tree.Await(ctx)
@@ -84,19 +87,27 @@ func (w *worker) outlast(key string) {
 		if w.life.Err() != nil {
 			return
 		}
+
 		var pids []string
 		for _, pid := range tree.Survivors() {
 			pids = append(pids, strconv.Itoa(pid))
 		}
 		text := "its script was stopped, but these processes still run: " + phrase.Some(pids)
-		w.block(text, true)
-		if wait == dyingTime {
+		w.block(text, isStuck)
+		if wait == dyingTime { // log only the first time
 			w.cfg.Log.Error("the handler of an entry waits; "+text, "key", key, "script", w.spec.Command)
 		}
 	}
+
 	w.tree.Store(nil)
 	_ = os.Remove(w.scriptPath()) // a file that remains names no running process
 }
+
+// Values for the parameter stuck of block.
+const (
+	isStuck  = true
+	notStuck = false
+)
 
 // block sets why the worker starts no script, and whether that is a fault.
 func (w *worker) block(why string, stuck bool) {
@@ -110,17 +121,24 @@ func (w *worker) block(why string, stuck bool) {
 // adopt waits for a script that an earlier run of the agent has left running, and stops it like one
 // of its own. Its result is unknown, so its entry is handled again.
 func (w *worker) adopt() {
-	var file scriptFile
-	if data, err := os.ReadFile(w.scriptPath()); err != nil || json.Unmarshal(data, &file) != nil {
+	data, err := os.ReadFile(w.scriptPath())
+	if err != nil {
 		return
 	}
+	var file scriptFile
+	if err := json.Unmarshal(data, &file); err != nil {
+		return
+	}
+
 	ctx, kill := context.WithCancelCause(w.life)
 	defer kill(nil)
 	tree := proctree.Find(w.watch(ctx, file.Key, file.Stamp), file.Tree)
-	if tree == nil {
+	if tree == nil { // the script has ended
 		_ = os.Remove(w.scriptPath())
 		return
 	}
+
+	// Make the script the running task, so that Status shows it and Kill reaches it.
 	t := &task{key: file.Key, seen: true, Result: Result{Stamp: file.Stamp, State: Running}}
 	w.mu.Lock()
 	w.tasks[t.key] = t
@@ -128,19 +146,31 @@ func (w *worker) adopt() {
 	w.kill = kill
 	w.begun++
 	w.mu.Unlock()
-	w.block(fmt.Sprintf("its script from before the restart of the agent still runs, as process %d", file.Tree.Leader.PID), false)
+	why := fmt.Sprintf("its script from before the restart of the agent still runs, as process %d", file.Tree.Leader.PID)
+	w.block(why, notStuck)
+
+	// Wait for its end. Stop it after the timeout or a Kill, or if the earlier run had begun to
+	// stop it.
 	if w.cfg.Timeout > 0 {
-		defer time.AfterFunc(w.cfg.Timeout, func() { kill(nil) }).Stop()
+		timeout := time.AfterFunc(w.cfg.Timeout, func() { kill(nil) })
+		defer timeout.Stop()
 	}
-	if tree.Stopped() || !tree.Await(ctx) {
+	ended := false
+	if !tree.Stopped() {
+		ended = tree.Await(ctx)
+	}
+	if !ended {
 		if w.life.Err() != nil {
-			return
+			return // the worker stops, and leaves the script running
 		}
 		tree.Stop(proctree.Grace)
 	}
 	w.tree.Store(tree)
-	w.outlast(t.key)
+	w.awaitSurvivors(t.key)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	t.Result, w.running = Result{State: Done}, nil // as its mark says
+	// Like the saved mark of a started script, the zero stamp matches no entry.
+	t.Result = Result{State: Done}
+	w.running = nil
 }

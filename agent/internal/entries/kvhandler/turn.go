@@ -2,7 +2,6 @@ package kvhandler
 
 import (
 	"context"
-	"slices"
 	"time"
 )
 
@@ -10,22 +9,31 @@ import (
 type turn struct {
 	*worker
 	key     string
-	changed bool
-	starts  int // of the key's scripts, when the wait began
-	first   int // worker.begun at that time
-	last    int // worker.begun after the scripts that are ahead; 0 until they are known
+	changed bool // see AwaitTurn
+	starts  int  // of the key's scripts, when the wait began
+	first   int  // worker.begun at that time
+	last    int  // worker.begun after the scripts that are ahead; 0 until they are known
 }
 
-// AwaitTurn waits until each handler of a key has begun with it, if the key is queued. Otherwise it waits for
-// the scripts of other keys that run or are queued now, unless changed says that no change of the key is to come.
+// AwaitTurn waits while the handlers of a key are busy with other keys. If the key is queued, it
+// waits until each handler has begun with it. Otherwise it waits for the scripts that run or are
+// queued at the call. changed turns that second wait off: it means that the key has its new value
+// already.
 func (r *Runner) AwaitTurn(ctx context.Context, key string, changed bool) error {
 	var turns []*turn
 	for _, w := range r.workersOf(key) {
 		turns = append(turns, w.newTurn(key, changed))
 	}
+
 	for {
 		next := r.Changed()
-		turns = slices.DeleteFunc(turns, (*turn).come)
+		var waiting []*turn
+		for _, u := range turns {
+			if !u.isOver() {
+				waiting = append(waiting, u)
+			}
+		}
+		turns = waiting
 		if len(turns) == 0 {
 			return nil
 		}
@@ -47,28 +55,35 @@ func (w *worker) newTurn(key string, changed bool) *turn {
 	return u
 }
 
-// come reports whether the wait is over. A handler that cannot work at all is not waited for.
-func (u *turn) come() bool {
+// isOver reports whether the wait is over. A handler that cannot work at all is not waited for.
+func (u *turn) isOver() bool {
 	if u.life.Err() != nil || u.paused() {
 		return true
 	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	t, e := u.tasks[u.key], u.cfg.Store.Get(u.key)
+	t := u.tasks[u.key]
+	e := u.cfg.Store.Get(u.key)
 	switch {
 	case u.stuck:
 		return true
-	case t == nil && e != nil && !e.Deleted:
+	case t == nil && e != nil && !e.Deleted: // the worker has yet to learn of the key
 		return false
-	case t == nil:
-	case t.State == Running, t.starts > u.starts:
+	case t == nil: // the key does not exist, so only other keys count
+	case t.State == Running, t.starts > u.starts: // the handler has begun with the key
 		return true
-	case t.queue == &u.fresh, !t.Stamp.Matches(e.Stamp()):
+	case t.queue == &u.fresh, !t.Stamp.Matches(e.Stamp()): // the key is queued, or is about to be
 		return false
 	}
+
+	// The key is not queued, so wait for the scripts that are ahead. The worker queues changes only
+	// between scripts. So their number is known once the script that ran at the start of the wait
+	// has ended.
 	if u.last == 0 && u.ended >= u.first {
 		u.last = u.begun + len(u.fresh)
 	}
 	idle := u.begun == u.ended && u.fresh.wait(time.Now()) > 0
-	return u.changed || idle || u.last > 0 && u.ended >= u.last
+	allAheadEnded := u.last > 0 && u.ended >= u.last
+	return u.changed || idle || allAheadEnded
 }

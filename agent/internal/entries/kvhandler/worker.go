@@ -63,10 +63,11 @@ type task struct {
 	key     string
 	seen    bool // a script was started for the key
 	deleted bool // Stamp is that of a tombstone, or zero
-	// saved means that the entry is from before the start. It may have been replaced or deleted since.
-	saved    bool
-	failures int
-	starts   int
+	// fromLastRun means that the entry is from before the start. It may have been replaced or
+	// deleted since.
+	fromLastRun bool
+	failures    int // with the present version
+	starts      int // of scripts for the key
 
 	queue *queue // nil unless Waiting or Failed
 	index int
@@ -88,23 +89,24 @@ type worker struct {
 
 	fileMu sync.Mutex // orders the writes of the scriptFile
 
-	mu       sync.Mutex
-	restored bool
-	polled   bool // add has had the entries from before the start
-	tasks    map[string]*task
-	fresh    queue // Waiting
-	retries  queue // Failed
-	absent   queue // Waiting until the store is ready
-	running  *task
-	since    time.Time               // when that began
-	kill     context.CancelCauseFunc // of the running task
-	blocked  string                  // see Result
-	stuck    bool
-	starved  bool            // blocked is a lack of resources
-	idle     context.Context // ends when Retry has queued a task
-	wake     context.CancelFunc
-	retried  bool // the last run was a retry
-	// Changes of the store are queued only between scripts. So a script counts until the next call of add.
+	mu         sync.Mutex
+	restored   bool
+	polled     bool // add has had the entries from before the start
+	tasks      map[string]*task
+	fresh      queue // Waiting
+	retries    queue // Failed
+	untilReady queue // Waiting until the store is ready
+	running    *task
+	since      time.Time               // when that began
+	kill       context.CancelCauseFunc // of the running task
+	blocked    string                  // see Result
+	stuck      bool                    // see Result
+	starved    bool                    // blocked is a lack of resources
+	idle       context.Context         // ends when Retry has queued a task
+	wake       context.CancelFunc
+	retried    bool // the last run was a retry
+	// begun and ended count scripts. Changes of the store are queued only between scripts, so a
+	// script counts as ended only with the next call of add.
 	begun, ended int
 }
 
@@ -115,13 +117,18 @@ func newWorker(cfg Config, spec Spec) *worker {
 	return w
 }
 
+// loop queues changes and runs scripts, one at a time, until the worker is stopped.
 func (w *worker) loop() {
 	w.restore()
 	w.adopt()
+
 	watcher := w.cfg.Store.Watch(commonPrefix(w.spec))
 	for w.life.Err() == nil {
-		w.unmark(w.add(watcher.Poll())...)
+		changes, all := watcher.Poll()
+		finished := w.add(changes, all)
+		w.unmark(finished...)
 		w.cfg.changes.notify()
+
 		awake := w.awake()
 		t, wait := w.next(time.Now())
 		if t != nil {
@@ -138,7 +145,8 @@ func (w *worker) loop() {
 func (w *worker) restore() {
 	marks, err := w.cfg.Marks.Handled(w.spec.Text)
 	if err != nil {
-		w.cfg.Log.Warn("cannot read which entries were handled before; all are handled again", "script", w.spec.Command, "err", err)
+		w.cfg.Log.Warn("cannot read which entries were handled before; all are handled again",
+			"script", w.spec.Command, "err", err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,10 +158,12 @@ func (w *worker) restore() {
 
 // add queues the entries that differ from those that were handled. They can also be older: the store
 // may have been replaced. It returns the keys whose marks are no longer needed.
+// all means that changes has all entries of the store, as for kv.Watcher.Next.
 func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ended = w.begun
+
 	for _, e := range changes {
 		t := w.tasks[e.Key]
 		// A key that was deleted before this node had it needs no handling.
@@ -164,16 +174,20 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 			t = &task{key: e.Key}
 			w.tasks[e.Key] = t
 		}
-		switch stamp := e.Stamp(); {
+
+		stamp := e.Stamp()
+		switch {
 		case !t.Stamp.Matches(stamp):
 			w.enqueue(t, stamp, e.Deleted)
-			t.saved = !w.polled && !t.seen
-		case e.Deleted && t.State == Done: // a mark of an earlier release
+			t.fromLastRun = !w.polled && !t.seen
+		case e.Deleted && t.State == Done: // an earlier version has kept the mark of a handled deletion
 			delete(w.tasks, e.Key)
 			finished = append(finished, e.Key)
 		}
 	}
 	w.polled = true
+
+	// Keys that have disappeared without a tombstone count as deleted.
 	if all {
 		for key, t := range w.tasks {
 			if !t.deleted && w.cfg.Store.Get(key) == nil {
@@ -184,7 +198,8 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	return finished
 }
 
-// enqueue makes a task new work. The caller holds mu.
+// enqueue queues a task for a version of its entry, and forgets its failures. A task that is
+// waiting already keeps the time at which it is due. The caller holds mu.
 func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	due := t.due
 	if t.State != Waiting {
@@ -197,6 +212,7 @@ func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	if time.Since(t.queued) < keepPlace {
 		t.place = stamp.Version
 	}
+
 	t.Stamp = stamp
 	t.deleted = deleted
 	t.State = Waiting
@@ -205,9 +221,7 @@ func (w *worker) enqueue(t *task, stamp kv.Stamp, deleted bool) {
 	w.fresh.put(t, due)
 }
 
-// next returns the task whose turn it is, or how long to wait. A retry waits for the work that was
-// queued before it was due, at most for lastRetry. Then retries get every other turn, so that neither
-// failing keys nor busy ones block the others.
+// next returns the task whose turn it is, or nil and how long to wait.
 func (w *worker) next(now time.Time) (*task, time.Duration) {
 	if w.paused() {
 		return nil, pausePoll
@@ -215,37 +229,63 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 	ready := w.cfg.Ready() == nil
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for ready && len(w.absent) > 0 {
-		w.fresh.put(w.absent[0], w.absent[0].due)
+
+	// Release the tasks that have waited for the store. put takes each out of w.untilReady.
+	for ready && len(w.untilReady) > 0 {
+		w.fresh.put(w.untilReady[0], w.untilReady[0].due)
 	}
-	fresh := w.fresh.wait(now)
-	retry := w.retries.wait(now)
-	w.retried = retry <= 0 && (fresh > 0 || !w.retried && (retry < -lastRetry || w.retries[0].due.Before(w.fresh[0].queued)))
+
+	freshWait := w.fresh.wait(now)
+	retryWait := w.retries.wait(now)
+	w.retried = w.retryGoesFirst(freshWait, retryWait)
 	switch {
 	case w.retried && w.cfg.OnTrial != nil && w.cfg.OnTrial(w.retries[0].key):
+		// Only Runner.Retry repeats the script for the candidate of a rollout. Look again later.
 		w.retries.put(w.retries[0], now.Add(firstRetry))
 		return nil, 0
 	case w.retried:
 		return w.retries[0], 0
-	case fresh <= 0:
+	case freshWait <= 0:
 		return w.fresh[0], 0
-	case len(w.absent) > 0:
-		return nil, min(fresh, retry, readyPoll)
+	case len(w.untilReady) > 0:
+		return nil, min(freshWait, retryWait, readyPoll)
 	}
-	return nil, min(fresh, retry)
+	return nil, min(freshWait, retryWait)
 }
 
-// handle runs the script for the present state of a key.
+// retryGoesFirst reports whether it is the turn of a failed task. The arguments are the times until
+// the first task of each queue is due. The caller holds mu.
+//
+// A retry waits for the work that was queued before it was due, at most for lastRetry. Then retries
+// get every other turn, so that neither failing keys nor busy ones block the others.
+func (w *worker) retryGoesFirst(freshWait, retryWait time.Duration) bool {
+	switch {
+	case retryWait > 0: // no retry is due
+		return false
+	case freshWait > 0: // nothing else is due
+		return true
+	case w.retried: // a retry had the last turn
+		return false
+	}
+	longOverdue := retryWait < -lastRetry
+	return longOverdue || w.retries[0].due.Before(w.fresh[0].queued)
+}
+
+// handle runs the script for the present state of a key, and records the result.
 func (w *worker) handle(t *task) {
-	// Entries can arrive, and the store can be replaced, in the meantime.
-	ready := w.cfg.Ready() == nil
+	// The store must be ready both before and after the entry is read, because entries can arrive,
+	// and the store can be replaced, in the meantime.
+	readyBefore := w.cfg.Ready() == nil
 	e := w.cfg.Store.Get(t.key)
+	ready := readyBefore && w.cfg.Ready() == nil
+
 	ctx, kill := context.WithCancelCause(context.Background()) // a script outlives its worker
 	defer kill(nil)
-	if !w.begin(t, e, ready && w.cfg.Ready() == nil, kill) {
+	if mustRun := w.begin(t, e, ready, kill); !mustRun {
 		return
 	}
 	w.cfg.changes.notify()
+
 	mark := e.Stamp()
 	if e == nil {
 		e = &kv.Entry{Key: t.key, Deleted: true}
@@ -255,12 +295,14 @@ func (w *worker) handle(t *task) {
 	if w.life.Err() != nil {
 		return
 	}
+
 	start := time.Now()
 	output, err := w.run(ctx, e, mark, env)
-	w.outlast(t.key)
+	w.awaitSurvivors(t.key)
 	took := time.Since(start)
+
 	switch {
-	case err != nil:
+	case err != nil: // the mark of saveStart stays, so the script also runs again after a restart
 	case e.Deleted:
 		w.unmark(t.key)
 	default:
@@ -274,21 +316,24 @@ func (w *worker) handle(t *task) {
 // errPostponed means that no script has run, and that the task is new work again.
 var errPostponed = errors.New("postponed")
 
-// run runs the script. While that cannot start, it tries again until the entry changes.
+// run runs the script. While that cannot start for lack of resources, it tries again. It gives up
+// with errPostponed if the worker is stopped or paused, or if the entry has changed.
 func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []string) (output string, err error) {
 	for first := true; ; first = false {
 		output, err = w.cfg.Run(w.watch(ctx, e.Key, mark), w.spec.Command, env, e.Value)
 		if !errors.Is(err, handler.ErrNotStarted) {
 			return output, err
 		}
+
 		if first {
 			w.cfg.Log.Warn("entries wait until their handler can start", "key", e.Key, "script", w.spec.Command, "err", err)
 		}
 		w.starve(err.Error())
 		stopped := life.Sleep(w.life, handler.StartRetry) != nil
 		w.starve("")
+
 		switch {
-		case ctx.Err() != nil:
+		case ctx.Err() != nil: // Runner.Kill was called
 			return "", fmt.Errorf("%w: %w", err, context.Cause(ctx))
 		case stopped, w.paused(), !mark.Matches(w.cfg.Store.Get(e.Key).Stamp()):
 			return "", errPostponed
@@ -308,27 +353,32 @@ func (w *worker) starve(why string) {
 
 func (w *worker) paused() bool { return w.cfg.Paused != nil && w.cfg.Paused() }
 
-// begin reports whether a script must run for an entry, which may be nil.
+// begin makes t the running task for the entry e, which may be nil. It reports false if no script
+// must run now. ready means that the store has the entries of its cluster.
 func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCauseFunc) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t.dequeue()
-	if !t.Stamp.Matches(e.Stamp()) {
+	if !t.Stamp.Matches(e.Stamp()) { // the entry has changed since it was queued
 		t.Output = ""
 		t.failures = 0
-		t.saved = false
+		t.fromLastRun = false
 	}
 	t.Stamp = e.Stamp()
 	t.deleted = e == nil || e.Deleted
+
 	switch {
 	case t.deleted && !t.seen:
+		// No script has seen the key, so its deletion needs none.
 		delete(w.tasks, t.key)
 		return false
-	case (e == nil || t.saved) && !ready:
+	case (e == nil || t.fromLastRun) && !ready:
+		// The cluster may still have a missing key, and may have replaced a saved entry.
 		t.State = Waiting
-		w.absent.put(t, t.due)
+		w.untilReady.put(t, t.due)
 		return false
 	}
+
 	t.State = Running
 	t.seen = true
 	w.running = t
@@ -362,6 +412,8 @@ func (w *worker) unmark(keys ...string) {
 	}
 }
 
+// finish records the result of a script. After a failure it schedules a retry, with a pause that
+// doubles.
 func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -379,11 +431,14 @@ func (w *worker) finish(t *task, took time.Duration, output string, err error) {
 		w.enqueue(t, t.Stamp, t.deleted)
 		return
 	}
+
 	pause := min(firstRetry<<min(t.failures, 16), lastRetry)
 	t.failures++
-	t.State, t.Output = Failed, cmp.Or(output, err.Error())
+	t.State = Failed
+	t.Output = cmp.Or(output, err.Error())
 	w.retries.put(t, time.Now().Add(pause))
-	w.cfg.Log.Error("the handler of an entry failed", "key", t.key, "script", w.spec.Command, "err", err, "next attempt in", pause)
+	w.cfg.Log.Error("the handler of an entry failed",
+		"key", t.key, "script", w.spec.Command, "err", err, "next attempt in", pause)
 }
 
 // status returns the result for a key.
@@ -395,12 +450,18 @@ func (w *worker) status(key string) Result {
 		r = t.Result
 		r.Again = t.State == Running && t.failures > 0
 	} else if e := w.cfg.Store.Get(key); w.restored && (e == nil || e.Deleted) {
+		// The handler has never had the key, or has handled its deletion.
 		r = Result{Stamp: e.Stamp(), State: Done}
 	}
-	if w.blocked != "" && (r.State != Done || !r.Stamp.Matches(w.cfg.Store.Get(key).Stamp())) {
-		r.State = Running
-		r.Blocked = w.blocked
-		r.Stuck = w.stuck
+
+	// While the worker is blocked, each key with work to do shows the reason.
+	if w.blocked != "" {
+		handled := r.State == Done && r.Stamp.Matches(w.cfg.Store.Get(key).Stamp())
+		if !handled {
+			r.State = Running
+			r.Blocked = w.blocked
+			r.Stuck = w.stuck
+		}
 	}
 	r.Command = w.spec.Command
 	return r
@@ -415,7 +476,7 @@ func (w *worker) failing() (count int, key string) {
 		key = w.retries[0].key
 	}
 	if t := w.running; t != nil && (t.failures > 0 || w.stuck) {
-		count = count + 1
+		count++
 		key = t.key
 	}
 	return count, key
