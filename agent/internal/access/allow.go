@@ -25,7 +25,9 @@ type Caller struct {
 
 // Expiry returns "the token has expired at ..." if that is why the caller has no level, and otherwise "".
 func (c Caller) Expiry() string {
-	if now := time.Now(); c.Level == None && !c.Expires.IsZero() && !now.Before(c.Expires) {
+	now := time.Now()
+	expired := !c.Expires.IsZero() && !now.Before(c.Expires)
+	if c.Level == None && expired {
 		return Credential{Name: "the token", Expires: c.Expires}.Describe(now)
 	}
 	return ""
@@ -66,7 +68,7 @@ const (
 	Handlers  Kind = "commands and output of handlers" // by key
 	Deleted   Kind = "deleted values"                  // by key
 	Scripts   Kind = "script checks"
-	Diagnoses Kind = "diagnoses" // name any key
+	Diagnoses Kind = "diagnoses" // their texts can name any key
 	// Records are the agents' own entries. Those of rollouts have old values and output of handlers.
 	Records        Kind = "internal entries"
 	RolloutRecords Kind = "internal entries of rollouts"
@@ -77,7 +79,7 @@ const (
 	Failover         Kind = "failover rules" // by the name of their service
 )
 
-// rules has what each level adds to those below. Operate allows everything.
+// rules has the lowest level that allows an action on a kind. All that is not listed needs Operate.
 var rules = map[Action]map[Kind]Level{
 	See: {
 		Members:        Read,
@@ -92,7 +94,15 @@ var rules = map[Action]map[Kind]Level{
 		Deleted:        Write,
 		RolloutRecords: Write,
 	},
-	Change: {Tags: Write, Services: Write, Checks: Write, Scripts: Write, Entries: Write, ExternalServices: Write, Failover: Write},
+	Change: {
+		Tags:             Write,
+		Services:         Write,
+		Checks:           Write,
+		Scripts:          Write,
+		Entries:          Write,
+		ExternalServices: Write,
+		Failover:         Write,
+	},
 }
 
 // Needs returns the lowest level that allows an action.
@@ -122,9 +132,11 @@ func (c Caller) allow(action Action, kind Kind, name string, e extent) error {
 	return &DeniedError{c, action, kind, name}
 }
 
+// hasLevel reports whether the caller's level allows an action. It does not look at the scope.
 func (c Caller) hasLevel(action Action, kind Kind) bool {
 	level := c.Level
-	if c.Unprivileged && kind != Tags && kind != Services && kind != Checks {
+	openToAllUsers := kind == Tags || kind == Services || kind == Checks
+	if c.Unprivileged && !openToAllUsers {
 		level = min(level, Read)
 	}
 	return level >= Needs(action, kind)

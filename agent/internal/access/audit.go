@@ -16,11 +16,13 @@ const (
 	maxNameLength = 256 // bytes
 )
 
-// Changed logs an operation that a caller was allowed to do.
+// Changed logs an operation that a caller was allowed to do. ok says whether it has succeeded, and
+// names are the keys, services or other things that it concerns.
 func (a Audit) Changed(c Caller, operation string, ok bool, names ...string) {
 	if a.Log == nil {
 		return
 	}
+
 	args := append(c.fields(), "operation", operation)
 	var shown []string
 	for _, name := range names[:min(len(names), maxNames)] {
@@ -32,6 +34,7 @@ func (a Audit) Changed(c Caller, operation string, ok bool, names ...string) {
 	if len(names) > maxNames {
 		args = append(args, "more", len(names)-maxNames)
 	}
+
 	if ok {
 		a.Log.Info("change", args...)
 	} else {

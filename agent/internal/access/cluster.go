@@ -33,25 +33,29 @@ type ClusterTokens struct {
 	revoked map[digest]string // their names
 }
 
-// ReadRecords interprets entries. A value that this release does not understand is a token of the
-// level none, so that it can be listed and revoked.
+// ReadRecords builds the tokens from the entries below "_token/". A value that this version does
+// not understand becomes a token of the level none, so that it can be listed and revoked.
 func ReadRecords(records map[string]string) *ClusterTokens {
 	c := &ClusterTokens{named: map[string]Token{}, valid: map[digest]Token{}, revoked: map[digest]string{}}
 	for key, value := range records {
-		name, suffix, isMark := strings.Cut(key, "/")
-		if isMark {
+		name, suffix, hasSuffix := strings.Cut(key, "/")
+		if hasSuffix {
+			// The key is NAME/HASH, a permanent revocation.
 			if hash, ok := parseHash(suffix); ok {
 				c.revoked[hash] = name
 			}
 		} else if hash, ok := parseHash(value); ok {
+			// The value is only a hash: the last token of this name is revoked.
 			c.revoked[hash] = name
 			c.named[name] = Token{Name: name, hash: hash}
 		} else if t, err := parseLine(value); err == nil && t.Name == name {
 			c.named[name] = t
 		} else {
+			// The value is damaged, or a later version has written it.
 			c.named[name] = Token{Name: name, hash: sha256.Sum256([]byte(value))}
 		}
 	}
+
 	for _, t := range c.named {
 		if _, revoked := c.revoked[t.hash]; !revoked {
 			c.valid[t.hash] = t
@@ -119,8 +123,11 @@ func (c *ClusterTokens) Create(t Token) (r Record, hash, secret string, err erro
 	return Record{t.Name, t.line()}, hex.EncodeToString(t.hash[:]), secret, nil
 }
 
-// Revocation returns the records that revoke a hash. Each is enough. The first fits into a full store.
-func Revocation(name, hash string) []Record { return []Record{{name, hash}, {name + "/" + hash, ""}} }
+// Revocation returns the two records that revoke a hash. Either one is enough. The first replaces
+// the token by a shorter value, so it fits into a full store. The second is permanent.
+func Revocation(name, hash string) []Record {
+	return []Record{{name, hash}, {name + "/" + hash, ""}}
+}
 
 // revokedLevel replaces the level in the exported line of a revocation.
 const revokedLevel = "revoked"
@@ -135,12 +142,14 @@ func (c *ClusterTokens) Export() ([]string, error) {
 	for _, lines := range byName {
 		slices.Sort(lines)
 	}
+
 	for _, t := range c.valid {
-		if t.label == "" {
+		if t.label == "" { // ReadRecords could not parse its value
 			return nil, fmt.Errorf("the token %q is of a later release; use an agent of that release", t.Name)
 		}
 		byName[t.Name] = append(byName[t.Name], t.line())
 	}
+
 	all := []string{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		all = append(all, byName[name]...)
@@ -148,32 +157,43 @@ func (c *ClusterTokens) Export() ([]string, error) {
 	return all, nil
 }
 
-// Import returns the records that add the lines of an export, and what these change.
+// Import compares the lines of an Export with the present tokens. It returns the records to write
+// for missing tokens and revocations, and the changes to show to the user. It never replaces a
+// valid token, and never undoes a revocation.
 func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.TokenChange, _ error) {
+	// These copies also get the effects of the lines that were read so far.
 	revoked := maps.Clone(c.revoked)
 	named := maps.Clone(c.named)
 	report := func(t Token, change string) { changes = append(changes, api.TokenChange{Name: t.Name, Change: change}) }
+
 	for i, line := range lines {
-		t, revocation, err := parseExported(line)
+		t, isRevocation, err := parseExported(line)
 		if err != nil {
 			return nil, nil, fmt.Errorf("record %d of the tokens is damaged, or of a later release", i+1)
 		}
-		_, isRevoked := revoked[t.hash]
-		present, exists := named[t.Name]
-		_, free := revoked[present.hash]
+
+		_, alreadyRevoked := revoked[t.hash]
+		present, nameExists := named[t.Name]
+		_, presentRevoked := revoked[present.hash]
+		nameFree := !nameExists || presentRevoked
+
 		switch {
-		case isRevoked && revocation:
-		case isRevoked:
+		case alreadyRevoked && isRevocation:
+		// The cluster already has this revocation.
+		case alreadyRevoked:
 			report(t, api.TokenStaysRevoked)
-		case revocation:
-			both := Revocation(t.Name, hex.EncodeToString(t.hash[:]))
+		case isRevocation:
+			revocation := Revocation(t.Name, hex.EncodeToString(t.hash[:]))
+			replacement := revocation[0]
+			permanent := revocation[1]
+			// If the name belongs to another token, its entry must stay.
 			if present.hash == t.hash {
-				records = append(records, both[0])
+				records = append(records, replacement)
 				report(t, api.TokenRevoked)
 			}
-			records = append(records, both[1])
+			records = append(records, permanent)
 			revoked[t.hash] = t.Name
-		case !exists || free:
+		case nameFree:
 			records = append(records, Record{t.Name, t.line()})
 			named[t.Name] = t
 			report(t, api.TokenAdded)
@@ -184,8 +204,10 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 	return records, changes, nil
 }
 
+// parseExported reads one line of an Export, which is a token or a revocation.
 func parseExported(line string) (t Token, revocation bool, err error) {
 	if fields := strings.Fields(line); len(fields) == 3 && fields[1] == revokedLevel {
+		// With a real level, parseLine can read the name and the hash.
 		line = fields[0] + " " + None.String() + " " + fields[2]
 		revocation = true
 	}

@@ -58,8 +58,10 @@ func OfPair(name, certFile, keyFile string) (Credential, error) {
 	text, errCert := textfile.ReadFile(certFile)
 	key, errKey := textfile.ReadFile(keyFile)
 	pair, err := tls.X509KeyPair(text, key)
+	err = cmp.Or(errCert, errKey, err)
+
 	var chain []*x509.Certificate
-	if err = cmp.Or(errCert, errKey, err); err == nil {
+	if err == nil {
 		chain, err = x509.ParseCertificates(slices.Concat(pair.Certificate...))
 	}
 	if err != nil {
@@ -75,20 +77,29 @@ type Files struct {
 	ClusterTokens bool
 }
 
-// Credentials reads those that expire, by the name of their setting. The errors are about files that
-// would stop the next start.
+// Credentials reads the files, and returns the tokens and certificates that have an expiry date, by
+// the name of their setting. The errors are about files that would stop the next start.
 func (f Files) Credentials(now time.Time) (found map[string][]Credential, errs []error) {
 	found = map[string][]Credential{}
-	for _, pair := range [][3]string{{"tls_cert", f.Cert, f.Key}, {"dns_tls_cert", f.DNSCert, f.DNSKey}} {
-		if pair[1] == "" {
+
+	// The agent's own certificates.
+	pairs := []struct{ setting, certFile, keyFile string }{
+		{"tls_cert", f.Cert, f.Key},
+		{"dns_tls_cert", f.DNSCert, f.DNSKey},
+	}
+	for _, pair := range pairs {
+		if pair.certFile == "" {
 			continue
 		}
-		if c, err := OfPair("the certificate in "+pair[0], pair[1], pair[2]); err != nil {
+		c, err := OfPair("the certificate in "+pair.setting, pair.certFile, pair.keyFile)
+		if err != nil {
 			errs = append(errs, err)
-		} else {
-			found[pair[0]] = []Credential{c}
+			continue
 		}
+		found[pair.setting] = []Credential{c}
 	}
+
+	// The files that can hold several credentials.
 	add := func(setting, path string, read func(string, time.Time) ([]Credential, error)) {
 		if path == "" {
 			return
@@ -106,7 +117,8 @@ func (f Files) Credentials(now time.Time) (found map[string][]Credential, errs [
 	return found, errs
 }
 
-// readAuthorities leaves out those that have expired, unless all have.
+// readAuthorities returns the certificates in a PEM file. It leaves out expired ones. If all have
+// expired, it returns the one that was valid last.
 func readAuthorities(path string, now time.Time) (list []Credential, _ error) {
 	text, err := textfile.ReadFile(path)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -121,6 +133,7 @@ func readAuthorities(path string, now time.Time) (list []Credential, _ error) {
 	if len(list) == 0 {
 		return nil, cmp.Or(err, fmt.Errorf("%s has no certificate in PEM format", path))
 	}
+
 	last := slices.MaxFunc(list, ByExpiry)
 	return slices.DeleteFunc(list, func(c Credential) bool { return c.Expires.Before(now) && c != last }), nil
 }

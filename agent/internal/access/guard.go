@@ -16,11 +16,12 @@ type Guard struct {
 	policy atomic.Pointer[policy] // replaced under mu
 
 	mu        sync.Mutex
-	read      time.Time // when the file was last read
+	lastRead  time.Time // when the file was last read
 	failure   string    // the last reported error
 	watches   map[*watch]struct{}
-	withToken int         // of the watches
-	timer     *time.Timer // runs while there are such watches: tokens expire, and the file changes
+	withToken int // number of watches whose client has a token
+	// timer runs while withToken > 0, because tokens expire, and their file changes.
+	timer *time.Timer
 }
 
 // watch is an open connection or request.
@@ -56,7 +57,7 @@ func (g *Guard) Prepare(cfg Config) (commit func(), err error) {
 	return func() {
 		g.mu.Lock()
 		g.policy.Store(next)
-		g.read = read
+		g.lastRead = read
 		g.failure = ""
 		g.mu.Unlock()
 		g.Check()
@@ -69,7 +70,7 @@ func (g *Guard) Prepare(cfg Config) (commit func(), err error) {
 func (g *Guard) Caller(c Client) Caller {
 	if c.Token != "" {
 		g.mu.Lock()
-		if time.Since(g.read) >= checkInterval {
+		if time.Since(g.lastRead) >= checkInterval {
 			g.readFile()
 		}
 		g.mu.Unlock()
@@ -77,18 +78,22 @@ func (g *Guard) Caller(c Client) Caller {
 	return g.policy.Load().caller(c)
 }
 
-// readFile reads the file again, if there is one. The caller holds mu.
+// readFile reads the tokens file again, if there is one. A missing file revokes its tokens. After
+// any other error, the previous tokens stay valid. The caller holds mu.
 func (g *Guard) readFile() {
 	p := *g.policy.Load()
 	if p.TokensFile == "" {
 		return
 	}
-	g.read = time.Now()
+
+	g.lastRead = time.Now()
 	tokens, err := ReadFile(p.TokensFile)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		p.file = tokens
 		g.policy.Store(&p)
 	}
+
+	// Report an error only once while it lasts.
 	switch {
 	case err == nil:
 		g.failure = ""
@@ -98,8 +103,9 @@ func (g *Guard) readFile() {
 	}
 }
 
-// Watch calls changed when a client no longer has the rights that Caller has returned, unless stop
-// was called. That takes up to a second without Check. changed must not block or call the Guard.
+// Watch calls changed once if the rights of a client differ from those of caller, an earlier result
+// of Caller. It notices that within a second, or at the next Check, until stop is called. changed
+// must not block or call the Guard.
 func (g *Guard) Watch(client Client, caller Caller, changed func()) (stop func()) {
 	w := &watch{client, caller, changed}
 	g.mu.Lock()
@@ -113,6 +119,7 @@ func (g *Guard) Watch(client Client, caller Caller, changed func()) (stop func()
 		}
 	}
 	g.mu.Unlock()
+
 	g.check(w) // a change may have come after Caller
 	return func() {
 		g.mu.Lock()
@@ -121,7 +128,7 @@ func (g *Guard) Watch(client Client, caller Caller, changed func()) (stop func()
 	}
 }
 
-// remove reports whether the watch was active. The caller holds mu.
+// remove ends a watch, and reports whether it was still active. The caller holds mu.
 func (g *Guard) remove(w *watch) bool {
 	if _, active := g.watches[w]; !active {
 		return false
@@ -146,13 +153,14 @@ func (g *Guard) Check() {
 	}
 }
 
-// check identifies the client without the lock, because finding its user is slow.
+// check ends a watch if the rights of its client have changed. It identifies the client without
+// the lock, because finding its user is slow.
 func (g *Guard) check(w *watch) {
-	now := g.policy.Load().caller(w.client)
-	was := w.caller
-	if now.Level == was.Level && now.Unprivileged == was.Unprivileged && (now.Scope == was.Scope || now.Scope.Key() == was.Scope.Key()) {
+	current := g.policy.Load().caller(w.client)
+	if sameRights(current, w.caller) {
 		return
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.remove(w) {
@@ -160,6 +168,14 @@ func (g *Guard) check(w *watch) {
 	}
 }
 
+func sameRights(a, b Caller) bool {
+	if a.Level != b.Level || a.Unprivileged != b.Unprivileged {
+		return false
+	}
+	return a.Scope == b.Scope || a.Scope.Key() == b.Scope.Key()
+}
+
+// tick finds the open connections whose token has expired or was removed from the file.
 func (g *Guard) tick() {
 	g.mu.Lock()
 	if g.withToken > 0 {

@@ -8,17 +8,19 @@ import (
 )
 
 // A token with a scope or an expiry is stored as "NAME?level=write&service=web none HASH". Earlier
-// releases read that as a token of the level none. So they reject it, still follow the other lines
+// versions read that as a token of the level none. So they reject it, still follow the other lines
 // of the file, and keep the line when they change the file.
 
 // maxLabel limits the name of a token with its limits, in bytes. Readers accept lines of 64 KiB.
 const maxLabel = 16 << 10
 
-// encode returns the first two fields of the token's line.
+// encode returns the first two fields of the token's line. For a token with a scope or an expiry,
+// the label has the real level and the limits, and the returned level is None.
 func (t Token) encode() (label string, level Level, err error) {
 	if t.Scope == nil && t.Expires.IsZero() {
 		return t.Name, t.Level, nil
 	}
+
 	limits := url.Values{"level": {t.Level.String()}}
 	if t.Scope != nil {
 		if err := t.Scope.Validate(); err != nil {
@@ -34,6 +36,7 @@ func (t Token) encode() (label string, level Level, err error) {
 	if !t.Expires.IsZero() {
 		limits.Set("expires", t.Expires.UTC().Format(time.RFC3339))
 	}
+
 	label = t.Name + "?" + limits.Encode()
 	if len(label) > maxLabel {
 		return "", None, fmt.Errorf("the scope is too large: the limit is %d bytes; use prefixes", maxLabel)
@@ -41,21 +44,21 @@ func (t Token) encode() (label string, level Level, err error) {
 	return label, None, nil
 }
 
-// decode is the reverse of encode. If this release does not understand a limit, the token keeps the
-// level none.
+// decode returns the token for the first two fields of a line; it is the reverse of encode. If this
+// version does not understand a limit, the token keeps the level none.
 func decode(label string, level Level) Token {
-	plain := Token{Name: label, Level: level}
 	name, query, limited := strings.Cut(label, "?")
 	if !limited || level != None {
-		return plain
+		return Token{Name: label, Level: level}
 	}
+
 	unusable := Token{Name: name}
-	t := Token{Name: name}
-	scope := &Scope{}
 	limits, err := url.ParseQuery(query)
 	if err != nil || len(limits["level"]) != 1 || len(limits["expires"]) > 1 {
 		return unusable
 	}
+
+	t := Token{Name: name}
 	if t.Level, err = ParseLevel(limits.Get("level")); err != nil {
 		return unusable
 	}
@@ -65,8 +68,11 @@ func decode(label string, level Level) Token {
 			return unusable
 		}
 	}
+
+	// Read the scope. Each known limit is deleted, so that only unknown ones remain.
 	limits.Del("level")
 	limits.Del("expires")
+	scope := &Scope{}
 	for _, list := range scope.lists() {
 		if limits.Has(list.option) {
 			*list.names = limits[list.option]

@@ -48,8 +48,8 @@ type Peer struct {
 	Conn net.Conn
 
 	mu    sync.Mutex
-	known bool
-	group string // for which admin holds
+	known bool   // the user was looked up
+	group string // the AdminGroup at the time of the lookup
 	user  string
 	admin bool
 }
@@ -60,13 +60,18 @@ type policy struct {
 	file []Token
 }
 
+// caller identifies a client by its token, else by its certificate, else by its local user.
 func (p *policy) caller(c Client) Caller {
-	switch {
-	case c.RPC && p.OpenRPC && c.Token != "":
-		return Caller{}
-	case c.RPC && p.OpenRPC:
+	if c.RPC && p.OpenRPC {
+		if c.Token != "" {
+			return Caller{} // open RPC accepts no token
+		}
 		return Caller{Name: Anonymous, Level: Operate}
-	case c.Token != "" && (p.TokensFile != "" || p.Secret != "" || p.Cluster != nil):
+	}
+
+	// An agent without tokens ignores them, because many clients of Consul always send one.
+	usesTokens := p.TokensFile != "" || p.Secret != "" || p.Cluster != nil
+	if c.Token != "" && usesTokens {
 		return p.tokenCaller(c.Token)
 	}
 	if caller, ok := p.certificateCaller(c.TLS); ok {
@@ -83,10 +88,13 @@ func (p *policy) localCaller(peer *Peer) Caller {
 	if p.Admins == nil {
 		return Caller{Name: Anonymous, Level: p.Default}
 	}
+
 	caller := Caller{Name: Anonymous, Level: min(p.Default, Write), Unprivileged: true}
 	if peer == nil {
 		return caller
 	}
+
+	// Look up the user once for each connection, and again if the admin group has changed.
 	peer.mu.Lock()
 	defer peer.mu.Unlock()
 	if !peer.known || peer.group != p.AdminGroup {
@@ -94,6 +102,7 @@ func (p *policy) localCaller(peer *Peer) Caller {
 		peer.group = p.AdminGroup
 		peer.user, peer.admin = p.Admins(peer.Conn)
 	}
+
 	if peer.user != "" {
 		caller.Name = "user:" + peer.user
 	}
@@ -121,8 +130,11 @@ func (p *policy) certificateCaller(state *tls.ConnectionState) (caller Caller, f
 	return caller, found
 }
 
-// tokenCaller compares hashes, so its duration reveals nothing about a token. It ignores space around
-// the token: the secrets of CI systems often keep the last newline of a file. Clients cannot remove
+// tokenCaller identifies a client by its token. It tries rpc_auth, the tokens file, and the tokens
+// of the cluster, in this order. An unknown token gets the level None.
+//
+// It compares hashes, so its duration reveals nothing about a token. It ignores space around the
+// token: the secrets of CI systems often keep the last newline of a file. Clients cannot remove
 // that, because it can be a part of rpc_auth.
 func (p *policy) tokenCaller(token string) Caller {
 	hash := sha256.Sum256([]byte(strings.TrimSpace(token)))
@@ -130,6 +142,8 @@ func (p *policy) tokenCaller(token string) Caller {
 	if p.Secret != "" && (secret == hash || secret == sha256.Sum256([]byte(token))) {
 		return Caller{Name: "rpc_auth", Level: Operate}
 	}
+
+	// If several lines of the file have the hash, the highest level wins.
 	caller := Caller{Name: Anonymous}
 	inFile := false
 	for _, t := range p.file {
@@ -144,16 +158,21 @@ func (p *policy) tokenCaller(token string) Caller {
 	if p.Cluster == nil {
 		return caller
 	}
-	tokens, incomplete := p.Cluster()
+
+	tokens, errIncomplete := p.Cluster()
 	if tokens != nil {
-		if name, ok := tokens.revoked[hash]; ok { // a restore can copy a token of the file into the cluster
+		// A revocation also applies to a token of the file, because a restore can copy such a
+		// token into the cluster.
+		if name, ok := tokens.revoked[hash]; ok {
 			return Caller{Name: name + " (revoked)"}
 		}
 		if t, ok := tokens.valid[hash]; ok && !inFile {
 			return t.caller()
 		}
 	}
-	caller.Unchecked = !inFile && incomplete != nil
+
+	// While this agent may lack tokens of the cluster, an unknown token could still be valid.
+	caller.Unchecked = !inFile && errIncomplete != nil
 	return caller
 }
 

@@ -33,6 +33,8 @@ func (s *Scope) Validate() error {
 			return fmt.Errorf("%q has a control character", name)
 		}
 	}
+
+	// Look for wildcards in the wrong place.
 	for _, prefix := range s.Keys {
 		if prefix != All && strings.HasSuffix(prefix, All) {
 			return fmt.Errorf("write the key prefix %q without '*'", prefix)
@@ -100,13 +102,14 @@ func (s *Scope) Limits() map[string]string {
 	return limits
 }
 
-// Covers reports whether the services of a scope include one, or with "NAME*" one that begins with NAME.
+// Covers reports whether patterns, the services of a scope, include a name. For a name of the form
+// "NAME*", one service that begins with NAME is enough.
 func Covers(patterns []string, name string) bool {
-	start, some := strings.CutSuffix(name, All)
-	if some {
-		return (&Scope{Services: patterns}).has(See, Services, start, someBelow)
+	scope := &Scope{Services: patterns}
+	if prefix, isPrefix := strings.CutSuffix(name, All); isPrefix {
+		return scope.has(See, Services, prefix, someBelow)
 	}
-	return (&Scope{Services: patterns}).has(See, Services, name, oneName)
+	return scope.has(See, Services, name, oneName)
 }
 
 // Deploys reports whether a scope names exactly the key of a service's release. It then allows the
@@ -125,18 +128,22 @@ const (
 	allBelow         // all that begin with it
 )
 
-// has reports whether a request is inside. Kinds without names concern a whole host or cluster, and
-// are outside of every scope.
+// has reports whether the scope includes a request. A nil scope includes all requests.
 func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
-	if s == nil || action == See && kind == Members {
+	if s == nil {
 		return true
 	}
+	if action == See && kind == Members { // no scope hides the members
+		return true
+	}
+
 	switch kind {
-	case Externals:
+	case Externals: // raw entries about services need their key, and all services
 		return s.has(action, Entries, name, e) && s.has(action, Services, "", allBelow)
 	case Entries, Handlers, Deleted:
-		return slices.ContainsFunc(s.Keys, func(prefix string) bool { return e.inside(strings.TrimSuffix(prefix, All), true, name) }) ||
-			slices.ContainsFunc(s.ExactKeys, func(key string) bool { return e.inside(key, false, name) })
+		byPrefix := func(prefix string) bool { return e.matchesPrefix(strings.TrimSuffix(prefix, All), name) }
+		byKey := func(key string) bool { return e.matchesName(key, name) }
+		return slices.ContainsFunc(s.Keys, byPrefix) || slices.ContainsFunc(s.ExactKeys, byKey)
 	case Services, Checks, ExternalServices, Failover:
 		return slices.ContainsFunc(s.Services, func(pattern string) bool {
 			return e.matches(strings.ToLower(pattern), strings.ToLower(name))
@@ -144,16 +151,32 @@ func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
 	case Events:
 		return slices.ContainsFunc(s.Events, func(pattern string) bool { return e.matches(pattern, name) })
 	default:
+		// The other kinds concern a whole host or cluster, and are outside of every scope.
 		return false
 	}
 }
 
+// matches reports whether a pattern, "NAME" or "PREFIX*", covers the request for a name.
 func (e extent) matches(pattern, name string) bool {
-	start, open := strings.CutSuffix(pattern, All)
-	return e.inside(start, open, name)
+	if prefix, isPrefix := strings.CutSuffix(pattern, All); isPrefix {
+		return e.matchesPrefix(prefix, name)
+	}
+	return e.matchesName(pattern, name)
 }
 
-// inside reports whether allowed covers the request for a name. With open, allowed is a prefix.
-func (e extent) inside(allowed string, open bool, name string) bool {
-	return open && strings.HasPrefix(name, allowed) || e == oneName && name == allowed || e == someBelow && strings.HasPrefix(allowed, name)
+// matchesPrefix reports whether the names that begin with prefix cover the request for a name.
+func (e extent) matchesPrefix(prefix, name string) bool {
+	return strings.HasPrefix(name, prefix) || e.matchesName(prefix, name)
+}
+
+// matchesName reports whether a single allowed name covers the request for a name.
+func (e extent) matchesName(allowed, name string) bool {
+	switch e {
+	case oneName:
+		return name == allowed
+	case someBelow:
+		return strings.HasPrefix(allowed, name)
+	default: // a single name never covers all names with a prefix
+		return false
+	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/gossip/gossip/agent/textfile"
 )
 
-// Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has 130 random bits, so a plain hash
-// is enough.
+// Token is a line of the tokens file: its name, its level, and the hash of its secret. A token has
+// 130 random bits, so a plain hash is enough.
 type Token struct {
 	Name    string
 	Level   Level
@@ -36,14 +36,14 @@ type Token struct {
 // errFormat does not show the line, which may contain a token that was pasted into the file.
 var errFormat = errors.New("expected NAME LEVEL HASH; create tokens with 'gossip token new'")
 
-// The version of the file is in a comment, which earlier releases skip.
+// The version of the file is in a comment, which earlier versions skip.
 const (
 	formatVersion = 1
 	formatPrefix  = "# gossip tokens, format "
 )
 
 // createdPrefix begins the comment with Token.Created of the next line. As a limit in the name, it would
-// make earlier releases reject the token.
+// make earlier versions reject the token.
 const createdPrefix = "# created "
 
 // version returns the version of a tokens file, or 0 if it has none.
@@ -61,12 +61,14 @@ func parse(data []byte) ([]Token, error) {
 	previous := ""
 	for line := range strings.Lines(string(data)) {
 		n++
+		// The time at which a token was created is in a comment on the line before it.
 		created, dated := strings.CutPrefix(previous, createdPrefix)
 		line = strings.TrimSpace(line)
 		previous = line
 		if line == "" || line[0] == '#' {
 			continue
 		}
+
 		t, err := parseLine(line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", n, err)
@@ -74,7 +76,9 @@ func parse(data []byte) ([]Token, error) {
 		if dated {
 			t.Created, _ = time.Parse(time.RFC3339, created)
 		}
-		// An earlier release may have added a token with the name of a limited one.
+
+		// Compare labels, not names: an earlier version may have added a token with the name of
+		// one that has a scope or an expiry.
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)
 		}
@@ -96,6 +100,7 @@ func parseLine(line string) (Token, error) {
 	if err != nil {
 		return Token{}, err
 	}
+
 	t := decode(fields[0], level)
 	t.label = fields[0]
 	t.stored = level
@@ -124,9 +129,12 @@ func (t *Token) issue() (secret string, err error) {
 }
 
 func checkName(name string) error {
-	if name == "" || strings.ContainsFunc(name, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.@", r))
-	}) {
+	invalid := func(r rune) bool {
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		digit := r >= '0' && r <= '9'
+		return !letter && !digit && !strings.ContainsRune("-_.@", r)
+	}
+	if name == "" || strings.ContainsFunc(name, invalid) {
 		return fmt.Errorf("invalid token name %q: use letters, digits and - _ . @", name)
 	}
 	return nil
@@ -180,11 +188,13 @@ func AddToken(path string, token Token) (secret string, err error) {
 	if secret, err = token.issue(); err != nil {
 		return "", err
 	}
+
 	unlock, err := lockFile(path)
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
+
 	tokens, err := ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err
@@ -192,6 +202,7 @@ func AddToken(path string, token Token) (secret string, err error) {
 	if slices.ContainsFunc(tokens, func(t Token) bool { return t.Name == name }) {
 		return "", errExists(name)
 	}
+
 	token.Created = cmp.Or(token.Created, time.Now())
 	return secret, write(path, append(tokens, token))
 }
@@ -203,6 +214,7 @@ func Remove(path, name string) error {
 		return err
 	}
 	defer unlock()
+
 	tokens, err := ReadFile(path)
 	if err != nil {
 		return err
