@@ -116,7 +116,8 @@ func (e *example) serviceFails(ctx context.Context) error {
 		return err
 	}
 	e.Say("\n$ gossip service register -name web -check-tcp %s    # nothing listens there", dead)
-	if _, err := e.Agents["web-1"].Must(ctx, "service", "register", "-name=web", "-check-tcp="+dead, "-interval=1s"); err != nil {
+	_, err = e.Agents["web-1"].Must(ctx, "service", "register", "-name=web", "-check-tcp="+dead, "-interval=1s")
+	if err != nil {
 		return err
 	}
 	return e.fires(ctx, "GossipServiceDown", "service", "web")

@@ -269,7 +269,8 @@ func (d *drill) terraformConfig(r *release) string {
 		return config + "}\n"
 	}
 
-	config := fmt.Sprintf("resource \"gossip_entry\" \"release\" {\n  key = %q\n  value = %q\n  rollout {\n", d.fleet.key(), r.name)
+	config := fmt.Sprintf("resource \"gossip_entry\" \"release\" {\n  key = %q\n  value = %q\n  rollout {\n",
+		d.fleet.key(), r.name)
 	for _, o := range slices.Concat(d.selection(), d.options) {
 		config += "    " + o.argument + "\n"
 	}

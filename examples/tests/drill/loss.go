@@ -39,7 +39,13 @@ type lossFleet struct {
 
 func chooseLossFleet(r *rand.Rand, f *fleet, seed uint64) {
 	chance := func(n int) bool { return r.IntN(n) == 0 }
-	f.lossFleet = lossFleet{losses: true, absent: chance(3), secondService: chance(2), restarts: chance(3), slowToFail: chance(2)}
+	f.lossFleet = lossFleet{
+		losses:        true,
+		absent:        chance(3),
+		secondService: chance(2),
+		restarts:      chance(3),
+		slowToFail:    chance(2),
+	}
 	f.webs = pick(r, 4, 4, 6)
 	f.tokens = false
 	f.tls = false
@@ -55,7 +61,8 @@ func (f lossFleet) lossTraits() []trait {
 		{f.absent, "one more host that is off"}, {f.secondService, "a second service without a check"},
 		{f.restarts, "an agent that restarts meanwhile"}, {f.keepWhileUp, "keep_while_up"}, {f.advertises, "advertise"},
 		{f.primary && f.slowToFail, "a primary whose check needs three failures"},
-		{f.primary && !f.slowToFail, "a primary whose check hangs after a boot"}, {f.overlap, "equal addresses in both sites"},
+		{f.primary && !f.slowToFail, "a primary whose check hangs after a boot"},
+		{f.overlap, "equal addresses in both sites"},
 	}
 }
 

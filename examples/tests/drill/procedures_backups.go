@@ -106,7 +106,11 @@ func revokeToken(d *drill) {
 
 // stored are the commands that list what a backup must bring back, besides the values of entries.
 var stored = [][]string{
-	{"token", "ls"}, {"kv", "export", "_failover/"}, {"service", "ls", "-all", "db"}, {"kv", "export", "_protect/"}, {"keys", "-list"},
+	{"token", "ls"},
+	{"kv", "export", "_failover/"},
+	{"service", "ls", "-all", "db"},
+	{"kv", "export", "_protect/"},
+	{"keys", "-list"},
 }
 
 func (d *drill) listStored(h *host) (lists []string) {

@@ -103,7 +103,8 @@ func missingForTwin(procedure string) error {
 		return err
 	}
 	c, _ := parseTwinCase(procedure) // the drill reports the error
-	if runtime.GOARCH != "amd64" && slices.ContainsFunc(c.faults, func(f fault) bool { return f.effect == static.ClockJump }) {
+	jumpsClock := slices.ContainsFunc(c.faults, func(f fault) bool { return f.effect == static.ClockJump })
+	if jumpsClock && runtime.GOARCH != "amd64" {
 		return errors.New("a jump of the clock requires amd64")
 	}
 	return nil

@@ -197,7 +197,8 @@ const diskSize = 4 << 20
 func mountDisks(t *twin) {
 	for _, dir := range t.disks() {
 		t.must(os.MkdirAll(dir, 0o755))
-		t.must(exec.Command(t.systemProgram("mount"), "-t", "tmpfs", "-o", fmt.Sprint("mode=700,size=", diskSize), "disk", dir).Run())
+		mountOptions := fmt.Sprint("mode=700,size=", diskSize)
+		t.must(exec.Command(t.systemProgram("mount"), "-t", "tmpfs", "-o", mountOptions, "disk", dir).Run())
 	}
 }
 

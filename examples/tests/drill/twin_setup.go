@@ -145,7 +145,10 @@ func (t *twin) define(r *route) string {
 	}
 	dir := t.stage.Path("services/" + r.service)
 	t.must(os.MkdirAll(dir, 0o755))
-	args := []string{"service", "init", r.service, "-port", fmt.Sprint(r.port), "-no-start", "-config-dir", dir, "-unit-dir", dir}
+	args := []string{
+		"service", "init", r.service, "-port", fmt.Sprint(r.port),
+		"-no-start", "-config-dir", dir, "-unit-dir", dir,
+	}
 	if slices.Contains(webRows, r.row) {
 		args = append(args, "-check", "/health")
 	}
@@ -273,6 +276,7 @@ func (t *twin) ringTarget(r *route) string {
 func (t *twin) startFixedRing(r *route) {
 	ring := strings.ReplaceAll(t.read(t.ringFile(r)), fmt.Sprint(":", r.listen), fmt.Sprint(":", r.listen+1))
 	file := t.write("edge/static-"+r.service+".yml", ring)
-	t.spawn(t.edge, "nutcracker", t.systemProgram("nutcracker"), "-c", file, "-a", "127.0.0.1", "-s", fmt.Sprint(r.listen+101))
+	t.spawn(t.edge, "nutcracker", t.systemProgram("nutcracker"),
+		"-c", file, "-a", "127.0.0.1", "-s", fmt.Sprint(r.listen+101))
 	t.awaitPort(t.front, fmt.Sprint("127.0.0.1:", r.listen+1))
 }

@@ -163,7 +163,8 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 				kind = BadRelease
 			}
 			reached := slices.Sorted(maps.Keys(s.reached))
-			return newFinding(kind, id, "starts %s, which has now reached %v instead of at most %d", release, reached, d.Reach)
+			return newFinding(kind, id, "starts %s, which has now reached %v instead of at most %d",
+				release, reached, d.Reach)
 		}
 	}
 
@@ -240,7 +241,8 @@ func (o *Oracle) judgeSuccess(r Report) *Finding {
 		p := o.host(id).program
 		installs := p.restarting || p.release == d.Release
 		if installs && !strings.Contains(r.Output, id) {
-			return newFinding(FalseReport, id, "installs %s although it is not selected, and the output does not name it", d.Release)
+			return newFinding(FalseReport, id,
+				"installs %s although it is not selected, and the output does not name it", d.Release)
 		}
 	}
 
@@ -302,7 +304,8 @@ func (o *Oracle) Stored(id, value string) *Finding {
 		return newFinding(LostEntry, id, "has %s, not %s", describe(s.key, value), s.stable)
 	}
 	if followed := o.host(id).program.followed; followed != value {
-		return newFinding(LostEntry, id, "has %s, but its blocking query still waits after %q", describe(s.key, value), followed)
+		return newFinding(LostEntry, id, "has %s, but its blocking query still waits after %q",
+			describe(s.key, value), followed)
 	}
 	return nil
 }

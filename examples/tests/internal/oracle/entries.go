@@ -152,7 +152,8 @@ func (o *Oracle) HandlerRan(id, key, value string, now time.Time) *Finding {
 	case value == Deleted:
 		return newFinding(LostEntry, id, "ran its handler for a deletion of %s, which no client deleted", key)
 	}
-	return newFinding(ForeignEntry, id, "ran its handler for %s, which no client wrote to %s", describe(key, value), h.Cluster)
+	return newFinding(ForeignEntry, id, "ran its handler for %s, which no client wrote to %s",
+		describe(key, value), h.Cluster)
 }
 
 // judgeEntries finds values that no client wrote to the cluster, and values that are older than

@@ -409,7 +409,8 @@ func (o *Oracle) judgeReady(id string, a Answer) *Finding {
 	if o.cutOff(id) || len(lostAtOnce) > 0 || repairing || !o.reachesOthers(id, a.Asked) {
 		return nil
 	}
-	return newFinding(Stuck, id, "is not ready, although it reaches most members that have not failed one by one or been removed")
+	return newFinding(Stuck, id,
+		"is not ready, although it reaches most members that have not failed one by one or been removed")
 }
 
 // Balanced finds a server that works behind a closed gossip port, and gets no requests.
