@@ -35,7 +35,7 @@ type File struct {
 	// Tokens has api.TokenExportResponse.Records, and FileTokens the lines of the agent's tokens_file.
 	Tokens     []string `json:"tokens,omitempty"`
 	FileTokens []string `json:"tokens_file,omitempty"`
-	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Release 0.4.0 neither
+	// Versions has "VERSION CREATED PREVIOUS WRITER" by the key in the store. Version 0.4.0 neither
 	// writes nor reads it.
 	Versions map[string]string `json:"versions,omitempty"`
 	// Entries are as in package export.
@@ -63,6 +63,7 @@ func (f *File) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var text bytes.Buffer
 	fmt.Fprintf(&text, firstLine+"\n  %s,\n  \"entries\": ", version, bytes.TrimSpace(fields[1:len(fields)-1]))
 	if err := export.Write(&text, slices.Values(f.Entries)); err != nil {
@@ -72,8 +73,9 @@ func (f *File) Encode() ([]byte, error) {
 	return fmt.Appendf(text.Bytes(), lastLine+"\n", checksum(text.Bytes())), nil
 }
 
-// Parse reads a backup. The text comes from package textfile. Errors have no part of it but keys of
-// entries. That for a later version is a *format.NewerError.
+// Parse reads a backup and verifies its checksum. The text comes from package textfile. A backup
+// has secrets, so errors quote only the keys of entries. The error for a later format is a
+// *format.NewerError.
 func Parse(text []byte) (*File, error) {
 	text = bytes.TrimSpace(text)
 	found, err := versionOf(text)
@@ -83,21 +85,29 @@ func Parse(text []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	end := bytes.LastIndexByte(text, '\n') + 1
+
+	// An unchanged file is checked as text, because it may have fields of a later version.
+	lastLineAt := bytes.LastIndexByte(text, '\n') + 1
 	f, sum, err := decode(text)
-	if string(text[end:]) == fmt.Sprintf(lastLine, checksum(text[:end])) { // it may have fields of a later release
+	wantLastLine := fmt.Sprintf(lastLine, checksum(text[:lastLineAt]))
+	if string(text[lastLineAt:]) == wantLastLine {
 		return f, err
 	}
+
+	// A program may have formatted the file again. Then its content must give the stated checksum.
 	if err != nil || found != version || !f.hasChecksum(sum) {
 		return nil, errors.New("the backup does not match its checksum: it was cut, edited or damaged; use another copy")
 	}
 	return f, nil
 }
 
+// versionOf returns the format of a backup: from its first line, or else from the whole JSON
+// object.
 func versionOf(text []byte) (int, error) {
 	if first := versionLine().FindSubmatch(text); first != nil {
 		return strconv.Atoi(string(first[1]))
 	}
+
 	var head struct {
 		Type   string `json:"type"`
 		Format int    `json:"format"`

@@ -14,20 +14,27 @@ import (
 const askedKeys = 100
 
 // CheckReplace returns an error if f must not replace the last backup, because that may be the only
-// copy of a cluster that was lost. agent has made f. deleted reports whether its store has the
-// tombstone of a key: a cluster that was founded again has the same ID, but not these.
+// copy of a cluster that was lost. agent describes the agent that has made f. deleted reports
+// whether its store has the tombstone of a key: a cluster that was founded again has the same ID,
+// but lacks the tombstones.
 func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(api.Entry) bool) error {
-	switch missing := f.Lacks(last.Entries); {
+	missing := f.Lacks(last.Entries)
+	lossless := len(missing) == 0
+	lostAllEntries := len(f.Entries) == 0 && len(last.Entries) > 0
+	lostAllTokens := agent.Blank && len(last.Tokens) > 0
+
+	switch {
 	case f.Stale:
 		return fmt.Errorf("it has a backup of %s, which one with -stale never replaces", last.Date())
-	case len(f.Entries) == 0 && len(last.Entries) > 0, agent.Blank && len(last.Tokens) > 0:
+	case lostAllEntries || lostAllTokens:
 		return fmt.Errorf("it has a backup of %s with entries, and the store has none", last.Date())
-	case !last.sameCluster(agent, len(missing) == 0):
+	case !last.sameCluster(agent, lossless):
 		return fmt.Errorf("it has a backup of %s, with another store, and with data that this one lacks", Name(last.Cluster))
 	case !f.hasTokenNames(last):
 		return fmt.Errorf("it has a backup of %s with tokens that the store has never had", last.Date())
-	case len(missing) > 0 && !slices.ContainsFunc(missing[:min(len(missing), askedKeys)], deleted):
-		return fmt.Errorf("it has a backup of %s with keys such as %q, which the store lacks without a record of their deletion",
+	case !lossless && !slices.ContainsFunc(missing[:min(len(missing), askedKeys)], deleted):
+		return fmt.Errorf("it has a backup of %s with keys such as %q, "+
+			"which the store lacks without a record of their deletion",
 			last.Date(), missing[0].Key)
 	}
 	return nil
@@ -60,13 +67,16 @@ func (f *File) CheckTarget(agent api.BackupResponse, onlyAdds bool) error {
 // sameCluster compares the IDs. A cluster that is rebuilt without its invitation gets a new one, so an
 // equal name is enough if nothing would be lost.
 func (f *File) sameCluster(agent api.BackupResponse, lossless bool) bool {
-	return slices.Contains(agent.Stores, f.Store) || f.Cluster == agent.Cluster && lossless
+	if slices.Contains(agent.Stores, f.Store) {
+		return true
+	}
+	return f.Cluster == agent.Cluster && lossless
 }
 
 // Date returns the time of the backup for messages.
 func (f *File) Date() string { return f.Time.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// Lacks returns those of some entries that have a value, while the backup has none for their keys.
+// Lacks returns the given entries that have a value, but whose keys have none in the backup.
 func (f *File) Lacks(entries []api.Entry) []api.Entry {
 	has := make(map[string]bool, len(f.Entries))
 	for _, e := range f.Entries {
@@ -105,14 +115,15 @@ func (s Selection) Check(f *File) error {
 		}
 	}
 	for _, prefix := range s.Prefixes {
-		if !slices.ContainsFunc(keys, Selection{Prefixes: []string{prefix}}.Has) {
+		hasPrefix := func(key string) bool { return strings.HasPrefix(key, prefix) }
+		if !slices.ContainsFunc(keys, hasPrefix) {
 			return fmt.Errorf("the backup has no key that begins with %q", prefix)
 		}
 	}
 	return nil
 }
 
-// Unprotected returns the keys of some entries that are protected, but not in the backup.
+// Unprotected returns the keys that are protected in the given entries, but not in the backup.
 func (f *File) Unprotected(entries []api.Entry) (keys []string) {
 	protected := map[string]bool{}
 	for _, e := range f.Entries {

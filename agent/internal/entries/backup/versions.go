@@ -22,22 +22,27 @@ func (f *File) SetVersions(reserved []api.Entry) {
 			set(e)
 		}
 	}
+
+	// A protection has no value. A token counts only if its line is in the backup, because its name
+	// may have another token by now.
 	lines := map[string]bool{}
 	for _, line := range f.Tokens {
 		lines[line] = true
 	}
 	for _, e := range reserved {
-		if len(e.Value) == 0 || lines[string(e.Value)] { // the name of a token may have another one by now
+		if len(e.Value) == 0 || lines[string(e.Value)] {
 			set(e)
 		}
 	}
 }
 
-// Stored returns some entries and lines of tokens as the store had them, for api.KVRestoreRequest. It
-// leaves out deletions.
+// Stored converts entries and lines of tokens from f into the entries that the store had, with
+// their versions, for api.KVRestoreRequest. Each protection and each token becomes an entry of its
+// own. Deletions are left out.
 func (f *File) Stored(entries []api.Entry, tokens []string) (stored []api.Entry, _ error) {
 	add := func(key string, value []byte, flags uint64) {
 		e := api.Entry{Key: key, Value: value, Flags: flags}
+		// The fields are "VERSION CREATED PREVIOUS WRITER".
 		if fields := strings.SplitN(f.Versions[key], " ", 4); len(fields) == 4 {
 			if _, err := fmt.Sscan(f.Versions[key], &e.Version, &e.Created, &e.Previous); err != nil {
 				e.Version = 0 // as if the file had none
@@ -46,6 +51,7 @@ func (f *File) Stored(entries []api.Entry, tokens []string) (stored []api.Entry,
 		}
 		stored = append(stored, e)
 	}
+
 	for _, e := range entries {
 		if !e.Deleted {
 			add(e.Key, e.Value, e.Flags)
@@ -54,6 +60,7 @@ func (f *File) Stored(entries []api.Entry, tokens []string) (stored []api.Entry,
 			add(kv.ProtectPrefix+e.Key, nil, 0)
 		}
 	}
+
 	records, _, err := access.ReadRecords(nil).Import(tokens)
 	for _, r := range records {
 		add(kv.TokenPrefix+r.Key, []byte(r.Value), 0)

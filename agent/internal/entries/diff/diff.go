@@ -23,8 +23,10 @@ func Text(oldName string, old []byte, newName string, next []byte) string {
 	case binary(old) || binary(next):
 		return fmt.Sprintf("Binary values differ: %s has %d bytes, %s has %d bytes\n", oldName, len(old), newName, len(next))
 	}
+
 	// The first line only repeats the names.
-	_, text, _ := strings.Cut(string(unified.Diff(oldName, old, newName, next)), "\n")
+	whole := string(unified.Diff(oldName, old, newName, next))
+	_, text, _ := strings.Cut(whole, "\n")
 	var out strings.Builder
 	for line := range strings.Lines(text) {
 		out.WriteString(escape(strings.TrimSuffix(line, "\n")) + "\n")

@@ -36,21 +36,24 @@ func (e *Error) Unwrap() error { return e.Err }
 // without a value is Deleted. It accepts only what can be imported without loss. The text comes from
 // package textfile. The error is an *Error.
 func Parse(text []byte) ([]api.Entry, error) {
-	if deep := jsontext.CheckDepth(text); deep != nil {
-		return nil, &Error{Line: deep.Line, Err: errors.New(deep.Cause)}
+	if depthErr := jsontext.CheckDepth(text); depthErr != nil {
+		return nil, &Error{Line: depthErr.Line, Err: errors.New(depthErr.Cause)}
 	}
+
 	p := parser{text: text, dec: json.NewDecoder(bytes.NewReader(text)), seen: map[string]int{}}
 	entries, err := p.list()
 	if err == nil {
 		return entries, nil
 	}
-	_, syntax := errors.AsType[*json.SyntaxError](err)
-	if syntax && !endsEarly(text) {
-		if whole := jsontext.CheckSyntax(text); whole != nil {
-			return nil, &Error{Line: whole.Line, Key: p.key, Err: errors.New("invalid JSON: " + whole.Cause)}
+
+	// Reword the errors of the JSON decoder: either the text is invalid, or it was cut.
+	_, isSyntaxErr := errors.AsType[*json.SyntaxError](err)
+	if isSyntaxErr && !endsEarly(text) {
+		if syntaxErr := jsontext.CheckSyntax(text); syntaxErr != nil {
+			return nil, &Error{Line: syntaxErr.Line, Key: p.key, Err: errors.New("invalid JSON: " + syntaxErr.Cause)}
 		}
 		err = fmt.Errorf("invalid JSON: %w", err)
-	} else if syntax || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	} else if isSyntaxErr || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		p.at = len(bytes.TrimRight(text, space))
 		err = errors.New("the export is incomplete: it ends before its closing ]")
 	}
@@ -70,6 +73,7 @@ func lineAt(text []byte, offset int) int {
 	return 1 + bytes.Count(text, []byte("\n"))
 }
 
+// parser reads an export token by token, so that an error can name its line and its key.
 type parser struct {
 	text []byte
 	dec  *json.Decoder
@@ -84,13 +88,16 @@ func (p *parser) token() (json.Token, error) {
 	return p.dec.Token()
 }
 
+// list reads the whole export: one JSON array of entries, and nothing after it.
 func (p *parser) list() ([]api.Entry, error) {
 	if len(bytes.TrimLeft(p.text, space)) == 0 {
 		return nil, errors.New("the input is empty; an export without entries is []")
 	}
 	if t, err := p.token(); err != nil || t != json.Delim('[') {
-		return nil, errors.New("the input is not the output of 'kv export', which begins with [; for a backup, use 'gossip restore'")
+		return nil, errors.New("the input is not the output of 'kv export', which begins with [; " +
+			"for a backup, use 'gossip restore'")
 	}
+
 	var entries []api.Entry
 	for p.dec.More() {
 		e, err := p.entry()
@@ -100,9 +107,10 @@ func (p *parser) list() ([]api.Entry, error) {
 		entries = append(entries, e)
 		p.key = ""
 	}
-	if _, err := p.token(); err != nil {
+	if _, err := p.token(); err != nil { // the closing ]
 		return nil, err
 	}
+
 	if rest := bytes.TrimLeft(p.text[p.dec.InputOffset():], space); len(rest) > 0 {
 		p.at = len(p.text) - len(rest)
 		return nil, errors.New("there is more text after the end of the export; import each export by itself")
@@ -120,7 +128,9 @@ type field struct {
 // maxFields bounds the memory for a wrong object.
 const maxFields = 32
 
-// object reads the fields of an entry. The key can be the last one, and all errors should name it.
+// object reads the fields of an entry, up to maxFields, without checking them. The checks come
+// later because their errors should name the key, which can be the last field. After a success,
+// p.at is the start of the object.
 func (p *parser) object() (fields []field, err error) {
 	t, err := p.token()
 	if err != nil {
@@ -129,6 +139,7 @@ func (p *parser) object() (fields []field, err error) {
 	if t != json.Delim('{') {
 		return nil, errors.New(`want an object with "key" and "value"`)
 	}
+
 	start := p.at
 	for p.dec.More() {
 		if t, err = p.token(); err != nil {
@@ -146,16 +157,19 @@ func (p *parser) object() (fields []field, err error) {
 			fields = append(fields, f)
 		}
 	}
-	_, err = p.token()
+
+	_, err = p.token() // the closing }
 	p.at = start
 	return fields, err
 }
 
+// entry reads and checks one entry. The names of its fields may be in any case.
 func (p *parser) entry() (e api.Entry, err error) {
 	fields, err := p.object()
 	if err != nil {
 		return e, err
 	}
+
 	start := p.at
 	has := map[string]bool{}
 	for _, f := range fields {
@@ -169,12 +183,15 @@ func (p *parser) entry() (e api.Entry, err error) {
 			return e, err
 		}
 	}
+
 	p.at = start
 	for _, name := range []string{"key", "value"} {
 		if !has[name] {
 			return e, fmt.Errorf("the field %q is missing", name)
 		}
 	}
+
+	// An export has the mark as an entry of its own if the protected key has no value.
 	if key, isMark := kv.Marked(e.Key); isMark {
 		if len(e.Value) > 0 || e.Flags != 0 {
 			return e, errors.New("the mark of a protected key has no value and no flags")
@@ -187,6 +204,7 @@ func (p *parser) entry() (e api.Entry, err error) {
 	return e, nil
 }
 
+// set checks the value of a field and stores it in e. name is the name of the field in lower case.
 func (p *parser) set(e *api.Entry, name string, f field) (err error) {
 	switch name {
 	case "key":
@@ -204,19 +222,24 @@ func (p *parser) set(e *api.Entry, name string, f field) (err error) {
 			return fmt.Errorf(`the field "protected" must be true or false, not %.40q`, f.value)
 		}
 	case "namespace", "partition": // Consul Enterprise
-		if text, ok := unquote(f.value); !ok || text != "" && text != "default" {
+		text, ok := unquote(f.value)
+		isDefault := text == "" || text == "default"
+		if !ok || !isDefault {
 			return fmt.Errorf("the store has only the default %s; remove the field to import the entry there", name)
 		}
-	case "size", "version", "created_version", "previous_version", "time", "written_by", "rollout": // 'kv ls -format json'
+	case "size", "version", "created_version", "previous_version", "time", "written_by", "rollout":
+		// 'kv ls -format json' prints these fields. An import does not use them.
 	default:
 		return fmt.Errorf(`unknown field %.40q; the fields are "key", "flags", "value" and "protected"`, f.name)
 	}
 	return err
 }
 
+// checkKey decodes a key, and checks that it can be imported and has not appeared before.
 func (p *parser) checkKey(raw json.RawMessage) (string, error) {
 	key, ok := unquote(raw)
-	switch first, twice := p.seen[key]; {
+	first, twice := p.seen[key]
+	switch {
 	case !ok:
 		return "", errors.New("the key must be a string")
 	case !utf8.Valid(raw) || hasLoneSurrogate(raw): // the decoder replaces these silently
@@ -238,7 +261,7 @@ func unquote(raw json.RawMessage) (text string, ok bool) {
 	return text, err == nil
 }
 
-// decodeValue accepts null, which earlier releases wrote for an empty value.
+// decodeValue accepts null, which earlier versions wrote for an empty value.
 func decodeValue(raw json.RawMessage) ([]byte, error) {
 	text, ok := unquote(raw)
 	if !ok && string(raw) != "null" {
@@ -256,7 +279,7 @@ func decodeValue(raw json.RawMessage) ([]byte, error) {
 
 // hasLoneSurrogate reports whether a valid JSON string has half of an escaped UTF-16 pair.
 func hasLoneSurrogate(quoted []byte) bool {
-	open := false // the last character was a first half
+	afterFirstHalf := false // the last character was a first half
 	for i := 0; i < len(quoted); i++ {
 		var unit uint64
 		if quoted[i] == '\\' {
@@ -266,10 +289,11 @@ func hasLoneSurrogate(quoted []byte) bool {
 				i += 4
 			}
 		}
-		if open != (unit&0xFC00 == 0xDC00) {
+		isSecondHalf := unit&0xFC00 == 0xDC00
+		if afterFirstHalf != isSecondHalf {
 			return true
 		}
-		open = unit&0xFC00 == 0xD800
+		afterFirstHalf = unit&0xFC00 == 0xD800
 	}
 	return false
 }
