@@ -21,51 +21,58 @@ type Attention struct {
 // Attention returns the problems that 'gossip status' shows to the caller. It does not try what the
 // caller may not read, because each refusal is logged.
 func (s Session) Attention(ctx context.Context) (Attention, error) {
-	var f problems.Facts
+	var facts problems.Facts
 	var err error
-	if f.Stats, err = s.Stats(); err != nil {
+	if facts.Stats, err = s.Stats(); err != nil {
 		return Attention{}, err
 	}
+
+	// Collect the slow facts in parallel. An error leaves a gap, but does not end the report.
 	var errOwn, errStores, errSites, errRollouts, errDeploys, errFailover error
 	var asking sync.WaitGroup
 	if s.sees(access.Diagnoses, "") {
 		asking.Go(func() {
 			var resp api.DoctorResponse
 			resp, errOwn = s.Doctor(ctx, api.DoctorRequest{Node: s.b.cfg.Self})
-			f.Own = resp.Local
+			facts.Own = resp.Local
 		})
 	}
 	asking.Go(func() {
 		var resp api.DeployStatusResponse
 		resp, errDeploys = s.DeployStatus(ctx, api.DeployStatusRequest{})
-		f.Deploys = resp.Services
+		facts.Deploys = resp.Services
 	})
 	if s.sees(access.Entries, "") {
 		before := s.b.cfg.Entries.Changes()
 		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
 		errStores = err
 		if err == nil {
-			f.Stores = problems.Stores{KVStatusResponse: resp, Busy: s.b.cfg.Entries.Changes() != before}
-			f.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
+			facts.Stores = problems.Stores{KVStatusResponse: resp, Busy: s.b.cfg.Entries.Changes() != before}
+			facts.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
 		}
 	}
-	asking.Wait() // the other facts are read last, because they take no time
+	asking.Wait()
+
+	// The other facts are read last, because they take no time.
 	snap := s.view().Load()
-	f.Nodes.Confidence = &snap.Confidence.Confidence
+	facts.Nodes.Confidence = &snap.Confidence.Confidence
 	for _, m := range snap.Nodes() {
-		f.Nodes.Members = append(f.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
+		facts.Nodes.Members = append(facts.Nodes.Members, view.ToAPI(m, snap.Marks.Of(m.Name)))
 	}
-	f.Rollouts, errRollouts = s.visibleRollouts("")
+	facts.Rollouts, errRollouts = s.visibleRollouts("")
 	errSites = s.b.cfg.Entries.Synced()
 	if errSites == nil {
-		f.Sites = s.describeSites()
+		facts.Sites = s.describeSites()
 	}
 	errFailover = s.b.cfg.Entries.Ready()
 	if errFailover == nil {
 		state := s.b.cfg.Sites.Load()
-		f.Failover = api.FailoverListResponse{Active: s.visibleFailovers(state), Checks: s.checkRules(state)}
+		facts.Failover = api.FailoverListResponse{Active: s.visibleFailovers(state), Checks: s.checkRules(state)}
 	}
-	complete := s.caller.Scope == nil && len(f.Stores.Silent()) == 0 && cmp.Or(errOwn, errStores, errSites, errRollouts, errDeploys, errFailover) == nil
-	found := problems.Find(f)
+
+	// A part that is hidden from the caller, or could not be read, never counts as healthy.
+	allRead := cmp.Or(errOwn, errStores, errSites, errRollouts, errDeploys, errFailover) == nil
+	complete := s.caller.Scope == nil && len(facts.Stores.Silent()) == 0 && allRead
+	found := problems.Find(facts)
 	return Attention{problems.Level(found, complete), found}, nil
 }

@@ -42,14 +42,14 @@ type Config struct {
 	Reload func(context.Context) (api.ReloadResponse, error)
 	// Folders returns the folder of this agent in data_dir, and the unused ones beside it. It may be nil.
 	Folders func() (own string, unused []string)
-	// Hang is selfcheck.Watchdog.Err. It may be nil.
+	// Hang returns an error while a part of the agent is blocked. It may be nil.
 	Hang func() error
 
 	Cluster  *cluster.Cluster
 	View     *view.Store
 	Entries  *entries.Store
 	Identity *storesync.Identity
-	// Found is storesync.Sync.Found.
+	// Found founds the store of a new cluster; see storesync.Sync.Found.
 	Found     func(context.Context, api.ClusterFoundRequest) (api.ClusterFoundResponse, error)
 	Externals *catalog.Externals
 	Sites     *sites.Directory
@@ -69,13 +69,13 @@ type Config struct {
 type Backend struct {
 	started time.Time
 	cfg     Config
-	life    context.Context
+	life    context.Context // ends when the agent stops
 	log     hclog.Logger
 	// The listeners start after the backend, which reports on them.
-	rpc         atomic.Pointer[rpcListener]
-	dns         atomic.Pointer[dnsbridge.Bridge]
-	pending     atomic.Pointer[[]string]
-	credentials atomic.Pointer[access.Files]
+	rpc            atomic.Pointer[rpcListener]
+	dns            atomic.Pointer[dnsbridge.Bridge]
+	pendingRestart atomic.Pointer[[]string] // settings that wait for a restart
+	credentials    atomic.Pointer[access.Files]
 
 	audit       access.Audit
 	tokens      clusterTokens
@@ -85,7 +85,7 @@ type Backend struct {
 	registering sync.Mutex // see allowID
 	externals   sync.Mutex // serialises changes of external services
 
-	changing sync.Map // updates that wait for their client: by ID, the channel that lets them continue
+	waitingUpdates sync.Map // updates that wait for their client: by ID, the channel that lets them continue
 }
 
 type rpcListener struct {
@@ -131,7 +131,7 @@ func (b *Backend) AnswerMembers() {
 func (b *Backend) SetRPC(addr string, e Exposure) { b.rpc.Store(&rpcListener{addr, e}) }
 
 // SetPending records the settings that the last reload could not apply, because they need a restart.
-func (b *Backend) SetPending(settings []string) { b.pending.Store(&settings) }
+func (b *Backend) SetPending(settings []string) { b.pendingRestart.Store(&settings) }
 
 // SetDNS records the running DNS server.
 func (b *Backend) SetDNS(dns *dnsbridge.Bridge) { b.dns.Store(dns) }
@@ -152,8 +152,11 @@ func (b *Backend) WithKeyring(settings []string) []string {
 
 func (b *Backend) leave(ctx context.Context) error {
 	b.cfg.Registry.Close()
+
+	// Record the load balancers before the leave and again after it, because gossip-lbsync may stop
+	// at the same time, as in a pod.
 	b.recordBalancers()
-	defer b.recordBalancers() // gossip-lbsync may stop at the same time, as in a pod
+	defer b.recordBalancers()
 	return b.cfg.Cluster.Leave(ctx)
 }
 

@@ -7,17 +7,21 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
-// Backup returns the identity and the secrets of the cluster.
+// Backup returns the identity and the secrets of the cluster. With req.Saved, it first waits until
+// the entries are on disk.
 func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupResponse, error) {
 	if err := s.allow(access.See, access.Keys, ""); err != nil {
 		return api.BackupResponse{}, err
 	}
-	cfg, files := &s.b.cfg, s.b.credentials.Load()
+
+	cfg := &s.b.cfg
+	files := s.b.credentials.Load()
 	if req.Saved {
 		if err := cfg.Entries.AwaitSaved(ctx); err != nil {
 			return api.BackupResponse{}, err
 		}
 	}
+
 	store := cfg.Entries.Admission().Entries()
 	persistent, _ := cfg.Entries.Saved()
 	resp := api.BackupResponse{
@@ -34,12 +38,15 @@ func (s Session) Backup(ctx context.Context, req api.BackupRequest) (api.BackupR
 	for _, id := range store.IDs() {
 		resp.Stores = append(resp.Stores, id.Name)
 	}
+
 	tokens, err := s.b.fileTokens()
 	resp.FileTokens = access.FileRecords(tokens)
 	if err != nil {
 		resp.TokensFileError = err.Error()
 	}
-	return resp, s.changed("secrets-read", nil)
+
+	// Nothing has changed, but the audit log also records who has read the secrets.
+	return resp, s.logChange("secrets-read", nil)
 }
 
 // KVRestore adds the entries, protections and tokens of a backup with their versions.
@@ -52,6 +59,8 @@ func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp 
 	if len(req.Entries) == 0 {
 		return resp, nil
 	}
+
+	// Some keys belong to a part of the agent, which may refuse their values.
 	keys := make([]string, len(req.Entries))
 	writes := make([]api.KVWrite, len(req.Entries))
 	for i, e := range req.Entries {
@@ -61,8 +70,10 @@ func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp 
 			return resp, err
 		}
 	}
+
 	resp, err = s.b.cfg.Entries.Restore(ctx, req)
+	// Return only when these parts and the cache of tokens have seen the new entries.
 	s.b.awaitOwners(writes)
 	s.b.tokens.catchUp()
-	return resp, s.changed("kv-restore", err, keys...)
+	return resp, s.logChange("kv-restore", err, keys...)
 }

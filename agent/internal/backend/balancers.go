@@ -22,7 +22,7 @@ func (s Session) BalancerForget(_ context.Context, req api.BalancerForgetRequest
 	if err == nil && len(names) == 0 {
 		err = fmt.Errorf("no load balancer is known on the member %.128q", req.Node)
 	}
-	return api.BalancerForgetResponse{Names: names}, s.changed("balancer-forget", err, req.Node)
+	return api.BalancerForgetResponse{Names: names}, s.logChange("balancer-forget", err, req.Node)
 }
 
 // Balancers returns the load balancers of a service, each with the problems that affect it. A caller
@@ -31,17 +31,19 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 	if err := s.SeeServices(service); err != nil {
 		return nil, err
 	}
-	has := func(names []string) bool {
+
+	includesService := func(names []string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, service) })
 	}
-	list := slices.DeleteFunc(s.b.cfg.Balancers.States(s.b.hasFailoverRule), func(b balancer.State) bool {
-		return !has(b.Services)
-	})
+	list := s.b.cfg.Balancers.States(s.b.hasFailoverRule)
+	list = slices.DeleteFunc(list, func(b balancer.State) bool { return !includesService(b.Services) })
+
 	for i := range list {
 		b := &list[i]
 		b.Services = slices.DeleteFunc(b.Services, func(name string) bool { return !s.seesService(name) })
+		// A problem that names no service affects all of them.
 		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool {
-			return len(p.Services) > 0 && !has(p.Services)
+			return len(p.Services) > 0 && !includesService(p.Services)
 		})
 		for j, p := range b.Problems {
 			if !s.sees(access.Diagnoses, "") {

@@ -9,8 +9,9 @@ import (
 // maxBaselines limits the services for which an agent keeps a baseline.
 const maxBaselines = 1024
 
-// baselines has the last baseline of each service on this agent, until a change has passed. A job that
-// is repeated would otherwise take the damage of its first run for an excuse.
+// baselines remembers the state of each service's checks before a change, until the change has
+// passed. Checks that have failed before a change do not count against it. So without this memory,
+// a repeated job would pass in spite of the checks that its first run has broken.
 type baselines struct {
 	mu        sync.Mutex
 	byService map[string]keptBaseline
@@ -18,26 +19,32 @@ type baselines struct {
 
 type keptBaseline struct {
 	*gate.Baseline
-	accepted bool
+	accepted bool // the change after this baseline has passed
 }
 
+// note saves the baseline of a service before a change, and returns it. ignore applies only to the
+// result, not to the saved baseline.
 func (s *baselines) note(name string, now []gate.Instance, ignore []string) *gate.Baseline {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	all := gate.Note(now, nil)
 	noted := gate.Note(now, ignore)
-	earlier, ok := s.byService[name]
-	if ok && !earlier.accepted {
+	earlier, known := s.byService[name]
+	if known && !earlier.accepted { // the last change has not passed, so its baseline still applies
 		all.Limit(earlier.Baseline)
 		noted.Limit(earlier.Baseline)
 	}
-	if s.byService == nil || !ok && len(s.byService) >= maxBaselines {
+
+	full := !known && len(s.byService) >= maxBaselines
+	if s.byService == nil || full {
 		s.byService = map[string]keptBaseline{}
 	}
 	s.byService[name] = keptBaseline{Baseline: all}
 	return noted
 }
 
+// accept records whether the change after the last baseline of a service has passed.
 func (s *baselines) accept(name string, accepted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -32,9 +32,11 @@ func (s Session) MemberChecks(ctx context.Context, member string) (Checks, error
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the checks of %s: %w", member, err)
 	}
+
 	checks := Checks{}
 	for _, one := range list {
-		if len(one.Checks) > 0 && (one.ID == "" || s.sees(access.Checks, one.Service)) {
+		ofNode := one.ID == ""
+		if len(one.Checks) > 0 && (ofNode || s.sees(access.Checks, one.Service)) {
 			checks[one.ID] = one.Checks
 		}
 	}
@@ -52,6 +54,8 @@ func (b *Backend) checksOf(ctx context.Context, member string) (list []serviceCh
 	return list, err
 }
 
+// sharedChecks returns the checks of this agent as it sends them to other members: those of each
+// service, and then those of the node.
 func (b *Backend) sharedChecks() (list []serviceChecks) {
 	var node serviceChecks
 	for i, s := range describeServices(b.cfg.Registry.Services()).Services {

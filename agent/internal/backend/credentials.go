@@ -15,14 +15,17 @@ import (
 // SetCredentials records the files with the tokens and certificates of this agent.
 func (b *Backend) SetCredentials(files access.Files) { b.credentials.Store(&files) }
 
-// expiring is access.Files.Credentials with the tokens of the cluster.
+// expiring returns the certificates and tokens that have an expiry date, by setting, including the
+// tokens of the cluster. The errors are about files that cannot be used.
 func (b *Backend) expiring(now time.Time) (map[string][]access.Credential, []error) {
 	files := b.credentials.Load()
 	found, errs := files.Credentials(now)
 	if !files.ClusterTokens {
 		return found, errs
 	}
+
 	if tokens, _ := b.Tokens(); tokens != nil {
+		// A token of the cluster was created when its entry was written.
 		all := tokens.List()
 		for i, t := range all {
 			if e := b.cfg.Entries.Get(kv.TokenPrefix + t.Name); e != nil {
@@ -39,13 +42,16 @@ func (b *Backend) expiring(now time.Time) (map[string][]access.Credential, []err
 func (b *Backend) examineCredentials() []api.Finding {
 	now := time.Now()
 	found, errs := b.expiring(now)
-	return doctor.ExamineCredentials(now, slices.Concat(slices.Collect(maps.Values(found))...), errs)
+	bySetting := slices.Collect(maps.Values(found))
+	return doctor.ExamineCredentials(now, slices.Concat(bySetting...), errs)
 }
 
-// collectCredentials adds their metrics by setting, because a scope does not include the names of tokens.
+// collectCredentials adds the metrics about tokens and certificates that expire. They are labelled
+// by setting, because a caller with a scope must not see the names of tokens.
 func (s Session) collectCredentials(p *monitoring.Page) {
 	now := time.Now()
 	found, errs := s.b.expiring(now)
+
 	var expiry []monitoring.Sample
 	faults := len(errs)
 	for _, setting := range slices.Sorted(maps.Keys(found)) {
@@ -60,6 +66,9 @@ func (s Session) collectCredentials(p *monitoring.Page) {
 			}
 		}
 	}
-	p.Gauge("gossip_credential_expiry_timestamp_seconds", "When the first token or certificate of a setting expires.", expiry...)
-	p.Gauge("gossip_credential_faults", "Tokens and certificates that expire soon or cannot be read; see 'gossip doctor'.", monitoring.Value(faults))
+
+	p.Gauge("gossip_credential_expiry_timestamp_seconds",
+		"When the first token or certificate of a setting expires.", expiry...)
+	p.Gauge("gossip_credential_faults",
+		"Tokens and certificates that expire soon or cannot be read; see 'gossip doctor'.", monitoring.Value(faults))
 }

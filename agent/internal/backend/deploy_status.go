@@ -8,7 +8,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
-// DeployStatus returns what the hosts of a service run, or those of all deployed services.
+// DeployStatus returns what the hosts of a service run. Without a service in the request, it covers
+// all deployed services that the caller may see.
 func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) (api.DeployStatusResponse, error) {
 	names := []string{req.Service}
 	if req.Service == "" {
@@ -22,7 +23,10 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 	} else if err := s.allowDeploy(access.See, req.Service); err != nil {
 		return api.DeployStatusResponse{}, err
 	}
+
 	list, err := s.b.cfg.Rollouts.Deploys(ctx, names, s.rolloutViewer())
+
+	// Remove the values and the output of handlers that the caller may not see.
 	for _, status := range list {
 		for i, d := range status.Deploys {
 			status.Deploys[i].Rollout = s.visibleRollout(d.Rollout)
@@ -45,7 +49,8 @@ func (s Session) DeployAnnounce(ctx context.Context, req api.DeployAnnounceReque
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.Done{}, err
 	}
-	return api.Done{}, s.changed("deploy-announce", s.b.cfg.Rollouts.Announce(ctx, req), req.Service)
+	err := s.b.cfg.Rollouts.Announce(ctx, req)
+	return api.Done{}, s.logChange("deploy-announce", err, req.Service)
 }
 
 // DeployLog returns the end of the log of a release that has failed.
@@ -61,6 +66,7 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 	if err := s.allowDeploy(access.Change, req.Service); err != nil {
 		return api.Done{}, err
 	}
+
 	key := api.DeployKey(req.Service)
 	err := s.b.cfg.Rollouts.MayRetire(req.Service)
 	if err == nil {
@@ -72,9 +78,11 @@ func (s Session) DeployRetire(ctx context.Context, req api.DeployRetireRequest) 
 			Warned: []string{key},
 		})
 	}
-	return api.Done{}, s.changed("deploy-retire", err, req.Service)
+	return api.Done{}, s.logChange("deploy-retire", err, req.Service)
 }
 
+// allowDeploy checks the caller's access to a service and to the key of its release. A scope that
+// names exactly this key does not need the service.
 func (s Session) allowDeploy(action access.Action, service string) error {
 	if !s.caller.Scope.Deploys(service) {
 		if err := s.allow(action, access.Services, service); err != nil {

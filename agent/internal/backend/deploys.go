@@ -55,7 +55,7 @@ type Deployed struct {
 // FollowDeploys passes all deploys to report, or why this agent cannot list them: at once, and
 // whenever they may have changed. It returns when ctx ends, or when report returns false.
 func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) bool) error {
-	if err := s.allowRead("", true); err != nil {
+	if err := s.allowReadPrefix(""); err != nil {
 		return err
 	}
 	for {
@@ -72,49 +72,68 @@ func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) 
 	}
 }
 
+// deploys returns the rollouts that the caller may see, and the stable value of each of their keys.
 func (s Session) deploys() (Deploys, error) {
 	list, err := s.visibleRollouts("")
 	if err != nil {
 		return Deploys{}, err
 	}
+
 	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
 	failures := s.b.cfg.Rollouts.FailedReturns()
 	for i, r := range list {
-		d := Deployed{Key: r.Key}
+		deployed := Deployed{Key: r.Key}
 		var stable []byte
 		if e := s.b.cfg.Entries.Stable().Get(r.Key); e != nil && !e.Deleted {
-			stable, d.Release, d.Version, d.Time = e.Value, release(e.Value), uint64(e.Version), e.Version.Time()
+			stable = e.Value
+			deployed.Release = release(e.Value)
+			deployed.Version = uint64(e.Version)
+			deployed.Time = e.Version.Time()
 		}
-		promoted, later := rollout.Origin(list, r.Key, d.Version)
+		promoted, later := rollout.Origin(list, r.Key, deployed.Version)
 		if promoted != nil {
-			d.Promoted = promoted.ID
+			deployed.Promoted = promoted.ID
 		}
 		if later != nil {
-			d.Later = later.ID
+			deployed.Later = later.ID
 		}
-		first := slices.IndexFunc(list, func(other api.Rollout) bool { return other.Key == r.Key }) == i
-		if first && (d.Release != nil || later != nil && !problems.Retired(list, r.Key)) {
-			all.Deployed = append(all.Deployed, d)
+
+		// List each key once. A key without a value is listed only if a rollout has tried to give
+		// it one, and its service was not retired.
+		firstOfKey := slices.IndexFunc(list, func(other api.Rollout) bool { return other.Key == r.Key }) == i
+		if firstOfKey {
+			hasValue := deployed.Release != nil
+			attempted := !hasValue && later != nil && !problems.Retired(list, r.Key)
+			if hasValue || attempted {
+				all.Deployed = append(all.Deployed, deployed)
+			}
 		}
+
 		deploy := Deploy{Rollout: r, ReturnFailed: failures[r.ID]}
 		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil && s.seesValues(r) {
 			deploy.To = release(values.Candidate)
 			if r.StableVersion != 0 {
 				deploy.From = release(values.Stable)
 			}
-			idle := !slices.ContainsFunc(list, func(other api.Rollout) bool {
-				return other.Key == r.Key && !other.State.Ended()
-			})
-			deploy.CanRepeat = idle && (d.Release == nil || !bytes.Equal(values.Candidate, stable))
-			if idle && d.Promoted == r.ID {
-				_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
-				deploy.CanUndo = err == nil
+
+			if !hasActiveRollout(list, r.Key) {
+				deploy.CanRepeat = deployed.Release == nil || !bytes.Equal(values.Candidate, stable)
+				// Only the rollout that has set the stable value can be undone. Undoing only plans.
+				if deployed.Promoted == r.ID {
+					_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
+					deploy.CanUndo = err == nil
+				}
 			}
 		}
 		all.Rollouts = append(all.Rollouts, deploy)
 	}
+
 	slices.SortFunc(all.Deployed, func(a, b Deployed) int { return strings.Compare(a.Key, b.Key) })
 	return all, nil
+}
+
+func hasActiveRollout(list []api.Rollout, key string) bool {
+	return slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Key == key && !r.State.Ended() })
 }
 
 // Releases has the value of a key on each live member.
@@ -138,18 +157,19 @@ type MemberRelease struct {
 	Release *Release `json:"release,omitempty"` // nil if this agent does not know the value
 	// Handlers is "running" or "failed" if the member may not run the release yet.
 	Handlers kvhandler.State `json:"handlers,omitempty"`
-	// Instances are the IDs of those that the rollouts of the key select.
+	// Instances are the IDs of the member's instances that the rollouts of the key select.
 	Instances []string `json:"instances,omitempty"`
 }
 
 // Releases asks all live members which value of a key they have.
 func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
-	if err := s.allowRead(key, false); err != nil {
+	if err := s.allowReadKey(key); err != nil {
 		return Releases{}, err
 	}
 	if key == "" {
 		return Releases{}, errors.New("name a key: ?key=KEY")
 	}
+
 	status, err := s.KVStatus(ctx, api.KVStatusRequest{Key: key, Once: true})
 	if err != nil {
 		return Releases{}, err
@@ -162,12 +182,16 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 	if err != nil {
 		return Releases{}, err
 	}
+
+	// Members report only the version of their value. The history has the release of each version.
 	known := map[uint64]*Release{}
 	for _, e := range history.Entries {
 		if !e.Deleted {
 			known[e.Version] = release(e.Value)
 		}
 	}
+
+	// During a rollout, some members have its candidate instead.
 	var candidate *Release
 	phases := map[string]api.RolloutPhase{}
 	if r := status.Rollout; r != nil {
@@ -178,8 +202,10 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 			phases[m.Name] = m.Phase
 		}
 	}
+
 	resp := Releases{Members: []MemberRelease{}}
 	snap := s.view().Load()
+	noStableValue := status.Entry == nil || status.Entry.Deleted
 	for _, m := range status.Members {
 		has := MemberRelease{Name: m.Name, Role: roleOther, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
 		switch {
@@ -192,11 +218,12 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 				Release:  candidate,
 				Handlers: candidateHandlers[phases[m.Name]],
 			}
-		case m.Status == api.KVMissing, m.Status == api.KVSame && (status.Entry == nil || status.Entry.Deleted):
+		case m.Status == api.KVMissing, m.Status == api.KVSame && noStableValue:
 			has.Role = roleNone
 		case m.Status == api.KVSame:
 			has.Role = roleStable
 		}
+
 		if member, found := snap.Member(m.Name); found {
 			has.Instances = rollout.Instances(list, member)
 		}

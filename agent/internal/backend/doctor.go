@@ -24,13 +24,15 @@ import (
 // doctorDNS is the time limit for the test of the DNS server.
 const doctorDNS = 2 * time.Second
 
-// answerHealth returns the state of this agent, and what it sees of the asking agent. If the body names another agent, that one
-// cannot ask directly. Then the answer is about it, and it gets a packet to see whether packets from here arrive.
+// answerHealth returns the state of this agent, and what it sees of the asking agent. If the body
+// names another agent, the request is relayed for that agent, which cannot ask directly. The answer
+// is then about that agent, and it gets a test packet to see whether packets from here arrive.
 func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) {
 	if len(body) > 0 {
 		from = string(body)
 		b.cfg.Cluster.Tester().SendTest(from)
 	}
+
 	snap := b.cfg.View.Load()
 	status := b.cfg.Cluster.Status()
 	h := doctor.Health{
@@ -49,7 +51,8 @@ func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) 
 
 func queueDepths(s cluster.Status) [3]int { return [3]int{s.Intents, s.Queries, s.Events} }
 
-// doctor tests the network between this agent and other members. It returns peer.ErrUnknownMember for an unknown name.
+// doctor examines this agent, and tests the network between it and the member req.Node, or all live
+// members if that is empty. It returns peer.ErrUnknownMember for an unknown name.
 func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.DoctorResponse, error) {
 	if err := b.cfg.Hang(); err != nil { // the tests would wait for the blocked part
 		return api.DoctorResponse{Local: []api.Finding{{ //nolint:nilerr // the hang is the diagnosis
@@ -60,41 +63,52 @@ func (b *Backend) doctor(ctx context.Context, req api.DoctorRequest) (api.Doctor
 			Remedy: "run `sudo gossip doctor -report FILE`, and restart the agent unless systemd does",
 		}}}, nil
 	}
+
 	snap := b.cfg.View.Load()
-	node := req.Node
+	wholeCluster := req.Node == ""
 	var tested []*view.Member
 	for _, m := range snap.Members {
-		if m.Name != b.cfg.Self && (m.Name == node || node == "" && m.Status == view.StatusAlive) {
+		selected := m.Name == req.Node || (wholeCluster && m.Status == view.StatusAlive)
+		if selected && m.Name != b.cfg.Self {
 			tested = append(tested, m)
 		}
 	}
-	if node != "" && node != b.cfg.Self && len(tested) == 0 {
-		return api.DoctorResponse{}, fmt.Errorf("%w as %q", peer.ErrUnknownMember, node)
+	namesOtherMember := !wholeCluster && req.Node != b.cfg.Self
+	if namesOtherMember && len(tested) == 0 {
+		return api.DoctorResponse{}, fmt.Errorf("%w as %q", peer.ErrUnknownMember, req.Node)
 	}
-	return b.cfg.Cluster.Tester().Report(ctx, tested, func() doctor.Local {
-		l := b.examineSelf(ctx, snap)
-		b.cfg.Cluster.ExamineSeeds(ctx, &l)
-		l.Datacenter, l.Sites = b.cfg.Datacenter, b.As(access.Caller{Level: access.Read}).describeSites()
-		l.Addresses = examineAddresses(snap, l.Addr.Addr())
-		l.Failover = b.cfg.Sites.Load().Check(func(string) bool { return true })
-		l.Credentials, l.KeyringFile = b.examineCredentials(), b.cfg.Cluster.Keys().CheckFile()
-		l.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule)
-		l.Undos = b.cfg.Rollouts.ExamineUndos(ctx)
-		l.Redirects = examineRedirects(snap)
-		l.Stores = b.compareStores(ctx, tested)
+
+	localFacts := func() doctor.Local {
+		local := b.examineSelf(ctx, snap)
+		b.cfg.Cluster.ExamineSeeds(ctx, &local)
+		local.Datacenter = b.cfg.Datacenter
+		local.Sites = b.As(access.Caller{Level: access.Read}).describeSites()
+		local.Addresses = examineAddresses(snap, local.Addr.Addr())
+		allServices := func(string) bool { return true }
+		local.Failover = b.cfg.Sites.Load().Check(allServices)
+		local.Credentials = b.examineCredentials()
+		local.KeyringFile = b.cfg.Cluster.Keys().CheckFile()
+		local.Balancers = b.cfg.Balancers.Examine(ctx, b.hasFailoverRule)
+		local.Undos = b.cfg.Rollouts.ExamineUndos(ctx)
+		local.Redirects = examineRedirects(snap)
+		local.Stores = b.compareStores(ctx, tested)
+
+		// List the failed members, and the members with another IP version than this agent.
+		selfIsIPv4 := local.Addr.Addr().Unmap().Is4()
 		for _, m := range snap.Members {
-			if node == "" && m.Status == view.StatusFailed {
-				l.FailedNames = append(l.FailedNames, m.Name)
+			if wholeCluster && m.Status == view.StatusFailed {
+				local.FailedNames = append(local.FailedNames, m.Name)
 				if snap.Marks.Of(m.Name).Held {
-					l.HeldNames = append(l.HeldNames, m.Name)
+					local.HeldNames = append(local.HeldNames, m.Name)
 				}
 			}
-			if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != l.Addr.Addr().Unmap().Is4() {
-				l.OtherFamily = append(l.OtherFamily, m.Name)
+			if m.Status != view.StatusLeft && m.Addr.Unmap().Is4() != selfIsIPv4 {
+				local.OtherFamily = append(local.OtherFamily, m.Name)
 			}
 		}
-		return l
-	}), nil
+		return local
+	}
+	return b.cfg.Cluster.Tester().Report(ctx, tested, localFacts), nil
 }
 
 // doctorStores is how long stores may take to become equal.
@@ -110,31 +124,38 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 	}
 	ctx, cancel := context.WithTimeout(ctx, doctorStores+streamWait)
 	defer cancel()
+
+	// Ask each member once, and start a repair where the same store has other entries.
 	stores := doctor.Stores{Members: map[string]api.KVMember{}, Own: b.cfg.Entries.Own()}
 	var differing []string
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{}, names) {
 		stores.Members[m.Name] = m
-		if m.Status == api.KVOther && m.OtherStore == nil && m.Conflict == "" {
+		sameStore := m.OtherStore == nil && m.Conflict == ""
+		if m.Status == api.KVOther && sameStore {
 			differing = append(differing, m.Name)
-			b.cfg.Entries.Differs(m.Name) // so that only a difference that lasts is reported
+			b.cfg.Entries.Differs(m.Name)
 		}
 	}
+
+	// Give these members time to become equal, so that only a difference that lasts is reported.
 	before := b.cfg.Entries.Changes()
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{Wait: doctorStores}, differing) {
 		stores.Members[m.Name] = m
 	}
 	stores.Busy = b.cfg.Entries.Changes() != before
+
 	stores.Frozen = b.cfg.Entries.Frozen()
 	stores.Plain = b.plainKeys(maps.Values(stores.Members))
 	return stores
 }
 
+// examineSelf collects the doctor's facts about this agent, its host and its DNS server.
 func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.Local {
 	handled := b.cfg.Handlers.Stats()
 	status := b.cfg.Cluster.Status()
 	rpc := b.rpc.Load()
 	dns := b.dns.Load()
-	l := doctor.Local{
+	local := doctor.Local{
 		Name:        b.cfg.Self,
 		Addr:        status.Addr,
 		RPCAddr:     rpc.addr,
@@ -151,39 +172,48 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		OpenToUsers: rpc.Users >= access.Write && !rpc.AdminGroup,
 		Unready:     snap.Confidence.Unready(),
 	}
-	if snap.Confidence.Reason(view.WaitEntries) == "" { // otherwise the member that it is asking may have them
-		l.Unfounded = snap.Confidence.Reason(view.WaitFounding)
+
+	// While the agent still waits for entries, the member that it is asking may have them. Only
+	// afterwards is it clear that the store must be founded.
+	if snap.Confidence.Reason(view.WaitEntries) == "" {
+		local.Unfounded = snap.Confidence.Reason(view.WaitFounding)
 	}
-	l.UsersPublish, l.Pending = rpc.Users >= access.Write && rpc.AdminGroup, *b.pending.Load()
-	l.Host.LostAddress = status.Lost
-	l.Host.Neighbours = doctor.MeasureNeighbours(status.Addr.Addr(), snap.Members)
-	l.Host.SlowSave = b.cfg.Registry.SlowSave()
+	local.UsersPublish = rpc.Users >= access.Write && rpc.AdminGroup
+	local.Pending = *b.pendingRestart.Load()
+
+	local.Host.LostAddress = status.Lost
+	local.Host.Neighbours = doctor.MeasureNeighbours(status.Addr.Addr(), snap.Members)
+	local.Host.SlowSave = b.cfg.Registry.SlowSave()
 	for _, c := range b.cfg.Registry.Checks() {
 		if c.Obstacle != "" {
-			l.Host.SkippedChecks++
+			local.Host.SkippedChecks++
 		}
 	}
 	if b.cfg.Folders != nil {
-		l.Host.Folder, l.Host.UnusedFolders = b.cfg.Folders()
-		l.Host.Damaged = atomicfile.Damaged(l.Host.Folder)
-		l.Host.Crashed = selfcheck.Recent(l.Host.Folder)
+		local.Host.Folder, local.Host.UnusedFolders = b.cfg.Folders()
+		local.Host.Damaged = atomicfile.Damaged(local.Host.Folder)
+		local.Host.Crashed = selfcheck.Recent(local.Host.Folder)
 	}
+
 	if dns == nil {
-		return l
+		return local
 	}
 	addrs := dns.Addrs()
-	l.DNSAddr = strings.Join(addrs, ", ")
-	l.DNSWaiting = dns.Waiting()
-	l.Recursors = dns.RecursorProblems()
-	l.DNSRefused = dns.RefusedNetworks()
+	local.DNSAddr = strings.Join(addrs, ", ")
+	local.DNSWaiting = dns.Waiting()
+	local.Recursors = dns.RecursorProblems()
+	local.DNSRefused = dns.RefusedNetworks()
+
+	// Query each address of the DNS server, and report the first that fails. An agent that is not
+	// ready already has a finding for that.
 	ctx, cancel := context.WithTimeout(ctx, doctorDNS)
 	defer cancel()
 	for _, addr := range addrs {
-		if err := dns.Check(ctx, addr); err != nil && !errors.Is(err, dnsbridge.ErrNotReady) { // that is in the view's finding
-			l.DNSAddr = addr
-			l.DNSError = err.Error()
+		if err := dns.Check(ctx, addr); err != nil && !errors.Is(err, dnsbridge.ErrNotReady) {
+			local.DNSAddr = addr
+			local.DNSError = err.Error()
 			break
 		}
 	}
-	return l
+	return local
 }

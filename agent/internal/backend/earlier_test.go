@@ -13,7 +13,7 @@ func TestNumbered(t *testing.T) {
 		"":                                   "",
 		"v0.4.0-dev":                         "v0.4.0-dev",
 	} {
-		if got := numbered(reported); got != want {
+		if got := versionNumber(reported); got != want {
 			t.Errorf("%q: got %q, want %q", reported, got, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/gossip/gossip/agent/internal/event"
 )
 
-// FireEvent sends a user event to an audience, and returns it as the members of that get it.
+// FireEvent sends a user event to an audience, and returns the event as these members receive it.
 func (s Session) FireEvent(ctx context.Context, name string, payload []byte, audience event.Audience) (*event.User, error) {
 	if err := s.allow(access.Change, access.Events, name); err != nil {
 		return nil, err
@@ -18,7 +18,7 @@ func (s Session) FireEvent(ctx context.Context, name string, payload []byte, aud
 		return nil, err
 	}
 	sent, err := s.b.cfg.Cluster.UserEvent(ctx, wrapped, payload, false)
-	if s.changed("event", err, name) != nil {
+	if err := s.logChange("event", err, name); err != nil {
 		return nil, err
 	}
 	return sent.Unwrapped(), nil

@@ -19,8 +19,9 @@ func (e UnavailableError) Unwrap() error { return e.error }
 
 // ExternalRegister adds or replaces an external service.
 func (s Session) ExternalRegister(ctx context.Context, req api.ExternalRegisterRequest) (api.ServiceRegisterResponse, error) {
-	d, invalid := parseService(req.Definition)
-	if err := cmp.Or(s.allowSome(access.Change, access.ExternalServices, ""), invalid); err != nil {
+	d, errInvalid := parseService(req.Definition)
+	errDenied := s.allowSome(access.Change, access.ExternalServices, "")
+	if err := cmp.Or(errDenied, errInvalid); err != nil {
 		return api.ServiceRegisterResponse{}, err
 	}
 	resp := api.ServiceRegisterResponse{ID: d.ID, Warning: s.b.addressWarning(d)}
@@ -42,23 +43,30 @@ func (s Session) ChangeExternal(ctx context.Context, req external.Request) error
 	if err := s.allowSome(access.Change, access.ExternalServices, ""); err != nil {
 		return err
 	}
+
 	s.b.externals.Lock() // the plan must be for the present entries
 	defer s.b.externals.Unlock()
-	change, invalid := req.Plan(s.b.cfg.Entries)
+
+	// An invalid request is reported only after the check of the caller.
+	change, errInvalid := req.Plan(s.b.cfg.Entries)
 	if err := s.allowFound(access.Change, access.Services, change.Services...); err != nil {
 		return err
 	}
+
+	err := cmp.Or(s.b.checkExternalName(change), errInvalid)
+	if err == nil {
+		err = s.b.writeInternal(ctx, change.Writes...)
+	} else if errUnready := s.b.cfg.Entries.Ready(); errUnready != nil {
+		// The request may look invalid only because the store still lacks the node or the service.
+		err = UnavailableError{errUnready}
+	}
+
 	operation := "external-deregister"
 	if change.Adds {
 		operation = "external-register"
 	}
-	err := cmp.Or(s.b.checkExternalName(change), invalid)
-	if err == nil {
-		err = s.b.writeInternal(ctx, change.Writes...)
-	} else if unready := s.b.cfg.Entries.Ready(); unready != nil { // it may lack the node or the service
-		err = UnavailableError{unready}
-	}
-	return s.changed(operation, err, append([]string{change.Node}, change.Services...)...)
+	names := append([]string{change.Node}, change.Services...)
+	return s.logChange(operation, err, names...)
 }
 
 // checkExternalName refuses a change of a member. An external node that a member hides can be removed.
@@ -68,7 +76,8 @@ func (b *Backend) checkExternalName(change external.Change) error {
 	}
 	for _, m := range b.cfg.View.Load().Members {
 		if strings.EqualFold(m.Name, change.Node) {
-			return fmt.Errorf("%q is a member (%s), whose services can be changed only at its agent; an external node needs another name", m.Name, m.Status)
+			return fmt.Errorf("%q is a member (%s), whose services can be changed only at its agent; "+
+				"an external node needs another name", m.Name, m.Status)
 		}
 	}
 	return nil

@@ -15,14 +15,18 @@ import (
 	"github.com/gossip/gossip/agent/internal/update"
 )
 
-var gateSteps = []api.GateStep{api.GateRead, api.GateRetry, api.GateChanged, api.GateWatched, api.GateNote, api.GateAccept, api.GateReject}
+var gateSteps = []api.GateStep{
+	api.GateRead, api.GateRetry, api.GateChanged, api.GateWatched, api.GateNote, api.GateAccept, api.GateReject,
+}
 
-// Gate asks members for the checks of a service, after a step.
+// Gate serves clients that judge a change by the health checks of a service. It makes the members
+// in req.Nodes carry out one step, such as running the checks again, and returns their checks. It
+// waits up to req.Wait for checks that have no result yet.
 func (s Session) Gate(ctx context.Context, req api.GateRequest) (api.GateResponse, error) {
 	if err := s.allow(access.See, access.Checks, req.Service); err != nil {
 		return api.GateResponse{}, err
 	}
-	if req.Step != api.GateRead {
+	if req.Step != api.GateRead { // the other steps change something on the members
 		if err := s.allowSome(access.Change, access.Events, ""); err != nil {
 			return api.GateResponse{}, err
 		}
@@ -30,21 +34,26 @@ func (s Session) Gate(ctx context.Context, req api.GateRequest) (api.GateRespons
 	if err := checkGate(req); err != nil {
 		return api.GateResponse{}, err
 	}
-	until := time.Now().Add(min(max(req.Wait, 0), api.MaxGateWait))
+
+	wait := min(max(req.Wait, 0), api.MaxGateWait)
+	until := time.Now().Add(wait)
 	ctx, cancel := context.WithDeadline(ctx, until.Add(2*streamWait))
 	defer cancel()
-	defer context.AfterFunc(s.b.life, cancel)()
+	stop := context.AfterFunc(s.b.life, cancel) // also end when the agent stops
+	defer stop()
 
 	resp := api.GateResponse{Members: map[string]api.GateMember{}}
 	known := s.b.cfg.View.Load()
 	var names []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.Nodes))) {
+	requested := slices.Sorted(slices.Values(req.Nodes))
+	for _, name := range slices.Compact(requested) {
 		if _, ok := known.Member(name); ok {
 			names = append(names, name)
 		} else {
 			resp.Members[name] = api.GateMember{Error: peer.ErrUnknownMember.Error()}
 		}
 	}
+
 	for i, m := range s.b.awaitGates(ctx, names, req, until) {
 		resp.Members[names[i]] = *m
 	}
@@ -65,20 +74,23 @@ func checkGate(req api.GateRequest) error {
 func (b *Backend) awaitGates(ctx context.Context, names []string, step api.GateRequest, until time.Time) []*api.GateMember {
 	step.Nodes = nil
 	read := step
-	members := make([]*api.GateMember, len(names))
 	read.Step = api.GateRead
+
+	members := make([]*api.GateMember, len(names))
 	peer.AskAll(ctx, names, peer.Survey{Again: backOff}, func(ctx context.Context, i int, name string) bool {
+		// Only the first request carries the step. If a later one fails, the last answer stays.
 		if members[i] == nil {
 			members[i] = new(b.askGate(ctx, name, step))
 		} else if next := b.askGate(ctx, name, read); next.Error == "" {
 			members[i].Instances = next.Instances
 		}
-		return !running(members[i].Instances) || !time.Now().Before(until)
+		return !awaitsResult(members[i].Instances) || !time.Now().Before(until)
 	})
 	return members
 }
 
-func running(instances []gate.Instance) bool {
+// awaitsResult reports whether a check that the agent runs itself has no result yet.
+func awaitsResult(instances []gate.Instance) bool {
 	return slices.ContainsFunc(instances, func(i gate.Instance) bool {
 		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool { return !c.TTL && c.Last == "" })
 	})
@@ -99,7 +111,8 @@ func (b *Backend) askGate(ctx context.Context, member string, req api.GateReques
 	return m
 }
 
-// answerGate can be called several times for one request. Each step tolerates that.
+// answerGate carries out a step of Gate on this agent, and returns the checks of the service. It
+// can be called several times for one request. Each step tolerates that.
 func (b *Backend) answerGate(_ string, body []byte, _ int) ([]byte, error) {
 	var req api.GateRequest
 	if err := json.Unmarshal(body, &req); err != nil {
@@ -108,9 +121,10 @@ func (b *Backend) answerGate(_ string, body []byte, _ int) ([]byte, error) {
 	if err := checkGate(req); err != nil {
 		return nil, err
 	}
+
 	var m api.GateMember
 	selected := update.Select(req.Service, nil)
-	now, _ := b.cfg.Updates.Observe(selected)
+	before, _ := b.cfg.Updates.Observe(selected)
 	switch req.Step {
 	case api.GateRetry:
 		b.cfg.Updates.RecheckFailed(selected, req.Ignore)
@@ -119,10 +133,12 @@ func (b *Backend) answerGate(_ string, body []byte, _ int) ([]byte, error) {
 	case api.GateWatched:
 		b.cfg.Updates.Recheck(selected, gate.Watched)
 	case api.GateNote:
-		m.Baseline = b.baselines.note(req.Service, now, req.Ignore)
+		m.Baseline = b.baselines.note(req.Service, before, req.Ignore)
 	case api.GateAccept, api.GateReject:
 		b.baselines.accept(req.Service, req.Step == api.GateAccept)
 	}
+
+	// Read the checks again, because the step may have started them.
 	m.Instances, _ = b.cfg.Updates.Observe(selected)
 	return json.Marshal(m)
 }

@@ -15,12 +15,14 @@ func (s Session) Invite(_ context.Context, req api.InviteRequest) (api.InviteRes
 	if err := s.b.cfg.Entries.Conflict(); err != nil { // the ID would be that of the wrong store
 		return api.InviteResponse{}, err
 	}
-	inv, err := s.b.cfg.Cluster.Invite(s.b.cfg.Entries.Admission().ID().Name, req.Seeds)
+
+	storeID := s.b.cfg.Entries.Admission().ID().Name
+	inv, err := s.b.cfg.Cluster.Invite(storeID, req.Seeds)
 	resp := api.InviteResponse{Cluster: inv.Cluster, Seeds: inv.Seeds}
 	if err == nil {
 		resp.Invitation, err = inv.Encode()
 	}
-	return resp, s.changed("invite", err)
+	return resp, s.logChange("invite", err)
 }
 
 // ClusterFound founds the cluster on an invited agent that waits for it.
@@ -29,5 +31,5 @@ func (s Session) ClusterFound(ctx context.Context, req api.ClusterFoundRequest) 
 		return api.ClusterFoundResponse{}, err
 	}
 	resp, err := s.b.cfg.Found(ctx, req)
-	return resp, s.changed("cluster-found", err)
+	return resp, s.logChange("cluster-found", err)
 }

@@ -15,14 +15,20 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// kvStatus compares what the members have with what this agent has.
+// kvStatus compares the entry req.Key, or without a key the whole store, on all live members with
+// that of this agent. The result is OK if all members agree, this agent is not isolated, and the
+// entry still has the version that the request waits for.
 func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
 	if err := b.cfg.Entries.Ready(); err != nil {
 		return api.KVStatusResponse{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(max(req.Wait, streamWait), api.MaxReceiptWait))
+
+	timeout := min(max(req.Wait, streamWait), api.MaxReceiptWait)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	defer context.AfterFunc(b.life, cancel)()
+	stop := context.AfterFunc(b.life, cancel) // also end when the agent stops
+	defer stop()
+
 	resp := api.KVStatusResponse{}
 	var names []string
 	snap := b.cfg.View.Load()
@@ -37,19 +43,36 @@ func (b *Backend) kvStatus(ctx context.Context, req api.KVStatusRequest) (api.KV
 	if snap.Confidence.Isolated {
 		resp.Isolated = snap.Confidence.Distrust()
 	}
+
 	resp.Members = b.askEntries(ctx, req, names)
 	if slices.ContainsFunc(resp.Members, func(m api.KVMember) bool { return m.OtherStore != nil }) {
 		resp.Store = new(b.cfg.Entries.Own())
 	}
 	resp.Entry = b.cfg.Entries.Stored(req.Key)
+
 	resp.OK = resp.Isolated == "" && !replaced(req, resp.Entry)
 	for _, m := range resp.Members {
-		failed := slices.ContainsFunc(m.Handlers, func(h api.KVHandler) bool {
-			return h.State == string(kvhandler.Failed) || req.Handled && h.State != string(kvhandler.Done)
-		})
-		resp.OK = resp.OK && !failed && m.Conflict == "" && (m.Status == api.KVSame || m.Status == api.KVUnknown)
+		if !memberAgrees(req, m) {
+			resp.OK = false
+		}
 	}
 	return resp, nil
+}
+
+// memberAgrees reports whether a member has the same as this agent, without a failed handler or a
+// conflict of stores. With req.Handled, its handlers must also have finished.
+func memberAgrees(req api.KVStatusRequest, m api.KVMember) bool {
+	for _, h := range m.Handlers {
+		if h.State == string(kvhandler.Failed) {
+			return false
+		}
+		if req.Handled && h.State != string(kvhandler.Done) {
+			return false
+		}
+	}
+
+	hasNoStore := m.Status == api.KVUnknown // for example a Serf agent
+	return m.Conflict == "" && (m.Status == api.KVSame || hasNoStore)
 }
 
 // replaced reports whether an entry, which may be nil, is not the one that a request waits for.
@@ -60,36 +83,50 @@ func replaced(req api.KVStatusRequest, e *api.Entry) bool {
 // replica is the state of one member.
 type replica struct {
 	api.KVMember
-	has          entries.Holding
-	ignoresMarks bool
+	has          entries.Holding // of the key or the store, at its last answer
+	ignoresMarks bool            // its version of gossip accepts writes of protected keys
 }
 
-// askEntries returns the states of members. The entries of this agent can change in the meantime.
-// Then members that had the same before are asked again: equal to this agent at different times does
-// not mean equal.
+// askEntries asks members for their entries until they have the same as this agent, for at most
+// req.Wait, and returns their states.
+//
+// The entries of this agent can change in the meantime, and two members that have matched it at
+// different times need not match each other. So these are asked again, unless req.Once is set.
 func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names []string) []api.KVMember {
 	until := time.Now().Add(req.Wait)
-	over := func() bool { return !time.Now().Before(until) || replaced(req, b.cfg.Entries.Stored(req.Key)) }
+	stopWaiting := func() bool {
+		return !time.Now().Before(until) || replaced(req, b.cfg.Entries.Stored(req.Key))
+	}
 	replicas := make([]replica, len(names))
 	for i, name := range names {
 		replicas[i].Name = name
 	}
-	open := pointers(replicas)
+
+	pending := pointers(replicas)
 	for pause := firstPause; ; pause = backOff(pause, 0) {
-		peer.AskAll(ctx, open, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
-			return b.askEntry(ctx, req, m) || over()
+		peer.AskAll(ctx, pending, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
+			final := b.askEntry(ctx, req, m)
+			return final || stopWaiting()
 		})
+
 		own := b.cfg.Entries.Holding(req.Key)
-		open = slices.DeleteFunc(open, func(m *replica) bool {
-			return req.Once || m.Status != api.KVSame || own.Equals(m.has)
+		pending = slices.DeleteFunc(pending, func(m *replica) bool {
+			matchIsOutdated := !req.Once && m.Status == api.KVSame && !own.Equals(m.has)
+			return !matchIsOutdated
 		})
-		if len(open) == 0 || over() || life.Sleep(ctx, pause) != nil {
+		if len(pending) == 0 || stopWaiting() {
+			break
+		}
+		if err := life.Sleep(ctx, pause); err != nil {
 			break
 		}
 	}
-	for _, m := range open {
+
+	// The remaining members have matched only an earlier state of this agent.
+	for _, m := range pending {
 		m.Status = api.KVOther
 	}
+
 	members := make([]api.KVMember, len(replicas))
 	for i, m := range replicas {
 		members[i] = m.KVMember
@@ -98,9 +135,11 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 	return members
 }
 
-// askEntry fills in the state of one member. It reports whether waiting would not change it.
+// askEntry asks one member for its entries, and stores the answer in m. It reports whether that
+// answer is final, so that the member need not be asked again.
 func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *replica) (final bool) {
-	reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), peer.Options{Tries: 1, Wait: answerWait})
+	opts := peer.Options{Tries: 1, Wait: answerWait}
+	reply, err := b.cfg.Cluster.Call(ctx, m.Name, peer.KindEntry, []byte(req.Key), opts)
 	switch {
 	case peer.Unsupported(err):
 		m.Status = api.KVUnknown
@@ -114,13 +153,19 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 		m.Status = api.KVSilent
 		return true
 	}
-	m.has, m.ignoresMarks = theirs.Holding(req.Key), ignoresMarks(reply)
+
+	m.has = theirs.Holding(req.Key)
+	m.ignoresMarks = ignoresMarks(reply)
 	m.Failing = theirs.Failing
 	m.FailingKey = theirs.FailingKey
 	m.Unsaved = theirs.Unsaved
 	m.Problems = theirs.Problems
 	m.Conflict = theirs.Conflict
-	m.Entries, m.Digest, m.Version, m.Handlers = theirs.Entries, theirs.Digest.String(), uint64(theirs.Version), nil
+	m.Entries = theirs.Entries
+	m.Digest = theirs.Digest.String()
+	m.Version = uint64(theirs.Version)
+
+	m.Handlers = nil // drop those of an earlier answer
 	handled := true
 	for _, h := range theirs.Handlers {
 		m.Handlers = append(m.Handlers, api.KVHandler{
@@ -131,15 +176,18 @@ func (b *Backend) askEntry(ctx context.Context, req api.KVStatusRequest, m *repl
 		})
 		handled = handled && h.State == kvhandler.Done
 	}
+
+	lacksKey := req.Key != "" && (theirs.Version == 0 || theirs.Deleted)
 	switch {
 	case b.cfg.Entries.Holding(req.Key).Equals(m.has):
 		m.Status = api.KVSame
-	case req.Key != "" && (theirs.Version == 0 || theirs.Deleted):
+	case lacksKey:
 		m.Status = api.KVMissing
 	default:
 		m.Status = api.KVOther
 	}
-	return m.Status == api.KVSame && (handled || !req.Handled)
+	waitsForHandlers := req.Handled && !handled
+	return m.Status == api.KVSame && !waitsForHandlers
 }
 
 // streamWait is the time limit for a TCP request and its answer.

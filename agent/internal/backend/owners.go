@@ -12,8 +12,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/failover"
 )
 
-// An owner is the part that gives meaning to a kind of internal keys that clients may write, as an
-// import does.
+// An owner is a part of the agent whose internal keys clients may also write directly, as an import
+// does. The owner validates such writes, and applies them.
 type owner struct {
 	prefix   string      // of its row in package kv
 	what     string      // for messages
@@ -23,16 +23,29 @@ type owner struct {
 }
 
 var owners = []owner{
-	{kv.ExternalPrefix, "external services", access.Services, external.Validate, func(c *Config) {
-		c.Externals.CatchUp()
-	}},
-	{kv.FailoverPrefix, "failover rules", access.Failover, failover.Validate, func(c *Config) { c.Sites.CatchUp() }},
+	{
+		prefix:   kv.ExternalPrefix,
+		what:     "external services",
+		access:   access.Services,
+		validate: external.Validate,
+		catchUp:  func(c *Config) { c.Externals.CatchUp() },
+	},
+	{
+		prefix:   kv.FailoverPrefix,
+		what:     "failover rules",
+		access:   access.Failover,
+		validate: failover.Validate,
+		catchUp:  func(c *Config) { c.Sites.CatchUp() },
+	},
 }
 
 // concerns reports whether a write can change keys of the owner. A prefix includes internal keys only
 // if it is internal itself.
 func (o owner) concerns(w api.KVWrite) bool {
-	return kv.KindOf(w.Key).Prefix == o.prefix || w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(o.prefix, w.Key)
+	if kv.KindOf(w.Key).Prefix == o.prefix {
+		return true
+	}
+	return w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(o.prefix, w.Key)
 }
 
 // askOwners checks the caller and the value of a write for the owners that it concerns.
@@ -41,16 +54,18 @@ func (s Session) askOwners(w api.KVWrite) error {
 		if !o.concerns(w) {
 			continue
 		}
-		err := s.allow(access.Change, o.access, "")
-		switch {
-		case err != nil:
-		case !w.Delete:
-			err = o.validate(w.Key, w.Value)
-		case !strings.HasPrefix(w.Key, o.prefix):
-			err = fmt.Errorf("nothing was deleted: the prefix %q includes all %s; to delete these, name the prefix %s", w.Key, o.what, o.prefix)
-		}
-		if err != nil {
+		if err := s.allow(access.Change, o.access, ""); err != nil {
 			return err
+		}
+
+		switch {
+		case !w.Delete:
+			if err := o.validate(w.Key, w.Value); err != nil {
+				return err
+			}
+		case !strings.HasPrefix(w.Key, o.prefix): // a shorter prefix would delete all keys of the owner
+			return fmt.Errorf("nothing was deleted: the prefix %q includes all %s; to delete these, name the prefix %s",
+				w.Key, o.what, o.prefix)
 		}
 	}
 	return nil

@@ -13,14 +13,14 @@ import (
 func (s Session) allow(action access.Action, kind access.Kind, names ...string) error {
 	for _, name := range names {
 		if err := access.Allow(s.caller, action, kind, name); err != nil {
-			return s.refused(err)
+			return s.logRefusal(err)
 		}
 	}
 	return nil
 }
 
-// allowFound is allow for names that the agent has looked up. Only the log has one that the caller may
-// not read.
+// allowFound is allow for names that the agent has looked up, and the caller has not sent. If the
+// caller may not read such a name, it appears in the log, but not in the error.
 func (s Session) allowFound(action access.Action, kind access.Kind, names ...string) error {
 	err := s.allow(action, kind, names...)
 	if denied, ok := errors.AsType[*access.DeniedError](err); ok && !s.sees(kind, denied.Name) {
@@ -31,35 +31,36 @@ func (s Session) allowFound(action access.Action, kind access.Kind, names ...str
 
 // allowSome is access.AllowSome, and logs a refusal.
 func (s Session) allowSome(action access.Action, kind access.Kind, prefix string) error {
-	return s.refused(access.AllowSome(s.caller, action, kind, prefix))
+	return s.logRefusal(access.AllowSome(s.caller, action, kind, prefix))
 }
 
 // allowAll is access.AllowAll for each prefix, and logs a refusal.
 func (s Session) allowAll(action access.Action, kind access.Kind, prefixes ...string) error {
 	for _, prefix := range prefixes {
 		if err := access.AllowAll(s.caller, action, kind, prefix); err != nil {
-			return s.refused(err)
+			return s.logRefusal(err)
 		}
 	}
 	return nil
 }
 
-func (s Session) refused(err error) error {
+// logRefusal writes err to the audit log if it is a refusal, and returns it.
+func (s Session) logRefusal(err error) error {
 	if denied, ok := errors.AsType[*access.DeniedError](err); ok {
 		s.b.audit.Refused(s.caller, denied.Request(), denied.Reason())
 	}
 	return err
 }
 
-// sees reports whether a part of an answer is shown. Leaving one out is no refusal.
+// sees reports whether the caller may read a part of an answer. Unlike allow, it logs no refusal.
 func (s Session) sees(kind access.Kind, name string) bool {
 	return access.Allow(s.caller, access.See, kind, name) == nil
 }
 
 func (s Session) seesService(name string) bool { return s.sees(access.Services, name) }
 
-// changed logs an operation with its result, and returns err.
-func (s Session) changed(operation string, err error, names ...string) error {
+// logChange logs an operation with its result, and returns err.
+func (s Session) logChange(operation string, err error, names ...string) error {
 	s.b.audit.Changed(s.caller, operation, err == nil, names...)
 	return err
 }
@@ -93,12 +94,15 @@ type scopedViews struct {
 // view returns the members with the services that the caller may read.
 func (s Session) view() *view.Store { return s.scoped("", s.b.cfg.View) }
 
-// scoped is view for a site, where "" is this one. all has all its services.
+// scoped filters all, the complete view of a site, to the services that the caller may read. The
+// site "" is the local one.
 func (s Session) scoped(site string, all *view.Store) *view.Store {
 	if s.caller.Scope == nil {
 		return all
 	}
-	views, scope := &s.b.views, [2]string{s.caller.Scope.Key(), site}
+
+	views := &s.b.views
+	scope := [2]string{s.caller.Scope.Key(), site}
 	views.mu.Lock()
 	defer views.mu.Unlock()
 	if views.byScope[scope] == nil {

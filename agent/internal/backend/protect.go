@@ -15,22 +15,27 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// KVProtect sets or removes the mark of a key. The mark prevents accidents, so a caller that may
-// write the key may also remove it.
+// KVProtect sets or removes the mark that protects a key against writes without a rollout. The mark
+// only prevents accidents, so a caller that may write the key may also remove it.
 func (s Session) KVProtect(ctx context.Context, req api.KVProtectRequest) (resp api.KVProtectResponse, err error) {
 	if err := s.allow(access.Change, access.Entries, req.Key); err != nil {
 		return resp, err
 	}
+
 	operation := "kv-protect"
 	if req.Remove {
 		operation = "kv-unprotect"
 	}
 	resp.Changed, err = s.b.cfg.Entries.Protect(ctx, req)
-	if err := s.changed(operation, err, req.Key); err != nil {
+	if err := s.logChange(operation, err, req.Key); err != nil {
 		return api.KVProtectResponse{}, err
 	}
-	if e := s.b.cfg.Entries.Stored(req.Key); !req.Remove && (e == nil || e.Deleted) {
-		resp.Warnings = append(resp.Warnings, fmt.Sprintf("%q has no value on this agent; only a rollout can create it", req.Key))
+
+	entry := s.b.cfg.Entries.Stored(req.Key)
+	hasValue := entry != nil && !entry.Deleted
+	if !req.Remove && !hasValue {
+		resp.Warnings = append(resp.Warnings,
+			fmt.Sprintf("%q has no value on this agent; only a rollout can create it", req.Key))
 	}
 	resp.Warnings = append(resp.Warnings, s.b.confirmMark(ctx, req.Key)...)
 	return resp, nil
@@ -42,16 +47,15 @@ func (s Session) KVProtected(_ context.Context, req api.KVProtectedRequest) (api
 		return api.KVProtectedResponse{}, err
 	}
 	keys, err := s.b.cfg.Entries.ProtectedKeys(req)
-	return api.KVProtectedResponse{Keys: slices.DeleteFunc(keys, func(key string) bool {
-		return !s.sees(access.Entries, key)
-	})}, err
+	keys = slices.DeleteFunc(keys, func(key string) bool { return !s.sees(access.Entries, key) })
+	return api.KVProtectedResponse{Keys: keys}, err
 }
 
 // markWait is how long the members may take to learn of a mark.
 const markWait = 2 * time.Second
 
-// confirmMark waits until the live members agree with this agent about the mark of a key. It returns
-// warnings about the others.
+// confirmMark waits up to markWait until the live members agree with this agent about whether a key
+// is protected. It returns warnings about the members that do not.
 func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []string) {
 	snap := b.cfg.View.Load()
 	var members []*replica
@@ -60,18 +64,24 @@ func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []strin
 			members = append(members, &replica{KVMember: api.KVMember{Name: m.Name}})
 		}
 	}
+
+	// The mark is an entry itself. There is no need to wait for members whose version ignores it.
 	req := api.KVStatusRequest{Key: kv.ProtectPrefix + key}
-	peer.AskAll(ctx, members, peer.Survey{Timeout: markWait, Again: backOff}, func(ctx context.Context, _ int, m *replica) bool {
-		return b.askEntry(ctx, req, m) || m.ignoresMarks
+	survey := peer.Survey{Timeout: markWait, Again: backOff}
+	peer.AskAll(ctx, members, survey, func(ctx context.Context, _ int, m *replica) bool {
+		final := b.askEntry(ctx, req, m)
+		return final || m.ignoresMarks
 	})
+
 	var earlier, behind []string
 	for _, m := range members {
 		if m.ignoresMarks {
 			earlier = append(earlier, m.Name)
-		} else if m.Status != api.KVSame && m.Status != api.KVUnknown { // these have no store
+		} else if m.Status != api.KVSame && m.Status != api.KVUnknown { // KVUnknown: it has no store
 			behind = append(behind, m.Name)
 		}
 	}
+
 	if len(earlier) > 0 && b.cfg.Entries.Protected(key) {
 		warnings = append(warnings, ignoredMarksWarning(earlier))
 	}
@@ -97,7 +107,8 @@ func (b *Backend) describeKeys(list []api.Entry) {
 	}
 }
 
-// addRollout completes the status of a key. While members may have different values, it is not OK.
+// addRollout adds the protection and the running rollout of a key to its status. During a rollout
+// the status is never OK, because members may have different values.
 func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusResponse) error {
 	id := s.b.cfg.Rollouts.Keys()[key]
 	resp.Protected = s.b.cfg.Entries.Protected(key)
@@ -108,11 +119,13 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 	if id == "" {
 		return nil
 	}
+
 	r, err := s.b.cfg.Rollouts.Status(ctx, api.RolloutStatusRequest{ID: id}, s.rolloutViewer())
 	if err != nil {
 		return err
 	}
-	resp.OK, resp.Rollout = false, new(s.visibleRollout(r))
+	resp.OK = false
+	resp.Rollout = new(s.visibleRollout(r))
 	holders := s.b.cfg.Rollouts.Holders(id)
 	for i, m := range resp.Members {
 		resp.Members[i].Candidate = holders[m.Name]
@@ -120,14 +133,15 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 	return nil
 }
 
-// plainKeys returns those of the members' failing keys that exist, and are neither protected nor
-// rolled out. An agent may have shortened a key.
+// plainKeys looks at the keys whose handlers fail on members. It reports for each whether it exists,
+// and is neither protected nor rolled out. A key may not exist because a member has shortened it.
 func (b *Backend) plainKeys(members iter.Seq[api.KVMember]) map[string]bool {
 	rollouts := b.cfg.Rollouts.Keys()
 	plain := map[string]bool{}
 	for m := range members {
-		_, rolledOut := rollouts[m.FailingKey]
-		plain[m.FailingKey] = !rolledOut && !b.cfg.Entries.Protected(m.FailingKey) && b.cfg.Entries.Stored(m.FailingKey) != nil
+		key := m.FailingKey
+		_, rolledOut := rollouts[key]
+		plain[key] = !rolledOut && !b.cfg.Entries.Protected(key) && b.cfg.Entries.Stored(key) != nil
 	}
 	return plain
 }

@@ -23,15 +23,20 @@ const reasonsWait = 2 * time.Second
 func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
 	snap := b.cfg.View.Load()
 	sent, answers, err := b.cfg.Cluster.Query(ctx, req)
-	if err != nil || !req.Reasons || req.Name == wire.Ping {
+	wantsReasons := req.Reasons && req.Name != wire.Ping
+	if err != nil || !wantsReasons {
 		return answers, err
 	}
+
+	// Forward the answers, and insert the reasons before the final record.
 	records := make(chan api.QueryRecord)
 	go func() {
 		defer close(records)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(b.life, cancel)()
+		stop := context.AfterFunc(b.life, cancel) // also end when the agent stops
+		defer stop()
+
 		responded := map[string]bool{}
 		for r := range answers {
 			next := []api.QueryRecord{r}
@@ -42,8 +47,10 @@ func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 				silent := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
 					return m.Status != view.StatusAlive || responded[m.Name] || !req.Selects(m.Name, m.Tags)
 				})
-				next = append(b.askReasons(ctx, receipt.QueryID(sent), silent), r)
+				reasons := b.askReasons(ctx, receipt.QueryID(sent), silent)
+				next = slices.Concat(reasons, next)
 			}
+
 			for _, r := range next {
 				select {
 				case records <- r:
@@ -71,7 +78,8 @@ func (b *Backend) askReasons(ctx context.Context, id receipt.ID, members []*view
 	return records
 }
 
-// silenceReason explains the receipt of a query without a response, or the error of asking for it.
+// silenceReason returns why a member has not responded to a query. r is the member's receipt of
+// the query, and err is the error of asking for that receipt.
 func silenceReason(r api.EventReceipt, err error) string {
 	switch {
 	case peer.Unsupported(err):
@@ -83,6 +91,8 @@ func silenceReason(r api.EventReceipt, err error) string {
 	case r.Status == api.ReceiptNoHandler:
 		return "no handler for this query"
 	}
+
+	// The query has reached handlers, so explain each of them.
 	var reasons []string
 	for _, h := range r.Handlers {
 		what := "succeeded and printed nothing"

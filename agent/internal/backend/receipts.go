@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,26 +26,36 @@ func (b *Backend) answerReceipt(_ string, body []byte, room int) ([]byte, error)
 	return receipt.Encode(r, max(room, peer.MaxPacket-len(b.cfg.Self)-64))
 }
 
-// followEvent is EventReceipts, and reports the receipt of each member whenever its status changes. Several goroutines call report.
-// sent gets the result of sending, which is known long before the receipts.
+// followEvent sends a user event, and polls all live members for their receipts until these are
+// final, or the wait ends. It calls sent with the result of sending, which is known long before the
+// receipts. It calls report, from several goroutines, whenever the status of a receipt changes.
 func (b *Backend) followEvent(
 	request context.Context, req api.EventReceiptsRequest, sent func(error), report func(api.EventReceipt),
 ) (api.EventReceiptsResponse, error) {
-	ctx, cancel := context.WithTimeout(request, min(cmp.Or(max(req.Wait, 0), api.DefaultReceiptWait), api.MaxReceiptWait))
+	wait := req.Wait
+	if wait <= 0 {
+		wait = api.DefaultReceiptWait
+	}
+	ctx, cancel := context.WithTimeout(request, min(wait, api.MaxReceiptWait))
 	defer cancel()
-	defer context.AfterFunc(b.life, cancel)()
+	stop := context.AfterFunc(b.life, cancel) // also end when the agent stops
+	defer stop()
 
 	snap, err := b.connectedView(ctx)
 	if err != nil {
 		sent(err)
 		return api.EventReceiptsResponse{}, err
 	}
+
+	// Sending uses the context without the timeout, so that a short wait cannot prevent it.
 	start := time.Now()
-	e, err := b.cfg.Cluster.UserEvent(request, req.Name, req.Payload, req.Coalesce) // however short the wait is
+	e, err := b.cfg.Cluster.UserEvent(request, req.Name, req.Payload, req.Coalesce)
 	sent(err)
 	if err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
+
+	// Each live member counts as silent until it answers.
 	resp := api.EventReceiptsResponse{LTime: uint64(e.LTime), OK: true, Receipts: []api.EventReceipt{}}
 	for _, m := range snap.Members {
 		switch m.Status {
@@ -60,13 +69,15 @@ func (b *Backend) followEvent(
 			})
 		}
 	}
+
 	id := receipt.IDOf(e)
 	receipts := pointers(resp.Receipts)
 	finish := func(r *api.EventReceipt) {
 		r.Took = api.Duration(time.Since(start))
 		report(*r)
 	}
-	open := peer.AskAll(ctx, receipts, peer.Survey{Again: backOff}, func(ctx context.Context, _ int, r *api.EventReceipt) bool {
+	survey := peer.Survey{Again: backOff}
+	timedOut := peer.AskAll(ctx, receipts, survey, func(ctx context.Context, _ int, r *api.EventReceipt) bool {
 		before := r.Status
 		final := b.askReceipt(ctx, id, start, r)
 		if final {
@@ -76,9 +87,10 @@ func (b *Backend) followEvent(
 		}
 		return final
 	})
-	for _, i := range open {
+	for _, i := range timedOut {
 		finish(receipts[i])
 	}
+
 	resp.Took = api.Duration(time.Since(start))
 	for _, r := range resp.Receipts {
 		resp.OK = resp.OK && r.Acceptable()
@@ -106,9 +118,11 @@ func (b *Backend) connectedView(ctx context.Context) (*view.Snapshot, error) {
 	}
 }
 
-// askReceipt fills in the receipt of one member. It reports whether the receipt is final.
+// askReceipt asks one member for its receipt of the event that was sent at the given time. out has
+// the member's previous receipt, and gets the new one. The result says whether it is final.
 func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time, out *api.EventReceipt) (final bool) {
-	switch m, ok := b.cfg.View.Load().Member(out.Node); {
+	m, ok := b.cfg.View.Load().Member(out.Node)
+	switch {
 	case ok && m.Status == view.StatusFailed:
 		out.Status = api.ReceiptDied
 		return true
@@ -116,6 +130,7 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 		out.Status = api.ReceiptGone
 		return true
 	}
+
 	age := time.Since(sent)
 	reply, err := b.cfg.Cluster.Call(ctx, out.Node, peer.KindReceipt, id.Encode(), peer.Options{Tries: 1, Wait: answerWait})
 	switch {
@@ -128,12 +143,15 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 	r, err := receipt.Decode(reply.Body)
 	if err != nil {
 		b.log.Warn("cannot read the receipt of a member", "member", out.Node, "err", err)
-		out.Status = api.ReceiptSilent // clients of all releases count it as a failure
+		out.Status = api.ReceiptSilent // clients of all versions count it as a failure
 		return true
 	}
-	if r.Status == api.ReceiptMissing { // receipts do not survive a restart
+
+	// Receipts do not survive a restart, so a missing one can mean that the member has restarted.
+	if r.Status == api.ReceiptMissing {
+		hadEvent := out.Status == api.ReceiptWaiting || len(out.Handlers) > 0
 		switch {
-		case out.Status == api.ReceiptWaiting, len(out.Handlers) > 0:
+		case hadEvent:
 			out.Status = api.ReceiptDied
 			return true
 		case receipt.RestartedWithin(reply.Body, age):
@@ -141,6 +159,7 @@ func (b *Backend) askReceipt(ctx context.Context, id receipt.ID, sent time.Time,
 			return false // if the event had not arrived before the restart, it still can
 		}
 	}
+
 	r.Node = out.Node
 	*out = r
 	return receipt.Final(r)

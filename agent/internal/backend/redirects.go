@@ -21,13 +21,15 @@ func examineRedirects(snap *view.Snapshot) (found []api.Finding) {
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(hosts)) {
+		where := phrase.Some(slices.Compact(hosts[name]))
 		found = append(found, api.Finding{
 			Check:   "services",
 			Level:   api.LevelWarn,
 			Code:    codes.CheckRedirected,
 			Subject: name,
-			Text:    fmt.Sprintf("the check of %s on %s gets a redirect to another host, and does not follow it", name, phrase.Some(slices.Compact(hosts[name]))),
+			Text:    fmt.Sprintf("the check of %s on %s gets a redirect to another host, and does not follow it", name, where),
 			Remedy:  "run 'gossip service init' there with -check https://NAME/PATH, or check a path that does not redirect",
 		})
 	}

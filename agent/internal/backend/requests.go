@@ -13,7 +13,8 @@ func (s Session) Requests(ctx context.Context, req api.RequestsRequest) (api.Req
 		return api.RequestsResponse{}, err
 	}
 	resp := s.b.cfg.Balancers.Requests(ctx, req.Service)
-	if resp.Balanced && resp.Uncounted != "" && !s.sees(access.Diagnoses, "") { // see Balancers
+	// The reason can name other services, so a caller with a scope does not get it.
+	if resp.Balanced && resp.Uncounted != "" && !s.sees(access.Diagnoses, "") {
 		resp.Uncounted = "a load balancer does not count them; " + hiddenDetails
 	}
 	return resp, nil

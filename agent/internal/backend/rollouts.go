@@ -37,22 +37,26 @@ func (s Session) allowRollout(key string, o api.RolloutOptions) error {
 	return s.allow(access.Change, access.Services, o.Service)
 }
 
+// startRollout checks the caller, and starts a rollout in its name.
 func (s Session) startRollout(ctx context.Context, req rollout.Request) (api.Rollout, error) {
 	if err := s.allowRollout(req.Key, req.Options); err != nil {
 		return api.Rollout{}, err
 	}
+
 	if s.caller.Name != access.Anonymous {
 		req.Caller = s.caller.Name
 	}
-	if req.Caller == "user:root" && req.SudoUser != "root" && userName().MatchString(req.SudoUser) { // others could name any user
+	// Only root is believed about the user of sudo. Other callers could name any user.
+	if req.Caller == "user:root" && req.SudoUser != "root" && userName().MatchString(req.SudoUser) {
 		req.Caller += " (" + req.SudoUser + ")"
 	}
+
 	req.Viewer = s.rolloutViewer()
 	r, err := s.b.cfg.Rollouts.Begin(ctx, req)
-	if req.DryRun || r.Existing {
+	if req.DryRun || r.Existing { // nothing has changed
 		return s.visibleRollout(r), err
 	}
-	return r, s.changed("rollout-start", err, req.Key)
+	return r, s.logChange("rollout-start", err, req.Key)
 }
 
 // RolloutUndo rolls the previous value of a key out.
@@ -68,7 +72,8 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 	return s.startRollout(ctx, undo)
 }
 
-// RolloutRepeat rolls out the candidate of a past rollout again. version is api.RolloutStartRequest.If.
+// RolloutRepeat rolls out the candidate of a past rollout again. Unless version is nil, the key must
+// still have that version.
 func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error) {
 	if err := s.allow(access.Change, access.Entries, key); err != nil {
 		return api.Rollout{}, err
@@ -78,8 +83,10 @@ func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uin
 		return api.Rollout{}, err
 	}
 	if !s.seesValues(past) {
-		return api.Rollout{}, fmt.Errorf("cannot repeat rollout %s: %w", past.ID, s.allow(access.See, access.Deleted, past.Key))
+		errDenied := s.allow(access.See, access.Deleted, past.Key)
+		return api.Rollout{}, fmt.Errorf("cannot repeat rollout %s: %w", past.ID, errDenied)
 	}
+
 	req, err := s.b.cfg.Rollouts.Repeating(past.Key, past.ID, version)
 	if err != nil {
 		return api.Rollout{}, err
@@ -89,12 +96,13 @@ func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uin
 
 // RolloutStatus returns a rollout.
 func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest) (api.Rollout, error) {
-	if err := s.allowRead(req.Key, req.Key == ""); err != nil {
+	anyKey := req.Key == ""
+	if err := s.allowRead(req.Key, anyKey); err != nil {
 		return api.Rollout{}, err
 	}
 	r, err := s.b.cfg.Rollouts.Status(ctx, req, s.rolloutViewer())
 	if err == nil {
-		err = s.allowRead(r.Key, false) // the request may have only an ID
+		err = s.allowReadKey(r.Key) // the request may have only an ID
 	}
 	if err != nil {
 		return api.Rollout{}, err
@@ -104,7 +112,8 @@ func (s Session) RolloutStatus(ctx context.Context, req api.RolloutStatusRequest
 
 // RolloutList returns running and past rollouts.
 func (s Session) RolloutList(_ context.Context, req api.RolloutListRequest) (api.RolloutListResponse, error) {
-	if err := s.allowRead(req.Key, req.Key == ""); err != nil {
+	anyKey := req.Key == ""
+	if err := s.allowRead(req.Key, anyKey); err != nil {
 		return api.RolloutListResponse{}, err
 	}
 	list, err := s.visibleRollouts(req.Key)
@@ -152,37 +161,44 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 		operation = "rollout-" + req.Action
 	}
 	r.Services = s.visibleRollout(r).Services
-	return r, s.changed(operation, err, cmp.Or(r.Key, req.Key))
+	return r, s.logChange(operation, err, cmp.Or(r.Key, req.Key))
 }
 
-// collectRollouts adds the latest rollout of each key. Keys are no labels, so the series stay the same.
+// collectRollouts adds metrics that count the latest rollout of each key, and any other that has not
+// ended. Keys are not used as labels, so that the set of series stays the same.
 func (s Session) collectRollouts(p *monitoring.Page) {
 	list, err := s.visibleRollouts("")
 	if err != nil {
 		return
 	}
+
 	counts := map[api.RolloutState]int{}
 	seen := map[string]bool{}
-	rolledBack := int64(0)
+	var lastRollback int64 // Unix time
 	for _, r := range list {
-		if !seen[r.Key] || !r.State.Ended() {
+		latestOfKey := !seen[r.Key] // the list has the newest first
+		seen[r.Key] = true
+		if latestOfKey || !r.State.Ended() {
 			counts[r.State]++
 		}
-		if !seen[r.Key] && r.State == api.RolloutRolledBack {
-			rolledBack = max(rolledBack, r.Ended.Unix())
+		if latestOfKey && r.State == api.RolloutRolledBack {
+			lastRollback = max(lastRollback, r.Ended.Unix())
 		}
-		seen[r.Key] = true
+	}
+
+	states := []api.RolloutState{
+		api.RolloutRunning, api.RolloutPaused, api.RolloutRollingBack,
+		api.RolloutPromoted, api.RolloutRolledBack, api.RolloutSuperseded,
 	}
 	var samples []monitoring.Sample
-	for _, state := range []api.RolloutState{
-		api.RolloutRunning, api.RolloutPaused, api.RolloutRollingBack, api.RolloutPromoted, api.RolloutRolledBack, api.RolloutSuperseded,
-	} {
+	for _, state := range states {
 		samples = append(samples, monitoring.Sample{
 			Value:  float64(counts[state]),
 			Labels: []string{"state", string(state)},
 		})
 	}
 	p.Gauge("gossip_rollouts", "Keys by the state of their latest rollout.", samples...)
-	p.Gauge("gossip_rollout_rolled_back_timestamp_seconds", "When the latest rollout of a key was last rolled back; 0 if none was.",
-		monitoring.Value(float64(rolledBack)))
+	p.Gauge("gossip_rollout_rolled_back_timestamp_seconds",
+		"When the latest rollout of a key was last rolled back; 0 if none was.",
+		monitoring.Value(float64(lastRollback)))
 }

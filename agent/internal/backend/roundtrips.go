@@ -13,6 +13,8 @@ func (s Session) RoundTrips(from string) (func(to string) (time.Duration, bool),
 	if err := s.allow(access.See, access.Members, from); err != nil {
 		return nil, err
 	}
+
+	// locate converts the coordinate of a member from the form of the API.
 	locate := func(member string) (c coordinate.Coordinate, ok bool) {
 		known := s.b.coordinate(member)
 		c.Error = known.Coord.Error
@@ -21,6 +23,7 @@ func (s Session) RoundTrips(from string) (func(to string) (time.Duration, bool),
 		copy(c.Vec[:], known.Coord.Vec)
 		return c, known.Ok
 	}
+
 	origin, ok := locate(from)
 	if !ok {
 		return nil, nil //nolint:nilnil // an unknown member is no fault

@@ -24,9 +24,11 @@ func parseService(text []byte) (definition.Service, error) {
 	if err := json.Unmarshal(text, &object); err != nil {
 		return definition.Service{}, fmt.Errorf("the definition is not a JSON object: %w", err)
 	}
-	return definition.ServiceFromObject(object, true)
+	const strict = true // refuse all unknown fields
+	return definition.ServiceFromObject(object, strict)
 }
 
+// register adds a service. applied is called after the change, before the wait for the disk.
 func (b *Backend) register(d definition.Service, replaceChecks bool, applied func()) error {
 	if d.HasScript() && !b.cfg.EnableScripts {
 		return definition.ErrScripts
@@ -41,6 +43,7 @@ func (b *Backend) registerCheck(c definition.Check, applied func()) error {
 	return b.cfg.Registry.RegisterCheck(c, applied)
 }
 
+// describeServices converts the services of this agent and their checks to the form of RPC.
 func describeServices(local []LocalService) api.ServicesResponse {
 	resp := api.ServicesResponse{Services: []api.LocalService{}}
 	for _, s := range local {

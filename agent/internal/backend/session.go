@@ -1,7 +1,6 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -107,7 +106,7 @@ func (s Session) Join(ctx context.Context, addrs []string, replay bool) (api.Joi
 		return api.JoinResponse{}, err
 	}
 	resp, err := s.b.join(ctx, addrs, replay)
-	return resp, s.changed("join", err, addrs...)
+	return resp, s.logChange("join", err, addrs...)
 }
 
 // Leave withdraws the services of this agent and leaves the cluster.
@@ -115,17 +114,18 @@ func (s Session) Leave(ctx context.Context) error {
 	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
 		return err
 	}
-	unsaved := s.b.cfg.Identity.Leaving() // a host with a broken disk must still be able to leave
-	return s.changed("leave", errors.Join(s.b.leave(ctx), unsaved))
+	errUnsaved := s.b.cfg.Identity.Leaving() // a host with a broken disk must still be able to leave
+	errLeave := s.b.leave(ctx)
+	return s.logChange("leave", errors.Join(errLeave, errUnsaved))
 }
 
-// LeaveToStop is Leave for the program of the agent. That leaves at each stop, so it says nothing about
-// where the host goes next.
+// LeaveToStop is Leave for the program of the agent, which leaves at each stop. Unlike Leave, it does
+// not record that the operator has taken the host out of its cluster.
 func (s Session) LeaveToStop(ctx context.Context) error {
 	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
 		return err
 	}
-	return s.changed("leave", s.b.leave(ctx))
+	return s.logChange("leave", s.b.leave(ctx))
 }
 
 // Reload reads the configuration again.
@@ -138,7 +138,7 @@ func (s Session) Reload(ctx context.Context, _ api.ReloadRequest) (api.ReloadRes
 	}
 	resp, err := s.b.cfg.Reload(ctx)
 	resp.Restart = s.b.WithKeyring(resp.Restart)
-	return resp, s.changed("reload", err)
+	return resp, s.logChange("reload", err)
 }
 
 // ForceLeave marks a failed member as left.
@@ -150,7 +150,7 @@ func (s Session) ForceLeave(ctx context.Context, node string, prune bool) error 
 	if err == nil {
 		_, err = s.b.cfg.Balancers.Forget(node)
 	}
-	return s.changed("force-leave", err, node)
+	return s.logChange("force-leave", err, node)
 }
 
 // UpdateTags changes the tags of this agent.
@@ -158,7 +158,9 @@ func (s Session) UpdateTags(_ context.Context, set map[string]string, del []stri
 	if err := s.allow(access.Change, access.Tags, ""); err != nil {
 		return err
 	}
-	return s.changed("tags", s.b.cfg.Cluster.Tags().Update(set, del), append(slices.Sorted(maps.Keys(set)), del...)...)
+	err := s.b.cfg.Cluster.Tags().Update(set, del)
+	names := append(slices.Sorted(maps.Keys(set)), del...)
+	return s.logChange("tags", err, names...)
 }
 
 // Keys carries out a key command on every member.
@@ -170,7 +172,7 @@ func (s Session) Keys(ctx context.Context, command, key string) (api.KeyResponse
 	if command == api.CommandListKeys {
 		return resp, err
 	}
-	return resp, s.changed(command, err)
+	return resp, s.logChange(command, err)
 }
 
 // CheckKey returns the members that a key command would lock out.
@@ -206,7 +208,8 @@ func (s Session) UserEvent(name string, payload []byte, coalesce bool) error {
 	if err := s.allow(access.Change, access.Events, name); err != nil {
 		return err
 	}
-	return s.changed("event", s.b.userEvent(name, payload, coalesce), name)
+	err := s.b.userEvent(name, payload, coalesce)
+	return s.logChange("event", err, name)
 }
 
 // FollowEvent is EventReceipts, and reports each change of a receipt.
@@ -216,7 +219,8 @@ func (s Session) FollowEvent(
 	if err := s.allow(access.Change, access.Events, req.Name); err != nil {
 		return api.EventReceiptsResponse{}, err
 	}
-	return s.b.followEvent(ctx, req, func(err error) { _ = s.changed("event", err, req.Name) }, report)
+	audit := func(err error) { _ = s.logChange("event", err, req.Name) }
+	return s.b.followEvent(ctx, req, audit, report)
 }
 
 // EventReceipts sends a user event and collects the receipts of all live members.
@@ -230,16 +234,19 @@ func (s Session) Query(ctx context.Context, req api.QueryRequest) (<-chan api.Qu
 		return nil, err
 	}
 	records, err := s.b.query(ctx, req)
-	return records, s.changed("query", err, req.Name)
+	return records, s.logChange("query", err, req.Name)
 }
 
 // Respond answers a query of Subscribe. q is nil if the client has named an unknown one.
 func (s Session) Respond(q *event.Query, payload []byte) error {
 	if q == nil {
-		return cmp.Or(s.allowSome(access.Change, access.Events, ""), error(api.ErrNoSuchQuery))
+		if err := s.allowSome(access.Change, access.Events, ""); err != nil {
+			return err
+		}
+		return api.ErrNoSuchQuery
 	}
 	if err := s.allow(access.Change, access.Events, q.Name); err != nil {
 		return err
 	}
-	return s.changed("respond", q.Respond(payload), q.Name)
+	return s.logChange("respond", q.Respond(payload), q.Name)
 }

@@ -26,19 +26,31 @@ func kindOf(key string) access.Kind {
 	}
 }
 
-// allowRead checks a key, or that the caller may read some of the keys below a prefix.
-func (s Session) allowRead(key string, prefix bool) error {
-	if prefix {
-		return s.allowSome(access.See, kindOf(key), key)
-	}
+// allowReadKey checks that the caller may read a key.
+func (s Session) allowReadKey(key string) error {
 	return s.allow(access.See, kindOf(key), key)
+}
+
+// allowReadPrefix checks that the caller may read at least some of the keys below a prefix.
+func (s Session) allowReadPrefix(prefix string) error {
+	return s.allowSome(access.See, kindOf(prefix), prefix)
+}
+
+// allowRead checks a request that names either a key or a prefix.
+func (s Session) allowRead(key string, isPrefix bool) error {
+	if isPrefix {
+		return s.allowReadPrefix(key)
+	}
+	return s.allowReadKey(key)
 }
 
 func (s Session) visibleEntries(list []api.Entry) []api.Entry {
 	return slices.DeleteFunc(list, func(e api.Entry) bool { return !s.sees(kindOf(e.Key), e.Key) })
 }
 
-// KVRoom checks whether writes would be accepted.
+// KVRoom checks whether writes would be accepted, without making them. It also returns the rollouts
+// of their keys. For a key that would be changed and newly protected, it lists the members that
+// have a handler or template for it.
 func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomResponse, error) {
 	if err := s.allowSome(access.Change, access.Entries, ""); err != nil {
 		return api.KVRoomResponse{}, err
@@ -50,19 +62,20 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 	if err := s.allowWrite(keys, req.Force); err != nil {
 		return api.KVRoomResponse{}, err
 	}
+
 	resp, err := s.b.cfg.Entries.Room(req)
 	rollouts := s.b.cfg.Rollouts.Keys()
-	var unmarked []string
+	var newlyProtected []string
 	for i, c := range resp.Changes {
-		running, known := rollouts[c.Key]
-		resp.Changes[i].Rollout = running
-		resp.Changes[i].RolledOut = known && running == ""
+		runningID, hasRollouts := rollouts[c.Key]
+		resp.Changes[i].Rollout = runningID
+		resp.Changes[i].RolledOut = hasRollouts && runningID == ""
 		if req.Sizes[i].Protect && c.Change != "" && !c.Protected {
-			unmarked = append(unmarked, c.Key)
+			newlyProtected = append(newlyProtected, c.Key)
 		}
 	}
-	if len(unmarked) > 0 {
-		resp.Readers = s.b.cfg.Rollouts.Readers(ctx, unmarked)
+	if len(newlyProtected) > 0 {
+		resp.Readers = s.b.cfg.Rollouts.Readers(ctx, newlyProtected)
 	}
 	return resp, err
 }
@@ -72,33 +85,44 @@ func (s Session) allowList(req api.KVListRequest) error {
 	if !req.Whole && !req.Export {
 		return s.allowRead(req.Key, req.Prefix)
 	}
-	if err := s.allowAll(access.See, kindOf(req.Key), req.Key); err != nil || !req.Export || req.Key != "" {
+	if err := s.allowAll(access.See, kindOf(req.Key), req.Key); err != nil {
 		return err
 	}
-	return s.allowAll(access.See, access.Externals, kv.ExternalPrefix, kv.FailoverPrefix)
+
+	// An export of the whole store includes external services and failover rules.
+	if req.Export && req.Key == "" {
+		return s.allowAll(access.See, access.Externals, kv.ExternalPrefix, kv.FailoverPrefix)
+	}
+	return nil
 }
 
-// KVList reads entries.
+// KVList returns one page of the entries that the caller may read.
 func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListResponse, error) {
 	if err := s.allowList(req); err != nil {
 		return api.KVListResponse{}, err
 	}
+
+	// Clients continue at the last key of a page, so only the last page may be empty. If all entries
+	// of a page are hidden, read the next one, and keep the index of the first.
 	resp, err := s.b.cfg.Entries.List(ctx, req)
-	for index := resp.Index; err == nil && len(resp.Entries) > 0; resp.Index = index {
+	firstIndex := resp.Index
+	for err == nil && len(resp.Entries) > 0 {
 		req.After = resp.Entries[len(resp.Entries)-1].Key
 		resp.Entries = s.visibleEntries(resp.Entries)
 		if len(resp.Entries) > 0 || !resp.More {
 			break
 		}
-		resp, err = s.b.cfg.Entries.List(ctx, req) // clients continue at the last key of a page
+		resp, err = s.b.cfg.Entries.List(ctx, req)
+		resp.Index = firstIndex
 	}
+
 	s.b.describeKeys(resp.Entries)
 	return resp, err
 }
 
 // KVWatch waits for changes of entries.
 func (s Session) KVWatch(ctx context.Context, req api.KVWatchRequest) (api.KVWatchResponse, error) {
-	if err := s.allowRead(req.Prefix, true); err != nil {
+	if err := s.allowReadPrefix(req.Prefix); err != nil {
 		return api.KVWatchResponse{}, err
 	}
 	resp, err := s.b.cfg.Entries.Await(ctx, req)
@@ -117,14 +141,14 @@ func (s Session) KVIndex(key string, prefix bool) (EntryIndex, error) {
 
 // KVHistory returns the latest versions of an entry.
 func (s Session) KVHistory(ctx context.Context, req api.KVHistoryRequest) (api.KVHistoryResponse, error) {
-	if err := s.allowRead(req.Key, false); err != nil {
+	if err := s.allowReadKey(req.Key); err != nil {
 		return api.KVHistoryResponse{}, err
 	}
 	resp, err := s.b.cfg.Entries.History(ctx, req)
 	resp.Entries = slices.DeleteFunc(resp.Entries, func(e api.Entry) bool {
 		return !e.Deleted && !s.seesVersion(e.Key, e.Version)
 	})
-	s.b.describeKeys(resp.Entries[:min(len(resp.Entries), 1)])
+	s.b.describeKeys(resp.Entries[:min(len(resp.Entries), 1)]) // only the present version
 	return resp, err
 }
 
@@ -142,7 +166,7 @@ const hidden = "(hidden)"
 
 // KVStatus compares what the members have with what this agent has.
 func (s Session) KVStatus(ctx context.Context, req api.KVStatusRequest) (api.KVStatusResponse, error) {
-	if err := s.allowRead(req.Key, false); err != nil {
+	if err := s.allowReadKey(req.Key); err != nil {
 		return api.KVStatusResponse{}, err
 	}
 	resp, err := s.b.kvStatus(ctx, req)
@@ -167,7 +191,7 @@ func (s Session) KVFreeze(ctx context.Context, req api.KVFreezeRequest) (api.Don
 	}
 	resp, err := s.b.cfg.Entries.Freeze(ctx, req)
 	if req.Frozen {
-		return resp, s.changed("kv-freeze", err)
+		return resp, s.logChange("kv-freeze", err)
 	}
-	return resp, s.changed("kv-thaw", err)
+	return resp, s.logChange("kv-thaw", err)
 }

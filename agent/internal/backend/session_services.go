@@ -49,7 +49,8 @@ func (s Session) allowCheck(id string) error {
 	return nil
 }
 
-// confine keeps a check from doing with the rights of the agent what its caller may not do.
+// confine keeps a check from using the rights of the agent for something that its caller may not do.
+// It refuses a script or an alias, or adds a header to an HTTP check.
 func (s Session) confine(c *definition.Check) error {
 	if c.HasScript() {
 		return s.allow(access.Change, access.Scripts, "")
@@ -57,10 +58,15 @@ func (s Session) confine(c *definition.Check) error {
 	if s.caller.Scope == nil {
 		return nil
 	}
+
+	// An alias reveals the status of another service.
 	if c.AliasService != "" {
 		name, _ := s.b.cfg.Registry.NameOf(c.AliasService) // an unknown ID may become any service
 		return s.allowFound(access.See, access.Services, name)
 	}
+
+	// An HTTP check could call the agent itself, and show the answer in its output. A request with
+	// this header gets no rights without a token.
 	if c.HTTP != "" {
 		header := map[string][]string{}
 		maps.Copy(header, c.Header)
@@ -75,9 +81,8 @@ func (s Session) LocalServices() ([]LocalService, error) {
 	if err := s.allowSome(access.See, access.Services, ""); err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool {
-		return !s.seesService(l.Name)
-	}), nil
+	local := s.b.cfg.Registry.Services()
+	return slices.DeleteFunc(local, func(l LocalService) bool { return !s.seesService(l.Name) }), nil
 }
 
 // LocalChecks returns the checks of this agent. Those of the node are part of every service.
@@ -125,22 +130,27 @@ func (s Session) Register(d definition.Service, replaceChecks bool) error {
 	if err := s.allowID(access.Change, d.ID); err != nil {
 		return err
 	}
+
 	d.Checks = slices.Clone(d.Checks)
 	for i := range d.Checks {
 		if err := s.confine(&d.Checks[i]); err != nil {
 			return err
 		}
 	}
-	return s.changed("service-register", s.b.register(d, replaceChecks, unlock), d.ID)
+
+	err := s.b.register(d, replaceChecks, unlock)
+	return s.logChange("service-register", err, d.ID)
 }
 
 // ServiceRegister is Register for a definition in JSON.
 func (s Session) ServiceRegister(_ context.Context, req api.ServiceRegisterRequest) (api.ServiceRegisterResponse, error) {
-	d, invalid := parseService(req.Definition)
-	if err := cmp.Or(s.allowSome(access.Change, access.Services, ""), invalid); err != nil {
+	d, errInvalid := parseService(req.Definition)
+	errDenied := s.allowSome(access.Change, access.Services, "")
+	if err := cmp.Or(errDenied, errInvalid); err != nil {
 		return api.ServiceRegisterResponse{}, err
 	}
-	return api.ServiceRegisterResponse{ID: d.ID, Warning: s.b.addressWarning(d)}, s.Register(d, req.ReplaceChecks)
+	resp := api.ServiceRegisterResponse{ID: d.ID, Warning: s.b.addressWarning(d)}
+	return resp, s.Register(d, req.ReplaceChecks)
 }
 
 // ServiceDeregister deletes a service that was registered at run time.
@@ -150,7 +160,8 @@ func (s Session) ServiceDeregister(_ context.Context, req api.ServiceDeregisterR
 	if err := s.allowID(access.Change, req.ID); err != nil {
 		return api.Done{}, err
 	}
-	return api.Done{}, s.changed("service-deregister", s.b.cfg.Registry.Deregister(req.ID, unlock), req.ID)
+	err := s.b.cfg.Registry.Deregister(req.ID, unlock)
+	return api.Done{}, s.logChange("service-deregister", err, req.ID)
 }
 
 // ServiceMaintenance takes a service out of traffic, or back.
@@ -160,6 +171,7 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 	if err := s.allowID(access.Change, req.ID); err != nil {
 		return api.Done{}, err
 	}
+
 	operation := "service-maintenance"
 	if req.Drain {
 		operation = "service-drain"
@@ -167,13 +179,17 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 	if !req.On {
 		operation += "-end"
 	}
-	if !req.On && !req.Drain && !req.Force {
+
+	// Deploys leave out hosts in maintenance, so the instance may lack the release of its service.
+	endsMaintenance := !req.On && !req.Drain
+	if endsMaintenance && !req.Force {
 		if err := rollout.MayEndMaintenance(s.b.cfg.Entries, s.b.cfg.Registry.Services(), req.ID); err != nil {
-			return api.Done{}, s.changed(operation, err, req.ID)
+			return api.Done{}, s.logChange(operation, err, req.ID)
 		}
 	}
+
 	resp, err := s.b.serviceMaintenance(req, unlock)
-	return resp, s.changed(operation, err, req.ID)
+	return resp, s.logChange(operation, err, req.ID)
 }
 
 // Undamp ends the damping of a member and of its services.
@@ -182,7 +198,7 @@ func (s Session) Undamp(ctx context.Context, req api.UndampRequest) (api.UndampR
 		return api.UndampResponse{}, err
 	}
 	resp, err := s.b.undamp(ctx, req)
-	return resp, s.changed("undamp", err, resp.Node)
+	return resp, s.logChange("undamp", err, resp.Node)
 }
 
 // RegisterCheck adds a check, or replaces one of the same service with the same ID.
@@ -195,7 +211,8 @@ func (s Session) RegisterCheck(c definition.Check) error {
 	if err := s.confine(&c); err != nil {
 		return err
 	}
-	return s.changed("check-register", s.b.registerCheck(c, unlock), c.ID)
+	err := s.b.registerCheck(c, unlock)
+	return s.logChange("check-register", err, c.ID)
 }
 
 // DeregisterCheck deletes a check that was registered at run time.
@@ -205,7 +222,8 @@ func (s Session) DeregisterCheck(id string) error {
 	if err := s.allowCheck(id); err != nil {
 		return err
 	}
-	return s.changed("check-deregister", s.b.cfg.Registry.DeregisterCheck(id, unlock), id)
+	err := s.b.cfg.Registry.DeregisterCheck(id, unlock)
+	return s.logChange("check-deregister", err, id)
 }
 
 // CheckUpdate sets the status of a check with a TTL. Only a report with a new status is logged.
@@ -218,7 +236,7 @@ func (s Session) CheckUpdate(_ context.Context, req api.CheckUpdateRequest) (api
 	_, before, _ := s.b.cfg.Registry.OwnerOf(req.ID)
 	err := s.b.cfg.Registry.UpdateCheck(req.ID, req.Status, req.Output, unlock)
 	if _, now, _ := s.b.cfg.Registry.OwnerOf(req.ID); now != before {
-		err = s.changed("check-"+string(now), err, req.ID)
+		err = s.logChange("check-"+string(now), err, req.ID)
 	}
 	return api.Done{}, err
 }

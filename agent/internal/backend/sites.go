@@ -38,8 +38,8 @@ func (s Session) SiteView(name string) (*view.Store, error) {
 	if site := s.b.cfg.Sites.Load().Site(name); site != nil {
 		return s.scoped(name, site.View), nil
 	}
-	if unready := s.b.cfg.Entries.Synced(); unready != nil { // it may lack the site
-		return nil, unready
+	if err := s.b.cfg.Entries.Synced(); err != nil { // the store may still lack the site
+		return nil, err
 	}
 	return nil, UnknownSiteError{name}
 }
@@ -54,7 +54,8 @@ func (s Session) SeeSiteServices(datacenter string, names ...string) error {
 	}
 	if site := s.b.cfg.Sites.Load().Site(datacenter); site != nil {
 		if at := slices.IndexFunc(names, site.Withholds); at >= 0 {
-			return fmt.Errorf("the service %.64q %w by the site %s; add it to the token of the link with -service", names[at], ErrNotExported, datacenter)
+			return fmt.Errorf("the service %.64q %w by the site %s; add it to the token of the link with -service",
+				names[at], ErrNotExported, datacenter)
 		}
 	}
 	return nil
@@ -114,6 +115,8 @@ func (s Session) SiteAge(name string) (age time.Duration, _ error) {
 	return age, s.b.cfg.Entries.Synced()
 }
 
+// describeSites returns the state of each other site. It counts and names only the services that the
+// caller may read.
 func (s Session) describeSites() []api.Site {
 	list := []api.Site{}
 	for _, site := range s.b.cfg.Sites.Load().Sites {
@@ -123,15 +126,18 @@ func (s Session) describeSites() []api.Site {
 			Problem:   site.Problem,
 			RoundTrip: api.Duration(site.RoundTrip),
 			Gateways:  site.Gateways,
+			Tokenless: site.Tokenless,
 		}
-		one.Tokenless = site.Tokenless
 		one.Refused = slices.DeleteFunc(slices.Clone(site.Refused), func(r api.RefusedInstances) bool {
 			return !s.seesService(r.Service)
 		})
 		if age, copied := site.Age(time.Now()); copied {
 			one.Age = new(api.Duration(age))
 		}
-		for _, m := range s.scoped(site.Name, site.View).Load().Nodes() {
+
+		// Count the instances. Only a node with services in its tags needs the combined list.
+		visible := s.scoped(site.Name, site.View).Load()
+		for _, m := range visible.Nodes() {
 			fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read
 			if len(fromTags) == 0 {
 				one.Instances += len(m.Registered)
@@ -150,17 +156,21 @@ func (s Session) SiteForget(_ context.Context, req api.SiteForgetRequest) (api.D
 	if err := s.allow(access.Change, access.Members, ""); err != nil {
 		return api.Done{}, err
 	}
-	return api.Done{}, s.changed("site-forget", s.b.cfg.Gateway.Forget(req.Name), req.Name)
+	err := s.b.cfg.Gateway.Forget(req.Name)
+	return api.Done{}, s.logChange("site-forget", err, req.Name)
 }
 
-// siteSample caches the sample of a roster, because each gateway asks for it twice a second.
+// siteSample caches the hashes of some members, by which gateways recognise this cluster. Each
+// gateway asks for them twice a second.
 type siteSample struct {
 	mu     sync.Mutex
-	rev    uint64
+	rev    uint64 // of the member list that the hashes are from
 	hashes []uint32
 }
 
-// SiteIdentity identifies this site, and records the failovers of the caller.
+// SiteIdentity answers the gateway of another site. It returns what identifies this cluster, and the
+// services and the expiry of the gateway's token. It also records the failovers that the gateway
+// reports for its own site.
 func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.SiteIdentity{}, err
@@ -168,14 +178,22 @@ func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (a
 	if req.Datacenter != "" && req.Datacenter != s.b.cfg.Datacenter {
 		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, req.Failovers.All())
 	}
+
 	cache := &s.b.sample
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if roster := s.b.cfg.View.Roster(); roster.Rev != cache.rev {
-		cache.rev, cache.hashes = roster.Rev, record.Sample(roster.Members)
+		cache.rev = roster.Rev
+		cache.hashes = record.Sample(roster.Members)
 	}
-	identity := api.SiteIdentity{Datacenter: s.b.cfg.Datacenter, Sample: cache.hashes, Services: []string{access.All}}
-	identity.Store, identity.Addr = s.b.cfg.Entries.Own().ID, s.b.gossipAddr().String()
+
+	identity := api.SiteIdentity{
+		Datacenter: s.b.cfg.Datacenter,
+		Sample:     cache.hashes,
+		Services:   []string{access.All},
+		Store:      s.b.cfg.Entries.Own().ID,
+		Addr:       s.b.gossipAddr().String(),
+	}
 	if s.caller.Scope != nil {
 		identity.Services = s.caller.Scope.Services
 	}
@@ -242,10 +260,13 @@ func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp a
 	if resp.Rule, err = failover.Normalize(rule); err != nil {
 		return resp, err
 	}
+
 	value, err := json.Marshal(resp.Rule)
 	if err == nil {
 		err = s.b.writeInternal(ctx, api.KVWrite{Key: failover.Key(rule.Service), Value: value})
 	}
+
+	// Report whether the new rule can work.
 	state := s.b.cfg.Sites.Load()
 	resp.Unknown = state.Missing(resp.Rule)
 	for _, check := range s.checkRules(state) {
@@ -253,7 +274,7 @@ func (s Session) FailoverSet(ctx context.Context, rule api.FailoverRule) (resp a
 			resp.Check = &check
 		}
 	}
-	return resp, s.changed("failover-set", err, resp.Rule.Service)
+	return resp, s.logChange("failover-set", err, resp.Rule.Service)
 }
 
 // FailoverDelete deletes a rule.
@@ -264,11 +285,13 @@ func (s Session) FailoverDelete(ctx context.Context, req api.FailoverDeleteReque
 	key := failover.Key(req.Service)
 	var err error
 	if e := s.b.cfg.Entries.Stored(key); e == nil || e.Deleted {
-		err = cmp.Or(s.b.cfg.Entries.Ready(), fmt.Errorf("there is no failover rule for %.64q", req.Service))
+		// A store that is not ready may still lack the rule, so that error comes first.
+		errMissing := fmt.Errorf("there is no failover rule for %.64q", req.Service)
+		err = cmp.Or(s.b.cfg.Entries.Ready(), errMissing)
 	} else {
 		err = s.b.writeInternal(ctx, api.KVWrite{Key: key, Delete: true})
 	}
-	return api.Done{}, s.changed("failover-delete", err, req.Service)
+	return api.Done{}, s.logChange("failover-delete", err, req.Service)
 }
 
 // collectSites adds the metrics of other sites and of failover rules, if there are any.

@@ -42,8 +42,11 @@ func (b *Backend) stats() api.Stats {
 		},
 	}
 	stats["view"] = b.cfg.View.Stats()
+
+	// List what keeps the agent from being ready. A hang is listed here, and is not returned as an
+	// error, because watchers would then take this agent for an earlier version.
 	waits := b.cfg.View.Load().Confidence.Waits()
-	if err := b.cfg.Hang(); err != nil { // no error: watchers would take this agent for an earlier version
+	if err := b.cfg.Hang(); err != nil {
 		waits = append(waits, view.Waiting{Name: view.WaitHang, Reason: err.Error()})
 	}
 	stats["view"][api.StatReady] = strconv.FormatBool(len(waits) == 0)
@@ -53,6 +56,7 @@ func (b *Backend) stats() api.Stats {
 	for _, w := range waits {
 		stats[api.StatsWaits][w.Name] = w.Reason
 	}
+
 	stats["kv"] = b.cfg.Entries.Info()
 	if dns := b.dns.Load(); dns != nil {
 		stats["dns"] = dns.Stats()

@@ -18,10 +18,10 @@ func (s Session) ClusterAdopt(ctx context.Context, req api.ClusterRequest) (api.
 	if req.Check {
 		return resp, err
 	}
-	return resp, s.changed("cluster-adopt", err, resp.Other.ID)
+	return resp, s.logChange("cluster-adopt", err, resp.Other.ID)
 }
 
-// ClusterMerge makes one store of that of this agent and another one.
+// ClusterMerge merges the store of this agent with another one.
 func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.ClusterMergeResponse, error) {
 	if err := s.allow(access.Change, access.Store, ""); err != nil {
 		return api.ClusterMergeResponse{}, err
@@ -30,32 +30,44 @@ func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.
 	if req.Check {
 		return resp, err
 	}
-	return resp, s.changed("cluster-merge", err, resp.Other.ID)
+	return resp, s.logChange("cluster-merge", err, resp.Other.ID)
 }
 
-// join joins members, and reports what that has meant for the entries.
+// join contacts the members at some addresses. They may have another key-value store than this agent,
+// so it then applies the rule for merging stores, and returns its notice for the operator.
 func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
 	if len(addrs) == 0 {
 		return api.JoinResponse{}, nil
 	}
+
 	before := b.cfg.View.Roster()
 	n, err := b.cfg.Cluster.Join(ctx, addrs, replay)
 	resp := api.JoinResponse{Num: int32(n)} //nolint:gosec // addresses
 	if n == 0 {
 		return resp, err
 	}
-	joined := b.cfg.Cluster.MembersAt(ctx, addrs, len(b.cfg.Identity.State().IDs) > 0)
+
+	// Find the members that were reached. If this agent has a store with an ID, a member that is
+	// still listed as left or failed gets a moment to prove that it is back.
+	waitForReturn := len(b.cfg.Identity.State().IDs) > 0
+	joined := b.cfg.Cluster.MembersAt(ctx, addrs, waitForReturn)
 	var newcomers []string
 	for _, m := range b.cfg.View.Roster().Members {
-		if was, ok := before.Member(m.Name); m.Status == view.StatusAlive && (!ok || was.Status != view.StatusAlive) {
+		earlier, known := before.Member(m.Name)
+		wasAlive := known && earlier.Status == view.StatusAlive
+		if m.Status == view.StatusAlive && !wasAlive {
 			newcomers = append(newcomers, m.Name)
 		}
 	}
-	if len(joined) == 0 { // the addresses forward to them
+	if len(joined) == 0 { // no member has these addresses, so they forward to the newcomers
 		joined = newcomers
 	}
-	separate := !slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
-	resp.Entries = b.cfg.Identity.Joined(joined, before.Count(view.StatusAlive) > 1, separate && len(newcomers) > 1)
+
+	// The rule depends on whether each side was a single host or a group.
+	knewSome := slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
+	hadPeers := before.Count(view.StatusAlive) > 1
+	theyHadPeers := !knewSome && len(newcomers) > 1
+	resp.Entries = b.cfg.Identity.Joined(joined, hadPeers, theyHadPeers)
 	return resp, err
 }
 

@@ -20,13 +20,14 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// clusterTokens follows the entries of tokens; access/cluster.go has their format.
+// clusterTokens caches the tokens of the cluster, so that a request need not parse their entries.
+// access/cluster.go describes the format of these.
 type clusterTokens struct {
 	present atomic.Pointer[access.ClusterTokens]
-	size    atomic.Int64 // of the entries, in bytes
-	changed atomic.Pointer[func()]
-	catchUp func()
-	writing sync.Mutex // from reading the tokens until a change is stored
+	size    atomic.Int64           // of the entries, in bytes
+	changed atomic.Pointer[func()] // set by OnTokens
+	catchUp func()                 // returns when the cache has all changes of the store
+	writing sync.Mutex             // from reading the tokens until a change is stored
 }
 
 // tokensLimit is the size of the entries above which no token is added. They share their budget with
@@ -38,16 +39,18 @@ func (b *Backend) FollowTokens() {
 	t := &b.tokens
 	records := map[string]string{}
 	t.catchUp = b.cfg.Entries.Follow(kv.TokenPrefix, func(changes []*kv.Entry, all bool) {
-		if all {
+		if all { // changes is the complete list
 			clear(records)
 		}
 		for _, e := range changes {
-			if key := strings.TrimPrefix(e.Key, kv.TokenPrefix); e.Deleted {
+			key := strings.TrimPrefix(e.Key, kv.TokenPrefix)
+			if e.Deleted {
 				delete(records, key)
 			} else {
 				records[key] = string(e.Value)
 			}
 		}
+
 		size := 0
 		for key, value := range records {
 			size += kv.Size(key, nil) + len(value)
@@ -70,8 +73,10 @@ func (t *clusterTokens) latest() *access.ClusterTokens {
 // confirms a revocation only after it has returned.
 func (b *Backend) OnTokens(changed func()) { b.tokens.changed.Store(&changed) }
 
-// Tokens is access.Config.Cluster. A saved store may lack revocations, and one in a conflict may be of
-// another cluster. An isolated agent keeps its tokens, or monitoring would fail when it is needed most.
+// Tokens returns the tokens of the cluster for access.Config.Cluster, and why some may be missing.
+// It returns none from a store that was only read from disk, which may lack revocations, or from one
+// in a conflict, which may be of another cluster. An isolated agent keeps its tokens, or monitoring
+// would fail when it is needed most.
 func (b *Backend) Tokens() (_ *access.ClusterTokens, incomplete error) {
 	if err := b.cfg.Entries.Usable(); err != nil {
 		return nil, err
@@ -80,7 +85,7 @@ func (b *Backend) Tokens() (_ *access.ClusterTokens, incomplete error) {
 	return b.tokens.present.Load(), incomplete
 }
 
-// fileTokens returns those in tokens_file.
+// fileTokens returns the tokens in tokens_file.
 func (b *Backend) fileTokens() ([]access.Token, error) {
 	if path := b.credentials.Load().Tokens; path != "" {
 		return access.ReadFile(path)
@@ -101,6 +106,7 @@ func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.Toke
 	if err := s.b.cfg.Entries.Usable(); err != nil {
 		return resp, err
 	}
+
 	if err := s.b.cfg.Entries.Complete(); err != nil {
 		resp.Warnings = append(resp.Warnings, "this agent may lack changes of the cluster's tokens: "+err.Error())
 	}
@@ -108,14 +114,17 @@ func (s Session) TokenList(context.Context, api.TokenListRequest) (resp api.Toke
 	if err != nil {
 		resp.Warnings = append(resp.Warnings, err.Error())
 	}
+
 	resp.Cluster = access.Describe(s.b.tokens.latest().List())
 	resp.File = access.Describe(file)
 	for i, t := range resp.Cluster {
-		if e := s.b.cfg.Entries.Get(kv.TokenPrefix + t.Name); e != nil { // only a revocation replaces it
+		// Only a revocation replaces the entry of a token, so its version is that of the creation.
+		if e := s.b.cfg.Entries.Get(kv.TokenPrefix + t.Name); e != nil {
 			resp.Cluster[i].Created = e.Version.Time().Truncate(time.Second)
 			resp.Cluster[i].CreatedBy = e.Writer
 		}
 	}
+
 	if len(resp.Cluster) > 0 && !s.b.credentials.Load().ClusterTokens {
 		resp.Warnings = append(resp.Warnings, ignoredTokensWarning([]string{s.b.cfg.Self}))
 	}
@@ -128,17 +137,19 @@ func (s Session) TokenNew(ctx context.Context, req api.Token) (resp api.TokenRes
 		return resp, err
 	}
 	hash, secret, err := s.b.createToken(req)
-	if err := s.changed("token-new", err, req.Name); err != nil {
+	if err := s.logChange("token-new", err, req.Name); err != nil {
 		return resp, err
 	}
 	resp = s.b.confirmToken(ctx, req.Name, hash, access.Valid)
 	if s.b.tokens.latest().State(hash) != access.Valid {
-		return api.TokenResponse{}, fmt.Errorf("another command has changed the token %q at the same time; see 'gossip token ls'", req.Name)
+		return api.TokenResponse{}, fmt.Errorf(
+			"another command has changed the token %q at the same time; see 'gossip token ls'", req.Name)
 	}
 	resp.Secret = secret
 	return resp, nil
 }
 
+// createToken validates a request, and writes the new token into the store of this agent.
 func (b *Backend) createToken(req api.Token) (hash, secret string, err error) {
 	token, err := access.Described(req)
 	switch {
@@ -150,6 +161,7 @@ func (b *Backend) createToken(req api.Token) (hash, secret string, err error) {
 	if err := b.cfg.Entries.Complete(); err != nil {
 		return "", "", fmt.Errorf("cannot tell whether the token exists already: %w", err)
 	}
+
 	b.tokens.writing.Lock()
 	defer b.tokens.writing.Unlock()
 	record, hash, secret, err := b.tokens.latest().Create(token)
@@ -157,7 +169,8 @@ func (b *Backend) createToken(req api.Token) (hash, secret string, err error) {
 		return "", "", err
 	}
 	if b.tokens.size.Load() > tokensLimit {
-		return "", "", fmt.Errorf("tokens and their revocations have used up their %d MiB; use a tokens_file for further tokens", tokensLimit>>20)
+		return "", "", fmt.Errorf("tokens and their revocations have used up their %d MiB; "+
+			"use a tokens_file for further tokens", tokensLimit>>20)
 	}
 	return hash, secret, b.writeTokens(record)
 }
@@ -178,7 +191,7 @@ func (s Session) TokenRemove(ctx context.Context, req api.TokenRemoveRequest) (r
 		return resp, err
 	}
 	hash, err := s.b.revokeToken(req.Name)
-	if err := s.changed("token-remove", err, req.Name); err != nil {
+	if err := s.logChange("token-remove", err, req.Name); err != nil {
 		return resp, err
 	}
 	resp = s.b.confirmToken(ctx, req.Name, hash, access.Revoked)
@@ -188,18 +201,21 @@ func (s Session) TokenRemove(ctx context.Context, req api.TokenRemoveRequest) (r
 	return resp, nil
 }
 
+// revokeToken revokes the last token with a name in the store of this agent, and returns its hash.
+// It is no error if the token is already revoked.
 func (b *Backend) revokeToken(name string) (hash string, err error) {
 	if err := b.cfg.Entries.Usable(); err != nil { // the name may have a newer token
 		return "", err
 	}
+
 	b.tokens.writing.Lock()
 	defer b.tokens.writing.Unlock()
-	incomplete := b.cfg.Entries.Complete()
+	errIncomplete := b.cfg.Entries.Complete()
 	tokens := b.tokens.latest()
 	hash = tokens.Last(name)
 	switch {
-	case hash == "" && incomplete != nil:
-		return "", fmt.Errorf("cannot tell whether the token exists: %w", incomplete)
+	case hash == "" && errIncomplete != nil:
+		return "", fmt.Errorf("cannot tell whether the token exists: %w", errIncomplete)
 	case hash == "" && b.hasFileToken(name):
 		return "", fmt.Errorf("the token %q is not in the cluster, but in a file; add -tokens-file %s, and repeat that on each host",
 			name, b.credentials.Load().Tokens)
@@ -208,9 +224,11 @@ func (b *Backend) revokeToken(name string) (hash string, err error) {
 	case tokens.State(hash) == access.Revoked:
 		return hash, nil
 	}
+
 	records := access.Revocation(name, hash)
 	err = b.writeTokens(records...)
 	if errors.Is(err, kv.ErrReservedFull) {
+		// The first record is enough, and fits, because it replaces the token by a shorter value.
 		err = b.writeTokens(records[0])
 	}
 	return hash, err
@@ -233,9 +251,13 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 	if err := s.allow(access.Change, access.Tokens, ""); err != nil {
 		return resp, err
 	}
-	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() { // the store then decides about writes
+
+	// An incomplete store is refused, unless it waits to be founded, as during a restore. That store
+	// decides itself whether it accepts writes.
+	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() {
 		return resp, err
 	}
+
 	s.b.tokens.writing.Lock()
 	defer s.b.tokens.writing.Unlock()
 	records, changes, err := s.b.tokens.latest().Import(req.Records)
@@ -243,16 +265,19 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 	if err != nil || req.DryRun || len(records) == 0 {
 		return resp, err
 	}
-	if err = s.b.writeTokens(records...); err == nil {
+
+	err = s.b.writeTokens(records...)
+	if err == nil {
 		err = s.b.cfg.Entries.AwaitSaved(ctx)
 	}
+
 	var names []string
 	for _, c := range changes {
 		if c.Change == api.TokenAdded || c.Change == api.TokenRevoked {
 			names = append(names, c.Name)
 		}
 	}
-	return resp, s.changed("token-import", err, names...)
+	return resp, s.logChange("token-import", err, names...)
 }
 
 // tokenAnswer is the answer to peer.KindToken.
@@ -291,36 +316,59 @@ const tokenWait = 3 * time.Second
 // tokenHolder is a member that is asked about a token.
 type tokenHolder struct {
 	name     string
-	asked    int
+	asked    int // number of requests so far
 	answered bool
 	tokenAnswer
 }
 
 // confirms reports whether a member treats the token as its state requires, or ignores all such tokens.
 func (m *tokenHolder) confirms(want access.State) bool {
-	return m.answered && (!m.Accepts || m.State == want && !m.Unsaved && (m.Ready || want == access.Revoked))
+	switch {
+	case !m.answered:
+		return false
+	case !m.Accepts:
+		return true
+	case m.State != want || m.Unsaved:
+		return false
+	}
+
+	// A member that is not ready refuses all tokens, which is right only for a revocation.
+	return m.Ready || want == access.Revoked
 }
 
-// askToken asks one member. It reports whether that has confirmed.
+// askToken asks one member about a token, and stores the answer in m. It reports whether the member
+// need not be asked again.
 func (b *Backend) askToken(ctx context.Context, m *tokenHolder, name, hash string, want access.State) bool {
 	if m.name == b.cfg.Self {
-		m.answered, m.tokenAnswer = true, b.tokenAnswer(name, hash)
+		m.answered = true
+		m.tokenAnswer = b.tokenAnswer(name, hash)
 		return true
 	}
-	reply, err := b.cfg.Cluster.Call(ctx, m.name, peer.KindToken, []byte(name+" "+hash), peer.Options{Tries: 1, Wait: answerWait})
-	m.answered = peer.Unsupported(err) || err == nil && json.Unmarshal(reply.Body, &m.tokenAnswer) == nil
-	const lostPush = 4 // answers in about 70 ms
+
+	opts := peer.Options{Tries: 1, Wait: answerWait}
+	reply, err := b.cfg.Cluster.Call(ctx, m.name, peer.KindToken, []byte(name+" "+hash), opts)
+	if err == nil {
+		m.answered = json.Unmarshal(reply.Body, &m.tokenAnswer) == nil
+	} else {
+		m.answered = peer.Unsupported(err) // such a member accepts no tokens of the cluster
+	}
 	m.asked++
-	if m.asked == lostPush && m.answered && m.Accepts && m.State != want {
+
+	// If the member still lacks the change at the fourth request, after about 70 ms, its push was
+	// probably lost. A comparison of the stores repairs that.
+	const repairAfter = 4
+	lacksChange := m.answered && m.Accepts && m.State != want
+	if m.asked == repairAfter && lacksChange {
 		b.cfg.Entries.Differs(m.name)
 	}
 	return m.confirms(want)
 }
 
-// confirmToken waits until the change of a token is saved, and applies on all live members.
+// confirmToken waits until a token has the state want on all live members, and that is saved. In the
+// response, Incomplete says why this was not reached, and Warnings has the lesser problems.
 func (b *Backend) confirmToken(ctx context.Context, name, hash string, want access.State) (resp api.TokenResponse) {
 	var members []*tokenHolder
-	var failed, behind, ignoring, inFile, faults []string
+	var failed []string
 	for _, m := range b.cfg.View.Load().Members {
 		if m.Status == view.StatusFailed {
 			failed = append(failed, m.Name)
@@ -328,9 +376,13 @@ func (b *Backend) confirmToken(ctx context.Context, name, hash string, want acce
 			members = append(members, &tokenHolder{name: m.Name})
 		}
 	}
-	peer.AskAll(ctx, members, peer.Survey{Timeout: tokenWait, Again: backOff}, func(ctx context.Context, _ int, m *tokenHolder) bool {
+
+	survey := peer.Survey{Timeout: tokenWait, Again: backOff}
+	peer.AskAll(ctx, members, survey, func(ctx context.Context, _ int, m *tokenHolder) bool {
 		return b.askToken(ctx, m, name, hash, want)
 	})
+
+	var behind, ignoring, inFile []string
 	for _, m := range members {
 		if !m.confirms(want) {
 			behind = append(behind, m.name)
@@ -341,24 +393,35 @@ func (b *Backend) confirmToken(ctx context.Context, name, hash string, want acce
 			inFile = append(inFile, m.name)
 		}
 	}
+
+	var faults []string
 	if len(behind) > 0 {
 		faults = append(faults, "these live members have not confirmed it: "+phrase.Some(behind))
 	}
-	if err := cmp.Or(b.cfg.Entries.Complete(), b.cfg.Entries.AwaitSaved(ctx)); err != nil {
+	errIncomplete := b.cfg.Entries.Complete()
+	errUnsaved := b.cfg.Entries.AwaitSaved(ctx)
+	if err := cmp.Or(errIncomplete, errUnsaved); err != nil {
 		faults = append(faults, err.Error())
 	}
-	switch {
-	case want == access.Revoked || len(ignoring) == 0:
-	case len(ignoring) == len(members):
-		faults = append(faults, ignoredTokensWarning(ignoring))
-	default:
-		resp.Warnings = append(resp.Warnings, ignoredTokensWarning(ignoring))
+
+	// Members that ignore the tokens of the cluster matter only for a new token. If all do, the
+	// token is useless.
+	if want != access.Revoked && len(ignoring) > 0 {
+		if len(ignoring) == len(members) {
+			faults = append(faults, ignoredTokensWarning(ignoring))
+		} else {
+			resp.Warnings = append(resp.Warnings, ignoredTokensWarning(ignoring))
+		}
 	}
+
 	if len(failed) > 0 {
-		resp.Warnings = append(resp.Warnings, "these members have failed; if they still run, the change applies there only when they return: "+phrase.Some(failed))
+		resp.Warnings = append(resp.Warnings,
+			"these members have failed; if they still run, the change applies there only when they return: "+phrase.Some(failed))
 	}
 	if len(inFile) > 0 {
-		resp.Warnings = append(resp.Warnings, fmt.Sprintf("a token with the name %q is also in the tokens_file of %s; remove it there with -tokens-file", name, phrase.Some(inFile)))
+		resp.Warnings = append(resp.Warnings, fmt.Sprintf(
+			"a token with the name %q is also in the tokens_file of %s; remove it there with -tokens-file",
+			name, phrase.Some(inFile)))
 	}
 	resp.Incomplete = strings.Join(faults, "; ")
 	return resp

@@ -23,14 +23,19 @@ func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.Undamp
 	if _, ok := snap.Member(resp.Node); !ok {
 		return resp, fmt.Errorf("there is no member %q", resp.Node)
 	}
+
 	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
-		return !m.RunsGossip() || m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held
+		if !m.RunsGossip() {
+			return true
+		}
+		return m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held
 	})
 	errs := make([]error, len(members))
 	failed := peer.AskAll(ctx, members, peer.Survey{}, func(ctx context.Context, i int, m *view.Member) bool {
 		_, errs[i] = b.cfg.Cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})
 		return errs[i] == nil
 	})
+
 	resp.Cleared = len(members) - len(failed)
 	for _, i := range failed {
 		resp.Errors[members[i].Name] = errs[i].Error()
@@ -38,7 +43,8 @@ func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.Undamp
 	return resp, nil
 }
 
-// answerUndamp forgets the failures of a member. If it is this agent, these are those of its services.
+// answerUndamp forgets the past failures of a member. If the member is this agent, it forgets those
+// of its own services.
 func (b *Backend) answerUndamp(_ string, name []byte, _ int) ([]byte, error) {
 	if string(name) != b.cfg.Self {
 		b.cfg.Cluster.Undamp(string(name))

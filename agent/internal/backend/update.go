@@ -27,12 +27,15 @@ func (s Session) ServiceUpdate(req api.ServiceUpdateRequest) (func(context.Conte
 	if req.Timeout < 0 || req.CheckTimeout < 0 {
 		return nil, errors.New("the timeouts of an update must not be negative")
 	}
+
 	return func(ctx context.Context, send func(api.ServiceUpdateRecord)) {
 		operation := "service-update"
 		if req.Action == api.UpdateDrain || req.Action == api.UpdateResume || req.Action == update.ActionPreStop {
 			operation = "service-" + string(req.Action)
 		}
-		if err := s.changed(operation, s.b.update(ctx, req, send), req.Service); err != nil {
+
+		err := s.b.update(ctx, req, send)
+		if err := s.logChange(operation, err, req.Service); err != nil {
 			s.b.log.Warn("an update of a service has failed", "service", req.Service, "err", err)
 			send(api.ServiceUpdateRecord{Step: api.UpdateFailed, Text: err.Error()})
 		} else {
@@ -41,26 +44,35 @@ func (s Session) ServiceUpdate(req api.ServiceUpdateRequest) (func(context.Conte
 	}, nil
 }
 
-// allowUpdate checks all services that have a name or an ID.
+// allowUpdate checks the caller for all services that an update selects. The text can be the ID of
+// one service and the name of others.
 func (s Session) allowUpdate(nameOrID string) error {
 	if err := s.allowID(access.Change, nameOrID); err != nil || s.caller.Scope == nil {
 		return err
 	}
 	_, isID := s.b.cfg.Registry.NameOf(nameOrID)
-	if isID && !slices.ContainsFunc(s.b.cfg.Registry.Services(), func(l LocalService) bool { return l.Name == nameOrID }) {
-		return nil
+	hasName := func(l LocalService) bool { return l.Name == nameOrID }
+	if isID && !slices.ContainsFunc(s.b.cfg.Registry.Services(), hasName) {
+		return nil // it is only an ID, which allowID has checked
 	}
 	return s.allow(access.Change, access.Services, nameOrID)
 }
 
+// update carries out one action on the instances of this agent, and reports its progress with send.
+// Drain, resume and pre-stop are single steps. For a change, the agent drains the instances, waits
+// while the client changes them, verifies their checks, and returns them to traffic.
 func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send func(api.ServiceUpdateRecord)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	timeout := cmp.Or(req.Timeout, api.DefaultUpdateTimeout)
-	late := fmt.Errorf("the update took more than %v", timeout)
-	limited, cancel := context.WithTimeoutCause(ctx, timeout, late)
+	errTimeout := fmt.Errorf("the update took more than %v", timeout)
+	limited, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
+
+	inform := func(text string) { send(api.ServiceUpdateRecord{Step: api.UpdateProgress, Text: text}) }
+	warn := func(text string) { send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text}) }
 	r := update.Request{
 		Service:         req.Service,
 		MinHealthy:      req.MinHealthy,
@@ -72,48 +84,60 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 		IgnoreChecks:    req.IgnoreChecks.All(),
 		Progress: func(text string, warning bool) {
 			if warning {
-				send(api.ServiceUpdateRecord{Step: api.UpdateWarning, Text: text})
+				warn(text)
 			} else {
-				send(api.ServiceUpdateRecord{Step: api.UpdateProgress, Text: text})
+				inform(text)
 			}
 		},
 	}
+
 	switch req.Action {
 	case api.UpdateDrain:
 		return b.cfg.Updates.Drain(limited, r)
 	case api.UpdateResume:
 		return b.cfg.Updates.Resume(limited, r)
 	case update.ActionPreStop:
+		// The host shuts down. Hand its rollouts to other agents while its instances drain.
 		b.cfg.Balancers.PreStop()
 		var rollouts sync.WaitGroup
 		defer rollouts.Wait()
 		rollouts.Go(func() { b.cfg.Rollouts.PreStop(limited) })
 		return b.cfg.Updates.PreStop(limited, r.Progress)
 	case api.UpdateChange:
+		// The rest of this function does that.
 	default:
 		return fmt.Errorf("unknown action %q", req.Action)
 	}
+
+	// Drain the instances.
 	if name := b.cfg.Updates.UnknownCheck(req.IgnoreChecks.All()); name != "" && !req.Force {
 		return fmt.Errorf("this agent has no check %q to ignore; nothing was changed", name)
 	}
 	u, err := b.cfg.Updates.Begin(limited, r)
 	if errors.Is(err, update.ErrUnconfirmed) {
 		return fmt.Errorf("%w; nothing was changed, and -force continues without them", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
 	defer u.Close()
+
+	// Checks that fail before the change are excused, unless an earlier update has broken them.
 	before, _ := u.Observe()
-	if u.Before().Limit(b.baselines.note(req.Service, before, req.IgnoreChecks.All())) {
-		r.Progress("the last update has not passed, so checks are compared with those before it; -ignore-check leaves one out", false)
+	baseline := b.baselines.note(req.Service, before, req.IgnoreChecks.All())
+	excusesRemoved := u.Before().Limit(baseline)
+	if excusesRemoved {
+		inform("the last update has not passed, so checks are compared with those before it; -ignore-check leaves one out")
 	}
 	if !u.HasChecks() {
-		r.Progress(req.Service+" has no check, so it gets traffic as soon as the change has ended", true)
+		warn(req.Service + " has no check, so it gets traffic as soon as the change has ended")
 	}
+
+	// Wait until the client has made its change, and calls ServiceUpdateFinish with the ID.
 	id := rand.Uint64()
 	changed := make(chan struct{})
-	b.changing.Store(id, changed)
-	defer b.changing.Delete(id)
+	b.waitingUpdates.Store(id, changed)
+	defer b.waitingUpdates.Delete(id)
 	send(api.ServiceUpdateRecord{Step: api.UpdateReady, ID: id})
 	deadline, _ := limited.Deadline()
 	select {
@@ -121,19 +145,22 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	case <-ctx.Done():
 		return errors.New("the client has ended the update")
 	case <-time.After(time.Until(deadline.Add(api.UpdateGrace))):
-		return late
+		return errTimeout
 	}
-	r.Progress("waiting for the checks", false)
-	checking, cancel := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
-	defer cancel()
+
+	inform("waiting for the checks")
+	checking, cancelChecks := context.WithTimeout(limited, cmp.Or(req.CheckTimeout, api.DefaultStepTimeout))
+	defer cancelChecks()
 	verdict, err := u.Verify(checking)
 	b.baselines.accept(req.Service, err == nil)
 	if err != nil {
 		return err
 	}
 	for _, fault := range verdict.Excused {
-		r.Progress("as before the change, "+fault.Error(), true)
+		warn("as before the change, " + fault.Error())
 	}
+
+	// Return the instances to traffic.
 	if err := u.Finish(limited); err != nil {
 		return err
 	}
@@ -145,7 +172,7 @@ func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFin
 	if err := s.allowSome(access.Change, access.Services, ""); err != nil {
 		return api.Done{}, err
 	}
-	changed, ok := s.b.changing.LoadAndDelete(req.ID)
+	changed, ok := s.b.waitingUpdates.LoadAndDelete(req.ID)
 	if !ok {
 		return api.Done{}, errors.New("the update has already ended")
 	}
@@ -153,10 +180,12 @@ func (s Session) ServiceUpdateFinish(_ context.Context, req api.ServiceUpdateFin
 	return api.Done{}, nil
 }
 
-// Balancer announces a load balancer, and returns a function that sends its questions until its
-// context ends. The caller must call that function.
+// Balancer registers a load balancer, so that updates wait for it. It returns a function that sends
+// the agent's questions to the load balancer until its context ends. The caller must call that
+// function, because only its end detaches the load balancer.
 //
-// Load balancers usually have the level read. If that were not enough, updates would not wait for them.
+// The level read is enough, because load balancers usually have no more. If they were refused,
+// updates would not wait for them.
 func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(api.BalancerQuestion)), error) {
 	if err := s.SeeServices(req.Services...); err != nil {
 		return nil, err
@@ -167,6 +196,7 @@ func (s Session) Balancer(req api.BalancerRequest) (func(context.Context, func(a
 	if err := s.b.cfg.Balancers.MayReplace(req.Name, s.seesService); err != nil {
 		return nil, err
 	}
+
 	questions, detach, err := s.b.cfg.Balancers.Attach(req)
 	if err != nil {
 		return nil, err

@@ -12,15 +12,16 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// maxStory is the maximum number of entries in an answer. The newest are kept.
-const maxStory = 4096
+// maxWhyEntries is the maximum number of entries in an answer. The newest are kept.
+const maxWhyEntries = 4096
 
 // answerHistory sends another agent the events of a member.
 func (b *Backend) answerHistory(_ string, request []byte, room int) ([]byte, error) {
 	return b.cfg.Cluster.History().Answer(time.Now(), request, room)
 }
 
-// why returns the history of a member from this agent, or from all gossip agents.
+// why returns the present state of a member, and its history as this agent has seen it. With req.All,
+// it adds what all other live members have seen.
 func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyRequest) (api.WhyResponse, error) {
 	var resp api.WhyResponse
 	if m, ok := snap.Member(req.Node); ok {
@@ -37,6 +38,7 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 			Services: m.Registered,
 		}
 	}
+
 	observers := []string{b.cfg.Self}
 	if req.All {
 		for _, m := range snap.Members {
@@ -51,8 +53,10 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 		return true
 	})
 	if resp.Since.IsZero() && resp.Known {
-		resp.Since = lastChange(histories[0].entries)
+		resp.Since = lastChange(histories[0].entries) // the first observer is this agent
 	}
+
+	// Merge the histories by time, and keep the newest entries.
 	resp.Entries = []api.WhyEntry{} // never null in JSON
 	var asked []api.Observer
 	for _, s := range histories {
@@ -61,7 +65,7 @@ func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyReque
 	}
 	resp.SetObservers(asked)
 	sort.SliceStable(resp.Entries, func(i, j int) bool { return resp.Entries[i].Time.Before(resp.Entries[j].Time) })
-	if n := len(resp.Entries) - maxStory; n > 0 {
+	if n := len(resp.Entries) - maxWhyEntries; n > 0 {
 		resp.Entries = resp.Entries[n:]
 		resp.Dropped = n
 	}
@@ -85,22 +89,26 @@ type memberHistory struct {
 	entries []api.WhyEntry
 }
 
-// askWhy requests the history of a member from one agent.
+// askWhy asks the agent observer for its history of the member node. The times in the result are
+// converted to the clock of this agent.
 func (b *Backend) askWhy(ctx context.Context, observer, node string) memberHistory {
 	h := memberHistory{Observer: api.Observer{Node: observer}}
-	var reply peer.Reply
+
+	var reply peer.Reply // of the latest request
 	ask := func(request []byte) (_ []byte, err error) {
 		reply, err = b.cfg.Cluster.Call(ctx, observer, peer.KindHistory, request, peer.Options{Length: peer.MaxPacket})
 		return reply.Body, err
 	}
 	r, err := history.Fetch(node, ask)
-	if sendsPages(reply, err) {
+	if sendsPages(reply, err) { // the observer has version 0.1.0
 		r, err = history.FetchPages(node, ask)
 	}
 	if err != nil {
 		h.Error = err.Error()
 		return h
 	}
+
+	// Estimate how far the observer's clock is ahead, at the middle of the round trip.
 	var skew time.Duration
 	if observer != b.cfg.Self {
 		skew = r.Now.Sub(reply.Middle())

@@ -16,6 +16,8 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 	if len(req.Writes) == 0 {
 		return api.KVWriteResponse{Entries: []api.Entry{}}, s.allowSome(access.Change, access.Entries, "")
 	}
+
+	// The audit log gets the kind of the writes, or "kv-write" if they are mixed.
 	keys := make([]string, len(req.Writes))
 	operation := writeName(req.Writes[0])
 	for i, w := range req.Writes {
@@ -24,6 +26,7 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 			operation = "kv-write"
 		}
 	}
+
 	if err := s.allowWrite(keys, req.Force); err != nil {
 		return api.KVWriteResponse{}, err
 	}
@@ -37,8 +40,9 @@ func (s Session) KVWrite(ctx context.Context, req api.KVWriteRequest) (api.KVWri
 			return api.KVWriteResponse{}, err
 		}
 	}
+
 	resp, err := s.b.writeEntries(ctx, req)
-	return resp, s.changed(operation, err, keys...)
+	return resp, s.logChange(operation, err, keys...)
 }
 
 func writeName(w api.KVWrite) string {
@@ -52,7 +56,8 @@ func writeName(w api.KVWrite) string {
 	}
 }
 
-// allowWrite checks keys, and that a caller who writes despite a freeze or a mark could also end a freeze.
+// allowWrite checks that the caller may write keys. A forced write overrides a freeze or a
+// protection, so it also needs the right to end a freeze.
 func (s Session) allowWrite(keys []string, force bool) error {
 	if err := s.allow(access.Change, access.Entries, keys...); err != nil || !force {
 		return err
@@ -60,41 +65,51 @@ func (s Session) allowWrite(keys []string, force bool) error {
 	return s.allow(access.Change, access.Store, "")
 }
 
-// writeEntries is a plain write, which wins over rollouts. The response names the keys of rollouts
-// that it has changed.
+// writeEntries changes entries on all members at once, without a rollout. That supersedes the running
+// rollouts of these keys, which the response lists. The response also warns about each safeguard
+// that the write has passed by.
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
+	// Note the rollouts and protections as they are before the write.
 	rollouts := b.cfg.Rollouts.Keys()
-	unmarked := map[string]bool{}
-	marked := ""
+	newlyProtected := map[string]bool{}
+	lastProtected := ""
 	for _, w := range req.Writes {
 		if w.Protect {
-			unmarked[w.Key] = !b.cfg.Entries.Protected(w.Key)
-			marked = w.Key
+			newlyProtected[w.Key] = !b.cfg.Entries.Protected(w.Key)
+			lastProtected = w.Key
 		}
 	}
+
 	resp, err := b.cfg.Entries.Write(ctx, req)
 	if err != nil {
 		return resp, err
 	}
-	if unsynced := b.cfg.Entries.Synced(); unsynced != nil && len(resp.Entries) > len(resp.Unchanged) {
-		resp.Warnings = append(resp.Warnings, "this write also wins over a freeze or a protection that this agent has missed: "+unsynced.Error())
+	changedSome := len(resp.Entries) > len(resp.Unchanged)
+	if errUnsynced := b.cfg.Entries.Synced(); errUnsynced != nil && changedSome {
+		resp.Warnings = append(resp.Warnings,
+			"this write also wins over a freeze or a protection that this agent has missed: "+errUnsynced.Error())
 	}
 	b.awaitOwners(req.Writes)
+
 	var forced, rolledOut []string
 	for _, e := range resp.Entries {
 		if slices.Contains(resp.Unchanged, e.Key) {
 			continue
 		}
-		running, known := rollouts[e.Key]
-		if running != "" {
+		runningID, hasRollouts := rollouts[e.Key]
+		if runningID != "" {
 			resp.Superseded = append(resp.Superseded, e.Key)
 		}
-		if req.Force && !unmarked[e.Key] && b.cfg.Entries.Protected(e.Key) {
+
+		overridesProtection := req.Force && !newlyProtected[e.Key] && b.cfg.Entries.Protected(e.Key)
+		rolledOutBefore := hasRollouts && runningID == ""
+		if overridesProtection {
 			forced = append(forced, e.Key)
-		} else if known && running == "" && !slices.Contains(req.Warned, e.Key) {
+		} else if rolledOutBefore && !slices.Contains(req.Warned, e.Key) {
 			rolledOut = append(rolledOut, e.Key)
 		}
 	}
+
 	if len(forced) > 0 {
 		overridden := "the protection of " + phrase.Quoted(forced)
 		if b.cfg.Entries.Frozen() {
@@ -105,15 +120,18 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 	if len(rolledOut) > 0 {
 		resp.Warnings = append(resp.Warnings, RolledOutWarning(rolledOut))
 	}
-	if marked != "" {
-		resp.Warnings = append(resp.Warnings, b.confirmMark(ctx, marked)...)
+
+	// If the write protects keys, wait until the members know the last of these protections.
+	if lastProtected != "" {
+		resp.Warnings = append(resp.Warnings, b.confirmMark(ctx, lastProtected)...)
 	}
 	return resp, nil
 }
 
 // RolledOutWarning is the warning for a plain write of keys that have no mark, but have had rollouts.
 func RolledOutWarning(keys []string) string {
-	return "all members get this change at once, although rollouts have changed " + phrase.Quoted(slices.Sorted(slices.Values(keys))) +
+	sorted := slices.Sorted(slices.Values(keys))
+	return "all members get this change at once, although rollouts have changed " + phrase.Quoted(sorted) +
 		" before; use 'gossip rollout start', and prevent such writes with 'gossip kv protect'"
 }
 

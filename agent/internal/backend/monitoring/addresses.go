@@ -12,5 +12,6 @@ func (p *Page) RefusedInstances(sites []api.Site) {
 		}
 		samples = append(samples, Sample{Value: float64(count), Labels: []string{"site", site.Name}})
 	}
-	p.Gauge("gossip_site_refused_instances", "Instances of another site that get no traffic because of their address; see 'gossip sites'.", samples...)
+	p.Gauge("gossip_site_refused_instances",
+		"Instances of another site that get no traffic because of their address; see 'gossip sites'.", samples...)
 }

@@ -1,5 +1,5 @@
-// Package monitoring serves metrics in the text format of Prometheus, and the state of the agent for load balancers and
-// supervisors.
+// Package monitoring serves metrics in the text format of Prometheus, and the state of the agent for
+// load balancers and supervisors.
 package monitoring
 
 import (
@@ -41,10 +41,13 @@ func Bool(b bool) Sample {
 
 var escape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
+// add writes a metric with one line for each sample: name{label="text",...} value. A metric without
+// samples is left out.
 func (p *Page) add(kind, name, help string, samples []Sample) {
 	if len(samples) == 0 {
 		return
 	}
+
 	fmt.Fprintf(&p.text, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, kind)
 	for _, s := range samples {
 		p.text.WriteString(name)
@@ -53,7 +56,8 @@ func (p *Page) add(kind, name, help string, samples []Sample) {
 			if i == 0 {
 				separator = "{"
 			}
-			fmt.Fprintf(&p.text, `%s%s="%s"`, separator, s.Labels[i], escape.Replace(strings.ToValidUTF8(s.Labels[i+1], "?")))
+			text := escape.Replace(strings.ToValidUTF8(s.Labels[i+1], "?"))
+			fmt.Fprintf(&p.text, `%s%s="%s"`, separator, s.Labels[i], text)
 		}
 		if len(s.Labels) > 0 {
 			p.text.WriteByte('}')
@@ -78,7 +82,7 @@ func (s *Server) Level(r *http.Request) access.Level {
 	return access.None
 }
 
-// ServeHTTP answers a request.
+// ServeHTTP answers a request. /healthz always succeeds, and /readyz only while the agent is ready.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	switch r.URL.Path {
@@ -89,7 +93,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		_, _ = w.Write(p.text.Bytes()) // the client has disconnected
+		_, _ = w.Write(p.text.Bytes()) // fails only if the client has disconnected
 	case "/readyz":
 		if err := s.Ready(); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -97,7 +101,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		fallthrough
 	case "/healthz":
-		_, _ = w.Write([]byte("ok\n")) // the client has disconnected
+		_, _ = w.Write([]byte("ok\n")) // fails only if the client has disconnected
 	default:
 		http.NotFound(w, r)
 	}

@@ -14,6 +14,7 @@ func (p *Page) Sites(sites []api.Site, failovers []api.Failover) {
 			s.Labels = append([]string{"site", site.Name}, labels...)
 			return s
 		}
+
 		up = append(up, sample(Bool(site.State == api.SiteUp)))
 		instances = append(instances, sample(Value(site.Instances)))
 		if site.Age != nil {
@@ -22,6 +23,7 @@ func (p *Page) Sites(sites []api.Site, failovers []api.Failover) {
 		if site.RoundTrip > 0 {
 			roundTrip = append(roundTrip, sample(Value(time.Duration(site.RoundTrip).Seconds())))
 		}
+
 		for _, g := range site.Gateways {
 			gateways = append(gateways, sample(Bool(g.Connected), "gateway", g.Node))
 			problems = append(problems, sample(Value(len(g.Problems)), "gateway", g.Node))
@@ -31,9 +33,11 @@ func (p *Page) Sites(sites []api.Site, failovers []api.Failover) {
 			}
 		}
 	}
+
 	for _, f := range failovers {
 		active = append(active, Sample{Value: 1, Labels: []string{"service", f.Service, "site", f.Site}})
 	}
+
 	p.Gauge("gossip_site_up", "1 if the copy of another site is current.", up...)
 	p.Gauge("gossip_site_copy_age_seconds", "Time since the copy was current; 0 while the site is up.", age...)
 	p.Gauge("gossip_site_instances", "Instances in the copy.", instances...)
@@ -41,7 +45,8 @@ func (p *Page) Sites(sites []api.Site, failovers []api.Failover) {
 	p.Gauge("gossip_site_gateway_connected", "1 if a gateway follows the site.", gateways...)
 	p.Gauge("gossip_site_gateway_problems", "Problems that a gateway reports; see 'gossip sites'.", problems...)
 	p.Gauge("gossip_site_gateway_faults", "Problems that will end a connection that still works.", faults...)
-	p.Gauge("gossip_site_gateway_expiry_timestamp_seconds", "When the first token or certificate of the link expires.", expiry...)
+	p.Gauge("gossip_site_gateway_expiry_timestamp_seconds",
+		"When the first token or certificate of the link expires.", expiry...)
 	p.Gauge("gossip_failover_active", "1 for a service whose clients get the instances of another site.", active...)
 }
 

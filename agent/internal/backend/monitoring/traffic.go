@@ -8,23 +8,28 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// Traffic adds the numbers of instances by service, state and traffic.
-// A service in released has a series also without instances. It is not that of active ones, because
-// alerts test whether that is absent.
+// Traffic adds the numbers of instances by service, state and traffic. released names the services
+// that have a release.
 func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
 	counts := map[[3]string]int{}
 	listed := map[string]bool{}
-	for _, d := range service.SelectEach(snap.Candidates(service.Selector{})) {
+	candidates := snap.Candidates(service.Selector{})
+	for _, d := range service.SelectEach(candidates) {
 		counts[[3]string{d.Instance.Name, string(d.State), string(d.Traffic)}]++
 		listed[d.Instance.Name] = true
 	}
+
+	// A released service without instances still gets a series, with the value 0. It is the series of
+	// instances that are down, because alerts test whether the series of active ones is absent.
 	for _, name := range released {
 		if !listed[name] {
 			counts[[3]string{name, string(service.StateDown), string(service.TrafficNone)}] = 0
 		}
 	}
+
 	samples := make([]Sample, 0, len(counts))
-	for _, key := range slices.SortedFunc(maps.Keys(counts), func(a, b [3]string) int { return slices.Compare(a[:], b[:]) }) {
+	byLabels := func(a, b [3]string) int { return slices.Compare(a[:], b[:]) }
+	for _, key := range slices.SortedFunc(maps.Keys(counts), byLabels) {
 		samples = append(samples, Sample{
 			Value:  float64(counts[key]),
 			Labels: []string{"service", key[0], "state", key[1], "traffic", key[2]},

@@ -20,45 +20,69 @@ func (l *list) addDeploys(services []api.DeployStatus) {
 		}
 		l.addDifferences(s)
 		l.addDrift(s)
-		if s.Unfinished() != nil {
+		if s.Unfinished() == nil { // during a deploy, hosts are expected to have different releases
+			l.addHostsWithoutRelease(s)
+		}
+	}
+}
+
+// addHostsWithoutRelease warns about hosts that get traffic for a service, but lack its release or
+// the handler that would install it.
+func (l *list) addHostsWithoutRelease(s api.DeployStatus) {
+	var unhandled, behind []string
+	for _, h := range s.Hosts {
+		cannotReport := h.State.LeftOut() || h.State == api.HostOutdated
+		if !h.Serves || cannotReport {
 			continue
 		}
-		var unhandled, behind []string
-		for _, h := range s.Hosts {
-			switch {
-			case !h.Serves, h.State.LeftOut(), h.State == api.HostOutdated: // the last two cannot report their release
-			case h.State == api.HostNoHandler:
-				unhandled = append(unhandled, h.Name)
-			case h.Release != s.Release, h.Files != s.Files, h.State == api.HostInstalling, h.State == api.HostFailed, installedOther(h):
-				behind = append(behind, h.Name)
-			}
+
+		otherRelease := h.Release != s.Release || h.Files != s.Files
+		notInstalled := h.State == api.HostInstalling || h.State == api.HostFailed
+		switch {
+		case h.State == api.HostNoHandler:
+			unhandled = append(unhandled, h.Name)
+		case otherRelease || notInstalled || installedOther(h):
+			behind = append(behind, h.Name)
 		}
-		if len(unhandled) > 0 {
-			l.add("service "+s.Service+" has hosts without its handler", s.Service, finding(api.LevelWarn, codes.HandlerMissing, checkDeploys,
-				"run `sudo gossip service init "+phrase.Argument(s.Service, "NAME")+" ...` there",
-				"%s gets traffic on %s, but has no handler for its deploys there", s.Service, phrase.Some(unhandled)))
-		}
-		if len(behind) > 0 {
-			l.add("service "+s.Service+" has hosts without its release", s.Service, finding(api.LevelWarn, codes.ReleaseMissing, checkDeploys,
-				runAdvice("deploy", s.Service, "NAME"),
-				"%s gets traffic on %s, but its release %s is not installed there", s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files)))
-		}
+	}
+
+	if len(unhandled) > 0 {
+		remedy := "run `sudo gossip service init " + phrase.Argument(s.Service, "NAME") + " ...` there"
+		f := finding(api.LevelWarn, codes.HandlerMissing, checkDeploys, remedy,
+			"%s gets traffic on %s, but has no handler for its deploys there", s.Service, phrase.Some(unhandled))
+		l.add("service "+s.Service+" has hosts without its handler", s.Service, f)
+	}
+	if len(behind) > 0 {
+		remedy := runAdvice("deploy", s.Service, "NAME")
+		f := finding(api.LevelWarn, codes.ReleaseMissing, checkDeploys, remedy,
+			"%s gets traffic on %s, but its release %s is not installed there",
+			s.Service, phrase.Some(behind), bundle.Name(s.Release, s.Files))
+		l.add("service "+s.Service+" has hosts without its release", s.Service, f)
 	}
 }
 
 // replacesWorker reports whether a running deploy is replacing an instance without a port. That is no
 // outage: the old worker may finish a long job, and new jobs wait in their queue.
 func replacesWorker(deploys []api.DeployStatus, d service.Decision) bool {
-	return d.Instance.Port == 0 && slices.ContainsFunc(deploys, func(s api.DeployStatus) bool {
+	if d.Instance.Port != 0 {
+		return false
+	}
+
+	installsHere := func(h api.DeployHost) bool { return h.Name == d.Node.Name && h.State == api.HostInstalling }
+	return slices.ContainsFunc(deploys, func(s api.DeployStatus) bool {
 		deploy := s.Unfinished()
-		return s.Service == d.Instance.Name && deploy != nil && deploy.State == api.RolloutRunning &&
-			slices.ContainsFunc(s.Hosts, func(h api.DeployHost) bool { return h.Name == d.Node.Name && h.State == api.HostInstalling })
+		running := deploy != nil && deploy.State == api.RolloutRunning
+		return s.Service == d.Instance.Name && running && slices.ContainsFunc(s.Hosts, installsHere)
 	})
 }
 
-// installedOther reports whether the last install of a host runs, but is not that of its agent.
+// installedOther reports whether a host runs its last install without a failure, but that install
+// has another release than its agent reports.
 func installedOther(h api.DeployHost) bool {
-	return h.Observed != nil && h.Observed.Failure() == nil && h.Observed.Release != "" && h.Observed.Release != h.Release
+	if h.Observed == nil || h.Observed.Failure() != nil {
+		return false
+	}
+	return h.Observed.Release != "" && h.Observed.Release != h.Release
 }
 
 // WithoutHosts reports whether a service has a release that no host can run.
@@ -67,10 +91,12 @@ func WithoutHosts(s api.DeployStatus) bool { return s.Release != "" && len(s.Hos
 func (l *list) addWithoutHosts(s api.DeployStatus) {
 	name := phrase.Argument(s.Service, "NAME")
 	f := finding(api.LevelWarn, codes.NoHosts, checkDeploys,
-		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; if it is no longer needed, run `gossip deploy "+name+" -retire`",
+		"start its hosts, or run `sudo gossip service init "+name+" ...` on another; "+
+			"if it is no longer needed, run `gossip deploy "+name+" -retire`",
 		"%s has the release %s, but no host", s.Service, bundle.Name(s.Release, s.Files))
 	if s.Balanced {
-		f.Level, f.Text = api.LevelFault, f.Text+", and a load balancer uses it"
+		f.Level = api.LevelFault
+		f.Text += ", and a load balancer uses it"
 	}
 	l.add("service "+s.Service+" has no host", s.Service, f)
 }
@@ -79,6 +105,12 @@ func (l *list) addWithoutHosts(s api.DeployStatus) {
 // its last deploy. The list has the newest rollout first.
 func Retired(list []api.Rollout, key string) bool {
 	i := slices.IndexFunc(list, func(r api.Rollout) bool { return r.Key == key })
-	return i >= 0 && phrase.Service(key) != "" && list[i].State.Ended() &&
-		(list[i].StableVersion != 0 || list[i].State != api.RolloutRolledBack)
+	if i < 0 || phrase.Service(key) == "" {
+		return false
+	}
+
+	// After a first deploy that was rolled back, the key has no value either, but never had one.
+	latest := list[i]
+	firstDeployFailed := latest.StableVersion == 0 && latest.State == api.RolloutRolledBack
+	return latest.State.Ended() && !firstDeployFailed
 }

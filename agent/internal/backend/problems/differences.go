@@ -21,36 +21,45 @@ var differenceCodes = map[api.DifferenceCode]string{
 	api.DifferenceUnknown:   codes.NotKnown,
 }
 
-// lasting is one problem of a service, on all hosts that have it.
-type lasting struct {
-	code  string
-	first api.Difference
-	hosts []string
-	alike []string // the hosts that the text of first describes
+// differenceGroup is one problem of a service with all hosts that have it, so that it is reported once.
+type differenceGroup struct {
+	code     string
+	first    api.Difference
+	hosts    []string
+	sameText []string // the hosts that the text of first describes
 }
 
 // Differing returns the hosts that are seen not to run their release, however briefly.
 func Differing(s api.DeployStatus) (names []string) {
 	for _, h := range s.Hosts {
-		if !h.State.LeftOut() && (h.Observed.Failure() != nil || h.State == api.HostReady && installedOther(h)) {
+		if h.State.LeftOut() {
+			continue
+		}
+		if h.Observed.Failure() != nil || (h.State == api.HostReady && installedOther(h)) {
 			names = append(names, h.Name)
 		}
 	}
 	return names
 }
 
-// addDifferences also applies during a deploy, because each host is compared with its own last install.
+// addDifferences adds a problem for each way in which the running parts of a service, such as its
+// containers, differ from what was installed. It also applies during a deploy, because each host is
+// compared with its own last install.
 func (l *list) addDifferences(s api.DeployStatus) {
 	included := slices.DeleteFunc(slices.Clone(s.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
 	repair := repairAdvice(s)
-	for _, g := range lastingDifferences(included) {
+	for _, g := range groupDifferences(included) {
+		// Start with a general warning. The switch below adapts it to the kind of difference.
 		readLog := "read the log of " + g.first.Part + " on " + g.hosts[0]
 		f := finding(api.LevelWarn, g.code, checkDeploys, repair+"; for the cause, "+readLog,
-			"%s on %s: %s", s.Service, phrase.Some(g.alike), g.first.Text)
-		if others := slices.DeleteFunc(slices.Clone(g.hosts), func(name string) bool { return slices.Contains(g.alike, name) }); len(others) > 0 {
+			"%s on %s: %s", s.Service, phrase.Some(g.sameText), g.first.Text)
+		others := slices.DeleteFunc(slices.Clone(g.hosts), func(name string) bool { return slices.Contains(g.sameText, name) })
+		if len(others) > 0 {
 			f.Text += "; also affected: " + phrase.Some(others)
 		}
-		title, where := "has a problem with "+g.first.Part, phrase.Some(g.hosts)
+		title := "has a problem with " + g.first.Part
+		where := phrase.Some(g.hosts)
+
 		switch g.code {
 		case codes.WrongImage:
 			title = "runs another release"
@@ -63,7 +72,10 @@ func (l *list) addDifferences(s api.DeployStatus) {
 		case codes.Tolerated: // a deploy leaves such a host alone
 			f.Remedy = readLog
 		case codes.PartDown:
-			if !slices.ContainsFunc(included, func(h api.DeployHost) bool { return mayHave(h, g.first.Part) && !slices.Contains(g.hosts, h.Name) }) {
+			mayRunElsewhere := slices.ContainsFunc(included, func(h api.DeployHost) bool {
+				return mayHave(h, g.first.Part) && !slices.Contains(g.hosts, h.Name)
+			})
+			if !mayRunElsewhere {
 				where = "all hosts"
 				f.Level = api.LevelFault
 			}
@@ -76,7 +88,8 @@ func repairAdvice(s api.DeployStatus) string {
 	if s.Unfinished() != nil { // the repair would replace the deploy
 		return runAdvice("deploy", s.Service, "NAME") + "; when its deploy has ended, deploy the release again to repair it"
 	}
-	return "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " + phrase.Argument(s.Release, "RELEASE") + "` to repair it"
+	return "run `gossip deploy " + phrase.Argument(s.Service, "NAME") + " " +
+		phrase.Argument(s.Release, "RELEASE") + "` to repair it"
 }
 
 // mayHave reports whether a part belongs to the release on a host, or whether that is not known. With
@@ -86,9 +99,10 @@ func mayHave(h api.DeployHost, part string) bool {
 		slices.ContainsFunc(h.Observed.Parts, func(p api.Part) bool { return p.Name == part })
 }
 
-// lastingDifferences groups differences by code and part. Wrong images are one group, because the parts
-// of a release change together.
-func lastingDifferences(hosts []api.DeployHost) (groups []lasting) {
+// groupDifferences groups the differences of hosts by code and part. It leaves out parts that are
+// starting, and differences younger than differenceGrace. Wrong images are one group, because the
+// parts of a release change together.
+func groupDifferences(hosts []api.DeployHost) (groups []differenceGroup) {
 	for _, h := range hosts {
 		if h.Observed == nil {
 			continue
@@ -97,18 +111,21 @@ func lastingDifferences(hosts []api.DeployHost) (groups []lasting) {
 			if d.Code == api.DifferenceStarting || time.Duration(d.Age) < differenceGrace {
 				continue
 			}
+
 			code := cmp.Or(differenceCodes[d.Code], codes.PartDown)
-			i := slices.IndexFunc(groups, func(g lasting) bool {
+			i := slices.IndexFunc(groups, func(g differenceGroup) bool {
 				return g.code == code && (g.first.Part == d.Part || code == codes.WrongImage)
 			})
 			if i < 0 {
 				i = len(groups)
-				groups = append(groups, lasting{code: code, first: d})
+				groups = append(groups, differenceGroup{code: code, first: d})
 			}
-			if g := &groups[i]; !slices.Contains(g.hosts, h.Name) {
+
+			g := &groups[i]
+			if !slices.Contains(g.hosts, h.Name) {
 				g.hosts = append(g.hosts, h.Name)
 				if d.Text == g.first.Text {
-					g.alike = append(g.alike, h.Name)
+					g.sameText = append(g.sameText, h.Name)
 				}
 			}
 		}

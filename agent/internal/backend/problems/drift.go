@@ -9,13 +9,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/phrase"
 )
 
-// addDrift adds one warning for each drift, with all hosts that have it.
+// addDrift adds one warning for each way in which hosts differ from a new host with the same
+// release. It ignores recent drift, and hosts that are down or in maintenance.
 func (l *list) addDrift(s api.DeployStatus) {
 	var found []api.Drift
 	hosts := map[string][]string{} // by the text
 	for _, h := range s.Hosts {
 		for _, d := range h.Drift() {
-			if h.State.LeftOut() || time.Duration(d.Age) < differenceGrace || slices.Contains(hosts[d.Text], h.Name) {
+			recent := time.Duration(d.Age) < differenceGrace
+			if h.State.LeftOut() || recent || slices.Contains(hosts[d.Text], h.Name) {
 				continue
 			}
 			if hosts[d.Text] == nil {
@@ -24,6 +26,7 @@ func (l *list) addDrift(s api.DeployStatus) {
 			hosts[d.Text] = append(hosts[d.Text], h.Name)
 		}
 	}
+
 	for _, d := range found {
 		if d.Repairable() {
 			d.Remedy = repairAdvice(s)

@@ -7,7 +7,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/codes"
 )
 
-// earlierCode returns a code for a finding of release 0.5.0 or earlier: that of a known one with its text.
+// earlierCode finds a code for a finding of version 0.5.0 or earlier, which has none. It takes the
+// code of a known finding that contains the same text.
 func earlierCode(f api.Finding, known []api.Finding) string {
 	code := codes.Other
 	for _, k := range known {

@@ -9,27 +9,38 @@ import (
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
-// explains has the wait that a finding of the doctor explains.
-var explains = map[string]string{
+// waitCausedBy maps the code of a doctor's finding to the code of the wait that it causes. A wait is a
+// reason why the agent is not ready.
+var waitCausedBy = map[string]string{
 	codes.Unfounded:     codes.WaitsFor + "founding",
 	codes.StoreConflict: codes.WaitsFor + "decision",
 }
 
-// addOwn adds what 'gossip doctor' finds about the agent itself, unless its code is known from another part.
+// addOwn adds what 'gossip doctor' finds about the agent itself. known has the findings that the list
+// already has from other facts, which are not added twice.
 func (l *list) addOwn(f Facts, known []api.Finding) {
 	for _, own := range f.Own {
-		own.Code = cmp.Or(own.Code, earlierCode(own, known))
-		code := cmp.Or(explains[own.Code], own.Code)
-		wait := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == code })
+		if own.Code == "" {
+			own.Code = earlierCode(own, known)
+		}
+		waitCode := cmp.Or(waitCausedBy[own.Code], own.Code)
+		wait := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == waitCode })
+
 		switch {
-		case own.Level == api.LevelOK, own.Check == "view", own.Check == checkReady, own.Code == api.CodeRequestsFail:
+		case own.Level == api.LevelOK:
+		// This is no problem.
+		case own.Check == "view", own.Check == checkReady:
+		// addWaits and addMembers report these.
+		case own.Code == api.CodeRequestsFail:
+			// addOutages reports this.
 		case own.Check == balancer.Check:
 			l.addBalancer(own)
 		case own.Code == codes.CheckRedirected:
 			l.add("the check of "+own.Subject+" tests only a redirect", own.Subject, own)
 		case own.Code == codes.UndoSpace:
 			l.add("the space for undos is nearly used up", "", own)
-		case wait >= 0: // the doctor has the better remedy
+		case wait >= 0:
+			// The list has this problem as a wait, but the doctor has the better remedy.
 			(*l)[wait].Text = "this agent is not ready: " + own.Text
 			(*l)[wait].Remedy = own.Remedy
 		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):
@@ -39,7 +50,8 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 	}
 }
 
-// addOutages is apart from addOwn, because failing requests are as important as a service that is down.
+// addOutages adds the services whose requests mostly fail. It is separate from addOwn, so that they
+// are listed as early as services that are down.
 func (l *list) addOutages(own []api.Finding) {
 	for _, f := range own {
 		if f.Code == api.CodeRequestsFail {
@@ -48,7 +60,7 @@ func (l *list) addOutages(own []api.Finding) {
 	}
 }
 
-// addBalancer adds a finding that names its own member.
+// addBalancer adds a finding about a load balancer. Its text already names the member.
 func (l *list) addBalancer(f api.Finding) {
 	title := "a load balancer has a warning"
 	switch {

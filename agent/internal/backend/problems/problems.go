@@ -1,6 +1,6 @@
 // Package problems decides what needs attention in a cluster, for 'gossip status', 'gossip doctor' and
 // the web page. It is pure, and uses only answers of the RPC protocol. So the commands also get a list
-// from an agent of an earlier release, or from Serf.
+// from an agent of an earlier version, or from Serf.
 package problems
 
 import (
@@ -54,8 +54,10 @@ type Problem struct {
 
 // Values of Check that this package adds to those of package doctor.
 const (
-	checkReady, checkMembers     = "ready", "members"
-	checkServices, checkRollouts = "services", "rollouts"
+	checkReady    = "ready"
+	checkMembers  = "members"
+	checkServices = "services"
+	checkRollouts = "rollouts"
 )
 
 type list []Problem
@@ -65,14 +67,20 @@ func Find(f Facts) []Problem {
 	var l list
 	l.addWaits(f)
 	l.addMembers(f.Nodes.Members)
-	if c := f.Nodes.Confidence; c.Distrust() == "" || c.Synced {
+	confidence := f.Nodes.Confidence
+	knowsCluster := confidence.Distrust() == "" || confidence.Synced
+	if knowsCluster {
 		l.addServices(f.Nodes.Members, f.Deploys)
 	}
 	l.addOutages(f.Own)
 	l.addRollouts(f.Rollouts)
 	l.addDeploys(f.Deploys)
 	l.addSites(f)
-	known := f.Stores.byName().Examine(f.Stats["agent"]["name"]) // not those of other members
+
+	// The doctor's findings about this agent must not repeat those above, or those about its own
+	// store. The same problem in the store of another member is no repetition.
+	self := f.Stats["agent"]["name"]
+	known := f.Stores.byName().Examine(self)
 	for _, p := range l {
 		known = append(known, p.Finding)
 	}
@@ -127,37 +135,46 @@ func (l *list) addAbout(names []string, one, several string, f api.Finding) {
 
 // Ready reports whether an agent is ready. It returns nil for Serf.
 func Ready(stats api.Stats) *bool {
-	switch view := stats["view"]; {
+	view := stats["view"]
+	switch {
 	case stats["gossip"] == nil:
 		return nil
-	case view[api.StatReady] == "": // earlier releases
+	case view[api.StatReady] == "": // earlier versions
 		return new(view["synced"] != "false" && view["isolated"] != "true")
 	}
 	return new(len(stats[api.StatsWaits]) == 0)
 }
 
+// addWaits adds a fault for each reason why the agent is not ready.
 func (l *list) addWaits(f Facts) {
-	const title, remedy = "this agent is not ready", "run `gossip doctor`"
+	const title = "this agent is not ready"
+	const remedy = "run `gossip doctor`"
 	ready := Ready(f.Stats)
-	if ready == nil {
+	if ready == nil { // a Serf agent
 		return
 	}
+
 	distrust := f.Nodes.Confidence.Distrust()
 	waits := f.Stats[api.StatsWaits]
 	for _, name := range slices.Sorted(maps.Keys(waits)) {
-		l.addLocal(title, finding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy, "%s, and waits for %s: %s", title, name, waits[name]))
+		l.addLocal(title, finding(api.LevelFault, codes.WaitsFor+name, checkReady, remedy,
+			"%s, and waits for %s: %s", title, name, waits[name]))
 	}
+
+	// An agent can be unready, or distrust its view, without naming a wait.
 	if len(waits) == 0 && (distrust != "" || !*ready) {
 		l.addLocal(title, finding(api.LevelFault, codes.NotReady, checkReady, remedy, "%s", cmp.Or(distrust, title)))
 	}
 }
 
+// addMembers adds one problem for all failed members, and one for all flapping members.
 func (l *list) addMembers(members []api.Member) {
 	var failed, held, flapping []string
 	alive := 0
 	for _, m := range members {
 		switch {
 		case m.External:
+			// External nodes are not members.
 		case m.Status == api.StatusFailed:
 			failed = append(failed, m.Name)
 			if m.Held {
@@ -170,14 +187,17 @@ func (l *list) addMembers(members []api.Member) {
 			}
 		}
 	}
+
 	slices.Sort(failed)
 	if len(failed) > 0 {
 		l.addAbout(failed, "has failed", "have failed", doctor.FailedMembers(failed, held, alive))
 	}
+
 	slices.Sort(flapping)
 	if len(flapping) > 0 {
-		l.addAbout(flapping, "is flapping", "are flapping",
-			finding(api.LevelWarn, codes.MembersFlapping, checkMembers, runAdvice("why", flapping[0], "NAME"), "flapping: %s", phrase.Some(flapping)))
+		remedy := runAdvice("why", flapping[0], "NAME")
+		f := finding(api.LevelWarn, codes.MembersFlapping, checkMembers, remedy, "flapping: %s", phrase.Some(flapping))
+		l.addAbout(flapping, "is flapping", "are flapping", f)
 	}
 }
 
@@ -201,52 +221,84 @@ func Explain(d service.Decision) string {
 	if i.Output != "" && d.State != service.StateDown {
 		text += ": " + strings.TrimSpace(i.Output)
 	}
-	if _, err := netip.ParseAddr(i.Address); err != nil && i.Address != "" && len(i.Resolved) == 0 && !d.Node.External {
+
+	_, err := netip.ParseAddr(i.Address)
+	isHostName := i.Address != "" && err != nil
+	if isHostName && len(i.Resolved) == 0 && !d.Node.External {
 		text += "; its agent has published no IP address for " + i.Address
 	}
 	return text
 }
 
-// addServices leaves instances of failed members to the finding about these members.
+// addServices adds the services that run only on failed members, are down, or are degraded. A worker
+// that a deploy is replacing causes no problem. Then it adds the instances without checks.
 func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
 	instances := Instances(members)
+	beingReplaced := func(d service.Decision) bool { return replacesWorker(deploys, d) }
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
-		troubled := slices.DeleteFunc(slices.Clone(instances[name]), func(d service.Decision) bool {
-			return d.State != service.StateCritical && d.State != service.StateWarning && d.State != service.StateMaintenance &&
-				(d.State != service.StateFlapping || !d.Instance.Flapping)
-		})
-		replaced := func(d service.Decision) bool { return replacesWorker(deploys, d) }
-		troubled = slices.DeleteFunc(troubled, replaced)
+		all := instances[name]
+		var troubled []service.Decision
+		for _, d := range all {
+			if hasOwnProblem(d) && !beingReplaced(d) {
+				troubled = append(troubled, d)
+			}
+		}
+		held := onlyHeld(all)
+		down := !slices.ContainsFunc(all, Available) && !slices.ContainsFunc(all, beingReplaced)
 		remedy := runAdvice("why -service", name, "NAME")
-		switch held := onlyHeld(instances[name]); {
+
+		switch {
 		case len(held) > 0:
 			l.addHeld(name, held)
-		case !slices.ContainsFunc(instances[name], Available) && !slices.ContainsFunc(instances[name], replaced):
-			first := slices.Concat(troubled, instances[name])[0]
-			l.add("service "+name+" is down", name,
-				finding(api.LevelFault, codes.ServiceDown, checkServices, remedy, "%s has no healthy instance; on %s, %s", name, first.Node.Name, Explain(first)))
+		case down:
+			example := all[0]
+			if len(troubled) > 0 {
+				example = troubled[0]
+			}
+			f := finding(api.LevelFault, codes.ServiceDown, checkServices, remedy,
+				"%s has no healthy instance; on %s, %s", name, example.Node.Name, Explain(example))
+			l.add("service "+name+" is down", name, f)
 		case len(troubled) > 0:
 			where := troubled[0].Node.Name
 			if len(troubled) > 1 {
 				where += fmt.Sprintf(" (and %d more)", len(troubled)-1)
 			}
-			l.add("service "+name+" is degraded", name, finding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy, "%s on %s: %s", name, where, Explain(troubled[0])))
+			f := finding(api.LevelWarn, codes.ServiceDegraded, checkServices, remedy,
+				"%s on %s: %s", name, where, Explain(troubled[0]))
+			l.add("service "+name+" is degraded", name, f)
 		}
 	}
+
 	l.addUnchecked(members, instances)
 }
 
+// hasOwnProblem reports whether an instance is unhealthy or in maintenance. If only its member has
+// failed or flaps, the finding about that member covers it.
+func hasOwnProblem(d service.Decision) bool {
+	switch d.State {
+	case service.StateCritical, service.StateWarning, service.StateMaintenance:
+		return true
+	case service.StateFlapping:
+		return d.Instance.Flapping
+	default:
+		return false
+	}
+}
+
+// addRollouts warns about rollouts that are paused or rolling back.
 func (l *list) addRollouts(rollouts []api.Rollout) {
 	for _, r := range rollouts {
 		if r.State.Ended() || r.State == api.RolloutRunning {
 			continue
 		}
+
 		title := fmt.Sprintf("the rollout of %s is %s", r.Key, r.State)
 		remedy := runAdvice("rollout status", r.Key, "KEY")
 		if r.Options.Deploy {
 			title = fmt.Sprintf("the deploy of %s is %s", r.Options.Service, r.State)
 			remedy = runAdvice("deploy", r.Options.Service, "NAME")
 		}
+
 		code := codes.RollingBack
 		if r.State == api.RolloutPaused {
 			code = codes.RolloutPaused
@@ -256,6 +308,7 @@ func (l *list) addRollouts(rollouts []api.Rollout) {
 	}
 }
 
+// addSites adds the problems of other sites and of failover rules, and the active failovers.
 func (l *list) addSites(f Facts) {
 	for _, site := range f.Sites {
 		title := fmt.Sprintf("site %s is %s", site.Name, site.State)
@@ -267,10 +320,14 @@ func (l *list) addSites(f Facts) {
 			l.add(title, "", found)
 		}
 	}
+
 	for _, a := range f.Failover.Active {
-		l.add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", finding(api.LevelWarn, codes.FailedOver, "failover",
-			runAdvice("why -service", a.Service, "NAME"), "the clients of %s get the instances in %s", a.Service, a.Site))
+		remedy := runAdvice("why -service", a.Service, "NAME")
+		found := finding(api.LevelWarn, codes.FailedOver, "failover", remedy,
+			"the clients of %s get the instances in %s", a.Service, a.Site)
+		l.add(fmt.Sprintf("service %s has failed over to %s", a.Service, a.Site), "", found)
 	}
+
 	l.add("a failover rule has a problem", "", doctor.ExamineRules(f.Failover.Checks)...)
 }
 
@@ -295,13 +352,15 @@ func (s Stores) byName() doctor.Stores {
 	return stores
 }
 
-// addStores adds one finding for all members with the same problem.
+// addStores adds the problems with the entries and handlers of members, and the members that do not
+// answer. All members with the same problem share one finding.
 func (l *list) addStores(s Stores) {
 	stores := s.byName()
 	var findings []api.Finding
 	names := map[api.Finding][]string{}
 	for _, m := range s.Members {
 		for _, f := range stores.Examine(m.Name) {
+			// Fill in the placeholder of the command in the remedy.
 			f.Remedy = strings.ReplaceAll(f.Remedy, " KEY`", " "+phrase.Argument(m.FailingKey, "KEY")+"`")
 			if names[f] == nil {
 				findings = append(findings, f)
@@ -309,6 +368,7 @@ func (l *list) addStores(s Stores) {
 			names[f] = append(names[f], m.Name)
 		}
 	}
+
 	for _, f := range findings {
 		members := names[f]
 		f.Text = strings.Join(phrase.Shorten(members, 2), ", ") + ": " + f.Text
@@ -319,31 +379,43 @@ func (l *list) addStores(s Stores) {
 			l.addAbout(members, "has a problem with entries", "have problems with entries", f)
 		}
 	}
+
 	if silent := s.Silent(); len(silent) > 0 {
-		l.addAbout(silent, "does not answer", "do not answer",
-			finding(api.LevelWarn, codes.MembersSilent, checkMembers, runAdvice("doctor", silent[0], "NAME"), "alive, but without an answer: %s", phrase.Some(silent)))
+		remedy := runAdvice("doctor", silent[0], "NAME")
+		f := finding(api.LevelWarn, codes.MembersSilent, checkMembers, remedy,
+			"alive, but without an answer: %s", phrase.Some(silent))
+		l.addAbout(silent, "does not answer", "do not answer", f)
 	}
 }
 
 // byImportance puts faults first. Within a level the checks take turns, so that many findings of one
 // check do not push the others off the screen.
 func byImportance(problems []Problem) []Problem {
-	sorted := make([]Problem, 0, len(problems))
-	for _, faults := range []bool{true, false} {
-		var turns [][]Problem
-		count := map[string]int{}
-		for _, p := range problems {
-			if (p.Level == api.LevelFault) != faults {
-				continue
-			}
-			turn := count[p.Check]
-			count[p.Check]++
-			if turn == len(turns) {
-				turns = append(turns, nil)
-			}
-			turns[turn] = append(turns[turn], p)
+	var faults, others []Problem
+	for _, p := range problems {
+		if p.Level == api.LevelFault {
+			faults = append(faults, p)
+		} else {
+			others = append(others, p)
 		}
-		sorted = append(sorted, slices.Concat(turns...)...)
 	}
-	return sorted
+
+	sorted := make([]Problem, 0, len(problems))
+	sorted = append(sorted, interleaveChecks(faults)...)
+	return append(sorted, interleaveChecks(others)...)
+}
+
+// interleaveChecks returns the first problem of each check, then the second of each, and so on.
+func interleaveChecks(problems []Problem) []Problem {
+	var turns [][]Problem
+	count := map[string]int{}
+	for _, p := range problems {
+		turn := count[p.Check]
+		count[p.Check]++
+		if turn == len(turns) {
+			turns = append(turns, nil)
+		}
+		turns[turn] = append(turns[turn], p)
+	}
+	return slices.Concat(turns...)
 }

@@ -14,6 +14,7 @@ import (
 // addUnchecked warns if a tag adds an instance to a service that other hosts define. A tag such as
 // role=web may be meant only as a description, but it attracts traffic even without a server.
 func (l *list) addUnchecked(members []api.Member, instances map[string][]service.Decision) {
+	// Find what each member has registered, and the services that any member defines.
 	registered := make(map[string][]service.Instance, len(members))
 	defined := map[string]bool{} // in lower case, as in DNS
 	for _, m := range members {
@@ -27,7 +28,9 @@ func (l *list) addUnchecked(members []api.Member, instances map[string][]service
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(instances)) {
+		// An instance that its host has not registered comes from a tag.
 		var hosts []string
 		hasName := func(i service.Instance) bool { return i.Name == name }
 		for _, d := range instances[name] {
@@ -38,6 +41,7 @@ func (l *list) addUnchecked(members []api.Member, instances map[string][]service
 		if len(hosts) == 0 || !defined[strings.ToLower(name)] {
 			continue
 		}
+
 		remedy := "define the service there too, or remove the tag role=" + name + " or svc:" + name
 		l.add("service "+name+" has unchecked instances", name,
 			finding(api.LevelWarn, codes.UncheckedInstances, checkServices, remedy,

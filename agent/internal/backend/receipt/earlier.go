@@ -7,7 +7,7 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// oldReceipt is the format of release 28bc16d. A request does not show the release of its sender,
+// oldReceipt is the format of version 0.1.0. A request does not show the version of its sender,
 // so each answer has both formats.
 type oldReceipt struct {
 	Phase   *string  `json:"p"`
@@ -50,8 +50,8 @@ func (o *oldReceipt) shrink() bool {
 	switch n := len(o.Runs); {
 	case n > 1:
 		o.Runs = o.Runs[:n-1]
-		o.Omitted = o.Omitted + 1
-	case n == 1 && o.Runs[0].Command+o.Runs[0].Error != "":
+		o.Omitted++
+	case n == 1 && (o.Runs[0].Command != "" || o.Runs[0].Error != ""):
 		o.Runs[0].Command = ""
 		o.Runs[0].Error = ""
 	default:
@@ -60,7 +60,7 @@ func (o *oldReceipt) shrink() bool {
 	return true
 }
 
-// current converts the receipt. The status is empty if the receipt does not show it.
+// current converts the receipt to the current format. The status stays empty if it cannot be derived.
 func (o *oldReceipt) current() api.EventReceipt {
 	r := api.EventReceipt{More: o.Omitted}
 	for _, h := range o.Runs {
@@ -72,14 +72,16 @@ func (o *oldReceipt) current() api.EventReceipt {
 			Took:    api.Duration(h.Took),
 		})
 	}
+
 	switch *o.Phase {
 	case phaseMissing:
 		r.Status = api.ReceiptMissing
 	case api.ReceiptWaiting, api.ReceiptSuperseded, api.ReceiptLost:
 		r.Status = *o.Phase
 	case phaseHanded:
-		unknown := slices.ContainsFunc(o.Runs, func(h oldRun) bool { return rank(h.State) < 0 })
-		if !unknown && (len(o.Runs) > 0 || o.Omitted == 0) {
+		unknownState := slices.ContainsFunc(o.Runs, func(h oldRun) bool { return rank(h.State) < 0 })
+		allOmitted := len(o.Runs) == 0 && o.Omitted != 0
+		if !unknownState && !allOmitted {
 			r.Status = statusOf(r.Handlers)
 		}
 	}

@@ -25,7 +25,7 @@ func DecodeID(b []byte) (ID, error) {
 	return ID{LTime: lamport.Time(binary.BigEndian.Uint64(b)), Hash: [8]byte(b[8:])}, nil
 }
 
-// message is a receipt between agents.
+// message is a receipt as agents send it: in the current format, and in that of version 0.1.0.
 type message struct {
 	api.EventReceipt
 	oldReceipt
@@ -37,16 +37,22 @@ func Encode(r api.EventReceipt, limit int) ([]byte, error) {
 	r.Handlers = slices.Clone(r.Handlers)
 	for i := range r.Handlers {
 		run := &r.Handlers[i]
-		run.Command, run.Error, run.Output = shorten(run.Command), shorten(run.Error), shorten(run.Output)
+		run.Command = shorten(run.Command)
+		run.Error = shorten(run.Error)
+		run.Output = shorten(run.Output)
 	}
 	b, err := json.Marshal(message{r, toOld(r)})
 	if err != nil || len(b) <= limit {
 		return b, err
 	}
+
+	// The receipt is too large. Move the least important runs to the end, and drop runs from there
+	// until it fits: first in the old format, then in the current one.
 	sort.SliceStable(r.Handlers, func(i, j int) bool { return rank(r.Handlers[i].State) < rank(r.Handlers[j].State) })
 	m := message{r, toOld(r)}
 	for err == nil && len(b) > limit && len(m.Handlers) > 0 {
-		if !m.shrink() {
+		shrankOldFormat := m.shrink()
+		if !shrankOldFormat {
 			m.Handlers = m.Handlers[:len(m.Handlers)-1]
 			m.More++
 		}
@@ -68,26 +74,28 @@ func EncodeMissing(uptime time.Duration) ([]byte, error) {
 }
 
 // RestartedWithin reports whether the agent that sent a receipt with the status missing had run for
-// less than d. Earlier releases do not report that.
+// less than d. Earlier versions do not report that.
 func RestartedWithin(b []byte, d time.Duration) bool {
 	var m missing
 	return json.Unmarshal(b, &m) == nil && m.Uptime > 0 && m.Uptime < d
 }
 
-// Decode reads the receipt of an agent of any release. An unknown status is an error, because old
+// Decode reads the receipt of an agent of any version. An unknown status is an error, because old
 // clients would count it as success.
 func Decode(b []byte) (api.EventReceipt, error) {
 	var m message
 	if err := json.Unmarshal(b, &m); err != nil {
 		return api.EventReceipt{}, err
 	}
+
 	r := m.EventReceipt
-	if r.Status == "" && m.Phase != nil {
+	if r.Status == "" && m.Phase != nil { // it has only the old format
 		r = m.current()
 	}
 	if r.Handlers == nil {
 		r.Handlers = []api.HandlerRun{} // never null in JSON
 	}
+
 	switch r.Status {
 	case api.ReceiptOK, api.ReceiptNoHandler, api.ReceiptSuperseded, api.ReceiptWaiting,
 		api.ReceiptRunning, api.ReceiptFailed, api.ReceiptLost, api.ReceiptMissing:
@@ -96,7 +104,8 @@ func Decode(b []byte) (api.EventReceipt, error) {
 	return api.EventReceipt{}, fmt.Errorf("unknown status %q", r.Status)
 }
 
-// rank orders states by importance.
+// rank orders the states of handlers, with 0 for the most important. It returns -1 for an unknown one.
 func rank(state string) int {
-	return slices.Index([]string{api.HandlerQueued, api.HandlerRunning, api.HandlerFailed, api.HandlerDropped, api.HandlerOK}, state)
+	order := []string{api.HandlerQueued, api.HandlerRunning, api.HandlerFailed, api.HandlerDropped, api.HandlerOK}
+	return slices.Index(order, state)
 }

@@ -25,18 +25,21 @@ type queries struct {
 	order []ID // oldest first
 }
 
+// handed records that handlers are queued for a query. If there is no room, the oldest query goes.
 func (t *queries) handed(q *event.Query, commands []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.runs == nil {
 		t.runs = map[ID][]api.HandlerRun{}
 	}
+
 	id := QueryID(q)
 	runs, known := t.runs[id]
 	for _, command := range commands {
 		runs = append(runs, api.HandlerRun{Command: command, State: api.HandlerQueued})
 	}
 	t.runs[id] = runs
+
 	if !known {
 		t.order = append(t.order, id)
 	}
@@ -46,10 +49,10 @@ func (t *queries) handed(q *event.Query, commands []string) {
 	}
 }
 
-func (t *queries) change(q *event.Query, command, in string, f func(*api.HandlerRun)) {
+func (t *queries) change(q *event.Query, command, state string, f func(*api.HandlerRun)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	changeRun(t.runs[QueryID(q)], command, in, f)
+	changeRun(t.runs[QueryID(q)], command, state, f)
 }
 
 func (t *queries) find(id ID) (api.EventReceipt, bool) {

@@ -29,17 +29,25 @@ type ID struct {
 
 // IDOf returns an event's ID.
 func IDOf(e *event.User) ID {
-	text := binary.AppendUvarint(make([]byte, 0, 16+len(e.Name)+len(e.Payload)), uint64(len(e.Name)))
-	sum := sha256.Sum256(append(append(text, e.Name...), e.Payload...))
+	text := make([]byte, 0, 16+len(e.Name)+len(e.Payload))
+	text = binary.AppendUvarint(text, uint64(len(e.Name)))
+	text = append(text, e.Name...)
+	text = append(text, e.Payload...)
+	sum := sha256.Sum256(text)
 	return ID{LTime: e.LTime, Hash: [8]byte(sum[:8])}
 }
 
 // Final reports whether a receipt can no longer change.
 func Final(r api.EventReceipt) bool {
-	return r.Status != api.ReceiptMissing && r.Status != api.ReceiptWaiting && r.Status != api.ReceiptRunning &&
-		!slices.ContainsFunc(r.Handlers, func(run api.HandlerRun) bool {
-			return run.State == api.HandlerQueued || run.State == api.HandlerRunning
-		})
+	switch r.Status {
+	case api.ReceiptMissing, api.ReceiptWaiting, api.ReceiptRunning:
+		return false
+	}
+
+	// A receipt has the status failed as soon as one handler fails, while others may still run.
+	return !slices.ContainsFunc(r.Handlers, func(run api.HandlerRun) bool {
+		return run.State == api.HandlerQueued || run.State == api.HandlerRunning
+	})
 }
 
 // Store holds the receipts. Safe for concurrent use; no method blocks for long.
@@ -51,9 +59,10 @@ type Store struct {
 	byID    map[ID]*record
 	records []*record // in order of arrival; a ring once it is full
 	arrived int       // number of events since the start
-	// Events reach the handlers in order, so those before these are lost or superseded.
-	handed int                     // number of the last event without coalescing that reached them
-	newest map[string]lamport.Time // the same for events with coalescing, by name
+	// Events reach the handlers in order. So a waiting event is lost or superseded once a later one
+	// has reached them.
+	lastHanded int                     // record.number of the last event without coalescing that reached them
+	newest     map[string]lamport.Time // time of the last event with coalescing that did, by name
 }
 
 type record struct {
@@ -91,16 +100,19 @@ func (t *Store) Heard(e *event.User) {
 	if _, known := t.byID[id]; known {
 		return
 	}
+
 	r := &record{id: id, number: t.arrived, name: e.Name, coalesce: e.Coalesce}
 	if len(t.records) < t.size {
 		t.records = append(t.records, r)
 	} else {
-		old := &t.records[t.arrived%t.size]
-		delete(t.byID, (*old).id)
-		if t.newest[(*old).name] == (*old).id.LTime {
-			delete(t.newest, (*old).name)
+		// The ring is full, so the event replaces the oldest one.
+		slot := t.arrived % t.size
+		oldest := t.records[slot]
+		delete(t.byID, oldest.id)
+		if t.newest[oldest.name] == oldest.id.LTime {
+			delete(t.newest, oldest.name)
 		}
-		*old = r
+		t.records[slot] = r
 	}
 	t.arrived++
 	t.byID[id] = r
@@ -124,7 +136,8 @@ func (t *Store) Superseded(e *event.User) {
 	}
 }
 
-// Handed implements handler.Watch.
+// Handed records that a user event or a query has reached the handlers with these commands, which
+// are now queued. It implements handler.Watch.
 func (t *Store) Handed(e event.Event, commands []string) {
 	if q, ok := e.(*event.Query); ok {
 		t.queries.handed(q, commands)
@@ -133,6 +146,7 @@ func (t *Store) Handed(e event.Event, commands []string) {
 	if !ok {
 		return
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.byID[IDOf(u)]
@@ -143,10 +157,12 @@ func (t *Store) Handed(e event.Event, commands []string) {
 		r.runs = append(r.runs, api.HandlerRun{Command: command, State: api.HandlerQueued})
 	}
 	r.handed = true
+
+	// Find needs this to recognise earlier events that will never reach the handlers.
 	if r.coalesce {
 		t.newest[r.name] = max(t.newest[r.name], r.id.LTime)
 	} else {
-		t.handed = max(t.handed, r.number)
+		t.lastHanded = max(t.lastHanded, r.number)
 	}
 }
 
@@ -161,13 +177,16 @@ func (t *Store) Dropped(e event.Event, command string) {
 }
 
 // Ended implements handler.Watch.
-func (t *Store) Ended(e event.Event, command string, took time.Duration, err error, said string) {
+func (t *Store) Ended(e event.Event, command string, took time.Duration, err error, output string) {
 	t.change(e, command, api.HandlerRunning, func(r *api.HandlerRun) {
-		r.State, r.Took, r.Output = api.HandlerOK, api.Duration(took), strings.Clone(shorten(said))
+		r.State = api.HandlerOK
+		r.Took = api.Duration(took)
+		r.Output = strings.Clone(shorten(output))
 		if err == nil {
 			return
 		}
-		r.State, r.Error = api.HandlerFailed, err.Error()
+		r.State = api.HandlerFailed
+		r.Error = err.Error()
 		var exit interface{ ExitCode() int }
 		if errors.As(err, &exit) {
 			r.Exit = exit.ExitCode()
@@ -176,9 +195,9 @@ func (t *Store) Ended(e event.Event, command string, took time.Duration, err err
 }
 
 // change updates the first run of the command that is in the given state.
-func (t *Store) change(e event.Event, command, in string, f func(*api.HandlerRun)) {
+func (t *Store) change(e event.Event, command, state string, f func(*api.HandlerRun)) {
 	if q, ok := e.(*event.Query); ok {
-		t.queries.change(q, command, in, f)
+		t.queries.change(q, command, state, f)
 	}
 	u, ok := e.(*event.User)
 	if !ok {
@@ -187,13 +206,13 @@ func (t *Store) change(e event.Event, command, in string, f func(*api.HandlerRun
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if rec := t.byID[IDOf(u)]; rec != nil {
-		changeRun(rec.runs, command, in, f)
+		changeRun(rec.runs, command, state, f)
 	}
 }
 
-func changeRun(runs []api.HandlerRun, command, in string, f func(*api.HandlerRun)) {
+func changeRun(runs []api.HandlerRun, command, state string, f func(*api.HandlerRun)) {
 	for i := range runs {
-		if r := &runs[i]; r.Command == command && r.State == in {
+		if r := &runs[i]; r.Command == command && r.State == state {
 			f(r)
 			return
 		}
@@ -205,24 +224,30 @@ func (t *Store) Find(id ID) api.EventReceipt {
 	if r, ok := t.queries.find(id); ok {
 		return r
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	rec := t.byID[id]
 	if rec == nil {
 		return api.EventReceipt{Status: api.ReceiptMissing, Handlers: []api.HandlerRun{}}
 	}
+
 	r := api.EventReceipt{Handlers: append([]api.HandlerRun{}, rec.runs...)}
 	switch {
 	case rec.outdated:
 		r.Status = api.ReceiptSuperseded
-	case rec.lost, !rec.handed && !rec.coalesce && rec.number < t.handed:
+	case rec.lost:
 		r.Status = api.ReceiptLost
-	case !rec.handed && rec.coalesce && rec.id.LTime < t.newest[rec.name]:
-		r.Status = api.ReceiptSuperseded
-	case !rec.handed:
-		r.Status = api.ReceiptWaiting
-	default:
+	case rec.handed:
 		r.Status = statusOf(rec.runs)
+	case !rec.coalesce && rec.number < t.lastHanded:
+		// A later event has reached the handlers, so this one was dropped.
+		r.Status = api.ReceiptLost
+	case rec.coalesce && rec.id.LTime < t.newest[rec.name]:
+		// A newer event with the same name has reached the handlers in its place.
+		r.Status = api.ReceiptSuperseded
+	default:
+		r.Status = api.ReceiptWaiting
 	}
 	return r
 }
