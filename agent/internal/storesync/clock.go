@@ -8,7 +8,7 @@ import (
 // clock has the evidence that the clock of this host is behind. It is immutable.
 type clock struct {
 	ahead  map[string]bool // the members that had entries from the future in the last comparison
-	behind bool
+	behind bool            // the clock of this host is the wrong one
 }
 
 func (s *Sync) clock() clock {
@@ -17,15 +17,21 @@ func (s *Sync) clock() clock {
 	return s.readiness.clock
 }
 
-// judgeClock decides after a comparison whose clock is wrong. Only its writer has an entry from the
-// future, unless the clock of this host is behind.
-func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compared, unproven bool) {
+// checkClock decides after a comparison with a member whether the clock of this host is behind.
+// Agents reject entries from the future, so normally only their writer has them. If stallMembers
+// peers have such entries, or all peers, this host's clock is the wrong one. neverComplete means
+// that this store has never been complete.
+func (r *readiness) checkClock(members []*view.Member, member string, c kv.Compared, neverComplete bool) {
 	if len(c.Future) == 0 {
-		if !c.Partial || r.clock.ahead[member] { // a partial store may be that of another host whose clock is behind
+		// Drop the evidence if the member was part of it, or has a complete store. A partial store
+		// may be that of another host whose clock is behind.
+		if !c.Partial || r.clock.ahead[member] {
 			r.clock = clock{}
 		}
 		return
 	}
+
+	// Add the member to the evidence, and keep only live peers in it.
 	peers := 0
 	ahead := map[string]bool{}
 	for _, m := range members {
@@ -37,7 +43,12 @@ func (r *readiness) judgeClock(members []*view.Member, member string, c kv.Compa
 			ahead[m.Name] = true
 		}
 	}
-	// Of two hosts, either can be wrong. One that has worked with its clock so far stays ready.
-	decided := peers > 1 || peers == 1 && (unproven || c.OwnFuture)
-	r.clock = clock{ahead, r.clock.behind || decided && len(ahead) >= min(peers, stallMembers)}
+
+	behind := len(ahead) > 0 && len(ahead) >= min(peers, stallMembers)
+	// Of two hosts, either can be wrong. A host that has worked with its clock so far stays ready.
+	workedSoFar := !neverComplete && !c.OwnFuture
+	if peers == 1 && workedSoFar {
+		behind = false
+	}
+	r.clock = clock{ahead: ahead, behind: r.clock.behind || behind}
 }

@@ -39,12 +39,13 @@ const (
 	futileRounds = 20
 )
 
-// comparisons is the store as antientropy.Data.
+// comparisons decides when this agent compares its store, and with which member. It implements
+// antientropy.Data.
 type comparisons struct {
 	sync          *Sync
-	equal, futile int
+	equal, futile int     // comparisons since the last change; see equalRounds
 	tries         int     // rounds and comparisons
-	lot           float64 // random, from 0 to 1
+	lot           float64 // random, from 0 to 1; it decides whether this agent is one of the collectors
 	waiting       bool    // the last round or repair ended with entries.ErrStarting
 	silent        bool    // the last comparison got no answer
 }
@@ -60,32 +61,52 @@ const (
 // partial, and each agent would compare with all others. A few are enough: the others ask them in the end.
 // In a new cluster of invited agents, only the store of the founder can become complete in that way.
 func (c *comparisons) leavesToOthers() bool {
-	return c.tries > quickTries && c.sync.cfg.Cluster.InMassStart() && !c.sync.declared.Load() &&
-		(c.sync.unfounded() || c.lot*float64(len(c.sync.cfg.View.Roster().Members)) > collectors)
+	s := c.sync
+	if c.tries <= quickTries || !s.cfg.Cluster.InMassStart() {
+		return false
+	}
+	if s.declared.Load() { // this agent is the founder
+		return false
+	}
+	if s.unfounded() {
+		return true
+	}
+
+	members := len(s.cfg.View.Roster().Members)
+	isCollector := c.lot*float64(members) <= collectors
+	return !isCollector
 }
 
 // founderWidth is the number of comparisons that a founder makes at once in a mass start.
 const founderWidth = 8
 
-// collect lets a founder compare with all untried members but the given one, whose comparison can then
-// complete the store. One at a time, members would join faster than it asks them, and none would become
-// ready. The caller holds identity.changing.
+// collect lets the founder of a cluster compare with many members at once in a mass start. One at a
+// time, members would join faster than it asks them, and none would become ready. It asks all
+// untried members but one: the caller compares with that one afterwards, which can complete the
+// store. The caller holds identity.changing.
 func (s *Sync) collect(except string) {
 	if !s.declared.Load() || !s.cfg.Cluster.InMassStart() || s.admission.Phase() != kv.Settled {
 		return
 	}
+
 	snap := s.cfg.View.Roster()
 	s.mu.Lock()
 	asked := s.readiness.missing(snap, len(snap.Members), untried)
 	s.mu.Unlock()
 	asked = slices.DeleteFunc(asked, func(m *view.Member) bool { return m.Name == except })
-	var unusual atomic.Bool // all other results are left to compare
+
+	// Only successful comparisons with partial stores are recorded here. After any other result,
+	// the remaining members are left to Sync.compare.
+	var unusual atomic.Bool
 	peer.AskAll(s.life, asked, peer.Survey{AtOnce: founderWidth}, func(ctx context.Context, _ int, m *view.Member) bool {
 		if unusual.Load() {
 			return false
 		}
 		c, err := s.replicator.CompareAll(ctx, m.Name, s.admission.ID().Name)
-		if err != nil || !c.Partial || s.checkSource(m.Name) != nil {
+		if err == nil && c.Partial {
+			err = s.checkSource(m.Name)
+		}
+		if err != nil || !c.Partial {
 			unusual.Store(true)
 			return false
 		}
@@ -94,6 +115,8 @@ func (s *Sync) collect(except string) {
 	})
 }
 
+// Pace returns the mean time until the next Round. changed means that Wake was called, as after a
+// change of the store.
 func (c *comparisons) Pace(changed bool) time.Duration {
 	if changed {
 		c.equal = 0
@@ -101,20 +124,23 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 	}
 	_, first, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
+
+	recentlyChanged := c.equal < equalRounds && c.futile < futileRounds
+
 	switch {
 	case c.sync.clock().behind: // each comparison transfers the rejected entries again
 		return stormInterval
 	case (urgent || c.waiting) && c.leavesToOthers():
 		return massStartInterval
-	case first && !c.waiting:
+	case first && !c.waiting: // a member whose entries are missing has not been asked yet
 		return firstDelay
 	case c.waiting:
 		return startingInterval
 	case c.sync.admission.Phase() == kv.InConflict:
 		return conflictInterval
-	case !urgent && load.OnlyMembers:
+	case !urgent && load.OnlyMembers: // only entries that are sent in rounds change
 		return stormInterval * time.Duration(load.Slowdown)
-	case urgent || c.equal < equalRounds && c.futile < futileRounds:
+	case urgent || recentlyChanged:
 		return busyInterval * time.Duration(load.Slowdown)
 	}
 	return idleInterval
@@ -131,40 +157,57 @@ func (c *comparisons) begin() bool {
 			c.compare(source)
 		}
 	}
+
 	starting := s.admission.Phase() == kv.Starting
-	c.waiting = c.waiting || starting && len(s.identity.peers()) > 0
+	if !c.waiting && starting {
+		c.waiting = len(s.identity.peers()) > 0
+	}
 	return !starting
 }
 
+// Round compares with a member whose entries the store waits for, or else with a random one. While
+// the store is incomplete, it continues with each member that has not been asked yet.
 func (c *comparisons) Round() {
 	c.sync.identity.changing.Lock()
 	defer c.sync.identity.changing.Unlock()
 	if !c.begin() {
 		return
 	}
+
 	member, _, _ := c.sync.wanted()
 	if member == "" {
 		picked := c.sync.pickPeer()
 		if len(picked) == 0 {
-			c.equal = equalRounds
+			c.equal = equalRounds // the agent is alone, so the store is idle
 			return
 		}
 		member = picked[0].Name
 	}
-	for first := true; first && c.sync.life.Err() == nil; member, first, _ = c.sync.wanted() {
-		if c.silent {
+
+	for c.sync.life.Err() == nil {
+		if c.silent { // after a silent member, prefer one that answers
 			member = cmp.Or(c.sync.firstToAnswer(), member)
 		}
-		if c.tries > quickTries { // a rebuilt founder has met a complete store by then
+		// A founder collects only after quickTries: if it was rebuilt, it has met a complete store
+		// by then.
+		if c.tries > quickTries {
 			c.sync.collect(member)
 		}
 		c.compare(member)
 		if c.leavesToOthers() || c.sync.clock().behind {
 			return
 		}
+
+		nextMember, notAsked, _ := c.sync.wanted()
+		if !notAsked {
+			return
+		}
+		member = nextMember
 	}
 }
 
+// Repair compares with a member whose store is known to differ. Under load, only a store that may
+// lack entries does so.
 func (c *comparisons) Repair(member string) {
 	s := c.sync
 	if s.clock().ahead[member] { // the difference stays, so both agents would ask each other without a pause
@@ -173,21 +216,26 @@ func (c *comparisons) Repair(member string) {
 	if s.replicator.Partial() && c.leavesToOthers() { // all stores differ, so each comparison would cause the next
 		return
 	}
+
 	s.identity.changing.Lock()
 	defer s.identity.changing.Unlock()
 	if !c.begin() {
 		return
 	}
-	if load := s.replicator.Load(); !load.Rounds && load.Slowdown == 1 || s.replicator.Partial() {
+	load := s.replicator.Load()
+	calm := !load.Rounds && load.Slowdown == 1
+	if calm || s.replicator.Partial() {
 		c.compare(member)
 	}
 }
 
+// compare compares with a member, and counts the result for Pace.
 func (c *comparisons) compare(member string) {
 	c.tries++
 	id := c.sync.admission.ID()
 	result, err := c.sync.compare(member)
 	c.silent = errors.Is(err, peer.ErrNoAnswer)
+
 	switch {
 	case errors.Is(err, entries.ErrStarting):
 		c.waiting = c.sync.replicator.Partial()
@@ -206,20 +254,24 @@ func (c *comparisons) compare(member string) {
 // compare copies the entries of a member that are missing or older in this store. If the member has
 // another store, these are only the public ones. The caller holds identity.changing.
 func (s *Sync) compare(member string) (c entries.Compared, err error) {
-	err = entries.ErrOtherStore
-	if s.admission.Phase() == kv.Settled {
+	settled := s.admission.Phase() == kv.Settled
+	if settled {
 		c, err = s.replicator.CompareAll(s.life, member, s.admission.ID().Name)
 	}
-	if errors.Is(err, entries.ErrOtherStore) {
+	if !settled || errors.Is(err, entries.ErrOtherStore) {
 		c, err = s.compareOther(member)
 	}
-	if err == nil && s.completes(member, c.Compared) { // that member may have known no others when this agent met it
-		// In a conflict, the saved members may be of another cluster.
-		err = s.cfg.Cluster.FetchMembers(s.life, member, s.admission.Phase() == kv.Settled)
+
+	// Before the store becomes complete, fetch the member's list of members: it may have known no
+	// others when this agent met it.
+	if err == nil && s.completes(member, c.Compared) {
+		withSaved := s.admission.Phase() == kv.Settled // in a conflict, they may be of another cluster
+		err = s.cfg.Cluster.FetchMembers(s.life, member, withSaved)
 	}
 	if err == nil && c.Partial {
 		err = s.checkSource(member)
 	}
+
 	if s.life.Err() == nil {
 		s.record(member, c.Compared, err)
 	}
@@ -238,6 +290,7 @@ func (s *Sync) checkSource(member string) error {
 	if complete || !s.startedBlank || s.cfg.Store.Stats().Size < smallestLimit {
 		return nil
 	}
+
 	theirs, err := s.identity.askClaim(s.life, member, s.identity.claim())
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -245,45 +298,59 @@ func (s *Sync) checkSource(member string) error {
 	return err
 }
 
-// compareOther is compare for a member that lacks the first ID of this store, or in a conflict.
+// compareOther compares with a member that lacks the first ID of this store, or with any member
+// during a conflict. It first applies the rule of package origin. If the stores then have a common
+// ID, it compares all entries, and otherwise only the public ones.
 func (s *Sync) compareOther(member string) (entries.Compared, error) {
-	e, verdict, err := s.identity.meet(member)
+	e, verdict, err := s.identity.reconcileIDs(member)
 	switch {
 	case err != nil:
 		return entries.Compared{}, err
 	case verdict == origin.Wait:
 		return entries.Compared{}, entries.ErrStarting
-	case verdict <= origin.Merge && s.admission.Phase() == kv.Settled:
-		return s.replicator.CompareAll(s.life, member, cmp.Or(origin.Common(s.identity.claim(), e.theirs), s.admission.ID().Name))
+	case unites(verdict) && s.admission.Phase() == kv.Settled:
+		commonID := origin.Common(s.identity.claim(), e.theirs)
+		return s.replicator.CompareAll(s.life, member, cmp.Or(commonID, s.admission.ID().Name))
 	}
-	s.identity.noteEarlier(e, verdict == origin.Same || verdict == origin.Give && s.admission.Phase() == kv.Settled)
+
+	takesThisStore := verdict == origin.Give && s.admission.Phase() == kv.Settled
+	s.identity.noteEarlier(e, verdict == origin.Same || takesThisStore)
 	c, err := s.replicator.ComparePublic(s.life, member)
-	// The other store may be complete, and still lack the services of this one's members.
-	c.Partial = c.Partial || verdict != origin.Same && !(e.theirs.Blank && s.identity.kv.Blank())
+
+	// Another store may be complete, and still lack the services of this one's members.
+	if !c.Partial && verdict != origin.Same {
+		bothBlank := e.theirs.Blank && s.identity.kv.Blank()
+		c.Partial = !bothBlank
+	}
 	return c, err
 }
 
-// record updates the readiness with the result of a comparison.
+// record updates the readiness with the result of a comparison. It logs when a stall begins or
+// ends, and has the view reassessed unless a complete store has stayed as it was.
 func (s *Sync) record(member string, c kv.Compared, err error) {
 	if err != nil {
 		s.log.Debug("cannot compare entries with a member", "member", member, "err", err)
 	}
 	stats := s.cfg.Store.Stats()
+	overLimit := stats.Size > stats.Limit
+
 	s.mu.Lock()
 	r := &s.readiness
-	complete := r.complete()
-	lack := r.lack()
-	was := r.stall != ""
-	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, stats.Size > stats.Limit, s.identity.unproven.Load(), err)
+	wasComplete := r.complete()
+	lackBefore := r.lack()
+	wasStalled := r.stall != ""
+	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, overLimit, s.identity.neverComplete.Load(), err)
 	s.publishProgress()
-	stalled, unchanged := r.stall != "", complete && errors.Is(lack, r.lack())
+	stalled := r.stall != ""
+	unchanged := wasComplete && errors.Is(lackBefore, r.lack())
 	s.mu.Unlock()
+
 	switch {
-	case stalled && !was && errors.Is(err, entries.ErrSlow):
+	case stalled && !wasStalled && errors.Is(err, entries.ErrSlow):
 		s.log.Warn(ready.Slow, "member", member)
-	case stalled && !was:
+	case stalled && !wasStalled:
 		s.log.Error(ready.Stalled+"; run 'gossip doctor'", "member", member, "err", err)
-	case was && !stalled:
+	case wasStalled && !stalled:
 		s.log.Info("entries and services are compared with other members again")
 	case unchanged:
 		return
@@ -298,7 +365,10 @@ func (s *Sync) wanted() (member string, first, urgent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	member, first = s.readiness.next(s.cfg.View.Roster())
-	return member, first, member != "" || len(s.readiness.failed) > 0 || s.readiness.partialSource || needsComplete && !s.readiness.complete()
+	lacksEntries := member != "" || s.readiness.partialSource
+	awaitsCompleteStore := needsComplete && !s.readiness.complete()
+	hasFailures := len(s.readiness.failed) > 0
+	return member, first, lacksEntries || awaitsCompleteStore || hasFailures
 }
 
 // searchWidth is the number of members that firstToAnswer asks.
@@ -310,6 +380,7 @@ func (s *Sync) firstToAnswer() (member string) {
 	s.mu.Lock()
 	asked := s.readiness.missing(s.cfg.View.Roster(), searchWidth, untried)
 	s.mu.Unlock()
+
 	survey := peer.Survey{
 		Timeout: 3 * entries.AskWait,
 		Enough: func(i int) bool {
@@ -330,7 +401,8 @@ func (s *Sync) pickPeer() []*view.Member {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	snap := s.cfg.View.Roster()
-	if picked := snap.RandomPeers(1, func(m *view.Member) bool { return m.RunsGossip() && !s.readiness.failed[m.Name] }); len(picked) > 0 {
+	withoutFailure := func(m *view.Member) bool { return m.RunsGossip() && !s.readiness.failed[m.Name] }
+	if picked := snap.RandomPeers(1, withoutFailure); len(picked) > 0 {
 		return picked
 	}
 	return snap.RandomPeers(1, (*view.Member).RunsGossip)
@@ -342,6 +414,15 @@ func (s *Sync) completes(member string, c kv.Compared) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &s.readiness
+	switch {
+	case r.complete():
+		return false
+	case !c.Partial:
+		return true
+	case s.unfounded(): // partial stores are not enough for an invited agent
+		return false
+	}
+
 	unasked := func(m *view.Member) bool { return r.isPeer(m) && m.Name != member && r.sources[m.Name] == untried }
-	return !r.complete() && (!c.Partial || !s.unfounded() && !slices.ContainsFunc(s.cfg.View.Roster().Members, unasked))
+	return !slices.ContainsFunc(s.cfg.View.Roster().Members, unasked)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/storesync/origin"
 )
 
-// Earlier releases make no claim, so this agent derives one from what they can answer.
+// Earlier versions make no claim, so this agent derives one from what they can answer.
 
-// unnamedPeers are the members of release 384c772, which knows no IDs. Safe for concurrent use.
+// unnamedPeers are the members of version 0.2.0, which knows no IDs. Safe for concurrent use.
 type unnamedPeers struct {
 	mu    sync.Mutex
 	names map[string]bool
@@ -34,15 +34,19 @@ func (p *unnamedPeers) has(member string) bool {
 	return p.names[member]
 }
 
-// noteEarlier records whether all entries are exchanged with a member, if it runs an earlier release.
-func (d *Identity) noteEarlier(e encounter, shares bool) {
+// sharesAllEntries is a value for the parameter shares of noteEarlier.
+const sharesAllEntries = true
+
+// noteEarlier records whether all entries are exchanged with a member, if it runs an earlier
+// version.
+func (d *Identity) noteEarlier(e peerStore, shares bool) {
 	if e.theirs.Earlier {
 		d.replicator.NoteEarlier(e.member, shares)
 	}
 }
 
-// claim478 is the claim of release 478d30e4.
-type claim478 struct {
+// earlierClaim is the claim of version 0.3.0.
+type earlierClaim struct {
 	IDs []string `json:",omitempty"` // none if the store is blank
 	// Doubt is 1 while the agent has not found its cluster after a restart, and 2 after a new name or key.
 	Doubt   uint8 `json:",omitzero"`
@@ -50,8 +54,9 @@ type claim478 struct {
 	Related bool  `json:",omitzero"` // in an answer: the store has an ID of the question
 }
 
-// askEarlierClaim returns the claim that a member of an earlier release would make.
+// askEarlierClaim returns the claim that a member of an earlier version would make.
 func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.Claim, error) {
+	// If the member has the entry of this store's ID, both have the same store.
 	id := d.admission.ID()
 	status, err := d.replicator.AskID(ctx, member, id.Name)
 	c := origin.Claim{Earlier: true, Phase: kv.Settled, Shared: true, Ready: true, Entries: status.Entries}
@@ -59,15 +64,19 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 		c.IDs = []string{id.Name}
 		return c, err
 	}
-	reply, err := d.ask(ctx, member, peer.KindOrigin, []byte("{}")) // a blank claim makes it take or give up nothing
+
+	// Version 0.3.0 has its own form of claims. A blank claim makes it take or give up nothing.
+	reply, err := d.ask(ctx, member, peer.KindOrigin, []byte("{}"))
 	unnamed := peer.Predates(reply, err)
 	d.unnamed.set(member, unnamed)
 	switch {
 	case unnamed && status.Digest == d.store.Digest() && d.kv.Blank():
+		// Version 0.2.0 makes no claim, but its store equals this blank one.
 		c.Blank = true
 		return c, nil
 	case unnamed:
-		store, _, err := d.peek(ctx, encounter{member: member, theirs: c})
+		// Version 0.2.0 makes no claim, so fetch its store and describe that.
+		store, _, err := d.peek(ctx, peerStore{member: member, theirs: c})
 		c = describe(store)
 		c.Earlier = true
 		c.Phase = kv.Settled
@@ -77,8 +86,9 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 	case err != nil:
 		return c, err
 	}
-	var old claim478
-	if json.Unmarshal(reply.Body, &old) != nil || slices.ContainsFunc(old.IDs, func(id string) bool { return kv.CheckKey(kv.ClusterKey(id)) != nil }) {
+
+	var old earlierClaim
+	if json.Unmarshal(reply.Body, &old) != nil || slices.ContainsFunc(old.IDs, invalidID) {
 		return c, kv.ErrDamaged
 	}
 	c.IDs = old.IDs
@@ -89,22 +99,24 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 	return c, nil
 }
 
-// AnswerOrigin is the peer.Handler for the claims of release 478d30e4. That release sets its store
+// AnswerOrigin is the peer.Handler for the claims of version 0.3.0. That version sets its store
 // aside for another one that has no doubt, so a store that would give way looks blank.
 func (d *Identity) AnswerOrigin(from string, question []byte, _ int) ([]byte, error) {
-	var theirs claim478
+	var theirs earlierClaim
 	if json.Unmarshal(question, &theirs) != nil {
 		return nil, kv.ErrDamaged
 	}
+
 	mine := d.claim()
-	answer := claim478{Shared: true, Related: slices.ContainsFunc(theirs.IDs, d.admission.HasID)}
-	if answer.Related || !mine.Blank && mine.Shared {
+	answer := earlierClaim{Shared: true, Related: slices.ContainsFunc(theirs.IDs, d.admission.HasID)}
+	keepsID := !mine.Blank && mine.Shared
+	if answer.Related || keepsID {
 		answer.IDs = mine.IDs
 	}
 	if mine.Phase != kv.Settled && len(answer.IDs) > 0 {
 		answer.Doubt = 1
 	}
-	if !answer.Related && len(answer.IDs) == 0 {
+	if !answer.Related && len(answer.IDs) == 0 { // this store gives way, by a comparison of its own
 		d.store.Differs(from)
 	}
 	return json.Marshal(answer)

@@ -25,7 +25,7 @@ func (d *Identity) noteComplete() {
 	if d.cfg.Invited != "" {
 		d.admission.KeepRecord()
 	}
-	if d.unproven.CompareAndSwap(true, false) {
+	if d.neverComplete.CompareAndSwap(true, false) {
 		d.admission.RefuseWrites(nil)
 		d.admission.SaveSoon()
 	}
@@ -36,12 +36,13 @@ func (d *Identity) noteComplete() {
 func (s *Sync) Declare() error {
 	s.declared.Store(true)
 	s.identity.noteComplete()
-	s.identity.atHome()
+	s.identity.markInCluster()
 	s.cfg.View.Reassess()
 	return s.admission.SaveRecord()
 }
 
-// Found founds the cluster on an agent that waits for it, and returns when the agent is ready.
+// Found founds the cluster on an agent that waits for it, and returns when the agent is ready. With
+// req.Restoring, it only lets the store accept a backup, and returns at once.
 func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api.ClusterFoundResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
@@ -50,34 +51,47 @@ func (s *Sync) Found(ctx context.Context, req api.ClusterFoundRequest) (resp api
 		s.cfg.View.Await(ctx, func(*view.Snapshot) bool { return !s.awaitsSeeds() })
 		cancel()
 	}
+
 	resp.Founded, err = s.found(req)
 	if err != nil || req.Restoring {
 		return resp, err
 	}
-	if s.cfg.View.Await(ctx, func(*view.Snapshot) bool { err = s.cfg.Store.Ready(); return err == nil }) {
+
+	var notReadyErr error
+	isReady := s.cfg.View.Await(ctx, func(*view.Snapshot) bool {
+		notReadyErr = s.cfg.Store.Ready()
+		return notReadyErr == nil
+	})
+	if isReady {
 		return resp, nil
 	}
 	if s.awaitsSeeds() {
-		err = fmt.Errorf("%w\nif all other hosts are gone for good, use -force", err)
+		notReadyErr = fmt.Errorf("%w\nif all other hosts are gone for good, use -force", notReadyErr)
 	}
-	return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", err)
+	return resp, fmt.Errorf("the cluster exists, but the agent is not ready: %w", notReadyErr)
 }
 
 func (s *Sync) awaitsSeeds() bool { return s.cfg.View.Load().Confidence.Reason(view.WaitSeeds) != "" }
 
-// found reports whether the agent has waited for a founding.
+// found founds the cluster, unless it exists already or may exist elsewhere. For a restore, it only
+// allows writes; a second request founds the cluster afterwards. It reports whether it has done
+// either.
 func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	s.identity.changing.Lock()
 	defer s.identity.changing.Unlock()
 	if s.admission.Phase() == kv.InConflict {
 		return false, s.admission.Conflict()
 	}
+
+	// There is nothing to found if this store has been complete, or if a member has a complete one.
 	if !s.unfounded() && req.Force && !req.Restoring {
 		s.cfg.Cluster.Found() // the last host of a cluster would wait forever for seeds that are gone
 	}
-	if !s.unfounded() || s.completePeer() {
+	if !s.unfounded() || s.hasCompletePeer() {
 		return false, nil
 	}
+
+	// The cluster may exist elsewhere.
 	if err := s.cfg.Cluster.Contacts().Elsewhere; err != nil && !req.Force {
 		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
 	}
@@ -90,6 +104,7 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 		return false, errors.New("nothing was founded: no seed has answered, so the cluster may run without them; " +
 			"if it does, print a new invitation with 'gossip invite' on a member; if all its hosts are lost, use -force")
 	}
+
 	s.log.Info("founding the cluster", "store", s.admission.ID().Name)
 	err := s.Declare()
 	s.cfg.Cluster.Found()
@@ -101,11 +116,12 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 }
 
 // unfounded reports whether only a complete store, or the operator, can make this one complete.
-func (s *Sync) unfounded() bool { return s.cfg.Invited != "" && s.identity.unproven.Load() }
+func (s *Sync) unfounded() bool { return s.cfg.Invited != "" && s.identity.neverComplete.Load() }
 
-// completePeer reports whether a member is ready, so that this agent only has to fetch its entries.
-func (s *Sync) completePeer() (found bool) {
-	s.identity.inquireAll(s.identity.peers(), func(e encounter) bool {
+// hasCompletePeer reports whether a member is ready, so that this agent only has to fetch its
+// entries.
+func (s *Sync) hasCompletePeer() (found bool) {
+	s.identity.inquireAll(s.identity.peers(), func(e peerStore) bool {
 		found = found || e.theirs.Ready || e.theirs.Lacking
 		return found
 	})

@@ -33,40 +33,52 @@ type Identity struct {
 	// settings are those of the start. A store stays in its cluster, however the keys are rotated while
 	// its agent runs.
 	settings origin.Settings
-	// doubtful means that the agent has entries, and has started with another name, key or seeds. The host
-	// may have moved, so it waits for silent seeds before it gives its entries to any member.
-	doubtful bool
+	// mayHaveMoved means that the agent has entries, and has started with another name, key or
+	// seeds. The host may have moved, so it waits for silent seeds before it gives its entries to
+	// any member.
+	mayHaveMoved bool
 	// emptied means that the agent has started with a blank store, although it remembers members. What is
 	// written before they return belongs to their store.
 	emptied bool
-	// unproven means that the store has never been complete, also in earlier runs of the agent. It is saved
-	// as origin.Record.Incomplete, and only noteComplete ends it.
-	unproven atomic.Bool
+	// neverComplete means that the store has never been complete, also in earlier runs of the
+	// agent. It is saved as origin.Record.Incomplete, and only noteComplete ends it.
+	neverComplete atomic.Bool
 	// changing lets one comparison, adoption or merge run at a time. Only these change the IDs.
-	changing turn
-	kinships kinships
-	unnamed  unnamedPeers
+	changing  channelLock
+	unrelated unrelatedStores
+	unnamed   unnamedPeers
 
 	mu     sync.Mutex
 	record origin.Record // currentRecord adds the fields that the store knows
-	moved  bool          // origin.Record.Moved at the start, until the store is known to be at home
+	moved  bool          // origin.Record.Moved at the start, until the store is known to belong here
 }
 
-// turn is a lock that is held across requests to members. A goroutine that waits for a sync.Mutex
-// would stop the virtual time of tests.
-type turn chan struct{}
+// channelLock is a lock that is held across requests to members. A goroutine that waits for a
+// sync.Mutex would stop the virtual time of tests.
+type channelLock chan struct{}
 
-func (t turn) Lock()   { t <- struct{}{} }
-func (t turn) Unlock() { <-t }
+func (t channelLock) Lock()   { t <- struct{}{} }
+func (t channelLock) Unlock() { <-t }
 
-func (d *Identity) present() origin.Settings { return origin.NewSettings(d.cfg.Cluster.Settings()) }
+// currentSettings returns the current settings. They differ from d.settings after a rotation of
+// keys.
+func (d *Identity) currentSettings() origin.Settings {
+	return origin.NewSettings(d.cfg.Cluster.Settings())
+}
 
-// open reads what the file has saved besides the entries, and gives the store an ID if it has none.
+// open reads the record that the file has saved besides the entries, and gives the store an ID if
+// it has none. It also decides whether the host may have moved to another cluster.
 func (d *Identity) open(saved []byte) entries.Start {
-	d.settings = d.present()
+	d.settings = d.currentSettings()
 	recorded := json.Unmarshal(saved, &d.record) == nil
+
+	// A store that comes from another cluster than that of the invitation has never been complete
+	// here.
 	foreign := recorded && d.cfg.Invited != "" && d.record.Renamed(d.settings) && !d.admission.HasID(d.cfg.Invited)
-	d.unproven.Store(d.record.Incomplete || foreign || !recorded && d.kv.Blank())
+	isNew := !recorded && d.kv.Blank()
+	d.neverComplete.Store(d.record.Incomplete || foreign || isNew)
+
+	// A store without a record or without entries belongs to the cluster of the present settings.
 	if !recorded || d.kv.Blank() {
 		d.record = origin.Record{Shared: !d.kv.Blank()}.Home(d.settings)
 	}
@@ -74,17 +86,22 @@ func (d *Identity) open(saved []byte) entries.Start {
 	switch {
 	case d.kv.Blank():
 		d.kv.SetID(d.blankID())
-		d.record, d.emptied = d.record.Settle(d.settings), !d.cfg.Cluster.Search().WaitUntil.IsZero()
+		d.record = d.record.Settle(d.settings)
+		d.emptied = !d.cfg.Cluster.Search().WaitUntil.IsZero()
 		return start
-	case len(d.kv.IDs()) == 0:
+	case len(d.kv.IDs()) == 0: // version 0.2.0 has created the store
 		d.kv.SetID(d.newID(origin.InheritedBirth))
 		start.Shared = false
 	}
+
+	// If the host may have moved, clients must wait for the comparison with the seeds. The
+	// exception is a store that has never had a peer, keeps its name and key, and is not set to
+	// adopt another.
 	d.record = d.record.Start(d.settings)
 	d.moved = d.record.Moved(d.settings)
 	renamed := d.record.Renamed(d.settings)
-	d.doubtful = d.settings.HasSeeds() && (d.cfg.Adopt || renamed || d.record.Reseeded(d.settings))
-	if d.doubtful && (start.Shared || renamed || d.adopts()) {
+	d.mayHaveMoved = d.settings.HasSeeds() && (d.cfg.Adopt || renamed || d.record.Reseeded(d.settings))
+	if d.mayHaveMoved && (start.Shared || renamed || d.adopts()) {
 		start.Doubt = errUndecided
 	}
 	return start
@@ -94,7 +111,7 @@ func (d *Identity) open(saved []byte) entries.Start {
 func (d *Identity) savedRecord() []byte {
 	record := d.currentRecord()
 	if !record.Renamed(d.settings) {
-		record = record.Home(d.present())
+		record = record.Home(d.currentSettings())
 	}
 	data, _ := json.Marshal(record) //nolint:errchkjson // texts only
 	return data
@@ -105,14 +122,14 @@ func (d *Identity) currentRecord() origin.Record {
 	record := d.record
 	d.mu.Unlock()
 	lack := d.replicator.Lack()
-	record.Incomplete = d.unproven.Load()
+	record.Incomplete = d.neverComplete.Load()
 	record.Shared = d.admission.Shared()
 	record.Full = errors.Is(lack, entries.ErrNoSpace)
 	record.PartialSource = errors.Is(lack, errPartialSource)
 	return record
 }
 
-// claim describes the store.
+// claim describes the store for other members, and for origin.Decide.
 func (d *Identity) claim() origin.Claim {
 	c := describe(d.kv)
 	record := d.currentRecord()
@@ -120,7 +137,8 @@ func (d *Identity) claim() origin.Claim {
 	for _, id := range d.kv.IDs() {
 		births = append(births, id.Birth)
 	}
-	c.Origins = d.present().Origins(births)
+
+	c.Origins = d.currentSettings().Origins(births)
 	c.Seeks = d.emptied || d.cfg.Cluster.Contacts().Seeks
 	c.Lacking = d.replicator.Lack() != nil
 	c.Ready = d.store.Synced() == nil && !c.Lacking
@@ -187,8 +205,8 @@ func (d *Identity) endConflict() {
 	d.cfg.View.Reassess()
 }
 
-// atHome notes that the store belongs to the cluster with the present name and keys.
-func (d *Identity) atHome() {
+// markInCluster notes that the store belongs to the cluster with the present name and keys.
+func (d *Identity) markInCluster() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.record.Renamed(d.settings) {
@@ -198,18 +216,20 @@ func (d *Identity) atHome() {
 	d.moved = false
 }
 
-// adopts is origin.Facts.Adopt.
+// adopts reports whether this agent takes the store of its seeds without the operator: because of
+// Config.Adopt, or because the host was moved after a leave.
 func (d *Identity) adopts() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.cfg.Adopt || d.moved
 }
 
-var errUndecided = errors.New("the agent has not joined its cluster yet: its name, key or seeds have changed, and it has not compared its store with theirs")
+var errUndecided = errors.New("the agent has not joined its cluster yet: " +
+	"its name, key or seeds have changed, and it has not compared its store with theirs")
 
 // Leaving saves that the operator takes this host out of its cluster.
 func (d *Identity) Leaving() error {
-	settings := d.present()
+	settings := d.currentSettings()
 	d.mu.Lock()
 	d.record.Left = &settings.Credentials
 	d.record.Returned = false
@@ -219,7 +239,8 @@ func (d *Identity) Leaving() error {
 		defer d.changing.Unlock()
 	}
 	if err := d.admission.SaveRecord(); err != nil && !d.kv.Blank() {
-		return fmt.Errorf("the agent leaves, but cannot save that; in another cluster, it will wait for 'gossip cluster adopt': %w", err)
+		return fmt.Errorf("the agent leaves, but cannot save that; "+
+			"in another cluster, it will wait for 'gossip cluster adopt': %w", err)
 	}
 	return nil
 }
@@ -234,7 +255,7 @@ func (d *Identity) Saved() cluster.SavedStore {
 	}
 }
 
-// State is the signal for the cluster.
+// State returns the digest, the phase and the IDs of the store, for package cluster.
 func (d *Identity) State() cluster.StoreState {
 	phase := d.admission.Phase()
 	state := cluster.StoreState{

@@ -18,22 +18,25 @@ import (
 // An agent changes only its own IDs, and only after it has asked another one. Answering changes
 // no ID, so two agents that meet at the same time need no agreement.
 
-// encounter is what this agent knows of the store of a member.
-type encounter struct {
+// peerStore is what this agent knows of the store of a member.
+type peerStore struct {
 	member string
 	theirs origin.Claim
 	facts  origin.Facts
 }
 
+// unites reports whether two agents exchange all entries after a verdict: Same, Take or Merge.
+func unites(verdict origin.Verdict) bool { return verdict <= origin.Merge }
+
 // inquire asks a member for its claim, and reads its store if the IDs cannot decide.
-func (d *Identity) inquire(ctx context.Context, member string) (e encounter, err error) {
+func (d *Identity) inquire(ctx context.Context, member string) (e peerStore, err error) {
 	mine := d.claim()
 	e.member = member
 	if e.theirs, err = d.askClaim(ctx, member, mine); err != nil {
 		return e, err
 	}
 	if e.theirs.Phase != kv.Starting && origin.NeedsContent(mine, e.theirs) {
-		e.facts, err = d.kinship(ctx, e)
+		e.facts, err = d.compareContent(ctx, e)
 	}
 	return e, err
 }
@@ -58,21 +61,29 @@ func (d *Identity) ask(ctx context.Context, member string, kind uint8, question 
 }
 
 func decodeClaim(data []byte) (c origin.Claim, err error) {
-	if json.Unmarshal(data, &c) != nil || len(c.IDs) == 0 || len(c.IDs) > origin.MaxIDs || c.Phase > kv.InConflict ||
-		kv.CheckKey(kv.ClusterKey(c.IDs[0])) != nil {
+	if err := json.Unmarshal(data, &c); err != nil {
+		return c, kv.ErrDamaged
+	}
+	validIDs := len(c.IDs) > 0 && len(c.IDs) <= origin.MaxIDs && !invalidID(c.IDs[0])
+	if !validIDs || c.Phase > kv.InConflict {
 		return c, kv.ErrDamaged
 	}
 	return c, nil
 }
 
-// AnswerClaim is the peer.Handler for claims.
+func invalidID(id string) bool { return kv.CheckKey(kv.ClusterKey(id)) != nil }
+
+// AnswerClaim is the peer.Handler for claims. It answers with the claim of this agent. If this
+// agent should take or add the member's ID, it also requests a comparison, which does that.
 func (d *Identity) AnswerClaim(from string, question []byte, _ int) ([]byte, error) {
 	theirs, err := decodeClaim(question)
 	if err != nil {
 		return nil, err
 	}
+
 	mine := d.claim()
-	if i := slices.IndexFunc(theirs.IDs, d.admission.HasID); i >= 0 { // it may not be among the first
+	if i := slices.IndexFunc(theirs.IDs, d.admission.HasID); i >= 0 {
+		// A claim has only the first IDs of a store, so make sure that it has the common one.
 		mine.IDs[len(mine.IDs)-1] = theirs.IDs[i]
 		mine.IDs = slices.Compact(mine.IDs)
 	} else if v := origin.Decide(mine, theirs, origin.Facts{}); v == origin.Take || v == origin.Merge {
@@ -83,8 +94,8 @@ func (d *Identity) AnswerClaim(from string, question []byte, _ int) ([]byte, err
 
 // inquireAll asks members, and returns the answers. It waits for no more after one that enough accepts.
 // silent means that a member has not answered, although it may have a store.
-func (d *Identity) inquireAll(members []string, enough func(encounter) bool) (answers []encounter, silent bool) {
-	results := make([]encounter, len(members))
+func (d *Identity) inquireAll(members []string, enough func(peerStore) bool) (answers []peerStore, silent bool) {
+	results := make([]peerStore, len(members))
 	errs := make([]error, len(members))
 	survey := peer.Survey{
 		AtOnce: maxAsked,
@@ -107,6 +118,7 @@ func (d *Identity) inquireAll(members []string, enough func(encounter) bool) (an
 // maxAsked limits the members that are asked at a time. A list of seeds can name the whole cluster.
 const maxAsked = 16
 
+// sample returns up to maxAsked random names. It shuffles its argument.
 func sample(names []string) []string {
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return names[:min(len(names), maxAsked)]
@@ -121,63 +133,89 @@ func (d *Identity) peers() (names []string) {
 	return names
 }
 
-// counts reports whether the store of a member can cause a merge or a conflict. One that is blank, or has
-// not asked its own seeds yet, says nothing about the cluster.
-func (e encounter) counts() bool { return e.theirs.Phase == kv.Settled && !e.theirs.Blank }
+// representsCluster reports whether the store of a member can cause a merge or a conflict. One that
+// is blank, or has not asked its own seeds yet, says nothing about the cluster.
+func (e peerStore) representsCluster() bool { return e.theirs.Phase == kv.Settled && !e.theirs.Blank }
 
 // poll is the result of asking several members.
 type poll struct {
-	encounter                // with the lowest verdict among those that count
+	peerStore                // with the lowest verdict among those that count
 	verdict   origin.Verdict // Apart if none counts
 	settled   bool           // a member has settled, even if it is blank
 	starting  bool           // a member with entries has not settled yet
-	silent    bool
+	silent    bool           // a member that may have a store has not answered
 }
 
+// withoutAdoption is a value for the parameter adopt of poll.
+const withoutAdoption = false
+
+// poll asks some of the members for their claims, and decides about each store as if it were that
+// of a seed. It changes nothing. It stops asking at the first store that this agent has an ID of,
+// or can take because it is blank. adopt is origin.Facts.Adopt.
 func (d *Identity) poll(members []string, adopt bool) poll {
 	mine := d.claim()
-	answers, silent := d.inquireAll(sample(members), func(e encounter) bool {
-		return e.counts() && (mine.Blank || origin.Common(mine, e.theirs) != "")
+	answers, silent := d.inquireAll(sample(members), func(e peerStore) bool {
+		return e.representsCluster() && (mine.Blank || origin.Common(mine, e.theirs) != "")
 	})
+
 	p := poll{verdict: origin.Apart, silent: silent}
-	mine = d.claim()
+	mine = d.claim() // the store may have changed during the questions
 	for _, e := range answers {
-		p.settled = p.settled || e.theirs.Phase == kv.Settled
-		p.starting = p.starting || e.theirs.Phase == kv.Starting && !e.theirs.Blank
+		if e.theirs.Phase == kv.Settled {
+			p.settled = true
+		}
+		if e.theirs.Phase == kv.Starting && !e.theirs.Blank {
+			p.starting = true
+		}
 		e.facts.Seed = true
 		e.facts.Adopt = adopt
-		if v := origin.Decide(mine, e.theirs, e.facts); e.counts() && v < p.verdict {
-			p.encounter, p.verdict = e, v
+		if v := origin.Decide(mine, e.theirs, e.facts); e.representsCluster() && v < p.verdict {
+			p.peerStore = e
+			p.verdict = v
 		}
 	}
 	return p
 }
 
-// askSeeds ends the start of the store, or its conflict, if the seeds allow that. It returns a seed
-// whose entries to fetch, or "". The caller holds changing.
+// askSeeds decides by the stores of the seeds whether this agent ends its start or its conflict,
+// enters a conflict, or keeps waiting. It returns a seed whose entries to fetch, or "". The caller
+// holds changing.
 func (d *Identity) askSeeds() (source string) {
 	contacts := d.cfg.Cluster.Contacts()
 	phase := d.admission.Phase()
 	if phase == kv.Starting && len(d.peers()) == 0 {
-		return "" // Review settles an agent that stays alone
+		return "" // Sync.review settles an agent that stays alone
 	}
 	p := d.poll(contacts.Seeds, d.adopts())
-	seedsDown := !contacts.Pending && !p.silent // a live seed is silent until it accepts a new address of this agent
-	if (phase == kv.InConflict || d.doubtful && seedsDown) && !p.settled && d.conflictsWithMembers(phase) {
-		return ""
+
+	// If no seed has a settled store, other members stand in for the seeds: during a conflict, or
+	// if the host may have moved and the seeds are down. A silent seed is not down: a live seed is
+	// silent until it accepts a new address of this agent.
+	seedsDown := !contacts.Pending && !p.silent
+	movedWithoutSeeds := d.mayHaveMoved && seedsDown
+	if !p.settled && (phase == kv.InConflict || movedWithoutSeeds) {
+		if inConflict := d.conflictsWithMembers(phase); inConflict {
+			return ""
+		}
 	}
+
 	switch {
-	case p.verdict <= origin.Merge:
-		if !d.unite(p.encounter) {
+	case unites(p.verdict):
+		if united := d.unite(p.peerStore); !united {
 			return ""
 		}
 		source = p.member
-	case p.silent && (d.doubtful || phase == kv.InConflict), contacts.Pending && d.doubtful, p.starting && d.kv.Blank():
-		return ""
+	case p.silent && (d.mayHaveMoved || phase == kv.InConflict):
+		return "" // wait for the silent seed, which may have another store
+	case contacts.Pending && d.mayHaveMoved:
+		return "" // wait for the first join, which may bring more seeds
+	case p.starting && d.kv.Blank():
+		return "" // wait until the seed with entries has settled
 	case p.verdict == origin.Adopt, p.verdict == origin.Conflict:
 		d.enterConflict(p)
 		return ""
 	}
+
 	if phase == kv.InConflict {
 		d.log.Info("the conflict has ended: the seeds no longer have another store")
 	}
@@ -188,7 +226,7 @@ func (d *Identity) askSeeds() (source string) {
 // conflictsWithMembers lets other members stand in for seeds that are down, and reports whether the agent
 // is in conflict with them. So no restart and no partition ends a conflict.
 func (d *Identity) conflictsWithMembers(phase kv.Phase) bool {
-	p := d.poll(d.peers(), false)
+	p := d.poll(d.peers(), withoutAdoption)
 	if p.verdict == origin.Conflict {
 		d.enterConflict(p)
 		return true
@@ -196,6 +234,8 @@ func (d *Identity) conflictsWithMembers(phase kv.Phase) bool {
 	return phase == kv.InConflict && (p.silent || d.cfg.View.Roster().Confidence.Isolated)
 }
 
+// enterConflict suspends the store. For the verdict Adopt, it then takes the other store, unless a
+// member that was asked is silent.
 func (d *Identity) enterConflict(p poll) {
 	was := d.admission.Suspend(toStore(p.member, p.theirs))
 	if was == kv.Starting && p.verdict != origin.Adopt {
@@ -203,15 +243,15 @@ func (d *Identity) enterConflict(p poll) {
 	}
 	defer d.cfg.View.Reassess()
 	if p.verdict == origin.Adopt && !p.silent {
-		if _, err := d.adopt(p.encounter); err != nil {
+		if _, err := d.adopt(p.peerStore); err != nil {
 			d.log.Error("cannot adopt the store of the cluster", "err", err)
 		}
 	}
 }
 
-// confirmHome clears the mark of a renamed store once a seed has its ID. Any member will do for the
-// only seed of a cluster.
-func (d *Identity) confirmHome() {
+// confirmCluster clears the mark of a renamed store once a seed has its ID. Any member will do for
+// the only seed of a cluster.
+func (d *Identity) confirmCluster() {
 	if !d.currentRecord().Renamed(d.settings) || d.admission.Phase() != kv.Settled {
 		return
 	}
@@ -219,100 +259,117 @@ func (d *Identity) confirmHome() {
 	if contacts.None {
 		contacts.Seeds = d.peers()
 	}
-	if d.poll(contacts.Seeds, false).verdict == origin.Same {
-		d.atHome()
+	if d.poll(contacts.Seeds, withoutAdoption).verdict == origin.Same {
+		d.markInCluster()
 	}
 }
 
-// meet asks a member whose store seems to have no ID of this one, and applies the verdict. The
-// caller holds changing.
-func (d *Identity) meet(member string) (encounter, origin.Verdict, error) {
+// reconcileIDs asks a member whose store seems to have no ID of this one, and applies the verdict.
+// The caller holds changing.
+func (d *Identity) reconcileIDs(member string) (peerStore, origin.Verdict, error) {
 	e, err := d.inquire(d.life, member)
 	if err != nil {
 		return e, origin.Apart, err
 	}
+
 	verdict := origin.Decide(d.claim(), e.theirs, e.facts)
-	if verdict == origin.Take && !e.theirs.Blank { // a store gives way to that of its seeds first
+
+	// Before this agent takes the ID of any member, it tries that of its seeds. If a seed with
+	// entries is still starting, it waits for that seed.
+	if verdict == origin.Take && !e.theirs.Blank {
 		seeds := d.cfg.Cluster.Contacts().Seeds
-		if p := d.poll(seeds, false); p.verdict == origin.Take {
-			d.unite(p.encounter)
-			verdict = origin.Decide(d.claim(), e.theirs, e.facts)
+		p := d.poll(seeds, withoutAdoption)
+		if p.verdict == origin.Take {
+			d.unite(p.peerStore)
+			verdict = origin.Decide(d.claim(), e.theirs, e.facts) // again, with the ID of the seed
 		} else if p.starting && !slices.Contains(seeds, member) {
 			verdict = origin.Wait
 		}
 	}
-	if verdict <= origin.Merge && !d.unite(e) {
-		verdict = origin.Wait
+
+	if unites(verdict) {
+		if united := d.unite(e); !united {
+			verdict = origin.Wait
+		}
 	}
 	return e, verdict, nil
 }
 
 // unite gives this store an ID of another one, if the rule still allows that. It reports whether the
 // agents may exchange their entries. The caller holds changing.
-func (d *Identity) unite(e encounter) (united bool) {
+func (d *Identity) unite(e peerStore) (united bool) {
 	d.admission.ChangeIDs(func() { united = d.takeID(e) })
 	return united
 }
 
-func (d *Identity) takeID(e encounter) bool {
+// takeID does the work of unite while the IDs are locked. It decides again, because a client may
+// have written to the store since the last verdict.
+func (d *Identity) takeID(e peerStore) bool {
 	mine := d.claim()
 	verdict := origin.Decide(mine, e.theirs, e.facts)
 	switch {
-	case verdict > origin.Merge:
+	case !unites(verdict):
 		return false
-	case verdict == origin.Same && mine.Blank && mine.Birth == "" && !e.theirs.Blank: // an invitation has no birth
+	case verdict == origin.Same && mine.Blank && mine.Birth == "" && !e.theirs.Blank:
+		// The ID is from an invitation, which lacks the settings that the store was created with
+		// (its Birth).
 		d.kv.SetID(firstID(e.theirs))
-	case verdict == origin.Same:
-	case len(e.theirs.IDs) == 0:
+	case verdict == origin.Same: // the stores have a common ID already
+	case len(e.theirs.IDs) == 0: // a member of an earlier version has no ID, and gets that of this store
 		d.admission.Share()
 	case verdict == origin.Merge:
 		d.kv.AddID(firstID(e.theirs))
-	case mine.Blank:
+	case mine.Blank: // Take; if the member's store came with another name or key, so does its copy
 		d.kv.SetID(firstID(e.theirs))
 		d.mu.Lock()
 		d.record.Marked = e.theirs.Renamed
 		d.mu.Unlock()
-	default:
+	default: // Take, by a store with entries
 		d.kv.ReplaceID(firstID(e.theirs))
 	}
+
 	if verdict != origin.Same && !mine.Blank && !e.theirs.Blank {
-		d.log.Info("merging the entries of this agent with those of a member", "member", e.member, "its store", toStore(e.member, e.theirs).ID)
+		d.log.Info("merging the entries of this agent with those of a member",
+			"member", e.member, "its store", toStore(e.member, e.theirs).ID)
 	}
 	if e.facts.Seed && !e.theirs.Blank {
-		d.atHome()
+		d.markInCluster()
 	}
-	d.noteEarlier(e, true)
+	d.noteEarlier(e, sharesAllEntries)
 	return true
 }
 
 func firstID(c origin.Claim) kv.ID { return kv.ID{Name: c.IDs[0], Birth: c.Birth} }
 
 // peek fetches the store of a member into memory. It changes neither store.
-func (d *Identity) peek(ctx context.Context, e encounter) (*kv.Store, kv.Compared, error) {
+func (d *Identity) peek(ctx context.Context, e peerStore) (*kv.Store, kv.Compared, error) {
 	if e.theirs.Earlier && (len(e.theirs.IDs) == 0 || d.unnamed.has(e.member)) {
 		return d.replicator.Peek(ctx, e.member, "")
 	}
 	return d.replicator.Peek(ctx, e.member, e.theirs.IDs[0])
 }
 
-// kinMemory is how long the result of reading a store is used again.
-const kinMemory = time.Minute
+// unrelatedMemory is how long the result of reading a store is used again.
+const unrelatedMemory = time.Minute
 
-// kinships remembers unrelated stores, which would otherwise be read for each comparison.
-type kinships struct {
-	mu        sync.Mutex
-	unrelated map[string]time.Time // by member, until when
+// unrelatedStores remembers unrelated stores, which would otherwise be read for each comparison.
+type unrelatedStores struct {
+	mu    sync.Mutex
+	until map[string]time.Time // by member, until when
 }
 
-// kinship returns the facts that only the entries of both stores tell.
-func (d *Identity) kinship(ctx context.Context, e encounter) (f origin.Facts, err error) {
-	k := &d.kinships
+// compareContent fetches the store of a member, and returns the facts that only the entries of both
+// stores show. Zero facts mean that the stores are unrelated. For a complete store, that is
+// remembered for unrelatedMemory.
+func (d *Identity) compareContent(ctx context.Context, e peerStore) (f origin.Facts, err error) {
+	k := &d.unrelated
 	k.mu.Lock()
-	known := time.Now().Before(k.unrelated[e.member])
+	known := time.Now().Before(k.until[e.member])
 	k.mu.Unlock()
 	if known {
 		return f, nil
 	}
+
 	theirs, c, err := d.peek(ctx, e)
 	if err != nil {
 		return f, err
@@ -320,13 +377,14 @@ func (d *Identity) kinship(ctx context.Context, e encounter) (f origin.Facts, er
 	f.CommonVersion = d.kv.SharesVersion(theirs)
 	f.MineAddsNothing = len(theirs.Gains(d.kv)) == 0
 	f.TheirsAddsNothing = len(d.kv.Gains(theirs)) == 0
+
 	if f == (origin.Facts{}) && !c.Partial {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if len(k.unrelated) == 0 || len(k.unrelated) >= maxRemembered {
-			k.unrelated = map[string]time.Time{}
+		if len(k.until) == 0 || len(k.until) >= maxRemembered {
+			k.until = map[string]time.Time{}
 		}
-		k.unrelated[e.member] = time.Now().Add(kinMemory)
+		k.until[e.member] = time.Now().Add(unrelatedMemory)
 	}
 	return f, nil
 }

@@ -9,17 +9,18 @@ func (d *Identity) MoveIn() error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	d.cfg.Cluster.Moved()
-	if d.kv.Blank() || !d.unproven.Load() || d.admission.HasID(d.cfg.Invited) {
+	if d.kv.Blank() || !d.neverComplete.Load() || d.admission.HasID(d.cfg.Invited) {
 		return nil
 	}
+
 	d.admission.Suspend(api.Store{})
 	if _, err := d.admission.SetAside(); err != nil {
 		return err
 	}
-	unsaved := d.admission.Resolve(func() {
+	saveErr := d.admission.Resolve(func() {
 		d.kv.Replace(d.kv.Scratch(d.cfg.Now()), d.blankID())
-		d.atHome()
+		d.markInCluster()
 	})
 	d.endConflict()
-	return unsaved
+	return saveErr
 }

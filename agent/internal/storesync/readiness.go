@@ -28,7 +28,7 @@ const (
 	untried   source = iota
 	unfetched        // the comparisons have failed
 	fetched
-	storeless // its release has no entries
+	storeless // its version has no entries
 )
 
 // readiness collects the results of comparisons, from which package ready decides. It is pure.
@@ -48,9 +48,10 @@ type readiness struct {
 	failed map[string]bool // the members that were tried since the last success
 	since  time.Time       // of the first of these failures
 	stall  string          // see ready.Store
-	// After a pause or behind a slow link, this agent has missed changes of all members. outdated means
-	// that a slow comparison has shown that, by bringing services of third members. The agent then stalls at
-	// once, until a comparison succeeds. Otherwise it would serve old instances for stallTime.
+	// outdated means that this agent has missed changes of all members, after a pause or behind a
+	// slow link. A slow comparison shows that by bringing services of third members. The agent then
+	// stalls at once, until a comparison succeeds. Otherwise it would serve old instances for
+	// stallTime.
 	outdated bool
 }
 
@@ -89,25 +90,35 @@ func (r *readiness) lack() error {
 	return nil
 }
 
-// compared records the result of a comparison. crowded means that the store is above its limit.
-func (r *readiness) compared(now time.Time, members []*view.Member, member string, c kv.Compared, crowded, unproven bool, err error) {
+// compared records the result of a comparison with a member, and decides whether the store is
+// complete or stalled. overLimit means that the store is above its limit. neverComplete means that
+// it has never been complete.
+func (r *readiness) compared(
+	now time.Time, members []*view.Member, member string, c kv.Compared, overLimit, neverComplete bool, err error,
+) {
+	// Note whether the store has the entries of the member.
 	switch {
-	case r.complete():
+	case r.complete(): // sources are tracked only until then
 	case peer.Unsupported(err):
 		r.sources[member] = storeless
-	case err == nil, r.sources[member] >= fetched:
+	case err == nil, r.sources[member] >= fetched: // a later failure does not undo a fetch
 		r.sources[member] = fetched
 	default:
 		r.sources[member] = unfetched
 	}
+
+	// Track the failures since the last success.
 	switch {
 	case peer.Unsupported(err), errors.Is(err, entries.ErrStarting):
+		// The member has answered, but has no store or cannot compare yet.
 		delete(r.failed, member)
 	case err == nil:
 		clear(r.failed)
 		r.outdated = false
-		r.full = c.Rejected > 0 || r.full && c.Partial && crowded
-		r.judgeClock(members, member, c, unproven)
+		// A partial store may not offer the entries that were rejected before.
+		stillFull := r.full && c.Partial && overLimit
+		r.full = c.Rejected > 0 || stillFull
+		r.checkClock(members, member, c, neverComplete)
 		if !c.Partial && len(c.Future) == 0 {
 			r.partialSource = false
 			r.enter(ready.Complete)
@@ -118,10 +129,15 @@ func (r *readiness) compared(now time.Time, members []*view.Member, member strin
 		}
 		r.failed[member] = true
 	}
+
+	// Decide whether the failures are a stall.
 	reason := ready.Stalled
 	if errors.Is(err, entries.ErrSlow) {
 		reason = ready.Slow
-		r.outdated = r.outdated || r.complete() && slices.ContainsFunc(c.New, func(e *kv.Entry) bool { return kv.Public(e.Key) && e.Writer != member })
+		ofThirdMember := func(e *kv.Entry) bool { return kv.Public(e.Key) && e.Writer != member }
+		if !r.outdated && r.complete() {
+			r.outdated = slices.ContainsFunc(c.New, ofThirdMember)
+		}
 	}
 	r.stall = ""
 	if r.manyFail(members) && (r.outdated || now.Sub(r.since) >= stallTime) {
@@ -135,6 +151,7 @@ func (r *readiness) manyFail(members []*view.Member) bool {
 	if len(r.failed) == 0 {
 		return false
 	}
+
 	peers := 0
 	failed := map[string]bool{}
 	for _, m := range members {
@@ -168,8 +185,12 @@ func (r *readiness) missing(snap *view.Snapshot, n int, have source) []*view.Mem
 	return snap.RandomPeers(n, func(m *view.Member) bool { return m.RunsGossip() && r.sources[m.Name] == have })
 }
 
-// observe notes a list of members, and returns the facts about the store. In a conflict only services are
-// fetched, and those of failed members get no traffic, so these members are not awaited.
+// observe returns the facts about the store from which package ready decides. For an incomplete
+// store, it counts the members whose entries are missing: live peers, and those that failed within
+// lostWait.
+//
+// In a conflict only services are fetched, and those of failed members get no traffic, so these
+// members are not awaited.
 func (r *readiness) observe(now time.Time, members []*view.Member, conflict error) ready.Store {
 	if !r.manyFail(members) {
 		r.stall = ""
@@ -178,29 +199,37 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 	if r.complete() || r.clock.behind {
 		return st
 	}
-	stores := false
-	others := false
+
+	anyStore := false    // a live peer has a store, or may have one
+	othersAlive := false // another member is alive
 	for _, m := range members {
-		others = others || m.Name != r.self && m.Status == view.StatusAlive
+		if m.Name != r.self && m.Status == view.StatusAlive {
+			othersAlive = true
+		}
+
+		awaited := false
 		if r.isPeer(m) {
+			awaited = true
 			r.seen[m.Name] = now
 			st.Peers++
-			stores = stores || r.sources[m.Name] != storeless
-		} else if m.Status != view.StatusFailed || conflict != nil || now.Sub(r.seen[m.Name]) >= lostWait {
-			continue
+			anyStore = anyStore || r.sources[m.Name] != storeless
+		} else if m.Status == view.StatusFailed && conflict == nil {
+			awaited = now.Sub(r.seen[m.Name]) < lostWait
 		}
-		if r.sources[m.Name] < fetched {
+		if awaited && r.sources[m.Name] < fetched {
 			st.Missing++
 		}
 	}
-	// If all live agents run a release without entries, this is the first upgraded one. A failed member
-	// then probably has no entries either, and waiting for it would only interrupt DNS.
-	if st.Peers > 0 && !stores {
+
+	// If all live agents run a version without entries, this is the first upgraded one. A failed
+	// member then probably has no entries either, and waiting for it would only interrupt DNS.
+	if st.Peers > 0 && !anyStore {
 		st.Missing = 0
 	}
-	if r.fetched.IsZero() && st.Missing == 0 && others {
+	if r.fetched.IsZero() && st.Missing == 0 && othersAlive {
 		r.fetched = now
 	}
+
 	for name := range r.seen {
 		st.MetStores = st.MetStores || r.sources[name] != storeless
 	}

@@ -18,12 +18,12 @@ import (
 // The operator's ways to end two stores in one cluster.
 
 // foreign reports whether a member has entries of operators under another ID than a claim.
-func (e encounter) foreign(mine origin.Claim) bool {
+func (e peerStore) foreign(mine origin.Claim) bool {
 	return !mine.Blank && !e.theirs.Blank && origin.Common(mine, e.theirs) == ""
 }
 
-// OtherStores returns the stores of those of some members that do not exchange entries with this
-// agent, by member.
+// OtherStores asks members for their stores. It returns, by member, the stores that stay apart from
+// that of this agent.
 func (d *Identity) OtherStores(members []string) map[string]api.Store {
 	stores := map[string]api.Store{}
 	for _, e := range d.others(members) {
@@ -34,22 +34,25 @@ func (d *Identity) OtherStores(members []string) map[string]api.Store {
 	return stores
 }
 
-func (d *Identity) others(members []string) []encounter {
-	answers, _ := d.inquireAll(members, func(encounter) bool { return false })
+// others asks all given members, and returns those that have entries of operators under another ID.
+func (d *Identity) others(members []string) []peerStore {
+	answers, _ := d.inquireAll(members, func(peerStore) bool { return false })
 	mine := d.claim()
-	return slices.DeleteFunc(answers, func(e encounter) bool { return !e.foreign(mine) })
+	return slices.DeleteFunc(answers, func(e peerStore) bool { return !e.foreign(mine) })
 }
 
 // errOneStore means that there is nothing to adopt or to merge.
 var errOneStore = errors.New("no live member has another store than this agent; there is nothing to do")
 
-// choose returns the store that a request means: that of its member, or the only other one of the
-// seeds, or else of all members.
-func (d *Identity) choose(req api.ClusterRequest) (encounter, error) {
+// choose returns the other store for an adoption or a merge. That is the store of req.Node, if it
+// is set. Otherwise it asks the seeds, and then all members; it is an error if they have several
+// other stores.
+func (d *Identity) choose(req api.ClusterRequest) (peerStore, error) {
 	if d.admission.Phase() == kv.Starting {
-		return encounter{}, cmp.Or(d.store.Synced(), entries.ErrStarting)
+		return peerStore{}, cmp.Or(d.store.Synced(), entries.ErrStarting)
 	}
-	var others []encounter
+
+	var others []peerStore
 	if req.Node != "" {
 		e, err := d.inquire(d.life, req.Node)
 		if err != nil {
@@ -61,19 +64,24 @@ func (d *Identity) choose(req api.ClusterRequest) (encounter, error) {
 		others = append(others, e)
 	} else {
 		others = d.others(d.cfg.Cluster.Contacts().Seeds)
-		if !slices.ContainsFunc(others, encounter.counts) {
+		if !slices.ContainsFunc(others, peerStore.representsCluster) {
 			others = d.others(d.peers())
 		}
 	}
-	if slices.ContainsFunc(others, encounter.counts) {
-		others = slices.DeleteFunc(others, func(e encounter) bool { return !e.counts() })
+
+	// Prefer settled members to those that are starting or in conflict themselves.
+	if slices.ContainsFunc(others, peerStore.representsCluster) {
+		others = slices.DeleteFunc(others, func(e peerStore) bool { return !e.representsCluster() })
 	}
 	if len(others) == 0 {
-		return encounter{}, errOneStore
+		return peerStore{}, errOneStore
 	}
+
+	// All of them must have the same store, and it must be the one that the request names.
 	first := others[0]
 	for _, e := range others {
-		if len(e.theirs.IDs) > 0 && len(first.theirs.IDs) > 0 && origin.Common(first.theirs, e.theirs) == "" {
+		bothHaveIDs := len(e.theirs.IDs) > 0 && len(first.theirs.IDs) > 0
+		if bothHaveIDs && origin.Common(first.theirs, e.theirs) == "" {
 			return first, fmt.Errorf("there are several other stores: %s has %v, and %s has %v; choose a member with -node",
 				first.member, toStore(first.member, first.theirs), e.member, toStore(e.member, e.theirs))
 		}
@@ -85,13 +93,14 @@ func (d *Identity) choose(req api.ClusterRequest) (encounter, error) {
 }
 
 // fetchWhole returns the store of a member, if that is complete and fits.
-func (d *Identity) fetchWhole(e encounter) (*kv.Store, error) {
+func (d *Identity) fetchWhole(e peerStore) (*kv.Store, error) {
 	theirs, c, err := d.peek(d.life, e)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("cannot fetch the entries of %s: %w", e.member, err)
 	case !e.theirs.Ready && d.store.Synced() == nil: // an agent that is not ready fetches the rest before it is
-		return nil, fmt.Errorf("%s is not ready, and may lack entries; try again, or choose another member with -node", e.member)
+		return nil, fmt.Errorf("%s is not ready, and may lack entries; try again, or choose another member with -node",
+			e.member)
 	case c.Rejected > 0:
 		return nil, entries.ErrNoSpace
 	case len(c.Future) > 0:
@@ -100,17 +109,22 @@ func (d *Identity) fetchWhole(e encounter) (*kv.Store, error) {
 	return theirs, nil
 }
 
-// Adopt puts the entries of this agent into a file, and takes another store.
+// Adopt puts the entries of this agent into a file, and takes another store. With req.Check, it
+// only describes both stores.
 func (d *Identity) Adopt(_ context.Context, req api.ClusterRequest) (resp api.ClusterAdoptResponse, err error) {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	e, err := d.choose(req)
 	resp.Own = d.store.Own()
 	resp.Other = toStore(e.member, e.theirs)
+	if err != nil {
+		return resp, err
+	}
+
 	switch {
-	case err != nil:
 	case e.theirs.Phase != kv.Settled && req.Node == "":
-		err = fmt.Errorf("only members that are in conflict themselves have another store, such as %s; if theirs is the wrong one, "+
+		err = fmt.Errorf("only members that are in conflict themselves have another store, such as %s; "+
+			"if theirs is the wrong one, "+
 			"run the command there; if that of this agent is, add -node %[1]s", e.member)
 	case !req.Check:
 		resp.File, err = d.adopt(e)
@@ -118,19 +132,22 @@ func (d *Identity) Adopt(_ context.Context, req api.ClusterRequest) (resp api.Cl
 	return resp, err
 }
 
-// adopt returns the path of the file with the old entries. The caller holds changing.
-func (d *Identity) adopt(e encounter) (path string, err error) {
+// adopt exports the entries of this agent, and replaces its store by that of a member. It returns
+// the path of the export. The caller holds changing.
+func (d *Identity) adopt(e peerStore) (path string, err error) {
 	theirs, err := d.fetchWhole(e)
 	if err != nil {
 		return "", err
 	}
+
 	was := d.admission.Suspend(toStore(e.member, e.theirs))
 	if path, err = d.admission.SetAside(); err != nil {
 		if was == kv.Settled {
-			d.endConflict()
+			d.endConflict() // undoes Suspend
 		}
 		return "", err
 	}
+
 	d.cfg.Cluster.Moved() // first, so that a kill cannot leave the new store with the old members
 	id := d.newID(origin.InheritedBirth)
 	if len(e.theirs.IDs) > 0 {
@@ -141,17 +158,17 @@ func (d *Identity) adopt(e encounter) (path string, err error) {
 }
 
 // resolve changes a suspended store, and ends its conflict.
-func (d *Identity) resolve(e encounter, change func()) error {
-	unsaved := d.admission.Resolve(func() {
+func (d *Identity) resolve(e peerStore, change func()) error {
+	saveErr := d.admission.Resolve(func() {
 		change()
-		d.atHome()
+		d.markInCluster()
 	})
-	d.noteEarlier(e, true)
+	d.noteEarlier(e, sharesAllEntries)
 	d.endConflict()
 	d.cfg.Repairs.Differs(e.member)
 	d.cfg.Repairs.Wake()
-	if unsaved != nil {
-		return fmt.Errorf("the change has taken effect, but is lost if the agent stops before it can save it: %w", unsaved)
+	if saveErr != nil {
+		return fmt.Errorf("the change has taken effect, but is lost if the agent stops before it can save it: %w", saveErr)
 	}
 	return nil
 }
@@ -167,12 +184,15 @@ func (d *Identity) Merge(_ context.Context, req api.ClusterRequest) (api.Cluster
 	return d.merge(e, req)
 }
 
-// merge is Merge. The caller holds changing.
-func (d *Identity) merge(e encounter, req api.ClusterRequest) (resp api.ClusterMergeResponse, err error) {
+// merge fetches the store of a member, and describes what a merge changes on both sides. Unless
+// req.Check is set, it then adds that store's IDs and newer entries to this one. If there are
+// warnings, that requires req.Force. The caller holds changing.
+func (d *Identity) merge(e peerStore, req api.ClusterRequest) (resp api.ClusterMergeResponse, err error) {
 	theirs, err := d.fetchWhole(e)
 	if err != nil {
 		return resp, err
 	}
+
 	incoming := d.kv.Gains(theirs)
 	resp = api.ClusterMergeResponse{
 		Own:   d.store.Own(),
@@ -185,22 +205,29 @@ func (d *Identity) merge(e encounter, req api.ClusterRequest) (resp api.ClusterM
 			changes[i].Protected = d.kv.Protected(c.Key) || theirs.Protected(c.Key)
 		}
 	}
+
 	if stats := d.store.Stats(); stats.Size+growth(d.kv, incoming) > stats.Limit {
 		return resp, errors.New("the merged entries would exceed kv_limit; raise it on all agents first")
 	}
-	resp.Warnings = slices.Concat(d.obstacles(theirs, e.member), d.obstacles(d.kv, "this agent"), protectedChanges(resp.There, resp.Here))
+	resp.Warnings = slices.Concat(
+		d.obstacles(theirs, e.member),
+		d.obstacles(d.kv, "this agent"),
+		protectedChanges(resp.There, resp.Here))
 	if req.Check {
 		return resp, nil
 	}
 	if len(resp.Warnings) > 0 && !req.Force {
-		return resp, fmt.Errorf("nothing was merged: %s; end that first, or run 'gossip cluster merge -force'", strings.Join(resp.Warnings, "; "))
+		return resp, fmt.Errorf("nothing was merged: %s; end that first, or run 'gossip cluster merge -force'",
+			strings.Join(resp.Warnings, "; "))
 	}
+
 	ids := theirs.IDs()
-	if len(ids) == 0 && len(e.theirs.IDs) > 0 {
+	if len(ids) == 0 && len(e.theirs.IDs) > 0 { // the member's ID is not an entry yet
 		ids = append(ids, firstID(e.theirs))
 	}
 	d.admission.Suspend(resp.Other)
-	d.log.Info("merging the entries of two stores", "member", e.member, "keys changed there", len(resp.There), "here", len(resp.Here))
+	d.log.Info("merging the entries of two stores",
+		"member", e.member, "keys changed there", len(resp.There), "here", len(resp.Here))
 	return resp, d.resolve(e, func() {
 		d.kv.AddID(ids...)
 		d.kv.Merge(d.cfg.Now(), incoming...)
@@ -214,12 +241,14 @@ func (d *Identity) obstacles(store *kv.Store, owner string) (texts []string) {
 	}
 	if d.cfg.Rollouts != nil {
 		for _, key := range d.cfg.Rollouts(store) {
-			texts = append(texts, fmt.Sprintf("the store of %s has an unfinished rollout of %q, which would continue on all hosts", owner, key))
+			texts = append(texts, fmt.Sprintf(
+				"the store of %s has an unfinished rollout of %q, which would continue on all hosts", owner, key))
 		}
 	}
 	return texts
 }
 
+// growth returns by how many bytes entries would enlarge a store.
 func growth(store *kv.Store, entries []*kv.Entry) (bytes int) {
 	for _, e := range entries {
 		bytes += kv.Size(e.Key, e.Value)
@@ -235,8 +264,10 @@ func keyChanges(store *kv.Store, entries []*kv.Entry) []api.KeyChange {
 	changes := []api.KeyChange{}
 	for _, e := range entries {
 		old := store.Get(e.Key)
-		switch exists := old != nil && !old.Deleted; {
-		case !kv.KindOf(e.Key).Previewed, e.Deleted && !exists:
+		exists := old != nil && !old.Deleted
+		switch {
+		case !kv.KindOf(e.Key).Previewed: // this kind of key is not shown to the operator
+		case e.Deleted && !exists: // there is nothing to delete
 		case e.Deleted:
 			changes = append(changes, api.KeyChange{Key: e.Key, Change: api.KeyDeleted})
 		case exists:
@@ -249,17 +280,21 @@ func keyChanges(store *kv.Store, entries []*kv.Entry) []api.KeyChange {
 	return changes
 }
 
-// Joined applies the rule for stores after `gossip join` has reached members. hadPeers and theyHadPeers
-// describe the two groups that it has connected. It returns what the operator must know.
+// Joined applies the rule for stores after `gossip join` has reached members. hadPeers means that
+// this agent had other members before the join, and theyHadPeers that the other side had. It
+// returns a notice for the operator about the first store that it adopts, merges or stays apart
+// from, or "".
 func (d *Identity) Joined(members []string, hadPeers, theyHadPeers bool) (notice string) {
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	d.mu.Lock()
 	moved := d.moved
 	d.mu.Unlock()
+
 	if d.admission.Phase() != kv.Settled || d.kv.Blank() {
 		return ""
 	}
+
 	for _, e := range d.others(sample(members)) {
 		e.facts.Seed = true
 		e.facts.Joined = hadPeers && theyHadPeers
@@ -273,22 +308,27 @@ func (d *Identity) Joined(members []string, hadPeers, theyHadPeers bool) (notice
 	return notice
 }
 
-func (d *Identity) joined(e encounter) (notice string) {
+// joined adopts or merges the store of a member that `gossip join` has reached, as origin.Decide
+// says. It returns a notice about the result, or about stores that stay apart. Other verdicts need
+// no notice.
+func (d *Identity) joined(e peerStore) (notice string) {
 	var err error
-	switch verdict := origin.Decide(d.claim(), e.theirs, e.facts); {
-	case verdict == origin.Adopt:
+	switch origin.Decide(d.claim(), e.theirs, e.facts) {
+	case origin.Adopt:
 		var path string
 		if path, err = d.adopt(e); err == nil {
 			return api.ClusterAdoptResponse{Other: toStore(e.member, e.theirs), File: path}.String()
 		}
-	case verdict == origin.Merge, verdict == origin.Give:
+	case origin.Merge, origin.Give:
 		var merged api.ClusterMergeResponse
 		if merged, err = d.merge(e, api.ClusterRequest{}); err == nil {
 			return merged.String()
 		}
-	case verdict != origin.Apart:
+	case origin.Apart: // reported below, like a failed adoption or merge
+	default:
 		return ""
 	}
+
 	notice = fmt.Sprintf("The entries stay apart: this agent has the store %v, but %s has %v; %s.",
 		d.store.Own(), e.member, toStore(e.member, e.theirs), api.StoreRemedy)
 	if err != nil {

@@ -73,11 +73,11 @@ type Sync struct {
 	readiness readiness
 }
 
-// homeInterval is the time between two attempts to confirm a new name or key.
-const homeInterval = 10 * time.Second
+// confirmInterval is the time between two attempts to confirm a new name or key.
+const confirmInterval = 10 * time.Second
 
-// Start starts the store, and adds its waits to the view. Comparisons run from the first member in the
-// view until ctx ends. Call Stop before that of the store.
+// Start starts the store, and makes the view wait for it before the agent is ready. Comparisons run
+// from the first member in the view until ctx ends. Call Stop before that of the store.
 func Start(ctx context.Context, cfg Config) *Sync {
 	s := &Sync{
 		cfg:        cfg,
@@ -91,24 +91,30 @@ func Start(ctx context.Context, cfg Config) *Sync {
 		cfg:        &s.cfg,
 		log:        s.log,
 		life:       s.life,
-		changing:   make(turn, 1),
+		changing:   make(channelLock, 1),
 		store:      cfg.Store,
 		kv:         s.admission.Entries(),
 		admission:  s.admission,
 		replicator: s.replicator,
 	}
+
+	// Restore what the last run knew about the store. It stays full only while it is above its
+	// limit.
 	start := s.identity.open(cfg.Saved)
 	stats := cfg.Store.Stats()
 	s.readiness.full = s.identity.record.Full && stats.Size > stats.Limit
-	s.readiness.partialSource, s.startedBlank = s.identity.record.PartialSource, s.identity.kv.Blank()
+	s.readiness.partialSource = s.identity.record.PartialSource
+	s.startedBlank = s.identity.kv.Blank()
 	if s.unfounded() {
 		s.admission.RefuseWrites(errUnfounded)
 	}
-	s.replicator.SetProgress(false, s.readiness.lack())
+	const complete = false // each run must compare first
+	s.replicator.SetProgress(complete, s.readiness.lack())
+
 	cfg.Store.Start(start)
 	cfg.View.SetReview(s.review)
 	s.life.Go(func() { cfg.Repairs.Run(s.life, &comparisons{lot: rand.Float64(), sync: s}) })
-	s.life.Every(homeInterval, func(time.Time) { s.identity.confirmHome() })
+	s.life.Every(confirmInterval, func(time.Time) { s.identity.confirmCluster() })
 	return s
 }
 
@@ -123,13 +129,16 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 	search := s.cfg.Cluster.Search()
 	conflict := s.admission.Conflict()
 	now := time.Now()
+
 	s.mu.Lock()
 	store := s.readiness.observe(now, members, conflict)
 	store.Unfounded = s.unfounded()
 	store.Behind = s.replicator.Behind()
-	s.readiness.enter(ready.Waits(now, members, search, store, c))
+	stage := ready.Waits(now, members, search, store, c)
+	s.readiness.enter(stage)
 	s.publishProgress()
 	s.mu.Unlock()
+
 	if c.Synced && s.admission.Phase() == kv.Starting { // there is no member to ask
 		s.identity.settle()
 	}
@@ -138,7 +147,7 @@ func (s *Sync) review(members []*view.Member, c *view.Confidence) {
 // publishProgress passes the readiness to the store and its record. The caller holds mu.
 func (s *Sync) publishProgress() {
 	s.replicator.SetProgress(s.readiness.complete(), s.readiness.lack())
-	if s.readiness.stage != ready.Loading || !s.identity.unproven.Load() {
+	if s.readiness.stage != ready.Loading || !s.identity.neverComplete.Load() {
 		s.identity.noteComplete()
 	}
 }

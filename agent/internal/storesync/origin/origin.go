@@ -26,7 +26,7 @@ const MaxIDs = 16
 
 // Claim is what an agent reports about its store.
 type Claim struct {
-	// IDs has more than one after a merge. Only stores of earlier releases can have none.
+	// IDs has more than one after a merge. Only stores of earlier versions can have none.
 	IDs   []string `json:",omitempty"`
 	Birth string   `json:",omitempty"` // of the first ID; see Settings.Birth
 	Phase kv.Phase `json:",omitzero"`
@@ -40,12 +40,12 @@ type Claim struct {
 	Renamed bool `json:",omitzero"`
 	// Frozen means that an operator has stopped all writes.
 	Frozen bool `json:",omitzero"`
-	// Inherited means that release 384c772 created the store, without an ID.
+	// Inherited means that version 0.2.0 created the store, without an ID.
 	Inherited bool `json:",omitzero"`
 	// Origins are fingerprints of the name, keys and seeds with which the store was created, if the
 	// agent still has these.
 	Origins []string `json:",omitempty"`
-	// Earlier means that the agent runs a release that never gives up an ID.
+	// Earlier means that the agent runs a version that never gives up an ID.
 	Earlier bool `json:"-"`
 
 	// Decide does not read the other fields.
@@ -65,7 +65,7 @@ func firstCommon(a, b []string) string {
 	return ""
 }
 
-// unmatched reports whether a store of release 384c772 has not found its cluster yet.
+// unmatched reports whether a store of version 0.2.0 has not found its cluster yet.
 func (c Claim) unmatched() bool { return c.Inherited && !c.Shared }
 
 // newcomer reports whether a store was written to before its agent found its cluster.
@@ -87,11 +87,16 @@ type Facts struct {
 }
 
 // NeedsContent reports whether Decide reads the last fields of Facts, because IDs cannot tell.
-// Release 384c772 has none, and 478d30e4 invents one if an entry of its cluster arrives before the ID.
+// Version 0.2.0 has none, and 0.3.0 invents one if an entry of its cluster arrives before the ID.
 func NeedsContent(mine, theirs Claim) bool {
-	invented := theirs.Earlier && theirs.Shared && !theirs.Renamed && !mine.Renamed
-	return Common(mine, theirs) == "" && !mine.Blank && !theirs.Blank &&
-		(mine.unmatched() || theirs.unmatched() || len(theirs.IDs) == 0 || mine.Inherited && theirs.Inherited || invented)
+	if Common(mine, theirs) != "" || mine.Blank || theirs.Blank {
+		return false
+	}
+
+	lacksClusterID := mine.unmatched() || theirs.unmatched() || len(theirs.IDs) == 0
+	bothInherited := mine.Inherited && theirs.Inherited
+	mayBeInvented := theirs.Earlier && theirs.Shared && !theirs.Renamed && !mine.Renamed
+	return lacksClusterID || bothInherited || mayBeInvented
 }
 
 // Verdict is what an agent does about the store of another one. Of the verdicts about several seeds,
@@ -110,18 +115,23 @@ const (
 	Apart                   // both agents keep their stores
 )
 
-// Decide is the rule for stores.
+// Decide returns what this agent does about the store of another agent. The first rule that matches
+// applies. An agent that is starting or in conflict takes entries only from its seeds.
 func Decide(mine, theirs Claim, f Facts) Verdict {
 	switch {
 	case Common(mine, theirs) != "":
 		return Same
 	case mine.Blank && theirs.Blank && older(theirs, mine):
+		// Of two blank stores, the older ID remains.
 		return Take
 	case theirs.Blank:
+		// A blank store takes the ID of any other.
 		return Give
 	case theirs.Phase == kv.Starting, mine.Phase == kv.Starting && !f.Seed:
+		// A starting agent does not know yet whether its store is that of the cluster.
 		return Wait
 	case theirs.Phase == kv.InConflict, mine.Phase == kv.InConflict && !f.Seed:
+		// A store that is in conflict is not passed on, and waits for its seeds or the operator.
 		return Apart
 	case mine.Blank:
 		return Take
@@ -130,6 +140,8 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 	case f.Seed && f.Adopt:
 		return Adopt
 	case f.Seed && mine.Phase != kv.Settled:
+		// Only a seed causes a conflict. Otherwise one stray host would stop a cluster that
+		// restarts.
 		return Conflict
 	}
 	return Apart
@@ -137,30 +149,46 @@ func Decide(mine, theirs Claim, f Facts) Verdict {
 
 // mayMerge reports whether two stores with different IDs merge without an operator's command.
 func mayMerge(mine, theirs Claim, f Facts) bool {
-	// A store without an ID that adds nothing is outdated, but only beside one that is at home here.
-	outdated := func(c, other Claim) bool {
-		return (c.unmatched() || len(c.IDs) == 0) && other.Phase == kv.Settled && !other.Renamed
-	}
-	kin := f.CommonVersion || f.MineAddsNothing && outdated(mine, theirs) || f.TheirsAddsNothing && outdated(theirs, mine)
+	// Where IDs cannot decide, the entries can show that both stores are of one cluster.
+	mineIsOldCopy := f.MineAddsNothing && mayBeOldCopy(mine, theirs)
+	theirsIsOldCopy := f.TheirsAddsNothing && mayBeOldCopy(theirs, mine)
+	related := f.CommonVersion || mineIsOldCopy || theirsIsOldCopy
+
 	switch {
-	case kin && NeedsContent(mine, theirs):
+	case related && NeedsContent(mine, theirs):
 		return true
-	case mine.Renamed || theirs.Renamed:
+	case mine.Renamed || theirs.Renamed: // a store has come with another name or key
 		return false
-	case f.Joined:
+	case f.Joined: // the operator has connected two groups
 		return true
-	case mine.unmatched() || theirs.unmatched(), mine.Frozen || theirs.Frozen:
+	case mine.unmatched() || theirs.unmatched(): // a store of version 0.2.0 with unrelated entries
 		return false
+	case mine.Frozen || theirs.Frozen: // a frozen store does not merge by itself
+		return false
+	case mine.newcomer() || theirs.newcomer(): // a new host has written before its first join
+		return true
 	}
-	return mine.newcomer() || theirs.newcomer() || firstCommon(mine.Origins, theirs.Origins) != ""
+
+	// One cluster has started in two parts, with the same settings.
+	return firstCommon(mine.Origins, theirs.Origins) != ""
+}
+
+// mayBeOldCopy reports whether the store c counts as an outdated copy of other, if it adds nothing
+// to it. c must lack an ID of a cluster, and other must be known to belong to the present cluster.
+func mayBeOldCopy(c, other Claim) bool {
+	lacksClusterID := c.unmatched() || len(c.IDs) == 0
+	return lacksClusterID && other.Phase == kv.Settled && !other.Renamed
 }
 
 // merge decides which ID remains. One that no other agent has is given up, so that IDs do not pile up.
 func merge(mine, theirs Claim) Verdict {
+	// If both could give up their IDs, the agent that looks for a cluster does, or else the newer
+	// store.
 	yields := mine.Seeks
 	if mine.Seeks == theirs.Seeks {
 		yields = older(theirs, mine)
 	}
+
 	switch {
 	case len(theirs.IDs) == 0:
 		return Merge

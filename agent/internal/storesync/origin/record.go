@@ -21,7 +21,11 @@ type Credentials struct {
 
 // differ reports whether agents with these credentials refuse each other.
 func (c Credentials) differ(other Credentials) bool {
-	return c.Name != other.Name || firstCommon(c.Keys, other.Keys) == "" && len(c.Keys)+len(other.Keys) > 0
+	if c.Name != other.Name {
+		return true
+	}
+	encrypted := len(c.Keys)+len(other.Keys) > 0
+	return encrypted && firstCommon(c.Keys, other.Keys) == ""
 }
 
 // Settings are those of an agent that describe its cluster.
@@ -44,7 +48,7 @@ func NewSettings(name string, keys [][]byte, seeds []string, self string) Settin
 // HasSeeds reports whether any seed is configured.
 func (s Settings) HasSeeds() bool { return len(s.seeds) > 0 }
 
-// InheritedBirth is the birth of a store of release 384c772, whose settings are not known.
+// InheritedBirth is the birth of a store of version 0.2.0, whose settings are not known.
 const InheritedBirth = "inherited"
 
 // Birth is what a new store saves with its ID: fingerprints of the name, keys and seeds. There are
@@ -54,18 +58,22 @@ func (s Settings) Birth() string {
 	if s.Name == "" && len(s.Keys) == 0 {
 		return ""
 	}
-	withSelf := slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(s.seeds), s.self))))
+
+	withSelf := append(slices.Clone(s.seeds), s.self)
+	slices.Sort(withSelf)
+	withSelf = slices.Compact(withSelf)
 	of := func(seeds []string) string { return fingerprint(fmt.Sprintf("%q %q %q", s.Name, s.Keys, seeds)) }
 	return of(s.seeds) + " " + of(withSelf)
 }
 
-// Origins returns Claim.Origins for the births of a store.
+// Origins returns the fingerprints of these settings that are also among the births of a store's
+// IDs. The result is Claim.Origins.
 func (s Settings) Origins(births []string) []string {
 	born := strings.Fields(strings.Join(births, " "))
 	return slices.DeleteFunc(strings.Fields(s.Birth()), func(one string) bool { return !slices.Contains(born, one) })
 }
 
-// Record is what a store saves besides its IDs. Release 478d30e4 reads all fields but the last five.
+// Record is what a store saves besides its IDs. Version 0.3.0 reads all fields but the last five.
 type Record struct {
 	// Credentials are those with which the store was last in its cluster.
 	Credentials
@@ -88,7 +96,8 @@ type Record struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 }
 
-// Renamed is Claim.Renamed.
+// Renamed reports whether the store has come with another cluster name or key than these settings
+// have.
 func (r Record) Renamed(s Settings) bool { return r.Marked || r.differ(s.Credentials) }
 
 // Reseeded reports whether the seeds have changed since the agent has last settled.
@@ -119,6 +128,7 @@ func (r Record) Settle(s Settings) Record {
 
 // Home returns the Record of a store that belongs to the cluster with these settings.
 func (r Record) Home(s Settings) Record {
-	r.Credentials, r.Marked = s.Credentials, false
+	r.Credentials = s.Credentials
+	r.Marked = false
 	return r
 }
