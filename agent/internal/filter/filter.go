@@ -32,6 +32,8 @@ func Compile[T any](expression string) (*Filter, error) {
 	case depth(expression) > maxDepth:
 		return nil, fmt.Errorf("the expression has more than %d levels of parentheses", maxDepth)
 	}
+
+	// Parse once with a limit on the steps, because the evaluator parses without one.
 	_, err := bexpr.Parse("", []byte(expression), bexpr.MaxExpressions(maxSteps))
 	if err != nil && strings.Contains(err.Error(), "max number of") { // the library does not export this error
 		return nil, fmt.Errorf("the expression needs more than %d steps to parse; use fewer parentheses", maxSteps)
@@ -39,6 +41,7 @@ func Compile[T any](expression string) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	evaluator, err := bexpr.CreateEvaluatorForType(expression, nil, reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
@@ -49,12 +52,13 @@ func Compile[T any](expression string) (*Filter, error) {
 // depth returns the deepest level of parentheses outside of quoted values.
 func depth(expression string) (deepest int) {
 	level := 0
-	quote := rune(0)
+	var quote rune // that has opened the present value; 0 outside of quotes
 	for _, r := range expression {
 		switch {
 		case r == quote:
 			quote = 0
 		case quote != 0:
+			// Parentheses in a quoted value do not count.
 		case r == '"' || r == '`':
 			quote = r
 		case r == '(':

@@ -27,7 +27,8 @@ type Host struct {
 	Store     func(*os.File) error
 	// OwnsProcess means that a crash of the process is one of this agent.
 	OwnsProcess bool
-	// Feed and Exit are those of selfcheck.Config. They are nil unless a supervisor restarts the agent.
+	// Feed resets the watchdog of the supervisor, and Exit ends the process after a hang; see
+	// selfcheck.Config. They are nil unless a supervisor restarts the agent.
 	Feed func(limit time.Duration)
 	Exit func(hang error)
 	// Dial connects the agent to other sites.

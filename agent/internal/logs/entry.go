@@ -93,6 +93,7 @@ func (e *entry) json() []byte {
 			fields[key] = fmt.Sprint(v)
 		}
 	}
+
 	fields["@timestamp"] = e.time.Format("2006-01-02T15:04:05.000000Z07:00")
 	fields["@message"] = strings.TrimRight(e.msg, "\n")
 	if e.name != "" {
@@ -101,6 +102,7 @@ func (e *entry) json() []byte {
 	if e.level != hclog.NoLevel {
 		fields["@level"] = e.level.String()
 	}
+
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
@@ -123,9 +125,10 @@ func (e *entry) arg(i int) (string, any) {
 	return key, plain(e.args[i+1])
 }
 
+// plain turns the formatting types of go-hclog into text. It returns other values unchanged.
 func plain(v any) any {
 	switch v := v.(type) {
-	case hclog.Format:
+	case hclog.Format: // a format string, followed by its arguments
 		if len(v) == 0 {
 			return ""
 		}

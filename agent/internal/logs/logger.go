@@ -4,6 +4,7 @@ import (
 	"io"
 	"log"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/go-hclog"
@@ -23,7 +24,7 @@ func (l *logger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	if len(l.implied) > 0 {
-		args = append(l.implied[:len(l.implied):len(l.implied)], args...)
+		args = append(slices.Clip(l.implied), args...)
 	}
 	l.log.write(entry{level: level, name: l.name, msg: msg, args: args})
 }
@@ -46,7 +47,7 @@ func (l *logger) ImpliedArgs() []any { return l.implied }
 func (l *logger) Name() string       { return l.name }
 
 func (l *logger) With(args ...any) hclog.Logger {
-	return &logger{log: l.log, name: l.name, implied: append(l.implied[:len(l.implied):len(l.implied)], args...)}
+	return &logger{log: l.log, name: l.name, implied: append(slices.Clip(l.implied), args...)}
 }
 
 // Named returns a logger for a part of this component, such as "agent.ipc".
@@ -93,6 +94,7 @@ func (w lineWriter) Write(p []byte) (int, error) {
 		if line == "" {
 			continue
 		}
+
 		e := entry{level: hclog.NoLevel, name: w.name}
 		e.level, e.msg = splitLevel(line)
 		if w.force != hclog.NoLevel {

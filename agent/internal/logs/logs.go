@@ -129,6 +129,7 @@ func (l *Log) Release() {
 	if !l.holding {
 		return
 	}
+
 	l.holding = false
 	held := l.held
 	l.held = nil
@@ -164,7 +165,8 @@ func (l *Log) Std() *log.Logger { return log.New(l.Writer(), "", 0) }
 // Writer returns the writer of Std. Each Write has one or more lines. It never returns an error.
 func (l *Log) Writer() io.Writer { return lineWriter{log: l} }
 
-// write writes an entry to the ring and the output.
+// write adds an entry to the ring. If its level is high enough, it also goes to the functions of Tee,
+// and to the output or the held lines.
 func (l *Log) write(e entry) {
 	e.time = time.Now()
 	text := e.text()
@@ -174,11 +176,13 @@ func (l *Log) write(e entry) {
 	if !shown {
 		return
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, f := range l.tee {
 		f(e.level, text)
 	}
+
 	line := e.format(l.format)
 	switch {
 	case !l.holding:

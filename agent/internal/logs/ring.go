@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -48,16 +49,18 @@ type Subscription struct {
 func (r *Ring) Subscribe(level hclog.Level) *Subscription {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	var replay []string
 	old := r.lines[:r.next]
 	if r.full {
-		old = append(append([]ringLine(nil), r.lines[r.next:]...), old...)
+		old = slices.Concat(r.lines[r.next:], old)
 	}
 	for _, line := range old {
 		if passes(line.level, level) {
 			replay = append(replay, line.text)
 		}
 	}
+
 	s := &Subscription{ring: r, level: level, lines: make(chan string, len(replay)+DefaultRingSize)}
 	for _, text := range replay {
 		s.lines <- text // never blocks: the channel has room for all of them
@@ -86,12 +89,14 @@ func (s *Subscription) Close() {
 func (r *Ring) add(level hclog.Level, text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.lines[r.next] = ringLine{level: level, text: text}
 	r.next++
 	if r.next == len(r.lines) {
 		r.next = 0
 		r.full = true
 	}
+
 	for s := range r.subs {
 		if !passes(level, s.level) {
 			continue

@@ -42,7 +42,8 @@ type line struct {
 // start returns a Feed for d. Close closes d.
 func start(d daemon) *Feed {
 	note := func(text string) line { return line{hclog.Warn, "agent: " + text} }
-	return &Feed{d, logqueue.New(func(l line) error { return write(d, l) }, note)}
+	send := func(l line) error { return write(d, l) }
+	return &Feed{daemon: d, queue: logqueue.New(send, note)}
 }
 
 // Line queues a line without time and level.

@@ -12,7 +12,11 @@ import (
 )
 
 // The kinds of metrics, as the letters in a dump.
-const gauge, counter, sample = 'G', 'C', 'S'
+const (
+	gauge   = 'G'
+	counter = 'C'
+	sample  = 'S'
+)
 
 // memorySink sums metrics in buckets. It replaces metrics.InmemSink, whose allocations for each value
 // took a seventh of the time of delivering an event. Its dump has the same format. Safe for
@@ -48,9 +52,12 @@ func (s *memorySink) AddSampleWithLabels(key []string, value float32, labels []m
 
 var labelReplacer = strings.NewReplacer(" ", "_", ":", "_")
 
+// add records a value in the current bucket. A gauge keeps only its last value; others are summed.
 func (s *memorySink) add(kind byte, key []string, value float32, labels []metrics.Label) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
+	// Build the key in a reused buffer: the kind, then the parts of the name and the labels, with dots.
 	s.name = append(s.name[:0], kind)
 	for i, part := range key {
 		if i > 0 {
@@ -59,8 +66,10 @@ func (s *memorySink) add(kind byte, key []string, value float32, labels []metric
 		s.name = append(s.name, strings.ReplaceAll(part, " ", "_")...)
 	}
 	for _, label := range labels {
-		s.name = append(append(s.name, '.'), labelReplacer.Replace(label.Value)...)
+		s.name = append(s.name, '.')
+		s.name = append(s.name, labelReplacer.Replace(label.Value)...)
 	}
+
 	values := s.current()
 	sum := values[string(s.name)]
 	if sum == nil || kind == gauge {
@@ -70,7 +79,8 @@ func (s *memorySink) add(kind byte, key []string, value float32, labels []metric
 	sum.Ingest(float64(value), bucket.Seconds())
 }
 
-// current returns the values of the current bucket. The caller holds mu.
+// current returns the values of the current bucket. If the interval of the last one has ended, it
+// starts a new bucket and drops the oldest. The caller holds mu.
 func (s *memorySink) current() map[string]*metrics.AggregateSample {
 	last := &s.buckets[len(s.buckets)-1]
 	if start := time.Now().Truncate(bucket); !start.Equal(last.start) {
@@ -83,9 +93,10 @@ func (s *memorySink) current() map[string]*metrics.AggregateSample {
 // dump returns a line for each metric of the completed buckets.
 func (s *memorySink) dump() (text []byte) {
 	s.mu.Lock()
-	s.current()
+	s.current()                                             // completes the last bucket if its interval has ended
 	completed := slices.Clone(s.buckets[:len(s.buckets)-1]) // their values no longer change
 	s.mu.Unlock()
+
 	for _, b := range completed {
 		for _, key := range slices.Sorted(maps.Keys(b.values)) {
 			value := b.values[key].String()

@@ -53,12 +53,13 @@ type Telemetry struct {
 
 // Validate checks the addresses of the servers.
 func (cfg Config) Validate() error {
-	for _, server := range [][2]string{{"statsite", cfg.StatsiteAddr}, {"statsd", cfg.StatsdAddr}} {
-		if server[1] == "" {
+	servers := []struct{ name, addr string }{{"statsite", cfg.StatsiteAddr}, {"statsd", cfg.StatsdAddr}}
+	for _, server := range servers {
+		if server.addr == "" {
 			continue
 		}
-		if _, _, err := net.SplitHostPort(server[1]); err != nil {
-			return fmt.Errorf("invalid %s_addr: %w (write HOST:PORT)", server[0], err)
+		if _, _, err := net.SplitHostPort(server.addr); err != nil {
+			return fmt.Errorf("invalid %s_addr: %w (write HOST:PORT)", server.name, err)
 		}
 	}
 	return nil
@@ -70,6 +71,7 @@ func Start(cfg Config) (*Telemetry, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+
 	host, _ := os.Hostname() // if this fails, gauges have no host name
 	conf := metrics.DefaultConfig(service)
 	conf.HostName = host
@@ -92,6 +94,7 @@ func Start(cfg Config) (*Telemetry, error) {
 		}
 		sinks = append(sinks, sink)
 	}
+
 	m, err := metrics.NewGlobal(conf, sinks)
 	if err != nil {
 		return nil, fmt.Errorf("set up metrics: %w", err)
@@ -102,6 +105,7 @@ func Start(cfg Config) (*Telemetry, error) {
 		stop:    make(chan struct{}),
 	}
 	t.running.Go(t.watchRuntime)
+
 	signal.Notify(t.signal, metrics.DefaultSignal)
 	// Stop does not wait for this goroutine: if the output is a full pipe, the agent must still exit.
 	go func() {
