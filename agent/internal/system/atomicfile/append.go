@@ -22,6 +22,7 @@ func Append(path string, data []byte, perm fs.FileMode, durable bool) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = file.Write(data)
 	if err == nil && durable {
 		err = file.Sync()

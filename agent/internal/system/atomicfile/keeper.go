@@ -57,6 +57,7 @@ func (k *Keeper) Save(data []byte) error {
 	case k.closed:
 		return fmt.Errorf("%w: the agent is stopping", ErrNotSaved)
 	}
+
 	k.pending = data
 	if err := k.flush(); err != nil {
 		return fmt.Errorf("%w: %w; the agent keeps trying to save it", ErrNotSaved, err)
@@ -64,11 +65,12 @@ func (k *Keeper) Save(data []byte) error {
 	return nil
 }
 
-// flush writes pending. The caller holds mu.
+// flush writes pending, or deletes the file if that is empty. After a failure it schedules another
+// attempt. The caller holds mu.
 func (k *Keeper) flush() (err error) {
 	hash := sha256.Sum256(k.pending)
 	switch {
-	case hash == k.saved:
+	case hash == k.saved: // the file has this content
 	case len(k.pending) > 0:
 		err = safefile.Write(k.Path, k.pending, safefile.Options{NoSync: k.NoSync})
 	default:
@@ -79,6 +81,8 @@ func (k *Keeper) flush() (err error) {
 			err = safefile.SyncDir(k.Path)
 		}
 	}
+
+	// Log only the first failure, and the success that follows it.
 	switch {
 	case err != nil && k.retry == nil:
 		k.Log.Error("cannot save a file; trying again every second", "err", err)
@@ -89,10 +93,17 @@ func (k *Keeper) flush() (err error) {
 		k.Log.Info("the file is saved again", "file", k.Path)
 		k.stopRetry()
 	}
+
 	if err == nil {
 		k.saved = hash
 		k.pending = nil
-	} else if now, _ := os.ReadFile(k.Path); sha256.Sum256(now) != k.saved { // only the sync of the folder has failed
+		return nil
+	}
+
+	// If only the sync of the folder has failed, the file has changed, and its hash must be
+	// forgotten.
+	content, _ := os.ReadFile(k.Path)
+	if sha256.Sum256(content) != k.saved {
 		clear(k.saved[:])
 	}
 	return err

@@ -5,7 +5,7 @@ package codes
 // WaitsFor and the name of a wait are the code for an agent that is not ready.
 const WaitsFor = "waits-for-"
 
-// Other is a problem that an earlier release has reported without a code.
+// Other is a problem that an earlier version has reported without a code.
 const Other = "other"
 
 // Services and deploys.

@@ -10,7 +10,10 @@ import (
 	"syscall"
 )
 
-const name, firstFD = "handover", 3
+const (
+	name    = "handover" // of the stored descriptors
+	firstFD = 3          // the first descriptor that systemd passes
+)
 
 // Take returns what the last run has stored. Call it before any child process starts.
 func Take() (files []*os.File, err error) {
@@ -50,5 +53,6 @@ func notify(state string, rights []byte) error {
 		return err
 	}
 	defer func() { _ = syscall.Close(fd) }()
-	return syscall.Sendmsg(fd, []byte(state+"\nFDNAME="+name), rights, &syscall.SockaddrUnix{Name: os.Getenv("NOTIFY_SOCKET")}, 0)
+	systemd := &syscall.SockaddrUnix{Name: os.Getenv("NOTIFY_SOCKET")}
+	return syscall.Sendmsg(fd, []byte(state+"\nFDNAME="+name), rights, systemd, 0)
 }

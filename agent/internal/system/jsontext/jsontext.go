@@ -26,33 +26,35 @@ type Error struct {
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Cause) }
 
 func errorAt(text []byte, offset int, cause string) *Error {
-	return &Error{1 + bytes.Count(text[:min(max(offset, 0), len(text))], []byte("\n")), cause}
+	before := text[:min(max(offset, 0), len(text))]
+	return &Error{Line: 1 + bytes.Count(before, []byte("\n")), Cause: cause}
 }
 
-// Unmarshal is json.Unmarshal for the result of package textfile, with [CheckDepth] and
-// [CheckEncoding].
+// Unmarshal decodes a text from package textfile into v, after [CheckDepth] and [CheckEncoding].
+// Errors of syntax, of types and of times become an *Error with the line.
 func Unmarshal(text []byte, v any) error {
 	if err := cmp.Or(CheckDepth(text), CheckEncoding(text)); err != nil {
 		return err
 	}
+
 	err := json.Unmarshal(text, v)
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return explain(text, syntax)
+	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return explain(text, syntaxErr)
 	}
-	if kind, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		got, _, _ := strings.Cut(kind.Value, " ") // "number 1.5"
-		cause := fmt.Sprintf("expected %s, got %s", expected(kind.Type), found[got])
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		got, _, _ := strings.Cut(typeErr.Value, " ") // "number 1.5"
+		cause := fmt.Sprintf("expected %s, got %s", expected(typeErr.Type), found[got])
 		// Go 1.27 also names the keys of maps and the indexes of lists. The line says that already.
-		path := slices.DeleteFunc(strings.Split(kind.Field, "."), func(part string) bool {
+		path := slices.DeleteFunc(strings.Split(typeErr.Field, "."), func(part string) bool {
 			return strings.Trim(part, "0123456789") == ""
 		})
 		if len(path) > 0 && reflect.TypeOf(v).Elem().Kind() == reflect.Struct {
 			cause = strings.Join(path, ".") + ": " + cause
 		}
-		return errorAt(text, int(kind.Offset)-1, cause)
+		return errorAt(text, int(typeErr.Offset)-1, cause)
 	}
-	if bad, ok := errors.AsType[*time.ParseError](err); ok {
-		return errorAt(text, bytes.Index(text, []byte(bad.Value)), `expected a time such as "2026-01-31T12:00:00Z"`)
+	if timeErr, ok := errors.AsType[*time.ParseError](err); ok {
+		return errorAt(text, bytes.Index(text, []byte(timeErr.Value)), `expected a time such as "2026-01-31T12:00:00Z"`)
 	}
 	return err
 }
@@ -94,20 +96,26 @@ func CheckSyntax(text []byte) *Error {
 	return nil
 }
 
-// explain names the usual mistakes in edited files.
+// explain rewords a syntax error, and names the usual mistakes in edited files. It recognises them
+// by the text of Go's error, and by the character at which the error is.
 func explain(text []byte, err *json.SyntaxError) *Error {
 	const space = " \t\n"
 	rest, invalid := strings.CutPrefix(err.Error(), "invalid character ")
-	if !invalid && !strings.Contains(rest, "escape") {
+	if !invalid && !strings.Contains(rest, "escape") { // no character is wrong, so point at the end
 		return errorAt(text, len(bytes.TrimRight(text, space)), err.Error())
 	}
+
+	// Find the wrong character.
 	at := max(min(int(err.Offset), len(text))-1, 0)
 	for at > 0 && !utf8.RuneStart(text[at]) { // Go 1.27 counts all bytes of the character
 		at--
 	}
 	before := bytes.TrimRight(text[:at], space)
+	r, _ := utf8.DecodeRune(text[at:])
+
+	// The default is Go's text without the quoted character, which may be part of a secret.
 	cause := "invalid character" + rest[strings.Index(rest, "' ")+1:]
-	switch r, _ := utf8.DecodeRune(text[at:]); {
+	switch {
 	case strings.Contains(rest, "escape"):
 		cause = `invalid escape sequence in a string; write a backslash as \\`
 	case strings.Contains(rest, "in string"):
@@ -140,7 +148,9 @@ func explain(text []byte, err *json.SyntaxError) *Error {
 // CheckDepth returns an error if lists and objects are nested more than textfile.MaxDepth deep.
 func CheckDepth(text []byte) *Error { return CheckLimits(text, len(text)) }
 
-// CheckLimits is CheckDepth, and also returns an error for more than maxValues values.
+// CheckLimits returns an error if a text is nested more than textfile.MaxDepth deep, or has more
+// than maxValues values. It does not parse: each comma or opening bracket outside a string counts
+// as a value.
 func CheckLimits(text []byte, maxValues int) *Error {
 	depth := 0
 	values := 0
@@ -151,7 +161,7 @@ func CheckLimits(text []byte, maxValues int) *Error {
 			quoted = !quoted
 		case quoted:
 			if c == '\\' {
-				i++
+				i++ // skip the escaped character
 			}
 		case c == ']' || c == '}':
 			depth--

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Group is the life of a part. As a context, it ends when Stop begins or when its parent ends. Safe
-// for concurrent use.
+// Group has the goroutines and resources of one part of the agent, so that Stop can end them all.
+// As a context, it ends when Stop begins or when its parent ends. Safe for concurrent use.
 type Group struct {
 	context.Context
 	end     context.CancelFunc
@@ -74,6 +74,7 @@ func (g *Group) Stop(ctx context.Context) error {
 	stops := g.stops
 	g.stops = nil
 	g.mu.Unlock()
+
 	var errs []error
 	for _, s := range slices.Backward(stops) {
 		if err := s.f(ctx); err != nil {

@@ -26,6 +26,7 @@ func GroupID(group string) (int, error) {
 // Identify returns the name of the user at the other end of a Unix socket or a loopback connection.
 // trusted reports whether that is root, the user of this program, or a member of the group.
 func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
+	// Unwrap the connection, for example from TLS.
 	for {
 		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -37,11 +38,14 @@ func Identify(conn net.Conn, group int) (name string, trusted bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
+
 	name = strconv.Itoa(uid)
 	trusted = uid == 0 || uid == os.Geteuid()
 	if u, err := user.LookupId(name); err == nil {
 		groups, _ := u.GroupIds() // without them, only the primary group counts
-		name, trusted = u.Username, trusted || slices.Contains(append(groups, u.Gid), strconv.Itoa(group))
+		groups = append(groups, u.Gid)
+		name = u.Username
+		trusted = trusted || slices.Contains(groups, strconv.Itoa(group))
 	}
 	return name, trusted, nil
 }

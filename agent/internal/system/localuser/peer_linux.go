@@ -14,20 +14,24 @@ import (
 // Supported reports whether Identify works on this system.
 const Supported = true
 
+// peerID returns the user ID of the process at the other end of a local TCP connection or a Unix
+// socket.
 func peerID(conn net.Conn) (int, error) {
 	switch c := conn.(type) {
 	case *net.TCPConn:
-		return socketOwner(c.RemoteAddr().(*net.TCPAddr).AddrPort(), c.LocalAddr().(*net.TCPAddr).AddrPort())
+		client := c.RemoteAddr().(*net.TCPAddr).AddrPort()
+		server := c.LocalAddr().(*net.TCPAddr).AddrPort()
+		return socketOwner(client, server)
 	case *net.UnixConn:
 		raw, err := c.SyscallConn()
 		if err != nil {
 			return 0, err
 		}
 		var cred *unix.Ucred
-		closed := raw.Control(func(fd uintptr) {
+		controlErr := raw.Control(func(fd uintptr) {
 			cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 		})
-		if err := cmp.Or(closed, err); err != nil {
+		if err := cmp.Or(controlErr, err); err != nil {
 			return 0, err
 		}
 		return int(cred.Uid), nil
@@ -71,7 +75,11 @@ func socketOwner(from, to netip.AddrPort) (int, error) {
 		States:   all,
 		ID:       socketID{Cookie: [2]uint32{all, all}},
 	}
-	req.Header = unix.NlMsghdr{Len: uint32(binary.Size(req)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST} //nolint:gosec // 72
+	req.Header = unix.NlMsghdr{
+		Len:   uint32(binary.Size(req)), //nolint:gosec // 72
+		Type:  unix.SOCK_DIAG_BY_FAMILY,
+		Flags: unix.NLM_F_REQUEST,
+	}
 	if from.Addr().Unmap().Is4() {
 		req.Family = unix.AF_INET
 	}
@@ -79,25 +87,32 @@ func socketOwner(from, to netip.AddrPort) (int, error) {
 	binary.BigEndian.PutUint16(req.ID.PeerPort[:], to.Port())
 	copy(req.ID.Addr[:], from.Addr().Unmap().AsSlice())
 	copy(req.ID.PeerAddr[:], to.Addr().Unmap().AsSlice())
+
 	answer, err := askKernel(req)
 	if err != nil {
 		return 0, fmt.Errorf("cannot ask the kernel for the user of a socket: %w", err)
 	}
 	var resp diagResponse
 	_, err = binary.Decode(answer, binary.NativeEndian, &resp)
+	if err != nil || resp.Header.Type != unix.SOCK_DIAG_BY_FAMILY {
+		return 0, errGone
+	}
+
 	// A socket that its program has closed has no inode, and may be reported as one of root. Without
 	// the connection, the kernel may return a listener on the same port, which has no peer.
-	if err != nil || resp.Header.Type != unix.SOCK_DIAG_BY_FAMILY || resp.Inode == 0 || resp.ID.PeerPort != req.ID.PeerPort {
+	if resp.Inode == 0 || resp.ID.PeerPort != req.ID.PeerPort {
 		return 0, errGone
 	}
 	return int(resp.UID), nil
 }
 
+// askKernel sends one request of sock_diag(7) over netlink, and returns the answer.
 func askKernel(req diagRequest) ([]byte, error) {
 	message, err := binary.Append(nil, binary.NativeEndian, req)
 	if err != nil {
 		return nil, err
 	}
+
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return nil, err
@@ -107,6 +122,7 @@ func askKernel(req diagRequest) ([]byte, error) {
 	if err := unix.Connect(fd, kernel); err != nil { // so that no program can answer
 		return nil, err
 	}
+
 	if err := unix.Sendto(fd, message, 0, kernel); err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func Shorten(items []string, most int) []string {
 	return append(items[:most:most], fmt.Sprintf("%d more", len(items)-most))
 }
 
-// Some names the first of some names.
+// Some joins up to mostNames names with commas, and adds "and N more" for the others.
 func Some(names []string) string {
 	names = Shorten(names, mostNames)
 	if len(names) > mostNames {
@@ -49,8 +49,9 @@ var (
 // Argument returns a text as one word of a command that the user may copy. It returns the placeholder
 // if the text would be taken for an option, or if double quotes do not protect it.
 func Argument(text, placeholder string) string {
+	unsafeInQuotes := func(r rune) bool { return r == '!' || !unicode.IsPrint(r) }
 	switch {
-	case strings.HasPrefix(text, "-"), strings.ContainsFunc(text, func(r rune) bool { return r == '!' || !unicode.IsPrint(r) }):
+	case strings.HasPrefix(text, "-"), strings.ContainsFunc(text, unsafeInQuotes):
 		return placeholder
 	case plainWord.MatchString(text):
 		return text

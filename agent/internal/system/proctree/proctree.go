@@ -15,7 +15,10 @@ import (
 const Grace = 2 * time.Second
 
 // Time between two looks at processes. It doubles.
-const firstPoll, lastPoll = 2 * time.Millisecond, 500 * time.Millisecond
+const (
+	firstPoll = 2 * time.Millisecond
+	lastPoll  = 500 * time.Millisecond
+)
 
 // Process identifies a process, also after its ID has been reused.
 type Process struct {
@@ -134,14 +137,21 @@ func (t *Tree) Survivors() []int {
 	return pids
 }
 
-// measure updates the groups and the members. The caller holds mu.
+// measure updates the groups and the members from the table of processes, and returns the sorted
+// IDs of the processes that run. The caller holds mu.
 func (t *Tree) measure() (pids []int) {
-	// The kernel does not reuse the ID of a group that has members.
-	maps.DeleteFunc(t.groups, func(group int, _ bool) bool { return !populated(group) })
+	// Forget empty groups, whose IDs may be reused. The kernel does not reuse that of a group with
+	// members.
+	for group := range t.groups {
+		if !populated(group) {
+			delete(t.groups, group)
+		}
+	}
 	t.members = nil
 	if len(t.groups) == 0 {
 		return nil
 	}
+
 	visible := map[int]bool{}
 	for _, s := range family(table(), t.groups, ownGroup()) {
 		visible[s.group] = true
@@ -150,6 +160,8 @@ func (t *Tree) measure() (pids []int) {
 			pids = append(pids, s.PID)
 		}
 	}
+
+	// If the table shows no process of a group, the ID of the group stands for its processes.
 	for group := range t.groups {
 		if !visible[group] && populated(group) {
 			pids = append(pids, group)
@@ -166,10 +178,12 @@ func family(all []status, groups map[int]bool, own int) []status {
 	for _, s := range all {
 		groupOf[s.PID] = s.group
 	}
+
 	for grown := true; grown; {
 		grown = false
 		for _, s := range all {
-			if s.group > 1 && s.group != own && !groups[s.group] && groups[groupOf[s.parent]] {
+			mayAdd := s.group > 1 && s.group != own && !groups[s.group]
+			if mayAdd && groups[groupOf[s.parent]] {
 				groups[s.group] = true
 				grown = true
 			}

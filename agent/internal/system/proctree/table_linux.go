@@ -33,14 +33,22 @@ func table() (all []status) {
 }
 
 // Positions of fields after the name of the program; see proc_pid_stat(5).
-const fieldState, fieldParent, fieldGroup, fieldThreads, fieldStarted = 0, 1, 2, 17, 19
+const (
+	fieldState   = 0
+	fieldParent  = 1
+	fieldGroup   = 2
+	fieldThreads = 17
+	fieldStarted = 19
+)
 
 func inspect(pid int) (s status, ok bool) {
 	line, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	fields := strings.Fields(string(line[bytes.LastIndexByte(line, ')')+1:]))
+	afterName := line[bytes.LastIndexByte(line, ')')+1:]
+	fields := strings.Fields(string(afterName))
 	if err != nil || len(fields) <= fieldStarted || !ownTable() {
 		return s, false
 	}
+
 	s.PID = pid
 	s.zombie = fields[fieldState] == "Z" && fields[fieldThreads] == "1"
 	s.parent, _ = strconv.Atoi(fields[fieldParent])

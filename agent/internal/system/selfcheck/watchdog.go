@@ -18,9 +18,13 @@ const (
 	// maxLate is how late a tick may be. After more, the process was paused or starved, and the
 	// interval does not count.
 	maxLate = time.Second
+	// A part that is blocked for reportAfter hangs. After exitAfter, Config.Exit is called.
+	reportAfter = 20 * time.Second
+	exitAfter   = time.Minute
 	// jitter keeps agents that hang on the same input from restarting together.
-	reportAfter, exitAfter, jitter = 20 * time.Second, time.Minute, 15 * time.Second
-	saveWait                       = 2 * time.Second
+	jitter = 15 * time.Second
+	// saveWait limits the wait for Config.Save.
+	saveWait = 2 * time.Second
 )
 
 const (
@@ -28,7 +32,8 @@ const (
 	frozenLimit = 90*time.Second + interval
 	// starvedLimit applies for starvedTime after a tick was missed, or the start took that long. With
 	// 200 busy processes on one core, the ticks of a healthy agent were 98 s apart.
-	starvedLimit, starvedTime = 10 * time.Minute, time.Minute
+	starvedLimit = 10 * time.Minute
+	starvedTime  = time.Minute
 )
 
 // Part is a part of the agent.
@@ -55,7 +60,8 @@ type Config struct {
 	Exit func(hang error)
 }
 
-// Watchdog passes through the parts. The zero value reports no hang. Safe for concurrent use.
+// Watchdog finds a blocked part by calling Part.Pass of each part in turn; that is one pass. The
+// zero value reports no hang. Safe for concurrent use.
 type Watchdog struct {
 	at   atomic.Pointer[Part] // where the pass is; nil between passes
 	hang atomic.Pointer[error]
@@ -69,7 +75,8 @@ func (w *Watchdog) Err() error {
 	return nil
 }
 
-// Start watches the parts until the group ends.
+// Start watches the parts until the group ends. If a pass stays in one part without progress, Err
+// reports a hang after reportAfter, and Config.Exit is called after about exitAfter.
 func (w *Watchdog) Start(g *life.Group, cfg Config) {
 	limit := exitAfter + rand.N(jitter).Truncate(interval) //nolint:gosec // spreads restarts
 	s := stall{looked: time.Now()}
@@ -80,8 +87,11 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 		}
 	}
 	feed()
+
 	g.Every(interval, func(time.Time) {
 		feed() // also during a slow pass, or the supervisor would end a busy agent
+
+		// Start a pass, or find out how far the running one is.
 		at := position{part: w.at.Load()}
 		if at.part == nil {
 			w.at.Store(&cfg.Parts[0]) // so that no second pass starts
@@ -89,6 +99,7 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 		} else if progress := cfg.Progress[at.part.Name]; progress != nil {
 			at.progress = progress()
 		}
+
 		counted := s.observe(time.Now(), at)
 		if s.length < reportAfter {
 			w.hang.Store(nil)
@@ -96,24 +107,31 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 		}
 		hang := fmt.Errorf("this agent hangs: its %s has been blocked for %v", at.part.Name, s.length)
 		w.hang.Store(&hang)
-		if !counted || s.length != reportAfter && s.length != limit {
+
+		// Save once when the hang is first reported, and once before the exit.
+		atThreshold := s.length == reportAfter || s.length == limit
+		if !counted || !atThreshold {
 			return
 		}
-		saved := make(chan struct{})
-		g.Go(func() {
-			cfg.Save(hang)
-			close(saved)
-		})
-		select {
-		case <-saved:
-		case <-time.After(saveWait):
-		}
+		saveHang(g, cfg.Save, hang)
 		if s.length == limit && cfg.Exit != nil {
 			cfg.Exit(hang)
 		}
 	})
 }
 
+// saveHang calls save, which may block, and waits for it up to saveWait.
+func saveHang(g *life.Group, save func(hang error), hang error) {
+	saved := make(chan struct{})
+	g.Go(func() {
+		save(hang)
+		close(saved)
+	})
+	select {
+	case <-saved:
+	case <-time.After(saveWait):
+	}
+}
 func (w *Watchdog) pass(parts []Part) {
 	for i := range parts {
 		w.at.Store(&parts[i])

@@ -26,7 +26,8 @@ func (e *Extensions) Grant(lost, limit time.Duration) time.Duration {
 func WithTimeout(ctx context.Context, limit time.Duration, cause error) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
-		if countDown(limit, func(d time.Duration) bool { return sleep(ctx, d) }) {
+		timedOut := countDown(limit, func(d time.Duration) bool { return sleep(ctx, d) })
+		if timedOut {
 			cancel(cause)
 		}
 	}()
@@ -42,7 +43,8 @@ func countDown(limit time.Duration, wait func(time.Duration) bool) bool {
 		if !wait(part) {
 			return false
 		}
-		left += extensions.Grant(time.Since(began)-part, part) - part
+		lost := time.Since(began) - part
+		left += extensions.Grant(lost, part) - part
 	}
 	return true
 }
