@@ -10,8 +10,9 @@ import (
 	"github.com/gossip/gossip/dnsserver/zone"
 )
 
-// aliases follows the usable instances of a site whose only address is a name of that site, such as
-// db.service.us.gossip. If the site does not export that name, no client can reach the instance.
+// aliases keeps failover from counting instances that no client can reach. An alias is a usable
+// instance of a site whose only address is a DNS name of that site, such as db.service.us.gossip.
+// If the site does not export that name, the alias leads nowhere.
 type aliases struct {
 	suffixes []string // such as ".us.gossip"
 	byNode   map[string][]alias
@@ -45,13 +46,15 @@ func (a aliases) update(old, next *view.Snapshot) {
 		if is == nil {
 			continue
 		}
+
 		for _, i := range is.Registered {
 			to, found := a.parse(i.Address)
 			if !found || len(i.Resolved) > 0 {
 				continue
 			}
 			if state, _ := service.Classify(is.Node(next.Marks.Of(is.Name)), i); state.Usable() {
-				a.byNode[is.Name] = append(a.byNode[is.Name], alias{strings.ToLower(i.Name), i.Address, to})
+				one := alias{service: strings.ToLower(i.Name), address: i.Address, target: to}
+				a.byNode[is.Name] = append(a.byNode[is.Name], one)
 			}
 		}
 	}
@@ -66,62 +69,88 @@ func (a aliases) parse(address string) (to target, found bool) {
 		if !inside || dot < 0 {
 			continue
 		}
-		switch name := relative[:dot]; relative[dot+1:] {
+
+		name := relative[:dot]
+		kind := relative[dot+1:]
+		switch kind {
 		case "node":
-			return target{true, strings.ReplaceAll(name, ".", "_x2e")}, true // see zone.Label
+			return target{node: true, label: strings.ReplaceAll(name, ".", "_x2e")}, true // escaped as in zone.Label
 		case "service", "query":
-			return target{false, name[strings.LastIndexByte(name, '.')+1:]}, true
+			lastLabel := name[strings.LastIndexByte(name, '.')+1:]
+			return target{label: lastLabel}, true
 		}
 	}
 	return to, false
 }
 
-// targetOf has no label if the name has none in DNS.
+// The values of target.node.
+const (
+	serviceTarget = false
+	nodeTarget    = true
+)
+
+// targetOf returns the target for a node or a service. Its label is empty if the name has none in
+// DNS.
 func targetOf(node bool, name string) target {
 	label, _ := zone.Label(name)
-	return target{node, label}
+	return target{node: node, label: label}
 }
 
-// subtract returns the counts without the aliases that lead to no address, and one such alias for each
-// service. It does not modify counted.
+// subtract returns the counts of instances without the aliases that lead to no address. dangling
+// has the address of one such alias for each service. subtract does not modify counted.
 func (a aliases) subtract(counted tally, snap *view.Snapshot) (_ tally, dangling map[string]string) {
 	if len(a.byNode) == 0 {
 		return counted, nil
 	}
+
+	// Begin by counting no alias.
 	counts := maps.Clone(counted)
-	open := slices.Concat(slices.Collect(maps.Values(a.byNode))...)
-	add := func(service string, n int) {
+	addUsable := func(service string, n int) {
 		c := counts[service]
 		c.usable += n
 		counts[service] = c
 	}
-	for _, one := range open {
-		add(one.service, -1)
+	perNode := slices.Collect(maps.Values(a.byNode))
+	unresolved := slices.Concat(perNode...)
+	for _, one := range unresolved {
+		addUsable(one.service, -1)
 	}
+
+	// Find the names that have an address without any alias.
 	exported := map[target]bool{}
 	for name, c := range counts {
 		if c.usable > 0 {
-			exported[targetOf(false, name)] = true
+			exported[targetOf(serviceTarget, name)] = true
 		}
 	}
-	if slices.ContainsFunc(open, func(one alias) bool { return one.target.node }) {
+	if slices.ContainsFunc(unresolved, func(one alias) bool { return one.target.node }) {
 		for _, m := range snap.Nodes() {
-			exported[targetOf(true, m.Name)] = true
+			exported[targetOf(nodeTarget, m.Name)] = true
 		}
 	}
-	for before := 0; before != len(open); { // an alias can lead to another one, also in a loop
-		before = len(open)
-		open = slices.DeleteFunc(open, func(one alias) bool {
+
+	// Count the aliases that lead to these names. An alias can lead to another one, also in a loop,
+	// so repeat until a pass resolves none.
+	for {
+		remaining := unresolved[:0]
+		for _, one := range unresolved {
 			if exported[one.target] {
-				add(one.service, 1)
-				exported[targetOf(false, one.service)] = true
+				addUsable(one.service, 1)
+				exported[targetOf(serviceTarget, one.service)] = true
+			} else {
+				remaining = append(remaining, one)
 			}
-			return exported[one.target]
-		})
+		}
+		if len(remaining) == len(unresolved) {
+			break
+		}
+		unresolved = remaining
 	}
+
+	// max picks the same address for each order of the aliases.
 	dangling = map[string]string{}
-	for _, one := range open {
-		dangling[one.service] = max(dangling[one.service], one.address) // the same for each order
+	for _, one := range unresolved {
+		dangling[one.service] = max(dangling[one.service], one.address)
 	}
 	return counts, dangling
 }

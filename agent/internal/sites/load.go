@@ -20,18 +20,22 @@ type content struct {
 	links []link // sorted by gateway
 }
 
-// link is the entry of a gateway.
+// link is the entry in which a gateway reports on its connection to a site.
 type link struct {
 	record.Link
 	gateway   string
 	version   kv.Version
 	seen      time.Time // when this agent got this version
 	confirmed time.Time // Link.Confirmed by the monotonic clock
-	arrived   bool      // this agent has the writes of Link.CatchUp
+	// arrived means that this agent has the writes with which the gateway has completed the copy.
+	// Link.CatchUp has their number. They can arrive later than the link itself.
+	arrived bool
 }
 
-// load reads changed entries. With all, other entries do not exist.
+// load applies changed entries of the store to the sites, and publishes a new State. With all,
+// changes is the complete list of entries, so everything else is gone.
 func (d *Directory) load(changes []*kv.Entry, all bool) {
+	// Find the sites and the nodes that must be read again.
 	touched := map[string]map[string]bool{} // nodes by site
 	if all {
 		for name := range d.loaded {
@@ -40,32 +44,41 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 	}
 	for _, e := range changes {
 		k, ok := record.ParseKey(e.Key)
-		if ok && touched[k.Site] == nil {
+		if !ok {
+			continue
+		}
+		if touched[k.Site] == nil {
 			touched[k.Site] = map[string]bool{}
 		}
-		if ok && k.Node != "" {
+		if k.Node != "" {
 			touched[k.Site][k.Node] = true
 		}
 	}
+
 	for name, nodes := range touched {
 		old := cmp.Or(d.loaded[name], &content{})
 		links, caughtUp := d.loadLinks(name, old.links)
-		if caughtUp { // the writes that were counted may be newer than changes
+
+		// The copy has just become complete in the store. That may include writes that are not in
+		// changes yet, so read all its nodes.
+		if caughtUp {
 			for _, e := range record.Live(d.cfg.Store, record.CopyPrefix(name)) {
 				if k, ok := record.ParseKey(e.Key); ok {
 					nodes[k.Node] = true
 				}
 			}
 		}
-		if all || caughtUp {
+		if all || caughtUp { // any known node may have been deleted
 			for _, m := range old.nodes {
 				nodes[m.Name] = true
 			}
 		}
+
 		next := d.loadNodes(name, old, slices.Sorted(maps.Keys(nodes)))
 		next.links = links
 		d.loaded[name] = next
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name := range touched {
@@ -74,29 +87,37 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 		}
 		d.sites[name].content = d.loaded[name]
 	}
-	d.refresh(d.cfg.View.Load(), false)
+	d.refresh(d.cfg.View.Load(), sameRules)
 }
 
-// loadLinks reads the links of a site. It reports whether the writes of one have just arrived.
+// loadLinks reads the links of a site, sorted by gateway. caughtUp means that the last of the
+// writes that a link has announced has just arrived in the store.
 func (d *Directory) loadLinks(site string, old []link) (links []link, caughtUp bool) {
 	for _, e := range record.Live(d.cfg.Store, record.LinksPrefix(site)) {
 		k, ok := record.ParseKey(e.Key)
-		at := slices.IndexFunc(old, func(l link) bool { return l.gateway == k.Gateway && l.version == e.Version })
-		var l link
-		switch {
-		case !ok:
+		if !ok {
 			continue
-		case at >= 0:
+		}
+
+		// A link that has not changed keeps its times.
+		var l link
+		at := slices.IndexFunc(old, func(l link) bool { return l.gateway == k.Gateway && l.version == e.Version })
+		if at >= 0 {
 			l = old[at]
-		default:
+		} else {
 			l = d.parseLink(k.Gateway, e)
 		}
-		if want := l.CatchUp; !l.arrived && record.CountWrites(d.cfg.Store, site, want.After).Count >= want.Count {
-			l.arrived = true
-			caughtUp = true
+
+		if !l.arrived {
+			stored := record.CountWrites(d.cfg.Store, site, l.CatchUp.After)
+			if stored.Count >= l.CatchUp.Count {
+				l.arrived = true
+				caughtUp = true
+			}
 		}
 		links = append(links, l)
 	}
+
 	slices.SortFunc(links, func(a, b link) int { return strings.Compare(a.gateway, b.gateway) })
 	return links, caughtUp
 }
@@ -106,58 +127,71 @@ func (d *Directory) parseLink(gateway string, e *kv.Entry) link {
 	if err != nil {
 		parsed = record.Link{Problems: []string{"its entry cannot be read: " + err.Error()}}
 	}
+
 	l := link{Link: parsed, gateway: gateway, version: e.Version, seen: time.Now(), arrived: parsed.CatchUp.Count == 0}
 	if l.Confirmed != 0 {
-		l.confirmed = l.seen.Add(-max(0, d.cfg.Now().Sub(time.UnixMilli(l.Confirmed))))
+		age := d.cfg.Now().Sub(time.UnixMilli(l.Confirmed))
+		l.confirmed = l.seen.Add(-max(0, age))
 	}
 	return l
 }
 
-// loadNodes returns old with some nodes read again. Their names are sorted. A node that has not changed
-// keeps its pointer, and so does the list.
+// loadNodes returns a copy of old in which the nodes with some names are read from the store again.
+// names must be sorted. Readers find changes by comparing pointers, so a node that has not changed
+// keeps its pointer, and so does the list if no node has.
 func (d *Directory) loadNodes(site string, old *content, names []string) *content {
 	if len(names) == 0 {
 		return &content{nodes: old.nodes, marks: old.marks}
 	}
+
+	// Merge the two sorted lists.
 	nodes := make([]*view.Member, 0, len(old.nodes)+len(names))
-	rest := old.nodes
+	remaining := old.nodes
 	changed := false
-	marks := map[string]view.Mark{}
+	changedMarks := map[string]view.Mark{}
 	for _, name := range names {
-		at, known := slices.BinarySearchFunc(rest, name, func(m *view.Member, name string) int {
+		// Keep the old nodes before this name, and take out the one with this name.
+		at, known := slices.BinarySearchFunc(remaining, name, func(m *view.Member, name string) int {
 			return strings.Compare(m.Name, name)
 		})
+		nodes = append(nodes, remaining[:at]...)
+		remaining = remaining[at:]
+		var previous *view.Member
+		if known {
+			previous = remaining[0]
+			remaining = remaining[1:]
+		}
+
 		m, mark := d.loadNode(site, name)
 		if mark != old.marks.Of(name) {
-			marks[name] = mark
+			changedMarks[name] = mark
 		}
-		if known && m != nil && m.Equal(rest[at]) && m.SameChecks(rest[at]) {
-			m = rest[at]
-		} else {
-			changed = changed || known || m != nil
-		}
-		nodes = append(nodes, rest[:at]...)
-		rest = rest[at:]
-		if known {
-			rest = rest[1:]
-		}
-		if m != nil {
+		switch {
+		case m == nil: // deleted or invalid
+			changed = changed || known
+		case known && m.Equal(previous) && m.SameChecks(previous):
+			nodes = append(nodes, previous)
+		default:
 			nodes = append(nodes, m)
+			changed = true
 		}
 	}
+
 	next := &content{nodes: old.nodes, marks: old.marks}
 	if changed {
-		next.nodes = append(nodes, rest...)
+		next.nodes = append(nodes, remaining...)
 	}
-	if len(marks) > 0 {
-		next.marks = old.marks.With(marks)
+	if len(changedMarks) > 0 {
+		next.marks = old.marks.With(changedMarks)
 	}
 	return next
 }
 
-// loadNode returns a node with its instances, or nil. The entries come from another member, so they are
-// validated again.
+// loadNode reads a node with its instances from the store. It returns nil if the node is missing or
+// invalid. The entries come from another member, so they are validated again.
 func (d *Directory) loadNode(site, name string) (*view.Member, view.Mark) {
+	// The first entry is that of the node. Those of its instances have their ID appended to its
+	// key.
 	key := record.NodeKey(site, name)
 	entries := record.Live(d.cfg.Store, key)
 	if len(entries) == 0 || entries[0].Key != key {
@@ -168,6 +202,7 @@ func (d *Directory) loadNode(site, name string) (*view.Member, view.Mark) {
 		d.cfg.Log.Warn("ignoring a node of a site", "key", key, "err", err)
 		return nil, view.Mark{}
 	}
+
 	m, mark := node.Member(name)
 	if len(node.Checks) > 0 {
 		if own, err := d.parser.Parse("", node.Checks); err == nil {
@@ -176,9 +211,11 @@ func (d *Directory) loadNode(site, name string) (*view.Member, view.Mark) {
 			d.cfg.Log.Warn("ignoring the checks of a node of a site", "key", key, "err", err)
 		}
 	}
+
 	m.Registered = make([]service.Instance, 0, len(entries)-1)
 	for _, e := range entries[1:] {
-		i, err := d.parser.Parse(e.Key[len(key):], e.Value)
+		id := e.Key[len(key):]
+		i, err := d.parser.Parse(id, e.Value)
 		if err != nil {
 			d.cfg.Log.Warn("ignoring an instance of a site", "key", e.Key, "err", err)
 			continue
@@ -186,6 +223,9 @@ func (d *Directory) loadNode(site, name string) (*view.Member, view.Mark) {
 		i.Address = qualify(i.Address, site, d.cfg.Zones)
 		m.Registered = append(m.Registered, i)
 	}
+
+	// The entry of a node has no field for a host name, so an external node without an IP address
+	// gets the address of its first instance.
 	if x := m.External; x != nil {
 		x.Meta = m.Tags
 		if m.Addr.IsValid() {

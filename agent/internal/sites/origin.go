@@ -11,13 +11,13 @@ type Origin struct {
 	// empty if no link knows it.
 	Sample  []uint32
 	Store   string
-	Screen  bool     // see record.Link
-	Exports []string // see record.Link
+	Screen  bool     // the site runs on other hosts, so its addresses must not be local ones
+	Exports []string // the services that the link's token allows; none means all, or too many to list
 	// Trusting are the connected gateways that have a source which is not isolated.
 	Trusting []string
 	// Partial means that the writer follows an isolated agent, which exports only what it reaches.
 	Partial   bool
-	Tokenless []string // see api.Site
+	Tokenless []string // the connected gateways without a token or a client certificate
 }
 
 // Withholds reports whether the copy would lack a service even if it ran in the site.
@@ -25,7 +25,8 @@ func (o Origin) Withholds(service string) bool {
 	return len(o.Exports) > 0 && !access.Covers(o.Exports, service)
 }
 
-// originOf needs one gateway for each link.
+// originOf combines what the links say about the source of a copy. gateways has the state of each
+// link, in the same order.
 func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
 	var latest, writer link
 	for n, l := range links {
@@ -35,6 +36,7 @@ func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
 		} else if len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
 			latest = l
 		}
+
 		if g.Connected && !l.Isolated {
 			o.Trusting = append(o.Trusting, l.gateway)
 		}
@@ -43,12 +45,16 @@ func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
 		}
 		o.Screen = o.Screen || l.Screen
 	}
+
+	// The gateway that writes the copy identifies its cluster. If there is none, or it has no
+	// sample, the link that has confirmed the copy last does.
+	identifying := latest
 	if len(writer.Sample) > 0 {
-		latest = writer
+		identifying = writer
 	}
-	o.Sample = latest.Sample
-	o.Store = latest.Store
-	o.Exports = latest.Exports
+	o.Sample = identifying.Sample
+	o.Store = identifying.Store
+	o.Exports = identifying.Exports
 	o.Partial = writer.Isolated
 	return o
 }

@@ -38,6 +38,7 @@ func (t tally) update(old, next *view.Snapshot) (before tally) {
 		delta.add(was, old, -1)
 		delta.add(is, next, 1)
 	}
+
 	before = tally{}
 	for name, d := range delta {
 		if d == (count{}) {
@@ -53,17 +54,19 @@ func (t tally) update(old, next *view.Snapshot) (before tally) {
 	return before
 }
 
-// add counts the instances of a node n times. m may be nil.
+// add adds n for each instance of a node: 1 to count it, or -1 to take it back. m may be nil.
 func (t tally) add(m *view.Member, snap *view.Snapshot, n int) {
 	if m == nil || m.Status == view.StatusLeft {
 		return
 	}
+
 	node := m.Node(snap.Marks.Of(m.Name))
 	instances, _ := m.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
 		name := strings.ToLower(i.Name)
 		c := t[name]
-		switch state, _ := service.Classify(node, i); {
+		state, _ := service.Classify(node, i)
+		switch {
 		case state.Usable():
 			c.usable += n
 		case state == service.StateDraining && i.Updating:
@@ -74,27 +77,31 @@ func (t tally) add(m *view.Member, snap *view.Snapshot, n int) {
 	}
 }
 
-// router applies the failover rules.
+// router chooses the site of each service by the failover rules. It keeps its counts between calls,
+// so that it only decides again about the services that a change affects.
 type router struct {
 	log      hclog.Logger
-	rules    failover.Rules   // immutable
-	invalid  map[string]error // immutable; see State.invalid
-	counted  *view.Snapshot
-	local    tally
-	trackers map[string]failover.Tracker // without zero values
+	rules    failover.Rules              // immutable
+	invalid  map[string]error            // immutable; see State.invalid
+	counted  *view.Snapshot              // the snapshot that local counts; its Rev is 0 before the first count
+	local    tally                       // the instances in this site
+	trackers map[string]failover.Tracker // by service; zero values, which mean "served here", are left out
 }
 
 func newRouter(log hclog.Logger) router {
 	return router{log: log, counted: &view.Snapshot{}, local: tally{}, trackers: map[string]failover.Tracker{}}
 }
 
-// update sets the routes of next. It reports whether they differ from those of last, and when they expire.
+// update sets the routes of next. It reports whether they differ from those of last. due is the
+// next time at which traffic returns to this site, or zero.
 func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (changed bool, due time.Time) {
 	if len(r.rules) == 0 {
 		clear(r.trackers)
 	}
-	// An agent that was alone is not synced for a moment when its members return. Its trackers stay, or
-	// traffic would return at once (TestReturnWaitsAcrossUnreadiness).
+
+	// Without rules, or before the agent knows its cluster, there are no routes, and nothing is
+	// counted. An agent that was alone is also not synced for a moment when its members return. Its
+	// trackers stay, or traffic would return at once (TestReturnWaitsAcrossUnreadiness).
 	if len(r.rules) == 0 || !next.Local.Confidence.Synced {
 		if r.counted.Rev > 0 {
 			r.counted = &view.Snapshot{}
@@ -102,13 +109,21 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 		}
 		return len(last.Routes) > 0, due
 	}
+
+	// After such a moment, last lacks the routes of the trackers that have stayed.
 	changed = len(last.Routes) != len(r.trackers)
-	all := rulesChanged || r.counted.Rev == 0 || !slices.EqualFunc(next.Sites, last.Sites, sameRank)
+
+	firstCount := r.counted.Rev == 0
+	allAffected := rulesChanged || firstCount || !slices.EqualFunc(next.Sites, last.Sites, sameRank)
 	before := r.local.update(r.counted, next.Local)
 	r.counted = next.Local
-	for name := range r.affected(now, next, last, before, all) {
-		changed = r.track(now, next, name, before[name].healthy() > 0) || changed
+	for name := range r.affected(now, next, last, before, allAffected) {
+		hadLocal := before[name].healthy() > 0
+		rerouted := r.track(now, next, name, hadLocal)
+		changed = changed || rerouted
 	}
+
+	// States are immutable, so they share the map of routes until one changes.
 	next.Routes = last.Routes
 	if changed {
 		next.Routes = make(map[string]failover.Route, len(r.trackers))
@@ -124,50 +139,69 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 
 // sameRank reports whether two sites differ at most in their instances.
 func sameRank(a, b *Site) bool {
-	return a.Name == b.Name && a.State == b.State && a.Followed == b.Followed && a.Partial == b.Partial && a.RoundTrip == b.RoundTrip &&
+	return a.Name == b.Name &&
+		a.State == b.State &&
+		a.Followed == b.Followed &&
+		a.Partial == b.Partial &&
+		a.RoundTrip == b.RoundTrip &&
 		slices.Equal(a.Exports, b.Exports)
 }
 
-// affected returns the services whose route may change. Unless all is set, only counts have changed.
-func (r *router) affected(now time.Time, next, last *State, local tally, all bool) map[string]bool {
+// affected returns the services whose route may change between two states. With all, these are all
+// known services. Otherwise both states must have the same sites, and only counts and the time
+// matter. changedLocal has the services whose count in this site has changed.
+func (r *router) affected(now time.Time, next, last *State, changedLocal tally, all bool) map[string]bool {
 	names := map[string]bool{}
-	addChanged := func(counts, other tally) {
+	for name := range changedLocal {
+		names[name] = true
+	}
+
+	// addDiffering adds the services in counts that have another count in other, or none.
+	addDiffering := func(counts, other tally) {
 		for name, n := range counts {
 			if other[name] != n {
 				names[name] = true
 			}
 		}
 	}
-	for name := range local {
-		names[name] = true
-	}
+
+	// Add each service that has instances, a route or a rule.
 	if all {
-		addChanged(r.local, nil)
-	}
-	for name, t := range r.trackers {
-		if all || !t.Return.IsZero() && !now.Before(t.Return) {
+		var none tally
+		addDiffering(r.local, none)
+		for _, site := range next.Sites {
+			addDiffering(site.healthy, none)
+		}
+		for name := range r.trackers {
 			names[name] = true
 		}
+		for name := range r.rules { // with api.AnyService, which stands for the services that no site has
+			names[name] = true
+		}
+		return names
 	}
-	for name := range r.rules { // with api.AnyService, which stands for the services that no site has
-		if all {
+
+	for name, t := range r.trackers {
+		returnIsDue := !t.Return.IsZero() && !now.Before(t.Return)
+		if returnIsDue {
 			names[name] = true
 		}
 	}
 	for i, site := range next.Sites {
-		if all {
-			addChanged(site.healthy, nil)
-		} else if was := last.Sites[i]; was != site {
-			addChanged(site.healthy, was.healthy)
-			addChanged(was.healthy, site.healthy)
+		if was := last.Sites[i]; was != site {
+			addDiffering(site.healthy, was.healthy) // new and changed services
+			addDiffering(was.healthy, site.healthy) // services that are gone
 		}
 	}
 	return names
 }
 
-// track updates the route of a service, and reports whether it has changed.
+// track updates the route of a service, and reports whether it has changed. hadLocal means that the
+// local count has just changed, and included healthy instances before.
 func (r *router) track(now time.Time, state *State, name string, hadLocal bool) bool {
-	was, next, local := r.trackers[name], failover.Tracker{}, r.local[name].healthy()
+	was := r.trackers[name]
+	local := r.local[name].healthy()
+	var next failover.Tracker
 	rule, ruled := r.rules.For(name)
 	if ruled {
 		next = was.Next(now, rule, state.candidates(name), local)
@@ -176,8 +210,11 @@ func (r *router) track(now time.Time, state *State, name string, hadLocal bool) 
 	if next == (failover.Tracker{}) {
 		delete(r.trackers, name)
 	}
-	// The rule for all services also applies to those that only other sites run.
-	if next.Route.Site != was.Route.Site && (rule.Service == name || hadLocal || local > 0) {
+
+	// The rule for all services also applies to those that only other sites run. These are not
+	// logged.
+	concernsThisSite := rule.Service == name || hadLocal || local > 0
+	if next.Route.Site != was.Route.Site && concernsThisSite {
 		r.log.Info("failover", "service", name, "site", cmp.Or(next.Route.Site, "(local)"), "local_healthy", local)
 	}
 	return next.Route != was.Route
@@ -202,7 +239,8 @@ func (s *State) RoutedTo(site string) (services []string) {
 	return services
 }
 
-// candidates returns the other sites for a service in lower case, with the missing ones of its rule.
+// candidates describes each other site as a target for the failover of a service, whose name is in
+// lower case. It includes the sites that the service's rule names, but that no gateway follows.
 func (s *State) candidates(name string) []failover.Site {
 	list := make([]failover.Site, 0, len(s.Sites))
 	for _, site := range s.Sites {
@@ -226,6 +264,7 @@ func (s *State) candidates(name string) []failover.Site {
 		}
 		list = append(list, next)
 	}
+
 	rule, _ := s.Rules.For(name)
 	for _, site := range s.Missing(rule) {
 		list = append(list, failover.Site{Name: site, Missing: true})
@@ -249,21 +288,25 @@ func (s *State) Check(sees func(service string) bool) []api.FailoverCheck {
 	checks := []api.FailoverCheck{}
 	local := tally{}
 	if len(s.Rules) > 0 {
-		local.update(&view.Snapshot{}, s.Local)
+		local.update(&view.Snapshot{}, s.Local) // counts all local instances
 	}
+
 	for name, rule := range s.Rules {
+		// The rule for all services is checked with each service that has no rule of its own.
 		names := []string{name}
 		if name == api.AnyService {
 			names = slices.DeleteFunc(s.withoutRule(local), func(name string) bool { return !sees(name) })
 		} else if !sees(name) {
 			continue
 		}
+
 		services := make([]failover.Service, len(names))
 		for i, name := range names {
 			services[i] = failover.Service{Name: name, Local: local[name].healthy(), Sites: s.candidates(name)}
 		}
 		checks = append(checks, failover.Check(rule, s.datacenter, s.candidates(name), services))
 	}
+
 	for name, err := range s.invalid {
 		if name == api.AnyService || sees(name) {
 			checks = append(checks, failover.Unreadable(name, err))
@@ -293,7 +336,7 @@ func (s *State) Failovers() []api.Failover {
 	list := []api.Failover{}
 	local := tally{}
 	if len(s.Routes) > 0 {
-		local.update(&view.Snapshot{}, s.Local)
+		local.update(&view.Snapshot{}, s.Local) // counts all local instances
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Routes)) {
 		if site := s.Site(s.Routes[name].Site); site != nil {

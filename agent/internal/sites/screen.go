@@ -13,15 +13,16 @@ import (
 	"github.com/gossip/gossip/agent/service"
 )
 
-// screen removes the instances of a site whose addresses lead to other hosts in this site. All readers
-// get its result, so none needs a rule of its own. Each agent does this itself, because a member can
-// join while no gateway writes the copy.
+// screen removes the instances of another site whose addresses would lead to the wrong host from
+// here, for example because both sites use the same private network. All readers get its result, so
+// none needs a rule of its own. Each agent does this itself, because a member can join while no
+// gateway writes the copy.
 type screen struct {
 	on     bool
 	local  []*view.Member // the nodes of this site
 	owners map[netip.Addr][]owner
 
-	in, out  []*view.Member
+	in, out  []*view.Member     // the nodes of the other site, before and after the screening
 	verdicts map[string]verdict // by node; only for those that out has changed or lacks
 	refused  []api.RefusedInstances
 }
@@ -31,13 +32,14 @@ type owner struct {
 	addr    netip.Addr
 	node    string
 	service string // in lower case; "" for the address of a member
-	shared  bool   // see ownersOf
+	shared  bool   // a third party runs the instance, so other sites may use it too
 }
 
 // carrierGrade is private, too. Many container networks use it.
 var carrierGrade = netip.MustParsePrefix("100.64.0.0/10")
 
-// ownersOf returns the addresses of a node and of its instances. A failed member can return.
+// ownersOf returns the addresses that a node and its instances use. A failed member still counts,
+// because it can return.
 //
 // Instances count only with private addresses: a public one leads to the same host from both sites.
 // If an instance is external or has a host name, its site does not run it, and can share it with others.
@@ -45,18 +47,25 @@ func ownersOf(m *view.Member) (owners []owner) {
 	if m == nil || m.Status == view.StatusLeft {
 		return nil
 	}
+
 	if m.External == nil && m.Addr.IsValid() {
 		owners = append(owners, owner{addr: m.Addr.Unmap(), node: m.Name})
 	}
+
 	for n := range m.Registered {
 		i := &m.Registered[n]
 		ips := view.IPs(i)
-		if i.Address == "" && m.External != nil {
+		if i.Address == "" && m.External != nil { // it has the address of its node
 			ips = []netip.Addr{m.Addr.Unmap()}
 		}
 		for _, ip := range ips {
 			if ip.IsPrivate() || carrierGrade.Contains(ip) {
-				owners = append(owners, owner{ip, m.Name, strings.ToLower(i.Name), m.External != nil || len(i.Resolved) > 0})
+				owners = append(owners, owner{
+					addr:    ip,
+					node:    m.Name,
+					service: strings.ToLower(i.Name),
+					shared:  m.External != nil || len(i.Resolved) > 0,
+				})
 			}
 		}
 	}
@@ -69,37 +78,44 @@ type verdict struct {
 	refused []api.RefusedInstances
 }
 
-// apply returns the nodes for readers. It returns the same list while nothing changes.
+// apply returns the nodes of the other site without the instances that must not be used, or all of
+// them unless on is set. It returns the same list while nothing changes.
 func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*view.Member {
 	if !on {
 		*s = screen{}
 		return nodes
 	}
-	changed := s.follow(local.Nodes())
 	s.on = true
-	if changed {
+
+	// If the local addresses have changed, forget the last input, so that each node counts as new.
+	localChanged := s.updateOwners(local.Nodes())
+	if localChanged {
 		s.in = nil
 		s.verdicts = map[string]verdict{}
 	}
+
+	remoteChanged := false
 	for was, is := range view.Changes(s.in, nodes) {
-		changed = true
+		remoteChanged = true
 		delete(s.verdicts, cmp.Or(is, was).Name)
 		if is == nil {
 			continue
 		}
-		if v := s.judge(is); v.node != is {
+		if v := s.checkNode(is); v.node != is {
 			s.verdicts[is.Name] = v
 		}
 	}
 	s.in = nodes
-	if changed {
+
+	if localChanged || remoteChanged {
 		s.collect()
 	}
 	return s.out
 }
 
-// follow updates owners, and reports whether they have changed.
-func (s *screen) follow(nodes []*view.Member) bool {
+// updateOwners updates s.owners to the nodes of this site, and reports whether their addresses have
+// changed.
+func (s *screen) updateOwners(nodes []*view.Member) bool {
 	changed := s.owners == nil
 	for was, is := range view.Changes(s.local, nodes) {
 		changed = changed || !slices.Equal(ownersOf(was), ownersOf(is))
@@ -108,6 +124,7 @@ func (s *screen) follow(nodes []*view.Member) bool {
 	if !changed {
 		return false
 	}
+
 	s.owners = make(map[netip.Addr][]owner, len(nodes))
 	for _, m := range nodes {
 		for _, o := range ownersOf(m) {
@@ -120,44 +137,48 @@ func (s *screen) follow(nodes []*view.Member) bool {
 // shares reports whether both sites register the same service of a third party at an address.
 func (s *screen) shares(node *view.Member, ip netip.Addr) bool {
 	return slices.ContainsFunc(ownersOf(node), func(remote owner) bool {
-		return remote.addr == ip && remote.shared &&
-			slices.ContainsFunc(s.owners[ip], func(local owner) bool { return local.shared && local.service == remote.service })
+		sameService := func(local owner) bool { return local.shared && local.service == remote.service }
+		return remote.addr == ip && remote.shared && slices.ContainsFunc(s.owners[ip], sameService)
 	})
 }
 
-// collect builds out and refused.
+// collect applies the verdicts to s.in. It sets s.out to the remaining nodes, and s.refused to one
+// item for each service: its first refused instance as an example, with the number of all.
 func (s *screen) collect() {
 	s.out = s.in
 	s.refused = nil
 	if len(s.verdicts) == 0 {
 		return
 	}
+
 	s.out = make([]*view.Member, 0, len(s.in))
 	byService := map[string]api.RefusedInstances{}
 	for _, node := range s.in {
-		v, judged := s.verdicts[node.Name]
-		if judged {
+		if v, hasVerdict := s.verdicts[node.Name]; hasVerdict {
+			for _, r := range v.refused {
+				example := cmp.Or(byService[r.Service], r)
+				example.Count++
+				byService[r.Service] = example
+			}
 			node = v.node
 		}
 		if node != nil {
 			s.out = append(s.out, node)
 		}
-		for _, r := range v.refused {
-			first := cmp.Or(byService[r.Service], r)
-			first.Count++
-			byService[r.Service] = first
-		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(byService)) {
 		s.refused = append(s.refused, byService[name])
 	}
 }
 
-// objection returns why one of some addresses of a remote node cannot be used, as a clause, or "".
-func (s *screen) objection(node *view.Member, ips ...netip.Addr) string {
+// addressProblem returns why one of some addresses of a remote node cannot be used, as a clause, or
+// "".
+func (s *screen) addressProblem(node *view.Member, ips ...netip.Addr) string {
 	for _, ip := range ips {
 		owners := s.owners[ip]
-		switch member := slices.IndexFunc(owners, func(o owner) bool { return o.service == "" }); {
+		member := slices.IndexFunc(owners, func(o owner) bool { return o.service == "" })
+		switch {
 		case ip.IsLoopback():
 			return fmt.Sprintf("%s is a loopback address", ip)
 		case ip.IsUnspecified():
@@ -173,19 +194,22 @@ func (s *screen) objection(node *view.Member, ips ...netip.Addr) string {
 	return ""
 }
 
-// judge returns the node itself if all its addresses can be used.
-func (s *screen) judge(node *view.Member) (v verdict) {
-	ofNode := s.objection(node, node.Addr.Unmap())
+// checkNode decides which instances of a remote node can be used. The verdict has the node itself
+// if all its addresses can be used, no node if no instance can, and otherwise a copy with the
+// usable ones.
+func (s *screen) checkNode(node *view.Member) (v verdict) {
+	nodeProblem := s.addressProblem(node, node.Addr.Unmap())
 	reason := func(i service.Instance) string {
-		if i.Address == "" {
-			return ofNode
+		if i.Address == "" { // it has the address of its node
+			return nodeProblem
 		}
-		return s.objection(node, view.IPs(&i)...)
+		return s.addressProblem(node, view.IPs(&i)...)
 	}
 	refuse := func(i service.Instance) bool { return reason(i) != "" }
-	if ofNode == "" && !slices.ContainsFunc(node.Registered, refuse) {
+	if nodeProblem == "" && !slices.ContainsFunc(node.Registered, refuse) {
 		return verdict{node: node}
 	}
+
 	instances, _ := node.Instances() // the DNS server logs tags that cannot be read
 	for _, i := range instances {
 		if refuse(i) {
@@ -195,12 +219,15 @@ func (s *screen) judge(node *view.Member) (v verdict) {
 	if len(v.refused) == len(instances) {
 		return v
 	}
+
 	v.node = new(*node)
 	v.node.Registered = slices.DeleteFunc(slices.Clone(node.Registered), refuse)
 	v.node.Tags = view.OnlyTags(node.Tags, func(name string) bool { // a tag must not replace a refused instance
 		return !slices.ContainsFunc(v.refused, func(r api.RefusedInstances) bool { return r.Service == name })
 	})
-	if ofNode != "" {
+
+	// If the address of the node is refused, each remaining instance has an address of its own.
+	if nodeProblem != "" {
 		moveTo(v.node, &v.node.Registered[0])
 	}
 	return v

@@ -24,11 +24,11 @@ type Site struct {
 	// View has Snapshot, and all later ones.
 	View *view.Store
 
-	// Refused has what Snapshot lacks; see api.Site.
+	// Refused has the instances that are left out of Snapshot because of their address.
 	Refused []api.RefusedInstances
 
 	healthy  tally
-	dangling map[string]string // see aliases.subtract
+	dangling map[string]string // by service: the address of an instance that leads nowhere
 }
 
 // Healthy returns the number of instances of a service in lower case that failover rules count.
@@ -61,20 +61,21 @@ func (s Status) Age(now time.Time) (age time.Duration, copied bool) {
 	return now.Sub(s.Confirmed), true
 }
 
-// tracked is a site over time.
+// tracked turns the entries of one site into a series of immutable Site values, and publishes the
+// view of that site. It keeps the last result, so that it can reuse what has not changed.
 type tracked struct {
 	name    string
 	log     hclog.Logger
 	view    *view.Store
-	content *content
+	content *content // as loaded from the store
 	screen  screen
 
-	published  *content
-	counted    tally // of the last snapshot, with all aliases; immutable
+	published  *content // as last published in view, after the screening
+	counted    tally    // of the last snapshot, with all aliases; immutable
 	aliases    aliases
 	assessment view.Assessment
 	last       *Site
-	lost       time.Time // when the site was last up
+	lastUp     time.Time // when the site was last up
 }
 
 func newTracked(name string, zones []string, log hclog.Logger) *tracked {
@@ -93,9 +94,11 @@ func newTracked(name string, zones []string, log hclog.Logger) *tracked {
 // Assess implements view.Assessor.
 func (t *tracked) Assess([]*view.Member) view.Assessment { return t.assessment }
 
-// refresh returns the site, or nil if no gateway has a link to it, and when that expires.
+// refresh derives the present Site from the entries and the local members. It returns the same
+// pointer while nothing changes, and nil if no gateway has a link to the site. due is when the
+// result expires, or zero.
 func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due time.Time) {
-	status, due := t.judge(now, local)
+	status, due := t.deriveStatus(now, local)
 	confidence := view.Confidence{Confidence: api.Confidence{
 		Site:         t.name,
 		Synced:       status.State != api.SiteDown,
@@ -107,15 +110,23 @@ func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due 
 		confidence.Isolated = true
 		confidence.Evidence = "its exporting agents are isolated, so instances may be missing"
 	}
-	c := new(*t.content)
+
+	// Remove the instances whose addresses are also local ones. Once that is on, it stays on until
+	// the site is up: a gateway that has lost its data does not know where the last copy is from.
+	keepScreening := t.screen.on && status.State != api.SiteUp
+	screened := new(*t.content)
+	screened.nodes = t.screen.apply(screened.nodes, local, status.Screen || keepScreening)
+
+	// If readers would see a change, publish a snapshot, and count its instances.
 	next := *t.last
-	// A gateway that has lost its data does not know where the last copy is from.
-	c.nodes = t.screen.apply(c.nodes, local, status.Screen || t.screen.on && status.State != api.SiteUp)
-	sameNodes := len(c.nodes) == len(t.published.nodes) && (len(c.nodes) == 0 || &c.nodes[0] == &t.published.nodes[0])
-	if !sameNodes || confidence != t.assessment.Confidence || !c.marks.Equal(t.assessment.Marks) {
-		t.published = c
-		t.assessment = view.Assessment{Confidence: confidence, Marks: c.marks}
-		next.Snapshot = t.view.PublishNodes(c.nodes)
+	sameView := sameSlice(screened.nodes, t.published.nodes) &&
+		confidence == t.assessment.Confidence &&
+		screened.marks.Equal(t.assessment.Marks)
+	if !sameView {
+		t.published = screened
+		t.assessment = view.Assessment{Confidence: confidence, Marks: screened.marks}
+		next.Snapshot = t.view.PublishNodes(screened.nodes)
+
 		counted := tally{}
 		maps.Copy(counted, t.counted)
 		counted.update(t.last.Snapshot, next.Snapshot)
@@ -123,20 +134,35 @@ func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due 
 		t.aliases.update(t.last.Snapshot, next.Snapshot)
 		next.healthy, next.dangling = t.aliases.subtract(counted, next.Snapshot)
 	}
-	if next.Snapshot != t.last.Snapshot || !reflect.DeepEqual(status, t.last.Status) || !slices.Equal(t.screen.refused, next.Refused) {
-		t.report(status)
-		next.Status, next.View, next.Refused = status, t.view, t.screen.refused
+
+	sameSite := next.Snapshot == t.last.Snapshot &&
+		reflect.DeepEqual(status, t.last.Status) &&
+		slices.Equal(t.screen.refused, next.Refused)
+	if !sameSite {
+		t.logState(status)
+		next.Status = status
+		next.View = t.view
+		next.Refused = t.screen.refused
 		t.last = &next
 	}
-	if len(c.links) == 0 {
+
+	if len(screened.links) == 0 {
 		return nil, time.Time{}
 	}
 	return t.last, due
 }
 
-func (t *tracked) report(next Status) {
-	switch was := t.last.State; {
+// sameSlice reports whether a and b are the same list in memory, or are both empty.
+func sameSlice(a, b []*view.Member) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
+}
+
+// logState logs a change of the site's state. The first state is logged only if it is up.
+func (t *tracked) logState(next Status) {
+	was := t.last.State
+	switch {
 	case was == next.State, len(t.content.links) == 0:
+		// The state is the same, or the site was removed.
 	case next.State == api.SiteUp:
 		t.log.Info("site is up", "site", t.name)
 	case was != "":
@@ -144,63 +170,86 @@ func (t *tracked) report(next Status) {
 	}
 }
 
-// judge derives the status from the links, and returns when that expires.
-func (t *tracked) judge(now time.Time, local *view.Snapshot) (s Status, due time.Time) {
+// deriveStatus derives the status of the site from the links of its gateways, and returns when that
+// expires. A site is up while its copy is current. Then it is stale until its stale limit ends, and
+// then down.
+func (t *tracked) deriveStatus(now time.Time, local *view.Snapshot) (s Status, due time.Time) {
 	links := t.content.links
-	s, writer, due := survey(now, local, links)
-	s.Name, s.State, s.Origin, s.Scope = t.name, api.SiteDown, originOf(links, s.Gateways), writer.Scope
+	s, writer, due := describeGateways(now, local, links)
+	s.Name = t.name
+	s.Origin = originOf(links, s.Gateways)
+	s.Scope = writer.Scope
+
+	// The writer's report of a complete copy can arrive before the copy does. So a site comes up
+	// only when this agent has these writes. A site that is already up does not wait for them.
 	wasUp := t.last.State == api.SiteUp
-	if local.Confidence.Synced && writer.Complete && (writer.arrived || wasUp) {
+	copyIsCurrent := writer.Complete && (writer.arrived || wasUp)
+	if local.Confidence.Synced && copyIsCurrent {
 		s.State = api.SiteUp
 		return s, due
 	}
+
+	// Find when the copy was last current: when this agent saw the site go, or else the latest time
+	// that a link reports for a copy that this agent has.
 	if len(links) == 0 {
-		t.lost = time.Time{}
+		t.lastUp = time.Time{}
 	} else if wasUp {
-		t.lost = now
+		t.lastUp = now
 	}
 	var latest link
-	var limit time.Duration
+	var staleLimit time.Duration
+	copyInTransit := writer.Complete && !writer.arrived
 	for _, l := range links {
-		pending := l.Complete && writer.Complete && !writer.arrived // it reports a copy that this agent lacks
-		limit = max(limit, l.StaleLimit)
-		if !pending && len(l.Sample) > 0 && l.Confirmed > latest.Confirmed {
+		staleLimit = max(staleLimit, l.StaleLimit)
+		if l.Complete && copyInTransit {
+			continue
+		}
+		knowsOrigin := len(l.Sample) > 0
+		if knowsOrigin && l.Confirmed > latest.Confirmed {
 			latest = l
 		}
 	}
-	s.Confirmed, s.Problem = cmp.Or(t.lost, latest.confirmed), cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
-	if end := s.Confirmed.Add(limit); local.Confidence.Synced && now.Before(end) {
+	s.Confirmed = cmp.Or(t.lastUp, latest.confirmed)
+	s.Problem = cmp.Or(local.Confidence.Distrust(), problem(s.Gateways))
+
+	s.State = api.SiteDown
+	if end := s.Confirmed.Add(staleLimit); local.Confidence.Synced && now.Before(end) {
 		s.State = api.SiteStale
 		due = earliest(due, end)
 	}
 	return s, due
 }
 
-// survey fills in the gateways of a status. All agents that see the same members choose the same writer.
-func survey(now time.Time, local *view.Snapshot, links []link) (s Status, writer link, due time.Time) {
+// describeGateways returns a Status with the fields about gateways filled in, the link of the
+// writer, and when the first lease of a link ends. The writer is the gateway that has been
+// connected for longest, or the zero link. All agents that see the same members choose the same
+// one.
+func describeGateways(now time.Time, local *view.Snapshot, links []link) (s Status, writer link, due time.Time) {
 	for _, l := range links {
 		g := api.SiteGateway{Node: l.gateway, Source: l.Source, Problems: l.Problems, Faults: l.Faults}
 		if l.Expires != 0 {
 			g.Expires = time.Unix(l.Expires, 0).UTC()
 		}
-		if why := absence(now, local, l); why != "" {
+		if why := whyLinkIgnored(now, local, l); why != "" {
 			g = api.SiteGateway{Node: l.gateway, Problems: []string{why}}
 		} else {
 			s.Followed = true
 			g.Connected = l.Since != 0
 			due = earliest(due, l.seen.Add(record.Lease))
 		}
+
 		if _, listed := local.Member(l.gateway); !listed && now.Sub(l.seen) >= record.Lease {
 			s.Gone = append(s.Gone, l.gateway)
 		}
 		if g.Connected && (writer.Since == 0 || l.Since < writer.Since) {
 			writer = l
 		}
-		if l.RoundTrip > 0 {
-			s.RoundTrip = min(l.RoundTrip, cmp.Or(s.RoundTrip, l.RoundTrip))
+		if l.RoundTrip > 0 && (s.RoundTrip == 0 || l.RoundTrip < s.RoundTrip) {
+			s.RoundTrip = l.RoundTrip
 		}
 		s.Gateways = append(s.Gateways, g)
 	}
+
 	s.Writer = writer.gateway
 	for i := range s.Gateways {
 		s.Gateways[i].Writing = s.Gateways[i].Node == s.Writer
@@ -208,9 +257,10 @@ func survey(now time.Time, local *view.Snapshot, links []link) (s Status, writer
 	return s, writer, due
 }
 
-// absence returns why a link does not count, or "".
-func absence(now time.Time, local *view.Snapshot, l link) string {
-	switch m, listed := local.Member(l.gateway); {
+// whyLinkIgnored returns why a link does not count, or "".
+func whyLinkIgnored(now time.Time, local *view.Snapshot, l link) string {
+	m, listed := local.Member(l.gateway)
+	switch {
 	case !listed:
 		return "it is not a member"
 	case m.Status != view.StatusAlive:
@@ -221,7 +271,8 @@ func absence(now time.Time, local *view.Snapshot, l link) string {
 	return ""
 }
 
-// problem explains why a site is not up, by the first problem of each gateway.
+// problem explains why a site is not up, by the first problem of the writer. Without a writer, it
+// lists the first problem of each gateway, but each text only once.
 func problem(gateways []api.SiteGateway) string {
 	var causes []string
 	for _, g := range gateways {
@@ -231,6 +282,7 @@ func problem(gateways []api.SiteGateway) string {
 		} else if g.Connected {
 			cause = "it is copying the site"
 		}
+
 		if g.Writing {
 			return fmt.Sprintf("gateway %s: %s", g.Node, cause)
 		}

@@ -38,7 +38,8 @@ type Config struct {
 	Log        hclog.Logger
 }
 
-// Directory follows the store. Without sites it has no timer. Safe for concurrent use.
+// Directory reads the copies of other sites and the failover rules from the store, and gives
+// readers a consistent State of both. Without sites it has no timer. Safe for concurrent use.
 type Directory struct {
 	cfg  Config
 	life *life.Group
@@ -55,10 +56,11 @@ type Directory struct {
 	state   *State
 	changed chan struct{} // closed when state has other sites or routes
 	due     time.Time     // when state expires; zero if it does not
-	running bool
+	running bool          // the goroutine of run exists
 }
 
-// State is immutable. Its routes were chosen for its snapshots.
+// State has the sites together with the routes that were chosen for them, so that no route leads to
+// a site that has just become empty. It is immutable.
 type State struct {
 	Local *view.Snapshot
 	Sites []*Site // sorted by name
@@ -114,13 +116,23 @@ func (d *Directory) Watch() (*State, Changes) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	local, newer := d.cfg.View.Watch()
-	if local != d.state.Local || !d.due.IsZero() && !time.Now().Before(d.due) {
-		d.refresh(local, false)
+	if local != d.state.Local || d.expired() {
+		d.refresh(local, sameRules)
 	}
 	return d.state, Changes{newer, d.changed}
 }
 
-// refresh replaces the State. The caller holds mu.
+// expired reports whether the State is outdated by the passing of time. The caller holds mu.
+func (d *Directory) expired() bool { return !d.due.IsZero() && !time.Now().Before(d.due) }
+
+// The values for the parameter rulesChanged of refresh.
+const (
+	sameRules = false
+	newRules  = true
+)
+
+// refresh builds a new State: first the sites, and then the routes for them. It wakes the watchers
+// if more than the local snapshot has changed. The caller holds mu.
 func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 	now := time.Now()
 	last := d.state
@@ -131,6 +143,7 @@ func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 		datacenter: d.cfg.Datacenter,
 		invalid:    d.routes.invalid,
 	}
+
 	d.due = time.Time{}
 	for _, name := range slices.Sorted(maps.Keys(d.sites)) {
 		site, due := d.sites[name].refresh(now, local)
@@ -139,8 +152,11 @@ func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 			next.Sites = append(next.Sites, site)
 		}
 	}
+
 	rerouted, due := d.routes.update(now, next, last, rulesChanged)
-	d.state, d.due = next, earliest(d.due, due)
+	d.state = next
+	d.due = earliest(d.due, due)
+
 	if rulesChanged || rerouted || !slices.Equal(next.Sites, last.Sites) {
 		next.Rev++
 		close(d.changed)
@@ -151,22 +167,23 @@ func (d *Directory) refresh(local *view.Snapshot, rulesChanged bool) {
 	}
 }
 
-// earliest ignores zero times.
+// earliest returns the earlier of two times, where zero means never.
 func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a
 }
 
-// rest limits the work for an agent without readers while many checks change.
-const rest = 50 * time.Millisecond
+// refreshPause is the minimum pause between two refreshes by run. It limits the work for an agent
+// without readers while many checks change.
+const refreshPause = 50 * time.Millisecond
 
 // run keeps the State current while there are sites: their views have readers of their own, and the
 // return of traffic depends on failures that no client has asked about.
 func (d *Directory) run() {
 	for {
-		_, changes := d.Watch()
+		_, changes := d.Watch() // refreshes the State if necessary
 		d.mu.Lock()
 		due := d.due
 		running := len(d.state.Sites) > 0
@@ -175,14 +192,16 @@ func (d *Directory) run() {
 		if !running {
 			return
 		}
+
+		wakeAt := cmp.Or(due, time.Now().Add(time.Hour))
 		select {
 		case <-changes.Local:
 		case <-changes.Sites:
-		case <-time.After(time.Until(cmp.Or(due, time.Now().Add(time.Hour)))):
+		case <-time.After(time.Until(wakeAt)):
 		case <-d.life.Done():
 			return
 		}
-		if life.Sleep(d.life, rest) != nil {
+		if life.Sleep(d.life, refreshPause) != nil {
 			return
 		}
 	}
@@ -200,9 +219,10 @@ func (d *Directory) loadRules([]*kv.Entry, bool) {
 			d.cfg.Log.Warn("ignoring a failover rule", "key", e.Key, "err", err)
 		}
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.routes.rules = rules
 	d.routes.invalid = invalid
-	d.refresh(d.cfg.View.Load(), true)
+	d.refresh(d.cfg.View.Load(), newRules)
 }

@@ -10,7 +10,12 @@ import (
 // CanFailOver reports whether a service in lower case would go to another site without local instances.
 func (s *State) CanFailOver(name string) bool {
 	rule, ruled := s.Rules.For(name)
-	return ruled && failover.Choose(rule, s.candidates(name), 0, false).Site != ""
+	if !ruled {
+		return false
+	}
+	const localHealthy = 0
+	const away = false
+	return failover.Choose(rule, s.candidates(name), localHealthy, away).Site != ""
 }
 
 // HasRule reports whether a failover rule applies to a service in lower case.

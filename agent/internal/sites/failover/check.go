@@ -18,17 +18,20 @@ type Service struct {
 }
 
 // Check decides whether a rule can work in the site self: whether another site would take over if all
-// local instances failed now. Of sites, it reads only what does not depend on a service.
+// local instances failed now. sites has the state of the links, and services has the instances.
 //
 // Most sites also run services that no other site exports. So the rule for all services works if it
 // works for one of them.
 func Check(r api.FailoverRule, self string, sites []Site, services []Service) api.FailoverCheck {
 	c := api.FailoverCheck{Rule: r.Service, Level: api.LevelOK, Services: []api.Failover{}}
-	if slices.Equal(r.Sites, []string{self}) { // excludes the service from the rule for all
+	if slices.Equal(r.Sites, []string{self}) { // such a rule only keeps its service local
 		return c
 	}
+
 	c.Problems = linkProblems(r, sites)
 	reachable := slices.ContainsFunc(order(r, sites), func(s Site) bool { return s.Reachable })
+
+	// Find the site that would take over each service, and the services for which none would.
 	var uncovered []string
 	for _, s := range services {
 		next := api.Failover{Service: s.Name, Site: Backup(r, s.Sites, ""), LocalHealthy: s.Local}
@@ -36,22 +39,30 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 			if site.Name == next.Site {
 				next.Healthy = site.Healthy
 			}
-			// Only a rule that names both says that the site should have the service.
+
+			// Report the instances in the site that would take over. A rule for one service also
+			// expects it in each site that it names, and in every site if none would take over.
+			takesOver := site.Name == next.Site
 			expected := r.Service != api.AnyService && (len(r.Sites) > 0 || next.Site == "")
-			if site.Reachable && (expected || site.Name == next.Site) {
+			if site.Reachable && (takesOver || expected) {
 				c.Problems = append(c.Problems, instanceProblems(r, s.Name, site)...)
 			}
 		}
+
 		c.Services = append(c.Services, next)
 		if next.Site == "" {
 			uncovered = append(uncovered, s.Name)
 		}
 	}
+
 	if r.Service == api.AnyService && reachable && len(uncovered) > 0 {
 		c.Problems = append(c.Problems, fmt.Sprintf(
-			"no other site exports a healthy instance of %s; to keep a service local, give it a rule with -to %s", phrase.Some(uncovered), self))
+			"no other site exports a healthy instance of %s; to keep a service local, give it a rule with -to %s",
+			phrase.Some(uncovered), self))
 	}
-	if !reachable || len(services) > 0 && len(uncovered) == len(services) {
+
+	coversNone := len(services) > 0 && len(uncovered) == len(services)
+	if !reachable || coversNone {
 		c.Level = api.LevelFault
 	} else if len(c.Problems) > 0 {
 		c.Level = api.LevelWarn
@@ -74,10 +85,13 @@ func MissingProblem(sites []string) string {
 	return "no gateway follows " + strings.Join(sites, ", ") + ", so failover skips it; see 'gossip sites'"
 }
 
+// linkProblems describes the sites of a rule that have no gateway, are not up, or will lose their
+// link.
 func linkProblems(r api.FailoverRule, sites []Site) (problems []string) {
 	if len(sites) == 0 {
 		return []string{"no gateway follows another site"}
 	}
+
 	var missing []string
 	for _, s := range sites {
 		if s.Missing {
@@ -87,6 +101,7 @@ func linkProblems(r api.FailoverRule, sites []Site) (problems []string) {
 	if len(missing) > 0 {
 		problems = append(problems, MissingProblem(missing))
 	}
+
 	for _, s := range order(r, sites) {
 		if !s.Reachable {
 			problems = append(problems, s.Name+" is not up, so failover skips it; see 'gossip sites'")
@@ -97,20 +112,25 @@ func linkProblems(r api.FailoverRule, sites []Site) (problems []string) {
 	return problems
 }
 
+// instanceProblems describes why a site has too few instances of a service, and which do not count.
 func instanceProblems(r api.FailoverRule, service string, s Site) (problems []string) {
 	switch {
 	case s.Instances == 0 && s.Refused == "":
-		problems = append(problems, fmt.Sprintf("%s does not export %s; check that it runs there, and -service of the link's token", s.Name, service))
+		problems = append(problems, fmt.Sprintf(
+			"%s does not export %s; check that it runs there, and -service of the link's token", s.Name, service))
 	case s.Healthy == 0:
 		problems = append(problems, fmt.Sprintf("%s has no healthy instance of %s", s.Name, service))
 	case s.Healthy < r.MinHealthy:
-		problems = append(problems, fmt.Sprintf("%s has only %d of %d healthy instances of %s", s.Name, s.Healthy, r.MinHealthy, service))
+		problems = append(problems, fmt.Sprintf(
+			"%s has only %d of %d healthy instances of %s", s.Name, s.Healthy, r.MinHealthy, service))
 	}
+
 	if s.Refused != "" {
 		problems = append(problems, fmt.Sprintf("an instance of %s in %s does not count: %s", service, s.Name, s.Refused))
 	}
 	if s.Dangling != "" {
-		problems = append(problems, fmt.Sprintf("an instance of %s does not count, because %s exports no address for %s", service, s.Name, s.Dangling))
+		problems = append(problems, fmt.Sprintf(
+			"an instance of %s does not count, because %s exports no address for %s", service, s.Name, s.Dangling))
 	}
 	return problems
 }

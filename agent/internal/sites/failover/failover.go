@@ -28,12 +28,18 @@ func Key(service string) string { return kv.FailoverPrefix + strings.ToLower(ser
 
 // Normalize returns a rule as it is saved, or its first mistake.
 func Normalize(r api.FailoverRule) (api.FailoverRule, error) {
-	r.Service, r.MinHealthy, r.Sites = strings.ToLower(r.Service), cmp.Or(r.MinHealthy, 1), slices.Clone(r.Sites)
+	r.Service = strings.ToLower(r.Service)
+	r.MinHealthy = cmp.Or(r.MinHealthy, 1)
+	r.Sites = slices.Clone(r.Sites)
+
 	if r.Service != api.AnyService {
-		if err := (definition.Service{ID: "id", Name: r.Service, Weights: definition.Weights{Passing: 1}}).Validate(); err != nil {
+		// Validate the name as part of a definition whose other fields are valid.
+		example := definition.Service{ID: "id", Name: r.Service, Weights: definition.Weights{Passing: 1}}
+		if err := example.Validate(); err != nil {
 			return r, fmt.Errorf("name a service, or * for all: %w", err)
 		}
 	}
+
 	switch {
 	case r.MinHealthy < 1:
 		return r, errors.New("the minimum of healthy instances must be at least 1")
@@ -42,6 +48,7 @@ func Normalize(r api.FailoverRule) (api.FailoverRule, error) {
 	case len(r.Sites) > maxSites:
 		return r, fmt.Errorf("a rule can name at most %d sites", maxSites)
 	}
+
 	for i, site := range r.Sites {
 		r.Sites[i] = strings.ToLower(site)
 		if err := config.CheckDatacenter(r.Sites[i]); err != nil {
@@ -56,7 +63,9 @@ func Normalize(r api.FailoverRule) (api.FailoverRule, error) {
 
 // Parse reads and validates the entry of a rule. Format version 1 is the JSON of api.FailoverRule.
 func Parse(key string, value []byte) (r api.FailoverRule, err error) {
-	if err := cmp.Or(format.CheckJSON("the failover rule", value, 1), json.Unmarshal(value, &r)); err != nil {
+	errFormat := format.CheckJSON("the failover rule", value, 1)
+	errJSON := json.Unmarshal(value, &r)
+	if err := cmp.Or(errFormat, errJSON); err != nil {
 		return r, err
 	}
 	r, err = Normalize(r)
@@ -114,7 +123,8 @@ type Route struct {
 	Unsure bool
 }
 
-// order returns the sites of a rule. Missing sites are left out.
+// order returns the sites that a rule names, in its order and without missing ones. If the rule
+// names none, it returns all sites, the nearest first.
 func order(r api.FailoverRule, sites []Site) []Site {
 	if len(r.Sites) == 0 {
 		distance := func(s Site) time.Duration { return cmp.Or(s.RoundTrip, time.Hour) }
@@ -131,47 +141,68 @@ func order(r api.FailoverRule, sites []Site) []Site {
 	return ordered
 }
 
-// Choose returns the first site with enough healthy instances, or else that with the most. This site
-// has local of them, and comes first. With away it comes last, because traffic has not returned yet.
+// Choose returns the route to the first site with enough healthy instances, or else to the site
+// with the most. local is the number of healthy instances in this site, which normally comes first.
+// away means that traffic has failed over and must not return yet; then this site comes last.
 func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	if local >= r.MinHealthy && !away {
 		return Route{}
 	}
-	best := Route{Unsure: local == 0 && slices.ContainsFunc(sites, func(s Site) bool { return s.Missing })}
-	most := local
+
+	// best begins as this site. Another site must have more than toBeat instances to replace it.
+	anyMissing := slices.ContainsFunc(sites, func(s Site) bool { return s.Missing })
+	best := Route{Unsure: local == 0 && anyMissing}
+	toBeat := local
 	if away && local >= r.MinHealthy {
-		most = r.MinHealthy - 1 // only a site with enough keeps the traffic
+		toBeat = r.MinHealthy - 1 // only a site with enough keeps the traffic
 	}
+	noneHealthy := func() bool { return toBeat == 0 && local == 0 } // in the sites so far
+
 	var lastResort Route
 	for i, s := range order(r, sites) {
+		route := Route{Site: s.Name, Attempts: i + 1}
 		if s.Unfollowed && s.Healthy > 0 && lastResort.Site == "" {
-			lastResort = Route{Site: s.Name, Attempts: i + 1}
+			lastResort = route
 		}
+
+		emptyPartialCopy := s.Reachable && s.Partial && s.Healthy == 0
 		switch {
-		case s.Withholds, s.Reachable && s.Partial && s.Healthy == 0:
-			best.Unsure = best.Unsure || most == 0 && local == 0
+		case s.Withholds || emptyPartialCopy:
+			// The site may have instances that its copy lacks.
+			if noneHealthy() {
+				best.Unsure = true
+			}
 		case !s.Reachable:
-			best.Unsure = best.Unsure || most == 0 && local == 0 && (s.Healthy > 0 || s.Unknown)
+			mayHaveInstances := s.Healthy > 0 || s.Unknown
+			if noneHealthy() && mayHaveInstances {
+				best.Unsure = true
+			}
 		case s.Healthy >= r.MinHealthy:
-			return Route{Site: s.Name, Attempts: i + 1}
-		case s.Healthy > most:
-			best = Route{Site: s.Name, Attempts: i + 1}
-			most = s.Healthy
+			return route
+		case s.Healthy > toBeat:
+			best = route
+			toBeat = s.Healthy
 		}
 	}
-	if most == 0 && local == 0 && lastResort.Site != "" { // nothing suggests that the site has failed
+
+	// If a copy is stale only because the local gateways are lost, nothing suggests that its site
+	// has failed. So it is better than no instance at all.
+	if noneHealthy() && lastResort.Site != "" {
 		return lastResort
 	}
 	return best
 }
 
-// Backup returns the other site that would follow some sites, or "".
+// Backup returns the site that would take over if this site and those in before failed, or "".
 func Backup(r api.FailoverRule, sites []Site, before ...string) string {
 	others := slices.DeleteFunc(slices.Clone(sites), func(s Site) bool { return slices.Contains(before, s.Name) })
-	return Choose(r, others, 0, false).Site
+	const localHealthy = 0
+	const away = false
+	return Choose(r, others, localHealthy, away).Site
 }
 
-// Tracker applies a rule over time. The zero value begins in this site.
+// Tracker delays the return of traffic until this site has been healthy for the rule's ReturnAfter.
+// The zero value means that this site serves.
 type Tracker struct {
 	Route Route
 	// Return is when traffic returns if this site stays healthy; zero if that is not in sight.
@@ -184,10 +215,13 @@ func (t Tracker) Next(now time.Time, r api.FailoverRule, sites []Site, local int
 	if !away || local < r.MinHealthy {
 		return Tracker{Route: Choose(r, sites, local, away)}
 	}
+
+	// This site is healthy again. Start the wait, or shorten it if the rule has changed.
 	if latest := now.Add(time.Duration(r.ReturnAfter)); t.Return.IsZero() || t.Return.After(latest) {
 		t.Return = latest
 	}
-	t.Route = Choose(r, sites, local, now.Before(t.Return))
+	stillWaiting := now.Before(t.Return)
+	t.Route = Choose(r, sites, local, stillWaiting)
 	if t.Route.Site == "" {
 		return Tracker{}
 	}

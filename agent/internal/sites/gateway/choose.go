@@ -8,91 +8,131 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/record"
 )
 
-// usable returns the sources that are current, and not late compared with the others. Isolated ones count
-// only if no gateway has another, and if they export only the instances that they reach.
+// usable returns the sources, which are agents of the other site, that may provide the copy now. It
+// also updates the refusal of each source, and records in the report whether all are isolated.
 func (l *link) usable(now time.Time, site *sites.Site) []*source {
-	if site.Writer != "" { // its link now identifies the site
+	// An operator's 'gossip sites accept' ends once a gateway writes, whose link identifies the
+	// site.
+	if site.Writer != "" {
 		l.accepted = nil
 	}
+
 	var usable, isolated []*source
 	for _, s := range l.sources {
-		if s.replica == nil {
+		if s.replica == nil { // not connected
 			continue
 		}
 		s.refusal = l.refusal(s, site)
+		silent := now.Sub(s.confirmed) >= lostTime
+		if s.refusal != "" || silent {
+			continue
+		}
+
 		switch {
-		case s.refusal != "" || now.Sub(s.confirmed) >= lostTime:
 		case s.confidence.Distrust() == "":
 			usable = append(usable, s)
 		case s.confidence.Synced && s.confidence.Isolated && s.confidence.Measured:
+			// It is isolated in its site, and exports only the instances that it reaches.
 			isolated = append(isolated, s)
 		}
 	}
-	l.report.next.Isolated = len(usable) == 0 && len(isolated) > 0
-	if l.report.next.Isolated && !slices.ContainsFunc(site.Trusting, func(gateway string) bool { return gateway != l.cfg.Self }) {
+
+	// Isolated sources count only if no gateway has a better one.
+	onlyIsolated := len(usable) == 0 && len(isolated) > 0
+	l.report.next.Isolated = onlyIsolated
+	isOtherGateway := func(gateway string) bool { return gateway != l.cfg.Self }
+	if onlyIsolated && !slices.ContainsFunc(site.Trusting, isOtherGateway) {
 		usable = isolated
 	}
-	return slices.DeleteFunc(slices.Clone(usable), func(s *source) bool {
+
+	behindAnother := func(s *source) bool {
 		return slices.ContainsFunc(usable, func(other *source) bool {
 			return other.confirmed.Sub(s.confirmed) > lateTime
 		})
-	})
+	}
+	return slices.DeleteFunc(slices.Clone(usable), behindAnother)
 }
 
-// choose keeps the current source while it is not late, so that an older copy never replaces a newer one
-// without need.
+// choose selects the source that provides the copy, describes it in the next report of the link,
+// and passes its catalog to the writer.
 func (l *link) choose(now time.Time, site *sites.Site) {
 	usable := l.usable(now, site)
-	switch c := l.current; {
-	case slices.Contains(usable, c):
-	case len(usable) > 0:
-		l.current = usable[0]
-	case c != nil && c.refusal != "":
-		l.current = nil
-		l.confirmed = time.Time{}
-		l.report.sample = nil
-		l.report.next.Store = ""
-	// An isolated agent holds the members that it has just marked as failed. That is the better last copy.
-	case c != nil && (c.replica == nil || !c.confidence.Synced || now.Sub(l.confirmed) >= lostTime || !slices.Contains(l.sources, c)):
-		l.current = nil
-	}
+	l.updateCurrent(now, usable)
+
 	var replicas []*replica
 	next := &l.report.next
-	if c := l.current; c != nil {
-		replicas = append(replicas, c.replica)
-		if slices.Contains(usable, c) {
-			l.confirmed = c.confirmed
-			l.report.sample = c.sample
-			next.Store = c.store
-			next.Scope = c.scope
-			next.Exports = c.exports
-			next.Screen = !c.sameHost
-			next.Tokenless = c.token == "" && l.site.ClientCertFile == ""
+	if current := l.current; current != nil {
+		replicas = append(replicas, current.replica)
+
+		// A source that is only kept for lack of another does not confirm the copy.
+		if slices.Contains(usable, current) {
+			l.confirmed = current.confirmed
+			l.report.sample = current.sample
+			next.Store = current.store
+			next.Scope = current.scope
+			next.Exports = current.exports
+			next.Screen = !current.sameHost
+			next.Tokenless = current.token == "" && l.site.ClientCertFile == ""
 		}
+
+		// The writer also gets the other sources of that cluster: a node fails only if none reaches
+		// it.
 		for _, s := range usable {
-			if s != c && record.SameSite(s.sample, c.sample) {
+			if s != current && record.SameSite(s.sample, current.sample) {
 				replicas = append(replicas, s.replica)
 			}
 		}
 	}
-	next.Screen = next.Screen && !l.site.AllowLocalAddresses
+
+	if l.site.AllowLocalAddresses {
+		next.Screen = false
+	}
 	l.useReplicas(now, site, replicas)
 }
 
+// updateCurrent sets l.current to the source that provides the copy, or to nil if there is none.
+func (l *link) updateCurrent(now time.Time, usable []*source) {
+	current := l.current
+	switch {
+	case slices.Contains(usable, current):
+	// Keep it, so that an older copy never replaces a newer one without need.
+	case len(usable) > 0:
+		l.current = usable[0]
+	case current == nil:
+	// There is still no source.
+	case current.refusal != "":
+		// It may not provide the copy, so also forget what it has reported about its cluster.
+		l.current = nil
+		l.confirmed = time.Time{}
+		l.report.sample = nil
+		l.report.next.Store = ""
+	default:
+		// A source that has just become isolated stays until the link counts as lost. It holds the
+		// members that it has just marked as failed, and that is the better last copy.
+		connected := current.replica != nil && slices.Contains(l.sources, current)
+		lost := now.Sub(l.confirmed) >= lostTime
+		if !connected || !current.confidence.Synced || lost {
+			l.current = nil
+		}
+	}
+}
+
+// useReplicas gives the writer the catalogs of the sources, with that of the current source first.
 func (l *link) useReplicas(now time.Time, site *sites.Site, replicas []*replica) {
 	w := &l.writer
 	if slices.Equal(replicas, w.sources) {
 		return
 	}
+
 	switched := len(replicas) > 0 && (len(w.sources) == 0 || replicas[0] != w.sources[0])
 	w.sources = replicas
 	if switched {
-		w.room = -1
-		w.measured = time.Time{}
+		w.forgetSize()
 	}
+
 	if l.writing && switched {
 		l.resync(now, site)
 	} else if l.writing {
-		w.changedAll()
+		w.enqueueAll()
 	}
 }

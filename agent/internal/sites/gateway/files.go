@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -39,7 +38,10 @@ func readToken(site config.Site) (string, error) {
 	text, err := textfile.ReadFile(site.TokenFile)
 	token := strings.TrimSpace(string(text))
 	if token == "" {
-		return "", fmt.Errorf("cannot read token_file: %w", cmp.Or(err, fmt.Errorf("%s is empty", site.TokenFile)))
+		if err == nil {
+			err = fmt.Errorf("%s is empty", site.TokenFile)
+		}
+		return "", fmt.Errorf("cannot read token_file: %w", err)
 	}
 	return token, nil
 }

@@ -70,7 +70,12 @@ func New(group *life.Group, cfg Config) *Gateway {
 func (g *Gateway) Configure(followed []config.Site) {
 	g.configuring.Lock()
 	defer g.configuring.Unlock()
-	defer g.following.Do(func() { g.cfg.Store.Follow(kv.SitePrefix, g.apply) }) // last, or it would remove the links
+
+	// The first call starts to follow the store. That must come last, because apply deletes this
+	// agent's entry for each site that has no running link.
+	defer g.following.Do(func() { g.cfg.Store.Follow(kv.SitePrefix, g.apply) })
+
+	// Stop the links to sites that are not in the list.
 	for _, l := range g.running() {
 		if !slices.ContainsFunc(followed, func(s config.Site) bool { return s.Name == l.name }) {
 			l.stop()
@@ -80,6 +85,7 @@ func (g *Gateway) Configure(followed []config.Site) {
 			g.mu.Unlock()
 		}
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, site := range followed {
@@ -107,23 +113,38 @@ func (g *Gateway) Stop(context.Context) error {
 	return nil
 }
 
-// apply passes the writes of other agents to the links, and removes what is left of former ones.
+// apply gets the changes of the sites' entries in the store. It passes changed nodes to the links,
+// and removes what is left of sites that this agent does not follow. all means that anything may
+// have changed.
 func (g *Gateway) apply(changes []*kv.Entry, all bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, l := range g.links {
-		if all {
-			l.overwritten("")
+
+	if all {
+		for _, l := range g.links {
+			l.overwritten(anyNode)
 		}
 	}
+
 	for _, e := range changes {
 		k, ok := record.ParseKey(e.Key)
-		switch l := g.links[k.Site]; {
-		case !ok:
-		case l == nil && k.Gateway != "" && (g.removed[k.Site] || k.Gateway == g.cfg.Self && !e.Deleted):
+		if !ok {
+			continue
+		}
+
+		if l := g.links[k.Site]; l != nil {
+			if !all && k.Node != "" {
+				l.overwritten(k.Node)
+			}
+			continue
+		}
+
+		// This agent does not follow the site. Its own link is then left from an earlier run. And
+		// if it has removed the site, each change of a link can mean that the last gateway is gone.
+		isLink := k.Gateway != ""
+		ownLeftover := k.Gateway == g.cfg.Self && !e.Deleted
+		if isLink && (ownLeftover || g.removed[k.Site]) {
 			g.remove(k.Site)
-		case l != nil && !all && k.Node != "":
-			l.overwritten(k.Node)
 		}
 	}
 }
@@ -133,10 +154,14 @@ func (g *Gateway) remove(site string) {
 	g.removed[site] = true
 	report := func(err error) {
 		if err != nil {
-			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'", "site", site, "err", err)
+			g.cfg.Log.Error("cannot delete a site that is no longer configured; run 'gossip sites forget'",
+				"site", site, "err", err)
 		}
 	}
-	report(g.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(site, g.cfg.Self), Delete: true}))
+	err := g.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(site, g.cfg.Self), Delete: true})
+	report(err)
+
+	// Only an agent that is in contact with its cluster can tell whether other gateways remain.
 	g.life.Go(func() {
 		if !g.awaitCluster() {
 			return
@@ -177,7 +202,8 @@ func (g *Gateway) deleteAll(site string) error {
 func (g *Gateway) Forget(name string) error {
 	defer g.cfg.Directory.CatchUp()
 	state := g.cfg.Directory.Load()
-	switch site := state.Site(name); {
+	site := state.Site(name)
+	switch {
 	case state.Local.Confidence.Distrust() != "":
 		return fmt.Errorf("a gateway may still follow the site: %s", state.Local.Confidence.Distrust())
 	case site == nil:

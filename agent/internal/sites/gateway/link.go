@@ -29,15 +29,22 @@ const (
 	limitedPause = 200 * time.Millisecond // fewer and fuller packets
 )
 
-// link follows one site.
+// anyNode stands for all nodes in link.overwritten.
+const anyNode = ""
+
+// link follows one other site. It keeps connections to agents there, its sources, and reports their
+// state in an entry. While this gateway is the writer of the site, it also writes the catalog of
+// one source into the store, as the copy of the site.
 type link struct {
 	cfg  Config
 	name string
 	life *life.Group
 	wake chan struct{} // capacity 1
 
-	touching sync.Mutex // never held with mu, because the store calls overwritten while mu is
-	touched  []string
+	// touching guards touched. It is separate from mu, because the store calls overwritten while mu
+	// is held.
+	touching sync.Mutex
+	touched  []string // nodes whose entries have changed in the store since the last step
 
 	mu       sync.Mutex
 	site     config.Site
@@ -48,13 +55,14 @@ type link struct {
 	report   report
 
 	confirmed time.Time // of the copy in the current source
-	writing   bool
+	writing   bool      // this gateway was the writer in the last step
 	notBefore time.Time // writes need a source that was confirmed after this
-	// The catch-up has begun at this time, and with this version in the store.
-	begun        time.Time
-	begunVersion kv.Version
-	behind       bool
-	failure      error // of the last write
+	// A catch-up is the series of writes that makes the copy complete. The latest one began at this
+	// time, and with this version as the newest in the store.
+	catchUpStart   time.Time
+	catchUpVersion kv.Version
+	behind         bool  // the copy is incomplete because max_rate delays its changes
+	failure        error // of the last write
 }
 
 func startLink(parent context.Context, cfg Config, site config.Site) *link {
@@ -73,24 +81,32 @@ func startLink(parent context.Context, cfg Config, site config.Site) *link {
 
 func (l *link) stop() { _ = l.life.Stop(context.Background()) } // nothing can fail
 
-// configure applies settings. It keeps the connections that they do not concern, and tries a new
-// connection to each address at once.
+// configure applies settings. It keeps the connections that the change does not concern, and tests
+// at once whether a new connection to their addresses would work. It connects to all other
+// addresses.
 func (l *link) configure(site config.Site) {
 	token, _ := readToken(site) // each attempt to connect reports the error
 	l.update(func() {
 		old := l.site
-		same := tlsFiles(old) == tlsFiles(site) && old.TokenFile == site.TokenFile && old.MaxSize == site.MaxSize
+		sameSettings := tlsFiles(old) == tlsFiles(site) && old.TokenFile == site.TokenFile && old.MaxSize == site.MaxSize
 		l.site = site
 		l.writer.setLimits(site.MaxSize<<20, site.MaxRate)
-		l.sources = slices.DeleteFunc(l.sources, func(s *source) bool {
-			obsolete := !same || !slices.Contains(site.Addresses, s.addr) || s.replica == nil || s.token != token
-			if obsolete {
+
+		var kept []*source
+		for _, s := range l.sources {
+			unchanged := sameSettings && slices.Contains(site.Addresses, s.addr) && s.token == token
+			connected := s.replica != nil
+			if !unchanged || !connected {
 				s.end()
-			} else if len(s.retest) == 0 { // mu excludes other senders
+				continue
+			}
+			if len(s.retest) == 0 { // cannot block, because mu excludes other senders
 				s.retest <- struct{}{}
 			}
-			return obsolete
-		})
+			kept = append(kept, s)
+		}
+		l.sources = kept
+
 		for _, addr := range site.Addresses {
 			if !slices.ContainsFunc(l.sources, func(s *source) bool { return s.addr == addr }) {
 				ctx, end := context.WithCancel(l.life)
@@ -117,7 +133,8 @@ func (l *link) signal() {
 	}
 }
 
-// overwritten notes that the entries of a node have changed in the store; with "", those of any node.
+// overwritten notes that the entries of a node, or of anyNode, have changed in the store. If this
+// gateway writes, its next step compares them with the source.
 func (l *link) overwritten(node string) {
 	l.touching.Lock()
 	defer l.touching.Unlock()
@@ -135,6 +152,8 @@ func (l *link) takeTouched() (nodes []string) {
 	return nodes
 }
 
+// run takes steps until the link stops: after the pause that a step asks for, and otherwise after
+// each change, or after idlePause.
 func (l *link) run() {
 	idle := time.NewTicker(idlePause)
 	defer idle.Stop()
@@ -162,44 +181,61 @@ func (l *link) step() (pause time.Duration) {
 	if site == nil {
 		site = &sites.Site{}
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	link := &l.report.next
+	next := &l.report.next
 	l.choose(now, site)
+
+	// Report since when this gateway can provide the copy. All agents take the gateway with the
+	// earliest time for the writer.
 	connected := state.Local.Confidence.Synced && l.writer.fits(now) && now.Sub(l.confirmed) < lostTime
 	switch {
 	case !connected:
-		link.Since = 0
-		link.Complete = false
-		link.CatchUp = record.Writes{}
+		next.Since = 0
+		next.Complete = false
+		next.CatchUp = record.Writes{}
 		l.behind = false
-	case link.Since == 0:
-		link.Since = max(1, l.cfg.Now().UnixMilli())
+	case next.Since == 0:
+		next.Since = max(1, l.cfg.Now().UnixMilli())
 		defer l.signal() // the next step shows whether this gateway writes
 	}
-	// The link of an earlier run can name this gateway as the writer.
-	writing, touched := connected && site.Writer == l.cfg.Self && l.report.sent.Since == link.Since, l.takeTouched()
-	if writing && l.exportsChanged() { // first, so that no reader takes a service that is no longer exported for empty
+
+	// The link of an earlier run can name this gateway as the writer, so the present connection
+	// must have been published.
+	published := l.report.sent.Since == next.Since
+	writing := connected && site.Writer == l.cfg.Self && published
+	touched := l.takeTouched()
+
+	// Publish changed exports before the copy changes. Otherwise a reader would take a service that
+	// is not exported any more for one without instances.
+	if writing && l.exportsChanged() {
 		l.publish(now, site)
 	}
-	if writing && !l.writing {
+	if writing && !l.writing { // this gateway has just become the writer
 		l.resync(now, site)
 		l.beginCatchUp(now)
 	}
 	l.writing = writing
+
 	if writing {
-		if slices.Contains(touched, "") {
-			l.writer.changedAll()
+		// Compare the nodes that have changed in the store with the source again.
+		if slices.Contains(touched, anyNode) {
+			l.writer.enqueueAll()
 		}
-		l.writer.changed(slices.DeleteFunc(touched, func(node string) bool { return node == "" }), 0)
+		nodes := slices.DeleteFunc(touched, func(node string) bool { return node == anyNode })
+		const growth = 0 // the source has not changed
+		l.writer.enqueue(nodes, growth)
+
 		pause = l.write(now)
 		l.deleteLinks(site.Gone)
 	} else {
 		l.writer.clear()
-		link.Complete = connected && site.State == api.SiteUp
+		next.Complete = connected && site.State == api.SiteUp
 		l.behind = false
 	}
+
 	l.publish(now, site)
 	return pause
 }
@@ -207,7 +243,7 @@ func (l *link) step() (pause time.Duration) {
 // resync compares the whole copy with a source that has not written it. That source may be behind the
 // copy, so writes wait until it is confirmed for a time after the copy's last change.
 func (l *link) resync(now time.Time, site *sites.Site) {
-	l.writer.changedAll()
+	l.writer.enqueueAll()
 	if site.State == api.SiteUp {
 		l.notBefore = now
 	} else {
@@ -216,33 +252,53 @@ func (l *link) resync(now time.Time, site *sites.Site) {
 }
 
 func (l *link) beginCatchUp(now time.Time) {
-	l.begun, l.begunVersion = now, l.cfg.Store.Stats().Newest
+	l.catchUpStart = now
+	l.catchUpVersion = l.cfg.Store.Stats().Newest
 }
 
-// write writes a batch, and decides whether the copy is complete.
+// write writes a batch of changes, and updates in the report whether the copy is complete. It
+// returns the pause before the next batch, or 0 if there is nothing to write now.
 func (l *link) write(now time.Time) (pause time.Duration) {
 	w := &l.writer
-	link := &l.report.next
+	next := &l.report.next
+
+	// Wait for a source that is as new as the copy. If the sources keep changing, that can take so
+	// long that the copy is not complete any more.
 	if l.current == nil || l.current.confirmed.Before(l.notBefore) {
-		link.Complete = link.Complete && now.Sub(w.oldest(now)) < behindTime // if the sources keep changing
+		if now.Sub(w.oldest(now)) >= behindTime {
+			next.Complete = false
+		}
 		return 0
 	}
+
 	written, limited, err := w.write(now)
 	l.failure = err
 	if err != nil {
-		w.changedAll()
+		w.enqueueAll() // the failed batch has left the queue
 	}
-	switch oldest := w.oldest(now); {
-	case link.Complete && (err != nil || now.Sub(oldest) >= behindTime):
-		link.Complete = false
-		link.CatchUp = record.Writes{}
+
+	// The queue of a busy site may never be empty. So a catch-up also ends if only changes wait
+	// that came after its start, and none has waited for long.
+	oldest := w.oldest(now)
+	delay := now.Sub(oldest)
+	onlyRecentChanges := oldest.After(l.catchUpStart.Add(writePause)) && delay < behindTime/2
+	caughtUp := err == nil && (len(w.queue) == 0 || onlyRecentChanges)
+	switch {
+	case next.Complete && (err != nil || delay >= behindTime):
+		// The copy has fallen behind.
+		next.Complete = false
+		next.CatchUp = record.Writes{}
 		l.behind = err == nil
 		l.beginCatchUp(now)
-	case !link.Complete && err == nil && (len(w.queue) == 0 || oldest.After(l.begun.Add(writePause)) && now.Sub(oldest) < behindTime/2):
-		link.Complete, link.CatchUp, l.behind = true, record.CountWrites(l.cfg.Store, l.name, l.begunVersion), false
-	case !link.Complete:
-		l.behind = l.behind || now.Sub(oldest) >= behindTime
+	case !next.Complete && caughtUp:
+		// Other agents need the number of writes to tell when they have the whole copy.
+		next.Complete = true
+		next.CatchUp = record.CountWrites(l.cfg.Store, l.name, l.catchUpVersion)
+		l.behind = false
+	case !next.Complete && delay >= behindTime:
+		l.behind = true
 	}
+
 	switch {
 	case limited || err != nil:
 		return limitedPause

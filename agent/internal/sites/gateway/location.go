@@ -15,15 +15,25 @@ type location struct {
 	sameHost  bool
 }
 
-// locate sets sameHost by the gossip addresses of the source and of this agent. A tunnel also begins on
-// this host. The agent behind it advertises another host's address, or the very port of this agent.
+// locate decides whether the source runs on this host. advertised is its gossip address, and self
+// is that of this agent.
 func (at *location) locate(advertised string, self netip.AddrPort) {
 	here := func(ip netip.Addr) bool { return ip.IsLoopback() || slices.Contains(at.hostAddrs, ip) }
-	addr, unknown := netip.ParseAddrPort(advertised) // an earlier release sends none
-	at.sameHost = here(at.peer) && (unknown != nil || addr != self && (here(addr.Addr()) || addr.Addr() == self.Addr()))
+	addr, err := netip.ParseAddrPort(advertised)
+	switch {
+	case !here(at.peer):
+		at.sameHost = false
+	case err != nil: // an earlier version sends no address
+		at.sameHost = true
+	default:
+		// The connection leads to this host, but it may be a tunnel. The agent behind a tunnel
+		// advertises another host's address, or exactly the address and port of this agent.
+		advertisesThisHost := here(addr.Addr()) || addr.Addr() == self.Addr()
+		at.sameHost = advertisesThisHost && addr != self
+	}
 }
 
-// locatingDialer is dialHost for a source.
+// locatingDialer returns a dialer that also records the addresses that locate needs.
 func (l *link) locatingDialer(s *source) dialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := l.dialHost(ctx, network, addr)
@@ -32,7 +42,10 @@ func (l *link) locatingDialer(s *source) dialFunc {
 		}
 		peer, _ := netip.ParseAddrPort(conn.RemoteAddr().String()) // without one, it is on another host
 		own := hostAddrs()
-		l.update(func() { s.peer, s.hostAddrs = peer.Addr().Unmap(), own })
+		l.update(func() {
+			s.peer = peer.Addr().Unmap()
+			s.hostAddrs = own
+		})
 		return conn, nil
 	}
 }

@@ -20,38 +20,45 @@ const (
 	failedTestPause = 5 * time.Second
 )
 
-// outlook is what the next connection to a connected source would get.
-type outlook struct {
-	problem     string // why it would fail, or ""
-	credentials []access.Credential
+// reconnectTest is the result of testing a new connection to a connected source. It lets the
+// gateway warn while the present connection still works.
+type reconnectTest struct {
+	problem     string              // why it would fail, or ""
+	credentials []access.Credential // the certificates and the token, for their expiry dates
 }
 
 var (
-	errOtherScope   = errors.New("the token in token_file allows other services than the one in use; reload the gateway to apply it")
+	errOtherScope = errors.New("the token in token_file allows other services than the one in use; " +
+		"reload the gateway to apply it")
 	errOtherCluster = errors.New("the address now leads to another cluster")
 )
 
 // startTests tests new connections to a source until ctx ends. c is its present connection.
 func (l *link) startTests(ctx context.Context, c *client.Client, s *source, site config.Site) {
 	credentials := certificates(c, s.addr, site)
-	l.update(func() { s.next = outlook{credentials: withToken(credentials, s.tokenExpires)} })
+	l.update(func() { s.reconnect = reconnectTest{credentials: withToken(credentials, s.tokenExpires)} })
 	l.life.Go(func() { l.keepTesting(ctx, s, site) })
 }
 
+// keepTesting tests a new connection after each pause, and on request, until ctx ends.
 func (l *link) keepTesting(ctx context.Context, s *source, site config.Site) {
-	for failed, pause := false, testPause; ; {
+	failed := false // the previous test
+	pause := testPause
+	for {
 		select {
 		case <-time.After(pause):
 		case <-s.retest:
 		case <-ctx.Done():
 			return
 		}
+
 		credentials, err := l.test(ctx, s, site)
 		l.update(func() {
 			if ctx.Err() == nil {
 				l.noteTest(s, credentials, err, failed)
 			}
 		})
+
 		failed = err != nil
 		pause = testPause
 		if failed {
@@ -63,25 +70,30 @@ func (l *link) keepTesting(ctx context.Context, s *source, site config.Site) {
 // noteTest records the result of a test. The caller holds mu.
 func (l *link) noteTest(s *source, credentials []access.Credential, err error, failedBefore bool) {
 	if err == nil {
-		s.next = outlook{credentials: credentials}
+		s.reconnect = reconnectTest{credentials: credentials}
 		return
 	}
+
 	problem, pause := explain(err)
-	if pause == retryPause && !failedBefore { // lost packets can fail one attempt
+	mayBeTransient := pause == retryPause
+	if mayBeTransient && !failedBefore { // lost packets can fail one attempt
 		return
 	}
-	if problem != s.next.problem {
+	if problem != s.reconnect.problem {
 		l.cfg.Log.Warn("the next connection to a site would fail", "site", l.name, "addr", s.addr, "err", err)
 	}
-	s.next.problem = problem
+	s.reconnect.problem = problem
 }
 
-// test opens and closes a second connection, with the files as they are now.
+// test opens and closes a second connection, with the token and the certificates that the files
+// have at this time. It must lead to the same cluster and services as the present one. test returns
+// the credentials that it has used.
 func (l *link) test(ctx context.Context, s *source, site config.Site) ([]access.Credential, error) {
 	token, err := readToken(site)
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, greetingTime)
 	defer cancel()
 	c, err := l.dial(ctx, s.addr, token, site, l.dialHost)
@@ -89,6 +101,7 @@ func (l *link) test(ctx context.Context, s *source, site config.Site) ([]access.
 		return nil, err
 	}
 	defer func() { _ = c.Close() }()
+
 	identity, err := c.SiteIdentity(ctx)
 	if err == nil {
 		err = l.checkName(identity)
@@ -97,18 +110,21 @@ func (l *link) test(ctx context.Context, s *source, site config.Site) ([]access.
 		return nil, err
 	}
 	credentials := withToken(certificates(c, s.addr, site), identity.TokenExpires)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	reached := cluster{identity.Sample, identity.Store}
 	switch {
 	case record.Scope(identity.Services) != s.scope:
 		return nil, errOtherScope
-	case !(cluster{identity.Sample, identity.Store}).continues(s.cluster):
+	case !reached.continues(s.cluster):
 		return nil, errOtherCluster
 	}
 	return credentials, nil
 }
 
-// certificates returns those of both sides of a connection.
+// certificates returns the certificates of both sides of a connection. Of several chains of the
+// server, the one that is valid for longest counts.
 func certificates(c *client.Client, addr string, site config.Site) (list []access.Credential) {
 	if state := c.ConnectionState(); state != nil && len(state.VerifiedChains) > 0 {
 		name := "the certificate of " + addr
@@ -118,7 +134,8 @@ func certificates(c *client.Client, addr string, site config.Site) (list []acces
 		list = append(list, access.OfChain(name, longest))
 	}
 	if site.ClientCertFile != "" {
-		if own, err := access.OfPair("the client certificate", site.ClientCertFile, site.ClientKeyFile); err == nil { // else the next test fails
+		// If the files cannot be read, the next test reports that.
+		if own, err := access.OfPair("the client certificate", site.ClientCertFile, site.ClientKeyFile); err == nil {
 			list = append(list, own)
 		}
 	}
@@ -132,7 +149,9 @@ func withToken(list []access.Credential, expires int64) []access.Credential {
 	return append(list, access.Credential{Name: "the token", Expires: time.Unix(expires, 0)})
 }
 
-// faults returns the values of record.Link.Faults and Expires.
+// faults returns the problems that need an operator even while the link works: refused connections,
+// failed tests, and credentials that expire soon. expires is the Unix time at which the first
+// credential expires, or 0.
 func (l *link) faults() (faults []string, expires int64) {
 	add := func(text string) {
 		text = text[:min(len(text), maxProblem)]
@@ -140,18 +159,20 @@ func (l *link) faults() (faults []string, expires int64) {
 			faults = append(faults, text)
 		}
 	}
+
 	now := l.cfg.Now()
 	for _, s := range l.sources {
-		if s.replica == nil {
+		if s.replica == nil { // not connected
 			if s.refused {
 				add(s.addr + ": " + s.problem)
 			}
 			continue
 		}
-		if s.next.problem != "" {
-			add(s.addr + ": the next connection would fail: " + s.next.problem)
+
+		if s.reconnect.problem != "" {
+			add(s.addr + ": the next connection would fail: " + s.reconnect.problem)
 		}
-		for _, c := range s.next.credentials {
+		for _, c := range s.reconnect.credentials {
 			if end := c.Expires.Unix(); expires == 0 || end < expires {
 				expires = end
 			}

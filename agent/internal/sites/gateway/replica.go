@@ -40,12 +40,13 @@ type node struct {
 	failed bool
 }
 
-// change sets or removes one entry. Without an ID and a value, it removes the node.
+// change sets one entry, or removes it if value is nil. The ID "" stands for the entry of the node
+// itself, whose removal also removes all instances.
 type change struct {
 	node, id string
 	value    []byte
 	failed   bool
-	invalid  error
+	invalid  error // why the value must not be stored
 }
 
 // maxInvalid limits the memory for invalid entries.
@@ -55,27 +56,32 @@ func newReplica(site string, limit int) *replica {
 	return &replica{site: site, limit: limit, nodes: map[string]*node{}, invalid: map[string]string{}}
 }
 
-// stage validates and encodes a record.
+// stage converts a record of the watch into changes, which commit applies later. It validates each
+// value by parsing it as readers will. It returns an error only if too much is staged.
 func (r *replica) stage(rec api.WatchRecord) error {
 	for _, name := range rec.Removed {
 		r.add(change{node: name})
 	}
+
 	for n := range rec.Members {
 		m := &rec.Members[n]
 		value := encodeNode(m, rec)
 		_, err := record.ParseNode(m.Name, value)
 		r.add(change{node: m.Name, value: value, failed: m.Status == api.StatusFailed, invalid: err})
+
 		for _, id := range rec.Deregistered[m.Name] {
 			if id != "" {
 				r.add(change{node: m.Name, id: id})
 			}
 		}
+
 		for at, i := range m.Registered {
 			if details := rec.Details[m.Name]; at < len(details) {
 				i.Detail = details[at].Detail
 				i.Results = details[at].Results
 			}
-			if value, err = catalog.Encode(i); err == nil {
+			value, err := catalog.Encode(i)
+			if err == nil {
 				_, err = r.parser.Parse(i.ID, value)
 			}
 			if i.ID != "" {
@@ -83,6 +89,7 @@ func (r *replica) stage(rec api.WatchRecord) error {
 			}
 		}
 	}
+
 	if r.stagedSize > 2*r.limit { // a revision can remove one catalog and add another
 		return tooLarge(r.limit)
 	}
@@ -100,6 +107,8 @@ func encodeNode(m *api.Member, rec api.WatchRecord) []byte {
 	return record.Encode(n)
 }
 
+// add stages a change. It marks the change as invalid if the store would refuse its key or its
+// size.
 func (r *replica) add(c change) {
 	key := record.NodeKey(r.site, c.node) + c.id
 	if len(c.value) > kv.MaxValue {
@@ -108,7 +117,8 @@ func (r *replica) add(c change) {
 	if c.value != nil {
 		c.invalid = cmp.Or(c.invalid, kv.CheckKey(key))
 	}
-	r.staged, r.stagedSize = append(r.staged, c), r.stagedSize+kv.Size(key, c.value)
+	r.staged = append(r.staged, c)
+	r.stagedSize += kv.Size(key, c.value)
 }
 
 // commit applies the staged changes. It returns their nodes, and by how much the store can grow.
@@ -128,12 +138,16 @@ func (r *replica) commit() (nodes []string, growth int, err error) {
 	return nodes, growth, nil
 }
 
+// apply carries out one change, and keeps r.size and r.invalid up to date.
 func (r *replica) apply(c change) {
-	n, prefix := r.nodes[c.node], record.NodeKey(r.site, c.node)
+	prefix := record.NodeKey(r.site, c.node)
+	n := r.nodes[c.node]
 	if n == nil {
 		n = &node{values: map[string][]byte{}}
 		r.nodes[c.node] = n
 	}
+
+	// Remove the old value. If the change removes the node, remove all its values.
 	ids := []string{c.id}
 	if c.id == "" && c.value == nil {
 		ids = slices.Collect(maps.Keys(n.values))
@@ -145,6 +159,9 @@ func (r *replica) apply(c change) {
 		delete(n.values, id)
 		delete(r.invalid, prefix+id)
 	}
+
+	// Add the new value. An invalid entry is kept without its value, so that it counts for the
+	// size. Otherwise a source could send any number of them.
 	if c.id == "" {
 		n.failed = c.failed
 	}
@@ -154,10 +171,11 @@ func (r *replica) apply(c change) {
 			r.invalid[prefix+c.id] = fmt.Sprintf("%.64q on %.64q: %.120v", c.id, c.node, c.invalid)
 		}
 	}
-	if c.value != nil || c.invalid != nil { // an invalid one counts too, or they would be unlimited
+	if c.value != nil || c.invalid != nil {
 		n.values[c.id] = c.value
 		r.size += kv.Size(prefix+c.id, c.value)
 	}
+
 	if len(n.values) == 0 {
 		delete(r.nodes, c.node)
 	}
@@ -168,5 +186,6 @@ func (r *replica) problem() string {
 	if len(r.invalid) == 0 {
 		return ""
 	}
-	return "invalid nodes or instances are left out, such as " + r.invalid[slices.Min(slices.Collect(maps.Keys(r.invalid)))]
+	keys := slices.Collect(maps.Keys(r.invalid))
+	return "invalid nodes or instances are left out, such as " + r.invalid[slices.Min(keys)]
 }

@@ -19,14 +19,15 @@ const (
 	maxProblem  = 300 // bytes
 )
 
-// report is the entry of a link.
+// report is the entry in which this gateway shows all members the state of its link. Each write
+// goes to the whole cluster, so it keeps the last one to decide when another is needed.
 type report struct {
-	next    record.Link
-	sample  []uint32
-	sent    record.Link
-	value   []byte // of sent
+	next    record.Link // being prepared
+	sample  []uint32    // for next.Sample
+	sent    record.Link // last written
+	value   []byte      // sent, encoded
 	sentAt  time.Time
-	renewed time.Time
+	renewed time.Time // when the lease was last renewed
 }
 
 // restore keeps what the last run knew about the site. e may be nil.
@@ -45,63 +46,105 @@ func (l *link) exportsChanged() bool {
 	return !slices.Equal(l.report.next.Exports, l.report.sent.Exports)
 }
 
-// publish writes the entry if it has changed, was replaced, or needs a renewal.
+// publish completes the report, and writes its entry if that has changed, was replaced in the
+// store, or needs a renewal. The caller holds mu.
 func (l *link) publish(now time.Time, site *sites.Site) {
-	r, key := &l.report, record.LinkKey(l.name, l.cfg.Self)
+	r := &l.report
 	next := &r.next
-	next.Source, next.Sample, next.StaleLimit, next.Problems = "", r.sample, l.site.StaleLimit, l.problems(now, site)
+	next.Sample = r.sample
+	next.StaleLimit = l.site.StaleLimit
+	next.Problems = l.problems(now, site)
 	next.Faults, next.Expires = l.faults()
-	for _, fault := range next.Faults {
+	for _, fault := range next.Faults { // earlier versions read only Problems
 		if !slices.Contains(next.Problems, fault) {
 			next.Problems = append(next.Problems, fault)
 		}
 	}
+	next.Source = ""
 	if next.Since != 0 && l.current != nil {
 		next.Source = l.current.addr
 	}
+
 	renew := now.Sub(r.renewed) >= record.Renewal
-	l.measure(renew)
+	l.updateRoundTrip(renew)
 	if renew {
 		r.renewed = now
 		next.CatchUp = record.Writes{}
 	}
+
+	key := record.LinkKey(l.name, l.cfg.Self)
 	stored := l.cfg.Store.Get(key)
-	switch age := now.Sub(r.sentAt); {
-	case renew, next.Since != r.sent.Since, next.Complete != r.sent.Complete, next.Isolated != r.sent.Isolated, l.exportsChanged():
-	case age >= idlePause && (stored == nil || !bytes.Equal(stored.Value, r.value)): // the pause limits a fight with a clone
-	case age >= idlePause && !slices.Equal(next.Faults, r.sent.Faults): // an operator waits for the result of a reload
-	case age >= detailPause && !reflect.DeepEqual(*next, r.sent):
-	default:
+	if !renew && !l.reportIsDue(now, stored) {
 		return
 	}
-	if next.Complete || r.sent.Complete && site.State == api.SiteUp {
+
+	// The copy is confirmed if it is current, or has been until this report.
+	currentUntilNow := r.sent.Complete && site.State == api.SiteUp
+	if next.Complete || currentUntilNow {
 		next.Confirmed = l.cfg.Now().UnixMilli()
 	}
-	r.sent, r.value, r.sentAt = *next, record.Encode(*next), now
+
+	r.sent = *next
+	r.value = record.Encode(*next)
+	r.sentAt = now
 	if err := l.cfg.Store.WriteReserved(kv.Write{Key: key, Value: r.value}); err != nil {
 		l.cfg.Log.Error("cannot report the state of a site", "site", l.name, "err", err)
 	}
 	l.cfg.Directory.CatchUp()
 }
 
-// measure updates the round trip: a shorter one at once, and a longer one if it has lasted since the last
-// renewal. It ignores small changes, which would reorder equally near sites.
-func (l *link) measure(renew bool) {
+// reportIsDue reports whether a change must be written at this time. The less important it is, the
+// longer it waits after the last write. stored is the entry in the store, or nil.
+func (l *link) reportIsDue(now time.Time, stored *kv.Entry) bool {
+	r := &l.report
+	stateChanged := r.next.Since != r.sent.Since ||
+		r.next.Complete != r.sent.Complete ||
+		r.next.Isolated != r.sent.Isolated
+	if stateChanged || l.exportsChanged() {
+		return true
+	}
+
+	age := now.Sub(r.sentAt)
+	if age >= idlePause {
+		// Another agent has replaced the entry. The pause limits a fight with a clone of this one.
+		if stored == nil || !bytes.Equal(stored.Value, r.value) {
+			return true
+		}
+		// An operator waits for the result of a reload.
+		if !slices.Equal(r.next.Faults, r.sent.Faults) {
+			return true
+		}
+	}
+
+	return age >= detailPause && !reflect.DeepEqual(r.next, r.sent)
+}
+
+// updateRoundTrip updates the round trip: a shorter one at once, and a longer one if it has lasted
+// since the last renewal. It ignores small changes, which would reorder equally near sites.
+func (l *link) updateRoundTrip(renew bool) {
 	if l.current == nil || l.current.roundTrip == 0 {
 		return
 	}
-	known := &l.report.next.RoundTrip
+
+	known := l.report.next.RoundTrip
 	measured := l.current.roundTrip
-	if tolerance := max(*known/5, 5*time.Millisecond); *known == 0 || measured < *known-tolerance || renew && measured > *known+tolerance {
-		*known = measured
+	tolerance := max(known/5, 5*time.Millisecond)
+	shorter := measured < known-tolerance
+	staysLonger := renew && measured > known+tolerance
+	if known == 0 || shorter || staysLonger {
+		l.report.next.RoundTrip = measured
 	}
-	for i := 0; renew && i < len(l.sources); i++ {
-		l.sources[i].roundTrip = 0
+
+	// Each source keeps its shortest round trip since the last renewal.
+	if renew {
+		for _, s := range l.sources {
+			s.roundTrip = 0
+		}
 	}
 }
 
 // resign reports that the gateway has stopped. Otherwise its link would count again if the member
-// returned with a release that knows no sites.
+// returned with a version that knows no sites.
 func (l *link) resign() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,15 +158,19 @@ func (l *link) resign() {
 	next.Problems = []string{"it has stopped"}
 	next.Faults = nil
 	next.Expires = 0
-	_ = l.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(l.name, l.cfg.Self), Value: record.Encode(next)}) // the lease ends, too
+
+	// If this write fails, the link still ends with its lease.
+	_ = l.cfg.Store.WriteReserved(kv.Write{Key: record.LinkKey(l.name, l.cfg.Self), Value: record.Encode(next)})
 }
 
-// problems returns those of the whole link first, and then those of its addresses.
+// problems returns the texts for 'gossip sites': the most important problem of the whole link, and
+// then that of each address.
 func (l *link) problems(now time.Time, site *sites.Site) (problems []string) {
 	add := func(format string, args ...any) {
 		text := fmt.Sprintf(format, args...)
 		problems = append(problems, text[:min(len(text), maxProblem)])
 	}
+
 	switch {
 	case l.writer.full:
 		add("%v; deleted instances count for kv_tombstone_ttl", tooLarge(l.writer.limit))
@@ -132,15 +179,21 @@ func (l *link) problems(now time.Time, site *sites.Site) (problems []string) {
 	case l.behind:
 		add("the copy is behind, because the site has more changes than max_rate allows (%d a second)", l.site.MaxRate)
 	}
+
 	for _, s := range l.sources {
+		connected := s.replica != nil
+		providesCopy := s == l.current && l.writing
+		differsFromWriter := site.Scope != "" && s.scope != site.Scope
+
 		switch {
-		case s.replica == nil && s.problem == "": // the first attempt
-		case s.replica == nil:
+		case !connected && s.problem == "":
+		// The first attempt to connect is still running.
+		case !connected:
 			add("%s: %s", s.addr, s.problem)
-		case s.refusal != "" && s.refusal != otherCluster:
-			add("%s: %s", s.addr, s.refusal)
-		case s.refusal != "":
+		case s.refusal == otherCluster:
 			add("%s: two sites have the name %s: %s", s.addr, l.name, s.refusal)
+		case s.refusal != "":
+			add("%s: %s", s.addr, s.refusal)
 		case !s.confidence.Synced:
 			add("%s: the agent has not joined its cluster yet", s.addr)
 		case s.confidence.Isolated:
@@ -149,8 +202,9 @@ func (l *link) problems(now time.Time, site *sites.Site) (problems []string) {
 			add("%s: %v", s.addr, errSilent)
 		case s.scope == record.Scope(nil):
 			add("%s: the token allows no service; create one with -service", s.addr)
-		case site.Scope != "" && s.scope != site.Scope && (s != l.current || !l.writing):
-			add("%s: the token allows other services than that of gateway %s, so answers change if it takes over", s.addr, site.Writer)
+		case differsFromWriter && !providesCopy:
+			add("%s: the token allows other services than that of gateway %s, so answers change if it takes over",
+				s.addr, site.Writer)
 		case s == l.current && s.replica.problem() != "":
 			add("%s: %s", s.addr, s.replica.problem())
 		}

@@ -55,15 +55,15 @@ type source struct {
 
 	replica    *replica // nil without a connection
 	confidence api.Confidence
-	scope      string        // see record.Scope
-	exports    []string      // see record.Link
+	scope      string        // a hash of the services that the token allows
+	exports    []string      // these services; nil if they are all, or too many
 	token      string        // of the connection
 	confirmed  time.Time     // the replica has all changes of that agent before this time
 	roundTrip  time.Duration // the shortest since the last renewal
 	problem    string        // why there is no connection
 
-	tokenExpires int64 // see api.SiteIdentity
-	next         outlook
+	tokenExpires int64 // Unix time; 0: never
+	reconnect    reconnectTest
 	refused      bool // the last connection has failed for a reason that needs an operator
 }
 
@@ -74,6 +74,7 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 		if ctx.Err() != nil {
 			return
 		}
+
 		problem, pause := explain(err)
 		l.update(func() {
 			if problem != s.problem {
@@ -89,7 +90,8 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 	}
 }
 
-// connect follows a source until its connection fails.
+// connect connects to a source, and receives its catalog and all changes. It returns only when the
+// connection has ended, with the reason.
 func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 	token, err := readToken(site)
 	if err != nil {
@@ -101,11 +103,14 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+
+	// End the connection if neither a record nor the answer to a ping arrives for deadTime.
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	watchdog := time.AfterFunc(deadTime, func() { fail(errSilent) })
 	defer watchdog.Stop()
 
+	// The first ping identifies the source. The watch then runs in the background.
 	err = l.ping(ctx, c, s)
 	if err == nil {
 		l.startTests(ctx, c, s, site)
@@ -120,6 +125,8 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 			}
 		})
 	}
+
+	// Ping until an error. After the end of ctx, the next ping fails.
 	pings := time.NewTicker(pingInterval)
 	defer pings.Stop()
 	for err == nil {
@@ -130,6 +137,8 @@ func (l *link) connect(ctx context.Context, s *source, site config.Site) error {
 		}
 		err = l.ping(ctx, c, s)
 	}
+
+	// If the watchdog or the watch has ended the connection, that is the better reason.
 	return cmp.Or(context.Cause(ctx), err)
 }
 
@@ -164,14 +173,16 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 	return conn, err
 }
 
+// ping asks a source for its identity, and reports which services have failed over to its site. The
+// answer queues behind the records of the watch, so it confirms the replica up to the time of
+// asking.
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
-	req := api.SiteIdentityRequest{
-		Datacenter: l.cfg.Datacenter,
-		Failovers:  api.ListOf(l.cfg.Directory.Load().RoutedTo(l.name)...),
-	}
+	failovers := l.cfg.Directory.Load().RoutedTo(l.name)
+	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: api.ListOf(failovers...)}
 	if len(req.Failovers.All()) > api.MaxReportedFailovers {
 		req.Failovers = api.ListOf(api.AnyService)
 	}
+
 	sent := time.Now()
 	identity, err := c.SiteReport(ctx, req)
 	if err != nil {
@@ -180,34 +191,44 @@ func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
 	if err := l.checkName(identity); err != nil {
 		return err
 	}
+
 	self := l.gossipAddr()
 	took := max(time.Since(sent), time.Microsecond)
 	l.update(func() {
 		s.tokenExpires = identity.TokenExpires
-		s.confirmed, s.roundTrip = sent, min(took, cmp.Or(s.roundTrip, took))
-		s.sample, s.scope = identity.Sample[:min(len(identity.Sample), record.SampleSize)], record.Scope(identity.Services)
+		s.confirmed = sent
+		if s.roundTrip == 0 || took < s.roundTrip {
+			s.roundTrip = took
+		}
+		s.locate(identity.Addr, self)
+
+		// These go into the entry of the link, so their sizes are limited.
+		s.sample = identity.Sample[:min(len(identity.Sample), record.SampleSize)]
+		s.store = identity.Store[:min(len(identity.Store), maxStoreID)]
+		s.scope = record.Scope(identity.Services)
 		s.exports = identity.Services
 		if len(s.exports) > record.MaxExports || slices.Contains(s.exports, access.All) {
 			s.exports = nil
 		}
-		s.locate(identity.Addr, self)
-		s.store = identity.Store[:min(len(identity.Store), maxStoreID)]
 	})
 	return nil
 }
 
 func (l *link) checkName(identity api.SiteIdentity) error {
 	if identity.Datacenter != l.name {
-		return fmt.Errorf("the agent has the datacenter %.64q, not %q; correct the address, or the name of one of the sites", identity.Datacenter, l.name)
+		return fmt.Errorf("the agent has the datacenter %.64q, not %q; correct the address, or the name of one of the sites",
+			identity.Datacenter, l.name)
 	}
 	return nil
 }
 
-// receive applies a record of the watch, once its revision is complete.
+// receive stages a record of the watch in r. With the last record of a revision, it applies them
+// all, and queues the changed nodes for the writer. From then on, the source counts as connected.
 func (l *link) receive(s *source, r *replica, rec api.WatchRecord) error {
 	if err := r.stage(rec); err != nil || rec.More {
 		return err
 	}
+
 	var err error
 	l.update(func() {
 		var changed []string
@@ -217,11 +238,17 @@ func (l *link) receive(s *source, r *replica, rec api.WatchRecord) error {
 			s.replica = nil
 			return
 		}
+
 		if s.replica == nil {
 			l.cfg.Log.Info("connected to a site", "site", l.name, "addr", s.addr, "nodes", len(r.nodes))
 		}
-		s.replica, s.confidence, s.problem = r, *cmp.Or(rec.Confidence, &api.Confidence{}), ""
-		l.writer.changed(changed, growth)
+		s.replica = r
+		s.problem = ""
+		s.confidence = api.Confidence{}
+		if rec.Confidence != nil {
+			s.confidence = *rec.Confidence
+		}
+		l.writer.enqueue(changed, growth)
 	})
 	return err
 }
@@ -233,7 +260,10 @@ func explain(err error) (problem string, pause time.Duration) {
 	rejected, _ := errors.AsType[*tls.CertificateVerificationError](err)
 	op, _ := errors.AsType[*net.OpError](err)
 	lookup, _ := errors.AsType[*net.DNSError](err)
+	closedBeforeGreeting := errors.Is(err, io.EOF) && !errors.Is(err, client.ErrClosed)
+
 	switch {
+	// These errors need an operator, so the next attempt can wait.
 	case errors.Is(err, errTooLarge):
 		return err.Error(), sizePause
 	case errors.Is(err, client.ErrAuth):
@@ -245,12 +275,14 @@ func explain(err error) (problem string, pause time.Duration) {
 			invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339)), refusalPause
 	case rejected != nil:
 		return "its certificate is not accepted; check ca_file and the address: " + rejected.Err.Error(), refusalPause
-	case op != nil && op.Op == "remote error":
+	case op != nil && op.Op == "remote error": // a TLS alert from the other side
 		return "it has refused the client certificate: " + op.Err.Error(), refusalPause
-	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, io.EOF) && !errors.Is(err, client.ErrClosed):
+	case errors.As(err, new(tls.RecordHeaderError)), closedBeforeGreeting:
 		return "it does not answer with TLS; use its rpc_tls_addr", refusalPause
 	case lookup != nil:
 		return "cannot resolve the host name " + lookup.Name, refusalPause
+
+		// These errors can end by themselves at any moment.
 	case errors.Is(err, api.ErrTokenUnchecked):
 		return "it is not ready, and cannot check the token", retryPause
 	case errors.Is(err, errno.ConnRefused):

@@ -31,9 +31,9 @@ type writer struct {
 	queued map[string]bool
 	rate   rate.Bucket
 
-	limit    int
-	room     int // at least this much of limit is left after all changes; negative if that is unknown
-	full     bool
+	limit    int  // of the copy, in bytes
+	room     int  // at least this much of limit is left after all changes; negative if that is unknown
+	full     bool // the copy exceeded limit at the last measurement
 	measured time.Time
 }
 
@@ -44,14 +44,20 @@ type queued struct {
 
 func (w *writer) setLimits(size, perSecond int) {
 	w.limit = size
-	w.room = -1
-	w.measured = time.Time{}
+	w.forgetSize()
 	w.rate.PerSecond = float64(perSecond)
 	w.rate.Burst = float64(burstTime * perSecond)
 }
 
-// changed queues nodes. A gateway that does not write clears the queue.
-func (w *writer) changed(nodes []string, growth int) {
+// forgetSize makes the next call of fits measure the copy again.
+func (w *writer) forgetSize() {
+	w.room = -1
+	w.measured = time.Time{}
+}
+
+// enqueue queues nodes for a comparison with the store. growth is the most that their changes add
+// to the copy, in bytes. A gateway that does not write clears the queue.
+func (w *writer) enqueue(nodes []string, growth int) {
 	w.room = max(-1, w.room-growth)
 	now := time.Now()
 	for _, name := range nodes {
@@ -62,8 +68,8 @@ func (w *writer) changed(nodes []string, growth int) {
 	}
 }
 
-// changedAll queues the nodes of the source and of the store.
-func (w *writer) changedAll() {
+// enqueueAll queues the nodes of the source and of the store.
+func (w *writer) enqueueAll() {
 	var nodes []string
 	if len(w.sources) > 0 {
 		nodes = slices.Sorted(maps.Keys(w.sources[0].nodes))
@@ -73,7 +79,7 @@ func (w *writer) changedAll() {
 			nodes = append(nodes, k.Node)
 		}
 	}
-	w.changed(nodes, 0)
+	w.enqueue(nodes, 0)
 }
 
 func (w *writer) clear() {
@@ -85,12 +91,15 @@ func (w *writer) clear() {
 // part of its site marks healthy members as failed. So a node fails only if no source reaches it.
 func (w *writer) wanted(name string) map[string][]byte {
 	n := w.sources[0].nodes[name]
+	if n == nil {
+		return nil
+	}
 	for _, other := range w.sources[1:] {
-		if alive := other.nodes[name]; n != nil && n.failed && alive != nil && !alive.failed {
-			n = alive
+		if theirs := other.nodes[name]; n.failed && theirs != nil && !theirs.failed {
+			n = theirs
 		}
 	}
-	if n == nil || n.values[""] == nil {
+	if n.values[""] == nil { // the entry of the node itself is missing or invalid
 		return nil
 	}
 	return n.values
@@ -109,7 +118,9 @@ func (w *writer) difference(name string) (writes []kv.Write) {
 			writes = append(writes, kv.Write{Key: e.Key, Delete: true})
 		}
 	}
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(wanted))) {
+
+	ids := slices.Sorted(maps.Keys(wanted)) // the node has the ID "", so it is the first
+	for _, id := range slices.Backward(ids) {
 		if !equal[id] && wanted[id] != nil {
 			writes = append(writes, kv.Write{Key: prefix + id, Value: wanted[id]})
 		}
@@ -117,24 +128,32 @@ func (w *writer) difference(name string) (writes []kv.Write) {
 	return writes
 }
 
-// write writes one batch of the queue. It reports how many entries, and whether the rate has stopped it.
+// write writes one batch of changes for the oldest nodes of the queue. It returns the number of
+// entries, and whether the rate limit has ended the batch early.
 func (w *writer) write(now time.Time) (written int, limited bool, err error) {
 	var batch []kv.Write
 	for len(w.queue) > 0 && len(batch) < batchSize {
 		name := w.queue[0].node
 		writes := w.difference(name)
+
+		// Take as many of them as the batch and the rate allow.
 		taken := 0
-		for taken < len(writes) && len(batch)+taken < batchSize && w.rate.Take(now, 1) {
+		for taken < len(writes) && len(batch)+taken < batchSize {
+			if allowed := w.rate.Take(now, 1); !allowed {
+				break
+			}
 			taken++
 		}
 		batch = append(batch, writes[:taken]...)
-		if taken < len(writes) {
+		if taken < len(writes) { // the node stays in the queue for the rest
 			limited = len(batch) < batchSize
 			break
 		}
+
 		w.queue = w.queue[1:]
 		delete(w.queued, name)
 	}
+
 	if len(batch) > 0 {
 		err = w.store.WriteReserved(batch...)
 	}
@@ -152,17 +171,22 @@ func (w *writer) oldest(now time.Time) time.Time {
 // fits reports whether the chosen source fits into the limit. Deleted entries count while the store
 // remembers them, so that a site cannot fill the memory with ever new IDs.
 func (w *writer) fits(now time.Time) bool {
-	if len(w.sources) == 0 || w.room >= 0 || w.full && now.Sub(w.measured) < sizeInterval {
+	// Measuring reads the whole copy, so the last result is used while it is good enough.
+	knownToFit := w.room >= 0
+	recentlyFull := w.full && now.Sub(w.measured) < sizeInterval
+	if len(w.sources) == 0 || knownToFit || recentlyFull {
 		return !w.full
 	}
+
 	size := w.sources[0].size
 	w.store.Each(record.CopyPrefix(w.site), "", func(e *kv.Entry) bool {
 		k, _ := record.ParseKey(e.Key)
 		if n := w.sources[0].nodes[k.Node]; n == nil || n.values[k.ID] == nil {
-			size += kv.Size(e.Key, nil)
+			size += kv.Size(e.Key, nil) // it is a tombstone, or will become one
 		}
 		return true
 	})
+
 	w.room = w.limit - size
 	w.full = size > w.limit
 	w.measured = now

@@ -47,7 +47,7 @@ func (w *writer) receive(source int, rec api.WatchRecord) error {
 		return err
 	}
 	nodes, growth, err := w.sources[source].commit()
-	w.changed(nodes, growth)
+	w.enqueue(nodes, growth)
 	return err
 }
 

@@ -45,22 +45,23 @@ func NodeKey(site, node string) string { return CopyPrefix(site) + url.PathEscap
 // Key is a parsed key. Either Gateway or Node is set.
 type Key struct{ Site, Gateway, Node, ID string }
 
-// ParseKey reports false for keys that this release does not know.
+// ParseKey splits a key into its parts. It reports false for keys that this version does not know.
 func ParseKey(key string) (k Key, ok bool) {
-	var kind, name string
-	k.Site, key, _ = strings.Cut(strings.TrimPrefix(key, kv.SitePrefix), "/")
-	kind, key, _ = strings.Cut(key, "/")
-	name, k.ID, ok = strings.Cut(key, "/")
-	name, err := url.PathUnescape(name)
-	switch {
-	case err != nil || name == "" || k.Site == "":
+	site, rest, _ := strings.Cut(strings.TrimPrefix(key, kv.SitePrefix), "/")
+	kind, rest, _ := strings.Cut(rest, "/")
+	escaped, id, slashAfterName := strings.Cut(rest, "/")
+	k = Key{Site: site, ID: id}
+
+	name, err := url.PathUnescape(escaped)
+	if err != nil || name == "" || site == "" {
 		return k, false
-	case kind == gatewayKind && !ok:
+	}
+	if kind == gatewayKind && !slashAfterName {
 		k.Gateway = name
 		return k, true
 	}
 	k.Node = name
-	return k, kind == nodeKind && ok
+	return k, kind == nodeKind && slashAfterName
 }
 
 // Node is a member or an external node of a site, without its instances.
@@ -148,7 +149,7 @@ type Link struct {
 	Tokenless bool `json:"tokenless,omitzero"` // see api.Site
 	// Exports are the services of the scope of its token. None means all, or more than MaxExports.
 	Exports []string `json:"exports,omitempty"`
-	// Faults are also in Problems, where earlier releases read them. See api.SiteGateway.
+	// Faults are also in Problems, where earlier versions read them. See api.SiteGateway.
 	Faults  []string `json:"faults,omitempty"`
 	Expires int64    `json:"expires,omitzero"` // Unix seconds
 }
@@ -157,7 +158,7 @@ type Link struct {
 const MaxExports = 256
 
 // A gateway writes its Link again after each Renewal. Without that, the Link counts only for Lease,
-// because the member may now run a release that knows no sites.
+// because the member may now run a version that knows no sites.
 const (
 	Renewal = 2 * time.Minute
 	Lease   = 5 * time.Minute

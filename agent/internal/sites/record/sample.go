@@ -43,11 +43,15 @@ func KnowsMost(sample, earlier []uint32) bool {
 
 // SameSite reports whether two samples may be of one cluster. An empty one matches all.
 func SameSite(a, b []uint32) bool {
-	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(hash uint32) bool { return slices.Contains(b, hash) })
+	if len(a) == 0 || len(b) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(a, func(hash uint32) bool { return slices.Contains(b, hash) })
 }
 
 // Scope returns a short text that is equal for equal api.SiteIdentity.Services.
 func Scope(services []string) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", slices.Compact(slices.Sorted(slices.Values(services)))))
+	sorted := slices.Sorted(slices.Values(services))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", slices.Compact(sorted)))
 	return fmt.Sprintf("%x", sum[:4])
 }
