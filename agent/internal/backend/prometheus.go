@@ -117,8 +117,8 @@ func (s Session) collect(p *monitoring.Page) {
 	p.Gauge("go_memstats_heap_inuse_bytes", "Memory in use.", monitoring.Value(memory.HeapInuse))
 }
 
-// collectMembers adds the numbers of members and of instances by status. released names the services
-// that have a release. Each gets a series also if it has no instance.
+// collectMembers adds the numbers of members and of instances by status. released names the
+// services that have a release. Each gets a series also if it has no instance.
 func collectMembers(p *monitoring.Page, snap *view.Snapshot, released []string) {
 	members := map[view.Status]int{}
 	services := map[[2]string]int{} // by name and status

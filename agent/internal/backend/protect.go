@@ -133,8 +133,9 @@ func (s Session) addRollout(ctx context.Context, key string, resp *api.KVStatusR
 	return nil
 }
 
-// plainKeys looks at the keys whose handlers fail on members. It reports for each whether it exists,
-// and is neither protected nor rolled out. A key may not exist because a member has shortened it.
+// plainKeys looks at the keys whose handlers fail on members. It reports for each whether it
+// exists, and is neither protected nor rolled out. A key may not exist because a member has
+// shortened it.
 func (b *Backend) plainKeys(members iter.Seq[api.KVMember]) map[string]bool {
 	rollouts := b.cfg.Rollouts.Keys()
 	plain := map[string]bool{}

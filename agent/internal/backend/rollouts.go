@@ -72,8 +72,8 @@ func (s Session) RolloutUndo(ctx context.Context, req api.RolloutUndoRequest) (a
 	return s.startRollout(ctx, undo)
 }
 
-// RolloutRepeat rolls out the candidate of a past rollout again. Unless version is nil, the key must
-// still have that version.
+// RolloutRepeat rolls out the candidate of a past rollout again. Unless version is nil, the key
+// must still have that version.
 func (s Session) RolloutRepeat(ctx context.Context, key, id string, version *uint64) (api.Rollout, error) {
 	if err := s.allow(access.Change, access.Entries, key); err != nil {
 		return api.Rollout{}, err
@@ -164,8 +164,8 @@ func (s Session) RolloutControl(ctx context.Context, req api.RolloutControlReque
 	return r, s.logChange(operation, err, cmp.Or(r.Key, req.Key))
 }
 
-// collectRollouts adds metrics that count the latest rollout of each key, and any other that has not
-// ended. Keys are not used as labels, so that the set of series stays the same.
+// collectRollouts adds metrics that count the latest rollout of each key, and any other that has
+// not ended. Keys are not used as labels, so that the set of series stays the same.
 func (s Session) collectRollouts(p *monitoring.Page) {
 	list, err := s.visibleRollouts("")
 	if err != nil {

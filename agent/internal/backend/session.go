@@ -119,8 +119,8 @@ func (s Session) Leave(ctx context.Context) error {
 	return s.logChange("leave", errors.Join(errLeave, errUnsaved))
 }
 
-// LeaveToStop is Leave for the program of the agent, which leaves at each stop. Unlike Leave, it does
-// not record that the operator has taken the host out of its cluster.
+// LeaveToStop is Leave for the program of the agent, which leaves at each stop. Unlike Leave, it
+// does not record that the operator has taken the host out of its cluster.
 func (s Session) LeaveToStop(ctx context.Context) error {
 	if err := s.allow(access.Change, access.Members, s.b.cfg.Self); err != nil {
 		return err

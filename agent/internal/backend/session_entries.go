@@ -102,8 +102,8 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 		return api.KVListResponse{}, err
 	}
 
-	// Clients continue at the last key of a page, so only the last page may be empty. If all entries
-	// of a page are hidden, read the next one, and keep the index of the first.
+	// Clients continue at the last key of a page, so only the last page may be empty. If all
+	// entries of a page are hidden, read the next one, and keep the index of the first.
 	resp, err := s.b.cfg.Entries.List(ctx, req)
 	firstIndex := resp.Index
 	for err == nil && len(resp.Entries) > 0 {

@@ -49,8 +49,8 @@ func (s Session) allowCheck(id string) error {
 	return nil
 }
 
-// confine keeps a check from using the rights of the agent for something that its caller may not do.
-// It refuses a script or an alias, or adds a header to an HTTP check.
+// confine keeps a check from using the rights of the agent for something that its caller may not
+// do. It refuses a script or an alias, or adds a header to an HTTP check.
 func (s Session) confine(c *definition.Check) error {
 	if c.HasScript() {
 		return s.allow(access.Change, access.Scripts, "")

@@ -115,8 +115,8 @@ func (s Session) SiteAge(name string) (age time.Duration, _ error) {
 	return age, s.b.cfg.Entries.Synced()
 }
 
-// describeSites returns the state of each other site. It counts and names only the services that the
-// caller may read.
+// describeSites returns the state of each other site. It counts and names only the services that
+// the caller may read.
 func (s Session) describeSites() []api.Site {
 	list := []api.Site{}
 	for _, site := range s.b.cfg.Sites.Load().Sites {
@@ -168,9 +168,9 @@ type siteSample struct {
 	hashes []uint32
 }
 
-// SiteIdentity answers the gateway of another site. It returns what identifies this cluster, and the
-// services and the expiry of the gateway's token. It also records the failovers that the gateway
-// reports for its own site.
+// SiteIdentity answers the gateway of another site. It returns what identifies this cluster, and
+// the services and the expiry of the gateway's token. It also records the failovers that the
+// gateway reports for its own site.
 func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (api.SiteIdentity, error) {
 	if err := s.allow(access.See, access.Members, ""); err != nil {
 		return api.SiteIdentity{}, err

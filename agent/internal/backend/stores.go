@@ -33,8 +33,8 @@ func (s Session) ClusterMerge(ctx context.Context, req api.ClusterRequest) (api.
 	return resp, s.logChange("cluster-merge", err, resp.Other.ID)
 }
 
-// join contacts the members at some addresses. They may have another key-value store than this agent,
-// so it then applies the rule for merging stores, and returns its notice for the operator.
+// join contacts the members at some addresses. They may have another key-value store than this
+// agent, so it then applies the rule for merging stores, and returns its notice for the operator.
 func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.JoinResponse, error) {
 	if len(addrs) == 0 {
 		return api.JoinResponse{}, nil

@@ -74,9 +74,9 @@ func (t *clusterTokens) latest() *access.ClusterTokens {
 func (b *Backend) OnTokens(changed func()) { b.tokens.changed.Store(&changed) }
 
 // Tokens returns the tokens of the cluster for access.Config.Cluster, and why some may be missing.
-// It returns none from a store that was only read from disk, which may lack revocations, or from one
-// in a conflict, which may be of another cluster. An isolated agent keeps its tokens, or monitoring
-// would fail when it is needed most.
+// It returns none from a store that was only read from disk, which may lack revocations, or from
+// one in a conflict, which may be of another cluster. An isolated agent keeps its tokens, or
+// monitoring would fail when it is needed most.
 func (b *Backend) Tokens() (_ *access.ClusterTokens, incomplete error) {
 	if err := b.cfg.Entries.Usable(); err != nil {
 		return nil, err
@@ -252,8 +252,8 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 		return resp, err
 	}
 
-	// An incomplete store is refused, unless it waits to be founded, as during a restore. That store
-	// decides itself whether it accepts writes.
+	// An incomplete store is refused, unless it waits to be founded, as during a restore. That
+	// store decides itself whether it accepts writes.
 	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() {
 		return resp, err
 	}
@@ -364,8 +364,8 @@ func (b *Backend) askToken(ctx context.Context, m *tokenHolder, name, hash strin
 	return m.confirms(want)
 }
 
-// confirmToken waits until a token has the state want on all live members, and that is saved. In the
-// response, Incomplete says why this was not reached, and Warnings has the lesser problems.
+// confirmToken waits until a token has the state want on all live members, and that is saved. In
+// the response, Incomplete says why this was not reached, and Warnings has the lesser problems.
 func (b *Backend) confirmToken(ctx context.Context, name, hash string, want access.State) (resp api.TokenResponse) {
 	var members []*tokenHolder
 	var failed []string

@@ -20,8 +20,8 @@ func (b *Backend) answerHistory(_ string, request []byte, room int) ([]byte, err
 	return b.cfg.Cluster.History().Answer(time.Now(), request, room)
 }
 
-// why returns the present state of a member, and its history as this agent has seen it. With req.All,
-// it adds what all other live members have seen.
+// why returns the present state of a member, and its history as this agent has seen it. With
+// req.All, it adds what all other live members have seen.
 func (b *Backend) why(ctx context.Context, snap *view.Snapshot, req api.WhyRequest) (api.WhyResponse, error) {
 	var resp api.WhyResponse
 	if m, ok := snap.Member(req.Node); ok {

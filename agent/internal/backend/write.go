@@ -65,9 +65,9 @@ func (s Session) allowWrite(keys []string, force bool) error {
 	return s.allow(access.Change, access.Store, "")
 }
 
-// writeEntries changes entries on all members at once, without a rollout. That supersedes the running
-// rollouts of these keys, which the response lists. The response also warns about each safeguard
-// that the write has passed by.
+// writeEntries changes entries on all members at once, without a rollout. That supersedes the
+// running rollouts of these keys, which the response lists. The response also warns about each
+// safeguard that the write has passed by.
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	// Note the rollouts and protections as they are before the write.
 	rollouts := b.cfg.Rollouts.Keys()

@@ -165,8 +165,8 @@ func (l *Log) Std() *log.Logger { return log.New(l.Writer(), "", 0) }
 // Writer returns the writer of Std. Each Write has one or more lines. It never returns an error.
 func (l *Log) Writer() io.Writer { return lineWriter{log: l} }
 
-// write adds an entry to the ring. If its level is high enough, it also goes to the functions of Tee,
-// and to the output or the held lines.
+// write adds an entry to the ring. If its level is high enough, it also goes to the functions of
+// Tee, and to the output or the held lines.
 func (l *Log) write(e entry) {
 	e.time = time.Now()
 	text := e.text()

@@ -1,5 +1,5 @@
-// Package monitoring serves metrics in the text format of Prometheus, and the state of the agent for
-// load balancers and supervisors.
+// Package monitoring serves metrics in the text format of Prometheus, and the state of the agent
+// for load balancers and supervisors.
 package monitoring
 
 import (

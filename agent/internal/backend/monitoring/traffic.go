@@ -19,8 +19,8 @@ func (p *Page) Traffic(snap *view.Snapshot, released ...string) {
 		listed[d.Instance.Name] = true
 	}
 
-	// A released service without instances still gets a series, with the value 0. It is the series of
-	// instances that are down, because alerts test whether the series of active ones is absent.
+	// A released service without instances still gets a series, with the value 0. It is the series
+	// of instances that are down, because alerts test whether the series of active ones is absent.
 	for _, name := range released {
 		if !listed[name] {
 			counts[[3]string{name, string(service.StateDown), string(service.TrafficNone)}] = 0

@@ -21,7 +21,8 @@ var differenceCodes = map[api.DifferenceCode]string{
 	api.DifferenceUnknown:   codes.NotKnown,
 }
 
-// differenceGroup is one problem of a service with all hosts that have it, so that it is reported once.
+// differenceGroup is one problem of a service with all hosts that have it, so that it is reported
+// once.
 type differenceGroup struct {
 	code     string
 	first    api.Difference

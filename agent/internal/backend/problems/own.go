@@ -9,15 +9,15 @@ import (
 	"github.com/gossip/gossip/agent/internal/update/balancer"
 )
 
-// waitCausedBy maps the code of a doctor's finding to the code of the wait that it causes. A wait is a
-// reason why the agent is not ready.
+// waitCausedBy maps the code of a doctor's finding to the code of the wait that it causes. A wait
+// is a reason why the agent is not ready.
 var waitCausedBy = map[string]string{
 	codes.Unfounded:     codes.WaitsFor + "founding",
 	codes.StoreConflict: codes.WaitsFor + "decision",
 }
 
-// addOwn adds what 'gossip doctor' finds about the agent itself. known has the findings that the list
-// already has from other facts, which are not added twice.
+// addOwn adds what 'gossip doctor' finds about the agent itself. known has the findings that the
+// list already has from other facts, which are not added twice.
 func (l *list) addOwn(f Facts, known []api.Finding) {
 	for _, own := range f.Own {
 		if own.Code == "" {

@@ -60,7 +60,8 @@ func (o *oldReceipt) shrink() bool {
 	return true
 }
 
-// current converts the receipt to the current format. The status stays empty if it cannot be derived.
+// current converts the receipt to the current format. The status stays empty if it cannot be
+// derived.
 func (o *oldReceipt) current() api.EventReceipt {
 	r := api.EventReceipt{More: o.Omitted}
 	for _, h := range o.Runs {

@@ -104,7 +104,8 @@ func Decode(b []byte) (api.EventReceipt, error) {
 	return api.EventReceipt{}, fmt.Errorf("unknown status %q", r.Status)
 }
 
-// rank orders the states of handlers, with 0 for the most important. It returns -1 for an unknown one.
+// rank orders the states of handlers, with 0 for the most important. It returns -1 for an unknown
+// one.
 func rank(state string) int {
 	order := []string{api.HandlerQueued, api.HandlerRunning, api.HandlerFailed, api.HandlerDropped, api.HandlerOK}
 	return slices.Index(order, state)

@@ -57,7 +57,8 @@ func (s *memorySink) add(kind byte, key []string, value float32, labels []metric
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// Build the key in a reused buffer: the kind, then the parts of the name and the labels, with dots.
+	// Build the key in a reused buffer: the kind, then the parts of the name and the labels, with
+	// dots.
 	s.name = append(s.name[:0], kind)
 	for i, part := range key {
 		if i > 0 {
