@@ -8,8 +8,11 @@ import "slices"
 // applyStateChange is the fast path for a member whose instances have changed only in their state. It builds
 // only the affected services again. For any other change it does nothing and reports false.
 func (u *update) applyStateChange(old *node, m *Member) bool {
+	if old.label == "" {
+		return false
+	}
 	hasLabelConflict := len(u.labelConflicts) > 0 && u.hasLabelConflict(old)
-	if old.label == "" || hasLabelConflict || !old.sameHost(m) {
+	if hasLabelConflict || !old.sameHost(m) {
 		return false
 	}
 	labels, ok := changedServiceLabels(old.services, m.Services)
