@@ -54,10 +54,10 @@ func (c *Cluster) Contacts() Contacts {
 	}
 	contacts.Seeks = !contacts.None || c.cfg.Discover != "" || c.seeds.asked.Load()
 	contacts.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
+	lost := c.missingMembers(snap)
 
 	// A seed that has answered, but is not the address of a member, forwards to the members. If
 	// there is no other live seed, all members count as seeds.
-	lost := c.missingMembers(snap)
 	for _, m := range snap.Members {
 		delete(addrs, m.AddrPort())
 	}

@@ -147,7 +147,7 @@ func (c *Cluster) JoinSeeds(ctx context.Context) (joined int, err error) {
 		joined, err = c.startJoin(ctx)
 		switch {
 		case err == nil:
-		// start_join has succeeded.
+			// start_join has succeeded.
 		case errors.Is(err, gossip.ErrRefused), !c.restarted, c.cfg.HealInterval == 0:
 			// The name or key is wrong, this is a first start, or the search for seeds is disabled.
 			return 0, err

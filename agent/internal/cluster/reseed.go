@@ -28,7 +28,7 @@ func (c *Cluster) contactSeed(text string) {
 			apart, err := c.examineSeed(addr, seedDial)
 			switch {
 			case err != nil:
-			// The seed cannot be joined. The error is logged below.
+				// The seed cannot be joined. The error is logged below.
 			case !apart: // the address leads to a known member
 				return
 			case c.Search().Met.IsZero(): // the first exchange of a run is announced, and decides which events are old

@@ -113,7 +113,7 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 
 	switch {
 	case !allowed:
-	// The budget of early exchanges is used up.
+		// The budget of early exchanges is used up.
 	case s.joining():
 		// After a join, each difference causes an exchange. If the peer has no digests, a change
 		// of this agent's own members counts as a difference.
