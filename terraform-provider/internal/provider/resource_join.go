@@ -200,11 +200,13 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 // joinsAgain reports whether the update from state to m requires a join. members are the
 // gossip addresses of the alive members.
 func (m *joinModel) joinsAgain(state *joinModel, members []string) bool {
-	hasNewPeers := !sameSet(m.Peers, state.Peers) && !m.addsOnlyMembers(state, members)
-	if !state.Joined.ValueBool() || hasNewPeers {
+	if !state.Joined.ValueBool() {
 		return true
 	}
-	return !m.MinContacted.Equal(state.MinContacted) ||
+
+	hasNewPeers := !sameSet(m.Peers, state.Peers) && !m.addsOnlyMembers(state, members)
+	return hasNewPeers ||
+		!m.MinContacted.Equal(state.MinContacted) ||
 		!m.ReplayEvents.Equal(state.ReplayEvents) ||
 		!m.Wait.Equal(state.Wait) ||
 		!sameMap(m.Triggers, state.Triggers)
