@@ -136,7 +136,7 @@ func (s *nestingScanner) scanCode() {
 		s.depth -= s.top().operators
 		s.top().operators = 0
 	case c == '-' && s.pos > 0 && isLetter(s.src[s.pos-1]):
-	// A hyphen in a name is no operator.
+		// A hyphen in a name is no operator.
 	case strings.IndexByte("!-+*/%?<>&|", c) >= 0:
 		s.addOperator()
 	}

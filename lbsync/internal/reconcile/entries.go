@@ -84,7 +84,7 @@ func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, 
 		applied := l.shared.observedOf(w.ID()).gens[commonKey]
 		switch {
 		case applied >= required:
-		// This target is done.
+			// This target is done.
 		case refused.text != "" && refused.gen >= required:
 			return true, refused.text
 		default:

@@ -52,7 +52,7 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 			health.up[s.Service] += 0 // a service without working servers needs an entry, too
 			switch {
 			case s.Out, s.Draining:
-			// A disabled server counts neither as up nor as down.
+				// A disabled server counts neither as up nor as down.
 			case s.Health == adapter.Down:
 				text := fmt.Sprintf("%s/%s is down", name, s.Name)
 				if s.Found != "" {

@@ -53,7 +53,7 @@ func (f *Finder) Peers(pids []int) (map[netip.AddrPort]bool, error) {
 		s := f.known[inode]
 		switch {
 		case !s.tcp:
-		// Only TCP sockets are counted as clients or servers.
+			// Only TCP sockets are counted as clients or servers.
 		case f.listening[s.localPort]: // a client, or a listener that can still get one
 			unserved[pid]++
 		default: // a connection to a server

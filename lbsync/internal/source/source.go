@@ -108,7 +108,7 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		failure, known := f[m.Name]
 		switch {
 		case known:
-		// It keeps the time of its failure.
+			// It keeps the time of its failure.
 		case m.Since > 0: // the agent reports the time
 			failure.Since = time.Unix(int64(m.Since), 0)
 		case !firstView: // it has failed since the last view
