@@ -152,7 +152,7 @@ func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 		case api.ReceiptUnknown:
 			unknown++
 		case api.ReceiptGone:
-		// The member has left in the meantime, so it does not count.
+			// The member has left in the meantime, so it does not count.
 		case api.ReceiptMissing, api.ReceiptSilent, api.ReceiptDied:
 			expected++
 			if len(r.Handlers) > 0 { // it had reported its handlers before, so it had the event

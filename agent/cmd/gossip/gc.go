@@ -96,7 +96,7 @@ func followHeap(ctx context.Context) {
 
 		select {
 		case <-collected:
-		// Adjust the collector below.
+			// Adjust the collector below.
 		case <-grown:
 			// The agent has come to rest after the growth.
 			debug.FreeOSMemory()

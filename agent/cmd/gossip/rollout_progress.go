@@ -132,11 +132,11 @@ func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock s
 		case p.terminal && inProgress(m.Phase) && !over:
 			live = append(live, strings.Repeat(" ", len(clock))+p.memberLine(m, width))
 		case m.Phase == oldPhase && !newWait:
-		// The member has not changed.
+			// The member has not changed.
 		case m.Phase == api.PhaseWaiting:
-		// Its turn has not come yet.
+			// Its turn has not come yet.
 		case m.Phase == api.PhaseSkipped && (!seenBefore || over):
-		// It was skipped from the start or at the end, and not during the rollout.
+			// It was skipped from the start or at the end, and not during the rollout.
 		default:
 			changes.WriteString(clock + p.memberLine(m, width) + "\n")
 		}

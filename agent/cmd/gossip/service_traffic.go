@@ -177,7 +177,7 @@ func stillOutText(list []memberService, id, order string) string {
 		stillOn := stillDrained || stillInMaintenance
 		switch {
 		case s.Status == service.Maintenance && s.WhyMaintenance() != service.ByOperator:
-		// No operator has ordered this maintenance, so no command ends it.
+			// No operator has ordered this maintenance, so no command ends it.
 		case stillOn && id != "":
 			fmt.Fprintf(&b, "This applies to the whole node. To end it, run 'gossip service %s off'.\n", order)
 		case stillOn:

@@ -68,7 +68,7 @@ func Verdict(local []api.Finding, cases []Case) []string {
 		lines = append(lines, fmt.Sprintf("%d of %d members tested are healthy as seen from here.",
 			tested-faulty, tested))
 	case Faulty(local):
-	// "No fault found" would contradict the fault of this agent above.
+		// "No fault found" would contradict the fault of this agent above.
 	case tested == 0 && len(lines) > 0:
 		// A lone agent with findings above is not called healthy.
 	case tested == 0:

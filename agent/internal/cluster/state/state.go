@@ -159,7 +159,7 @@ func (s *State) step(in Input) error {
 	case RemoteClocks:
 		s.witnessClocks(Clocks(in))
 
-		// Local requests about membership.
+	// Local requests about membership.
 	case Joined:
 		return s.joined()
 	case LeaveBegin:
@@ -176,7 +176,7 @@ func (s *State) step(in Input) error {
 	case ForceLeave:
 		s.declareLeave(in.Name, in.Prune)
 
-		// Local requests about events and queries.
+	// Local requests about events and queries.
 	case UserEvent:
 		return s.sendUserEvent(in)
 	case Query:
@@ -191,7 +191,7 @@ func (s *State) step(in Input) error {
 		}
 		s.tags = in.Tags
 
-		// What is known of the time before this run.
+	// What is known of the time before this run.
 	case Restore:
 		s.restore(in)
 	case Replay:

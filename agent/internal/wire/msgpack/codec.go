@@ -274,7 +274,7 @@ func List[T any](c *Codec, v *[]T, item func(*Codec, *T)) {
 			item(c, &(*v)[i])
 		}
 
-		// Decoding. nextNil consumes the nil that it finds.
+	// Decoding. nextNil consumes the nil that it finds.
 	case c.nextNil():
 		*v = nil
 	default:
@@ -307,7 +307,7 @@ func Table[V any](c *Codec, v *map[string]V, value func(*Codec, *V)) {
 			value(c, &element)
 		}
 
-		// Decoding. nextNil consumes the nil that it finds.
+	// Decoding. nextNil consumes the nil that it finds.
 	case c.nextNil():
 		*v = nil
 	default:
