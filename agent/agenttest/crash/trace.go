@@ -89,7 +89,7 @@ func (t *tracer) handle(thread int, status unix.WaitStatus) error {
 	signal := status.StopSignal()
 	switch {
 	case !status.Stopped():
-	// The thread has ended, so there is nothing to resume.
+		// The thread has ended, so there is nothing to resume.
 	case signal == syscallStop:
 		s, err := t.stepOf(thread)
 		if err != nil {

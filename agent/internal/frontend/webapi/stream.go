@@ -309,7 +309,7 @@ const maxChanges = 100
 func (s *session) entries(ctx context.Context, send func(message) bool) {
 	last, err := s.backend.KVWatch(ctx, api.KVWatchRequest{}) // returns the present position
 
-	// Only a refusal is final. Other errors, such as a conflict of two stores, pass.
+	// Only a refusal is final. Other errors, such as a conflict of two stores, are temporary.
 	for !access.Denied(err) && ctx.Err() == nil {
 		last, err = s.backend.KVWatch(ctx, api.KVWatchRequest{Agent: last.Agent, Position: last.Position})
 		changes := last.Changes

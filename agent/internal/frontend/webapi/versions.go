@@ -50,8 +50,9 @@ func (s *session) askVersions(ctx context.Context, names []string) map[string]st
 	return resp.Versions
 }
 
-// followVersions keeps s.versions up to date. It asks all members at the start and then periodically,
-// and a member that joins or returns at once. It sends nothing: the source members reports changes.
+// followVersions keeps s.versions up to date. It asks all members at the start, and then
+// periodically. A member that joins or returns is asked at once. It sends no messages, because
+// s.members reports the changed versions.
 func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 	last := s.view.Load().Members
 	askAll := time.NewTimer(0)

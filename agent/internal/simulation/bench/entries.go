@@ -415,7 +415,7 @@ func (b *bench) testLossAndSplit() error {
 	b.add(fmt.Sprintf("10 %% packet loss, %d agents: digests are equal after 200 writes", len(c.agents)),
 		"ms", atMost(10000), ms(took))
 
-	// Split the cluster. Each second key is written on both sides, and its newer version must win.
+	// Split the cluster. Every other key is written on both sides, and its newer version must win.
 	half := len(c.agents) / 2
 	c.net.Split(half)
 	newest := map[string]api.Entry{}
