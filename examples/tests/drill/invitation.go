@@ -68,7 +68,7 @@ func (d *drill) initCluster(h *host) settings {
 func (d *drill) joinCluster(h *host, s settings) {
 	switch h.settings.invitation {
 	case s.invitation:
-	// The host has already joined with it.
+		// The host has already joined with it.
 	case "":
 		d.setUpHost(h, "join", s.invitation)
 	default: // it comes from another cluster, or has missed a change of the key
