@@ -121,9 +121,11 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	}
 	sameName := func(name string) bool { return strings.EqualFold(name, f.Name) }
 	isNew := !slices.Contains(p.backendNames(p.generated.old), f.Name)
-	nameInUse := slices.ContainsFunc(arguments(all, "upstream"), sameName) || proxiesTo(all, f.Name)
-	if isNew && nameInUse {
-		return nil, fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
+	if isNew {
+		nameInUse := slices.ContainsFunc(arguments(all, "upstream"), sameName) || proxiesTo(all, f.Name)
+		if nameInUse {
+			return nil, fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
+		}
 	}
 
 	// The sites of init must be read last. Debian reads sites-enabled after conf.d.

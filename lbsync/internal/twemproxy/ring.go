@@ -42,6 +42,9 @@ func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup
 			continue
 		}
 		for _, s := range old.Servers {
+			if s.Port != int(m.Port) {
+				continue
+			}
 			if s.Name == m.Name || taken(s.Name) {
 				continue // a member has this name on the ring already
 			}
@@ -62,12 +65,9 @@ func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup
 	}
 }
 
-// hasAddressOf reports whether a server in a file has the port of a member, and its IP address or a
-// host name that resolves to it.
+// hasAddressOf reports whether a server in a file has the IP address of a member, or a host name
+// that resolves to it.
 func (s Server) hasAddressOf(member pool.Server, lookup func(host string) []string) bool {
-	if s.Port != int(member.Port) {
-		return false
-	}
 	ip := member.Addr.String()
 	return s.Addr == ip || slices.Contains(lookup(s.Addr), ip)
 }
