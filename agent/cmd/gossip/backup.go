@@ -268,7 +268,7 @@ func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	case err == nil:
 		err = mayReplace(last)
 	case errors.As(err, new(*versions.NewerError)), errors.As(err, new(*fs.PathError)):
-		// A newer version wrote the file, or it cannot be read. It may be a valid backup, so it stays.
+		// A newer version wrote the file, or it cannot be read. It may be valid, so it stays.
 	default:
 		return nil // the file cannot be restored, so nothing is lost with it
 	}

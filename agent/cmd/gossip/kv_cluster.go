@@ -115,7 +115,7 @@ func (counts *kvStatusCounts) add(m api.KVMember) {
 	case m.Status == api.KVSame && m.Conflict == "":
 		counts.same++
 	case m.Status == api.KVUnknown:
-		// The member has no entries, for example because it runs Serf, so it does not count.
+		// The member runs Serf or another version of gossip, so it does not count.
 	default:
 		counts.other++
 	}

@@ -126,7 +126,12 @@ func (c *cli) reachability(ctx context.Context, cl *client.Client, form format, 
 			return err
 		}
 	}
-	if err := c.print(form, r, r.verdict()); err != nil {
+	if text {
+		err = c.printf("%s", r.verdict())
+	} else {
+		err = c.printJSON(r)
+	}
+	if err != nil {
 		return err
 	}
 	if !r.OK {

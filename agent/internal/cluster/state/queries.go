@@ -67,7 +67,7 @@ func (s *State) DefaultQueryTimeout() time.Duration {
 	return s.cfg.GossipInterval * time.Duration(s.cfg.QueryTimeoutMult*digits)
 }
 
-// nextAsk sends a query of this agent.
+// askQuery sends a query of this agent.
 func (s *State) askQuery(in Query) error {
 	// Of the internal queries, clients may send only a ping without a payload.
 	reserved := strings.HasPrefix(in.Name, wire.InternalPrefix)
