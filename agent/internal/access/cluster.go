@@ -179,7 +179,7 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 
 		switch {
 		case alreadyRevoked && isRevocation:
-		// The cluster already has this revocation.
+			// The cluster already has this revocation.
 		case alreadyRevoked:
 			report(t, api.TokenStaysRevoked)
 		case isRevocation:

@@ -28,9 +28,9 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 
 		switch {
 		case own.Level == api.LevelOK:
-		// This is no problem.
+			// This is no problem.
 		case own.Check == "view", own.Check == checkReady:
-		// addWaits and addMembers report these.
+			// addWaits and addMembers report these.
 		case own.Code == api.CodeRequestsFail:
 			// addOutages reports this.
 		case own.Check == balancer.Check:

@@ -27,7 +27,7 @@ func (r *Runner) AwaitTurn(ctx context.Context, key string, changed bool) error 
 
 	for {
 		next := r.Changed()
-		var waiting []*turn
+		waiting := turns[:0]
 		for _, u := range turns {
 			if !u.isOver() {
 				waiting = append(waiting, u)

@@ -150,8 +150,8 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	}
 
 	// best begins as this site. Another site must have more than toBeat instances to replace it.
-	anyMissing := slices.ContainsFunc(sites, func(s Site) bool { return s.Missing })
-	best := Route{Unsure: local == 0 && anyMissing}
+	isMissing := func(s Site) bool { return s.Missing }
+	best := Route{Unsure: local == 0 && slices.ContainsFunc(sites, isMissing)}
 	toBeat := local
 	if away && local >= r.MinHealthy {
 		toBeat = r.MinHealthy - 1 // only a site with enough keeps the traffic

@@ -95,11 +95,11 @@ func (l *link) updateCurrent(now time.Time, usable []*source) {
 	current := l.current
 	switch {
 	case slices.Contains(usable, current):
-	// Keep it, so that an older copy never replaces a newer one without need.
+		// Keep it, so that an older copy never replaces a newer one without need.
 	case len(usable) > 0:
 		l.current = usable[0]
 	case current == nil:
-	// There is still no source.
+		// There is still no source.
 	case current.refusal != "":
 		// It may not provide the copy, so also forget what it has reported about its cluster.
 		l.current = nil

@@ -187,7 +187,7 @@ func (l *link) problems(now time.Time, site *sites.Site) (problems []string) {
 
 		switch {
 		case !connected && s.problem == "":
-		// The first attempt to connect is still running.
+			// The first attempt to connect is still running.
 		case !connected:
 			add("%s: %s", s.addr, s.problem)
 		case s.refusal == otherCluster:

@@ -282,7 +282,7 @@ func explain(err error) (problem string, pause time.Duration) {
 	case lookup != nil:
 		return "cannot resolve the host name " + lookup.Name, refusalPause
 
-		// These errors can end by themselves at any moment.
+	// These errors can end by themselves at any moment.
 	case errors.Is(err, api.ErrTokenUnchecked):
 		return "it is not ready, and cannot check the token", retryPause
 	case errors.Is(err, errno.ConnRefused):
