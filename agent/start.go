@@ -300,7 +300,7 @@ func (a *Agent) listen() error {
 	a.life.OnStop("listeners", a.frontend.Stop)
 
 	saved := a.identity.Saved()
-	saved.Prelude = a.earlyEntries()
+	saved.EarlyEntries = a.earlyEntries()
 	if err := a.cluster.Listen(saved, a.identity.State); err != nil {
 		return err
 	}

@@ -80,8 +80,8 @@ type SavedStore struct {
 	// Renamed means that the store was saved with another cluster name or key, and Reseeded that it
 	// was saved with other seeds.
 	Renamed, Reseeded bool
-	// Prelude has messages of PushEntry that the members should have before they learn of this start.
-	Prelude [][]byte
+	// EarlyEntries has messages of PushEntry that the members should have before they learn of this start.
+	EarlyEntries [][]byte
 }
 
 // Cluster is the membership of an agent in one cluster. It connects the state machine to the

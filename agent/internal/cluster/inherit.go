@@ -31,7 +31,7 @@ type loss struct {
 func (c *Cluster) answerLosses(string, []byte, int) ([]byte, error) {
 	var names []string
 	c.trustTracker.with(func(t *trust.Tracker) {
-		if !t.Doubt().Since.IsZero() {
+		if !t.OpenLosses().Since.IsZero() {
 			names = t.Lost()
 		}
 	})

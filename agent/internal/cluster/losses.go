@@ -30,8 +30,8 @@ const clearMajority = 3
 // ports into one round, because each round reads all instances.
 const maxHoldPause = 100 * time.Millisecond
 
-// holdPauseFactor makes the pause after a decision of trust.Last this many times as long as the
-// decision took. A fixed pause would delay the removal of each failed instance.
+// holdPauseFactor makes the pause after a decision of trust.LastInstanceHolds this many times as
+// long as the decision took. A fixed pause would delay the removal of each failed instance.
 const holdPauseFactor = 4
 
 // pollMembers finds out after each failure whether this agent still reaches its cluster. It asks a
@@ -61,7 +61,7 @@ func (c *Cluster) pollMembers() {
 		// connect each of them to all others.
 		massStart := c.gossip.InMassStart()
 		needsPoll := losses.Lost > 0
-		if needsPoll && massStart && losses.Sudden {
+		if needsPoll && massStart && losses.MajorityLost {
 			live := snap.Count(view.StatusAlive) + snap.Count(view.StatusLeaving)
 			needsPoll = clearMajority*losses.Lost < live
 		}
@@ -76,7 +76,7 @@ func (c *Cluster) pollMembers() {
 		}
 
 		// Most members do not answer, or the silence has not caused a failure yet.
-		if losses.Sudden || losses.Lost == 0 {
+		if losses.MajorityLost || losses.Lost == 0 {
 			pause = isolatedPollPause * c.gossip.ProbeInterval()
 			wake(tracker.holds)
 
@@ -132,7 +132,7 @@ func (c *Cluster) decideHolds() {
 	answers := make(chan survey, 1)
 	c.life.Go(func() { c.runSurveys(questions, answers) })
 
-	var last trust.Last
+	var last trust.LastInstanceHolds
 	if config.StoppedLimit(c.cfg) > 0 {
 		last.Limit = c.cfg.DNSStaleLimit
 	}
@@ -151,40 +151,40 @@ func (c *Cluster) decideHolds() {
 		// Collect the evidence.
 		var recent map[string]time.Time
 		var lost []string
-		var losses trust.Doubt
+		var losses trust.OpenLosses
 		tracker.with(func(t *trust.Tracker) {
 			recent = t.Recent(time.Now())
 			lost = t.Lost()
-			losses = t.Doubt()
+			losses = t.OpenLosses()
 		})
 		c.view.Reassess() // waits for the snapshot with these failures
 		began := time.Now()
 		failover, ruled, siteUp := c.hooks.Sites()
 		evidence := trust.Evidence{
-			View:     c.view.Load(),
-			Lost:     lost,
-			Port:     ports.Result,
-			Host:     hosts.Result,
-			Failover: failover,
-			Ruled:    ruled,
-			Alone:    losses.Unheard && !siteUp,
+			View:            c.view.Load(),
+			Lost:            lost,
+			Port:            ports.Result,
+			Host:            hosts.Result,
+			Failover:        failover,
+			HasFailoverRule: ruled,
+			Alone:           losses.Unheard && !siteUp,
 		}
 
 		// After an ordinary failure, only the last instances of a service can be held.
-		verdicts, ask := last.Judge(began, recent, evidence)
-		tracker.with(func(t *trust.Tracker) { t.JudgedLast(recent, verdicts) })
+		verdicts, ask := last.Decide(began, recent, evidence)
+		tracker.with(func(t *trust.Tracker) { t.SetLastInstanceVerdicts(recent, verdicts) })
 		rest := min(holdPauseFactor*time.Since(began), maxHoldPause)
 
 		// If most members do not answer, any instance of a lost member can be held. That includes
 		// members of the last run, which must be listed so that the view has their instances.
-		if losses.Sudden {
+		if losses.MajorityLost {
 			c.listUnseen(func(name string) bool {
 				_, ok := slices.BinarySearch(lost, name)
 				return ok
 			})
-			isolationVerdicts := trust.Judge(evidence)
+			isolationVerdicts := trust.DecideHolds(evidence)
 			rest = maxHoldPause
-			tracker.with(func(t *trust.Tracker) { t.Judged(isolationVerdicts) })
+			tracker.with(func(t *trust.Tracker) { t.SetVerdicts(isolationVerdicts) })
 		}
 
 		// Publish the verdicts, and start the measurements for the next round.
@@ -198,7 +198,7 @@ func (c *Cluster) decideHolds() {
 		// Repeat each second while there is something to decide. The round after the last verdict
 		// forgets the ports.
 		pause = 0
-		if len(recent) > 0 || losses.Sudden {
+		if len(recent) > 0 || losses.MajorityLost {
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // eventTimes is the size of the buffer of user events, in Lamport times.
-const eventTimes = event.Times
+const eventTimes = event.MaxLateness
 
 // Check validates what Open and Listen would use, without writing or listening.
 func (c *Cluster) Check() error {
@@ -205,7 +205,7 @@ func (c *Cluster) Listen(saved SavedStore, storeState func() StoreState) error {
 	c.life.Go(c.watchTrust)
 	c.life.Go(c.pollMembers)
 	c.life.Go(c.decideHolds)
-	c.sendEarlyEntries(saved.Prelude, withheld) // before find lets the members know of this agent
+	c.sendEarlyEntries(saved.EarlyEntries, withheld) // before find lets the members know of this agent
 	c.life.Go(c.eventRepair.repairEvents)
 	c.life.Go(func() { c.find(withheld) })
 

@@ -84,8 +84,8 @@ func (j *trustTracker) with(f func(*trust.Tracker)) {
 	f(j.tracker)
 }
 
-func (j *trustTracker) lossStatus() (d trust.Doubt) {
-	j.with(func(t *trust.Tracker) { d = t.Doubt() })
+func (j *trustTracker) lossStatus() (d trust.OpenLosses) {
+	j.with(func(t *trust.Tracker) { d = t.OpenLosses() })
 	return d
 }
 

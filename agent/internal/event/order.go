@@ -6,9 +6,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/wire/lamport"
 )
 
-// Times is the number of Lamport times by which a user event may come late: two seconds at the
-// maximum rate. On a busy host, packets can arrive this late.
-const Times = 8192
+// MaxLateness is the number of Lamport times by which a user event may come late: two seconds at
+// the maximum rate. On a busy host, packets can arrive this late.
+const MaxLateness = 8192
 
 // stamp is the place of a user event among those of its name.
 type stamp struct {
@@ -63,13 +63,13 @@ func (o *order) remember(e *User, old newestUser) {
 		o.newest = map[string]newestUser{}
 	}
 
-	// Forget the names whose newest event is more than Times behind. Events that are even older are
-	// rejected before they arrive here.
+	// Forget the names whose newest event is more than MaxLateness behind. Events that are even
+	// older are rejected before they arrive here.
 	if len(o.newest) >= o.pruneAt {
 		maps.DeleteFunc(o.newest, func(_ string, n newestUser) bool {
-			return n.ltime < e.LTime && e.LTime-n.ltime > Times
+			return n.ltime < e.LTime && e.LTime-n.ltime > MaxLateness
 		})
-		o.pruneAt = max(Times, 2*len(o.newest))
+		o.pruneAt = max(MaxLateness, 2*len(o.newest))
 	}
 
 	// An event without Sent does not replace the record of the same Lamport time.

@@ -300,7 +300,7 @@ func (d *drill) setUp() {
 	d.installBalancer()
 	d.settle()
 	if d.fleet.losses {
-		d.oracle.Opens(d.edge.id, time.Now())
+		d.oracle.ProcedureBegins(d.edge.id, time.Now())
 	}
 	if deploys {
 		d.goLive()

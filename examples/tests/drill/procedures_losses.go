@@ -202,7 +202,7 @@ func joinWithTag(d *drill) {
 	for _, other := range others {
 		d.failOn(within(oracle.Change+margin, func() *oracle.Finding {
 			joined := strings.Fields(d.read(d.path(other, "handled.joined")))
-			return d.oracle.Welcomed(other.id, h.id, joined)
+			return d.oracle.JoinHandlerRan(other.id, h.id, joined)
 		}))
 	}
 }

@@ -78,7 +78,7 @@ func (t *twin) call(r *route, side static.Side, n int, work time.Duration) (stri
 		request.Method = http.MethodPost
 	}
 	client := t.edge.ns.client()
-	client.Timeout = static.Patience + work
+	client.Timeout = static.ClientTimeout + work
 	result := request.Send(context.Background(), client)
 	if result.Err != nil {
 		return "", result.Err
@@ -187,7 +187,7 @@ func (p *pool) exchange(ns *namespace, port int, command string, isLast func(lin
 		}
 	}
 
-	_ = conn.SetDeadline(time.Now().Add(static.Patience))
+	_ = conn.SetDeadline(time.Now().Add(static.ClientTimeout))
 	if _, err := io.WriteString(conn, command); err != nil {
 		conn.Close()
 		return "", err

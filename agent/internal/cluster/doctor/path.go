@@ -30,8 +30,8 @@ func (m *Member) sharedAddress() (api.Finding, bool) {
 	return f, true
 }
 
-// OneWay names the direction in which packets are lost, if it is only one: "to" or "from" the member.
-func (m *Member) OneWay() string {
+// LostDirection names the direction in which packets are lost, if it is only one: "to" or "from" the member.
+func (m *Member) LostDirection() string {
 	switch {
 	case m.UDPOut == No && m.UDPIn == Yes:
 		return "to"
@@ -67,12 +67,12 @@ func (m *Member) udp(self Local) api.Finding {
 			f.Level = api.LevelFault
 		}
 
-	case m.OneWay() == "to":
+	case m.LostDirection() == "to":
 		f.Text = "packets to it are lost; packets from it arrive"
 		f.Remedy = fmt.Sprintf("allow %s on %s: check the firewall of that host, "+
 			"then those between the hosts, then the rules of this host for outgoing packets", port, m.Addr.Addr())
 
-	case m.OneWay() == "from":
+	case m.LostDirection() == "from":
 		f.Text = "packets to it arrive; packets from it are lost"
 		f.Remedy = fmt.Sprintf("allow UDP port %d on this host: check its firewall, "+
 			"then those between the hosts, then the rules of %s for outgoing packets",
@@ -148,7 +148,7 @@ func (m *Member) noConnection(self Local) (text, remedy string) {
 		text += "; the agent runs, it answers through " + m.Via
 	}
 
-	way := m.OneWay()
+	way := m.LostDirection()
 	switch {
 	case way != "":
 		return text, fmt.Sprintf("packets %s %s are lost: see udp, and allow TCP too", way, m.Addr.Addr())

@@ -119,7 +119,7 @@ func describeFaults(c Case, commonFaults map[string]bool) string {
 
 	// If the first fault has a known cause, name the cause.
 	list := strings.Join(checks, ", ")
-	direction := c.OneWay()
+	direction := c.LostDirection()
 	switch {
 	case checks[0] == "udp" && direction != "":
 		return fmt.Sprintf("packets %s it are lost (%s)", direction, list)

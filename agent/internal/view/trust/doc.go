@@ -46,8 +46,8 @@
 //
 // # When a member is held
 //
-// While its loss is open, for at most Config.HoldLimit. Once two polls have missed most members, Judge
-// decides about each instance. After a settled loss, Last holds only the last instances of a service.
-// If only their agent has stopped, that lasts until Config.StoppedLimit.
-// For agents that do not measure, see Hold.
+// While its loss is open, for at most Config.HoldLimit. Once two polls have missed most members,
+// DecideHolds decides about each instance. After a settled loss, LastInstanceHolds holds only the
+// last instances of a service. If only their agent has stopped, that lasts until
+// Config.StoppedLimit. For agents that do not measure, see Hold.
 package trust

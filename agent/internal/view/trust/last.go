@@ -12,15 +12,16 @@ import (
 // askInterval is the time between two questions about one instance.
 const askInterval = time.Second
 
-// Last decides about the instances of members that failed while this agent reached its cluster. It holds
-// them only if their service has no other instance, and only while their ports accept connections.
+// LastInstanceHolds decides about the instances of members that failed while this agent reached its
+// cluster. It holds them only if their service has no other instance, and only while their ports
+// accept connections.
 //
 // An instance is given up for good if its port fails once, or if another instance serves. What accepts
 // later can be a former primary after a reboot, or another host. The member of the other instance must
 // answer first, because hosts behind one firewall are marked as failed one by one.
 //
 // The zero value is ready. It is not safe for concurrent use.
-type Last struct {
+type LastInstanceHolds struct {
 	// Limit is how long after a failure the ports are probed; 0 means as long as the member is recent.
 	// Afterwards, only the instances of a stopped agent are held; see stopped.go.
 	Limit time.Duration
@@ -55,7 +56,7 @@ const (
 	holdReached                  // it is held, and its port counts as accepting
 )
 
-// holdRound has the facts that all candidates share during one call of Last.Judge.
+// holdRound has the facts that all candidates share during one call of LastInstanceHolds.Decide.
 type holdRound struct {
 	now      time.Time
 	evidence Evidence
@@ -64,10 +65,10 @@ type holdRound struct {
 	ask      []*view.Member          // collects the members to ask for a sign of life
 }
 
-// Judge decides which instances of recently failed members are held. recent has the time of each
+// Decide decides which instances of recently failed members are held. recent has the time of each
 // failure, from Tracker.Recent. A member gets a verdict as long as it has a candidate, even if none
 // is held. The caller asks each member of ask for a sign of life, and reports that with Answered.
-func (l *Last) Judge(
+func (l *LastInstanceHolds) Decide(
 	now time.Time, recent map[string]time.Time, e Evidence,
 ) (verdicts map[string]Verdict, ask []*view.Member) {
 	services := l.updateFailures(recent, e.View)
@@ -89,7 +90,7 @@ func (l *Last) Judge(
 
 // decideMember decides about each candidate of a failed member, and removes those that are given up.
 // It returns the zero Verdict if none is held.
-func (l *Last) decideMember(round *holdRound, f *failure, m *view.Member) Verdict {
+func (l *LastInstanceHolds) decideMember(round *holdRound, f *failure, m *view.Member) Verdict {
 	onlyAgentStopped := l.onlyAgentStopped(round.now, f, m, round.evidence)
 	pastLimit := l.Limit > 0 && round.now.Sub(f.at) >= l.Limit
 
@@ -184,7 +185,7 @@ func (r *holdRound) askForSignOfLife(server *view.Member, c *candidate) {
 
 // Answered records that a member has answered a question that was sent at the time asked. Its instances
 // replace the candidates of their services that had failed by then.
-func (l *Last) Answered(asked time.Time, m *view.Member) {
+func (l *LastInstanceHolds) Answered(asked time.Time, m *view.Member) {
 	served := servedBy(m)
 	for _, f := range l.failed {
 		f.candidates = slices.DeleteFunc(f.candidates, func(c *candidate) bool {
@@ -195,7 +196,7 @@ func (l *Last) Answered(asked time.Time, m *view.Member) {
 
 // updateFailures makes l.failed match the members of recent that are still failed. A known failure keeps its
 // candidates. It returns the services of all candidates.
-func (l *Last) updateFailures(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
+func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed = make(map[string]*failure, len(recent))
 	services = map[string]bool{}
@@ -310,8 +311,9 @@ func othersOf(m *view.Member, ids []string) view.IDs {
 	return view.NewIDs(others)
 }
 
-// Recent returns when the members failed that Last must decide about. It ends the holds whose time is
-// over. While most members are lost, the function Judge decides about the open losses instead.
+// Recent returns when the members failed that LastInstanceHolds must decide about. It ends the
+// holds whose time is over. While most members are lost, the function DecideHolds decides about the
+// open losses instead.
 func (t *Tracker) Recent(now time.Time) map[string]time.Time {
 	l := &t.losses
 	recent := map[string]time.Time{}
@@ -328,8 +330,8 @@ func (t *Tracker) Recent(now time.Time) map[string]time.Time {
 	return recent
 }
 
-// JudgedLast records the result of Last.Judge for a result of Recent.
-func (t *Tracker) JudgedLast(recent map[string]time.Time, verdicts map[string]Verdict) {
+// SetLastInstanceVerdicts records the result of LastInstanceHolds.Decide for a result of Recent.
+func (t *Tracker) SetLastInstanceVerdicts(recent map[string]time.Time, verdicts map[string]Verdict) {
 	for name, at := range recent {
 		p := t.losses.recent[name]
 		if p == nil || !p.lost.Equal(at) {
@@ -346,8 +348,8 @@ func (t *Tracker) JudgedLast(recent map[string]time.Time, verdicts map[string]Ve
 	}
 }
 
-// withLastHold adds the hold of Last to the mark of a member whose loss is settled. Until the first
-// verdict all instances are held, so that the answers have no gap.
+// withLastHold adds the hold of LastInstanceHolds to the mark of a member whose loss is settled.
+// Until the first verdict all instances are held, so that the answers have no gap.
 func (t *Tracker) withLastHold(name string, p *peer, mark view.Mark) view.Mark {
 	if t.losses.recent[name] == nil {
 		return mark

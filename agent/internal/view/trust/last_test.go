@@ -37,7 +37,7 @@ func TestLast(t *testing.T) {
 		"hosts behind one firewall":      {steps: []step{{"fq", accepts, ""}, {"ff", untested, "2"}, {"ff", accepts, "1 2"}}},
 		"hosts in one rack":              {steps: []step{{"fq", silent, ""}, {"ff", untested, "2"}, {"ff", silent, ""}}},
 	} {
-		var last trust.Last
+		var last trust.LastInstanceHolds
 		recent, now := map[string]time.Time{}, time.Unix(1, 0)
 		for n, s := range tt.steps {
 			now = now.Add(time.Second)
@@ -56,7 +56,7 @@ func TestLast(t *testing.T) {
 				}
 				snap.Members = append(snap.Members, m)
 			}
-			verdicts, ask := last.Judge(now, recent, trust.Evidence{
+			verdicts, ask := last.Decide(now, recent, trust.Evidence{
 				View: snap, Port: func(netip.AddrPort) trust.Port { return s.port }, Failover: func(string) bool { return tt.failover },
 			})
 			if len(ask) > 0 && strings.Contains(s.members, "s") {
@@ -88,7 +88,7 @@ func TestHoldOfLastInstanceEnds(t *testing.T) {
 		w.members[5] = &failed
 		w.t.Members(w.now, w.members)
 		w.poll(4)
-		w.t.JudgedLast(w.t.Recent(w.now), map[string]trust.Verdict{name(5): {Held: true, Reached: "db"}})
+		w.t.SetLastInstanceVerdicts(w.t.Recent(w.now), map[string]trust.Verdict{name(5): {Held: true, Reached: "db"}})
 		if a := w.assess(); a.Marks.Held() != 1 || a.Confidence.Isolated {
 			t.Fatalf("got %d held and %+v", a.Marks.Held(), a.Confidence)
 		}

@@ -16,7 +16,7 @@ const minMissedPolls = 2
 // member returns or is removed, or until it is settled: accepted as a real failure of that member.
 type losses struct {
 	open        map[string]*peer
-	recent      map[string]*peer // failed members, open or settled, of which Last may hold an instance
+	recent      map[string]*peer // failed members, open or settled, of which LastInstanceHolds may hold an instance
 	unexplained int              // open ones whose hosts have refused no connection
 	lastOpened  time.Time        // when the newest was opened
 	newest      time.Time        // the last of their failures, which can be from before a restart
@@ -198,26 +198,26 @@ func (t *Tracker) remaining(now time.Time) bool {
 	return now.Sub(t.holdStart(l.newest)) >= max(t.cfg.HoldLimit, Burst)
 }
 
-// Doubt summarizes the open losses, from which the agent decides what to measure.
-type Doubt struct {
+// OpenLosses summarizes the open losses, from which the agent decides what to measure.
+type OpenLosses struct {
 	// Lost is the number of open losses. With any, the agent polls the members.
 	Lost int
-	// Sudden means that most members do not answer. The agent then probes the lost members.
-	Sudden bool
+	// MajorityLost means that most members do not answer. The agent then probes the lost members.
+	MajorityLost bool
 	// Unheard means that no member answers.
 	Unheard bool
 	// Since is the start or the oldest loss of an isolation; zero without one.
 	Since time.Time
 }
 
-// Doubt returns what the agent must measure now.
-func (t *Tracker) Doubt() Doubt {
+// OpenLosses returns what the agent must measure now.
+func (t *Tracker) OpenLosses() OpenLosses {
 	l := &t.losses
-	d := Doubt{
-		Lost:    len(l.open),
-		Sudden:  len(l.open) > 0 && (l.majoritySilent() || t.isolated),
-		Unheard: l.unheard || t.silent,
-		Since:   l.since,
+	d := OpenLosses{
+		Lost:         len(l.open),
+		MajorityLost: len(l.open) > 0 && (l.majoritySilent() || t.isolated),
+		Unheard:      l.unheard || t.silent,
+		Since:        l.since,
 	}
 	for _, p := range l.open {
 		if t.isolated && p.lost.Before(d.Since) {
@@ -253,8 +253,8 @@ func (t *Tracker) Polled(began time.Time, poll Poll) {
 	}
 }
 
-// Judged records which instances of lost members are held, after their ports have been probed.
-func (t *Tracker) Judged(verdicts map[string]Verdict) {
+// SetVerdicts records which instances of lost members are held, after their ports have been probed.
+func (t *Tracker) SetVerdicts(verdicts map[string]Verdict) {
 	l := &t.losses
 	l.accepting = false
 	for name, v := range verdicts {

@@ -22,7 +22,7 @@ func newMeasuredWorld(n int) *world {
 // poll reports a poll of all live members, of which some answer.
 func (w *world) poll(answered int) {
 	alive := (&view.Snapshot{Members: w.members}).Count(view.StatusAlive) - 1
-	w.t.Polled(w.now, trust.Poll{Alive: alive, Asked: alive, Answered: answered, Lost: w.t.Doubt().Lost})
+	w.t.Polled(w.now, trust.Poll{Alive: alive, Asked: alive, Answered: answered, Lost: w.t.OpenLosses().Lost})
 }
 
 // sudden lets the members from 2 fail, while only member 1 answers. All get the same verdict.
@@ -33,7 +33,7 @@ func (w *world) sudden(v trust.Verdict) {
 		w.poll(1)
 		w.poll(1)
 		verdicts[name(i)] = v
-		w.t.Judged(verdicts)
+		w.t.SetVerdicts(verdicts)
 		w.pass(3*time.Second, true)
 	}
 }
@@ -78,7 +78,7 @@ func TestLosses(t *testing.T) {
 			w.set(5, 5, view.StatusFailed)
 			w.poll(1)
 			w.poll(1)
-			w.t.Judged(map[string]trust.Verdict{name(5): accepts})
+			w.t.SetVerdicts(map[string]trust.Verdict{name(5): accepts})
 		}, result{isolated: true, held: 1}},
 		{"a port that rejects", func(w *world) { w.refuseAll(); w.sudden(accepts) }, result{isolated: true, held: 4}},
 		{"agents and services have ended", func(w *world) { w.refuseAll(); w.sudden(lastResort) }, result{}},
@@ -95,15 +95,15 @@ func TestLosses(t *testing.T) {
 			w.set(2, 4, view.StatusAlive)
 			w.poll(4)
 			w.pass(2*quiet, true)
-			w.t.JudgedLast(w.t.Recent(w.now), nil) // it has no last instance
+			w.t.SetLastInstanceVerdicts(w.t.Recent(w.now), nil) // it has no last instance
 		}, result{}},
 		{"polls are wrong", func(w *world) {
 			w.set(5, 5, view.StatusFailed)
 			w.poll(0)
 			w.poll(0)
-			w.t.Judged(map[string]trust.Verdict{name(5): accepts})
+			w.t.SetVerdicts(map[string]trust.Verdict{name(5): accepts})
 			w.pass(trust.Burst+2*quiet, true)
-			w.t.JudgedLast(w.t.Recent(w.now), nil) // it has no last instance
+			w.t.SetLastInstanceVerdicts(w.t.Recent(w.now), nil) // it has no last instance
 		}, result{}},
 	}
 	for _, tt := range tests {

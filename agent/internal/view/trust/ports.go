@@ -23,7 +23,8 @@ const (
 type Verdict struct {
 	Held          bool
 	Down, Reached view.IDs
-	// Stopped means that Last holds an instance beyond its Limit, because only the agent has stopped.
+	// Stopped means that LastInstanceHolds holds an instance beyond its Limit, because only the
+	// agent has stopped.
 	Stopped bool
 }
 
@@ -31,14 +32,16 @@ type Verdict struct {
 type Evidence struct {
 	View *view.Snapshot
 	Lost []string // names
-	// Port returns the last result for an address. Judge calls it for each address that it needs.
+	// Port returns the last result for an address. DecideHolds calls it for each address that it
+	// needs.
 	Port func(netip.AddrPort) Port
 	// Failover reports whether a rule can send a service in lower case to another site.
 	Failover func(service string) bool
-	// Host returns the last result for the gossip address of a member, and Ruled whether a service in lower
-	// case has a failover rule. Only Last uses them; see Last.Limit.
-	Host  func(netip.AddrPort) Port
-	Ruled func(service string) bool
+	// Host returns the last result for the gossip address of a member, and HasFailoverRule whether
+	// a service in lower case has a failover rule. Only LastInstanceHolds uses them; see
+	// LastInstanceHolds.Limit.
+	Host            func(netip.AddrPort) Port
+	HasFailoverRule func(service string) bool
 	// Alone means that no member answers, and no other site is up.
 	Alone bool
 }
@@ -51,13 +54,13 @@ type suspect struct {
 	usable              bool // not only by keep_critical
 }
 
-// Judge returns the verdict for each lost member whose ports have all been tested:
+// DecideHolds returns the verdict for each lost member whose ports have all been tested:
 //
 //   - An instance whose port accepts is held.
 //   - One whose port refuses is not held, if one of its checks would fail for that reason.
 //   - Any other is held only if no other instance of its service gets traffic, here or by failover.
 //   - An agent that is alone, and reaches no port, holds all: its own network may be down.
-func Judge(e Evidence) map[string]Verdict {
+func DecideHolds(e Evidence) map[string]Verdict {
 	served, shared := e.survivors()
 	suspects, verdicts, replaced := e.suspects(shared)
 

@@ -55,7 +55,7 @@ func TestJudge(t *testing.T) {
 			if tt.replaced {
 				survivor = addr(1).Addr()
 			}
-			verdicts := trust.Judge(trust.Evidence{
+			verdicts := trust.DecideHolds(trust.Evidence{
 				View: &view.Snapshot{Members: []*view.Member{
 					{Name: name(0), Addr: survivor, Status: view.StatusAlive, Registered: tt.survivor},
 					{Name: name(1), Addr: addr(1).Addr(), Status: view.StatusFailed, Registered: tt.lost},

@@ -18,7 +18,7 @@ import (
 // onlyAgentStopped reports whether a member has a candidate that may be held beyond the limit, because its host
 // runs without an agent. The probes begin Burst before the limit. An agent that starts again accepts
 // connections before it is listed as alive, and has Burst for that.
-func (l *Last) onlyAgentStopped(now time.Time, f *failure, m *view.Member, e Evidence) bool {
+func (l *LastInstanceHolds) onlyAgentStopped(now time.Time, f *failure, m *view.Member, e Evidence) bool {
 	if l.Limit == 0 || now.Sub(f.at) < l.Limit-Burst {
 		return false
 	}
@@ -42,10 +42,10 @@ func hostIsEvidence(m *view.Member, i service.Instance) bool {
 // mayExceedLimit reports whether a held candidate may stay beyond the limit. It may not if its service has a
 // failover rule: an unreachable site may have a new primary.
 func (c *candidate) mayExceedLimit(e Evidence) bool {
-	return c.extendable && !c.waiting && !e.Ruled(c.service)
+	return c.extendable && !c.waiting && !e.HasFailoverRule(c.service)
 }
 
-// lastHoldEnd returns when a hold of Last ends at the latest, by its present verdict.
+// lastHoldEnd returns when a hold of LastInstanceHolds ends at the latest, by its present verdict.
 func (t *Tracker) lastHoldEnd(p *peer) time.Time {
 	if p.lastInstanceVerdict != nil && p.lastInstanceVerdict.Stopped {
 		return p.lost.Add(max(t.cfg.HoldLimit, t.cfg.StoppedLimit))

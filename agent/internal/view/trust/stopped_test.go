@@ -32,12 +32,12 @@ func TestLastBeyondItsLimit(t *testing.T) {
 		i := tt.instance
 		i.ID, i.Name, i.Port, i.Weight = "db", "db", 3306, 1
 		snap := &view.Snapshot{Members: []*view.Member{{Name: name(1), Addr: addr(1).Addr(), Status: view.StatusFailed, Registered: []service.Instance{i}}}}
-		last, failed, got := trust.Last{Limit: holdLimit}, time.Unix(1, 0), ""
+		last, failed, got := trust.LastInstanceHolds{Limit: holdLimit}, time.Unix(1, 0), ""
 		for n, host := range tt.host {
 			now := failed.Add(holdLimit + time.Duration(n-1)*40*time.Second)
-			verdicts, _ := last.Judge(now, map[string]time.Time{name(1): failed}, trust.Evidence{
+			verdicts, _ := last.Decide(now, map[string]time.Time{name(1): failed}, trust.Evidence{
 				View: snap, Port: func(netip.AddrPort) trust.Port { return trust.Accepts }, Host: func(netip.AddrPort) trust.Port { return ports[host] },
-				Failover: func(string) bool { return false }, Ruled: func(string) bool { return tt.ruled },
+				Failover: func(string) bool { return false }, HasFailoverRule: func(string) bool { return tt.ruled },
 			})
 			got += map[bool]string{true: "+", false: "-"}[verdicts[name(1)].Held]
 		}

@@ -22,13 +22,13 @@ type Config struct {
 	// check off.
 	Quiet   time.Duration
 	Damping Damping
-	// Measured means that the caller reports polls and probes; see Tracker.Polled and Tracker.Judged.
-	// Without it, the Tracker holds no member.
+	// Measured means that the caller reports polls and probes; see Tracker.Polled and
+	// Tracker.SetVerdicts. Without it, the Tracker holds no member.
 	Measured bool
 	// HoldLimit is how long a member is held; 0 means not at all.
 	HoldLimit time.Duration
 	// StoppedLimit extends HoldLimit for the last instances on a host whose agent has stopped; see
-	// Last.Limit. 0 does not.
+	// LastInstanceHolds.Limit. 0 does not.
 	StoppedLimit time.Duration
 }
 
@@ -75,7 +75,7 @@ type peer struct {
 	sawLoss             bool      // it was lost while this agent ran, not during a restart
 	settled             bool      // it failed while this agent reached its cluster
 	verdict             *Verdict  // nil until the ports of its instances have been probed
-	lastInstanceVerdict *Verdict  // of Last; nil until its first verdict
+	lastInstanceVerdict *Verdict  // of LastInstanceHolds; nil until its first verdict
 	refused             time.Time // when its host refused a connection; zero after a sign of life
 	firstRefused        time.Time // the first of these refusals
 	planned             bool      // it failed during a drain or maintenance

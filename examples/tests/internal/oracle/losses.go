@@ -78,8 +78,8 @@ type losses struct {
 	ruleDue time.Time // from then on, clients must get the site that the rule selects
 }
 
-// Opens records that the fleet is complete. Hosts that broke earlier excuse no request.
-func (o *Oracle) Opens(edge string, now time.Time) {
+// ProcedureBegins records that the fleet is complete. Hosts that broke earlier excuse no request.
+func (o *Oracle) ProcedureBegins(edge string, now time.Time) {
 	defer o.lock()()
 	o.losses.edge = edge
 	o.losses.began = now
@@ -450,9 +450,9 @@ func (o *Oracle) Primaries(id string, asked time.Time, addrs []string) *Finding 
 	return nil
 }
 
-// Welcomed judges the members for which the member-join handler of a host has run, at least Change
+// JoinHandlerRan judges the members for which the member-join handler of a host has run, at least Change
 // after the start of another host.
-func (o *Oracle) Welcomed(id, joined string, names []string) *Finding {
+func (o *Oracle) JoinHandlerRan(id, joined string, names []string) *Finding {
 	defer o.lock()()
 	if !slices.Contains(names, o.host(joined).Name) {
 		return newFinding(MissedRun, id, "has not run member-join for %s, only for %v", joined, names)

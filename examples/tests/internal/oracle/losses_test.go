@@ -16,7 +16,7 @@ func site() *Oracle {
 		}
 	}
 	o.FailsOver("us")
-	o.Opens("edge", start)
+	o.ProcedureBegins("edge", start)
 	o.Answered("edge", Answer{Asked: start, Ready: true, Web: strings.Fields("a b c d")})
 	return o
 }
@@ -120,7 +120,7 @@ func TestLosses(t *testing.T) {
 		"no seed: the last member lacks itself": {ruled, query("a", "b c d"), WrongSite},
 		"the new primary":                       {demoted, primary("b"), ""},
 		"the former primary":                    {demoted, primary("a"), FormerPrimary},
-		"member-join runs for other hosts":      {func(*Oracle) {}, func(o *Oracle) *Finding { return o.Welcomed("a", "b", []string{"c"}) }, MissedRun},
+		"member-join runs for other hosts":      {func(*Oracle) {}, func(o *Oracle) *Finding { return o.JoinHandlerRan("a", "b", []string{"c"}) }, MissedRun},
 	} {
 		o := site()
 		tt.steps(o)

@@ -135,7 +135,7 @@ var exceptions = []exception{
 		name: "Uneven load",
 		rows: []Row{HAProxy, Nginx, Service},
 		applies: func(q Request, e, _ Episode) bool {
-			return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= Patience // never an error at once
+			return e.is(Overload) && e.during(q, 0, 0) && q.End-q.Start >= ClientTimeout // never an error at once
 		},
 	},
 	{

@@ -12,8 +12,8 @@ import (
 // Rate is the number of requests a second, for each row and side.
 const Rate = 5
 
-// Patience is how long a client waits. No client repeats a request.
-const Patience = 30 * time.Second
+// ClientTimeout is how long a client waits. No client repeats a request.
+const ClientTimeout = 30 * time.Second
 
 // checkPhase is the number of requests in one interval of a health check. The checks of the two sides
 // do not run at the same moments, so either can notice a change that much earlier.
