@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/go-sockaddr/template"
 )
 
@@ -13,7 +14,6 @@ func TestTemplates(t *testing.T) {
 	for _, text := range []string{
 		`{{ GetPrivateIP }}`, `{{GetPrivateIPs}}`, `{{ GetPublicIP }}`, `{{ GetPublicIPs }}`, `{{ GetInterfaceIP "lo" }}:80`, `{{ GetInterfaceIPs "lo" }}`,
 		`{{ GetAllInterfaces }}`, `{{ GetPrivateInterfaces | join "address" " " }}`, `{{ GetPublicInterfaces | limit 1 | join "address" " " }}`,
-		`{{ GetDefaultInterfaces | sort "default" | attr "address" }}`,
 		`{{ GetAllInterfaces | include "name" "^lo" | include "flags" "up|loopback" | limit 1 | attr "address" }}:1`,
 		`{{ . | exclude "type" "IPv6" | sort "type,size" | offset -1 | attr "size" }}`,
 		`{{ attr "address" (GetAllInterfaces | include "network" "127.0.0.0/8" | limit 0x1) }}`,
@@ -27,6 +27,25 @@ func TestTemplates(t *testing.T) {
 		if err != nil || wantErr != nil || got != want {
 			t.Errorf("%s: got %q, %v; want %q, %v", text, got, err, want, wantErr)
 		}
+	}
+}
+
+// On a host without a default route, the template must fail with the error of go-sockaddr.
+func TestTemplateWithDefaultRoute(t *testing.T) {
+	t.Parallel()
+	const text = `{{ GetDefaultInterfaces | sort "default" | attr "address" }}`
+	got, err := evaluate(text)
+
+	if _, noRoute := sockaddr.GetDefaultInterfaces(); noRoute != nil {
+		if err == nil || !strings.Contains(err.Error(), noRoute.Error()) {
+			t.Errorf("got %q, %v; want the error %q", got, err, noRoute)
+		}
+		return
+	}
+
+	want, wantErr := template.Parse(text)
+	if err != nil || wantErr != nil || got != want {
+		t.Errorf("got %q, %v; want %q, %v", got, err, want, wantErr)
 	}
 }
 
