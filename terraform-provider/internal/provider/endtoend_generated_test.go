@@ -1,5 +1,3 @@
-//go:build long
-
 package provider
 
 import (
@@ -13,6 +11,9 @@ import (
 
 // The pages in docs are up to date with the schemas and examples.
 func TestDocsAreGenerated(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it builds and runs the generator of the pages")
+	}
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.CopyFS(filepath.Join(dir, "examples"), os.DirFS("../../examples")); err != nil {
@@ -40,12 +41,12 @@ func TestDocsAreGenerated(t *testing.T) {
 	got, want := pages("../../docs"), pages(filepath.Join(dir, "docs"))
 	for page, text := range want {
 		if got[page] != text {
-			t.Errorf("docs%s is not what the schemas and examples make; run .ci/tfdocs", page)
+			t.Errorf("docs%s differs from the schemas and examples; run 'make docs'", page)
 		}
 	}
 	for page := range got {
 		if _, ok := want[page]; !ok {
-			t.Errorf("docs%s is of something that is there no more; run .ci/tfdocs", page)
+			t.Errorf("docs%s describes something that the provider lacks; run 'make docs'", page)
 		}
 	}
 }
