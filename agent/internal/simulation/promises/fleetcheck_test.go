@@ -225,10 +225,20 @@ func (f *fleet) mayLackPeers(h *fleetHost, members addrSet) bool {
 	return members == h.bit() || bits.OnesCount64(uint64(h.misses&^members)) > bits.OnesCount64(uint64(members))
 }
 
-// mayWait reports whether a starting agent has lost a member, is not founded, or is refused by a seed and
-// has no ready peer.
+// mayWait reports whether a starting agent has lost a member, is not founded, or is refused by a seed.
 func (f *fleet) mayWait(h *fleetHost) bool {
-	return f.awaitsLost(h) || f.awaitsFounding(h) || !h.wasReady && f.isRefused(h) && !slices.ContainsFunc(f.among(h.saved), func(g *fleetHost) bool { return g.ready })
+	return f.awaitsLost(h) || f.awaitsFounding(h) || f.awaitsAcceptance(h)
+}
+
+// awaitsAcceptance reports whether a seed refuses a starting agent, and no ready peer ends its wait. An
+// agent without saved members needs a peer with its own store, or it would found a cluster.
+func (f *fleet) awaitsAcceptance(h *fleetHost) bool {
+	if h.wasReady || !f.isRefused(h) {
+		return false
+	}
+	return !slices.ContainsFunc(f.among(h.saved), func(g *fleetHost) bool {
+		return g.ready && (h.remembers || !strangers(h, g))
+	})
 }
 
 // awaitsLost reports whether h may still wait for a member that stopped at about the time of its start.

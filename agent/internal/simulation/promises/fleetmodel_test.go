@@ -114,6 +114,7 @@ type agentRun struct {
 	group      addrSet   // the running agents with which it may be connected
 	tied       addrSet   // agents that it must have joined
 	novice     bool      // it has started without saved members
+	remembers  bool      // it must have started with saved members
 	blank      bool      // it has started without entries
 	unchanged  bool      // it has the settings of its last run
 	joins      bool      // an operator has run gossip join on it
@@ -252,6 +253,7 @@ func (f *fleet) started(h *fleetHost, addr netip.AddrPort, wiped bool) {
 	h.agentRun = agentRun{
 		up: true, unchanged: unchanged, since: time.Now(), joined: after(spreadBound), novice: h.knows&^h.bit() == 0, blank: len(h.lineages) == 0,
 		mustAdopt: h.adopts || renamed && h.ended == "leave", barred: len(h.held) > 0, refused: true,
+		remembers: h.saved&^h.bit() != 0,
 	}
 	if extra > 0 {
 		h.joined = after(slowBound)
