@@ -72,7 +72,8 @@ func (e *example) start(ctx context.Context) error {
 		}
 	}
 
-	for _, h := range e.hosts { // HAProxy answers before gossip-lbsync follows changes
+	// HAProxy may already answer while gossip-lbsync is still starting, so wait for both.
+	for _, h := range e.hosts {
 		if err := e.InSync(ctx, h.dir+"/lbsync.hcl"); err != nil {
 			return err
 		}
@@ -139,7 +140,8 @@ func (e *example) change(ctx context.Context) error {
 	return e.waitForRelease(ctx, "v2")
 }
 
-// absence changes the entry while a host is down. It has the change soon after its return.
+// absence changes the entry web/release while one host is down, and shows that this host gets the
+// new value soon after it returns.
 func (e *example) absence(ctx context.Context) error {
 	down := e.hosts[2]
 	e.Say("\n%s is down.", down.name)

@@ -98,7 +98,8 @@ type Process struct {
 	err   error // of Wait; read after done is closed
 }
 
-// Start starts a program in the stage's directory. A program without a slash is one of gossip.
+// Start starts a program in the stage's directory, with its output in the file NAME.log. If program
+// has no slash, it names a program of this project, such as gossip-lbsync.
 func (s *Stage) Start(name, program string, args ...string) (*Process, error) {
 	log, err := os.Create(s.Path(name + ".log"))
 	if err != nil {

@@ -18,7 +18,8 @@ func Eventually(ctx context.Context, condition func() error, required ...*Proces
 
 	var last error
 	for pause := shortest; ; pause = min(pause*5/4, longest) {
-		// Look for an ended program first, because its last output may still meet the condition.
+		// Note an ended program before the call, but report it only afterwards: what the program
+		// wrote just before its end may still meet the condition.
 		ended := firstEnded(required)
 		err := condition()
 		if err == nil {

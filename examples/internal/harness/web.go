@@ -81,7 +81,8 @@ func AnsweredBy(ctx context.Context, l *load.Load, names ...string) error {
 	}
 
 	return Eventually(ctx, func() error {
-		// Discard earlier responses, and wait for a sample of new ones.
+		// Each call of Answers returns the responses since the previous call. So call it once to
+		// discard the old responses, and then wait for a sample of new ones.
 		const sampleSize = 40
 		l.Answers()
 		sampleEnd := l.Total() + sampleSize

@@ -123,9 +123,9 @@ func statusOf(healthy bool) int {
 	return http.StatusInternalServerError
 }
 
-// bootApp starts the web server of a host with the release of its image, and its service manager.
-// The manager is an HTTP server that answers the other checks of the host, and takes the commands
-// of its deploy handler.
+// bootApp starts the web server of a host with the original release, from before any deploy. It
+// also starts a stand-in for the service manager: an HTTP server that answers the other health
+// checks of the host, and takes the commands of its deploy handler.
 func (d *drill) bootApp(h *host) {
 	a := &app{host: h}
 	h.app = a
@@ -234,8 +234,9 @@ func (d *drill) startApp(a *app, r *release) {
 	a.flaw = r.flawOn(a.host)
 	a.broken = a.flaw == dead
 
-	// The oracle must know if the host will fail requests while it gets traffic. A check that only
-	// warns leaves the instance in traffic, unless the failure is undone.
+	// The oracle must know if the host will fail requests while it gets traffic. That happens with
+	// a flaw that the health check cannot see. It also happens if the check of a broken server only
+	// warns, and this way to deploy does not roll back by itself.
 	failsUndetected := a.flaw == failsHalf || a.flaw == dropsPosts
 	brokenInTraffic := a.broken && d.fleet.checkWarns && !d.fleet.undoes()
 	if failsUndetected || brokenInTraffic {

@@ -94,9 +94,9 @@ type balancer struct {
 	users       *load.Load
 }
 
-// installBalancer sets up the load balancer from nothing, and starts it with its users. Depending
-// on the fleet, gossip-lbsync init writes the site and the target, or the operator writes them by
-// hand.
+// installBalancer sets up the load balancer from nothing, starts it, and lets users send requests.
+// It needs a site, which is the part of the proxy's configuration that listens, and a target block
+// in lbsync.hcl. Depending on the fleet, gossip-lbsync init writes both, or the operator does.
 func (d *drill) installBalancer() {
 	h := d.edge
 	kind := "haproxy"
@@ -111,20 +111,22 @@ func (d *drill) installBalancer() {
 	}
 
 	backendLines := ""
-	serviceOptions := ""
 	if d.fleet.sticky {
 		backendLines = `"cookie SRV insert indirect nocache"`
 	}
-	if d.fleet.failover {
-		serviceOptions = " failover = true "
-	}
-	if d.fleet.keepWhileUp {
-		serviceOptions = "\n  guard { keep_while_up = true }\n"
-	}
-	byHand := fmt.Sprintf("service \"web\" {%s}\n%s", serviceOptions, target)
+
+	byHand := "" // the blocks that the operator writes into lbsync.hcl
 	if d.fleet.usesInit() {
 		site = ""
-		byHand = ""
+	} else {
+		serviceOptions := ""
+		switch {
+		case d.fleet.keepWhileUp:
+			serviceOptions = "\n  guard { keep_while_up = true }\n"
+		case d.fleet.failover:
+			serviceOptions = " failover = true "
+		}
+		byHand = fmt.Sprintf("service \"web\" {%s}\n%s", serviceOptions, target)
 	}
 
 	d.must(os.RemoveAll(d.path(h, "conf.d")))
@@ -249,7 +251,9 @@ func (d *drill) startRequests(ns *namespace) {
 	}
 
 	switch {
-	case d.fleet.shares: // each user waits for its answer: at this rate, requests pile up on a busy machine
+	case d.fleet.shares:
+		// The drill measures each host's share of the traffic, which takes a high rate. These users
+		// wait for each answer, because otherwise requests would pile up on a busy machine.
 		for _, method := range []string{http.MethodGet, http.MethodPost} {
 			users.Every(0, shareInterval, func() { d.request(ns.client(), method, "/") })
 		}

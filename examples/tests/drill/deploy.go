@@ -263,7 +263,9 @@ func (d *drill) terraformConfig(r *release) string {
 		if d.healthyFor != "" {
 			config += fmt.Sprintf("  healthy_for = %q\n", d.healthyFor)
 		}
-		if d.fleet.green { // the module cannot select instances
+		// A "green" fleet has a stopped second instance of web on each host. The module cannot
+		// select instances, so it must ignore the failing check of that instance.
+		if d.fleet.green {
 			config += "  ignore_checks = [\"green\"]\n"
 		}
 		return config + "}\n"

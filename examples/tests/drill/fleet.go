@@ -96,8 +96,8 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 		p.require(&recommended)
 	}
 
-	// Three of four seeds take that one, unless the procedure has removed a part of the set-up.
-	// The choice has its own source, so that the other choices of a seed stay as they are.
+	// Three of four drills use the recommended set-up, unless p.require has turned a part of it
+	// off. This choice has its own random source, so it does not shift the later draws from r.
 	byHand := newRandom(spec{procedure: p.name + " set-up", seed: seed}).IntN(4) == 0
 	fitsProcedure := recommended.invited && recommended.named && recommended.keyed
 	if !byHand && fitsProcedure {
@@ -107,11 +107,12 @@ func chooseFleet(r *rand.Rand, p procedure, seed uint64) fleet {
 	if f.shares { // so that the fixed seeds cover both load balancers
 		f.nginx = seed%2 == 0
 	}
-	// Some busy fleets have clients that keep their connections, and the first fixed seed always
-	// has.
+	// In half of the busy fleets, and always for seed 1, clients keep their connections. The trait
+	// careless only serves as the coin here.
 	f.keepAlive = f.busy && (f.careless || seed == 1)
 	f.reconcile()
-	// Without a name or key, stores that were written to before they met need not merge.
+	// Boot scripts may write before the hosts have met. gossip promises to merge such writes only
+	// if the cluster has a name or a key.
 	f.bootWrites = f.bootWrites && (f.named || f.keyed)
 	return f
 }
@@ -240,7 +241,8 @@ func (d *drill) foundCluster(c *cluster, hosts ...*host) {
 	}
 
 	d.boot(c.seeds...)
-	// On a host without a persistent disk, the start has removed the founder's mark.
+	// gossip init has marked the first host as the founder, in its data directory. If the start has
+	// emptied that directory, the operator must found the cluster by hand.
 	if d.fleet.invited && hosts[0].storage != persistent {
 		d.gossip(hosts[0], "cluster", "found")
 	}

@@ -117,7 +117,8 @@ func (d *drill) configure(h *host, s settings) {
 		d.joinCluster(h, s)
 	}
 
-	// Print the settings that procedures change as a step, if they are new.
+	// These are the settings that procedures change. If they differ from those printed last, show
+	// them in the log of the drill.
 	config := d.clusterConfig(h, s)
 	if shown := toJSON(config); shown != h.shown {
 		h.shown = shown
@@ -385,7 +386,8 @@ func (d *drill) restart(hosts ...*host) {
 func (d *drill) powerOff(hosts ...*host) {
 	for _, h := range hosts {
 		d.step(h, "power off")
-		// Report the loss to the oracle first, so that it excuses the requests that will fail.
+		// Report the runs of the entry handler so far, and then the loss, before the power goes.
+		// The oracle then excuses the requests that will fail.
 		if h.agent != nil {
 			h.stopWatching()
 			d.judgeHandler(h)

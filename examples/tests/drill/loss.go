@@ -292,7 +292,8 @@ func (d *drill) cut(side []*host, verdict string, scope cutScope) (due time.Time
 	}
 }
 
-// filterBetween adds a table with a rule for the packets between the hosts of one side and the others.
+// filterBetween applies an nftables rule to all packets between the hosts in side and the other
+// hosts of prod. Each host gets the rule in a new table, which remove deletes again.
 func (d *drill) filterBetween(table string, side []*host, rule string) (remove func()) {
 	// Each host filters what arrives. A rule for its own packets would give the agent an error that a
 	// firewall in the network does not.

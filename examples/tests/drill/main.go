@@ -230,7 +230,9 @@ func (o options) withPrograms() (options, error) {
 // each calls run for the selected drills, side by side as far as the machine allows.
 func (o options) each(ctx context.Context, run func(spec)) {
 	var running sync.WaitGroup
-	if isTwin(o.procedure) { // a twin is idle at first, so busy would admit too many
+	// A twin drill, which compares gossip with fixed addresses, uses little CPU at first. The test
+	// for a busy machine below would let too many of them start.
+	if isTwin(o.procedure) {
 		o.parallel = min(o.parallel, 6*runtime.NumCPU())
 	}
 
@@ -311,6 +313,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	ctx, cancel := context.WithTimeout(interrupted, limit)
 	defer cancel()
 
+	// Prepare the directory, the namespaces and the paths for the child.
 	stage, err1 := harness.New(o.bin)
 	self, err2 := os.Executable()
 	attributes, err3 := isolated()
@@ -332,6 +335,7 @@ func runOne(interrupted context.Context, o options, s spec) (report string, pass
 	// time on waking idle threads.
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOMAXPROCS=1"}
 
+	// The first line of the child's standard error is its verdict.
 	start := time.Now()
 	err := cmd.Run()
 	summary, details, _ := strings.Cut(verdict.String(), "\n")

@@ -145,7 +145,8 @@ func (d *drill) consultDoctor(h *host) bool {
 		printReport()
 		return d.correctMistake()
 	case slices.ContainsFunc(d.hosts, func(h *host) bool { return h.arriving }):
-		// A host that has moved has brought a second store. The remedy belongs on that host.
+		// Some host has just moved between clusters, and may have brought its old entries. The remedy
+		// belongs on that host, so do nothing here.
 		return false
 	case joinAddr != "":
 		remedy = []string{"join", joinAddr}
@@ -334,9 +335,9 @@ func (d *drill) awaitLoss(h *host, name string) (status string) {
 	return status
 }
 
-// disturb disturbs a procedure, which calls it with the host that it has just changed. A new host
-// starts, and a client writes: each in two of three calls, until the fleet's number of them is used
-// up.
+// disturb adds everyday events in the middle of a procedure: a new host boots, and a client writes
+// an entry. h is the host that the procedure has just changed. Each event happens in two of three
+// calls, until its budget (fleet.newHosts or fleet.writes) is used up.
 func (d *drill) disturb(h *host) {
 	if d.fleet.newHosts > 0 && !d.chance(3) {
 		d.fleet.newHosts--
@@ -349,7 +350,12 @@ func (d *drill) disturb(h *host) {
 	d.fleet.writes--
 	c := h.cluster
 	if h.agent == nil { // the agent is stopped, so the client uses another one
-		running := slices.DeleteFunc(d.members(c), func(h *host) bool { return h.agent == nil })
+		var running []*host
+		for _, member := range d.members(c) {
+			if member.agent != nil {
+				running = append(running, member)
+			}
+		}
 		if len(running) == 0 {
 			return
 		}

@@ -168,7 +168,9 @@ func restoreAll(d *drill) {
 	file := d.stage.Path("prod.backup")
 	d.gossip(h, "backup", file)
 
-	// The oracle learns only of the keys that differ, so it finds each other run of a handler.
+	// restore runs gossip restore on h. changed lists the keys that differ from the backup. The
+	// oracle expects a write only for these, so it fails the drill if a handler runs for another
+	// key. The writes count as confirmed once the command has ended.
 	restore := func(h *host, changed []string, args ...string) {
 		for _, key := range changed {
 			report := d.oracle.Write(d.prod.id, key, entries[key], time.Now())

@@ -182,8 +182,9 @@ func deployWithoutEdge(d *drill) {
 	d.startBalancer()
 }
 
-// deployInterrupt presses Ctrl-C during the first handler or the first watch of a deploy. Then the
-// operator returns to the old release, or repeats the deploy.
+// deployInterrupt presses Ctrl-C early in a deploy: while the first host runs its handler, or while
+// the rollout watches the health of that host afterwards. Then the operator returns to the old
+// release, or repeats the deploy. With a plain rollout, the operator always repeats it.
 func deployInterrupt(d *drill) {
 	if d.fleet.way == byEntry { // a first apply imports the entry into Terraform's state
 		d.deploy(d.original)

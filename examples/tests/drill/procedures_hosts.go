@@ -53,7 +53,8 @@ func (d *drill) retire(leave bool, hosts ...*host) {
 	d.powerOff(hosts...)
 }
 
-// removeHosts removes one web host, or all but one seed, with or without a leave.
+// removeHosts removes either one web host, or all web hosts except for one seed. The hosts leave
+// the cluster, or just lose power. In that case, the operator runs force-leave, unless careless.
 func removeHosts(d *drill) {
 	survivor := d.pick(d.prod.seeds)
 	hosts := d.shuffled(without(d.webs(), survivor))
@@ -194,8 +195,10 @@ func replaceSeeds(d *drill) {
 	seeds := append(without(c.seeds, old...), hosts...)
 	c.seedList = "new-" + c.id
 
-	// New hosts that list only each other found a cluster. If no host has a disk, a roll to them cannot
-	// carry the entries, so the new hosts first join through the old seeds. So do invited hosts.
+	// If the new hosts list only each other as seeds, they found a cluster of their own, and the
+	// other hosts bring the entries along on their disks. That cannot work without disks, so then
+	// the new hosts first join through the old seeds. They also do so in a fleet with invitations,
+	// and in one of four other drills.
 	joinOldSeeds := d.chance(4) || !d.fleet.keepsData() || d.fleet.invited
 	if joinOldSeeds {
 		d.boot(hosts...)

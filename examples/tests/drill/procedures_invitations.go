@@ -70,6 +70,7 @@ func (d *drill) bootApart(hosts []*host, verdict string, afterStart func()) {
 	afterStart()
 	d.pause(shortWatch + time.Duration(d.random.IntN(10))*time.Second)
 
+	// A write must fail while the hosts are cut off, so tell the oracle in advance that it is refused.
 	value := d.newValue(d.prod)
 	report := d.oracle.Write(d.prod.id, "app/db", value, time.Now())
 	report(oracle.Refused)

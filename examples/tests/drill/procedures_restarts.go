@@ -40,8 +40,9 @@ func restartAtOnce(d *drill) {
 		if i > 0 {
 			d.pause(syncSettle)
 		}
-		// An agent that restarts late has seen the others fail, so the setting settle of
-		// gossip-lbsync does not protect their servers.
+		// gossip-lbsync removes no server for a while after it has reconnected to its agent (the
+		// setting "settle"). If edge restarts last, its agent sees the others fail before that
+		// protection begins. The fixed drills always take this harder case.
 		lateEdge := d.chance(2) || fixed
 		d.restartAll(kind, lateEdge)
 		d.disturb(d.edge)

@@ -20,8 +20,8 @@ func (d *drill) switchTo(s settings) {
 	old := c.settings
 	c.settings = s
 
-	// Half of the operators go host by host instead, and return to the old settings if the product
-	// stops them. So do all whose entries would not survive a stop of all agents.
+	// Half of the operators restart host by host instead, and return to the old settings if gossip
+	// reports a fault. So does each operator whose fleet would lose its entries if all agents stopped.
 	if d.chance(2) || !d.fleet.keepsData() {
 		d.mistake("the change is rolled out like any other", func() {
 			c.settings = old
@@ -138,7 +138,8 @@ func rotateKey(d *drill) {
 			d.try(h, steps[0]...)
 		}
 
-		// The agents have changed their files. New hosts get a copy.
+		// The running agents have rewritten their keyring files. Record the new keys as the settings
+		// of these hosts, and of the cluster, from which new hosts get theirs.
 		c.settings.keys = d.readKeyring(h)
 		if d.fleet.invited {
 			c.settings.invitation = d.invite(h)

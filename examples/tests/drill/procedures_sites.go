@@ -159,7 +159,8 @@ func linkSites(d *drill) {
 // renameSite gives the other site a new name, and then fails over to it. A careless operator leaves
 // the old name in the failover rule.
 func renameSite(d *drill) {
-	d.useSite(2, 1)
+	const siteHosts, minHealthy = 2, 1
+	d.useSite(siteHosts, minHealthy)
 	d.oracle.Rule(0, time.Now()) // no rule has to work during the change
 
 	// While the hosts of the site restart, edge and the rule have both names.
@@ -167,10 +168,10 @@ func renameSite(d *drill) {
 	c.site = "usa"
 	d.follow(otherSite, c.site)
 	if !d.fleet.careless {
-		d.setRule(1)
+		d.setRule(minHealthy)
 	}
 
-	for _, h := range d.members(c) { // the exporting agent is the first
+	for _, h := range d.members(c) { // first the gateway, which edge follows
 		d.restart(h)
 		d.verify(h)
 	}
@@ -180,19 +181,20 @@ func renameSite(d *drill) {
 	// edge.
 	d.followed = []string{c.site}
 	if d.fleet.careless {
-		d.mistake("the rule keeps the old name", func() { d.setRule(1) })
+		d.mistake("the rule keeps the old name", func() { d.setRule(minHealthy) })
 	} else {
-		d.setRule(1)
+		d.setRule(minHealthy)
 	}
 	d.follow(c.site)
-	d.verifyRule(1)
+	d.verifyRule(minHealthy)
 	d.drainSite("on")
 }
 
 // removeSite deletes the failover rule and the link to the other site, whose instances must then
 // disappear from DNS. A careless operator keeps the rule.
 func removeSite(d *drill) {
-	d.useSite(2, 1)
+	const siteHosts, minHealthy = 2, 1
+	d.useSite(siteHosts, minHealthy)
 	d.oracle.Rule(0, time.Now()) // no rule has to work from here on
 
 	deleteRule := func() { d.gossip(d.edge, "failover", "delete", "web") }
@@ -239,8 +241,9 @@ func failOverAndBack(d *drill) {
 // linkEqualAddresses fails over to a site that has the same private addresses as prod, so its hosts
 // must advertise WAN addresses. A careless operator forgets these.
 func linkEqualAddresses(d *drill) {
+	const siteHosts, minHealthy = 2, 1
 	d.forgotWAN = d.fleet.careless
-	d.foundSite(2)
+	d.foundSite(siteHosts)
 	if d.forgotWAN {
 		d.mistake("the hosts of the other site get no WAN address", func() {
 			d.forgotWAN = false
@@ -249,7 +252,7 @@ func linkEqualAddresses(d *drill) {
 				d.verify(h)
 			}
 			d.awaitCopy()
-			d.setRule(1)
+			d.setRule(minHealthy)
 		})
 	}
 
@@ -260,7 +263,7 @@ func linkEqualAddresses(d *drill) {
 		d.awaitCopy()
 	}
 
-	d.setRule(1)
-	d.verifyRule(1)
+	d.setRule(minHealthy)
+	d.verifyRule(minHealthy)
 	d.drainSite("on")
 }

@@ -36,6 +36,7 @@ func (d *drill) configureSite(h *host, config map[string]any) {
 	if h.wan != "" { // both sites have the same private addresses, so the host has a second interface
 		config["advertise"] = h.addr
 	}
+	// The hosts of the other site tell edge their second address, unless the operator forgets that.
 	if h.wan != "" && h != d.edge && !d.forgotWAN {
 		config["advertise_addr_wan"] = h.wan
 	}
@@ -74,6 +75,7 @@ func (d *drill) foundSite(n int) {
 		}
 	}
 
+	// The first host is the gateway, from which edge reads the site over TLS.
 	d.gateway = hosts[0]
 	authority := d.newAuthority()
 	d.write(caFile, authority.pem)

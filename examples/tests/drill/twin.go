@@ -36,8 +36,8 @@ type twin struct {
 	stalls []static.Episode // times in which the machine did not run the drill
 }
 
-// runTwin builds both set-ups, sends steady requests through them, injects the faults of the case,
-// and exits with the verdict.
+// runTwin builds the same services with gossip and with fixed addresses (the "twin"). It sends
+// steady requests through both set-ups, injects the faults of the case, and exits with the verdict.
 func runTwin(stage *harness.Stage, s spec) {
 	d := &drill{stage: stage, oracle: oracle.New("prod"), began: time.Now(), random: newRandom(s), seed: s.seed}
 	d.fleet = fleet{seeds: byAddress, storage: persistent}
@@ -70,6 +70,7 @@ func runTwin(stage *harness.Stage, s spec) {
 	stopUsers()
 	requests.Wait()
 	stopWatching()
+	// Times in which the test machine itself has stalled count as further faults.
 	t.update(func() { t.episodes = append(t.episodes, t.stalls...) })
 	// Find the acknowledged writes that were lost.
 	for _, r := range t.routes {

@@ -115,10 +115,12 @@ func drainServices(t *twin, m *machine) {
 
 func leaveCluster(t *twin, m *machine) { t.gossip(m.host, "leave") }
 
-// replacePrimary promotes a replica while the old primary still takes writes, and then drains the new
-// one. No request may return to the old primary, whose check or agent the fault hang has blocked.
-// The check of the role is one that service init writes, because a timeout of these holds an
-// instance.
+// replacePrimary returns a fault in which a replica is promoted while the old primary still takes
+// writes. First, hang blocks the check or the agent of the old primary. Then the replica takes
+// over, and is drained. Even then, no request may return to the old primary.
+//
+// The role is tested by a check as service init writes it, because gossip may keep an instance in
+// traffic when such a check times out.
 func replacePrimary(hang func(*twin, []*machine) func()) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
 		old := t.machines[0]
@@ -164,8 +166,9 @@ func retireCache(retire func(*twin, *machine)) func(*twin, []*machine) func() {
 	}
 }
 
-// reuseAddress switches a host off whose agent has been stopped for a time. A host without an agent
-// then gets its address, and has the same ports. No request may reach it.
+// reuseAddress returns a fault that stops the agent of a host, and cuts its power after the given
+// time. A stranger, which has the same ports but no agent, then gets the address of that host. No
+// request may reach the stranger.
 func reuseAddress(after time.Duration) func(*twin, []*machine) func() {
 	return func(t *twin, on []*machine) func() {
 		cause(agentStopped)(t, on)

@@ -92,7 +92,12 @@ func (t *twin) addMachine(id string) *machine {
 
 // build starts the hosts, their servers, and the proxies of both sides.
 func (t *twin) build(c twinCase) {
-	t.routes = slices.DeleteFunc(newRoutes(), func(r *route) bool { return !slices.Contains(c.rows, r.row) })
+	for _, r := range newRoutes() {
+		if slices.Contains(c.rows, r.row) {
+			t.routes = append(t.routes, r)
+		}
+	}
+
 	t.prod = t.newCluster("prod")
 	t.machines = []*machine{t.addMachine("web-1"), t.addMachine("web-2"), t.addMachine("web-3")}
 	t.front = t.addMachine(static.Edge)
@@ -122,7 +127,7 @@ func (t *twin) build(c twinCase) {
 		t.linkSite()
 	}
 	for _, h := range t.hosts {
-		h.stopWatching() // only clients judge a twin
+		h.stopWatching() // this drill is judged only by the requests of its clients
 	}
 	t.awaitInstances()
 	t.startProxies()
@@ -188,6 +193,8 @@ func (t *twin) startProxies() {
 	var inits [][]string         // commands of gossip-lbsync: init PROGRAM ...
 	var rings []*route           // the routes through twemproxy
 
+	// Collect what each route needs. The twin's proxy listens one port above gossip's, and so do
+	// its web servers. Both sides share the Redis primary.
 	for _, r := range t.routes {
 		args := []string{"-service", r.service, "-listen", fmt.Sprint("127.0.0.1:", r.listen)}
 		switch r.row {

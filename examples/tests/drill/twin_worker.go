@@ -78,6 +78,7 @@ func (w *worker) awaitTurn(ctx context.Context, isCheck bool) (healthy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
+	// The queue is only a time: each request moves its end, idleAt, on by the cost of one request.
 	if !isCheck {
 		w.idleAt = time.Now().Add(max(0, time.Until(w.idleAt)) + w.cost)
 	}
@@ -88,7 +89,7 @@ func (w *worker) awaitTurn(ctx context.Context, isCheck bool) (healthy bool) {
 		if w.paused || hangs {
 			return true
 		}
-		return w.cost > 0 && time.Now().Before(due)
+		return w.cost > 0 && time.Now().Before(due) // a cost of 0 empties the queue
 	}
 
 	for ctx.Err() == nil && mustWait() {

@@ -177,6 +177,7 @@ func (d *drill) watch(h *host) {
 		h.polling.Lock()
 		defer h.polling.Unlock()
 		d.poll(h, entriesOnly)
+		// Once the first hosts of the cluster all have this key, no agent may deny that it exists.
 		if h.cluster.founded.Load() {
 			d.failOn(d.oracle.LookedUp(h.id, h.ns.lookUpKey("app/only-"+h.cluster.id)))
 		}
@@ -192,7 +193,8 @@ func (d *drill) watch(h *host) {
 		}
 	}
 
-	// A drill that loses hosts has no deploys. It also judges DNS, most often on the load balancer.
+	// A drill that loses hosts also polls DNS, most often on the load balancer's host. Such a drill
+	// has no deploys, so stopWatching has no followRelease to stop.
 	if !d.fleet.losses {
 		return
 	}

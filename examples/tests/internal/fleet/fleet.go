@@ -68,7 +68,8 @@ func Start(ctx context.Context, s *harness.Stage, cfg Config) (f *Fleet, err err
 	if err := f.startBalancers(ctx); err != nil {
 		return f, err
 	}
-	// A host does not wait for a load balancer whose announcement has not reached it.
+	// Each gossip-lbsync announces itself in an entry under _balancer/. A draining host waits only
+	// for the load balancers that it knows, so wait until all hosts have these entries.
 	for _, b := range f.Balancers {
 		if err := f.allPrint(ctx, b.Name+"-state", "kv", "ls", "_balancer/"); err != nil {
 			return f, err

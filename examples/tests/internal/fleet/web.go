@@ -66,7 +66,7 @@ func RunWebServer() {
 	}
 
 	var l net.Listener
-	// The killed server holds the port until it gets a processor to exit.
+	// The server of the previous release was killed, but may still hold the port. Rebind retries.
 	err := loopback.Rebind(func() (err error) {
 		l, err = net.Listen("tcp", addr)
 		return err

@@ -153,7 +153,8 @@ func (o *Oracle) Restarting(id, release string, bad bool) *Finding {
 		return f
 	}
 
-	// A host on which a bad release works does not count against the reach.
+	// At most d.Reach hosts may start the release of the current deploy. For a good release, each
+	// host counts. For a bad release, only those hosts count on which it is bad.
 	d := s.current
 	if release == d.Release && bad == d.Bad {
 		s.reached[id] = true
@@ -248,7 +249,9 @@ func (o *Oracle) judgeSuccess(r Report) *Finding {
 
 	// The deploy selects the hosts with a handler that had booted before it began.
 	selected := o.webs(func(p program) bool { return p.hasHandler && p.deploysAtBoot < s.count })
-	selected = slices.DeleteFunc(selected, func(id string) bool { return slices.Contains(d.Unselected, id) })
+	for _, id := range d.Unselected {
+		selected = without(selected, id)
+	}
 	return o.judgeClaim(slices.Concat(r.Updated, selected), "updated", d.Release)
 }
 

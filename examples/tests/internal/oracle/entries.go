@@ -127,7 +127,8 @@ func (l *writeLog) count(key, value string) (n int) {
 	return n
 }
 
-// HandlerRan judges a run of the entry handler of a host. Each write justifies one run on each disk.
+// HandlerRan judges a run of the entry handler of a host. The handler may run once for each write
+// of this key and value. The count begins again when the host gets an empty disk.
 func (o *Oracle) HandlerRan(id, key, value string, now time.Time) *Finding {
 	defer o.lock()()
 	h := o.host(id)

@@ -148,7 +148,8 @@ func (o *Oracle) Loses(now time.Time, ids ...string) time.Time {
 	due := now.Add(o.detectionTime(cluster))
 	switch {
 	case cluster == o.backupCluster:
-		// The hosts are in the other site, so their loss takes one more change to arrive.
+		// The hosts are in the other site. After that site has detected the loss, the update needs
+		// up to the time Change to reach the local agents.
 		o.addOutage(now, due.Add(Change+failedGrace))
 		o.postponeRule(due.Add(Change))
 	case o.servingCluster() != o.localCluster:
@@ -268,8 +269,8 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 		return nil
 	}
 
-	// An agent without members and seeds may refuse to answer. Its first real answer counts as a
-	// start.
+	// An agent that has started without saved members or a live seed may refuse to answer until it
+	// finds its cluster. From its first real answer, the failover rule gets time to take effect.
 	if agent.seedless && !agent.joined {
 		if a.refuses() {
 			return nil
@@ -292,8 +293,8 @@ func (o *Oracle) Answered(id string, a Answer) *Finding {
 	return o.judgeReady(id, a)
 }
 
-// judgeDead finds that the agent id still lists the unreachable host other after the time for its
-// detection, or lists it again after it had dropped it.
+// judgeDead checks an answer of the agent on host id for the address of host other. If that host is
+// unreachable, the agent must drop it within the detection time, and must not list it again.
 func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
 	agent := o.hosts[id]
 	h := o.hosts[other]
@@ -301,6 +302,8 @@ func (o *Oracle) judgeDead(id, other string, a Answer) *Finding {
 	if since.IsZero() && o.apart(id, other) && !o.losses.cut.GossipOnly {
 		since = o.losses.cut.at
 	}
+	// There is nothing to judge if the host is reachable, or if the agent is so isolated that it
+	// may keep its last known instances.
 	if since.IsZero() || o.mayHold(id, other, a.Asked) {
 		delete(agent.dropped, other)
 		return nil
@@ -351,7 +354,8 @@ func without(ids []string, id string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id })
 }
 
-// judgeWorking finds that the host other works, and is missing in the answer of the agent id.
+// judgeWorking checks an answer of the agent on host id for the address of host other. It returns a
+// finding if the address is missing, although that host works and the agent has to list it.
 func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
 	agent := o.hosts[id]
 	h := o.hosts[other]
@@ -374,16 +378,16 @@ func (o *Oracle) judgeWorking(id, other string, a Answer) *Finding {
 		return nil
 	}
 
-	// The host is behind a cut. The larger side may drop it. So may a smaller side of several
-	// hosts, if all ports are cut.
+	// A network cut separates the agent from the host. An agent on the larger side may drop the
+	// host. So may an agent on the smaller side, if it is not alone there and all ports are cut.
 	cut := o.losses.cut
 	partitionedGroup := !cut.GossipOnly && len(cut.Side) > 1
 	if !o.cutOff(id) || partitionedGroup {
 		return nil
 	}
 
-	// The agent is alone, or only the gossip port is closed. It may not be ready with a shorter
-	// list, and must hold the hosts that it knew before the cut for dns_stale_limit.
+	// The agent is alone, or only the gossip port is closed. It must not report ready while the host
+	// is missing. If it has run since before the cut, it must list the host for dns_stale_limit.
 	if a.Ready {
 		return newFinding(LostAddress, id, "is ready, and does not list %s, which works: %v", other, a.Web)
 	}

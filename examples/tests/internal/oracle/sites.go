@@ -80,7 +80,8 @@ func (o *Oracle) judgeQuery(id string, a Answer) *Finding {
 	slices.Sort(want)
 
 	got := slices.Sorted(slices.Values(a.Query))
-	// An agent that reaches no member and no site may also hold the hosts that were lost at once.
+	// An agent that reaches no member and no site may still list the hosts that lost power together
+	// with half of the cluster or more, until force-leave removes them. So ignore their addresses.
 	if o.gatewayMissing() && !o.reachesOthers(id, a.Asked) {
 		for _, held := range o.hostsWhere(site, func(_ string, h *host) bool { return h.inMassLoss && !h.removed }) {
 			got = without(got, o.hosts[held].Addr)

@@ -155,7 +155,8 @@ func (c *collector) endPackage(e event, output string) {
 	if build := c.running[testID{Package: e.FailedBuild}]; build != nil {
 		output = build.output.String() + output
 	}
-	// After a timeout or a panic, tests have no last event.
+	// After a timeout or a panic, go test reports no result for the tests in progress. Count them as
+	// failed, except for paused tests, which were only waiting for their turn.
 	for id, test := range c.running {
 		if id.Package == e.Package && !test.paused {
 			test.output.WriteString("the test has not ended\n")

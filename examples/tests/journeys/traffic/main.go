@@ -233,7 +233,8 @@ func send(client *http.Client, req load.Request, start time.Time) result {
 	}
 
 	r.Error = got.Err.Error()
-	if got.Status == 0 && kept.Load() { // no answer on a kept connection
+	// If a reused connection has given no answer, note whether the server had closed it.
+	if got.Status == 0 && kept.Load() {
 		r.Closed = errors.Is(got.Err, io.EOF) ||
 			errors.Is(got.Err, syscall.ECONNRESET) ||
 			strings.Contains(r.Error, "server closed idle connection")
