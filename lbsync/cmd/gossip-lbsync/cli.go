@@ -118,10 +118,11 @@ func dispatch(ctx context.Context, cmd verb, opt options, stdout, stderr io.Writ
 
 	services, targets := configuredNames(cfg)
 	if opt.target != "" {
-		cfg.Targets = slices.DeleteFunc(cfg.Targets, func(t config.Target) bool { return t.ID() != opt.target })
-		if len(cfg.Targets) == 0 {
+		i := slices.IndexFunc(cfg.Targets, func(t config.Target) bool { return t.ID() == opt.target })
+		if i < 0 {
 			return exitError, fmt.Errorf("unknown target %q%s", opt.target, flags.Suggest(opt.target, targets))
 		}
+		cfg.Targets = []config.Target{cfg.Targets[i]}
 	}
 
 	code, err := cmd.run(ctx, invocation{cfg, opt, stdout, stderr})

@@ -55,7 +55,8 @@ func complete(ctx context.Context, words []string) []string {
 		return &config.Config{}
 	}
 
-	// before has the words that are no flags, from the name of the command on.
+	// completeArgument gets the words typed so far, without flags. For "drain web <TAB>", before
+	// is {"drain", "web"}, and the result has the servers of web.
 	completeArgument := func(before []string) []string {
 		switch n := len(before); {
 		case n == 0, n == 1 && cmd.name == "help":

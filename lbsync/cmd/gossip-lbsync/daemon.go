@@ -250,8 +250,9 @@ func (d *daemon) tryTemplates(cfg *config.Config) error {
 		case errors.As(currentErr, new(render.NameError)):
 			return currentErr
 		case sampleErr != nil && currentErr != nil:
-			// A valid template may fail for the samples, which have no tags, so both runs must
-			// fail. It may also lack input or an entry that has not been read yet.
+			// One failure proves nothing: a valid template may fail for the samples, which have no
+			// tags. Two failures do, unless data may be missing: the running loop does not have all
+			// input of this target yet, or the template uses key-value entries that may be unread.
 			if complete && len(t.Traits().Entries) == 0 {
 				return currentErr
 			}
@@ -276,13 +277,15 @@ func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 			d.conns.watcher.Continue(ctx, old.watcher)
 		}
 
-		// Reject a token that the same agent refuses: no service would be updated any more.
+		// If the address is unchanged and the old connection works, test the new token. With a
+		// token that the agent refuses, no service would be updated any more.
 		view, _ := old.watcher.Watch()
 		if view.Connected && cfg.Source.Address == d.cfg.Source.Address {
 			err = d.conns.watcher.Refusal(ctx)
 		}
 	}
 
+	// If the token or the new loop fails, return to the old connections. Otherwise close them.
 	var loop *reconcile.Loop
 	if err == nil {
 		loop, err = d.buildLoop(cfg, targets)

@@ -280,6 +280,7 @@ func whyText(w decide.Why, now time.Time) string {
 	if w.Address != "" {
 		fmt.Fprintf(&b, "  address %s\n", w.Address)
 	}
+	// Omit a deadline that has passed, or is as far away as that of failed_grace = "never".
 	if w.Until.After(now) && w.Until.Sub(now) < decide.MaxOverrideTime {
 		fmt.Fprintf(&b, "  until   %s (in %s)\n", w.Until.UTC().Format(time.RFC3339), w.Until.Sub(now).Round(time.Second))
 	}

@@ -227,6 +227,8 @@ func check(ctx context.Context, in invocation) (int, error) {
 	var errs []error
 	advice := nonNil(in.cfg.Deprecations())
 	pools := samples(in.cfg)
+
+	// Templates can read key-value entries, for which there are no samples. -live gets the real ones.
 	haveEntries := false
 	if in.opt.live {
 		loop, _, err := runPass(ctx, in, record.Peek(in.cfg.StateDir), reconcile.Preview)
@@ -259,7 +261,8 @@ func check(ctx context.Context, in invocation) (int, error) {
 		}
 	}
 
-	// Report load balancers whose next start would lack the generated file.
+	// Report load balancers whose next start would lack the generated file. That is an error if the
+	// file is in use.
 	for _, o := range setup.Omissions(ctx, in.cfg.Targets) {
 		if o.InUse {
 			errs = append(errs, errors.New(o.Text))

@@ -228,6 +228,9 @@ func (t *Updater) begin(ctx context.Context, pools adapter.Pools) (*pass, error)
 	if p.readErr != nil {
 		p.result.Unseen = p.readErr.Error()
 	}
+
+	// Find out what the running process has loaded. The structure is the part of the files that
+	// only a reload can change. It counts as unknown if another program has written a file.
 	p.loaded = p.findLoaded()
 	t.runningStructure = p.loaded.structure
 	if p.hasForeignFile() {
@@ -261,7 +264,9 @@ func (p *pass) findLoaded() loaded {
 	rec := p.record
 	switch {
 	case p.readErr == nil && p.actual.Instance != rec.Instance:
-		// The process is new. If it started after the files were written, it has loaded them.
+		// The process is not the recorded one. If it started after the files were written, it has
+		// loaded them. Without its start time, that is certain only if the recorded process, or
+		// the absence of any, was still seen after the write.
 		startedAfterWrite := rec.SeenAfterWrite
 		if !p.actual.Started.IsZero() {
 			startedAfterWrite = !rec.WroteAt.IsZero() && p.actual.Started.After(rec.WroteAt)
@@ -270,6 +275,7 @@ func (p *pass) findLoaded() loaded {
 			return loaded{}
 		}
 
+		// Written has more than one hash if it is uncertain which files were in place.
 		filesAsWritten := len(rec.Written) == 1 && hashAll(p.old) == rec.Written[0]
 		if !filesAsWritten {
 			return loaded{}
@@ -277,7 +283,7 @@ func (p *pass) findLoaded() loaded {
 		return loaded{bytes: rec.Written[0], structure: rec.Structure}
 	case errors.Is(p.readErr, reload.ErrNotRunning):
 		return loaded{}
-	default: // the same process
+	default: // the same process, or one that could not be read
 		return loaded{bytes: rec.Loaded, structure: rec.LoadedStructure}
 	}
 }
@@ -303,6 +309,9 @@ func (t *Updater) Apply(ctx context.Context, pools adapter.Pools, permission Per
 	if p.unsaved {
 		err = errors.Join(err, p.save())
 	}
+
+	// With recheck, unchanged files are checked, too, until a check succeeds. Changed files were
+	// already checked for their installation.
 	if t.recheck && !t.checkPassed && !p.filesDiffer {
 		err = errors.Join(p.checkUnchanged(ctx), err)
 	}
@@ -324,8 +333,9 @@ func (p *pass) run(ctx context.Context, permission Permission) error {
 		return p.updater.fail(StageRead, err)
 	}
 
-	// Look for containers that still have an old file. A pass that only changes servers leaves that
-	// to the next pass.
+	// A container that has mounted the file itself keeps the old content after a replacement. Look
+	// for such containers, unless this pass has just written a file in which only servers differ.
+	// The next pass then looks for them.
 	changedOnlyServers := p.filesDiffer && p.serversOnly()
 	if !changedOnlyServers {
 		if err := p.updater.checkStaleMounts(); err != nil {
@@ -369,13 +379,14 @@ func (p *pass) converge(ctx context.Context, permission Permission) error {
 			}
 			return errors.Join(runtimeErr, err)
 		}
-	case need.Due() && traits.Runtime:
+	case need.Due() && traits.Runtime: // no way to reload is configured
 		err := fmt.Errorf("a reload is required because %s; add a reload block", need.Text)
 		return errors.Join(runtimeErr, p.updater.fail(StageReload, err))
 	case runtimeErr != nil:
 		return runtimeErr
 	}
 
+	// If the Runtime API could not be read, it is unknown whether the servers match the files.
 	if traits.Runtime && p.readErr != nil {
 		return p.updater.fail(StageRead, p.readErr)
 	}

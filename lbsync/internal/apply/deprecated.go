@@ -18,9 +18,12 @@ func (p *pass) withoutFile(ctx context.Context, permission Permission, failure e
 	if !enabled || !unwritable {
 		return failure
 	}
+
+	// Change nothing if the caller only asked for the files, has given up, or needs a reload.
 	if permission == nil || ctx.Err() != nil || !p.serversOnly() {
 		return failure
 	}
+
 	plan, err := p.applyPlans(ctx)
 	if err == nil && plan.Reload != "" {
 		err = fmt.Errorf("a reload is required because %s; it waits for the file", plan.Reload)

@@ -48,8 +48,10 @@ func (p *pass) onDisk(op func() error) error {
 	}
 }
 
-// aheadOfFile is the RuntimeUpdate of a pass that waits for the disk. It does nothing if a
-// configured check could still reject the file, or if the pools require a reload.
+// aheadOfFile keeps the servers up to date while the pass p is stuck on a slow disk. It applies the
+// newest pools through the Runtime API, before any file has them. It does nothing if a configured
+// check could still reject the file, or if a reload may be required: the new file differs from the
+// loaded one in more than its servers, or the loaded one is unknown.
 func (p *pass) aheadOfFile(ctx context.Context, pools adapter.Pools) (Result, error) {
 	t := p.updater
 	hasChecks := func(f config.File) bool { return len(f.Check)+len(f.Installed) > 0 }

@@ -104,7 +104,8 @@ func (p *pass) install(ctx context.Context) error {
 		return t.fail(StageWrite, err)
 	}
 
-	// A container that has mounted the file itself would reload the old content.
+	// A reload follows if more than servers change. A container that has mounted the file itself
+	// would then load the old content, unless the file is overwritten in place.
 	if !p.serversOnly() {
 		for _, f := range t.cfg.Files {
 			if err := atomicfile.Mounted(f.Dest); err != nil && !f.InPlace {
@@ -135,6 +136,7 @@ func (p *pass) install(ctx context.Context) error {
 		paths = append(paths, s.Path())
 	}
 
+	// Check the temporary files.
 	t.checkPassed = false
 	if err := t.adapter.Check(ctx, paths, p.cause(Need{})); err != nil {
 		return t.fail(StageCheck, err)
@@ -143,6 +145,7 @@ func (p *pass) install(ctx context.Context) error {
 		return t.fail(StageWrite, err)
 	}
 
+	// Move them into place, and check the installed configuration.
 	if err := p.beforeRename(); err != nil {
 		return err
 	}
@@ -155,6 +158,7 @@ func (p *pass) install(ctx context.Context) error {
 		return p.undoRejected(ctx, err)
 	}
 
+	// Record what was written.
 	t.checkPassed = true
 	p.record.Written = []string{p.result.Hash}
 	p.record.Structure = p.structure()

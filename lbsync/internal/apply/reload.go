@@ -64,6 +64,7 @@ func (p *pass) askPermission(ctx context.Context, permission Permission, need Ne
 // change at runtime.
 func (p *pass) retry(ctx context.Context, permission Permission) error {
 	need := p.needsLoad()
+	// If no reload is needed, or the load balancer does not run, make an ordinary pass.
 	if !need.Due() || need.Reason == Stopped {
 		return p.run(ctx, permission)
 	}
@@ -102,6 +103,7 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 	p.record.SeenAfterWrite = false
 	p.updater.runningStructure = ""
 
+	// The fallback is a saved copy of the files that were loaded before. Put it back, if there is one.
 	if p.record.Fallback {
 		files, err := p.updater.store.Fallback(p.updater.ID())
 		if err == nil {
@@ -120,7 +122,7 @@ func (p *pass) reloadFailed(ctx context.Context, cause error) error {
 	}
 
 	failure = errors.Join(failure, p.save())
-	if p.updater.adapter.Traits().Disruptive != "" {
+	if p.updater.adapter.Traits().Disruptive != "" { // the reload was a restart
 		failure = errors.Join(failure, p.startAgain(ctx))
 	}
 	return failure

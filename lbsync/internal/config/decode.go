@@ -43,7 +43,8 @@ type block struct {
 //
 // A missing attribute leaves the value of its field, which is the default. Nested structs belong
 // to the same block, unless their tag is "-". blocks are the allowed nested blocks, as "type" or
-// "type label". Any other content is an error. A missing required attribute is reported at at.
+// "type label". Any other content is an error. The parameter at is the place in the file that the
+// error for a missing required attribute points to.
 func (d *decoder) read(body hcl.Body, at hcl.Range, blocks []string, structs ...any) block {
 	var fields []field
 	for _, s := range structs {
@@ -334,6 +335,7 @@ func (b block) socket(name, s string) (string, bool) {
 		return "", false
 	}
 
+	// What remains is a TCP address. Without a host, or with "*", connect to loopback.
 	if host == "" || host == "*" {
 		host = "127.0.0.1"
 	}

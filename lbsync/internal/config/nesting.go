@@ -42,8 +42,8 @@ type nestingScanner struct {
 }
 
 // checkNesting refuses a file that would exhaust stack or memory in the HCL library, whose parsers
-// have no limit. Its lexer cannot do this, because it needs 100 bytes for each bracket. Other
-// mistakes are left to the parser.
+// have no limit. It scans the bytes itself, because even the library's lexer needs 100 bytes of
+// memory for each bracket. Other mistakes are left to the parser.
 func checkNesting(t text) error {
 	s := nestingScanner{src: t.src, json: isJSON(t.path), open: []level{{}}}
 	tokens := 0
@@ -55,6 +55,7 @@ func checkNesting(t text) error {
 			return t.errorAt(s.pos, "there are more than %d words and signs; split the file", maxTokens)
 		}
 
+		// Both functions update s.depth when a level of nesting opens or closes.
 		if s.top().text {
 			s.scanText()
 		} else {
@@ -132,7 +133,7 @@ func (s *nestingScanner) scanCode() {
 	case s.at("==") || s.at("!=") || s.at("<=") || s.at(">="):
 		s.pos++
 		s.addOperator()
-	case c == ',' || c == '=': // a new value begins
+	case c == ',' || c == '=': // a new value begins, so the operators of the last one stop counting as depth
 		s.depth -= s.top().operators
 		s.top().operators = 0
 	case c == '-' && s.pos > 0 && isLetter(s.src[s.pos-1]):

@@ -27,7 +27,8 @@ func (d *decoder) source(blk *hcl.Block) Source {
 	}
 	b := d.read(blk.Body, blk.DefRange, nil, &src)
 
-	// The key is read again for each connection, which is only possible with a regular file.
+	// src.Key has the content of key_file. Also keep its path, so that the key can be read again for
+	// each connection. That is only possible with a regular file.
 	if src.Key != "" {
 		path, _ := b.text("key_file", "path")
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
@@ -88,6 +89,7 @@ func (d *decoder) service(blk *hcl.Block) Service {
 	if g, ok := b.single("guard"); ok {
 		guard := d.read(g.Body, g.DefRange, []string{"flap"}, &s.Guard)
 		s.Guard.Flap = guard.flap()
+		// Only an explicit min_servers keeps instances in traffic that ask to be drained.
 		s.Guard.ObeyDrains = !guard.has("min_servers")
 	}
 	b.nested("drain", &s.Drain)
@@ -162,6 +164,8 @@ func (cfg *Config) setDefaultsFromTargets() {
 		}
 		if s.Drain.Timeout == unset {
 			s.Drain.Timeout = drain
+			// In twemproxy, a server that is critical or is being updated keeps its keys for at
+			// least as long as a failed server.
 			if s.Spec.Ring {
 				s.Drain.Interrupted = max(drain, s.Guard.FailedGrace)
 			}

@@ -29,6 +29,10 @@ type debounce struct {
 
 // due returns when to apply the pending changes, and false if there are none. pending describes the
 // changes of each kind: a different text means a further change. Call reset after applying them.
+//
+// Each kind of change has its own waiting time, which begins again with each further change of that
+// kind. All changes are due when the first of these times ends, and at the latest wait.Max after the
+// first change.
 func (d *debounce) due(now time.Time, wait config.Wait, pending [changeKinds]string) (time.Time, bool) {
 	waits := [changeKinds]time.Duration{changeAdd: wait.Add, changeLeave: wait.Leave, changeFail: wait.Fail}
 	var due time.Time

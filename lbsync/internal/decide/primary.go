@@ -71,9 +71,12 @@ func (r Roles) fences(server string) bool {
 // members is trusted, and drain is how long a replaced primary may finish its sessions. It does not
 // change the maps and slices of r.
 func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.Duration) Roles {
-	serving := slices.DeleteFunc(slices.Clone(want.Servers), func(s desired.Server) bool {
-		return !s.Healthy() || s.Backup
-	})
+	var serving []desired.Server
+	for _, s := range want.Servers {
+		if s.Healthy() && !s.Backup {
+			serving = append(serving, s)
+		}
+	}
 	primary, _ := want.Server(r.Primary.Name)
 
 	switch {
@@ -93,7 +96,8 @@ func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.
 		// The primary serves alone. Update its address, and end any overlap.
 		r.Primary = roleOf(serving[0])
 	default:
-		// Another server serves alone. That is a change of primary only if it was a standby.
+		// Another server serves alone. It has replaced the primary only if it was a standby, and the
+		// old primary is not healthy (it could be, as a backup). The old primary then drains.
 		wasStandby := r.Standbys[serving[0].Name] != ""
 		if wasStandby && !primary.Healthy() {
 			old := r.Primary
@@ -102,7 +106,8 @@ func (r Roles) next(at time.Time, want desired.Result, trusted bool, drain time.
 			r.Former = append(slices.Clone(r.Former), old)
 		}
 
-		// The server is the new primary, unless a held server still shares the traffic.
+		// The server is the new primary, unless it shares the traffic with a server that the agent
+		// still keeps in the service despite a failure.
 		r.Primary = Role{}
 		r.Standbys = nil
 		if !r.holdsOthers(want) {
@@ -136,9 +141,12 @@ func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string
 	standbys := map[string]string{}
 	for name, member := range r.Standbys {
 		srv, offered := want.Server(name)
-		stays := !srv.Backup
-		if !offered {
-			stays = !trusted || want.Members[member] == instance.Failed // it may return
+		var stays bool
+		if offered {
+			stays = !srv.Backup
+		} else {
+			// It may return if the list of members is unreliable, or if its member has only failed.
+			stays = !trusted || want.Members[member] == instance.Failed
 		}
 		if stays {
 			standbys[name] = member
@@ -153,9 +161,12 @@ func (r Roles) nextStandbys(want desired.Result, trusted bool) map[string]string
 	return standbys
 }
 
-// nextFormer returns the former primaries that are still remembered, at most maxFormer. One that
-// passes its checks again is remembered for maxOverlap, because a paused agent returns with its old
-// results. Sessions that begin in that moment must be closed, too.
+// nextFormer returns the former primaries that are still remembered, at most maxFormer. Each is in
+// one of three states: it drains (DrainEnd is set), it is healthy again beside the new primary
+// (Overlap is set), or it is fenced and must have no sessions (neither is set).
+//
+// A healthy one is still remembered for maxOverlap, because a paused agent returns with its old
+// check results. Sessions that begin in that moment must be closed, too.
 func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 	for _, f := range r.Former {
 		srv, _ := want.Server(f.Name)
@@ -169,7 +180,9 @@ func (r Roles) nextFormer(at time.Time, want desired.Result) (list []Role) {
 				continue // it has become an equal of the others
 			}
 		case !f.Overlap.IsZero() && !srv.Declines():
-			continue // it had passed again, and has stopped for another reason than its role
+			// It was healthy again, and has now stopped serving, but not because a check rejects it as
+			// a replica. So it is an ordinary server, and is forgotten.
+			continue
 		case f.lost(want) || !at.Before(f.DrainEnd):
 			// It is critical or has failed, or its drain is over: fence it.
 			f.Overlap = time.Time{}
@@ -205,7 +218,8 @@ func (s *service) followPrimary(at time.Time, view View, want desired.Result) de
 	}
 	s.roles = next
 
-	// A hold of the agent or keep_critical may have selected a fenced server. Then select again.
+	// A fenced server can still be selected for traffic: the agent may keep it despite a failure,
+	// or it has keep_critical. Then repeat the selection without such servers.
 	spec := s.cfg.Spec
 	for _, srv := range want.Servers {
 		if srv.Selected() && s.roles.fences(srv.Name) {

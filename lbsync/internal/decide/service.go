@@ -96,7 +96,8 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 	over := view.Overrides[s.cfg.Name]
 	facts := view.Facts[s.cfg.Name]
 
-	// Find the servers that the members offer, and whether a missing one can be believed.
+	// Find the servers that the members offer. view.Distrust is the reason, if any, why the list of
+	// members may be incomplete, so that a missing server must not be taken as gone.
 	s.cfg.Spec.Drained = over.Drain
 	want := desired.Evaluate(s.cfg.Spec, view.Members)
 	s.damped = want.Damped
@@ -117,6 +118,9 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 		Refused:  want.Rejected,
 		Failover: s.failover(view, want),
 	}
+
+	// The first decision finds no server. Wait, if there is a reason to doubt that the service is
+	// really empty. For an untrusted list of members, the guards below decide that.
 	startsEmpty := !s.known && len(want.Servers) == 0
 	if startsEmpty && trusted && s.whyNotEmpty != "" {
 		st.Waiting = "no member offers it, and " + s.whyNotEmpty
@@ -133,11 +137,14 @@ func (s *service) step(at time.Time, view View, immediately bool) (Status, time.
 		return st, view.Until
 	}
 
-	// Remember that this selection finds instances, so it is not misspelled.
+	// Remember that the configured service name and tags have matched an instance, so they are not
+	// misspelled.
 	if len(want.Servers) > 0 && s.provenSelection != s.selection {
 		s.provenSelection = s.selection
 		s.unsaved = true
 	}
+
+	// Report the held removals, with the hash by which "gossip-lbsync ack" can allow them.
 	st.Held = decision.Held
 	if decision.releasable() {
 		st.HeldSet = SetHash(st.Held)
@@ -207,8 +214,9 @@ func (s *service) distrustIfUnmatched(want desired.Result) string {
 	return "no member offers the service since its configuration changed; check select, tags, meta and endpoint"
 }
 
-// updateAsks records what each server asks for, and starts to track new servers. trusted says
-// whether the list of members is trusted; only then does a failure count as a flap.
+// updateAsks records the Ask of each server: that it wants traffic, or why it does not. It starts
+// to track new servers. A failure counts as a flap only if the list of members is trusted, and the
+// agent does not hold the server, that is, keep it in the service despite the failure.
 func (s *service) updateAsks(at time.Time, want desired.Result, trusted bool) {
 	for _, srv := range want.Servers {
 		i := s.instances[srv.Name]
@@ -245,13 +253,14 @@ func (s *service) askOfAbsent(name string, i *tracked, want desired.Result) inst
 		}
 	}
 
-	// A critical check or maintenance overrides the status of the member: no guard may delay it.
+	// For a server with traffic, a critical check or maintenance overrides the status of the member,
+	// because no guard may delay such a removal.
 	if unfit := want.Unfit[name]; unfit != "" && i.Traffic() {
 		ask = unfit
 	}
 
-	// An operator's drain takes a failed server off its ring, because force-leave cannot remove a
-	// member that the agents have forgotten.
+	// A failed server keeps its place in a twemproxy ring, and force-leave cannot remove a member
+	// that the agents have forgotten. So "gossip-lbsync drain" also works for a failed server there.
 	if s.cfg.Spec.Ring && ask.Dead() && s.cfg.Spec.Drains(i.Server) {
 		ask = instance.Drains
 	}
@@ -298,6 +307,7 @@ func (s *service) applyGuard(
 ) decision {
 	working := s.holdsByEvidence(view, want, facts) // servers of failed members that may still work
 	in := s.guardInput(at, view, route)
+	// The budget is the number of failed servers that max_removal still allows to remove.
 	s.window.Refund(in.size)
 	in.request.Budget = s.window.Budget(at, in.size)
 	trusted := in.request.Distrust == ""
@@ -325,8 +335,9 @@ func (s *service) applyGuard(
 		return result
 	}
 
-	// Allowed removals count as announced, and ignore min_servers. The last server still stays,
-	// unless allow_empty is set and all of these removals really were announced.
+	// Decide again as if the released servers had left on purpose, and with a minimum of one server.
+	// Even that last server may go if allow_empty is set, and each released server has really
+	// announced its removal, as by a leave or a drain.
 	relaxed := in.request
 	relaxed.Min = 1
 	for _, name := range released {
@@ -359,8 +370,9 @@ func (s *service) guardInput(at time.Time, view View, route route) guardInput {
 	request := &in.request
 
 	for name, i := range s.instances {
-		// Guards do not count the servers of another site that has no traffic. Otherwise a large
-		// site would allow the removal of all local servers. Only a distrusted view holds them.
+		// A standby server is a backup in another site that gets no requests at present. Guards do
+		// not count these, or a large site would allow the removal of all local servers. Such a
+		// server stays if it is wanted, or if it is missing without notice from an untrusted list.
 		if route.standby(i.Server) {
 			heldByDistrust := i.Traffic() && !i.Ask.Announced() && view.Distrust != ""
 			if i.Wanted(at, s.rules) || heldByDistrust {
@@ -495,8 +507,9 @@ func (s *service) plan(at time.Time, decided decision, want desired.Result, rout
 		to := i.Next(at, keep[name], facts.of(name, i.gen), s.rules)
 		m := move{tracked: i, server: i.Server, to: to}
 
-		// A selected server gets the current data of its member. Any other keeps its last data, but
-		// becomes a backup if another site has the traffic.
+		// A selected server gets the current data of its member, except for a weight whose change
+		// would move keys in twemproxy. Any other server keeps its last data, but becomes a backup
+		// if another site has the traffic.
 		if srv, ok := want.Server(name); ok && srv.Selected() {
 			m.server = srv.Server
 			if keepWeights && i.State.In() {
@@ -615,6 +628,7 @@ func (s *service) commit(at time.Time, next moves, st *Status, holdReason string
 	st.Lost = s.forget(at)
 	s.known = true
 
+	// Besides the servers, the set has the reason for holds and the addresses of former primaries.
 	if st.Moved || s.set.HoldReason != holdReason || !slices.Equal(s.set.Fenced, s.fencedAddresses()) {
 		s.gen++
 		s.set = s.build(holdReason)

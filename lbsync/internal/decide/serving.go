@@ -63,10 +63,12 @@ func (s *service) holdExpired(at time.Time, i *tracked) bool {
 // the checks of the load balancer, stays if min_servers requires it. It does not hold unfit
 // servers, or those in released, whose removal an ack or apply_after allows.
 func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, released []string) guard.Decision {
-	if !facts.Checked || d.Wait {
+	if !facts.Checked || d.Wait { // there are no health checks to go by, or nothing is decided yet
 		return d
 	}
 
+	// d.Apply has the servers that stay. minimum is min_servers, as far as that many servers exist.
+	// expected is the number that should be up once the new servers have passed their checks.
 	up, soon := s.countServing(at, d.Apply, facts)
 	minimum := 0 // if the guards have allowed an empty set
 	if len(d.Apply) > 0 {
@@ -92,11 +94,12 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 			continue
 		}
 
-		// Turn the removal into a hold. It then does not count towards max_removal.
+		// Turn the removal into a hold. d.Failed counts the unannounced removals for max_removal, so
+		// take this one back. The count can be 0 already, because it omits servers of standby sites.
 		if serves {
 			up++
 		}
-		if !i.Ask.Announced() && d.Failed > 0 { // servers of standby sites were not counted
+		if !i.Ask.Announced() && d.Failed > 0 {
 			d.Failed--
 		}
 		d.Removed = slices.DeleteFunc(d.Removed, func(n string) bool { return n == name })
@@ -110,10 +113,13 @@ func (s *service) holdUntilServing(at time.Time, d guard.Decision, facts Facts, 
 	return d
 }
 
-// holdStarting holds the working servers whose agents have just started, while they outnumber the other
-// working servers, and at most for the drain timeout. Each agent begins with a short maintenance, so
-// agents that start together would leave no server. It gives traffic to no server that had none.
-// It does not hold the servers in released, whose removal an ack or apply_after allows.
+// holdStarting protects a service whose agents all restart at once. Each agent begins with a short
+// maintenance, which would leave the service without servers. So servers that still work in the load
+// balancer keep their traffic during that maintenance, if they outnumber the other working servers,
+// and at most for the drain timeout.
+//
+// It gives traffic to no server that had none. It does not hold the servers in released, whose
+// removal an ack or apply_after allows.
 func (s *service) holdStarting(
 	at time.Time, d guard.Decision, want desired.Result, facts Facts, released []string,
 ) guard.Decision {
@@ -130,6 +136,7 @@ func (s *service) holdStarting(
 		return d
 	}
 
+	// Count the other working servers: they stay, want traffic, and already serve.
 	up := 0
 	for _, name := range d.Apply {
 		if i := s.instances[name]; i.Ask == instance.Wants && i.Traffic() && facts.serves(name, i.State) {
@@ -156,9 +163,10 @@ func (s *service) holdStarting(
 	return d
 }
 
-// removeDown ends the holds of max_removal and min_servers for servers that no member offers, once they
-// fail the checks of all load balancers. Such a hold saves no request, and what passes the check later
-// can be another host, or a former primary. No hold ends unless the list of members is trusted.
+// removeDown removes servers that only max_removal or min_servers still holds, if no member offers
+// them and they fail the checks of all load balancers. Keeping such a server saves no request. It is
+// also a risk: another host or a former primary may later answer at its address. Nothing is removed
+// unless the list of members is trusted.
 func (s *service) removeDown(d guard.Decision, facts Facts, trusted bool) guard.Decision {
 	if !trusted {
 		return d

@@ -37,8 +37,9 @@ func (d *Decider) Why(name, member string) (Why, bool) {
 	return Why{}, false
 }
 
-// correctByFacts corrects the explanation of a server with traffic by what the load balancers do
-// with it.
+// correctByFacts adjusts the explanation w of a server that gossip-lbsync means to have traffic.
+// The load balancers may still send it none, for example because it fails their own health check.
+// facts is what they report.
 func (s *service) correctByFacts(w Why, facts Facts) Why {
 	if w.State != pool.Active && w.State != pool.Suspect {
 		return w

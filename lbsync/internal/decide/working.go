@@ -23,7 +23,8 @@ func (s *service) holdsByEvidence(view View, want desired.Result, facts Facts) (
 		return ok && view.Measured && srv.Held()
 	}
 
-	// The permission to remove a server lasts only as long as the agent's hold.
+	// s.released has the servers whose removal an ack or apply_after has allowed. Forget that
+	// permission once the agent stops holding the server.
 	maps.DeleteFunc(s.released, func(name string, _ bool) bool { return !byAgent(name) })
 
 	route := routeOf(want)
@@ -33,6 +34,9 @@ func (s *service) holdsByEvidence(view View, want desired.Result, facts Facts) (
 			continue
 		}
 
+		// The agent's hold does not bring back a server that was removed with such a permission.
+		// keep_while_up keeps only local servers that still have traffic, and not if a live member
+		// has taken over the address, because that member would answer the check.
 		removedByPermission := s.released[name] && !i.Traffic()
 		keepWhileUp := s.cfg.Guard.KeepWhileUp && i.Traffic() && i.Server.Site == ""
 		switch {

@@ -184,15 +184,18 @@ func Evaluate(spec Spec, members []api.Member) Result {
 	usedNames := map[string]bool{}
 	addressTaken := takenAddresses(spec, members)
 	for _, m := range members {
-		res.Members[m.Name] = absenceReason(m)
+		res.Members[m.Name] = absenceReason(m) // applies if a server of this member turns out to be missing
 		if m.Status == api.StatusAlive && !m.External {
 			res.Alive++
 		}
 
+		// A member that is down yields no server, unless the agent holds it in its services. Its
+		// instances matter only if they may belong in res.Unfit: another member has taken the
+		// address, or they are registered, and so can have checks. Services in tags have none.
 		replaced := addressTaken(m)
 		down := m.Status != api.StatusAlive && !m.Held
 		if down && !replaced && len(m.Registered) == 0 {
-			continue // it has no server, and no unfit instance: services in tags have no checks
+			continue
 		}
 
 		offered, err := offers(spec, m)
@@ -364,22 +367,27 @@ func published(spec Spec, m api.Member) ([]service.Instance, error) {
 	}
 	instances, err := service.Instances(m.Tags, registered)
 
-	// As in DNS, the case of a role does not matter. The exact name has priority, because both
-	// instances would have the name of the member.
+	// Keep the instances with this name. As in DNS, a tag role=Web also matches the service web,
+	// but only if no instance has the exact name: both servers would be named after the member.
 	exact := slices.ContainsFunc(instances, func(i service.Instance) bool { return i.Name == name })
 	role := m.Tags["role"]
-	instances = slices.DeleteFunc(instances, func(i service.Instance) bool {
+	matching := instances[:0]
+	for _, i := range instances {
 		matchesByRole := !exact && i.Name == role && strings.EqualFold(role, name)
-		return i.Name != name && !matchesByRole
-	})
-	if err == nil || len(instances) > 0 || spec.Published == "" {
-		return instances, nil
+		if i.Name == name || matchesByRole {
+			matching = append(matching, i)
+		}
+	}
+
+	// Invalid tags do not matter if an instance was found, or if members are selected only by tags.
+	if err == nil || len(matching) > 0 || spec.Published == "" {
+		return matching, nil
 	}
 
 	// The invalid tags may belong to another service.
 	_, tagged := m.Tags[service.TagPrefix+name]
 	if !tagged && !strings.EqualFold(role, name) {
-		return instances, nil
+		return matching, nil
 	}
 	return nil, errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))
 }

@@ -51,8 +51,10 @@ func (r Result) Site() (site string, ok bool) {
 	return r.Servers[i].Site, true
 }
 
-// dropLaterSites keeps the backups of only one other site: the first that has a selected instance and
-// not the traffic. The nodes of later sites count as left, as if the agent had dropped them.
+// dropLaterSites limits the backups to one other site. For example, if a service fails over to "us"
+// and then "asia", and the local site has the traffic, only the servers of "us" stay as backups. A
+// site without a selected instance is skipped. The members of later sites count as left, as if the
+// agent had dropped them.
 func (r *Result) dropLaterSites() {
 	var activeSite string
 	hasTraffic := func(s Server) bool { return s.decision.Traffic == service.TrafficActive }

@@ -14,8 +14,8 @@ import (
 
 // This file expresses the result of service.Select in the terms of load balancers.
 
-// selectTraffic lets service.Select decide which servers get traffic, and sets the Ask of each
-// server from that decision.
+// selectTraffic lets service.Select decide which servers get traffic. From that, it sets the Ask of
+// each server, which tells package decide that the server wants traffic, or why it does not.
 func (r *Result) selectTraffic(spec Spec) {
 	candidates := make([]service.Candidate, len(r.Servers))
 	for i, s := range r.Servers {
@@ -28,13 +28,15 @@ func (r *Result) selectTraffic(spec Spec) {
 		switch {
 		case s.Selected() && d.Node.Status == api.StatusAlive:
 			s.Ask = instance.Wants
-		case s.Selected(): // held by the agent; package decide holds it, too, until an operator decides
+		case s.Selected():
+			// The member has failed, but the agent keeps it in the service. Report the failure:
+			// package decide then holds the server, and an operator can allow its removal.
 			s.Ask = instance.Failed
 		case d.State == service.StateFlapping:
 			r.Damped++
 			s.Ask = instance.Flaps
 			if spec.Ring {
-				s.Ask = instance.Failed // it keeps its keys for failed_grace
+				s.Ask = instance.Failed // in twemproxy, it then keeps its keys for failed_grace
 			}
 		default: // not selected, because it is critical, is in maintenance, or drains
 			s.Ask = cmp.Or(unfit(d.Instance), instance.Drains)

@@ -191,8 +191,8 @@ func (a *Adapter) wanted(pools adapter.Pools, defaults conf.Section, include fun
 }
 
 // Check runs the configured check, or "haproxy -c" with the new file and the main configuration.
-// That takes 50 ms. It is skipped if only servers differ from a file that passed, because their
-// data is validated.
+// That takes 50 ms. For a file without a template, it is skipped if only the servers differ from a
+// file that has passed, because gossip-lbsync validates the data of servers itself.
 func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause) error {
 	if a.cfg.Files[0].Check != nil {
 		return a.Adapter.Check(ctx, paths, cause)

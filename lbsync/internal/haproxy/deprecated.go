@@ -53,9 +53,9 @@ func (a *Adapter) resetManual(have plan.Actual) {
 				a.manual.Weights[ref] = got.Weight
 				a.manual.Parked[ref] = got.InMaint()
 			} else if firstProcess && got.Weight != got.Initial {
-				// An earlier run of gossip-lbsync may have set the weight of the file. A server
-				// with its initial weight may still need that change, because the file is written
-				// first.
+				// gossip-lbsync has just started, and the weight was changed at runtime. Assume that
+				// its previous run has set the weight that is in the file. Do not assume that for an
+				// unchanged weight: that run may have ended between writing the file and the command.
 				a.manual.Weights[ref] = s.Weight
 			}
 		}

@@ -154,6 +154,7 @@ func (l *linter) backend(b config.Backend) {
 // section may be meant for other backends, such as those of a database.
 func (l *linter) inherited(b config.Backend) {
 	defaults := conf.Defaults(l.main)
+	// Parse the backend's own lines and server options as a section, to compare it with the defaults.
 	own := conf.Parse("backend x\n" + strings.Join(b.Lines, "\n") + "\ndefault-server " + b.Options)[0]
 	isCheck := func(line conf.Line) bool {
 		return len(line.Words) > 1 && line.Is("option") && slices.Contains(checkOptions, line.Words[1])

@@ -64,8 +64,8 @@ func (a *Adapter) fencedEndpoints() (list []plan.Endpoint) {
 	return list
 }
 
-// readOldSessions counts the sessions that each old worker has with each former primary. An old
-// worker gets no new clients, so it is asked only until it has none.
+// readOldSessions updates a.old: the number of sessions that each old worker in pids has with each
+// former primary. An old worker gets no new clients, so a count of 0 is kept without asking again.
 func (a *Adapter) readOldSessions(ctx context.Context, pids []int) {
 	var next []oldSessions
 	for _, endpoint := range a.fencedEndpoints() {
@@ -108,8 +108,13 @@ func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, er
 	if err != nil {
 		return nil, err
 	}
-	servers = slices.DeleteFunc(servers, func(srv cli.ServerState) bool { return srv.Addr != s.Addr })
-	if len(servers) == 0 {
+	var names []string
+	for _, srv := range servers {
+		if srv.Addr == s.Addr {
+			names = append(names, srv.Name)
+		}
+	}
+	if len(names) == 0 {
 		return nil, nil
 	}
 
@@ -117,8 +122,8 @@ func (a *Adapter) sessionsOf(ctx context.Context, s oldServer) (ids []string, er
 		return nil, err
 	}
 	sessions, err := cli.ParseSessions(reply)
-	for _, srv := range servers {
-		ids = append(ids, sessions[cli.Ref{Backend: s.Backend, Server: srv.Name}]...)
+	for _, name := range names {
+		ids = append(ids, sessions[cli.Ref{Backend: s.Backend, Server: name}]...)
 	}
 	return ids, err
 }

@@ -32,8 +32,9 @@ func renderBackends(cfg config.Target, pools adapter.Pools, slots *slots) []byte
 
 		// If a server fails between two checks, the request is repeated on another one.
 		b.WriteString("    option redispatch 1\n")
-		// Without allbackups, HAProxy uses only the first backup that is up. Several levels of
-		// backups require that behaviour, because only one level may get traffic.
+		// With allbackups, all backups share the traffic. That is right for up to two levels: the
+		// ordinary servers, and one level of backups. With more, only the best level may get traffic,
+		// so omit the option. HAProxy then uses only the first backup that is up.
 		if set.Levels() <= 2 {
 			b.WriteString("    option allbackups\n")
 		}

@@ -189,6 +189,7 @@ func (a *Adapter) readWorker(ctx context.Context) (adapter.Actual, error) {
 		a.resetManual(servers)
 	}
 	a.learned.update(info)
+	// A server that was added at runtime is tracked only until it is up for the first time.
 	maps.DeleteFunc(a.learned.added, func(ref cli.Ref, _ bool) bool { return servers[ref.Backend][ref.Server].Up() })
 	a.learned.expire(servers, time.Now())
 
@@ -247,7 +248,8 @@ func (a *Adapter) servers(ctx context.Context) (cli.Info, plan.Actual, error) {
 // readServers makes one attempt to read the servers of all backends: first their states and
 // connections, and then their statistics. It fails with errMixed if different workers answer.
 func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error) {
-	var names []string // also for backends that change by reloads: their health is used, too
+	// Include the backends whose servers change only by reloads, because their health is needed, too.
+	var names []string
 	for _, be := range a.cfg.HAProxy.Backends {
 		names = append(names, be.Name)
 	}
@@ -271,7 +273,7 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 			all[name] = backend
 		}
 		for _, s := range backend {
-			ids[name] = s.BackendID
+			ids[name] = s.BackendID // the same for all its servers
 		}
 		if len(backend) > 0 {
 			withServers = append(withServers, name)
@@ -458,8 +460,9 @@ func (a *Adapter) slow(be config.Backend, s plan.Server) bool {
 	return s.Took > connectTimeout(be, a.pools.Services[be.Service])
 }
 
-// counters converts the statistics of a server. A retry on another server counts as a redispatch, and
-// with retry-on also as a retry. If the server is a slot, its counters include earlier members.
+// counters converts the statistics of an HTTP server. HAProxy counts a retry on another server as a
+// redispatch, and with retry-on also as a retry, so Retried is the larger count and not the sum. If
+// the server is a slot, its counters include the members that had the slot before.
 func counters(s plan.Server, isSlot bool) adapter.Counters {
 	r := s.Requests
 	if !r.HTTP {
@@ -519,8 +522,10 @@ func sticky(backend conf.Section) bool { return backend.Has("cookie") || backend
 // reason, the next plan avoids it, and there is no error.
 func (a *Adapter) Apply(ctx context.Context, commands []adapter.Command, done func(adapter.Command, error)) error {
 	for _, c := range commands {
+		// Closing sessions in an old worker is no plan.Step. Its failure is only reported to done:
+		// returning it could cause a reload, which would not close them either.
 		if old, ok := c.Detail.(oldServer); ok {
-			done(c, a.closeOldSessions(ctx, old)) // a reload would not help, so the pass goes on
+			done(c, a.closeOldSessions(ctx, old))
 			continue
 		}
 
@@ -554,15 +559,17 @@ func (a *Adapter) applyStep(ctx context.Context, step plan.Step) error {
 	case plan.Add:
 		l.added[step.Ref] = true
 	case plan.Park:
+		// The server was put into maintenance. If it was healthy, step.Healthy has its address.
+		// Remember that, so that it gets traffic at once after an outage of the backend.
 		if step.Healthy.IsValid() {
 			l.proven[plan.Endpoint{Backend: step.Backend, Addr: step.Healthy}] = plan.Proof{Since: time.Now()}
 		}
-	case plan.Kill:
+	case plan.Kill: // its sessions were closed; wait a moment before it is deleted
 		l.busy[step.Ref] = time.Now()
 	case plan.Delete:
 		delete(l.busy, step.Ref)
 	}
-	if step.Outage {
+	if step.Outage { // no server of the backend keeps its traffic throughout the plan
 		l.noteOutage(step.Backend)
 	}
 	return nil

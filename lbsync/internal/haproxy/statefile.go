@@ -68,8 +68,10 @@ func stateOf(backends []plan.Backend, have plan.Actual) []byte {
 	return b.Bytes()
 }
 
-// writeStateRow writes the row of one server, unless it should start as its configuration says.
-// have has the servers of its backend in the running worker.
+// writeStateRow writes the row of the state file with which a server starts after a reload. want is
+// the server in the new file, and have has the servers of its backend in the running worker. A
+// server gets no row, and starts as configured, if it is disabled, its line could not be parsed
+// (Opaque), or it has no health check.
 func writeStateRow(b *bytes.Buffer, be plan.Backend, backendID int, want conf.Server, have map[string]plan.Server) {
 	if want.Disabled || want.Opaque || !want.Checked() {
 		return
@@ -93,7 +95,8 @@ func writeStateRow(b *bytes.Buffer, be plan.Backend, backendID int, want conf.Se
 		}
 	}
 
-	// Keep the state and weight that an agent-check has set, or an operator with keep_manual.
+	// Keep the state and weight that an agent-check has set, unless the weight in the file has
+	// changed. With keep_manual, also keep what an operator has set.
 	admin := 0
 	weight := want.Weight
 	agentDecides := want.Agent() && got.AgentChecked() && want.Weight > 0

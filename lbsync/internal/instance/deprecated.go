@@ -35,6 +35,8 @@ func (i *Instance) CountFlap(at time.Time, ask Ask, trusted bool, f Flap) {
 	i.Points *= math.Exp2(-float64(elapsed) / float64(f.HalfLife))
 	i.PointsAt = at
 
+	// A return counts only if a trusted list of members has shown the failure. Distrusted marks a
+	// failure that only untrusted lists have shown so far.
 	failureConfirmed := i.Ask.Dead() && !i.Distrusted
 	if failureConfirmed && ask == Wants {
 		i.Points++

@@ -142,11 +142,14 @@ func (i *Instance) Wanted(at time.Time, rules Rules) bool {
 	return i.Ask.Dead() && i.Traffic() && at.Before(i.AskSince.Add(rules.FailedGrace))
 }
 
-// Next returns the next state. keep is the decision whether the server may have traffic.
+// Next returns the next state. keep is the decision whether the server may have traffic, and fact is
+// what the load balancers report about it. A server that is not kept first drains its sessions, and
+// is then Removing until no load balancer has it.
 func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.State {
 	if keep {
 		return i.kept(fact)
 	}
+	// A server that flaps is kept out, but finishes a drain that has begun.
 	if i.suppressed() && i.State != pool.Draining {
 		return pool.Suppressed
 	}
@@ -154,7 +157,7 @@ func (i *Instance) Next(at time.Time, keep bool, fact Fact, rules Rules) pool.St
 	switch i.State {
 	case pool.Probation, pool.Active, pool.Suspect:
 		if i.Ask.Dead() || i.expelled {
-			return pool.Removing // there is nothing to drain
+			return pool.Removing // nothing to drain: its member is dead, or another has its address
 		}
 		return pool.Draining
 	case pool.Draining:

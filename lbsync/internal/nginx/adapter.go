@@ -61,6 +61,7 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 		}
 	}
 
+	// The file was not mounted, so it can only be checked alone. "auto" skips that for a template.
 	if n.Precheck == config.PrecheckNone || (auto && a.Templated()) {
 		return nil
 	}
@@ -102,6 +103,8 @@ func isShuttingDown(pid int) bool {
 // configuration is invalid, and tries for 2.5 s to listen on an address in use. If there are no
 // new workers, the error has the messages from its log.
 func (a *Adapter) Reload(ctx context.Context, cause adapter.Cause) error {
+	// Note the end of the error log and the current workers, to see what the reload changes. Without
+	// a pid file, the workers are unknown, which is no error.
 	path := a.errorLog(ctx)
 	logEnd := size(path)
 	before, err := reload.Children(a.cfg.Reload.PIDFile)

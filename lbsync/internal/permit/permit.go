@@ -156,9 +156,10 @@ func (p *Permits) answerTimeout(name string) time.Duration {
 	return answerTimeout << silences
 }
 
-// decide evaluates the replies to the question q; askErr is set if it could not be asked. If the
-// target may reload, decide returns the function that releases the permit. Otherwise it returns a
-// *reload.WaitError.
+// decide determines whether a target may reload, so that at most at_once targets of its group do so
+// at a time. q is the question that was sent to the other gossip-lbsync processes, and replies are
+// their answers; askErr is set if it could not be sent. If the target may reload, decide returns the
+// function that releases the permit. Otherwise it returns a *reload.WaitError.
 func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr error) (func(), error) {
 	now := time.Now()
 	p.mu.Lock()
@@ -166,7 +167,8 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 	g := p.groups[q.Group]
 	req := g.requests[q.Name]
 
-	// Count the targets that reload or have a lower ticket, in this process and in the others.
+	// Count the targets that are ahead in the queue, in this process and in the others: they are
+	// reloading, or wait with a lower ticket number.
 	ahead := g.ahead(q, p.id, now)
 	answered := map[string]bool{}
 	for _, data := range replies {
@@ -188,6 +190,7 @@ func (p *Permits) decide(cfg config.Group, q question, replies [][]byte, askErr 
 		silent = g.countSilent(answered)
 	}
 
+	// wait tells the caller to ask again after a pause that doubles with each try.
 	wait := func(why string) (func(), error) {
 		pause := min(minPause<<min(req.tries, 10), maxPause)
 		req.tries++

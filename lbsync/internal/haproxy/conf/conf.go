@@ -69,6 +69,7 @@ func Parse(text string) []Section {
 	for raw := range strings.Lines(text) {
 		number++
 		raw = strings.TrimRight(raw, "\r\n")
+		// A backslash at the end continues the line, unless it is escaped itself.
 		if head, ok := strings.CutSuffix(raw, `\`); ok && !strings.HasSuffix(head, `\`) {
 			pending += head + " "
 			continue
@@ -347,6 +348,8 @@ func Structure(sections []Section, managed map[string]Managed) string {
 	for _, s := range sections {
 		_, _ = fmt.Fprintf(h, "%q %q %q\n", s.Kind, s.Name, s.From)
 
+		// how.Keep says how much of each server line goes into the hash. KeepAll means the whole line,
+		// and applies to each section whose servers do not change at runtime.
 		how := Managed{Keep: KeepAll}
 		if s.Kind == "backend" || s.Kind == "listen" {
 			how = managed[s.Name]

@@ -211,8 +211,9 @@ func (m *planner) planBackend(b Backend, have map[string]Server) {
 	for _, want := range b.Servers {
 		wanted[want.Name] = true
 		if _, exists := have[want.Name]; handover && exists && b.yields(want) {
-			// A backup is promoted, which requires a reload. Until then, weight 0 for the backups
-			// of the file sends the traffic to the promoted server.
+			// A backup becomes an ordinary server, which requires a reload. Until then, give weight 0
+			// to the servers that the new file lists as backups, so that the promoted one gets the
+			// traffic.
 			want.Weight = 0
 		}
 		m.planServer(b, want, have)
@@ -236,7 +237,9 @@ func (m *planner) planBackend(b Backend, have map[string]Server) {
 func (m *planner) planServer(b Backend, want conf.Server, have map[string]Server) {
 	ref := cli.Ref{Backend: b.Name, Server: want.Name}
 	got, exists := have[want.Name]
-	critical := want.Disabled && want.Weight == 0 // an unused slot is disabled, too, but has a weight
+	// The file marks a critical server as disabled with weight 0. An unused slot is disabled, too,
+	// but has a weight.
+	critical := want.Disabled && want.Weight == 0
 
 	switch {
 	case want.Opaque:
@@ -247,7 +250,7 @@ func (m *planner) planServer(b Backend, want conf.Server, have map[string]Server
 	case !exists:
 		m.add(b, ref, want)
 	case critical && got.Addr == want.Addr:
-		// Its sessions may finish, unless it is a former primary.
+		// Put it into maintenance. Its sessions may finish, unless it is a former primary (Fenced).
 		m.park(ref, got)
 		if got.Used > 0 && slices.Contains(b.Fenced, got.Addr) {
 			m.handleOpenSessions(b, ref, got)
@@ -261,6 +264,8 @@ func (m *planner) planServer(b Backend, want conf.Server, have map[string]Server
 			m.setWeight(b, ref, want, got)
 		}
 	case got.Cookie != want.Cookie && !b.DynamicCookie && !want.Disabled:
+		// Dynamic cookies do not come from the file, and a disabled server needs none. Any other
+		// cookie changes only by a reload.
 		m.reload("%s has cookie %q, not %q", ref, got.Cookie, want.Cookie)
 	case m.known.Added[ref] && stuck(want, got, have):
 		m.reload("%s was added at run time and fails its checks (%s), which others pass", ref, got.Found)
@@ -386,8 +391,9 @@ func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	moves := got.Addr != want.Addr
 	probation := b.probation(ref, want)
 
-	// At a new address, a server gets no traffic until its check passes. So the last one with
-	// traffic waits for another server, or moves without a probation if none is expected.
+	// At a new address, a server is on probation: it gets no traffic until its check passes. That
+	// would be an outage if it is the last server with traffic. So such a server waits until another
+	// one is up, or moves without a probation if no other is expected.
 	if moves && len(probation) > 0 && serves(got) {
 		moveNow, withProbation := m.requestMove()
 		if !moveNow {
@@ -413,7 +419,8 @@ func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
 		}
 	}
 
-	// The step counts as a Move only if it enables nothing.
+	// Collect the remaining commands. The step is a Move if it only changes the address, and a
+	// Return (to service) if it enables the server or one of its checks.
 	kind := Return
 	if moves {
 		commands = append(commands, cli.SetAddr(ref, want.Addr))
