@@ -25,7 +25,7 @@ func (a *Agent) openKV() error {
 	}
 
 	log := a.logs.Logger("kv")
-	var saved []byte
+	var saved []byte // the state that storesync saved with the store in the last run, or nil
 	a.kv, saved, err = entries.Open(a.life, entries.Config{
 		Self:           a.cfg.NodeName,
 		Dir:            a.dataDir,
@@ -119,7 +119,8 @@ func (a *Agent) runEntryHandler(ctx context.Context, command string, env []strin
 }
 
 // startCatalog follows the services of members and the external services in the store. It also
-// starts the detector for members that have gone back to a version without registered services.
+// starts the rollback detector, which finds members that were downgraded to a version of gossip
+// that cannot register services.
 func (a *Agent) startCatalog() {
 	a.catalog = catalog.New(catalog.Config{
 		Self:          a.cfg.NodeName,

@@ -62,9 +62,7 @@ func (a *Agent) owner() string {
 }
 
 // openDataDir opens and locks this agent's directory in data_dir. If the directory is unusable and
-// has no data, the agent runs without it, because its answers are still right. Clients then get an
-// error for each change that a restart would lose. They get none if the user has not chosen a
-// data_dir, and the default one does not exist.
+// has no data, the agent runs without it, because its answers are still right.
 func (a *Agent) openDataDir() error {
 	if a.cfg.DataDir == "" {
 		return a.checkDataDir()
@@ -83,6 +81,8 @@ func (a *Agent) openDataDir() error {
 			"set data_dir to a directory that it can write to",
 			"data_dir", a.cfg.DataDir, "err", err)
 
+		// With dataDirErr set, clients get an error for each change that a restart would lose. The
+		// exception: the user has not chosen a data_dir, and the default directory does not exist.
 		_, statErr := os.Stat(a.cfg.DataDir)
 		defaultIsMissing := statErr != nil && !a.cfg.DataDirSet && a.cfg.DataDir == config.DefaultDataDir()
 		if !defaultIsMissing {

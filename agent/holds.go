@@ -17,12 +17,13 @@ import (
 const uninstalledReason = entries.HoldReason +
 	": the release is not installed yet; 'gossip deploy' with the name of the service shows why"
 
-// holdUninstalled keeps each new instance of a deployed service out of traffic until its release is
-// installed: the image of a new host may run an older one. await_entry_handlers does not cover a
-// reload, and would take the other services of the host out, too.
+// holdUninstalled puts a hold on each deployed service that is new on this host: the service gets no
+// traffic until its release is installed. The machine image of a new host may contain an older
+// release. The setting await_entry_handlers cannot do this job, because it does not cover a reload,
+// and would also take the other services of the host out of traffic.
 //
-// before has the instances from before this start or reload. Call await once the handlers of cfg
-// run: it starts goroutines that end each hold after the install.
+// before has the instances from before this start or reload. Call await when the handlers of cfg
+// are running: await starts goroutines that end each hold after the install.
 func (a *Agent) holdUninstalled(cfg Config, before []service.Instance) (await func()) {
 	specs, _, _ := handler.SplitEntries(cfg.EventHandlers) // they are validated
 

@@ -81,8 +81,9 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 		return a.settings, fmt.Errorf("failed to update tags: %w", err)
 	}
 
-	// A new deployed service must be held before it is registered. The wait for its install begins
-	// at the end, when the new handlers run.
+	// A deployed service that the reload adds must get no traffic until its release is installed,
+	// so hold it before it is registered. The wait for the install is deferred to the end of Reload,
+	// when the new handlers run.
 	var before []service.Instance
 	for _, s := range a.services.Services() {
 		before = append(before, s.Instance)
@@ -95,6 +96,8 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 		return a.settings, err
 	}
 
+	// Kept lists the changed settings that keep their old values until a restart. A new key in the
+	// keyring file needs a restart, too.
 	needRestart := a.backend.WithKeyring(a.settings.Kept(cfg))
 	if len(needRestart) > 0 {
 		a.log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(needRestart, ", "))
@@ -106,7 +109,8 @@ func (a *Agent) Reload(cfg Config) (Config, error) {
 	a.followInstalls(entrySpecs)
 	a.kv.SetHandlers(entrySpecs)
 	if next.AwaitEntryHandlers && !a.awaitsHandlers {
-		// This reload turns the setting on. The next start must know how long the agent was away.
+		// This reload turns await_entry_handlers on. With that setting, the next start must know
+		// how long the agent was away, and MarkCaughtUp keeps the record for that.
 		a.awaitsHandlers = true
 		a.life.Go(func() { a.kv.MarkCaughtUp(a.life) })
 	}

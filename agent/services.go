@@ -58,15 +58,21 @@ func (a *Agent) startServices() {
 	_ = a.services.Configure(a.cfg.Services, a.cfg.Checks) // refuses nothing before Start
 	a.checkRuns = checks.Runs
 
-	// Begin the holds before the registry publishes anything. The goroutines that end them are
-	// deferred until the registry runs.
+	// A hold keeps a service out of traffic, here until its release is installed. Begin all holds
+	// before the registry publishes anything. The goroutines that end them are deferred until the
+	// registry runs.
 	awaitInstalls := a.holdUninstalled(a.cfg, cfg.Before)
 	defer awaitInstalls()
 
+	// With await_entry_handlers, a host that was away holds all services until it has caught up:
+	// its entry handlers must first apply the changes that it has missed.
 	a.awaitsHandlers = a.cfg.AwaitEntryHandlers
 	if a.awaitsHandlers {
 		traffic := trafficHolds{Registry: a.services, installs: a.installs, endAfterInstall: a.endHoldAfterInstall}
-		published := len(cfg.Before) > 0 // the last run has left instances in the store
+
+		// cfg.Before has the instances that the last run has left in the store. If there are none
+		// although the agent has services, the services count as withdrawn.
+		published := len(cfg.Before) > 0
 		withdrawn := !published && a.services.HasServices()
 		a.catchUp = a.kv.NewCatchUp(traffic, published, withdrawn)
 		defer a.life.Go(func() { a.catchUp.Run(a.life) })
@@ -94,8 +100,8 @@ func (a *Agent) checkWorker(ctx context.Context, name string, last service.Statu
 }
 
 // publisher returns the function by which the registry publishes the instances of this agent. That
-// function warns once about each instance that only this host can use, because configuration files
-// and Consul's API have no other way to warn.
+// function also logs one warning for each instance with a loopback address. The log is the only
+// way to warn a user who registers by a configuration file or by Consul's API.
 func (a *Agent) publisher() func([]service.Instance) {
 	log := a.logs.Logger("services")
 	warned := map[string]bool{}

@@ -5,8 +5,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/sites/gateway"
 )
 
-// openSites follows the copies of other sites in the store, and creates the gateway. Start
-// configures the gateway later, when the agent can send entries.
+// openSites prepares the links to other sites (datacenters). a.sites follows the copies of their
+// services in the store, and the gateway connects to the sites. Start configures the gateway later,
+// when the agent can send entries.
 func (a *Agent) openSites() {
 	log := a.logs.Logger("sites")
 	a.sites = sites.Follow(a.life, sites.Config{

@@ -44,11 +44,12 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 	if a.addrs.Notice != "" {
 		a.log.Info(a.addrs.Notice)
 	}
-	// Programs wait for this text of Serf.
+	// Programs that were written for Serf wait for this exact text.
 	a.log.Info("Serf agent starting", "node", a.cfg.NodeName, "gossip", a.opts.Version)
 
-	// Lock and check the files. The key of an invitation is saved before the data directory is
-	// opened: once the agent has a folder there, the old keyring counts as used.
+	// Lock and check the files. The key of an invitation may replace only a keyring that no agent
+	// has used, and an agent's folder in data_dir counts as such a use. So save the key before
+	// openDataDir creates that folder.
 	if err := a.lockFiles(); err != nil {
 		return err
 	}
@@ -89,6 +90,7 @@ func (a *Agent) Start(ctx context.Context) (err error) {
 		return err
 	}
 
+	// Under systemd, host.Store keeps the DNS sockets open from this run to the next.
 	if a.dns != nil && a.host.Store != nil {
 		a.life.OnStop("DNS sockets", a.storeSockets)
 	}
@@ -299,6 +301,8 @@ func (a *Agent) listen() error {
 	a.life.OnStop("cluster", a.cluster.Stop)
 	a.life.OnStop("listeners", a.frontend.Stop)
 
+	// Open the gossip port. The cluster gets a description of the saved store, and the entries of
+	// this agent's instances that other members should receive before they learn of this start.
 	saved := a.identity.Saved()
 	saved.EarlyEntries = a.earlyEntries()
 	if err := a.cluster.Listen(saved, a.identity.State); err != nil {
@@ -326,7 +330,7 @@ func (a *Agent) newDNS() (*dnsbridge.Bridge, error) {
 	cfg.Server.TLSAddr = a.addrs.DNSTLS
 	cfg.AwaitSync = true
 	cfg.Log = log
-	if s := a.host.Sockets; s != nil {
+	if s := a.host.Sockets; s != nil { // the host replaces the sockets of the machine
 		cfg.Server.PacketConn = s.ListenPacket(a.addrs.DNS)
 		cfg.Server.Listener = s.Listen(a.addrs.DNS)
 	}

@@ -11,9 +11,10 @@ import (
 // cluster.
 const takeoverPause = 100 * time.Millisecond
 
-// followTakeovers passes each change of the views to the registry, until the agent stops. So the
-// registry notices when another instance may have replaced one of its own, such as a promoted
-// replica. Instances in other sites count only for services with a failover rule.
+// followTakeovers lets the registry notice takeovers, until the agent stops. In a takeover, another
+// instance replaces an instance of this agent, as when a database replica becomes the primary.
+// After each change, the registry compares the old and the new view of each site. In this site all
+// services count, and in other sites only the services with a failover rule.
 func (a *Agent) followTakeovers() {
 	allServices := func(string) bool { return true }
 	last, changes := a.sites.Watch()

@@ -10,6 +10,7 @@ import (
 // startWatchdog begins to check that no part of the agent hangs. It is the last step of Start,
 // because the start itself may take any time. began is when Start was called.
 func (a *Agent) startWatchdog(began time.Time) {
+	// Pass is the probe of a part: the call returns unless the part is blocked.
 	parts := []selfcheck.Part{
 		{Name: "store", Pass: a.kv.Pass},
 		{Name: "view", Pass: a.View().Pass},

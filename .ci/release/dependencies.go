@@ -63,7 +63,8 @@ func union(found map[string][]module) []module {
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[sc]e|copying|notice|copyright)([.-].*)?$`)
 
-// writeLicenses writes the licences of all modules into one file, because they require it.
+// writeLicenses copies the licence files of all third-party modules into one file, because the
+// licences require that a release contains them. found has the modules of each program.
 func (r *release) writeLicenses(found map[string][]module) error {
 	// Find the source directory of each module.
 	goroot, err := output("go", "env", "GOROOT")
@@ -82,18 +83,21 @@ func (r *release) writeLicenses(found map[string][]module) error {
 
 	var b strings.Builder
 	for _, m := range union(found) {
-		names, err := os.ReadDir(dirs[m.path])
+		dirEntries, err := os.ReadDir(dirs[m.path])
 		if err != nil {
 			return fmt.Errorf("licence of %s: %w", m.path, err)
 		}
-		names = slices.DeleteFunc(names, func(f os.DirEntry) bool {
-			return f.IsDir() || !licenseFile.MatchString(f.Name())
-		})
-		if len(names) == 0 {
+		var licenses []os.DirEntry
+		for _, f := range dirEntries {
+			if !f.IsDir() && licenseFile.MatchString(f.Name()) {
+				licenses = append(licenses, f)
+			}
+		}
+		if len(licenses) == 0 {
 			return fmt.Errorf("%s has no licence file", m.path)
 		}
 
-		for _, f := range names {
+		for _, f := range licenses {
 			text, err := os.ReadFile(filepath.Join(dirs[m.path], f.Name()))
 			if err != nil {
 				return err

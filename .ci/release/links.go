@@ -15,8 +15,9 @@ const repositoryURL = "https://github.com/gossip/gossip"
 // blockOrLink also matches code blocks, so that nothing in them counts as a link.
 var blockOrLink = regexp.MustCompile("(?:" + fencedBlock.String() + ")|" + fileLink.String())
 
-// linkToRepository replaces the pages of the manual by copies. In these, links to files that the
-// release lacks lead to its commit in the repository.
+// linkToRepository repairs the links of the manual to files that the release does not contain. It
+// writes a copy of each Markdown page in which such links lead to the repository, at the released
+// commit. r.manual then refers to the copies.
 func (r *release) linkToRepository() error {
 	base := repositoryURL + "/blob/" + strings.TrimSuffix(r.commit, "-dirty") + "/"
 	for i, page := range r.manual {

@@ -79,8 +79,9 @@ func (s DeployStatus) Unfinished() *Deploy {
 	return nil
 }
 
-// Complete returns nil if no deploy is in progress, and each host that is not left out runs the release.
-// Otherwise the error has the reason. Of several hosts that are behind, it explains only the first.
+// Complete returns nil if no deploy is in progress, and each host runs the release with its files.
+// Hosts that are down or in maintenance are left out. Otherwise the error has the reason. If several
+// hosts are behind, the error explains only the first.
 func (s DeployStatus) Complete() error {
 	unfinished := s.Unfinished()
 	switch {

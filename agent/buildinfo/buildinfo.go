@@ -63,7 +63,8 @@ func parse(build *debug.BuildInfo) Info {
 		info.Commit = m[1]
 	}
 
-	// Only a tag names a version of gossip. A pseudo-version or a changed checkout does not.
+	// In gossip's own modules, only a Git tag counts as a version. Drop a pseudo-version, which has
+	// just set info.Commit, and the version of a changed checkout.
 	untagged := info.Commit != "" || strings.HasSuffix(info.Version, "+dirty")
 	if untagged && strings.HasPrefix(build.Main.Path, ownModules) {
 		info.Version = ""

@@ -98,9 +98,9 @@ func (d *disk) sync(path string) error {
 	return err
 }
 
-// recordCrash records the images that a kill or a power failure would leave at this moment. before
-// names the step that the program is about to take. Of equal images, it keeps the one with the most
-// confirmations.
+// recordCrash records what a crash at this moment would leave in the folder: one image (a set of
+// files) for a kill, and two for a power failure, which loses what was not synced. before names the
+// system call that the program is about to make.
 func (d *disk) recordCrash(before string) error {
 	root, err := d.node(d.root)
 	if err != nil {
@@ -124,6 +124,8 @@ func (d *disk) recordCrash(before string) error {
 			return err
 		}
 
+		// Keep equal images only once, with the highest number of changes that the program has
+		// confirmed as saved.
 		sum := im.sum()
 		if earlier := d.known[sum]; earlier == nil {
 			d.known[sum] = im
@@ -141,9 +143,9 @@ type loss struct {
 	content, names bool
 }
 
-// collect adds to into what is left of the folder dir after the loss l, including subfolders.
-// prefix is the path of dir below the root. For what l loses, collect uses the state of the last
-// sync. It reads everything else from the real disk.
+// collect adds the files and subfolders of dir that survive a crash to the map into. prefix is the
+// path of dir below the root. If the crash l loses the unsynced names in folders, or the unsynced
+// content of files, collect uses their state at the last sync. It reads the rest from the real disk.
 func (d *disk) collect(into files, dir *node, prefix string, l loss) (err error) {
 	names := dir.names
 	if !l.names {

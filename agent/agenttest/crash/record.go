@@ -19,8 +19,9 @@ const dirVariable = "GOSSIP_CRASH_DIR"
 const confirmFD = 3
 
 // test implements Test, and runs in two processes. The original process repeats the test in a
-// traced child, records the images that crashes would leave, and calls check for each. The child,
-// in which dirVariable is set, only calls work.
+// traced child. The child, in which dirVariable is set, only calls work, and work calls confirm
+// after each change that it has saved. The original process records images, which are the files
+// that a crash at some moment would leave, and calls check for each image.
 func test(t *testing.T, work func(dir string, confirm func()), check func(*testing.T, Image)) {
 	t.Helper()
 	if dir := os.Getenv(dirVariable); dir != "" {
@@ -42,6 +43,8 @@ func test(t *testing.T, work func(dir string, confirm func()), check func(*testi
 		t.Fatal(err)
 	}
 	record(t, d, base)
+
+	// Work that confirms nothing, or hardly changes the folder, would test nothing.
 	if d.confirmed == 0 || len(d.images) < 3 {
 		t.Fatalf("the work has %d confirmations and %d images", d.confirmed, len(d.images))
 	}

@@ -26,8 +26,9 @@ type tracer struct {
 // PTRACE_O_TRACESYSGOOD.
 const syscallStop = unix.SIGTRAP | 0x80
 
-// trace runs a command under ptrace. It records images in d before each step, and at the end.
-// traced is false if the system does not permit tracing.
+// trace runs a command under ptrace. Before each step (a system call that changes the disk), and at
+// the end, it records in d which files a crash would leave. traced is false if the system does not
+// permit tracing.
 func trace(cmd *exec.Cmd, d *disk) (traced bool, err error) {
 	runtime.LockOSThread() // only the thread that has started a process can trace it
 	defer runtime.UnlockOSThread()
@@ -79,8 +80,9 @@ func waitForThread(pid int) (thread int, status unix.WaitStatus, err error) {
 	}
 }
 
-// handle reacts to a thread that has stopped or ended. A thread that is about to take a step is
-// queued, and any other continues at once. If no step is in progress, the next in the queue begins.
+// handle reacts to a thread that has stopped or ended. Steps (system calls that change the disk)
+// run one at a time, so a thread that is about to take a step is queued. Any other thread continues
+// at once.
 func (t *tracer) handle(thread int, status unix.WaitStatus) error {
 	if thread == t.active {
 		t.active = 0 // its step is over
@@ -106,6 +108,7 @@ func (t *tracer) handle(thread int, status unix.WaitStatus) error {
 		resume(thread, signal)
 	}
 
+	// If no step is in progress, let the next thread take its step. begin sets t.active.
 	for t.active == 0 && len(t.waiting) > 0 {
 		if err := t.begin(t.waiting[0]); err != nil {
 			return err
@@ -154,8 +157,9 @@ type syscallInfo struct {
 	args   [6]uint64
 }
 
-// stepOf returns the step before which a thread has stopped. The step has no name if the call
-// cannot change an image, if the thread is leaving the call, or if the thread has ended (ESRCH).
+// stepOf describes the system call at which a thread has stopped. The call is a step if it can
+// change the recorded folder, or if the program confirms a save with it. The result has no name for
+// other calls, if the thread is leaving the call, or if the thread has ended (ESRCH).
 func (t *tracer) stepOf(thread int) (step, error) {
 	var call syscallInfo
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GET_SYSCALL_INFO,

@@ -55,8 +55,8 @@ func FreeAddr(host string) (string, error) {
 		}
 		given.Store(port, claim) // keeps the socket open
 
-		// Connect instead of listening: a child process that starts at the same time would inherit
-		// the listener, and keep the port in use for a moment.
+		// The port is free if a connection to it fails. A test by listening would be unsafe: a child
+		// process that starts meanwhile would inherit the listener, and block the port for a moment.
 		addr := net.JoinHostPort(host, port)
 		conn, err := net.DialTimeout("tcp", addr, time.Second)
 		if err != nil {

@@ -82,7 +82,7 @@ func build(name string, rows ...row) Situation {
 			ip = instance.Resolved[0]
 		}
 		w.Addr = netip.AddrPortFrom(netip.MustParseAddr(ip), instance.Port)
-		if r.state != "" {
+		if r.state != "" { // a row without a state is not expected in the result
 			s.Want = append(s.Want, w)
 		}
 	}
