@@ -102,8 +102,9 @@ func (r *replica) lastTaken(name string) *api.Member {
 	return nil
 }
 
-// take returns the newest complete revision; ok is false if there was none since the last call.
-// The list is a new one only if members have changed.
+// take returns the members and the confidence of the newest complete revision. ok reports whether a
+// revision was completed since the last call. If no member has changed, members is the same slice
+// as before. err is set if the watch has failed.
 func (r *replica) take() (members []api.Member, confidence *api.Confidence, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -200,8 +200,9 @@ func (c *Client) CheckKey(ctx context.Context, command, key string) ([]api.KeyRi
 	return resp.Risks, err
 }
 
-// checkKeyByCounts is CheckKey for an agent that lacks the command. It derives the risks from the
-// lists of members and keys, which all agents have.
+// checkKeyByCounts returns the risks that a command to install, use or remove key locks members
+// out. It replaces CheckKey for an agent that lacks that check, and needs only the lists of members
+// and keys, which all agents have.
 func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]api.KeyRisk, error) {
 	members, err := c.Members(ctx)
 	if err != nil {
@@ -212,7 +213,7 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 		return nil, err
 	}
 
-	withKey := list.Keys[key]
+	withKey := list.Keys[key] // the number of members that have the key
 	if withKey == 0 && command != api.CommandInstallKey {
 		return nil, nil // no member can use or remove a key that it lacks
 	}
@@ -231,12 +232,14 @@ func (c *Client) checkKeyByCounts(ctx context.Context, command, key string) ([]a
 	// The list of keys has only counts, so these risks name no member.
 	addCount(list.NumNodes-list.NumResp, api.KeyMemberAbsent, "do not answer")
 	if command == api.CommandRemoveKey {
-		// If all members with the key encrypt with it, they all refuse, and none is locked out.
+		// A member refuses to remove the key with which it encrypts. It is locked out only if other
+		// members do remove that key, so there is no risk if all members with the key refuse.
 		if encrypting := list.PrimaryKeys[key]; encrypting < withKey {
 			addCount(encrypting, api.KeyInUse, "encrypt with the key")
 		}
 	} else {
-		addCount(list.NumResp-list.NumErr-withKey, api.KeyMissing, "do not have the key")
+		listedTheirKeys := list.NumResp - list.NumErr
+		addCount(listedTheirKeys-withKey, api.KeyMissing, "do not have the key")
 	}
 
 	// A failed member misses the command. A member without a keyring file would return to its old

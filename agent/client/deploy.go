@@ -80,7 +80,7 @@ func (r DeployRequest) Check() error {
 	case r.FilesDir != "" && r.Key == nil:
 		return errors.New("files require the deploy key; 'gossip service keygen' writes one")
 	case r.Undo:
-		return nil // it has no release or pace of its own to check
+		return nil // it has no release or rollout options of its own to check
 	case r.Options.Restart:
 		_, err := r.options().Complete()
 		return err
@@ -204,7 +204,7 @@ func (d *deploy) run(ctx context.Context) error {
 	}
 	d.previous = d.status.Release
 
-	// An earlier call may have left the same undo or restart paused.
+	// If an earlier call has left the same undo or restart paused, continue with its rollout.
 	if other := d.status.Unfinished(); d.repeatsPaused(other) {
 		d.adopt(ctx, *other)
 		return d.finish(ctx)
@@ -231,9 +231,9 @@ func (d *deploy) run(ctx context.Context) error {
 	return d.rollOut(ctx)
 }
 
-// rollOut makes the announced release the stable one, and waits for the result. A service has only
-// one rollout at a time. So it first deals with any unfinished deploy, until it has started or
-// adopted a rollout of its release.
+// rollOut makes the requested release the stable release of the service, and waits for the result.
+// A service has only one rollout at a time, so any unfinished deploy must be dealt with first. The
+// loop ends when d.start or d.adopt has set d.ownRollout.
 func (d *deploy) rollOut(ctx context.Context) error {
 	for d.ownRollout == nil {
 		if err := d.refresh(ctx); err != nil {
@@ -245,7 +245,8 @@ func (d *deploy) rollOut(ctx context.Context) error {
 
 		other := d.status.Unfinished()
 		if other != nil && other.Release == "" {
-			// The value of a rollout can arrive after its plan. Wait for it while retries are left.
+			// The agent knows the other rollout, but has not received its release yet. Wait for the
+			// release while retries are left.
 			if again := d.awaitRetry(ctx); again {
 				continue
 			}
@@ -263,7 +264,8 @@ func (d *deploy) rollOut(ctx context.Context) error {
 			// The unfinished deploy will not install this release, and must end first.
 			err = d.replace(ctx, *other)
 		case other.NoDriver:
-			// It has this release, but may be rolling back. That shows only once it has a driver.
+			// The unfinished deploy has this release, but has lost the agent that drives it. Whether
+			// it is rolling back shows only after this agent has become its driver.
 			err = d.takeOver(ctx, other.Rollout)
 		default:
 			// An earlier call is deploying the same release.
@@ -337,7 +339,7 @@ func (d *deploy) plan(ctx context.Context) error {
 	other := d.status.Unfinished()
 	switch {
 	case d.DryRun && d.deployed() && d.repairable():
-		// The release is stable, but some hosts need a repair. In a dry run, this only plans it.
+		// The release is stable, but some hosts need a repair. In a dry run, startRepair only plans.
 		return d.startRepair(ctx)
 	case other == nil && d.deployed():
 		// The release is stable, so there is no rollout to plan.
@@ -352,6 +354,7 @@ func (d *deploy) plan(ctx context.Context) error {
 		}
 	}
 
+	// Ask the agent only for a plan, even if the deploy itself is no dry run.
 	const dryRun = true
 	plan, err := d.requestRollout(ctx, dryRun)
 	if err == nil && d.DryRun {
@@ -467,6 +470,8 @@ func (d *deploy) checkReplaceable(ctx context.Context, other api.Deploy) error {
 		return fmt.Errorf("the paused deploy of %s may still run a migration; "+
 			"finish it with 'gossip rollout resume %s', or use -force to stop it", idOf(other), other.ID)
 	}
+	// The paused release has made broken hosts work again, and an abort would undo that. A pause
+	// for an approval, or after the loss of the driving agent, does not prevent the abort.
 	pausedByFault := !other.NeedsApproval && !other.NoDriver
 	if len(other.Repaired) > 0 && pausedByFault {
 		return fmt.Errorf("the paused deploy of %s has repaired %s, and its rollback would bring the fault back; "+
@@ -556,8 +561,9 @@ func (d *deploy) takeOver(ctx context.Context, r api.Rollout) error {
 	return d.control(ctx, api.RolloutControlRequest{ID: r.ID, Action: api.RolloutResume, Revision: r.Revision})
 }
 
-// finish waits for the result of this deploy's rollout. It continues to wait after the loss of the
-// driver, and with AwaitApproval during the wait for an approval. Any other pause is an error.
+// finish waits for the result of this deploy's rollout. A pause of the rollout is an error, with two
+// exceptions. If the agent that drives the rollout is lost, this agent takes over. If the rollout
+// needs an approval and AwaitApproval is set, finish keeps waiting.
 func (d *deploy) finish(ctx context.Context) error {
 	for {
 		r, err := d.follow(ctx, api.Deploy{Rollout: *d.ownRollout, Release: d.id.Tag, Files: d.id.Files})
@@ -611,9 +617,11 @@ func (d *deploy) verify(ctx context.Context) error {
 	}
 }
 
-// verifyOnce reads what the hosts run. If some need a repair, and this call of Deploy has had no
-// rollout yet, it carries the repair out. With done, err is the result of the deploy. Otherwise err
-// is the reason to wait.
+// verifyOnce checks whether all hosts run the release. If some hosts must install it again, it
+// carries that repair out, unless this call of Deploy has had its one rollout already. deadline
+// limits the wait for hosts that are still starting or installing.
+//
+// If done is true, err is the result of the deploy. Otherwise err is the reason to check again.
 func (d *deploy) verifyOnce(ctx context.Context, deadline time.Time) (done bool, err error) {
 	if err := d.refresh(ctx); err != nil {
 		return false, err
@@ -627,12 +635,13 @@ func (d *deploy) verifyOnce(ctx context.Context, deadline time.Time) (done bool,
 	}
 
 	notReadyErr := d.status.Complete()
-	if notReadyErr == nil && d.ownRollout == nil && time.Now().Before(deadline) {
-		// A repair is still possible, so wait for starting containers, which may need one.
+	mayStillRepair := d.ownRollout == nil
+	if notReadyErr == nil && mayStillRepair && time.Now().Before(deadline) {
+		// All hosts look ready, but a container that is still starting may yet need a repair.
 		notReadyErr = d.checkStarting()
 	}
 
-	// A host with drift counts as ready, but may still need a repair.
+	// A host that differs from a fresh install (drift) counts as ready, but may need a repair.
 	needsRepair := d.repairable()
 	if notReadyErr == nil && !needsRepair {
 		d.noteResult()

@@ -23,7 +23,8 @@ func (d *deploy) restart(ctx context.Context) error {
 		return fmt.Errorf("%s has no release, so there is nothing to restart", d.Service)
 	}
 
-	// If the release has files, this replaces the tag in d.value by the whole stable value.
+	// d.value is only the tag so far. If the release has files, compareFiles replaces d.value by the
+	// stored value, which includes them.
 	if err := d.compareFiles(ctx); err != nil {
 		return err
 	}

@@ -54,7 +54,9 @@ func (d *deploy) failure(r api.Rollout) error {
 func (d *deploy) stateAfterRollback(r api.Rollout) string {
 	var stuck []string // hosts that may still run the failed release
 	for _, m := range r.Members {
-		restored := m.Phase == api.PhaseWithdrawn && d.id.Files != "" // the host has its own files again
+		// PhaseWithdrawn means that the host had no earlier release to return to. If the failed
+		// release brought files, the host is restored all the same: it has its own files again.
+		restored := m.Phase == api.PhaseWithdrawn && d.id.Files != ""
 		if m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped && !restored {
 			stuck = append(stuck, m.Name)
 		}
@@ -130,9 +132,10 @@ func failedHosts(r api.Rollout) []api.RolloutMember {
 	return slices.DeleteFunc(slices.Clone(r.Members), func(m api.RolloutMember) bool { return m.Error == "" })
 }
 
-// fetchFailureLog fetches the log of the host that has failed this deploy's rollout: the one that is blamed for
-// failed requests, or else the first with an error. Only hosts with the installer keep a log. The
-// result is nil if there is none, or if it cannot be read, which is reported as a note.
+// fetchFailureLog fetches the install log of the host on which this deploy's rollout has failed.
+// That is the host that is blamed for failed requests, or else the first host with an error. Only
+// hosts that use gossip's installer keep a log. Without a log, the result is nil. An error in
+// reading the log is only reported as a note.
 func (d *deploy) fetchFailureLog(ctx context.Context) *api.DeployLog {
 	req := api.DeployLogRequest{Service: d.Service, ID: d.ownRollout.ID, Host: d.ownRollout.Blamed}
 	if failed := failedHosts(*d.ownRollout); req.Host == "" && len(failed) > 0 {

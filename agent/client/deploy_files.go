@@ -72,9 +72,9 @@ func (d *deploy) requested() bundle.ID {
 // deployed reports whether the stable value is the release of the request.
 func (d *deploy) deployed() bool { return d.stable() == d.id && !d.forged }
 
-// compareFiles compares the files of the request with those of the stable release. It sets d.changes
-// and d.forged. If the request has no files, but the tag of a stable release with files, it takes
-// over that release instead.
+// compareFiles compares the files of the request with the files of the stable release, which is the
+// release that the service has at present. It sets d.changes and d.forged. For a request without
+// files, it may set d.id and d.value instead.
 func (d *deploy) compareFiles(ctx context.Context) error {
 	var stable api.Entry
 	if d.status.Files != "" {
@@ -89,7 +89,8 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 	stableID := bundle.IDOf(stable.Value)
 
 	if d.files == nil {
-		// The present tag without a folder stands for the present files, so a repair needs no key.
+		// A request that only names the tag of the stable release means that release with its files.
+		// Use the stored value, so that a repair needs neither the folder nor the deploy key.
 		if stableID.Files != "" && stableID.Tag == d.id.Tag {
 			d.id = stableID
 			d.value = stable.Value
@@ -97,8 +98,8 @@ func (d *deploy) compareFiles(ctx context.Context) error {
 		return nil
 	}
 
-	// Any member can write a value whose unencrypted line has the right ID. So the value counts as
-	// this release only if its signature is valid.
+	// The ID in a value is plain text, which any member can write. A value that has the ID of the
+	// requested release, but cannot be verified and decrypted with the key, is forged.
 	_, old, err := bundle.Open(stable.Value, d.Service, *d.hostKey)
 	d.forged = err != nil && stableID == d.id
 	unreadable := err != nil && stableID.Files != ""

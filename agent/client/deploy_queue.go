@@ -19,7 +19,7 @@ const queuePoll = time.Second
 // requestRollout asks the agent to start the rollout, or with dryRun to plan it. It waits while the cluster
 // is at its limit of rollouts, as after a commit that changes many services.
 func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, error) {
-	stable := d.stable()
+	stableBefore := d.stable()
 	for {
 		r, refusal := d.requestOnce(ctx, dryRun)
 		if !errors.Is(refusal, running.ErrLimit) {
@@ -36,8 +36,9 @@ func (d *deploy) requestRollout(ctx context.Context, dryRun bool) (api.Rollout, 
 		switch {
 		case d.overtaken():
 			return r, d.overtakenError()
-		case d.status.Unfinished() != nil, d.stable() != stable:
-			// The error wraps the agent's refusal, so that the caller decides again.
+		case d.status.Unfinished() != nil, d.stable() != stableBefore:
+			// The other deploy is in progress, or has changed the release already. The error wraps
+			// the agent's refusal, so that the caller reads the status and decides again.
 			return r, fmt.Errorf("another deploy of %s came first, after a wait: %w", d.Service, refusal)
 		}
 	}

@@ -103,8 +103,9 @@ func (c *Client) readAll() error {
 	}
 }
 
-// answer reads the body that follows the header h, if any, and passes the response on to p. Only a
-// stream that the agent has accepted stays pending. The error is that of the connection.
+// answer reads the body that follows the header h, if any, and passes the response on to the
+// request p. An error of the agent is part of that response. answer itself returns an error only if
+// reading from the connection fails.
 func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) error {
 	var r reply
 	if h.Error != "" {
@@ -129,6 +130,7 @@ func (c *Client) answer(in *frame.Reader, h api.ResponseHeader, p *pending) erro
 	if p.onAnswer != nil {
 		p.onAnswer()
 	}
+	// The request stays pending only if it opens a stream (it has a sink), and the agent accepts it.
 	if p.sink == nil || r.err != nil {
 		c.forget(h.Seq)
 	}

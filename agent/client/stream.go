@@ -117,7 +117,8 @@ func (c *Client) Stream(ctx context.Context, filter string) (*EventStream, error
 }
 
 // decodeEvent decodes a record into the type that its field Event names. ok is false for an unknown
-// kind or form, because the agent may be newer than this client. No event is the last of its stream.
+// kind or form, because the agent may be newer than this client. last is always false, because no
+// event ends its stream.
 func decodeEvent(body []byte) (ev api.Event, ok, last bool) {
 	var kind struct{ Event string }
 	if frame.Decode(body, &kind) != nil {

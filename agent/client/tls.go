@@ -18,8 +18,8 @@ type TLSFiles struct {
 	Cert, Key string // client certificate; "": none
 }
 
-// Load returns the TLS settings for a Config.Addr, or nil if it does not begin with tls://. Files
-// for such an address are an error, because the user expects encryption.
+// Load returns the TLS settings for a Config.Addr that begins with tls://. For any other address it
+// returns nil, or an error if TLS files are set, because the user then expects encryption.
 func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 	addr, secure := strings.CutPrefix(addr, "tls://")
 	switch {
@@ -51,7 +51,8 @@ func (f TLSFiles) Load(addr string) (*tls.Config, error) {
 	if f.Cert != "" {
 		chain, errChain := textfile.ReadFile(f.Cert)
 		key, errKey := textfile.ReadFile(f.Key)
-		if err := cmp.Or(errChain, errKey); err != nil { // without the paths: one may be the key itself
+		if err := cmp.Or(errChain, errKey); err != nil {
+			// Do not print the paths: the user may have given the key itself in place of a path.
 			return nil, fmt.Errorf("client certificate: %w", err)
 		}
 		pair, err := tls.X509KeyPair(chain, key)

@@ -120,7 +120,8 @@ func (c *Client) ServeBalancer(
 }
 
 // AnswerBalancer announces a load balancer, and answers the agent's questions until ctx or the
-// connection ends. Unlike in ServeBalancer, answer returns whole answers, except for Name and ID.
+// connection ends. Unlike in ServeBalancer, the function answer builds the whole BalancerAnswer.
+// AnswerBalancer only fills in Name and ID.
 func (c *Client) AnswerBalancer(
 	ctx context.Context, req api.BalancerRequest, answer func(api.BalancerQuestion) api.BalancerAnswer,
 ) error {

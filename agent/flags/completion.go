@@ -206,7 +206,8 @@ func quoted(text string, quote rune) string {
 		}
 	}
 
-	// Bash would take a quotation mark at the end for the closing one, so add the real one.
+	// If the text ends with an escaped quotation mark, bash would mistake that for the closing mark.
+	// So close the quote here.
 	if quote != 0 && strings.HasSuffix(b.String(), string(quote)) {
 		b.WriteRune(quote)
 	}

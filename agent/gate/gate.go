@@ -85,8 +85,10 @@ func key(i Instance, c Check) string {
 	return strings.Replace(c.ID, i.ID, "*", 1)
 }
 
-// Note returns the baseline of instances. A check counts as bad only if both its status and its last
-// result are: a single failed run must not excuse a release.
+// Note records the state of the instances before a change, as the baseline for Judge. A check that
+// is noted as bad may stay bad after the change. A single failed run must not excuse a broken release
+// in that way, so a check counts as bad only if both its status and its last result are bad. ignore
+// has the IDs or names of checks that do not count.
 func Note(before []Instance, ignore []string) *Baseline {
 	b := &Baseline{Ignore: ignore}
 	for _, i := range before {
@@ -183,16 +185,23 @@ func (v Verdict) Critical() *CheckError {
 	return nil
 }
 
-// Judge compares the present instances with the baseline. An instance with a new ID takes the place
-// of one of the same service that is gone or has become worse. Other new instances and checks must
-// pass. If an operator has taken an instance out of traffic since the baseline, its checks may
-// fail, provided that not all instances were taken out.
+// Judge compares the instances after a change with the baseline, and returns the verdict for the
+// whole host. No check may be worse than before, and new instances and checks must pass. There are
+// two special cases:
+//   - A restarted program may register with a new ID. That new instance is judged as the successor
+//     of an instance of the same service that is gone or does not pass.
+//   - An instance that an operator has taken out of traffic since the baseline (it is retired) may
+//     fail its checks, unless the operator has taken all instances out.
 func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
-	added := slices.DeleteFunc(slices.Clone(now), func(i Instance) bool {
-		return slices.ContainsFunc(b.Instances, i.is)
-	})
-	otherRemains := slices.ContainsFunc(now, func(i Instance) bool { return i.Service != "" && !i.Withheld })
+	var added []Instance // the instances that are not in the baseline
+	for _, i := range now {
+		if !slices.ContainsFunc(b.Instances, i.is) {
+			added = append(added, i)
+		}
+	}
+	someNotWithheld := slices.ContainsFunc(now, func(i Instance) bool { return i.Service != "" && !i.Withheld })
 
+	// The checks of the node form an instance without a service. Keep its verdict apart, for Down.
 	var ofServices []Verdict
 	var ofNode Verdict
 	record := func(serviceName string, v Verdict) {
@@ -203,7 +212,8 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 		}
 	}
 
-	// Judge the instances of the baseline. Those that had to pass get their successors first.
+	// Judge the instances of the baseline. There may be too few successors for all, so begin with
+	// the instances that had the fewest bad checks.
 	healthiestFirst := slices.SortedStableFunc(slices.Values(b.Instances), func(a, b Noted) int {
 		return len(a.Bad) - len(b.Bad)
 	})
@@ -213,7 +223,7 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 		verdict := noted.gone()
 		if registered {
 			verdict = b.judge(noted, now[at], s)
-			if otherRemains && noted.retired(now[at], verdict) {
+			if someNotWithheld && noted.retired(now[at], verdict) {
 				continue
 			}
 		}
@@ -226,18 +236,19 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 			verdict = b.judge(noted, successor, s)
 			all.Replaced = append(all.Replaced, noted.ID)
 			added = slices.Delete(added, next, next+1)
-			if otherRemains && noted.retired(successor, verdict) {
+			if someNotWithheld && noted.retired(successor, verdict) {
 				continue
 			}
 		case !registered:
-			// The instance is gone without a successor, so it has no say in Down below.
+			// The instance is gone without a successor. That counts for the verdict, but not for Down.
 			all.add(verdict)
 			continue
 		}
 		record(noted.Service, verdict)
 	}
 
-	// Judge the new instances that have replaced none.
+	// Judge the new instances that are no successors. Such an instance may fail only the checks that
+	// were bad for another instance of its service.
 	for _, i := range added {
 		record(i.Service, b.judge(b.sibling(i), i, s))
 	}
@@ -247,7 +258,8 @@ func (b *Baseline) Judge(now []Instance, s Stage) (all Verdict) {
 	}
 	all.add(ofNode)
 
-	// The host is down if the node, or each of its instances, is as critical as before.
+	// The host is down if checks that were critical before the change still keep all its instances
+	// out of traffic: either a check of the node, or a check of each instance.
 	all.Down = ofNode.Critical()
 	allCritical := !slices.ContainsFunc(ofServices, func(v Verdict) bool { return v.Critical() == nil })
 	if allCritical {
@@ -292,18 +304,19 @@ func (n Noted) gone() Verdict {
 	return Verdict{Worse: &CheckError{Instance: n.ID, Check: "registration", Output: "it was deregistered"}}
 }
 
-// judge compares the checks of one instance with what was noted about it before the change.
+// judge compares the checks of the instance i with n, its state before the change. A check that does
+// not simply pass is Worse than before, still Open (undecided), or Excused because it was as bad.
 func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 	if i.Updating {
 		return Verdict{Open: &CheckError{Instance: i.ID, Check: "update", Output: "another update is running"}}
 	}
 
-	missing := n.Checks
+	missing := n.Checks // counts down to the number of checks that were removed
 	for _, c := range i.Checks {
 		fault := func(status service.Status, output string) *CheckError {
 			return &CheckError{i.ID, cmp.Or(c.Name, c.ID), status, output}
 		}
-		last := c.last(s, i)
+		last := c.last(s, i) // "" if the check has no new result yet
 		before := cmp.Or(n.Bad[key(i, c)], b.Any, service.Passing)
 		ignored := c.Is(b.Ignore)
 		if !ignored {
@@ -312,8 +325,10 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 
 		switch {
 		case ignored:
-			// Any new result will do. But an old one must not give traffic to an instance that has
-			// lost its role.
+			// An ignored check may have any result, but the result must be new. An old success could
+			// give traffic to an instance that has lost its role, such as a former primary. Do not
+			// wait for a ttl check, which the agent cannot run, or for a critical check, which gives
+			// no traffic.
 			if last == "" && !c.TTL && c.Status != service.Critical {
 				v.Open = cmp.Or(v.Open, fault("", noResult))
 			}
@@ -333,8 +348,9 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 		}
 	}
 
-	// An instance that must stay registered must also keep its checks.
-	if missing > 0 && n.gone().Worse != nil {
+	// Removing a check is a failure whenever removing the whole instance would be a failure.
+	mustStayRegistered := n.gone().Worse != nil
+	if missing > 0 && mustStayRegistered {
 		v.Worse = cmp.Or(v.Worse, &CheckError{
 			Instance: i.ID,
 			Check:    "registration",

@@ -101,9 +101,13 @@ func Isolated(alive, lost int) bool {
 	return lost > alive || leftAlone
 }
 
-// Decide applies the rules. Unless Wait is set, Apply has all members of Wanted, and others only
-// from Current. Apply is only empty if Current was, with NoFloor, or with AllowEmpty if all of
-// Current left.
+// Decide determines how far a set of members, such as the servers of a load balancer, may change
+// from r.Current to r.Wanted. Additions are always allowed. A removal can be held, which means that
+// the member stays in the set for now.
+//
+// Unless Wait is set, Apply has all members of Wanted, and the held members of Current. Apply can be
+// empty in three cases only: Current was empty, NoFloor is set, or AllowEmpty is set and all members
+// of Current have left.
 func Decide(r Request) Decision {
 	if !r.Known && r.Distrust != "" {
 		return Decision{Wait: true, Reason: "nothing is known from earlier, and " + r.Distrust}

@@ -17,7 +17,8 @@ type Holds struct {
 // Decide applies the rules of [Decide], and also removes the members that have been held for Limit.
 // The time must not run backwards between calls.
 func (h *Holds) Decide(now time.Time, r Request) Decision {
-	// Hide the members whose holds have expired from the rules, so that none holds them again.
+	// A hold keeps a member in the set although it is not wanted. Take the members whose holds have
+	// expired out of r.Current, so that Decide cannot hold them again.
 	var expired []string
 	if h.Limit > 0 && len(h.since) > 0 {
 		kept := make([]string, 0, len(r.Current))
@@ -53,7 +54,7 @@ func (h *Holds) Decide(now time.Time, r Request) Decision {
 	// Report the members with expired holds as removed.
 	expired = sorted(expired)
 	for _, name := range expired {
-		// The removal may be requested again, and must not be held again.
+		// Keep the start of the hold: if the caller requests this removal again, it is still expired.
 		since[name] = h.since[name]
 		if !r.Left[name] {
 			d.Failed++

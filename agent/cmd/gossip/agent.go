@@ -140,11 +140,11 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	if check {
 		// Root can read files that the service cannot, so load them again as the user of the
 		// service.
-		changed, rightsErr := p.useServiceRights(ctx, files)
+		switchedUser, rightsErr := p.useServiceRights(ctx, files)
 		if rightsErr != nil {
 			return fatal("", rightsErr)
 		}
-		if changed {
+		if switchedUser {
 			cfg, files, warnings, err = src.Load()
 		}
 		p.listFiles(files)
@@ -218,8 +218,9 @@ func (c *cli) runAgent(ctx context.Context, src *config.Source, check bool) erro
 	return p.end(result)
 }
 
-// withServiceManager returns a context whose host lets the agent own the process. Under systemd,
-// the host also has the sockets of the previous run, and the watchdog.
+// withServiceManager returns a context that describes the host to the agent. The agent owns the
+// process, so a crash of the process counts as a crash of the agent. Under systemd, the agent also
+// gets the DNS sockets of its previous run, and the means to feed systemd's watchdog.
 func (p *process) withServiceManager(ctx context.Context) context.Context {
 	machine := host.From(ctx)
 	machine.OwnsProcess = true
@@ -448,9 +449,10 @@ func (p *process) wait(ctx context.Context) error {
 		case <-p.agent.Done():
 			switch err := p.agent.Err(); {
 			case errors.Is(err, cluster.ErrNameTaken) && !config.Invited(p.cfg):
-				// The exit code is 0, as in Serf. A service manager would otherwise restart the
-				// agent forever, and each run would disturb the owner of the name. An invited agent
-				// may be restarted, because it waits for the name in its next run.
+				// Another member has this agent's name. Exit with code 0, as Serf does. Otherwise a
+				// service manager would restart the agent forever, and each run would disturb that
+				// member. An agent with an invitation exits with an error instead: a restart is
+				// harmless, because its next run waits until the name is free.
 				p.printError("Error: %w", err)
 			case err != nil:
 				return fatal("", err)
@@ -538,7 +540,8 @@ func (p *process) reload() reloadResult {
 		p.printStatus("%s", w)
 	}
 
-	resp := api.ReloadResponse{Restart: p.cfg.Kept(withInvitation(cfg)), Warnings: warnings}
+	needRestart := p.cfg.Kept(withInvitation(cfg)) // the changed settings that a reload cannot apply
+	resp := api.ReloadResponse{Restart: needRestart, Warnings: warnings}
 	if err == nil {
 		cfg, err = p.agent.Reload(cfg)
 	}

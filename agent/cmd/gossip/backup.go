@@ -55,6 +55,8 @@ earlier values, and a freeze.`,
 						return failed("Nothing was saved", err)
 					}
 
+					// The file may hold the only backup of a lost cluster. A sign of that is a key in
+					// the file that the present store has never had. Such a file is not replaced.
 					storeHasHad := func(e api.Entry) bool { return hasHistory(ctx, cl, e.Key) }
 					mayReplace := func(last *backup.File) error { return f.CheckReplace(last, agent, storeHasHad) }
 					if err := c.saveBackup(args[0], f, mayReplace); err != nil {
@@ -86,8 +88,8 @@ func describeAgent(ctx context.Context, cl *client.Client) (api.BackupResponse, 
 }
 
 // takeBackup reads a backup from the agent. It also returns the agent's description of itself.
-// Unless stale is set, it waits up to wait for members that differ, and fails if data may be
-// missing.
+// Unless stale is set, it first waits up to wait until all members have the same entries, and fails
+// if the agent may lack data.
 func (c *cli) takeBackup(
 	ctx context.Context, cl *client.Client, stale bool, wait time.Duration,
 ) (*backup.File, api.BackupResponse, error) {
@@ -195,6 +197,7 @@ func (c *cli) awaitMembers(ctx context.Context, cl *client.Client, wait time.Dur
 		case m.OtherStore != nil || m.Conflict != "":
 			withOtherStore = append(withOtherStore, m.Name)
 		case m.Status != api.KVSame && m.Status != api.KVUnknown:
+			// KVUnknown is no difference: such a member runs Serf or another version of gossip.
 			differing = append(differing, m.Name)
 		case m.Unsaved != "":
 			unsaved = append(unsaved, m.Name)
@@ -240,8 +243,8 @@ func (c *cli) saveBackup(path string, f *backup.File, mayReplace func(last *back
 	return safefile.Write(path, text, safefile.Options{Mode: 0o600})
 }
 
-// checkLastBackup returns an error if what is at path must not be replaced. mayReplace decides
-// about a valid backup.
+// checkLastBackup returns an error if a new backup must not overwrite the file at path. If that file
+// is a valid backup, mayReplace decides.
 func checkLastBackup(path string, mayReplace func(*backup.File) error) error {
 	info, err := os.Stat(path)
 	switch {

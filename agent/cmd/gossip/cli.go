@@ -160,6 +160,9 @@ func (c *cli) pick(args []string, cmds []*command) (name string, rest []string) 
 }
 
 // commandIndex returns the position of the command's name in args, or -1. args must not be empty.
+//
+// Flags may precede the name, as in "-rpc-addr ADDR members". Whether a word is the name or the
+// value of a flag depends on the flags that the command defines.
 func (c *cli) commandIndex(args []string, cmds []*command) int {
 	if !strings.HasPrefix(args[0], "-") {
 		return 0
@@ -167,13 +170,14 @@ func (c *cli) commandIndex(args []string, cmds []*command) int {
 
 	allFlags := flag.NewFlagSet("", flag.ContinueOnError)
 	for _, cmd := range cmds {
-		// Try each command with its own flags, because others may read the same flags differently.
+		// The command fits if its name is the first word after the flags, and it defines all of them.
 		fs, _ := cmd.prepare(c)
 		i := flags.First(fs, args)
 		if i >= 0 && slices.Contains(cmd.spellings(), args[i]) && definesAll(fs, args[:i]) {
 			return i
 		}
 
+		// Collect the flags of all commands, in case none fits.
 		fs.VisitAll(func(f *flag.Flag) {
 			if allFlags.Lookup(f.Name) == nil {
 				allFlags.Var(f.Value, f.Name, "")
@@ -315,6 +319,7 @@ func explainFlagError(fs *flag.FlagSet, err error, words []string) string {
 		text = strings.Replace(text, ": parse error", ": want true or false", 1)
 	}
 
+	// Only the type of the flag shows whether a number was expected. What remains is a duration.
 	fs.VisitAll(func(f *flag.Flag) {
 		getter, ok := f.Value.(flag.Getter)
 		if before, found := strings.CutSuffix(text, " -"+f.Name+": parse error"); found && ok {
@@ -346,8 +351,8 @@ func (c *cli) exit(cmd *command, err error) int {
 	case errors.As(err, &usage):
 		fmt.Fprintf(c.stderr, "gossip %s: %s (see 'gossip %s -h')\n", cmd.name, oneLine(err), cmd.name)
 	case c.terminal, refusesToken(err) && !slices.Contains(serfCommands, cmd.name):
-		// Scripts match Serf's text for a failed connection. It is replaced only on a terminal, and
-		// if the token is refused for a command that Serf does not have.
+		// Scripts match Serf's text for a failed connection. Replace that text in two cases only:
+		// on a terminal, or if the agent refuses the token for a command that Serf does not have.
 		fmt.Fprintln(c.stderr, withoutSerf(err))
 	default:
 		fmt.Fprintln(c.stderr, oneLine(err))

@@ -97,8 +97,9 @@ A token for the deploys of one service:
 	}
 }
 
-// checkDeployLine rejects options that would have no effect. With an unset variable in place of the
-// release, they would otherwise make a job succeed that has deployed nothing.
+// checkDeployLine rejects arguments that conflict, and options that would have no effect. For
+// example, "deploy -force web $TAG" with an unset TAG would only show the status, and so a CI job
+// would succeed without a deploy.
 func checkDeployLine(fs *flag.FlagSet, args []string, undo, restart, retire bool) (err error) {
 	hasRelease := len(args) == 2
 	switch {

@@ -71,8 +71,8 @@ func deployPlanText(service string, d api.Deploy) string {
 	}
 	b.WriteString("\n")
 
-	// Sort the members into their waves. Wave 0 has those that are left out; a repair does not list
-	// them.
+	// Sort the members into their waves. Members that take no part have wave 0. They get a note,
+	// except in a repair.
 	waves := make([][]string, d.Waves+1)
 	var notes []string
 	for _, m := range d.Members {
@@ -131,17 +131,22 @@ func deployResultText(r client.DeployResult, dryRun bool) string {
 	}
 
 	hosts := counted(len(r.Hosts)-len(leftOut), "host")
-	text := fmt.Sprintf("Deployed: %s runs %s on %s", service, release, hosts)
-	if r.Rollout == nil {
-		text = "A release is installed only once, so a new build needs a new name.\n" +
-			fmt.Sprintf("Nothing to deploy: %s runs %s on %s", service, release, hosts)
-	} else if untested(*r.Rollout) {
-		text = "Too few requests were counted to test the error rate of each wave.\n" + text
-	}
+	summary := fmt.Sprintf("%s runs %s on %s", service, release, hosts)
 	if len(leftOut) > 0 {
-		text += "; left out: " + phrase.Some(leftOut)
+		summary += "; left out: " + phrase.Some(leftOut)
 	}
-	return text + ".\n"
+	summary += ".\n"
+
+	switch {
+	case r.Rollout == nil:
+		return "A release is installed only once, so a new build needs a new name.\n" +
+			"Nothing to deploy: " + summary
+	case untested(*r.Rollout):
+		return "Too few requests were counted to test the error rate of each wave.\n" +
+			"Deployed: " + summary
+	default:
+		return "Deployed: " + summary
+	}
 }
 
 func deployLogText(log api.DeployLog) string {
@@ -156,9 +161,9 @@ func deployLogText(log api.DeployLog) string {
 	return b.String()
 }
 
-// hostRow returns the name, release and state of a host. If the host has observed what runs, the
-// row has that release instead of the one that was installed. The state gets the first detail
-// available.
+// hostRow returns the name, release and state of a host. h.Release is what the host has installed.
+// If the host also reports what really runs (h.Observed), the row shows that release instead. The
+// state is followed by one detail: h.Detail, or else an observed difference, or else drift.
 func hostRow(h api.DeployHost) []string {
 	release := h.Release
 	detail := h.Detail
@@ -176,8 +181,9 @@ func hostRow(h api.DeployHost) []string {
 		detail = cmp.Or(detail, drift[0].Text)
 	}
 
+	// h.Files identifies the files of the last install. Hide it if the host may have other files.
 	if release != h.Release || h.State == api.HostFailed || h.State == api.HostInstalling {
-		h.Files = "" // the host may have other files than those of its last install
+		h.Files = ""
 	}
 	state := strings.TrimSuffix(string(h.State)+": "+detail, ": ")
 	return []string{clean(h.Name), shortRelease(release, h.Files), clean(state)}
@@ -209,9 +215,30 @@ func deployStatusText(s api.DeployStatus) string {
 	}
 
 	rows := [][]string{{"HOST", "RELEASE", "STATE"}}
-	var anyTag, lastTag []string // hosts that accept all unsigned tags, or only their last one
 	for _, h := range s.Hosts {
 		rows = append(rows, hostRow(h))
+	}
+	if len(s.Hosts) > 0 {
+		text += "\n" + columns(rows) + "\n"
+	}
+	text += unsignedTagsText(s)
+
+	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
+	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
+		rows = append(rows, deployRow(d))
+	}
+	if len(s.Deploys) > 0 {
+		text += "\n" + columns(rows) + "\n"
+	}
+	return text
+}
+
+// unsignedTagsText names the hosts that would still install an unsigned release. A release with
+// files is signed, and a release that is only a tag is not.
+func unsignedTagsText(s api.DeployStatus) (text string) {
+	var anyTag []string  // hosts that accept any unsigned tag
+	var lastTag []string // hosts that accept only their last unsigned tag
+	for _, h := range s.Hosts {
 		switch {
 		case h.Accepts == nil:
 			// The release is signed, but a host that is up reports no restriction.
@@ -225,23 +252,12 @@ func deployStatusText(s api.DeployStatus) string {
 		}
 	}
 
-	if len(s.Hosts) > 0 {
-		text += "\n" + columns(rows) + "\n"
-	}
 	if len(anyTag) > 0 {
 		text += "Unsigned tags are still accepted on " + clean(phrase.Some(anyTag)) + ".\n"
 	}
 	if len(lastTag) > 0 {
 		text += "The last unsigned tag is still accepted on " + clean(phrase.Some(lastTag)) +
 			", until the next release with files.\n"
-	}
-
-	rows = [][]string{{"ID", "RELEASE", "STARTED", "BY", "RESULT"}}
-	for _, d := range s.Deploys[:min(len(s.Deploys), mostDeploys)] {
-		rows = append(rows, deployRow(d))
-	}
-	if len(s.Deploys) > 0 {
-		text += "\n" + columns(rows) + "\n"
 	}
 	return text
 }

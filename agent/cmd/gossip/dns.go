@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -237,8 +236,8 @@ func onHangup(ctx context.Context, hangup <-chan os.Signal, f func()) {
 	}
 }
 
-// reloadDNS reads settings and files again, applies those that an agent would apply, and returns
-// the settings in use.
+// reloadDNS reads settings and files again, and applies the settings that can change without a
+// restart. It returns the settings in use.
 func (c *cli) reloadDNS(src *zoneSource, cfg config.Config, bridge *dnsbridge.Bridge, log hclog.Logger) (config.Config, error) {
 	read, _, err := src.load(c)
 	if err != nil {
@@ -256,7 +255,13 @@ func (c *cli) reloadDNS(src *zoneSource, cfg config.Config, bridge *dnsbridge.Br
 	}
 	commit()
 
-	needRestart := slices.DeleteFunc(cfg.Kept(read), func(key string) bool { return !dnsSetting(key) })
+	// Kept lists the changed settings that a reload cannot apply. Only DNS settings matter here.
+	var needRestart []string
+	for _, key := range cfg.Kept(read) {
+		if dnsSetting(key) {
+			needRestart = append(needRestart, key)
+		}
+	}
 	if len(needRestart) > 0 {
 		log.Warn("settings that changed are taken over by a restart only", "settings", strings.Join(needRestart, ", "))
 	}

@@ -150,7 +150,8 @@ func readJournal(ctx context.Context) (string, error) {
 // stacks returns the redacted stacks that agents have saved after a crash or a hang, in the folders
 // of the data directory. After an error, it continues, and also returns what it could read.
 func (b *bugReport) stacks(context.Context) (text string, err error) {
-	cfg, _ := b.load() // the section of the settings has the error
+	cfg, _ := b.load() // the report's section "settings" shows this error
+
 	// Unless a flag or a setting names the data directory, try the usual places.
 	dirs := slices.Compact([]string{"/var/lib/gossip", config.DefaultDataDir()})
 	if dir := cmp.Or(b.dataDir, cfg.DataDir); dir != "" {
@@ -158,12 +159,14 @@ func (b *bugReport) stacks(context.Context) (text string, err error) {
 	}
 
 	for _, dir := range dirs {
+		// If several places are tried, a missing place is no error.
 		folders, listErr := os.ReadDir(dir)
 		unusedPlace := len(dirs) > 1 && errors.Is(listErr, fs.ErrNotExist)
 		if err == nil && !unusedPlace {
 			err = listErr
 		}
 
+		// Each agent has a folder. Its two files need not exist, but a denied access is reported.
 		for _, folder := range folders {
 			for _, name := range []string{selfcheck.CrashFile, selfcheck.StacksFile} {
 				path := filepath.Join(dir, folder.Name(), name)

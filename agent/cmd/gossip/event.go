@@ -154,8 +154,9 @@ func (st style) receiptsText(resp api.EventReceiptsResponse) string {
 		case api.ReceiptGone:
 			// The member has left in the meantime, so it does not count.
 		case api.ReceiptMissing, api.ReceiptSilent, api.ReceiptDied:
+			// The member has given no final result. If it has reported handlers, it did get the event.
 			expected++
-			if len(r.Handlers) > 0 { // it had reported its handlers before, so it had the event
+			if len(r.Handlers) > 0 {
 				received++
 			}
 		default:

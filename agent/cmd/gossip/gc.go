@@ -41,15 +41,15 @@ const (
 	startGCCheck = 200 * time.Millisecond
 )
 
-// collectGarbage sets the garbage collector for the start, and later for normal operation. Call
-// stop at the end.
+// collectGarbage tunes the garbage collector: first for the agent's startup, and then for normal
+// operation. Call stop at the end.
 func collectGarbage() (stop func()) {
 	debug.SetGCPercent(startGCPercent)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		// Wait for the end of the start.
+		// The startup is over after startGCTime, or when the heap reaches startGCHeap.
 		began := time.Now()
 		for time.Since(began) < startGCTime && heapBytes("/memory/classes/heap/objects:bytes") < startGCHeap {
 			select {
@@ -98,7 +98,7 @@ func followHeap(ctx context.Context) {
 		case <-collected:
 			// Adjust the collector below.
 		case <-grown:
-			// The agent has come to rest after the growth.
+			// The heap has grown, and no collection has followed for a while: the agent is at rest.
 			debug.FreeOSMemory()
 			peak = heapBytes("/gc/heap/live:bytes")
 			beforeGrowth = peak
@@ -107,6 +107,8 @@ func followHeap(ctx context.Context) {
 			return
 		}
 
+		// The agent becomes busy when two collections are less than busyGC apart. It stays busy
+		// until they are calmGC apart.
 		busy = time.Since(began) < busyGC || (busy && time.Since(began) < calmGC)
 		live := heapBytes("/gc/heap/live:bytes")
 		if next := heapGrowth(live, busy); next != percent {

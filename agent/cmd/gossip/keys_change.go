@@ -58,8 +58,9 @@ func (k *keyChange) install(ctx context.Context) (api.KeyResponse, []api.KeyRisk
 	return resp, risks, errors.Join(err, checkErr)
 }
 
-// check asks which members have a problem with the change. A problem that is certain is an error,
-// or with -force a warning. Members that cannot report whether they save keys only cause a warning.
+// check asks the agent which members the change of keys would lock out. A certain risk is an error,
+// or with -force a warning. A risk is uncertain if the member cannot report whether it has a keyring
+// file, and that is always only a warning.
 func (k *keyChange) check(ctx context.Context) ([]api.KeyRisk, error) {
 	risks, err := k.cl.CheckKey(ctx, k.op.command, k.key)
 	if err != nil && k.force {

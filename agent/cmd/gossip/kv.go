@@ -299,7 +299,7 @@ func (c *cli) kvResult(
 		text = fmt.Sprintf("Unchanged: %s has this value, version %d\n", clean(write.Key), resp.Entries[0].Version)
 		hasRollout := c.noteRollouts(ctx, cl, write.Key, matchExactKey, noVersionShown)
 		if hasRollout {
-			wait = 0 // members with the candidate would never confirm this value
+			wait = 0 // members that have the rollout's new value would never confirm this write
 		}
 	case len(resp.Entries) == 0 && !write.Prefix: // the key to delete does not exist
 		if strings.HasSuffix(write.Key, "/") {
@@ -333,6 +333,7 @@ func (c *cli) kvResult(
 		return nil, text, fmt.Errorf("the change was made, but the members could not be compared: %w", err)
 	}
 
+	// Another write may have replaced the value during the wait.
 	if !write.Prefix {
 		current := status.Entry
 		replaced := current == nil || current.Version != written.Version || current.Writer != written.Writer
@@ -543,8 +544,9 @@ func (c *cli) printChanges(ctx context.Context, cl *client.Client, prefix string
 	})
 }
 
-// addDeletions adds the known keys that were deleted while the agent had too many changes to report
-// each one. entries must be all that exist. The result is sorted by version.
+// addDeletions finds the deletions that a watch has missed. If the agent has too many changes to
+// report each one, it only lists the existing entries. addDeletions adds a deletion to that list for
+// each known key that is gone. The result is sorted by version.
 func addDeletions(
 	ctx context.Context, cl *client.Client, known map[string]api.Entry, entries []api.Entry,
 ) ([]api.Entry, error) {

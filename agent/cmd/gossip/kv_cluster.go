@@ -57,7 +57,8 @@ func (r request) kvStatus(ctx context.Context, req api.KVStatusRequest) error {
 	return r.run(ctx, "Error comparing members", func(cl *client.Client) (any, string, error) {
 		resp, err := cl.KVStatus(ctx, req)
 		if err == nil {
-			// A key without a value is still shown if it has a rollout or is protected.
+			// A key without a value fails the command. If the key has a rollout or is protected, its
+			// status is still printed: errSilent only sets the exit code.
 			noValue := req.Key != "" && resp.Entry == nil
 			switch {
 			case noValue && resp.Rollout == nil && !resp.Protected:
@@ -129,8 +130,9 @@ func (counts *kvStatusCounts) add(m api.KVMember) {
 	}
 }
 
-// kvMemberDetail describes the status and the handlers of a member that has no candidate. rollout
-// is the unfinished rollout of the key, or nil.
+// kvMemberDetail describes the status and the handlers of a member. key is "" if all entries were
+// compared. rollout is the unfinished rollout of the key, or nil. The member must not have the
+// candidate, which is the new value of that rollout.
 func (st style) kvMemberDetail(key string, m api.KVMember, rollout *api.Rollout) string {
 	detail := kvStatusWords[m.Status]
 	if rollout != nil && m.Status == api.KVSame {

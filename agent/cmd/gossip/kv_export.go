@@ -85,7 +85,8 @@ func (c *cli) readEntries(ctx context.Context, cl *client.Client, prefix string,
 		progress.printf("Read %d entries\n", len(entries))
 	}
 
-	if err := kvKnowsCluster(ctx, cl); err != nil && !stale { // agents of earlier versions do not check this
+	// An agent of an earlier version exports even if it may lack entries, so check that here, too.
+	if err := kvKnowsCluster(ctx, cl); err != nil && !stale {
 		return nil, err
 	}
 

@@ -120,8 +120,8 @@ func kvEarlier(ctx context.Context, cl *client.Client, key string, version uint6
 
 	switch {
 	case version != 0:
-		// Search the others first, because a value that lost a conflict can have the present
-		// version.
+		// Two concurrent writes can have the same version number. Search others first, so that the
+		// number finds the value that has lost the conflict, and not the present value.
 		earlier, err = findVersion(append(others, history...), key, version)
 	case len(others) > 0 && missesVersion(history, others[0]):
 		err = fmt.Errorf("this agent has missed a version of %q after %s; try another member, or choose one with -version",

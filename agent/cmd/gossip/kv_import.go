@@ -175,11 +175,14 @@ type importPlan struct {
 // onlyMark reports whether an entry stands for the mark of a key without a value.
 func onlyMark(e api.Entry) bool { return e.Deleted && e.Protected }
 
-// add decides about one entry of the input, records the decision, and reports whether the caller
-// must write the entry. change is the agent's comparison with its store. If only the input protects
-// the key, readers are the members that would act on it (see api.KVRoomResponse).
+// add records in the plan what the import does with the entry e, and reports whether the caller
+// must write e. change describes the key in the agent's store, and how e differs from it.
+//
+// A protected key has a mark that lets only rollouts change it. e can bring a value, such a mark, or
+// both. If the input protects the key but the store does not, readers are the members that would
+// act on a new value at once, by a handler or template.
 func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o importOptions) bool {
-	// Find out what happens to the value.
+	// what is the word for the column CHANGE. It is "" if the value stays the same.
 	what := change.Change
 	if onlyMark(e) {
 		what = ""
@@ -197,7 +200,8 @@ func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o 
 	case sameValue:
 		what = "marked"
 	case change.Protected || len(readers) > 0 || keepsRollout:
-		// Only a rollout should make this change.
+		// Only a rollout should change this value: the store protects the key, or the input protects
+		// it and members act on it, or the key has a running rollout that must not be ended.
 		p.readers = append(p.readers, readers...)
 		p.protected = append(p.protected, e.Key)
 		if *o.skipProtected {
@@ -222,7 +226,8 @@ func (p *importPlan) add(e api.Entry, change api.KeyChange, readers []string, o 
 	}
 	p.rows = append(p.rows, row)
 
-	// A skipped key still gets its mark, because the rollout that follows sets none.
+	// The user will roll the skipped value out, but a rollout does not protect a key. So write the
+	// mark alone, which an entry expresses by being both Protected and Deleted.
 	if what == "skipped" && addsMark {
 		p.writes = append(p.writes, api.Entry{Key: e.Key, Protected: true, Deleted: true})
 	}
@@ -271,7 +276,7 @@ func (c *cli) planImport(
 			}
 
 			switch growth := resp.Growth[i]; {
-			case onlyMark(e):
+			case onlyMark(e): // the entry only protects a key, and has no value
 				plan.writes = append(plan.writes, e)
 			case growth > 0:
 				growing = append(growing, e)
@@ -295,11 +300,12 @@ func (c *cli) planImport(
 			"raise kv_limit on all agents by at least %d", need, room.Free, missingMiB)
 	}
 
+	// room.Incomplete is the reason why the agent may lack entries of its cluster, or "".
 	if room.Incomplete != "" && !*o.force && slices.ContainsFunc(entries, isProtected) {
 		return plan, fmt.Errorf("the input has protected keys, and the agent may lack their present values: %s", room.Incomplete)
-
 	}
 
+	// No warning is needed if a restore founds the cluster with these entries.
 	if room.Incomplete != "" && !o.founding {
 		c.warnf("the room was checked only against the entries of this agent: %s", clean(room.Incomplete))
 		if plan.equal > 0 {
@@ -445,14 +451,14 @@ func (c *cli) writePlan(ctx context.Context, cl *client.Client, plan importPlan,
 	return unsaved, nil
 }
 
-// writeBatch adds the values and deletions to req and sends it. Then it writes the marks of keys without
-// a value.
+// writeBatch adds the values and deletions of batch to req, and sends req. An entry that has no
+// value, and only marks its key as protected, needs a request of its own afterwards.
 func (p *importPlan) writeBatch(
 	ctx context.Context, cl *client.Client, batch []api.Entry, req api.KVWriteRequest,
 ) (api.KVWriteResponse, error) {
 	for _, e := range batch {
 		w := api.KVWrite{Key: e.Key, Value: e.Value, Flags: e.Flags, Protect: e.Protected, Delete: e.Deleted}
-		if p.versions != nil {
+		if p.versions != nil { // write only if the key still has the version that the plan has seen
 			w.If = new(p.versions[e.Key])
 		}
 		if !onlyMark(e) {

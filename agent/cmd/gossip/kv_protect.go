@@ -107,15 +107,17 @@ const (
 	noVersionShown = 0
 )
 
-// noteRollouts prints the unfinished rollouts of a key or a prefix to standard error. shown is the
-// version that the command prints, or 0. It must be the last request, because an agent without
-// rollouts closes the connection.
+// noteRollouts prints the unfinished rollouts of a key or a prefix to standard error, and reports
+// whether there are any. shown is the version of the value that the command prints, or 0. A note
+// then says whether that is the new value of the rollout (the candidate), or the stable value.
+//
+// Make no request on cl afterwards: an agent that does not support rollouts closes the connection.
 func (c *cli) noteRollouts(ctx context.Context, cl *client.Client, key string, prefix bool, shown uint64) (found bool) {
 	only := key
 	if prefix {
 		only = "" // list the rollouts of all keys, and filter them below
 	}
-	list, _ := cl.RolloutList(ctx, only) // the command has its result without them
+	list, _ := cl.RolloutList(ctx, only) // an error only costs the notes
 
 	for _, r := range list {
 		if r.State.Ended() || !strings.HasPrefix(r.Key, key) {

@@ -46,6 +46,7 @@ Regular expressions must match the whole value.`,
 
 				return r.with(ctx, func(cl *client.Client) error {
 					req := api.MembersFilteredRequest{Tags: tags, Status: *status, Name: *name, NoServices: !*detailed}
+					// If a member is named like the subcommand, such as "list", the word selects it.
 					names = append(commandAsMember(ctx, cl, fs), names...)
 					return r.showMembers(ctx, cl, req, names)
 				})
@@ -209,8 +210,8 @@ func (st style) membersText(members []api.Member) string {
 	return st.table(rows, "NAME", "ADDRESS", "STATUS", "TAGS")
 }
 
-// detailsText is the output of -detailed. For programs, it has Serf's columns, and the version is last,
-// so that no other field moves.
+// detailsText returns the output of -detailed. A terminal gets a compact table. Other output is read
+// by scripts, so it has Serf's columns, and the agent's version comes last to move no other field.
 func (st style) detailsText(members []api.Member, versions map[string]string, now time.Time) string {
 	rows := make([][]string, len(members))
 	for i, m := range members {

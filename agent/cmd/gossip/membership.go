@@ -139,8 +139,8 @@ reconnect. To delete a live member, run 'gossip leave' on its host first.`,
 			r := c.requestFlags(fs)
 			return func(ctx context.Context, args []string) error {
 				return r.with(ctx, func(cl *client.Client) error {
-					// If a member is named like this subcommand, the line keeps its meaning of
-					// earlier versions.
+					// In earlier versions, "gossip members rm" listed the member with the name "rm".
+					// If such a member exists, the command still does that.
 					if named := commandAsMember(ctx, cl, fs); len(named) > 0 {
 						c.notef("a member is named %q, so this command lists members; "+
 							"to delete one, run 'gossip force-leave -prune'", named[0])

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -139,7 +138,8 @@ func (r *restore) run(ctx context.Context, cl *client.Client) error {
 		return nil
 	}
 
-	// A waiting agent founds the cluster, even if there is nothing to write.
+	// An agent is Waiting if it is invited, but has not reached its cluster. The restore then founds
+	// the cluster, which needs the user's consent even if there is nothing to write.
 	hasEffect := plan.count() > 0 || plan.agent.Waiting
 	if hasEffect && !r.yes {
 		if err := r.ask(ctx, cl, plan); err != nil {
@@ -196,18 +196,24 @@ func (r *restore) beginFounding(ctx context.Context, cl *client.Client) error {
 	return err
 }
 
-// write carries out a plan, and founds the cluster if the agent waits for it. It returns when the
-// changes are saved, and the live members have them.
+// write carries out a plan. If the agent is invited and still waits for its cluster, write also
+// founds that cluster. It returns when the changes are saved, and the live members have them.
 func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan) error {
 	if plan.keepsVersions {
-		// A rebuild writes entries, protections and tokens with their versions. Only deletions
-		// remain.
+		// A lost cluster is rebuilt: entries, protections and tokens get the versions of the backup.
 		if err := r.writeVersions(ctx, cl, plan); err != nil {
 			return err
 		}
-		plan.writes = slices.DeleteFunc(slices.Clone(plan.writes), func(e api.Entry) bool {
-			return !e.Deleted || e.Protected
-		})
+
+		// That leaves only the deletions for writePlan below. An entry that is both Deleted and
+		// Protected is no deletion, but the protection of a key without a value.
+		var deletions []api.Entry
+		for _, e := range plan.writes {
+			if e.Deleted && !e.Protected {
+				deletions = append(deletions, e)
+			}
+		}
+		plan.writes = deletions
 	} else {
 		if _, err := cl.TokenImport(ctx, api.TokenImportRequest{Records: plan.tokens.records}); err != nil {
 			return failed("Error restoring the tokens", err)
@@ -215,7 +221,8 @@ func (r *restore) write(ctx context.Context, cl *client.Client, plan restorePlan
 	}
 
 	if plan.agent.Waiting {
-		plan.versions = nil // an agent that is not ready refuses conditions
+		// plan.versions would make the writes conditional, which a waiting agent refuses.
+		plan.versions = nil
 	}
 	if _, err := r.writePlan(ctx, cl, plan.importPlan, plan.options); err != nil {
 		return err

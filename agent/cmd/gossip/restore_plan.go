@@ -69,10 +69,12 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 			return p, err
 		}
 		p.options.founding = true
-		p.options.force = new(true) // there is no release that a rollout could replace
+		// Write protected keys, too: a new cluster runs no release that a rollout would have to replace.
+		p.options.force = new(true)
 	}
 
-	// The versions are read before the comparison, so a write fails if its key changes after that.
+	// Read the present entries before the comparison. Each write will require the version that is
+	// read here (p.versions), so it fails if its key changes in the meantime.
 	allowStale := p.agent.Waiting
 	present, err := r.readEntries(ctx, cl, "", allowStale)
 	if err != nil {
@@ -102,10 +104,10 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 		p.versions[e.Key] = e.Version
 	}
 
-	// Refuse the backup of another cluster. For that, it matters whether this store has data of its
-	// own.
-	replaces := slices.ContainsFunc(p.changed, func(key string) bool { return p.versions[key] != 0 })
-	allInBackup := len(onlyInCluster) == 0 && !replaces
+	// Refuse the backup of another cluster. A store with another ID but the same cluster name is
+	// accepted only if it would lose nothing, because all its entries are in the backup.
+	overwritesValue := slices.ContainsFunc(p.changed, func(key string) bool { return p.versions[key] != 0 })
+	allInBackup := len(onlyInCluster) == 0 && !overwritesValue
 	if err := r.file.CheckTarget(p.agent, allInBackup); err != nil && !r.otherCluster {
 		return p, fmt.Errorf("%w; to restore it here, add -other-cluster", err)
 	}
@@ -113,10 +115,11 @@ func (r *restore) plan(ctx context.Context, cl *client.Client) (p restorePlan, e
 	if p.tokens, err = r.planTokens(ctx, cl, p.agent); err != nil {
 		return p, err
 	}
-	// -found is for a lost cluster, so it must not change one that runs.
+	// -found is for a lost cluster, so it must not change a cluster that is running.
 	if r.found && !isNew(p.agent) && p.count() > 0 {
 		return p, errClusterRuns
 	}
+	// A lost cluster gets its entries with the versions of the backup, if the agent supports that.
 	p.keepsVersions = r.rebuilds(p.agent) && p.agent.KeepsVersions
 
 	// Find the handlers that the changes would run.
@@ -163,7 +166,8 @@ func (r *restore) checkFounding() error {
 	return nil
 }
 
-// handlerRows has a row for each handler that runs for some of the keys, with its members.
+// handlerRows lists the handlers that a change of the keys would run. A reader is a handler or a
+// template on one member. Members that run the same command for the same keys share a row.
 func handlerRows(readers []api.KVReader, keys []string) (rows [][]string) {
 	members := map[[2]string][]string{} // by the command of the handler and the text of its keys
 	matched := map[string]string{}      // the text of the matching keys, by the prefixes of a handler
@@ -226,7 +230,9 @@ func (r *restore) review(p restorePlan) error {
 	case len(p.unknown) > 0:
 		fmt.Fprintf(&text, "Handlers may also run on these members, which are down, do not answer, or run an earlier release: %s\n",
 			clean(phrase.Some(p.unknown)))
-	case len(p.handlers) == 0 && !p.agent.Waiting: // after a founding, the hosts that join run their handlers
+	case len(p.handlers) == 0 && !p.agent.Waiting:
+		// This is not promised if the agent waits to found the cluster: hosts that join it later
+		// will run their handlers.
 		text.WriteString("No handler will run.\n")
 	}
 	if !slices.EqualFunc(r.file.Keys, p.agent.Keys, bytes.Equal) {

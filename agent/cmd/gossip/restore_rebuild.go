@@ -27,8 +27,9 @@ func (r *restore) hostFlags(fs *flag.FlagSet) {
 	})
 }
 
-// start restores through the agent of this host. Only a host that has never had one is set up, so an
-// agent that is merely stopped causes no second cluster.
+// start finds the agent, and restores through it. If this host has never had an agent, start sets
+// the host up and rebuilds the cluster. An agent that is merely stopped is an error, because a new
+// setup would create a second cluster.
 func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 	cfg, err := rpc.config()
 	if err != nil {
@@ -36,7 +37,8 @@ func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 	}
 	run := func(cl *client.Client) error { return r.run(ctx, cl) }
 
-	// Unless the user names the directories of an agent, use the one that is named or that listens.
+	// Use the agent at the address that the user has given, or an agent that listens at the default
+	// address. With -config-dir or -data-dir, look at those directories first.
 	addrGiven := rpc.namedAddr() != ""
 	dirsGiven := r.host.ConfigDir != "" || r.host.DataDir != ""
 	if !dirsGiven && (addrGiven || agentListens(ctx, cfg)) {
@@ -44,11 +46,11 @@ func (r *restore) start(ctx context.Context, rpc *rpcOptions) error {
 	}
 
 	// The files of this host show whether it has an agent, and how to reach it.
-	occupied, agent, err := setup.Occupied(ctx, *r.host)
+	hasAgent, agent, err := setup.Occupied(ctx, *r.host)
 	switch {
 	case err != nil:
 		return failed(nothingRestored, fmt.Errorf("no agent answers, and this host cannot be examined: %w", err))
-	case !occupied:
+	case !hasAgent:
 		return r.rebuild(ctx)
 	case !addrGiven:
 		cfg.Addr = agent.Addr
@@ -74,7 +76,8 @@ func agentListens(ctx context.Context, cfg client.Config) bool {
 // errOnlyChecked stops a rebuild with -check before it changes the host.
 var errOnlyChecked = errors.New("only checked")
 
-// rebuild sets this host up with the identity in the backup, and restores into its new agent.
+// rebuild sets this host up with the cluster name, keys and store ID of the backup. It then restores
+// the backup through the new agent.
 func (r *restore) rebuild(ctx context.Context) error {
 	f := r.file
 	opts := *r.host
@@ -97,7 +100,7 @@ func (r *restore) rebuild(ctx context.Context) error {
 		return failed(nothingRestored, errPartialFounding)
 	}
 
-	// Set the host up, after the user has agreed.
+	// Set the host up. Rebuild first calls the function, which asks the user, or ends a -check.
 	lost := setup.Lost{
 		Invitation: invitation.Invitation{Cluster: f.Cluster, Key: f.Keys[0], Store: f.Store, Seeds: f.Seeds},
 		MoreKeys:   f.Keys[1:],

@@ -24,18 +24,21 @@ var tokenDetails = map[string]string{
 	api.TokenNameTaken:    "another token has its name, and stays",
 }
 
-// planTokens compares the tokens of the backup with those of the cluster. A backup has tokens of
-// the cluster, and those of the agent's tokens_file. The cluster remembers its revocations, but
-// such a file does not, so a token that the file lacks may be revoked. It is restored, as a token
-// of the cluster, only with -file-tokens, or into a new cluster without such a file.
+// planTokens compares the tokens of the backup (r.file) with the present tokens. There are two kinds:
+// cluster tokens are in the store, and file tokens are in the agent's tokens_file.
+//
+// The store remembers revocations, but a tokens_file does not. So a file token that only the backup
+// has may have been revoked. Such a token is restored only with -file-tokens, or into a new cluster
+// whose agent has no tokens_file. It then becomes a cluster token.
 func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.BackupResponse) (p tokenPlan, err error) {
 	if !r.selection.Has(kv.TokenPrefix) {
 		return p, nil
 	}
 
-	// Another cluster gets the tokens only on request, because the clients of production would get
-	// access.
-	if r.isForeign(agent) && r.selection.All() && !r.fileTokens {
+	// If a backup is restored into another cluster, as for a test, its tokens would give the clients
+	// of production access there. So the user must ask for them, by a selection or by -file-tokens.
+	tokensRequested := !r.selection.All() || r.fileTokens
+	if r.isForeign(agent) && !tokensRequested {
 		const detail = "it is of another cluster; -key-prefix " + kv.TokenPrefix + " restores the tokens"
 		for _, name := range access.RecordNames(slices.Concat(r.file.Tokens, r.file.FileTokens)) {
 			p.rows = append(p.rows, []string{"skipped", clean(name), detail})
@@ -60,7 +63,7 @@ func (r *restore) planTokens(ctx context.Context, cl *client.Client, agent api.B
 	if err != nil {
 		return p, err
 	}
-	converted := access.RecordNames(without(p.records, r.file.Tokens))
+	converted := access.RecordNames(without(p.records, r.file.Tokens)) // file tokens that become cluster tokens
 	added := false
 	for _, c := range resp.Changes {
 		detail, writesNothing := tokenDetails[c.Change]

@@ -344,11 +344,11 @@ type rolloutCall struct {
 	goal   api.RolloutState // for exit code 0 after following
 }
 
-// rollout sends a request and prints the rollout in its response. With call.follow, it then follows
-// it.
+// rollout sends the request of call, and prints the rollout that the agent returns. With
+// call.follow, it then shows the progress until the rollout ends or is paused.
 func (r request) rollout(ctx context.Context, call rolloutCall) error {
-	// When a rollout is followed as JSON, its last state must be the only output. So the first
-	// response is printed as an empty text.
+	// When a rollout is followed as JSON, its last state must be the only output. To keep r.run from
+	// printing the first response as JSON, switch to the text format, and give it an empty text.
 	quiet := call.follow && *r.format == formatJSON
 	if quiet {
 		r.format = new(formatText)

@@ -76,8 +76,10 @@ func (p *progress) show(r api.Rollout) {
 		fmt.Fprintf(&b, ansiEraseUp, p.drawn)
 	}
 
-	// After this state, the command stops following, and prints the result.
+	// The command stops following when the rollout ends or is paused. The exception is a pause after
+	// the loss of the agent that drives the rollout, because that agent may return.
 	over := r.State.Ended() || (r.State == api.RolloutPaused && !r.NoDriver)
+	// Collect the new lines: changes of members, and warnings. live has the lines to be redrawn.
 	clock := fmt.Sprintf("%6.1fs  ", time.Since(p.start).Seconds())
 	var changes strings.Builder
 	live := p.writeMembers(&changes, r, clock, over)
@@ -88,8 +90,9 @@ func (p *progress) show(r api.Rollout) {
 		}
 	}
 
-	// A new wave or a rollback explains the changes of members, so its headline comes before them.
-	// A wait follows from them, so it comes after them; a terminal shows it only beside the bar.
+	// Print the headline of the rollout if it has changed. A new wave or a rollback causes the
+	// changes of members, so its headline comes first. A wait results from those changes, so its
+	// headline comes last. A terminal shows a wait only beside the progress bar.
 	headline := stepText(r)
 	announce := headline != p.headline && !over
 	p.headline = headline
@@ -109,9 +112,9 @@ func (p *progress) show(r api.Rollout) {
 	_, _ = io.WriteString(p.out, b.String()) // the result counts, and it is printed separately
 }
 
-// writeMembers writes a line for each member that has changed since the previous state. On a
-// terminal, it returns the lines of the members in progress instead, to be redrawn, unless the
-// rollout is over.
+// writeMembers writes a line to changes for each member that has changed since the previous state.
+// On a terminal, the members that are being updated get a line in live instead, which the caller
+// redraws each time. over means that this is the last state, so that nothing will be redrawn.
 func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock string, over bool) (live []string) {
 	width := 0
 	for _, m := range r.Members {
@@ -120,7 +123,7 @@ func (p *progress) writeMembers(changes *strings.Builder, r api.Rollout, clock s
 
 	for _, m := range r.Members {
 		if r.Reason == m.Name+" failed: "+m.Error {
-			m.Error = "" // the headline and the result have it
+			m.Error = "" // do not repeat the error: the headline and the result show r.Reason
 		}
 
 		oldPhase, seenBefore := p.phases[m.Name]
@@ -166,8 +169,9 @@ func stepText(r api.Rollout) string {
 	return fmt.Sprintf("wave %d of %d", r.Wave, r.Waves)
 }
 
-// draw writes the lines that the next call replaces. They must not wrap, or their number would be wrong.
-// With the line of the cursor they must fit on the screen, because the cursor cannot return above it.
+// draw writes the lines in live and the progress bar. The next call of show erases them by moving
+// the cursor up p.drawn lines. So no line may wrap, and all lines must fit on the screen, because
+// the cursor cannot move above its top.
 func (p *progress) draw(b *strings.Builder, r api.Rollout, live []string) {
 	width, height := p.size()
 	room := maxLive

@@ -162,9 +162,8 @@ func rolloutListText(list []api.Rollout) string {
 	return columns(rows) + "\n"
 }
 
-// rolloutResult describes the last state of a rollout, and lists the members that did not end as
-// the others did. ok means that the state is the goal, and that no member has failed, or failed to
-// return.
+// rolloutResult describes the last state of a rollout. ok means that this state is the goal, that no
+// member has failed, and that a rollback has returned all members to the stable value.
 func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) {
 	key := clean(r.Key)
 	switch r.State {
@@ -186,6 +185,8 @@ func rolloutResult(r api.Rollout, goal api.RolloutState) (text string, ok bool) 
 		text = fmt.Sprintf("Not promoted: %s", clean(r.Reason))
 	}
 
+	// List the exceptions: after a rollback the members that have not returned, and after a
+	// promotion the members that were not updated, or have a note.
 	ok = r.State == goal
 	for _, m := range r.Members {
 		notReturned := r.State == api.RolloutRolledBack && m.Phase != api.PhaseReturned && m.Phase != api.PhaseSkipped

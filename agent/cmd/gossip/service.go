@@ -84,7 +84,7 @@ Use it for a managed database, for example. It needs an address, and has no chec
 			interval := fs.Duration("interval", 10*time.Second, "`TIME`: time between two checks (default 10s)")
 
 			return func(ctx context.Context, args []string) error {
-				// These three flags become fields of the definition only if they are given.
+				// -name, -id and -address become fields of the definition only if they are given.
 				fields := map[string]any{}
 				describedByFlags := false
 				fs.Visit(func(f *flag.Flag) {
@@ -248,8 +248,8 @@ With -wait, the command returns when the service gets no traffic (on), or when t
 it again (off). If 'on -wait' fails, the service is not drained.`, "draining", "accepting new clients")
 }
 
-// serviceSwitch returns the command 'service maintenance' or 'service drain'. on and off describe
-// the two states in its output.
+// serviceSwitch returns the command 'service maintenance' or 'service drain', as name says. on and
+// off are the words with which its output describes the two states.
 func serviceSwitch(name, synopsis, help, on, off string) *command {
 	return &command{
 		name:     "service " + name,
@@ -262,7 +262,7 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 			reason := ""
 			wait := false
 			force := false
-			var waiting api.ServiceUpdateRequest
+			var waiting api.ServiceUpdateRequest // the options of -wait
 			if name == "maintenance" {
 				fs.StringVar(&reason, "reason", "", "`TEXT`: reason, shown on all members")
 				fs.BoolVar(&force, "force", false, "with off: also if the host has not installed the release of the service")
@@ -284,12 +284,14 @@ func serviceSwitch(name, synopsis, help, on, off string) *command {
 					Reason: reason,
 					Force:  force,
 				}
+
+				// Without an ID, the command applies to all services.
 				what := "All services of the node are"
-				state := off
 				if len(args) == 2 {
 					req.ID = args[0]
 					what = clean(args[0]) + " is"
 				}
+				state := off
 				if req.On {
 					state = on
 				}
@@ -450,8 +452,8 @@ func noInstanceText(ctx context.Context, cl *client.Client, name string, list []
 	return fmt.Sprintf("there is no service %q on this agent%s", name, flags.Suggest(name, names))
 }
 
-// servicesText returns a table of instances. Those of the agent's own list have no Node, and get no
-// column for the member.
+// servicesText returns a table of instances. In a list of only this agent's services, Node is empty,
+// and the table has no column MEMBER.
 func (st style) servicesText(list []memberService) string {
 	if len(list) == 0 {
 		return ""

@@ -276,8 +276,9 @@ answers one request on that socket, as root.`,
 	}
 }
 
-// handleRelease is the entry handler for the release of a service. It passes the value on standard
-// input, and the order in the environment, to the socket of the installer.
+// handleRelease runs as the agent's entry handler when the release of a service changes. The agent
+// gives it the release on standard input, and the circumstances of the install (the order) in the
+// environment. handleRelease passes both to the socket of the installer, which runs as root.
 func (c *cli) handleRelease(ctx context.Context, name string) error {
 	key := c.getenv("GOSSIP_ENTRY_KEY")
 	if key == "" {
@@ -297,7 +298,8 @@ func (c *cli) handleRelease(ctx context.Context, name string) error {
 		return nil // the prefix of the handler also matches longer keys
 	}
 	if deleted {
-		// A deletion counts only in a rollback, which withdraws the first release.
+		// The rollback of a service's first release has no value to return to, so it arrives as a
+		// deletion. Any other deletion is ignored.
 		if order.Purpose != protocol.ForRollback {
 			return nil
 		}

@@ -86,8 +86,8 @@ func ownServices(ctx context.Context, cl *client.Client) ([]memberService, error
 	return decideOwn(ctx, cl, own)
 }
 
-// decideOwn returns the agent's own services with the traffic that each gets, sorted by ID as own
-// is. The traffic also depends on the instances of the other members.
+// decideOwn computes whether each of the agent's own services gets traffic, which also depends on
+// the instances of the other members. Both own and the result are sorted by ID.
 func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) ([]memberService, error) {
 	stats, err := cl.Stats(ctx)
 	if err != nil {
@@ -98,8 +98,8 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 		return nil, err
 	}
 
-	// The list of members shows a change only a moment later. So replace the agent's member by one
-	// that has the services in own.
+	// The list of members lags a moment behind own. So replace this agent in that list by self, a
+	// member that has exactly the services in own.
 	self := api.Member{Status: api.StatusAlive}
 	for _, s := range own {
 		self.Registered = append(self.Registered, s.Instance)
@@ -109,7 +109,7 @@ func decideOwn(ctx context.Context, cl *client.Client, own []api.LocalService) (
 		members = slices.Delete(members, i, i+1)
 	}
 
-	// Only self has no name, so its instances are sorted first.
+	// decideServices sorts by member name. The name of self is empty, so its instances come first.
 	list := decideServices(append(members, self), "")[:len(own)]
 	for i := range list {
 		list[i].NodeStatus = ""
@@ -171,7 +171,8 @@ func stillOutText(list []memberService, id, order string) string {
 		}
 		fmt.Fprintf(&b, "%s still gets no traffic: %s\n", clean(s.ID), s.explanation())
 
-		// A service and its node are switched separately, so the other switch may still be on.
+		// A drain or maintenance can be set for one service, and separately for the whole node. The
+		// user has ended one of the two, but the other may still be on.
 		stillDrained := order == "drain" && s.Drain
 		stillInMaintenance := order == "maintenance" && s.Status == service.Maintenance
 		stillOn := stillDrained || stillInMaintenance

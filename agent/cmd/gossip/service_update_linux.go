@@ -12,17 +12,17 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/proctree"
 )
 
-// runAttached runs a command that must not outlive this process, because the drain does not. When
-// ctx ends, it stops the command. Without a terminal, it also stops the programs that the command
-// has started, and returns those that survive.
+// runAttached runs the command of an update. The drain of the service ends with this process, so the
+// command must end with it, too. When ctx ends, runAttached stops the command. Without a terminal,
+// it also stops the programs that the command has started, and returns the IDs of any survivors.
 func runAttached(ctx context.Context, cmd *exec.Cmd) (survivors []int, err error) {
 	// The command gets a process group of its own only if there is no terminal, because in that
 	// group it could not ask for a password.
 	ownGroup := !hasControllingTerminal()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: ownGroup}
 
-	// If this process is killed, the watchdog stops the command. Without a shell for it, the kernel
-	// does.
+	// The watchdog is a shell process that stops the command if this process is killed. If the
+	// watchdog cannot start, ask the kernel to do that, with Pdeathsig.
 	watchdog, err := startWatchdog()
 	if err == nil {
 		defer watchdog.dismiss()

@@ -65,7 +65,7 @@ func (st style) sitesText(resp api.SitesResponse) string {
 		}
 
 		gateways := []string{}
-		explained := false // the problems of gateways replace that of the site
+		explained := false // true if a gateway has a problem, which is then shown in place of site.Problem
 		for _, g := range site.Gateways {
 			if g.Writing {
 				gateways = append(gateways, clean(g.Node)+"*")

@@ -85,9 +85,10 @@ func addressWarnings(ctx context.Context, cl *client.Client, members []api.Membe
 		}
 	}
 
-	// Add the instances of other sites that were refused, if the agent knows sites.
+	// Add the instances of other sites whose addresses were refused. First check in the statistics
+	// that the agent supports sites, because Serf closes the connection on an unknown command.
 	stats, err := cl.Stats(ctx)
-	if err != nil || stats["gossip"][api.StatSites] == "" { // Serf closes the connection on unknown commands
+	if err != nil || stats["gossip"][api.StatSites] == "" {
 		return warnings, err
 	}
 	resp, err := cl.Sites(ctx)

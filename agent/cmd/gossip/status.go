@@ -181,9 +181,9 @@ func (f *statusFacts) readRest(ctx context.Context, cfg *statusConfig) {
 	asking.Wait()
 }
 
-// readUncounted returns the services whose load balancers count no requests. So that it does not
-// delay the status, it waits no longer than the comparison of the stores does. A service without an
-// answer by then is also returned, because its requests are not known to be counted.
+// readUncounted returns the services whose load balancers count no requests. It waits at most
+// StoresWait, which 'gossip status' also allows for comparing the stores, so it adds no delay. A
+// service without an answer by then is also returned: its requests are not known to be counted.
 func readUncounted(ctx context.Context, cfg *statusConfig, services []api.DeployStatus) []string {
 	ctx, cancel := context.WithTimeout(ctx, problems.StoresWait)
 	defer cancel()
@@ -242,7 +242,7 @@ func readDeployed(ctx context.Context, cfg *statusConfig, rollouts answer[[]api.
 	protected := ask(ctx, cfg, func(cl *client.Client) ([]string, error) {
 		return cl.KVProtected(ctx, api.KVProtectedRequest{})
 	})
-	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // version 0.3.0 has only rollouts
+	if protected.err != nil && !errors.Is(protected.err, client.ErrUnsupported) { // version 0.3.0 cannot protect keys
 		return answer[[]api.Entry]{err: protected.err}
 	}
 	keys := protected.value

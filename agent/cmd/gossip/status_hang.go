@@ -11,9 +11,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// statsOrHang returns the statistics of the agent. If the agent hangs, that request can wait for
-// the blocked part. So after 2 s, a second connection asks the doctor, which names a hang at once.
-// That finding is then the error.
+// statsOrHang returns the statistics of the agent. If a part of the agent hangs, that request may
+// never be answered. So after 2 s, a second connection sends the request of 'gossip doctor', to
+// which a hanging agent answers at once with a single finding. That finding becomes the error.
 func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api.Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -21,7 +21,8 @@ func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api
 	hang := make(chan error, 1)
 	timer := time.AfterFunc(2*time.Second, func() {
 		a := ask(ctx, &statusConfig{Config: cfg}, func(cl *client.Client) (api.DoctorResponse, error) {
-			return cl.Doctor(ctx, api.DoctorRequest{Node: " "}) // no member, so that a slow agent tests nothing
+			// No member has the name " ", so an agent that is merely slow starts no network test.
+			return cl.Doctor(ctx, api.DoctorRequest{Node: " "})
 		})
 		if own := a.value.Local; len(own) == 1 && own[0].Code == codes.WaitsFor+view.WaitHang {
 			hang <- errors.New(own[0].Text + "; " + own[0].Remedy)
@@ -29,6 +30,7 @@ func statsOrHang(ctx context.Context, cfg client.Config, cl *client.Client) (api
 		}
 	})
 	defer timer.Stop()
+
 	stats, err := cl.Stats(ctx)
 	if len(hang) > 0 {
 		return nil, <-hang

@@ -204,8 +204,8 @@ func (r *statusReport) addServices(f statusFacts) {
 		return
 	}
 
-	// Record why the list may be incomplete. An agent that is not in sync with its cluster lists
-	// nothing.
+	// Record why the list may be incomplete. If the agent has not synchronised with its cluster yet,
+	// the report lists no services at all.
 	if c := f.nodes.value.Confidence; c.Distrust() != "" {
 		r.Unread[partServices] = c.Distrust()
 		if !c.Synced {
@@ -243,8 +243,8 @@ func (r *statusReport) addServices(f statusFacts) {
 		r.Services = append(r.Services, s)
 	}
 
-	// First come the services without an available instance, then those with the most troubled
-	// ones.
+	// Services without an available instance come first. After that, sort by the number of troubled
+	// instances, highest first.
 	slices.SortStableFunc(r.Services, func(a, b serviceStatus) int {
 		byAnyAvailable := min(a.Available, 1) - min(b.Available, 1)
 		return cmp.Or(byAnyAvailable, b.troubled()-a.troubled())
@@ -275,8 +275,8 @@ func (r *statusReport) addRollouts(f statusFacts) {
 	}
 }
 
-// addDeployed lists the keys that are protected or have rollouts, with the latest change first.
-// Each gets the rollout of its value, a later rollout, and the hosts that do not run it.
+// addDeployed lists the keys that are protected or have rollouts, with the latest change first. For
+// the release of a service, it also lists the hosts that do not run that release.
 func (r *statusReport) addDeployed(f statusFacts) {
 	if !r.checkRead(partDeployed, f.deployed.err) {
 		return
@@ -299,6 +299,9 @@ func (r *statusReport) addDeployed(f statusFacts) {
 			d.Size = new(len(e.Value))
 		}
 
+		// Promoted is the rollout that has brought the present value. Later is the newest rollout
+		// that has tried to replace it. Origin strips their members, so the hosts on which a
+		// rollback has failed come from the full list.
 		d.Promoted, d.Later = rollout.Origin(f.rollouts.value, e.Key, e.Version)
 		if d.Later != nil && d.Later.State == api.RolloutRolledBack {
 			later := slices.IndexFunc(f.rollouts.value, func(r api.Rollout) bool { return r.ID == d.Later.ID })
@@ -311,8 +314,8 @@ func (r *statusReport) addDeployed(f statusFacts) {
 			}
 		}
 
-		// A key without a value is shown only for the sake of a rollout, and not after it was
-		// retired.
+		// Show a key without a value only if a rollout has tried to give it one. Hide the key of a
+		// retired service, whose release was deleted after its last deploy.
 		hasValue := d.Size != nil
 		if hasValue || (d.Later != nil && !problems.Retired(f.rollouts.value, e.Key)) {
 			r.Deployed = append(r.Deployed, d)

@@ -184,7 +184,7 @@ func valueText(d deployedValue) string {
 // originTexts describes how and when a key got its value: by a deploy, another rollout, or a plain
 // write.
 func originTexts(d deployedValue, now time.Time) (parts []string) {
-	r := d.Promoted
+	r := d.Promoted // the rollout that has brought the value, or nil
 	switch {
 	case r != nil && r.Options.Deploy:
 		verb := "deployed "
@@ -194,11 +194,11 @@ func originTexts(d deployedValue, now time.Time) (parts []string) {
 		case kind.Repair:
 			verb = "repaired "
 		}
-		// The number of hosts is left out, because it lacks those that were added since.
+		// Show no number of hosts: the rollout does not count hosts that were added after it.
 		parts = append(parts, verb+agoText(now.Sub(r.Ended)))
 
-		// An undo or a repair is promoted although hosts have failed. It then has a code and a
-		// reason.
+		// An undo or a repair can be promoted although hosts have failed. r.Code is then set, and
+		// r.Reason describes the failure.
 		if r.Code != "" {
 			parts = append(parts, r.Reason)
 		}
@@ -230,6 +230,7 @@ func deployedText(d deployedValue, now time.Time) string {
 		parts = append(parts, "differs on "+phrase.Some(d.Differs))
 	}
 
+	// d.Later is a rollout that has tried, or is trying, to replace the present value.
 	if d.Later != nil {
 		later := "later rollout: "
 		isRelease := phrase.Service(d.Key) != ""

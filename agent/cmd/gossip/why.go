@@ -74,6 +74,8 @@ func (st style) whyText(node string, all bool, resp api.WhyResponse, now time.Ti
 	switch {
 	case resp.Known:
 		fmt.Fprintf(&b, "%s (%s) is %s", node, resp.Addr, resp.Status)
+		// A member is damped if it has failed and returned too often. It then gets the time until
+		// the damping ends, in place of the time in its status.
 		if !resp.Since.IsZero() && !resp.Damped {
 			fmt.Fprintf(&b, " for %s", shortDuration(now.Sub(resp.Since)))
 		}
