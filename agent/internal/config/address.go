@@ -95,7 +95,9 @@ func (c Config) Addresses(ctx context.Context) (Addresses, error) {
 	return a, nil
 }
 
-// useInterface chooses or checks the bound address (Serf reference 3.2, interface).
+// useInterface restricts gossip to the named network interface (Serf reference 3.2, interface). If
+// the bind address is 0.0.0.0, the first usable address of the interface replaces it. Any other
+// bind address must belong to the interface.
 func (a *Addresses) useInterface(name string) error {
 	ifi, err := net.InterfaceByName(name)
 	if err != nil {

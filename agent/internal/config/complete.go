@@ -53,7 +53,8 @@ func (c *Config) Complete() (warnings []string, err error) {
 	return warnings, errs.orNil()
 }
 
-// complete implements Complete, and returns the errors as a list.
+// complete fills in defaults, corrects harmless mistakes with a warning, and then validates all
+// settings. It implements Complete, but returns the errors as a list.
 func (c *Config) complete() (warnings []string, errs Errors) {
 	var err error
 	warnings = c.warnings
@@ -64,7 +65,7 @@ func (c *Config) complete() (warnings []string, errs Errors) {
 		if c.NodeName, err = os.Hostname(); err != nil {
 			errs.add(fmt.Errorf("cannot read the host name (set a name with -node): %w", err))
 		}
-		c.hostName = c.NodeName
+		c.hostName = c.NodeName // for NamedAfterHost
 	}
 
 	// Change only a copy of the tags: the caller may share the map.

@@ -34,23 +34,28 @@ type consulFiles struct {
 	notes  []string       // warnings that hold even if the files have errors
 }
 
-// collect collects an entry if only Consul has its key, and reports whether it did. Unknown keys
-// inside such an entry are errors. For any entry, it also records what later warnings need: a key
-// that both programs have, and the first definition with a token.
+// collect examines a top-level entry of a file that may have been written for Consul. If only Consul
+// has the entry's key, collect saves the values for applyConsul and returns true. Unknown keys
+// inside such an entry are errors.
 func (f *consulFiles) collect(file string, e entry, errs *Errors) bool {
 	key := strings.ToLower(e.key)
+
+	// Remember for later warnings which keys exist in both programs, and where the first service or
+	// check with a token is.
 	if slices.Contains(strings.Fields(consulShared), key) && !slices.Contains(f.shared, key) {
 		f.shared = append(f.shared, key)
 	}
 	if f.token == "" && isDefinition(key) && hasToken(e.value) {
 		f.token = fmt.Sprintf("'%s' line %d", file, e.line)
 	}
+
 	if !isConsulKey(key) {
 		return false
 	}
 
-	// walk collects the value at a path in the entry, such as ".http" in "ports". A key without its
-	// own rule inherits the outer one. A group is a key whose inner keys have rules.
+	// walk saves the value at a path in the entry, such as ".http" in "ports", with the rule that says
+	// how to translate it. A key without its own rule inherits that of the outer key. A group, such
+	// as "ports", is a key whose inner keys have rules, so walk descends into it.
 	var walk func(path string, value any, outer *consulRule)
 	walk = func(path string, value any, outer *consulRule) {
 		name := key + strings.ToLower(path)
@@ -136,13 +141,16 @@ func (l *loader) applyConsul() {
 		return
 	}
 
+	// Several files may have the same key. Only its last value is used.
 	latest := map[string]*consulValue{}
 	for _, v := range f.values {
 		latest[v.key] = v
 	}
 	l.translateListeners()
 
-	// Of several keys for one setting, the one with the highest rank comes first and wins.
+	// Decide what happens to each key. Several of Consul's keys can map to the same setting. Then the
+	// key with the highest rank (its position in consulRules) comes first and wins, unless the setting
+	// is a list or a map, which accumulates values.
 	byRank := slices.SortedFunc(slices.Values(f.values), func(a, b *consulValue) int { return b.rank - a.rank })
 	winners := map[string]*consulValue{} // by setting
 	for _, v := range byRank {
@@ -156,7 +164,7 @@ func (l *loader) applyConsul() {
 			v.fail("is not supported: %s; then remove the key", v.rule.refused)
 		case latest[v.key] != v:
 			v.report("is not used: a later value replaces it")
-		case v.rule.address: // translateListeners has set the result if it used the value
+		case v.rule.address: // part of a listen address; has a result if translateListeners used it
 			v.result = cmp.Or(v.result, "is not used: no listener needs it")
 		case v.value == "":
 			v.report("is empty, and not needed")
@@ -168,6 +176,7 @@ func (l *loader) applyConsul() {
 		}
 	}
 
+	// Report the results in the order of the files.
 	for _, v := range f.values {
 		if v.failed {
 			l.errs.add(fmt.Errorf("error decoding '%s': line %d: Consul's %s %s", v.file, v.line, v.key, v.result))
@@ -251,7 +260,10 @@ func (l *loader) setFromConsul(key string, value any, from ...*consulValue) {
 	// A key such as client_addr is part of several settings, so its results are joined.
 	for _, v := range from {
 		if !v.failed {
-			v.result = strings.TrimPrefix(v.result+", and "+result, ", and ")
+			if v.result != "" {
+				v.result += ", and "
+			}
+			v.result += result
 		}
 	}
 }
@@ -320,9 +332,10 @@ func listenerAddr(host string, port float64) string {
 	return fmt.Sprintf("%s:%v", host, port)
 }
 
-// checkConsulSeeds warns about malformed seeds, and about seeds that only Consul can use. The latter
-// are errors if the files have Consul's keys. The messages give only the position of a seed,
-// because the seed for a cloud can contain secrets.
+// checkConsulSeeds checks the seeds, which are the addresses in start_join and retry_join. A malformed
+// seed gets a warning. A seed that only Consul can use is an error if the files have Consul's keys,
+// and otherwise a warning. The messages give only the position of a seed, because the seed for a
+// cloud can contain secrets.
 func (l *loader) checkConsulSeeds() {
 	// Consul's agents gossip on their default port, or on ports.serf_lan.
 	consulPorts := []float64{8301}
@@ -338,14 +351,15 @@ func (l *loader) checkConsulSeeds() {
 		for i, text := range s.value(&l.cfg).([]string) {
 			var problem string
 			seed, err := ParseSeed(text, ownPort)
+			isList := IsSeedList(text) // exec=COMMAND or srv=NAME
 			foreignPort := seed.Port != 0 && seed.Port != ownPort
 			switch {
-			case !IsSeedList(text) && strings.Contains(text, "provider="):
+			case !isList && strings.Contains(text, "provider="):
 				problem = "is Consul's cloud auto-join: write exec=COMMAND or srv=NAME (docs/hosts.md)"
 			case hasConsulKeys && foreignPort && slices.Contains(consulPorts, float64(seed.Port)):
 				problem = fmt.Sprintf("has the port %d of Consul's agents, "+
 					"which gossip agents must not join: remove the port", seed.Port)
-			case err != nil && !IsSeedList(text):
+			case err != nil && !isList:
 				l.note("seed %d of %s cannot be joined: write HOST or HOST:PORT, with a port up to 65535", i+1, key)
 				continue
 			default: // usable, or a list of seeds, which checkSeeds validates

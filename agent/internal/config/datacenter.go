@@ -44,6 +44,7 @@ func (c *Config) completeDatacenter() (warnings []string, err error) {
 		}
 	}
 
+	// Certain tags publish a service. A key of node_meta may have that form by accident.
 	published, _ := service.FromTags(c.NodeMeta) // the DNS server logs tags that cannot be read
 	for _, s := range published {
 		warnings = append(warnings, fmt.Sprintf("Warning: node_meta publishes the service %q, as tags do; "+

@@ -48,7 +48,7 @@ func (l *loader) apply(file string, isJSON bool, entries []entry) (errs Errors) 
 			e.key = strconv.Quote(e.key) // keeps the error on one line; no setting has such a name
 		}
 
-		// These keys are not in the table of settings, and may be repeated.
+		// Consul's keys, services, checks and sites are not in the table of settings, and may be repeated.
 		if l.consul.collect(file, e, &errs) {
 			continue
 		}

@@ -73,8 +73,9 @@ func (c *Config) addService(object map[string]any) error {
 // ErrNotOneService means that a text has several services, or settings beside its service.
 var ErrNotOneService = errors.New("expected one service and nothing else")
 
-// ServiceObject returns the fields of the service in a JSON text, with or without the outer "service".
-// As in a configuration file, a repeated key is an error.
+// ServiceObject returns the fields of the one service in a JSON text. The text is either the service
+// itself, as in {"name": "web"}, or has an outer key, as in {"service": {"name": "web"}}. As in a
+// configuration file, a repeated key is an error.
 func ServiceObject(src []byte) (object map[string]any, err error) {
 	if err := jsontext.Unmarshal(src, &object); err != nil {
 		return nil, err
@@ -157,8 +158,10 @@ func itemPath(outer string, i int) string {
 // as a single block.
 func withoutIndexZero(path string) string { return strings.ReplaceAll(path, "[0]", "") }
 
-// jsonLines returns the line of each value in a valid JSON text, by path. line is the line of the
-// first byte. A repeated key in an object is an error, because only its last value would be used.
+// jsonLines maps the path of each value in a valid JSON text to its line, for error messages. Paths
+// leave out the index [0], so that the first item of a list is found like a single value. line is
+// the line of the first byte. A repeated key in an object is an error, because only its last value
+// would be used.
 func jsonLines(src []byte, line int) (map[string]int, error) {
 	dec := json.NewDecoder(bytes.NewReader(src))
 	lines := map[string]int{}

@@ -85,10 +85,12 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 	warnings, invalid := l.cfg.complete()
 	filesValid := len(l.errs) == 0
 	if !filesValid {
-		// Of files with errors, only the notes about Consul's keys and seeds still hold.
+		// A part of the settings is missing, so the warnings may be wrong. Keep only the notes about
+		// Consul's keys and seeds.
 		warnings = l.consul.notes
 	}
 
+	// Add the errors of the validation. l.origins has the place where each setting was given.
 	for _, err := range invalid {
 		settingErr, aboutOneSetting := errors.AsType[*settingError](err)
 		switch {
@@ -97,7 +99,8 @@ func (src *Source) Load() (c Config, files []File, warnings []string, err error)
 		case aboutOneSetting || filesValid:
 			l.errs.add(err)
 		default:
-			// Drop an error about several settings: its cause may be one that could not be read.
+			// The error is about a combination of settings, and a file has errors. Drop it, because
+			// its only cause may be that a setting could not be read.
 		}
 	}
 	return l.cfg, l.files, warnings, l.errs.orNil()
@@ -134,6 +137,7 @@ func PrintFlags(w io.Writer) error {
 		}
 	}
 
+	// Only the first setting of a group has the group's title.
 	for _, s := range settings {
 		if s.group != "" {
 			fmt.Fprintf(&b, "\n%s:\n\n", s.group)

@@ -33,7 +33,9 @@ func parseHCL(src []byte) ([]entry, error) {
 	return readHCL(src)
 }
 
-// countHCL returns an error for more than maxValues values. It leaves other mistakes to the parser.
+// countHCL limits the size of a file before it is parsed: it returns an error for more than
+// maxValues values. It stops without an error at invalid text or too deep nesting, which the parser
+// reports.
 func countHCL(src []byte) error {
 	scan := scanner.New(src)
 	scan.Error = func(token.Pos, string) {}
@@ -125,7 +127,8 @@ func (p *hclParser) errorf(format string, args ...any) error {
 }
 
 // item reads KEY = VALUE or KEY { ... }, and a comma if it follows. block is true for the second
-// form. blocks has the earlier blocks of the object, by key.
+// form. depth is 0 at the top level of the file. blocks has the blocks that the enclosing object has
+// had so far, by key.
 func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block bool, err error) {
 	e.line = p.tok.Pos.Line
 	switch p.tok.Type {
@@ -142,7 +145,7 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 	}
 	p.next()
 
-	// In site "NAME" { ... }, the name and the block are read as an item inside the site.
+	// Only a site has a name before its block. site "NAME" { ... } is read as site { "NAME" { ... } }.
 	if depth == 0 && strings.EqualFold(e.key, siteKey) && p.tok.Type == token.STRING {
 		named, _, err := p.item(1, nil)
 		e.value = map[string]any{named.key: named.value}
@@ -158,7 +161,8 @@ func (p *hclParser) item(depth int, blocks map[string][]any) (e entry, block boo
 		return entry{}, false, p.errorf("expected '=' or '{' after the key %q, got %s", e.key, p.describe())
 	}
 
-	// Record the line of a nested item for errors. A repeated block has the path of a list item.
+	// Record the line of a nested item under its path, for error messages. Repeated blocks form a
+	// list, so the path of the second block "check" ends in "check[1]".
 	outer := p.path
 	if depth > 0 {
 		p.path = keyPath(outer, e.key)
@@ -230,7 +234,7 @@ func (p *hclParser) object(depth int) (map[string]any, error) {
 		switch {
 		case !repeated:
 			object[e.key] = e.value
-		case block && len(blocks[e.key]) > 1:
+		case block && len(blocks[e.key]) > 1: // the earlier values of the key were blocks, too
 			object[e.key] = blocks[e.key]
 		default:
 			return nil, &entryError{e.line, fmt.Errorf("%q is given twice", e.key)}
@@ -247,7 +251,8 @@ func (p *hclParser) list(depth int) ([]any, error) {
 
 	p.next() // the opening bracket
 	for p.tok.Type != token.RBRACK {
-		// The first item has the path of the list itself.
+		// Record the line of each item under its path, for error messages. The first item needs no
+		// record, because it shares the path of the list.
 		if len(items) > 0 {
 			p.path = itemPath(outer, len(items))
 			p.lines[p.path] = p.tok.Pos.Line

@@ -52,6 +52,8 @@ func Accept(c Config) (Config, *invitation.Invitation, error) {
 	return c, &inv, nil
 }
 
+// readInvitation parses the invitation from invitation_file if that is set, and otherwise from the
+// environment variable. Errors name the source.
 func readInvitation(c Config) (invitation.Invitation, error) {
 	text := string(c.Invitation)
 	source := InvitationVariable

@@ -125,7 +125,7 @@ func (s *setting) defaultText() string {
 	switch v := s.value(&c).(type) {
 	case []string, map[string]string:
 		return ""
-	case inverse:
+	case inverse: // -disable-compression, which is the opposite of its field
 		return strconv.FormatBool(!c.EnableCompression)
 	case time.Duration:
 		// Shorten "5m0s" to "5m", and "24h0m0s" to "24h".

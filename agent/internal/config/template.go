@@ -162,6 +162,8 @@ func (e *evaluator) call(name string, nodes []syntax.Node, piped []any) (v any, 
 		return nil, fmt.Errorf("%s takes %d arguments, not %d", name, signature.NumIn(), len(args))
 	}
 
+	// Convert each argument to the type of its parameter. The last parameter of a variadic function
+	// is a slice that takes all remaining arguments.
 	in := make([]reflect.Value, len(args))
 	for i, arg := range args {
 		want := signature.In(min(i, signature.NumIn()-1))

@@ -243,12 +243,12 @@ func (a *Admission) readable(key string) error {
 // decisionWait is how long a write waits for the first comparison with the cluster.
 const decisionWait = 2 * time.Second
 
-// awaitUsable returns the error of writable, but first gives a starting agent up to decisionWait to
-// meet its cluster, because boot scripts write right after the start.
-//
-// A blank store waits until it has the ID of its cluster: otherwise several hosts would each create
-// a store. A store from kv.db waits only just after its start, to learn of a freeze or a protection
-// that was set while the agent was down.
+// awaitUsable returns an error if clients may not write. Boot scripts write right after the start,
+// so it first gives the agent up to decisionWait to meet its cluster, in two cases:
+//   - The store is blank: it has no ID of a cluster yet. Without the wait, several hosts would each
+//     create a store.
+//   - The store has just been opened. It must learn of a freeze or a protection that was set while
+//     the agent was down.
 func (a *Admission) awaitUsable(ctx context.Context) error {
 	s := a.store
 	needsCluster := func() bool { return s.kv.Blank() || time.Since(a.opened) < decisionWait }
@@ -259,7 +259,7 @@ func (a *Admission) awaitUsable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
 
-	// If clients are refused, wait until the phase Starting has ended.
+	// A store may refuse clients during the phase Starting. a.decided is closed when that phase ends.
 	if a.Usable() != nil {
 		select {
 		case <-a.decided:

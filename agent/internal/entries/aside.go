@@ -61,7 +61,8 @@ func (s *Store) setAside(reason asideReason, entries []*kv.Entry) (string, error
 	return path, nil
 }
 
-// Problems describes entries that were set aside, were damaged or do not fit.
+// Problems returns messages for the operator about a store that is full or nearly full, about entries
+// that were set aside in export files, and about a damaged file.
 func (s *Store) Problems() (problems []string) {
 	stats := s.Stats()
 	lackErr := s.replicator.Lack()

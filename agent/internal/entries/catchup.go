@@ -60,8 +60,8 @@ type CatchUp struct {
 // so briefly that the host still takes traffic. Call it before the agent meets other members, and
 // then call Run.
 //
-// published means that the last run has left instances in the store. withdrawn means that it has
-// left none, although the agent has services.
+// published means that the store has instances of this agent from its last run. withdrawn means that
+// the store has none, although the agent has services.
 func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp {
 	c := &CatchUp{store: s, traffic: traffic, had: map[string]kv.Stamp{}}
 	all, _ := s.Watch("").Poll()
@@ -69,7 +69,9 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 		c.had[e.Key] = e.Stamp()
 	}
 
-	// There is no catchUpFile if the last run did not have the setting. Then published decides.
+	// The catchUpFile has the state of the last run. If the host was behind, the file contains the
+	// oldest version that it had missed. Otherwise the file is empty, and its time shows when the host
+	// last took traffic. A run without catch-up leaves no file; then published alone decides.
 	restarted := published
 	if s.cfg.Dir != "" {
 		c.path = filepath.Join(s.cfg.Dir, catchUpFile)
@@ -130,13 +132,16 @@ func (c *CatchUp) beat(ctx context.Context) {
 	}
 }
 
-// await waits until the store is ready and the handlers have caught up, and keeps the reason of the
-// hold up to date. It reports false if ctx ends first.
+// await waits until the store is ready and the handlers have caught up. While the host is held out
+// of traffic, it keeps the reason that users see up to date. It reports false if ctx ends first.
 func (c *CatchUp) await(ctx context.Context) bool {
 	for {
 		_, members := c.store.cfg.View.Watch()
 		results := c.store.handlers.Changed()
-		notReadyErr := c.store.Ready() // first: entries may arrive during the next step
+
+		// Ask for readiness first. In the other order, entries that arrive between the two calls
+		// would make the store ready without counting as unhandled.
+		notReadyErr := c.store.Ready()
 		open := c.blockingEntries()
 
 		switch {
@@ -144,7 +149,7 @@ func (c *CatchUp) await(ctx context.Context) bool {
 			c.hold(describeHold(open))
 		case notReadyErr == nil:
 			return true
-		case c.reason != "": // the hold continues until the store is ready
+		case c.reason != "": // the host is out of traffic, and stays out until the store is ready
 			c.hold(HoldReason + ": " + shorten(notReadyErr.Error(), maxHandlerOutput))
 		default: // after a mere restart, the host takes traffic while the store gets ready
 			c.touch(time.Now())
@@ -190,12 +195,14 @@ func (c *CatchUp) blockingEntries() (list []kvhandler.Open) {
 	savedOldest := c.oldest
 
 	for _, o := range c.store.handlers.Open() {
+		// The host has missed an entry that has changed since the agent started, or that is at least
+		// as new as the oldest version known to be missed, which may be from the last run.
 		stamp := c.store.Get(o.Key).Stamp()
 		changedSinceStart := !stamp.Matches(c.had[o.Key])
 		missedEarlier := wasBehind && stamp.Version >= savedOldest
 		missed := changedSinceStart || missedEarlier
 		if c.traffic.HoldAlone(o.Key, missed) {
-			continue // only one service waits for this key
+			continue // a single service waits for this key, so the whole host need not
 		}
 
 		if missed {

@@ -97,9 +97,11 @@ func (c *collector) addLoad(changes int) float64 {
 	return c.load
 }
 
-// send adds new entries to the load, each weight times, and keeps them for the next round if the
-// load is high. Unless kept is true, the caller sends them at once. If start is true, the caller
-// must start Replicator.rounds. self is the name of this agent.
+// send decides whether new entries are sent at once or wait for the next round. Each entry adds
+// weight to the load, and rounds begin when the load exceeds busyRate. self is this agent's name.
+//
+// kept means that the entries wait; otherwise the caller must send them. start means that the rounds
+// begin with this call, so the caller must start Replicator.rounds.
 func (c *collector) send(self string, entries []*kv.Entry, weight int) (kept, start bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +121,7 @@ func (c *collector) send(self string, entries []*kv.Entry, weight int) (kept, st
 				c.own.add(e)
 			} else {
 				c.unsent.add(e)
-				c.othersChange = c.measured
+				c.othersChange = c.measured // addLoad has just set this to the present time
 			}
 		}
 	}
@@ -290,12 +292,13 @@ func (rep *Replicator) noteUsers(entries []*kv.Entry) {
 	}
 }
 
-// forwardCompared forwards the entries that a comparison has brought, during rounds and shortly
-// after. Other members may lack them for two reasons. Either a whole round was lost, or the
-// comparison was faster than their messages, which this agent then does not forward because it has
-// the entries.
+// forwardCompared forwards entries that this agent has gained by comparing its store with a member's.
+// It does so only during rounds and shortly after, when other members may lack these entries, too:
+//   - The packets of a whole round may have been lost.
+//   - The comparison may have overtaken the packets. When those arrive, their entries are not new
+//     to this agent, so it does not forward them.
 func (rep *Replicator) forwardCompared(gained []*kv.Entry) {
-	// The reports of rollouts are forwarded by the relay.
+	// The reports of rollouts have their own queue, the relay, which packs them into shared packets.
 	if rep.Load().Rounds {
 		notRelayed := rep.relayBatched(gained)
 		rep.noteUsers(notRelayed)
@@ -304,10 +307,16 @@ func (rep *Replicator) forwardCompared(gained []*kv.Entry) {
 		return
 	}
 
-	instances := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool { return !inRounds(e) })
+	// Of the other entries, forward only those that travel in rounds, such as service instances.
+	var instances []*kv.Entry
+	for _, e := range gained {
+		if inRounds(e) {
+			instances = append(instances, e)
+		}
+	}
 	rep.noteUsers(gained)
 	if len(instances) > roundSize || rep.strained() {
-		return // this agent has lagged, so the others probably have these entries
+		return // this agent is far behind or overloaded, so the others probably have these entries
 	}
 	if rep.Partial() && rep.inLargeCluster() {
 		return // this agent is new, so the others probably have these entries
@@ -342,13 +351,17 @@ func (rep *Replicator) pushTogether(entries []*kv.Entry, own bool) {
 	rep.cfg.Network.PushEntries(msgs, own)
 }
 
-// rounds merges and sends collected entries until the load is low.
+// rounds merges and sends the collected entries after each roundPause, until the load is low. This
+// agent's own entries may have a longer pause, whose end also starts a round.
 func (rep *Replicator) rounds() {
 	c := &rep.collector
+
+	// The pace of the comparisons that repair losses depends on whether rounds are running.
 	rep.cfg.Repairs.Wake()
 	defer rep.cfg.Repairs.Wake()
 
-	// All agents begin their rounds together. Without an offset, each hop would take a whole pause.
+	// All agents begin their rounds at about the same time. Without a random offset, an entry would
+	// always arrive just after a round, and wait a whole pause at each agent that forwards it.
 	if rep.inLargeCluster() {
 		if err := life.Sleep(rep.life, rand.N(roundPause)); err != nil {
 			return
@@ -374,7 +387,7 @@ func (rep *Replicator) rounds() {
 			pause.Reset(period)
 		}
 
-		if c.end() {
+		if over := c.end(); over {
 			return
 		}
 		select {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
@@ -95,13 +94,15 @@ const longComparison = 4
 // those that other members may lack. It returns when the callers of Store.Follow have received the
 // changes.
 func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compared, error) {
+	// Normally a slow answer ends the comparison, so that the next one can try another member.
 	if !rep.acceptSlow.Load() {
 		ask = untilSlow(ask)
 	}
 	blank := rep.kv.Blank()
 	synced := func() bool { return rep.cfg.View.Load().Confidence.Synced }
 
-	// During a long first transfer, the followers pause. They get all entries together afterwards.
+	// While a new agent fetches many entries, the callers of Store.Follow get no changes. They get
+	// all entries together at the end of this function.
 	questions := 0
 	result, err := rep.kv.Compare(rep.cfg.Now(), scope, func(question []byte) ([]byte, error) {
 		questions++
@@ -112,19 +113,24 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	})
 	rep.followers.loading.Store(false)
 
-	// If a slow answer has ended the comparison without progress, the next one must continue past
-	// it.
+	// If a slow answer has ended the comparison and it has brought nothing, or entries did not fit,
+	// the next comparison must continue in spite of slow answers.
 	noProgress := len(result.New) == 0 || result.Rejected > 0
 	rep.acceptSlow.Store(errors.Is(err, ErrSlow) && noProgress)
 
 	gained := rep.afterMerge(c.member, result.Merged)
 	rep.forwardCompared(gained)
 
-	// A blank store drops pushed entries of operators, so it has not forwarded them yet.
+	// A store is blank until it has the ID of its cluster. Until then it drops the entries of operators
+	// that members push to it, and does not forward them. If this comparison has brought the ID to an
+	// agent that had already joined, make up for that.
 	if blank && !rep.kv.Blank() && synced() {
-		ofOperators := slices.DeleteFunc(slices.Clone(gained), func(e *kv.Entry) bool {
-			return kv.Public(e.Key) || kv.IsID(e.Key)
-		})
+		var ofOperators []*kv.Entry
+		for _, e := range gained {
+			if !kv.Public(e.Key) && !kv.IsID(e.Key) {
+				ofOperators = append(ofOperators, e)
+			}
+		}
 		rep.Spread(ofOperators...)
 	}
 

@@ -75,9 +75,10 @@ func (c *connection) earlierHas(id string) bool {
 	return err == nil && status.Version != 0
 }
 
-// AnswerUnnamed is the peer.Handler for comparisons that name no ID, which earlier versions start.
-// A member with the same store gets all entries, and one with another store only the public ones.
-// While that is undecided, the error is ErrStarting.
+// AnswerUnnamed is the peer.Handler for comparisons that members of earlier versions start. Their
+// questions do not name the ID of their store, so this agent must find out whether it is the same.
+// If so, the member gets all entries. Otherwise it gets only the public ones, such as services, and
+// no entries of operators. While that is undecided, the error is ErrStarting.
 func (rep *Replicator) AnswerUnnamed(from string, question []byte, room int) ([]byte, error) {
 	id := rep.admission.ID().Name
 	known := rep.earlier.get(from)
@@ -88,8 +89,9 @@ func (rep *Replicator) AnswerUnnamed(from string, question []byte, room int) ([]
 		return rep.answerIn(from, id, question, room)
 	}
 
-	// Ask the member for the entry of the ID. An empty member gets this store without having the
-	// ID, unless it has recently had another store.
+	// The ID is itself an entry, so ask the member whether it has that entry. A member without any
+	// entries may also take this store, provided that this agent is sure of its own store (Settled),
+	// and that the member has not recently had another one.
 	hadOtherStore := !known.shares && time.Since(known.at) < apartMemory
 	status, err := decodeStatus(rep.cfg.Call(rep.life, from, peer.KindEntry, []byte(kv.ClusterKey(id)), oneQuickTry))
 	if err == nil {

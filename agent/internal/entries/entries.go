@@ -184,11 +184,13 @@ func (s *Store) Start(start Start) {
 	if cfg.Direction != nil {
 		handlers.Direction = func(e *kv.Entry) []string { return cfg.Direction(cfg.Self, s.kv, e) }
 	}
-	// Before a cluster is founded, the store may have only half of a backup.
+	// No handler runs while clients are refused, or before the cluster is founded: until then, the
+	// store may have only half of a backup.
 	handlers.Paused = func() bool {
 		return s.admission.Usable() != nil || s.Unfounded()
 	}
-	// Repeating a handler for the candidate of a rollout would restart the service without a drain.
+	// A candidate is a new value that a rollout tries on this host. A handler that fails with it is
+	// not retried automatically, because that would restart the service without a drain.
 	handlers.OnTrial = s.hasCandidate
 
 	if s.file != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // Follow calls apply with the entries below a prefix, and then in the background with their
-// changes. If all is true, apply gets all entries, as in kv.Watcher.Next. Calls do not overlap. The
-// store is not ready until apply has received the cluster's entries.
+// changes. At the first call, and whenever changes were missed, apply gets all entries again, and all
+// is true. Calls do not overlap. The store is not ready until apply has received the cluster's entries.
 //
 // The returned function applies the pending changes at once, and returns when apply has them.
 func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool)) (catchUp func()) {
@@ -20,13 +20,16 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 		mu.Lock()
 		defer mu.Unlock()
 		if changes, all := watcher.Poll(); all || len(changes) > 0 {
-			used.Store(used.Load() || len(changes) > 0)
+			if len(changes) > 0 {
+				used.Store(true)
+			}
 			apply(changes, all)
 		}
 	}
 	s.followers.add(catchUp)
 
-	// Begin to watch before the first call of apply, so that no change in between is missed.
+	// Only catchUp reads changes. The two other watchers merely wake the goroutine. This one begins
+	// before the first call of apply, so that no change in between is missed.
 	first := s.Watch(prefix)
 	first.Continue(s.Changes())
 	catchUp()
@@ -40,15 +43,15 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 			}
 		}
 
-		// Then wake for any key. Otherwise, changes of other keys would push watcher out of the
-		// store's log of changes.
+		// From then on, wake for a change of any key. The store's log of changes has a limited size,
+		// so watcher must keep reading it, or it would lose its position.
 		anyChange := s.Watch("")
 		for s.life.Err() == nil {
 			if err := anyChange.Wait(s.life); err != nil {
 				return
 			}
 			anyChange.Continue(s.Changes())
-			if !s.followers.loading.Load() {
+			if !s.followers.loading.Load() { // a long first transfer calls catchUp at its end
 				catchUp()
 			}
 		}

@@ -62,8 +62,8 @@ func (s *Store) toWrites(req api.KVWriteRequest) ([]kv.Write, error) {
 		if w.Protect && w.Delete {
 			return nil, errors.New("a deletion cannot protect a key")
 		}
-		// A boot script that runs before the join must not replace a release that the cluster
-		// protects.
+		// An agent that lacks entries may not know that the key is protected already. A boot script
+		// that runs before the join could then replace the cluster's protected value.
 		if w.Protect && !req.Force {
 			if err := s.checkNoneMissing(); err != nil {
 				return nil, fmt.Errorf("cannot tell whether %q is protected already: %w", w.Key, err)
@@ -178,7 +178,7 @@ func (s *Store) Room(req api.KVRoomRequest) (resp api.KVRoomResponse, err error)
 
 	now := s.cfg.Now()
 	if s.kv.Frozen() != nil && !req.Force {
-		// A call without writes changes nothing, but its error has the reason of the freeze.
+		// Write without any writes changes nothing. It only supplies the error that explains the freeze.
 		if _, err := s.kv.Write(now); err != nil {
 			return resp, s.addRemedy(err)
 		}
@@ -266,8 +266,8 @@ const (
 )
 
 // awaitTurn applies the write rate. Writes above it wait in the order of their arrival. So a client
-// that writes in a loop becomes slow, and other clients wait for a moment only. Many entries in one
-// request count as far as the rate allows, so that an import is possible.
+// that writes in a loop becomes slow, and other clients wait for a moment only. A request with many
+// entries waits no longer than a request with one, so that an import is possible.
 func (s *Store) awaitTurn(ctx context.Context, writes []kv.Write) error {
 	now := time.Now()
 	s.mu.Lock()
@@ -334,15 +334,15 @@ func ToAPI(e *kv.Entry, data bool) api.Entry {
 // be incomplete, unless req.Stale is set. So until the store is ready, it returns only single
 // entries that exist. An isolated agent also returns lists, unless they are empty or for an export.
 func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListResponse, error) {
-	// Entries that may be of another cluster need req.Stale. In a conflict, they can only be
-	// exported.
+	// The store may be that of another cluster. While this is undecided, reading requires req.Stale.
+	// In a known conflict, it requires both req.Stale and req.Export.
 	if err := s.admission.readable(req.Key); err != nil {
 		refusedInConflict := errors.Is(err, api.ErrStoreConflict) && !req.Export
 		if !req.Stale || refusedInConflict {
 			return api.KVListResponse{}, err
 		}
 	}
-	req.Stable = req.Stable || req.Export
+	req.Stable = req.Stable || req.Export // an export omits the values that a rollout is trying
 
 	// Check before reading, because entries arrive in the meantime.
 	unsyncedErr := s.Synced()
@@ -366,8 +366,9 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	return resp, nil
 }
 
-// list reads one entry, or the next part of the entries below a prefix, without any check. A part
-// has about listPart bytes, and at least one entry.
+// list reads one entry, or the next page of the entries below a prefix, whether or not the store is
+// ready. A page begins after the key req.After, and has about listPart bytes, but at least one entry.
+// resp.Index is a number that rises with each change of the key or prefix.
 func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 	entries := s.reader(req.Stable)
 	resp := api.KVListResponse{Entries: []api.Entry{}}
@@ -382,9 +383,12 @@ func (s *Store) list(req api.KVListRequest) api.KVListResponse {
 		return resp
 	}
 
-	if req.After == "" { // before reading, so that a client that waits for a newer index misses nothing
+	// Only the first page has the index. It is read before the entries, so that a client that waits
+	// for a higher index misses no change.
+	if req.After == "" {
 		resp.Index = s.listIndex(req)
 	}
+
 	const entryOverhead = 100 // bytes that an entry counts besides its key and value
 	size := 0
 	entries.Each(req.Key, req.After, func(e *kv.Entry) bool {
@@ -426,7 +430,8 @@ func (s *Store) Await(ctx context.Context, req api.KVWatchRequest) (api.KVWatchR
 		return api.KVWatchResponse{}, err
 	}
 
-	// A position is valid only in the run of the agent that has returned it.
+	// A position counts the changes since the agent started, so it is void after a restart. s.run is
+	// a random number that identifies this run of the agent.
 	resp := api.KVWatchResponse{Agent: s.run, Position: s.kv.Changes()}
 	if req.Agent != s.run || req.Position > resp.Position {
 		resp.Resync = true
@@ -466,6 +471,7 @@ func (s *Store) History(_ context.Context, req api.KVHistoryRequest) (api.KVHist
 	if err := s.admission.readable(req.Key); err != nil {
 		return resp, err
 	}
+	// An unknown key proves nothing while the store may lack entries of its cluster.
 	if err := s.checkNoneMissing(); err != nil && s.kv.Get(req.Key) == nil {
 		return resp, err
 	}

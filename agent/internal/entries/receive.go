@@ -155,13 +155,19 @@ func (rep *Replicator) mergeReceived() {
 			r := list[0]
 			taken := 1
 			switch {
-			case r.tag != 0: // an entry of an operator, with its value
+			case r.tag != 0:
+				// An entry of an operator, with its value and the tag of the store that it belongs to.
+				// mergeBound may take further such entries from the start of the list.
 				taken = rep.mergeBound(list)
-			case r.from != "": // an announcement without the value
+			case r.from != "":
+				// Only the announcement of an entry. The member r.from has the value.
 				rep.fetch(r.Entry, r.from)
-			case !kv.Public(r.Key): // an ID that an earlier version forwards; it is left to a comparison
+			case !kv.Public(r.Key):
+				// The ID of a store, which earlier versions forward like any entry. It is not merged
+				// here, but left to a comparison of the stores.
 				rep.cfg.Repairs.Wake()
 			default:
+				// A public entry with its value, such as a service instance.
 				rep.mergeOrCollect(r.Entry)
 			}
 			list = list[taken:]

@@ -63,10 +63,11 @@ func (r *relay) isBusy() bool {
 
 func batched(e *kv.Entry) bool { return kv.KindOf(e.Key).Pace == kv.Batched }
 
-// relayBatched queues the entries of other members that share packets (kv.Batched) for forwarding.
-// It returns the other entries. In a small cluster it queues none.
+// relayBatched queues entries for forwarding in shared packets. It takes those that other members
+// have written and whose kind is kv.Batched, such as the reports of rollouts. It returns the entries
+// that it has not taken.
 func (rep *Replicator) relayBatched(entries []*kv.Entry) (others []*kv.Entry) {
-	if rep.cfg.Network.DirectPeers() > 0 { // their writers send them to all
+	if rep.cfg.Network.DirectPeers() > 0 { // in a small cluster, each writer sends to all members
 		return entries
 	}
 
@@ -82,6 +83,7 @@ func (rep *Replicator) relayBatched(entries []*kv.Entry) (others []*kv.Entry) {
 		return others
 	}
 
+	// Under high load, the collector already sends in rounds. Otherwise the relay sends the entries.
 	if keptForRound := rep.collector.share(together); keptForRound {
 		return others
 	}

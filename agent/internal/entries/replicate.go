@@ -142,7 +142,8 @@ func countMetric(what string, n int) {
 // maxFetches limits the concurrent fetches of large values. Comparisons find the other values.
 const maxFetches = 16
 
-// fetch gets the value of an entry in the background. Messages contain only small values.
+// fetch gets the value of an announced entry from a member, in the background. Gossip messages
+// contain only small values. If the fetch fails, it asks for a comparison of the stores instead.
 func (rep *Replicator) fetch(e *kv.Entry, from string) {
 	if rep.kv.Has(e) {
 		return

@@ -101,8 +101,9 @@ func shorten(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit-3], "") + "..."
 }
 
-// AnswerStatus tells another agent what this one has of a key. If the results of many handlers do
-// not fit into a packet, their output is left out; so are all problems but the first.
+// AnswerStatus answers another agent's question for the Status of a key, as JSON. The answer may take
+// room bytes, or one packet if that is more. If it is longer, the output of the handlers is left out,
+// and only one problem remains: the conflict of the store if there is one, or else the first.
 func (s *Store) AnswerStatus(_ string, key []byte, room int) ([]byte, error) {
 	status := s.Status(string(key))
 	body, err := json.Marshal(status)

@@ -76,7 +76,8 @@ func (a Audience) Wrap(name string, payload []byte) (string, []byte, error) {
 	return audiencePrefix + name, slices.Concat(line, []byte("\n"), payload), err
 }
 
-// Unwrapped returns the event as it was before Wrap, with its Audience. It returns other events unchanged.
+// Unwrapped undoes Wrap. A wrapped event has audiencePrefix before its name, and its Audience as a
+// line of JSON before its payload. An event that does not have this form is returned unchanged.
 func (e *User) Unwrapped() *User {
 	name, wrapped := strings.CutPrefix(e.Name, audiencePrefix)
 	if !wrapped {

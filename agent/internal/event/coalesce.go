@@ -181,19 +181,19 @@ func (h *memberHold) add(now time.Time, e *Member) bool {
 // combine adds an event to the held events of its node, and removes those that it makes obsolete.
 func combine(held []heldMember, next heldMember) []heldMember {
 	if next.kind == TypeMemberUpdate && len(held) > 0 {
-		// The held events carry the new record, so the update itself is usually not needed.
+		// Put the updated member into the held events, so that the update needs no event of its own.
 		for i := range held {
 			held[i].member = next.member
 		}
-		// After a join it is kept, because a handler may run for only one of the two.
+		// After a join, keep the update anyway: a handler may run only for joins, or only for updates.
 		if held[len(held)-1].kind == TypeMemberJoin {
 			return append(held, next)
 		}
 		return held
 	}
 
-	// A join replaces all events. A failure, leave or reap replaces joins, updates and events of its
-	// own kind, but follows the others.
+	// A join makes all held events obsolete. A failure, leave or reap makes joins, updates and events
+	// of its own kind obsolete. The others stay: for example, a failure is still reported before a reap.
 	held = slices.DeleteFunc(held, func(old heldMember) bool {
 		wasAlive := old.kind == TypeMemberJoin || old.kind == TypeMemberUpdate
 		return next.kind == TypeMemberJoin || wasAlive || old.kind == next.kind
@@ -213,7 +213,8 @@ func (h *memberHold) flush(out []Event) []Event {
 	h.seq = 0
 
 	var events []*Member
-	// These have positions in events, counted from 1, so that 0 means none.
+	// The position in events of the last event of each type, and of the last event that has each node.
+	// Positions count from 1, so that 0 means none.
 	lastOfKind := map[Type]int{}
 	lastOfNode := map[string]int{}
 	for _, change := range held {

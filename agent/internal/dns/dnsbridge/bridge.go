@@ -95,9 +95,9 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		b.log = hclog.NewNullLogger()
 	}
 
-	// The serial starts with the time, so that it is higher after a restart. If the zone has
-	// changed more than once a second for long, secondaries have a higher serial. Then advance
-	// increases that of the zone.
+	// Secondary servers copy the zone only if its serial has risen. So the serial starts with the
+	// time, which is higher after a restart. A secondary can still be ahead if the zone had changed
+	// more than once a second for long; Bridge.advance then raises the serial.
 	cfg.Zone.Self = store.Load().Local
 	cfg.Zone.Serial = uint32(time.Now().Unix())
 	empty, err := zone.New(cfg.Zone)
@@ -105,12 +105,14 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
 	if cfg.Sites == nil {
+		// Without a source for other sites, the zone cannot be sure that their names do not exist.
 		empty = empty.WithSites(zone.Sites{Unknown: true})
 	}
 	if err := checkAddrs(cfg); err != nil {
 		return nil, err
 	}
 
+	// Set the state that applies until the first view arrives.
 	b.addrs.Store(new([]address))
 	b.zone.Store(empty)
 	b.unsynced.Store(cfg.AwaitSync)
@@ -124,7 +126,8 @@ func New(cfg Config, store *view.Store) (*Bridge, error) {
 		return nil, fmt.Errorf("dns: %w", err)
 	}
 
-	// Connect the server to the bridge. Start opens the addresses, because some may be missing.
+	// Connect the server to the bridge. The server does not open its addresses itself: Bridge.Start
+	// does, because it can wait for addresses that the host does not have yet.
 	server := cfg.Server
 	server.ListenLater = server.Addr != ""
 	if server.Signer, err = newSigner(cfg.SigningKeys, empty); err != nil {
@@ -244,9 +247,9 @@ const (
 	unusedDelay = 30 * time.Second
 )
 
-// follow applies each new view to the zone, until the bridge is closed. It skips views while it
-// waits for the first synced one, and postpones updates while the zone is unused. newer signals the
-// first change.
+// follow applies each new view of the cluster to the zone, until the bridge is closed. To save work,
+// it skips views until the agent has synced with its cluster, and postpones updates while the zone
+// gets no queries. newer has the channels that signal the next change of this site or another one.
 func (b *Bridge) follow(newer sites.Changes) {
 	lastUse := time.Now()
 	lastChange := time.Now()
@@ -265,8 +268,8 @@ func (b *Bridge) follow(newer sites.Changes) {
 			continue
 		}
 
-		// A query came at some time since the previous change. Assume the earliest, so that a query
-		// long before this change does not count as recent.
+		// Queries only set b.used, so the time of the last query is unknown. Assume the earliest
+		// possible time, that of the previous change, so that an old query does not count as recent.
 		if wasUsed := b.used.Swap(false); wasUsed {
 			lastUse = lastChange
 		}
@@ -279,6 +282,7 @@ func (b *Bridge) follow(newer sites.Changes) {
 			continue
 		}
 
+		// Rest in proportion to the time that the update took, which limits its share of a core.
 		start := time.Now()
 		newer = b.update()
 		rest := min(restFactor*time.Since(start), maxRest)
@@ -370,8 +374,9 @@ func (b *Bridge) update() sites.Changes {
 	return changes
 }
 
-// apply updates the zone from a view. Unless they are nil, the other sites change in the same step, so
-// that a route never leads to a site without instances. The caller holds applying.
+// apply updates the zone from a view of the cluster. others has the zones of the other sites and the
+// failover routes, or is nil if they are unchanged. Both change in one step, so that a route never
+// leads to a site without instances. The caller holds applying.
 func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 	lastRev := b.follower.last.Rev
 	alreadyApplied := lastRev > 0 && snap.Rev <= lastRev
@@ -379,14 +384,15 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 		return
 	}
 
-	touched := b.follower.touched(snap)
-	b.stale.Store(int64(snap.Marks.Held()))
+	touched := b.follower.touched(snap)     // the members to update
+	b.stale.Store(int64(snap.Marks.Held())) // failed members that stay in the answers
 	trust := zone.Trusted
 	if snap.Confidence.Isolated || snap.Confidence.Stale {
 		trust = zone.Doubtful
 	}
 
-	// Secondaries must not copy a zone that lacks members. So the flag is set before the zone
+	// Lapsed means that the agent appears isolated, and has stopped answering with members that may
+	// be alive. Secondary servers must not copy such a zone. So b.lapsed is set before the zone
 	// changes, and cleared only afterwards.
 	lapsed := snap.Confidence.Lapsed
 	if lapsed {
@@ -401,6 +407,7 @@ func (b *Bridge) apply(snap *view.Snapshot, others *zone.Sites) {
 	})
 	b.lapsed.Store(lapsed)
 
+	// Once the view is synced, the bridge is ready, and also serves the sockets that it has inherited.
 	unsynced := b.cfg.AwaitSync && !snap.Confidence.Synced
 	wasUnsynced := b.unsynced.Swap(unsynced)
 	if !unsynced {

@@ -25,14 +25,15 @@ const nameserverTag = "dns"
 //	failed         no records, but its names still exist, as it may return
 //	left           nothing
 //
-// A member that is held counts as alive, and is marked as stale.
+// A failed member is held (mark.Held) while its instances may still work. It then counts as alive,
+// and its records are marked as stale.
 func Convert(m *view.Member, mark view.Mark) (*zone.Member, error) {
 	if m.Status != view.StatusAlive && m.Status != view.StatusLeaving && m.Status != view.StatusFailed {
 		return nil, nil
 	}
 
-	// Instances combines the services of tags with the registered ones in a sorted copy. The zone
-	// needs no order, so a member with only registered services does without that copy.
+	// A member publishes services by tags or by registration. m.Instances returns both kinds, but
+	// makes a sorted copy. The zone needs no order, so avoid that copy if the tags publish nothing.
 	services, err := service.FromTags(m.Tags)
 	if len(services) == 0 {
 		services = m.Registered

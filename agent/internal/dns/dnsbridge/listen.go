@@ -43,8 +43,8 @@ func isMissing(err error) bool {
 	return errors.Is(err, errno.AddrNotAvailable) || errors.Is(err, config.ErrNoAddress)
 }
 
-// listen opens the addresses. It is no error if one is missing: that of a bridge for containers
-// may appear long after the agent has started.
+// listen opens the addresses of dns_addr. It is no error if the host does not have an address yet:
+// a network bridge for containers may appear long after the agent has started.
 func (b *Bridge) listen() error {
 	// The server already has an address if its configuration gave it open sockets.
 	if given := b.server.Addr(); given != "" {
@@ -135,18 +135,19 @@ func (b *Bridge) followAddrs() {
 		addrs := slices.Clone(*b.addrs.Load())
 		for i, was := range addrs {
 			if was.err == nil && !was.hasMoved() {
-				continue
+				continue // the address is open, and the host still has it
 			}
 
-			addrs[i] = b.open(was.text)
+			current := b.open(was.text)
+			addrs[i] = current
 			switch {
-			case addrs[i].err == nil && was.err == nil && addrs[i].bound == was.bound:
+			case current.err == nil && was.err == nil && current.bound == was.bound:
 				// The template still resolves to the same address, so there is nothing to log.
-			case addrs[i].err == nil:
-				b.logAddr(addrs[i].bound)
-			case was.err == nil || addrs[i].err.Error() != was.err.Error():
+			case current.err == nil:
+				b.logAddr(current.bound)
+			case was.err == nil || current.err.Error() != was.err.Error():
 				// Each error is logged once, not at each attempt.
-				b.log.Error("cannot serve DNS on an address; trying again", "addr", was.text, "error", addrs[i].err)
+				b.log.Error("cannot serve DNS on an address; trying again", "addr", was.text, "error", current.err)
 			}
 		}
 		b.addrs.Store(&addrs)

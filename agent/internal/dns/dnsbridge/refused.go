@@ -25,7 +25,9 @@ type refusals struct {
 	last     map[netip.Prefix]time.Time // the last refusal in each network
 }
 
-// add records a refused client. It skips the client rather than wait: queries must not queue here.
+// add records that a client was refused the use of the recursors. Only clients in the networks of
+// this host count, and each network gets one warning while its refusals continue. If another call
+// is running, add does nothing: queries must not queue here.
 func (r *refusals) add(client netip.Addr, now time.Time) {
 	if !r.mu.TryLock() {
 		return

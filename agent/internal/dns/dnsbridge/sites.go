@@ -45,7 +45,7 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		}
 		kept[site.Name] = z
 		if z.zone == nil {
-			continue
+			continue // the zone could not be created, which add has logged
 		}
 		if z.applied != site.Snapshot {
 			touched := z.follower.touched(site.Snapshot)
@@ -56,6 +56,8 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		out.Zones[site.Name] = z.zone
 	}
 
+	// A route names the site that answers for a service, according to its failover rule. Unsure means
+	// that an unreachable site may have instances, so that a negative answer may be wrong.
 	addRoute := func(name string) {
 		if label, ok := zone.Label(name); ok {
 			route := state.Routes[name]
@@ -66,9 +68,11 @@ func (s *siteZones) update(state *sites.State) *zone.Sites {
 		addRoute(name)
 	}
 	for name := range state.Rules {
-		addRoute(name) // a service with a rule but without a route gets the zero route
+		addRoute(name) // a service with a rule but without a route stays in this site
 	}
-	out.Others.Unsure = state.Routes[api.AnyService].Unsure
+	out.Others.Unsure = state.Routes[api.AnyService].Unsure // for all other services
+
+	// A site withholds the services that it does not export, so their absence proves nothing.
 	out.Withholds = func(name, service string) bool {
 		site := state.Site(name)
 		return site != nil && site.Withholds(service)

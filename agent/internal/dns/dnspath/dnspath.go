@@ -49,7 +49,8 @@ const (
 	CodeSystem   = 5 // only the system's lookup fails
 )
 
-// Check runs the checks in order. It stops when further checks cannot succeed.
+// Check tests the path that a query for the zone takes on this host: the agent, then the resolvers,
+// then the lookup that programs use. It stops if the agent fails. code is the exit code.
 func Check(ctx context.Context, cfg Config) (findings []api.Finding, code int) {
 	c := &check{cfg: cfg}
 	code = c.agent(ctx)
@@ -164,7 +165,7 @@ func (c *check) pickHost(ctx context.Context) (code int) {
 	for _, t := range []string{"A", "AAAA"} {
 		a, err := c.cfg.Ask(ctx, dnsclient.Question{Server: c.cfg.Server, Name: c.host, Type: t})
 		if err != nil {
-			continue // it answered just now; the other type may be enough
+			continue // the agent is known to answer, and the other record type may be enough
 		}
 		for _, r := range a.Records {
 			if addr, err := netip.ParseAddr(r.Data); err == nil {
@@ -200,8 +201,10 @@ func (c *check) resolvers(ctx context.Context) {
 // isStub reports whether a resolver is systemd-resolved.
 func isStub(server string) bool { return server == "127.0.0.53:53" || server == "127.0.0.54:53" }
 
-// reportMixedServers adds a fault, and returns true, if systemd-resolved has agents and other servers in one list.
-// Then it finds the zone only while it happens to use an agent.
+// reportMixedServers adds a fault, and returns true, if the global servers of systemd-resolved include
+// both agents and other servers. It then finds the zone only while it happens to use an agent. A
+// server counts as an agent if it returns the agent's SOA record. stub is the address of
+// systemd-resolved.
 func (c *check) reportMixedServers(ctx context.Context, stub string) bool {
 	var agents, others []string
 	for _, server := range c.cfg.Global {

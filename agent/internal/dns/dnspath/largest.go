@@ -34,7 +34,7 @@ func (c *check) checkLargestService(ctx context.Context) {
 		Type:   "PTR",
 	})
 	if err != nil {
-		return // the agent answered just now
+		return // no finding: an earlier check has shown that the agent answers
 	}
 
 	// Only services that do not fit into one packet matter. Count their members over TCP.

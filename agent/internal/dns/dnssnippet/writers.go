@@ -49,7 +49,7 @@ func bind(v values) string {
 	if len(v.Anchor) > 0 {
 		b.WriteString("trust-anchors {\n")
 		for _, ds := range v.Anchor {
-			f := strings.Fields(ds)
+			f := strings.Fields(ds) // key tag, algorithm, digest type, digest
 			fmt.Fprintf(&b, "  \"%s.\" static-ds %s %s %s \"%s\";\n", v.name, f[0], f[1], f[2], f[3])
 		}
 		b.WriteString("};\n")
@@ -131,16 +131,17 @@ func pdnsRecursor(v values) string {
 
 	// Write the trust anchors for the Lua file, and collect the same ones for the YAML form.
 	fmt.Fprintf(&b, "lua-config-file=/etc/powerdns/%s.lua\n# Put this into the file %[1]s.lua:\n", v.id)
-	yamlAnchors := fmt.Sprintf("negative_trustanchors:\n#       - name: %s\n#         reason: not signed\n", v.name)
+	var yamlAnchors string
 	if len(v.Anchor) == 0 {
 		fmt.Fprintf(&b, "#   addNTA(\"%s\", \"not signed\")\n", v.name)
+		yamlAnchors = fmt.Sprintf("negative_trustanchors:\n#       - name: %s\n#         reason: not signed\n", v.name)
 	} else {
 		yamlAnchors = fmt.Sprintf("trustanchors:\n#       - name: %s\n#         dsrecords:\n", v.name)
-	}
-	for _, ds := range v.Anchor {
-		ds = strings.Join(strings.Fields(ds), " ")
-		fmt.Fprintf(&b, "#   addTA(\"%s\", \"%s\")\n", v.name, ds)
-		yamlAnchors += fmt.Sprintf("#           - \"%s\"\n", ds)
+		for _, ds := range v.Anchor {
+			ds = strings.Join(strings.Fields(ds), " ")
+			fmt.Fprintf(&b, "#   addTA(\"%s\", \"%s\")\n", v.name, ds)
+			yamlAnchors += fmt.Sprintf("#           - \"%s\"\n", ds)
+		}
 	}
 
 	fmt.Fprintf(&b, "#\n# Version 5.2 and later: /etc/powerdns/recursor.d/%s.yml\n"+
@@ -267,8 +268,8 @@ func unbound(v values) string {
 
 	fmt.Fprintf(&b, "  # Members have private addresses, which private-address would drop.\n  private-domain: \"%s.\"\n",
 		v.name)
-	// Unbound has no such setting for one zone. Queries over TCP, infra-keep-probing and
-	// infra-cache-max-rtt each left it failing for more than 10 s.
+	// infra-host-ttl applies to all zones, because Unbound cannot set it for one. With each alternative
+	// (queries over TCP, infra-keep-probing, infra-cache-max-rtt), Unbound kept failing for over 10 s.
 	b.WriteString("  # Ask the agent again soon after an outage, not after up to 15 minutes. " +
 		"Applies to all zones.\n  infra-host-ttl: 1\n")
 	fmt.Fprintf(&b, "forward-zone:\n  name: \"%s.\"\n  forward-addr: %s\n",

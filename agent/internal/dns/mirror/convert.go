@@ -16,8 +16,9 @@ type converter struct {
 	marks   view.Marks
 }
 
-// convert turns a list that is sorted by name into the members and marks of a view. If the list has
-// a name twice, the first counts.
+// convert turns a list that is sorted by name into the members of a view, and their marks (such as
+// "held"). A member that has not changed since the previous call keeps its pointer, because readers
+// find changes by comparing pointers. If the list has a name twice, the first counts.
 func (c *converter) convert(list []api.Member) ([]*view.Member, view.Marks) {
 	// The list belongs to the caller, so duplicates are removed from a copy.
 	sameName := func(a, b api.Member) bool { return a.Name == b.Name }

@@ -109,8 +109,9 @@ func (m *Mirror) apply(now time.Time, v client.View) time.Time {
 	return again
 }
 
-// update publishes the members that the watcher reports, or handles an outage. It returns when to
-// call it again although nothing changed; zero means never. apply adds the ends of holds to that.
+// update handles the latest state v of the connection to the agent: it publishes the agent's members,
+// or handles an outage. again is when to call update even if v stays the same; zero means never.
+// again does not cover the times at which held members expire, which apply tracks.
 func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	was := m.source
 	m.now = now
@@ -143,10 +144,13 @@ func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	m.ready.Store(true)
 	m.limitLogged = false
 
-	// The members of a Serf agent are assessed regularly, and those of any agent when it has settled.
+	// A Serf agent does not report isolation, so the mirror must assess its list regularly.
 	if isSerf {
 		again = now.Add(reassessInterval)
 	}
+
+	// After a reconnect, the list of any agent is distrusted for settleTime. Look again at the end of
+	// that time, unless the regular assessment comes first.
 	settledAt := v.Since.Add(settleTime)
 	if m.settling() && (!isSerf || settledAt.Before(again)) {
 		again = settledAt
@@ -154,8 +158,12 @@ func (m *Mirror) update(now time.Time, v client.View) (again time.Time) {
 	return again
 }
 
-// withMissing adds the members that an unreliable list lacks, as failed, so that they are held. It
-// adds only members that were alive or held, and sets m.complete. A reliable list is returned as it is.
+// withMissing keeps members in DNS that the agent may have forgotten. The agent's list is unreliable
+// shortly after a reconnect (settling), or if the agent says so. Each member that was in the answers
+// and is missing in such a list is then added as failed, which lets the mirror hold it in the answers
+// for a time. A reliable list is returned as it is.
+//
+// It sets m.complete if the agent has joined its cluster, is not settling, and no member was added.
 func (m *Mirror) withMissing(list []api.Member) []api.Member {
 	m.complete = !m.settling() && m.source.Confidence != nil && m.source.Confidence.Synced
 	if !m.settling() && m.source.Confidence.Distrust() == "" {
@@ -173,7 +181,7 @@ func (m *Mirror) withMissing(list []api.Member) []api.Member {
 		}
 		if old.Status == view.StatusAlive || last.Marks.Of(old.Name).Held {
 			missing := view.ToAPI(old, view.Mark{})
-			if !missing.External { // these never fail
+			if !missing.External { // external nodes never have the status failed
 				missing.Status = api.StatusFailed
 			}
 			all = append(all, missing)
@@ -249,8 +257,9 @@ func (j assessor) Assess(members []*view.Member) (a view.Assessment) {
 	return a
 }
 
-// assess returns the assessment without the mirror's own holds. Without a connection, it is the last
-// one, marked as stale. An agent that may not know all members yet counts as isolated.
+// assess returns how reliable the agent's list of members is, before the mirror decides which failed
+// members to hold. Without a connection, it returns the last assessment, marked as stale. An agent
+// that may not know all members yet counts as isolated.
 func (m *Mirror) assess(members []*view.Member) view.Assessment {
 	if !m.source.Connected {
 		v := m.assessment

@@ -86,7 +86,8 @@ func Parse(text []byte) (*File, error) {
 		return nil, err
 	}
 
-	// An unchanged file is checked as text, because it may have fields of a later version.
+	// The last line has the checksum of all text before it. Check the text rather than the decoded
+	// content, which lacks any fields that a later version has added.
 	lastLineAt := bytes.LastIndexByte(text, '\n') + 1
 	f, sum, err := decode(text)
 	wantLastLine := fmt.Sprintf(lastLine, checksum(text[:lastLineAt]))
@@ -94,7 +95,8 @@ func Parse(text []byte) (*File, error) {
 		return f, err
 	}
 
-	// A program may have formatted the file again. Then its content must give the stated checksum.
+	// The text has changed, but a program may only have reformatted the JSON. Accept the file if it has
+	// this version's format, and its decoded content gives the stated checksum.
 	if err != nil || found != version || !f.hasChecksum(sum) {
 		return nil, errors.New("the backup does not match its checksum: it was cut, edited or damaged; use another copy")
 	}

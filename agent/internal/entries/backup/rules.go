@@ -13,10 +13,11 @@ import (
 // askedKeys limits the search for a tombstone.
 const askedKeys = 100
 
-// CheckReplace returns an error if f must not replace the last backup, because that may be the only
-// copy of a cluster that was lost. agent describes the agent that has made f. deleted reports
-// whether its store has the tombstone of a key: a cluster that was founded again has the same ID,
-// but lacks the tombstones.
+// CheckReplace returns an error if the new backup f must not overwrite the backup last, which may be
+// the only copy of a cluster that was lost. In the errors, "it" is the place that has last.
+//
+// agent describes the agent that has made f. deleted reports whether that agent's store has a
+// tombstone for an entry.
 func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(api.Entry) bool) error {
 	missing := f.Lacks(last.Entries)
 	lossless := len(missing) == 0
@@ -24,7 +25,7 @@ func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(a
 	lostAllTokens := agent.Blank && len(last.Tokens) > 0
 
 	switch {
-	case f.Stale:
+	case f.Stale: // the agent may have lacked entries
 		return fmt.Errorf("it has a backup of %s, which one with -stale never replaces", last.Date())
 	case lostAllEntries || lostAllTokens:
 		return fmt.Errorf("it has a backup of %s with entries, and the store has none", last.Date())
@@ -33,6 +34,8 @@ func (f *File) CheckReplace(last *File, agent api.BackupResponse, deleted func(a
 	case !f.hasTokenNames(last):
 		return fmt.Errorf("it has a backup of %s with tokens that the store has never had", last.Date())
 	case !lossless && !slices.ContainsFunc(missing[:min(len(missing), askedKeys)], deleted):
+		// Keys are missing, and none of the first askedKeys has a tombstone. So they were lost rather
+		// than deleted, as in a cluster that was founded again with the same ID.
 		return fmt.Errorf("it has a backup of %s with keys such as %q, "+
 			"which the store lacks without a record of their deletion",
 			last.Date(), missing[0].Key)

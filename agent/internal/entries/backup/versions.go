@@ -10,8 +10,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// SetVersions records the versions of the entries and tokens of f. reserved has the entries of the
-// store for protections and tokens.
+// SetVersions fills f.Versions, so that a restore can give each entry its original version. The store
+// keeps each access token and each protection of a key as an entry, too; reserved has those entries.
 func (f *File) SetVersions(reserved []api.Entry) {
 	f.Versions = map[string]string{}
 	set := func(e api.Entry) {
@@ -23,14 +23,15 @@ func (f *File) SetVersions(reserved []api.Entry) {
 		}
 	}
 
-	// A protection has no value. A token counts only if its line is in the backup, because its name
-	// may have another token by now.
+	// The value of a token's entry is its line in f.Tokens. If the backup lacks that line, the token
+	// may have been replaced meanwhile, and the version would be that of another token.
 	lines := map[string]bool{}
 	for _, line := range f.Tokens {
 		lines[line] = true
 	}
 	for _, e := range reserved {
-		if len(e.Value) == 0 || lines[string(e.Value)] {
+		isProtection := len(e.Value) == 0
+		if isProtection || lines[string(e.Value)] {
 			set(e)
 		}
 	}

@@ -14,9 +14,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/entries/kv"
 )
 
-// Write writes entries one at a time. It leaves out deleted entries and the agents' own keys, which
-// cannot be imported. The mark of a protected key without a value gets its own key, because other
-// programs would import the protected key with an empty value.
+// Write writes entries as a JSON array, one at a time. It leaves out deleted entries and the agents'
+// own keys, which cannot be imported.
 func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	before := "[" // the text before the next entry
@@ -24,11 +23,14 @@ func Write(w io.Writer, entries iter.Seq[api.Entry]) error {
 	for e := range entries {
 		mark := ""
 		switch {
-		case e.Deleted && e.Protected: // a protected key without a value
+		case e.Deleted && e.Protected:
+			// The key is protected but has no value. Export only the protection, under a separate key:
+			// other programs would import the key itself with an empty value.
 			e = api.Entry{Key: kv.ProtectPrefix + e.Key}
 		case e.Deleted || kv.Reserved(e.Key):
 			continue
-		case e.Protected: // the mark has its own line, which a user can delete for an earlier version
+		case e.Protected:
+			// The field has its own line, so that a user can delete it to import into an earlier version.
 			mark = "\n    \"protected\": true,"
 		}
 

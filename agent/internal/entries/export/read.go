@@ -170,7 +170,7 @@ func (p *parser) entry() (e api.Entry, err error) {
 		return e, err
 	}
 
-	start := p.at
+	start := p.at // p.at is the offset in the text that an error is reported for
 	has := map[string]bool{}
 	for _, f := range fields {
 		name := strings.ToLower(f.name)
@@ -191,7 +191,7 @@ func (p *parser) entry() (e api.Entry, err error) {
 		}
 	}
 
-	// An export has the mark as an entry of its own if the protected key has no value.
+	// A key that is protected but has no value is exported as a mark: the key kv.ProtectPrefix + KEY.
 	if key, isMark := kv.Marked(e.Key); isMark {
 		if len(e.Value) > 0 || e.Flags != 0 {
 			return e, errors.New("the mark of a protected key has no value and no flags")

@@ -83,10 +83,13 @@ func (d *decoder) peerPresence(now time.Time, expired Version) peerPresence {
 	return peer
 }
 
-// missedDeletions returns a test for the entries of this store that count as deleted if the peer
-// lacks them. It returns nil if this agent cannot have missed a deletion. The caller holds mu.
+// missedDeletions is for an agent that was away for so long that the peer has forgotten the
+// tombstones of that time. The only sign of such a deletion is that the peer lacks the entry.
+//
+// The returned function reports whether an entry that the peer lacks counts as deleted. It is nil if
+// this peer cannot show any missed deletion. The caller holds mu.
 func (s *Store) missedDeletions(now time.Time, peer peerPresence) func(*Entry) bool {
-	current := s.presence.Current
+	current := s.presence.Current // up to this time, this store has all changes of its cluster
 	awayForLong := now.Sub(current) > s.cfg.TombstoneTTL
 	peerBeganLater := peer.Since.After(current) // so it may never have had the entries
 	peerForgotSince := max(peer.Expired, peer.Forgot).Time().After(current)
@@ -99,6 +102,7 @@ func (s *Store) missedDeletions(now time.Time, peer peerPresence) func(*Entry) b
 			return false // a tombstone, or a kind of key that is never deleted
 		}
 
+		// The peer has forgotten tombstones up to Forgot for users' keys, and up to Expired for others.
 		forgot := peer.Forgot
 		if Reserved(e.Key) {
 			forgot = peer.Expired
@@ -165,23 +169,28 @@ func (s *Store) drop(now time.Time, missed []*Entry) (dropped []*Entry, err erro
 	for _, e := range dropped {
 		if s.get(e.Key) == e {
 			s.remove(e)
-			s.supersede(e)
-			s.changes.add(absent(e.Key))
+			s.supersede(e)               // keeps the value in the history
+			s.changes.add(absent(e.Key)) // watchers see a deletion
 		}
 	}
 	return dropped, nil
 }
 
-// markSynced notes that this store has all entries of the peer. The caller holds mu.
+// markSynced updates the Presence after a comparison has brought all entries of the peer. This store
+// is then at least as up to date as the peer (Current), and reaches as far back (Since). The caller
+// holds mu.
 func (s *Store) markSynced(now time.Time, peer peerPresence) {
 	p := &s.presence
-	// If all agents were away, none is current. They catch up slowly, so that an agent that was not
-	// away can still be recognised.
+
+	// After an outage of all agents, Current is in the past on each of them. It must not jump to the
+	// present, because an agent that was not away may still appear and show missed deletions. So while
+	// comparisons succeed, Current catches up at twice the speed of the clock.
 	gap := now.Sub(p.Synced)
 	syncedRecently := gap > 0 && gap <= s.cfg.TombstoneTTL
 	if syncedRecently && !p.Current.IsZero() {
 		p.Current = p.Current.Add(2 * gap)
 	}
+
 	if peer.Current.After(p.Current) {
 		p.Current = peer.Current
 	}

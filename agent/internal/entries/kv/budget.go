@@ -115,18 +115,18 @@ func growth(old, e *Entry) int {
 	return e.size() - old.size()
 }
 
-// fits reports whether the budget of e has room to replace old, which may be nil. Changes of
-// reserved entries have space that new ones cannot take, so that the status of a service spreads in
-// a full store. The caller holds mu.
+// fits reports whether there is room to store e in place of old, which may be nil. The entries of
+// users, the copies of other sites, and the agents' own (reserved) entries each have their own budget.
+// The caller holds mu.
 func (s *Store) fits(old, e *Entry) bool {
 	need := growth(old, e)
 	switch b := KindOf(e.Key).budget; {
 	case need <= 0:
 		return true
 	case b == ofUsers:
-		// Accept up to twice the limit. Tombstones up to aheadLimit do not count, because the
-		// writer may not have counted them, even if the versions have never been ahead of this
-		// agent's clock.
+		// Accept up to twice the limit. While versions are far ahead of its clock, a writer gives
+		// tombstones aheadLimit bytes of extra room (see ahead.go). This agent's clock cannot show
+		// whether the writer did, so that many bytes of tombstones never count here.
 		tombs := s.used[ofUsers].tombsSize
 		if e.Deleted {
 			tombs += need
@@ -138,5 +138,8 @@ func (s *Store) fits(old, e *Entry) bool {
 	case old == nil || old.Deleted: // a new reserved key
 		return s.used[ofAgents].size+need <= 2*ReservedLimit
 	}
+
+	// A change of an existing reserved key has room that new keys cannot take, so that the status of
+	// a service still spreads in a full store.
 	return s.used[ofAgents].size+need <= 4*ReservedLimit
 }

@@ -125,16 +125,19 @@ func (d *decoder) entry() (e *Entry, announced bool) {
 
 	e = &Entry{Deleted: flags&flagDeleted != 0, Key: string(d.bytes(MaxKey))}
 	e.Version = Version(d.number())
+	// Previous and Created are encoded as their distance from Version.
 	e.Previous = e.Version - Version(d.number())
 	e.Created = e.Version - Version(d.number())
 
 	// Two forms of announcements carry other data in the field for the writer.
 	switch {
-	case announced && flags&flagTail != 0: // the end of the value
+	case announced && flags&flagTail != 0:
+		// Only the end of the value. The receiver takes the start from the version that it has.
 		if !e.readTail(d.bytes(maxWriter)) {
 			d.fail()
 		}
-	case announced && flags&flagBound != 0: // the tag and the value, which Unbind takes out
+	case announced && flags&flagBound != 0:
+		// The tag of the sender's store, and the value. They stay in e.Writer until Unbind is called.
 		e.Writer = string(d.bytes(MaxValue))
 	default:
 		e.Writer = sharedName(d.bytes(maxWriter), e.Key)

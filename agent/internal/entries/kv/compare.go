@@ -82,9 +82,12 @@ const (
 	MaxAnswer = answerSize + MaxValue + 64<<10
 )
 
-// Answer answers a question of another agent. The answer ends soon after limit bytes: the rest is
-// asked for again, or the whole question if the answer is too long for a packet. behind reports
-// that the other agent has entries that this store lacks, or has forgotten more tombstones.
+// Answer answers one question of another agent's Compare. The first byte of the question is its kind.
+// The answer ends soon after limit bytes, and the other agent then asks for the rest. If the answer
+// is too long for a packet, that agent repeats the whole question.
+//
+// behind reports that the other agent has entries that this store lacks, or has forgotten more
+// tombstones.
 func (s *Store) Answer(now time.Time, scope Scope, question []byte, limit int) (answer []byte, behind bool, err error) {
 	d := decoder{rest: question}
 	op := d.take(1)
@@ -144,6 +147,8 @@ func (s *Store) answerDigest(now time.Time, scope Scope, d *decoder) (answer []b
 	answer = append(answer, partial)
 	answer = s.appendPresence(answer, now)
 
+	// Expired is the newest forgotten tombstone of any key. Forgot is the version up to which those of
+	// users' keys are forgotten; it counts only if the stores differ.
 	expiredMore := peer.Expired > s.presence.Expired
 	forgotMoreOfUsers := equal == 0 && peer.Forgot > s.presence.Forgot
 	return answer, expiredMore || forgotMoreOfUsers, nil
@@ -195,15 +200,16 @@ func (s *Store) answerBuckets(scope Scope, d *decoder) ([]byte, error) {
 	return out, nil
 }
 
-// answerEntries answers askEntries or askChanges. The answer has three parts: the number of buckets
-// that it covers, the hashes in the question that this store does not have, and the entries that
-// the other agent lacks. It ends with the bucket that exceeds limit bytes. behind reports that
-// there are unknown hashes.
+// answerEntries answers askEntries or askChanges, in which the other agent lists the hashes of its
+// entries in the buckets that differ. The answer has three parts: the number of buckets that it
+// covers, the hashes that this store does not have, and the entries that the other agent lacks. It
+// ends with the bucket that exceeds limit bytes. behind reports that there are unknown hashes.
 func (s *Store) answerEntries(
 	now time.Time, scope Scope, op byte, d *decoder, limit int,
 ) (answer []byte, behind bool, err error) {
+	since := d.time() // the other agent's Presence.Since
+
 	// Read the hashes of the other agent's entries, by bucket.
-	since := d.time()
 	theirs := make(map[uint8]map[uint64]bool)
 	var order []uint8
 	for len(d.rest) > 0 {
@@ -220,7 +226,8 @@ func (s *Store) answerEntries(
 		order = append(order, bucket)
 	}
 
-	// Strike out the hashes that both stores have. Those that remain are unknown to this store.
+	// Send each entry whose hash the other agent has not listed. Delete the hashes that both stores
+	// have from theirs, so that only those remain that are unknown to this store.
 	withheld := s.withheld(now, since)
 	var entries, one []byte
 	done := 0
@@ -238,9 +245,10 @@ func (s *Store) answerEntries(
 				continue // it may have been deleted while this agent was away
 			}
 			if op == askChanges && !Reserved(e.Key) && e.Previous == 0 {
-				continue // a new key of a user, and the other store is full
+				continue // askChanges comes from a full store, which takes no new keys of users
 			}
 
+			// A large value is only announced, and the other agent fetches it afterwards.
 			if len(e.Value) > inlineSize {
 				one = e.appendAnnouncement(one[:0])
 			} else {
@@ -310,6 +318,7 @@ func (s *Store) digestQuestion(now time.Time, scope Scope) []byte {
 // AllEntries, it also forgets the tombstones that the other agent has forgotten. After an error, a
 // part of the entries may have been copied.
 func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err error) {
+	// Ask whether the stores are equal. The answer also says which deletions the peer knows.
 	answer, err := ask(s.digestQuestion(now, scope))
 	if err != nil {
 		return c, err
@@ -324,7 +333,8 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	c.OwnFuture = s.Stats().Newest > maxAcceptedVersion(now)
 
 	if scope == PublicEntries {
-		// Ignore what another store reports about its deletions.
+		// Only public entries are compared with the store of another cluster, whose deletions say
+		// nothing about this store. Keep only whether the peer runs an earlier version.
 		peer = peerPresence{earlier: peer.earlier}
 	}
 	if !c.Equal {
@@ -338,8 +348,8 @@ func (s *Store) Compare(now time.Time, scope Scope, ask Ask) (c Compared, err er
 	defer s.mu.Unlock()
 	c.Expired = s.forgetLike(now, peer)
 
-	// Record that this store is up to date, unless it has rejected entries, or may have missed
-	// deletions that an incomplete peer cannot show.
+	// Record that this store is up to date, with two exceptions: entries did not fit (Rejected), or this
+	// agent may have missed deletions, which a peer that lacks entries itself (Partial) cannot show.
 	if c.Rejected > 0 {
 		return c, nil
 	}
@@ -370,8 +380,8 @@ func DiffersFromComplete(answer []byte) bool {
 	return !d.bad && !c.Equal && !c.Partial
 }
 
-// fetchDifferences runs steps 2 and 3 of a comparison, and adds the results to c. It copies the
-// entries that differ. It also drops those that were deleted while this agent was away, and whose
+// fetchDifferences asks the peer which buckets differ, copies the peer's entries in them, and adds
+// the results to c. It also drops the entries that were deleted while this agent was away, and whose
 // tombstones the peer has forgotten.
 func (s *Store) fetchDifferences(now time.Time, scope Scope, peer peerPresence, ask Ask, c *Compared) error {
 	s.mu.Lock()
@@ -384,10 +394,12 @@ func (s *Store) fetchDifferences(now time.Time, scope Scope, peer peerPresence, 
 		return err
 	}
 
+	// An answer may cover only the first buckets, so ask until none is left.
 	var lacking []*Entry
 	for len(buckets) > 0 {
 		op := byte(askEntries)
-		if c.Rejected > 0 && !peer.earlier { // this store is full
+		if c.Rejected > 0 && !peer.earlier {
+			// This store is full, so ask for no new keys of users. Earlier versions lack this question.
 			op = askChanges
 		}
 		question, asked, mine := s.entriesQuestion(op, scope, buckets)
@@ -404,8 +416,8 @@ func (s *Store) fetchDifferences(now time.Time, scope Scope, peer peerPresence, 
 			return ErrDamaged
 		}
 
-		// That the peer lacks an entry counts only if the peer is complete and nothing was
-		// rejected.
+		// Find this store's entries that the peer lacks because they were deleted. That conclusion
+		// requires that the peer has all entries of the cluster, and that all of them fit here.
 		if missed != nil && !c.Partial && c.Rejected == 0 {
 			for _, e := range mine {
 				if unknown[e.sum] && missed(e) {
@@ -477,6 +489,7 @@ func (s *Store) mergeAnswer(
 		unknown[binary.BigEndian.Uint64(sums)] = true
 	}
 
+	// Sort the entries into three groups. An entry with a large value is only announced, without it.
 	var (
 		entries []*Entry // need no fetch
 		changed []*Entry // announced, and may fit even into a full store
@@ -489,12 +502,14 @@ func (s *Store) mergeAnswer(
 			return 0, nil, ErrDamaged
 		}
 		switch {
-		case e.partial, len(e.Writer) > maxWriter: // only pushed messages have these forms
+		case e.partial, len(e.Writer) > maxWriter: // forms of gossip messages (see decoder.entry), invalid here
 			return 0, nil, ErrDamaged
 		case !scope.has(e.Key): // ignored: earlier versions answer with all entries
-		case !withoutValue || e.Version > maxAcceptedVersion(now):
-			entries = append(entries, e) // Merge rejects an entry from the future without its value, too
-		case Reserved(e.Key) || s.holdsLarge(e.Key):
+		case !withoutValue:
+			entries = append(entries, e)
+		case e.Version > maxAcceptedVersion(now): // from the future: Merge rejects it, and needs no value
+			entries = append(entries, e)
+		case Reserved(e.Key) || s.holdsLarge(e.Key): // takes no space of users, or replaces a large value
 			changed = append(changed, e)
 		default:
 			added = append(added, e)
@@ -563,7 +578,7 @@ func (s *Store) Fetch(announced []*Entry, ask Ask, merge func([]*Entry) bool) er
 				return ErrDamaged
 			}
 			if len(one) == 0 {
-				continue // it has changed
+				continue // the other agent no longer has the announced version
 			}
 			e, err := Decode(one)
 			if err != nil {

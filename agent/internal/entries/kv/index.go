@@ -29,15 +29,18 @@ func (s *Store) Index(i *Index, key string, prefix bool) Version {
 	return s.Watch(key).index(i, prefix)
 }
 
-// index updates i and returns its value. If prefix is false, w.prefix is a single key. The watcher
-// must be new: it only serves to read the changes since the last update of i.
+// index brings the Index i up to date and returns its value. i covers all keys below w.prefix if
+// prefix is true, and otherwise only the key w.prefix. The watcher must be new: it only serves to
+// read the changes since the last update of i.
 func (w *Watcher) index(i *Index, prefix bool) Version {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
+	// Reading all entries is costly. So first search the store's log of changes for a key that i
+	// covers, from the position of the last update.
 	w.next = i.next
-	w.behind = i.value == 0
+	w.behind = i.value == 0             // i has never been updated
 	mayHaveChanged := w.missedChanges() // at the first use, or if the log does not reach back far enough
 	if !mayHaveChanged {
 		w.read(func(e *Entry) bool {
@@ -50,7 +53,9 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 	}
 
 	i.next = s.changes.next
-	if prefix { // a forgotten tombstone may have been below the prefix
+	if prefix {
+		// A deletion below the prefix must count even after its tombstone is forgotten. Expired and
+		// Forgot are the versions up to which that has happened.
 		i.value = max(i.value, s.presence.Expired, s.presence.Forgot)
 	}
 	return i.value
@@ -64,11 +69,13 @@ func (w *Watcher) inIndex(key string, prefix bool) bool {
 	return prefix && !Hidden(w.prefix, key)
 }
 
-// recomputeIndex reads all entries of an index, and raises its two numbers if the entries have
-// changed. The caller holds the store's mu.
+// recomputeIndex reads all entries that i covers. It raises i.value if their versions have changed,
+// and i.short, the result of Content, if their keys, values or flags have. The caller holds the
+// store's mu.
 func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
 	newest := Version(1)
-	var sum, content uint64
+	var sum uint64     // a fingerprint of the versions
+	var content uint64 // a fingerprint of the keys, values and flags
 	count := func(e *Entry) bool {
 		if w.inIndex(e.Key, prefix) {
 			newest = max(newest, e.Version)
@@ -85,14 +92,15 @@ func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
 		count(e)
 	}
 
-	// The index is the newest version, but it also rises after a change that brings no newer one.
+	// The index is normally the newest version. But an entry can arrive after a newer one, so the
+	// index rises by at least one with each change.
 	if sum != i.sum {
 		i.value++
 	}
 	i.value = max(i.value, newest)
 	i.sum = sum
 
-	// The number for Content rises only if keys, values or flags have changed.
+	// i.short follows the same rule for changes of the content. It is 0 before the first use.
 	if prefix { // a forgotten tombstone may have been below the prefix
 		newest = max(newest, w.store.presence.Expired, w.store.presence.Forgot)
 	}

@@ -63,15 +63,18 @@ func (s *Store) visible(key string) *Entry {
 	return s.get(key)
 }
 
-// eachVisible calls f as Each does, but merges the overrides into the stored entries, in the order
-// of their keys. An override hides the stored entry of its key. The caller holds mu.
+// eachVisible calls f for the entries below prefix whose keys sort after the key after, in order,
+// until f returns false. An override is a value that only this agent sees. It takes the place of the
+// stored entry of its key, if there is one. The caller holds mu.
 func (s *Store) eachVisible(prefix, after string, f func(*Entry) bool) {
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.overrides)), func(key string) bool {
-		return !strings.HasPrefix(key, prefix) || key <= after
-	})
+	// keys has the overrides that f has yet to get.
+	outOfRange := func(key string) bool { return !strings.HasPrefix(key, prefix) || key <= after }
+	keys := slices.Sorted(maps.Keys(s.overrides))
+	keys = slices.DeleteFunc(keys, outOfRange)
 
 	more := true // until f returns false
 	s.each(prefix, after, func(e *Entry) bool {
+		// First come the overrides up to e's key, and then e, unless it has an override.
 		for ; more && len(keys) > 0 && keys[0] <= e.Key; keys = keys[1:] {
 			more = f(s.overrides[keys[0]])
 		}

@@ -96,8 +96,8 @@ func (s *Store) newMarks(keys []string) (marks []Write, err error) {
 
 // applyProtection applies the rules for protected keys to the writes of a user, and returns the
 // writes to make. If a key is protected or is about to be, a write that would change nothing is
-// left out. Without force, a change of a protected key fails all writes. The writes of new marks
-// are added at the end.
+// left out. Without force, a change of a protected key fails all writes. A protection is itself an
+// entry, called a mark. The writes that create the requested marks are added at the end.
 func (s *Store) applyProtection(writes []Write, force bool) ([]Write, error) {
 	var refused, marking []string
 	allowed := make([]Write, 0, len(writes))
@@ -115,7 +115,7 @@ func (s *Store) applyProtection(writes []Write, force bool) ([]Write, error) {
 				return nil, err
 			}
 			if !changed[w.Key] && !w.changes(old) {
-				continue
+				continue // the key already is as the write wants it
 			}
 		}
 

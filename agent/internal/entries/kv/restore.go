@@ -9,11 +9,12 @@ import (
 // backupWriter is the writer of a restored entry whose backup has no versions.
 const backupWriter = "(backup)"
 
-// Restore merges the entries of a backup with their versions. So if the store meets the cluster that
-// the backup is from, its equal entries change nothing there, and newer ones replace them.
+// Restore merges the entries of a backup, and keeps their original versions. So a restore undoes
+// nothing if the store later meets the cluster that the backup is from: the newer entries win.
 //
-// complete is the time up to which the backup has all changes, or zero. It gives the version of an
-// entry that has none. newer has the keys for which the store keeps a newer value or deletion.
+// complete is the time up to which the backup has all changes, or zero. An entry without a version
+// gets the version of that time. newer has the keys that were not restored, because the store has a
+// newer value or deletion.
 func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry, newer []string, err error) {
 	if complete.After(now) {
 		complete = now
@@ -22,7 +23,7 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 	entries := make([]*Entry, len(saved))
 	for i, e := range saved {
 		if e.Version == 0 {
-			e.Version = max(versionAt(complete), 2) // IDs have the version 1
+			e.Version = max(versionAt(complete), 2) // version 1 is for the IDs of stores
 			e.Created = e.Version
 			e.Previous = 0
 			e.Writer = backupWriter
@@ -33,6 +34,7 @@ func (s *Store) Restore(now, complete time.Time, saved []Entry) (added []*Entry,
 		entries[i] = e.seal()
 	}
 
+	// A new store counts as away since the backup, so that it does not bring back keys deleted since.
 	s.noteAbsence(complete)
 	m := s.Merge(now, entries...)
 	if m.Rejected > 0 {

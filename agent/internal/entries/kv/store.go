@@ -184,7 +184,8 @@ func (s *Store) write(now time.Time, writes []Write) ([]*Entry, error) {
 // prepare checks writes and builds their entries, with new versions, but does not store them. need
 // is the number of bytes by which the entries of users would grow. The caller holds mu.
 func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need int, err error) {
-	// Each write takes two versions, and the first may also skip those of one millisecond.
+	// Make sure that the versions cannot overflow. nextVersion advances by two for each write. For
+	// the first write, it may also skip up to the versions of one millisecond.
 	versionsNeeded := Version(2*len(writes)) + 1<<counterBits
 	if s.last >= maxVersion-versionsNeeded {
 		return nil, 0, errClock
@@ -192,8 +193,8 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 
 	entries = make([]*Entry, 0, len(writes))
 	last := s.last
-	own := s.lastWriter == s.cfg.Writer
-	earlier := map[string]*Entry{} // the entries of this call, which may write a key twice
+	own := s.lastWriter == s.cfg.Writer // this agent has written the version last
+	earlier := map[string]*Entry{}      // the entries of this call, which may write a key twice
 	for _, w := range writes {
 		if len(w.Value) > MaxValue {
 			return nil, 0, fmt.Errorf("%q: %w", w.Key, ErrValueSize)
@@ -215,9 +216,10 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 		if !w.Delete {
 			e.Value = w.Value
 			e.Flags = w.Flags
-			e.omitted = s.omitted(now, old, w)
+			e.omitted = s.omitted(now, old, w) // the unchanged start of the value need not be sent
 		}
 
+		// The caller checks the space of users for all writes together. Reserved keys have their own.
 		if !Reserved(e.Key) {
 			need += s.need(now, old, e)
 		} else if !s.fits(old, e) {
@@ -319,8 +321,9 @@ func (s *Store) mergeEntry(now time.Time, e *Entry, m *Merged) {
 		e = whole
 	}
 
-	// The present entry wins. If its writer did not know e, then e is lost, and goes into the
-	// history.
+	// The present entry wins. Previous is the version that its writer replaced. If e is newer than
+	// that, the two writes were concurrent: report e as lost, once, and keep it in the history. This
+	// applies only to values of users (inHistory).
 	if !e.newer(old) {
 		unknownToWinner := old.Previous < e.Version
 		if unknownToWinner && e.inHistory() && !s.history.has(e) {
@@ -330,7 +333,8 @@ func (s *Store) mergeEntry(now time.Time, e *Entry, m *Merged) {
 		return
 	}
 
-	// Two agents with the same name must not correct each other's entries without a pause.
+	// If another agent has this agent's name, each keeps overwriting the other's entries. Accept
+	// such entries only at a limited rate.
 	if mustWait := s.postponed(now, old, e); mustWait {
 		return
 	}

@@ -41,25 +41,27 @@ type arrival struct {
 	upTo Version
 }
 
-// noteArrivals records the age of tombstones by this agent's clock: which reserved tombstones are
-// new, and which the store has had for Config.TombstoneTTL. It also notes whether the versions are
-// far ahead of the clock. The caller holds mu.
+// noteArrivals tracks how long the store has had the tombstones of reserved keys, by this agent's
+// clock. Each record in arrivals.young says that the tombstones up to a version were here at a time.
+// It also notes whether the versions are far ahead of the clock. The caller holds mu.
 func (s *Store) noteArrivals(now time.Time) {
 	s.noteAhead(now)
 
+	// After TombstoneTTL, a record is removed, and its tombstones count as aged.
 	a := &s.arrivals
 	for len(a.young) > 0 && now.Sub(a.young[0].at) >= s.cfg.TombstoneTTL {
 		a.aged = a.young[0].upTo
 		a.young = a.young[1:]
 	}
 
-	var newest Version // of all reserved tombstones
-	for _, u := range s.used[ofAgents:] {
+	var newest Version                    // of all reserved tombstones
+	for _, u := range s.used[ofAgents:] { // all budgets but that of users
 		if e, ok := u.tombs.Max(); ok {
 			newest = max(newest, e.Version)
 		}
 	}
 
+	// Make sure that a record covers the newest tombstone.
 	last := len(a.young) - 1
 	switch {
 	case newest <= a.aged: // there is no young tombstone to record

@@ -81,7 +81,8 @@ func (s *Store) TakeUnsaved() Unsaved {
 	return u
 }
 
-// ReturnUnsaved takes back changes that could not be saved. With all, each entry counts as changed.
+// ReturnUnsaved undoes TakeUnsaved after a failed save, so that the next save includes the changes u
+// again. If all is true, the next save includes every entry of the store.
 func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,9 +90,10 @@ func (s *Store) ReturnUnsaved(u Unsaved, all bool) {
 	// Begin with the returned changes, and add those that were made since TakeUnsaved.
 	newer := s.unsaved
 	s.unsaved = u
-	if newer.Reset {
+	if newer.Reset { // the store was replaced in the meantime
 		s.unsaved.reset()
 	}
+	// Each changed key comes with its earlier values, which the file keeps as history.
 	for key, earlier := range newer.Keys {
 		s.unsaved.touch(key)
 		for _, e := range earlier {

@@ -117,7 +117,8 @@ func (w *Watcher) Wait(ctx context.Context) error {
 	case <-ctx.Done(): // continues below
 	}
 
-	// All changes during the wait were of other prefixes, unless one has woken the waiter just now.
+	// ctx has ended. Skip the changes that were made during the wait, as they were for other prefixes.
+	// But a change of this prefix may have come at the same moment; then continue with that change.
 	log := &w.store.changes
 	w.store.mu.Lock()
 	defer w.store.mu.Unlock()

@@ -136,14 +136,15 @@ func keysInSaveOrder(u *kv.Unsaved) []string {
 	return keys
 }
 
-// save writes changes in one or more transactions, and removes them from u. The last transaction
-// also writes m, even if no key has changed. After it, all entries have checksums.
+// save writes the changed keys of u in one or more transactions. It removes the saved keys from u,
+// so that u has the rest after an error. The last transaction also writes the metadata m, even if no
+// key has changed. After a complete save, all entries in the file have checksums.
 func (f *File) save(db *bbolt.DB, u *kv.Unsaved, m meta) error {
 	keys := keysInSaveOrder(u)
 	for {
 		n := 0 // keys in this transaction
 		err := f.commit(db, func(tx *bbolt.Tx) (err error) {
-			if u.Reset {
+			if u.Reset { // the store was replaced, so the history in the file is that of another store
 				if err := clearHistory(tx); err != nil {
 					return err
 				}
@@ -182,7 +183,7 @@ func saveBatch(tx *bbolt.Tx, store *kv.Store, keys []string, earlier map[string]
 		return 0, err
 	}
 
-	var key, encoded []byte // bbolt copies keys, but not values
+	var key, encoded []byte // reused buffers; bbolt copies keys, but values must be cloned
 	size := 0
 	for ; n < min(len(keys), batchKeys) && size < batchSize; n++ {
 		key = append(key[:0], keys[n]...)

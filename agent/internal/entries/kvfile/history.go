@@ -54,6 +54,8 @@ func (h history) add(e *kv.Entry) error {
 		return nil
 	}
 
+	// h.order numbers the values of all keys by arrival. The sequence counter of h.values serves as
+	// their total size.
 	n, err := h.order.NextSequence()
 	number := binary.BigEndian.AppendUint64(nil, n)
 	record := append(bytes.Clone(number), encoded...)
@@ -62,6 +64,7 @@ func (h history) add(e *kv.Entry) error {
 		h.values.Put(id, record),
 		h.values.SetSequence(h.values.Sequence()+size(id, record)))
 
+	// The IDs of a key sort by version, so the oldest values come first.
 	var ids [][]byte
 	h.eachOf(e.Key, func(id, _ []byte) { ids = append(ids, bytes.Clone(id)) })
 	for _, id := range ids[:max(0, len(ids)-kv.KeptVersions)] {

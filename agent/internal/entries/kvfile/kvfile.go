@@ -205,6 +205,7 @@ func (f *File) open() (*bbolt.DB, error) {
 		return f.db, f.broken
 	}
 
+	// A failure means different things for a new file and for an existing one.
 	info, statErr := os.Stat(f.cfg.Path)
 	existed := statErr == nil
 	err := guard(func() (err error) {
@@ -221,7 +222,8 @@ func (f *File) open() (*bbolt.DB, error) {
 		}
 		f.db = nil
 		if errors.Is(statErr, fs.ErrNotExist) {
-			_ = os.Remove(f.cfg.Path) // a file that could not be completed, because the disk is full, looks damaged
+			// A new file that could not be completed, as on a full disk, would later look damaged.
+			_ = os.Remove(f.cfg.Path)
 		}
 		return nil, fmt.Errorf("cannot open the file of entries %s: %w", f.cfg.Path, err)
 	}
@@ -252,18 +254,20 @@ func (f *File) Origin() []byte {
 }
 
 // setAside renames the damaged file. The next write creates a new one with all entries. This happens
-// once in a run: if a new file fails too, the cause is elsewhere, and each file would stay in memory.
+// only once until the agent restarts: if the new file fails too, the cause is elsewhere. Also, a
+// damaged database cannot be closed safely, so each one would stay in memory.
 //
 // damaged is the database in which the caller has found the damage, or nil during Open. The result
 // is errSetAside if saving can continue with a new file.
 func (f *File) setAside(damaged *bbolt.DB, damage error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if damaged != nil && damaged != f.db { // another user has found the damage first
+	if damaged != nil && damaged != f.db { // another goroutine has found the damage first
 		return cmp.Or(f.broken, errSetAside)
 	}
 
-	if f.handle != nil { // Windows renames no open file, and after a panic, db.Close can wait forever
+	// Windows renames no open file. Close only the handle: after a panic, db.Close can wait forever.
+	if f.handle != nil {
 		_ = f.handle.Close()
 	}
 	f.db = nil
@@ -319,16 +323,21 @@ func (f *File) Run(ctx context.Context) {
 	}
 }
 
-// collect waits for more changes, unless a client waits. During a flood, as after a join, it waits
-// longer: keys in random order would rewrite each page with each batch.
+// collect delays the next save, so that it covers more changes. It returns at once when a client
+// waits for the save. The delay is batchDelay, but is extended in three situations:
+//   - In a storm, service instances change so often that each save would be outdated at once. pace
+//     detects that, and sets f.pauseEnd.
+//   - In a flood, very many entries arrive, as after a join. Their keys come in random order, so
+//     each save would rewrite each page of the file.
+//   - A new agent is still fetching the entries of its cluster.
 func (f *File) collect(ctx context.Context) {
 	f.writing.Lock()
 	pauseEnd := f.pauseEnd
 	f.writing.Unlock()
 	storm := time.Now().Before(pauseEnd)
 
-	delays := 1
-	pauses := 1
+	delays := 1 // waits of batchDelay, including the first
+	pauses := 1 // waits of stormPause, including the first
 	for {
 		before := f.cfg.Store.Changes()
 		select {
@@ -385,9 +394,9 @@ const (
 	finalSave   = true // the last one before the file is closed
 )
 
-// attempt saves all changes, and returns the number of the store's changes since the start. With
-// final, it also saves small changes of the presence. During a Hold it saves nothing. The caller
-// holds writing.
+// attempt tries once to save all changes. position is the value of Store.Changes that the save covers.
+// final marks the last save before the file is closed, which writes the metadata even if it has
+// hardly changed. During a Hold, attempt saves nothing. The caller holds writing.
 func (f *File) attempt(final bool) (position uint64, err error) {
 	if f.held {
 		return f.cfg.Store.Changes(), nil
@@ -399,7 +408,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	store := f.cfg.Store
 	m := meta{Presence: f.cfg.Store.Presence()}
 	if f.cfg.Origin != nil {
-		m.origin = f.cfg.Origin() // before the entries, so that these are never older
+		m.origin = f.cfg.Origin() // read first, so that the saved entries are never older than it
 	}
 
 	// If a damaged file was set aside, the new one needs all entries.
@@ -415,6 +424,8 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 
 	u := store.TakeUnsaved()
 	f.pace(time.Now(), &u)
+
+	// After a reset of the store or the end of a Hold, all changes must reach the file in one step.
 	replaceFile := u.Reset || f.needsRewrite
 	hasChanges := len(u.Keys) > 0 || replaceFile || f.meta.outdated(m)
 	if !hasChanges && !failed && !final {
@@ -424,6 +435,7 @@ func (f *File) attempt(final bool) (position uint64, err error) {
 	if replaceFile {
 		err = f.rewrite(u, m)
 	} else {
+		// Metadata alone creates no file, unless keepOrigin asks for that.
 		create := len(u.Keys) > 0 || f.keepOrigin.Load()
 		err = f.withDB(func(db *bbolt.DB) error { return f.save(db, &u, m) }, create)
 	}
@@ -458,9 +470,9 @@ func (f *File) checkName() error {
 	return err
 }
 
-// write saves all changes, and the marks of handlers that could not be saved before. It reports the
-// result to Flush, and logs when saves begin or cease to fail. final and position are as for
-// attempt.
+// write saves all changes. It also retries unsaved marks, which record the entries that handlers have
+// handled. It reports the result to Flush, and logs when saves begin or cease to fail. final is true
+// for the last save. position is the value of Store.Changes that the save covers.
 func (f *File) write(final bool) (position uint64, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
@@ -469,7 +481,7 @@ func (f *File) write(final bool) (position uint64, err error) {
 	for {
 		position, err = f.attempt(final)
 		if err == nil {
-			// The handlers have reported all other errors of their marks.
+			// Only damage to the file matters here. The handlers have logged other errors of marks.
 			if marksErr := f.retryMarks(); errors.Is(marksErr, errSetAside) {
 				err = marksErr
 			}

@@ -14,8 +14,8 @@ import (
 // earlier versions skip values that are not 8 bytes long.
 func sumKey(key string) []byte { return []byte("\x00" + key) }
 
-// Handled returns the marks of a handler by key. A mark is the stamp of the entry that the handler
-// has last handled. The result includes the changes that could not be saved yet.
+// Handled returns the marks of a handler by key. A mark is the version and checksum of the entry that
+// the handler has last handled. The file has these two parts as separate records.
 func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
 	f.marking.Lock()
 	defer f.marking.Unlock()
@@ -30,7 +30,7 @@ func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
 			bucket := handled.Bucket([]byte(handler))
 			return bucket.ForEach(func(key, version []byte) error {
 				if len(version) != 8 {
-					return nil // a checksum; see sumKey
+					return nil // the record of a checksum, which is read below with its version
 				}
 				mark := kv.Stamp{Version: kv.Version(binary.BigEndian.Uint64(version))}
 				if sum := bucket.Get(sumKey(string(key))); len(sum) == 4 {
@@ -42,6 +42,7 @@ func (f *File) Handled(handler string) (map[string]kv.Stamp, error) {
 		})
 	}, skipIfNoFile)
 
+	// Apply the changes that could not be saved yet. nil stands for a removed mark.
 	for id, mark := range f.unsavedMarks {
 		switch {
 		case id.handler != handler: // the mark of another handler

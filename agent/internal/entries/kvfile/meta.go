@@ -53,12 +53,14 @@ func (m meta) save(tx *bbolt.Tx) error {
 		b.Put(originKey, m.origin))
 }
 
-// loadMeta restores the presence of the store from metaBucket, and returns the saved result of
-// Config.Origin. tx is the last transaction of the file. current is false if an earlier version
-// wrote it.
+// loadMeta reads metaBucket. It restores the store's kv.Presence, which says which deletions the store
+// knows, and returns the saved result of Config.Origin. tx is the ID of the file's last transaction.
+// current is false if an earlier version of gossip made that transaction.
 func loadMeta(b getter, tx uint64, store *kv.Store) (origin []byte, current bool) {
+	// Earlier versions do not record the IDs of their transactions under commitKey.
 	current = string(b.Get(commitKey)) == strconv.FormatUint(tx, 10)
 
+	// Each of these two records has two fields of the Presence, of 8 bytes each.
 	presence := b.Get(presenceKey)
 	absence := b.Get(absenceKey)
 	switch {

@@ -67,8 +67,9 @@ type place struct {
 	depth  int
 }
 
-// walkPages checks all pages of a file, and calls visit as walk.visit describes. It returns the
-// last transaction, and a *damageError unless the structure is intact.
+// walkPages checks all pages of a bbolt file. Unless visit is nil, it gets each readable key and value
+// of the top-level buckets. walkPages returns the ID of the last transaction, and a *damageError
+// unless the structure is intact.
 func walkPages(
 	file io.ReaderAt, size int64, pageSize int, visit func(bucket string, key, value []byte),
 ) (tx uint64, damage error) {
@@ -121,8 +122,8 @@ func (w *walk) claim(page uint64) bool {
 	return true
 }
 
-// read claims and returns a page, together with the overflow pages that follow it. It returns nil
-// if they are damaged. The result is valid until the next call.
+// read returns a page, together with the overflow pages that follow it, and claims them: each page
+// may be used only once. It returns nil if they are damaged. The result is valid until the next call.
 func (w *walk) read(page uint64) []byte {
 	if !w.claim(page) {
 		return nil
@@ -160,9 +161,10 @@ const (
 	inlinePage = true
 )
 
-// elements checks a branch or a leaf, queues the pages that it refers to, and visits its pairs.
-// inline means that the page is within the value of a small bucket. It must then be a leaf without
-// buckets.
+// elements checks the elements of a page of bbolt's B+tree. Those of a branch page refer to child
+// pages, which are queued. Those of a leaf page are nested buckets, or keys with values for w.visit.
+// inline means that the page is stored within the value of a small bucket. It must then be a leaf
+// without nested buckets.
 func (w *walk) elements(page []byte, at place, inline bool) {
 	kind := native.Uint16(page[8:])
 	count := int(native.Uint16(page[10:]))
@@ -174,6 +176,7 @@ func (w *walk) elements(page []byte, at place, inline bool) {
 	}
 
 	for i := range count {
+		// An element has fields of 4 bytes. start is the offset of its key, which the value follows.
 		e := page[pageHeaderSize+i*elementSize:]
 		field := func(n int) uint64 { return uint64(native.Uint32(e[4*n:])) }
 		var flags, start, keySize, valueSize uint64
@@ -202,7 +205,7 @@ func (w *walk) elements(page []byte, at place, inline bool) {
 			w.pending = append(w.pending, place{native.Uint64(e[8:]), at.bucket, at.depth})
 		case flags == bucketElement:
 			w.bucket(value, place{at.page, string(key), at.depth + 1})
-		case at.depth == 1 && w.visit != nil:
+		case at.depth == 1 && w.visit != nil: // a key of a top-level bucket
 			w.visit(at.bucket, key, value)
 		}
 	}

@@ -30,9 +30,10 @@ func (f *File) Retain(now time.Time, handlers []string) error {
 	}, skipIfNoFile)
 }
 
-// countUnused counts the days on which handlers with marks are missing. It returns the records of
-// unusedBucket that change, and nil for those to remove. A record has the number of days (1 byte),
-// and the time at which the last one was counted (8 bytes).
+// countUnused counts for how many days each handler that has marks in the file has been missing from
+// handlers, the configured ones. It returns the records of unusedBucket that change, by handler, and
+// nil for those to remove. A record has the number of days (1 byte), and the time at which the last
+// day was counted (8 bytes).
 func countUnused(tx *bbolt.Tx, now time.Time, handlers []string) (map[string][]byte, error) {
 	changes := map[string][]byte{}
 	handled := tx.Bucket(handledBucket)

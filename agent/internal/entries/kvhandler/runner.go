@@ -128,7 +128,7 @@ func (r *Runner) Replace(specs []Spec) {
 		return
 	}
 	defer r.cfg.changes.notify()
-	r.retainMarks(0)
+	r.retainMarks(0) // reports to Config.Marks which handlers are still configured
 
 	// Stop the handlers that were removed, and remember them until their scripts have ended.
 	for text, w := range r.running {
@@ -147,9 +147,12 @@ func (r *Runner) Replace(specs []Spec) {
 		}
 		w := newWorker(r.cfg, s)
 		r.running[s.Text] = w
-		predecessors := slices.DeleteFunc(slices.Clone(r.removed), func(old *worker) bool {
-			return old.spec.Command != s.Command
-		})
+		var predecessors []*worker
+		for _, old := range r.removed {
+			if old.spec.Command == s.Command {
+				predecessors = append(predecessors, old)
+			}
+		}
 		r.workers.Go(func() {
 			defer w.end()
 			for _, old := range predecessors {
@@ -160,8 +163,8 @@ func (r *Runner) Replace(specs []Spec) {
 	}
 }
 
-// Stop starts no further script and waits for those that run until ctx ends. They are left alone
-// then: one of them may be restarting the agent.
+// Stop prevents further scripts, and waits for the running ones. If ctx ends first, it returns without
+// killing them: one of them may be restarting the agent.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.stopped = true

@@ -66,16 +66,17 @@ func (w *worker) saveScript(key string, stamp kv.Stamp, tree *proctree.Tree) err
 	return safefile.Write(path, data, safefile.Options{Mode: 0o600, NoSync: true})
 }
 
-// awaitSurvivors cleans up after a script, and removes its scriptFile. If the script was stopped,
-// it first waits until all its processes have ended, because they could undo the work of the next
-// script. The handler counts as stuck in the meantime. If the worker is stopped first, the file
-// stays.
+// awaitSurvivors cleans up after a script, and removes the scriptFile that records its processes.
+//
+// If the agent has stopped the script, as after a timeout, some processes may have survived. They
+// could undo the work of the next script, so it waits for their end, and shows the handler as stuck.
+// If the worker shuts down during that wait, the file stays for adopt.
 func (w *worker) awaitSurvivors(key string) {
 	tree := w.tree.Swap(nil)
 	if tree == nil {
 		return
 	}
-	defer w.block("", notStuck)
+	defer w.block("", notStuck) // clears the reason that the loop sets
 
 	for wait := dyingTime; tree.Stopped(); wait = survivorPoll {
 		ctx, cancel := context.WithTimeout(w.life, wait)
@@ -170,7 +171,7 @@ func (w *worker) adopt() {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	// Like the saved mark of a started script, the zero stamp matches no entry.
+	// This result has the zero stamp, which matches no entry. So the key is handled again.
 	t.Result = Result{State: Done}
 	w.running = nil
 }

@@ -15,10 +15,10 @@ type turn struct {
 	last    int  // worker.begun after the scripts that are ahead; 0 until they are known
 }
 
-// AwaitTurn waits while the handlers of a key are busy with other keys. If the key is queued, it
-// waits until each handler has begun with it. Otherwise it waits for the scripts that run or are
-// queued at the call. changed turns that second wait off: it means that the key has its new value
-// already.
+// AwaitTurn waits while the handlers of a key are busy with other keys: each handler runs one script
+// at a time. If the key is queued, it waits until each handler has begun with it. If not, it waits
+// for the scripts that would be ahead of a change of the key: those that run or are queued at the
+// call. changed means that the key has its new value already, so that those scripts do not matter.
 func (r *Runner) AwaitTurn(ctx context.Context, key string, changed bool) error {
 	var turns []*turn
 	for _, w := range r.workersOf(key) {
@@ -66,7 +66,7 @@ func (u *turn) isOver() bool {
 	t := u.tasks[u.key]
 	e := u.cfg.Store.Get(u.key)
 	switch {
-	case u.stuck:
+	case u.stuck: // processes of a stopped script block the handler
 		return true
 	case t == nil && e != nil && !e.Deleted: // the worker has yet to learn of the key
 		return false
@@ -77,13 +77,14 @@ func (u *turn) isOver() bool {
 		return false
 	}
 
-	// The key is not queued, so wait for the scripts that are ahead. The worker queues changes only
-	// between scripts. So their number is known once the script that ran at the start of the wait
-	// has ended.
+	// The key is not queued, so wait for the scripts that are ahead. u.begun and u.ended count the
+	// worker's scripts, and u.fresh is its queue. The worker fills that queue only between scripts. So
+	// the number of the last script ahead is known only when the script that ran at the start of the
+	// wait (number u.first) has ended.
 	if u.last == 0 && u.ended >= u.first {
 		u.last = u.begun + len(u.fresh)
 	}
-	idle := u.begun == u.ended && u.fresh.wait(time.Now()) > 0
+	idle := u.begun == u.ended && u.fresh.wait(time.Now()) > 0 // no script runs, and none is due
 	allAheadEnded := u.last > 0 && u.ended >= u.last
 	return u.changed || idle || allAheadEnded
 }

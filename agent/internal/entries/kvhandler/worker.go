@@ -119,8 +119,8 @@ func newWorker(cfg Config, spec Spec) *worker {
 
 // loop queues changes and runs scripts, one at a time, until the worker is stopped.
 func (w *worker) loop() {
-	w.restore()
-	w.adopt()
+	w.restore() // loads which entries were handled before the agent restarted
+	w.adopt()   // waits for a script that still runs from that time
 
 	watcher := w.cfg.Store.Watch(commonPrefix(w.spec))
 	for w.life.Err() == nil {
@@ -135,6 +135,8 @@ func (w *worker) loop() {
 			w.handle(t)
 			continue
 		}
+
+		// Sleep until an entry changes, a task is due, or Runner.Retry ends awake.
 		ctx, cancel := context.WithTimeout(awake, wait)
 		_ = watcher.Wait(ctx)
 		cancel()
@@ -156,17 +158,20 @@ func (w *worker) restore() {
 	w.restored = true
 }
 
-// add queues the entries that differ from those that were handled. They can also be older: the store
-// may have been replaced. It returns the keys whose marks are no longer needed.
-// all means that changes has all entries of the store, as for kv.Watcher.Next.
+// add queues each changed entry whose stamp (version and checksum) differs from that of its task. An
+// older entry counts, too, because the store may have been replaced. all means that changes has all
+// entries of the store.
+//
+// finished has the keys whose deletion is handled. The caller removes their marks, which are the
+// saved records of what the handler has handled.
 func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.ended = w.begun
+	w.ended = w.begun // add runs only between scripts
 
 	for _, e := range changes {
 		t := w.tasks[e.Key]
-		// A key that was deleted before this node had it needs no handling.
+		// Skip the deletion of a key that the handler has never had, and keys that are not for it.
 		if t == nil && (e.Deleted || !matches(w.spec, e.Key)) {
 			continue
 		}
@@ -179,8 +184,10 @@ func (w *worker) add(changes []*kv.Entry, all bool) (finished []string) {
 		switch {
 		case !t.Stamp.Matches(stamp):
 			w.enqueue(t, stamp, e.Deleted)
+			// The first poll returns what the store had at the start. If no script has seen such a
+			// key, begin lets it wait until the store is ready.
 			t.fromLastRun = !w.polled && !t.seen
-		case e.Deleted && t.State == Done: // an earlier version has kept the mark of a handled deletion
+		case e.Deleted && t.State == Done: // an earlier version of gossip has kept the mark of a handled deletion
 			delete(w.tasks, e.Key)
 			finished = append(finished, e.Key)
 		}
@@ -235,12 +242,14 @@ func (w *worker) next(now time.Time) (*task, time.Duration) {
 		w.fresh.put(w.untilReady[0], w.untilReady[0].due)
 	}
 
+	// Choose between two queues: changed entries (fresh), and failed scripts (retries).
 	freshWait := w.fresh.wait(now)
 	retryWait := w.retries.wait(now)
 	w.retried = w.retryGoesFirst(freshWait, retryWait)
 	switch {
 	case w.retried && w.cfg.OnTrial != nil && w.cfg.OnTrial(w.retries[0].key):
-		// Only Runner.Retry repeats the script for the candidate of a rollout. Look again later.
+		// A rollout is trying this value. An automatic retry would restart the service without a
+		// drain, so only Runner.Retry may repeat the script. Look again later.
 		w.retries.put(w.retries[0], now.Add(firstRetry))
 		return nil, 0
 	case w.retried:
@@ -286,6 +295,7 @@ func (w *worker) handle(t *task) {
 	}
 	w.cfg.changes.notify()
 
+	// After a success, the entry's stamp is saved as the mark of what the handler has handled.
 	mark := e.Stamp()
 	if e == nil {
 		e = &kv.Entry{Key: t.key, Deleted: true}
@@ -302,7 +312,7 @@ func (w *worker) handle(t *task) {
 	took := time.Since(start)
 
 	switch {
-	case err != nil: // the mark of saveStart stays, so the script also runs again after a restart
+	case err != nil: // saveStart has marked the key as unhandled, which also holds after a restart
 	case e.Deleted:
 		w.unmark(t.key)
 	default:
@@ -328,6 +338,8 @@ func (w *worker) run(ctx context.Context, e *kv.Entry, mark kv.Stamp, env []stri
 		if first {
 			w.cfg.Log.Warn("entries wait until their handler can start", "key", e.Key, "script", w.spec.Command, "err", err)
 		}
+
+		// During the pause, the status of the handler shows why the script cannot start.
 		w.starve(err.Error())
 		stopped := life.Sleep(w.life, handler.StartRetry) != nil
 		w.starve("")
@@ -373,7 +385,8 @@ func (w *worker) begin(t *task, e *kv.Entry, ready bool, kill context.CancelCaus
 		delete(w.tasks, t.key)
 		return false
 	case (e == nil || t.fromLastRun) && !ready:
-		// The cluster may still have a missing key, and may have replaced a saved entry.
+		// The store does not have the cluster's entries yet. A key that is missing here may still
+		// exist, and an entry from the agent's last run may be outdated. So wait.
 		t.State = Waiting
 		w.untilReady.put(t, t.due)
 		return false
