@@ -54,6 +54,7 @@ func (v *verdict) add(other verdict) {
 // announcement returns what the agent must know to send its questions here: the services and keys
 // that the targets use. The state directory identifies the process.
 func (l *Loop) announcement() api.BalancerRequest {
+	// The flags name the kinds of questions that Answer supports besides confirmations.
 	req := api.BalancerRequest{Name: l.cfg.StateDir, Counts: true, Rates: true, Reports: true}
 	for _, s := range l.cfg.Services {
 		workers := l.workersOf(s.Name)
@@ -61,6 +62,8 @@ func (l *Loop) announcement() api.BalancerRequest {
 			continue
 		}
 
+		// The agent knows the service by the name that members publish, not by that of the block.
+		// It also learns if the block selects only some instances, or would ignore a failover rule.
 		published := source.Published(s)
 		req.Services = append(req.Services, published)
 		if part, partial := s.Spec.Part(published); partial {
@@ -156,9 +159,9 @@ func (l *Loop) Confirm(q api.BalancerQuestion) (done bool, text string) {
 	return all.waits == "", cmp.Or(all.waits, all.warning)
 }
 
-// confirmService follows the change of a question through one service block: it must have reached
-// the list of members, then the decider, and then each target. The change is the end of a drain if
-// q.Serving is set, and otherwise its start. The caller holds mu.
+// confirmService checks how far the start of a drain (or, with q.Serving, its end) has come in one
+// service block. The change must reach three places in turn: the list of members, the decider,
+// which chooses the servers of the service, and each load balancer. The caller holds mu.
 func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *question) verdict {
 	at := slices.IndexFunc(l.view.Members, func(m api.Member) bool { return m.Name == q.Node })
 	if !l.view.Connected || at < 0 || !showsChange(l.view.Members[at], q) {
@@ -170,7 +173,9 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 		return verdict{waits: "service " + s.Name + " waits: " + st.Waiting}
 	}
 
-	// A cache that returns soon stays on its ring. Otherwise its keys move twice, and old values return.
+	// twemproxy assigns keys to caches by a hash ring. A cache that drains only for an update or a
+	// reboot stays on that ring for up to drain.timeout. If it left and returned, its keys would
+	// move twice, and clients would read its old values again.
 	keepsKeys := s.Spec.Ring && q.Temporary && s.Drain.Timeout > 0
 
 	servers, v := l.decidedServers(s, q, member, keepsKeys)
@@ -179,8 +184,9 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 		return v
 	}
 
-	// Remember the first generations that the targets must reach. Cookies still lead clients to a
-	// draining server, unless it is critical.
+	// Remember the first generation that has the change; each target must reach it. Cookies still
+	// lead clients to a draining server, unless it is critical. So also remember the first
+	// generation in which no server keeps such clients.
 	open.gens[s.Name] = cmp.Or(open.gens[s.Name], st.Gen)
 	keepsStickyClients := func(srv pool.Server) bool { return srv.Draining() && !srv.Critical }
 	if !slices.ContainsFunc(servers, keepsStickyClients) {
@@ -212,15 +218,19 @@ func (l *Loop) confirmService(s config.Service, q api.BalancerQuestion, open *qu
 	return v
 }
 
-// decidedServers returns the servers of a question for which the decider has made the change, and a
-// verdict for the others. A server that was already removed has only its name. keepsKeys means that
-// a drained server is meant to stay on the ring of twemproxy. The caller holds mu.
+// decidedServers checks whether the decider has taken the servers of the question out of use, or
+// with q.Serving back into use. It returns the servers for which it has, and a verdict that
+// explains the rest. A server that was already removed has only its name. keepsKeys means that a
+// drained server is meant to stay on the ring of twemproxy. The caller holds mu.
 func (l *Loop) decidedServers(
 	s config.Service, q api.BalancerQuestion, member api.Member, keepsKeys bool,
 ) (servers []pool.Server, v verdict) {
 	set := l.decider.Status(s.Name).Service
+	// If all targets are twemproxy, and the server stays on their rings, there is nothing to wait
+	// for.
 	onlyRings := !slices.ContainsFunc(l.workersOf(s.Name), func(w *worker) bool { return w.Config().Twemproxy == nil })
 	nothingToChange := keepsKeys && onlyRings
+
 	// A draining server stays on a ring, so a lasting drain is complete only when the server is
 	// removed.
 	mustLeaveRing := s.Spec.Ring && !q.Serving && !keepsKeys
@@ -307,18 +317,23 @@ func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verd
 			return verdict{waits: fmt.Sprintf("the removal of %s is held: %s", server, h.Reason)}
 		}
 	}
+	// A server is refused if its member has invalid data. That, like flapping below, counts only
+	// when the decider has no postponed changes (st.Pending) left to apply.
 	for _, r := range st.Refused {
 		if r.Member == server && !st.Pending {
 			return verdict{waits: fmt.Sprintf("%s is refused: %s", server, r.Reason)}
 		}
 	}
 
-	// A flapping server can serve, and is used if others fail. The decider may have forgotten it.
+	// A flapping server can serve, and is used if others fail. Rely on the report of the agents
+	// first, because the decider may have forgotten the server.
 	unused := verdict{warning: server + " gets no traffic, because it is flapping"}
 	if flapping && !st.Pending {
 		return unused
 	}
 
+	// Look at the decider's record of the server, if it gets no traffic. Ask is what the cluster
+	// reports of the instance, such as "is critical". State is what the decider has made of that.
 	for _, i := range l.decider.Kept(s.Name).Instances {
 		if i.Server.Name != server || i.Traffic() {
 			continue
@@ -327,7 +342,7 @@ func (l *Loop) whyUndecided(s config.Service, server string, flapping bool) verd
 		case i.Ask == instance.Flaps, i.State == pool.Suppressed:
 			return unused
 		case i.Ask == instance.Wants:
-			// It only waits to be added, which the text below says.
+			// The server only waits to be added, which the last line of this function reports.
 		case i.State == pool.Draining && i.Ask == instance.Drains && s.Spec.Ring:
 			return verdict{waits: server + " stays on the ring of twemproxy until drain.timeout"}
 		default:

@@ -63,9 +63,9 @@ func (l *Loop) countDeprecated(view client.View, statuses []decide.Status) {
 	}
 }
 
-// pass counts a pass that failed at the stage, if it is not empty. applied means that an earlier
-// pass had already applied the same input. Any change then reverts that of another program, and
-// counts as drift.
+// pass counts one update of the target id. stage is the step at which it failed, or empty after a
+// success. applied means that the target already had the same input. If the update still had to
+// write a file or send commands, it has undone a change by another program, which counts as drift.
 func (m deprecatedMetrics) pass(id string, res apply.Result, stage apply.Stage, applied bool) {
 	target := prometheus.Labels{"target": id}
 	m.passTime.With(target).Observe(res.Took.Seconds())
@@ -78,7 +78,7 @@ func (m deprecatedMetrics) pass(id string, res apply.Result, stage apply.Stage, 
 	if res.Hash != "" {
 		replaceGauges(m.hash, target, "hash", map[string]int{fmt.Sprintf("%.12s", res.Hash): 1})
 	}
-	if res.Seen {
+	if res.Seen { // the load balancer could be read: count its servers that are not in maintenance
 		servers := map[string]int{}
 		for _, s := range res.Actual.Servers {
 			if !s.Out {

@@ -163,13 +163,15 @@ func (l *Loop) Stalled() error {
 // reports a disk that hangs, and keeps changing the servers of the running load balancer. These
 // changes do not count as applied, because a restart of the load balancer would undo them.
 func (w *worker) followDuringWrites(ctx context.Context) {
-	var gens map[string]uint64 // the generations of the last update
-	var updated time.Time      // and its time
+	var gens map[string]uint64 // the versions of the input that the callback has last sent
+	var updated time.Time      // when it has sent them
 	w.OnSlowDisk(func(waited time.Duration, update apply.RuntimeUpdate) {
 		if waited >= diskStall {
 			w.reportStall()
 		}
 
+		// Update the servers if the input has changed, and otherwise once per maxWatch. Do not use
+		// incomplete input, which has a reason in input.waits.
 		input, _ := w.loop.shared.watch(w.Updater)
 		due := !maps.Equal(input.gens(), gens) || time.Since(updated) >= maxWatch
 		if !due || ctx.Err() != nil || input.waits != "" {
@@ -185,7 +187,7 @@ func (w *worker) followDuringWrites(ctx context.Context) {
 		if res.Seen {
 			w.shareActual(res.Actual)
 		}
-		if err == nil && len(res.Commands) > 0 { // the pass reports errors that last
+		if err == nil && len(res.Commands) > 0 { // if an error persists, the waiting pass reports it
 			w.log.Warn("the disk is slow; servers were changed ahead of the file", "commands", len(res.Commands))
 		}
 	})

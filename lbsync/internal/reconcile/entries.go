@@ -76,7 +76,9 @@ func (l *Loop) confirmEntry(q api.BalancerQuestion, open *question) (done bool, 
 			return false, cmp.Or(input.waits, "gossip-lbsync has not received the change")
 		}
 
-		// The target must reach the first generation of the common input that had this version.
+		// Entries are part of the input that all targets have in common, whose changes are numbered
+		// as generations. Remember the first generation that was seen with the new version. The
+		// target must apply that generation, or a later one.
 		required := cmp.Or(open.gens[commonKey], input.commonGen)
 		open.gens[commonKey] = required
 

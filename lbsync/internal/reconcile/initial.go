@@ -8,8 +8,9 @@ import (
 	"github.com/gossip/gossip/lbsync/internal/record"
 )
 
-// initial loads the saved state of each service. It marks the services that must not start
-// without servers, because that would delete working servers from a file.
+// initial loads the saved state of each service. If a service without saved servers finds none in
+// the cluster either, the first update could delete working servers from an existing file. initial
+// prevents that by setting Unsure to the reason.
 func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 	initial := map[string]decide.Initial{}
 	for _, s := range l.cfg.Services {
@@ -35,6 +36,7 @@ func (l *Loop) initial(targets []Updater) (map[string]decide.Initial, error) {
 		}
 	}
 
+	// Mark the services whose empty list of servers must not be written.
 	for i, t := range targets {
 		unrecorded, err := t.Unrecorded()
 		if err != nil {

@@ -43,7 +43,8 @@ func (w *worker) observe(ctx context.Context) {
 			return
 		}
 
-		// Servers in the section stream may use UDP, or block clients that send nothing, as MySQL does.
+		// nginx has no health checks, so test its servers, but only those for HTTP. Servers in the
+		// section "stream" may use UDP, or block clients that send nothing, as MySQL does.
 		if cfg.Nginx != nil && cfg.Nginx.Section == config.SectionHTTP {
 			w.testServers(ctx)
 		}

@@ -181,9 +181,10 @@ func (l *Loop) Once(ctx context.Context, mode Mode, progress func(string)) (Repo
 	return report, nil
 }
 
-// saveOnce saves the decisions, and reports empty services and held removals to progress. It
-// returns an error only if it cannot save that an ack was used; other failed writes show in
-// saver.fault.
+// saveOnce saves the decisions, and reports empty services and held removals to progress.
+//
+// An ack is an operator's permission to make held removals. saveOnce returns an error only if it
+// cannot save that an ack was used up. Other failed writes show in saver.fault.
 func (l *Loop) saveOnce(statuses []decide.Status, progress func(string)) error {
 	defer l.saver.flush()
 	for _, st := range statuses {
@@ -227,7 +228,9 @@ func (l *Loop) once(ctx context.Context, w *worker, mode Mode, progress func(str
 		return o
 	}
 
-	var permission apply.Permission // stays nil in the mode Write, so that only files are written
+	// Without a permission, the update only writes files. In that mode, do not announce the planned
+	// commands and reload.
+	var permission apply.Permission
 	if mode == Apply {
 		permission = w.permission(ctx)
 	} else {

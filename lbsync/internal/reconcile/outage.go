@@ -59,7 +59,7 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 					text += ": " + s.Found
 				}
 				down = append(down, text)
-				if s.Failing { // not merely on probation
+				if s.Failing { // its last check has failed; a server on probation is down without that
 					health.failing[service] = cmp.Or(health.failing[service], text)
 				}
 				if s.For >= minDownLogged {
@@ -75,6 +75,8 @@ func healthOf(servers []adapter.ActualServer) serverHealth {
 		}
 		health.down = append(health.down, down...)
 
+		// A slow server passes its check, but takes longer to connect than a request may. That is a
+		// fault if all working servers are slow, and a warning if some are.
 		if slow > 0 && slow == up {
 			health.slow[service] = api.LevelFault
 		} else if slow > 0 {

@@ -190,8 +190,8 @@ const (
 	raiseTimeout = "raise connect_timeout in the backend block of gossip-lbsync, and run `gossip-lbsync reload`"
 )
 
-// fault returns the worst fault of the target; the cases are in that order. Its Text is a
-// predicate, and is empty if there is no fault.
+// fault returns the worst fault of the target; the cases are in that order. Text continues a
+// sentence that begins with the name of the target. It is empty if there is no fault.
 func (t targetFacts) fault() api.BalancerProblem {
 	const retry = "correct the cause, and run `gossip-lbsync reload`"
 	p := api.BalancerProblem{Level: api.LevelFault}
@@ -265,13 +265,14 @@ func (t targetFacts) serviceFault() api.BalancerProblem {
 	return api.BalancerProblem{}
 }
 
-// outage returns the published services without a working server although an instance should get
-// traffic, and the cause for the first one.
+// outage returns the published names of the services for which the load balancer has no working
+// server, although the cluster has an instance that should get traffic. why is the cause for the
+// first of them.
 func (t targetFacts) outage() (services []string, why string) {
 	causes := map[string]string{}
 	for _, s := range t.services {
 		if !t.balancer || !s.Known {
-			continue
+			continue // a mere template, or the servers of the service are not decided yet
 		}
 
 		set := s.Status.Service
@@ -294,8 +295,8 @@ func (t targetFacts) outage() (services []string, why string) {
 	return services, why
 }
 
-// warning returns the first warning that applies, or a note if the target is on hold. Its Text is a
-// predicate, and is empty if there is nothing to report.
+// warning returns the first warning that applies, or a note if the target is on hold. Text
+// continues a sentence that begins with the name of the target. It is empty if all is well.
 func (t targetFacts) warning() api.BalancerProblem {
 	p := api.BalancerProblem{Level: api.LevelWarn, Code: codeOutOfSync, Remedy: seeStatus}
 	s := t.status
@@ -336,6 +337,7 @@ func (t targetFacts) serviceWarning() (api.BalancerProblem, bool) {
 	// Any fault but an expiring certificate already explains why a server cannot be used.
 	code := t.fault().Code
 	explainedByFault := code != "" && code != codeExpires
+	// These two rules are the settings max_removal and min_servers.
 	heldByLimit := func(h guard.Held) bool { return h.Rule == guard.RuleBudget || h.Rule == guard.RuleFloor }
 
 	for _, s := range t.services {

@@ -207,7 +207,8 @@ func (l *Loop) Run(ctx context.Context) {
 		changes.agent(l.log, view)
 		again := l.step(view, &changes)
 
-		// During many events, decisions use at most a tenth of a CPU core.
+		// Pause nine times as long as the decision took, up to maxPause. So during many events,
+		// decisions use about a tenth of a CPU core.
 		select {
 		case <-time.After(min(9*l.took, maxPause)):
 		case <-ctx.Done():
@@ -252,7 +253,7 @@ func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 		return time.Time{}
 	}
 
-	const immediately = false // let changes wait for further ones
+	const immediately = false // the decider may postpone a change, to combine it with later ones
 	statuses, again := l.decide(view, l.cfg.Source.Settle, immediately)
 	l.countDeprecated(view, statuses)
 	l.took = time.Since(now)
@@ -262,11 +263,11 @@ func (l *Loop) step(view client.View, changes *changeLog) time.Time {
 		changes.status(l.log, st)
 		l.metrics.service(st)
 		if !st.Known {
-			continue
+			continue // the servers of this service are not decided yet
 		}
 		l.shared.setServers(st.Service.Name, desiredSet{set: st.Service, gen: st.Gen, caused: st.Caused})
 		l.save(st)
-		if st.AckSpent {
+		if st.AckSpent { // the removals that an operator has acknowledged are made
 			l.setOverrides(l.overrides.Spent(st.Service.Name))
 		}
 	}
@@ -299,8 +300,9 @@ func (l *Loop) decide(view client.View, settle time.Duration, immediately bool) 
 	l.failures = failures
 	distrust, until := source.Trust(view, failures, settle, now)
 
-	// An isolated agent that probes its instances is trusted with members. But its probes say
-	// nothing about entries.
+	// distrust is the reason not to rely on the member list, or "". It is also "" for an isolated
+	// agent that probes the instances of failed members (Measured). But those probes do not show
+	// whether its key-value entries are current, so for entries the isolation still counts.
 	entriesDistrust := distrust
 	if distrust == "" && source.Measured(view) {
 		entriesDistrust = source.Isolation(view)
@@ -410,9 +412,9 @@ func (l *Loop) Override(o decide.Override) error {
 	switch {
 	case err != nil:
 		// The list is full, so the order is refused below.
-	case o.Kind == decide.Ack:
+	case o.Kind == decide.Ack: // allows removals that are held
 		err = l.checkAck(o)
-	case o.Kind == decide.Drain && !o.Ahead:
+	case o.Kind == decide.Drain && !o.Ahead: // with Ahead, the member need not be known yet
 		err = l.checkServer(o.Service, o.Member)
 	}
 	if err != nil {

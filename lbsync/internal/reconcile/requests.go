@@ -83,11 +83,12 @@ func (l *Loop) rates(service string, now time.Time) api.BalancerAnswer {
 		allBackendsCount := w.sample.missing[s.Name] == ""
 		for _, m := range l.view.Members {
 			if m.Site != "" {
-				continue
+				continue // a member of another site
 			}
 			for server, id := range desired.InstanceIDs(s.Spec, m) {
-				// If all backends have counters, a server without any is in none of them. Its rate
-				// is then 0. Otherwise its rate is unknown.
+				// A server can lack counters for two reasons. If every backend of the service
+				// reports counters, the server is in no backend, so its rate is 0. Otherwise it may
+				// be in a backend without counters, so its rate is unknown, and it is left out.
 				_, counted := r.last[server]
 				if counted || allBackendsCount {
 					perSecond, failed := r.Rate(now, server)

@@ -59,14 +59,8 @@ func baseline(c adapter.Counters) reading {
 // errors that clients got since the last read, and the number of requests that they sent. inUse
 // means that the server neither drains nor is in maintenance.
 //
-// A request that gets 502 or 504 has no counter of its own. In HAProxy 2.6, Faults counts a reset
-// twice, and also counts clients that give up and bodies that break off. So only faults that no
-// abort explains count, and at most one for each attempt that has ended without another result.
-//
-// If a server closes a reused connection, HAProxy closes that of the client. 2.6 then raises no error
-// counter. 3.0 counts an abort by the server, as 2.6 does after a reset. So such a request is an
-// unanswered attempt that no client has abandoned. It does not count on a server that is out of
-// traffic, whose sessions may have been ended on purpose.
+// HAProxy has no counter for two kinds of failed requests, so advance derives them from the other
+// counters. An attempt is one try to send a request to the server; a retry is a further attempt.
 func (r *reading) advance(cur adapter.Counters, inUse bool) (got api.RequestCount, sent uint64) {
 	prev := *r
 	if countersRestarted(prev.Counters, cur) {
@@ -85,30 +79,38 @@ func (r *reading) advance(cur adapter.Counters, inUse bool) (got api.RequestCoun
 	aborts := max(0, cur.Aborts-prev.Aborts)          // transfers that either side broke off
 	abandoned := max(0, cur.Abandoned-prev.Abandoned) // those that the client broke off
 
-	// Count the requests that got 502 or 504.
+	// The first kind: requests that got 502 or 504. They are among the faults. But HAProxy 2.6
+	// counts a reset as two faults, and also counts clients that give up and bodies that break off.
+	// So subtract the aborts, and count at most one for each attempt without another result.
 	endedWithoutResult := ended - retried - answered - refused
 	broken := max(0, min(faults-aborts, endedWithoutResult))
 
-	// Add those on reused connections that the server has closed: the unanswered attempts that
-	// nothing else explains.
+	// The second kind: the server closes a reused connection, and HAProxy then closes the client's.
+	// 2.6 raises no error counter for that. 3.0 counts an abort by the server, as 2.6 does after a
+	// reset. So count the unanswered attempts that are not explained, that is, neither counted as
+	// errors already nor abandoned by the client. Skip a server that is out of traffic, because its
+	// sessions may have been ended on purpose.
 	explained := prev.explained + broken + abandoned
 	if inUse {
 		broken += max(0, cur.Unanswered-explained)
 	}
 	completed := answered + refused + broken
 
-	// Count the new requests. A retry on the same server may count without a new assignment, so at
-	// least those have begun that are complete now and were not waiting before.
+	// Count the new requests: normally the new attempts without the retries. That can be too low,
+	// because a retry on the same server may not raise Assigned. So use a lower bound, too: each
+	// completed request that was not waiting at the last read must be new.
 	begun := max(0, assigned-retried, completed-prev.waiting)
 
-	// A status 1xx is the response to an upgrade, unless a final response has followed.
+	// An upgrade, as to a WebSocket, gets only a status 1xx. So such a status completes a request,
+	// as far as requests without a final response remain.
 	waiting := prev.waiting + begun - completed
 	upgrades := max(0, min(interim, waiting))
 	completed += upgrades
 	waiting -= upgrades
 
-	// All unanswered attempts so far are dealt with. But no more can be explained than may exist:
-	// an abort after the response explains nothing, and must not hide later errors.
+	// The next read must not count the present unanswered attempts again, so mark all as explained.
+	// But cap the number at those that are unanswered or still open. Otherwise a client that gives
+	// up after its response would leave a surplus, which would hide later errors.
 	explained = max(explained, cur.Unanswered)
 	explained = min(explained, cur.Unanswered+cur.Open)
 
@@ -207,8 +209,9 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 	for _, srv := range servers {
 		key := counterKey{srv.Pool, srv.Name, srv.Counters.ID}
 		last, known := before.servers[key]
-		// The counters of a process that is read for the first time may be of any age. So may those
-		// that a new server has taken over from an earlier one.
+		// Start counting from the present values if they include requests of unknown age: when a
+		// process is read for the first time, or a new server inherits the counters of a former
+		// one.
 		newProcess := before.instance != w.sample.instance
 		inherited := !known && srv.Counters.Shared
 		if newProcess || inherited {
@@ -224,6 +227,7 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 		w.sample.servers[key] = last
 		counts[srv.Name] = counts[srv.Name].Add(got)
 
+		// Add the requests to the totals of the member that runs the server.
 		if member := members[srv.Name]; member != "" {
 			t := sums[member]
 			t.Node = member
@@ -237,13 +241,14 @@ func (w *worker) countService(s config.Service, servers []adapter.ActualServer, 
 	}
 	maps.DeleteFunc(sums, func(_ string, t totals) bool { return now.Sub(t.seen) > totalsLife })
 
+	// Add the requests of all servers to the recent ones, and to the metrics.
 	r := w.recent[s.Name]
 	if r == nil {
 		r = &recent{}
 	}
 	r.Add(now, counts)
 	if failed > 0 {
-		r.unconnected = 2*unconnected > failed // most failures were of this kind
+		r.unconnected = 2*unconnected > failed // most failed requests got no connection
 	}
 	l.metrics.count(w.ID(), s.Name, counts)
 	r.last = counts
@@ -283,9 +288,9 @@ func (l *Loop) uncounted(service string) (why string) {
 	return why
 }
 
-// countResponses returns the totals of each member for a published service. They must not be older
-// than the question. So it first asks the workers for a new read, and answers "not done" until all
-// have made it; the agent repeats the question. The caller holds mu.
+// countResponses returns the request totals of each member for a published service. The counters
+// must have been read after the question first arrived. Until all workers have done that, it asks
+// them for a read, and answers "not done"; the agent repeats the question. The caller holds mu.
 func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer {
 	done := true
 	for _, w := range l.targetsOf(service) {
@@ -304,7 +309,9 @@ func (l *Loop) countResponses(service string, open *question) api.BalancerAnswer
 	var list []api.BalancerResponses
 	for _, member := range slices.Sorted(maps.Keys(l.responses[service])) {
 		r := l.responses[service][member].BalancerResponses
-		r.Tracked = true // Waiting is valid only if each target could be read
+		// Sum the requests that await a response. Tracked says that this sum is valid, which
+		// requires that each target could be read.
+		r.Tracked = true
 		for s, w := range l.targetsOf(service) {
 			r.Tracked = r.Tracked && w.sample.err == nil
 			r.Waiting += w.sample.waiting[[2]string{s.Name, member}]

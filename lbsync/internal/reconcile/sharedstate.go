@@ -190,7 +190,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 	out := make(map[string]decide.Facts, len(cfg.Services))
 	for _, s := range cfg.Services {
 		// Gen becomes the oldest generation that a target has applied. Counted stays true only if
-		// all targets report sessions.
+		// all targets report sessions. Checked becomes true if any target has health checks.
 		facts := decide.Facts{Gen: math.MaxUint64, Counted: true, Servers: map[string]instance.Fact{}}
 		for _, t := range cfg.Targets {
 			if !slices.Contains(t.Services, s.Name) {
@@ -214,7 +214,7 @@ func (b *sharedState) facts(cfg *config.Config) map[string]decide.Facts {
 
 		if !facts.Counted { // some load balancer does not report its sessions
 			for name, f := range facts.Servers {
-				f.Sessions = -1
+				f.Sessions = -1 // unknown
 				facts.Servers[name] = f
 			}
 		}

@@ -250,9 +250,9 @@ func (w *worker) needsPass(ctx context.Context) bool {
 	return false
 }
 
-// pass updates the target and returns when to do it again. After a success, that is next at the
-// latest. After a failure, it is the end of the pause. It is zero if the end of ctx has interrupted
-// the pass.
+// pass updates the target once, and returns the time of the following pass. After a success, that
+// is no later than the argument next. After a failure, it is when the back-off ends. It is zero if
+// the end of ctx has interrupted the pass.
 func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) time.Time {
 	res, err := w.Apply(ctx, input.pools(), w.permission(ctx))
 	w.stalled.Store(false)
@@ -261,7 +261,10 @@ func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) t
 		return time.Time{} // not a failure of the target
 	}
 
-	if res.Seen || res.Unseen != "" { // otherwise the pass has failed before it read the load balancer
+	// Remember the process of the load balancer, unless the pass has failed before it tried to read
+	// it.
+	triedToRead := res.Seen || res.Unseen != ""
+	if triedToRead {
 		w.instance = res.Actual.Instance
 	}
 	if !maps.Equal(input.gens(), w.appliedGens) {
@@ -273,13 +276,15 @@ func (w *worker) pass(ctx context.Context, input desiredState, next time.Time) t
 	}
 
 	w.logResult(res)
-	if res.Waits == "" { // a postponed reload may be the failed one: keep its pauses
+	// Reset the back-off, unless a reload is postponed: that may be the retry of a failed reload.
+	if res.Waits == "" {
 		w.retry = 0
 		w.lastErr = ""
 		w.failed = failedReload{}
 	}
 
-	// Servers on probation or draining wait for their health or sessions, so read those again soon.
+	// A server on probation waits for its health check, and a draining one for its sessions to end.
+	// If a Runtime API shows these, look again soon, at intervals that double up to maxWatch.
 	if w.Traits().Runtime && input.inTransition() {
 		interval := min(minWatch<<min(w.watched, 10), maxWatch)
 		next = decide.Earlier(next, time.Now().Add(interval))
@@ -321,9 +326,10 @@ func withoutNumbers(text string) string {
 	}, text)
 }
 
-// permission returns the function that a pass asks before a reload. It allows the reload if no
-// pause applies and the group agrees, and then returns a callback for the result. A load balancer
-// that does not run starts at once: it has no clients.
+// permission returns the function that a pass calls before a reload. That function refuses during a
+// pause between reloads, or without a permit from the group of load balancers that take turns.
+// Otherwise it returns a callback for the result of the reload. A stopped load balancer may start
+// at once, because it has no clients.
 func (w *worker) permission(ctx context.Context) apply.Permission {
 	return func(_ context.Context, why apply.Need) (func(error), error) {
 		release := func() {}
@@ -338,7 +344,7 @@ func (w *worker) permission(ctx context.Context) apply.Permission {
 		}
 
 		start := time.Now()
-		w.reloads.Drain(start, 1)
+		w.reloads.Drain(start, 1) // counts against the rate limit of reloads
 		return func(err error) {
 			w.loop.metrics.deprecated.reloadTime.WithLabelValues(w.ID()).Observe(time.Since(start).Seconds())
 			release()

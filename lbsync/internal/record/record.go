@@ -383,9 +383,9 @@ func (s *Store) saveAs(name string, v any, mode fs.FileMode) error {
 		// Orders must survive a crash of the machine, because only the operator could repeat them.
 		err = errors.Join(staged.Commit(), safefile.SyncDir(filepath.Clean(s.dir)))
 	} else {
-		// After a crash of the machine, an old record may be back. Then the load balancer has
-		// crashed, too, and has a new process, whose state counts as unknown. So do not delay the
-		// update of servers for a sync to disk.
+		// Do not delay the update of servers for a sync to disk. A crash of the machine may then
+		// bring an old record back. That is harmless: the load balancer has a new process after the
+		// crash, so its state counts as unknown anyway.
 		err = staged.Rename()
 	}
 	if err != nil {

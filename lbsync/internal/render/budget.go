@@ -84,7 +84,8 @@ func (b *budget) guard(funcs template.FuncMap) template.FuncMap {
 			}
 			results := call(args)
 
-			// Results may be garbage already. So their sum only decides when to look at the heap.
+			// The sum of all results overstates the memory in use, because the template may have
+			// dropped many. So once the sum exceeds the limit, measure how much the heap has grown.
 			b.resultBytes += textSize(results[0])
 			if b.resultBytes > maxKept && liveHeap()-b.heap > maxKept {
 				panic(endless(fmt.Sprintf("it keeps more than %d MiB of text", maxKept>>20)))

@@ -100,7 +100,9 @@ var controlPattern = regexp.MustCompile(`\{\{-?\s*(else\s+)?(if|range|with|block
 
 // checkNesting refuses a text that would overflow the stack of the parser.
 func checkNesting(name, text string) error {
-	var outer []int // the depth before each open action; "else if" nests, but shares its end
+	// outer is a stack with the depth before each open action, which its "end" restores. An
+	// "else if" goes one level deeper, but has no "end" of its own, and so gets no entry.
+	var outer []int
 	depth := 0
 	at := 0
 	for {
@@ -108,8 +110,8 @@ func checkNesting(name, text string) error {
 		if m == nil {
 			return nil
 		}
-		afterElse := m[2] >= 0
-		word := text[at+m[4] : at+m[5]]
+		afterElse := m[2] >= 0          // the first group of the pattern has matched
+		word := text[at+m[4] : at+m[5]] // the second group: "if", "range", "end" and so on
 		at += m[1]
 
 		switch {

@@ -114,8 +114,9 @@ func (w *Window) Degraded(now time.Time, except []string) bool {
 // minute. part selects the requests to judge from each sample, such as those of one server. They
 // are also compared with all other requests.
 func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.RequestCount) bool {
-	// Sum from the newest sample backwards. recent follows minute until it has enough time and
-	// requests.
+	// Sum the selected requests (own) and the rest (others), from the newest sample backwards.
+	// minute covers the whole window. recent stops growing once it covers both recentTime and
+	// recentRequests.
 	var minute, recent struct{ own, others api.RequestCount }
 	for _, s := range slices.Backward(w.samples) {
 		age := now.Sub(s.to)
@@ -137,8 +138,8 @@ func (w *Window) exceeds(now time.Time, limit float64, part func(sample) api.Req
 		return true
 	}
 
-	// The minute keeps the result steady. It stops counting once the recent share is down to half
-	// the limit.
+	// Judge the whole minute, too, so that a short dip below the limit does not flip the result.
+	// But ignore the minute once the recent share is down to half the limit.
 	stillFailing := recent.own.Share() > limit/2
 	return stillFailing && minute.own.Exceeds(limit, minErrors, minute.others)
 }

@@ -151,10 +151,13 @@ func (r *run) generate(ctx context.Context) error {
 				r.Name, r.generated.path, r.Config)
 			return errors.Join(notAdded, err, r.checkInSync(ctx))
 		}
+
+		// If init is about to reload the load balancer, first let gossip-lbsync finish its update.
+		// Two reloads at the same time would lose the states of the servers.
 		if r.loadVerb() != "reload" {
 			return nil
 		}
-		return r.checkInSync(ctx) // two reloads at the same time would lose the states of the servers
+		return r.checkInSync(ctx)
 	})
 }
 

@@ -42,8 +42,10 @@ func (f facts) linkTarget(path string) string {
 	return target
 }
 
-// listCertificates plans the crt-list and the links of a changed frontend. Another certificate gets
-// new links, so that HAProxy never finds it with the old key.
+// listCertificates plans the crt-list of a frontend that changes from old to next. That file has a
+// line for each host name with HTTPS, with the path of a symbolic link to its certificate. A second
+// link, with ".key" appended, leads to a separate key. A name that changes its certificate gets
+// links at a new path, so that HAProxy never finds the new certificate with the old key.
 func (h *haproxyPlanner) listCertificates(old, next frontend) error {
 	if next.crtList == "" {
 		return nil

@@ -43,8 +43,10 @@ func backendBlock(r Request, defaults conf.Section) (string, error) {
 	return backendBlockWith(r, defaults, "2s", 3)
 }
 
-// backendBlockWith is backendBlock with the two values that differ between versions of gossip. Its
-// default-server line cancels the check options and the PROXY protocol of the defaults section.
+// backendBlockWith returns the backend block for the configuration of gossip-lbsync. connectTimeout
+// and retries are parameters, because versions of gossip have written different values. The block
+// has a default-server line (reset), which cancels the check options and the PROXY protocol that
+// its servers would inherit from HAProxy's defaults section.
 func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, retries int) (string, error) {
 	reset, err := resetChecks(r, defaults)
 	if err != nil {
@@ -55,7 +57,7 @@ func backendBlockWith(r Request, defaults conf.Section, connectTimeout string, r
 	var mode, forward string
 	if r.Mode == modeTCP {
 		mode = "    mode    = \"tcp\"\n"
-	} else if defaults.Has("option", "forwardfor") { // it would add a second address
+	} else if defaults.Has("option", "forwardfor") { // inherited, it would add a second client address
 		forward = ` "option forwardfor if-none",`
 	}
 

@@ -81,7 +81,8 @@ func (fe frontend) text() string {
 		line("http-request return status 200 if { path %s }", healthPath)
 	}
 
-	// Append the client to X-Forwarded-For if headers pass, or else delete all forwarding headers.
+	// With passesHeaders, keep the client's forwarding headers, and append its address to
+	// X-Forwarded-For. Otherwise delete them, unless they come from a trusted proxy.
 	// Both patterns also match underscores, which many applications read as hyphens.
 	if fe.passesHeaders {
 		line("http-request del-header '^x([^-]forwarded.|.forwarded[^-])for$' -m reg")
@@ -198,7 +199,8 @@ func (f facts) readFrontend(s conf.Section) frontend {
 		case l.Is("default_backend"):
 			fe.fallback = w[1]
 		case len(w) > 7 && l.Is("use_backend", w[1], "if", "{", "var(txn.host)", "-m", "str"):
-			// An earlier rule for the same name is one of the user, for some of its paths.
+			// Only the last rule for a host name is from init. The user has added any rule before
+			// it, to send some paths elsewhere.
 			host := w[7]
 			fe.routes = slices.DeleteFunc(fe.routes, func(r route) bool { return r.host == host })
 			fe.routes = append(fe.routes, route{host: host, backend: w[1]})

@@ -29,7 +29,7 @@ func (h *haproxyPlanner) addFrontend() error {
 		return fmt.Errorf("haproxy has a backend %s already; choose another name with -name", h.Name)
 	}
 
-	// A request for only a port is fulfilled by any frontend that sends that port to the backend.
+	// Without -host and -trusted-proxy, any frontend that sends the port to the backend is enough.
 	h.alreadyListens = h.onlyPort() && slices.ContainsFunc(sections, h.servesRequest)
 	if h.alreadyListens {
 		return nil
@@ -40,7 +40,7 @@ func (h *haproxyPlanner) addFrontend() error {
 	if err != nil {
 		return err
 	}
-	isNew := !h.alreadyListens
+	isNew := !h.alreadyListens // frontendOfPort has set the field if it found an existing frontend
 	next := old
 	if next.front, err = old.with(h.Request, h.cert); err != nil {
 		return err
@@ -56,8 +56,10 @@ func (h *haproxyPlanner) addFrontend() error {
 		return nil
 	}
 
-	// Forwarding headers pass only on a port without names and trusted proxies. A port that is
-	// protected stays so.
+	// An HTTP frontend hands the client's X-Forwarded-* headers on only while it has neither host
+	// names nor trusted proxies. Once a frontend replaces them, it always does. Warn the user if
+	// the service gets other headers than before, which includes a frontend of version 0.5.0
+	// (legacy).
 	next.passesHeaders = (old.passesHeaders || isNew) && next.onlyPort() && !next.tcp
 	stopsPassing := old.passesHeaders && !next.passesHeaders
 	if old.legacy || stopsPassing {
@@ -69,6 +71,7 @@ func (h *haproxyPlanner) addFrontend() error {
 	next.legacy = false // a frontend of version 0.5.0 gets the current form
 	next.named = old.named || len(next.routes) > 0
 
+	// Write the frontend. With host names, it also needs the local backend, which leads to certbot.
 	if isNew {
 		h.main.add(next.text())
 	} else if err := h.main.merge(old.span, old.text(), next.text()); err != nil {
@@ -157,8 +160,8 @@ func (h *haproxyPlanner) removeRoutes() error {
 			continue
 		}
 
-		// A route stays if its rule was edited. In a frontend without host names, any edit keeps
-		// it.
+		// Drop the routes of the service, except those that the user has edited: the route's own
+		// rule has changed, or any line has in a frontend without host names (named is false).
 		lines := h.main.lines()[old.span.from:old.span.to]
 		edits := h.main.edits(old.span, old.text())
 		edited := len(edits) > 0
@@ -175,6 +178,8 @@ func (h *haproxyPlanner) removeRoutes() error {
 			continue
 		}
 
+		// Drop what the remaining routes do not need: the HTTPS addresses, and the rules for host
+		// names with their local backend, which leads to certbot.
 		if !next.secure() {
 			next.tls = nil
 		}

@@ -226,7 +226,8 @@ func (h *haproxyPlanner) addBackend() error {
 		return err
 	}
 
-	// An existing target may name another socket, or none.
+	// socket is set if HAProxy lacks a Runtime API. Add it only if the target uses this socket: a
+	// target that existed before may name another one, or none.
 	if socket != "" && h.target.HAProxy.Runtime.Socket == socket {
 		h.main.add(fmt.Sprintf("%s\nglobal\n    stats socket %s mode 600 level admin\n", mark, socket))
 	}
@@ -320,7 +321,7 @@ func (h *haproxyPlanner) removeBackend() error {
 	// Only an unedited block is removed, so list each form that a version of init may have written.
 	r := h.Request
 	defaults := h.inheritedDefaults(h.generated.path)
-	reset, _ := resetChecks(r, defaults) // with such defaults, init has not written the block
+	reset, _ := resetChecks(r, defaults) // after this error, init would not have written a block
 	forms := []string{earlierBackendBlock(r, reset), renewedBackendBlock(r, reset)}
 	for _, mode := range []string{modeHTTP, modeTCP} {
 		r.Mode = mode

@@ -28,8 +28,8 @@ func HostNames(ctx context.Context, t config.Target) (names []string) {
 }
 
 // eachName calls visit for each host name that init has routed to a backend or upstream of the
-// target. tls has the HTTPS addresses of its frontend or site. An unreadable configuration has no
-// names.
+// target. tls has the HTTPS addresses of the frontend or site with that name. If the configuration
+// of the load balancer cannot be read, visit is not called.
 func eachName(ctx context.Context, t config.Target, visit func(r route, tls []netip.AddrPort)) {
 	f := facts{files: os.DirFS("/")}
 	add := func(r route, tls []netip.AddrPort) {

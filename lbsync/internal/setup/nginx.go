@@ -101,7 +101,7 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 
 	// After the files are written, nginx must accept them, and list them in its dump.
 	p.check = func(ctx context.Context, staged map[string]string) error {
-		if staged != nil { // nginx reads files only at their places
+		if staged != nil { // nginx cannot check temporary copies of included files
 			return nil
 		}
 		text, err := dump(ctx, f.Timeout, mainFlag)
@@ -116,6 +116,7 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		return p, p.removeUpstream(f, target, all)
 	}
 
+	// Add the upstream. A new one must not take a name that nginx already uses.
 	if err := p.addToConfig(f, target); err != nil {
 		return nil, err
 	}

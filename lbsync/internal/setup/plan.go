@@ -128,12 +128,16 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 		if err != nil {
 			return err
 		}
-		targets = slices.DeleteFunc(cfg.Targets, func(o config.Target) bool { return !t.matches(o) })
+		for _, target := range cfg.Targets {
+			if t.matches(target) {
+				targets = append(targets, target)
+			}
+		}
 	}
 
 	// Add the backend to an existing target. Prefer the one that has it already, and else the
 	// first.
-	name := "edge"
+	name := "edge" // of the target, unless one exists
 	if len(targets) > 0 {
 		target := targets[0]
 		hasBackend := func(o config.Target) bool { return serviceOf(o, f.Name) != "" }

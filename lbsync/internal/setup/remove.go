@@ -46,7 +46,8 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 		return nil
 	}
 
-	// A target cannot be empty, so it goes with its last backend or upstream.
+	// Cut the block in whichever form it has. A target cannot be empty, so cut the whole target if
+	// this is its last backend or upstream.
 	lastBackend := p.target.HAProxy != nil && len(p.target.HAProxy.Backends) == 1
 	lastUpstream := p.target.Nginx != nil && len(p.target.Nginx.Upstreams) == 1
 	last := lastBackend || lastUpstream
@@ -68,6 +69,7 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 	}
 	p.dropsTarget = last
 
+	// Cut the service block unless a remaining target uses it. With stopsDaemon, no target remains.
 	var remaining []config.Target
 	if !p.stopsDaemon() {
 		cfg, err := config.Parse(f.Config, p.daemonConfig.next)

@@ -60,9 +60,9 @@ func (f facts) variables(t config.Target) command.Environment {
 	return env.variables()
 }
 
-// omissions returns the generated files that the next start of the unit would not read. A target
-// belongs to the unit if the running process reads its generated file, or the next one its main
-// file.
+// omissions returns the generated files that HAProxy would not read after the next start of its
+// systemd unit. It considers only the targets of this HAProxy: the running process reads the
+// target's generated file, or the next start would read the target's main file.
 func (f facts) omissions(targets []config.Target) (found []Omission) {
 	env, err := readEnvironment(f.files, f.unit)
 	next := env.argv()

@@ -44,8 +44,9 @@ func (s site) text() string {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "    "+format+"\n", args...) }
 	b.WriteString(markOf(s.passesHeaders) + "\n")
 
-	// geo sets trustVariable by the address of the connection. It reads $remote_addr by default,
-	// which the realip module may have taken from a header.
+	// The geo block sets a variable to 1 for connections from trusted proxies. By default, it tests
+	// $remote_addr. If the realip module may have taken that from a header, test the address of the
+	// real peer instead.
 	if len(s.trusted) > 0 {
 		variables := s.trustVariable()
 		if s.realIP {
@@ -75,7 +76,9 @@ func (s site) text() string {
 	if len(s.trusted) > 0 {
 		line("location = %s { return 200; }", healthPath)
 	}
-	if s.host != "" || s.backend == "" { // a service that takes all names also gets the ACME challenges
+	// Send ACME challenges to certbot, unless one service takes all host names, and so gets them
+	// too.
+	if s.host != "" || s.backend == "" {
 		line("location ^~ %s { proxy_pass http://127.0.0.1:%d; }", challengePath, s.certbot)
 	}
 	if s.backend == "" {
@@ -93,8 +96,9 @@ func (s site) text() string {
 func (s site) writeHeaders(line func(string, ...any)) {
 	if s.passesHeaders {
 		line("set $lbsync_for $proxy_add_x_forwarded_for;")
-		// Keep this on one line. To protect the port later, merge must then replace the line, and
-		// refuses if the user has edited it, which would let the header still pass.
+		// Keep both statements on one line. A later init that stops trusting the header must then
+		// replace this line, and refuses if the user has edited it. An edited "if" on a line of its
+		// own would stay, and still accept the header.
 		line("set $lbsync_proto $scheme; if ($http_x_forwarded_proto) { set $lbsync_proto $http_x_forwarded_proto; }")
 	} else {
 		line("set $lbsync_for $remote_addr;")

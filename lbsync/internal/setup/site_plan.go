@@ -107,7 +107,8 @@ func (n *sitePlanner) usableAddresses(list []netip.AddrPort) []netip.AddrPort {
 
 // add plans the sites that the request lacks.
 func (n *sitePlanner) add() (err error) {
-	// A request for only a port is fulfilled by a site of the user that sends it to the upstream.
+	// Without -host and -trusted-proxy, any site of the user that sends the port to the upstream is
+	// enough.
 	n.alreadyListens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
 		return slices.Contains(addresses(s), n.at) && proxiesTo(s.block, n.Name)
 	})
@@ -115,17 +116,21 @@ func (n *sitePlanner) add() (err error) {
 		return nil
 	}
 
+	// Add the request to the routes of the port. n.address is set if init has a site there already.
 	n.alreadyListens = n.address != nil || len(n.otherSitesAt(n.at)) > 0
 	if n.front, err = n.old.with(n.Request, n.cert); err != nil {
 		return err
 	}
-	// A repeated request with -host or -trusted-proxy goes on, because it adapts the sites to
-	// changed settings of nginx.
+
+	// Stop if the routes are unchanged. But a request with -host or -trusted-proxy continues even
+	// then, because repeating it adapts the sites to changed settings of nginx.
 	if n.front.equal(n.old) && n.onlyPort() {
 		return nil
 	}
 
-	// Choose the addresses for the first site of the port, and for its first certificate.
+	// Choose the addresses for the first site of the port, and for its first certificate. A second
+	// address is that for IPv6. addsIPv6 and newTLS record where nginx does not listen yet, so that
+	// init can check later that no other program does.
 	if n.address == nil {
 		n.address = n.usableAddresses(n.addresses())
 		n.addsIPv6 = len(n.address) > 1 && len(n.otherSitesAt(n.address[1])) == 0
@@ -237,7 +242,8 @@ func (n *sitePlanner) wantedSites(next front) (all []site) {
 	if next.fallback != "" {
 		catchAll.plain = n.address
 	} else if !next.empty() {
-		// A new site for 404 must not take unknown names from other sites, except with -take-over.
+		// Without a fallback, the catch-all site answers 404. Keep such a site if it exists. Create
+		// one only if it takes no unknown names from other sites, or with -take-over.
 		exists := slices.ContainsFunc(n.own, func(s site) bool { return s.host == "" && s.backend == "" && s.plain != nil })
 		if exists || n.noOtherSitesAt(n.address) || n.TakeOver {
 			catchAll.plain = n.address
@@ -332,8 +338,9 @@ func (n *sitePlanner) create(s site) error {
 // update plans the change of the existing site old to the wanted site s, and keeps the edits of the
 // user. next has the new routes of the port.
 func (n *sitePlanner) update(old, s site, next front) error {
-	// An existing site keeps its file, addresses and buffering. Forwarding headers pass until a
-	// name or trusted proxy is added to the port.
+	// An existing site keeps its file and addresses, and also its buffering unless it is from
+	// version 0.5.0 (legacy). If it hands the client's forwarding headers on, it stops when a host
+	// name or a trusted proxy is added to the port. A removal never changes that.
 	s.file = old.file
 	s.plain = old.plain
 	if !old.legacy {
@@ -341,7 +348,9 @@ func (n *sitePlanner) update(old, s site, next front) error {
 	}
 	s.passesHeaders = old.passesHeaders && (next.onlyPort() || n.Remove)
 
-	// The site for other names borrows the certificate of a name, unless the user has given it one.
+	// The catch-all site, which has no host name, borrows the certificate of a named site. It keeps
+	// its present certificate if a named site still has it, or if none had it, so the user has set
+	// it.
 	usesOldCert := func(f front) bool {
 		return slices.ContainsFunc(f.routes, func(r route) bool { return r.cert == old.cert })
 	}
@@ -408,12 +417,15 @@ func (p *plan) removeSites(f facts, all []directive) (users []string, err error)
 		routes = append(routes, n.old.routes...)
 	}
 
+	// Drop the setting for long host names if it is unused, and the renewal hooks if no named site
+	// keeps a certificate.
 	p.dropLongNames(f, all)
 	keepsCertificate := func(s site) bool { return s.host != "" && s.secure() && !p.deletes(s.file.path) }
 	if !slices.ContainsFunc(sites, keepsCertificate) {
 		p.dropHooks(f, routes)
 	}
 
+	// List the directives, such as proxy_pass, that remain and may lead to the upstream.
 	for _, d := range passDirectives(all) {
 		host := hostOf(d.words[1]) // "" for a variable, which may name any upstream
 		mayUseService := host == "" || strings.EqualFold(host, f.Name)

@@ -25,9 +25,10 @@ type Finder struct {
 	listening map[uint16]bool   // the ports on which clients arrive
 }
 
-// Peers returns the remote addresses of the TCP and UDP sockets of proxies that share a network
-// namespace. It returns an error unless it can inspect all of them. It also does if a process has more
-// clients than servers, because it can then still connect to any address.
+// Peers returns the remote addresses of the TCP and UDP sockets of proxy processes that share a
+// network namespace. It fails if it cannot inspect one of the processes. It also fails if a process
+// has more connections from clients than to servers: for the remaining clients, it may still
+// connect to an address that the result lacks.
 func (f *Finder) Peers(pids []int) (map[netip.AddrPort]bool, error) {
 	if len(pids) == 0 {
 		*f = Finder{}
@@ -44,7 +45,7 @@ func (f *Finder) Peers(pids []int) (map[netip.AddrPort]bool, error) {
 	peers := map[netip.AddrPort]bool{}
 	unserved := map[int]int{} // by process: its clients minus its connections to servers
 	for inode, pid := range owners {
-		if _, ok := f.known[inode]; !ok {
+		if _, ok := f.known[inode]; !ok { // a new socket: refresh f.known and f.listening
 			if err := f.readTables(pid, owners); err != nil {
 				return nil, err
 			}

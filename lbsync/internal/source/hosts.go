@@ -38,9 +38,10 @@ func NewHosts(services []string, lookup Lookup) *Hosts {
 	return &Hosts{services: services, lookup: lookup, added: make(chan struct{}, 1)}
 }
 
-// Complete returns the members with the known addresses of their host names filled in. It copies
-// what it changes, so the argument stays as it is. It wakes Run for new names, and forgets names
-// that are not used.
+// Complete is for instances of the configured services whose address is a host name that is not
+// resolved yet. It returns the members with the cached IP addresses of these names filled in. It
+// copies what it changes, so the argument stays as it is. It wakes Run to look up new names, and
+// drops unused names from the cache.
 func (h *Hosts) Complete(members []api.Member) []api.Member {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -59,7 +60,7 @@ func (h *Hosts) Complete(members []api.Member) []api.Member {
 			addrs, known := h.addrs[i.Address]
 			used[i.Address] = addrs
 			if !known && len(h.added) == 0 {
-				h.added <- struct{}{} // mu excludes other senders
+				h.added <- struct{}{} // cannot block: the channel is empty, and all senders hold mu
 			}
 
 			members[n].Registered = slices.Clone(members[n].Registered)

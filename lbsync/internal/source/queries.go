@@ -22,8 +22,8 @@ func Queries(cfg config.Source) *Peers {
 	return &Peers{clientConfig(cfg)}
 }
 
-// Ask sends a question to all, and returns the answers within the time. This process also answers
-// if it serves.
+// Ask sends a question as a query to all gossip-lbsync processes that run Serve, including this
+// one. It returns the answers that arrive within the given time.
 func (p *Peers) Ask(ctx context.Context, question []byte, within time.Duration) ([][]byte, error) {
 	c, err := client.Dial(ctx, p.cfg)
 	if err != nil {

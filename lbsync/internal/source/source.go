@@ -41,8 +41,10 @@ func Trust(view client.View, failures Failures, settle time.Duration, now time.T
 	}
 
 	if c := view.Confidence; c != nil {
-		// An isolated agent is trusted nevertheless if it probes its instances, because its list
-		// then says which servers to hold. It is also trusted once it has ended its own hold.
+		// A gossip agent reports on its own view. While it is isolated, it holds failed members,
+		// that is, keeps them in use. If it has joined (Synced), trust it even in isolation in two
+		// cases: it probes the instances to decide which to hold (Measured), or it has stopped
+		// holding any.
 		if c.Synced && (c.Measured || failures.holdEnded(view)) {
 			return "", time.Time{}
 		}
@@ -90,9 +92,9 @@ type Failure struct {
 	Held bool `json:"held,omitempty"`
 }
 
-// Update returns the failures in a newer view. Members that failed one after another do not
-// reduce the trust, however many they are: Serf lists them for a day. f is nil before the first
-// view.
+// Update returns the failed members of the local site in a newer view. It marks them as Together if
+// so many have failed at once that the agent may be isolated. The mere number of failed members
+// would not show that, because Serf lists them for a day. f is nil before the first view.
 func (f Failures) Update(view client.View, now time.Time) Failures {
 	if !view.Connected {
 		return f
@@ -114,6 +116,8 @@ func (f Failures) Update(view client.View, now time.Time) Failures {
 		case !firstView: // it has failed since the last view
 			failure.Since = now
 		}
+		// Remember until the isolation ends that the agent has kept this member in use; see
+		// holdEnded.
 		failure.Held = (failure.Held || m.Held) && reportsIsolation
 		next[m.Name] = failure
 	}

@@ -41,7 +41,7 @@ func ServeUpdates(
 			}
 		}
 
-		// After an attempt that has lasted for a while, the pauses start again.
+		// After a connection that has lasted for a while, reset the back-off.
 		if time.Since(start) > maxAnnounce {
 			pause = minAnnounce
 			logged = false

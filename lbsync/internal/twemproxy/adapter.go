@@ -52,8 +52,8 @@ func (a *Adapter) Traits() adapter.Traits {
 // lookupTimeout limits the resolution of all host names in an adopted file.
 const lookupTimeout = 2 * time.Second
 
-// Adopt keeps the names of servers in a file that another program wrote, because they decide
-// about the keys.
+// Adopt takes over the server names from a file that another program has written. twemproxy assigns
+// keys to servers by these names, so new names would move the keys.
 func (a *Adapter) Adopt(ctx context.Context, files [][]byte, pools adapter.Pools) {
 	old, err := Parse(files[0])
 	if err != nil {

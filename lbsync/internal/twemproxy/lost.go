@@ -31,7 +31,8 @@ func checkNothingLost(adopted, next []byte) error {
 
 		var keys []string
 		for _, key := range slices.Sorted(maps.Keys(old)) {
-			// The check of moved keys covers the settings that place keys.
+			// These three settings decide which server has a cache key. They may be missing,
+			// because Replace checks separately whether cache keys would move.
 			if _, kept := pool[key]; !kept && !slices.Contains([]string{"hash", "hash_tag", "distribution"}, key) {
 				keys = append(keys, key)
 			}
