@@ -55,6 +55,8 @@ func (f InstanceFilter) lists(d service.Decision) bool {
 		return false
 	}
 
+	// With Statuses, select by the status of the instance, whether or not it gets traffic.
+	// "critical" also selects an instance that the traffic decision treats as critical.
 	if len(f.Statuses) > 0 {
 		wantedAsCritical := d.State == service.StateCritical && slices.Contains(f.Statuses, service.Critical)
 		return slices.Contains(f.Statuses, d.Instance.Status) || wantedAsCritical
@@ -63,7 +65,8 @@ func (f InstanceFilter) lists(d service.Decision) bool {
 		return true
 	}
 
-	// A draining instance is included if its status alone would let it take requests.
+	// The instance gets no traffic. If it drains, f.Draining has asked for it, so include it if it
+	// would be healthy enough for requests without the drain.
 	undrained := service.Instance{Status: d.Instance.Status}
 	return d.State == service.StateDraining && undrained.Available()
 }

@@ -43,7 +43,8 @@ func (m deployModel) addFiles(req *session.DeployRequest) (id types.String, err 
 	return types.StringValue(text), err
 }
 
-// ModifyPlan sets files_id. Terraform calls it again during the apply, and stops if a known ID has changed.
+// ModifyPlan sets files_id, which identifies the files in files_dir and their key. Terraform calls
+// it again during the apply, and stops if the ID then differs from one that the plan knew.
 func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
 		return
@@ -57,7 +58,8 @@ func (*deployResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	id := types.StringUnknown()
 	filesKnown := known(plan.FilesDir) && known(plan.KeyFile) && known(plan.Service)
 	if plan.FilesDir.IsNull() || filesKnown {
-		// The release is no part of the ID. Without files_dir, the ID is null.
+		// The ID does not depend on the name of the release, so a placeholder will do. Without
+		// files_dir, the ID is null.
 		request := session.DeployRequest{Service: plan.Service.ValueString(), Release: "any"}
 		presentID, err := plan.addFiles(&request)
 		switch {

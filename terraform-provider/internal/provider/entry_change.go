@@ -43,8 +43,8 @@ func (s entryObservation) save(ctx context.Context, private privateState, diags 
 	diags.Append(private.SetKey(ctx, entryObservationKey, data)...)
 }
 
-// reviewRollouts warns if rollouts may have left members with another value than the entry's. It
-// returns the ID of one that has not ended, or "". With secret, it hides the output of handlers.
+// reviewRollouts warns if rollouts may have left members with a value that differs from the entry.
+// It returns the ID of an unfinished rollout, or "". With secret, it hides the output of handlers.
 func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, secret bool, diags *diag.Diagnostics) string {
 	key := entry.Key
 	list, err := r.agent.Rollouts(ctx, key)
@@ -55,8 +55,8 @@ func (r *entryResource) reviewRollouts(ctx context.Context, entry api.Entry, sec
 
 	i := slices.IndexFunc(list, func(r api.Rollout) bool { return !r.State.Ended() })
 	if i < 0 {
-		// All have ended. Only one that was not promoted justifies asking each member in each
-		// refresh.
+		// All rollouts have ended. Looking for failed handlers asks every member, in every refresh.
+		// So do that only if a rollout has ended without success (was not promoted).
 		if slices.ContainsFunc(list, func(r api.Rollout) bool { return r.State != api.RolloutPromoted }) {
 			r.warnFailedHandlers(ctx, entry, secret, diags)
 		}
@@ -161,9 +161,9 @@ func (c *entryChange) run(ctx context.Context) bool {
 	return ok
 }
 
-// change carries out the steps of run in order, and reports whether the entry has the value. A
-// protection is removed before the write, and set after it. seen is what the last refresh has
-// found.
+// change brings the entry to the planned value and protection, and reports whether it has the
+// value. Only rollouts may change a protected entry, so protection is removed before the write, and
+// added after it. seen is what the last refresh has found.
 func (c *entryChange) change(ctx context.Context, seen entryObservation) bool {
 	protectionChanges := known(c.plan.Protect) && !c.plan.Protect.Equal(c.state.Protect)
 	if protectionChanges {
@@ -172,8 +172,8 @@ func (c *entryChange) change(ctx context.Context, seen entryObservation) bool {
 		}
 	}
 
-	// An update must end a rollout of another value. A plain write of a new value does so by
-	// itself.
+	// A rollout of a value other than the configured one may be in progress. An update must abort
+	// it, unless it writes a new value directly, which ends the rollout anyway.
 	isUpdate := !c.state.Version.IsNull()
 	plainWrite := !known(c.plan.Rollout) && !c.plan.sameValue(c.state)
 	if isUpdate && !plainWrite {
@@ -219,9 +219,11 @@ func (c *entryChange) writeValue(ctx context.Context, seen *entryObservation) ui
 		return rollout.Version
 	}
 
-	// If the update has only aborted a rollout, the members have returned to this value. Another
-	// write would run the handlers on all of them, so skip it if the version is unchanged. With
-	// Renew, the write is still needed to take the entry over from another resource.
+	// If the value is unchanged, and the refresh saw a rollout, this update has only aborted that
+	// rollout. The members are back at the configured value, and a write would run all their
+	// handlers again. So skip the write if the entry still has the version in the state. The
+	// exception is Renew: a second resource with this key is probably being destroyed, and the
+	// write keeps it from deleting the entry.
 	onlyAborted := seen.Rollout != "" && c.plan.sameValue(c.state)
 	if onlyAborted && loadSharing(ctx, c.private, c.diags) != session.Renew {
 		reading, cancel := operation(ctx, c.timeout)
@@ -277,8 +279,9 @@ func (c *entryChange) setProtection(ctx context.Context, on bool) bool {
 	return err == nil
 }
 
-// endOtherRollout aborts a rollout of another value, and waits until its members have returned. It
-// aborts only the rollout that the plan has shown. It reports whether the change can continue.
+// endOtherRollout aborts a rollout whose value is not the configured one, and waits until its
+// members are back at the earlier value. It aborts only the rollout plannedID, which the plan has
+// shown. It reports whether the change can continue.
 func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) bool {
 	rollout, err := c.abortOther(ctx, plannedID)
 	if err == nil && rollout.ID == "" {
@@ -305,7 +308,8 @@ func (c *entryChange) endOtherRollout(ctx context.Context, plannedID string) boo
 	case rollout.State != api.RolloutRolledBack:
 		err = fmt.Errorf("rollout %s is %s: %s%s", rollout.ID, rollout.State, rollout.Reason, notes)
 	case unhealthy && c.plan.sameValue(c.state):
-		// With a new value, the change would continue, because that value may repair these members.
+		// Members are unhealthy after the rollback, and this apply has no new value that could
+		// repair them.
 		err = fmt.Errorf("rollout %s was aborted, but members are not healthy:%s", rollout.ID, notes)
 	default:
 		c.diags.AddWarning(fmt.Sprintf("A rollout of %q was aborted", c.write.Key),
@@ -328,8 +332,8 @@ func (c *entryChange) abortOther(ctx context.Context, plannedID string) (api.Rol
 	}
 	rollout := list[0]
 
-	// If the rollout has the configured value and is not rolling back, this change follows it
-	// instead.
+	// Do not abort a rollout that is delivering the configured value, if the resource has the block
+	// rollout. This change then waits for that rollout instead of starting its own.
 	sameValue, err := c.agent.RollsOut(ctx, rollout.ID, c.write.Value)
 	if err != nil {
 		return api.Rollout{}, err

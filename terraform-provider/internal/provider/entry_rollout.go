@@ -210,7 +210,7 @@ func (c *entryChange) rollOut(ctx context.Context) api.Rollout {
 	case ctx.Err() != nil && err != nil:
 		err = errors.New("the run was interrupted")
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NoDriver:
-		err = nil // it is paused, and no agent continues it
+		err = nil // no agent continues the paused rollout, so report its state below
 	case errors.Is(err, context.DeadlineExceeded) && rollout.NeedsApproval:
 		err = fmt.Errorf("wave %d was not approved within the timeout; to approve it, run `gossip rollout resume %s`",
 			rollout.Wave, rollout.ID)

@@ -147,12 +147,16 @@ func (sh *shared) fireAndWarn(ctx context.Context, timeout time.Duration, event 
 		return node, nil
 	}
 
+	// Warn only of definite failures.
 	members := len(response.Receipts)
-	response.Receipts = slices.DeleteFunc(response.Receipts, func(r api.EventReceipt) bool {
-		failed := r.Status == api.ReceiptFailed || r.Status == api.ReceiptLost ||
-			slices.ContainsFunc(r.Handlers, func(h api.HandlerRun) bool { return h.State == api.HandlerFailed })
-		return !failed
-	})
+	handlerFailed := func(h api.HandlerRun) bool { return h.State == api.HandlerFailed }
+	var failed []api.EventReceipt
+	for _, r := range response.Receipts {
+		if r.Status == api.ReceiptFailed || r.Status == api.ReceiptLost || slices.ContainsFunc(r.Handlers, handlerFailed) {
+			failed = append(failed, r)
+		}
+	}
+	response.Receipts = failed
 	if lines := failures(response); len(lines) > 0 {
 		event.diags.AddWarning(fmt.Sprintf("Handlers of the event %q have failed", event.Name), printable(fmt.Sprintf(
 			"%d of %d members did not handle the event:\n%s\n\nThe next apply does not repeat it. To make this an error with the output, "+

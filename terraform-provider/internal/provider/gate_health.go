@@ -46,9 +46,10 @@ func (m *gateModel) offeredBy(member membership.Member) bool {
 	})
 }
 
-// warnUncovered is for a deployment in waves, where covered_tags has the tags that select the
-// waves, with the values of all waves. It warns of members that match the rest of the gate, but are
-// in no wave. Only the first wave warns. m may be nil.
+// warnUncovered warns of members that a deployment in waves would miss. covered_tags has the tags
+// that select the waves, with the values of all waves, such as zone = "a|b". A member in zone c is
+// then reported, if it has the service and the other filter_tags. Only the first wave warns, which
+// has no earlier waves. m may be nil.
 func (m *gateModel) warnUncovered(ctx context.Context, sh *shared, diags *diag.Diagnostics) {
 	if m == nil || !known(m.CoveredTags) || len(m.Earlier.Elements()) > 0 {
 		return
@@ -89,9 +90,9 @@ func selects(filter membership.Filter, member membership.Member) bool {
 	return len(filter.Select([]membership.Member{member})) > 0
 }
 
-// addLeft extends down, the members that have missed the event, by the members of the gate that
-// have left. They may return: with leave_on_terminate, an agent that is only stopped has left. m
-// may be nil.
+// addLeft extends down, the list of members that have missed the event. It adds the members that
+// match the gate, but have left the cluster. They may return, because with leave_on_terminate an
+// agent leaves whenever it is stopped. m may be nil.
 func (m *gateModel) addLeft(ctx context.Context, sh *shared, down []string, diags *diag.Diagnostics) []string {
 	if m == nil {
 		return down
@@ -117,19 +118,21 @@ func (m *gateModel) addLeft(ctx context.Context, sh *shared, down []string, diag
 	return down
 }
 
-// warnUnselected names the members of the wave that the other filter_tags exclude. Events reach all
-// members, so these may install the release. m may be nil.
+// warnUnselected warns of members that may have installed the release unchecked. They have the tags
+// of this wave, but not the remaining filter_tags, so the gate ignores them. The event reaches them
+// anyway, as it does all members. m may be nil.
 func (m *gateModel) warnUnselected(ctx context.Context, sh *shared, receipts api.EventReceiptsResponse, diags *diag.Diagnostics) {
 	if m == nil || !known(m.CoveredTags) {
 		return
 	}
 
 	// The filter_tags that are also in covered_tags select the wave.
-	waveTags := m.query().FilterTags
-	maps.DeleteFunc(waveTags, func(tag, _ string) bool {
-		_, ok := m.CoveredTags.Elements()[tag]
-		return !ok
-	})
+	waveTags := map[string]string{}
+	for tag, expression := range m.query().FilterTags {
+		if _, covered := m.CoveredTags.Elements()[tag]; covered {
+			waveTags[tag] = expression
+		}
+	}
 	inWave, waveErr := aliveWithTags(waveTags)
 	inGate, gateErr := aliveWithTags(m.query().FilterTags)
 
@@ -218,6 +221,7 @@ func (m *gateModel) fire(ctx context.Context, sh *shared, timeout time.Duration,
 	}
 	handlers = m.evaluateReceipts(receipts, members)
 
+	// Fail at once if so many handlers have failed that too few members remain to pass the gate.
 	rule, _ := m.rule() // an error concerns only the expected response, which is not used here
 	required := rule.required(len(members))
 	remaining := len(members) - len(handlers.failed)
@@ -240,7 +244,8 @@ func (m *gateModel) evaluateReceipts(receipts api.EventReceiptsResponse, members
 			continue
 		}
 
-		// Without a query, only the receipt shows that the health is that of the new release.
+		// Passing checks could still come from the old release. Without a query, only the receipt
+		// shows that the member has handled the event, so a missing confirmation is a failure.
 		unconfirmed := !known(m.Query) && !r.Acceptable()
 		switch {
 		case r.Status == api.ReceiptDied && known(m.Query):

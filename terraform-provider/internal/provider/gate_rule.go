@@ -57,9 +57,9 @@ func (r gateRule) admit(members []string) gateResult {
 	}
 }
 
-// reject marks the members in faults as not passing, each with its reason. A member that the result
-// lacks, as one that has failed before the query, is added to the total. That can raise the number
-// of required members.
+// reject marks the members in faults as not passing, each with its reason. The result may lack such
+// a member, for example if it failed before the query was sent. The member is then added to the
+// total, which can raise the number of required members.
 func (r gateRule) reject(result gateResult, faults map[string]string) gateResult {
 	if result.rejected == nil {
 		result.rejected = map[string]string{}

@@ -104,7 +104,8 @@ func (g *serviceGate) checkEarlier(ctx context.Context) error {
 		return true, g.pollEarlier(ctx, view, endWatch)
 	})
 
-	// The fresh run has ended the watches, but they must continue until this gate passes.
+	// endWatch was used only to get a fresh run, but it has also moved the members to the phase
+	// ending. Move them back, because they must be watched until this gate passes.
 	for _, w := range g.earlier {
 		for _, m := range w.Members {
 			if m.phase == ending {
@@ -142,6 +143,7 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 			continue
 		}
 
+		// Start with all members of the wave as passing, and take away those with a fault.
 		rule := gateRule{minCount: w.Required}
 		faults := map[string]string{}
 		for _, name := range w.names(func(m *watchedMember) bool { return m.fault != "" }) {
@@ -152,7 +154,9 @@ func (g *serviceGate) pollEarlier(ctx context.Context, view membership.View, end
 			continue
 		}
 
-		// A broken member never counts again, but the others may recover.
+		// Too few members are healthy. A broken member, whose checks became worse while it was
+		// watched, never counts again. If the rest cannot suffice even after a recovery, the error
+		// is final.
 		result.secret = g.secret
 		notBroken := len(names) - len(w.names(isBroken))
 		if notBroken < w.Required {
@@ -281,8 +285,9 @@ func (g *serviceGate) dropExcusesOfInstalled(ctx context.Context) error {
 	return err
 }
 
-// evaluate gets the result of the query, and rejects the members whose handlers have failed or
-// whose service is not healthy. Without a query, it starts from all selected members.
+// evaluate takes the result of the query, in which result.expected has the members that pass so
+// far. It rejects those whose handlers have failed or whose service is not healthy. Without a
+// query, all selected members start as passing.
 func (g *serviceGate) evaluate(
 	ctx context.Context, rule gateRule, result gateResult, handlers handlerResults,
 ) (gateResult, error) {
@@ -317,6 +322,8 @@ func (g *serviceGate) evaluate(
 		return result, err
 	}
 
+	// A broken member, whose checks became worse while it was watched, never counts again. With
+	// too many of them, further waiting is useless.
 	g.own.Required = result.required
 	tolerated := max(result.queried-result.required, 0)
 	result.cannotPass = len(g.own.names(isBroken)) > tolerated
@@ -373,8 +380,9 @@ func (g *serviceGate) finish(ctx context.Context, approved []string, diags *diag
 		}
 	}
 
-	// Members keep their baseline until they are accepted. For broken members of earlier waves,
-	// that acceptance is undone.
+	// Each member keeps its baseline until it learns that it has passed, so that a failed
+	// deployment does not excuse the next attempt. Send that to the approved members. Take it back
+	// from members of earlier waves whose checks have become worse since.
 	ctx, cancel := context.WithTimeout(ctx, poll.MinTry)
 	defer cancel()
 	silent := g.own.sendResult(ctx, g.sh.agent, api.GateAccept, approved)

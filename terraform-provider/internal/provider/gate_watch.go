@@ -80,7 +80,8 @@ func (w *watchedMember) step(end bool) api.GateStep {
 	return api.GateRead
 }
 
-// observe compares the member's answer to a step with the baseline, and updates phase and fault.
+// observe compares the checks in a member's answer with their baseline from before the event, and
+// updates phase and fault. step is the kind of request that the member has answered.
 func (w *watchedMember) observe(
 	now time.Time, step api.GateStep, answer api.GateMember, member membership.Member, serviceName string,
 ) {
@@ -99,7 +100,8 @@ func (w *watchedMember) observe(
 		answer.Instances = statusChecks(member, serviceName)
 	}
 
-	// These steps have started the checks again.
+	// Two kinds of request make the member run its checks again: the first after the event, and the
+	// one that ends the watch.
 	switch step {
 	case api.GateChanged:
 		w.phase = verifying
@@ -114,9 +116,14 @@ func (w *watchedMember) observe(
 	verdict := w.Baseline.Judge(answer.Instances, stage)
 	w.fault = ""
 	w.excused = verdict.Excused
+
+	// If the extra run of a worsened check was due, this answer has its result. That second chance
+	// stays used up until the member passes again.
 	retried := w.retryDue || w.retried
 	w.retried = retried && verdict.Err() != nil
 	w.retryDue = false
+
+	// A standby has a critical check that the user ignores, such as a check of the role.
 	w.standby = slices.ContainsFunc(answer.Instances, func(i gate.Instance) bool {
 		return slices.ContainsFunc(i.Checks, func(c gate.Check) bool {
 			return c.Is(w.Baseline.Ignore) && c.Status == service.Critical
@@ -143,6 +150,7 @@ func (w *watchedMember) observe(
 		// The status may be a late result of the restart, so verify the member again.
 		w.phase = verifying
 	case !w.retried && canRun(answer.Instances, verdict.Worse):
+		// Give the check its second chance.
 		w.retryDue = true
 	default:
 		w.phase = broken
@@ -262,8 +270,8 @@ func (w *wave) faults(now time.Time, view membership.View, names []string, watch
 		member, _ := view.Member(name)
 		why := m.fault
 		if m.phase != broken && member.Status == membership.Alive {
-			// A critical instance is not reported if its check is ignored, or if there is a fault
-			// already.
+			// If the member is out of traffic, report that. But do not report it for merely being
+			// critical if an ignored check is critical (standby), or if why has a fault already.
 			acceptCritical := m.standby || why != ""
 			why = cmp.Or(outOfTraffic(member, w.Service, acceptCritical), why)
 		}

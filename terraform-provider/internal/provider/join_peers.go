@@ -42,8 +42,9 @@ func loadMembers(ctx context.Context, private privateState, diags *diag.Diagnost
 	return addresses
 }
 
-// addsOnlyMembers reports whether each peer of m is in the state or the address of a member, and
-// whether there are enough peers for min_contacted.
+// addsOnlyMembers reports whether the planned peers in m need no new join: each was a peer in the
+// state already, or is in members, the addresses of the alive members. There must also be at least
+// min_contacted peers.
 func (m *joinModel) addsOnlyMembers(state *joinModel, members []string) bool {
 	peers := m.Peers.Elements()
 	if m.Peers.IsUnknown() || int64(len(peers)) < m.MinContacted.ValueInt64() {

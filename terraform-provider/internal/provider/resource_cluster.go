@@ -111,8 +111,9 @@ func (r *clusterResource) ModifyPlan(ctx context.Context, req resource.ModifyPla
 	}
 	r.checkKey(ctx, &plan, &resp.Diagnostics)
 
-	// If only key_id differs, plan no change, which would make the results of dependent data
-	// sources unknown. States of version 0.5.0 have no key_id.
+	// If only key_id differs, keep the saved invitation, because any planned change makes the
+	// results of dependent data sources unknown. This includes states of version 0.5.0, which have
+	// no key_id.
 	planned := plan.Invitation.Attributes()
 	saved := state.Invitation.Attributes()
 	planned["key_id"] = saved["key_id"]
@@ -131,6 +132,7 @@ func (r *clusterResource) Read(context.Context, resource.ReadRequest, *resource.
 func (r *clusterResource) checkKey(ctx context.Context, plan *clusterModel, diags *diag.Diagnostics) {
 	id, _ := plan.Invitation.Attributes()["key_id"].(types.String)
 	name, _ := plan.Invitation.Attributes()["cluster"].(types.String)
+	// Check only in a plan that refreshes: not in an apply, and not with -refresh=false.
 	if r.shared == nil || !r.refreshing.Load() || !known(id) || !known(name) {
 		return
 	}

@@ -252,7 +252,7 @@ func (r *deployResource) deploy(
 		return false
 	}
 
-	// The wait has ended before the deploy.
+	// The timeout or an interruption has ended the wait, but the deploy may still be running.
 	if runCtx.Err() != nil {
 		err = errors.New("the run was interrupted")
 	} else {
@@ -285,7 +285,8 @@ func (r *deployResource) Read(ctx context.Context, req resource.ReadRequest, res
 		return
 	}
 
-	// The plan shows an unfinished deploy, so the apply may replace it.
+	// Remember the releases of an unfinished deploy. The user sees that deploy in the plan, so the
+	// apply must not treat them as changes since the plan.
 	savePending(ctx, resp.Private, pendingReleases(status), &resp.Diagnostics)
 	incompleteErr := status.Complete()
 	if incompleteErr != nil {

@@ -125,20 +125,22 @@ func (r *entryResource) ConfigValidators(context.Context) []resource.ConfigValid
 		path.MatchRoot("value"), path.MatchRoot("value_base64"), path.MatchRoot("value_wo"))}
 }
 
-// ModifyPlan plans a new version if the value changes or a rollout may change it, and complete as
-// true if wait is set. It also warns if a rename of the resource may delete the entry.
+// ModifyPlan plans the attributes version and complete. version becomes unknown if the apply may
+// write the entry, and complete is true if wait is set. ModifyPlan also warns if a rename of the
+// resource may delete the entry.
 func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var plan, state entryModel
 	seen := loadEntryObservation(ctx, req.Private, &resp.Diagnostics)
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 	}
-	state.stays = state.staysBehind(seen.Protected)
+	state.stays = state.staysBehind(seen.Protected) // a destroy would leave the protected entry
 
 	if req.Plan.Raw.IsNull() { // the resource is destroyed
 		r.planRemoval(ctx, resp, &state)
-		// With a rollout, always warn. A rename is not detected if the new resource belongs to
-		// another provider block.
+		// Normally only a detected rename causes the warning that the entry may be deleted. But the
+		// detection misses a new resource in another provider block, so with a rollout, always
+		// warn.
 		if known(state.Rollout) && !state.stays {
 			state.asset().report(&resp.Diagnostics)
 		}
@@ -154,7 +156,7 @@ func (r *entryResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanR
 	plan.stays = state.stays && plan.Key.Equal(state.Key)
 	r.planRename(req, state.asset(), plan.asset(), &resp.Diagnostics)
 	if r.shared != nil && known(plan.Key) {
-		held := plan.Key.Equal(state.Key)
+		held := plan.Key.Equal(state.Key) // this resource had the entry before this run
 		plan.object(r.agent).Plan(held)
 	}
 
@@ -384,6 +386,7 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 	if !state.staysBehind(entry.Protected) {
 		r.renames.stored(state.asset()) // for the warning that a rename may delete the entry
 	}
+	// An apply that ends during a rename leaves two resources with this entry. Record that case.
 	sharing := state.object(r.agent).Read(ctx)
 	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)
@@ -393,7 +396,8 @@ func (r *entryResource) Read(ctx context.Context, req resource.ReadRequest, resp
 func (m *entryModel) refresh(entry api.Entry) {
 	version := types.Int64Value(int64(entry.Version)) //nolint:gosec // below 2^53
 
-	// Compare the value, too: agents that write without contact can choose the same version.
+	// Stop if nothing has changed. An equal version does not prove that: two agents that cannot
+	// reach each other can choose the same one. So compare the value, too, unless it is write-only.
 	value, _ := m.bytes()
 	writeOnly := m.writeOnly()
 	if m.Version.Equal(version) && (writeOnly || bytes.Equal(value, entry.Value)) {

@@ -178,7 +178,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		resp.Diagnostics.Append(plan.Wait.As(ctx, wait, objectOptions)...)
 	}
 	secret := !config.PayloadWO.IsNull()
-	var gate *gateModel // nil without the argument; its methods around the event accept that
+	var gate *gateModel // nil without the argument; all methods below but wait accept nil
 	if known(plan.Gate) {
 		gate = &gateModel{}
 		resp.Diagnostics.Append(plan.Gate.As(ctx, gate, objectOptions)...)
@@ -198,6 +198,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		return
 	}
 
+	// Fire the event, and warn of members that have missed it, or that the gate does not check.
 	toFire := firing{EventReceiptsRequest: event, secret: secret, diags: &resp.Diagnostics}
 	node, receipts, handlers, fireErr := gate.fire(ctx, r.shared, timeout, toFire, wait)
 	fired := fireErr == nil || len(receipts.Receipts) > 0
@@ -213,6 +214,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 		}
 	}
 
+	// Record who fired the event and when, and the result on each member.
 	plan.FiredAt = types.StringValue(time.Now().UTC().Format(time.RFC3339))
 	plan.FiredBy = types.StringValue(node)
 	plan.LamportTime = types.Int64Null()
@@ -227,6 +229,7 @@ func (r *eventResource) Create(ctx context.Context, req resource.CreateRequest, 
 	plan.Receipts, diags = types.MapValueFrom(ctx, types.StringType, outcomes)
 	resp.Diagnostics.Append(diags...)
 
+	// Wait until enough members pass the gate.
 	approved := []string{}
 	plan.Baseline = types.StringNull()
 	if gate != nil && fireErr == nil {

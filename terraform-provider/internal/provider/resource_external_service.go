@@ -140,7 +140,8 @@ func (r *externalServiceResource) ModifyPlan(ctx context.Context, req resource.M
 		return
 	}
 
-	// Register the service, so that a renamed resource hands it over.
+	// Note that the configuration has this service. If the resource was renamed, destroying the old
+	// one must not deregister it. held means that this resource had the service before this run.
 	identityKnown := known(plan.Node) && known(plan.Name) && !plan.InstanceID.IsUnknown()
 	if r.shared != nil && identityKnown {
 		object := plan.object(r.agent)
@@ -194,7 +195,8 @@ func (r *externalServiceResource) register(
 		"weights": map[string]int64{"passing": plan.weight(), "warning": plan.weight()},
 	})
 
-	// The cluster may have the definition of the plan, or that of the state.
+	// Two definitions in the cluster are no surprise: the planned one, and for an update the one in
+	// the state. The callback below checks for others, just before the registration.
 	var warnings diag.Diagnostics
 	expected := plan.expectation(&warnings)
 	expected.create = saved.Raw.IsNull()
@@ -222,7 +224,8 @@ func (r *externalServiceResource) register(
 		return
 	}
 
-	// Drop the warnings if another resource hands the service over: the plan has shown that rename.
+	// The warnings say that the service existed already. Drop them if the resource was only
+	// renamed, so that its predecessor releases the service in this run.
 	if len(warnings) > 0 && !plan.object(r.agent).HandedOver(ctx) {
 		diags.Append(warnings...)
 	}
@@ -247,6 +250,8 @@ func (r *externalServiceResource) Read(ctx context.Context, req resource.ReadReq
 		return
 	}
 	if found := state.refreshFromView(ctx, view, &resp.Diagnostics); found {
+		// An apply that ends during a rename leaves two resources with this service. Record that
+		// case.
 		sharing := state.object(r.agent).Read(ctx)
 		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)

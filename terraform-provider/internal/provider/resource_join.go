@@ -186,8 +186,9 @@ func (r *joinResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
 		plan.Node = state.Node
 
-		// With Renew, the join takes the membership over from a resource that is probably
-		// destroyed.
+		// Join again if the arguments or an isolation require it. Also do so with Renew: a second
+		// gossip_join is probably being destroyed, and the join keeps it from making the agent
+		// leave.
 		members := loadMembers(ctx, req.Private, &resp.Diagnostics)
 		mustJoin := plan.joinsAgain(&state, members) || loadSharing(ctx, req.Private, &resp.Diagnostics) == session.Renew
 		if !mustJoin {
@@ -272,12 +273,15 @@ func (r *joinResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 	)
 	switch {
 	case errors.As(err, &wrong), session.Unreachable(err) && importing:
-		// Another node responds although this one still exists, or an import has no state to keep.
+		// A warning is not enough in two cases. The address leads to the wrong node, although the
+		// node in the state still exists. Or an import cannot reach the agent, and has no state to
+		// keep.
 		addError(&resp.Diagnostics, "The members could not be read", err)
 	case err == nil:
 		state.Joined = types.BoolValue(view.Joined())
 		state.completeImport(view)
 		saveMembers(ctx, resp.Private, view, &resp.Diagnostics)
+		// An apply that ends during a rename leaves two resources for this agent. Record that case.
 		sharing := r.agent.JoinObject().Read(ctx)
 		saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &state)...)

@@ -129,7 +129,8 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 	resp.Diagnostics.Append(req.Config.Get(ctx, &config)...)
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &plan)...)
 
-	// Unless the key is replaced, register it, so that a renamed resource hands it over.
+	// A different key replaces the resource. Otherwise note that the configuration still has this
+	// key, so that destroying a second resource with it, as after a rename, does not remove it.
 	creating := req.State.Raw.IsNull()
 	if !creating {
 		resp.Diagnostics.Append(req.State.Get(ctx, &state)...)
@@ -140,6 +141,7 @@ func (r *keyResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 			state.object(r.agent).Plan(held)
 		}
 	}
+	// Warn if this plan also destroys a resource with the new key, which suggests a rename.
 	if r.shared != nil && creating && !config.KeyWO.IsNull() {
 		id, _ := keyid.Of(config.KeyWO.ValueString()) // "" if it is not known yet
 		created := keyModel{KeyID: types.StringValue(id)}
@@ -223,6 +225,7 @@ func (r *keyResource) Create(ctx context.Context, req resource.CreateRequest, re
 	plan.Complete = types.BoolValue(true)
 	leftBehind := false // the installation has failed, and could not be undone
 	adopted := false    // the key existed before, and destroying this resource would remove it
+	// After a successful Take, no resource that this run destroys removes the key.
 	r.agent.KeyObject(id).Take(func() bool {
 		var before membership.View
 		existed, primary, err := r.agent.HasKey(ctx, id)
@@ -322,6 +325,7 @@ func (r *keyResource) Read(ctx context.Context, req resource.ReadRequest, resp *
 	}
 
 	state.Complete = types.BoolValue(ring.Complete(id, state.Complete.ValueBool()))
+	// An apply that ends during a rename leaves two resources with this key. Record that case.
 	sharing := r.agent.KeyObject(id).Read(ctx)
 	saveSharing(ctx, resp.Private, sharing, &resp.Diagnostics)
 	if !known(state.RequireAll) { // imported

@@ -113,8 +113,9 @@ type privateState interface {
 	SetKey(ctx context.Context, key string, value []byte) diag.Diagnostics
 }
 
-// loadOwnership reads the private state. Without one, after an import or with a state of an earlier
-// version, the resource owns the tags in its state. state is nil if the caller needs only the ID.
+// loadOwnership reads from Terraform's private state which tags the resource owns, and its random
+// ID. That record is missing after an import, and in states of earlier versions. The resource then
+// gets a new ID, and owns the tags in state. state is nil if the caller needs only the ID.
 func loadOwnership(ctx context.Context, private privateState, state *tagsModel, diags *diag.Diagnostics) ownership {
 	var o ownership
 	text, more := private.GetKey(ctx, ownershipKey)

@@ -156,7 +156,9 @@ func selectMembers(
 // viewReader reads a view from the agent.
 type viewReader func(context.Context) (membership.View, error)
 
-// selectFrom is selectMembers for any view of the agent.
+// selectFrom reads a view with from, and returns it with the members that match the filter. It
+// fails if guard rejects the view, or if the token may not read the services of the filter. Unless
+// wait is nil, it repeats the read until that condition is met.
 func selectFrom(
 	ctx context.Context, agent *session.Agent, from viewReader,
 	wait *membership.Wait, guard membership.Guard, filter membership.Filter,

@@ -20,8 +20,9 @@ type expectation struct {
 	diags  *diag.Diagnostics
 }
 
-// check gets the values that the cluster has just before a change, and returns an error if the change
-// must not be made. A creation only warns, because configurations take over running clusters that way.
+// check compares found, the values in the cluster just before a change, with the expected values.
+// An unexpected value is an error, and the change must not be made. For a new resource it is only a
+// warning, because creating resources is how a configuration takes over a running cluster.
 func (e expectation) check(found ...string) error {
 	others := slices.DeleteFunc(slices.Clone(found), func(value string) bool {
 		return slices.Contains(e.values, value)
@@ -30,6 +31,7 @@ func (e expectation) check(found ...string) error {
 
 	switch {
 	case len(found) == 0 && !e.create:
+		// The object was deleted since the plan, and this change restores it.
 		warnRestored(e.object, e.diags)
 	case len(others) == 0:
 		// The cluster has no unexpected value.

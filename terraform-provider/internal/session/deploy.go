@@ -66,9 +66,9 @@ func (a *Agent) Deploy(
 
 	switch {
 	case err != nil || result.Files == plannedFiles:
-		// The result of the client stands.
+		// The deploy has failed, or the hosts have the planned files.
 	case plannedFiles == "":
-		// Asked for the present tag without files, the client keeps the present files.
+		// A request without files for the release that already runs leaves its files in place.
 		err = fmt.Errorf("the hosts keep %s with its files, but the configuration has none; set `files_dir` and `key_file`. "+
 			"If this is the first release with files, `gossip deploy %s -undo` removes them", req.Release, req.Service)
 	default:

@@ -68,7 +68,8 @@ func (a *Agent) WriteEntry(ctx context.Context, write api.KVWrite) (resp api.KVW
 // entry.
 //
 // When a resource is renamed, the new one writes the entry while the old one deletes it, in any
-// order. takeEntry adapts the condition write.If, so that this is no conflict.
+// order. write.If is the version that the entry must have for the write; 0 means that it must not
+// exist. takeEntry adapts that condition, so that a rename causes no conflict.
 func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(api.KVWrite) (keep bool)) error {
 	o := a.EntryObject(write.Key)
 
@@ -87,6 +88,7 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 		}
 	}
 	if occupied {
+		// This may be a rename, so wait briefly for Terraform to begin destroying the old resource.
 		o.released.await(ctx, o.handover)
 	}
 
@@ -96,12 +98,14 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 			// The old resource has deleted the entry. Version 0 requires that it does not exist.
 			write.If = new(uint64)
 		case occupied && o.deletion != nil:
-			// The old resource hands the entry over, so expect the version that it has expected.
+			// The old resource is being destroyed, but has not deleted the entry. Overwrite the
+			// entry on the condition that its deletion would have had.
 			write.If = o.deletion.If
 		}
 		keep := change(write)
 
-		// If the old resource is destroyed only after this failure, it must not delete the entry.
+		// The write may have failed because the old resource has not released the entry yet. Record
+		// that, so that its later destruction does not leave the cluster without the entry.
 		o.refused = occupied && o.deletion == nil && !keep
 		return keep
 	})
@@ -113,7 +117,7 @@ func (a *Agent) takeEntry(ctx context.Context, write api.KVWrite, change func(ap
 // error is [api.ErrProtected], unless evenProtected is true.
 func (a *Agent) DeleteEntry(ctx context.Context, write api.KVWrite, evenProtected bool) (resp api.KVWriteResponse, err error) {
 	write.Delete = true
-	a.LeaveEntry(write)
+	a.LeaveEntry(write) // lets the new resource of a rename take the entry over
 
 	o := a.EntryObject(write.Key)
 	err = o.Release(ctx, func() (err error) {
@@ -189,7 +193,7 @@ func (a *Agent) changeEntry(ctx context.Context, write api.KVWrite) (resp api.KV
 		current, exists, readErr := c.KVGetStable(ctx, write.Key)
 		switch {
 		case readErr != nil, current.Version == *write.If:
-			return err // the reason is unknown, or another one
+			return err // the entry cannot be read, or the condition was met
 		case write.Delete && !exists:
 			return nil // the entry is gone already
 		case sentBefore && exists && bytes.Equal(current.Value, write.Value):

@@ -117,8 +117,8 @@ func (a *Agent) Keyring(ctx context.Context) (Keyring, error) {
 			return err
 		}
 
-		// The list has only numbers of nodes. The check of an installation names those without a
-		// key.
+		// The list says only how many nodes have each key. To get the names of those that lack it,
+		// ask the agent to check an installation of the key, which changes nothing.
 		ring.Missing = map[string][]api.KeyRisk{}
 		for id, key := range ring.secrets {
 			risks, err := c.CheckKey(ctx, api.CommandInstallKey, key)
@@ -300,8 +300,9 @@ func (a *Agent) Reinstall(ctx context.Context, id string) error {
 	return a.changeInstalledKey(ctx, "install the key", id, install)
 }
 
-// RemoveKey removes a key from all nodes. If no node has it, it returns [ErrNoSuchKey]. It treats
-// nodes that would lose contact with the cluster like [Agent.UseKey].
+// RemoveKey removes a key from all nodes. If no node has it, it returns [ErrNoSuchKey], and for a
+// primary key [ErrKeyInUse]. As in [Agent.UseKey], nodes that would lose contact with the cluster
+// are an error. With force, they are only returned as risks.
 func (a *Agent) RemoveKey(ctx context.Context, id string, force bool) (risks []api.KeyRisk, err error) {
 	remove := func(ctx context.Context, c *client.Client, ring Keyring, key string) (err error) {
 		if ring.Primary[id] > 0 {

@@ -55,8 +55,9 @@ func startRollout(ctx context.Context, c *client.Client, write api.KVWrite, opti
 	}
 	hasValue := exists && bytes.Equal(stable.Value, write.Value)
 
-	// Another version is no conflict if a rollout, as that of an earlier run, has promoted this
-	// value.
+	// If the entry does not have the expected version, write.If, something has changed it. That is
+	// a conflict, unless the change was a successful rollout of this very value, such as one that
+	// an earlier apply has started.
 	otherVersion := write.If != nil && *write.If != stable.Version
 	alreadyPromoted := hasValue &&
 		slices.ContainsFunc(list, func(r api.Rollout) bool { return r.Version == stable.Version })

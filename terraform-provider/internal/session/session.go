@@ -249,6 +249,8 @@ func (a *Agent) run(
 		failure := &Error{Op: op, Addr: addr, Err: err}
 		fields["error"] = err.Error()
 
+		// Some errors get more retries than Retry.Max. Some are also kept as useful, to be reported
+		// in place of a bare timeout.
 		hasRetries := try < a.cfg.Retry.Max
 		var (
 			nodes       *NodesError
@@ -263,8 +265,8 @@ func (a *Agent) run(
 		case errors.As(err, &risks):
 			useful = failure
 		case errors.As(err, &unreachable) && ctx.Err() == nil:
-			// A connection can time out shortly before ctx reports its end. That is not useful
-			// either.
+			// Do not let the timeout of a connection replace an earlier cause. It may only be the
+			// deadline of ctx, which a connection can notice shortly before ctx does.
 			if useful == nil || !timedOut(err) {
 				useful = failure
 			}

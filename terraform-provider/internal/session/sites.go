@@ -19,8 +19,8 @@ func (a *Agent) SiteView(ctx context.Context, datacenter string, services ...str
 	datacenter = strings.ToLower(datacenter)
 	op := "list the services of the site " + datacenter
 
-	// A missing site is not returned as an Error, so that a wait continues: its gateway may be
-	// starting.
+	// The agent may have no data of the site yet, because its gateway is starting. Keep that error
+	// away from readSites, whose *Error would end a caller's wait, and return it unwrapped.
 	var noCopyErr error
 	view, err := a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
 		if datacenter == view.Datacenter {
@@ -49,8 +49,8 @@ func (a *Agent) FailoverView(ctx context.Context, filter membership.Filter) (mem
 	name := filter.Instance.Name
 	op := "apply the failover rule of " + name
 	return a.readSites(ctx, op, func(ctx context.Context, c *client.Client, view *membership.View) error {
-		// A site can fail or return between two requests, so read its state before and after the
-		// nodes.
+		// A site can fail or return between two requests. So ask which sites the rule skips both
+		// before and after reading the instances.
 		before, err := skippedSites(ctx, c, name)
 		if err != nil {
 			return err

@@ -129,6 +129,9 @@ func ownTags(ctx context.Context, c *client.Client) (node string, tags map[strin
 // ChangeTags changes tags of the agent and waits until its member list shows them. Unless node is
 // "", the agent must have this name.
 //
+// When a resource is renamed, the old one hands its tags over: it leaves them on the agent for the
+// new one, instead of deleting them.
+//
 // If the tags may have changed, it returns the name of the agent and the result, also with an
 // error. Otherwise changedNode is "", and only result.Remaining is set: it has the tags that other
 // resources had handed over to this change, and that still exist.
@@ -160,7 +163,8 @@ func (a *Agent) ChangeTags(
 			err = sendTags(ctx, c, next)
 		}
 
-		// After a rejection, no resource owns the tags that others have handed over. Release them.
+		// If the change is rejected, the tags that were handed over to it have no owner. Delete or
+		// restore them, as their old resources would have done.
 		var conflict *tagowner.ConflictError
 		rejected := errors.As(err, &conflict) || (&Error{Err: err}).Refused()
 		if rejected {
@@ -176,15 +180,16 @@ func (a *Agent) ChangeTags(
 		changedNode = name
 		result = next
 
-		// If the response was lost, the next try finds these tags. Record them as handed over, so
-		// that they do not count as tags that existed before.
+		// If the response was lost, this function runs again, and finds the tags that it has just
+		// set. Record them as handed over, so that it does not take them for tags that something
+		// else set.
 		releaseAll := tagowner.Change{Owned: next.Owned}
 		maps.Copy(others.Released, releaseAll.Released())
 		return err
 	})
 
-	// If nothing was set, a resource that releases these tags later must not keep them for this
-	// one.
+	// If nothing was set, withdraw the claim to the new tags. Otherwise their old resource would
+	// leave them on the agent when it is destroyed later.
 	if changedNode == "" {
 		a.tags.update(func() {
 			for _, key := range change.Taken() {
@@ -220,25 +225,30 @@ func sendTags(ctx context.Context, c *client.Client, change tagowner.Result) err
 	return c.UpdateTags(ctx, change.Set, change.Delete)
 }
 
-// handOver registers the released tags and waits briefly for other resources of the run: until they
-// release existing tags that this change takes, and until they plan the tags that it releases.
+// handOver lets tags move from one resource to another, as in a rename, in whichever order
+// Terraform applies the two. It registers the tags that this change gives up, and waits briefly for
+// the other resource.
 func (a *Agent) handOver(ctx context.Context, change tagowner.Change) error {
 	released := change.Released()
 	taken := change.Taken()
 	a.tags.update(func() { maps.Copy(a.tags.released, released) })
 
+	// If tags that this change takes exist already, wait for their old resource to release them.
 	if len(taken) > 0 {
 		_, now, err := a.Tags(ctx)
 		if err != nil {
 			return err
 		}
-		taken = slices.DeleteFunc(taken, func(key string) bool {
-			_, exists := now[key]
-			return !exists
-		})
-		a.tags.await(ctx, a.cfg.Handover, taken, inTable(a.tags, a.tags.released))
+		var existing []string
+		for _, key := range taken {
+			if _, exists := now[key]; exists {
+				existing = append(existing, key)
+			}
+		}
+		a.tags.await(ctx, a.cfg.Handover, existing, inTable(a.tags, a.tags.released))
 	}
 
+	// Wait for a new resource to claim the tags that this change gives up.
 	releasedKeys := slices.Collect(maps.Keys(released))
 	a.tags.await(ctx, a.cfg.Handover/4, releasedKeys, inTable(a.tags, a.tags.planned))
 	return nil

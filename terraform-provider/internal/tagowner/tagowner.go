@@ -125,8 +125,10 @@ func (c Change) Plan(now map[string]string, others Others) (Result, error) {
 	return next, nil
 }
 
-// sincePlan returns the tags that the resource keeps, and that something else has changed (as
-// KEY=VALUE) or deleted since the plan.
+// sincePlan looks at the tags that the resource owns and still wants. It returns those that
+// something else has changed (as KEY=VALUE) or deleted since Terraform's plan. It ignores a change
+// to the wanted value, and tags that another resource of this run has released. Without c.Shown,
+// there is nothing to compare with.
 func (c Change) sincePlan(now map[string]string, others Others) (changed, deleted []string) {
 	for _, key := range slices.Sorted(maps.Keys(c.Want)) {
 		_, owned := c.Owned.Set[key]
