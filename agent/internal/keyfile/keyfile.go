@@ -85,9 +85,11 @@ func Encode(keys ...[]byte) []byte {
 	return data
 }
 
-// Check reports whether the key of an invitation must be written to a keyring file. That is so if
-// the file is missing, or if no agent has used it yet. A keyring that has the key, or has had it,
-// stays. For any other keyring, Check returns ErrOtherCluster. It changes nothing.
+// Check compares the key of an invitation with the keyring file at path, and changes nothing.
+//
+//   - If the keyring has the key, or had it before a rotation, the file stays: replace is false.
+//   - Otherwise, if the file is missing or no agent has used it yet, replace is true.
+//   - For any other keyring, Check returns ErrOtherCluster.
 func Check(path, dataDir string, key []byte) (replace bool, err error) {
 	keys, err := Read(path)
 	switch {

@@ -17,8 +17,9 @@ const (
 	MoveFile    = "moved-to" // its entries are those of another cluster
 )
 
-// Consume calls act if dataDir has the file mark with the given store ID. It then removes that
-// file, unless act has failed. Without such a mark, it does nothing.
+// Consume carries out a one-time instruction for an invited agent. The instruction is a file in
+// dataDir named mark, such as FounderFile. If that file contains the store ID given in store,
+// Consume calls act, and removes the file unless act has failed. Otherwise it does nothing.
 func Consume(dataDir, mark, store string, act func() error) error {
 	path := filepath.Join(dataDir, mark)
 	if info, err := os.Stat(path); err == nil && info.IsDir() { // the folder of a node with that name

@@ -40,8 +40,9 @@ type Dir struct {
 	unused []folder
 }
 
-// Open creates or reopens the folder of the agent, and locks it. If an agent that is named after
-// its host has no folder, it first takes over that of a former host name.
+// Open creates or reopens the folder of the agent, and locks it. If the agent is named after its
+// host and has no folder, the host may have been renamed. Open then first takes over the folder
+// of the former host name.
 func Open(cfg Config) (*Dir, error) {
 	d := &Dir{cfg: cfg}
 	if _, err := os.Lstat(cfg.Path); cfg.NamedAfterHost && errors.Is(err, fs.ErrNotExist) {
@@ -151,7 +152,7 @@ func (d *Dir) takeOver() error {
 		}
 	}
 
-	// Among several candidates, only those with data matter.
+	// If there are several candidates, drop the folders without data.
 	if len(candidates) > 1 {
 		candidates = slices.DeleteFunc(candidates, func(f folder) bool { return !f.hasData })
 	}

@@ -67,8 +67,8 @@ func (r *Registry) watchAbsence(ctx context.Context) {
 		}
 		r.resume(ctx, elapsed(lastBeat, time.Now()))
 
-		// After an absence, Start has measured while a check could not use the agent's DNS or API
-		// yet. So the first beat repeats the checks that failed.
+		// After an absence, Start ran the checks before the agent's DNS and API were up. A check that
+		// needs them has failed for that reason, so the first beat repeats the failed checks.
 		if retryCritical {
 			r.remeasure(ctx, func(c Check) bool { return c.Raw == service.Critical })
 			retryCritical = false
@@ -91,7 +91,7 @@ func (r *Registry) watchAbsence(ctx context.Context) {
 		} else if r.cfg.Path != "" {
 			_ = os.Chtimes(resultsPath(r.cfg.Path), now, now) // after an error, the next start measures again
 		}
-		lastBeat = time.Now() // a slow disk is no pause
+		lastBeat = time.Now() // set last, so that a slow disk does not look like a pause of the process
 	}
 }
 
@@ -158,7 +158,7 @@ func (r *Registry) remeasure(ctx context.Context, selected func(Check) bool) {
 		if ctx.Err() != nil {
 			return
 		}
-		// This affects only the checks that still have no new result.
+		// Discard the old results. Discard spares the checks that have a new result by now.
 		for _, id := range ids {
 			r.checks.Discard(id)
 		}

@@ -50,8 +50,9 @@ func (f *flaps) observe(now time.Time, s *Service, d trust.Damping) {
 	}
 }
 
-// damp updates the penalties and Instance.Flapping of all services. It returns when time alone
-// changes an instance next; zero means never.
+// damp updates the penalties and Instance.Flapping of all services. It returns when the next
+// refresh is due, because an instance then stops counting as flapping, or a critical instance
+// stops being kept as a last resort. Zero means never.
 func (r *Registry) damp(now time.Time, services []Service) (due time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -64,15 +64,17 @@ func describe(i *service.Instance, s definition.Service, checks []Check, last se
 	}
 }
 
-// resultsOf returns the results to publish, one for each check. It returns nil if readers can derive
-// them from the status and output of the instance, as they can with one failing check. A further
-// failing check keeps the output that it has in last, so that its runs cause no traffic.
+// resultsOf returns the results to publish for the checks of instance i, one for each check.
+//
+// Other agents derive such results from the status and output of the instance. If they would get
+// each status right, as they do when one check fails, resultsOf returns nil. Otherwise it corrects
+// their results. last is the instance as it was last published.
 func resultsOf(i service.Instance, checks []Check, last service.Instance) []service.Result {
 	if i.Status == service.Passing {
 		return nil
 	}
 
-	// Collect the results that readers would derive, and those that they have from last.
+	// Collect the results that readers would derive, and the results that were last published.
 	i.Output = check.Published(i.Output) // readers find the failing check by its name in this text
 	var derived []service.Result
 	for _, result := range i.EachCheck {
@@ -88,7 +90,8 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 	outputs := 0
 	for n, c := range checks {
 		status := c.Result.Status
-		if status.Worse(i.Status) { // it has no result since the restart
+		if status.Worse(i.Status) {
+			// The check has not run since the agent restarted, so the instance has kept its status.
 			status = i.Status
 		}
 		if status == derived[n].Status {
@@ -99,6 +102,7 @@ func resultsOf(i service.Instance, checks []Check, last service.Instance) []serv
 			continue
 		}
 
+		// While the status stays the same, keep the published output, so that runs cause no traffic.
 		outputs++
 		previous := before[c.ID]
 		hadOutput := previous.Output != "" && previous.Output != noResult

@@ -141,6 +141,7 @@ func (r *Registry) refresh() {
 	node, hasNode := r.nodeRecord(checks)
 	r.mu.Unlock()
 
+	// Remember these results. Newer ones are collected until pauseEnd, and share one refresh.
 	r.reported = make(map[string]reported, len(checks))
 	for i := range checks {
 		c := &checks[i]
@@ -152,6 +153,7 @@ func (r *Registry) refresh() {
 	r.refreshAt(nextChange)
 	r.trackHosts(services)
 
+	// List the instances to publish, and keep them in r.last for comparison in the next refresh.
 	instances := slices.Grow([]service.Instance(nil), len(services))
 	last := make(map[string]service.Instance, len(services))
 	if hasNode {
@@ -277,7 +279,7 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 		i.Output = "the candidate of a rollout has failed"
 	}
 
-	// Maintenance overrides any status. Of several kinds, the last one below gives the reason.
+	// Maintenance overrides any status. If several kinds apply, the last call gives the reason.
 	maintain := func(order state, code service.MaintenanceCode) {
 		if order.Maintenance {
 			i.Status = service.Maintenance
@@ -308,8 +310,9 @@ func (r *Registry) instance(s definition.Service, checks []Check) service.Instan
 	return i
 }
 
-// updating reports whether only an update keeps a service out of traffic. last is its previous instance,
-// if that is known. The caller holds mu.
+// updating reports whether an update is the only reason why a service is out of traffic: the
+// update's lease drains the service, no operator does, and it had traffic before. If known is true,
+// last is the instance as it was last published. The caller holds mu.
 func (r *Registry) updating(s definition.Service, last service.Instance, known bool) bool {
 	ls := r.leases[s.ID]
 	if !ls.drain() {
@@ -324,7 +327,9 @@ func (r *Registry) updating(s definition.Service, last service.Instance, known b
 		hadTraffic := last.Available() && last.Weight > 0
 		return last.Updating || hadTraffic
 	}
-	for _, other := range r.last { // the program has registered with a new ID
+
+	// The ID is new. The program may have registered under it when the update restarted it.
+	for _, other := range r.last {
 		if other.Name == s.Name && other.Updating {
 			return true
 		}

@@ -67,7 +67,9 @@ func (r *Registry) addLease(ids []string) *Lease {
 	return l
 }
 
-// extendLeases adds the services that were not there before to the leases of their names. The caller holds mu.
+// extendLeases adds each new service to the leases that cover its name, because a program that an
+// update restarts may register with a new ID. A service is new if the settings in before lack its
+// ID. The caller holds mu.
 func (r *Registry) extendLeases(before settings) {
 	if len(r.leases) == 0 {
 		return

@@ -129,8 +129,8 @@ func (r *Registry) saveBatch(b *batch) {
 		}
 	}
 
-	// Only reports with a new status get the error. The others just extend a deadline, and a
-	// deadline that is not saved only ends earlier.
+	// A failed save is an error only for reports with a new status. The others just extend the
+	// deadline of their check: if that is lost, the check merely expires earlier after a restart.
 	b.err = r.save()
 	for _, id := range statusChanged {
 		b.reports[id] = b.err

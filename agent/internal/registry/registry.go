@@ -384,7 +384,8 @@ func (r *Registry) UpdateCheck(id string, status service.Status, output string, 
 	wait := min(saveWait, c.TTL/4)
 	timeoutErr := errSlowDisk
 	if status == before {
-		// The report only extends the deadline. If that is not saved, it only ends earlier.
+		// The report only extends the deadline of the check. If that is lost, the check merely expires
+		// earlier after a restart, so a slow disk is no error.
 		wait = min(wait, deadlineWait)
 		timeoutErr = nil
 	}

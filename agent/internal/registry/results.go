@@ -110,7 +110,8 @@ func (r *Registry) restoreResults() {
 	r.files.previous = nil
 
 	if previous == nil {
-		// Earlier versions did not save results. An upgrade must not interrupt services.
+		// Earlier versions did not save results, and an upgrade must not interrupt services. Marking a
+		// check as resumed lets its instance keep the published status until the check has run.
 		for _, c := range r.allChecks() {
 			r.resumed[c.ID] = c.Type != definition.TypeTTL
 		}
@@ -128,7 +129,8 @@ func (r *Registry) restoreResults() {
 			r.checks.Discard(c.ID)
 		}
 
-		// The instances of the last run are as old as its results. A check of the node affects all.
+		// If the results are too old, so are the instances that the last run has published. Forget the
+		// instance of this check, or all instances for a check of the node.
 		if !recent {
 			delete(r.last, c.ServiceID)
 			if c.ServiceID == "" {
@@ -142,8 +144,9 @@ func (r *Registry) restoreResults() {
 	}
 }
 
-// restoreResult gives one check its saved result, if there is one. After an absence, a check that the
-// agent runs gets none, and only the time of its failure is recorded. The caller holds mu.
+// restoreResult gives one check its saved result, if there is one. If the agent was absent, only a
+// ttl check gets its result back; for other checks, just the time of a failure is recorded.
+// The caller holds mu.
 func (r *Registry) restoreResult(c definition.Check, previous *savedResults, now time.Time) {
 	ttl := c.Type == definition.TypeTTL
 	last, found := previous.Checks[c.ID]

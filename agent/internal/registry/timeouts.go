@@ -96,9 +96,12 @@ func (r *Registry) keepable() map[string]string {
 	return names
 }
 
-// recordTakeovers records takeovers for a result of keepable. It reports whether a kept instance is among them.
+// recordTakeovers sets r.replaced to the present time for each local instance that another instance
+// may have replaced as the primary. names maps the IDs of the local instances to their service
+// names, and found has the possible new primaries by service name. The result is true if a replaced
+// instance is being kept as a last resort.
 func (r *Registry) recordTakeovers(names map[string]string, found map[string][]takeover) (kept bool) {
-	r.publishing.Lock() // or a refresh in progress could publish an instance that last lacks
+	r.publishing.Lock() // or a refresh in progress could publish an instance that r.last lacks
 	defer r.publishing.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,14 +9,17 @@ import (
 
 // This file decides about the containers of services that the release lacks.
 
-// decideAbsent decides about the containers of a service that the release lacks. The first case
-// that fits applies. An objection makes a deploy refuse, unless it has -force.
+// decideAbsent decides about a Compose service that has containers on this host, but is not in the
+// release: they are stopped, removed or left running. The first case that fits applies.
+//
+// Stopping a container with data can raise an objection, which makes a deploy refuse unless it has
+// -force. in.WithFiles means that the install brings or removes project files, and not only a tag.
 func (p *Plan) decideAbsent(name string) Step {
 	in := p.in
 	own := p.in.Containers.Of(name)
 	step := func(action Action, reason string) Step { return Step{Service: name, Action: action, Reason: reason} }
 	const lacking = "the project no longer has it"
-	object := func() {
+	objectToStop := func() {
 		const isNew = true
 		p.Object(isNew, "the project lacks "+name+", whose container has data", "keep the service")
 	}
@@ -32,9 +35,10 @@ func (p *Plan) decideAbsent(name string) Step {
 		// The host returns to saved settings from before the deploy.
 		return step(Stop, "the failed deploy has created it")
 	case slices.ContainsFunc(own, in.hasRelease):
-		// It runs an earlier release, and old code must not continue to take jobs.
+		// It runs an earlier release, and old code must not continue to take jobs. A deploy of files
+		// objects only if the container has data that the application does not mount, too.
 		if in.WithFiles && in.Deploys() && slices.ContainsFunc(own, in.hasOwnData) {
-			object()
+			objectToStop()
 		}
 		return step(Stop, lacking)
 	case !in.managed(name) && !slices.ContainsFunc(own, in.renamed):
@@ -44,12 +48,12 @@ func (p *Plan) decideAbsent(name string) Step {
 		// An earlier release has brought it, and it has no data. In all later cases, it has data.
 		return step(Stop, lacking)
 	case slices.ContainsFunc(own, p.inTheWay):
-		object()
+		objectToStop()
 		return step(Stop, "another service needs its port, volume or name")
 	case in.Forced, in.Refuses && in.Previous.Has(name):
 		// The user has accepted the stop with -force, or this deploy drops the service and can
 		// refuse.
-		object()
+		objectToStop()
 		return step(Stop, lacking)
 	}
 

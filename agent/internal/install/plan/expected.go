@@ -16,13 +16,14 @@ type Outcome struct {
 	WasHealthy map[string]bool
 }
 
-// Expected describes for the observer what should run after the install. It returns the services
-// that fail the host if they differ, and the others, which only warn.
+// Expected lists the services that should run after the install, for the observer, which compares
+// the containers with that list. A difference in a required service fails the host. A difference in
+// the others only warns.
 func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 	wanted := p.in.Wanted
 
-	// A service is a one-shot if another awaits its completion, or if it has exited with 0 while
-	// the application runs.
+	// A one-shot is a service that is meant to exit, such as a migration. Either another service
+	// awaits its completion, or it has exited with 0 while the application runs.
 	applicationRuns := slices.ContainsFunc(o.Containers.Of(p.replaced.Names()...), compose.Container.Runs)
 	oneShot := func(s compose.Service) bool {
 		own := o.Containers.Of(s.Name)
@@ -44,15 +45,16 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 			Daemon:       p.isDaemon(s),
 		}
 
-		// The check of the port tests the service that publishes it, or the only long-running one.
-		// The other long-running services of the release are workers.
+		// Of the services with the image of the release, the health check on o.Port tests the one that
+		// publishes this port, or the only long-running one. Other long-running services are workers.
 		if s.Released() {
 			checked := o.Port != 0 && (s.Publishes(o.Port) || len(longRunning) == 1)
 			e.Image = s.ImageOf(o.Release)
 			e.Worker = longRunning.Has(s.Name) && !checked
 		}
 
-		// Without a restart policy, a service may yet turn out to be a one-shot.
+		// If Docker does not restart a worker or sidecar after an exit with 0 (s.Ends), it may yet turn
+		// out to be a one-shot. That does not hold for a sidecar that is known to be a daemon.
 		unprovenSidecar := !p.replaced.Has(s.Name) && !e.Daemon
 		e.MayEnd = s.Ends && (e.Worker || unprovenSidecar)
 

@@ -82,12 +82,13 @@ func (h History) Disagrees(wanted compose.Services, resources []compose.Resource
 // Rebase also fills in what earlier versions of gossip have not saved. It changes the maps of h,
 // which must be a result of At.
 func (h History) Rebase(present compose.Services, resources []compose.Resource, containers compose.Containers) {
-	// A digest that was up to date stays so. One that was outdated stays outdated.
-	rebased := func(has, before, after string) string {
-		if has == before {
+	// before and after are the digests of the same definition, by the former and the present
+	// Compose. A saved digest that was up to date stays so, and an outdated digest stays outdated.
+	rebased := func(saved, before, after string) string {
+		if saved == before {
 			return after
 		}
-		return has
+		return saved
 	}
 
 	for _, s := range present {

@@ -19,16 +19,19 @@ func (h History) MayDiffer(r compose.Resource) bool {
 	return listed && (known.Has != r.Digest || known.Has != known.Latest)
 }
 
-// Reconcile records a network or volume of a release, and reports whether the host has it with
-// another definition. It is then used unchanged, and f gets an objection. identity is "" if the
-// host lacks it. Reconcile changes the maps of h, which must be a result of At.
+// Reconcile records a network or volume of a release, and reports whether it exists on the host
+// with another definition. Docker cannot change such a resource, so f then gets an objection.
+// identity changes whenever the resource is created again, and is "" if the host lacks it.
+// Reconcile changes the maps of h, which must be a result of At.
 func (h History) Reconcile(r compose.Resource, identity string, f *Findings) (differs bool) {
+	// Has is the digest with which the resource was created, and Latest its digest in the last release.
 	known := h.Resources[r.String()]
 	if known.Identity != "" && known.Identity != identity {
 		// The user has created it again, from the files of the latest release.
 		known.Has = known.Latest
 	}
 	if identity == "" || known.Has == r.Digest {
+		// The resource will be created from this release, or already matches it.
 		h.Resources[r.String()] = Resource{Has: r.Digest, Latest: r.Digest}
 		return false
 	}

@@ -24,9 +24,11 @@ const (
 	turnReplace             // the application, and services that need an old container to stop
 )
 
-// Stages groups the services into the order of their start. Each stage has the services of the
-// earliest turn that can start. With files, a one-shot ends before the application is replaced:
-// within one stage, Compose would stop the old containers first.
+// Stages splits the services into groups that start one after the other. Each stage takes the
+// least disruptive turn that has services whose dependencies are met.
+//
+// If the release has files, a service that awaits a one-shot, such as a migration, gets a later
+// stage than the one-shot. Within one stage, Compose would stop the old containers first.
 func (p *Plan) Stages() (stages []Stage) {
 	turns := p.turns()
 	pending := p.in.Wanted.Where(func(s compose.Service) bool { return p.Step(s.Name).Action != Skip })
@@ -34,6 +36,7 @@ func (p *Plan) Stages() (stages []Stage) {
 
 	next := turnKeep
 	for len(pending) > 0 {
+		// A service is blocked if it cannot start in this turn, or depends on a service that cannot.
 		blocked := pending.WithDependents(func(s compose.Service) bool {
 			awaitsOneShot := p.in.WithFiles && awaitsAny(s, pending)
 			return turns[s.Name] != next || awaitsOneShot
@@ -77,12 +80,13 @@ func (p *Plan) turns() map[string]turn {
 			slices.ContainsFunc(leaving, func(c compose.Container) bool { return p.in.takes(s, c) })
 
 		action := p.Step(s.Name).Action
+		replaced := p.replaced.Has(s.Name) // it gets new containers even if it runs, as the application does
 		switch {
 		case action == Keep:
 			turns[s.Name] = turnKeep
-		case inherits, p.replaced.Has(s.Name) && !early.Has(s.Name):
+		case inherits, replaced && !early.Has(s.Name):
 			turns[s.Name] = turnReplace
-		case action == Start, action == Create && !p.replaced.Has(s.Name):
+		case action == Start, action == Create && !replaced:
 			turns[s.Name] = turnStart
 		default:
 			turns[s.Name] = turnPrepare

@@ -19,7 +19,9 @@ func (p *Plan) decideWanted(s compose.Service) Step {
 	running := own.Where(compose.Container.Runs)
 	deviation := in.deviation(s)
 	changed := deviation != ""
-	mayBringBack := in.WithFiles || in.RollsBack || in.Undoes // a service that an earlier install has dropped
+
+	// These kinds of install can bring back a service that an earlier install has dropped.
+	mayBringBack := in.WithFiles || in.RollsBack || in.Undoes
 
 	step := Step{Service: s.Name}
 	switch {

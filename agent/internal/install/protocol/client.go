@@ -14,9 +14,11 @@ import (
 	"github.com/gossip/gossip/agent/internal/bundle"
 )
 
-// Request installs a release through a socket, and waits for the result. If ctx or this process
-// ends, the install is stopped. value is that of the service's key, and replaces the release of the
-// order. A rollback without a value withdraws the first release.
+// Request asks the installer at socket to install a release, and waits for the result. If ctx or
+// this process ends, the install is stopped.
+//
+// value is the release as the store has it: a plain tag, or a bundle with files. order.Release is
+// ignored. value is empty in the rollback of a service's first release, which is then withdrawn.
 func Request(ctx context.Context, socket string, order Order, value []byte) error {
 	req, err := newRequest(order, value)
 	if err != nil {

@@ -149,8 +149,9 @@ func tlsFor(c definition.Check, use bool) *tls.Config {
 	}
 }
 
-// dial returns a connection that can be used until ctx ends. The addresses of a name share the
-// timeout, unless it is 0. Only ctx ends the attempts, because the timeout also counts pauses.
+// dial returns a connection that can be used until ctx ends. timeout, unless 0, lets the dialer
+// divide the time among the addresses of a host name. But it also runs while the agent's process
+// is paused, so only ctx decides that the time is up.
 func dial(ctx context.Context, network, target string, timeout time.Duration, cfg *tls.Config) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: timeout}
 	connect := dialer.DialContext
@@ -169,6 +170,7 @@ func dial(ctx context.Context, network, target string, timeout time.Duration, cf
 		return nil, err
 	}
 
+	// When ctx ends, a deadline in the past interrupts all reads and writes.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	return &boundConn{conn, stop}, nil
 }

@@ -252,8 +252,8 @@ func (r *Runner) Renew(id string) {
 	}
 }
 
-// Restore lets a check without a result continue with one of an earlier run of the agent. A ttl
-// check whose time has run out is critical at once.
+// Restore gives a check the result that it had before the agent restarted, unless the check already
+// has a new result. A ttl check whose time has run out is critical at once.
 func (r *Runner) Restore(id string, last Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -337,7 +337,7 @@ func (r *Runner) start(c *check) {
 	ctx, cancel := context.WithCancel(r.life)
 	defer cancel()
 	c.cancel = cancel
-	lane := r.lanes.of(c.def, c.pace)
+	lane := r.lanes.of(c.def, c.pace) // limits how many checks run at once
 	r.running.Add(1)
 	defer r.running.Done()
 	r.mu.Unlock()
@@ -400,7 +400,7 @@ func (c *check) next(took time.Duration) time.Duration {
 // the status, and reports changes to Config.Changed. The caller holds mu.
 func (r *Runner) set(c *check, runStatus service.Status, output string) {
 	now := time.Now()
-	obstacleEnded := c.result.Obstacle != ""
+	obstacleEnded := c.result.Obstacle != "" // the agent had been unable to run the check
 
 	raw := runStatus
 	if runStatus == TimedOut {

@@ -336,8 +336,8 @@ func (r *reader) nested(value any, fields map[string]any, path, at string) error
 	return r.object(object, fields, path, at)
 }
 
-// duration stores a text such as "10s", or a number of nanoseconds. It refuses a number below one
-// millisecond other than 0, whose writer has not meant nanoseconds. An empty text stores nothing.
+// duration stores a text such as "10s", or a number of nanoseconds. An empty text stores nothing.
+// A nonzero number below one millisecond is refused: whoever writes 10 does not mean nanoseconds.
 func (r *reader) duration(value any, into *time.Duration, path string) error {
 	if n, ok := number(value); ok { // clients send nanoseconds
 		if n != 0 && math.Abs(n) < float64(time.Millisecond) {
