@@ -220,7 +220,8 @@ func (m *Manager) Control(ctx context.Context, req api.RolloutControlRequest, v 
 	}
 	req.ID = r.Plan.ID
 
-	// Ask a quorum, to rule out that this agent is isolated, and the driver, unless it is lost.
+	// Ask a quorum, to rule out that this agent is isolated. Also ask the driver, unless it is known
+	// to be lost. Supported is false for an agent that has not answered.
 	driver := r.Driver()
 	voters := newQuorum(snap, sampleSize)
 	asked := voters.live

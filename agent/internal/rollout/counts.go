@@ -55,7 +55,7 @@ func (d *driver) pollCounters(plan *decide.Plan) {
 			d.queueSample(d.run, sample{})
 		}
 
-		// Poll each host again and again. The first poll that sees other hosts ends all of them.
+		// Poll each host again and again. When a poll finds that the list of hosts has changed, start over.
 		peer.AskAll(d.run, hosts, untilHostsChange, func(ctx context.Context, _ int, host string) (done bool) {
 			records, _ := d.load()
 			s := sample{host: host, asked: time.Now(), before: records.rollout(plan, d.store)}
@@ -83,6 +83,7 @@ func (d *driver) queueSample(ctx context.Context, s sample) {
 // addSample passes the counters of one host to the rule for failed requests, and the latest
 // counters of all hosts to the rule for requests that hang.
 func (d *driver) addSample(s sample, r decide.Rollout) {
+	// Collect this host's counters for the rule for failed requests.
 	counters := map[decide.Counter]decide.Responses{}
 	for _, c := range s.responses {
 		// If the phase has changed during the read, the counter may be of either release.
@@ -97,6 +98,7 @@ func (d *driver) addSample(s sample, r decide.Rollout) {
 	d.latest[s.host] = s
 	maps.DeleteFunc(d.latest, func(host string, _ sample) bool { return !slices.Contains(hosts, host) })
 
+	// Collect the counters of all hosts for the rule for hanging requests, and why any are missing.
 	flows := map[decide.Counter]decide.Flow{}
 	counted := false
 	var problems []string
@@ -135,7 +137,8 @@ func (m *Manager) recentResponses(ctx context.Context, plan *decide.Plan) map[st
 		recent[i.Node] = sum
 	}
 
-	// The errors of a release that was just replaced must not excuse the next one.
+	// These responses become the baseline for the candidate. If the key has just had another rollout,
+	// the errors may be from a release that is gone, and must not excuse errors of the candidate.
 	records, _ := m.load()
 	justChanged := slices.ContainsFunc(records.all(m.store), func(r decide.Rollout) bool {
 		ended := r.Current().Ended

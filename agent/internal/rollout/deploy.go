@@ -29,7 +29,7 @@ func (m *Manager) arrange(
 		return decide.Arrange(o, selected)
 	}
 
-	// An undo is for emergencies, so of these checks only that of the keys can refuse it.
+	// An undo is for emergencies, so it ignores the three refusals. Only checkKeys applies to it.
 	hosts := m.askHosts(ctx, m.cfg.View.Load(), question{Deploys: []string{o.Service}})[o.Service]
 	emergency := req.kind() == kind.Undo
 	refused := cmp.Or(checkDeploy(req), refusal(o.Service, hosts), checkReinstall(req.kind(), hosts))
@@ -68,7 +68,8 @@ func (m *Manager) arrange(
 		o = forRepair(o, selected, hosts)
 	}
 
-	// Only the user knows how long the requests from another site take.
+	// If another site fails over to this service, only the user knows how long its requests take.
+	// So refuse the default drain time, except with force or in an undo.
 	warnings := m.cfg.FailoverWarnings(o.Service)
 	defaultDrain := !o.NoDrain && !req.drainStated
 	if len(warnings) > 0 && defaultDrain && !o.Force && !emergency {

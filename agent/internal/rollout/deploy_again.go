@@ -33,8 +33,8 @@ func checkReinstall(k kind.Kind, hosts []api.DeployHost) error {
 }
 
 // forRepair marks the selected hosts that need no repair as skipped, and returns the options for
-// the rest. The promotion runs the handlers of skipped hosts without a drain, and only the
-// installer is known to do nothing then. So hosts with another handler are not skipped.
+// the rest. Only a host whose handler is gossip's installer can be skipped: the promotion runs the
+// handlers of skipped hosts without a drain, and only the installer is known to do nothing then.
 func forRepair(o api.RolloutOptions, selected []decide.Selected, hosts []api.DeployHost) api.RolloutOptions {
 	included := 0
 	for i := range selected {

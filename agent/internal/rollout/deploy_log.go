@@ -59,6 +59,7 @@ func (m *Manager) answerLog(r decide.Rollout) logAnswer {
 		return logAnswer{}
 	}
 
+	// Each key has one cached log, and one fetch at a time. A fetch for another rollout must end first.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	last := m.logs[plan.Key]

@@ -95,7 +95,9 @@ func (m *Manager) Deploys(ctx context.Context, names []string, v Viewer) ([]api.
 			Hosts:     append([]api.DeployHost{}, hosts[name]...),
 			Deploys:   []api.Deploy{},
 		}
-		requested := releaseIn(m.store.Get(requestKey(name))).Tag // "TAG FILES", from Announce
+
+		// Announce stores a requested release as the text "TAG FILES".
+		requested := releaseIn(m.store.Get(requestKey(name))).Tag
 		s.Requested, s.RequestedFiles, _ = strings.Cut(requested, " ")
 		if err := refusal(name, s.Hosts); err != nil && s.Refusal == "" {
 			s.Refusal = err.Error()

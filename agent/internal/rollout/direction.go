@@ -18,11 +18,13 @@ const (
 	toStable    = "rollback"  // the member returns to the entry from a candidate
 )
 
-// Direction returns the variables that tell the handlers of a member why they run for an entry.
+// Direction returns the environment variables that tell the handlers of the member self why they
+// run for entry e: for the candidate of a rollout, for a rollback, or outside any rollout.
 func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 	to, plan := direction(self, store, e)
 	env := []string{"GOSSIP_ROLLOUT=" + to}
 
+	// Outside a rollout, and in a restart, the handler also learns if an undo has brought the value.
 	outsideRollout := to == ""
 	if (outsideRollout || plan.Kind() == kind.Restart) && afterUndo(store, e) {
 		env = append(env, protocol.EnvAfterUndo+"=true")
@@ -35,7 +37,7 @@ func Direction(self string, store kv.Reader, e *kv.Entry) []string {
 
 	purpose := protocol.ForDeploy
 	switch {
-	case plan.Kind() == kind.Repair: // its rollback repeats the order, so it reverts no host
+	case plan.Kind() == kind.Repair: // also in its rollback, which only repeats the repair
 		purpose = protocol.ForRepair
 	case to == toStable:
 		purpose = protocol.ForRollback
@@ -105,6 +107,7 @@ func direction(self string, store kv.Reader, e *kv.Entry) (string, *decide.Plan)
 			return toCandidate, r.Plan
 		}
 	case returning && !r.Overwritten():
+		// The member rolls back, and nobody has written the key since the rollout began.
 		return toStable, r.Plan
 	}
 	return "", nil

@@ -82,9 +82,9 @@ func (m *Manager) download(ctx context.Context, plan *decide.Plan) error {
 	return m.cfg.Installs.Download(ctx, plan.Options.Service, order, e.Value)
 }
 
-// awaitDownload waits until this host has the images of a deploy. It fails the member only for a
-// missing image, a refused release or the timeout. It leaves all other errors to the install, also
-// that of an installer of version 0.5.0, which has no downloads.
+// awaitDownload waits until this host has the container images of a deploy. Only a missing image, a
+// refused release or the timeout fails the member. After any other error, the install is still
+// tried. For example, an installer of version 0.5.0 cannot download in advance.
 func (w *member) awaitDownload(phase context.Context) outcome {
 	if !w.needsDownload(w.plan) {
 		return outcome{}

@@ -67,8 +67,9 @@ func (m *Manager) drive(id string) {
 		cluster := d.cluster(r, records, snap)
 		decision := d.decider.Decide(r, cluster)
 
-		// A step takes effect only after its members and a quorum have confirmed it.
-		var waits wait // why they have not
+		// A step takes effect only after a quorum and the members in decision.Confirm have confirmed
+		// it. A confirmation from the previous round counts if the step is still the same.
+		var waits wait // why the step is not confirmed
 		if len(decision.Confirm) > 0 && !covers(confirmed, decision) {
 			waits = d.confirm(r, snap, decision)
 			if waits == (wait{}) {
@@ -83,10 +84,10 @@ func (m *Manager) drive(id string) {
 
 		if decision.Promote {
 			// Record the warnings first: a client stops reading when it sees the promoted entry.
-			last := r.Current()
-			last.Warnings = decision.Progress.Warnings
-			last.Untested = decision.Progress.Untested
-			_ = d.record(r, last) // it is repeated below
+			withWarnings := r.Current()
+			withWarnings.Warnings = decision.Progress.Warnings
+			withWarnings.Untested = decision.Progress.Untested
+			_ = d.record(r, withWarnings) // if this fails, the write below has the warnings, too
 			decision.Progress = d.promote(r, cluster, decision.Progress)
 		}
 
@@ -216,7 +217,7 @@ func (d *driver) confirm(r decide.Rollout, snap *view.Snapshot, decision decide.
 
 	for _, name := range decision.Confirm {
 		switch a := answers[name]; {
-		case !a.Supported:
+		case !a.Supported: // it has not answered
 			d.awaitAnswer(name, q)
 			waits = wait{waitAnswer, "waiting for " + name + ": no answer"}
 		case r.Report(name).Phase == api.PhaseUpdated && a.Phase != api.PhaseUpdated:
@@ -273,6 +274,7 @@ func (d *driver) record(r decide.Rollout, p decide.Progress) error {
 		return err
 	}
 
+	// Bring p into its stored form, and compare it with what this driver has stored.
 	old := r.Progress[d.cfg.Self]
 	if !p.Ended.IsZero() {
 		p.Ended = d.cfg.Now().UTC()
@@ -302,7 +304,7 @@ func (d *driver) record(r decide.Rollout, p decide.Progress) error {
 		d.cfg.Log.Warn("a rollout is not promoted", "key", r.Plan.Key, "state", p.State, "reason", p.Cause)
 	}
 
-	// Wait for the disk if other members are admitted, or told to return.
+	// Wait for the disk if the list of members that may update, or must roll back, has changed.
 	if !slices.Equal(p.Admit, old.Admit) || !slices.Equal(p.Return, old.Return) {
 		d.save(d.run)
 	}

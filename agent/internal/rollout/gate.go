@@ -35,14 +35,15 @@ func (w *member) withheld(r decide.Report) bool {
 
 // watch follows the checks of an updated member, and returns when its report must change:
 //
-//   - with an error, when a check stays worse than before the change;
-//   - without one, when a member passes that had stayed critical, or that was retired.
+//   - with an error, if a check stays worse than before the change;
+//   - without an error, if a member that was still critical after its update (r.Unhealthy), or
+//     that was retired, has become healthy.
 //
 // A retired member is one that an operator has taken out of traffic and stopped. Its checks may
-// fail until it gets traffic again. restored means that the agent has restarted; the checks then
-// have time to pass first.
+// fail until it gets traffic again. restored means that the agent has restarted; failures are then
+// ignored for a grace period.
 func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outcome {
-	var grace <-chan time.Time // nil outside that time
+	var grace <-chan time.Time // nil outside the grace period
 	if restored {
 		grace = time.After(w.plan.Patience())
 	}
@@ -51,7 +52,7 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outc
 	worse := map[checkID]int{} // the number of worse runs since all checks last passed
 	for {
 		v, next := w.judge(w.plan, r)
-		withheld := w.withheld(r)
+		withheld := w.withheld(r) // an operator keeps the member out of traffic
 		recovered := r.Unhealthy && v.Down == nil
 		stillRetired := r.Retired && withheld
 		inGrace := grace != nil
@@ -81,7 +82,8 @@ func (w *member) watch(ctx context.Context, r decide.Report, restored bool) outc
 }
 
 // watchFailed follows the checks of a failed member that waits for its rollback, and keeps it
-// drained if r.Drain is set. It returns when the member has become broken, or has recovered.
+// drained if r.Drain is set. It returns when r.Broken must change, which says whether a check is
+// worse than before the update.
 func (w *member) watchFailed(ctx context.Context, r decide.Report) outcome {
 	judge := func(gate.Stage) (gate.Verdict, <-chan struct{}) { return w.judge(w.plan, r) }
 	if r.Drain {

@@ -98,9 +98,11 @@ func (m *Manager) takePart(r decide.Rollout, restored bool) {
 
 		w.sendIfDue(r)
 
-		// After a failed rollback, the work still waits for a recovery, until the key moves on.
+		// After a failed rollback, the goroutine of the phase still watches for a recovery, until the
+		// rollout is outdated. Stay for that, and for a report that is not yet written.
 		recovering := w.result != nil && !w.outdated(r, records)
-		if !m.involved(r, w.report) && w.reportDue.IsZero() && !recovering {
+		reportWritten := w.reportDue.IsZero()
+		if !m.involved(r, w.report) && reportWritten && !recovering {
 			return
 		}
 
@@ -184,7 +186,8 @@ func shorten(text string) string {
 	return text
 }
 
-// host adds the state of this agent to h, the outcome of the work, for the next decision.
+// host returns what decide.Next needs to know about this agent. h has the result of the phase's
+// work, if that has just ended, and host fills in the other fields.
 func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) decide.Host {
 	h.Name = w.cfg.Self
 	h.Now = w.cfg.Now()
@@ -194,8 +197,8 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 		return ok && up(m)
 	}
 
-	// Track since when the agent is isolated. With one other agent, the view never shows
-	// isolation, so the lack of a peer counts, too.
+	// Track since when the agent is isolated. In a cluster of two, the view stays trusted when the
+	// other agent is lost. So having no peer counts, too, unless this agent is meant to be alone.
 	trusted := snap.Confidence.Distrust() == ""
 	connected := trusted && (w.mayBeAlone(r) || len(peers(snap, 1)) > 0)
 	if connected {
@@ -207,6 +210,7 @@ func (w *member) host(r decide.Rollout, snap *view.Snapshot, h decide.Host) deci
 		h.Isolated = w.isolated
 	}
 
+	// Servers lists, for each selected service of this member, the other nodes that serve it.
 	h.Servers = func() map[string][]string {
 		others := map[string][]string{}
 		for _, s := range w.cfg.Updater.Services(selection(w.plan.Options, w.report)) {
@@ -247,7 +251,7 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 		w.closeUpdate()
 	}
 	if old.Phase != api.PhaseFailed {
-		w.failed = w.cfg.Now()
+		w.failed = w.cfg.Now() // stops advancing once the member is in the phase failed
 	}
 
 	// Each report goes to all agents. So delay the phases that only inform operators, and the last
@@ -264,10 +268,13 @@ func (w *member) enter(next decide.Report, r decide.Rollout) {
 	} else if w.reportDue.IsZero() {
 		w.reportDue = w.cfg.Now().Add(delay)
 	}
+
+	// Save before the value changes. Once the key is overwritten, the report does not choose the value.
 	if next.HasCandidate() != old.HasCandidate() && !r.Overwritten() {
 		w.save(w.life)
 	}
 
+	// Log a new error, unless it only pauses the rollout (Hold).
 	if next.Error != "" && old.Error == "" && next.Hold == "" {
 		w.cfg.Log.Error("the candidate of a rollout has failed on this member", "key", w.plan.Key, "err", next.Error)
 	}

@@ -76,7 +76,9 @@ func (w *member) noteParts(ctx context.Context) *decide.Parts {
 	}
 }
 
-// compareParts returns the difference that fails this member, or else one that only warns.
+// compareParts compares the member's containers (its parts) with their state before the change. It
+// returns a difference that fails the member, or else a crash that is tolerated with a warning:
+// because the container was down before, too, or because of -force.
 func (w *member) compareParts(r decide.Report, now *api.Observation) (failure, tolerated *api.Difference) {
 	failure, tolerated = r.CompareParts(now)
 	if tolerated != nil {
@@ -93,6 +95,7 @@ func (w *member) compareParts(r decide.Report, now *api.Observation) (failure, t
 		return nil, failure
 	}
 
+	// Suggest -force if a rollback to another release will show whether the candidate is the cause.
 	hasEarlierRelease := !w.plan.Kind().Reinstalls() && w.plan.Created != 0
 	if r.Phase == api.PhaseUpdated && hasEarlierRelease {
 		w.notices.warn("if " + failure.Part +
@@ -135,16 +138,16 @@ func (w *member) whileRunning(
 	return o
 }
 
-// observe polls the installer until it shows that the member does not run its release, and then
-// returns a differsError. Otherwise it ends with the error of ctx. It publishes each result for the
-// questions of the driver. restored means that the agent has restarted, maybe in a boot; the
-// containers then have time to start.
+// observe keeps asking the installer whether the member's containers run the release. It returns a
+// differsError as soon as they do not, and otherwise the error of ctx when that ends. It stores the
+// result of each poll, with which this agent answers the driver at the end of a watch.
+// restored means that the agent has restarted.
 func (w *member) observe(ctx context.Context, r decide.Report, restored bool) error {
 	polls := w.pollStateOf(w.plan.Key)
 	start := time.Now()
 	lastKnown := start // when the installer last knew what runs
 	for {
-		watch := polls.requested()
+		watch := polls.requested() // identifies the driver's question that this poll answers
 		report, changed, live := w.pollInstaller(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -158,6 +161,7 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 		case w.withheld(r) && !r.Withheld:
 			// An operator has taken the host out of traffic since the change, and may stop it.
 		case failure != nil && restored && time.Since(start) < w.plan.Patience():
+			// The host may have just booted, so the containers get time to start.
 			waits = wait{string(failure.Code), failure.Text}
 		case failure != nil:
 			return differsError(failure.Text)
@@ -171,7 +175,8 @@ func (w *member) observe(ctx context.Context, r decide.Report, restored bool) er
 			w.notices.warn(starting, difference(report, api.DifferenceTolerated))
 		}
 
-		// A worker that keeps crashing never settles. The other workers still get their time.
+		// Settling means that the workers have not yet run long enough without a crash. With a
+		// tolerated crash, that would never end, so it then counts only for a limited time.
 		settling := report.Settling && (tolerated == nil || time.Since(start) < w.plan.Patience())
 		polls.record(watch, waits, settling)
 

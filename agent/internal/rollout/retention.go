@@ -25,18 +25,23 @@ const (
 // retainedParts says which entries of a past rollout stay.
 type retainedParts struct{ records, values, reports bool }
 
-// retain returns, by ID, what stays of each past rollout when another one starts. A rollout stays
-// if it is among the most recent, or if an undo may need it. Its values must also fit a budget.
+// retain decides what stays in the store of each past rollout when a new one starts, by ID.
+//
+// The records stay for the most recent rollouts of the cluster, and for the last few of each key,
+// which an undo may need. The stable and candidate values can be large, and must also fit a budget.
 func (r records) retain(store kv.Reader) map[string]retainedParts {
 	past := slices.DeleteFunc(r.all(store), active)
-	type series struct { // restarts and repairs must not displace the deploy that an undo needs
+
+	// Restarts and repairs are counted apart, so that they do not displace the deploy that an undo needs.
+	type series struct {
 		key        string
 		reinstalls bool
 	}
 	retained := map[string]retainedParts{}
 	perKey := map[series]int{}
 	undos := r.undos(store)
-	// The values of these rollouts compete for maxPastBytes. Those that an undo may need go first.
+
+	// The values of these rollouts compete for maxPastBytes at the end, the preferred ones first.
 	var preferred, others []string
 	keptBytes := 0
 
@@ -46,32 +51,40 @@ func (r records) retain(store kv.Reader) map[string]retainedParts {
 		kind := series{one.Plan.Key, one.Plan.Kind().Reinstalls()}
 		perKey[kind]++
 
-		// The last rollouts of each key share maxKeptBytes. Large values do not count there.
+		// The rollouts that an undo may need share maxKeptBytes, together with their small values.
+		// Large values count against maxPastBytes instead.
 		size, valuesSize := sizes(store, id)
 		small := valuesSize <= smallValues
 		if !small {
 			size -= valuesSize
 		}
-		kept := false
+		keptForUndo := false
 		if needed(one, perKey[kind], store) {
 			keptBytes += size
-			kept = keptBytes <= maxKeptBytes
+			keptForUndo = keptBytes <= maxKeptBytes
 		}
 
 		// Keep the rollout that has written the present release with files. If it is a restart or
 		// repair, an undo finds its deploy through it.
-		present := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
-		retained[id] = retainedParts{records: recent || kept || present, values: kept && small, reports: recent}
+		wrotePresent := one.Stable == one.Plan.Version && releaseIn(store.Get(one.Plan.Key)).Files != ""
+		retained[id] = retainedParts{
+			records: recent || keptForUndo || wrotePresent,
+			values:  keptForUndo && small,
+			reports: recent,
+		}
+
 		switch {
 		case undos[id]:
+			// The deploy of a present release with files keeps its values regardless of both budgets.
 			retained[id] = retainedParts{records: true, values: true, reports: recent}
-		case kept && !small:
+		case keptForUndo && !small:
 			preferred = append(preferred, id)
-		case recent && !kept:
+		case recent && !keptForUndo:
 			others = append(others, id)
 		}
 	}
 
+	// Keep further values until maxPastBytes is used up.
 	bytes := 0
 	for _, id := range slices.Concat(preferred, others) {
 		_, values := sizes(store, id)

@@ -29,15 +29,15 @@ func (w *member) killCandidate(cause error) {
 }
 
 // verifyReturn completes the rollback of this member: it waits for the handlers and checks with the
-// stable value, and ends the drain. Handlers may exceed the deadline: without the drain, they would
-// restart the service in traffic.
+// stable value, and ends the drain. It waits for the handlers even somewhat beyond the deadline,
+// because after the end of the drain they would restart a service that gets traffic.
 func (w *member) verifyReturn(phase context.Context, r decide.Report) error {
 	left := r.Deadline.Sub(w.cfg.Now())
 	applying, cancel := context.WithCancel(phase)
 	defer cancel()
 
-	// Two timers limit the wait for the handlers. The first kills those that still run with the
-	// candidate, when only the timeout for the stable value is left. The second ends the wait.
+	// Two timers run during the wait. The first kills handlers that still run with the candidate,
+	// early enough to leave a full timeout for the stable value. The second ends the wait.
 	stopKill := w.afterInstallTime(left-w.plan.Timeout(), func() { w.killCandidate(errOverdue) })
 	stopWait := w.afterInstallTime(max(left, 0)+w.plan.BalancerWait(), cancel)
 	err := w.awaitApplied(applying)

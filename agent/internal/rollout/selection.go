@@ -232,8 +232,14 @@ func describe(
 		} else if len(ids) > 0 {
 			s.Notes = append(s.Notes, "had critical instances before: "+strings.Join(ids, ", "))
 		}
-		only := slices.DeleteFunc(serves(own), func(name string) bool { return counts[name] > 1 })
-		s.Notes = append(s.Notes, onlyServerNotes(only, o, intended)...)
+
+		var servedAlone []string // the services that no other node serves
+		for _, name := range serves(own) {
+			if counts[name] <= 1 {
+				servedAlone = append(servedAlone, name)
+			}
+		}
+		s.Notes = append(s.Notes, onlyServerNotes(servedAlone, o, intended)...)
 		list = append(list, s)
 	}
 	return list
@@ -344,6 +350,7 @@ func members(r decide.Rollout, snap *view.Snapshot) (list []decide.Member) {
 		list = append(list, member)
 	}
 
+	// The plan gives skipped members the wave 0. If they were only down, they may still join late.
 	for _, m := range plan.Members {
 		if m.Wave > 0 {
 			add(m.Name, m.Wave, m.Idle)

@@ -60,8 +60,8 @@ func (m *Manager) Begin(ctx context.Context, req Request) (api.Rollout, error) {
 
 	status, err := m.begin(ctx, req)
 
-	// The start may have lost to a concurrent one with the same value. The plan of that one arrives
-	// after its claim, so wait for it briefly.
+	// Another agent may have claimed the key at the same moment, for the same value. Its plan arrives
+	// a little after its claim, so wait briefly for that rollout to appear.
 	until := time.Now().Add(planWait)
 	for err != nil {
 		if existing, found := m.existing(req); found {
@@ -84,7 +84,8 @@ func (m *Manager) existing(req Request) (api.Rollout, bool) {
 	if err != nil || !active(r) || m.cfg.Entries.Ready() != nil {
 		return api.Rollout{}, false
 	}
-	// A restart joins no rollout: the hosts that this has passed would miss the restart's files.
+	// A running rollout cannot stand in for a restart: the hosts that it has already updated would
+	// miss the restart's files.
 	if req.kind() == kind.Restart {
 		return api.Rollout{}, false
 	}
@@ -321,10 +322,13 @@ func concurrent(key, member string) error {
 	return fmt.Errorf("another rollout of %q %w on %s", key, errConcurrent, member)
 }
 
-// survey asks all gossip agents, and fails if one has a rollout of the key or is starting one. Each
-// starter claims the key before it asks, so of two at least one sees the other. The greater ID gives
-// up. The smaller one waits for that, because the other may have seen nothing.
-// id is the claim of this agent, or "" for a dry run.
+// survey sends q to all gossip agents before a start, and returns their answers. It fails if an
+// agent has a rollout of the key, or is starting one. id is the rollout ID with which this agent
+// has claimed the key, or "" for a dry run.
+//
+// Each agent claims the key before it asks, so if two start at once, at least one sees the other.
+// The agent with the greater ID gives up. The agent with the smaller ID waits until the other claim
+// is gone, because its rival may not have seen the conflict.
 func (m *Manager) survey(ctx context.Context, id string, q question) (map[string]answer, error) {
 	until := time.Now().Add(claimWait)
 	for pause := claimPause; ; pause = min(2*pause, maxClaimPause) {

@@ -30,8 +30,8 @@ func (w *member) inGrace() bool {
 	return wait.Code == protocol.WaitGrace
 }
 
-// afterInstallTime calls expire when the install has used up the time left, and reports what the
-// install waits for meanwhile. Two kinds of waits are special:
+// afterInstallTime is like time.AfterFunc for the time limit of an install: it calls expire after
+// the duration left. Meanwhile it reports what the install waits for. Two kinds of waits are special:
 //
 //   - The stop_grace_period of a container never counts.
 //   - A migration counts while it runs, so it can exceed the limit. When it ends, its time is given

@@ -24,14 +24,17 @@ func (m *Manager) Undoing(req api.RolloutUndoRequest) (Request, error) {
 		return Request{}, err
 	}
 
+	// Drop the rollouts of other keys.
+	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
+
 	// last is the rollout that the user has in mind: one that has not ended, or else the newest
 	// that did more than install the release again.
-	all := slices.DeleteFunc(records.all(m.store), func(r decide.Rollout) bool { return r.Plan.Key != req.Key })
 	if at := slices.IndexFunc(all, m.isStep); at >= 0 && !active(last) {
 		last = all[at]
 	}
 
-	// promoted has brought the present value. The ID of a later repair or restart stands for it.
+	// promoted is the rollout to undo: it has brought the present value. If the user has named a later
+	// repair or restart, which installed the same value again, take that to mean promoted.
 	promoted := broughtBy(m.store, all, last.Stable)
 	standsForPromoted := func(r decide.Rollout) bool {
 		return r.Plan.ID == req.ID &&
@@ -82,8 +85,9 @@ func (m *Manager) isStep(r decide.Rollout) bool {
 	return r.Plan.Kind() != kind.Repair
 }
 
-// broughtBy returns the rollout that has brought the value of a version, or nil. It looks past repairs
-// and restarts, not all of which may be kept. all are the rollouts of the key, newest first.
+// broughtBy returns the plan of the rollout that introduced the value which a key had at a version,
+// or nil if none is stored. Repairs and restarts write the same value under a new version, so it
+// searches past them, also if some are deleted. all has the rollouts of the key, newest first.
 func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Plan {
 	at := slices.IndexFunc(all, func(r decide.Rollout) bool { return r.Plan.Version == version })
 	if at < 0 {
@@ -100,7 +104,8 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 		value = candidate(plan, store)
 	}
 
-	// The last other promotion before it has brought that value, if their values are the same.
+	// Find the newest earlier promotion that was no repair or restart. A rollout also counts as
+	// promoted if the key had its version when plan began (plan.Base).
 	for _, r := range all[at:] {
 		wasPromoted := r.Plan.Version == plan.Base || r.Current().State == api.RolloutPromoted
 		if r.Plan.Kind().Reinstalls() || !wasPromoted {
@@ -109,7 +114,7 @@ func broughtBy(store kv.Reader, all []decide.Rollout, version uint64) *decide.Pl
 		if e := candidate(r.Plan, store); e != nil && value != nil && sameValue(e.Value, value.Value) {
 			return r.Plan
 		}
-		break // a plain write has followed it
+		break // the value is from a plain write after this promotion
 	}
 	return nil
 }
@@ -131,8 +136,10 @@ func (m *Manager) afterRestart(all []decide.Rollout, promoted *decide.Plan) erro
 
 // undoable returns an error unless promoted can be undone. promoted has brought the present value,
 // and is nil if no such rollout is kept. last is the latest rollout of the key, and id the one that
-// the user has named, or "". A job that is repeated, or that undoes after any failure, must not
-// bring another value.
+// the user has named, or "".
+//
+// Without an id, the rules are strict: a job that runs its undo twice, or after a deploy that was
+// rolled back anyway, must not change the value by accident.
 func undoable(last decide.Rollout, promoted *decide.Plan, id string) error {
 	key := last.Plan.Key
 	repeated := promoted != nil && last.Plan.Undoes == promoted.ID // this undo was started before

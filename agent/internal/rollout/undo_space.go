@@ -51,8 +51,10 @@ func newUndoSpace(used int, members []*view.Member, answers map[string]answer) u
 	return s
 }
 
-// admit returns an error unless the undos may take need bytes. Once they exceed the earlier limit, all
-// members have been upgraded. From then on, a host that is down must not stop deploys.
+// admit returns an error unless the releases that are kept for undos may grow to need bytes.
+//
+// Versions up to 0.6.0 have the lower limit earlierUndoBytes. To exceed it for the first time, all
+// members must answer that they are upgraded. After that, a host that is down must not stop deploys.
 func (s undoSpace) admit(need int, force bool) error {
 	refuse := func(limit int, remedy string) error {
 		return fmt.Errorf("there is no room for an undo: "+

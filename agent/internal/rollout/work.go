@@ -94,6 +94,7 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 			return o
 		}
 		if r.Broken && r.Drain {
+			// Its checks have become worse with the candidate, so also publish it as critical.
 			w.update.Evict()
 		}
 		o.err = w.update.Drain(phase)
@@ -112,6 +113,7 @@ func (w *member) change(phase context.Context, r decide.Report, restored bool) (
 
 	left := r.Deadline.Sub(w.cfg.Now())
 	if r.Phase == api.PhaseVerifying {
+		// The deadline may have passed while the agent was down, and the checks still need some time.
 		left = max(left, min(resultWait, w.plan.Timeout()))
 	}
 	ctx, cancel := context.WithTimeout(phase, left)
@@ -201,8 +203,9 @@ func (w *member) awaitCandidate(phase context.Context) error {
 	}
 }
 
-// open starts the update of the services, unless an earlier phase has. Only the drain before the
-// change may fail because of the load balancers: later, the member has to go on.
+// open sets w.update, the handle that drains and verifies this member's services, unless an earlier
+// phase has set it. Only the drain before the change may fail because of the load balancers. In
+// later phases the member has to go on, so the request has Force.
 func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 	if w.update != nil {
 		return nil
@@ -229,16 +232,17 @@ func (w *member) open(ctx context.Context, r decide.Report) (err error) {
 		Waiting: w.reportWait,
 	}
 	if r.Phase == api.PhaseDraining {
-		req.NotLast = w.rollout(records).Guarded()
+		req.NotLast = w.rollout(records).Guarded() // services whose last server must not be drained
 	}
 	if r.Touched {
+		// The member already got the candidate, so compare its checks with the saved earlier results.
 		req.Before = r.Baseline(w.plan)
 	}
 
 	switch r.Phase {
 	case api.PhaseDraining, api.PhaseFailed, api.PhaseReturnDraining:
-		// The drain precedes a change. Add the time in which other agents learn of it, while up to
-		// Limit drains begin, and as many end.
+		// The value is about to change. Extend the drain by the time that other agents need to learn
+		// of it. Up to 2*Limit changes spread at once: Limit members begin a drain, and as many end one.
 		if o.Drain != nil && *o.Drain > 0 {
 			req.Drain = time.Duration(*o.Drain) + w.cfg.Entries.Replicator().SpreadTime(2*w.plan.Limit)
 		}

@@ -27,7 +27,8 @@ type memberGroups struct {
 	again  []Member // have failed in an earlier attempt, and follow all others
 }
 
-// groupMembers puts each member into its group.
+// groupMembers sorts the members by how far they are in the rollout; memberGroups describes the
+// groups. A member is "out" while it is changing, and then counts against the limit.
 func (s *step) groupMembers() memberGroups {
 	c := memberGroups{drained: map[string]int{}}
 	for _, m := range s.Members {
@@ -53,6 +54,7 @@ func (s *step) groupMembers() memberGroups {
 		case out || !m.Up:
 			// The member is counted in c.out above, or cannot be admitted while it is down.
 		case r.failed() && s.Plan.Kind().Restores():
+			// An undo or repair goes on past a failed member.
 			s.addFailed(&c, m)
 		case r.Phase == api.PhaseUpdated:
 			c.updated = append(c.updated, m.Name)
@@ -71,6 +73,7 @@ func (s *step) groupMembers() memberGroups {
 		c.remaining = c.again
 	}
 
+	// If a member has left after it got the candidate, the next member tests the candidate alone.
 	newlyLeft := slices.ContainsFunc(c.left, func(name string) bool {
 		return !slices.Contains(s.Decision.Progress.Retested, name)
 	})
@@ -121,8 +124,8 @@ func (s *step) advance() (watching bool) {
 
 	lastWave := s.Plan.lastWave(s.Members)
 	canaryUpdated := slices.Contains(c.updated, p.Canary)
-	firstRestored := s.onTrial() && c.proven && len(c.updated) > 0
-	trafficMovedAway := len(s.Cluster.Away) > 0 && !s.Plan.Away // since the start
+	firstRestored := s.onTrial() && c.proven && len(c.updated) > 0 // an undo or repair has its first good member
+	trafficMovedAway := len(s.Cluster.Away) > 0 && !s.Plan.Away    // since the start
 	switch {
 	case c.out == 0 && (canaryUpdated || firstRestored):
 		// A canary, or the first good member of an undo or repair, is watched before the rest of its
@@ -135,6 +138,7 @@ func (s *step) advance() (watching bool) {
 		p.pause(codeNoMembers, plain("no selected member is up, so none has tested the candidate"))
 		return false
 	case !c.proven && p.Wave >= lastWave:
+		// All waves are done, but no member has shown by its checks that the candidate works.
 		s.fail(plain(s.whyUnproven(c.updated)))
 		return false
 	case len(c.updated) > 0 && trafficMovedAway && !s.elapsed(s.timers.away, s.Plan.Timeout()):
@@ -168,6 +172,7 @@ func (s *step) watchWave(c memberGroups, lastWave int) {
 		return
 	}
 
+	// An operator skips a watch by naming its end time. An undo that ends an outage skips it, too.
 	ends := timers.watching.Add(s.Plan.Watch()).UTC()
 	skipped := s.Order.Skips.Equal(ends) || s.endsOutage()
 	if !skipped && !s.elapsed(timers.watching, s.Plan.Watch()) {
@@ -209,16 +214,20 @@ func (s *step) whyUnproven(updated []string) string {
 	return "the candidate has passed on no member: " + phrase.Some(updated) + " stayed critical"
 }
 
-// endWatch continues after the updated members have passed their watch: with a member that can prove the
-// candidate if none has, or else with the approval, the next wave or the promotion.
+// endWatch takes the step that follows a successful watch. Usually that is the pause for an
+// approval, the next wave or the promotion. But if no member has yet proven the candidate, that is,
+// shown by its checks that the candidate works, a member that can do so goes first.
 func (s *step) endWatch(c memberGroups) {
 	p := &s.Decision.Progress
+
+	// The step takes effect only if the updated members confirm that they are still healthy.
 	s.Confirm = s.healthyFirst(c.updated)
 	s.Watch = s.timers.watching.UnixNano()
 	warnings := slices.Concat(s.Cluster.Away, s.bystanderWarnings(), s.errorWarnings())
 	p.Warnings = extend(p.Warnings, warnings...)
 
-	// A canary has passed, so the members that had left need no further test. The wave goes on.
+	// Members had left after they got the candidate, so a canary was updated alone. It has stayed
+	// healthy, so those departures are settled, and the wave goes on.
 	if slices.Contains(c.updated, p.Canary) {
 		p.Canary = ""
 		p.Retested = extend(p.Retested, c.left...)
@@ -249,6 +258,7 @@ func (s *step) endWatch(c memberGroups) {
 	}
 	switch {
 	case s.needsSecondCanary(c):
+		// The only updated member had containers down before, so it could not test all of them.
 		s.admit(c)
 	case p.Wave < s.Plan.lastWave(s.Members):
 		p.Wave++
@@ -292,8 +302,8 @@ func untilProven(remaining []Member, wave int) (list []Member) {
 	return nil
 }
 
-// admit admits the members that are due, as far as the limit of unavailable members allows. If none
-// can be spared and none is changing, it makes the rollout wait, and later stop.
+// admit lets the members in c.due begin their update, as far as the limit of unavailable members
+// allows. If no member can be spared and none is changing, the rollout waits, and later stops.
 func (s *step) admit(c memberGroups) {
 	p := &s.Decision.Progress
 
@@ -316,22 +326,27 @@ func (s *step) admit(c memberGroups) {
 			return
 		}
 
+		// Broken members use up the limit, too. But updating one, or a member without traffic, is free.
 		costsCapacity := len(m.Serves) > 0 && !slices.Contains(c.broken, m.Name)
 		if costsCapacity && c.out+len(c.broken) >= s.Plan.Limit {
 			full = true
 			continue
 		}
 
-		// The last server of a service waits for the members that are out, unless all may be out at
-		// once.
-		servedAlone := slices.DeleteFunc(slices.Clone(m.Serves), func(name string) bool {
-			return s.Servers[name]-c.drained[name] > 1
-		})
+		// servedAlone has the services of which m is the last server in traffic.
+		var servedAlone []string
+		for _, name := range m.Serves {
+			if s.Servers[name]-c.drained[name] <= 1 {
+				servedAlone = append(servedAlone, name)
+			}
+		}
+
+		// A last server waits for the members that are changing, unless all may be out at once.
 		if len(servedAlone) > 0 && c.out > 0 && s.Plan.Limit < len(s.Members) {
 			return
 		}
-		// If its other servers have failed, other members go first: their update may bring some
-		// back.
+		// If the other servers of such a service have failed, pass over m: the update of other
+		// members may bring some of them back.
 		if guarded := s.guarded(servedAlone, c); len(guarded) > 0 {
 			last = extend(last, guarded...)
 			continue

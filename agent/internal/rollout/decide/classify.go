@@ -199,7 +199,9 @@ type evidence struct {
 	watched, timedOut bool
 }
 
-// classify compares the requests with the baseline, and with the share that may fail.
+// classify judges the requests of updated members against the baseline, the requests with the
+// stable value. limit is the share of requests that may fail. e.whole covers the whole wave, and
+// e.fresh only the second count, which begins after inconclusive errors.
 func (e evidence) classify(limit float64) class {
 	own := e.whole.own
 	if !e.whole.exceeds(limit) {

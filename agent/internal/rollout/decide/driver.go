@@ -101,10 +101,12 @@ func (d *Driver) Decide(r Rollout, c Cluster) Decision {
 		*d = Driver{}
 		return s.Decision
 	case p.Seq != r.Order.Seq:
+		// An operator has given a new order, such as a resume.
 		s.acceptOrder()
 	}
 
-	// The rules below set the wait and this timer again, if their causes persist.
+	// Clear the reason for waiting, and the timer for a shortage of servers. The rules below set both
+	// again if their causes persist; s keeps the timer's start for that.
 	p.Wait("", "")
 	s.shortageSince = d.shortageSince
 	d.shortageSince = time.Time{}
@@ -152,6 +154,8 @@ func (s *step) acceptOrder() {
 func (s *step) track() {
 	p := &s.Decision.Progress
 	d := s.timers
+
+	// Time the members that are down.
 	silent := map[string]time.Time{}
 	for _, m := range s.Members {
 		if !m.Up {
@@ -160,6 +164,7 @@ func (s *step) track() {
 	}
 	d.silent = silent
 
+	// Drop the members whose update or rollback has ended, or that the rollout goes on without.
 	p.Admit = slices.DeleteFunc(slices.Clone(p.Admit), func(name string) bool {
 		r := s.Report(name)
 		finished := !r.updating() && s.reported(r)
@@ -167,6 +172,7 @@ func (s *step) track() {
 	})
 	p.Return = slices.DeleteFunc(slices.Clone(p.Return), func(name string) bool { return !s.Report(name).Busy() })
 
+	// Time the members that are changing.
 	changing := map[string]time.Time{}
 	for _, m := range s.Members {
 		inGracePeriod := s.Report(m.Name).WaitsCode == protocol.WaitGrace // the installer limits that wait
@@ -176,12 +182,14 @@ func (s *step) track() {
 	}
 	d.changing = changing
 
+	// Time the bystanders: other services that have become critical on updated members.
 	criticalSince := map[Bystander]time.Time{}
 	for _, b := range s.Bystanders {
 		criticalSince[b] = cmp.Or(d.criticalSince[b], s.Now)
 	}
 	d.criticalSince = criticalSince
 
+	// Time how long the traffic has been in another site.
 	d.away = cmp.Or(d.away, s.Now)
 	if len(s.Cluster.Away) == 0 {
 		d.away = time.Time{}
@@ -313,7 +321,8 @@ func (s *step) fail(cause text) {
 	case !pauses:
 		p.conclude(api.RolloutRollingBack, cause)
 	case p.Halt == "" || p.Holds != nil:
-		// A failure replaces a pause that a resume would override, but not an earlier failure.
+		// The rollout is not paused (Halt), or only for causes that a resume would accept (Holds).
+		// A pause for an earlier failure keeps its text.
 		p.pause(codeFailed, cause)
 	}
 }
@@ -348,13 +357,16 @@ func (s *step) formerFault(repaired []string) string {
 func (s *step) failure() text {
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
-		class := classify(r, fine) // failErrors judges the requests
+
+		// Judge only the report, as if the requests were fine: failErrors judges those. An error from
+		// before the last resume does not count as reported.
+		class := classify(r, fine)
 		if class == worse && s.reported(r) && !s.Plan.Kind().Restores() {
 			return plain(m.Name + " failed: ").then(r.failure())
 		}
 
-		// In a deploy, only a member that has joined with an earlier version of gossip reports
-		// this.
+		// In a deploy, a member that stays critical has failed. A member with an earlier version of
+		// gossip reports itself as updated instead, so the driver applies the rule.
 		if s.Plan.Kind().Deploys() && r.Phase == api.PhaseUpdated && class == stillCritical {
 			return plain(m.Name + " failed: it stayed critical")
 		}
@@ -376,7 +388,7 @@ func (s *step) rollBack() {
 	p := &s.Decision.Progress
 	var harmful, failed, updated []string // still have the candidate, and return in this order
 	var broken []string                   // have returned, but do not work with the stable value
-	out := 0
+	out := 0                              // the members that are changing, and are not lost
 	for _, m := range s.Members {
 		r := s.Report(m.Name)
 		switch {
@@ -385,7 +397,8 @@ func (s *step) rollBack() {
 				out++
 			}
 		case r.Phase == api.PhaseReturnFailed:
-			// In a repair, this need not stop the others, which already run that value.
+			// The member counts as broken if it worked before the rollout (!r.Down), unless an operator
+			// has excused it. In a repair it stops nobody, because the others already run that value.
 			newlyDown := (r.Broken || len(m.Serves) == 0) && !r.Down
 			if newlyDown && s.Plan.Kind() != kind.Repair && !slices.Contains(s.Order.Excused, m.Name) {
 				broken = append(broken, m.Name)
@@ -431,6 +444,8 @@ func (s *step) end(state api.RolloutState) {
 		p.Warnings = extend(p.Warnings, s.notices(s.Members)...)
 		p.Ended = s.Now.UTC()
 		p.Results = map[string]Result{}
+
+		// Only the first maxErrors results keep the text of their error.
 		errs := 0
 		for _, m := range s.Members {
 			if result := s.result(s.Report(m.Name), m, state); result.Phase != api.PhaseWaiting {

@@ -81,11 +81,12 @@ func (s *step) classifyRequests(timedOut bool) (list findings) {
 
 	counts := &s.timers.errors
 	e := evidence{timedOut: timedOut}
-	// Inconclusive errors start a second count, which must last for a watch to clear the members.
+	// Inconclusive errors start a second count. That count can show that the errors have stopped only
+	// after it has run for the length of a watch, or for the timeout if that is shorter.
 	e.watched = counts.recount != nil && s.elapsed(counts.recount.since, min(s.Plan.Watch(), s.Plan.Timeout()))
 
 	var pool []string // the members that are also judged together
-	worst := ""
+	worst := ""       // the member of the pool with the most errors
 	for _, m := range s.Members {
 		own := counts.updated[m.Name]
 		if own.Total == 0 {
@@ -94,6 +95,7 @@ func (s *step) classifyRequests(timedOut bool) (list findings) {
 
 		e.whole, e.fresh = counts.windows(s.Plan, m.Name)
 		if s.cannotWorsen(m.Name) {
+			// The member served no clients before its change, so its errors must not fail the rollout.
 			// Compare it with a baseline in which all requests fail.
 			e.whole.baseline = Responses{Total: minRequests, Errors: minRequests}
 		} else {
@@ -232,9 +234,9 @@ func (list findings) undecided() string {
 	return ""
 }
 
-// errorWarnings returns the warnings about the errors with which a wave has passed. If the wave
-// could not be judged, it sets Progress.Untested, and also warns of that unless the plan already
-// has.
+// errorWarnings returns the warnings about requests for a wave that has passed its watch. They name
+// errors that were tolerated, and say why the error rate could not be tested, if so. In that case
+// errorWarnings also sets Progress.Untested.
 func (s *step) errorWarnings() (warnings []string) {
 	p := &s.Decision.Progress
 	list := s.classifyRequests(beforeTimeout)
@@ -253,6 +255,7 @@ func (s *step) errorWarnings() (warnings []string) {
 		}
 	}
 
+	// Warn of an untested wave, unless counters are missing and the plan has already said so.
 	why := cmp.Or(s.whyStallUntested(), list.undecided(), s.whyUntested())
 	p.Untested = p.Untested || why != ""
 	planHasWarned := s.Plan.Uncounted && s.timers.errors.problem != ""

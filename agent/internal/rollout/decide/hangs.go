@@ -97,9 +97,11 @@ func (st stall) standsOut() bool {
 	return (mostAnswered || noneWaiting) && twiceAsMany
 }
 
-// Track takes a new read of all counters, and records for each updated member since when it leaves
-// its requests unanswered. It keeps flows, so the caller must not modify that map.
+// Track looks for updated members whose requests hang. flows is a new reading of the counters of
+// all load balancers. For each updated member, Track records since when it has left its requests
+// unanswered (a stall). It keeps flows, so the caller must not modify that map.
 func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
+	// Separate the counters of updated members from those of members that still have the stable value.
 	var stable []Counter
 	updated := map[string][]Counter{}
 	for id := range flows {
@@ -110,6 +112,7 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 		}
 	}
 
+	// Forget the stalls of members that have left the phase updated.
 	if d.errors.stalls == nil {
 		d.errors.stalls = map[string]stall{}
 	}
@@ -125,13 +128,16 @@ func (d *Driver) Track(r Rollout, flows map[Counter]Flow, now time.Time) {
 			continue
 		}
 
+		// The stall goes on. Note how the stable members did in the same time, and when there first
+		// were enough requests for a verdict.
 		st.read = now
 		st.stable = between(st.first, flows, stable)
 		if st.suffices() {
 			st.sufficed = cmp.Or(st.sufficed, now)
 		}
 
-		// Among many members that work, one always has a request in progress.
+		// The member is suspect if the stable members did clearly better. If it has answered before,
+		// that takes several requests: among many healthy members, one always has a request in progress.
 		significant := !st.answered || st.own.requests() >= minErrors
 		if st.standsOut() && significant {
 			st.suspect = true

@@ -172,8 +172,9 @@ func (s *step) holdForLeaves(left []string) bool {
 	return true
 }
 
-// holdForBystanders reports whether other services have become critical on updated members. They first
-// have time to pass, because the handler may have restarted them, too.
+// holdForBystanders holds the rollout back if services that it does not select have become critical
+// on updated members, and reports whether it does. The rollout first waits, because the handler may
+// have restarted them, too, and then pauses. A service that an operator has accepted is ignored.
 func (s *step) holdForBystanders() bool {
 	var names, services []string
 	overdue := false

@@ -229,7 +229,8 @@ func (m *member) stepForward() {
 		m.PublicError = h.PublicError
 		m.Hold = h.Hold
 		m.Attempt = m.progress.Attempt
-		// An isolated member always returns, because the candidate may have cut it off.
+		// A member that got the candidate keeps it if the rules say so, as with on-failure=pause. But an
+		// isolated member always rolls back, because the candidate may have cut it off.
 		if m.Touched && m.keepsCandidate() && h.Isolated.IsZero() {
 			m.enterUndrained(api.PhaseFailed)
 		} else {
@@ -241,13 +242,13 @@ func (m *member) stepForward() {
 		// The work of the phase still runs.
 	case m.Phase == api.PhaseDraining:
 		if !m.Touched {
-			m.note()
+			m.note() // its state before the first change, for later comparison
 		}
 		m.enter(api.PhaseApplying)
 	case m.Phase == api.PhaseApplying:
 		m.Phase = api.PhaseVerifying // both phases share one deadline
 	case m.Phase == api.PhaseVerifying:
-		m.Unhealthy = h.Down
+		m.Unhealthy = h.Down // its checks keep it out of traffic, as they did before the change
 		m.enter(api.PhaseUndraining)
 	default: // the drain has ended
 		m.enter(api.PhaseUpdated)
@@ -288,8 +289,8 @@ func (m *member) stepAfterUpdate() {
 		m.applyWatchResult()
 	}
 
-	// Until its rollback, a failed member is drained only while it is broken and another one
-	// serves.
+	// A failed member that awaits its rollback is drained only while its checks are worse than before
+	// (Broken), and another member can take its traffic.
 	mustReturn := m.Phase == api.PhaseFailed && !m.keepsCandidate()
 	m.Drain = mustReturn && m.Broken && !m.plan.Options.NoDrain && m.replaceable()
 
@@ -308,24 +309,32 @@ func (m *member) stepAfterUpdate() {
 		// The driver is lost, and cannot order the rollback.
 		m.drainForReturn()
 	case m.Phase == api.PhaseFailed && m.admitted() && !m.abandoned():
+		// A resume has admitted the failed member again.
 		m.begin()
 	}
 }
 
-// applyWatchResult records a change in the health of an updated or failed member.
+// applyWatchResult updates the report of a member whose update has ended. The agent keeps watching
+// the health of such a member, and m.host has the change that it has just seen.
 func (m *member) applyWatchResult() {
 	h := m.host
 	switch {
 	case m.Phase == api.PhaseFailed:
+		// The member stays failed. Record only whether a check is still worse than before the update.
 		m.Broken = h.Broken
 	case h.Error == "":
-		// The member passes. If it had stayed critical, a later pass proves the candidate, too.
+		// Nothing is worse than before the update. Unhealthy marks a member that was critical before
+		// the update and stayed so. The mark ends once its checks let it get traffic.
 		m.Retired = false
-		m.Unhealthy = m.Unhealthy && h.Down
+		if !h.Down {
+			m.Unhealthy = false
+		}
 	case m.retires():
+		// An operator has taken the member out of traffic and stopped it. The candidate is not at fault.
 		m.Retired = true
 	default:
-		// The candidate has failed after the update.
+		// The candidate has failed after the update. If the installer has found that (Differs), and not
+		// a check, the member does not count as broken, and keeps its traffic.
 		m.Phase = api.PhaseFailed
 		m.Error = h.Error
 		m.Attempt = m.progress.Attempt

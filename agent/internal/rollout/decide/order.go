@@ -43,7 +43,7 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 		o.Skips = r.watchEnds()
 		return o
 	case api.RolloutRetry:
-		// A retry is a resume that accepts no cause of the pause.
+		// A retry is stored as a resume, but overrides nothing: the same cause can pause the rollout again.
 		o.Action = api.RolloutResume
 		o.By = by
 		o.Attempt++
@@ -63,7 +63,8 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 
 	if o.Action == api.RolloutResume {
 		p := r.Current()
-		// Accept the causes of the pause, unless they are older than the previous order.
+		// A resume overrides the causes of the pause (Holds), so that they do not pause the rollout
+		// again. If the driver has not yet seen the previous order (Seq), those causes are outdated.
 		if p.Seq == o.Seq {
 			o.Overrides = extend(o.Overrides, p.Holds...)
 		}
@@ -82,9 +83,9 @@ func (r Rollout) NextOrder(action, by string, members []Member) Order {
 	return o
 }
 
-// Precedes reports whether the rollout of another key must wait for this one. Their gates would take
-// each other's restarts for failures, and together they would exceed their limits.
-// earlier means that this rollout was started first.
+// Precedes reports whether other, a rollout of another key, must wait for r. If both changed the
+// same service on the same members, each would take the other's restarts for failures, and together
+// they would exceed their limits. earlier means that r was started first.
 func (r Rollout) Precedes(other Rollout, earlier bool) bool {
 	// The two conflict only if they share a service and a member. No service means all services.
 	a := r.Plan.Options.Service
@@ -93,7 +94,7 @@ func (r Rollout) Precedes(other Rollout, earlier bool) bool {
 		return false
 	}
 
-	own := map[string]bool{}
+	own := map[string]bool{} // the members that r changes; skipped members have the wave 0
 	for _, m := range r.Plan.Members {
 		own[m.Name] = m.Wave > 0
 	}

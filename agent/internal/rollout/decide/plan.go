@@ -27,7 +27,7 @@ type Selected struct {
 // Arrange returns a plan that puts the members into waves. selected must be sorted by name, and the
 // options must have their defaults.
 func Arrange(o api.RolloutOptions, selected []Selected) (*Plan, error) {
-	if o.Repair { // its release is already approved, and it may have fewer waves
+	if o.Repair { // a repair needs no new approval, and may have fewer waves than PauseAfter
 		o.PauseAfter = 0
 	}
 
@@ -114,10 +114,13 @@ func (p *Plan) Warn(readers []string) {
 	}
 }
 
-// sortMembers puts a serving member first, with the most services and passing checks, because only
-// these can show that a candidate is bad. Members that do not serve follow: a fix then reaches them
-// before further capacity is taken away. The only member that serves comes last, before those on
-// which nothing runs.
+// sortMembers puts the members into the order of their update, group by group:
+//
+//  1. The canary, in the first group only: the serving member with the most services, and then the
+//     most passing checks. Only these can show that a candidate is bad.
+//  2. Members that do not serve, so that a fix reaches them before more capacity is taken away.
+//  3. The other serving members. If just one member serves, it goes here, and there is no canary.
+//  4. Idle members, which have no handler or template for the key.
 func sortMembers(members []Selected) {
 	slices.SortStableFunc(members, func(a, b Selected) int {
 		return cmp.Or(
@@ -148,7 +151,8 @@ func sortMembers(members []Selected) {
 }
 
 // unrecoveredFirst moves the members whose last rollback has failed to the front, with their groups.
-// A repeated job then breaks no further one. The only member that serves keeps its place.
+// If a job repeats the bad deploy, it then breaks no further member. If just one member serves,
+// that member keeps its place.
 func unrecoveredFirst(members []Selected) {
 	serving := 0
 	for _, m := range members {
@@ -157,13 +161,13 @@ func unrecoveredFirst(members []Selected) {
 
 	// rank is 1 for a member that goes first, and otherwise 0. A group has its highest rank.
 	rank := func(m Selected) int {
-		failed := m.Last.Phase == api.PhaseReturnFailed
+		rollbackFailed := m.Last.Phase == api.PhaseReturnFailed
 		if m.Serves > 0 {
-			return count(failed && serving > 1)
+			return count(rollbackFailed && serving > 1)
 		}
-		// If the job was already repeated, the member was critical before it. Its rollback has then
-		// passed, and only the failure of its update shows that it has not recovered.
-		return count(failed || m.Last.failed())
+		// For a member that does not serve, a failed update counts, too. If the member was already
+		// critical before the last deploy, its rollback counted as a success without a recovery.
+		return count(rollbackFailed || m.Last.failed())
 	}
 
 	groups := map[string]int{}

@@ -62,7 +62,8 @@ func (p *Progress) pause(code string, reason text, holds ...string) {
 
 func (p *Progress) unpause() { p.pause("", text{}) }
 
-// WithoutHandlers returns the records with the public forms of their texts.
+// WithoutHandlers returns a copy of r for clients that may not see handlers. Each error or cause
+// is replaced by its public form, which was stored for such clients.
 func (r Rollout) WithoutHandlers() Rollout {
 	r.Progress = maps.Clone(r.Progress)
 	for driver, p := range r.Progress {

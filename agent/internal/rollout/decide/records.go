@@ -329,8 +329,9 @@ var stages = []api.RolloutState{
 	api.RolloutRunning, api.RolloutRollingBack, api.RolloutSuperseded, api.RolloutRolledBack, api.RolloutPromoted,
 }
 
-// Current combines the progress of all drivers with the key. A driver that takes over continues from
-// it, and a rollback or an end that any driver has decided holds.
+// Current returns the effective progress of the rollout. Each agent that has been its driver has
+// stored a Progress of its own, and Current merges them. So a driver that takes over continues where
+// the last one stopped, and a rollback or an end that any driver has decided holds.
 func (r Rollout) Current() Progress {
 	p, own := r.Progress[r.Driver()]
 	if !own {
@@ -353,8 +354,8 @@ func (r Rollout) Current() Progress {
 			p.Results = other.Results
 		}
 
-		// If the present driver has recorded nothing, or lags behind, the members that the other
-		// has admitted may be changing.
+		// If the present driver has recorded nothing, or follows an older order (Seq) than the other
+		// driver, the members that the other driver has admitted may still be changing.
 		if !own || other.Seq > p.Seq {
 			p.Admit = union(p.Admit, other.Admit)
 			p.Return = union(p.Return, other.Return)
@@ -363,7 +364,7 @@ func (r Rollout) Current() Progress {
 		}
 	}
 
-	// The version of the key shows the end before any driver has recorded it.
+	// r.Stable, the present version of the key, shows the end before any driver has recorded it.
 	switch {
 	case r.Stable == r.Plan.Version:
 		p.conclude(api.RolloutPromoted, text{})

@@ -116,8 +116,9 @@ func (e *errorCount) beginRecount(now time.Time) {
 	}
 }
 
-// Count adds the responses since the last value of each counter, if the phase of its member is still
-// the same. A call need not have all counters. problem is why some are missing.
+// Count takes a reading of the load balancers' counters, and adds the responses since the previous
+// reading to the totals: for each updated member, and for the unchanged members together. A call
+// need not have all counters. problem is why some are missing.
 func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string) {
 	e := &d.errors
 	if e.updated == nil {
@@ -147,7 +148,8 @@ func (d *Driver) Count(r Rollout, counters map[Counter]Responses, problem string
 		}
 	}
 
-	// The responses of the unchanged members are the baseline.
+	// The responses of the unchanged members are the baseline. others has them only from readings that
+	// also covered an updated member. recent and older form a sliding window over all readings.
 	if anyUpdated {
 		e.others = e.others.plus(unchanged)
 	}

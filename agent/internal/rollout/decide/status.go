@@ -29,6 +29,7 @@ func (r Rollout) result(report Report, m Member, state api.RolloutState) Result 
 		// The member never had its turn.
 		return Result{Phase: api.PhaseWaiting}
 	case hasGoodCandidate && stoppedAfterUpdate, promoted && report.Touched && m.Left:
+		// The member got the candidate, and has then left the cluster or was stopped.
 		result.Phase = api.PhaseLeft
 	case result.Phase == api.PhaseUpdated && report.Idle:
 		// The member has no handler or template for the key.
@@ -215,23 +216,29 @@ func (r Rollout) addMembers(s *api.Rollout, p Progress, members []Member) {
 // state replaces.
 func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMember {
 	report := r.Report(m.Name)
-	result := r.result(report, m, p.State)
-	last, recorded := p.Results[m.Name]
+
+	// Choose the phase and error to show. They normally follow from the member's report.
+	shown := r.result(report, m, p.State)
+	atEnd, recorded := p.Results[m.Name]
+	noReport := report.Phase == api.PhaseWaiting // also if a later rollout has replaced the report
 	switch {
-	case recorded && (report.Phase == api.PhaseWaiting || p.State == api.RolloutPromoted):
-		// Use the result from the end of the rollout, because the report may have changed since.
-		result = last
-	case result.Phase != api.PhaseWaiting:
+	case recorded && (noReport || p.State == api.RolloutPromoted):
+		// Use what the driver recorded at the end: the report is gone, or may have changed since.
+		shown = atEnd
+	case shown.Phase != api.PhaseWaiting:
 		// The member's own report has its phase.
 	case slices.Contains(p.Admit, m.Name) && !p.State.Ended():
 		// The member is admitted, but its first report has not arrived.
-		result.Phase = api.PhaseDraining
+		shown.Phase = api.PhaseDraining
 	case !m.Up || p.State.Ended():
-		result.Phase = api.PhaseSkipped
+		shown.Phase = api.PhaseSkipped
 	}
 
-	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: result.Phase, Note: note, Error: result.Error}
-	if m.Up && report.Changing() && result.Phase == report.Phase {
+	s := api.RolloutMember{Name: m.Name, Wave: m.Wave, Phase: shown.Phase, Note: note, Error: shown.Error}
+
+	// What a changing member waits for belongs to its reported phase, so omit it beside another phase.
+	showsReportedPhase := shown.Phase == report.Phase
+	if m.Up && report.Changing() && showsReportedPhase {
 		s.Waits = report.Waits
 		s.Code = report.WaitsCode
 	}
@@ -241,11 +248,11 @@ func (r Rollout) memberStatus(p Progress, m Member, note string) api.RolloutMemb
 		s.Note = "does not answer, and may still have the candidate"
 	case !m.Up && !p.State.Ended():
 		s.Note = "is down"
-	case result.Phase == api.PhaseLeft:
+	case shown.Phase == api.PhaseLeft:
 		s.Note = "has left or was stopped after its change, so it has not tested the candidate"
-	case result.Phase == api.PhaseWithdrawn:
+	case shown.Phase == api.PhaseWithdrawn:
 		s.Note = "its handlers ran as for a deletion, so it may still run the candidate"
-	case result.Phase == api.PhaseUnchanged:
+	case shown.Phase == api.PhaseUnchanged:
 		s.Note = "has no handler or template for the key"
 	case report.Unhealthy:
 		s.Note = "was critical before, and still is"
