@@ -45,9 +45,9 @@ func agentOwner(dataDir string) owner {
 // lockDir keeps two runs from mixing their keys. It creates no file.
 func lockDir(dir string) (unlock func(), err error) { return flockDir(dir, syscall.LOCK_EX) }
 
-// lockService takes a shared lock on dir, which excludes lockDir, and a lock file, which excludes
-// other runs for the same service. Runs for other services may continue, because a run may wait
-// minutes for its turn.
+// lockService keeps other commands from setting up the same service. It takes two locks: a shared
+// lock on dir, which keeps out callers of lockDir, and a lock file for the service. Commands for
+// other services can run meanwhile, which matters because a command may wait minutes for its turn.
 func lockService(dir, name string) (unlock func(), err error) {
 	unlockDir, err := flockDir(dir, syscall.LOCK_SH)
 	if err != nil {

@@ -73,7 +73,7 @@ const (
 	keyringForeign                     // an agent has used it, and it has never had the key
 )
 
-// locate sets absolute directories, and checks that this host can start the service.
+// locate makes o.DataDir and o.ConfigDir absolute, and checks that this host can start the service.
 func (o *Options) locate() (err error) {
 	const files = "add -no-start to only write the files, and then run 'gossip agent -config-dir DIR'"
 	switch {
@@ -140,8 +140,8 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 	return h, err
 }
 
-// findPaths sets h.paths. The data directory is that of the settings, or else that of -data-dir, or
-// else a default: that of the package, or with NoStart that of the user.
+// findPaths sets h.paths. The data directory comes from the settings, or else from -data-dir. It
+// defaults to the directory of the installed package, or with NoStart to the user's own directory.
 func (h *host) findPaths(opts Options) error {
 	dataDir := opts.DataDir
 	switch {
@@ -200,6 +200,7 @@ func (h *host) readFiles(opts Options) (err error) {
 		return err
 	}
 
+	// If the directory was copied, the invitation may have an owner that keeps the agent from reading it.
 	if info, err := os.Lstat(h.paths.invitation); err == nil && info.Mode().IsRegular() {
 		agent := agentOwner(h.paths.dataDir)
 		h.foreignOwner = !h.agentHasRun && agent.known && ownerOf(info).uid != agent.uid
@@ -211,8 +212,9 @@ func (h *host) readFiles(opts Options) (err error) {
 		return nil //nolint:nilerr // the keyring decides whether the host belongs to a cluster
 	}
 
-	// If an agent has run, and its settings do not name the invitation, it does not belong to that
-	// cluster. But a matching mark shows an Init that was killed before it wrote the settings.
+	// Ignore an invitation that the agent has run without: the host is not in that cluster. The
+	// exception is a founder's mark for the same cluster, left by an Init that was killed before it
+	// could add invitation_file to the settings.
 	ranWithoutIt := h.agentHasRun && h.cfg.InvitationFile == ""
 	if !ranWithoutIt || h.founderMark == inv.Store {
 		h.stored = &inv
@@ -270,9 +272,9 @@ func (h *host) readAddresses(ctx context.Context, opts Options) (err error) {
 func (h *host) readKeyring(inv invitation.Invitation, opts Options) error {
 	replace, err := keyfile.Check(h.paths.keyring, h.paths.dataDir, inv.Key)
 
-	// Configuration management may repeat an invitation whose key was replaced before this host was
-	// added. That counts as a match: the store ID shows that the cluster is the same, and the peers
-	// show that the keys of this host work.
+	// Configuration management may run the command with an old invitation, whose key was rotated
+	// out before this host joined. Unless the user asks for a move, that counts as a match if the
+	// store ID shows the same cluster, and the agent has peers, which shows that its keys work.
 	sameStore := h.stored != nil && h.stored.Store == inv.Store
 	provenMember := sameStore && h.status.connected()
 	if errors.Is(err, keyfile.ErrOtherCluster) && provenMember && !opts.Move {

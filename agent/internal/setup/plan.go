@@ -44,7 +44,7 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 		presentName = h.stored.Cluster
 	}
 	sameName := presentName == inv.Cluster
-	sameStore := h.stored != nil && h.stored.Store == inv.Store
+	sameStore := h.stored != nil && h.stored.Store == inv.Store // the store ID identifies a cluster
 	d := decision{invitation: inv}
 
 	// The host moves if its agent has run with other keys or another cluster name. If it has no
@@ -53,13 +53,14 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	ranElsewhere := h.agentHasRun && (!sameName || unproven)
 	d.move = h.keyring == keyringForeign || ranElsewhere
 
-	// A move requires -move, unless the agent still waits for its cluster to be founded. Then it
-	// has only had an invitation, as in a clone of an image.
+	// A move requires -move, unless the agent still waits for a cluster of this name to be founded.
+	// Such a host, for example a clone of a machine image, has an invitation but was never a member.
 	onlyInvited := h.status.unfounded && sameName
 	if d.move && !opts.Move && !onlyInvited {
 		return d, otherCluster(presentName, inv, sameStore, opts)
 	}
 
+	// The role stays joiner, unless the host is a member already, or founds the cluster.
 	keepsKeys := !d.move && h.keyring == keyringMatches
 	foundingPending := h.founderMark == inv.Store // the agent removes the mark when it has founded the cluster
 	switch {
@@ -72,10 +73,11 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 	hasKey := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
 	d.otherKey = h.keyring == keyringMatches && !hasKey
 
-	// The new invitation usually replaces the stored one, because it may have better seeds for an
-	// agent that waits. There are two exceptions. An invitation with a retired key is the older
-	// one. And a ready agent is not restarted for seeds that may be dead: if it is alone, the
-	// command contacts them while it waits.
+	// The new invitation usually replaces the stored one, because it may have better seeds. A host
+	// that stays in its cluster keeps the stored invitation in two cases:
+	//   - The new invitation has a key that was rotated out (otherKey), so it is in fact older.
+	//   - The agent works, and is not worth a restart for seeds that may be dead. If it is ready but
+	//     alone, the command lets it contact the new seeds while it waits.
 	storedFits := h.stored != nil && opts.rebuild == nil && sameName && keepsKeys
 	needsNoRestart := h.status.connected() || (h.status.ready && !opts.NoWait)
 	if storedFits && (d.otherKey || needsNoRestart) {
@@ -183,8 +185,8 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	}
 	settings := h.options(opts)
 
-	// A member keeps its address. A host that joins with NoStart gets none, because it may become
-	// an image that runs on another host.
+	// Choose the address to advertise. A member keeps its address. A host that joins with NoStart
+	// gets none, because its files may go into a machine image for other hosts.
 	choosesAddress := d.role == founder || (d.role == joiner && !opts.NoStart)
 	if choosesAddress {
 		if err := h.checkCopiedAddress(opts); err != nil {
@@ -194,7 +196,7 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 		if err != nil {
 			return p, err
 		}
-		if !implied {
+		if !implied { // the agent would not find this address by itself
 			settings = append(settings, setting{"advertise", h.advertiseSetting(addr)})
 		}
 		if d.role == founder {
@@ -212,8 +214,9 @@ func makePlan(h host, d decision, found survey, opts Options) (plan, error) {
 	return p, err
 }
 
-// addFiles lists the files that differ, in the order of writing. The invitation follows the mark
-// and the keyring, because a second Init takes it as the sign that the cluster is founded.
+// addFiles adds the files that must change to p.files, in the order of writing. The invitation is
+// written after the marker files and the keyring, because a repeated Init takes it as the sign that
+// the cluster is founded.
 func (p *plan) addFiles(h host, d decision, settings []setting, opts Options) error {
 	text, err := p.invitation.Encode()
 	if err != nil {
@@ -237,6 +240,7 @@ func (p *plan) addFiles(h host, d decision, settings []setting, opts Options) er
 	case d.role == founder && h.founderMark != store && !rebuilds:
 		addSecret(h.paths.founderMark, []byte(store))
 	case h.founderMark != "" && (h.founderMark != store || rebuilds):
+		// The existing mark is for another cluster, or this is a rebuild.
 		addRemoval(h.paths.founderMark)
 	}
 
@@ -248,8 +252,8 @@ func (p *plan) addFiles(h host, d decision, settings []setting, opts Options) er
 		addRemoval(keyfile.HistoryPath(h.paths.keyring))
 		addSecret(h.paths.keyring, keyfile.Encode(keys...))
 	} else {
-		// The keyring stays. The caller gets its primary key; the stored text keeps the original
-		// one.
+		// The keyring stays. The invitation that the caller gets has the keyring's primary key. The
+		// file keeps the original key, because text is already encoded.
 		p.invitation.Key = h.keys[0]
 	}
 
@@ -260,7 +264,6 @@ func (p *plan) addFiles(h host, d decision, settings []setting, opts Options) er
 		p.files = append(p.files, file{path: h.paths.settings, data: []byte(next)})
 	}
 	return nil
-
 }
 
 // takesSite reports whether the host gets the name of a seed's site. Only one that is new in the cluster

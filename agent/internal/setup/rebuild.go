@@ -34,9 +34,11 @@ func Occupied(ctx context.Context, opts Options) (occupied bool, agent client.Co
 	return h.agentHasRun, h.agent, err
 }
 
-// Rebuild makes an unoccupied host the seed of a lost cluster, if agree returns nil after the checks.
-// It leaves no founder's mark, and does not wait: the agent is not ready until the caller has restored
-// the entries and founded the cluster.
+// Rebuild sets up a host on which no agent has run as the first member of a cluster whose hosts are
+// all lost. It calls agree after the checks, and changes nothing if that returns an error.
+//
+// Unlike Init, it does not tell the agent to found the cluster, and does not wait: the agent is not
+// ready until the caller has restored the entries and founded the cluster.
 func Rebuild(ctx context.Context, lost Lost, opts Options, agree func() error) (Result, error) {
 	opts.NoWait = true
 	opts.DNS = false

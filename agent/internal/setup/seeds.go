@@ -36,13 +36,13 @@ type survey struct {
 // NoWait, it asks once, and returns no error.
 func (h host) survey(ctx context.Context, d decision, opts Options) (survey, error) {
 	if d.role == joiner && opts.NoStart {
-		return survey{}, nil // the files may be for an image that runs elsewhere
+		return survey{}, nil // the files may be for a machine image that runs elsewhere
 	}
 	limited, cancel := context.WithTimeout(ctx, opts.Timeout)
 	defer cancel()
 
-	// A seed may be a command that prints addresses. Only the user of the agent may run it, so
-	// these addresses stay unknown here.
+	// A seed may be a command that prints addresses. Only the agent's system account may run such a
+	// command, so these addresses stay unknown here.
 	hasCommands := slices.ContainsFunc(d.seeds, config.IsSeedCommand)
 	var lastErr error
 	for {

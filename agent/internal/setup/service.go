@@ -261,16 +261,16 @@ func (s *serviceRun) prepare(ctx context.Context, opts Options) (err error) {
 func (s *serviceRun) installer() install.Installer { return install.New(*s.plan.spec) }
 
 // decideInstall decides whether the command installs a release. It refuses a change that would
-// replace a registered service with less, or take a serving instance out of traffic.
+// lose parts of a service that is already registered, or take a serving instance out of traffic.
 func (s *serviceRun) decideInstall(ctx context.Context) error {
-	if s.plan.own != nil {
+	if s.plan.own != nil { // this command defines the service, and not another file
 		if err := checkRegistered(s.Name, s.agent.instances); err != nil {
 			return err
 		}
 	}
 
 	serves := s.agent.serves()
-	if s.plan.spec != nil {
+	if s.plan.spec != nil { // the service has an installer
 		if err := s.decideRelease(ctx, serves); err != nil {
 			return err
 		}
@@ -299,19 +299,24 @@ func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
 	hasRelease := s.result.Release != ""
 	if s.Reinstall && !hasRelease {
 		err := fmt.Errorf("the cluster has no release of %s; use 'gossip deploy %[1]s RELEASE'", s.Name)
-		if !s.DryRun { // that deploy must not skip a release whose first deploy has failed
+		if !s.DryRun {
+			// The first deploy may have failed here. Let the installer forget that release, or it
+			// would skip it in the deploy that the error suggests.
 			err = errors.Join(err, s.installer().Forget(ctx))
 		}
 		return err
 	}
 
-	// If nothing has changed and the instance is out of traffic, its handler may be at work.
+	// Install a release that the host lacks. But if no file changes and the instance is out of
+	// traffic, the agent's handler may be installing it at this moment.
 	mayInstall := changed || serves
-	if s.onlyKeys() { // then only the key that the release needs is a reason to install
+	if s.onlyKeys() {
+		// A command that only changes keys installs only if it brings the key of the release.
 		mayInstall = s.Key != nil && s.Key.ID() == s.result.ID().Key()
 	}
 	missing := hasRelease && mayInstall && !s.installer().Has(s.result.ID())
 
+	// With NoWait, the agent installs a new instance later. A renamed Compose project always needs an install.
 	leftToAgent := s.NoWait && len(s.agent.instances) == 0
 	startsRenamedProject := s.result.Renames && hasRelease
 	s.result.Installs = s.Reinstall || startsRenamedProject || (missing && !leftToAgent)
@@ -458,7 +463,7 @@ func (s *serviceRun) changeSettings(ctx context.Context) error {
 	return s.agent.reload(ctx)
 }
 
-// changeUnits writes or removes the units, and starts or stops the socket.
+// changeUnits writes or removes the systemd units of the installer, and starts or stops its socket.
 func (s *serviceRun) changeUnits(ctx context.Context) error {
 	had := s.host.present.socket != ""
 	wanted := s.plan.spec != nil
@@ -467,18 +472,21 @@ func (s *serviceRun) changeUnits(ctx context.Context) error {
 	}
 
 	if s.host.spec.Source() != "" && !wanted && !s.NoStart {
-		// The user may change the service by hand from now on.
+		// The installer is removed. It forgets its release, as the user may change the service by hand.
 		if err := install.New(s.host.spec).Forget(ctx); err != nil {
 			return err
 		}
 	}
 
+	// If a later step fails, put the socket back into its former state.
 	s.log = append(s.log, func() error {
 		err := s.setSocket(ctx, had)
 		if had {
 			return err
 		}
-		return nil // the units are gone, and the same fault may recur
+		// There was no socket, and the new units are removed by now. An error here may only repeat the
+		// fault that has caused the undo.
+		return nil
 	})
 	if err := s.write(s.units); err != nil {
 		return err
@@ -509,7 +517,8 @@ func (s *serviceRun) setSocket(ctx context.Context, on bool) error {
 
 	unitsReplaced := s.host.present.socket != "" && len(s.units) > 0
 	if unitsReplaced {
-		// The installer that reports to the agent has the old options. The agent connects again.
+		// A running installer still has the old options, so stop it. The agent connects again, which
+		// starts a new one.
 		return systemctl(ctx, "stop", install.Unit(s.Name)+"@*.service")
 	}
 	return nil

@@ -57,8 +57,8 @@ func defineCheck(o ServiceOptions, before *definition.Service) (map[string]any, 
 	fields := map[string]any{kind: cmp.Or(target.path, strconv.Itoa(int(o.Port))), "interval": checkInterval}
 	names := []string{kind, "interval"} // in the order of the lines
 
-	// An existing service gets the field redirects only if it has it already: version 0.5.0 refuses
-	// that field, and a repeated command must turn nothing critical.
+	// A new HTTP check allows only local redirects. An existing check without that field does not get
+	// it: version 0.5.0 refuses the field, and repeating the command must not make a check fail.
 	hasRedirects := func(c definition.Check) bool { return c.Redirects != "" }
 	strict := before == nil || slices.ContainsFunc(before.Checks, hasRedirects)
 	if target.path != "" && strict {

@@ -20,8 +20,8 @@ type keyPlan struct {
 
 func keyStore(service string) install.Installer { return install.New(install.Spec{Service: service}) }
 
-// planKeys returns the host keys after the command. present and readErr are the result of
-// Installer.Keys.
+// planKeys returns the keys that this host will have to decrypt the service's releases, after the
+// command has added or removed some. present has the keys on disk, and readErr is from reading them.
 func planKeys(present install.Keys, readErr error, o ServiceOptions) (p keyPlan, err error) {
 	damaged := errors.Is(readErr, install.ErrDamagedKey)
 	switch {

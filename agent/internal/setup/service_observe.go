@@ -39,7 +39,8 @@ func (s *serviceRun) verify(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, api.DefaultRolloutTimeout)
 	defer cancel()
 
-	// An install waits for early crashes of containers, but not for those of a unit.
+	// Ask the installer whether a worker or a systemd unit runs. A unit must also keep running for a
+	// while (settle), because the install has waited for early crashes only with containers.
 	unit := s.plan.spec.Unit
 	settle := unit != ""
 	if settle {

@@ -79,16 +79,19 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		return p, nil
 	}
 
-	// Find the definitions of the service. own is the index of the one that this command wrote, or
-	// -1.
-	defined := slices.DeleteFunc(slices.Clone(h.cfg.Services), func(s definition.Service) bool {
-		return s.Name != o.Name && s.ID != o.Name
-	})
+	// Find the definitions of the service in all configuration files.
+	var defined []definition.Service
+	for _, s := range h.cfg.Services {
+		if s.Name == o.Name || s.ID == o.Name {
+			defined = append(defined, s)
+		}
+	}
+	// own is the index of the definition that an earlier run of this command has written, or -1.
 	own := slices.IndexFunc(defined, func(s definition.Service) bool {
 		return s.ID == o.Name && strings.Contains(h.present.settings, "\nservice {")
 	})
 
-	// Without a description, an existing service stays as it is.
+	// If no option describes the service, as when only keys change, its existing files stay.
 	if !o.describesService() && h.present.settings != "" {
 		p.texts = h.present
 		if own >= 0 {
@@ -97,13 +100,14 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		if h.spec.Source() != "" {
 			p.spec = &h.spec
 		} else if h.present.server != "" {
+			// The installer's unit exists, but its options could not be read from it.
 			return p, fmt.Errorf("%s was edited, or is of a later release; "+
 				"run the command with all options of the service", paths.server)
 		}
 		return p, nil
 	}
 
-	// The command replaces its earlier definition, so set that apart from those of other files.
+	// The command replaces its own earlier definition. Leave only the other files' in defined.
 	var before *definition.Service
 	if own >= 0 {
 		before = new(defined[own])

@@ -58,7 +58,7 @@ func (s *serviceRun) changeProject() error {
 // it refuses to rename an existing project.
 func (p *servicePlan) planProject(h serviceHost, force bool) error {
 	present := h.spec
-	known := present.Compose == p.spec.Compose
+	known := present.Compose == p.spec.Compose // the service is already set up with this Compose file
 	resolved, err := h.resolve(*p.spec)
 
 	hasOneFile := len(present.Overrides) == 0 && len(p.spec.Overrides) == 0
@@ -84,8 +84,9 @@ func (p *servicePlan) planProject(h serviceHost, force bool) error {
 	return nil
 }
 
-// checkProject returns an error if another service has the same Compose project. Compose takes all
-// containers of one name for its own, and one folder has one RELEASE in its .env.
+// checkProject returns an error if s shares its Compose project name or its folder with another
+// service. Compose treats all containers with the same project name as one project, and the .env of
+// a folder can hold only one RELEASE.
 func checkProject(s install.Spec, others []install.Spec, resolve resolver) error {
 	for _, other := range others {
 		dir := filepath.Dir(other.Compose)
@@ -135,8 +136,8 @@ func (s *serviceRun) checkInstaller(ctx context.Context) error {
 	if err := s.checkOtherProjects(); err != nil {
 		return err
 	}
-	// Broken Compose files must not block a change of keys: the deploy that repairs them may need
-	// it.
+	// If only keys change, do not check the Compose files. They may be broken, and the deploy that
+	// repairs them may need the new key.
 	if s.onlyKeys() && !s.plan.newProject {
 		return nil
 	}

@@ -159,7 +159,8 @@ func prepare(ctx context.Context, h host, inv invitation.Invitation, opts Option
 
 	p, err := makePlan(h, d, found, opts)
 	if d.role == member && opts.NeedPeer && !h.status.connected() {
-		// The member is not known to have a peer. It will be asked to join these seeds.
+		// The member is not known to have a peer, so it will be asked to join the seeds. Drop the seeds
+		// that are commands instead of addresses.
 		p.contacts = slices.DeleteFunc(slices.Concat(opts.Seeds, inv.Seeds), config.IsSeedCommand)
 	}
 	return p, err

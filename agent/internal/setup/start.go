@@ -50,8 +50,8 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 		}
 		log = append(log, written...)
 
-		// An undo also removes what the agent creates. That is not safe in a used data directory,
-		// where a new folder may be a renamed one.
+		// An undo also removes what the agent creates in a fresh data directory. If an agent has run
+		// there, a folder that looks new may be its old data under a new name, and must stay.
 		if !h.agentHasRun {
 			log = append(log, removeNew(h.paths.dataDir))
 		}
@@ -113,7 +113,7 @@ func (h host) leave(ctx context.Context, opts Options) error {
 	if systemctl(ctx, "start", agentUnit) != nil {
 		opts.Note("The agent does not start with its old settings, so it cannot leave its old cluster. " +
 			"Run 'gossip force-leave' there.")
-		return nil // a killed move must be able to finish
+		return nil // no error, so that repeating an interrupted move can complete it
 	}
 	if !h.service.active {
 		// Give it time to find the members, if they still exist, so that they hear of the leave.

@@ -177,9 +177,11 @@ func run(ctx context.Context, all []section, args []string, out io.Writer) error
 	for _, s := range all {
 		byDefault := len(names) == 0 && !s.long
 		whole := byDefault || slices.Contains(names, s.name)
-		s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(t test) bool {
-			return !whole && !slices.Contains(names, t.name)
-		})
+		if !whole {
+			// Drop the tests that the command line does not name.
+			unnamed := func(t test) bool { return !slices.Contains(names, t.name) }
+			s.tests = slices.DeleteFunc(slices.Clone(s.tests), unnamed)
+		}
 
 		results := &table{}
 		failures = append(failures, s.measure(ctx, set, results))
@@ -203,7 +205,7 @@ func (s section) measure(ctx context.Context, set settings, results *table) erro
 	}
 
 	failures := make([]error, len(s.tests))
-	alone := make(chan struct{})
+	alone := make(chan struct{}) // closed when only the outage test is left
 	run := func(i int, set settings) {
 		t := s.tests[i]
 		progress("%s: %s", s.name, t.name)
@@ -253,7 +255,7 @@ func (t test) measure(ctx context.Context, set settings, results *table, alone <
 	ctx, cancel := context.WithTimeout(ctx, set.timeout)
 	defer cancel()
 
-	// In memory if possible: all agents share this host's disk, which would be measured otherwise.
+	// Prefer a folder in memory. All agents share this host's disk, whose speed would distort the results.
 	dir, err := os.MkdirTemp("/dev/shm", "gossip-bench")
 	if err != nil {
 		if dir, err = os.MkdirTemp("", "gossip-bench"); err != nil {
@@ -315,7 +317,7 @@ func parse(all []section, args []string) (s settings, names []string, err error)
 		return s, nil, errors.New("-n and -small must be 8 to 240, and -events at least 1")
 	}
 	for _, name := range f.Args() {
-		name = cmp.Or(partOf[name], name)
+		name = cmp.Or(partOf[name], name) // a measurement without its own test selects the test that has it
 		names = append(names, name)
 		if !slices.Contains(known, name) {
 			return s, nil, fmt.Errorf("unknown section or test %q; choose from:%s", name, &list)

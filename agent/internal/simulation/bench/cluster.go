@@ -139,7 +139,8 @@ func (c *cluster) populate(n int) error {
 	}
 
 	for i, a := range c.agents {
-		// If Serf has missed a join, it would wait for its next exchange of state. The first agent knows all.
+		// A Serf agent that has missed a join would learn of it only at its next exchange of state.
+		// So let it join the first agent again, which knows all members.
 		if c.kind.label == serf && i > 0 {
 			if _, err := a.rpc.Join(c.ctx, []string{c.bind(0)}, false /* replay */); err != nil {
 				return fmt.Errorf("join of %s: %w", a.name, err)

@@ -101,7 +101,7 @@ func (d dockerHosts) measureDeploys() error {
 	}
 
 	var turns []float64
-	var err error // of the latest deploy
+	var err error // of the latest deploy; after the last one, composeAlone runs before it is returned
 	for _, c := range []rollingCase{goodRelease, badRelease, quickRelease, largeRelease} {
 		if err != nil {
 			return err

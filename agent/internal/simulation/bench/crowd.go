@@ -168,7 +168,8 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 	switch r.Kind {
 	case kindToken: // the crowd does not check tokens, so any value will do
 		a.Body = make([]byte, tokenSize)
-	case peer.KindClaim: // the store has only services, and takes the ID of the agent
+	case peer.KindClaim:
+		// Accept the agent's store ID by sending it back. The crowd's store has only services.
 		a.Body = r.Body
 	case peer.KindCompareIn:
 		// After its first line, the request is an ordinary comparison of entries.
@@ -180,10 +181,11 @@ func (c *crowd) answer(member string, r wire.Request, limit int) []byte {
 		if c.answerOther != nil {
 			a.Body = c.answerOther(member, r.Kind, r.Body)
 		}
-		// KindEntry succeeds even without a body: an answer shows that the member maintains its
-		// services.
+		// Without a body, answer that the kind is unknown. A refusal of a request for a digest would
+		// keep the agent from becoming ready. KindEntry succeeds even without a body, which shows
+		// the agent that the member maintains its services.
 		if a.Body == nil && r.Kind != peer.KindEntry {
-			a.Status = wire.StatusUnknownKind // after a refused digest, the agent would not become ready
+			a.Status = wire.StatusUnknownKind
 		}
 	}
 

@@ -109,7 +109,7 @@ func awaitKey(seen <-chan seenKey, key string, n int, began time.Time) (time.Dur
 	return last.Sub(began), nil
 }
 
-// testSpread measures how long a write takes to all watchers, and the same with etcd in turn.
+// testSpread measures how long a write takes to reach the watchers on all agents, and compares etcd.
 func (b *bench) testSpread() error {
 	c, err := b.startStoreCluster(b.set.large)
 	if err != nil {

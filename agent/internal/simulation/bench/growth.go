@@ -40,9 +40,14 @@ func (b *bench) testHost() error {
 	return nil
 }
 
-// hostCosts returns three processor times of an agent with n services: for 'agent -check', for the
-// start until all services pass, and from then until all have failed. kind is the type of their
-// checks: "tcp", or "alias", where all follow the TCP check of the first. Checks run every second.
+// hostCosts returns the processor time that an agent with n services needs for three things:
+//
+//   - costs[0] for 'agent -check';
+//   - costs[1] for its start, until all services pass;
+//   - costs[2] for the failure of all services.
+//
+// With the kind "tcp", each service has a TCP check that runs every second. With "alias", only the
+// first service has one, and the checks of the others follow it.
 func (b *bench) hostCosts(n int, kind string) (costs [3]time.Duration, err error) {
 	const settle = 3 * time.Second // an alias follows a second later
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -243,8 +248,8 @@ func (l *largeCatalog) changeCost() (time.Duration, error) {
 			if n%2 == 0 || n == changes-1 {
 				status = service.Critical
 			}
-			// Each pair is for another member. The last is member 0, whose first instance is of
-			// app-0.
+			// Spread the pairs over the members. Count down, so that the last pair is for member 0,
+			// whose instance belongs to app-0, the service that is checked below.
 			pairsLeft := changes/2 - 1 - n/2
 			member := pairsLeft * 61 % l.members
 			entries, err := l.write(member, l.instance(member, 0, status))

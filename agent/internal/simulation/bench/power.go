@@ -294,7 +294,8 @@ type harm struct {
 	waited       time.Duration // by all requests, also the failed ones
 }
 
-// harmOf counts the requests that were open at a fault, or were sent after it.
+// harmOf sums up the failures and delays that clients have noticed. It looks at the requests that
+// were open at the time of the fault, or were sent after it.
 func harmOf(answers []answer, fault time.Time) (h harm) {
 	for _, a := range answers {
 		if a.received.Before(fault) {

@@ -86,14 +86,16 @@ func (p *probe) await(want string) (answer, error) {
 	}
 }
 
-// state checks whether the latest answers of each server are a run of want, at least stable long.
-// If so, last is the first answer of the run that began last, and other is empty. Otherwise, other
-// describes what a server answers instead.
+// state checks whether all servers have switched to the answer want. A server has switched if its
+// latest answers are all want, and their number has reached the constant stable.
+//
+// If all have, last is the answer with which the slowest server switched, and other is empty.
+// Otherwise, other describes what one server answers instead.
 func (p *probe) state(want string) (last answer, other string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, answers := range p.answers {
-		// Go back to the start of the run. Open questions have no text, and are skipped.
+		// Go back to the answer with which the server switched. Skip open questions, which have no text.
 		var first answer
 		equal := 0
 		before := "too few answers"
@@ -117,8 +119,8 @@ func (p *probe) state(want string) (last answer, other string) {
 	return last, ""
 }
 
-// count stops the probe. It returns the number of questions since a time, and of those whose answer
-// was not among the expected ones. It prints when a run of such answers begins, at most 10 times.
+// count stops the probe. It returns how many questions were asked since the given time, and how many
+// of them got an unexpected answer. It prints up to 10 such answers, without direct repetitions.
 func (p *probe) count(since time.Time, expected ...string) (asked, other float64) {
 	p.stop()
 	printed := 0

@@ -55,8 +55,8 @@ func (b *bench) gossipAndConsul(k agentKind) []agentKind {
 	return kinds
 }
 
-// serf completes k with a build of Serf, which it keeps in the user's cache directory. The result
-// is empty if peers are not measured, or if Serf cannot be built.
+// serf returns k as a kind of agent that runs Serf, which it builds once in the user's cache
+// directory. The list is empty if other programs are not measured, or if Serf cannot be built.
 func (b *bench) serf(k agentKind) []agentKind {
 	if !b.set.peers {
 		return nil

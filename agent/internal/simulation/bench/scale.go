@@ -142,7 +142,7 @@ func (b *bench) startInBatches(kind agentKind, profile string, n, instances int,
 		g.add(what+"all know all, and are ready", "s", goal, time.Since(began).Seconds())
 		g.sleep(massAfter)
 	} else if errors.Is(err, errStalled) && kind.label != gossip {
-		// If a peer stalls, that is a result of the comparison, and the test has not failed.
+		// If another program stalls, that is a result of the comparison, and the test has not failed.
 		err = nil
 	}
 

@@ -14,8 +14,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/registry/definition"
 )
 
-// remoteQuestion compares the cost of a name in another site with that of a local one. Both have
-// two instances, and get their load in short turns.
+// remoteQuestion compares the processor time of a DNS query for a service in another site with a
+// query for a local service. Both services have two instances, and are queried in alternating bursts.
 func (f *federation) remoteQuestion() error {
 	const turns, turn = 10, 300 * time.Millisecond
 	eu := f.sites[0]
@@ -270,11 +270,13 @@ func (s *site) changeCosts(other *site) error {
 		return err
 	}
 
-	// Agents combine changes that follow each other closely, which would look cheaper.
+	// Make sure that at least half of the failures showed in DNS. Agents combine changes that follow
+	// each other closely, which would make a single change look cheaper.
 	if seen := p.series(failing); seen < siteSize*changes/4 {
 		return fmt.Errorf("DNS had only %d of %d failures", seen, siteSize*changes/2)
 	}
 
+	// Report the usage above idle. local and remote are bytes within the site, and between the sites.
 	roles := []struct {
 		name   string
 		agents []int

@@ -51,6 +51,7 @@ func (s *site) changes(name string, origin *site, service string, n int) (took [
 	p := s.probe(name, interval, s.all...)
 	defer p.stop()
 
+	// The two agents in offering have an instance each. The second fails, so that only the first is left.
 	for range n {
 		if _, err := p.await(origin.addrs(offering...)); err != nil {
 			return nil, err
@@ -261,10 +262,11 @@ func (f *federation) busyGateway(side *site) (int, error) {
 	return 0, errors.Join(err, fmt.Errorf("no gateway writes the copy: %+v", us))
 }
 
-// loseGateway ends a gateway and starts it again: after SIGTERM at once, as in an upgrade, and
-// after SIGKILL when its absence has been noticed. It counts the DNS answers in eu that are wrong
-// meanwhile, and measures how long a change in us takes to arrive if it happens just after the
-// gateway has ended.
+// loseGateway ends a gateway in the site side with a signal, and starts it again. After SIGTERM it
+// restarts at once, as in an upgrade. After SIGKILL it stays down until its absence is noticed.
+//
+// The site "eu" asks about services of the site "us". loseGateway counts the wrong DNS answers, and
+// measures how long a change takes to arrive if it happens just after the gateway has ended.
 func (f *federation) loseGateway(side *site, signal syscall.Signal) error {
 	eu := f.sites[0]
 	us := f.sites[1]

@@ -293,9 +293,9 @@ func (c *webCluster) storm(cost, end target) error {
 	return err
 }
 
-// flapChecks changes each check of each agent once in each turn, and spreads the changes evenly
-// over the time from began. The last turn sets all checks to passing. It returns when all agents
-// list that.
+// flapChecks lets all checks of all agents fail and pass alternately, for stormTurns turns from the
+// time began. Each check changes once in a turn, and the changes are spread evenly over the turn.
+// After the last turn all checks pass, and flapChecks waits until all agents show that.
 func (c *webCluster) flapChecks(began time.Time) error {
 	step := stormTurn / time.Duration(c.checks) // between two changes on one agent
 	err := inParallel(c.all, func(i int) error {
@@ -320,7 +320,7 @@ func (c *webCluster) flapChecks(began time.Time) error {
 	return c.allPass()
 }
 
-// whilePolling runs f, and meanwhile asks each agent about the service web once in each turn. It
+// whilePolling runs f, and meanwhile asks each agent about the service web every stormTurn. It
 // adds rows with the wrong answers, and with the members that were marked as failed.
 func (c *webCluster) whilePolling(what string, f func() error) error {
 	var asked, wrong atomic.Int64

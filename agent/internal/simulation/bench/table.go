@@ -140,14 +140,22 @@ func (t *table) verdict(r row) string {
 		return ""
 	}
 
+	// A target is an absolute limit, or a multiple of the result of the program r.target.of.
+	isRelative := r.target.of != ""
+	var text string
+	switch {
+	case isRelative:
+		text = fmt.Sprintf("≤ %s × %s", number(r.target.most), r.target.of)
+	case r.target.most == 0:
+		text = "0"
+	default:
+		text = "≤ " + summary([]float64{r.target.most}, r.unit)
+	}
+
 	own := t.values[cell{r.what, gossip}]
 	peer := []float64{1} // the divisor for an absolute target
-	text := "≤ " + summary([]float64{r.target.most}, r.unit)
-	if r.target.of != "" {
+	if isRelative {
 		peer = t.values[cell{r.what, r.target.of}]
-		text = fmt.Sprintf("≤ %s × %s", number(r.target.most), r.target.of)
-	} else if r.target.most == 0 {
-		text = "0"
 	}
 
 	if len(own) == 0 || len(peer) == 0 {
@@ -159,7 +167,7 @@ func (t *table) verdict(r row) string {
 	} else {
 		text += ": **missed**"
 	}
-	if r.target.of != "" {
+	if isRelative {
 		text += " (" + number(value) + ")"
 	}
 	return text

@@ -32,8 +32,8 @@ func testTools(measure func(*tools) error) func(*bench) error {
 	}
 }
 
-// withTools starts one real agent, lets it join a crowd with so many members and deployed services,
-// and runs f.
+// withTools starts one real agent, lets it join a crowd, and runs f. The crowd is a cluster that
+// this process simulates, with the given numbers of members and deployed services.
 func (b *bench) withTools(members, services int, f func(*tools) error) error {
 	web, err := b.startWeb(b.gossip(agentKind{plain: true, http: true}), 1)
 	if err != nil {
