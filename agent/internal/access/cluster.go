@@ -186,7 +186,8 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 			revocation := Revocation(t.Name, hex.EncodeToString(t.hash[:]))
 			replacement := revocation[0]
 			permanent := revocation[1]
-			// If the name belongs to another token, its entry must stay.
+			// The first record overwrites the entry of the name, so it is written only if the name
+			// still belongs to the revoked token. The permanent record has a key of its own.
 			if present.hash == t.hash {
 				records = append(records, replacement)
 				report(t, api.TokenRevoked)
@@ -198,6 +199,7 @@ func (c *ClusterTokens) Import(lines []string) (records []Record, changes []api.
 			named[t.Name] = t
 			report(t, api.TokenAdded)
 		case present.hash != t.hash:
+			// Another valid token has this name. If it is the same token, there is nothing to do.
 			report(t, api.TokenNameTaken)
 		}
 	}

@@ -103,14 +103,16 @@ func (g *Guard) readFile() {
 	}
 }
 
-// Watch calls changed once if the rights of a client differ from those of caller, an earlier result
-// of Caller. It notices that within a second, or at the next Check, until stop is called. changed
-// must not block or call the Guard.
+// Watch is for an open connection, whose client may lose its rights. caller is what Caller has
+// returned for the client. If the rights change before stop is called, Watch calls changed once:
+// within a second, or at the next Check. changed must not block or call the Guard.
 func (g *Guard) Watch(client Client, caller Caller, changed func()) (stop func()) {
 	w := &watch{client, caller, changed}
 	g.mu.Lock()
 	g.watches[w] = struct{}{}
 	if client.Token != "" {
+		// A token can expire or be removed from the file. A timer looks for that, but only while
+		// some watched client has a token. So the first such client starts the timer.
 		g.withToken++
 		if g.timer == nil {
 			g.timer = time.AfterFunc(checkInterval, g.tick)

@@ -83,7 +83,8 @@ func (p *policy) caller(c Client) Caller {
 	return Caller{Name: Anonymous}
 }
 
-// localCaller identifies a client on this host that has no credentials.
+// localCaller identifies a client on this host that has no credentials. If the policy can recognize
+// administrators (p.Admins), these get the level Operate, and all other users at most Write.
 func (p *policy) localCaller(peer *Peer) Caller {
 	if p.Admins == nil {
 		return Caller{Name: Anonymous, Level: p.Default}
@@ -134,8 +135,9 @@ func (p *policy) certificateCaller(state *tls.ConnectionState) (caller Caller, f
 // of the cluster, in this order. An unknown token gets the level None.
 //
 // It compares hashes, so its duration reveals nothing about a token. It ignores space around the
-// token: the secrets of CI systems often keep the last newline of a file. Clients cannot remove
-// that, because it can be a part of rpc_auth.
+// token, because the secrets of CI systems often keep the last newline of a file. Clients cannot
+// trim the token themselves, because rpc_auth (p.Secret) may really begin or end with space. For
+// the same reason, rpc_auth is compared with both the trimmed and the original token.
 func (p *policy) tokenCaller(token string) Caller {
 	hash := sha256.Sum256([]byte(strings.TrimSpace(token)))
 	secret := sha256.Sum256([]byte(p.Secret))

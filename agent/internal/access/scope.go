@@ -128,7 +128,8 @@ const (
 	allBelow         // all that begin with it
 )
 
-// has reports whether the scope includes a request. A nil scope includes all requests.
+// has reports whether the scope includes a request. e says whether the request is for exactly this
+// name, or for some or all names that begin with it. A nil scope includes all requests.
 func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
 	if s == nil {
 		return true
@@ -138,7 +139,9 @@ func (s *Scope) has(action Action, kind Kind, name string, e extent) bool {
 	}
 
 	switch kind {
-	case Externals: // raw entries about services need their key, and all services
+	case Externals:
+		// These entries define external services and failover rules. The scope must include both
+		// the key of the entry and every service.
 		return s.has(action, Entries, name, e) && s.has(action, Services, "", allBelow)
 	case Entries, Handlers, Deleted:
 		byPrefix := func(prefix string) bool { return e.matchesPrefix(strings.TrimSuffix(prefix, All), name) }

@@ -77,8 +77,9 @@ func parse(data []byte) ([]Token, error) {
 			t.Created, _ = time.Parse(time.RFC3339, created)
 		}
 
-		// Compare labels, not names: an earlier version may have added a token with the name of
-		// one that has a scope or an expiry.
+		// The label is the first field of the line: "ci", or "ci?level=..." for a token with a scope
+		// or an expiry. An earlier version may have added "ci" next to "ci?level=...", so only
+		// equal labels count as duplicates.
 		if slices.ContainsFunc(tokens, func(o Token) bool { return o.label == t.label }) {
 			return nil, fmt.Errorf("line %d: two tokens have the name %q", n, t.Name)
 		}

@@ -43,11 +43,13 @@ func (s Session) Attention(ctx context.Context) (Attention, error) {
 		facts.Deploys = resp.Services
 	})
 	if s.sees(access.Entries, "") {
-		before := s.b.cfg.Entries.Changes()
+		// Compare the stores of the members. Busy records that entries have changed meanwhile.
+		changesBefore := s.b.cfg.Entries.Changes()
 		resp, err := s.KVStatus(ctx, api.KVStatusRequest{Wait: problems.StoresWait})
 		errStores = err
 		if err == nil {
-			facts.Stores = problems.Stores{KVStatusResponse: resp, Busy: s.b.cfg.Entries.Changes() != before}
+			busy := s.b.cfg.Entries.Changes() != changesBefore
+			facts.Stores = problems.Stores{KVStatusResponse: resp, Busy: busy}
 			facts.Stores.Plain = s.b.plainKeys(slices.Values(resp.Members))
 		}
 	}

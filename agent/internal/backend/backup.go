@@ -60,7 +60,7 @@ func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp 
 		return resp, nil
 	}
 
-	// Some keys belong to a part of the agent, which may refuse their values.
+	// Some key prefixes have an owner: a part of the agent that reads them, and may refuse a value.
 	keys := make([]string, len(req.Entries))
 	writes := make([]api.KVWrite, len(req.Entries))
 	for i, e := range req.Entries {
@@ -72,7 +72,7 @@ func (s Session) KVRestore(ctx context.Context, req api.KVRestoreRequest) (resp 
 	}
 
 	resp, err = s.b.cfg.Entries.Restore(ctx, req)
-	// Return only when these parts and the cache of tokens have seen the new entries.
+	// Return only when the owners and the cache of tokens have seen the new entries.
 	s.b.awaitOwners(writes)
 	s.b.tokens.catchUp()
 	return resp, s.logChange("kv-restore", err, keys...)

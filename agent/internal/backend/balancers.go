@@ -36,12 +36,15 @@ func (s Session) Balancers(service string) ([]balancer.State, error) {
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, service) })
 	}
 	list := s.b.cfg.Balancers.States(s.b.hasFailoverRule)
-	list = slices.DeleteFunc(list, func(b balancer.State) bool { return !includesService(b.Services) })
+	unrelated := func(b balancer.State) bool { return !includesService(b.Services) }
+	list = slices.DeleteFunc(list, unrelated)
 
+	hiddenFromCaller := func(name string) bool { return !s.seesService(name) }
 	for i := range list {
 		b := &list[i]
-		b.Services = slices.DeleteFunc(b.Services, func(name string) bool { return !s.seesService(name) })
-		// A problem that names no service affects all of them.
+		b.Services = slices.DeleteFunc(b.Services, hiddenFromCaller)
+
+		// Drop the problems that name only other services. A problem without names affects all.
 		b.Problems = slices.DeleteFunc(b.Problems, func(p api.BalancerProblem) bool {
 			return len(p.Services) > 0 && !includesService(p.Services)
 		})

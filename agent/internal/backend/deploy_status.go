@@ -11,16 +11,8 @@ import (
 // DeployStatus returns what the hosts of a service run. Without a service in the request, it covers
 // all deployed services that the caller may see.
 func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) (api.DeployStatusResponse, error) {
-	names := []string{req.Service}
-	if req.Service == "" {
-		if err := s.allow(access.See, access.Members, ""); err != nil {
-			return api.DeployStatusResponse{}, err
-		}
-		names = slices.DeleteFunc(s.b.cfg.Rollouts.Deployed(), func(name string) bool {
-			visible := s.seesService(name) || s.caller.Scope.Deploys(name)
-			return !visible || !s.sees(access.Entries, api.DeployKey(name))
-		})
-	} else if err := s.allowDeploy(access.See, req.Service); err != nil {
+	names, err := s.servicesForDeployStatus(req.Service)
+	if err != nil {
 		return api.DeployStatusResponse{}, err
 	}
 
@@ -42,6 +34,26 @@ func (s Session) DeployStatus(ctx context.Context, req api.DeployStatusRequest) 
 		}
 	}
 	return api.DeployStatusResponse{Services: list}, err
+}
+
+// servicesForDeployStatus checks the caller's rights, and returns the services to report: the
+// requested service, or, if that is empty, all deployed services that the caller may see.
+func (s Session) servicesForDeployStatus(requested string) ([]string, error) {
+	if requested != "" {
+		if err := s.allowDeploy(access.See, requested); err != nil {
+			return nil, err
+		}
+		return []string{requested}, nil
+	}
+
+	if err := s.allow(access.See, access.Members, ""); err != nil {
+		return nil, err
+	}
+	hiddenFromCaller := func(name string) bool {
+		seesOrDeploys := s.seesService(name) || s.caller.Scope.Deploys(name)
+		return !seesOrDeploys || !s.sees(access.Entries, api.DeployKey(name))
+	}
+	return slices.DeleteFunc(s.b.cfg.Rollouts.Deployed(), hiddenFromCaller), nil
 }
 
 // DeployAnnounce makes earlier deploys of a service give way.

@@ -73,6 +73,8 @@ func (s Session) FollowDeploys(ctx context.Context, report func(Deploys, error) 
 }
 
 // deploys returns the rollouts that the caller may see, and the stable value of each of their keys.
+// The stable value is the value that a key has outside of a rollout. The candidate is the value that
+// a rollout tries to give it.
 func (s Session) deploys() (Deploys, error) {
 	list, err := s.visibleRollouts("")
 	if err != nil {
@@ -82,6 +84,7 @@ func (s Session) deploys() (Deploys, error) {
 	all := Deploys{Rollouts: []Deploy{}, Deployed: []Deployed{}}
 	failures := s.b.cfg.Rollouts.FailedReturns()
 	for i, r := range list {
+		// Describe the stable value of the rollout's key.
 		deployed := Deployed{Key: r.Key}
 		var stable []byte
 		if e := s.b.cfg.Entries.Stable().Get(r.Key); e != nil && !e.Deleted {
@@ -90,6 +93,9 @@ func (s Session) deploys() (Deploys, error) {
 			deployed.Version = uint64(e.Version)
 			deployed.Time = e.Version.Time()
 		}
+
+		// promoted is the rollout that has set this value. later is the newest rollout that has
+		// tried to replace it.
 		promoted, later := rollout.Origin(list, r.Key, deployed.Version)
 		if promoted != nil {
 			deployed.Promoted = promoted.ID
@@ -109,27 +115,43 @@ func (s Session) deploys() (Deploys, error) {
 			}
 		}
 
-		deploy := Deploy{Rollout: r, ReturnFailed: failures[r.ID]}
-		if values := s.b.cfg.Rollouts.Values(r.ID); values != nil && s.seesValues(r) {
-			deploy.To = release(values.Candidate)
-			if r.StableVersion != 0 {
-				deploy.From = release(values.Stable)
-			}
-
-			if !hasActiveRollout(list, r.Key) {
-				deploy.CanRepeat = deployed.Release == nil || !bytes.Equal(values.Candidate, stable)
-				// Only the rollout that has set the stable value can be undone. Undoing only plans.
-				if deployed.Promoted == r.ID {
-					_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
-					deploy.CanUndo = err == nil
-				}
-			}
-		}
+		deploy := s.describeDeploy(r, list, deployed, stable)
+		deploy.ReturnFailed = failures[r.ID]
 		all.Rollouts = append(all.Rollouts, deploy)
 	}
 
 	slices.SortFunc(all.Deployed, func(a, b Deployed) int { return strings.Compare(a.Key, b.Key) })
 	return all, nil
+}
+
+// describeDeploy returns the rollout r with its old and new release, and whether it can be repeated
+// or undone. list has all visible rollouts. stable is the present stable value of the rollout's
+// key, and deployed describes that value.
+func (s Session) describeDeploy(r api.Rollout, list []api.Rollout, deployed Deployed, stable []byte) Deploy {
+	deploy := Deploy{Rollout: r}
+	values := s.b.cfg.Rollouts.Values(r.ID)
+	if values == nil || !s.seesValues(r) {
+		return deploy
+	}
+
+	deploy.To = release(values.Candidate)
+	if r.StableVersion != 0 { // the key had a value before the rollout
+		deploy.From = release(values.Stable)
+	}
+	if hasActiveRollout(list, r.Key) {
+		return deploy
+	}
+
+	// A rollout can be repeated unless the key already has its value.
+	deploy.CanRepeat = deployed.Release == nil || !bytes.Equal(values.Candidate, stable)
+
+	// Only the rollout that has set the stable value can be undone. Undoing changes nothing: it
+	// builds the request for an undo, or returns why there can be none.
+	if deployed.Promoted == r.ID {
+		_, err := s.b.cfg.Rollouts.Undoing(api.RolloutUndoRequest{Key: r.Key, ID: r.ID})
+		deploy.CanUndo = err == nil
+	}
+	return deploy
 }
 
 func hasActiveRollout(list []api.Rollout, key string) bool {
@@ -191,7 +213,7 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 		}
 	}
 
-	// During a rollout, some members have its candidate instead.
+	// During a rollout, some members already have the new value, which is called the candidate.
 	var candidate *Release
 	phases := map[string]api.RolloutPhase{}
 	if r := status.Rollout; r != nil {
@@ -203,11 +225,13 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 		}
 	}
 
+	// Give each member a role. Its Status is a comparison with the stable value on this agent, so
+	// KVSame can also mean that neither has a value.
 	resp := Releases{Members: []MemberRelease{}}
 	snap := s.view().Load()
 	noStableValue := status.Entry == nil || status.Entry.Deleted
 	for _, m := range status.Members {
-		has := MemberRelease{Name: m.Name, Role: roleOther, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
+		has := MemberRelease{Name: m.Name, Release: known[m.Version], Handlers: unfinished(m.Handlers)}
 		switch {
 		case m.Status == api.KVSilent || m.Status == api.KVUnknown:
 			has = MemberRelease{Name: m.Name, Role: roleUnknown}
@@ -222,6 +246,8 @@ func (s Session) Releases(ctx context.Context, key string) (Releases, error) {
 			has.Role = roleNone
 		case m.Status == api.KVSame:
 			has.Role = roleStable
+		default:
+			has.Role = roleOther
 		}
 
 		if member, found := snap.Member(m.Name); found {

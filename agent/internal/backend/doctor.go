@@ -24,9 +24,11 @@ import (
 // doctorDNS is the time limit for the test of the DNS server.
 const doctorDNS = 2 * time.Second
 
-// answerHealth returns the state of this agent, and what it sees of the asking agent. If the body
-// names another agent, the request is relayed for that agent, which cannot ask directly. The answer
-// is then about that agent, and it gets a test packet to see whether packets from here arrive.
+// answerHealth answers the doctor of another member. It returns the state of this agent, and what
+// this agent sees of that member.
+//
+// A member that cannot ask directly has a third agent relay its request, and body is then the
+// member's name. This agent also sends the member a test packet, to see whether that direction works.
 func (b *Backend) answerHealth(from string, body []byte, _ int) ([]byte, error) {
 	if len(body) > 0 {
 		from = string(body)
@@ -125,7 +127,8 @@ func (b *Backend) compareStores(ctx context.Context, others []*view.Member) doct
 	ctx, cancel := context.WithTimeout(ctx, doctorStores+streamWait)
 	defer cancel()
 
-	// Ask each member once, and start a repair where the same store has other entries.
+	// Ask each member once. If a member has a copy of the same store, but its entries differ
+	// (KVOther), start a repair. Members with another store or a store conflict are only recorded.
 	stores := doctor.Stores{Members: map[string]api.KVMember{}, Own: b.cfg.Entries.Own()}
 	var differing []string
 	for _, m := range b.askEntries(ctx, api.KVStatusRequest{}, names) {
@@ -173,8 +176,8 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		Unready:     snap.Confidence.Unready(),
 	}
 
-	// While the agent still waits for entries, the member that it is asking may have them. Only
-	// afterwards is it clear that the store must be founded.
+	// Report that the cluster's store has yet to be created (founded), but not while this agent
+	// still waits for entries: the member that it is asking may turn out to have the store.
 	if snap.Confidence.Reason(view.WaitEntries) == "" {
 		local.Unfounded = snap.Confidence.Reason(view.WaitFounding)
 	}
@@ -195,9 +198,14 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 		local.Host.Crashed = selfcheck.Recent(local.Host.Folder)
 	}
 
-	if dns == nil {
-		return local
+	if dns != nil {
+		examineDNS(ctx, dns, &local)
 	}
+	return local
+}
+
+// examineDNS adds the facts about the DNS server of this agent to local.
+func examineDNS(ctx context.Context, dns *dnsbridge.Bridge, local *doctor.Local) {
 	addrs := dns.Addrs()
 	local.DNSAddr = strings.Join(addrs, ", ")
 	local.DNSWaiting = dns.Waiting()
@@ -215,5 +223,4 @@ func (b *Backend) examineSelf(ctx context.Context, snap *view.Snapshot) doctor.L
 			break
 		}
 	}
-	return local
 }

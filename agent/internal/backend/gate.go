@@ -113,6 +113,8 @@ func (b *Backend) askGate(ctx context.Context, member string, req api.GateReques
 
 // answerGate carries out a step of Gate on this agent, and returns the checks of the service. It
 // can be called several times for one request. Each step tolerates that.
+//
+// A baseline records the checks before a change, so that those that already failed are excused.
 func (b *Backend) answerGate(_ string, body []byte, _ int) ([]byte, error) {
 	var req api.GateRequest
 	if err := json.Unmarshal(body, &req); err != nil {
@@ -126,15 +128,15 @@ func (b *Backend) answerGate(_ string, body []byte, _ int) ([]byte, error) {
 	selected := update.Select(req.Service, nil)
 	before, _ := b.cfg.Updates.Observe(selected)
 	switch req.Step {
-	case api.GateRetry:
+	case api.GateRetry: // run the failing checks again
 		b.cfg.Updates.RecheckFailed(selected, req.Ignore)
-	case api.GateChanged:
+	case api.GateChanged: // the change is made, so require new results
 		b.cfg.Updates.Recheck(selected, gate.Changed)
-	case api.GateWatched:
+	case api.GateWatched: // the same at a later time, when an unexpired ttl report counts
 		b.cfg.Updates.Recheck(selected, gate.Watched)
-	case api.GateNote:
+	case api.GateNote: // a change follows, so save the baseline
 		m.Baseline = b.baselines.note(req.Service, before, req.Ignore)
-	case api.GateAccept, api.GateReject:
+	case api.GateAccept, api.GateReject: // record whether the change has passed
 		b.baselines.accept(req.Service, req.Step == api.GateAccept)
 	}
 

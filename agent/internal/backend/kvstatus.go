@@ -91,7 +91,8 @@ type replica struct {
 // req.Wait, and returns their states.
 //
 // The entries of this agent can change in the meantime, and two members that have matched it at
-// different times need not match each other. So these are asked again, unless req.Once is set.
+// different times need not match each other. So a member that has matched only an earlier state is
+// asked again, unless req.Once is set.
 func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names []string) []api.KVMember {
 	until := time.Now().Add(req.Wait)
 	stopWaiting := func() bool {
@@ -110,10 +111,13 @@ func (b *Backend) askEntries(ctx context.Context, req api.KVStatusRequest, names
 		})
 
 		own := b.cfg.Entries.Holding(req.Key)
-		pending = slices.DeleteFunc(pending, func(m *replica) bool {
-			matchIsOutdated := !req.Once && m.Status == api.KVSame && !own.Equals(m.has)
-			return !matchIsOutdated
-		})
+		var outdatedMatches []*replica
+		for _, m := range pending {
+			if !req.Once && m.Status == api.KVSame && !own.Equals(m.has) {
+				outdatedMatches = append(outdatedMatches, m)
+			}
+		}
+		pending = outdatedMatches
 		if len(pending) == 0 || stopWaiting() {
 			break
 		}

@@ -48,7 +48,9 @@ func (o owner) concerns(w api.KVWrite) bool {
 	return w.Prefix && kv.Internal(w.Key) && strings.HasPrefix(o.prefix, w.Key)
 }
 
-// askOwners checks the caller and the value of a write for the owners that it concerns.
+// askOwners checks a write to keys that have an owner, which is a part of the agent that reads all
+// keys with a certain prefix. The caller needs the right to change that part, and the owner must
+// accept the value.
 func (s Session) askOwners(w api.KVWrite) error {
 	for _, o := range owners {
 		if !o.concerns(w) {

@@ -40,7 +40,8 @@ func (s Session) collect(p *monitoring.Page) {
 
 	snap := s.view().Load()
 	p.Gauge("gossip_build_info", "Version of the agent.", sample(1, "version", b.cfg.Version, "go", runtime.Version()))
-	released := slices.DeleteFunc(b.cfg.Rollouts.Deployed(), func(name string) bool { return !s.seesService(name) })
+	hiddenFromCaller := func(name string) bool { return !s.seesService(name) }
+	released := slices.DeleteFunc(b.cfg.Rollouts.Deployed(), hiddenFromCaller)
 	collectMembers(p, snap, released)
 	p.Traffic(snap, released...)
 	p.Gauge("gossip_view_synced", "1 if the agent has joined its cluster.", monitoring.Bool(snap.Confidence.Synced))

@@ -65,7 +65,8 @@ func (b *Backend) confirmMark(ctx context.Context, key string) (warnings []strin
 		}
 	}
 
-	// The mark is an entry itself. There is no need to wait for members whose version ignores it.
+	// The protection is stored as an entry of its own, the mark, so compare that entry. There is no
+	// need to wait for members with an earlier version of gossip, which ignores marks.
 	req := api.KVStatusRequest{Key: kv.ProtectPrefix + key}
 	survey := peer.Survey{Timeout: markWait, Again: backOff}
 	peer.AskAll(ctx, members, survey, func(ctx context.Context, _ int, m *replica) bool {

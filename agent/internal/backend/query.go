@@ -18,8 +18,9 @@ import (
 // reasonsWait is how long members may take to report why they have not responded to a query.
 const reasonsWait = 2 * time.Second
 
-// query sends a query. Serf's protocol has no negative response, so if the client wants reasons, the
-// agent asks the silent members for their receipts after the timeout.
+// query sends a query, and returns its answers. In Serf's protocol, a member that has nothing to
+// say stays silent. So if the client wants reasons, the agent asks each silent member after the
+// timeout for its receipt: the record of what its handlers have done with the query.
 func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.QueryRecord, error) {
 	snap := b.cfg.View.Load()
 	sent, answers, err := b.cfg.Cluster.Query(ctx, req)
@@ -44,9 +45,12 @@ func (b *Backend) query(ctx context.Context, req api.QueryRequest) (<-chan api.Q
 			case api.QueryRecordResponse:
 				responded[r.From] = true
 			case api.QueryRecordDone:
-				silent := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
-					return m.Status != view.StatusAlive || responded[m.Name] || !req.Selects(m.Name, m.Tags)
-				})
+				var silent []*view.Member
+				for _, m := range snap.Members {
+					if m.Status == view.StatusAlive && !responded[m.Name] && req.Selects(m.Name, m.Tags) {
+						silent = append(silent, m)
+					}
+				}
 				reasons := b.askReasons(ctx, receipt.QueryID(sent), silent)
 				next = slices.Concat(reasons, next)
 			}
@@ -95,7 +99,7 @@ func silenceReason(r api.EventReceipt, err error) string {
 	// The query has reached handlers, so explain each of them.
 	var reasons []string
 	for _, h := range r.Handlers {
-		what := "succeeded and printed nothing"
+		var what string
 		switch {
 		case h.State == api.HandlerQueued:
 			what = "still waits for other handlers; raise the timeout, or make it parallel"
@@ -107,6 +111,8 @@ func silenceReason(r api.EventReceipt, err error) string {
 			what = strings.TrimSuffix("failed: "+cmp.Or(h.Error, "unknown error")+": "+h.Output, ": ")
 		case h.Output != "":
 			what = "responded, but the response was lost or late"
+		default:
+			what = "succeeded and printed nothing"
 		}
 		reasons = append(reasons, fmt.Sprintf("handler '%s' %s", h.Command, what))
 	}

@@ -67,10 +67,13 @@ func (s Session) KVRoom(ctx context.Context, req api.KVRoomRequest) (api.KVRoomR
 	rollouts := s.b.cfg.Rollouts.Keys()
 	var newlyProtected []string
 	for i, c := range resp.Changes {
-		runningID, hasRollouts := rollouts[c.Key]
+		runningID, hasRollouts := rollouts[c.Key] // the ID is empty if all rollouts of the key have ended
 		resp.Changes[i].Rollout = runningID
 		resp.Changes[i].RolledOut = hasRollouts && runningID == ""
-		if req.Sizes[i].Protect && c.Change != "" && !c.Protected {
+
+		wouldProtect := req.Sizes[i].Protect && !c.Protected
+		wouldChange := c.Change != ""
+		if wouldProtect && wouldChange {
 			newlyProtected = append(newlyProtected, c.Key)
 		}
 	}
@@ -103,7 +106,8 @@ func (s Session) KVList(ctx context.Context, req api.KVListRequest) (api.KVListR
 	}
 
 	// Clients continue at the last key of a page, so only the last page may be empty. If all
-	// entries of a page are hidden, read the next one, and keep the index of the first.
+	// entries of a page are hidden from the caller, read the next page. The response keeps the
+	// store's change index from the first read.
 	resp, err := s.b.cfg.Entries.List(ctx, req)
 	firstIndex := resp.Index
 	for err == nil && len(resp.Entries) > 0 {

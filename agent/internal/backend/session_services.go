@@ -49,8 +49,9 @@ func (s Session) allowCheck(id string) error {
 	return nil
 }
 
-// confine keeps a check from using the rights of the agent for something that its caller may not
-// do. It refuses a script or an alias, or adds a header to an HTTP check.
+// confine restricts a health check that the caller registers, because the check will run with the
+// rights of the agent. A script requires the right to register scripts. For a caller with a scope,
+// an alias must name a visible service, and an HTTP check gets an additional header.
 func (s Session) confine(c *definition.Check) error {
 	if c.HasScript() {
 		return s.allow(access.Change, access.Scripts, "")
@@ -172,13 +173,7 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 		return api.Done{}, err
 	}
 
-	operation := "service-maintenance"
-	if req.Drain {
-		operation = "service-drain"
-	}
-	if !req.On {
-		operation += "-end"
-	}
+	operation := maintenanceOperation(req)
 
 	// Deploys leave out hosts in maintenance, so the instance may lack the release of its service.
 	endsMaintenance := !req.On && !req.Drain
@@ -188,8 +183,21 @@ func (s Session) ServiceMaintenance(_ context.Context, req api.ServiceMaintenanc
 		}
 	}
 
+	// The lock is released as soon as the change is applied, which can be before this call returns.
 	resp, err := s.b.serviceMaintenance(req, unlock)
 	return resp, s.logChange(operation, err, req.ID)
+}
+
+// maintenanceOperation returns the name of a request in the audit log.
+func maintenanceOperation(req api.ServiceMaintenanceRequest) string {
+	operation := "service-maintenance"
+	if req.Drain {
+		operation = "service-drain"
+	}
+	if req.On {
+		return operation
+	}
+	return operation + "-end"
 }
 
 // Undamp ends the damping of a member and of its services.

@@ -128,14 +128,14 @@ func (s Session) describeSites() []api.Site {
 			Gateways:  site.Gateways,
 			Tokenless: site.Tokenless,
 		}
-		one.Refused = slices.DeleteFunc(slices.Clone(site.Refused), func(r api.RefusedInstances) bool {
-			return !s.seesService(r.Service)
-		})
+		hiddenFromCaller := func(r api.RefusedInstances) bool { return !s.seesService(r.Service) }
+		one.Refused = slices.DeleteFunc(slices.Clone(site.Refused), hiddenFromCaller)
 		if age, copied := site.Age(time.Now()); copied {
 			one.Age = new(api.Duration(age))
 		}
 
-		// Count the instances. Only a node with services in its tags needs the combined list.
+		// Count the instances. A node can register them, or declare them in its tags. m.Instances
+		// merges both kinds, which is needed only if the tags declare some.
 		visible := s.scoped(site.Name, site.View).Load()
 		for _, m := range visible.Nodes() {
 			fromTags, _ := service.FromTags(m.Tags) // the DNS server logs tags that cannot be read
@@ -179,6 +179,8 @@ func (s Session) SiteIdentity(_ context.Context, req api.SiteIdentityRequest) (a
 		s.b.cfg.Balancers.RecordFailovers(req.Datacenter, req.Failovers.All())
 	}
 
+	// The sample identifies this cluster by the hashes of some members. It is computed again only
+	// when the list of members has changed.
 	cache := &s.b.sample
 	cache.mu.Lock()
 	defer cache.mu.Unlock()

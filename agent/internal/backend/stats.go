@@ -43,8 +43,9 @@ func (b *Backend) stats() api.Stats {
 	}
 	stats["view"] = b.cfg.View.Stats()
 
-	// List what keeps the agent from being ready. A hang is listed here, and is not returned as an
-	// error, because watchers would then take this agent for an earlier version.
+	// List what keeps the agent from being ready. That includes a hang, in which a part of the agent
+	// is blocked. If a hang made this request fail, clients that watch the agent would conclude that
+	// it has an earlier version.
 	waits := b.cfg.View.Load().Confidence.Waits()
 	if err := b.cfg.Hang(); err != nil {
 		waits = append(waits, view.Waiting{Name: view.WaitHang, Reason: err.Error()})

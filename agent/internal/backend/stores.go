@@ -51,6 +51,8 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 	// still listed as left or failed gets a moment to prove that it is back.
 	waitForReturn := len(b.cfg.Identity.State().IDs) > 0
 	joined := b.cfg.Cluster.MembersAt(ctx, addrs, waitForReturn)
+
+	// Newcomers are the members that are alive now, but were not before the join.
 	var newcomers []string
 	for _, m := range b.cfg.View.Roster().Members {
 		earlier, known := before.Member(m.Name)
@@ -63,7 +65,8 @@ func (b *Backend) join(ctx context.Context, addrs []string, replay bool) (api.Jo
 		joined = newcomers
 	}
 
-	// The rule depends on whether each side was a single host or a group.
+	// The rule for merging depends on whether each side was a single host or a group. The other side
+	// was a group if all reached members are new to this agent, and there are several newcomers.
 	knewSome := slices.ContainsFunc(joined, func(name string) bool { return !slices.Contains(newcomers, name) })
 	hadPeers := before.Count(view.StatusAlive) > 1
 	theyHadPeers := !knewSome && len(newcomers) > 1

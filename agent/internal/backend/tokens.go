@@ -252,8 +252,8 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 		return resp, err
 	}
 
-	// An incomplete store is refused, unless it waits to be founded, as during a restore. That
-	// store decides itself whether it accepts writes.
+	// Refuse the import if this agent may lack entries. The exception is an agent that has never had
+	// a complete store (Unfounded), as during a restore. There, the store accepts or refuses the write.
 	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() {
 		return resp, err
 	}
@@ -382,6 +382,8 @@ func (b *Backend) confirmToken(ctx context.Context, name, hash string, want acce
 		return b.askToken(ctx, m, name, hash, want)
 	})
 
+	// Sort the members: behind have not confirmed the change, ignoring do not have the setting
+	// cluster_tokens, and inFile have a token with the same name in their tokens_file.
 	var behind, ignoring, inFile []string
 	for _, m := range members {
 		if !m.confirms(want) {

@@ -5,15 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/gossip/gossip/agent/api"
 	"github.com/gossip/gossip/agent/internal/cluster/peer"
 	"github.com/gossip/gossip/agent/internal/view"
 )
 
-// undamp ends the damping of a member and of its services. Each agent has its own penalty for the
-// member, so it asks all gossip agents that are alive or held.
+// undamp ends the damping of a flapping member and of its services. Each agent keeps its own penalty
+// for the member, so the request goes to all live gossip agents. It also goes to held agents, which
+// are marked as failed, but may still work.
 func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.UndampResponse, error) {
 	snap := b.cfg.View.Load()
 	resp := api.UndampResponse{Node: cmp.Or(req.Node, snap.Local), Errors: map[string]string{}}
@@ -24,12 +24,15 @@ func (b *Backend) undamp(ctx context.Context, req api.UndampRequest) (api.Undamp
 		return resp, fmt.Errorf("there is no member %q", resp.Node)
 	}
 
-	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
+	var members []*view.Member
+	for _, m := range snap.Members {
 		if !m.RunsGossip() {
-			return true
+			continue
 		}
-		return m.Status != view.StatusAlive && !snap.Marks.Of(m.Name).Held
-	})
+		if m.Status == view.StatusAlive || snap.Marks.Of(m.Name).Held {
+			members = append(members, m)
+		}
+	}
 	errs := make([]error, len(members))
 	failed := peer.AskAll(ctx, members, peer.Survey{}, func(ctx context.Context, i int, m *view.Member) bool {
 		_, errs[i] = b.cfg.Cluster.Call(ctx, m.Name, peer.KindUndamp, []byte(resp.Node), peer.Options{})

@@ -122,7 +122,8 @@ func (b *Backend) update(ctx context.Context, req api.ServiceUpdateRequest, send
 	}
 	defer u.Close()
 
-	// Checks that fail before the change are excused, unless an earlier update has broken them.
+	// Checks that fail before the change are excused. But if the last update has not passed, it may
+	// have broken them. The baseline then excuses only what already failed before that update.
 	before, _ := u.Observe()
 	baseline := b.baselines.note(req.Service, before, req.IgnoreChecks.All())
 	excusesRemoved := u.Before().Limit(baseline)

@@ -67,7 +67,7 @@ func (s Session) allowWrite(keys []string, force bool) error {
 
 // writeEntries changes entries on all members at once, without a rollout. That supersedes the
 // running rollouts of these keys, which the response lists. The response also warns about each
-// safeguard that the write has passed by.
+// safeguard that the write has bypassed.
 func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api.KVWriteResponse, error) {
 	// Note the rollouts and protections as they are before the write.
 	rollouts := b.cfg.Rollouts.Keys()
@@ -91,6 +91,9 @@ func (b *Backend) writeEntries(ctx context.Context, req api.KVWriteRequest) (api
 	}
 	b.awaitOwners(req.Writes)
 
+	// Sort the changed keys for the warnings: forced keys were written despite their protection, and
+	// rolledOut keys were changed by rollouts in the past. req.Warned lists the keys for which the
+	// client has already shown the second warning.
 	var forced, rolledOut []string
 	for _, e := range resp.Entries {
 		if slices.Contains(resp.Unchanged, e.Key) {

@@ -128,6 +128,8 @@ func unpack(compressed []byte) (files []File, err error) {
 		return field
 	}
 
+	// Each file is a byte that says whether it is executable, then its name, then its data. The loop
+	// reads at most one file too many, which checkFiles then reports.
 	for err == nil && len(rest) > 0 && len(files) <= MaxFiles {
 		mode := rest[0]
 		rest = rest[1:]

@@ -61,7 +61,8 @@ func (h Header) String() string {
 // Is reports whether a value claims to be a bundle, of any version.
 func Is(value []byte) bool { return bytes.HasPrefix(value, []byte(magic)) }
 
-// ParseHeader reads the clear line of a value, or the result of Header.String.
+// ParseHeader reads the header of a release with files, which is the unencrypted first line of its
+// value. It also accepts the result of Header.String.
 func ParseHeader(value []byte) (Header, error) {
 	line, _, _ := bytes.Cut(value[:min(len(value), maxLine)], []byte("\n"))
 	rest, ok := strings.CutPrefix(string(line), magic)
@@ -127,14 +128,14 @@ func (k DeployKey) seal(tag string, archive []byte) ([]byte, Header) {
 }
 
 // Open returns the files of a value, sorted by name, if one of the keys has signed it for the service.
-// Until it has verified the signature, it reads only the clear line.
+// Until it has verified the signature, it reads only the unencrypted header line.
 func Open(value []byte, service string, keys ...HostKey) (Header, []File, error) {
 	h, err := ParseHeader(value)
 	if err != nil {
 		return Header{}, nil, err
 	}
 
-	// The encrypted files are value[start:end], between the clear line and the signature.
+	// The encrypted files are value[start:end], between the header line and the signature.
 	start := len(h.String()) + 1
 	end := len(value) - ed25519.SignatureSize
 	at := slices.IndexFunc(keys, func(k HostKey) bool { return k.ID() == h.Key })

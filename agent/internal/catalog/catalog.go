@@ -90,17 +90,22 @@ func New(cfg Config) *Catalog {
 
 // apply passes changed entries to the view, and overwrites entries of this agent that differ from
 // what it has published. If all is set, changes lists every entry of the store.
+//
+// Each entry belongs to one member, its owner. An entry is buried if another agent has deleted it,
+// because that agent has forgotten the owner.
 func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	changed := c.edit()
+	pending := c.edit()
 	if all {
+		// Changes may have been missed, so it is not certain that the store has this agent's entries.
 		c.verified = false
-		c.dropExpired(changed)
-		changed.flush()
+		c.dropExpired(pending)
+		pending.flush()
 	} else {
-		// Group the changes by member, as edits needs them, with the newest version of a key last.
+		// pending takes the changes of one member at a time. Sorting by key groups them, and puts
+		// the newest version of a key last.
 		slices.SortFunc(changes, func(a, b *kv.Entry) int {
 			return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Version, b.Version))
 		})
@@ -125,21 +130,23 @@ func (c *Catalog) apply(changes []*kv.Entry, all bool) {
 			continue
 		}
 
-		// Only the owner may change an instance.
+		// Only the owner may change an instance. If the entry is buried, but this agent still lists
+		// the owner, the instance stays for a while, so that the owner can write it again.
 		if e.Writer == node {
 			keptDespiteBurial := c.dispute(node, id, e)
 			if !keptDespiteBurial {
-				c.set(changed, node, id, e)
+				c.set(pending, node, id, e)
 			}
 		}
 
+		// The entry without an ID describes the member itself, for example its maintenance.
 		isNodeEntry := id == ""
 		if isNodeEntry && node != c.cfg.Self {
-			c.setNodeBuried(changed, node, e.Buried())
+			c.setNodeBuried(pending, node, e.Buried())
 		}
 	}
 
-	c.register(changed)
+	c.register(pending)
 }
 
 // edits collects changes of instances. The view shares the lists, so a change needs a copy. If the

@@ -88,8 +88,9 @@ func stateIndex(value []byte) int {
 	}
 }
 
-// Parse reads and validates the entry of an instance. It combines the cached definition and state.
-// An entry that cannot be split into these halves is parsed as a whole.
+// Parse reads and validates the entry of an instance. The JSON of an entry usually has two halves:
+// first the definition, such as name and port, and then the state, such as the status. Parse caches
+// each half separately, and combines the two. Any other entry is parsed as a whole.
 func (p *Parser) Parse(id string, value []byte) (service.Instance, error) {
 	at := stateIndex(value)
 	if at < 0 {

@@ -70,6 +70,8 @@ func (x *Externals) apply(changes []*kv.Entry, all bool) {
 			delete(x.nodes, name)
 		}
 
+		// A node that does not exist is shown as left while it is in x.left. It gets there if its
+		// last entry was deleted less than leftTime ago.
 		until := last.Add(leftTime)
 		if m != nil {
 			delete(x.left, name)

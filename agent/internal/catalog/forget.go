@@ -81,10 +81,12 @@ func (c *Catalog) Sweep(now time.Time) {
 	c.buryOrphans(now, snap)
 }
 
-// endDisputes stops waiting for owners that have not written their buried entries again in time.
-// It removes their disputed instances, and the unknownNode that stands for their node entry.
+// endDisputes ends the waits for buried entries. An agent buries (deletes) the entries of a member
+// that it has forgotten. If this agent still lists that member, it gives the member disputeTime to
+// write the entries again.
 func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 	changed := c.edit()
+	// A buried instance stays in the view during the wait, and is removed after it.
 	for key, until := range c.disputed {
 		node, id, _ := serviceOwner(key)
 		m, listed := snap.Member(node)
@@ -98,6 +100,8 @@ func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 		}
 	}
 
+	// If the entry of the node itself is buried, the view has the placeholder unknownNode instead.
+	// The placeholder is removed after the wait, or when the store has dropped the tombstone.
 	for node, until := range c.buriedNodes {
 		m, listed := snap.Member(node)
 		tombstoneExpired := c.cfg.Store.Get(serviceKey(node, "")) == nil
@@ -118,7 +122,8 @@ func (c *Catalog) endDisputes(now time.Time, snap *view.Snapshot) {
 // buryOrphans deletes the entries of owners that are not members: at once after Forget, and
 // otherwise after OrphanTimeout. It deletes nothing while the view of this agent is unreliable.
 func (c *Catalog) buryOrphans(now time.Time, snap *view.Snapshot) {
-	// A new owner causes a revision, too, so an unchanged view with members needs no search.
+	// Find new orphans, and note when each is due. A new owner also changes the revision of the view,
+	// so the search is skipped if the view has members and the same revision as last time.
 	if len(snap.Members) == 0 || snap.Rev != c.sweptRev {
 		c.sweptRev = snap.Rev
 		for node := range c.members {

@@ -177,8 +177,9 @@ func (c *Catalog) matchesOwn(e *kv.Entry) bool {
 	return e.Writer == c.cfg.Self && len(e.Value) > 0 && bytes.Equal(e.Value, c.own[e.Key])
 }
 
-// Announce pushes the entries of this agent whenever it stops being alone, until ctx ends. What it
-// wrote before has reached no one, so the others would use its old results until their next comparison.
+// Announce pushes the entries of this agent whenever it stops being alone, until ctx ends. Entries
+// that it wrote while alone have reached no member. Without the push, the members would use its old
+// check results until they next compare their stores.
 func (c *Catalog) Announce(ctx context.Context) {
 	isPeer := func(m *view.Member) bool {
 		return m.Name != c.cfg.Self && m.Status == view.StatusAlive && m.RunsGossip()

@@ -21,14 +21,16 @@ type addressWatch struct {
 	choose           func() netip.Addr // returns the address that a restart would use
 }
 
-// watchAddresses stops the agent if the host has replaced the bound or the announced address, or has
-// got the right one only after the start. memberlist can change neither, and
-// other listeners may have the old address, too.
+// watchAddresses stops the agent when it needs a restart to get a better address: if the host has
+// replaced the bind address or the advertised address, or has got the right address only after the
+// start. memberlist cannot change these addresses while it runs, and other listeners may have the
+// old address, too.
 func (c *Cluster) watchAddresses() {
 	if c.place.Transport != nil { // the agent does not use the network of this host
 		return
 	}
 
+	// Watch both addresses. For each, choose returns the address that a restart would use.
 	var watches []addressWatch
 	add := func(addr netip.Addr, choose func() netip.Addr) {
 		if addr.IsGlobalUnicast() {
@@ -37,7 +39,7 @@ func (c *Cluster) watchAddresses() {
 		}
 	}
 	add(c.place.Addrs.Bind.Addr(), func() netip.Addr {
-		addrs, _ := c.cfg.Addresses(c.life) // a restart would fail, too
+		addrs, _ := c.cfg.Addresses(c.life) // after an error, a restart would find no address either
 		return addrs.Bind.Addr()
 	})
 	add(c.place.Addrs.Advertise.Addr(), c.nextAdvertise)
@@ -48,14 +50,14 @@ func (c *Cluster) watchAddresses() {
 	var host advertise.Addresses
 	check := func(time.Time) {
 		joined := hasRemotePeer(c.view.Roster())
-		now, err := advertise.HostAddresses(host)
+		current, err := advertise.HostAddresses(host)
 		if err != nil {
 			c.log.Debug("cannot read the addresses of this host", "err", err)
 			return
 		}
 
-		host = now
-		c.checkAddresses(watches, now, joined)
+		host = current
+		c.checkAddresses(watches, current, joined)
 	}
 	check(time.Now())
 	c.life.Every(addressPoll, check)
@@ -72,14 +74,14 @@ func hasRemotePeer(snap *view.Snapshot) bool {
 // checkAddresses compares the watched addresses with those that the host has now. It stops the
 // agent if a restart would use a better address, and warns once if an address is gone. joined means
 // that the agent has a live peer on another host.
-func (c *Cluster) checkAddresses(watches []addressWatch, now advertise.Addresses, joined bool) {
+func (c *Cluster) checkAddresses(watches []addressWatch, current advertise.Addresses, joined bool) {
 	var lost netip.Addr
 	for _, w := range watches {
-		if next, replaced := w.Observe(now, w.choose); replaced {
+		if next, replaced := w.Observe(current, w.choose); replaced {
 			c.hooks.Quit(fmt.Errorf("the address of this host has changed from %s to %s; start the agent again to use it",
 				w.Addr(), next))
 		}
-		if next, found := w.late.Observe(now, joined, w.choose); found {
+		if next, found := w.late.Observe(current, joined, w.choose); found {
 			c.hooks.Quit(fmt.Errorf("this agent took the address %s because the host did not have %s yet; "+
 				"start the agent again to use it",
 				w.Addr(), next))

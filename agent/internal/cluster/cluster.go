@@ -155,6 +155,7 @@ func New(ctx context.Context, cfg config.Config, inv *invitation.Invitation, log
 	c.lostAddress.Store(new(netip.Addr))
 
 	c.seeds = newSeeds(cfg)
+	// Without seeds, the search for members has nothing to wait for.
 	c.search.Seeded = len(c.seeds.all) == 0
 	c.search.Synced = len(c.seeds.all) == 0
 	c.seeds.place = &c.place

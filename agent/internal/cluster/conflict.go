@@ -59,8 +59,8 @@ func (c *Cluster) identify(addr netip.AddrPort) state.Probed {
 
 // announceNewAddress makes the members replace the old address of this agent, by exchanging state
 // with a random member several times. Members accept the new address only reclaim_timeout after the
-// old one has failed. If the old address still leads to this agent, it never fails, so Readdress is
-// needed.
+// old address has failed. If the old address still leads to this agent (old.Self), it never fails.
+// Readdress then makes the members replace it without that wait.
 func (c *Cluster) announceNewAddress(old state.Probed) {
 	for range replaceTries {
 		wait := max(c.cfg.ReclaimTimeout, time.Second)

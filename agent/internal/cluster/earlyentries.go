@@ -34,6 +34,8 @@ func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
 		return
 	}
 
+	// Send to all receivers in parallel. Skip a saved member that cannot be verified, and a receiver
+	// for which another agent may have this agent's name.
 	sent := make(chan struct{})
 	done := sync.OnceFunc(func() { close(sent) })
 	for _, m := range receivers {
@@ -49,6 +51,7 @@ func (c *Cluster) sendEarlyEntries(msgs [][]byte, withheld bool) {
 		})
 	}
 
+	// After the first successful send, give that receiver time to forward the entries.
 	select {
 	case <-sent:
 		_ = life.Sleep(c.life, earlyEntriesLead)

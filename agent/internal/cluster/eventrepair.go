@@ -162,7 +162,8 @@ func (e *eventRepair) fetchEvents(member string, r repair.Range) (clock lamport.
 		return reply.Body, err
 	}
 
-	// The known events are counted only once the member sends some.
+	// The number of fetched events is the count of known events afterwards, minus the count before.
+	// Most comparisons fetch nothing, so the first count waits until the member sends events.
 	received := false
 	knownBefore := 0
 	take := func(raw [][]byte) {

@@ -102,8 +102,9 @@ func (c *Cluster) contactFacts() contact.Facts {
 	}
 }
 
-// contact contacts the seeds or the member of a row that is due, and reports the result to the plan
-// and the log. It stops the agent when retry_join has used up its attempts. turn is for rejoin.
+// contact carries out one row of the contact plan, which names seeds or a member. It reports the
+// result to the plan and the log, and stops the agent when retry_join has used up its attempts.
+// turn is the semaphore, or nil, with which contacts with members of the last run take turns.
 func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 	var joined int
 	var err error
@@ -121,8 +122,8 @@ func (c *Cluster) contact(row *contact.Row, turn chan struct{}) {
 		return
 	}
 
-	// A failure is new if it is the first refusal of a lost member, or counts for
-	// retry_max_attempts.
+	// Record the result. The plan reports a new failure in two cases: a lost member has refused this
+	// agent for the first time, or a failed retry_join counts towards retry_max_attempts.
 	newFailure := false
 	failures := 0
 	facts := c.contactFacts()

@@ -49,15 +49,18 @@ func (c *Cluster) Contacts() Contacts {
 	snap := c.view.Roster()
 	addrs, unresolved := c.seeds.others()
 	contacts := Contacts{None: len(addrs) == 0 && !unresolved}
-	if !contacts.None && !c.seeds.tried.Load() { // the first join has not ended
+	if !contacts.None && !c.seeds.tried.Load() {
+		// The first join has not ended. More seeds may follow while a name is not resolved yet, or
+		// the agent has only just started.
 		contacts.Pending = unresolved || time.Since(c.seeds.started) < ready.SeedWait
 	}
 	contacts.Seeks = !contacts.None || c.cfg.Discover != "" || c.seeds.asked.Load()
 	contacts.Seeds = peersWhere(snap, func(m *view.Member) bool { return addrs[m.AddrPort()] })
 	lost := c.missingMembers(snap)
 
-	// A seed that has answered, but is not the address of a member, forwards to the members. If
-	// there is no other live seed, all members count as seeds.
+	// A seed that has answered, but is not the address of a member, forwards to the members, as a
+	// load balancer does. If no seed is a live member and none is pending, all members then count
+	// as seeds. The first loop leaves only the addresses that belong to no member.
 	for _, m := range snap.Members {
 		delete(addrs, m.AddrPort())
 	}

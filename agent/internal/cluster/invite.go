@@ -48,6 +48,7 @@ func (s *seeds) forInvitation() (list []string) {
 	snap := s.view.Roster()
 	live := liveAddrs(snap)
 
+	// Choose the DNS names that other hosts can use too, and note the addresses of all seeds.
 	configured := map[string]bool{}
 	for _, text := range s.all {
 		parsed, _ := config.ParseSeed(text, 0)
@@ -71,9 +72,12 @@ func (s *seeds) forInvitation() (list []string) {
 		}
 		return 2
 	}
-	members := slices.DeleteFunc(slices.Clone(snap.Members), func(m *view.Member) bool {
-		return m.Status != view.StatusAlive || !m.RunsGossip()
-	})
+	var members []*view.Member
+	for _, m := range snap.Members {
+		if m.Status == view.StatusAlive && m.RunsGossip() {
+			members = append(members, m)
+		}
+	}
 	slices.SortStableFunc(members, func(a, b *view.Member) int { return rank(a) - rank(b) })
 	for _, m := range members[:min(len(members), invitedSeeds)] {
 		list = append(list, m.AddrPort().String())

@@ -75,8 +75,8 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bo
 		c.core.Post(state.Replay{})
 	}
 
-	// After a restart, events since the stop must be delivered. That holds for the first exchange
-	// of state, and for each automatic join.
+	// A restarted agent must get the events that it has missed, even if the caller asks for no replay.
+	// That applies to each automatic join, and to any join before the agent has met a member.
 	if !replay && c.restarted {
 		replay = automatic || c.Search().Met.IsZero()
 	}
@@ -110,6 +110,7 @@ func (c *Cluster) join(ctx context.Context, addrs []string, replay, automatic bo
 			return n, err
 		}
 		c.updateSearch(func(s *ready.Search) {
+			// Reaching only this agent ends the wait for a seed too, unless an unread list may name others.
 			if !alone || allListsRead {
 				s.Seeded = true
 			}
@@ -249,8 +250,9 @@ func (c *Cluster) reconnect(name string, addr netip.AddrPort) {
 	}
 }
 
-// probed is called for each received probe. If this agent has not exchanged state with a member
-// yet, it joins one of the agents that have sent packets in the last second.
+// probed is called for each received probe. A probe shows that some cluster lists this agent. If
+// this agent has not exchanged state with a member yet, it therefore joins one of the agents that
+// have sent packets in the last second.
 //
 // That is for an agent that was restarted without its saved members, such as a container without a
 // volume. Its members would otherwise be missing for up to a minute. Knowing one member is not
@@ -260,15 +262,17 @@ func (c *Cluster) probed() {
 	snap := c.view.Roster()
 	hasExchanged := !search.Met.IsZero()
 
-	// An agent that waits for its founding may have met only new hosts. So it continues after an
-	// exchange, but contacts only senders that are not members.
+	// One exchange is normally enough. The exception is an agent that still waits for a member with a
+	// complete store (WaitFounding): it may have met only other new hosts. Such an agent continues,
+	// but contacts only senders that are not live members.
 	if hasExchanged && snap.Confidence.Reason(view.WaitFounding) == "" {
 		return
 	}
 	if !search.Synced || search.Joins > 0 { // the ordinary search or another join is still running
 		return
 	}
-	if hasExchanged && c.gossip.InMassStart() { // most senders are members that it has not heard of yet
+	if hasExchanged && c.gossip.InMassStart() {
+		// Many members are joining, so most unknown senders are members that gossip has yet to announce.
 		return
 	}
 

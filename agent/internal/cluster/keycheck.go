@@ -112,7 +112,7 @@ func keyReports(members *view.Snapshot, answers map[string]*wire.KeyResponse) []
 			reports = append(reports, keycheck.Report{
 				Member:    m.Name,
 				Keys:      r.Keys,
-				Truncated: r.Result && r.Message != "", // a successful answer has a message only then
+				Truncated: r.Result && r.Message != "", // on success, a message means a cut list
 				Primary:   r.PrimaryKey,
 				InFile:    r.Storage == wire.StorageFile,
 				InMemory:  r.Storage == wire.StorageMemory,

@@ -38,6 +38,7 @@ func (c *Cluster) openKeyring(inv *invitation.Invitation) (err error) {
 	}
 
 	// The key of an invitation is used if the file is missing, or no agent has used the file's key.
+	// Check reports both cases as unsaved. Otherwise the keys come from the file.
 	if inv != nil {
 		c.invited.key = inv.Key
 		c.invited.unsaved, err = keyfile.Check(path, c.cfg.DataDir, inv.Key)

@@ -34,9 +34,10 @@ const maxHoldPause = 100 * time.Millisecond
 // long as the decision took. A fixed pause would delay the removal of each failed instance.
 const holdPauseFactor = 4
 
-// pollMembers finds out after each failure whether this agent still reaches its cluster. It asks a
-// sample of the members for a sign of life, and repeats that while losses are unexplained. It runs
-// until the cluster stops.
+// pollMembers finds out after each failure whether this agent still reaches its cluster, or is
+// itself isolated. A poll asks a sample of the members for a sign of life. Polls are repeated while
+// there are open losses, which are failures that are not explained yet. It runs until the cluster
+// stops.
 func (c *Cluster) pollMembers() {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -57,8 +58,9 @@ func (c *Cluster) pollMembers() {
 			continue
 		}
 
-		// In a mass start, members answer late. A poll with a close result, or a sweep, would
-		// connect each of them to all others.
+		// In a mass start, many members join at once and answer late, so most can seem lost. A poll
+		// with a close result asks nearly all members, and every agent would do that. So the agent
+		// then polls only if live members clearly outnumber lost ones, and a few answers are enough.
 		massStart := c.gossip.InMassStart()
 		needsPoll := losses.Lost > 0
 		if needsPoll && massStart && losses.MajorityLost {
@@ -75,13 +77,15 @@ func (c *Cluster) pollMembers() {
 			}
 		}
 
-		// Most members do not answer, or the silence has not caused a failure yet.
+		// The agent may be isolated: either most members do not answer, or no member answers
+		// although none has been marked as failed yet.
 		if losses.MajorityLost || losses.Lost == 0 {
 			pause = isolatedPollPause * c.gossip.ProbeInterval()
 			wake(tracker.holds)
 
-			// A sweep marks the silent members as failed at once. That is useless if no member
-			// answers and no other site is up, because all members would be held anyway.
+			// A sweep contacts the members, and marks the silent ones as failed at once. In a mass
+			// start, it would connect each member to all others. If no member answers and no other
+			// site is up, it is useless, because all instances would keep their traffic anyway.
 			_, _, siteUp := c.hooks.Sites()
 			alone := losses.Unheard && !siteUp
 			if !massStart && !alone {
@@ -132,9 +136,11 @@ func (c *Cluster) decideHolds() {
 	answers := make(chan survey, 1)
 	c.life.Go(func() { c.runSurveys(questions, answers) })
 
-	var last trust.LastInstanceHolds
+	// If only the agent of a host has stopped, its instances may be held beyond dns_stale_limit
+	// (StoppedLimit). All other holds must then still end at dns_stale_limit.
+	var lastInstances trust.LastInstanceHolds
 	if config.StoppedLimit(c.cfg) > 0 {
-		last.Limit = c.cfg.DNSStaleLimit
+		lastInstances.Limit = c.cfg.DNSStaleLimit
 	}
 
 	var pause time.Duration // 0 waits for the next failure or measurement
@@ -143,17 +149,17 @@ func (c *Cluster) decideHolds() {
 		select {
 		case s := <-answers:
 			for _, m := range s.members {
-				last.Answered(s.began, m)
+				lastInstances.Answered(s.began, m)
 			}
 		default:
 		}
 
 		// Collect the evidence.
-		var recent map[string]time.Time
+		var recentFailures map[string]time.Time
 		var lost []string
 		var losses trust.OpenLosses
 		tracker.with(func(t *trust.Tracker) {
-			recent = t.Recent(time.Now())
+			recentFailures = t.Recent(time.Now())
 			lost = t.Lost()
 			losses = t.OpenLosses()
 		})
@@ -171,8 +177,10 @@ func (c *Cluster) decideHolds() {
 		}
 
 		// After an ordinary failure, only the last instances of a service can be held.
-		verdicts, ask := last.Decide(began, recent, evidence)
-		tracker.with(func(t *trust.Tracker) { t.SetLastInstanceVerdicts(recent, verdicts) })
+		verdicts, ask := lastInstances.Decide(began, recentFailures, evidence)
+		tracker.with(func(t *trust.Tracker) { t.SetLastInstanceVerdicts(recentFailures, verdicts) })
+
+		// Rest between rounds in proportion to the time that the decision has taken.
 		rest := min(holdPauseFactor*time.Since(began), maxHoldPause)
 
 		// If most members do not answer, any instance of a lost member can be held. That includes
@@ -195,10 +203,10 @@ func (c *Cluster) decideHolds() {
 			questions <- survey{began, ask}
 		}
 
-		// Repeat each second while there is something to decide. The round after the last verdict
-		// forgets the ports.
+		// Repeat each second while there is something to decide. So one more round follows the last
+		// verdict, in which the results of the port probes are dropped.
 		pause = 0
-		if len(recent) > 0 || losses.MajorityLost {
+		if len(recentFailures) > 0 || losses.MajorityLost {
 			pause = time.Second
 		}
 		if life.Sleep(c.life, rest) != nil {

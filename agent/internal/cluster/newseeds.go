@@ -20,10 +20,10 @@ import (
 // seedLookup limits the lookups of the host names of all seeds.
 const seedLookup = 250 * time.Millisecond
 
-// hasNewSeeds reports whether the seeds may lead to another cluster than the saved members. If the
-// agent has the cluster name or key of its last run, both belong to one cluster, unless kv_conflict
-// is "adopt".
+// hasNewSeeds reports whether the seeds may lead to another cluster than that of the last run.
 func (c *Cluster) hasNewSeeds(store SavedStore) bool {
+	// A host can move only if its cluster name or key has changed, if it has neither, or if kv_conflict
+	// lets it adopt another store.
 	mayMove := store.Renamed || c.anonymous() || c.cfg.KVConflict == config.ConflictAdopt
 	if !mayMove {
 		return false
@@ -31,7 +31,7 @@ func (c *Cluster) hasNewSeeds(store SavedStore) bool {
 	if len(store.IDs) == 0 || len(c.saved()) == 0 || len(c.seeds.all) == 0 { // nothing can conflict
 		return false
 	}
-	if store.Reseeded {
+	if store.Reseeded { // the settings name other seeds than in the last run
 		return true
 	}
 

@@ -40,9 +40,10 @@ func (c *Cluster) beforeJoin(text string) error {
 // awaitsName reports whether this agent waits for the end of another agent with the same name.
 func (c *Cluster) awaitsName() bool { return c.Search().Predecessor.IsValid() }
 
-// checkNameFree reads the members of the agent at an address, and returns an error unless this
-// agent may use its name. If it finds a predecessor, it begins the wait for its end. dial is the
-// time limit for the connection.
+// checkNameFree reads the member list of the peer at addr, and returns an error unless this agent may
+// use its own name. If the list has a predecessor, which is another agent with that name, this agent
+// begins to wait for the predecessor's end. dial is the time limit for the connection. Only agents
+// with an invitation make this check.
 func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
 	if !config.Invited(c.cfg) || c.cfg.DisableNameResolution {
 		return nil
@@ -55,17 +56,18 @@ func (c *Cluster) checkNameFree(addr netip.AddrPort, dial time.Duration) error {
 	if err != nil {
 		return err
 	}
+	// owner is the address of another agent with this agent's name. others are the remaining members.
 	owner, others := c.splitOwner(peer)
 	switch {
 	case !owner.IsValid():
 		// The peer lists no other agent with this name.
 	case len(others) == 0 && c.view.Roster().Confidence.Reason(view.WaitFounding) == "":
-		// The other agent is alone, and this one does not wait for its founding. So this is a
-		// member that restarts, and it must not yield to its replacement.
+		// The other agent is alone, and this agent is not a new host that still waits for a complete
+		// store. So this agent is a member that restarts, and must not yield to its replacement.
 		return errors.New("the agent at " + owner.String() + " has the same name")
 	case owner == addr || owner == c.Search().Predecessor || c.answersAsOwner(owner):
-		// The owner is another agent: the peer itself, the known predecessor, or one that confirms
-		// it.
+		// The address really belongs to another agent: it is the peer itself, or the known
+		// predecessor, or the agent there has confirmed that it has the name.
 		c.notePredecessor(owner, others)
 	}
 
@@ -120,8 +122,10 @@ func (c *Cluster) notePredecessor(owner netip.AddrPort, members []netip.AddrPort
 	}
 }
 
-// watchPredecessor joins once the name is free. The members accept a new address only reclaim_timeout
-// after a failure. That time also lets the predecessor restart its agent.
+// watchPredecessor waits until the predecessor, another agent with this agent's name, is gone, and
+// then joins. The name is free when no peer has listed the predecessor for reclaim_timeout and three
+// more polls, because members accept a new address only reclaim_timeout after a failure. That time
+// also lets the predecessor restart its agent.
 func (c *Cluster) watchPredecessor() {
 	for c.await(nil, predecessorPoll) {
 		var last predecessor

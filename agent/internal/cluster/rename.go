@@ -30,7 +30,8 @@ func (c *Cluster) removeFormerNames() {
 		}
 		pending = remaining
 
-		// Until a member has answered, the members know this agent only by a former name.
+		// A restarted agent also waits until it has met a member. Until then, the members know it
+		// only by a former name.
 		if len(pending) == 0 && (!c.restarted || !c.Search().Met.IsZero()) {
 			break
 		}
@@ -53,7 +54,8 @@ func (c *Cluster) removeFormer(former savedMember) bool {
 	if !c.Search().Synced {
 		return false
 	}
-	if c.gossip.Ping(former.name, former.addr) { // a live host has the name, so the data is a copy
+	if c.gossip.Ping(former.name, former.addr) {
+		// A live host still has the name, so this agent's data was copied from that host.
 		return true
 	}
 	m, listed := c.view.Load().Member(former.name)

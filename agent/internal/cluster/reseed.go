@@ -25,15 +25,18 @@ func (c *Cluster) contactSeed(text string) {
 	var contacts sync.WaitGroup // together, because a silent address takes seconds
 	for _, addr := range c.seeds.missingAddrs(addrs) {
 		contacts.Go(func() {
-			apart, err := c.examineSeed(addr, seedDial)
+			hasUnknownMembers, err := c.examineSeed(addr, seedDial)
 			switch {
 			case err != nil:
 				// The seed cannot be joined. The error is logged below.
-			case !apart: // the address leads to a known member
+			case !hasUnknownMembers: // the address leads to a known member
 				return
-			case c.Search().Met.IsZero(): // the first exchange of a run is announced, and decides which events are old
+			case c.Search().Met.IsZero():
+				// This agent has met no member yet. It needs a full join, which announces the agent
+				// and decides which user events are too old to deliver.
 				_, err = c.join(c.life, []string{addr.String()}, c.cfg.ReplayOnJoin, automaticJoin)
 			default:
+				// This agent has joined already, so an exchange of state is enough.
 				const ignoreOld = false
 				_, err = c.gossip.Join(c.life, []string{addr.String()}, ignoreOld)
 			}

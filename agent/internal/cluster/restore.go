@@ -59,7 +59,8 @@ func (c *Cluster) openSnapshot(path string) error {
 	w, last, err := snapshot.Open(snapshot.Config{
 		Path:   path,
 		Rejoin: c.cfg.RejoinAfterLeave,
-		// A host outlives the seeds of its invitation, whose name and key keep other clusters out.
+		// The seeds in an invitation may be gone by the next start, so keep the members. That is safe,
+		// because the invitation's cluster name and key keep other clusters out.
 		KeepMembers: config.Invited(c.cfg),
 
 		Clock:  c.core.MemberTime,
@@ -105,8 +106,9 @@ func (c *Cluster) openSnapshot(path string) error {
 		Private:          c.cfg.SnapshotPath == "",
 	})
 
-	// The agent is not ready until it has searched for the saved members. That also holds for a
-	// survivor, whose last run was isolated or had outlived all others, even if its wait is 0.
+	// The agent is not ready until it has searched for the saved members. survived means that its last
+	// run was isolated, or had outlived all other members. Such an agent must search even if the time
+	// to wait for members is 0.
 	survived := c.lastRun.survived(c.isolatedSince)
 	if wait := c.lastRun.wait(now, survived); wait > 0 || survived {
 		c.search.WaitUntil = now.Add(wait)

@@ -99,7 +99,7 @@ func (s *seeds) note(addr netip.AddrPort, err error) {
 
 	s.mu.Lock()
 	was := s.results[addr]
-	if len(s.results) >= maxResults {
+	if len(s.results) >= maxResults { // make room, but keep the refusals
 		maps.DeleteFunc(s.results, func(_ netip.AddrPort, r seedResult) bool { return !r.refuses() })
 	}
 	is := seedResult{answered: was.answered || err == nil, err: err}

@@ -180,6 +180,7 @@ func (w probeListener) PingComplete(node string, rtt time.Duration, payload []by
 // watchTrust assesses the view at regular intervals, because time alone can change the result. It
 // also saves and logs when an isolation begins or ends. It runs until the cluster stops.
 func (c *Cluster) watchTrust() {
+	// Give the tracker the time without packets that counts as silence, and the time of the last packet.
 	quiet := quietProbes * c.gossip.ProbeInterval()
 	c.trustTracker.mu.Lock()
 	c.trustTracker.tracker.Quiet(quiet)
@@ -202,12 +203,14 @@ func (c *Cluster) watchTrust() {
 		snap := c.view.Roster()
 		confidence := snap.Confidence
 
+		// While no packets arrive, pushed entries do not arrive either. So compare the stores, which
+		// either fetches the changes or shows that no member can be reached.
 		silent := len(snap.Members) > 1 && time.Since(c.gossip.LastPacket()) > quiet/2
-		if silent { // no pushes arrive; comparisons fetch the changes, or show that they cannot
+		if silent {
 			c.entryRepair.Wake()
 		}
 
-		// Tick less often while the view is healthy.
+		// Tick less often while packets arrive, the view is complete, and no member is flapping.
 		incomplete := !confidence.Synced || confidence.Isolated || confidence.VisibleShare < 1
 		if silent || incomplete || len(snap.Marks.Suppressed()) > 0 {
 			tick.Reset(quiet / ticksPerQuiet)
@@ -216,7 +219,8 @@ func (c *Cluster) watchTrust() {
 		}
 		metrics.SetGauge([]string{"gossip", "view", "visible_share"}, float32(confidence.VisibleShare))
 
-		// Save the start of an isolation for the next run. It is zero without an isolation.
+		// Save for the next run since when the agent is isolated, or zero if it is not. The saved time
+		// changes when an isolation begins or ends, or turns out to have begun earlier.
 		since := c.trustTracker.lossStatus().Since
 		beganOrEnded := since.IsZero() != savedSince.IsZero()
 		needsSaving := beganOrEnded || since.Before(savedSince)

@@ -47,10 +47,12 @@ func Differing(s api.DeployStatus) (names []string) {
 // containers, differ from what was installed. It also applies during a deploy, because each host is
 // compared with its own last install.
 func (l *list) addDifferences(s api.DeployStatus) {
+	// Hosts that are down or in maintenance do not count.
 	included := slices.DeleteFunc(slices.Clone(s.Hosts), func(h api.DeployHost) bool { return h.State.LeftOut() })
 	repair := repairAdvice(s)
 	for _, g := range groupDifferences(included) {
-		// Start with a general warning. The switch below adapts it to the kind of difference.
+		// Start with a general warning, which the switch below adapts to the kind of difference. It
+		// quotes the group's first difference, and only names the hosts that report another text.
 		readLog := "read the log of " + g.first.Part + " on " + g.hosts[0]
 		f := finding(api.LevelWarn, g.code, checkDeploys, repair+"; for the cause, "+readLog,
 			"%s on %s: %s", s.Service, phrase.Some(g.sameText), g.first.Text)
@@ -70,9 +72,12 @@ func (l *list) addDifferences(s api.DeployStatus) {
 			title = "cannot be observed"
 			f.Text = "it is not known what runs for " + f.Text
 			f.Remedy = "on " + g.hosts[0] + ", run `systemctl status docker 'gossip-install-*'`"
-		case codes.Tolerated: // a deploy leaves such a host alone
+		case codes.Tolerated:
+			// For example, a container was already unhealthy before the install. A deploy leaves such
+			// a host alone, so the remedy offers no repair.
 			f.Remedy = readLog
 		case codes.PartDown:
+			// The warning becomes a fault if the part is down on every host that may have it.
 			mayRunElsewhere := slices.ContainsFunc(included, func(h api.DeployHost) bool {
 				return mayHave(h, g.first.Part) && !slices.Contains(g.hosts, h.Name)
 			})
@@ -122,6 +127,7 @@ func groupDifferences(hosts []api.DeployHost) (groups []differenceGroup) {
 				groups = append(groups, differenceGroup{code: code, first: d})
 			}
 
+			// List each host once. sameText has the hosts whose text equals that of the first difference.
 			g := &groups[i]
 			if !slices.Contains(g.hosts, h.Name) {
 				g.hosts = append(g.hosts, h.Name)

@@ -20,9 +20,11 @@ var waitCausedBy = map[string]string{
 // list already has from other facts, which are not added twice.
 func (l *list) addOwn(f Facts, known []api.Finding) {
 	for _, own := range f.Own {
-		if own.Code == "" {
+		if own.Code == "" { // agents up to version 0.5.0 send no codes
 			own.Code = earlierCode(own, known)
 		}
+		// A wait is a reason why the agent is not ready. Look in the list for a wait that describes
+		// the same problem as this finding.
 		waitCode := cmp.Or(waitCausedBy[own.Code], own.Code)
 		wait := slices.IndexFunc(*l, func(p Problem) bool { return p.Check == checkReady && p.Code == waitCode })
 
@@ -44,6 +46,7 @@ func (l *list) addOwn(f Facts, known []api.Finding) {
 			(*l)[wait].Text = "this agent is not ready: " + own.Text
 			(*l)[wait].Remedy = own.Remedy
 		case !slices.ContainsFunc(known, func(k api.Finding) bool { return k.Code == own.Code }):
+			// Any other finding is added, unless a known finding has the same code.
 			own.Text = f.Stats["agent"]["name"] + ": " + own.Text
 			l.addLocal("this agent: "+own.Check, own)
 		}

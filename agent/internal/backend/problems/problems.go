@@ -67,6 +67,7 @@ func Find(f Facts) []Problem {
 	var l list
 	l.addWaits(f)
 	l.addMembers(f.Nodes.Members)
+	// Judge the services only if the agent trusts its list of members, or has at least joined.
 	confidence := f.Nodes.Confidence
 	knowsCluster := confidence.Distrust() == "" || confidence.Synced
 	if knowsCluster {
@@ -77,8 +78,9 @@ func Find(f Facts) []Problem {
 	l.addDeploys(f.Deploys)
 	l.addSites(f)
 
-	// The doctor's findings about this agent must not repeat those above, or those about its own
-	// store. The same problem in the store of another member is no repetition.
+	// addOwn must not repeat a finding, so collect what is known without it: the problems above, and
+	// those of this agent's own store. That happens before addStores, because a problem in the store
+	// of another member must not hide the same problem on this agent.
 	self := f.Stats["agent"]["name"]
 	known := f.Stores.byName().Examine(self)
 	for _, p := range l {
@@ -243,7 +245,7 @@ func (l *list) addServices(members []api.Member, deploys []api.DeployStatus) {
 				troubled = append(troubled, d)
 			}
 		}
-		held := onlyHeld(all)
+		held := onlyHeld(all) // not empty if all available instances are on failed members
 		down := !slices.ContainsFunc(all, Available) && !slices.ContainsFunc(all, beingReplaced)
 		remedy := runAdvice("why -service", name, "NAME")
 

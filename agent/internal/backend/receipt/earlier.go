@@ -80,6 +80,7 @@ func (o *oldReceipt) current() api.EventReceipt {
 	case api.ReceiptWaiting, api.ReceiptSuperseded, api.ReceiptLost:
 		r.Status = *o.Phase
 	case phaseHanded:
+		// The event has reached the handlers, so their runs determine the status.
 		unknownState := slices.ContainsFunc(o.Runs, func(h oldRun) bool { return rank(h.State) < 0 })
 		allOmitted := len(o.Runs) == 0 && o.Omitted != 0
 		if !unknownState && !allOmitted {

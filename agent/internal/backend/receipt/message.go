@@ -46,8 +46,9 @@ func Encode(r api.EventReceipt, limit int) ([]byte, error) {
 		return b, err
 	}
 
-	// The receipt is too large. Move the least important runs to the end, and drop runs from there
-	// until it fits: first in the old format, then in the current one.
+	// The receipt is too large. The message lists the handler runs twice: in the current format, and
+	// in the old format for earlier versions. Move the least important runs to the end, and drop
+	// runs from there until the message fits, first from the old list, then from the current list.
 	sort.SliceStable(r.Handlers, func(i, j int) bool { return rank(r.Handlers[i].State) < rank(r.Handlers[j].State) })
 	m := message{r, toOld(r)}
 	for err == nil && len(b) > limit && len(m.Handlers) > 0 {

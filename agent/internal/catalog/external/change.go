@@ -137,12 +137,13 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 	}
 	if writeNode {
 		if old := p.records[key(p.Node, kindNode, "")].node; old == nil || !old.equal(r.Node) {
-			p.affect("")
+			p.affect("") // a new or changed node affects all its services
 		}
 		p.put(kindNode, "", r.Node)
 	}
 
 	if s := r.Service; s != nil {
+		// The ID may belong to a service with another name, so both names are affected.
 		p.affect(s.ID)
 		p.Services = append(p.Services, s.Name)
 		p.fail(validateService(s))
@@ -152,6 +153,7 @@ func (r Registration) Plan(store kv.Reader) (Change, error) {
 		p.put(kindService, s.ID, s)
 	}
 
+	// The records include the writes planned above, so the node must exist by now.
 	if p.records.Member(p.Node) == nil {
 		p.fail(fmt.Errorf("there is no external node %q; give its address", r.Name))
 	}
@@ -216,10 +218,10 @@ func (d Deregistration) Plan(store kv.Reader) (Change, error) {
 		}
 		p.delete(key(p.Node, kindCheck, d.CheckID))
 	default:
-		// Remove the whole node.
+		// Remove the whole node, which affects all its services.
 		p.affect("")
 		p.Writes = []api.KVWrite{{Key: Prefix + p.Node + "/", Prefix: true, Delete: true}}
-		if !p.Exists {
+		if !p.Exists { // the prefix matches no known key, so also name a key; see above
 			p.delete(key(p.Node, kindNode, ""))
 		}
 	}

@@ -85,8 +85,9 @@ func (d *Detector) Compared(member string, knowsDigests bool) {
 	}
 }
 
-// Run asks members whether they were rolled back, until ctx ends. It asks new members, members that
-// a hint names, and members that Compared has reported.
+// Run finds the members whose agent was rolled back to an earlier version of gossip, until ctx ends.
+// It asks only owners, which are live gossip agents with registered services. It does so when an
+// owner is new, when another agent sends a hint about it, and when Compared reports it.
 func (d *Detector) Run(ctx context.Context) {
 	var last []*view.Member
 	for {
@@ -104,12 +105,15 @@ func (d *Detector) Run(ctx context.Context) {
 				d.probe(ctx, []string{member})
 			}
 		case member := <-d.compared:
+			// In a large cluster, agents do not ask each new owner, and this member may have joined
+			// after the hints. So send it the known rollbacks.
 			if len(snap.Members) > smallCluster {
 				d.inform(ctx, member)
 			}
 			if !d.owners[member] {
 				continue
 			}
+			// If this agent is the one that finds a change, it makes all other agents ask too.
 			answerChanged := d.probe(ctx, []string{member})
 			if answerChanged {
 				d.hintAll(ctx, snap, member)
@@ -152,7 +156,8 @@ func (d *Detector) updateOwners(last []*view.Member, snap *view.Snapshot) (added
 			// Only other live gossip agents can be asked.
 			delete(d.owners, m.Name)
 		case len(m.Registered) == 0 && !d.rolledBack[m.Name]:
-			// The member has no services. Those of a rolled-back member are only hidden.
+			// The member has no services. A rolled-back member stays an owner: its services are
+			// missing from the view only because this detector hides them.
 			delete(d.owners, m.Name)
 		case !d.owners[m.Name]:
 			d.owners[m.Name] = true

@@ -48,6 +48,7 @@ func Choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 
 // choose returns the address to announce. Its rules are in the order of preference.
 func (h host) choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
+	// Use the host's default private address, unless it belongs to a bridge for containers.
 	if h.private.IsValid() && !slices.Contains(h.bridged, h.private) {
 		return Choice{Addr: h.private}, nil
 	}
@@ -84,7 +85,9 @@ func (h host) choose(seeds iter.Seq[netip.AddrPort]) (Choice, error) {
 			"and no route to a seed; %s, such as %s",
 			h.private, remedy, h.others[0])
 	}
-	// A public address is never announced unasked, and the members may be containers.
+
+	// Fall back to the address of the bridge, which works if the members are containers on this host.
+	// A public address is announced only if the user or the route to a seed selects it.
 	return Choice{Addr: h.private, Local: true, Reason: "it belongs to a bridge for containers; " + remedy}, nil
 }
 

@@ -34,11 +34,14 @@ func NewLate(addr netip.Addr, before []net.Addr, seeds iter.Seq[netip.AddrPort])
 	return l
 }
 
-// Observe takes the addresses that the host has now, and reports whether the agent would have
-// chosen another one if it had started later. joined means that the agent had a live peer before
-// now was read. choose returns the address that a restart would use, or the zero value.
-func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (next netip.Addr, found bool) {
-	own, has := now[l.addr]
+// Observe is for an agent that may have started before its host had all addresses. It is called
+// regularly with the host's current addresses, which map to the names of their interfaces. It
+// reports whether a restart would use a new address that leads to the cluster.
+//
+// joined means that the agent had a live peer before the addresses were read. choose returns the
+// address that a restart would use, or the zero value.
+func (l *Late) Observe(current Addresses, joined bool, choose func() netip.Addr) (next netip.Addr, found bool) {
+	ownInterface, has := current[l.addr]
 	if l.settled || !has {
 		return netip.Addr{}, false
 	}
@@ -46,13 +49,14 @@ func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (ne
 	// Collect the new addresses. Bridges do not count, nor does a virtual address: a second one of
 	// the same family on the interface in use.
 	fresh := Addresses{}
-	for addr, name := range now {
+	for addr, name := range current {
 		_, old := l.before[addr]
-		virtual := name == own && addr.Is4() == l.addr.Is4()
+		virtual := name == ownInterface && addr.Is4() == l.addr.Is4()
 		if !old && !virtual && addr.IsGlobalUnicast() && !bridge.MatchString(name) {
 			fresh[addr] = name
 		}
 	}
+	// l.seen counts the observations in a row with the same new addresses.
 	if !maps.Equal(fresh, l.fresh) {
 		l.fresh = fresh
 		l.seen = 0
@@ -60,7 +64,8 @@ func (l *Late) Observe(now Addresses, joined bool, choose func() netip.Addr) (ne
 	l.seen++
 
 	if len(fresh) == 0 || l.seen > lastTry {
-		// With a peer, the address works, so a network that comes later must not stop the agent.
+		// There is nothing more to try. If the agent has a peer, its address works, so the watch ends
+		// for good: a network that comes later must not stop the agent.
 		l.settled = joined
 		return netip.Addr{}, false
 	}

@@ -9,17 +9,18 @@ import (
 // Addresses maps the addresses of a host to the names of their interfaces.
 type Addresses map[netip.Addr]string
 
-// HostAddresses returns the addresses of this host. It returns last if they are the same, because
-// reading the interfaces takes a system call for each, and a host with containers has hundreds.
+// HostAddresses returns the addresses of this host, each with the name of its interface. last is the
+// previous result, and is returned again if the addresses are the same. That saves looking up the
+// names, which takes a system call for each interface, and a host with containers has hundreds.
 func HostAddresses(last Addresses) (Addresses, error) {
 	all, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil, err
 	}
-	now := Addresses{}
-	now.add("", all)
+	current := Addresses{}
+	current.add("", all) // without the names of the interfaces so far
 	isNew := func(a net.Addr) bool { return last[ipOf(a)] == "" }
-	if len(now) == len(last) && !slices.ContainsFunc(all, isNew) {
+	if len(current) == len(last) && !slices.ContainsFunc(all, isNew) {
 		return last, nil
 	}
 
@@ -29,9 +30,9 @@ func HostAddresses(last Addresses) (Addresses, error) {
 	}
 	for _, ifi := range interfaces {
 		addrs, _ := ifi.Addrs() // an interface may be gone by now
-		now.add(ifi.Name, addrs)
+		current.add(ifi.Name, addrs)
 	}
-	return now, nil
+	return current, nil
 }
 
 func (a Addresses) add(name string, addrs []net.Addr) {
@@ -87,14 +88,16 @@ func (w *Watch) Observe(now Addresses, choose func() netip.Addr) (next netip.Add
 	return next, next.IsValid() && w.seen >= confirmations
 }
 
-// replacement returns the address that has replaced the watched one, or the zero value if its
-// network only has an outage. In an outage, a restart would choose the address of another network,
-// which the host had before. After a change, the same interface has another address, or the chosen
-// one is new.
-func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr {
+// replacement is called when the host has lost the watched address. It returns the address that has
+// replaced it, or the zero value if its network only has an outage.
+//
+// choose returns the address that a restart would use. That is a replacement if it is new on this
+// host, or if the interface of the lost address has another address. In an outage, neither is true:
+// a restart would fall back to another network that the host had all along.
+func (w *Watch) replacement(current Addresses, choose func() netip.Addr) netip.Addr {
 	renumbered := false // the interface of the watched address has another one
 	fresh := Addresses{}
-	for addr, name := range now {
+	for addr, name := range current {
 		if !addr.IsGlobalUnicast() || addr.Is4() != w.addr.Is4() {
 			continue
 		}
@@ -111,7 +114,7 @@ func (w *Watch) replacement(now Addresses, choose func() netip.Addr) netip.Addr 
 	if _, isNew := fresh[next]; isNew {
 		return next
 	}
-	if _, local := now[next]; renumbered && local && next.IsGlobalUnicast() {
+	if _, local := current[next]; renumbered && local && next.IsGlobalUnicast() {
 		return next
 	}
 	return netip.Addr{}

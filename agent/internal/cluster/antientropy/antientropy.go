@@ -92,8 +92,8 @@ func (c *Comparer) Run(ctx context.Context) {
 	var t Timing
 	t.Gossip, t.PushPull = c.Network.Intervals()
 	schedule := NewSchedule(time.Now(), t, 1, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-	asked := map[string]bool{}
-	var took time.Duration // the duration of the last round
+	asked := map[string]bool{} // the members that were compared since the last join
+	var took time.Duration     // the duration of the last round
 
 	for {
 		select {
@@ -204,7 +204,9 @@ func (c *Comparer) exchangeDifference(ctx context.Context, m *view.Member, membe
 		Wait:           differenceWait * c.Network.ProbeTimeout(),
 		ByStream:       true,
 		AnswerByStream: true,
-		Length:         len(summary) + differenceRoom, // a token for a longer answer would need two more connections
+		// The answer may be as long as the padded request. A longer answer would require fetching a
+		// token first, which takes two more connections.
+		Length: len(summary) + differenceRoom,
 	})
 	if errors.Is(err, peer.ErrNoAnswer) { // the member would be too busy for its whole state, too
 		return true
@@ -244,7 +246,8 @@ const catchUpWait = 100 * time.Millisecond
 
 // compare asks a member for its digest, and compares it with the state of this agent. It reports
 // different entries and events through the callbacks, and returns the result for the schedule.
-// incarnations is this agent's IncarnationSum, and joining means that it has joined recently.
+// incarnations is the sum of the members' incarnation numbers as this agent knows them. joining
+// means that this agent has joined recently.
 // answered is true for any answer, also from a version without digests.
 func (c *Comparer) compare(
 	ctx context.Context, member string, request wire.DigestRequest, incarnations uint32, joining bool,

@@ -103,24 +103,28 @@ func (s *Schedule) Skipped() {
 	s.differ = false
 }
 
-// Compared records a result, and reports whether to exchange state with that peer now. members is
-// the number of live members that this agent knows, and hash their hash.
+// Compared records the result of comparing digests with a peer, and reports whether to exchange the
+// whole state with that peer now. members is the number of live members that this agent knows, and
+// hash is their hash.
+//
+// A regular exchange is due in each of Serf's push/pull intervals. In between, differences can cause
+// early exchanges, within a budget. The result Unsupported means that the peer has no digests.
 func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (exchange bool) {
 	interval := s.timing.Interval(members)
 	s.budget.PerSecond = 1 / interval.Seconds()
-	allowed := s.budget.Wait(now, 1) == 0
-	changed := hash != s.hash
+	hasBudget := s.budget.Wait(now, 1) == 0
+	ownMembersChanged := hash != s.hash
 
 	switch {
-	case !allowed:
+	case !hasBudget:
 		// The budget of early exchanges is used up.
 	case s.joining():
 		// After a join, each difference causes an exchange. If the peer has no digests, a change
 		// of this agent's own members counts as a difference.
-		exchange = r == MembersDiffer || (r == Unsupported && changed)
+		exchange = r == MembersDiffer || (r == Unsupported && ownMembersChanged)
 	default:
 		// The members differ twice in a row, and gossip has brought no change in between.
-		exchange = r == MembersDiffer && s.differ && !changed
+		exchange = r == MembersDiffer && s.differ && !ownMembersChanged
 	}
 
 	// The pauses stay short only while exchanges repair known differences.
@@ -128,18 +132,19 @@ func (s *Schedule) Compared(now time.Time, r Result, members int, hash uint64) (
 		s.pause = min(2*s.pause, idlePause)
 	}
 
-	// When Serf would exchange state, any result but Equal causes an exchange, whatever the budget.
-	// A digest does not cover everything, so equal ones cause one too, on average once in full.
+	// When the regular exchange is due, any result but Equal causes it, whatever the budget. A digest
+	// does not cover everything, so Equal also causes it at random, on average once in fullInterval.
 	if !now.Before(s.due) {
-		full := max(fullMinimum, time.Duration(members)*fullPerMember)
-		exchange = r != Equal || s.rand.Int64N(int64(full)) < int64(interval)
+		fullInterval := max(fullMinimum, time.Duration(members)*fullPerMember)
+		exchange = r != Equal || s.rand.Int64N(int64(fullInterval)) < int64(interval)
 		s.due = now.Add(interval - now.Sub(s.due)%interval) // the next multiple of the interval
 	}
 
 	if exchange {
 		s.budget.Drain(now, 1)
 	}
+	// Remember a difference that the next comparison must confirm before it causes an exchange.
 	s.hash = hash
-	s.differ = r == MembersDiffer && allowed && !exchange
+	s.differ = r == MembersDiffer && hasBudget && !exchange
 	return exchange
 }

@@ -226,14 +226,15 @@ func (p *Plan) Due(now time.Time, f Facts) (due []*Row, next time.Time) {
 		}
 	}
 
-	// The next batch of saved members begins when the last one has ended.
+	// Saved members, which are those of the last run, are contacted in batches. The next batch begins
+	// when the previous batch has ended.
 	saved := p.rowsOf(Saved)
 	if !slices.ContainsFunc(saved, busy) {
 		due = append(due, saved[:min(len(saved), Batch)]...)
 	}
 
-	// Saved members also have a row as lost ones. These rows wait until the agent has found a
-	// member, or has tried all saved ones.
+	// The search for lost members also covers the saved members. So it waits until the agent has
+	// found another member, or has tried all saved members.
 	if alive > 1 || len(saved) == 0 {
 		due = append(due, p.lostTurn(now, f.Members, alive)...)
 		next = earliest(next, p.nextTurn)
@@ -254,7 +255,7 @@ func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool
 		r.attempts = 0
 		r.since = now
 	}
-	if r.state == SeedPresent {
+	if r.state == SeedPresent { // the seed is the address of a live member
 		return false, time.Time{}
 	}
 
@@ -262,7 +263,9 @@ func (p *Plan) seedTurn(now time.Time, r *Row, f Facts, alive int) (contact bool
 		r.attempts++
 		r.since = now
 		switch {
-		case r.state == SeedListed: // on average, one member looks for new addresses
+		case r.state == SeedListed:
+			// The seed's last addresses are those of live members, but it may get further ones. On
+			// average, one member looks for these.
 			contact = p.Rand.IntN(max(alive, 1)) == 0
 		case ready: // on average, seedShare members contact a lost seed
 			contact = p.Rand.IntN(max(alive, 1)) < seedShare
@@ -296,8 +299,10 @@ func seedPause(attempts int, limit time.Duration, maySlowDown bool) time.Duratio
 	return min(time.Second<<attempts, limit)
 }
 
-// lostTurn returns the lost members to contact now, if a turn is due. While no such contact is
-// running, it also plans the next turn. alive counts the live members, including this agent.
+// lostTurn drives the search for lost members, which runs in turns. If a turn is due, it returns the
+// members to contact: a whole batch if this agent is alone, and otherwise its share of the cluster's
+// attempts. While no such contact is running, it also plans the next turn. alive counts the live
+// members, including this agent.
 func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row {
 	p.drop(Lost, func(r *Row) bool { return now.After(r.until) })
 	lost := p.rowsOf(Lost)
@@ -316,8 +321,9 @@ func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row
 		p.nextTurn = time.Time{}
 		p.turns++
 
-		// Skip listed members, because the state machine contacts those that have failed. The
-		// exception is a failed member of the last run, which may be starting too.
+		// Skip members that are still in the member list, because the state machine contacts those
+		// that have failed. The exception is a failed member that was restored from the last run,
+		// which may be starting too.
 		lost = slices.DeleteFunc(lost, func(r *Row) bool {
 			m, listed := members.Member(r.Names[0])
 			if !listed {
@@ -334,10 +340,11 @@ func (p *Plan) lostTurn(now time.Time, members *view.Snapshot, alive int) []*Row
 		}
 	}
 	for _, r := range due {
-		r.attempts = p.turns
+		r.attempts = p.turns // for a lost member, this field is the turn of its last attempt
 	}
 
-	// Plan the next turn, with jitter. If contacts begin now, the call after their end plans it.
+	// Plan the next turn, with jitter. If contacts begin now, the call after their end plans it. An
+	// agent that is alone pauses for one second at first, and twice as long after each turn.
 	if p.nextTurn.IsZero() && len(due) == 0 {
 		if alive <= 1 {
 			interval = min(time.Second<<min(p.turnsAlone, 10), maxAlone)
@@ -363,7 +370,8 @@ func (p *Plan) batch(lost []*Row) []*Row {
 }
 
 // share returns this agent's share of the attempts of one turn: at most one random lost member. The
-// chances are such that all live members together contact each lost one once in its interval.
+// chances are such that all live members together contact each lost member once in each gap. The gap
+// grows with the member's absence, and is at least refusedGap if the member has refused this agent.
 func (p *Plan) share(now time.Time, lost []*Row, turn time.Duration, alive int) []*Row {
 	// A rate is how many attempts a member should get from the whole cluster in one turn.
 	rates := make([]float64, len(lost))
@@ -413,6 +421,8 @@ func (p *Plan) Done(now time.Time, r *Row, answered, refused bool, f Facts) (new
 			p.counted = now
 		}
 
+		// The next attempt is due after the pause, and at the latest when its failure would count.
+		// r.since is the start of this attempt, and r.until that of the next.
 		pause := seedPause(r.attempts, p.RetryInterval, f.Members.Confidence.Synced)
 		r.until = earliest(r.since.Add(pause), p.counted.Add(p.RetryInterval))
 

@@ -40,15 +40,16 @@ func (d *Detector) Sweep(ctx context.Context) {
 		return true
 	})
 
-	// Let a few of the agents that answer confirm the silence of each other member.
-	var others []string
+	// Choose a few of the agents that answer. A member that was not reached is marked as failed only
+	// if it is silent for these agents too.
+	var confirmers []string
 	for _, r := range results {
-		if r.answers && r.member.RunsGossip() && len(others) < Confirmations {
-			others = append(others, r.member.Name)
+		if r.answers && r.member.RunsGossip() && len(confirmers) < Confirmations {
+			confirmers = append(confirmers, r.member.Name)
 		}
 	}
 	peer.AskAll(ctx, results, peer.Survey{AtOnce: maxChecks}, func(ctx context.Context, _ int, r result) bool {
-		if !r.reached && d.silentFor(ctx, others, r.member.Name) {
+		if !r.reached && d.silentFor(ctx, confirmers, r.member.Name) {
 			d.Network.MarkFailed(r.member.Name, r.incarnation,
 				"most members do not answer, and its host accepts no connection")
 		}

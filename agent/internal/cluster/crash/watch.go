@@ -35,7 +35,8 @@ func (d *Detector) watchNext(ctx context.Context) {
 
 		// Wait until another member is next in order.
 		for next(snap) == addr && ctx.Err() == nil {
-			if addr.IsValid() { // the first member is watched at once
+			// Limit how often the watched member changes. If none is watched yet, do not delay.
+			if addr.IsValid() {
 				_ = life.Sleep(ctx, switchPause)
 			}
 			select {

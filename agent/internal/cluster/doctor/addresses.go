@@ -14,8 +14,8 @@ type Addresses struct {
 	WAN      bool     // a member has a WAN address
 }
 
-// serviceAddresses reports instances that clients cannot use because of their address, in this site and in
-// others, and links that copy more than may be intended.
+// serviceAddresses reports instances that clients cannot use because of their address, in this site
+// and in others. It also warns about links to other sites that have no token, and so copy all services.
 func (l *Local) serviceAddresses() (found []api.Finding) {
 	if len(l.Addresses.Loopback) > 0 {
 		found = append(found, api.Finding{

@@ -107,9 +107,10 @@ type Trials struct {
 	ConnectError string
 }
 
-// Deduce sets UDPOut, UDPIn, TCPOut and TCPIn from the results of the trials. Each trial uses one
-// outward and one inward path. A path about which the trials prove nothing stays Unknown, except
-// for TCPOut.
+// Deduce works out which of the four paths to and from the member work: UDPOut, UDPIn, TCPOut and
+// TCPIn. Each trial is a request on an outward path with its answer on an inward path. For example,
+// UDPTCP asks by UDP for an answer by TCP. A path about which the trials prove nothing stays Unknown,
+// except for TCPOut.
 func (m *Member) Deduce(t Trials) {
 	// If each protocol works alone, the mixed trials are not run, and count as answered.
 	bothWork := t.UDPUDP && t.TCPTCP
@@ -151,7 +152,7 @@ func (m *Member) Deduce(t Trials) {
 		m.TCPOut = No
 		m.TCPError = t.ConnectError
 	case m.TCPOut == Unknown:
-		m.TCPOut = Yes // at least it was sent
+		m.TCPOut = Yes // connecting gave no error, so the request was at least sent
 	}
 }
 
@@ -218,7 +219,7 @@ func (m *Member) Examine(self Local) []api.Finding {
 	conflict, shared := m.sharedAddress()
 	noAnswer := m.Health == nil && m.UDPOut != Yes
 	if shared && noAnswer {
-		// The measurements describe the other agent at that address.
+		// Another agent has the member's address, so the measurements describe that agent.
 		return []api.Finding{conflict}
 	}
 
@@ -296,7 +297,7 @@ func (m *Member) size() api.Finding {
 		f.Text += " (" + m.SizeError + ")"
 	}
 
-	worst := PacketSizes[0]
+	worst := PacketSizes[0] // the longest size that was tried
 	if m.UDPOut == Yes {
 		worst = min(worst, m.SizeOut)
 	}
@@ -343,7 +344,9 @@ func (m *Member) address(self Local) api.Finding {
 	f := api.Finding{Check: "address", Level: api.LevelOK}
 	h := m.Health
 
-	// In each direction: test packets arrive, but none came from the announced address recently.
+	// An address is translated if test packets arrive, but none came from the announced address
+	// recently. Heard is the age of the last packet from that address: h.Heard as the member reports
+	// it about this agent, and m.Heard as this agent has measured it for the member.
 	translatedOut := m.UDPOut == Yes && h.Heard != nil && stale(time.Duration(*h.Heard)*time.Millisecond)
 	translatedIn := m.UDPIn == Yes && m.Heard != nil && stale(*m.Heard)
 
@@ -370,9 +373,10 @@ func (m *Member) address(self Local) api.Finding {
 		f.Remedy = "addresses are translated on the way, or its host has several: " +
 			"bind to one address there, or announce with -advertise what others see"
 	default:
-		f.Text = fmt.Sprintf("each sees the other at the announced address; this agent is %s", self.Addr)
 		sourcesChecked := m.Heard != nil && h.Heard != nil && m.UDPIn == Yes && m.UDPOut == Yes
-		if !sourcesChecked {
+		if sourcesChecked {
+			f.Text = fmt.Sprintf("each sees the other at the announced address; this agent is %s", self.Addr)
+		} else {
 			f.Text = fmt.Sprintf("it knows this agent as %s, as announced", self.Addr)
 		}
 	}

@@ -272,7 +272,7 @@ func (e *memberTest) testGossip(ctx context.Context) {
 	}
 
 	if trials.UDPUDP {
-		e.many(ctx)
+		e.many(ctx) // measures packet loss and the round trip
 	}
 	e.measureSizes(ctx)
 	e.Heard = new(e.tester.lastPacketAge(time.Now(), e.Addr))
@@ -317,7 +317,8 @@ func (e *memberTest) findLostDirection(ctx context.Context) {
 			break // version 0.1.0 describes the relaying member instead of this agent
 		}
 
-		// The outward path works if the member has received a packet since the tests began.
+		// The outward path works if the member has received a packet of this agent since the tests
+		// began. h.Heard is the age of the last such packet in milliseconds.
 		e.Via = relay.Name
 		e.UDPOut = No
 		e.UDPIn = No
@@ -326,8 +327,8 @@ func (e *memberTest) findLostDirection(ctx context.Context) {
 			e.UDPOut = Yes
 		}
 
-		// The inward path works if the member's test packet arrives. It has a shorter way than the
-		// relayed answer, but may be behind it.
+		// The inward path works if the member's test packet arrives. That packet takes the direct way,
+		// but can still arrive after the relayed answer, so wait a moment.
 		select {
 		case <-time.After(testPacketWait):
 		case <-ctx.Done():

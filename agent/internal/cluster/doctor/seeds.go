@@ -23,8 +23,8 @@ func (l *Local) seeds() (found []api.Finding) {
 		found = append(found, l.refusedPeer())
 	}
 
-	// A seed that answers but is no member is always a fault: it runs, but apart from this agent.
-	// Seeds that do not answer are then not reported.
+	// l.Seeds has the seeds that answer, but refuse this agent or have other members. That is always a
+	// fault. If there is such a seed, the seeds that do not answer are not reported.
 	for _, s := range l.Seeds {
 		found = append(found, s.finding(l))
 	}
@@ -41,7 +41,7 @@ func (l *Local) seeds() (found []api.Finding) {
 
 	switch {
 	case len(l.SilentSeeds) > 0:
-		if l.Distrust != "" { // the agent gives no answers without its seeds
+		if l.Distrust != "" { // the agent lacks a member list that it trusts, so it needs its seeds
 			level = api.LevelFault
 		}
 		found = append(found, api.Finding{

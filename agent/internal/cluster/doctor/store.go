@@ -61,7 +61,8 @@ func (s Stores) Examine(name string) []api.Finding {
 			"look into the log of that agent for lines with \"kv:\"")
 	}
 
-	// Failing handlers. If the only one belongs to the release of a service, it is its install.
+	// Failing handlers. The handler for the release of a service installs that release. So if only
+	// that handler fails, report a failing install.
 	service := phrase.Service(m.FailingKey)
 	if m.Failing == 1 && service != "" {
 		add(checkHandlers, api.LevelFault, codes.InstallFailing, "the install of "+service+" fails",
@@ -73,8 +74,8 @@ func (s Stores) Examine(name string) []api.Finding {
 			text = fmt.Sprintf("the handlers of %d entries fail, such as %q", m.Failing, m.FailingKey)
 		}
 
-		// A rollback changes all members at once, so it is not suggested for a key that is
-		// protected or rolled out.
+		// A rollback changes all members at once, so it is suggested only for a plain key, which is
+		// neither protected nor rolled out.
 		remedy := "repair the handler on that host"
 		if m.Failing == 1 && s.Plain[m.FailingKey] {
 			remedy = "`gossip kv rollback KEY` restores the earlier value"

@@ -65,8 +65,10 @@ func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
 	return false
 }
 
-// plaintext returns what memberlist will read from a packet, and whether it can decrypt it safely.
-// A packet with a wrong key can be safe, and then has no plain text.
+// plaintext decrypts a packet as memberlist will, and reports whether memberlist can safely be given
+// the packet. The first byte is the version of the encryption. Version 0 (paddedVersion) is safe only
+// with valid padding. A packet of another version is safe even with a wrong key, and its plain text
+// is then nil.
 func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
 	if f.keyring == nil || len(packet) == 0 {
 		return packet, true

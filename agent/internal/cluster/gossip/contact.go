@@ -26,8 +26,9 @@ func (g *Gossip) Verify(name string, addr netip.AddrPort) error {
 	return g.verify(name, addr, g.ml.TCPTimeout)
 }
 
-// verify is Verify with a time limit for the connection. It also opens or closes the packet filter
-// for the address. It returns errUndecided if it is too early to decide.
+// verify reads the state of the agent at an address, and returns ErrStranger if it belongs to another
+// cluster, or errUndecided if it is too early to decide. It opens or closes the packet filter for the
+// address accordingly. name is the member that is expected there, or "".
 func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Duration) error {
 	if g.cfg.Recognize == nil { // every address is trusted
 		return nil
@@ -37,8 +38,9 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 		return err
 	}
 
-	// In a mass start, gaps between packets come from the load. So the address of a live member
-	// counts as recent even if the packet filter has marked it as stale.
+	// Recent means that a member at this address was alive a moment ago. The packet filter judges that
+	// by its packets. But in a mass start, when many members join at once, gaps between packets come
+	// from the load. It is then enough that the address belongs to a live member.
 	massStart := g.InMassStart()
 	c.Expected = name
 	c.Recent = g.packetFilter.isRecent(addr) || (massStart && g.peerList.addrs()[unmapped(addr).String()])
@@ -47,14 +49,15 @@ func (g *Gossip) verify(name string, addr netip.AddrPort, dialTimeout time.Durat
 		return nil
 	}
 
-	// A busy seed lists a joining agent before that agent has the answer, and knows its cluster.
+	// The peer may be a new member that still waits for the answer of a busy seed. The seed already
+	// lists it, but the peer does not know its cluster yet, and so looks like a stranger.
 	if c.Recent && c.State.Joining && g.starvation.massStart.seedsMayLag(time.Now()) {
 		return errUndecided
 	}
 
 	// Warn once, but not while this agent's own list of members is incomplete.
 	member, first := g.packetFilter.reject(addr)
-	awaitsSeed := g.ignoreOld.Load() > 0 && g.NumAlive() == 1
+	awaitsSeed := g.ignoreOld.Load() > 0 && g.NumAlive() == 1 // a join runs, and has found no member yet
 	if first && !massStart && !awaitsSeed {
 		g.cfg.Log.Warn("ignoring an agent of another cluster", "addr", addr)
 	}

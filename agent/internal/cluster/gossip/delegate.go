@@ -66,6 +66,8 @@ func (d *delegate) NotifyMsg(buf []byte) {
 
 	var inputs []state.Input
 	for _, raw := range msgs {
+		// An entry that its writer has sent to all members is first offered to DirectEntry, which can
+		// take it without forwarding it.
 		entry := wire.Type(raw[0]) == wire.TypeEntry
 		if entry && by == routeDirect && d.cfg.DirectEntry != nil {
 			if taken := d.cfg.DirectEntry(raw[1:]); taken {

@@ -75,7 +75,10 @@ func readSummary(summary []byte) (map[uint32]bool, error) {
 	return hashes, nil
 }
 
-// AnswerSummary returns how this agent differs from a Summary, in at most room bytes.
+// AnswerSummary answers another agent's Summary, which has a hash for each of its live members. The
+// answer has the members that the other agent lacks, and the hashes that this agent does not know. If
+// that would not repair the difference, or exceeds room bytes, the answer asks for an exchange of
+// the whole state instead.
 func (g *Gossip) AnswerSummary(_ string, summary []byte, room int) ([]byte, error) {
 	theirs, err := readSummary(summary)
 	if err != nil {

@@ -115,10 +115,11 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 		p.dropped++
 	}
 
-	// A direct message has been sent to all members already, so its copy for the next member waits
-	// for the timer. Any other message ends that wait.
-	first := empty || p.waiting // no queued message is due
-	p.waiting = first && by == routeDirect
+	// A direct message has already been sent to all members. This agent forwards just one copy to
+	// the next member, in case a packet was lost, which is not urgent. So while the queue has only
+	// such copies (p.waiting), it waits for a timer. Any other message ends that wait.
+	nothingDue := empty || p.waiting
+	p.waiting = nothingDue && by == routeDirect
 	if p.waiting {
 		if empty {
 			others, _ := p.peerList.size()
@@ -129,9 +130,12 @@ func (p *eagerPush) push(msg []byte, by route, more ...[]byte) {
 	}
 	p.mu.Unlock()
 
-	// The first message is sent by its caller: waking another goroutine costs more than sending.
-	if first && p.sendPending() == 0 {
-		return
+	// If no other message was due, send from this goroutine: waking another one costs more than
+	// sending. The background sender takes over if the pause between rounds is not over yet.
+	if nothingDue {
+		if pause := p.sendPending(); pause == 0 {
+			return
+		}
 	}
 	p.notify()
 }
@@ -204,16 +208,19 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 	// Choose the receivers of each message: all members, the next one in the ring, or a few.
 	var toAll, toNext, toFew [][]byte
 	for i, o := range out {
-		if !p.all.Take(now, 1) {
+		if !p.all.Take(now, 1) { // the rate limit for all pushed messages
 			dropped += len(out) - i
 			break
 		}
 		switch {
-		case p.tooLargeForBatch(o.msg) || serfAgents > 0: // direct messages are batches, which Serf cannot read
+		case p.tooLargeForBatch(o.msg) || serfAgents > 0:
+			// Sending to all or to the next member requires a batch, which Serf cannot read.
 			toFew = append(toFew, o.msg)
-		case o.by == routeDirect: // its first sender has sent it to all
+		case o.by == routeDirect:
+			// Its first sender has sent it to all members, so one copy is enough to repair a loss.
 			toNext = append(toNext, o.msg)
 		case o.by == routeOwn && others <= directMembers:
+			// In a small cluster, this agent's own messages go to all, within a limit on packets.
 			if p.direct.Take(now, float64(others)) {
 				toAll = append(toAll, o.msg)
 			} else {
@@ -226,7 +233,10 @@ func (p *eagerPush) flush(now time.Time, out []outgoing, dropped int) {
 
 	packets := p.sendDirect(toAll, others)
 	packets += p.sendDirect(toNext, 1)
-	if serfAgents > 0 { // all gossip agents, including this one, share the rate of each Serf agent
+
+	// A Serf agent should get at most stockRate messages a second from all gossip agents together.
+	// Limit this agent to its share of that.
+	if serfAgents > 0 {
 		p.stock.PerSecond = stockRate * float64(serfAgents) / float64(gossipAgents+1)
 	}
 	packets += p.sendToFew(now, toFew, others)

@@ -323,7 +323,7 @@ func (g *Gossip) Listen() (err error) {
 	g.filter.ciphertext.passed = g.rounds.received
 	ml.Transport = sameNameFilter{g.filter, g}
 	if g.list, err = memberlist.Create(ml); err != nil {
-		_ = ml.Transport.Shutdown() // the error at hand says more
+		_ = ml.Transport.Shutdown() // the error of Create is the one to report
 		return fmt.Errorf("start gossip: %w", err)
 	}
 
@@ -393,7 +393,8 @@ func (g *Gossip) Broadcast(q state.Queue, msg []byte, sent chan<- struct{}) {
 	g.eagerPush.push(msg, by)
 
 	// An event that its first sender has pushed to all members needs no gossip rounds. The lazy
-	// queue repeats it in packets that are sent anyway.
+	// queue repeats it in packets that are sent anyway. That requires that eager push is on
+	// (fanout > 0), and that no caller waits for the last retransmission.
 	isDirectEvent := q == state.QueueEvent && by == routeDirect
 	if isDirectEvent && sent == nil && g.eagerPush.fanout > 0 {
 		// Serf agents depend on gossip rounds, because they do not fetch missed events.

@@ -52,7 +52,7 @@ func (g *Gossip) join(ctx context.Context, addrs []string, ignoreOld bool, verif
 		// Joins that ignore old events run one at a time (Serf reference 2.4).
 		// Other joins do not disturb each other, and may well take half a minute.
 		if ignoreOld {
-			g.joining <- struct{}{} // waiting for a mutex would stop virtual time
+			g.joining <- struct{}{} // a channel as the lock: a mutex would stop the virtual time of tests
 			defer func() { <-g.joining }()
 		}
 		if ctx.Err() != nil {
@@ -204,8 +204,11 @@ func (g *Gossip) joinResolved(addr string) (int, error) {
 	peersBefore, _ := g.peerList.size()
 	n, err := g.list.Join([]string{addr})
 
-	if n > 0 { // a starved seed counts like a late timer
+	if n > 0 {
+		// A slow answer shows that the seed lacks processor time. That is a sign of a mass start, in
+		// which many members join at once.
 		g.starvation.massStart.noteLateness(time.Now(), time.Since(began)-g.ml.ProbeInterval)
+		// If a mass start has just begun, slow the probes down at once.
 		g.starvation.note(0)
 	}
 

@@ -182,6 +182,7 @@ func (b *labelFilter) checkStream(conn net.Conn) {
 	r := bufio.NewReader(conn)
 	cluster, err := readLabel(r)
 	if err != nil || (b.hidden != nil && b.hidden()) {
+		// An agent that is hidden, because another one still has its name, answers no connection.
 		_ = conn.Close()
 		return
 	}

@@ -121,8 +121,9 @@ func (t *packetFilter) checkSilence(now time.Time) {
 	}
 }
 
-// join records the address of a live member, and releases the packets that wait for it. A stale
-// address stays stale, because the report of the join may be outdated.
+// join records the address of a live member, and releases the packets that wait for it. The exception
+// is a stale address, which must be verified before packets go there. It stays stale, because the
+// report of the join may be outdated.
 func (t *packetFilter) join(n state.Node) {
 	if t == nil || n.Name == t.ml.Name {
 		return
@@ -130,8 +131,9 @@ func (t *packetFilter) join(n state.Node) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	// An agent without members expects no packets, so the silence counts anew from its first
-	// member. The addresses that it knew before still become stale.
+	// A long time without packets makes the known addresses stale. An agent without members expects no
+	// packets, so that time starts anew with its first member. Before that, checkSilence applies the
+	// silence so far to the addresses that are already known.
 	now := time.Now()
 	if t.members == 0 {
 		t.checkSilence(now)
@@ -184,8 +186,8 @@ func (t *packetFilter) accept(addr netip.AddrPort, alive []state.Node) {
 	a.rejectedAt = time.Time{}
 	t.release(unmapped(addr))
 
-	// The verified agent vouches for its members. That does not count for an address that this
-	// agent knows with another member or with none, or has rejected.
+	// The verified agent vouches for its members. This agent accepts each of their addresses if it is
+	// new, or if it belongs to the same member here and was not rejected.
 	for _, n := range alive {
 		known := t.addrs[nodeAddr(n)]
 		if known == nil || (known.member == n.Name && known.rejectedAt.IsZero()) {

@@ -70,8 +70,9 @@ func (c *piggyback) expedite() (done func()) {
 	return func() { c.waiting.Add(-1) }
 }
 
-// run sends rounds of pings until stop is closed: one for queued messages, refuteRounds for a
-// suspicion against this agent, and further ones for as long as a caller of expedite waits.
+// run sends extra pings, which carry queued gossip messages, until stop is closed. It sends one round
+// when messages are queued, and refuteRounds rounds when a member suspects this agent. It continues
+// for as long as a caller of expedite waits for its message to go out.
 func (c *piggyback) run(stop <-chan struct{}) {
 	if c.fanout == 0 {
 		return

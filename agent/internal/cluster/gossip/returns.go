@@ -56,9 +56,9 @@ func (f *returnFilter) post(inputs ...state.Input) {
 	}
 }
 
-// passes records a change of a node, and reports whether the core gets it now. The core gets
-// nothing about a member that is waiting, because it still lists that member as gone. The caller
-// holds mu.
+// passes records a change of a node, and reports whether the core gets it now. If a departed member
+// is reported alive again, it stays in f.waiting until its return is verified. The core gets nothing
+// about such a member, because it still lists that member as gone. The caller holds mu.
 func (f *returnFilter) passes(in state.Input) bool {
 	switch in := in.(type) {
 	case state.NodeLeave:

@@ -61,6 +61,8 @@ func (r *roundTimer) run(stop <-chan struct{}) {
 		}
 		r.round()
 
+		// A signal on woken means that there was something to send. Rest after a probe interval
+		// without such a signal.
 		select {
 		case <-r.woken:
 			lastActive = time.Now()

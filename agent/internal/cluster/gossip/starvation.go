@@ -120,8 +120,10 @@ func (s *starvation) watch() {
 	s.until = time.Now().Add(sampleTime)
 }
 
-// sample starts a timer, and records how late it fires. It repeats that until s.until has passed,
-// the slowdown is 1, and a mass start has ended. previous is the slowdown after the previous timer.
+// sample measures whether the process lacks processor time: it starts a timer, and records how late
+// it fires. That yields the slowdown, the factor by which the agent stretches its timeouts. previous
+// is the slowdown after the previous timer. sample repeats until s.until has passed, the slowdown is
+// 1, and any mass start has ended.
 func (s *starvation) sample(previous int) {
 	pause := time.Duration(previous) * samplePause
 	due := time.Now().Add(pause)

@@ -51,14 +51,17 @@ func limitAsks(probeInterval time.Duration, exchange func(name, addr string)) fu
 	}
 }
 
-// verifyFailure decides whether the failure of a member must be verified. If so, it returns true
-// and calls confirm later, when the member does not answer or has had time to refute the failure.
-// confirm does nothing after a refutation, and waits then returns false. own means that this agent
-// has declared the failure, and not another member.
-func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confirm func()) bool {
+// verifyFailure gives a member that is reported as failed a chance to refute that. It returns false
+// if the failure needs no such check. Otherwise it checks in the background, and then calls confirm,
+// which applies the failure unless the member has refuted it.
+//
+// unrefuted reports whether the failure still stands. declaredHere means that this agent has
+// declared the failure, and not another member.
+func (g *Gossip) verifyFailure(n state.Node, declaredHere bool, unrefuted func() bool, confirm func()) bool {
+	// An agent is starved if it lacks processor time. Only then does it doubt its own verdict.
 	starved := g.Slowdown() > 1
 	var needsCheck bool
-	if own {
+	if declaredHere {
 		needsCheck = starved
 	} else {
 		needsCheck = g.piggyback.fanout > 0 // profiles with Serf's timing accept all reports
@@ -73,17 +76,17 @@ func (g *Gossip) verifyFailure(n state.Node, own bool, waits func() bool, confir
 			return
 		}
 
-		// A starved agent waits for a member that may only be slow. It does not if another member
-		// has reported the failure, and the host is silent.
-		if starved && (own || !g.hostIsSilent(n)) {
-			g.outwaitStarvation(n, waits)
+		// A starved agent waits longer, because the member may only be slow. It skips that wait if
+		// another member has reported the failure and the member's host is silent too.
+		if starved && (declaredHere || !g.hostIsSilent(n)) {
+			g.outwaitStarvation(n, unrefuted)
 		}
-		if !waits() || !g.answers(n) {
+		if !unrefuted() || !g.answers(n) {
 			return
 		}
 
 		// The member is alive. Give its refutation time to arrive, and fetch it if it does not.
-		if !sleep(g.ml.ProbeInterval, g.stop) || !waits() {
+		if !sleep(g.ml.ProbeInterval, g.stop) || !unrefuted() {
 			return
 		}
 		g.fetchRefutations()
@@ -107,24 +110,25 @@ func (g *Gossip) hostIsSilent(n state.Node) bool {
 // outwaitStarvation delays the failure of a member that may only be slow, because its host accepts
 // connections. It returns when this agent runs on time again, the member has refuted the failure, or
 // maxPatience has passed. It sends little: a slow member has enough to do.
-func (g *Gossip) outwaitStarvation(n state.Node, waits func() bool) {
+func (g *Gossip) outwaitStarvation(n state.Node, unrefuted func() bool) {
 	end := time.Now().Add(maxPatience)
 	if !g.hostAccepts(n) {
 		return
 	}
 
 	for slowdown := g.Slowdown(); slowdown > 1 && time.Now().Before(end); slowdown = g.Slowdown() {
-		if g.InMassStart() {
+		if g.InMassStart() { // the time limit begins only after a mass start
 			end = time.Now().Add(maxPatience)
 		}
 
-		// The ping carries the failure. If the refutation was lost before, only the member has it.
-		if g.Ping(n.Name, nodeAddr(n)) && waits() {
+		// The ping informs the member of its failure, so that it refutes it. If the member answers
+		// but the failure still stands, the refutation may have been lost, so ask the member for it.
+		if g.Ping(n.Name, nodeAddr(n)) && unrefuted() {
 			g.askForRefutations(n.Name, nodeAddr(n).String())
 		}
 
 		pause := min(time.Duration(slowdown)*g.ml.ProbeInterval, time.Until(end))
-		if !sleep(pause, g.stop) || !waits() {
+		if !sleep(pause, g.stop) || !unrefuted() {
 			return
 		}
 	}

@@ -165,9 +165,10 @@ func (m *member) last() time.Time {
 // maxCycle is how many different events may alternate and still be counted instead of added.
 const maxCycle = 4
 
-// add appends an entry, or counts it in an equal recent one, so that a lasting fault does not fill
-// the history. Any entry can be counted in the newest one. An entry of a repeating kind can also be
-// counted in one of the last maxCycle, if only repeating kinds came in between.
+// add appends an entry. If a recent entry is equal, it raises that entry's count instead, so that a
+// lasting fault does not fill the history. Normally it looks only at the newest entry. Some kinds
+// repeat in cycles such as A, B, A, B. For these, it looks back up to maxCycle entries, and stops at
+// the first entry whose kind does not repeat.
 func (m *member) add(e api.WhyEntry) {
 	if len(e.Text) > maxText {
 		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "…"

@@ -26,9 +26,12 @@ type Survey struct {
 	Enough func(i int) bool
 }
 
-// AskAll is the one way to ask several members. It calls ask for each, and returns the indexes of
-// those that are not done. ask must return when its context ends. Unless Enough ends the survey, it is
-// called for each member even after that, so that it can record why there is no answer.
+// AskAll asks several members in parallel, by calling ask for each. If ask reports that a member is
+// not done and s.Again is set, it asks again after a pause. It returns the indexes of the members
+// that are still not done at the end.
+//
+// ask must return when its context ends. Each member gets its first call even if the context has
+// already ended, so that ask can record why there is no answer. Only s.Enough can prevent that call.
 //
 // Calls for the same member do not overlap, and none runs after AskAll. So ask needs no lock to store
 // its result at index i.
@@ -62,6 +65,7 @@ func AskAll[M any](
 		}
 		done[i] = ask(ctx, i, members[i])
 
+		// After each member that is done, s.Enough may end the whole survey early.
 		enoughMu.Lock()
 		defer enoughMu.Unlock()
 		if !done[i] || s.Enough == nil || hasEnough.Load() {

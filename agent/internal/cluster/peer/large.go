@@ -46,8 +46,9 @@ func (p *Peer) token(member string) []byte {
 	return h.Sum(nil)[:tokenSize]
 }
 
-// AskLarge is Ask for long requests and answers. Both go by TCP. It first fetches a token from the
-// member, unless it has one. If the member rejects the token, it tries once more with a new one.
+// AskLarge is Ask for long requests and answers. Both go by TCP. A member sends an answer that is
+// longer than the request only if the request has a token from that member. So AskLarge first fetches
+// a token, unless it has one. If the member rejects the token, it tries once more with a new one.
 func (p *Peer) AskLarge(ctx context.Context, name string, kind uint8, body []byte) (Reply, error) {
 	if name == p.cfg.Self {
 		return p.askSelf(kind, body)

@@ -428,6 +428,8 @@ func (p *Peer) Ask(ctx context.Context, name string, kind uint8, body []byte, o 
 		return Reply{}, ErrStock
 	}
 
+	// An answer may not be longer than its request, so the request is padded to o.Length. If the caller
+	// has set no length or allows growth, a request that proves too short is repeated below.
 	mayGrow := o.grow || o.Length == 0
 	if o.Length == 0 {
 		o.Length = defaultLength

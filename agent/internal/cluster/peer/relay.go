@@ -46,7 +46,7 @@ func (p *Peer) SendTest(name string) {
 // refuses chains of relays.
 func (p *Peer) relay(req request) {
 	inner, err := wire.DecodeRequest(req.Body)
-	to := inner.From // see kindRelay
+	to := inner.From // in the inner request, From names the final receiver
 	m, ok := p.cfg.Find(to)
 	validReceiver := ok && m.GossipAgent && to != p.cfg.Self
 	if err != nil || !validReceiver || inner.Kind == kindRelay {
@@ -56,7 +56,8 @@ func (p *Peer) relay(req request) {
 
 	inner.ID = newID()
 	inner.From = p.cfg.Self
-	// The answer must not be longer than the original request, so its length limits this one too.
+	// No answer is longer than its request. Give the forwarded request the length of the original, so
+	// that its answer can be passed back.
 	msg := inner.Encode(req.length)
 	if len(msg) > req.length {
 		p.count("dropped")

@@ -110,8 +110,10 @@ func decodeQuestion(b []byte) (q question, err error) {
 	return q, nil
 }
 
-// Answer answers another member's question in at most room bytes, unless a single event needs more.
-// differs is the part of the range in which the other member may have events that this agent lacks.
+// Answer answers another member that looks for user events which it has missed. The question in body
+// splits a range of Lamport times into parts, and has a digest of that member's events in each part.
+// The answer has at most room bytes, unless a single event needs more. differs is the range in which
+// the other member may in turn have events that this agent lacks.
 //
 // The answer begins with a bit for each part in which this agent may have events that the other
 // member lacks, and with clock, the time of the next event as far as this agent knows. If the parts

@@ -72,8 +72,9 @@ func (r Resolver) resolve(ctx context.Context, text string, found func([]netip.A
 		return err
 	}
 
-	hosts := []config.Seed{s}
+	hosts := []config.Seed{s} // unless the seed is a command or an SRV name
 	if s.Command != "" {
+		// Run only commands from the settings.
 		if !slices.Contains(r.Configured, text) {
 			return ErrNotConfigured
 		}

@@ -78,7 +78,7 @@ func Open(cfg Config) (*Writer, Previous, error) {
 		return nil, Previous{}, err
 	}
 
-	// If the last run ended with a leave, KeepMembers brings back the members that it has cleared.
+	// A leave at the end of the last run has cleared the saved members. KeepMembers brings them back.
 	restoreMembers := cfg.KeepMembers && st.left
 	if restoreMembers {
 		st.swapMembers(st.beforeLeave)

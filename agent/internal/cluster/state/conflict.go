@@ -33,6 +33,7 @@ func (s *State) nameConflict(existing, other Node) {
 		return
 	}
 	if s.cfg.ProbeConflicts {
+		// First find out whether the other node is alive. If so, probed starts the vote.
 		s.probing = true
 		s.emit(Probe{Addr: netip.AddrPortFrom(other.Addr.Unmap(), other.Port)})
 		return

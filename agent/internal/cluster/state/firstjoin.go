@@ -46,14 +46,16 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 		moved := s.movedToOtherStore(pp)
 		skip = requested || moved || !s.resumesPreviousRun(pp)
 
-		// The peer's clock cannot show which events are old if it has none, or if it may have moved
-		// here together with this host. Then the time at which an event was sent decides.
+		// Normally, events before the peer's Lamport clock are old. That does not work if the peer has
+		// seen no events, or if this host has moved to another cluster, because the peer may have
+		// moved with it. Then the wall-clock time at which an event was sent decides.
 		peerHasNoEvents := pp.EventLTime <= 1
 		if moved || (skip && peerHasNoEvents) {
 			s.skipSentBefore = s.now
 		}
 
-		// The peer may lack events that this agent handled before it left. Skip those as well.
+		// If the peer still lists this agent, it is of the cluster that this agent has left. The peer
+		// may lack events that this agent handled before that leave, so skip those as well.
 		lastHandled := s.firstJoin.previousRun.EventBeforeLeave
 		if lastHandled > 0 && s.listedIn(pp) {
 			if plausible := s.witness(&s.clocks.event, lastHandled); plausible {
@@ -63,7 +65,8 @@ func (s *State) skipOldEvents(pp *wire.PushPull, requested bool) {
 	}
 
 	if skip {
-		// The local clock is behind that of the peer only if the latter was implausible.
+		// Skip all events before the peer's clock. The local clock has already caught up with it,
+		// unless the peer's clock was rejected as implausible. The local clock is then the limit.
 		firstNew := min(pp.EventLTime, s.clocks.event.Time())
 		s.events.min = max(s.events.min, firstNew)
 	}
@@ -118,8 +121,10 @@ func (s *State) resumesPreviousRun(pp *wire.PushPull) bool {
 		return false // the previous run has recorded no event clock
 	}
 
-	// If the peer knows a newer intent of this agent than the snapshot, a later run did not write
-	// the snapshot, as after a rollback. Its event clock is then out of date.
+	// If the peer knows a newer join or leave of this agent than the snapshot does, a later run did
+	// not write the snapshot, as after a rollback. The saved event clock is then out of date. The rule
+	// covers only the snapshot that the agent keeps without a configured path (Private). It does not
+	// apply if the saved run ended with a leave, which is itself such a newer intent.
 	peerHasNewerIntent := pp.StatusLTimes[s.name] > last.Member
 	if last.Private && !last.Left && peerHasNewerIntent {
 		return false

@@ -76,8 +76,9 @@ func (s *State) joinIntent(name string, t lamport.Time) bool {
 			return false // the member has left after this join, and was removed
 		}
 
-		// Keep the intent until memberlist reports the member. If it has done so already, and the
-		// member waits in quarantine, this join proves that it is back.
+		// Keep the intent until memberlist reports the member. If memberlist has already reported a
+		// member that had left, that member waits in quarantine for proof of its return. A new enough
+		// join is that proof.
 		isNew := s.rememberIntent(name, intent{time: t})
 		if !s.needsProof(name) {
 			s.endQuarantine(name)

@@ -13,8 +13,9 @@ import (
 // LocalState returns this agent's half of a push/pull. Unlike Serf, which sends the whole ring of
 // user events, it leaves out empty slots; receivers accept any length (reference 1.5).
 func (s *State) LocalState() *wire.PushPull {
-	// The agent is between two clusters if it withholds its saved members because it may have
-	// moved, or if its last run ended with a leave and it has only its seeds to look for.
+	// Joining informs the peer that this agent does not know its cluster yet. Either the agent has new
+	// seeds, and holds back the members of its last run because it may have moved. Or its last run
+	// ended with a leave, and it has seeds but no absent members to look for.
 	onlySeedsAfterLeave := s.cfg.HasSeeds && s.firstJoin.previousRun.Left && len(s.absent) == 0
 	joining := s.withheld || onlySeedsAfterLeave
 
@@ -74,8 +75,9 @@ func (s *State) mergeRemote(pp *wire.PushPull, ignoreOld bool) {
 	s.skipOldEvents(pp, ignoreOld)
 	s.mergeEvents(pp)
 
-	// A push/pull has only the events of the last sharedTimes. So after the first one, an agent
-	// that ignores no events is not expected to have older ones.
+	// A push/pull carries only the events of the last sharedTimes Lamport times. So after its first
+	// push/pull, this agent lacks older events even if it ignores none (events.min is 0). Record from
+	// which time on it can be expected to have them.
 	eventClock := s.clocks.event.Time()
 	if !s.clocks.synced && s.events.min == 0 && eventClock > sharedTimes {
 		s.events.since = eventClock - sharedTimes
@@ -99,8 +101,9 @@ func (s *State) mergeLeaves(pp *wire.PushPull) map[string]bool {
 		// A leave counts as one later than the peer's time for the member.
 		isNew := s.leaveIntent(name, successor(pp.StatusLTimes[name]), false /* prune */)
 
-		// A member that this agent sees alive may have returned since. To refute the leave, which
-		// is not passed on, it must hear of it.
+		// If this agent saw the member alive, the intent has just marked it as leaving. But the member
+		// may have returned since that leave. It can refute the leave only if it hears of it, and merged
+		// intents are not gossiped. So ask the member directly, unless quarantine is disabled.
 		m, known := s.members.byName[name]
 		leaving := known && m.pub.Status == view.StatusLeaving
 		if isNew && leaving && s.cfg.Quarantine > 0 {

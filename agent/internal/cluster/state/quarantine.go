@@ -53,7 +53,7 @@ func (s *State) addTombstone(m *member) {
 	s.tombstones[m.pub.Name] = tombstone{
 		statusTime: m.statusTime,
 		since:      s.now,
-		pruned:     s.now.Sub(m.leaveTime) < s.cfg.TombstoneTimeout,
+		pruned:     s.now.Sub(m.leaveTime) < s.cfg.TombstoneTimeout, // only a prune removes it this early
 	}
 	if len(s.tombstones) <= maxTombstones {
 		return
@@ -109,8 +109,9 @@ func (s *State) endQuarantine(name string) {
 	s.memberAlive(v.node)
 }
 
-// checkQuarantine asks nodes in quarantine for a refutation, and accepts those whose quarantine is
-// over.
+// checkQuarantine looks after the nodes in quarantine: members that had left, and that memberlist
+// reports as alive without proof that they have returned. It regularly asks each to refute its leave,
+// and accepts a node without that proof when its quarantine is over.
 func (s *State) checkQuarantine() {
 	if len(s.quarantine) == 0 {
 		return

@@ -34,17 +34,21 @@ func (n Node) addrPort() netip.AddrPort { return netip.AddrPortFrom(n.Addr.Unmap
 // Recognize reports whether a peer belongs to the cluster of this agent. It compares the members
 // that both know. The first rule that applies decides.
 func (s *State) Recognize(c Contact) bool {
+	// o.others counts the peer's live members, without the peer and this agent. o.common counts those
+	// of them that this agent knows at the same address.
 	o := s.overlapWith(c)
 	peerIsAlone := o.others == 0
 	allCommon := o.common == o.others
 
-	// A member of this agent's name at another address, among further members, is another host.
+	// If the peer has further members, and lists this agent's name at another address, it means another
+	// host with the same name.
 	namesake := o.selfElsewhere && !peerIsAlone
 	remembersThisAgent := s.listedIn(c.State) && !namesake
 
 	// This agent has met no member in this run, and has neither saved members nor seeds.
 	knowsNoCluster := !s.clocks.synced && len(s.absent) == 0 && !s.cfg.HasSeeds
 
+	// The peer is a member that this agent saw alive a moment ago.
 	recentMember := c.Recent && o.knowsPeer
 
 	switch {
@@ -62,7 +66,7 @@ func (s *State) Recognize(c Contact) bool {
 		// A live member has missed the join of this agent. Its store does not matter.
 		return true
 	case c.OtherStore:
-		// The peer shares another store with its members.
+		// The peer and its members have another key-value store than this agent.
 		return false
 	case !allCommon && slices.Contains(c.State.Disowned, s.name):
 		// The peer reports that it has moved away from this agent, and it has unknown members.

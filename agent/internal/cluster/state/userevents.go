@@ -49,7 +49,8 @@ func (r *EventRing) Add(m *wire.UserEvent) bool {
 			if len(slot.Events) >= maxPerTime {
 				return false
 			}
-			// Readers of the old slot use its length, so both slots can share the memory.
+			// A slot is replaced and never changed. The new slot can still share the array of events,
+			// because readers of the old slot do not see what is appended beyond its length.
 			next.Events = slot.Events
 		}
 	}
