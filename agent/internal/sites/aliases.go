@@ -37,7 +37,7 @@ func newAliases(site string, zones []string) aliases {
 	return a
 }
 
-// update applies the changes between two snapshots.
+// update lists the usable aliases again for each node that differs between two snapshots.
 func (a aliases) update(old, next *view.Snapshot) {
 	for was, is := range view.NodeChanges(old, next) {
 		if was != nil {
@@ -50,7 +50,7 @@ func (a aliases) update(old, next *view.Snapshot) {
 		for _, i := range is.Registered {
 			to, found := a.parse(i.Address)
 			if !found || len(i.Resolved) > 0 {
-				continue
+				continue // no alias: the address is no DNS name of the site, or comes with IP addresses
 			}
 			if state, _ := service.Classify(is.Node(next.Marks.Of(is.Name)), i); state.Usable() {
 				one := alias{service: strings.ToLower(i.Name), address: i.Address, target: to}

@@ -59,8 +59,8 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 		old := cmp.Or(d.loaded[name], &content{})
 		links, caughtUp := d.loadLinks(name, old.links)
 
-		// The copy has just become complete in the store. That may include writes that are not in
-		// changes yet, so read all its nodes.
+		// The last writes of a gateway's copy of the site have just reached the store. changes may
+		// not list them yet, so read all nodes of the site.
 		if caughtUp {
 			for _, e := range record.Live(d.cfg.Store, record.CopyPrefix(name)) {
 				if k, ok := record.ParseKey(e.Key); ok {
@@ -90,8 +90,9 @@ func (d *Directory) load(changes []*kv.Entry, all bool) {
 	d.refresh(d.cfg.View.Load(), sameRules)
 }
 
-// loadLinks reads the links of a site, sorted by gateway. caughtUp means that the last of the
-// writes that a link has announced has just arrived in the store.
+// loadLinks reads the links of a site, sorted by gateway. A gateway announces in its link how many
+// writes have completed its copy of the site, and the link can reach this agent before those writes.
+// caughtUp means that, for some link, this call is the first to find all of them in the store.
 func (d *Directory) loadLinks(site string, old []link) (links []link, caughtUp bool) {
 	for _, e := range record.Live(d.cfg.Store, record.LinksPrefix(site)) {
 		k, ok := record.ParseKey(e.Key)

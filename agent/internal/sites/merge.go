@@ -79,7 +79,8 @@ func (m *Merged) Refresh() Changes {
 		return changes
 	}
 
-	// The nodes that the last call has derived stay valid while the plan is the same.
+	// The plan says by how much the priorities of each site's instances are shifted. derive applies
+	// it to a node, and reuses the result of the last Refresh while the plan is the same.
 	cached := m.derived
 	nextPlan := state.plan(m.services, m.allSites)
 	if !maps.EqualFunc(nextPlan, m.plan, maps.Equal) {
@@ -97,7 +98,7 @@ func (m *Merged) Refresh() Changes {
 		return out
 	}
 
-	// Local nodes change only if a service has failed over.
+	// The plan has this site, under the name "", only if a service has failed over.
 	nodes := slices.Clone(state.Local.Nodes())
 	if len(m.plan[""]) > 0 {
 		for i, node := range nodes {
@@ -235,8 +236,14 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 		_, ok := offsets[strings.ToLower(name)]
 		return ok
 	}
-	instances, _ := node.Instances() // the DNS server logs tags that cannot be read
-	instances = slices.DeleteFunc(instances, func(i service.Instance) bool { return !planned(i.Name) })
+	all, _ := node.Instances() // the DNS server logs tags that cannot be read
+	instances := all[:0]
+	for _, i := range all {
+		if planned(i.Name) {
+			instances = append(instances, i)
+		}
+	}
+
 	isLocal := site == ""
 	if len(instances) == 0 {
 		if isLocal {
@@ -269,7 +276,7 @@ func (p plan) apply(site string, node *view.Member) *view.Member {
 		}
 		i.Priority = min(i.Priority, rangeSize-1) + offset
 
-		// An instance from a tag can have the ID of a registered one.
+		// An instance from a tag can have the ID of a registered one. Prefix it until it is unique.
 		for slices.ContainsFunc(out.Registered, func(other service.Instance) bool { return other.ID == i.ID }) {
 			i.ID = service.TagPrefix + i.ID
 		}

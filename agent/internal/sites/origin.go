@@ -25,10 +25,11 @@ func (o Origin) Withholds(service string) bool {
 	return len(o.Exports) > 0 && !access.Covers(o.Exports, service)
 }
 
-// originOf combines what the links say about the source of a copy. gateways has the state of each
-// link, in the same order.
+// originOf describes the cluster from which this site has copied the catalog of another site. Each
+// local gateway reports on that in its link. gateways has the state of each link, in the same order.
 func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
-	var latest, writer link
+	var writer link // of the gateway that writes the copy
+	var latest link // of the other links that identify a cluster, the one that confirmed the copy last
 	for n, l := range links {
 		g := gateways[n]
 		if g.Writing {
@@ -46,8 +47,7 @@ func originOf(links []link, gateways []api.SiteGateway) (o Origin) {
 		o.Screen = o.Screen || l.Screen
 	}
 
-	// The gateway that writes the copy identifies its cluster. If there is none, or it has no
-	// sample, the link that has confirmed the copy last does.
+	// A link identifies a cluster by a sample of its members. Prefer the sample of the writer.
 	identifying := latest
 	if len(writer.Sample) > 0 {
 		identifying = writer

@@ -99,9 +99,10 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 		clear(r.trackers)
 	}
 
-	// Without rules, or before the agent knows its cluster, there are no routes, and nothing is
-	// counted. An agent that was alone is also not synced for a moment when its members return. Its
-	// trackers stay, or traffic would return at once (TestReturnWaitsAcrossUnreadiness).
+	// There are no routes without rules, or while the agent is not synced with its cluster. Then the
+	// local counts are dropped. The trackers, which remember each failover, are kept: an agent that
+	// was alone is briefly not synced when its members return, and must still wait before traffic
+	// comes back to this site (TestReturnWaitsAcrossUnreadiness).
 	if len(r.rules) == 0 || !next.Local.Confidence.Synced {
 		if r.counted.Rev > 0 {
 			r.counted = &view.Snapshot{}
@@ -110,9 +111,10 @@ func (r *router) update(now time.Time, next, last *State, rulesChanged bool) (ch
 		return len(last.Routes) > 0, due
 	}
 
-	// After such a moment, last lacks the routes of the trackers that have stayed.
+	// Each tracker has a route in last, unless last is from a time when the agent was not synced.
 	changed = len(last.Routes) != len(r.trackers)
 
+	// Count the local instances, and decide again about each service that a change affects.
 	firstCount := r.counted.Rev == 0
 	allAffected := rulesChanged || firstCount || !slices.EqualFunc(next.Sites, last.Sites, sameRank)
 	before := r.local.update(r.counted, next.Local)
@@ -211,8 +213,8 @@ func (r *router) track(now time.Time, state *State, name string, hadLocal bool) 
 		delete(r.trackers, name)
 	}
 
-	// The rule for all services also applies to those that only other sites run. These are not
-	// logged.
+	// Log a change of the site only for a service that has its own rule, or has or had healthy
+	// instances here. The rule for all services also routes services that only other sites run.
 	concernsThisSite := rule.Service == name || hadLocal || local > 0
 	if next.Route.Site != was.Route.Site && concernsThisSite {
 		r.log.Info("failover", "service", name, "site", cmp.Or(next.Route.Site, "(local)"), "local_healthy", local)
@@ -292,11 +294,17 @@ func (s *State) Check(sees func(service string) bool) []api.FailoverCheck {
 	}
 
 	for name, rule := range s.Rules {
-		// The rule for all services is checked with each service that has no rule of its own.
-		names := []string{name}
-		if name == api.AnyService {
-			names = slices.DeleteFunc(s.withoutRule(local), func(name string) bool { return !sees(name) })
-		} else if !sees(name) {
+		var names []string // the services with which the rule is checked
+		switch {
+		case name == api.AnyService: // this rule applies to each service without a rule of its own
+			for _, covered := range s.withoutRule(local) {
+				if sees(covered) {
+					names = append(names, covered)
+				}
+			}
+		case sees(name):
+			names = []string{name}
+		default:
 			continue
 		}
 

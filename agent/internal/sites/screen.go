@@ -78,8 +78,9 @@ type verdict struct {
 	refused []api.RefusedInstances
 }
 
-// apply returns the nodes of the other site without the instances that must not be used, or all of
-// them unless on is set. It returns the same list while nothing changes.
+// apply returns the nodes of the other site without the instances that must not be used because of
+// their address. If on is false, it returns nodes unchanged. While nothing changes, each call
+// returns the same slice.
 func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*view.Member {
 	if !on {
 		*s = screen{}
@@ -94,6 +95,7 @@ func (s *screen) apply(nodes []*view.Member, local *view.Snapshot, on bool) []*v
 		s.verdicts = map[string]verdict{}
 	}
 
+	// Check each new or changed node. Keep a verdict only if it alters or removes the node.
 	remoteChanged := false
 	for was, is := range view.Changes(s.in, nodes) {
 		remoteChanged = true
@@ -143,7 +145,7 @@ func (s *screen) shares(node *view.Member, ip netip.Addr) bool {
 }
 
 // collect applies the verdicts to s.in. It sets s.out to the remaining nodes, and s.refused to one
-// item for each service: its first refused instance as an example, with the number of all.
+// item for each service: its first refused instance as an example, and how many were refused.
 func (s *screen) collect() {
 	s.out = s.in
 	s.refused = nil
@@ -194,9 +196,10 @@ func (s *screen) addressProblem(node *view.Member, ips ...netip.Addr) string {
 	return ""
 }
 
-// checkNode decides which instances of a remote node can be used. The verdict has the node itself
-// if all its addresses can be used, no node if no instance can, and otherwise a copy with the
-// usable ones.
+// checkNode decides which instances of a remote node can be used. In the result, v.node is:
+//   - the node itself, if all its addresses can be used;
+//   - nil, if none of its instances can be used;
+//   - otherwise a copy of the node without the refused instances.
 func (s *screen) checkNode(node *view.Member) (v verdict) {
 	nodeProblem := s.addressProblem(node, node.Addr.Unmap())
 	reason := func(i service.Instance) string {
@@ -226,7 +229,8 @@ func (s *screen) checkNode(node *view.Member) (v verdict) {
 		return !slices.ContainsFunc(v.refused, func(r api.RefusedInstances) bool { return r.Service == name })
 	})
 
-	// If the address of the node is refused, each remaining instance has an address of its own.
+	// If the address of the node is refused, each remaining instance has an address of its own. The
+	// node takes the address of the first instance.
 	if nodeProblem != "" {
 		moveTo(v.node, &v.node.Registered[0])
 	}

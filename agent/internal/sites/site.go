@@ -106,13 +106,16 @@ func (t *tracked) refresh(now time.Time, local *view.Snapshot) (site *Site, due 
 		Evidence:     status.Problem,
 		VisibleShare: 1,
 	}}
-	if status.Partial && status.State == api.SiteUp { // its readers must not deny an instance
+	// A partial copy is marked as isolated, so that readers do not conclude from it that an instance
+	// does not exist.
+	if status.Partial && status.State == api.SiteUp {
 		confidence.Isolated = true
 		confidence.Evidence = "its exporting agents are isolated, so instances may be missing"
 	}
 
-	// Remove the instances whose addresses are also local ones. Once that is on, it stays on until
-	// the site is up: a gateway that has lost its data does not know where the last copy is from.
+	// Screening removes the remote instances whose addresses are also used in this site. The gateways
+	// turn it on, but can turn it off only while the site is up: a gateway that has lost its data
+	// does not know where the last copy is from.
 	keepScreening := t.screen.on && status.State != api.SiteUp
 	screened := new(*t.content)
 	screened.nodes = t.screen.apply(screened.nodes, local, status.Screen || keepScreening)
@@ -180,8 +183,9 @@ func (t *tracked) deriveStatus(now time.Time, local *view.Snapshot) (s Status, d
 	s.Origin = originOf(links, s.Gateways)
 	s.Scope = writer.Scope
 
-	// The writer's report of a complete copy can arrive before the copy does. So a site comes up
-	// only when this agent has these writes. A site that is already up does not wait for them.
+	// The writer is the gateway that copies the site into the store. Its report that the copy is
+	// complete can reach this agent before the entries have arrived. A site waits for these entries
+	// before it comes up, but a site that is already up stays up.
 	wasUp := t.last.State == api.SiteUp
 	copyIsCurrent := writer.Complete && (writer.arrived || wasUp)
 	if local.Confidence.Synced && copyIsCurrent {
@@ -189,20 +193,23 @@ func (t *tracked) deriveStatus(now time.Time, local *view.Snapshot) (s Status, d
 		return s, due
 	}
 
-	// Find when the copy was last current: when this agent saw the site go, or else the latest time
-	// that a link reports for a copy that this agent has.
+	// The site is not up. If it was up until this call, note the time. A site without links has been
+	// removed, so its time is forgotten.
 	if len(links) == 0 {
 		t.lastUp = time.Time{}
 	} else if wasUp {
 		t.lastUp = now
 	}
+
+	// Find when the copy was last current. If this agent has not seen the site up, take the latest
+	// time from the links.
 	var latest link
 	var staleLimit time.Duration
 	copyInTransit := writer.Complete && !writer.arrived
 	for _, l := range links {
 		staleLimit = max(staleLimit, l.StaleLimit)
 		if l.Complete && copyInTransit {
-			continue
+			continue // the link's time is for a copy that this agent does not have yet
 		}
 		knowsOrigin := len(l.Sample) > 0
 		if knowsOrigin && l.Confirmed > latest.Confirmed {
@@ -238,9 +245,11 @@ func describeGateways(now time.Time, local *view.Snapshot, links []link) (s Stat
 			due = earliest(due, l.seen.Add(record.Lease))
 		}
 
+		// A gateway is gone if it is no member, and has not renewed its link in time.
 		if _, listed := local.Member(l.gateway); !listed && now.Sub(l.seen) >= record.Lease {
 			s.Gone = append(s.Gone, l.gateway)
 		}
+		// Keep the earliest connection and the shortest round trip. Zero means that there is none.
 		if g.Connected && (writer.Since == 0 || l.Since < writer.Since) {
 			writer = l
 		}

@@ -179,8 +179,9 @@ func earliest(a, b time.Time) time.Time {
 // without readers while many checks change.
 const refreshPause = 50 * time.Millisecond
 
-// run keeps the State current while there are sites: their views have readers of their own, and the
-// return of traffic depends on failures that no client has asked about.
+// run refreshes the State in the background for as long as there are other sites. A refresh on
+// request would not be enough: some readers watch the view of a site directly, and each local failure
+// must delay the return of traffic, even if no client asks at that time.
 func (d *Directory) run() {
 	for {
 		_, changes := d.Watch() // refreshes the State if necessary

@@ -23,15 +23,16 @@ func (s *Sync) clock() clock {
 // that this store has never been complete.
 func (r *readiness) checkClock(members []*view.Member, member string, c kv.Compared, neverComplete bool) {
 	if len(c.Future) == 0 {
-		// Drop the evidence if the member was part of it, or has a complete store. A partial store
-		// may be that of another host whose clock is behind.
+		// The member has no entries from the future. That clears the suspicion against this clock if
+		// the member had such entries before, or if its store is complete. A partial store proves
+		// nothing: the clock of its host may be behind, too.
 		if !c.Partial || r.clock.ahead[member] {
 			r.clock = clock{}
 		}
 		return
 	}
 
-	// Add the member to the evidence, and keep only live peers in it.
+	// The member has entries from the future. Add it to the live peers that are ahead of this clock.
 	peers := 0
 	ahead := map[string]bool{}
 	for _, m := range members {
@@ -45,7 +46,9 @@ func (r *readiness) checkClock(members []*view.Member, member string, c kv.Compa
 	}
 
 	behind := len(ahead) > 0 && len(ahead) >= min(peers, stallMembers)
-	// Of two hosts, either can be wrong. A host that has worked with its clock so far stays ready.
+
+	// With only one peer, either clock can be wrong. This host trusts its own if its store has been
+	// complete before, and has no entries from the future itself.
 	workedSoFar := !neverComplete && !c.OwnFuture
 	if peers == 1 && workedSoFar {
 		behind = false

@@ -80,12 +80,13 @@ func (c *comparisons) leavesToOthers() bool {
 // founderWidth is the number of comparisons that a founder makes at once in a mass start.
 const founderWidth = 8
 
-// collect lets the founder of a cluster compare with many members at once in a mass start. One at a
-// time, members would join faster than it asks them, and none would become ready. It asks all
-// untried members but one: the caller compares with that one afterwards, which can complete the
-// store. The caller holds identity.changing.
+// collect lets the founder of a cluster compare with many members in parallel during a mass start.
+// If it asked them one at a time, members would join faster than that, and none would become ready.
+// collect asks each member that has not been asked yet, apart from except. The caller compares with
+// that member afterwards, which can complete the store. The caller holds identity.changing.
 func (s *Sync) collect(except string) {
-	if !s.declared.Load() || !s.cfg.Cluster.InMassStart() || s.admission.Phase() != kv.Settled {
+	isFounder := s.declared.Load()
+	if !isFounder || !s.cfg.Cluster.InMassStart() || s.admission.Phase() != kv.Settled {
 		return
 	}
 
@@ -95,8 +96,8 @@ func (s *Sync) collect(except string) {
 	s.mu.Unlock()
 	asked = slices.DeleteFunc(asked, func(m *view.Member) bool { return m.Name == except })
 
-	// Only successful comparisons with partial stores are recorded here. After any other result,
-	// the remaining members are left to Sync.compare.
+	// In a mass start, the stores of the members are partial. An error or a complete store is
+	// unusual: it stops the parallel comparisons, and Sync.compare handles the remaining members.
 	var unusual atomic.Bool
 	peer.AskAll(s.life, asked, peer.Survey{AtOnce: founderWidth}, func(ctx context.Context, _ int, m *view.Member) bool {
 		if unusual.Load() {
@@ -122,23 +123,26 @@ func (c *comparisons) Pace(changed bool) time.Duration {
 		c.equal = 0
 		c.futile = 0
 	}
-	_, first, urgent := c.sync.wanted()
+
+	// urgent means that the store is incomplete, or cannot be compared.
+	_, notAsked, urgent := c.sync.wanted()
 	load := c.sync.replicator.Load()
 
+	// A change counts as recent until enough comparisons in a row have brought nothing new.
 	recentlyChanged := c.equal < equalRounds && c.futile < futileRounds
 
 	switch {
-	case c.sync.clock().behind: // each comparison transfers the rejected entries again
+	case c.sync.clock().behind: // with a wrong clock, each comparison fetches rejected entries again
 		return stormInterval
-	case (urgent || c.waiting) && c.leavesToOthers():
+	case (urgent || c.waiting) && c.leavesToOthers(): // in a mass start, a few others compare first
 		return massStartInterval
-	case first && !c.waiting: // a member whose entries are missing has not been asked yet
+	case notAsked && !c.waiting: // a member whose entries are missing has not been asked yet
 		return firstDelay
-	case c.waiting:
+	case c.waiting: // this agent, or a member that it needs, still waits for its seeds
 		return startingInterval
 	case c.sync.admission.Phase() == kv.InConflict:
 		return conflictInterval
-	case !urgent && load.OnlyMembers: // only entries that are sent in rounds change
+	case !urgent && load.OnlyMembers: // the cluster is busy, but no entry of a user has changed
 		return stormInterval * time.Duration(load.Slowdown)
 	case urgent || recentlyChanged:
 		return busyInterval * time.Duration(load.Slowdown)
@@ -188,8 +192,8 @@ func (c *comparisons) Round() {
 		if c.silent { // after a silent member, prefer one that answers
 			member = cmp.Or(c.sync.firstToAnswer(), member)
 		}
-		// A founder collects only after quickTries: if it was rebuilt, it has met a complete store
-		// by then.
+		// Compare with many members in parallel only after the first few tries. If the founder's host
+		// was only rebuilt, its cluster exists, and it has met a complete store by then.
 		if c.tries > quickTries {
 			c.sync.collect(member)
 		}
@@ -265,11 +269,13 @@ func (s *Sync) compare(member string) (c entries.Compared, err error) {
 	// Before the store becomes complete, fetch the member's list of members: it may have known no
 	// others when this agent met it.
 	if err == nil && s.completes(member, c.Compared) {
-		withSaved := s.admission.Phase() == kv.Settled // in a conflict, they may be of another cluster
+		// Also list the members saved in the last run of this agent, except in a conflict,
+		// because they may belong to another cluster.
+		withSaved := s.admission.Phase() == kv.Settled
 		err = s.cfg.Cluster.FetchMembers(s.life, member, withSaved)
 	}
 	if err == nil && c.Partial {
-		err = s.checkSource(member)
+		err = s.checkSource(member) // finds out whether its store is partial because it is full
 	}
 
 	if s.life.Err() == nil {
@@ -298,9 +304,10 @@ func (s *Sync) checkSource(member string) error {
 	return err
 }
 
-// compareOther compares with a member that lacks the first ID of this store, or with any member
-// during a conflict. It first applies the rule of package origin. If the stores then have a common
-// ID, it compares all entries, and otherwise only the public ones.
+// compareOther compares with a member that may belong to another cluster: its store lacks the first
+// ID of this store, or this agent is in a conflict. origin.Decide first says whether the two stores
+// unite. If they do, all entries are compared. Otherwise only the public entries are, such as
+// services.
 func (s *Sync) compareOther(member string) (entries.Compared, error) {
 	e, verdict, err := s.identity.reconcileIDs(member)
 	switch {
@@ -313,11 +320,13 @@ func (s *Sync) compareOther(member string) (entries.Compared, error) {
 		return s.replicator.CompareAll(s.life, member, cmp.Or(commonID, s.admission.ID().Name))
 	}
 
+	// For a member of an earlier version, record whether it may still get all entries.
 	takesThisStore := verdict == origin.Give && s.admission.Phase() == kv.Settled
 	s.identity.noteEarlier(e, verdict == origin.Same || takesThisStore)
 	c, err := s.replicator.ComparePublic(s.life, member)
 
-	// Another store may be complete, and still lack the services of this one's members.
+	// A different store may be complete for its own cluster, and still lack the services of this
+	// cluster. So it counts as partial, unless no operator has written to either store.
 	if !c.Partial && verdict != origin.Same {
 		bothBlank := e.theirs.Blank && s.identity.kv.Blank()
 		c.Partial = !bothBlank
@@ -325,8 +334,9 @@ func (s *Sync) compareOther(member string) (entries.Compared, error) {
 	return c, err
 }
 
-// record updates the readiness with the result of a comparison. It logs when a stall begins or
-// ends, and has the view reassessed unless a complete store has stayed as it was.
+// record updates the readiness with the result of a comparison, and logs when a stall (a lasting
+// failure of comparisons) begins or ends. It then lets the view decide again whether the agent is
+// ready. That is skipped if the store was already complete, and its problems have not changed.
 func (s *Sync) record(member string, c kv.Compared, err error) {
 	if err != nil {
 		s.log.Debug("cannot compare entries with a member", "member", member, "err", err)
@@ -337,7 +347,7 @@ func (s *Sync) record(member string, c kv.Compared, err error) {
 	s.mu.Lock()
 	r := &s.readiness
 	wasComplete := r.complete()
-	lackBefore := r.lack()
+	lackBefore := r.lack() // why the store cannot have all entries, or nil
 	wasStalled := r.stall != ""
 	r.compared(time.Now(), s.cfg.View.Roster().Members, member, c, overLimit, s.identity.neverComplete.Load(), err)
 	s.publishProgress()

@@ -54,9 +54,11 @@ type earlierClaim struct {
 	Related bool  `json:",omitzero"` // in an answer: the store has an ID of the question
 }
 
-// askEarlierClaim returns the claim that a member of an earlier version would make.
+// askEarlierClaim builds a claim, which describes a store, for a member whose version of gossip is
+// too old to send one in the present form.
 func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.Claim, error) {
-	// If the member has the entry of this store's ID, both have the same store.
+	// Ask for the entry that holds this store's ID. A version other than 0 means that the member has
+	// that entry, and so the same store.
 	id := d.admission.ID()
 	status, err := d.replicator.AskID(ctx, member, id.Name)
 	c := origin.Claim{Earlier: true, Phase: kv.Settled, Shared: true, Ready: true, Entries: status.Entries}
@@ -65,7 +67,8 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 		return c, err
 	}
 
-	// Version 0.3.0 has its own form of claims. A blank claim makes it take or give up nothing.
+	// Ask for a claim in the form of version 0.3.0. The question is an empty claim, so that it does
+	// not change the member's store. Version 0.2.0 does not know the request: its stores are unnamed.
 	reply, err := d.ask(ctx, member, peer.KindOrigin, []byte("{}"))
 	unnamed := peer.Predates(reply, err)
 	d.unnamed.set(member, unnamed)
@@ -87,6 +90,7 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 		return c, err
 	}
 
+	// The member runs version 0.3.0. Convert its claim.
 	var old earlierClaim
 	if json.Unmarshal(reply.Body, &old) != nil || slices.ContainsFunc(old.IDs, invalidID) {
 		return c, kv.ErrDamaged
@@ -94,7 +98,7 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 	c.IDs = old.IDs
 	c.Blank = len(old.IDs) == 0
 	c.Shared = old.Shared
-	c.Renamed = old.Doubt > 1
+	c.Renamed = old.Doubt > 1 // its agent has started with a new cluster name or key
 	c.Seeks = true
 	return c, nil
 }

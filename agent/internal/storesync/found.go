@@ -83,10 +83,13 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 		return false, s.admission.Conflict()
 	}
 
-	// There is nothing to found if this store has been complete, or if a member has a complete one.
+	// If the store has been complete before, the cluster exists. -force then only ends the wait for
+	// the seeds: the last host of a cluster would wait forever for seeds that are gone.
 	if !s.unfounded() && req.Force && !req.Restoring {
-		s.cfg.Cluster.Found() // the last host of a cluster would wait forever for seeds that are gone
+		s.cfg.Cluster.Found()
 	}
+
+	// There is nothing to found if this store has been complete, or if a member has a complete one.
 	if !s.unfounded() || s.hasCompletePeer() {
 		return false, nil
 	}
@@ -95,11 +98,14 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 	if err := s.cfg.Cluster.Contacts().Elsewhere; err != nil && !req.Force {
 		return false, fmt.Errorf("nothing was founded: %w; to found all the same, use -force", err)
 	}
+
 	if req.Restoring {
 		s.restoring = true
 		s.admission.RefuseWrites(nil)
 		return true, nil
 	}
+
+	// Silent seeds prevent a founding, unless an earlier request has begun a restore.
 	if s.awaitsSeeds() && !s.restoring && !req.Force {
 		return false, errors.New("nothing was founded: no seed has answered, so the cluster may run without them; " +
 			"if it does, print a new invitation with 'gossip invite' on a member; if all its hosts are lost, use -force")

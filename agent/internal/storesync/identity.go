@@ -66,14 +66,15 @@ func (d *Identity) currentSettings() origin.Settings {
 	return origin.NewSettings(d.cfg.Cluster.Settings())
 }
 
-// open reads the record that the file has saved besides the entries, and gives the store an ID if
-// it has none. It also decides whether the host may have moved to another cluster.
+// open prepares the identity of the store when the agent starts. saved is the origin.Record of the
+// last run, which says to which cluster the store belonged. open gives the store an ID if it has
+// none, and decides whether the host may have moved to another cluster.
 func (d *Identity) open(saved []byte) entries.Start {
 	d.settings = d.currentSettings()
 	recorded := json.Unmarshal(saved, &d.record) == nil
 
-	// A store that comes from another cluster than that of the invitation has never been complete
-	// here.
+	// A store is foreign if the host was invited to a cluster with another name or key, and the store
+	// lacks that cluster's ID. Like a new store, it has never been complete in this cluster.
 	foreign := recorded && d.cfg.Invited != "" && d.record.Renamed(d.settings) && !d.admission.HasID(d.cfg.Invited)
 	isNew := !recorded && d.kv.Blank()
 	d.neverComplete.Store(d.record.Incomplete || foreign || isNew)
@@ -82,25 +83,29 @@ func (d *Identity) open(saved []byte) entries.Start {
 	if !recorded || d.kv.Blank() {
 		d.record = origin.Record{Shared: !d.kv.Blank()}.Home(d.settings)
 	}
+
+	// Give the store an ID if it needs one. Shared means that the store has had a peer.
 	start := entries.Start{Record: d.savedRecord, Shared: d.record.Shared}
 	switch {
 	case d.kv.Blank():
 		d.kv.SetID(d.blankID())
 		d.record = d.record.Settle(d.settings)
-		d.emptied = !d.cfg.Cluster.Search().WaitUntil.IsZero()
+		d.emptied = !d.cfg.Cluster.Search().WaitUntil.IsZero() // it waits for members of its last run
 		return start
 	case len(d.kv.IDs()) == 0: // version 0.2.0 has created the store
 		d.kv.SetID(d.newID(origin.InheritedBirth))
 		start.Shared = false
 	}
 
-	// If the host may have moved, clients must wait for the comparison with the seeds. The
-	// exception is a store that has never had a peer, keeps its name and key, and is not set to
-	// adopt another.
+	// The host may have moved if its cluster name, key or seeds have changed, or if it is set to adopt
+	// the store of its seeds.
 	d.record = d.record.Start(d.settings)
 	d.moved = d.record.Moved(d.settings)
 	renamed := d.record.Renamed(d.settings)
 	d.mayHaveMoved = d.settings.HasSeeds() && (d.cfg.Adopt || renamed || d.record.Reseeded(d.settings))
+
+	// Clients must then wait for the comparison with the seeds. They need not if the store has never
+	// had a peer, and only the seeds have changed.
 	if d.mayHaveMoved && (start.Shared || renamed || d.adopts()) {
 		start.Doubt = errUndecided
 	}

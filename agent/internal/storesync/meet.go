@@ -149,10 +149,13 @@ type poll struct {
 // withoutAdoption is a value for the parameter adopt of poll.
 const withoutAdoption = false
 
-// poll asks some of the members for their claims, and decides about each store as if it were that
-// of a seed. It changes nothing. It stops asking at the first store that this agent has an ID of,
-// or can take because it is blank. adopt is origin.Facts.Adopt.
+// poll asks a sample of the members to describe their stores, and judges each store as if its member
+// were a seed. The result has the store with the lowest verdict; origin.Verdict lists them in order
+// of precedence. poll changes nothing. adopt means that the operator wants this agent to take the
+// store of its seeds.
 func (d *Identity) poll(members []string, adopt bool) poll {
+	// Stop asking at the first store that shares an ID with this one. If this store is blank, the store
+	// of any cluster will do.
 	mine := d.claim()
 	answers, silent := d.inquireAll(sample(members), func(e peerStore) bool {
 		return e.representsCluster() && (mine.Blank || origin.Common(mine, e.theirs) != "")
@@ -177,9 +180,10 @@ func (d *Identity) poll(members []string, adopt bool) poll {
 	return p
 }
 
-// askSeeds decides by the stores of the seeds whether this agent ends its start or its conflict,
-// enters a conflict, or keeps waiting. It returns a seed whose entries to fetch, or "". The caller
-// holds changing.
+// askSeeds compares this store with the stores of the seeds, while the agent is starting or in a
+// conflict (its seeds have the store of another cluster). The agent then settles, which means normal
+// operation, or enters a conflict, or keeps waiting. askSeeds returns a seed whose entries to fetch,
+// or "". The caller holds changing.
 func (d *Identity) askSeeds() (source string) {
 	contacts := d.cfg.Cluster.Contacts()
 	phase := d.admission.Phase()
@@ -188,9 +192,9 @@ func (d *Identity) askSeeds() (source string) {
 	}
 	p := d.poll(contacts.Seeds, d.adopts())
 
-	// If no seed has a settled store, other members stand in for the seeds: during a conflict, or
-	// if the host may have moved and the seeds are down. A silent seed is not down: a live seed is
-	// silent until it accepts a new address of this agent.
+	// If no seed has a settled store, ask other members instead: during a conflict, or if the host may
+	// have moved and its seeds are down. The seeds count as down when the first join is over, and none
+	// is a member that stays silent. Such a seed may just not have accepted this agent's new address.
 	seedsDown := !contacts.Pending && !p.silent
 	movedWithoutSeeds := d.mayHaveMoved && seedsDown
 	if !p.settled && (phase == kv.InConflict || movedWithoutSeeds) {
@@ -216,6 +220,7 @@ func (d *Identity) askSeeds() (source string) {
 		return ""
 	}
 
+	// No seed has a conflicting store, so the agent settles. endConflict also ends a start.
 	if phase == kv.InConflict {
 		d.log.Info("the conflict has ended: the seeds no longer have another store")
 	}
@@ -274,8 +279,9 @@ func (d *Identity) reconcileIDs(member string) (peerStore, origin.Verdict, error
 
 	verdict := origin.Decide(d.claim(), e.theirs, e.facts)
 
-	// Before this agent takes the ID of any member, it tries that of its seeds. If a seed with
-	// entries is still starting, it waits for that seed.
+	// This agent is about to give up its ID for the member's. The ID of a seed has priority, so ask
+	// the seeds first. If a seed with entries is still starting, wait for it, unless the member is a
+	// seed itself.
 	if verdict == origin.Take && !e.theirs.Blank {
 		seeds := d.cfg.Cluster.Contacts().Seeds
 		p := d.poll(seeds, withoutAdoption)
@@ -302,8 +308,9 @@ func (d *Identity) unite(e peerStore) (united bool) {
 	return united
 }
 
-// takeID does the work of unite while the IDs are locked. It decides again, because a client may
-// have written to the store since the last verdict.
+// takeID gives this store an ID in common with the store of a member, and reports whether the two
+// may exchange all entries. unite calls it while the IDs are locked. It computes the verdict again,
+// because a client may have written to the store since the last one.
 func (d *Identity) takeID(e peerStore) bool {
 	mine := d.claim()
 	verdict := origin.Decide(mine, e.theirs, e.facts)
@@ -311,20 +318,22 @@ func (d *Identity) takeID(e peerStore) bool {
 	case !unites(verdict):
 		return false
 	case verdict == origin.Same && mine.Blank && mine.Birth == "" && !e.theirs.Blank:
-		// The ID is from an invitation, which lacks the settings that the store was created with
-		// (its Birth).
+		// This store has its ID from an invitation, which lacks the settings that the cluster's store
+		// was created with (its Birth). Copy the full ID from the member.
 		d.kv.SetID(firstID(e.theirs))
 	case verdict == origin.Same: // the stores have a common ID already
 	case len(e.theirs.IDs) == 0: // a member of an earlier version has no ID, and gets that of this store
 		d.admission.Share()
 	case verdict == origin.Merge:
 		d.kv.AddID(firstID(e.theirs))
-	case mine.Blank: // Take; if the member's store came with another name or key, so does its copy
+	case mine.Blank:
+		// The verdict is Take, and this blank store becomes a copy of the member's. So it inherits the
+		// mark of a store that has come with another cluster name or key.
 		d.kv.SetID(firstID(e.theirs))
 		d.mu.Lock()
 		d.record.Marked = e.theirs.Renamed
 		d.mu.Unlock()
-	default: // Take, by a store with entries
+	default: // the verdict is Take, and this store has entries
 		d.kv.ReplaceID(firstID(e.theirs))
 	}
 

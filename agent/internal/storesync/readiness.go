@@ -115,10 +115,13 @@ func (r *readiness) compared(
 	case err == nil:
 		clear(r.failed)
 		r.outdated = false
-		// A partial store may not offer the entries that were rejected before.
+		// The store is full if it has rejected entries for lack of space. While it is over its limit,
+		// a partial store cannot end that state, because it may not have offered those entries.
 		stillFull := r.full && c.Partial && overLimit
 		r.full = c.Rejected > 0 || stillFull
 		r.checkClock(members, member, c, neverComplete)
+
+		// This store is complete if the member's is, and no entry was rejected for a future time.
 		if !c.Partial && len(c.Future) == 0 {
 			r.partialSource = false
 			r.enter(ready.Complete)
@@ -130,7 +133,9 @@ func (r *readiness) compared(
 		r.failed[member] = true
 	}
 
-	// Decide whether the failures are a stall.
+	// Decide whether the failures are a stall: many members fail, and have for stallTime. If a slow
+	// comparison brings services of third members, this agent has missed changes of the whole
+	// cluster. It is then outdated, and stalls at once.
 	reason := ready.Stalled
 	if errors.Is(err, entries.ErrSlow) {
 		reason = ready.Slow
@@ -189,8 +194,8 @@ func (r *readiness) missing(snap *view.Snapshot, n int, have source) []*view.Mem
 // store, it counts the members whose entries are missing: live peers, and those that failed within
 // lostWait.
 //
-// In a conflict only services are fetched, and those of failed members get no traffic, so these
-// members are not awaited.
+// During a conflict with another store, failed members are not awaited. The agent then fetches only
+// services, and the services of a failed member get no traffic anyway.
 func (r *readiness) observe(now time.Time, members []*view.Member, conflict error) ready.Store {
 	if !r.manyFail(members) {
 		r.stall = ""
@@ -216,7 +221,7 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 		} else if m.Status == view.StatusFailed && conflict == nil {
 			awaited = now.Sub(r.seen[m.Name]) < lostWait
 		}
-		if awaited && r.sources[m.Name] < fetched {
+		if awaited && r.sources[m.Name] < fetched { // not asked yet, or without success
 			st.Missing++
 		}
 	}
@@ -226,6 +231,8 @@ func (r *readiness) observe(now time.Time, members []*view.Member, conflict erro
 	if st.Peers > 0 && !anyStore {
 		st.Missing = 0
 	}
+
+	// Note when the store first had the entries of all members. An agent that is alone does not count.
 	if r.fetched.IsZero() && st.Missing == 0 && othersAlive {
 		r.fetched = now
 	}

@@ -70,8 +70,14 @@ func (d *Identity) choose(req api.ClusterRequest) (peerStore, error) {
 	}
 
 	// Prefer settled members to those that are starting or in conflict themselves.
-	if slices.ContainsFunc(others, peerStore.representsCluster) {
-		others = slices.DeleteFunc(others, func(e peerStore) bool { return !e.representsCluster() })
+	var settled []peerStore
+	for _, e := range others {
+		if e.representsCluster() {
+			settled = append(settled, e)
+		}
+	}
+	if len(settled) > 0 {
+		others = settled
 	}
 	if len(others) == 0 {
 		return peerStore{}, errOneStore
@@ -140,6 +146,8 @@ func (d *Identity) adopt(e peerStore) (path string, err error) {
 		return "", err
 	}
 
+	// Suspend the store while its entries are exported. If the export fails, resume it, unless it was
+	// in a conflict before.
 	was := d.admission.Suspend(toStore(e.member, e.theirs))
 	if path, err = d.admission.SetAside(); err != nil {
 		if was == kv.Settled {
@@ -148,8 +156,10 @@ func (d *Identity) adopt(e peerStore) (path string, err error) {
 		return "", err
 	}
 
-	d.cfg.Cluster.Moved() // first, so that a kill cannot leave the new store with the old members
-	id := d.newID(origin.InheritedBirth)
+	// Record the move first, so that a kill cannot leave the new store with the old members.
+	d.cfg.Cluster.Moved()
+
+	id := d.newID(origin.InheritedBirth) // for a store of an earlier version, which may have no ID
 	if len(e.theirs.IDs) > 0 {
 		id = firstID(e.theirs)
 	}
@@ -295,11 +305,13 @@ func (d *Identity) Joined(members []string, hadPeers, theyHadPeers bool) (notice
 		return ""
 	}
 
+	// Each member that the operator has named counts as a seed, and as looking for a cluster. This
+	// agent adopts the other store only if its host has moved to a new cluster, and was alone so far.
 	for _, e := range d.others(sample(members)) {
 		e.facts.Seed = true
 		e.facts.Joined = hadPeers && theyHadPeers
 		e.facts.Adopt = moved && !hadPeers
-		e.theirs.Seeks = true // the operator has named it
+		e.theirs.Seeks = true
 		notice = d.joined(e)
 		if notice != "" {
 			break

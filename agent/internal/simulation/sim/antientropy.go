@@ -70,7 +70,7 @@ func (n *node) compareDigests() {
 	peer := peers[0]
 	runID := n.runID
 	members, hash := n.serf.live()
-	hash += uint64(n.incSum)
+	hash += uint64(n.incSum) // the digest also covers the incarnation numbers of the live members
 
 	// The round ends with the answer or after a timeout. Without an answer, the members count as
 	// different.

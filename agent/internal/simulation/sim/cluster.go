@@ -33,7 +33,9 @@ func (w *World) StartAll(spare int) {
 			}
 		}
 
-		if t.Compare { // a state machine compares digests only after its first push/pull
+		// A state machine compares digests only after its first push/pull. Merging its own state
+		// counts as one.
+		if t.Compare {
 			own, _ := n.serf.state()
 			n.serf.merge(own)
 		}

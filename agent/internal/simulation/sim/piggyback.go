@@ -19,8 +19,10 @@ const hurryPause = 20 * time.Millisecond
 
 func newPiggyback() piggyback { return piggyback{budget: rate.Bucket{PerSecond: 1, Burst: 4}} }
 
-// piggybackSoon schedules a round of pings, unless one is scheduled or eager push is off. While a
-// caller waits for a message to be sent, rounds repeat after hurryPause, and cost no budget.
+// piggybackSoon schedules a round of pings that carry the queued gossip, unless a round is
+// scheduled or eager push is off (Fanout is 0). A normal round has no pause, and is skipped if the
+// budget is used up. While a caller waits for its own message to be sent, rounds need no budget,
+// and each round schedules another one with hurryPause.
 func (n *node) piggybackSoon(pause time.Duration) {
 	if n.piggyback.due || n.w.cfg.Timing.Fanout == 0 {
 		return

@@ -85,8 +85,10 @@ func (q *queue) addNamed(m *message, done func()) {
 	q.add(m, done)
 }
 
-// take appends messages that fit into room to list, each with overhead, and returns the remaining
-// room. Messages are removed after limit transmissions.
+// take fills a packet that has room bytes left. It appends the messages that fit to list, and
+// returns the list and the remaining room. Each message needs overhead bytes besides its own size.
+// Tier n holds the messages that were sent n times, so those that were sent least go first. A
+// message leaves the queue after limit transmissions.
 func (q *queue) take(list []*message, room, overhead, limit int) ([]*message, int) {
 	if q.count == 0 {
 		return list, room

@@ -183,7 +183,8 @@ func (c *serfModel) leaveIntent(id int32, t uint32) bool {
 		return c.remember(id, modelIntent{leave: true, time: t})
 	}
 
-	// If the intent is about this agent, which is not leaving, refute it with a newer join.
+	// If the intent is about this agent, which is not leaving, refute it with a newer join. An intent
+	// that is older than the agent's latest one, or has no time, is dropped below.
 	wronglyAboutSelf := id == c.n.id && c.phase == state.PhaseAlive
 	if wronglyAboutSelf && t >= c.times[id] && t > 0 {
 		c.announce()
@@ -291,8 +292,8 @@ func (c *serfModel) state() (any, int) {
 
 	size := 80 + sizeOfEvents(s.events)
 	for i, status := range s.statuses {
-		// The peer reads each time as that of a join. With the time of the leave itself, it would
-		// drop the leave intent as a duplicate.
+		// For a member that is still leaving, send the time just before its leave intent. The peer
+		// records the time as a join, and would drop a leave intent of the same time as a duplicate.
 		if status == view.StatusLeaving && s.times[i] > 0 {
 			s.times[i]--
 		}

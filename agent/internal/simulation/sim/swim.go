@@ -265,7 +265,8 @@ func (n *node) adjustAwareness(delta int) {
 func (n *node) heardAlive(m *message) {
 	id := m.subject
 	if id == n.id {
-		// A message about this agent only needs an answer if it is from an earlier run.
+		// An incarnation number above this agent's own is left from an earlier run of the agent,
+		// which must answer with a still higher one. Other messages about itself need no answer.
 		if !n.leaving && m.inc > n.inc {
 			n.refute(m.inc)
 		}

@@ -40,8 +40,9 @@ func Check(r api.FailoverRule, self string, sites []Site, services []Service) ap
 				next.Healthy = site.Healthy
 			}
 
-			// Report the instances in the site that would take over. A rule for one service also
-			// expects it in each site that it names, and in every site if none would take over.
+			// Report problems with instances only in the sites that should have the service. That is
+			// the site that takes over. With a rule for a single service, it is also each site that
+			// the rule names, or every site if none takes over.
 			takesOver := site.Name == next.Site
 			expected := r.Service != api.AnyService && (len(r.Sites) > 0 || next.Site == "")
 			if site.Reachable && (takesOver || expected) {

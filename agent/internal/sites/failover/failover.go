@@ -144,6 +144,9 @@ func order(r api.FailoverRule, sites []Site) []Site {
 // Choose returns the route to the first site with enough healthy instances, or else to the site
 // with the most. local is the number of healthy instances in this site, which normally comes first.
 // away means that traffic has failed over and must not return yet; then this site comes last.
+//
+// If no healthy instance is known anywhere, but a site without a full and current copy may have
+// one, the route stays in this site and is marked as Unsure.
 func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	if local >= r.MinHealthy && !away {
 		return Route{}
@@ -154,11 +157,12 @@ func Choose(r api.FailoverRule, sites []Site, local int, away bool) Route {
 	best := Route{Unsure: local == 0 && slices.ContainsFunc(sites, isMissing)}
 	toBeat := local
 	if away && local >= r.MinHealthy {
-		toBeat = r.MinHealthy - 1 // only a site with enough keeps the traffic
+		// This site has recovered, so traffic stays away only for a site that meets the minimum.
+		toBeat = r.MinHealthy - 1
 	}
 	noneHealthy := func() bool { return toBeat == 0 && local == 0 } // in the sites so far
 
-	var lastResort Route
+	var lastResort Route // the first site that had healthy instances when the local gateways were lost
 	for i, s := range order(r, sites) {
 		route := Route{Site: s.Name, Attempts: i + 1}
 		if s.Unfollowed && s.Healthy > 0 && lastResort.Site == "" {

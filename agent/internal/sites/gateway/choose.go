@@ -11,8 +11,8 @@ import (
 // usable returns the sources, which are agents of the other site, that may provide the copy now. It
 // also updates the refusal of each source, and records in the report whether all are isolated.
 func (l *link) usable(now time.Time, site *sites.Site) []*source {
-	// An operator's 'gossip sites accept' ends once a gateway writes, whose link identifies the
-	// site.
+	// With 'gossip sites accept', an operator allows another cluster to replace the copy. That
+	// permission ends once a gateway writes the copy, because its link then identifies the cluster.
 	if site.Writer != "" {
 		l.accepted = nil
 	}
@@ -37,7 +37,8 @@ func (l *link) usable(now time.Time, site *sites.Site) []*source {
 		}
 	}
 
-	// Isolated sources count only if no gateway has a better one.
+	// Use isolated sources only if no gateway has a better one. site.Trusting lists the gateways
+	// that have a source which is not isolated.
 	onlyIsolated := len(usable) == 0 && len(isolated) > 0
 	l.report.next.Isolated = onlyIsolated
 	isOtherGateway := func(gateway string) bool { return gateway != l.cfg.Self }
@@ -45,6 +46,7 @@ func (l *link) usable(now time.Time, site *sites.Site) []*source {
 		usable = isolated
 	}
 
+	// Drop each source whose last answer is much older than the last answer of another source.
 	behindAnother := func(s *source) bool {
 		return slices.ContainsFunc(usable, func(other *source) bool {
 			return other.confirmed.Sub(s.confirmed) > lateTime
@@ -64,19 +66,20 @@ func (l *link) choose(now time.Time, site *sites.Site) {
 	if current := l.current; current != nil {
 		replicas = append(replicas, current.replica)
 
-		// A source that is only kept for lack of another does not confirm the copy.
+		// updateCurrent can keep a source that is not usable, if there is no other. Only a usable
+		// source confirms that the copy is current, and is described in the report.
 		if slices.Contains(usable, current) {
 			l.confirmed = current.confirmed
 			l.report.sample = current.sample
 			next.Store = current.store
 			next.Scope = current.scope
 			next.Exports = current.exports
-			next.Screen = !current.sameHost
+			next.Screen = !current.sameHost // readers must then drop instances with local addresses
 			next.Tokenless = current.token == "" && l.site.ClientCertFile == ""
 		}
 
-		// The writer also gets the other sources of that cluster: a node fails only if none reaches
-		// it.
+		// The writer also gets the catalogs of the other sources in the same cluster, because it
+		// marks a node as failed only if none of the sources reaches that node.
 		for _, s := range usable {
 			if s != current && record.SameSite(s.sample, current.sample) {
 				replicas = append(replicas, s.replica)
@@ -101,14 +104,15 @@ func (l *link) updateCurrent(now time.Time, usable []*source) {
 	case current == nil:
 		// There is still no source.
 	case current.refusal != "":
-		// It may not provide the copy, so also forget what it has reported about its cluster.
+		// The source has been refused, so also forget what it has reported about its cluster.
 		l.current = nil
 		l.confirmed = time.Time{}
 		l.report.sample = nil
 		l.report.next.Store = ""
 	default:
-		// A source that has just become isolated stays until the link counts as lost. It holds the
-		// members that it has just marked as failed, and that is the better last copy.
+		// No source is usable, for example because the current one has just become isolated. Keep it
+		// for up to lostTime, while it is connected and synced. Its catalog still holds the members
+		// that it has just marked as failed, which makes the better last copy.
 		connected := current.replica != nil && slices.Contains(l.sources, current)
 		lost := now.Sub(l.confirmed) >= lostTime
 		if !connected || !current.confidence.Synced || lost {

@@ -139,8 +139,9 @@ func (g *Gateway) apply(changes []*kv.Entry, all bool) {
 			continue
 		}
 
-		// This agent does not follow the site. Its own link is then left from an earlier run. And
-		// if it has removed the site, each change of a link can mean that the last gateway is gone.
+		// This agent does not follow the site, and cleans up in two cases. Either the store has a link
+		// of this agent, left from an earlier run. Or this agent has stopped following the site, and
+		// another gateway's link has changed: if that was the last gateway, the copy must be deleted.
 		isLink := k.Gateway != ""
 		ownLeftover := k.Gateway == g.cfg.Self && !e.Deleted
 		if isLink && (ownLeftover || g.removed[k.Site]) {

@@ -61,11 +61,13 @@ func (l *link) refusal(s *source, site *sites.Site) string {
 		return rebuilt
 	}
 
-	// A new source that knows only itself must not replace the copy of a larger cluster. If it was
-	// no member of that cluster, and a gateway still follows that cluster, the rules below apply.
+	// A new source that knows only itself must not replace the copy of a larger cluster. It is refused
+	// as a lone agent if it was a member of that cluster, or if no gateway follows that cluster.
+	// Otherwise it is judged like any other source.
 	originFollowed := site.Writer != ""
 	alone := s != l.current && len(s.sample) == 1 && len(origin.sample) > 1
-	if alone && (record.SameSite(s.sample, origin.sample) || !originFollowed) {
+	wasMember := alone && record.SameSite(s.sample, origin.sample)
+	if alone && (wasMember || !originFollowed) {
 		return loneAgent
 	}
 
@@ -107,12 +109,16 @@ func (g *Gateway) Accept(name string) (err error) {
 	return err
 }
 
-// accept records the cluster of the refused sources as accepted. All of them must be of one
-// cluster. The caller holds mu.
+// accept carries out 'gossip sites accept': it allows the cluster of the connected sources that were
+// refused to replace the copy. All of them must be of one cluster. The caller holds mu.
 func (l *link) accept() error {
-	refused := slices.DeleteFunc(slices.Clone(l.sources), func(s *source) bool {
-		return s.replica == nil || s.refusal == ""
-	})
+	var refused []*source
+	for _, s := range l.sources {
+		connected := s.replica != nil
+		if connected && s.refusal != "" {
+			refused = append(refused, s)
+		}
+	}
 	if len(refused) == 0 {
 		return errors.New("this gateway has refused no agent that it is connected to; " +
 			"'gossip sites' shows the problems of the link")

@@ -188,8 +188,9 @@ func (l *link) step() (pause time.Duration) {
 	next := &l.report.next
 	l.choose(now, site)
 
-	// Report since when this gateway can provide the copy. All agents take the gateway with the
-	// earliest time for the writer.
+	// Report since when this gateway can provide the copy: it is synced with its own cluster, the
+	// catalog fits the size limit, and a source has answered recently. On all agents, the gateway with
+	// the earliest such time counts as the writer of the copy.
 	connected := state.Local.Confidence.Synced && l.writer.fits(now) && now.Sub(l.confirmed) < lostTime
 	switch {
 	case !connected:
@@ -202,14 +203,14 @@ func (l *link) step() (pause time.Duration) {
 		defer l.signal() // the next step shows whether this gateway writes
 	}
 
-	// The link of an earlier run can name this gateway as the writer, so the present connection
-	// must have been published.
+	// site.Writer may be based on a report from an earlier run of this gateway. So write only after
+	// the present connection has been reported.
 	published := l.report.sent.Since == next.Since
 	writing := connected && site.Writer == l.cfg.Self && published
 	touched := l.takeTouched()
 
-	// Publish changed exports before the copy changes. Otherwise a reader would take a service that
-	// is not exported any more for one without instances.
+	// If the list of exported services has changed, publish it before the copy changes. Otherwise a
+	// service that has stopped being exported would seem to have lost all its instances.
 	if writing && l.exportsChanged() {
 		l.publish(now, site)
 	}
@@ -277,8 +278,9 @@ func (l *link) write(now time.Time) (pause time.Duration) {
 		w.enqueueAll() // the failed batch has left the queue
 	}
 
-	// The queue of a busy site may never be empty. So a catch-up also ends if only changes wait
-	// that came after its start, and none has waited for long.
+	// An incomplete copy has caught up when the queue of changes is empty. For a busy site that may
+	// never happen. So it is enough that the oldest queued change came after the start of the
+	// catch-up, and has not waited for long.
 	oldest := w.oldest(now)
 	delay := now.Sub(oldest)
 	onlyRecentChanges := oldest.After(l.catchUpStart.Add(writePause)) && delay < behindTime/2
@@ -296,6 +298,7 @@ func (l *link) write(now time.Time) (pause time.Duration) {
 		next.CatchUp = record.CountWrites(l.cfg.Store, l.name, l.catchUpVersion)
 		l.behind = false
 	case !next.Complete && delay >= behindTime:
+		// The catch-up is slow. 'gossip sites' shows that as a problem.
 		l.behind = true
 	}
 

@@ -58,6 +58,9 @@ func newReplica(site string, limit int) *replica {
 
 // stage converts a record of the watch into changes, which commit applies later. It validates each
 // value by parsing it as readers will. It returns an error only if too much is staged.
+//
+// A change without an ID is about the node itself, so instances with an empty ID are skipped. A
+// change without a value is a removal.
 func (r *replica) stage(rec api.WatchRecord) error {
 	for _, name := range rec.Removed {
 		r.add(change{node: name})
@@ -138,7 +141,8 @@ func (r *replica) commit() (nodes []string, growth int, err error) {
 	return nodes, growth, nil
 }
 
-// apply carries out one change, and keeps r.size and r.invalid up to date.
+// apply carries out one change, and keeps r.size and r.invalid up to date. A node has one value for
+// each instance ID, and its own value under the empty ID. A change without a value is a removal.
 func (r *replica) apply(c change) {
 	prefix := record.NodeKey(r.site, c.node)
 	n := r.nodes[c.node]

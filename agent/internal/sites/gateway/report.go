@@ -46,8 +46,9 @@ func (l *link) exportsChanged() bool {
 	return !slices.Equal(l.report.next.Exports, l.report.sent.Exports)
 }
 
-// publish completes the report, and writes its entry if that has changed, was replaced in the
-// store, or needs a renewal. The caller holds mu.
+// publish tells the other agents the state of this link. It fills in the rest of the next report,
+// and writes it to the store if it differs from the report that was sent last, if the entry was
+// overwritten, or if the entry's lease needs a renewal. The caller holds mu.
 func (l *link) publish(now time.Time, site *sites.Site) {
 	r := &l.report
 	next := &r.next
@@ -61,7 +62,7 @@ func (l *link) publish(now time.Time, site *sites.Site) {
 		}
 	}
 	next.Source = ""
-	if next.Since != 0 && l.current != nil {
+	if next.Since != 0 && l.current != nil { // connected
 		next.Source = l.current.addr
 	}
 

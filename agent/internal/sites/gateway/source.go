@@ -82,7 +82,7 @@ func (l *link) follow(ctx context.Context, s *source, site config.Site) {
 			}
 			s.replica = nil
 			s.problem = problem
-			s.refused = pause != retryPause
+			s.refused = pause != retryPause // the errors with another pause need an operator
 		})
 		if life.Sleep(ctx, pause) != nil {
 			return
@@ -173,9 +173,9 @@ func (l *link) dialHost(ctx context.Context, network, addr string) (conn net.Con
 	return conn, err
 }
 
-// ping asks a source for its identity, and reports which services have failed over to its site. The
-// answer queues behind the records of the watch, so it confirms the replica up to the time of
-// asking.
+// ping asks a source for its identity, and tells it which services have failed over to its site.
+// The answer comes on the same connection as the changes of the catalog, and after them. So it proves
+// that this gateway has all changes up to the time at which the ping was sent.
 func (l *link) ping(ctx context.Context, c *client.Client, s *source) error {
 	failovers := l.cfg.Directory.Load().RoutedTo(l.name)
 	req := api.SiteIdentityRequest{Datacenter: l.cfg.Datacenter, Failovers: api.ListOf(failovers...)}

@@ -168,8 +168,9 @@ func (w *writer) oldest(now time.Time) time.Time {
 	return w.queue[0].since
 }
 
-// fits reports whether the chosen source fits into the limit. Deleted entries count while the store
-// remembers them, so that a site cannot fill the memory with ever new IDs.
+// fits reports whether the catalog of the chosen source, w.sources[0], is within the size limit of
+// the copy. Deleted entries count while the store remembers them, so that a site cannot fill the
+// memory with ever new IDs.
 func (w *writer) fits(now time.Time) bool {
 	// Measuring reads the whole copy, so the last result is used while it is good enough.
 	knownToFit := w.room >= 0
