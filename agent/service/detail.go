@@ -50,14 +50,14 @@ type Results struct {
 	NodeMaintenance bool `json:"node_maintenance,omitempty"`
 }
 
-// EachCheck yields the instance's own checks with their results. There are none for tags, and if the
-// member runs a version that does not publish them.
+// EachCheck yields the instance's own checks with their results. It yields nothing for an instance
+// that comes from a tag, or whose member runs a version that does not publish checks.
 func (i Instance) EachCheck(yield func(Check, Result) bool) {
 	if i.Detail == nil {
 		return
 	}
 
-	unexplained := i.Status == Warning || i.Status == Critical
+	unexplained := i.Status == Warning || i.Status == Critical // no check is known as the cause yet
 	for n, c := range i.Detail.Checks {
 		if c.ID == "" {
 			c.ID = DefaultCheck(i.ID, i.Name).ID

@@ -72,7 +72,9 @@ func classifyAll(candidates []Candidate) []Decision {
 // decide sets the traffic of the instances of one service, by the rules of Select. They all begin with
 // TrafficNone.
 func decide(pool []*Decision) {
-	surplus := map[uint16]int{} // steady minus flapping, for each priority with a usable instance
+	// A flapping instance serves only if most usable instances of its priority flap. surplus has the
+	// number of steady instances minus the flapping ones, for each priority with a usable instance.
+	surplus := map[uint16]int{}
 	for _, d := range pool {
 		if d.State == StateFlapping {
 			surplus[d.Instance.Priority]--

@@ -48,7 +48,8 @@ func Read(r io.Reader, limit int) ([]byte, error) {
 	text, err := toUTF8(data)
 	text = toLF(bytes.TrimPrefix(text, []byte("\uFEFF")))
 
-	// A crash can leave zeros at the end of a file. Some parsers can use the text before them.
+	// A zero byte is an error, except at the end: a crash can leave zeros there, and some parsers can
+	// use the text before them.
 	beforePadding := bytes.TrimRight(text, "\x00")
 	if i := bytes.IndexByte(beforePadding, 0); err == nil && i >= 0 {
 		text = text[:i]

@@ -41,7 +41,8 @@ func (u *Update) takeOut(ctx context.Context) error {
 		return nil
 	}
 
-	// The handler of a rollout can start an update of instances that the rollout has drained.
+	// The handler of a rollout can start an update of instances that the rollout has already drained.
+	// Each of them then has two leases: one of the rollout, and one of this update.
 	needsOwnDrain := slices.ContainsFunc(services, func(s registry.Service) bool {
 		return s.Leases < 2 || !s.Instance.Drain
 	})
@@ -63,8 +64,8 @@ func (u *Update) takeOut(ctx context.Context) error {
 		return nil
 	}
 
-	// Clients of DNS and HTTP confirm nothing. They get a fixed time, unless no instance had
-	// traffic.
+	// Clients of DNS and HTTP confirm nothing, so they get a fixed time if any instance has traffic.
+	// An instance has if its status is better than critical, or if it is kept despite that status.
 	until := time.Now()
 	hasTraffic := slices.ContainsFunc(u.services(), func(s registry.Service) bool {
 		return s.Instance.KeepCritical || service.Critical.Worse(s.Instance.Status)
@@ -91,13 +92,15 @@ const (
 	inTraffic    = true
 )
 
-// confirm waits until the load balancers have stopped using the instances, or with serving, until
-// they use those that can serve. A missing confirmation is an error, unless the request accepts it.
+// confirm waits until the load balancers have followed a change. If serving is false, they must have
+// stopped using the instances. If it is true, they must use each instance that can serve. A missing
+// confirmation is an error, except with Request.Force, or with Request.Unconfirmed for a drain.
 func (u *Update) confirm(ctx context.Context, serving bool) error {
 	if u.updater.cfg.Confirm == nil {
 		return nil
 	}
-	// The instances of an agent that leaves get no traffic again. Serving reports that.
+	// If the agent is leaving, its instances do not return to traffic, so there is nothing to confirm.
+	// The caller learns that from Update.Serving.
 	if serving && u.updater.cfg.Registry.Closed() {
 		return nil
 	}

@@ -94,9 +94,10 @@ func (up *Updater) RecheckFailed(selected Selection, ignore []string) {
 	up.eachFailed(selected, ignore, func(_ gate.Instance, c gate.Check) { up.cfg.Registry.Recheck(c.ID) })
 }
 
-// Repeat runs a check again that has been worse for the given number of runs, and reports whether
-// the caller must wait for its next result. The first such run is always repeated, and further ones
-// up to failures_before_critical. It returns false for a check that the agent cannot run.
+// Repeat gives another chance to a check whose result is worse than before the update. runs is how
+// many results have been worse. The check always runs again after the first, and after further ones
+// up to failures_before_critical. open means that the caller must wait for the next result. It is
+// false for a TTL check, which the agent cannot run.
 func (up *Updater) Repeat(worse *gate.CheckError, runs int) (open bool) {
 	for _, c := range up.cfg.Registry.Checks() {
 		if c.ServiceID != worse.Instance || cmp.Or(c.Name, c.ID) != worse.Check {
@@ -108,7 +109,8 @@ func (up *Updater) Repeat(worse *gate.CheckError, runs int) (open bool) {
 		case c.IsTTL():
 			return false
 		case !c.Raw.Worse(service.Passing):
-			// The check already runs again or has passed, while its status may still be critical.
+			// Raw is the result of the last run, without thresholds. The check has passed, or is
+			// already running again. Wait for its status to follow, unless worse had no result at all.
 			open = worse.Status != ""
 		case runs == 1 || belowThreshold:
 			up.cfg.Registry.Recheck(c.ID)

@@ -48,14 +48,15 @@ func (up *Updater) PreStop(ctx context.Context, progress func(text string, warni
 }
 
 // drainReplaceable drains each instance as soon as another one can take its requests, and returns
-// the drained IDs. It never gives up its claim, so of hosts that stop together, the last keeps its
-// traffic.
+// the drained IDs. It first claims the instances, so that hosts that stop later do not count them as
+// replacements. The claim is never released. So if all hosts stop together, the last one finds no
+// replacement, and keeps its traffic.
 func (u *Update) drainReplaceable(ctx context.Context) (drained []string) {
 	ctx, cancel := context.WithTimeout(ctx, preStopWait)
 	defer cancel()
 
 	ticket := u.updater.claim(u.ids)
-	open := u.services()
+	open := u.services() // the instances that are not decided yet
 	start := time.Now()
 	for {
 		var ids []string

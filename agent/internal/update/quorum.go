@@ -71,8 +71,9 @@ func (up *Updater) unclaim(ids []string) {
 	}
 }
 
-// Answer is the handler of peer.KindServing. It counts the instances of this agent that serve, and
-// that no update with an earlier ticket has claimed. The names of the agents break a tie.
+// Answer is the handler of peer.KindServing. An agent that wants to update its instances asks how
+// many instances of this agent will keep serving. An instance does not count if an update here is
+// ahead of the asker: it has a lower ticket, or the same ticket and the agent with the lower name.
 func (up *Updater) Answer(from string, body []byte, _ int) ([]byte, error) {
 	var q servingQuestion
 	if err := json.Unmarshal(body, &q); err != nil || q.Ticket > maxTicket {
@@ -156,6 +157,8 @@ func (u *Update) awaitTurn(ctx context.Context) error {
 func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (until time.Time, err error) {
 	isolated := u.updater.cfg.View.Load().Confidence.Distrust() != ""
 	for _, s := range u.services() {
+		// A service needs other instances if it has a minimum, or if its updates take turns. An agent
+		// that does not trust its view takes no turns.
 		required := u.minimum(s.Name)
 		turns := slices.Contains(u.req.TakeTurns, s.Name) && !isolated
 		needsOthers := required > 0 || turns
@@ -169,7 +172,7 @@ func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (un
 		case n.serving >= wanted:
 			// The service as a whole has enough instances.
 		case u.req.MinHealthy > 0:
-			// Waiting can only help if that many instances exist.
+			// The request has its own minimum. Waiting can only help if that many instances exist.
 			if n.exist >= wanted {
 				until = u.waitEnd
 			}
@@ -179,7 +182,8 @@ func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (un
 			why := fmt.Sprintf("the other instances of %s are being updated, or do not answer", s.Name)
 			return u.waitEnd, &ShortageError{Service: s.Name, why: why}
 		case required > 0:
-			// Wait only briefly, in case the view lacks the return of an instance.
+			// No other instance serves or is being updated. Wait briefly, in case one has just
+			// returned, and the view does not show that yet.
 			why := fmt.Sprintf("no other instance of %s serves", s.Name)
 			return start.Add(shortageTime), &ShortageError{Service: s.Name, why: why}
 		default:
@@ -193,9 +197,12 @@ func (u *Update) enough(ctx context.Context, ticket uint64, start time.Time) (un
 	return until, nil
 }
 
-// enoughInParts applies the rule of the method enough to each backend of a load balancer that has
-// the instance s, but not its whole service. The only server of a backend may be updated, and so
-// may one whose others are standbys. An operator may drain all.
+// enoughInParts keeps an update from emptying a backend of a load balancer that uses only a part of
+// a service, such as the instances with one tag. It checks each such backend that has the instance
+// s. Its results are as for the method enough.
+//
+// The update may proceed if s is the only server of the backend, or if the other servers are
+// standbys. A drain by an operator is not checked.
 func (u *Update) enoughInParts(
 	ctx context.Context, s registry.Service, ticket uint64, start time.Time,
 ) (until time.Time, err error) {
@@ -211,7 +218,7 @@ func (u *Update) enoughInParts(
 			continue
 		}
 
-		awaited := slices.Contains(u.awaited, part.Name)
+		awaited := slices.Contains(u.awaited, part.Name) // an earlier call has waited for this backend
 		n := u.countOthers(ctx, servingQuestion{Service: s.Name, Ticket: ticket}, &part, 1)
 		switch {
 		case n.serving > 0:
@@ -267,6 +274,7 @@ func (u *Update) countOthers(ctx context.Context, q servingQuestion, part *balan
 		return n
 	}
 
+	// Ask the agents. Each instance that its agent confirms moves from pending to serving.
 	members := slices.Collect(maps.Keys(listed)) // the random order spreads the load
 	confirmed := make([]int, len(members))
 	survey := peer.Survey{

@@ -33,8 +33,9 @@ func (u *Update) Observe() ([]gate.Instance, <-chan struct{}) {
 	return u.updater.observe(u.has, 1)
 }
 
-// noteBaseline records the checks before the change. Those that do not pass run again first,
-// because an old or missing result would excuse the change.
+// noteBaseline records the results of the checks before the update, unless the request has them. A
+// check that fails in this baseline may also fail after the update. So each check that does not pass
+// runs again first: an outdated or missing result would hide a failure that the update causes.
 func (u *Update) noteBaseline(ctx context.Context) error {
 	u.before = u.req.Before
 	if u.before != nil {
@@ -95,11 +96,15 @@ func (u *Update) Verify(ctx context.Context) (gate.Verdict, error) {
 	return u.VerifyWith(ctx, u.req.Patience)
 }
 
-// VerifyWith is Verify with another patience: the time to wait for checks that were critical
-// before, if they keep all instances out of traffic. With 0, no check may stay critical.
+// VerifyWith runs the checks again after the change, and waits until none is worse than before, or
+// ctx ends. It is Verify with an explicit patience.
+//
+// patience concerns checks that were already critical before the change. Normally they are excused.
+// But if they keep all instances out of traffic (Verdict.Down), VerifyWith first waits that long for
+// them to recover. With a patience of 0, no critical check is excused.
 func (u *Update) VerifyWith(ctx context.Context, patience time.Duration) (gate.Verdict, error) {
 	u.verified = false
-	u.lease.Share(false)
+	u.lease.Share(false) // from here on, no second update may lease these instances
 	u.updater.Recheck(u.has, gate.Changed)
 
 	start := time.Now()
@@ -175,7 +180,7 @@ func (u *Update) Finish(ctx context.Context) error {
 		return errors.New("the update has already ended")
 	}
 
-	u.lease.Undamp() // the failures were those of the release before
+	u.lease.Undamp() // forget the flapping, which the previous release has caused
 	u.lease.Drain(false)
 	if u.req.NoDrain {
 		return nil

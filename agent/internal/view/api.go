@@ -12,8 +12,10 @@ import (
 
 // ToAPI returns a member with its mark in the form of RPC.
 func ToAPI(m *Member, mark Mark) api.Member {
+	// mark.Down has the instances of a failed member that get no traffic. Return only the IDs that m
+	// has: m may be filtered for a token that must not learn of other services.
 	var down []string
-	if mark.Down != "" { // a token with a scope must not learn the IDs of other services
+	if mark.Down != "" {
 		down = m.ids(func(id string) bool { return slices.Contains(mark.Down.List(), id) })
 	}
 	return api.Member{

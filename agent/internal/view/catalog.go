@@ -63,8 +63,8 @@ func (c *catalog) register(services map[string][]service.Instance) bool {
 	return len(services) > 0
 }
 
-// join returns the members with their services. last is the previous list with services, in the same
-// order as c.base. Unchanged members are taken from it.
+// join returns the members with their registered services attached. c.base is the input of the
+// previous call, and last is its result, in the same order. Unchanged members are reused from last.
 func (c *catalog) join(members, last []*Member) []*Member {
 	// The address of this agent decides which instances it can reach, so a new one affects all members.
 	if i, found := search(members, c.local); found && members[i].Addr.Unmap() != c.self {
@@ -79,7 +79,7 @@ func (c *catalog) join(members, last []*Member) []*Member {
 	}
 
 	joined := make([]*Member, len(members))
-	old := 0 // walks through the last members, which are sorted as well
+	old := 0 // index in c.base and last, which are sorted by name like members
 	for i, m := range members {
 		for old < len(c.base) && c.base[old].Name < m.Name {
 			old++
@@ -127,8 +127,9 @@ func (c *catalog) withServices(m *Member) *Member {
 	return &with
 }
 
-// withStoppedTags adds the services of tags to the registered ones, with the state of a node that is out
-// of traffic. Registered services win over tags, so every reader follows, also over RPC.
+// withStoppedTags takes the services that a node publishes by tags out of traffic, when the whole
+// node is out of traffic. node has that state. For each such service, it adds a registered instance
+// with the node's state. Registered instances override tags for every reader, also over RPC.
 func withStoppedTags(registered []service.Instance, tags map[string]string, node *service.Instance) []service.Instance {
 	fromTags, _ := service.FromTags(tags) // the DNS server logs tags that cannot be read
 	all := slices.Clip(registered)
@@ -152,7 +153,7 @@ func withStoppedTags(registered []service.Instance, tags map[string]string, node
 		all = append(all, i)
 	}
 
-	if len(all) > len(registered) { // else it is still the shared list
+	if len(all) > len(registered) { // otherwise all is the caller's list, which must not be written
 		slices.SortFunc(all, func(a, b service.Instance) int { return strings.Compare(a.ID, b.ID) })
 	}
 	return all

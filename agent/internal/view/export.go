@@ -57,8 +57,8 @@ func (m *Member) Exported() *Member {
 
 	for n := range out.Registered {
 		i := &out.Registered[n]
-		// Restore an instance that is out of traffic here for its loopback address. It may have a WAN
-		// address, and otherwise the other site refuses it.
+		// This agent marks an instance on another host as critical if it has a loopback address.
+		// Export the original instead. It may have a WAN address; if not, the other site refuses it.
 		if published, ok := m.hostOnly[i.ID]; ok {
 			*i = published
 		}

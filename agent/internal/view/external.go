@@ -104,8 +104,9 @@ func (st *Store) PublishNodes(nodes []*Member) *Snapshot {
 	return snap
 }
 
-// membersOf returns the nodes that are not external. It usually reads only those that old lacks. Reading
-// all, or copying a list without need, would be most of the cost of a change in a large site.
+// membersOf returns the nodes that are not external. Where it can, it derives them from the previous
+// snapshot old, and inspects only the nodes that have changed. Inspecting all nodes, or copying a
+// list without need, would be most of the cost of a change in a large site.
 func membersOf(nodes []*Member, old *Snapshot) []*Member {
 	isMember := func(m *Member) bool { return m != nil && m.External == nil }
 	isExternal := func(m *Member) bool { return m != nil && m.External != nil }

@@ -57,22 +57,22 @@ func (f *filter) load() *published {
 	return f.last
 }
 
-// apply filters a list. before is the previous list, and last is its filtered form, from which
+// apply filters a list. oldList is the previous list, and oldFiltered its filtered form, from which
 // unchanged members are taken.
-func (f *filter) apply(list, before, last []*Member) []*Member {
+func (f *filter) apply(list, oldList, oldFiltered []*Member) []*Member {
 	filtered := make([]*Member, len(list))
 	old := 0
 	for i, m := range list {
-		for old < len(before) && before[old].Name < m.Name {
+		for old < len(oldList) && oldList[old].Name < m.Name {
 			old++
 		}
-		if old < len(before) && before[old] == m {
-			filtered[i] = last[old] // readers compare pointers
+		if old < len(oldList) && oldList[old] == m {
+			filtered[i] = oldFiltered[old] // readers compare pointers
 			continue
 		}
 
-		// The address of an external node with only hidden services would reveal theirs. So the node
-		// appears as deregistered, unless the reader may see any service ("").
+		// If all services of an external node are hidden, the node would still reveal their address.
+		// So it appears as deregistered, except to a reader that may see all services: keep("").
 		filtered[i] = m.Only(f.keep)
 		if m.External != nil && len(filtered[i].Registered) == 0 && !f.keep("") {
 			filtered[i] = Deregistered(m.Name)

@@ -36,9 +36,10 @@ func HostOnly(host netip.Addr, i *service.Instance) bool {
 	return len(ips) > 0 && !slices.ContainsFunc(ips, func(ip netip.Addr) bool { return !ip.IsLoopback() })
 }
 
-// disableHostOnly makes the instances with only loopback addresses critical, if the member is on
-// another host than this agent, whose address is self. Here, their address leads to whatever listens
-// on this host. It changes their status, so that every reader follows, also over RPC.
+// disableHostOnly marks the instances of a member on another host as critical if they have only
+// loopback addresses: a client of this agent would reach its own host at such an address. A change
+// of the status reaches every reader, also over RPC. self is the address of this agent. If that is
+// unknown or a loopback address itself, nothing changes.
 func (m *Member) disableHostOnly(self netip.Addr) {
 	if !self.IsValid() || self.IsLoopback() || self == m.Addr.Unmap() {
 		return

@@ -121,8 +121,9 @@ func (st *Store) Register(services map[string][]service.Instance) {
 // maxDeferred limits the outdated members that the roster keeps in memory.
 const maxDeferred = 512
 
-// rejoin publishes the members with new services. Usually the roster stays as it is, so that its
-// readers do not wake, and the snapshot is built only on demand. The caller holds mu.
+// rejoin publishes a new revision after the services of members have changed. The roster is the
+// snapshot for readers that need no instances. Usually rejoin leaves it as it is, so that these
+// readers do not wake, and the full snapshot is built only on demand. The caller holds mu.
 func (st *Store) rejoin() {
 	roster := st.Roster()
 	old := st.cur.Load()
@@ -134,6 +135,7 @@ func (st *Store) rejoin() {
 	next := old.with(replaced, st.external)
 	st.deferred += len(replaced)
 
+	// Renew the roster if its readers would notice the change, or if it has too many outdated members.
 	changesRoster := func(r replacement) bool {
 		if r.member.Status == StatusFailed { // the assessor reads its instances from the roster
 			return true

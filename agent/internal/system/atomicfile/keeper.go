@@ -100,8 +100,8 @@ func (k *Keeper) flush() (err error) {
 		return nil
 	}
 
-	// If only the sync of the folder has failed, the file has changed, and its hash must be
-	// forgotten.
+	// A failed attempt can still have changed the file, if only the sync of the folder has failed.
+	// k.saved is then wrong, and must not make a later flush skip its write.
 	content, _ := os.ReadFile(k.Path)
 	if sha256.Sum256(content) != k.saved {
 		clear(k.saved[:])

@@ -44,7 +44,9 @@ func Unmarshal(text []byte, v any) error {
 	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		got, _, _ := strings.Cut(typeErr.Value, " ") // "number 1.5"
 		cause := fmt.Sprintf("expected %s, got %s", expected(typeErr.Type), found[got])
-		// Go 1.27 also names the keys of maps and the indexes of lists. The line says that already.
+
+		// Name the field if v is a struct. Go 1.27 also puts the keys of maps and the indexes of lists
+		// into the path. Drop the indexes, because the line number already shows the place.
 		path := slices.DeleteFunc(strings.Split(typeErr.Field, "."), func(part string) bool {
 			return strings.Trim(part, "0123456789") == ""
 		})

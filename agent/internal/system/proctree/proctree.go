@@ -140,8 +140,7 @@ func (t *Tree) Survivors() []int {
 // measure updates the groups and the members from the table of processes, and returns the sorted
 // IDs of the processes that run. The caller holds mu.
 func (t *Tree) measure() (pids []int) {
-	// Forget empty groups, whose IDs may be reused. The kernel does not reuse that of a group with
-	// members.
+	// Forget empty process groups, because the kernel may give their IDs to unrelated processes.
 	for group := range t.groups {
 		if !populated(group) {
 			delete(t.groups, group)

@@ -75,7 +75,8 @@ func (w *Watchdog) Err() error {
 	return nil
 }
 
-// Start watches the parts until the group ends. If a pass stays in one part without progress, Err
+// Start watches the agent for hangs until the group ends. At each interval, a goroutine makes a
+// pass: it visits each part of the agent in turn. If it is stuck in one part without progress, Err
 // reports a hang after reportAfter, and Config.Exit is called after about exitAfter.
 func (w *Watchdog) Start(g *life.Group, cfg Config) {
 	limit := exitAfter + rand.N(jitter).Truncate(interval) //nolint:gosec // spreads restarts
@@ -100,6 +101,7 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 			at.progress = progress()
 		}
 
+		// s.length is how long the pass has been stuck. counted means that this tick has added to it.
 		counted := s.observe(time.Now(), at)
 		if s.length < reportAfter {
 			w.hang.Store(nil)

@@ -154,14 +154,14 @@ func New(cfg Config) *Balancers {
 		episodes:  map[string]episodes{},
 	}
 
-	// After each change of this agent's entries, write those of connected processes again, and
-	// forget the other processes if their entries were deleted.
+	// Each local load balancer has an entry in the store, which another agent can delete. After each
+	// change, write the entry again if the process is connected. Otherwise accept a deletion.
 	cfg.Store.Follow(key(cfg.Self, ""), func([]*kv.Entry, bool) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.wake()
 		for key, l := range b.local {
-			if l.questions != nil {
+			if l.questions != nil { // connected
 				_ = b.write(key, l.announcement) // the entry has fitted before
 			} else if e := cfg.Store.Get(key); e == nil || e.Deleted {
 				delete(b.local, key)
@@ -247,7 +247,8 @@ func (b *Balancers) Attach(req api.BalancerRequest) (questions <-chan api.Balanc
 			maxBalancers, forgetRemedy(b.cfg.Self))
 	}
 
-	announced.Problems = announcementOf(b.cfg.Store.Get(own)).Problems // a restart repairs nothing
+	// Keep the problems that were published for the previous process: a restart does not repair them.
+	announced.Problems = announcementOf(b.cfg.Store.Get(own)).Problems
 	if err := b.write(own, announced); err != nil {
 		return nil, nil, err
 	}
@@ -457,7 +458,8 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 
 	ask := api.BalancerQuestion{ID: q.ID, Node: from, Service: q.Service, Serving: q.Serving, Temporary: q.Temporary}
 	for id, version := range q.Versions {
-		// An older version may be the drain of the update before.
+		// Require the exact change or a later one. An older version of the instance may also show a
+		// drain, but from the previous update.
 		if e := b.cfg.Instance(from, id); e == nil || e.Version < version {
 			return json.Marshal(answer{Waiting: "its agent has not received the change", Behind: true})
 		}
@@ -467,14 +469,17 @@ func (b *Balancers) Answer(from string, body []byte, _ int) ([]byte, error) {
 }
 
 // askLocal passes a question to the load balancers of this agent, and combines their latest answers.
-// The asker must also wait for a process that is gone. With brief, the answer is Lost when all such
-// processes have been gone for returnTime. Without it, each becomes a warning after blockTime.
+//
+// A load balancer whose process has disconnected is "gone", and the asker must wait for its return.
+// brief selects how that wait ends. If it is true, the answer is marked as Lost once all such
+// processes have been gone for returnTime. If it is false, each process is waited for until
+// blockTime, and then only causes a warning.
 func (b *Balancers) askLocal(q api.BalancerQuestion, brief bool) (a answer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
 	var blocked []string // describes the processes that are gone, and still waited for
-	lost := true
+	lost := true         // all of these have been gone for returnTime
 	for _, key := range b.localKeys(q) {
 		if d, gone := b.absence(key); gone {
 			text := absenceText(key, d)

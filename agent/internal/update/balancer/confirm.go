@@ -93,8 +93,10 @@ func (b *Balancers) members(service string) []string {
 	return set(names)
 }
 
-// combine merges the last answers of members, which are in the same order. The error names those
-// that have not confirmed, and are not lost.
+// combine merges the last answers of members, which are in the same order. The error names the
+// members that are still awaited. A lost load balancer, which is unreachable and not awaited any
+// more, is no error. It is listed as unconfirmed in a drain. With SkipGone, or when instances return
+// to traffic, it only causes a warning.
 func combine(members []string, answers []answer, c Change) (r Result, err error) {
 	var missing []string
 	for i, a := range answers {
@@ -150,12 +152,14 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		}
 		a, silent := b.ask(ctx, member, q)
 
-		// A load balancer that cannot be reached is gone, and is lost when the wait for it ends.
+		// Gone means that a load balancer cannot be reached. Lost means that the wait for its return
+		// is over, normally returnTime after it was last present.
 		if !a.Gone {
 			w.present = time.Now()
 		}
-		// Some changes skip that wait. But a silent member may only have missed a request, unless
-		// this agent is isolated.
+
+		// With SkipGone, or when instances return to traffic, it is lost at once. But a member that
+		// is only silent may have missed one request, so it gets its time unless this agent is isolated.
 		needsNoWait := c.SkipGone || c.Serving
 		skip := needsNoWait && (!silent || b.cfg.View.Load().Confidence.Isolated)
 		a.Lost = a.Gone && (a.Lost || skip || time.Since(w.present) >= returnTime)
@@ -168,6 +172,7 @@ func (b *Balancers) await(ctx context.Context, members []string, q question, ent
 		}
 		w.behind = a.Behind
 
+		// Tell the caller when the reason for the wait changes, at most once in reportAfter.
 		newReason := !done && last[i].Waiting != w.reason
 		if newReason && time.Since(w.reported) >= reportAfter {
 			w.reason = last[i].Waiting
@@ -219,7 +224,7 @@ func (b *Balancers) AwaitTemplates(ctx context.Context, key string) error {
 		const brief = false // a process that is gone has blockTime to return
 		a := b.askLocal(q, brief)
 		switch {
-		case a.remark != "":
+		case a.remark != "": // a process is done, and has reported a problem
 			return errors.New("a template has failed: " + a.remark)
 		case a.Waiting == "":
 			return nil

@@ -66,7 +66,9 @@ func resume(published []api.BalancerProblem, now time.Time) (list episodes) {
 	return list
 }
 
-// observe returns the episodes after an observation. Of several problems with one subject, the first counts.
+// observe returns the episodes, updated with the problems that a load balancer has at present. An
+// episode is the time for which one problem lasts. Of several problems with the same subject, only
+// the first counts.
 func (list episodes) observe(problems []api.BalancerProblem, now time.Time) (next episodes) {
 	for _, e := range list {
 		at := slices.IndexFunc(problems, func(p api.BalancerProblem) bool {

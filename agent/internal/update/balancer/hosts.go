@@ -32,7 +32,8 @@ func boundedHosts(reported []string) (hosts []string) {
 // hostNames has the sorted host names of the load balancers on each member.
 type hostNames map[string][]string
 
-// lacking returns a warning if a member shares a name with another, and lacks further names of it.
+// lacking returns a warning if the load balancers of a member and of another member serve a common
+// host name, but the other member also serves host names that this member lacks.
 func (h hostNames) lacking(member string) (p api.BalancerProblem, found bool) {
 	has := func(name string) bool {
 		_, ok := slices.BinarySearch(h[member], name)

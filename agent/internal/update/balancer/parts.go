@@ -65,7 +65,9 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 	seen := map[string]bool{}
 	for _, key := range b.keys(prefix, api.BalancerQuestion{Service: name}) {
 		member, _ := splitKey(key)
-		if why, down := b.down(member, name); down && why == "" { // removed with its member
+		why, down := b.down(member, name)
+		removedWithMember := down && why == ""
+		if removedWithMember {
 			continue
 		}
 
@@ -74,7 +76,7 @@ func (b *Balancers) Parts(name string) (parts []Part) {
 			if announced.Service != name || seen[id] {
 				continue
 			}
-			if part, err := NewPart(member, announced); err == nil { // Attach refuses the others
+			if part, err := NewPart(member, announced); err == nil { // Attach has refused invalid parts
 				parts = append(parts, part)
 				seen[id] = true
 			}

@@ -113,6 +113,7 @@ func (b *Balancers) count(ctx context.Context, member string, q question, last [
 	why, down := b.down(member, q.Service)
 	switch {
 	case why != "" && !b.off(member, q.Service):
+		// The agent cannot be asked, but its load balancer may still run, so its counters are missing.
 		return []counts{{Problem: why}}, true
 	case down:
 		// The load balancer was removed or shut down with its host, so no counters are missing.

@@ -66,8 +66,9 @@ func validService(name string) bool {
 	return example.Validate() == nil
 }
 
-// publishFailovers writes the entry if it is outdated. The next report repeats a write that has failed.
-// The caller holds mu.
+// publishFailovers tells the cluster which services other sites send here. It writes b.failovers to
+// this agent's entry with the empty name, if they have changed or the entry needs a renewal. Without
+// failovers it deletes the entry. The next call repeats a failed write. The caller holds mu.
 func (b *Balancers) publishFailovers() {
 	w := kv.Write{Key: key(b.cfg.Self, ""), Delete: len(b.failovers) == 0}
 	e := b.cfg.Store.Get(w.Key)
@@ -95,7 +96,9 @@ func (b *Balancers) publishFailovers() {
 func (b *Balancers) FailoverWarnings(service string) (warnings []string) {
 	var sites []string
 	b.cfg.Store.Each(prefix, "", func(e *kv.Entry) bool {
-		if _, name := splitKey(e.Key); name != "" || time.Since(e.Version.Time()) > failoverLife {
+		_, name := splitKey(e.Key)
+		isBalancer := name != "" // an agent lists failovers in its entry with the empty name
+		if isBalancer || time.Since(e.Version.Time()) > failoverLife {
 			return true
 		}
 		for site, services := range announcementOf(e).Failovers {

@@ -74,8 +74,13 @@ func (b *Balancers) States(hasRule func(service string) bool) []State {
 			}
 		}
 
-		// Warn of services that have a failover rule, but for which it has not enabled failover.
-		ignored := slices.DeleteFunc(a.WithoutFailover, func(name string) bool { return !hasRule(name) })
+		// Warn of services that have a failover rule, but no failover in this load balancer.
+		var ignored []string
+		for _, serviceName := range a.WithoutFailover {
+			if hasRule(serviceName) {
+				ignored = append(ignored, serviceName)
+			}
+		}
 		if len(ignored) > 0 {
 			s.Problems = append(s.Problems, withHost(api.BalancerProblem{
 				Services: ignored,
@@ -130,7 +135,7 @@ func (b *Balancers) Examine(ctx context.Context, hasRule func(service string) bo
 		}
 	}
 
-	var unwatched []string
+	var unwatched []string // running agents that publish no problems of their load balancers
 	for _, s := range b.States(hasRule) {
 		for _, p := range s.Problems {
 			add(s.Node, p)

@@ -58,7 +58,8 @@ func (b *Balancers) publishProblems() bool {
 			l.askForReport()
 		}
 
-		// Only problems that persist are published. After a restart, continue those of the entry.
+		// Only problems that persist are published, so each is tracked as an episode. After a restart
+		// of the agent, the episodes begin with the problems that the entry already has.
 		known, ok := b.episodes[key]
 		if !ok {
 			known = resume(a.Problems, now)
@@ -87,8 +88,9 @@ func (l *local) askForReport() {
 	}
 }
 
-// problems returns what is wrong now. l is nil if the process has not connected since the start of the
-// agent. Without a report, the published problems stay until the silence itself is published.
+// problems returns the present problems of a load balancer: normally the last report of its process.
+// If the process is disconnected or does not report, that silence is the problem. l is nil if the
+// process has not connected since the start of the agent. published has the problems in its entry.
 func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.BalancerProblem {
 	silence := api.BalancerProblem{Level: api.LevelFault}
 	switch {
@@ -106,6 +108,7 @@ func (l *local) problems(published []api.BalancerProblem, now time.Time) []api.B
 		return l.report
 	}
 
+	// The silence is published only after it has lasted. Until then, keep the earlier problems.
 	if slices.ContainsFunc(published, func(p api.BalancerProblem) bool { return subjectOf(p) == subjectOf(silence) }) {
 		return []api.BalancerProblem{silence}
 	}

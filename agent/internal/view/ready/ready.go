@@ -76,19 +76,24 @@ func (s Search) Complete(now time.Time) bool {
 		return true
 	}
 	if s.Predecessor.IsValid() {
-		return false
+		return false // another agent still has this agent's name
 	}
 
-	// A member has answered, and the others of the last run have had their chance.
+	// A member has answered. That is enough once the members of the last run have been tried, or
+	// after RejoinGrace. It is not while these are withheld because the host may have moved.
 	met := !s.Met.IsZero() && !s.Withheld
 	if met && (s.Contacted || now.Sub(s.Met) >= RejoinGrace) {
 		return true
 	}
 
-	// Otherwise the agent may be alone, but not while it expects a cluster.
+	// Otherwise the agent may be alone. It does not assume so while a seed refuses it, which shows
+	// that a cluster runs, or while it waits for the members of its last run.
 	if s.Refused || now.Before(s.WaitUntil) {
 		return false
 	}
+
+	// It must have tried these members and a seed. A survivor, whose last run was isolated or had
+	// outlived all others, needs no seed, and waits at most SurvivorWait.
 	triedAll := s.Contacted && s.Seeded
 	survivorHasWaited := !s.Resumed.IsZero() && (s.Contacted || now.Sub(s.Resumed) >= SurvivorWait)
 	return triedAll || survivorHasWaited
@@ -126,8 +131,8 @@ type Store struct {
 	Fetched        time.Time // when it first had the entries of all other members
 }
 
-// Waits adds all that an agent waits for to c, which package trust has computed for the members. It
-// returns the stage of the store from now on.
+// Waits adds to c each reason why the agent is not ready yet, and returns the next stage of its
+// store. c comes from package trust, and so far only says how reliable the list of members is.
 func Waits(now time.Time, members []*view.Member, s Search, st Store, c *view.Confidence) Stage {
 	s.awaitMembers(now, c)
 	s.awaitMajority(now, members, c)
@@ -189,12 +194,17 @@ func (s Search) awaitMajority(now time.Time, members []*view.Member, c *view.Con
 	}
 }
 
-// awaitEntries adds the waits of a store that is not complete, and returns its next stage. The first case that
-// applies decides.
+// awaitEntries adds to c what an incomplete store waits for, and returns the store's next stage:
+// Loading while it fetches the entries of members, Founder if no other agent has a store, or
+// Complete. The first case that applies decides.
 func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage {
-	// An agent that finds others needs their entries. If others find it, they fetch its entries.
+	// An agent that is joining others must wait for their entries. An agent that others join need
+	// not. A survivor, which was alone at the end of its last run, counts as joining until shortly
+	// after it has met a member.
 	survivorSearching := !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
 	joining := s.Joins > 0 || survivorSearching
+
+	// With the entries of all known members fetched, seeds have SeedWait to bring further members.
 	seedsMayAnswer := joining && !st.Fetched.IsZero() && now.Sub(st.Fetched) < SeedWait
 	onlyGossipAgent := st.Missing == 0 && st.Peers == 0
 

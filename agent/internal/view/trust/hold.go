@@ -36,8 +36,9 @@ type loss struct {
 	listed bool // the member is still in the list
 }
 
-// Apply adds the held members to an assessment of the members. It also returns when to call it again,
-// because a hold may end; zero means never.
+// Apply marks the members that were lost in an isolation as held: their instances keep their
+// traffic, because the fault may be with the agent's own network. It returns the assessment with
+// these marks, and when to call it again because a hold may end; zero means never.
 func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (_ view.Assessment, next time.Time) {
 	changed := h.observe(now, members, a.Confidence.Isolated)
 	if !a.Confidence.Isolated {
@@ -53,6 +54,7 @@ func (h *Hold) Apply(now time.Time, members []*view.Member, a view.Assessment) (
 		changed = slices.Collect(maps.Keys(h.lost))
 	}
 
+	// Compute the mark of each member whose record or whose mark in the assessment has changed.
 	last := h.last
 	marks := map[string]view.Mark{}
 	for _, name := range append(changed, a.Marks.Changed(last.before)...) {
@@ -113,6 +115,7 @@ func (h *Hold) observe(now time.Time, members []*view.Member, isolated bool) (ch
 		return changed
 	}
 
+	// There is no isolation, or it begins with this call. Only the recent losses can belong to it.
 	maps.DeleteFunc(h.lost, func(_ string, l loss) bool { return now.Sub(l.at) > Burst })
 	h.since = time.Time{}
 	if isolated {

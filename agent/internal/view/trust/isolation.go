@@ -118,15 +118,18 @@ func (t *Tracker) updateIsolation(now time.Time) {
 // It records the result in t.losses.minority.
 func (t *Tracker) minority(now time.Time) string {
 	l := &t.losses
-	left := 1 + t.visible // including this agent
+	remaining := 1 + t.visible // the members that remain, including this agent
 
-	// Members that only the polls miss are marked as failed within Burst, unless the polls are wrong.
+	// Most members are lost if the open losses (failures that may be due to an isolation) outnumber
+	// the remaining members. It is also enough that most do not answer this agent's polls, but only
+	// within Burst of the last failure: if no further failures follow, the polls are wrong.
 	mostMissPolls := l.majoritySilent() && now.Sub(l.lastOpened) <= Burst
-	mostLost := len(l.open) > left || mostMissPolls
+	mostLost := len(l.open) > remaining || mostMissPolls
 
-	// Hosts that refuse connections show that the network works, unless service ports accept: a
-	// firewall can refuse, too. Once the agent is in the minority, refusals do not end that.
-	likePartition := l.unexplained > left || l.accepting
+	// If the host of a lost member refuses connections, the network works, which explains the loss.
+	// So a partition needs enough unexplained losses, or a lost member whose service port accepts:
+	// then the refusals may come from a firewall. An agent that is already in the minority stays so.
+	likePartition := l.unexplained > remaining || l.accepting
 	l.minority = mostLost && (l.minority || likePartition)
 	if !l.minority {
 		return ""
@@ -138,9 +141,9 @@ func (t *Tracker) minority(now time.Time) string {
 		// No remedy: a removal would take these services away.
 		return "most members do not answer, but services of them accept connections, " +
 			"so a firewall may block the gossip port, or their agents have stopped"
-	case len(l.open) > left:
+	case len(l.open) > remaining:
 		return fmt.Sprintf("%d members vanished within a minute, which is more than the %d that are left, this one included",
-			len(l.open), left) + remedy
+			len(l.open), remaining) + remedy
 	}
 	return "most members do not answer"
 }
@@ -154,7 +157,7 @@ const minSilent = 2
 func (t *Tracker) silence(now time.Time) string {
 	// A refused connection counts as a sign of life, unless it may come from a firewall.
 	heard := latest(t.awake, t.contact)
-	ended := t.agentsEnded()
+	ended := t.agentsEnded() // refusals come from hosts whose agents have ended
 	if ended {
 		heard = latest(heard, t.refused)
 	}
@@ -169,8 +172,12 @@ func (t *Tracker) silence(now time.Time) string {
 			silent++
 		}
 
-		// If others were heard long after its first refusal, no firewall rejects all of this agent's packets.
-		explained := p.explainedByRefusal(now) && (ended || p.unseen() || t.contact.Sub(p.firstRefused) >= t.cfg.Quiet)
+		// A member is known to be gone if it failed while this agent reached its cluster (settled), or
+		// if its host refuses connections. A refusal counts if agents have ended, or if the member is
+		// only known from before a restart. It also counts if others were heard long after it, because
+		// then no firewall rejects all of this agent's packets.
+		othersHeardLater := t.contact.Sub(p.firstRefused) >= t.cfg.Quiet
+		explained := p.explainedByRefusal(now) && (ended || p.unseen() || othersHeardLater)
 		if p.present() && (p.settled || explained) {
 			silent--
 		}

@@ -88,8 +88,9 @@ func (l *LastInstanceHolds) Decide(
 	return verdicts, round.ask
 }
 
-// decideMember decides about each candidate of a failed member, and removes those that are given up.
-// It returns the zero Verdict if none is held.
+// decideMember decides which instances of a failed member are held, which means that they keep their
+// traffic as the last ones of their service. f.candidates has the instances that may still be held;
+// those that are given up are removed from it. It returns the zero Verdict if none is held.
 func (l *LastInstanceHolds) decideMember(round *holdRound, f *failure, m *view.Member) Verdict {
 	onlyAgentStopped := l.onlyAgentStopped(round.now, f, m, round.evidence)
 	pastLimit := l.Limit > 0 && round.now.Sub(f.at) >= l.Limit
@@ -138,8 +139,9 @@ func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentSto
 		return giveUp
 	}
 
-	// Another instance seems to serve. If it has appeared during the hold, it takes over. Otherwise
-	// its member must answer first, because that may be the next one to be marked as failed.
+	// Another instance of the service seems to serve. If it has appeared during the hold, it takes
+	// over. Otherwise its member may have failed too, without being marked yet. So the candidate
+	// waits until that member answers. External nodes and this agent are not asked.
 	if server := r.servers[c.service]; server != nil {
 		needsNoAnswer := server.External != nil || server.Name == e.View.Local
 		if wasHeld || needsNoAnswer {
@@ -155,7 +157,7 @@ func (r *holdRound) decide(c *candidate, m *view.Member, pastLimit, onlyAgentSto
 		return giveUp
 	}
 
-	// After the limit, the port is not probed, and the running host stands for it.
+	// After the limit, the port is not probed. It counts as accepting, because its host still runs.
 	port := Accepts
 	if !pastLimit {
 		port = e.Port(c.addr)
@@ -194,8 +196,9 @@ func (l *LastInstanceHolds) Answered(asked time.Time, m *view.Member) {
 	}
 }
 
-// updateFailures makes l.failed match the members of recent that are still failed. A known failure keeps its
-// candidates. It returns the services of all candidates.
+// updateFailures rebuilds l.failed from recent, which has the time of each recent failure by member.
+// It leaves out members that are not failed any more. A failure that is already known keeps its
+// candidates, the instances that may be held. The result has the services of all candidates.
 func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *view.Snapshot) (services map[string]bool) {
 	known := l.failed
 	l.failed = make(map[string]*failure, len(recent))
@@ -210,7 +213,8 @@ func (l *LastInstanceHolds) updateFailures(recent map[string]time.Time, snap *vi
 		f := known[name]
 		if f == nil || !f.at.Equal(at) { // a new failure
 			f = &failure{at: at, candidates: candidatesOf(m)}
-			// If it already has reached ports, it was held while most members were lost.
+			// If the mark already lists ports that this agent has reached, the member was held while
+			// most members were lost. Stricter rules then apply to its candidates.
 			if snap.Marks.Of(name).Reached != "" {
 				if unreached == nil {
 					unreached = unreachedServices(snap)
@@ -348,8 +352,10 @@ func (t *Tracker) SetLastInstanceVerdicts(recent map[string]time.Time, verdicts 
 	}
 }
 
-// withLastHold adds the hold of LastInstanceHolds to the mark of a member whose loss is settled.
-// Until the first verdict all instances are held, so that the answers have no gap.
+// withLastHold returns the mark of a member that has failed while this agent reached its cluster. If
+// the failure is recent, and the member has the last instance of a service, the mark holds that
+// instance in traffic. Until LastInstanceHolds has given its first verdict, all instances of the
+// member are held, so that the answers have no gap.
 func (t *Tracker) withLastHold(name string, p *peer, mark view.Mark) view.Mark {
 	if t.losses.recent[name] == nil {
 		return mark

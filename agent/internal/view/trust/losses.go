@@ -102,8 +102,9 @@ func (t *Tracker) touchLosses() {
 	}
 }
 
-// expireLosses ends the losses and holds whose time is over. It reads them at most ten times in
-// Config.Quiet, because there can be thousands.
+// expireLosses checks the time limits of the open losses, which are the failures of members that may
+// be due to an isolation of this agent. It reads them at most ten times in Config.Quiet, because
+// there can be thousands.
 func (t *Tracker) expireLosses(now time.Time) {
 	l := &t.losses
 	if len(l.open) == 0 || now.Sub(l.checked) < t.cfg.Quiet/10 {
@@ -112,12 +113,13 @@ func (t *Tracker) expireLosses(now time.Time) {
 	l.checked = now
 
 	for name, p := range l.open {
-		// An agent that was off has not seen how members went: they may have been removed one by one.
+		// A loss is measured if this agent probes ports, and saw the member fail. Members that vanished
+		// while the agent was off may instead have been removed one by one.
 		measured := t.cfg.Measured && p.sawLoss && p.status == view.StatusFailed
 		noLongerListed := p.status != view.StatusFailed && !p.unseen()
 		switch {
 		case !t.isolated && now.Sub(latest(p.lost, t.restored)) > Burst:
-			// The loss has led to no isolation.
+			// No isolation has followed within Burst, so this is an ordinary failure.
 			t.settleLoss(name, p)
 		case t.isolated && !measured && now.Sub(p.lost) > Memory:
 			// A loss that this agent has not measured counts only for Memory.
@@ -146,8 +148,9 @@ func (t *Tracker) holdStart(lost time.Time) time.Time {
 func (t *Tracker) holdEnd(p *peer) time.Time { return t.holdStart(p.lost).Add(t.cfg.HoldLimit) }
 
 // withHold returns the mark of a member, with a hold if its instances should keep their traffic although
-// it has failed. Until its ports have been probed, all instances are held. Without an open loss, only
-// the last instances of a service can be held.
+// it has failed. That is for an open loss: a failure that may be due to an isolation of this agent.
+// All instances are held until their ports have been probed, and then the verdict decides. After any
+// other failure, only the last instances of a service can be held.
 func (t *Tracker) withHold(now time.Time, name string, p *peer, mark view.Mark) view.Mark {
 	if t.losses.open[name] == nil {
 		return t.withLastHold(name, p, mark)

@@ -33,7 +33,8 @@ const (
 // Next returns the size of the next sample, which includes the members that were asked before.
 func (p Poll) Next() int { return min(max(firstSample, sampleGrowth*p.Asked), p.Alive, MaxSample) }
 
-// Outcome returns the result, if the members that have not answered yet stay silent.
+// Outcome estimates from a sample of members whether this agent reaches at least half of its cluster.
+// Members that have not answered yet count as silent. Undecided means that the sample cannot tell.
 func (p Poll) Outcome() Outcome {
 	// If all were asked, this many answers would make half of the cluster, together with this agent.
 	needed := float64(1+p.Alive+p.Lost)/2 - 1
@@ -47,14 +48,15 @@ func (p Poll) Outcome() Outcome {
 		return Undecided
 	}
 
-	// Compare the answers with the sample's share of the needed ones. The largest possible sample
-	// must decide, so it has no margin of error.
+	// Scale the needed answers down to the size of the sample. surplus is how many more have arrived.
+	// The largest possible sample must decide, so it gets no margin of error.
 	surplus := float64(p.Answered) - needed*float64(p.Asked)/float64(p.Alive)
 	errorMargin := margin * math.Sqrt(float64(p.Asked))
 	if p.Asked == min(p.Alive, MaxSample) {
 		errorMargin = 0
 	}
 
+	// Four clear situations decide even within the margin of error.
 	enoughAnswers := float64(p.Answered) >= needed
 	allAnswerAndFewLost := p.Answered == p.Asked && 4*p.Lost <= p.Alive
 	noAnswerInLaterSample := p.Answered == 0 && p.Asked > firstSample

@@ -54,13 +54,16 @@ type suspect struct {
 	usable              bool // not only by keep_critical
 }
 
-// DecideHolds returns the verdict for each lost member whose ports have all been tested:
+// DecideHolds decides which instances of lost members are held, which means that they keep their
+// traffic. It returns a verdict for each lost member whose ports have all been tested:
 //
 //   - An instance whose port accepts is held.
 //   - One whose port refuses is not held, if one of its checks would fail for that reason.
 //   - Any other is held only if no other instance of its service gets traffic, here or by failover.
 //   - An agent that is alone, and reaches no port, holds all: its own network may be down.
 func DecideHolds(e Evidence) map[string]Verdict {
+	// served has the services that live nodes provide, and shared the addresses of these nodes.
+	// suspects are the instances of lost members. verdicts begins with an empty one for each member.
 	served, shared := e.survivors()
 	suspects, verdicts, replaced := e.suspects(shared)
 
@@ -94,8 +97,8 @@ func DecideHolds(e Evidence) map[string]Verdict {
 		}
 	}
 
-	// A member without instances is held, too, because its name has no substitute. That ends when a
-	// live member has its address.
+	// A member without instances is held, too, because no other node can answer for its name. The
+	// exception is a replaced member, whose address a live member has taken.
 	for name := range verdicts {
 		heldForName := len(down[name]) == 0 && !replaced[name]
 		if held[name] || heldForName {
@@ -127,9 +130,11 @@ func (e Evidence) survivors() (served map[string]bool, addrs map[netip.AddrPort]
 }
 
 // suspects lists the instances of lost members that could serve, each with the result for its port.
-// shared has the addresses of live nodes. A port that is among them, or cannot be probed, counts as
-// silent. verdicts has an empty verdict for each lost member that is listed as failed. replaced has
-// those whose gossip address a live member has taken; their instances are left out.
+// shared has the addresses of live nodes. An instance at such an address counts as silent, and so
+// does an instance that cannot be probed.
+//
+// verdicts has an empty verdict for each lost member that is listed as failed. replaced has the
+// members whose gossip address a live member has taken; their instances are not listed.
 func (e Evidence) suspects(
 	shared map[netip.AddrPort]bool,
 ) (list []suspect, verdicts map[string]Verdict, replaced map[string]bool) {

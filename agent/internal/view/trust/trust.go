@@ -119,7 +119,8 @@ func (t *Tracker) Restore(now time.Time, members []Known) {
 	t.awake = now
 	t.restored = now
 	for _, m := range members {
-		// An isolation of the last run continues, whether or not the hosts refuse connections.
+		// If the loss of this member was part of an isolation in the last run, that isolation
+		// continues, even if the hosts refuse connections.
 		if m.Isolating {
 			t.losses.minority = true
 		}
@@ -135,7 +136,7 @@ func (t *Tracker) Restore(now time.Time, members []Known) {
 		p.settled = m.Settled
 		p.sawLoss = m.Isolating && m.Lost.Before(now) // the last run saw it fail
 		t.lost.add(p.lost)
-		if !m.Settled {
+		if !m.Settled { // not known as an ordinary failure, so it may be a sign of an isolation
 			t.openLoss(now, m.Name, p)
 		}
 	}
@@ -241,6 +242,7 @@ func (t *Tracker) statusChanged(now time.Time, name string, was, is view.Status)
 	lostBefore := p.lost
 	t.applyStatus(now, name, p, was, is)
 
+	// applyStatus may have changed when the member was lost. Keep the list of these times in step.
 	if !p.lost.Equal(lostBefore) {
 		t.lost.remove(lostBefore)
 		t.lost.add(p.lost)
@@ -372,6 +374,8 @@ func (t *Tracker) Assess(now time.Time, synced bool) view.Assessment {
 		},
 	}
 	if t.isolated && t.cfg.Measured {
+		// Remaining: after a long isolation, the agent answers for the members that remain.
+		// Lapsed: until then, readers are warned if members that may be alive are not held any more.
 		c.Remaining = t.remaining(now)
 		c.Lapsed = t.losses.lapsed && !c.Remaining
 	}
@@ -425,7 +429,7 @@ func (t *Tracker) assessMembers(now time.Time) view.Marks {
 		marks[name] = view.Mark{} // deletes the mark of a forgotten peer
 		if p := t.peers[name]; p != nil {
 			marks[name] = t.withHold(now, name, p, t.mark(now, p))
-			t.forget(now, name, p)
+			t.forget(now, name, p) // only if nothing about the peer needs to be remembered
 		}
 	}
 

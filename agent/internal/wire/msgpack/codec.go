@@ -100,8 +100,9 @@ func (c *Codec) Object(fields func(*Codec)) {
 		c.nextKey()
 	}
 
-	// Each pass decodes the fields that come in the expected order. If a pass decodes none, the
-	// current key is unknown, and its value is skipped.
+	// c.fields counts the fields that remain, and Field lowers it for each one that it decodes. One
+	// call of fields decodes those that come in the expected order. If it decodes none, the current
+	// key is unknown, and its value is skipped.
 	for c.fields > 0 && c.err == nil {
 		before := c.fields
 		fields(c)

@@ -273,7 +273,8 @@ func (r *reader) skip() {
 			return
 		}
 
-		// A length field counts either bytes, or the entries of an array or a map.
+		// A value has size bytes of its own, and items nested values. If it has a length field, of
+		// h.Width bytes, that counts either bytes, or entries of h.Each values: 1 in arrays, 2 in maps.
 		size := uint64(h.Size)
 		items := uint64(h.Items)
 		if h.Width > 0 {
