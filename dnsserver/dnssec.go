@@ -49,8 +49,8 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 	case outcome == zone.NoData, outcome == zone.Dynamic:
 		// The name exists, and the zone stores no records of this type for it.
 	case outcome == zone.NXDomain && !s.settings.NXDomain && isProofType:
-		// In compact denial every name has these two types, so an answer is required (RFC 4035
-		// section 3.1.3.1).
+		// Compact denial (RFC 9824) treats a missing name as one that has only NSEC and RRSIG records.
+		// So a query for these types needs an answer (RFC 4035 section 3.1.3.1).
 	default:
 		return false
 	}
@@ -63,8 +63,8 @@ func (s *signedZone) answerDNSSECType(rep *reply, outcome zone.Outcome) bool {
 		}
 		rep.answer = []dns.RR{nsec}
 	case dns.TypeRRSIG:
-		// The signatures of one record set are enough, as for ANY (RFC 8482). A name without
-		// records has only its NSEC record. The signatures then replace the records.
+		// The signatures of one record set are enough, as for ANY (RFC 8482). Put any set of the name
+		// into the answer, or its NSEC record if it has none. Then replace the set by its signatures.
 		if result := lookup(s.zone, rep.req.wireName, dns.TypeANY); result.Outcome == zone.Success {
 			s.addAnswer(rep, result.Answer)
 		} else if nsec, err := s.nsecRecord(rep, outcome); err == nil {
@@ -160,9 +160,10 @@ func sameSet(a, b dns.RR) bool {
 	return a.Header().Rrtype == b.Header().Rrtype && a.Header().Name == b.Header().Name
 }
 
-// denyExistence adds the proof that the name or type does not exist. Without the CO bit, a name
-// that does not exist gets NOERROR, like a name without records (RFC 9824 section 5.1), unless
-// Config.NXDomain is set.
+// denyExistence adds the signed proof that the name or type does not exist. With Config.NXDomain, a
+// missing name gets the classic proof if possible. Otherwise the proof is a compact denial, in which
+// a missing name gets NOERROR like a name without records, unless the client has set the EDNS flag
+// "Compact Answers OK" (RFC 9824 section 5.1).
 func (s *signedZone) denyExistence(rep *reply, outcome zone.Outcome) error {
 	soa, err := s.signer.Sign(s.qc.now, s.zone.Origin(), rep.authority)
 	if err != nil {
@@ -200,7 +201,8 @@ func (s *signedZone) denyExistence(rep *reply, outcome zone.Outcome) error {
 // proveNXDomain returns the proof that neither the name nor a matching wildcard exists (RFC 4035
 // section 3.1.3.2). It returns nil if the name allows only compact denial.
 func (s *signedZone) proveNXDomain(rep *reply) []dns.RR {
-	// Find the closest encloser, and the next closer name below it.
+	// Remove labels from the left until a name exists: the closest encloser. The last name that did
+	// not exist, one label longer, is the "next closer" name.
 	name := rep.req.wireName
 	encloser := name[1+int(name[0]):]
 	for s.zone.Lookup(encloser, zone.TypeSOA).Outcome == zone.NXDomain {

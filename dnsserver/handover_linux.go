@@ -62,7 +62,7 @@ func (s *Server) Adopt(addr string, sockets []*os.File, begin <-chan struct{}) (
 	}
 	udp.sockets = duplicates(byType[unix.SOCK_DGRAM])
 	for _, f := range udp.sockets {
-		_ = setFilter(f, nil) // this server would never lift a filter of the last one
+		_ = setFilter(f, nil) // remove the old server's flood filter, which would stay forever
 	}
 
 	e := endpoint{udp, tcp}
@@ -87,7 +87,8 @@ func socketsAt(addr string, sockets []*os.File) map[int][]*os.File {
 
 	byType := map[int][]*os.File{}
 	for _, f := range sockets {
-		_ = withFD(f, func(fd uintptr) error { // Fd could make an adopted listener block
+		// Use withFD, because f.Fd could put an adopted listener into blocking mode.
+		_ = withFD(f, func(fd uintptr) error {
 			var bound net.TCPAddr
 			name, _ := unix.Getsockname(int(fd))
 			switch a := name.(type) {

@@ -15,8 +15,9 @@ type picker struct {
 	keys   []float64 // random keys for weighted sampling
 }
 
-// pick returns the indexes of the first n records of an answer. want is the number of records that
-// the answer would have if all fitted. The result is valid until the next call.
+// pick chooses n records of a set for an answer, and returns their indexes in the order of the
+// answer. want is how many records the answer should have; n is lower if not all of them fit. The
+// result is valid until the next call.
 func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 	total := set.Len()
 	if cap(p.places) < total {
@@ -42,7 +43,7 @@ func (p *picker) pick(set *zone.RRset, n, want int) []int32 {
 		// of a priority, choose them by weight.
 		for start := 0; start < n; {
 			end := priorityEnd(set, start)
-			wanted := min(want, end) - start
+			wanted := min(want, end) - start // how many records of this priority the answer should have
 			hasWeights := set.Type == zone.TypeSRV || set.Weights != nil
 			if wanted < end-start && hasWeights {
 				p.drawKeys(set, start, end)

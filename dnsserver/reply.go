@@ -113,7 +113,8 @@ func (rep *reply) addSOA(z *zone.Zone) {
 // addAnswer adds the record set to the answer section, as far as it fits. If all wanted records fit,
 // it also adds the addresses of SRV targets and name servers to the additional section.
 func (r *responder) addAnswer(rep *reply, set *zone.RRset) {
-	// The zone may limit the number of records. If it does not, the limit of resolvers applies.
+	// The zone may limit the number of records. Otherwise, a client whose EDNS size is in the range
+	// that resolvers use gets no more records than resolvers accept.
 	wanted := set.Len()
 	if set.Answers > 0 {
 		wanted = min(wanted, set.Answers)
@@ -196,7 +197,9 @@ func (rep *reply) addAdditional(hosts []*zone.Host) {
 		}
 		seen[h] = struct{}{}
 
-		ownerSize := pointerSize // a pointer to the target in the answer
+		// The name of each record is compressed to a pointer to the target in the answer. In a long
+		// reply, a pointer may not reach the target, so count the full name.
+		ownerSize := pointerSize
 		if rep.size > maxPointer {
 			ownerSize = wireLen(h.Name)
 		}

@@ -81,7 +81,8 @@ func parseRequest(packet []byte) request {
 			continue
 		}
 
-		// At most one, owned by the root, in the additional section: RFC 6891 section 6.1.1.
+		// There may be only one OPT record. It must have the root as its name, and be in the additional
+		// section: RFC 6891 section 6.1.1.
 		if req.edns.present || !rr.root || i < answers+authority {
 			return req
 		}

@@ -106,8 +106,8 @@ func newBatch(s *Server, socket *os.File) *batch {
 	return b
 }
 
-// serve answers queries until closing is set. The descriptor woken then becomes ready, which ends
-// the wait for packets.
+// serve answers queries until closing is set. woken is a file descriptor that becomes ready when the
+// server closes, and so ends the wait for packets.
 func (b *batch) serve(closing *atomic.Bool, woken int32) {
 	b.wakeFD = woken
 	failures := 0 // reads that have failed in a row
@@ -129,6 +129,7 @@ func (b *batch) serve(closing *atomic.Bool, woken int32) {
 		replies := b.answer(n)
 		b.send(replies)
 
+		// Under load, receive hides its waits from the Go scheduler, so let other goroutines run.
 		if b.lastReceived.Sub(b.lastYield) > yieldInterval {
 			b.lastYield = b.lastReceived
 			runtime.Gosched()
@@ -178,7 +179,7 @@ func (b *batch) answer(n int) (replies int) {
 	b.stats.udp.Add(uint64(n))
 	z := b.server.cfg.Source()
 	now := time.Now()
-	b.block = b.canBlock && now.Sub(b.lastReceived) < blockGap
+	b.block = b.canBlock && now.Sub(b.lastReceived) < blockGap // selects how the next receive waits
 	b.lastReceived = now
 
 	fast := 0 // queries that the fast path has handled; the slow path records its own latency
@@ -289,7 +290,7 @@ func (b *batch) sendFrom(i, n int) (done int) {
 	}
 
 	for _, m := range b.out[:sent] {
-		done += int(m.Hdr.Iovlen)
+		done += int(m.Hdr.Iovlen) // the number of replies in this message
 	}
 	return done
 }

@@ -158,8 +158,9 @@ func send(ctx context.Context, network, server string, query *dns.Msg) (*dns.Msg
 	defer cancel()
 
 	if network == "tcp" && !query.RecursionDesired {
-		// Gossip agents send all records of a large set only to clients that announce more than
-		// resolvers do. Some resolvers forward the size and then reject the long answer.
+		// An agent limits the records of a large set for clients whose EDNS size looks like that of a
+		// resolver. Announce a larger size to get all records. Recursive queries do not, because some
+		// resolvers forward the size and then reject the long answer.
 		query = query.Copy()
 		query.IsEdns0().SetUDPSize(dns.MaxMsgSize - 1)
 	}

@@ -37,7 +37,8 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		return nil, fmt.Errorf("cannot deny %s: %w", name, err)
 	}
 
-	// Split the name into its first label and the rest. The names below need up to two more octets.
+	// Split the name into its first label and the rest. The owner and the next name of the record are
+	// up to two octets longer than the name.
 	size := int(buf[0])
 	label := buf[1 : 1+size]
 	parent := buf[1+size : n]
@@ -45,8 +46,8 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		return nil, fmt.Errorf("cannot deny %s with minimally covering records", name)
 	}
 
-	// The owner sorts just before the name. Its label has the last octet lowered by one, followed by
-	// the greatest octet. The next name has the label followed by the smallest octet.
+	// The owner sorts just before the name, and the next name just after it. For the label "web", they
+	// are "wea\255" (the last octet lowered, then the greatest octet) and "web\000".
 	before := slices.Clone(label)
 	before[size-1]--
 	if before[size-1] == 'Z' { // upper case sorts as lower case

@@ -256,7 +256,8 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, zoneInde
 		z := main.All()[zoneIndex]
 		serial = z.Serial()
 
-		// A secondary that has a later serial would ignore the notification.
+		// A secondary that has a later serial would ignore the notification. So ask for its serial
+		// first, and if necessary let Advance raise the serial of the zone above it.
 		began := time.Now()
 		var secondarySerial uint32
 		var known bool
@@ -274,8 +275,8 @@ func (n *Notifier) notifyZone(ctx context.Context, secondary Secondary, zoneInde
 			return serial, err
 		}
 
-		// Wait also after immediate errors, such as a closed port. The random part spreads the
-		// secondaries of one primary.
+		// Use up the time-out even after an immediate error, such as a closed port. The random part
+		// keeps the retries for different secondaries from coinciding.
 		pause := timeout - time.Since(began) + rand.N(timeout/4)
 		if !sleep(ctx, pause) {
 			return serial, ctx.Err()

@@ -72,7 +72,7 @@ func findRecord(packet []byte) (*record, error) {
 			continue
 		}
 
-		// There is at most one, and it ends the additional section (section 5.1).
+		// A TSIG record must be the last record of the additional section (RFC 8945 section 5.1).
 		isLast := i == records-1 && end == len(packet)
 		if !isLast || count(additionalCountAt) == 0 {
 			return nil, ErrFormat

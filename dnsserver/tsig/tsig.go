@@ -116,7 +116,8 @@ func (x *Exchange) Sign(msg []byte, now time.Time) []byte {
 	}
 	rec.mac = mac.Sum(nil)
 
-	// Without a previous MAC this message is the request. Otherwise it is part of the answer.
+	// Note whether the first message of the answer has been signed. A message without a previous MAC
+	// is the request, and does not count.
 	x.afterFirst = x.priorMAC != nil
 	x.priorMAC = rec.mac
 	return rec.appendTo(msg)

@@ -106,8 +106,9 @@ func isPublishedType(t uint16) bool {
 	return false
 }
 
-// readAll transfers the primary's zone, and returns what it has at and below the name base. A name
-// counts as marked if its marker record has the text marker, which identifies this cluster.
+// readAll transfers the primary's zone, and returns what it has at and below the name base. For each
+// name that a cluster publishes, it also writes a TXT record that marks the name as its own. marker
+// is the text of that record for this cluster. Names without such a record are returned as unmarked.
 func (c *conn) readAll(zone, base, marker string) (content, error) {
 	all := map[string][]record.Record{}
 	marked := map[string]struct{}{}
@@ -130,15 +131,16 @@ func (c *conn) readAll(zone, base, marker string) (content, error) {
 				continue
 			}
 
-			if marks, ok := parseMarker(rr, owner, marker); ok {
-				c.newer.addIfNewer(rr)
-				if marks != "" {
-					marked[marks] = struct{}{}
+			if markedName, isMarker := parseMarker(rr, owner, marker); isMarker {
+				c.newer.addIfNewer(rr) // notes a marker in the format of a later version
+				if markedName != "" {  // the marker is this cluster's
+					marked[markedName] = struct{}{}
 				}
 				continue
 			}
 
-			list := all[owner] // the name exists, whatever its types
+			// Record that the name exists, even if it has no type that this package publishes.
+			list := all[owner]
 			if isPublishedType(rr.Header().Rrtype) {
 				if r, err := canonical(rr, owner); err == nil {
 					list = append(list, r)
@@ -209,8 +211,9 @@ func (c *conn) readName(owner, marker string) (owned bool, have []record.Record,
 		return false, nil, err
 	}
 	for _, rr := range answer {
-		c.newer.addIfNewer(rr)
-		if marks, _ := parseMarker(rr, dns.CanonicalName(rr.Header().Name), marker); marks == owner {
+		c.newer.addIfNewer(rr) // notes a marker in the format of a later version
+		markedName, _ := parseMarker(rr, dns.CanonicalName(rr.Header().Name), marker)
+		if markedName == owner {
 			owned = true
 		}
 	}

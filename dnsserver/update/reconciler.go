@@ -179,9 +179,10 @@ func (r *reconciler) load(marked map[string][]record.Record, unmarked map[string
 	}
 }
 
-// plan returns the changes that the dirty names need, sorted by name. It also clears names that need
-// none, and collects new conflicts. If hold is set, records are only added or get another TTL, and
-// held counts the removals that have to wait.
+// plan returns the changes to send to the primary, sorted by name. It looks only at the dirty names,
+// whose records there may differ from the wanted ones. A name that needs no change stops being dirty,
+// and a name with foreign records is added to r.conflicts. If hold is set, records are only added or
+// get another TTL, and held counts the removals that have to wait.
 func (r *reconciler) plan(hold bool) (changes []change, held int) {
 	for _, owner := range slices.Sorted(maps.Keys(r.dirty)) {
 		n := r.names[owner]
@@ -200,15 +201,23 @@ func (r *reconciler) plan(hold bool) (changes []change, held int) {
 			delete(r.dirty, owner)
 			continue
 		case n.rejected:
-			continue // it waits for other records or for a retry
+			continue // the primary has refused the name; wait until its records change, or for a retry
 		}
 
+		// A marker record says that this cluster owns the name. It comes with the first record, and
+		// goes with the last.
 		c := change{name: owner, createMarker: !n.marked}
 		c.removed, c.added = n.diff()
 		unwanted := len(c.removed)
 		if hold {
 			// Remove only records that are added again with another TTL.
-			c.removed = slices.DeleteFunc(c.removed, func(r record.Record) bool { return !sameData(r, c.added) })
+			replaced := c.removed[:0]
+			for _, old := range c.removed {
+				if sameData(old, c.added) {
+					replaced = append(replaced, old)
+				}
+			}
+			c.removed = replaced
 			held += unwanted - len(c.removed)
 		}
 		nothingHeld := len(c.removed) == unwanted
@@ -224,7 +233,7 @@ func (r *reconciler) plan(hold bool) (changes []change, held int) {
 	return changes, held
 }
 
-// done stores that the primary accepted these changes.
+// done updates what is known about the primary's records, after it has accepted these changes.
 func (r *reconciler) done(changes []change) {
 	retrySucceeded := false
 	for _, c := range changes {

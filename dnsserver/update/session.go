@@ -61,10 +61,12 @@ func (s *session) step(ctx context.Context) error {
 	s.held = held
 	s.logHeld(reason)
 
+	// apply records in these two fields how the primary responds in this round.
 	s.accepted = false
 	s.refusals = 0
 	if s.refusalErr != nil {
-		// The primary has refused everything. That stays the result until it accepts an update.
+		// In an earlier round the primary has refused all updates. Report that error until it accepts
+		// one, even if there is nothing to send.
 		if len(changes) == 0 {
 			return s.refusalErr
 		}

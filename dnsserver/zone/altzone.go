@@ -52,7 +52,8 @@ func withApex(zones []*Zone, serial uint32, hosts []*Host, primary *Host) []*Zon
 	return next
 }
 
-// lookupAlt looks a name up in the alternative zones. It returns Refused if none contains the name.
+// lookupAlt looks a name up in the alternative zones, which offer the same members under the names
+// that Consul uses. It returns Refused if none of these zones contains the name.
 func (z *Zone) lookupAlt(key []byte, t Type) Result {
 	i := slices.IndexFunc(z.alt, func(a *Zone) bool { return a.origin.contains(key) })
 	if i < 0 {
@@ -64,6 +65,7 @@ func (z *Zone) lookupAlt(key []byte, t Type) Result {
 		return Result{Unready, alt, nil}
 	}
 
+	// site is the zone of the datacenter that the name asks for, and n is what it has at that name.
 	site, n, exists := z.altName(alt, rel)
 	g, isGroup := n.source.(*group)
 	set := n.answer(t)
@@ -127,7 +129,10 @@ func (z *Zone) altName(in *Zone, rel []byte) (site *Zone, n Name, exists bool) {
 // order, each followed by a zero octet.
 func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 	labels := bytes.Split(rel[:len(rel)-1], []byte{0})
-	fixed := 2 // labels before one that may contain dots
+
+	// The name of a node or a tag may contain dots, and so span several labels. fixed is the number
+	// of labels before it: two for "service" and the service's name, or one for "node".
+	fixed := 2
 	switch kind := string(labels[0]); {
 	case kind == nodeLabel:
 		fixed = 1
@@ -153,7 +158,8 @@ func (z *Zone) consulName(rel []byte) (n Name, exists bool) {
 		return n, true
 	}
 
-	// The end of a name with dots is an empty non-terminal: example.node for db1.example.node.
+	// A name exists without records if it is the end of a node or tag with dots. For example,
+	// example.node exists if db1.example.node does.
 	if string(labels[0]) == nodeLabel {
 		_, _, exists = z.names.find(rel)
 	} else {
@@ -168,8 +174,9 @@ type altSRV struct {
 	set    *RRset
 }
 
-// altSRV returns the SRV records with targets in an alternative zone, the lowest priority 1 and the
-// smallest possible weights, as in Consul. The result is cached for one zone.
+// altSRV converts the SRV records of the main zone to Consul's form: the targets are names in the
+// alternative zone, priorities start at 1 instead of 0, and the weights are divided by their greatest
+// common divisor. The result is cached for the alternative zone that was asked for last.
 func (g *group) altSRV(set *RRset, main, alt *origin) *RRset {
 	if cached := g.alt.Load(); cached != nil && cached.origin == alt {
 		return cached.set

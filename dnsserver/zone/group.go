@@ -23,7 +23,7 @@ type group struct {
 
 // edit fills the new group g with the members of old, which may be nil, and applies the changes. It
 // reports whether the members differ. The changes must be sorted by member, without duplicates, and
-// are overwritten. A nil entry removes a member.
+// the caller must not use their slice afterwards. A nil entry removes a member.
 func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 	if old == nil {
 		old = new(group)
@@ -38,7 +38,7 @@ func (g *group) edit(old *group, changes []item[*entry]) (changed bool) {
 		if was == c.value {
 			continue
 		}
-		if len(edits) <= maxEdits { // one more shows that there are too many
+		if len(edits) <= maxEdits { // a list of maxEdits+1 tells reuseSets that there are too many
 			edits = append(edits, entryEdit{was, c.value})
 		}
 		g.ranks.add(was, -1)
@@ -103,7 +103,7 @@ func (g *group) addrSet(t Type) *RRset {
 		for h := range p.hosts(g.active) {
 			total += len(h.addrs(t))
 		}
-		set.markStale(p) // even without addresses: they may be unknown
+		set.markStale(p) // a stale member counts even without addresses, which may just be unknown
 	}
 	if total == 0 {
 		return set
@@ -132,7 +132,8 @@ func (g *group) addrSet(t Type) *RRset {
 	}
 
 	set.Weights = fitWeights(weights)
-	// A later generation can patch the set only if no address is shared or stale.
+	// The next version of the zone can add or remove the addresses of single members, instead of
+	// building the set again, unless an address is shared or stale.
 	set.patchable = len(set.Addrs) == total && !set.Stale
 	return set
 }
@@ -254,7 +255,8 @@ func srvSet(policy *policy, sel selection, entries iter.Seq[*entry]) *RRset {
 	slices.SortStableFunc(set.SRV, func(a, b SRV) int { return cmp.Compare(a.Priority, b.Priority) })
 	set.SRV = slices.Compact(set.SRV)
 
-	// A later generation can patch the set only if no record depends on another member.
+	// The next version of the zone can add or remove the records of single members, unless members
+	// affect each other: by a duplicate, by a weight so large that it rescales all, or by being stale.
 	noDuplicates := len(set.SRV) == built
 	fixedScale := maxWeight <= 0xffff/srvWeightScale
 	set.patchable = noDuplicates && fixedScale && !set.Stale

@@ -38,7 +38,7 @@ func (n *node) newInstance(cfg *settings, s *Service, old *node) instance {
 	i.priority = s.Priority
 	switch {
 	case s.Critical && s.KeepCritical:
-		i.rank = rankKept
+		i.rank = rankKept // it gets traffic only if no other instance can serve
 	case s.Critical:
 		// It stays excluded.
 	case s.Flapping || n.flapping:
@@ -138,9 +138,9 @@ func serviceTags(s *Service) []string {
 	return slices.Compact(labels)
 }
 
-// newTagged returns an entry for each tag of one service on this member, with the instances that
-// have the tag. all has all instances, in the order of services. If an entry would be equal to all,
-// or to the tag's entry in old, that one is reused.
+// newTagged groups this member's instances of one service by their tags, and returns an entry for
+// each tag. all is the entry with every instance, and services has their definitions in the same
+// order. old is the result for the previous version of the member.
 func (n *node) newTagged(services []labelled, all *entry, old []taggedEntry) (tagged []taggedEntry) {
 	if len(services) == 1 { // the usual case: the only instance has all tags
 		for _, l := range serviceTags(services[0].Service) {
@@ -157,14 +157,15 @@ func (n *node) newTagged(services []labelled, all *entry, old []taggedEntry) (ta
 	}
 
 	for _, l := range sortedKeys(byTag) {
-		var was *entry
-		if i := slices.IndexFunc(old, func(t taggedEntry) bool { return t.label == l }); i >= 0 {
-			was = old[i].entry
-		}
+		// newEntry reuses an existing entry if it is equal. Offer it the entry with every instance if
+		// each has this tag, and otherwise the tag's previous entry.
+		var reusable *entry
 		if slices.Equal(byTag[l], all.instances) {
-			was = all
+			reusable = all
+		} else if i := slices.IndexFunc(old, func(t taggedEntry) bool { return t.label == l }); i >= 0 {
+			reusable = old[i].entry
 		}
-		tagged = append(tagged, taggedEntry{l, n.newEntry(byTag[l], was)})
+		tagged = append(tagged, taggedEntry{l, n.newEntry(byTag[l], reusable)})
 	}
 	return tagged
 }

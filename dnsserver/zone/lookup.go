@@ -45,13 +45,15 @@ func (z *Zone) lookup(qname []byte, t Type, aliases *int) Result {
 		return Result{Outcome: Refused}
 	}
 
+	// Find the main or reverse zone that contains the name. Otherwise try the alternative zones.
 	in := z.zoneFor(k)
 	if in == nil {
 		r := z.lookupAlt(bytes.Clone(k), t) // a copy, so that the buffer stays on the stack
 		return z.follow(r, t, aliases)
 	}
 
-	// Names of sites and queries are computed. All others are stored, relative to their origin.
+	// The names NAME.SITE and SERVICE.query in the main zone are computed, once the zone is ready.
+	// All other names are stored, relative to the origin of their zone.
 	rel := k[len(in.origin.key):]
 	if in == z && z.knowsSites() && z.trust != NotReady {
 		if r, ok := z.lookupSite(rel, t); ok {

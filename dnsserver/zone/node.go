@@ -104,7 +104,7 @@ func newNode(cfg *settings, m *Member, label string, old *node) *node {
 		n.tagLabels = labelTags(m.Tags)
 	}
 
-	// In groups by tag, the member itself counts as one instance.
+	// Names such as VALUE.KEY.tag list members, not services. There the member counts as one instance.
 	itself := instance{host: n.host}
 	if !n.live {
 		itself.rank = rankExcluded
@@ -121,9 +121,10 @@ func (h *Host) hasAddrs(a, aaaa []netip.Addr) bool {
 	return slices.Equal(h.A.Addrs, a) && slices.Equal(h.AAAA.Addrs, aaaa)
 }
 
-// newOffers returns one offer for each label among the services, ordered by label. Names that differ
-// only in case share one, and services without a label are left out. Parts that have not changed are
-// taken from old, the previous version of the node.
+// newOffers groups the member's instances by the DNS label of their service, and returns one offer
+// for each label, in order. Service names that differ only in case share a label, and names that are
+// no valid label even when escaped are left out. Parts that have not changed are taken from old, the
+// previous version of the node.
 func (n *node) newOffers(cfg *settings, services []Service, old *node) []offer {
 	services = normalServices(services, n.live)
 	all := make([]labelled, 0, len(services))

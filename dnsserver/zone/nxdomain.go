@@ -12,7 +12,7 @@ func (z *Zone) lookupMissing(in *Zone, rel []byte, below bool, t Type) Result {
 		return Result{NoData, in, nil} // an empty non-terminal (RFC 8020)
 	}
 
-	// Two kinds of names are not stored there: a service with several tags, and a tag with dots.
+	// Two kinds of names exist without being stored: a service with several tags, and a tag with dots.
 	if base, rest := splitTags(rel); rest != nil {
 		if outcome, set := in.lookupTags(base, rest, t); outcome != NXDomain {
 			return Result{outcome, in, set}

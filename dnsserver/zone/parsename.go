@@ -84,7 +84,8 @@ func parseKey(wire []byte, buf *[maxName]byte) (key []byte, ok bool) {
 		return nil, false
 	}
 
-	// Fill buf from the end: in a key, the zero octet of a label takes the place of its length.
+	// A key has the labels in reverse order, each followed by a zero octet: web.service becomes
+	// "service\x00web\x00". So fill buf from the end. Each label takes as much room as on the wire.
 	end := len(wire) - 1
 	for i := 0; ; {
 		size := int(wire[i])
@@ -100,7 +101,8 @@ func parseKey(wire []byte, buf *[maxName]byte) (key []byte, ok bool) {
 		for j, c := range wire[i+1 : i+1+size] {
 			c = lowerByte(c)
 			if c == 0 {
-				// A zero octet would act as a separator. No name in the zone has a 1 either.
+				// A zero octet would act as a separator. Replace it by 1, which matches no name in
+				// the zone either.
 				c = 1
 			}
 			buf[end+j] = c

@@ -38,7 +38,7 @@ func (z *Zone) findProblems() []Problem {
 		found = append(found, Problem{member, fmt.Sprintf(format, args...)})
 	}
 
-	respelled := map[string]bool{} // labels that differ from the name of a service
+	respelled := map[string]bool{} // labels of services whose name is spelled differently, as in "Web"
 	for _, n := range z.members.all() {
 		if n.label != n.name {
 			z.checkLabel(n, add)

@@ -30,7 +30,8 @@ type ranks struct {
 
 func (r *ranks) clone() ranks { return ranks{r.first, maps.Clone(r.backups)} }
 
-// add counts the instances of a member in (n = 1) or out (n = -1). The entry may be nil.
+// add adds n to the counts by priority and rank, for each instance of a member: 1 if the member is
+// added, and -1 if it is removed. The entry may be nil.
 func (r *ranks) add(p *entry, n int32) {
 	if p == nil {
 		return
@@ -60,6 +61,7 @@ func (r *ranks) add(p *entry, n int32) {
 // ones of their priority. If no priority has either kind, the critical instances with KeepCritical
 // are selected, again of their best priority.
 func (r *ranks) selection() selection {
+	// Build both possible results. Each begins with the worst priority, which visit lowers.
 	usable := upTo(rankSteady)
 	kept := upTo(rankKept)
 	anyUsable := false

@@ -53,8 +53,9 @@ func reverseZones(cfg *settings, networks []netip.Prefix, serial uint32) ([]*Zon
 	return zones, nil
 }
 
-// reverseOrigins returns the names of the zones that cover exactly this network. If it does not end
-// at a whole octet or nibble, there are up to 128.
+// reverseOrigins returns the names of the reverse zones that cover exactly this network. A network
+// that does not end at a whole octet (IPv4) or nibble (IPv6) needs up to 128 zones. For example,
+// 10.0.0.0/15 needs 0.10.in-addr.arpa and 1.10.in-addr.arpa.
 func reverseOrigins(p netip.Prefix) []string {
 	// Each label of a reverse name is one digit: an octet for IPv4, a nibble for IPv6.
 	digitBits := 8
@@ -64,7 +65,8 @@ func reverseOrigins(p netip.Prefix) []string {
 	digits := (p.Bits() + digitBits - 1) / digitBits
 	spare := digits*digitBits - p.Bits() // bits of the last digit that the network leaves open
 
-	// There is one zone for each value of these bits.
+	// There is one zone for each value of the spare bits. Put the value into the address, and take
+	// the reverse name of that address without the digits of the host.
 	octets := p.Addr().AsSlice()
 	var names []string
 	for i := range 1 << spare {

@@ -134,8 +134,8 @@ func (z *Zone) inUnknownSite(rel []byte) bool {
 		return false
 	}
 
-	// Search lists make names such as web.service.gossip.gossip. After SERVFAIL, musl would not try
-	// the next name.
+	// A resolver's search list makes names such as web.service.gossip.gossip, in which the origin of
+	// a zone looks like a site. These must get NXDOMAIN: after SERVFAIL, musl would not try the next name.
 	isOrigin := func(other *Zone) bool { return other.origin.contains(rel) }
 	return !isOrigin(z) && !slices.ContainsFunc(z.alt, isOrigin)
 }
@@ -160,9 +160,10 @@ func (z *Zone) site(rel []byte) (site *Zone, rest []byte, found bool) {
 	return z, rel, false
 }
 
-// routeQuery translates the key of SERVICE.query to that of SERVICE.service, and returns the zone to look
-// it up in. site is the zone that the name asks for: z, or one of its sites. Only for z does the
-// service's route choose the zone. Other keys, and their site, are returned unchanged.
+// routeQuery applies failover to a name of the form SERVICE.query. It returns the zone of the site
+// that serves the service, and the key of SERVICE.service to look up there. site is the zone that the
+// name asks for. If that is another site than z, it is kept, and the failover route does not apply.
+// For all other names, site and rel are returned unchanged.
 func (z *Zone) routeQuery(site *Zone, rel []byte) (*Zone, []byte) {
 	label, name := cutLabel(rel)
 	if !z.knowsSites() || string(label) != queryLabel {
@@ -210,10 +211,11 @@ func (z *Zone) lookupSite(rel []byte, t Type) (Result, bool) {
 	case site.trust == NotReady:
 		r.Outcome = Unsure // the members of that site are not known yet
 	case isKind(kind) && string(kind) != queryLabel:
+		// An ordinary name, such as a node or a service. routeQuery has translated each valid query.
 		r = site.lookupStored(site, rel, t)
 		r.Answer = z.fromSite(site, r.Answer)
 		if r.Outcome == NXDomain && z.withheld(site, rel) {
-			r = Result{Outcome: Unsure} // the service may run there without being in the copy
+			r = Result{Outcome: Unsure} // the site does not export the service, but may run it
 		}
 	default:
 		r.Outcome = NXDomain

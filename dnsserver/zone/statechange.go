@@ -8,6 +8,8 @@ import "slices"
 // applyStateChange is the fast path for a member whose instances have changed only in their state. It builds
 // only the affected services again. For any other change it does nothing and reports false.
 func (u *update) applyStateChange(old *node, m *Member) bool {
+	// The member must have a DNS label that no other member claims, and be unchanged apart from its
+	// services.
 	if old.label == "" {
 		return false
 	}
@@ -69,8 +71,9 @@ func (u *update) hasLabelConflict(n *node) bool {
 	return len(u.labelConflicts[label]) > 0
 }
 
-// changedServiceLabels returns the labels of the services that differ. It reports false if the lists
-// differ in more than states, so that groups or targets may come or go.
+// changedServiceLabels compares two versions of a member's services, and returns the DNS labels of
+// those that differ. It reports false if more than their state has changed, such as a name, a tag or
+// an address, because names in the zone may then appear or disappear.
 func changedServiceLabels(old []*Service, now []Service) (labels map[string]bool, ok bool) {
 	if len(old) != len(now) {
 		return nil, false

@@ -52,10 +52,14 @@ func (z *Zone) lookupTags(base, rest []byte, t Type) (Outcome, *RRset) {
 
 	match := intersection(groups)
 	if keyWithoutValue != nil {
-		match = slices.DeleteFunc(match, func(p *entry) bool {
+		withKey := match[:0]
+		for _, p := range match {
 			n, _ := z.members.get([]byte(p.member))
-			return !n.hasKey(string(keyWithoutValue))
-		})
+			if n.hasKey(string(keyWithoutValue)) {
+				withKey = append(withKey, p)
+			}
+		}
+		match = withKey
 	}
 	switch {
 	case len(match) == 0:

@@ -103,7 +103,7 @@ func (t tree[V]) all() iter.Seq2[string, V] {
 }
 
 // with returns the tree after changes, which must be sorted by key without duplicates. A zero value
-// deletes a key. If nothing changes, it returns the same tree. The changes are overwritten.
+// deletes a key. If nothing changes, it returns the same tree. It overwrites the slice changes.
 func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
 	// Drop the changes that have no effect, and count the items of the new tree.
 	var zero V
@@ -153,7 +153,9 @@ func (t tree[V]) with(changes []item[V]) (next tree[V], changed bool) {
 		for parts := (len(leaf) + maxLeaf - 1) / maxLeaf; parts > 0; parts-- {
 			size := (len(leaf) + parts - 1) / parts
 			part := leaf[:size:size]
-			if split { // otherwise, one part would keep old versions of all others in memory
+			// Give each part its own array. With a shared one, a part that stays in use would keep the
+			// outdated items of the other parts in memory.
+			if split {
 				part = slices.Clone(part)
 			}
 			leaves = append(leaves, part)

@@ -42,7 +42,7 @@ func (z *Zone) Update(changes []Change) *Zone {
 		problems:       z.problems,
 		sites:          z.sites,
 	}
-	if u.renamed {
+	if u.renamed { // names may have changed, so the cached problems with names are outdated
 		next.problems = new(problemCache)
 	}
 	next.members, _ = u.members.done()
@@ -102,8 +102,8 @@ func (u *update) change(c Change) {
 		return
 	}
 
-	// If names differ only in case, the first member gets the label. The others get escaped
-	// capitals, so that each SRV target has one member.
+	// Members whose names differ only in case, such as "web" and "Web", claim the same label. List
+	// these claimants before and after the change.
 	before := u.claimants(label)
 	var after []*node
 	for _, n := range before {
@@ -114,6 +114,9 @@ func (u *update) change(c Change) {
 	if n := u.buildNode(c, label, old); n != nil {
 		after = append(after, n)
 	}
+
+	// The first claimant gets the label. The others get labels with escaped capitals, so that each SRV
+	// target stands for one member.
 	slices.SortFunc(after, compareClaimants)
 	for i, n := range after {
 		want := label
@@ -271,7 +274,8 @@ func (u *update) link(n *node) {
 		u.setNode(n.label, Name{shapeNode, n})
 	}
 
-	// Name servers get ns-NODE. So does this agent in any case: the SOA record names it.
+	// Each live name server gets the name ns-NODE. This agent always gets it, because the SOA record
+	// refers to it.
 	serves := n.nameserver && n.live
 	if n.nsHost != nil && (serves || n.name == u.cfg.self) {
 		u.names.set(key(nsPrefix+n.label), Name{shapeHost, n.nsHost})
@@ -280,6 +284,7 @@ func (u *update) link(n *node) {
 		}
 	}
 
+	// Add the node to the groups of its services and tags, to DNS-SD, and to the reverse zones.
 	for k, p := range u.groupsOf(n) {
 		changesOf(u.groups, k).set(n.name, p)
 	}
@@ -365,8 +370,9 @@ func changesOf[K comparable](groups map[K]*groupChanges, key K) *groupChanges {
 	return g
 }
 
-// finishGroups applies the collected changes to each group. For services it also updates the names
-// that show the same group in another form (RFC 2782, DNS-SD), and the DNS-SD list of services.
+// finishGroups applies the collected changes to each group, which is the set of members behind a name
+// such as web.service. For a service it also updates the other names of the same group, such as
+// _web._tcp.service (RFC 2782) and _web._tcp (DNS-SD), and the DNS-SD list of services.
 func (u *update) finishGroups() {
 	list := newServiceList(u.cfg)
 	if n, ok := u.names.get(serviceListKey); ok {
@@ -452,9 +458,11 @@ func (u *update) setGroup(key string, shape shape, g *group) {
 // finishReverse returns the reverse zones after the update. A zone gets a new generation only if its
 // PTR records, its name servers (hosts) or its primary have changed.
 func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
+	// Rebuild the group of members behind each PTR name that has changes.
 	names := make([]map[string]Name, len(u.zone.reverse)) // changed names by zone
 	for p, changes := range u.pointers {
-		// A zone for a single address has its group at the origin: the key is "", and ptr holds it.
+		// If a zone covers a single address, the PTR name is its origin, with the key "". That group
+		// is in the field ptr. All other groups are among the zone's names.
 		before := u.zone.reverse[p.zone].ptr
 		if n, ok := u.zone.reverse[p.zone].names.get([]byte(p.key)); ok && p.key != "" {
 			before = n.source.(*group)
@@ -474,6 +482,7 @@ func (u *update) finishReverse(hosts []*Host, primary *Host) []*Zone {
 		}
 	}
 
+	// Make a new generation of each zone that has changed.
 	reverse := slices.Clone(u.zone.reverse)
 	for i, old := range reverse {
 		sameServers := slices.Equal(old.ns.NS, hosts) && old.soa.SOA.Primary == primary.Name

@@ -82,6 +82,7 @@ func (r *Responder) lookup(name []byte, qtype uint16, z *zone.Zone) (set *wireSe
 		return entry.set, zone.Success, true
 	}
 
+	// The cache lacks the question. Store the result, unless the name is missing or the set is large.
 	set, outcome, ok = lookupUncached(name, qtype, z)
 	if !ok || outcome == zone.NXDomain {
 		return set, outcome, ok
@@ -114,8 +115,8 @@ func lookupUncached(name []byte, qtype uint16, z *zone.Zone) (set *wireSet, outc
 	}
 }
 
-// lower converts a name to lower case, eight octets at a time. Label lengths are smaller than any
-// letter.
+// lower converts a name in wire format to lower case, eight octets at a time. The length octets of
+// its labels stay intact, because they are at most 63, which is below 'A'.
 func lower(to *[maxCachedName + 7]byte, name []byte) {
 	const ones = 0x0101010101010101
 	i := 0

@@ -140,6 +140,8 @@ func (r *Responder) Respond(out, packet []byte, z *zone.Zone, opts Options) ([]b
 		if !m.addSet(set) {
 			return nil, Result{}
 		}
+
+		// A client with a small EDNS size counts as a resolver, and gets a limited number of records.
 		tooManyForResolver := set.count > r.cfg.ResolverRecords && m.answers >= r.cfg.ResolverRecords
 		if tooManyForResolver && q.size <= r.cfg.ResolverSize {
 			return nil, Result{} // the slow path selects the records that a resolver gets
@@ -317,13 +319,17 @@ func (m *message) addVariableSize(set *wireSet, order []uint16, shuffle bool) {
 	}
 }
 
-// addAdditional adds the addresses of the targets in the order of the answers. Their owners point
-// to the targets there. It reports false if the reply needs the slow path.
+// addAdditional adds the addresses of the SRV targets to the additional section. order has the
+// indexes of the SRV records as they appear in the answer. It reports false if the reply needs the
+// slow path.
 func (m *message) addAdditional(set *wireSet, order []uint16) bool {
 	offset := m.start // of the current SRV record in the reply
 	for _, k := range order {
+		// The name of each address record is a compression pointer to the target in its SRV record.
 		addrs := &set.targets[k]
 		owner := pointerMark | uint16(offset+srvTarget)
+
+		// Advance by the size of SRV record k.
 		start := uint32(0)
 		if k > 0 {
 			start = set.ends[k-1]

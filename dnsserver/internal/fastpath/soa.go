@@ -20,7 +20,8 @@ func packSOA(s *zone.RRset) any {
 	mailbox, origin, _ := strings.Cut(s.SOA.Mailbox, ".")
 	d := &soaRecord{record: appendHead(nil, zone.TypeSOA, s.TTL, 0), originSize: len(origin) + 1}
 
-	// Both names are one label and a pointer, which appendTo fills in.
+	// The names of the primary server and the mailbox are each one label, followed by a compression
+	// pointer to the origin. appendTo fills in the pointers. pointers[0] is for the record's own name.
 	primary := strings.TrimSuffix(s.SOA.Primary, "."+origin)
 	for i, label := range []string{primary, mailbox} {
 		d.record = append(d.record, byte(len(label)))

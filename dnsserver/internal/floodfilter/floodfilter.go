@@ -73,11 +73,12 @@ func (p *Planner) Step(now time.Time, sample Sample) (filters []Filter, changed 
 	}
 	rate := func(n int) float64 { return float64(n) / sample.Interval.Seconds() }
 
-	// Extend the filters whose flood goes on, and remove those that have expired.
+	// Extend the filters whose flood goes on, and remove those that have expired. A filter lets
+	// f.pass of PassAll packets through, so the rate that arrives follows from the rate that passes.
 	for network, f := range p.filters {
 		passing := rate(sample.OverLimit[network])
 		limit := float64(minFloodRate)
-		if f.allowed > 0 { // a client without a rate limit
+		if f.allowed > 0 { // the filter holds a client without a rate limit to its fair share
 			passing = rate(sample.Unlimited[network])
 			limit = f.allowed
 		}
@@ -122,7 +123,7 @@ func (p *Planner) shareCapacity(now time.Time, sample Sample) (changed bool) {
 	// The kernel drops packets of all clients in proportion to what arrives. So one factor converts
 	// the packets that were read from a client to the packets per second that it sends.
 	countToRate := float64(sample.Read+sample.Lost) / float64(max(sample.Read, 1)) / sample.Interval.Seconds()
-	free := maxLoad * float64(sample.Read) / sample.Interval.Seconds()
+	free := maxLoad * float64(sample.Read) / sample.Interval.Seconds() // packets per second to share out
 	var clients []client
 	for network, n := range sample.Unlimited {
 		if p.filters[network] != nil {

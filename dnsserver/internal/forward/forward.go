@@ -97,6 +97,10 @@ func New(recursors []netip.AddrPort) *Forwarder {
 
 // Start admits a query without blocking. via is the content of its ViaOption. The caller must call
 // wait once. It returns the answer, which must not be modified, or nil if no recursor has one.
+//
+// Clients with the same question share one flight, which is one query to the recursors. Each flight
+// adds a random token to via. A query is in a loop if it has the token of its own flight, or too
+// many tokens.
 func (f *Forwarder) Start(client netip.Addr, q Question, via []byte) (wait func(context.Context) *dns.Msg, err error) {
 	q.Name = strings.ToLower(q.Name)
 

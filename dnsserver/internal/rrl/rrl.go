@@ -185,8 +185,9 @@ func (l *Limiter) Decide(addr netip.Addr, kind Kind, now time.Duration) Action {
 	hash := high ^ low
 	places := [2]uint64{hash % rowSize, (hash >> 32) % rowSize}
 
-	// A reply passes if one of the two counters allows it: the other may be shared with a busy
-	// network. A counter is a time, which each reply advances by one interval.
+	// Each counter is a time. A reply moves it one interval into the future, and is allowed while the
+	// counter is at most l.burst ahead of now. It is enough that one of the two counters allows the
+	// reply, because the other may be shared with a busy network.
 	pass := false
 	for i, place := range places {
 		counter := &l.rows[i][place]
