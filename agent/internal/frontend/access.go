@@ -16,8 +16,9 @@ import (
 	"github.com/gossip/gossip/agent/internal/system/localuser"
 )
 
-// openAccess reads the tokens of HTTP and RPC clients, and the certificate for them.
+// openAccess loads the access rules and tokens for HTTP and RPC clients, and the TLS certificate.
 func (f *Frontend) openAccess() (err error) {
+	// The mode and the group of Unix sockets are only validated here.
 	if _, _, err := f.socketAccess(); err != nil {
 		return err
 	}
@@ -30,7 +31,7 @@ func (f *Frontend) openAccess() (err error) {
 		return explainTokensFile(err)
 	}
 	f.exposure = f.exposureOf(cfg)
-	if f.cfg.Backend != nil { // a check of the settings has none
+	if f.cfg.Backend != nil { // there is no backend if the settings are only being checked
 		f.cfg.Backend.OnTokens(f.access.Check)
 	}
 
@@ -93,7 +94,7 @@ func (f *Frontend) accessConfig(s config.Config) (cfg access.Config, err error) 
 		cfg.Cluster = f.cfg.Backend.Tokens
 	}
 
-	// Clients on this host that have no token get default_level, or else this level.
+	// Clients on this host that have no token get default_level. level applies if that is not set.
 	level := access.Operate
 	if s.RPCAuth != "" {
 		level = access.None // this secret protects the agent from other users of the host, too

@@ -111,10 +111,14 @@ func (in Installer) accepts() *api.Acceptance {
 	return &api.Acceptance{Keys: keys.IDs(), AnyTag: !s.signed.began(), Tag: s.lastTag()}
 }
 
-// admit verifies a request of the agent, and returns it as a job. value is the signed release if it
-// has files, and otherwise empty. After an error, the job must not be carried out.
+// admit verifies an order of the agent, and returns it as a job. After an error, the job must not be
+// carried out.
+//
+// A release is either a plain tag, or a signed bundle of files, which value then contains. Once a host
+// has begun to install signed files, no arbitrary tag may run with them. The only unsigned way back
+// leads from the first release with files to what ran before it.
 func (in Installer) admit(order protocol.Order, value []byte, s state) (job, error) {
-	const maxText = 256 // a Report repeats the order
+	const maxText = 256 // limits the texts of the order, which each Report repeats
 
 	order.Files = "" // only a verified value may name files
 	hasFiles := len(value) > 0
@@ -140,7 +144,8 @@ func (in Installer) admit(order protocol.Order, value []byte, s state) (job, err
 		return newJob(order, files), err
 
 	case order.Withdraws():
-		// A withdrawal has no signature, so it may remove only the first release with files.
+		// A withdrawal is the rollback of a deploy that has no earlier release to return to. It has no
+		// signature, so it may remove files only if they are those of the host's first signed release.
 		removesFiles := s.signed.Active && s.changedBy(order.Rollout)
 		isFirstRelease := !s.signed.Closed && s.signed.Rollout == order.Rollout
 		if removesFiles && !isFirstRelease {

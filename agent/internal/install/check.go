@@ -68,7 +68,8 @@ func (p project) checkReferences() (warnings []string, err error) {
 
 // fileWarnings returns warnings about likely mistakes in the Compose files.
 func (p project) fileWarnings(ctx context.Context) (list []string) {
-	// The release must be in the tag or digest of an image, or it could select the repository.
+	// ${RELEASE}, which appears here as compose.Marker, should follow the ":" or "@" of an image.
+	// Otherwise a release could choose the repository, and not only the tag or digest.
 	for _, s := range p.active.Released() {
 		beforeRelease, _, _ := strings.Cut(s.Image, compose.Marker)
 		lastSegment := beforeRelease[strings.LastIndex(beforeRelease, "/")+1:]
@@ -78,7 +79,8 @@ func (p project) fileWarnings(ctx context.Context) (list []string) {
 		}
 	}
 
-	// At least one long-running service of the release should have a restart policy.
+	// At least one long-running service of the release should have a restart policy. A service whose
+	// completion others wait for, such as a migration, is not long-running.
 	longRunning := where(p.active.Released(), func(s compose.Service) bool {
 		return !p.active.Await(s.Name, compose.WhenCompleted)
 	})

@@ -50,9 +50,14 @@ func (in Installer) mayHaveSecrets(j job, s state) bool {
 	return j.Files != "" || s.signed.began() || in.HasFiles()
 }
 
-// conceal returns only the cause of an error, and saves the full text in failureFile. key is the ID
-// of the host key with which sealedLog encrypts that text. It returns nil if err is nil.
+// conceal keeps secrets out of the error of an install, which may quote the files of a release. It
+// returns only the cause, a text without secrets, and saves the full text in failureFile. It returns
+// nil if err is nil.
+//
+// rollout is the ID of the deploy, or "" outside a deploy. key is the ID of the host key with which
+// sealedLog encrypts the saved text.
 func (in Installer) conceal(err error, rollout, key string) error {
+	// An error without a cause gets this general one. So failed is false only for a nil error.
 	known, failed := errors.AsType[causeError](because("the install has failed", err))
 	if !failed || known.cause == err.Error() {
 		return err // there is nothing to hide
@@ -80,12 +85,15 @@ func (in Installer) conceal(err error, rollout, key string) error {
 // text is encrypted if the host has had files of a release. Each of the two parts has at most
 // logBytes, so the text fits into a message.
 func (in Installer) sealedLog(ctx context.Context, rollout string) (api.DeployLog, error) {
-	text := in.LogOf(ctx, rollout) // first, because an install with files may begin meanwhile
+	// Read the log before the state. In the other order, an install with files could begin in between,
+	// and its log would go out unencrypted.
+	text := in.LogOf(ctx, rollout)
 	s, err := in.load()
 	if err != nil {
 		return api.DeployLog{}, err
 	}
 
+	// Use the key of the saved errors, or else of the last deploy, or else of the last signed install.
 	keyID := cmp.Or(s.Attempt.Key, s.signed.Key)
 	kept, _ := readState[concealed](in.path(failureFile))
 	switch {
@@ -99,7 +107,7 @@ func (in Installer) sealedLog(ctx context.Context, rollout string) (api.DeployLo
 		return api.DeployLog{Text: text}, nil
 	}
 
-	keys, _ := in.Keys() // other keys may be damaged
+	keys, _ := in.Keys() // a damaged key matters only if it is the one that is needed
 	at := slices.Index(keys.IDs(), keyID)
 	if at < 0 {
 		return api.DeployLog{}, errors.New("the log may have secrets, and the host no longer has the key to encrypt it")

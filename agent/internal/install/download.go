@@ -45,9 +45,9 @@ func (in Installer) lastDownload(order protocol.Order) downloaded {
 	return d
 }
 
-// Download pulls the images that Install would pull for a deploy. It changes no container, and no
-// file of the service. A RefusedError or a MissingImageError fails the host before it is drained.
-// After any other error, the install may still succeed.
+// Download pulls the images of a deploy in advance, while the host still takes traffic. It changes no
+// container, and no file of the service. After a RefusedError or a MissingImageError, the deploy fails
+// on this host without draining it. After any other error, the install may still succeed.
 //
 // The pulls run outside the lock and the unit of the service, so they delay no install.
 func (in Installer) Download(ctx context.Context, order protocol.Order, value []byte) error {
@@ -77,7 +77,7 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 		return refusal
 	}
 	if err != nil {
-		return errDeferred
+		return errDeferred // leave the problem to the install
 	}
 
 	if len(wanted) == 0 {
@@ -86,8 +86,9 @@ func (in Installer) Download(ctx context.Context, order protocol.Order, value []
 	return r.downloadImages(ctx, wanted)
 }
 
-// planDownload makes the plan of the install, and returns the images to pull, or the refusal of
-// that plan. It also removes unused images of the previous download, and saves a new downloadFile.
+// planDownload plans the install without changing the service, and returns the images to pull, or the
+// error with which the install would refuse the release. It also removes the images that the previous
+// download has pulled in vain. It replaces r.download by a new record, and saves that in downloadFile.
 func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []releaseImage, err error) {
 	if r.order.change, err = in.planFiles(r.order, *r.state); err != nil {
 		return nil, err
@@ -106,12 +107,14 @@ func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []
 		return nil, err
 	}
 
+	// AllSet (no variable is unset) and AllActive (no service or container is outside the active
+	// profiles) are saved so that the install need not ask Compose again.
 	d := downloaded{Format: stateFormat, Order: r.order.Order, Pulls: map[string]bool{}, AllSet: r.download.AllSet}
 	allProfilesActive := len(r.inFiles) == len(r.active)
 	d.AllActive = allProfilesActive && len(without(r.before.Services(), r.active.Names())) == 0
 	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.needsPull })
 
-	// Keep the images of the previous download that this release needs.
+	// r.download.Added has the images that earlier downloads have added. Keep those of this release.
 	for _, i := range wanted {
 		if !i.missing && slices.Contains(r.download.Added, i.name) {
 			d.Added = append(d.Added, i.name)
@@ -152,8 +155,8 @@ func (r *replacement) downloadImages(ctx context.Context, wanted []releaseImage)
 			// The host has an image of that name, which the install can use.
 			incomplete = errDeferred
 		case i.missing:
-			// This is noted only on success: after a failed pull, the user may build the image on
-			// the host, and no download may remove that.
+			// The pull has added the image, so a later download may remove it. This is noted only on
+			// success: after a failed pull, the user may build the image on the host, which must stay.
 			r.download.Added = append(r.download.Added, i.name)
 		}
 

@@ -12,10 +12,10 @@ import (
 	"github.com/gossip/gossip/agent/internal/install/plan"
 )
 
-// expectedOfEarlier reconstructs what an install by version 0.5.0 has started, because that version
-// saved only the release. It uses the Compose files if they are older than the record of that
-// install. Otherwise it uses the containers, so a missing container is not noticed. It returns nil
-// if no container belongs to the release in that case.
+// expectedOfEarlier reconstructs which services an install by version 0.5.0 has started, because that
+// version saved only the release. It uses the Compose files, unless they are unreadable or were edited
+// after the install. Then it uses the existing containers, so a missing container is not noticed, and
+// the result is nil if no container has the release.
 func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*observe.Expected, error) {
 	info, err := os.Stat(in.path(recordFile))
 	if err != nil {
@@ -33,7 +33,9 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 
 	in.Overrides = nil // version 0.5.0 has used only one Compose file
 	p, readErr := in.readProject(ctx)
-	// Version 0.5.0 has replaced no service for its profile or its label.
+
+	// For version 0.5.0, neither a profile nor ReplaceLabel was a reason to replace a service. So
+	// leave out the services with a profile, and ignore the label.
 	list := where(p.active, func(s compose.Service) bool { return !s.HasProfile })
 	for i := range list {
 		list[i].Replace = false
@@ -47,6 +49,7 @@ func (in Installer) expectedOfEarlier(ctx context.Context, release string) (*obs
 		p.Project = containers.Of(list[0].Name)[0].Config.Labels[compose.ProjectLabel]
 	}
 
+	// Plan an install of these services, only to learn what it would expect to run afterwards.
 	installed := plan.Decide(plan.Input{Wanted: list})
 	e := &observe.Expected{Release: release, Project: p.Project}
 	e.Services, e.Others = installed.Expected(plan.Outcome{
@@ -89,6 +92,8 @@ func servicesOfContainers(
 			continue // it is stopped, and the files lack it
 		}
 
+		// s.Released means that the image in the files contains ${RELEASE}. In s.Image, compose.Marker
+		// stands for that variable.
 		repository, tagged := strings.CutSuffix(c.Config.Image, ":"+release)
 		switch {
 		case s.Released() && s.ImageOf(release) == c.Config.Image:

@@ -77,7 +77,9 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 	if j.Files == "" && !s.signed.Active && !in.HasFiles() {
 		return nil, nil
 	}
-	if err := in.CheckFolder(); err != nil && j.Files != "" { // does not block a return to the host's files
+
+	// An unsuitable folder blocks a release with files, but not the return to the host's own files.
+	if err := in.CheckFolder(); err != nil && j.Files != "" {
 		return nil, err
 	}
 
@@ -94,10 +96,12 @@ func (in Installer) planFiles(j job, s state) (*folder.Change, error) {
 		return nil, err
 	}
 
-	// A checkout without its ignored files would bring back the passwords from before the first release.
+	// If a release lacks a file that earlier releases had, the host's original returns. Object to that
+	// in a deploy: a release from a fresh Git checkout lacks ignored files such as .env, and would
+	// bring back old passwords.
 	for _, name := range change.Restored {
 		if j.Files != "" && j.Deploys() {
-			const isNew = true
+			const isNew = true // this release causes the problem, so it is not a mere warning
 			problem := "the release lacks " + name + ", so the host's own file from before would return"
 			j.findings.Object(isNew, problem, "add the file, which may be empty")
 		}
@@ -167,11 +171,13 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 	}
 
 	steps = func(*installed) error {
+		// Without files in the release, an earlier release runs with the files that the host has today.
 		if j.change == nil && j.returnsToEarlier() {
 			j.findings.Warn(presentFiles)
 		}
 		if in.Dir != "" && in.Unit != "" {
-			// A bad release uses up the start limit of the unit. This fails for a unit that is not loaded.
+			// After a release that kept crashing, systemd's start limit would refuse the restart. The
+			// error is ignored, because reset-failed fails for a unit that is not loaded.
 			_, _ = in.System.Output(ctx, Command{Args: []string{"systemctl", "reset-failed", in.Unit}, Dir: "/"})
 		}
 		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))

@@ -89,7 +89,7 @@ func (r *replacement) knownImages() (names []string) {
 // Images of inactive profiles are never pulled, but they are listed, because a migration may have
 // pulled them before the deploy.
 func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
-	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added)
+	noted := slices.Concat(r.state.imagesOf(r.order.Release).Pulled, r.download.Added) // pulled earlier
 	for _, s := range slices.Concat(r.active, r.inFiles).Released() {
 		i := releaseImage{name: s.ImageOf(r.order.Release), service: s.Name}
 		if slices.ContainsFunc(list, func(seen releaseImage) bool { return seen.name == i.name }) {
@@ -100,10 +100,13 @@ func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 		i.missing = err != nil
 		i.fromRegistry = err == nil && (found.inRegistry() || slices.Contains(noted, i.name))
 
-		// After a failed deploy or migration, a tag is often pushed again. The other hosts would get
-		// that image, so a new tag is pulled even if this host has it.
+		// After a failed deploy or migration, users often push a corrected image under the same tag.
+		// Other hosts would pull that. So when a deploy brings another tag, pull the image even if
+		// the host has it, provided that it comes from a registry.
 		pullable := i.fromRegistry || (namesRegistry(i.name) && !s.Local)
 		mayBeOutdated := r.newTag() && pullable
+
+		// pull_policy can ask for a pull each time. A rollback, undo or repair (Lenient) ignores that.
 		byPullPolicy := s.Pulls && !r.order.Lenient
 		active := r.active.Has(s.Name)
 		i.needsPull = active && (i.missing || mayBeOutdated || byPullPolicy)
@@ -113,10 +116,10 @@ func (r *replacement) releaseImages(ctx context.Context) (list []releaseImage) {
 }
 
 // pull pulls the images of the release that require it, and records them in the state. A failed
-// pull is an error only if the host lacks the image, so other installs need no registry.
+// pull is an error only if the host lacks the image, so a host that has all images needs no registry.
 func (r *replacement) pull(ctx context.Context) error {
 	s := r.state
-	own := s.imagesOf(r.order.Release)
+	own := s.imagesOf(r.order.Release) // the record of this release's images
 	for _, i := range r.releaseImages(ctx) {
 		// The download before the drain may have tried the pull. Repeat it only for a missing
 		// image.
@@ -133,7 +136,7 @@ func (r *replacement) pull(ctx context.Context) error {
 		case !i.needsPull || pulled:
 			// No pull has failed.
 		case r.order.change != nil:
-			// With files, the name of the image is content of a file, which warnings must not have.
+			// The release has files, whose content is secret. That includes the name of the image.
 			r.warn("the pull for %s has failed, so the image on the host applies", i.service)
 		default:
 			r.warn("the pull of %s has failed, so the image on the host applies", i.name)

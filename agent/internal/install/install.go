@@ -78,16 +78,20 @@ WantedBy=sockets.target
 `, Head, s.Service, protocol.SocketPath(s.Service), User)
 }
 
-// ServerText returns the content of ServerUnit. program is the path of gossip.
+// ServerText returns the systemd unit ServerUnit, which runs the installer of the service as root for
+// each request of the agent. program is the path of gossip.
 //
-// After a downgrade, version 0.5.0 must refuse a unit that it cannot carry out. So further Compose
-// files have the option -override: of several -compose, it would silently use the last. The options
-// that it does not know come last, where its 'service init' fails before it changes anything.
+// After a downgrade, version 0.5.0 must refuse a unit that it cannot carry out. This has two effects:
+//   - Further Compose files use -override. With several -compose, 0.5.0 would silently use the last.
+//   - Options that 0.5.0 does not know come last. There they make its 'service init' fail before it
+//     changes anything.
 func (s Spec) ServerText(program string) string {
 	options := ""
 	add := func(name string, values ...string) {
-		for _, value := range without(values, []string{""}) {
-			options += ` -` + name + ` "` + value + `"`
+		for _, value := range values {
+			if value != "" {
+				options += ` -` + name + ` "` + value + `"`
+			}
 		}
 	}
 

@@ -129,8 +129,9 @@ func (in Installer) skips(ctx context.Context, order job, s state) bool {
 func (in Installer) install(ctx context.Context, order job, s *state) (err error) {
 	defer in.removeSaved()
 
-	// The host returns from its first release with files to a plain tag. Even if that fails, the
-	// next release with files counts as a first one again.
+	// signed.First names the host's first release with files. This order returns from it to a plain
+	// tag. Forget it at once, so that the next release with files counts as the first again, even if
+	// this install fails.
 	if order.Files == "" && s.signed.First != "" {
 		s.signed.First = ""
 		if err := in.save(*s); err != nil {
@@ -138,7 +139,7 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 		}
 	}
 
-	// Do all that leaves the service running.
+	// Prepare all that is possible while the service still runs. public marks errors without secrets.
 	if order.change, err = in.planFiles(order, *s); err != nil {
 		return public(err)
 	}
@@ -177,7 +178,7 @@ func (in Installer) install(ctx context.Context, order job, s *state) (err error
 			err = public(errors.New("the install was stopped"))
 		}
 		if order.canBeRolledBack() {
-			in.keepLog(ctx, s)
+			in.keepLog(ctx, s) // before a rollback replaces the containers
 		}
 		return err
 	}
@@ -193,7 +194,8 @@ func (s *state) beginInstall(order job, began time.Time) {
 
 	// Keep what a rollback of this deploy needs.
 	if order.canBeRolledBack() {
-		// With files, a rollback removes the containers of all tries, so the first time stays.
+		// The rollback of a release with files removes the containers created since Attempt.Began. A
+		// retry keeps that time, so that the containers of the earlier tries are included.
 		retriesWithFiles := order.change != nil && s.changedBy(order.Rollout)
 		if !retriesWithFiles {
 			s.Attempt.Began = began
@@ -204,8 +206,8 @@ func (s *state) beginInstall(order job, began time.Time) {
 		s.Attempt.Replaces = s.Install
 	}
 
-	// Forget the installed release: after half an install, the rollback to it must not be skipped.
-	// lastTag reads the record, so it comes first.
+	// Forget the installed release. An order for the installed release is skipped, but after half an
+	// install, the rollback to it must run. First save the last plain tag, which comes from the record.
 	s.signed.Tag = s.lastTag()
 	s.record = record{Images: s.Images}
 }
@@ -224,7 +226,8 @@ func (in Installer) finishInstall(order job, done installed, s *state) error {
 			delete(done.Checksums, name)
 		}
 	} else {
-		// Without files, the user manages the containers, so their history would become wrong.
+		// History has the definitions with which containers, networks and volumes were created. Without
+		// files in the release, the user manages the containers, so their part would become wrong.
 		s.History = s.History.OfResources()
 	}
 
@@ -273,11 +276,11 @@ func (in Installer) Last(ctx context.Context) (Last, error) {
 	return in.lastOf(ctx, s)
 }
 
-// lastOf returns the last install in a state. It adapts Last.Expected to the present Spec, and
-// reconstructs it if the install has not saved one.
+// lastOf returns the last install in a state. Its field Expected says what should be running. That is
+// adapted to the present setup of the service, and is reconstructed if the install has not saved it.
 func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) {
 	last.Order = protocol.Order{Release: s.Release, Files: s.Files}
-	if s.current() {
+	if s.current() { // the saved details belong to the installed release
 		last = Last{Order: s.Last.Order, Warnings: s.Last.Warnings, Expected: &s.Last.Expected, details: s.Last}
 	}
 
@@ -287,7 +290,7 @@ func (in Installer) lastOf(ctx context.Context, s state) (last Last, err error) 
 		last.Expected = nil
 	case in.Compose == "":
 		// A systemd unit is observed.
-		if last.Expected == nil || last.Expected.Unit != in.Unit { // -unit came after the install
+		if last.Expected == nil || last.Expected.Unit != in.Unit { // the option -unit was set after the install
 			last.Expected = &observe.Expected{Release: s.Release, Unit: in.Unit}
 		}
 		last.Expected.Portless = in.Port == 0
@@ -323,8 +326,8 @@ func (in Installer) forget(s *state) error {
 }
 
 // locked waits until no other install of the service runs, and calls do with the saved state.
-// An install whose client is gone stops by itself. Without the lock, it could start its next step
-// after the install that replaces it.
+// An install stops when its client is gone, but not instantly. Without the lock, it could still run a
+// step after the next install has begun.
 func (in Installer) locked(ctx context.Context, do func(*state) error) error {
 	if err := os.MkdirAll(in.StateDir, 0o700); err != nil {
 		return err

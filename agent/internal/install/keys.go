@@ -49,8 +49,8 @@ func (in Installer) Keys() (keys Keys, err error) {
 	return keys, err
 }
 
-// SetKeys replaces the host keys. Without any, the host accepts each tag again, and deletes the
-// saved errors and logs.
+// SetKeys replaces the host keys, which verify signed releases. Without any key, the host accepts
+// unsigned tags again, and deletes the saved errors and logs.
 func (in Installer) SetKeys(ctx context.Context, keys Keys) error {
 	if len(keys) == 0 {
 		return in.locked(ctx, func(s *state) error {

@@ -92,8 +92,9 @@ func (in Installer) readLog(ctx context.Context, s state) (excerpt, whole string
 	return endOfLog(text, "", 1), text
 }
 
-// logOfProject reads the logs of the containers that the last deploy has created. excerpt has the
-// last lines of those that probably caused its failure. whole has all logs, with these first.
+// logOfProject reads the logs of the containers that the last deploy has created. Suspects are the
+// containers that probably caused its failure. excerpt has the last lines of their logs. whole has the
+// logs of all containers, with the suspects first.
 func (in Installer) logOfProject(ctx context.Context, s state) (excerpt, whole string) {
 	all, err := in.listContainers(ctx, compose.ProjectLabel, s.Attempt.Project)
 	if err != nil {

@@ -53,7 +53,8 @@ func (in Installer) addFiles(list compose.Services, contents map[string][]byte) 
 
 		d := &list[i].Definition
 		d.Files = compose.Digest(mounted)
-		// Only a new container applies an env file, so that belongs to the settings.
+		// A restart applies a changed mounted file, but a changed env file requires a new container. So
+		// env files count towards d.Settings, not d.Files.
 		for _, path := range s.EnvFiles {
 			d.Settings = compose.Digest(d.Settings, sums[in.nameInFolder(path)])
 		}
@@ -87,12 +88,14 @@ func (r *replacement) keepMountedFiles() error {
 
 	const remedy = "add it to the release, remove the mount"
 	removed := r.order.change.Removed()
-	last := r.state.Last.Checksums
+	last := r.state.Last.Checksums // of the files of the installed release, by name
 	findings := r.order.findings
 	for _, s := range r.active {
 		for _, target := range slices.Sorted(maps.Keys(s.Mounts)) {
 			name := r.nameInFolder(s.Mounts[target].Source)
 			problem := "the release lacks " + name + ", which " + s.Name + " mounts"
+
+			// The service mounts a folder that the release would leave empty.
 			if r.emptiesFolder(name) {
 				const isNew = true
 				findings.Object(isNew, problem, remedy)
@@ -101,7 +104,9 @@ func (r *replacement) keepMountedFiles() error {
 			if !slices.Contains(removed, name) {
 				continue
 			}
-			// If the last release is known to have lacked the file too, the problem only warns.
+
+			// The service mounts a file that the release would delete. This is only a warning if the
+			// installed release is known to lack the file, too.
 			isNew := last == nil || last[name] != ""
 			findings.Object(isNew, problem, remedy)
 			findings.Drift = append(findings.Drift, api.Drift{

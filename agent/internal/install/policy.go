@@ -37,7 +37,8 @@ func policyOf(o protocol.Order) policy {
 		p = policy{restores: true, Policy: plan.Policy{Lenient: true, RollsBack: true}}
 	}
 
-	// A release that an undo has made stable tolerates a failed migration, as the undo itself does.
+	// Lenient tolerates a failed migration, because an old migration can reject a new schema. That
+	// also applies to a host that installs the release later, after an undo has returned to it.
 	p.Lenient = p.Lenient || o.AfterUndo
 	return p
 }

@@ -41,21 +41,25 @@ func (in Installer) prepareCompose(ctx context.Context, order job, s *state) (r 
 		return nil, err
 	}
 
-	// Compose 1 cannot replace the containers of a new Docker. Fail before it stops any.
+	// Compose 1 cannot replace containers on a recent Docker. If existing containers are to be
+	// replaced, check the versions here, before Compose stops any of them.
 	if len(r.before.Of(r.active.Replaced().Names()...)) > 0 {
 		if err = r.compose.CheckVersions(ctx); err != nil {
 			return nil, public(err)
 		}
 	}
 
-	if !s.changedBy(order.Rollout) { // not on a retry or rollback, when the deploy has already changed the host
+	// Record the state before the deploy, for a rollback. On a retry or in the rollback itself, the
+	// deploy has already changed the host, so the first record stays.
+	if !s.changedBy(order.Rollout) {
 		r.noteWhatRuns()
 	}
 
-	// Services of an earlier release stay listed while they still have to be stopped.
+	// s.Released lists the services with the release in their image. Services that only an earlier
+	// release had stay in the list while their containers still have to be stopped.
 	toStop := r.plan.Containers(plan.Stop).Of(s.Released...).Services()
 	s.Released = append(r.active.Released().Names(), toStop...)
-	if order.change != nil {
+	if order.change != nil { // only installs that change files keep the definitions of containers
 		s.History = r.plan.History()
 	}
 	s.Underway = r.underway()
@@ -137,7 +141,8 @@ func (r *replacement) noteWhatRuns() {
 
 // run carries out the plan, and records in done what it has started.
 func (r *replacement) run(ctx context.Context, done *installed) error {
-	// Settle the configuration with which Compose starts the containers.
+	// Write the release into .env, and keep the resolved configuration for a later rollback. Then make
+	// Compose use the existing networks and volumes that it cannot change.
 	env, err := r.compose.StoreRelease(r.order.Release)
 	if err != nil {
 		return err
@@ -153,7 +158,8 @@ func (r *replacement) run(ctx context.Context, done *installed) error {
 	if err := r.awaitMigrations(ctx); err != nil {
 		return err
 	}
-	if err := r.stopAbsent(ctx); err != nil { // first, because a renamed service needs their ports and volumes
+	// Stop removed services first, because a renamed service needs its old ports and volumes.
+	if err := r.stopAbsent(ctx); err != nil {
 		return err
 	}
 	if err := r.startAll(ctx); err != nil {
@@ -204,7 +210,8 @@ func (r *replacement) stopAbsent(ctx context.Context) error {
 
 	var commands [][]string
 	if list := r.plan.Containers(plan.Stop); len(list) > 0 {
-		// In this order, an interruption leaves no container running that the next boot would not start.
+		// Stop first. In the other order, an interruption could leave a container that still serves,
+		// but would not return after the next boot.
 		commands = [][]string{
 			append([]string{"stop"}, list.IDs()...),
 			append([]string{"update", "--restart=no"}, list.IDs()...),
@@ -212,7 +219,7 @@ func (r *replacement) stopAbsent(ctx context.Context) error {
 		r.warn("stopped %s, which the Compose project no longer has", strings.Join(list.Services(), ", "))
 	}
 
-	// Free each container_name that another service gets.
+	// If an old container has the container_name that another service needs, rename it.
 	for _, c := range r.plan.NameHolders() {
 		newName := fmt.Sprintf("%s-%.12s", strings.TrimPrefix(c.Name, "/"), c.ID)
 		commands = append(commands, []string{"rename", c.ID, newName})

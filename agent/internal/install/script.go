@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// checkScript returns an error if the kernel cannot start a program because of its first line. A shell
-// runs most of these scripts, and in a unit they fail without any output.
+// checkScript returns an error if the kernel cannot start a program because of its first line. Most
+// such scripts work when the user tries them in a shell, but fail without any output under systemd.
 func checkScript(path string) error {
 	file, err := os.Open(path)
 	if err != nil {

@@ -107,10 +107,12 @@ func (in Installer) removeSaved() {
 	_ = os.Remove(in.path(savedEnvFile))
 }
 
-// settingsToSave returns the settings with which the containers start, and warns if the user may
-// expect others. env is the present .env.
+// settingsToSave returns the resolved Compose configuration with which the containers start, so that a
+// later rollback can use it. Normally it comes from the files on the host. A rollback or repair may use
+// r.saved, the configuration of an earlier install, instead. env is the content of the present .env.
 func (r *replacement) settingsToSave(ctx context.Context, env string) (*settings, error) {
 	if r.saved == nil {
+		// Warn if an earlier release returns with today's files, because it brings none of its own.
 		if r.order.change == nil && r.order.returnsToEarlier() {
 			r.warn(presentFiles)
 		}

@@ -24,8 +24,10 @@ const (
 // startAll starts the services of the plan, stage by stage. Each stage first waits for its
 // dependencies in the earlier stages.
 func (r *replacement) startAll(ctx context.Context) error {
-	// An interrupted install may have left containers whose names block Compose.
-	if !r.lastInstallEnded || len(r.before.Leftovers()) > 0 || slices.ContainsFunc(r.before, compose.Container.Removing) {
+	// An interrupted install may have left containers whose names block Compose. Clean up if the last
+	// install has not ended, or if containers are left over or half removed.
+	beingRemoved := slices.ContainsFunc(r.before, compose.Container.Removing)
+	if !r.lastInstallEnded || len(r.before.Leftovers()) > 0 || beingRemoved {
 		if _, err := r.removeLeftovers(ctx); err != nil {
 			return err
 		}
@@ -148,7 +150,7 @@ func (r *replacement) startTogether(ctx context.Context, list compose.Services, 
 	}
 
 	// Look for the cause, but not in old containers that Compose has yet to replace.
-	containers, _ := r.list(ctx) // without it, Compose has named the cause
+	containers, _ := r.list(ctx) // if this fails, the error of Compose must suffice
 	containers = where(containers.Of(list.Names()...), func(c compose.Container) bool { return mode == keep || r.isNew(c) })
 	blockers, err := r.checkDependencies(ctx, containers, list)
 	if err != nil {
@@ -158,12 +160,14 @@ func (r *replacement) startTogether(ctx context.Context, list compose.Services, 
 		return r.explain(ctx, containers, failure)
 	}
 
-	// Try again without the failed dependencies and the finished one-shots.
+	// All blockers are tolerated. Try again without them, and without the one-shots (such as
+	// migrations) that have finished.
 	if r.compose.CreatesAllFirst() {
-		mode = keep // all containers are new already
+		mode = keep // this Compose has replaced all containers before it failed
 	}
 	ended := append(blockers, where(containers, compose.Container.Finished)...)
-	return r.startTogether(ctx, list.Named(without(list.Names(), ended.Services())...), mode)
+	remaining := without(list.Names(), ended.Services())
+	return r.startTogether(ctx, list.Named(remaining...), mode)
 }
 
 func (r *replacement) isNew(c compose.Container) bool { return !slices.Contains(r.before.IDs(), c.ID) }
@@ -179,8 +183,10 @@ func (r *replacement) awaitDependencies(ctx context.Context, started, waiting co
 		return nil
 	}
 
+	// pending reports whether to go on waiting for a container.
 	pending := func(c compose.Container) bool {
 		name := c.Service()
+		// Wait for the first result of a HEALTHCHECK, unless it was failing before the deploy.
 		if waiting.Await(name, compose.WhenHealthy) && c.Is(compose.Starting) && !r.wasUnhealthy(name) {
 			return true
 		}
@@ -199,9 +205,10 @@ func (r *replacement) awaitDependencies(ctx context.Context, started, waiting co
 	return err
 }
 
-// checkDependencies looks for failed one-shots and unhealthy containers that the waiting services
-// depend on. It returns an error for the first that fails the install. Otherwise it returns them as
-// tolerated, which includes a container that becomes healthy within the timeout of the deploy.
+// checkDependencies looks for the containers that block the waiting services: failed one-shots (such
+// as migrations) and unhealthy containers. It returns an error if such a one-shot must succeed, or if
+// the release has made a container unhealthy and it does not recover within the timeout of the deploy.
+// Otherwise it returns the blocking containers as tolerated, including those that have recovered.
 func (r *replacement) checkDependencies(
 	ctx context.Context, containers compose.Containers, waiting compose.Services,
 ) (tolerated compose.Containers, err error) {
@@ -263,7 +270,8 @@ func (r *replacement) watchStart(ctx context.Context) error {
 	exits := lastExits{}
 	end := time.Now().Add(startWatch)
 	for {
-		// An open port ends the watch only for a single service: it says nothing about a worker.
+		// An open port shows that a single service has started. With several services, a background
+		// worker could still crash, so the watch continues.
 		if len(released) <= 1 && r.System.Listens(ctx, r.Port) {
 			return nil
 		}

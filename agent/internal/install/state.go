@@ -167,7 +167,7 @@ func readFormat[T any](path string, latest int) (T, error) {
 // save writes the files of the state. The record comes last, so that it never names an install
 // without details.
 func (in Installer) save(s state) error {
-	if s.signed.began() {
+	if s.signed.began() { // this file exists only once the host has had a release with files
 		if err := in.savePart(signedFile, s.signed); err != nil {
 			return err
 		}
@@ -181,6 +181,7 @@ func (in Installer) save(s state) error {
 		return err
 	}
 
+	// Version 0.5.0 refuses filesFormat. Otherwise it would run any unsigned tag with signed files.
 	s.Format = stateFormat
 	if s.signed.Active || s.Files != "" {
 		s.Format = filesFormat

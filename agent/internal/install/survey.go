@@ -16,7 +16,8 @@ import (
 
 // This file collects the facts for the plan of an install with Compose.
 
-// decide collects the facts, and sets r.plan. It returns a RefusedError if the plan has objections
+// decide gathers the present containers, the last install and the wanted services, and sets r.plan:
+// which containers to keep, replace or stop. It returns a RefusedError if the plan has objections
 // that the order does not override. It changes nothing on the host.
 func (r *replacement) decide(ctx context.Context) (err error) {
 	if r.before, err = r.list(ctx); err != nil {
@@ -70,9 +71,9 @@ func (r *replacement) resolveMounts() {
 	}
 }
 
-// surveyFiles completes the input of the plan for an install in which files come or go. It adds the
-// definitions that the services should get, and the history, which has the definitions of the
-// present containers. The plan compares the two.
+// surveyFiles completes the input of the plan for an install that writes or removes files of a release.
+// The plan finds changed services by their definitions: digests of their settings and mounted files.
+// in.Wanted gets the definitions after the install, and in.History those of the present containers.
 func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 	s := r.state
 	r.checkComposeName()
@@ -80,17 +81,20 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 		return public(err)
 	}
 
-	if r.saved == nil { // saved settings already have their definitions
+	// r.saved is set if a rollback or repair uses the settings of an earlier install in place of the
+	// files. Those settings come with their definitions.
+	if r.saved == nil {
 		r.addFiles(in.Wanted, r.order.change.After())
 	}
 
 	in.History = s.History.At(time.Now(), r.before)
 	resources := r.compose.Resources()
-	var edited []string
+	var edited []string // the files that were changed on the host since the last install
 	if s.current() {
 		edited = r.edits(s.Last).Find()
 	}
 
+	// Where the history is missing or doubtful, rebase derives it from the files on the host.
 	switch {
 	case r.saved != nil:
 		// Saved settings apply, so the present files do not matter.
@@ -100,17 +104,21 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 		in.History = s.History.OfResources().At(time.Now(), r.before)
 		present := r.rebase(ctx, in)
 		s.signed.Ran = r.runningTag(present)
+
+		// The previous services are those that have been started, or that the last install had.
 		started := r.before.Where(compose.Container.Started).Services()
 		in.Previous = present.Named(append(started, in.Previous.Names()...)...)
 	case in.History.Disagrees(in.Wanted, resources):
-		// The difference may come only from another version of Compose. If the files are still
-		// those of the last install, resolve them again to find out.
+		// The definitions differ, but the only cause may be that another version of Compose resolves
+		// the same files differently. If the files are still those of the last install, let the present
+		// Compose resolve them, so that only real changes remain.
 		filesUnchanged := s.current() && len(edited) == 0 && !r.editedSinceInstall()
 		if filesUnchanged {
 			r.rebase(ctx, in)
 		}
 	}
 
+	// Containers that the user has created from edited files have other definitions than recorded.
 	r.noteEdits(ctx, in.History, edited)
 
 	// Docker cannot change an existing network or volume, so one that differs is used as it is.

@@ -25,8 +25,9 @@ const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap
 // systemd is the System of a real host.
 type systemd struct{ unit string }
 
-// Run stops the unit of the service, and runs a command in it as root. The unit stays active
-// afterwards, so that processes which the command leaves behind live until the next install.
+// Run runs a command as root in s.unit, the transient unit for the installs of the service. It first
+// stops what the previous command has left there. The unit stays active afterwards, so that processes
+// which the command leaves behind live until the next install.
 func (s systemd) Run(ctx context.Context, c Command) error {
 	if err := s.stop(); err != nil {
 		return err

@@ -48,7 +48,7 @@ func (in Installer) CheckTakeover(ctx context.Context) error {
 				p.Project, c.Config.Labels[compose.FolderLabel])
 		}
 		if len(p.active.Named(c.Service())) == 0 {
-			continue
+			continue // a deploy would not start this service
 		}
 
 		base, err := in.image(ctx, c.Image)
@@ -119,8 +119,8 @@ func hasSource(m compose.Mount, source string) bool {
 	return compose.Matches(m.Source, source) || filepath.IsAbs(m.Source) && samePath(m.Source, source)
 }
 
-// changedMounts names the mounts that a new container would get differently. base is the image of
-// c.
+// changedMounts names the mounts in which the running container c differs from its service in the
+// Compose files. base is the image of c.
 func (p project) changedMounts(c compose.Container, base image) []string {
 	have := map[string]compose.Mount{}
 	want := p.compose.Mounts(c.Service())

@@ -18,6 +18,8 @@ import (
 // the grace periods of the containers that it stops. It returns nil if there is no such thing.
 func (r *replacement) underway() *observe.Underway {
 	u := observe.Underway{Project: r.Project, Began: time.Now(), Migrations: r.migrations().Names()}
+
+	// Only dependencies that were healthy before the deploy count.
 	u.Dependencies = r.active.Where(func(s compose.Service) bool {
 		return r.active.Await(s.Name, compose.WhenHealthy) && r.state.Healthy[s.Name]
 	}).Names()

@@ -28,10 +28,11 @@ func (s systemd) Observe(e observe.Expected) observe.Source {
 // watchPause is the time between two polls of serveWatch.
 const watchPause = time.Second
 
-// serveWatch sends a Report at once, and then whenever more than its ages has changed, until the
-// client is gone. It logs nothing; its failures are part of the reports.
+// serveWatch sends a Report at once, and then after each change, until the client is gone. The ages in
+// a report grow all the time, and are no change. It logs nothing; its failures are part of the reports.
 func (in Installer) serveWatch(ctx context.Context, to io.Writer) {
-	// By default, garbage would fill 4 MiB for each service.
+	// Each service has such a process, which runs permanently. With the default setting of the garbage
+	// collector, each would hold 4 MiB of garbage.
 	gcPercent := debug.SetGCPercent(25)
 	defer debug.SetGCPercent(gcPercent)
 
@@ -41,7 +42,9 @@ func (in Installer) serveWatch(ctx context.Context, to io.Writer) {
 	for ctx.Err() == nil {
 		r := w.report(ctx)
 		if ctx.Err() != nil || w.stamp != in.recordStamp() {
-			continue // the report was interrupted, or may show half of an install
+			// The report was interrupted, or an install has changed its record meanwhile, so that the
+			// report may show half of that install.
+			continue
 		}
 
 		if fingerprint := r.Fingerprint(); !bytes.Equal(fingerprint, sent) {
@@ -75,7 +78,9 @@ type watcher struct {
 
 // report returns the last install of the service, and how the host differs from it at present.
 func (w *watcher) report(ctx context.Context) protocol.Report {
-	const retryPause = 10 * time.Second // Last may run programs
+	// Read the last install again if its record file has changed. After an error, retry only after a
+	// pause, because reading may run programs.
+	const retryPause = 10 * time.Second
 	stamp := w.in.recordStamp()
 	outdated := w.readAt.IsZero() || stamp != w.stamp
 	if outdated || (w.err != nil && time.Since(w.readAt) >= retryPause) {
@@ -91,14 +96,14 @@ func (w *watcher) report(ctx context.Context) protocol.Report {
 		Wait:     w.underway.read(ctx),
 	}
 
-	// w.err may have the output of a program, so the report has a fixed text in its place.
+	// w.err may quote secrets in the output of a program, so the report has a fixed text in its place.
 	switch {
 	case w.err != nil && r.Order == protocol.Order{}:
 		cause := "the record of the last install in " + w.in.StateDir + " cannot be read"
 		r.Observed = new(w.comparison.Unknown(cause, time.Now()))
 	case w.err != nil: // the record was read, so the request to Docker has failed
 		r.Observed = new(w.comparison.Unknown(observe.ErrSilent.Error(), time.Now()))
-	case w.source != nil:
+	case w.source != nil: // there are containers or a unit to observe
 		w.compare(ctx, &r)
 	}
 	return r

@@ -146,8 +146,9 @@ func Start(cfg Config, specs []Spec) *Runner {
 	return r
 }
 
-// Replace sets the handlers. Running scripts continue. As in Serf, the new handlers also get the events that
-// wait; new parallel handlers start with the next event. Replace does nothing once the runner stops.
+// Replace sets the handlers. Running scripts continue. As in Serf, new serial handlers also get the
+// events that are already queued. New parallel handlers start with the next event. Replace does
+// nothing once the runner stops.
 func (r *Runner) Replace(specs []Spec) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -155,7 +156,7 @@ func (r *Runner) Replace(specs []Spec) {
 		return
 	}
 
-	// Each parallel command needs a worker. Config.Concurrency makes all handlers parallel.
+	// Each parallel command needs a worker. Config.Concurrency (r.slots) makes all handlers parallel.
 	r.specs = slices.Clone(specs)
 	for i := range r.specs {
 		s := &r.specs[i]
@@ -204,6 +205,7 @@ func (r *Runner) reassign(j *job) {
 		}
 	}
 
+	// Tell Config.Watch which commands will not run for the event after all, and which are new.
 	r.reportDropped(job{event: j.event, commands: unmatched})
 	if len(added) > 0 {
 		r.cfg.Watch.Handed(j.event, added)
@@ -236,10 +238,11 @@ func (r *Runner) Stats() Stats {
 	return s
 }
 
-// Stop queues what is still in the log and lets the scripts work off their queues. When ctx ends, no
-// further script starts, what waits is dropped, and Stop returns ctx's error. A script that still runs is
-// not killed, as in Serf: it may be the one that restarts the agent. Its worker ends with it. Stop may be
-// called more than once; a later call waits for such scripts. Programs that scripts have left running in the
+// Stop queues the events that are still in the log, and waits until the scripts have handled all
+// queued events. If ctx ends first, it drops the remaining events, and returns ctx's error.
+//
+// As in Serf, a running script is not killed: it may be the one that restarts the agent. Its worker
+// ends when it does, and a later call of Stop waits for that. Programs that scripts have left in the
 // background continue too, but nothing reads their output any more.
 func (r *Runner) Stop(ctx context.Context) error {
 	r.beginStop()

@@ -130,7 +130,7 @@ func (w *worker) close() {
 const maxNamed = 50
 
 // drop empties the queue, and logs the names of its events. Once the runner has stopped, it also drops
-// the rest of the current job.
+// the commands of the current job that have not started (w.rest). The caller holds the runner's mu.
 func (w *worker) drop() {
 	r := w.runner
 	var names []string
@@ -230,7 +230,7 @@ func (w *worker) reportSlow(command string) (stop func()) {
 	r.workers.Go(func() {
 		timer := time.NewTimer(slowAfter)
 		defer timer.Stop()
-		elapsed := slowAfter // of the script when the timer fires
+		elapsed := slowAfter // how long the script will have run when the timer fires
 		for {
 			select {
 			case <-done:

@@ -65,7 +65,7 @@ func (s *Server) self(q *query) (answer, error) {
 		dnsAddrs = []string{"tcp://" + net.JoinHostPort(host, text), "udp://" + net.JoinHostPort(host, text)}
 	}
 
-	known, err := q.backend.Coordinate(m.Name) // without one, all numbers are 0
+	known, err := q.backend.Coordinate(m.Name) // if the agent has no coordinate, all numbers are 0
 	if err != nil {
 		return answer{}, err
 	}
@@ -202,7 +202,7 @@ func (s *Server) agentService(q *query) (answer, error) {
 	defer cancel()
 
 	for {
-		_, newer := q.view.Watch() // each change of a definition is published
+		_, newer := q.view.Watch() // each change of a service also changes the view
 		r, err := q.find(q.arg)
 		if err != nil {
 			return answer{}, err
@@ -224,7 +224,8 @@ func (s *Server) agentService(q *query) (answer, error) {
 	}
 }
 
-// agentChecks returns the checks of this agent by ID, with those that stand for maintenance.
+// agentChecks returns the checks of this agent by ID. As in Consul, the maintenance of the node or of
+// a service appears as a check, too.
 func (s *Server) agentChecks(q *query) (answer, error) {
 	services := map[string]*backend.LocalService{}
 	local, err := q.backend.LocalServices()

@@ -113,7 +113,7 @@ func newIndex(last uint64) uint64 {
 	return max(last+1, uint64(max(1, time.Now().UnixMicro()/indexUnit))) //nolint:gosec // above zero
 }
 
-// update applies a newer view.
+// update brings the catalog up to a view of the cluster, unless it has that view or a newer one.
 func (c *catalog) update(snap *view.Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -121,12 +121,14 @@ func (c *catalog) update(snap *view.Snapshot) {
 		return
 	}
 
+	// Collect the nodes that were added, changed or removed, or whose marks (such as "held") differ.
 	names := snap.Marks.Changed(c.snap.Marks)
 	for was, is := range view.Changes(c.snap.Nodes(), snap.Nodes()) {
 		names = append(names, cmp.Or(is, was).Name)
 	}
 
-	// The answers about another site also change when it becomes up, stale or down.
+	// If this is the catalog of another site (Site is set), its answers also change when that site
+	// becomes up, stale or down. Synced and Isolated express these states.
 	current := snap.Confidence
 	previous := c.snap.Confidence
 	stateChanged := current.Synced != previous.Synced || current.Isolated != previous.Isolated
@@ -191,7 +193,9 @@ func (c *catalog) replace(name string, changedNodes, changedServices map[string]
 	old := c.nodes[name] // nil if the node is new
 	index := newIndex(c.index)
 
-	var next *node // stays nil if the node does not belong in the catalog
+	// Build the next version of the node. It stays nil if the node is not in the cluster, or is new
+	// and offers no service that clients have asked for.
+	var next *node
 	m, known := c.snap.Node(name)
 	inCluster := known && m.Status != view.StatusLeft && m.Status != view.StatusNone
 	if inCluster && (old != nil || c.mayOffer(m)) {
@@ -201,13 +205,16 @@ func (c *catalog) replace(name string, changedNodes, changedServices map[string]
 		return
 	}
 
+	// These two indexes advance if the node itself has changed, apart from its health.
 	addedOrRemoved := old == nil || next == nil
 	if addedOrRemoved || next.shape.ModifyIndex != old.shape.ModifyIndex {
 		c.hostIndex = index
 		c.definitionIndex = index
 	}
 
-	// newNode reuses the host and the instances that are unchanged, so pointers can be compared.
+	// Find out whether clients see any change, health included. newNode reuses the host and the
+	// instances that are unchanged, so pointers can be compared. Compare the instances in both
+	// directions, to find removed ones as well as added ones.
 	changed := addedOrRemoved || next.host != old.host
 	if old != nil {
 		removedOrChanged := c.markDifferences(old, next, index, changedServices)
@@ -218,6 +225,7 @@ func (c *catalog) replace(name string, changedNodes, changedServices map[string]
 		changed = changed || addedOrChanged
 	}
 
+	// Store the result. An unchanged node keeps its index, so that no blocking query returns.
 	if next != nil {
 		next.index = index
 		if !changed {
@@ -280,13 +288,14 @@ func (c *catalog) rebuild(changedNodes, changedServices map[string]bool) {
 		slices.SortFunc(list, func(a, b *instance) int {
 			return cmp.Or(strings.Compare(a.node.shape.Node, b.node.shape.Node), strings.Compare(a.ID, b.ID))
 		})
-		c.updateStandings(list)
+		c.updateStandings(list) // standby and weights depend on the other instances of the service
 		c.services[name] = serviceNodes{c.index, list}
 	}
 }
 
-// newNode builds the node of a member, with its instances of the followed services. old is the
-// previous version, or nil. Its unchanged parts are reused with their indexes; the others get index.
+// newNode builds the node of a member, with its instances of the services that clients have asked for.
+// old is the previous version of the node, or nil. Unchanged parts of old are reused with their
+// indexes. Changed parts get index.
 func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 	var oldHost *host
 	if old != nil {
@@ -320,6 +329,7 @@ func (c *catalog) newNode(m *view.Member, old *node, index uint64) *node {
 			modifyIndex: index,
 			standing:    standing{unit: service.DefaultWeight},
 		}
+		// modifyIndex stays if only the health of the instance, or its node, has changed.
 		if previous != nil {
 			i.createIndex = previous.createIndex
 			if sameDefinition(previous.Instance, s) {
@@ -353,7 +363,7 @@ func sameDefinition(a, b service.Instance) bool {
 }
 
 // newHost converts a member to Consul's node with its serfHealth check. old is the previous version,
-// or nil. It is returned if clients would see no difference. Otherwise the changed parts get index.
+// or nil. If clients would see no difference, the result is old. Otherwise the changed parts get index.
 func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint64) *host {
 	if m.External != nil {
 		return c.externalHost(m, old, index)
@@ -374,9 +384,12 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 
 	member := m.Node(mark)
 	addr := m.Addr.Unmap()
+
+	// m.Own has the node's own checks, maintenance and tagged addresses. Copy it, because the pointer
+	// would keep old versions of the member's instances in memory.
 	var own *service.Instance
 	if m.Own != nil {
-		own = new(*m.Own) // m.Own would keep old versions of the member's instances
+		own = new(*m.Own)
 	}
 
 	sameNode := old != nil && old.external == nil && addr == old.addr && maps.Equal(m.Tags, old.shape.Meta)
@@ -384,7 +397,7 @@ func (c *catalog) newHost(m *view.Member, mark view.Mark, old *host, index uint6
 		sameHealth := output == old.check.Output &&
 			member.Flapping == old.member.Flapping &&
 			slices.Equal(member.Down, old.member.Down)
-		if sameHealth && equalInstances(own, old.own) { // own has the tagged addresses
+		if sameHealth && equalInstances(own, old.own) {
 			return old
 		}
 	}

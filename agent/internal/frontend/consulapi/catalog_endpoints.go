@@ -52,10 +52,11 @@ func (s *Server) awaitCatalog(q *query, name string, index func() uint64) (uint6
 		return 0, err
 	}
 
-	s.catalog.follow(name)
+	s.catalog.follow(name) // the catalog has only the services that clients have asked for
 	newest, err := q.block(subject{
 		index: func() uint64 {
 			s.catalog.update(q.view.Load())
+			// For another site, a change of its state (up, stale or down) counts, too.
 			return max(index(), s.catalog.lastState())
 		},
 		watch: func() func(context.Context) {

@@ -113,14 +113,16 @@ func (i *instance) checks() []checkShape {
 	blank.ModifyIndex = i.index
 	list := i.node.publishedChecks(blank, &i.Instance)
 
-	// The status is explained if it is passing, or if a check of the node or the instance shows it.
+	// A client can derive the status of the instance from the published checks (it is explained) if
+	// the status is passing, if the node's own checks are at least as bad, or if a check has it.
 	status := i.checkStatus()
 	shownByNode := i.node.own != nil && !i.Status.Worse(i.node.own.Status)
 	hasStatus := func(c checkShape) bool { return c.Status == status }
 	explained := status == service.Passing || shownByNode || slices.ContainsFunc(list, hasStatus)
 
-	// No check shows that an instance is on standby, is draining, or is down on a held member: one
-	// that is unreachable, but whose serfHealth still passes.
+	// No published check shows that an instance is on standby or is draining. Nor does one show that
+	// it is down on a held member, which is unreachable although its serfHealth passes. In these
+	// cases reason is not empty, and becomes the output of the check "Out of traffic".
 	reason := i.standby
 	downOnHeldMember := i.state == service.StateDown && i.node.member.Held
 	if i.state == service.StateDraining || downOnHeldMember {
@@ -129,7 +131,8 @@ func (i *instance) checks() []checkShape {
 	outOfTraffic := service.Result{Status: service.Critical, Output: reason}
 
 	if i.lacksChecks() {
-		// Fabio and others ignore an instance without a check. Earlier versions publish only the status.
+		// Fabio and others ignore an instance without a check, so add one. It also shows a status
+		// that nothing else explains, because agents of earlier versions publish no checks.
 		c := blank
 		defaults := service.DefaultCheck(i.ID, i.Name)
 		c.CheckID = defaults.ID
@@ -140,7 +143,8 @@ func (i *instance) checks() []checkShape {
 			c.Output = i.Output
 		}
 		list = append(list, c)
-	} else if !explained && reason == "" { // the checks of the node have not arrived yet
+	} else if !explained && reason == "" {
+		// The cause of the status is a check of the node that has not arrived here yet.
 		outOfTraffic = service.Result{Status: status, Output: cmp.Or(i.Output, string(i.Status))}
 	}
 

@@ -132,7 +132,7 @@ func (q *query) changeExternal(req external.Request) (answer, error) {
 }
 
 // externalHost converts an external node, which runs no agent, to Consul's node. old is the previous
-// version, or nil. It is returned if nothing has changed. Otherwise the changed parts get index.
+// version, or nil. If nothing has changed, the result is old. Otherwise the changed parts get index.
 func (c *catalog) externalHost(m *view.Member, old *host, index uint64) *host {
 	ext := m.External
 	h := &host{

@@ -75,7 +75,8 @@ func keepValues[S any](q *query, shapes map[string]S) {
 	}
 }
 
-// refine applies ?filter and ?near to the body of an answer. Lists of instances are filtered already.
+// refine filters the body of an answer by ?filter (keep), and sorts it by ?near (nearest). Lists of
+// instances are only sorted, because their endpoints have filtered them.
 func (q *query) refine(body any) (_ any, err error) {
 	switch b := body.(type) {
 	case []nodeShape:

@@ -127,7 +127,7 @@ func (s kvStream) send(w io.Writer) error {
 		if err != nil {
 			return err
 		}
-		_ = out.WriteByte(before) // Write repeats its error
+		_ = out.WriteByte(before) // after a failure, the next Write returns the same error
 		if _, err := out.Write(text); err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (s *Server) write(q *query, w api.KVWrite) (answer, error) {
 		return answer{}, &statusError{http.StatusTooManyRequests, err.Error()}
 	case err != nil:
 		return answer{}, err
-	case resp.Unsaved != "" && len(resp.Entries) > 0:
+	case resp.Unsaved != "" && len(resp.Entries) > 0: // a write that has changed nothing needs no save
 		return answer{}, errors.New("the change was sent to the other members, " +
 			"but this agent cannot save it on its disk: " + resp.Unsaved)
 	}

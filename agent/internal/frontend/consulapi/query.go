@@ -180,8 +180,9 @@ func (q *query) block(s subject) (uint64, error) {
 			}
 			return index, nil
 		case index < q.index:
-			// The client is ahead of this agent, so its index cannot be compared. Answer after any
-			// change, or after foreignWait.
+			// The client has its index from another agent, or this agent is behind. Waiting for a higher
+			// index would miss changes, and answering at once would make the client loop. So answer
+			// after any change, or after foreignWait.
 			q.index = 0
 			short, end := context.WithTimeout(ctx, foreignWait)
 			wait(short)

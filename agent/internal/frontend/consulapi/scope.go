@@ -14,8 +14,9 @@ type scopedServers struct {
 	byScope map[[2]string]*Server
 }
 
-// forCaller returns the Server that caches the view of a site for the callers with a scope, and
-// creates it if needed. A nil scope has no limits, and the site "" is this agent's own.
+// forCaller returns the Server for a scope and a site, and creates it if needed. A scope limits what
+// a token may see, so each scope and site needs a Server with its own cached catalog. A nil scope has
+// no limits, and the site "" is this agent's own.
 func (s *Server) forCaller(scope *access.Scope, site string) *Server {
 	if scope == nil && site == "" {
 		return s
@@ -63,6 +64,8 @@ func (q *query) checkScope(caller access.Caller, path string) (partial bool, err
 	limited := func(kind access.Kind, prefix string) bool {
 		return access.AllowAll(caller, access.See, kind, prefix) != nil
 	}
+
+	// The See methods return the refusal if the caller may see nothing of what it asks for.
 	switch path {
 	case "catalog/services", "health/state/":
 		return limited(access.Services, ""), q.backend.SeeAnyService()

@@ -24,8 +24,8 @@ var siteEndpoints = map[string]endpoint{
 
 var errNoPath = &statusError{http.StatusInternalServerError, "No path to datacenter"}
 
-// selectSite applies ?dc: if it names another site, the query reads the copy of that site. Endpoints
-// about this agent ignore a known site, and those that other sites do not share are refused.
+// selectSite applies ?dc. If that names another site, the query reads this agent's copy of that site's
+// services. Requests for anything else of that site are refused.
 func (q *query) selectSite(path string) error {
 	name := q.values.Get("dc")
 	if name == "" || name == q.datacenter {
@@ -38,7 +38,8 @@ func (q *query) selectSite(path string) error {
 		return errNoPath
 	case err != nil:
 		return err
-	case strings.HasPrefix(path, "agent/"), path == "catalog/datacenters": // clients add it to all requests
+	case strings.HasPrefix(path, "agent/"), path == "catalog/datacenters":
+		// Clients add ?dc to all requests, so ignore it where the answer does not depend on a site.
 		return nil
 	case method(q.Request) != http.MethodGet || !isAboutServices(path):
 		return badRequest("sites share only their services, and only for reading; send this request to an agent in " + name)
@@ -116,8 +117,8 @@ type resolvedRoute struct {
 	err       error
 }
 
-// execute answers a prepared query with the name of a service: the instances that get traffic, in the
-// site that its failover rule selects.
+// execute answers /v1/query/NAME/execute, Consul's prepared query. NAME is taken as a service. The
+// answer has its instances that get traffic, in the site that its failover rule selects (the route).
 func (s *Server) execute(q *query) (answer, error) {
 	name, ok := strings.CutSuffix(q.arg, "/execute")
 	if !ok || name == "" {
@@ -131,8 +132,8 @@ func (s *Server) execute(q *query) (answer, error) {
 		return answer{}, err
 	}
 
-	// Each read of the index resolves the route again. block reads the index before it waits, so
-	// it waits for a change of the latest result.
+	// The route can change while the query blocks. So the function index resolves it again each time,
+	// and saves the result in latest. block always calls index before it waits, so latest.wait is set.
 	var latest resolvedRoute
 	index, err := q.block(subject{
 		watch: func() func(context.Context) { return func(ctx context.Context) { latest.wait(ctx) } },
@@ -148,9 +149,8 @@ func (s *Server) execute(q *query) (answer, error) {
 		return answer{}, err
 	}
 
-	list := slices.DeleteFunc(slices.Clone(latest.instances.list), func(i *instance) bool {
-		return !i.state.Usable() || i.standby != ""
-	})
+	getsNoTraffic := func(i *instance) bool { return !i.state.Usable() || i.standby != "" }
+	list := slices.DeleteFunc(slices.Clone(latest.instances.list), getsNoTraffic)
 
 	// Answer with no instances only if this agent can know that there are none.
 	if len(list) == 0 && latest.route.Unsure {
@@ -158,12 +158,13 @@ func (s *Server) execute(q *query) (answer, error) {
 		return answer{}, &statusError{http.StatusInternalServerError, text}
 	}
 	if len(list) == 0 && allDown(latest.instances.list) {
+		// All instances also appear down if it is this agent that is isolated.
 		if err := q.checkNotIsolated(); err != nil {
 			return answer{}, err
 		}
 	}
 
-	if latest.route.Site == "" { // other sites share no coordinates
+	if latest.route.Site == "" { // ?near works only in this site: others share no coordinates
 		list, err = nearest(q, list, func(i *instance) string { return i.node.shape.Node })
 		if err != nil {
 			return answer{}, err

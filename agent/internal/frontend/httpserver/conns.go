@@ -109,7 +109,8 @@ func (s *conns) add(c *conn) (evicted *conn) {
 		return nil
 	}
 
-	// An idle connection is closed at once. Any other stays open, so that its request gets an answer.
+	// An idle connection has had its answer, so its client expects that it may be closed. Any other
+	// connection stays open for a last answer, which names the limit.
 	evicted = oldest.Value.(*conn)
 	s.remove(evicted)
 	if evicted.idle {
@@ -166,7 +167,9 @@ func (s *conns) changed(nc net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.open[nc]
-	if c == nil { // evicted
+	if c == nil {
+		// add has evicted this connection. If it was kept in s.refused for a last answer, forget it
+		// once it is closed.
 		if place := s.places[nc]; place != nil && state == http.StateClosed {
 			closed := s.refused.Remove(place).(*conn)
 			closed.expiry.Stop()

@@ -154,8 +154,8 @@ func (s *Server) Close() error {
 	return s.http.Close()
 }
 
-// serve passes a request to its handler, if it comes from no other web site, the caller has the
-// required level, and the connection is within the limits.
+// serve passes a request to its handler after three checks: the request does not come from another
+// web site, the caller has the required level, and the connection is within the limits.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff") // a browser must not run a value as a script
 	h := s.handler(r.URL.Path)
@@ -165,8 +165,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	needs := h.Level(r)
 
-	// Behind a proxy, a request of the agent's own page also looks cross-origin. It may pass if it
-	// has the page's token, but only to a handler for which that token is checked.
+	// Reject cross-origin requests, with one exception. Behind a proxy, the agent's own web page also
+	// looks cross-origin. Such a request continues if it has the page's token, and if the handler
+	// needs a level: otherwise the token would never be verified.
 	crossOrigin := s.cross.Check(r) != nil
 	fromOtherSite := crossOrigin && (needs == access.None || !proxiedPage(r))
 	if fromOtherSite || embeddedByOtherSite(r) {
@@ -186,6 +187,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	// client has the credentials of the request, and identified has the rights that they give.
 	client, hint := s.clientOf(r, c, needs, crossOrigin)
 	identified := s.cfg.Guard.Caller(client)
 	if identified.Unchecked { // the agent cannot tell at the moment whether the token is valid
@@ -194,7 +196,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// A health check without a token may only read, because its output shows the answer.
+	// A health check can be aimed at this agent, and its output shows the answer. So a check without a
+	// token gets at most the level read, whatever other local programs may do.
 	caller := identified
 	caller.Addr = r.RemoteAddr
 	if fromHealthCheck(r) && client.Local && client.Token == "" {
@@ -220,7 +223,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	// Above a connection limit, only a vital request is answered, as the last of its connection.
+	// Above a connection limit, only a request that Config.Vital selects is answered, such as one for
+	// metrics. The connection is closed afterwards.
 	if refusal := s.conns.use(c); refusal != "" {
 		w.Header().Set("Connection", "close")
 		if s.cfg.Vital == nil || !s.cfg.Vital(r) {
@@ -244,8 +248,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	h.ServeHTTP(sharingWriter{w}, r.WithContext(access.WithCaller(r.Context(), caller)))
 }
 
-// clientOf returns the credentials of a request, including whether it has the rights of a program on
-// this host. If a request over loopback lacks them, hint can say why, for the end of a refusal.
+// clientOf returns the credentials of a request. client.Local gives it the rights of a program on this
+// host. If a request over loopback does not get them, hint may have the reason, as a clause to append
+// to "Permission denied".
 func (s *Server) clientOf(r *http.Request, c *conn, needs access.Level, crossOrigin bool) (client access.Client, hint string) {
 	client = access.Client{Token: token(r), TLS: r.TLS, Peer: &c.peer}
 

@@ -13,8 +13,8 @@ import (
 	"github.com/gossip/gossip/agent/internal/access"
 )
 
-// handshakeTLS reports whether the connection is ready for requests. It logs one failure a minute,
-// because any host can cause them.
+// handshakeTLS completes the handshake of a TLS connection, and reports whether the connection is ready
+// for requests. It logs at most one failure a minute, because any host can cause them.
 func (c *conn) handshakeTLS() bool {
 	secure, ok := c.nc.(*tls.Conn)
 	if !ok {
@@ -24,7 +24,7 @@ func (c *conn) handshakeTLS() bool {
 	if err == nil {
 		return true
 	}
-	if errors.Is(err, io.EOF) || c.ctx.Err() != nil { // EOF: a check of the port
+	if errors.Is(err, io.EOF) || c.ctx.Err() != nil { // a client has only probed the port, or the connection ends
 		return false
 	}
 

@@ -177,8 +177,9 @@ func (c *conn) serveRequest() bool {
 		return false
 	}
 
-	// Some client libraries send an empty map behind every command. Serf handles it as a repetition
-	// of the last command, and the libraries ignore the second answer.
+	// Some client libraries send an empty map even after a command that has no body (c.bodyless). It
+	// arrives here as a header without a command, and is skipped. Serf repeats the last command
+	// instead, but the libraries ignore that second answer.
 	stray := c.bodyless && h.Command == ""
 	c.bodyless = false
 	if stray {
@@ -211,7 +212,7 @@ func (c *conn) serveRequest() bool {
 		return c.undecodable(h, err)
 	}
 	ok := c.reply(h.Seq, a)
-	c.setAnswering(false) // from here on, a revocation closes the connection at once
+	c.setAnswering(false) // from here on, a change of the client's rights closes the connection at once
 	if a.afterReply != nil {
 		a.afterReply()
 	}
@@ -296,7 +297,7 @@ func (c *conn) writeMessage(h api.ResponseHeader, body any) error {
 	var largeBody []byte // written after msg: it is shared, and too large to copy
 	switch body := body.(type) {
 	case nil: // only the header
-	case []byte:
+	case []byte: // already encoded
 		if len(body) > writeChunk {
 			largeBody = body
 		} else {

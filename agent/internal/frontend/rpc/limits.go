@@ -63,12 +63,14 @@ func waits(cmd command, empty any) command {
 }
 
 // admitWaiting marks a connection as waiting for changes. It returns false if the waiting connections
-// of all clients, or of this one, have reached their limit. That keeps the reserve free.
+// of all clients, or of this client, have reached their limit. So waiting connections cannot use up
+// Config.Reserve, which is for results of checks and commands of operators.
 func (s *Server) admitWaiting(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	// A connection that waits already needs no further place.
+	// Count only if there are enough connections to reach the lower limit, that of one client. A
+	// connection that is waiting already has passed this check.
 	limitPossible := len(s.conns) > s.cfg.MaxPerClient
 	if limitPossible && !c.isWaiting() {
 		all := 0

@@ -119,7 +119,8 @@ func (c *conn) filterMembers(_ uint64, req api.MembersFilteredRequest) answer {
 		return answer{err: err, body: response(snap, nil)}
 	}
 
-	// The plain list of all members of this site is cached.
+	// The encoded list of all members of this site is cached. nodes is longer than that list if it
+	// includes external nodes.
 	nodes := listed(snap, req.External)
 	unfiltered := f.all() && !req.NoServices
 	onlyLocalMembers := len(nodes) == len(snap.Members) && req.Datacenter == "" && len(req.Failover) == 0

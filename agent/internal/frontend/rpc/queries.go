@@ -72,7 +72,8 @@ type pendingQueries struct {
 	byID  map[uint64]*event.Query
 }
 
-// addQuery gives a query its ID on this connection.
+// addQuery remembers a query that is streamed to the client, and returns the ID with which the client
+// can respond. The remembered queries have the IDs from first to last.
 func (c *conn) addQuery(q *event.Query) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -77,8 +77,9 @@ func (c *conn) removeStream(seq uint64, st *stream) {
 	close(st.done)
 }
 
-// streamed returns a command that begins a stream. The method returns the function that sends the
-// records. Unlike a call, that function notices at once when the client is gone.
+// streamed makes a streaming command of a method of the Backend. The method checks the request, and
+// returns a function run. After the answer, run sends the records in the background, until its context
+// ends because the client stops the stream or is gone.
 func streamed[Req, Record any](method func(Backend, Req) (func(context.Context, func(Record)), error)) command {
 	return withBody(func(c *conn, seq uint64, req Req) answer {
 		run, err := method(c.backend, req)

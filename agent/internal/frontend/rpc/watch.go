@@ -94,8 +94,9 @@ func (s selection) has(i *service.Instance) bool {
 	return slices.ContainsFunc(s.failover, func(name string) bool { return strings.EqualFold(name, i.Name) })
 }
 
-// records yields the changes from one snapshot to another, in records of about recordItems items. All
-// but the last have More set. If nothing has changed, it yields a record only if always is set.
+// records yields the changes from one snapshot to another. Each record has about recordItems members
+// and instances, and all but the last have More set. If neither the members nor the reliability of the
+// list (Confidence) have changed, it yields a record only if always is set.
 func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, always bool) iter.Seq[api.WatchRecord] {
 	return func(yield func(api.WatchRecord) bool) {
 		record := api.WatchRecord{Revision: next.Rev}
@@ -117,16 +118,18 @@ func (s selection) records(old, next *view.Snapshot, req api.WatchRequest, alway
 				continue
 			}
 
-			// A record has only the instances that have changed. So m equals before only if the member
-			// itself is the same, and no instance is new or changed.
+			// A record has only the new and changed instances of a member, and the IDs of removed ones.
 			var before api.Member
 			if was != nil {
 				before = toWatched(was, old, req)
 			}
 			m := toWatched(is, next, req)
 			changed, gone := s.diff(before.Registered, m.Registered)
-			before.Registered = nil
 			m.Registered = changed
+
+			// Skip a member in which this client would see no change. With the instances taken out of
+			// before, m equals it only if the member itself is the same, and changed is empty.
+			before.Registered = nil
 			if len(gone) == 0 && m.Equal(&before) {
 				// Equal ignores the checks of the node, which only an export to another site has.
 				nodeChecksChanged := req.Export && !was.SameChecks(is)

@@ -68,7 +68,8 @@ func newRolloutList(deploys ops.Deploys, err error) *rolloutList {
 	return &rolloutList{Deploys: deploys}
 }
 
-// rollouts sends "rollouts" at once, and after each change.
+// rollouts sends a "rollouts" message with the list of deploys, at once and after each change, but at
+// most once per rolloutInterval.
 func (s *session) rollouts(ctx context.Context, send func(message) bool) {
 	var shown *rolloutList
 	err := s.backend.FollowDeploys(ctx, func(deploys ops.Deploys, err error) bool {

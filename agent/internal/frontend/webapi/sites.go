@@ -34,9 +34,8 @@ func (s *session) listFailover(r *http.Request) (any, error) {
 	selected := api.FailoverListResponse{Rules: []api.FailoverRule{}, Active: []api.Failover{}}
 	if rule, found := rules.For(name); found {
 		selected.Rules = append(selected.Rules, rule)
-		selected.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), func(c api.FailoverCheck) bool {
-			return c.Rule != rule.Service
-		})
+		otherRule := func(c api.FailoverCheck) bool { return c.Rule != rule.Service }
+		selected.Checks = slices.DeleteFunc(slices.Clone(resp.Checks), otherRule)
 	}
 
 	// A rule can cover several services. Remove the others from its checks and the active failovers.
@@ -84,7 +83,8 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 			return
 		}
 
-		// Before the agent has joined, the lists come with an error that is also the problem of each site.
+		// Only a refusal ends the stream. Before the agent has joined, Sites returns its list together
+		// with an error, which each site in the list also shows as its problem.
 		next := siteList{FailoverListResponse: api.FailoverListResponse{
 			Rules:  []api.FailoverRule{},
 			Active: []api.Failover{},
@@ -103,7 +103,7 @@ func (s *session) sites(ctx context.Context, send func(message) bool) {
 			}
 		}
 
-		// A copy that has only become older is no change.
+		// The age of each site's data grows all the time, so compare without it.
 		if ageless := next.withoutAges(); !reflect.DeepEqual(ageless, shown) {
 			shown = ageless
 			if !send(message{kind: "sites", data: next}) {

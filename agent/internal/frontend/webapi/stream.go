@@ -136,8 +136,8 @@ func present(m *view.Member) *view.Member {
 	return m
 }
 
-// change returns what differs between two snapshots. A change of one member can change the traffic
-// of others.
+// change returns the nodes that differ between two snapshots, as an update for the client. A node that
+// is itself unchanged is included if its traffic differs, which the change of another node can cause.
 func change(old, next trafficSnapshot) View {
 	v := View{
 		Node:     next.Local,
@@ -151,6 +151,7 @@ func change(old, next trafficSnapshot) View {
 	// a node that changes its kind is removed from its old list.
 	changed := map[string]bool{}
 	for was, m := range view.Changes(old.Nodes(), next.Nodes()) {
+		// A deregistered external node counts as absent (nil).
 		was = present(was)
 		m = present(m)
 		switch {
@@ -257,7 +258,7 @@ func stream(w http.ResponseWriter, r *http.Request, from ...source) {
 			return
 		}
 
-		_ = conn.SetWriteDeadline(time.Now().Add(maxDelay)) // not supported by tests
+		_ = conn.SetWriteDeadline(time.Now().Add(maxDelay)) // fails only with the writers of tests
 		if _, err := w.Write(text); err != nil {
 			return
 		}

@@ -27,7 +27,7 @@ func (s *session) targets(r *http.Request) (any, error) {
 	if err := s.backend.SeeServices(name); err != nil {
 		return nil, err
 	}
-	if c := s.view.Load().Confidence; !c.Synced { // Prometheus then keeps its targets
+	if c := s.view.Load().Confidence; !c.Synced { // after an error, Prometheus keeps its previous targets
 		return nil, errors.New(c.Distrust())
 	}
 

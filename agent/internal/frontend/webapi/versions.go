@@ -50,9 +50,9 @@ func (s *session) askVersions(ctx context.Context, names []string) map[string]st
 	return resp.Versions
 }
 
-// followVersions keeps s.versions up to date. It asks all members at the start, and then
-// periodically. A member that joins or returns is asked at once. It sends no messages, because
-// s.members reports the changed versions.
+// followVersions keeps s.versions, the version of gossip on each member, up to date. It asks all members
+// at the start, and then periodically. A member that joins or returns is asked at once. It sends
+// nothing to the client, because s.members reports the changed versions.
 func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 	last := s.view.Load().Members
 	askAll := time.NewTimer(0)
@@ -65,15 +65,16 @@ func (s *session) followVersions(ctx context.Context, _ func(message) bool) {
 			if m == nil || m.Status != view.StatusAlive {
 				continue
 			}
-			// Another highest protocol version shows a restart with another program, such as Serf.
 			becameAlive := was == nil || was.Status != m.Status
+			// DelegateMax is the highest protocol version of a member. If that changes, the member has
+			// restarted with another program, such as Serf.
 			if becameAlive || was.DelegateMax != m.DelegateMax {
 				joined = append(joined, m.Name)
 			}
 		}
 		last = snap.Members
 
-		// Forget their old versions, also if they do not answer.
+		// Ask the members that have joined. Forget their old versions even if they do not answer.
 		if len(joined) > 0 {
 			known := map[string]string{}
 			maps.Copy(known, s.versions.load())

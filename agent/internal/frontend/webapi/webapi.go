@@ -255,7 +255,9 @@ func fail(w http.ResponseWriter, err error) {
 func (s *session) serve(w http.ResponseWriter, r *http.Request) {
 	path, _ := route(r)
 	e, ok := endpoints[path]
-	postToLevel := r.Method == http.MethodPost && strings.HasPrefix(path, "level/") // allowed besides GET
+	// With the endpoints level/NAME, a client tests its rights. They accept POST besides GET, because
+	// the listener has stricter rules for POST.
+	postToLevel := r.Method == http.MethodPost && strings.HasPrefix(path, "level/")
 	switch {
 	case path == streamPath && r.Method == http.MethodGet:
 		s.streamChanges(w, r)

@@ -32,8 +32,8 @@ func Digest(values ...any) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%#v", values)))
 }
 
-// Defined returns the active services, and sets the Definition.Settings of each: a digest of all
-// that only a new container would apply.
+// Defined returns the active services, each with Definition.Settings: a digest of the settings that
+// can be changed only by replacing the container.
 func (p Project) Defined(ctx context.Context) (Services, error) {
 	list := p.Active()
 

@@ -25,8 +25,9 @@ var envMistakes = []struct{ pattern, cause string }{
 	{`Invalid template: (.*)`, escapeDollar},
 }
 
-// WithoutContent returns the output of a failed command. For Compose, it has the file, the line and the
-// cause of a mistake in place of the content of the file.
+// WithoutContent removes secrets from the output of a failed command. Errors of Compose quote the
+// faulty line of a file, which may have a password. For known errors, the result names only the place
+// and the cause. The output of other programs is returned unchanged.
 func (c Command) WithoutContent(output string) string {
 	isPlugin := len(c.Args) >= 2 && c.Args[0] == "docker" && c.Args[1] == "compose"
 	if !isPlugin && c.Args[0] != "docker-compose" {
@@ -36,7 +37,9 @@ func (c Command) WithoutContent(output string) string {
 	for _, mistake := range envMistakes {
 		m := regexp.MustCompile(`(?:failed to read (.+?): )?(?:line \d+: )?` + mistake.pattern).FindStringSubmatch(output)
 		if m != nil {
-			return c.locate(m[1], m[2]) + ": " + mistake.cause
+			file := m[1]
+			quotedText := m[2]
+			return c.locate(file, quotedText) + ": " + mistake.cause
 		}
 	}
 
@@ -45,7 +48,7 @@ func (c Command) WithoutContent(output string) string {
 		return m[1] + ": " + escapeDollar
 	}
 
-	// The name may be the rest of a password that has a $.
+	// Hide the name of an unset variable: for the password "abc$def", Compose would print "def".
 	return regexp.MustCompile(`The \S+ variable is not set`).ReplaceAllString(output, "A variable is not set")
 }
 

@@ -18,8 +18,9 @@ type Mount struct {
 // Mounts returns the volumes and files of a service by their path in the container.
 func (p Project) Mounts(name string) map[string]Mount { return p.mounts(name, nil) }
 
-// mounts returns the mounts of a service by their path in the container. heirs has the services
-// whose volumes_from have led to it. That ends a cycle, which Compose 1 refuses only at the start.
+// mounts returns the mounts of a service by their path in the container. It calls itself for each
+// service in volumes_from. heirs has the services of the outer calls, to detect a cycle: Compose 1
+// rejects a cycle only when it starts the containers.
 func (p Project) mounts(serviceName string, heirs []string) map[string]Mount {
 	if slices.Contains(heirs, serviceName) {
 		return nil

@@ -59,13 +59,14 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 		e.Originals = map[string]*file{}
 	}
 
-	// The first release may set the folder to 700. Save its mode, which returns with the originals.
+	// Without NewMode, the first release sets the folder to 700. Save the present mode, to restore it
+	// together with the originals.
 	closesFolder := len(e.Originals) == 0 && f.NewMode == 0
 	if info, err := os.Stat(f.Dir); err == nil && closesFolder {
 		e.Mode = info.Mode() & modeBits
 	}
 
-	e.Open = true
+	e.Open = true // marks the change as unfinished in the journal
 	e.Wanted = map[string]*file{}
 	for _, wanted := range files {
 		if err := c.add(wanted); err != nil {
@@ -73,7 +74,8 @@ func (f Folder) Plan(files []bundle.File) (*Change, error) {
 		}
 	}
 
-	// Compare the result with the present files.
+	// List the files whose content will change. Restored has those that the release lacks, and that
+	// get the host's original back.
 	for _, name := range c.Names() {
 		present, _ := readFile(f.path(name)) // a folder or a link has no content
 		if !sameContent(present, e.target(name)) {
@@ -99,8 +101,8 @@ func (c *Change) add(wanted bundle.File) error {
 		return err
 	}
 
-	// When a release first takes a path, the present file is its original. A folder in that place
-	// is no obstacle if it has no file of the host.
+	// When a release first uses a path, save the host's file there as the original; nil means that the
+	// host has none. Reading fails for a folder, which may be replaced if it has no file of the host.
 	present, err := readFile(c.folder.path(name))
 	if err != nil && !c.hasNoHostFile(name) {
 		return err
@@ -109,6 +111,7 @@ func (c *Change) add(wanted bundle.File) error {
 		e.Originals[name] = present
 	}
 
+	// The journal holds all originals, so their total size is limited.
 	size := 0
 	for original := range maps.Values(e.Originals) {
 		if original != nil {
@@ -123,14 +126,14 @@ func (c *Change) add(wanted bundle.File) error {
 	e.Wanted[name] = next
 	c.Checksums[name] = checksum(wanted.Data)
 	switch {
-	case next.Mode == 0: // see Folder.NewMode
+	case next.Mode == 0: // the folder gets 700, and containers without root can read mounted files
 		next.Mode = 0o644
 	case present != nil: // a file that is replaced keeps its owner and mode
 		next.Mode = present.Mode
 		next.UID = present.UID
 		next.GID = present.GID
 		if e.Originals[name] != nil {
-			return nil // for a file of the host, that includes the executable bits
+			return nil // a file that the host had before also keeps its executable bits
 		}
 	}
 

@@ -16,7 +16,8 @@ func (c *Change) Stage(place string) error {
 			folders[dir] = true
 		}
 	}
-	addParents(c.folder.path(tempName)) // any name will do: this adds Dir, also without files
+	// Add Dir itself even if the Change has no files. tempName stands for any name in Dir.
+	addParents(c.folder.path(tempName))
 
 	// Write the files as they will be.
 	for _, name := range c.Names() {

@@ -66,7 +66,8 @@ func (e *entry) removeObsolete(root *os.Root) error {
 		}
 	}
 
-	// In reverse order, each folder comes before its parent.
+	// Remove the folders that releases have created, unless they are still in use. In reverse order,
+	// each folder comes before its parent.
 	slices.SortFunc(e.Created, func(a, b string) int { return strings.Compare(b, a) })
 	remaining := e.Created[:0]
 	for _, dir := range e.Created {
@@ -85,8 +86,8 @@ func (e *entry) removeObsolete(root *os.Root) error {
 	return nil
 }
 
-// put replaces a file atomically. If the content is equal, it only corrects the owner and the mode,
-// because a container that mounts the file would keep the old one.
+// put replaces a file atomically. If the content is equal, it only corrects the owner and the mode in
+// place: a container that mounts the file would stay attached to the replaced one.
 func put(root *os.Root, name string, target *file) error {
 	present, _ := readFile(filepath.Join(root.Name(), name))
 	if sameContent(present, target) {
@@ -106,7 +107,7 @@ func put(root *os.Root, name string, target *file) error {
 		_ = root.Remove(temp)
 		return err
 	}
-	removeEmpty(root, name)
+	removeEmpty(root, name) // an empty folder may be in the place of the file
 	return root.Rename(temp, name)
 }
 

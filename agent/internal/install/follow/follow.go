@@ -194,9 +194,12 @@ func (in *Installers) Look(ctx context.Context, service string) protocol.Report 
 	return *first
 }
 
-// catchUp takes the result of a Look that began at start, so that Report is never about an earlier
-// install than Look was. For the same install, the report of the permanent connection stays,
-// because that connection has observed more.
+// catchUp keeps two sources of reports consistent. Report returns what the permanent connection to an
+// installer has last sent. Look asks the installer directly, and may learn of a new install first.
+// catchUp then stores Look's result r, so that Report does not return an older install afterwards.
+// start is when the Look began.
+//
+// If both are about the same install, the stored report stays: its connection has observed more.
 func (in *Installers) catchUp(service string, r protocol.Report, start time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -206,7 +209,7 @@ func (in *Installers) catchUp(service string, r protocol.Report, start time.Time
 	case f == nil:
 		// The service is not followed.
 	case f.lost:
-		// The installer answers again, so reconnect at once.
+		// The permanent connection is down, but the installer has answered. Reconnect at once.
 		select {
 		case f.wake <- struct{}{}:
 		default: // a signal is pending

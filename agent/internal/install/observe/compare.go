@@ -52,17 +52,19 @@ func (c *Comparison) Unknown(cause string, now time.Time) api.Observation {
 	return api.Observation{Differences: []api.Difference{d}}
 }
 
-// Compare returns what runs, and the worst difference of each part from the install. settling means
-// that a worker has not yet run for 30 s since the install, or since its last crash.
+// Compare returns what runs on the host, and for each part (a Compose service or a unit), its worst
+// difference from what the install has started. settling means that a worker, a service without the
+// port, has not yet run for 30 s since the install, or since its last crash.
 func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settling bool) {
 	e := c.Expected
-	since := map[string]time.Time{}
-	finished := map[string]bool{}
+	since := map[string]time.Time{} // when each part began to differ
+	finished := map[string]bool{}   // the one-shots, such as migrations, that have succeeded
 	m := moment{e, f, now}
 	var otherRelease string // of the first running container with a wrong image
 
 	for _, s := range e.parts() {
 		instances := f.of(s)
+		// A finished one-shot stays finished after its container is removed.
 		finished[s.Name] = len(instances) == 0 && c.wasOneShot(s, m)
 
 		var found []finding
@@ -85,6 +87,7 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 			case d.code == api.DifferenceImage:
 				otherRelease = cmp.Or(otherRelease, parseReference(i.Image).release())
 			case s.Image != "" || e.Unit != "":
+				// It is a container with the image of the release, or the unit that the install started.
 				o.Release = e.Release
 				if s.Worker && !s.OneShot && m.settling(i, h) {
 					settling = true
@@ -110,9 +113,11 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 		}
 	}
 
+	// A single container with another release decides which release the host reports.
 	o.Release = cmp.Or(otherRelease, o.Release)
 	slices.SortStableFunc(o.Differences, func(a, b api.Difference) int { return compareCodes(a.Code, b.Code) })
 
+	// Remember the results for the next comparison.
 	c.compared = now
 	c.since = since
 	c.finished = finished
@@ -243,7 +248,9 @@ func (m moment) worstDifference(s Service, i Instance, h history) finding {
 	failedOneShot := s.OneShot && (i.down() || h.crashing(m.now))
 	switch {
 	case failedOneShot, m.Lenient && m.endedLikeOneShot(s, i, h):
-		// A rollback, an undo and a repair are lenient: an old migration can reject a new schema.
+		// A one-shot, such as a migration, has failed. A rollback, an undo and a repair (Lenient)
+		// tolerate that, because an old migration can reject a new schema. They also tolerate it for a
+		// container that is not known as a one-shot, but has ended like one.
 		d := finding{api.DifferenceOneShot, "has ended with an error", i.Finished}
 		if i.Phase == Halted {
 			d.text = "has not run to its end"
@@ -261,7 +268,7 @@ func (m moment) worstDifference(s Service, i Instance, h history) finding {
 		// It is paused, or has never started.
 		return finding{code: api.DifferenceStopped, text: "is stopped"}
 	case i.Phase == Exited && h.stopped && m.now.Sub(i.Finished) < restartGap:
-		// The requested stop may be the first half of "docker restart".
+		// It was stopped on request a moment ago, which may be the first half of "docker restart".
 		return finding{api.DifferenceStarting, "is stopping or restarting", i.Finished}
 	case i.Phase == Exited && h.resumed.IsZero() && len(h.crashes) > 0:
 		// No start has followed its last crash.

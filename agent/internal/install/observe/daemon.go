@@ -48,9 +48,11 @@ func (d *daemon) dial(ctx context.Context) (net.Conn, error) {
 	return (&net.Dialer{Timeout: answerTimeout}).DialContext(ctx, "unix", path)
 }
 
-// checkActivation returns an error if a connection to a socket could make systemd start Docker.
+// checkActivation keeps the observer from starting a Docker that was stopped. With socket activation,
+// systemd starts Docker when a client connects. So it returns errStopped if systemd listens at the
+// socket file, and docker.service does not run or has a pending job.
 func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
-	// A new file of the socket means that the cached state of docker.socket is outdated.
+	// If the socket file was created again, the cached state of docker.socket is outdated.
 	if !file.ModTime().Equal(d.bound) {
 		d.bound = file.ModTime()
 		d.socket.expire()
@@ -71,8 +73,8 @@ func (d *daemon) checkActivation(ctx context.Context, file os.FileInfo) error {
 		return errStopped
 	}
 
-	// Docker may be about to stop. The cache does not notice that, so the next connection must ask
-	// systemd again.
+	// A pending job may be about to stop Docker. The cache does not notice new jobs, so expire it: the
+	// next connection must ask systemd again.
 	d.service.expire()
 	if hasJob(service) {
 		return errStopped

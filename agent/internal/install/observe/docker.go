@@ -89,8 +89,8 @@ func (s *dockerSource) update(ctx context.Context) error {
 		s.facts.Removed = map[string]time.Time{}
 	}
 
-	// A stopping daemon stops its containers, and still answers on open connections.
-	// A new connection shows whether it still runs.
+	// A container was told to stop, perhaps because Docker itself is stopping. Docker then still answers
+	// on open connections, so only a new connection shows whether it runs.
 	if s.sawStop {
 		s.sawStop = false
 		s.client.close()
@@ -99,11 +99,12 @@ func (s *dockerSource) update(ctx context.Context) error {
 		if err := s.client.connect(ctx); err != nil {
 			return err
 		}
-		s.listed = time.Time{}
+		s.listed = time.Time{} // makes an inspection due
 	}
 
-	// An event during an inspection calls for another one. Otherwise, "unhealthy" with a later event
-	// "healthy" would look like a relapse.
+	// s.listed is the time of the last inspection, and each new event clears it. So the loop inspects
+	// again if an event has come during an inspection. Otherwise the outdated state "unhealthy",
+	// together with a newer event "healthy", would look like a container that has failed again.
 	err := s.poll(ctx)
 	for n := 0; err == nil && n < maxInspections && time.Since(s.listed) >= refresh; n++ {
 		err = s.inspect(ctx)
@@ -159,9 +160,9 @@ func (s *dockerSource) poll(ctx context.Context) error {
 
 	for _, e := range answer {
 		if !s.concerns(e.Actor.Attributes) || slices.Contains(s.lastPoll, e) {
-			continue
+			continue // not of an expected service, or already seen because of the overlap
 		}
-		s.listed = time.Time{}
+		s.listed = time.Time{} // makes an inspection due
 		at := time.Unix(0, e.TimeNano)
 		if kind, ok := e.kind(); ok {
 			s.sawStop = s.sawStop || kind == StopRequest
@@ -210,7 +211,7 @@ func (s *dockerSource) list(ctx context.Context) (map[string]*dockerContainer, e
 	}
 
 	containers := map[string]*dockerContainer{}
-	for _, c := range slices.Concat(all...) {
+	for _, c := range slices.Concat(all...) { // get returns a list of JSON values, here one array
 		if !s.concerns(c.Labels) {
 			continue
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/gossip/gossip/agent/api"
 )
 
-// Drift returns the differences of containers that only warn, at most one for each service.
+// Drift returns the problems of containers that are only warnings, and do not count against the
+// release. It returns at most one for each service.
 func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 	e := c.Expected
 	if c.others == nil {
@@ -21,13 +22,13 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 		}
 	}
 
-	// The services that the release does not answer for get the usual comparison, but their
-	// differences are only drift.
+	// e.Others are the services of the project that the install has not replaced, such as a database.
+	// They get the usual comparison, but their differences count only as drift.
 	seen, _ := c.others.Compare(f, now)
 	for _, d := range seen.Differences {
 		drift := api.Drift{Part: d.Part, Text: d.Text, Age: d.Age}
-		// An install starts a missing or stopped container. It keeps one that runs, so the user
-		// must act.
+		// The next install starts a missing or stopped container, so that needs no remedy. It leaves a
+		// running container alone, so the user must look into any other problem.
 		if d.Code != api.DifferenceMissing && d.Code != api.DifferenceStopped {
 			drift.Remedy = "read the log of " + d.Part
 		}

@@ -50,16 +50,16 @@ func (h *history) addCrash(start, end time.Time) {
 	h.resumed = time.Time{}
 }
 
-// historyOf summarizes the events and the state of an instance, without the crashes up to since.
-// It is the only place that decides what a crash is.
+// historyOf summarizes the events and the state of an instance. A crash is an exit with an error when
+// no stop was requested; no other function decides that. Only crashes after since are returned.
 func historyOf(i Instance, since time.Time) (h history) {
-	var started, exited time.Time // of the latest such events
+	var started, exited time.Time // the times of the latest start event and exit event
 	for _, e := range i.Events {
 		switch e.Kind {
 		case Start:
 			started = e.At
 			h.stopped = false
-			h.resumed = cmp.Or(h.resumed, e.At)
+			h.resumed = cmp.Or(h.resumed, e.At) // the first start after the last crash
 		case StopRequest:
 			h.stopped = true
 		case CleanExit, FailedExit:
@@ -83,8 +83,8 @@ func historyOf(i Instance, since time.Time) (h history) {
 	restarts := min(i.Restarts, 2) // two crashes are enough to count as crashing
 	switch {
 	case i.Policy == OnFailure && restarts > len(h.crashes) && i.Created.After(since):
-		// With this policy, each restart follows a crash. Their times are lost, so assume equal
-		// runs.
+		// With this policy, each restart follows a crash, so events are missing. The container was
+		// created after since, so all its crashes count. Their times are lost; assume runs of equal length.
 		averageRun := i.Finished.Sub(i.Created) / time.Duration(i.Restarts)
 		h.crashes = nil
 		for range restarts {
@@ -95,6 +95,7 @@ func historyOf(i Instance, since time.Time) (h history) {
 		h.addCrash(i.Started, i.Finished)
 	}
 
+	// If no event shows an exit, a failed state or several restarts suggest a crash, but prove none.
 	noEndInEvents := exited.IsZero() && !h.stopped
 	restartedOften := i.Phase == Running && i.Restarts > 1
 	h.suspect = noEndInEvents && (i.Failed || restartedOften)

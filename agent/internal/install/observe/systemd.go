@@ -21,9 +21,9 @@ type unit struct {
 	invocation string    // the ID of the unit's run at that time
 }
 
-// show returns the properties of the unit. It runs systemctl only after a sign of a change: once a
-// second, that would cost 1 % of a core. The sign is a link that systemd keeps for each run.
-// Without that link, a change shows at the next refresh.
+// show returns the properties of the unit. Running systemctl each second would cost 1 % of a core, so
+// they are cached for the time refresh, unless the unit is starting or stopping. systemd keeps a link
+// with the ID of the unit's present run. If that link changes, the cache ends early.
 func (u *unit) show(ctx context.Context) (map[string]string, error) {
 	invocation, _ := os.Readlink("/run/systemd/units/invocation:" + u.properties["Id"])
 	cacheValid := invocation == u.invocation && time.Since(u.readAt) < refresh && unitPhase(u.properties) != Changing
@@ -90,6 +90,7 @@ func (s *unitSource) Read(ctx context.Context) (Facts, error) {
 		return Facts{}, nil
 	}
 
+	// The journal lags behind systemd, so read it after a change, and once more at the next call.
 	if changed := !maps.Equal(before, properties); changed || s.reread {
 		events, err := s.journal(ctx, properties["Id"])
 		s.reread = changed || err != nil

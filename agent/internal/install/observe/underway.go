@@ -40,8 +40,9 @@ type Progress struct {
 	stopping time.Time // since when nothing else has kept the old containers from stopping
 }
 
-// Wait returns what the install waits for, or zero. A migration or an unhealthy dependency takes
-// precedence over old containers that are stopping, and starts their grace period again.
+// Wait returns what a running install waits for, or zero: a migration, a dependency that is not healthy
+// yet, or else an old container that is stopping. p.stopping is when the wait for old containers began.
+// The first two reasons clear it, so that their time does not count towards the grace period.
 func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
 	var old string // a service whose old container still runs, and has a grace period
 	for _, i := range f.Instances {
@@ -50,7 +51,7 @@ func (p *Progress) Wait(f Facts, now time.Time) protocol.Wait {
 			// The install does not wait for a stopped container.
 		case slices.Contains(p.Migrations, i.Part):
 			p.stopping = time.Time{}
-			if i.Restarts > 0 || i.Phase == Restarting { // it fails, so it has no work to keep
+			if i.Restarts > 0 || i.Phase == Restarting { // a migration that keeps failing is no reason to wait
 				return protocol.Wait{}
 			}
 			return protocol.Wait{Code: protocol.WaitMigration, Text: "the one-shot " + i.Part + " still runs"}
