@@ -34,6 +34,7 @@ const exitNoCommand = 127
 // command is one command of the program.
 type command struct {
 	name       string // with the name of its parent, such as "dns export"
+	listedName string // the name in the help; find sets it, and changes name to what the user typed
 	formerName string // last word of the name in earlier versions, which still works
 	args       string // arguments in the usage line; with onlyOptions, others are rejected
 	synopsis   string // one line for the list of commands
@@ -237,7 +238,7 @@ func (c *cli) runCommand(ctx context.Context, cmd *command, args []string, help 
 		hint := cmp.Or(suggestCommand(cmd.subs, words[0]), cmd.advice)
 		return c.exit(cmd, usagef("unexpected argument %q%s", words[0], hint))
 	}
-	if err := c.checkEmpty(emptyRules[cmd.name], fs, words); err != nil {
+	if err := c.checkEmpty(emptyRules[cmd.listedName], fs, words); err != nil {
 		return c.exit(cmd, err)
 	}
 	if cmd.args != onlyOptions {

@@ -62,6 +62,7 @@ func find(list []*command, word string) *command {
 	for _, cmd := range list {
 		if slices.Contains(cmd.spellings(), word) {
 			found := *cmd
+			found.listedName = cmd.name
 			found.name = cmd.spelled(word)
 			return &found
 		}
