@@ -1,6 +1,7 @@
 package twemproxy
 
 import (
+	"cmp"
 	"crypto/md5" // places servers on the ring
 	"encoding/binary"
 	"fmt"
@@ -98,7 +99,7 @@ func ring(servers []Server) []point {
 			}
 		}
 	}
-	slices.SortStableFunc(points, func(a, b point) int { return int(int64(a.value) - int64(b.value)) })
+	slices.SortStableFunc(points, func(a, b point) int { return cmp.Compare(a.value, b.value) })
 	return points
 }
 
@@ -111,12 +112,12 @@ func placer(p Pool) func(hash uint32) int {
 		for i, s := range p.Servers {
 			slots = append(slots, slices.Repeat([]int{i}, s.Weight)...)
 		}
-		return func(hash uint32) int { return slots[int(hash)%len(slots)] }
+		return func(hash uint32) int { return slots[int64(hash)%int64(len(slots))] }
 	case "ketama":
 		points := ring(p.Servers)
 		return func(hash uint32) int {
 			i, _ := slices.BinarySearchFunc(points, hash, func(p point, hash uint32) int {
-				return int(int64(p.value) - int64(hash))
+				return cmp.Compare(p.value, hash)
 			})
 			return points[i%len(points)].server
 		}
