@@ -141,6 +141,9 @@ func (s *Staged) backup() error {
 		return err
 	}
 
+	if s.opts.InPlace {
+		return copyFile(s.file.Target(), name(1)) // a hard link would get the new content, too
+	}
 	if err := os.Link(s.file.Target(), name(1)); err == nil {
 		return nil
 	}

@@ -166,3 +166,17 @@ func TestObstacle(t *testing.T) {
 		}
 	}
 }
+
+func TestInPlaceBackupsKeepOldContent(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "f")
+	for _, text := range []string{"one", "two", "three"} {
+		if err := atomicfile.Write(path, []byte(text), atomicfile.Options{InPlace: true, Backups: 2}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	content(t, path, "three")
+	content(t, path+".1", "two")
+	content(t, path+".2", "one")
+}
