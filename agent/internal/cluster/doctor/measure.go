@@ -428,10 +428,11 @@ func withSameLength(o peer.Options) peer.Options {
 func (e *memberTest) measureSizes(ctx context.Context) {
 	udpOut := e.UDPOut == Yes
 	udpIn := e.UDPIn == Yes
+	tcpOut := e.TCPOut == Yes
 
-	// These directions still need a result. To test the inward one alone, the request goes by TCP.
+	// These directions still need a result. The inward one requires a request by UDP or TCP.
 	needOut := udpOut
-	needIn := udpIn && e.TCPOut == Yes
+	needIn := udpIn && (udpOut || tcpOut)
 	if !needOut && !needIn {
 		return
 	}
@@ -464,10 +465,11 @@ func (e *memberTest) measureSizes(ctx context.Context) {
 			}
 		}
 
-		// Inward: a request by TCP with a long answer by UDP.
-		if needIn {
+		// Inward: a request by TCP with a long answer by UDP. If TCP is blocked, the request goes by
+		// UDP, once this size is known to pass outward.
+		if needIn && (tcpOut || size <= e.SizeOut) {
 			inward := withSameLength(padded)
-			inward.ByStream = true
+			inward.ByStream = tcpOut
 			if _, err := e.ask(ctx, inward); err == nil {
 				e.SizeIn = size
 				needIn = false
