@@ -28,18 +28,54 @@ const minInterval = time.Second
 func (c Config) Clone() Config {
 	c.Tags = maps.Clone(c.Tags)
 	c.NodeMeta = maps.Clone(c.NodeMeta)
+	c.TaggedAddresses = maps.Clone(c.TaggedAddresses)
+	c.TLSClientLevels = maps.Clone(c.TLSClientLevels)
 	c.EventHandlers = slices.Clone(c.EventHandlers)
 	c.StartJoin = slices.Clone(c.StartJoin)
 	c.RetryJoin = slices.Clone(c.RetryJoin)
+	c.warnings = slices.Clone(c.warnings)
+
+	c.DNSServices = maps.Clone(c.DNSServices)
+	c.DNSReverse = slices.Clone(c.DNSReverse)
+	c.DNS.Recursors = slices.Clone(c.DNS.Recursors)
 	c.DNS.SigningKeys = slices.Clone(c.DNS.SigningKeys)
 	c.DNS.AltZones = slices.Clone(c.DNS.AltZones)
 	c.Replication = c.Replication.clone()
 	c.Outward = c.Outward.clone()
-	c.Services = slices.Clone(c.Services)
-	c.Checks = slices.Clone(c.Checks)
+	c.appliedOutward = c.appliedOutward.clone()
+
+	c.Services = cloneServices(c.Services)
+	c.Checks = cloneChecks(c.Checks)
 	c.Sites = slices.Clone(c.Sites)
-	c.warnings = slices.Clone(c.warnings)
+	for i, site := range c.Sites {
+		c.Sites[i].Addresses = slices.Clone(site.Addresses)
+	}
 	return c
+}
+
+func cloneServices(services []definition.Service) []definition.Service {
+	services = slices.Clone(services)
+	for i := range services {
+		s := &services[i]
+		s.Tags = slices.Clone(s.Tags)
+		s.TaggedAddresses = maps.Clone(s.TaggedAddresses)
+		s.Meta = maps.Clone(s.Meta)
+		s.Checks = cloneChecks(s.Checks)
+	}
+	return services
+}
+
+func cloneChecks(checks []definition.Check) []definition.Check {
+	checks = slices.Clone(checks)
+	for i := range checks {
+		c := &checks[i]
+		c.Args = slices.Clone(c.Args)
+		c.Header = maps.Clone(c.Header)
+		for name, values := range c.Header {
+			c.Header[name] = slices.Clone(values)
+		}
+	}
+	return checks
 }
 
 // Complete sets the host name, moves Role into Tags, normalizes LogLevel and DNSZone, increases
