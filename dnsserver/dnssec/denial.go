@@ -42,8 +42,12 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 	size := int(buf[0])
 	label := buf[1 : 1+size]
 	parent := buf[1+size : n]
-	if size == 0 || label[size-1] <= ' ' || n+2 > maxName {
+	noNextLabel := size == maxLabel && label[size-1] == 0xff
+	if size == 0 || label[size-1] <= ' ' || noNextLabel || n+2 > maxName {
 		return nil, fmt.Errorf("cannot deny %s with minimally covering records", name)
+	}
+	if last := label[size-1]; 'A' <= last && last <= 'Z' {
+		label[size-1] += 'a' - 'A' // CanonicalName leaves escaped letters, such as \065
 	}
 
 	// The owner sorts just before the name, and the next name just after it. For the label "web", they
@@ -54,7 +58,6 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		before[size-1] = '@'
 	}
 
-	const maxLabel = 63
 	owner := slices.Concat([]byte{byte(size + 1)}, before, []byte{0xff}, parent)
 	next := slices.Concat([]byte{byte(size + 1)}, label, []byte{0}, parent)
 	if size == maxLabel {
@@ -62,7 +65,7 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 		// names there. The next name has the last octet raised by one.
 		owner = slices.Concat([]byte{1, 0xff, maxLabel}, before, parent)
 		after := slices.Clone(label)
-		after[size-1]++
+		after[size-1] = nextOctet(after[size-1])
 		next = slices.Concat([]byte{maxLabel}, after, parent)
 	}
 
@@ -81,7 +84,19 @@ func CoveringNSEC(name string, ttl uint32) (*dns.NSEC, error) {
 	}, nil
 }
 
-const maxName = 255 // octets in wire format
+// Lengths in wire format, in octets.
+const (
+	maxName  = 255
+	maxLabel = 63
+)
+
+// nextOctet returns the next octet in canonical order. The octet must be below 0xff.
+func nextOctet(octet byte) byte {
+	if octet == 'A'-1 { // upper case sorts as lower case
+		return 'Z' + 1
+	}
+	return octet + 1
+}
 
 // nextName returns the next name in canonical order, in lower case: the one with the additional
 // label \000, or a sibling if that would be too long (RFC 4471 section 3.1.2).
@@ -99,17 +114,12 @@ func nextName(name string) (string, error) {
 	// There is no room for another label. Increment the last octet of the first label instead.
 	wire := slices.Clone(buf[:n])
 	for size := int(wire[0]); size > 0; size = int(wire[0]) {
-		last := &wire[size]
-		switch {
-		case *last == 0xff: // the greatest octet: remove it and increment the one before
+		if wire[size] == 0xff { // the greatest octet: remove it and increment the one before
 			wire = slices.Delete(wire, size, size+1)
 			wire[0]--
 			continue
-		case *last == 'A'-1: // upper case sorts as lower case
-			*last = 'Z' + 1
-		default:
-			*last++
 		}
+		wire[size] = nextOctet(wire[size])
 		next, _, err := dns.UnpackDomainName(wire, 0)
 		return next, err
 	}
