@@ -39,9 +39,9 @@ func (s *replySettings) forwardsFor(client netip.Addr) bool {
 // recursors, it sets r.pending to a function that waits for their answer. Otherwise it puts the
 // error into rep.
 func (r *responder) answerOutside(z *zone.Zone, req *request, rep *reply) {
-	// Only unsigned queries of class IN that ask for recursion are forwarded, and never those for
+	// Only queries of class IN that ask for recursion are forwarded, and never those for
 	// names below this server's zones.
-	forwardable := req.rd && !req.signed && req.question.Qclass == dns.ClassINET
+	forwardable := req.rd && req.question.Qclass == dns.ClassINET
 	if r.settings.forwarder == nil || !forwardable || hasParentIn(z, req.wireName) {
 		rep.fail(dns.RcodeRefused, dns.ExtendedErrorCodeNotAuthoritative, "")
 		return

@@ -99,6 +99,7 @@ func (r *responder) slowPath(packet []byte, qc queryContext) []byte {
 		rep.rcode = dns.RcodeNotAuth
 	}
 	if r.pending != nil {
+		r.pending = signPending(r.pending, qc.tsig)
 		return nil // forwarded; the caller gets the reply from takePending
 	}
 	if !r.applyRateLimit(rep) {

@@ -1,7 +1,9 @@
 package dnsserver
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"github.com/gossip/gossip/dnsserver/tsig"
 )
@@ -34,6 +36,20 @@ func signTSIG(out, query []byte, qc queryContext, tsigErr *tsig.Error) []byte {
 		return qc.tsig.Sign(out, qc.now)
 	}
 	return out
+}
+
+// signPending signs the reply to a forwarded query when it is ready, if the query was signed.
+func signPending(pending pendingReply, exchange *tsig.Exchange) pendingReply {
+	if exchange == nil {
+		return pending
+	}
+	return func(ctx context.Context) []byte {
+		out := pending(ctx)
+		if out == nil {
+			return nil
+		}
+		return exchange.Sign(out, time.Now())
+	}
 }
 
 // tsigSize returns how many octets the signature will add to the reply.

@@ -95,3 +95,29 @@ func TestSigned(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardedAnswerIsSigned(t *testing.T) {
+	t.Parallel()
+	key, keys := keyring(t, "good", 'a')
+	s := forwarding(t, Config{Keys: keys}, recursor(t, internet))
+	r := s.responder(s.counters.add())
+	for _, name := range []string{"www.example.", "big.example.", "none.example."} {
+		packet, err := new(dns.Msg).SetQuestion(name, dns.TypeA).Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		exchange := tsig.NewExchange(key)
+		packet = exchange.Sign(packet, time.Now())
+		r.respond(packet, queryContext{client: netip.IPv6Loopback(), udpLimit: DefaultUDPSize, now: time.Now()})
+		clear(packet) // the server reuses the buffer
+
+		pending := r.takePending()
+		if pending == nil {
+			t.Fatalf("%s was not forwarded", name)
+		}
+		out := pending(t.Context())
+		if _, err := exchange.Verify(out, time.Now()); err != nil || len(out) > minUDP {
+			t.Errorf("%s: %d octets, error %v", name, len(out), err)
+		}
+	}
+}
