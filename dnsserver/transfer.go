@@ -21,6 +21,9 @@ func (r *responder) isTransfer(req *request, qc queryContext) bool {
 	if t := req.question.Qtype; t != dns.TypeAXFR && t != dns.TypeIXFR {
 		return false
 	}
+
+	// After a wrong signature, qc.tsig is nil, so only a rule without a key admits the client. RFC 8945
+	// requires NOTAUTH, but that would stop a lenient secondary that works with the unsigned transfer.
 	return r.settings.Transfers.Admits(qc.client, qc.tsig)
 }
 
