@@ -156,3 +156,12 @@ func TestStopScript(t *testing.T) {
 		t.Errorf("the second time it says %q", out)
 	}
 }
+
+func TestUnpackReturnsFileError(t *testing.T) {
+	t.Parallel()
+	s := &Stage{Dir: t.TempDir()}
+	err := s.Unpack(os.DirFS(s.Path("missing")), map[string]string{"old": "new"})
+	if !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("got %v, want the error of the missing directory", err)
+	}
+}

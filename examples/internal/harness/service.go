@@ -85,12 +85,15 @@ func (s *Stage) Unpack(files fs.FS, replace map[string]string) error {
 		_, err = s.Write(name, replacer.Replace(string(text)))
 		return err
 	})
+	if err != nil {
+		return err
+	}
 
 	// Report any one of the missing texts.
 	for from := range missing {
 		return fmt.Errorf("unpack: no file has %s", from)
 	}
-	return err
+	return nil
 }
 
 // InSync waits until the gossip-lbsync with this configuration reports that all targets are in sync.
