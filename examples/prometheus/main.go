@@ -105,8 +105,11 @@ func (e *example) scrape(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
 	e.Say("Prometheus has found both agents.")
-	return err
+	return nil
 }
 
 // serviceFails registers a service that does not run.
