@@ -186,8 +186,8 @@ func (v Verdict) Critical() *CheckError {
 }
 
 // Judge compares the instances after a change with the baseline, and returns the verdict for the
-// whole host. No check may be worse than before, and new instances and checks must pass. There are
-// two special cases:
+// whole host. No check may be worse than before, and new checks must pass. An additional instance
+// is compared with an earlier instance of its service, if there is one. There are two special cases:
 //   - A restarted program may register with a new ID. That new instance is judged as the successor
 //     of an instance of the same service that is gone or does not pass.
 //   - An instance that an operator has taken out of traffic since the baseline (it is retired) may
@@ -349,8 +349,7 @@ func (b *Baseline) judge(n Noted, i Instance, s Stage) (v Verdict) {
 	}
 
 	// Removing a check is a failure whenever removing the whole instance would be a failure.
-	mustStayRegistered := n.gone().Worse != nil
-	if missing > 0 && mustStayRegistered {
+	if missing > 0 && n.gone().Worse != nil {
 		v.Worse = cmp.Or(v.Worse, &CheckError{
 			Instance: i.ID,
 			Check:    "registration",

@@ -55,8 +55,8 @@ earlier values, and a freeze.`,
 						return failed("Nothing was saved", err)
 					}
 
-					// The file may hold the only backup of a lost cluster. A sign of that is a key in
-					// the file that the present store has never had. Such a file is not replaced.
+					// The file may hold the only backup of a lost cluster. It is not replaced if the
+					// store lacks some of its keys, and shows no sign of having had any of those.
 					storeHasHad := func(e api.Entry) bool { return hasHistory(ctx, cl, e.Key) }
 					mayReplace := func(last *backup.File) error { return f.CheckReplace(last, agent, storeHasHad) }
 					if err := c.saveBackup(args[0], f, mayReplace); err != nil {

@@ -252,8 +252,9 @@ func (s Session) TokenImport(ctx context.Context, req api.TokenImportRequest) (r
 		return resp, err
 	}
 
-	// Refuse the import if this agent may lack entries. The exception is an agent that has never had
-	// a complete store (Unfounded), as during a restore. There, the store accepts or refuses the write.
+	// Refuse the import if this agent may lack entries. The exception is an invited agent that has
+	// never had a complete store (Unfounded), as during a restore. There, the store accepts or refuses
+	// the write.
 	if err := s.b.cfg.Entries.Complete(); err != nil && !s.b.cfg.Entries.Unfounded() {
 		return resp, err
 	}

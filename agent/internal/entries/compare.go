@@ -113,8 +113,8 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	})
 	rep.followers.loading.Store(false)
 
-	// If a slow answer has ended the comparison and it has brought nothing, or entries did not fit,
-	// the next comparison must continue in spite of slow answers.
+	// If a slow answer has ended the comparison without progress (nothing was new, or entries did not
+	// fit), the next comparison must continue in spite of slow answers.
 	noProgress := len(result.New) == 0 || result.Rejected > 0
 	rep.acceptSlow.Store(errors.Is(err, ErrSlow) && noProgress)
 

@@ -26,8 +26,10 @@ const (
 func (r *replacement) startAll(ctx context.Context) error {
 	// An interrupted install may have left containers whose names block Compose. Clean up if the last
 	// install has not ended, or if containers are left over or half removed.
-	beingRemoved := slices.ContainsFunc(r.before, compose.Container.Removing)
-	if !r.lastInstallEnded || len(r.before.Leftovers()) > 0 || beingRemoved {
+	needsCleanup := !r.lastInstallEnded ||
+		len(r.before.Leftovers()) > 0 ||
+		slices.ContainsFunc(r.before, compose.Container.Removing)
+	if needsCleanup {
 		if _, err := r.removeLeftovers(ctx); err != nil {
 			return err
 		}

@@ -68,7 +68,7 @@ func (f ciphertextFilter) passes(packet []byte, from net.Addr) bool {
 // plaintext decrypts a packet as memberlist will, and reports whether memberlist can safely be given
 // the packet. The first byte is the version of the encryption. Version 0 (paddedVersion) is safe only
 // with valid padding. A packet of another version is safe even with a wrong key, and its plain text
-// is then nil.
+// is then nil. With acceptPlaintext, any packet that cannot be decrypted passes unchanged.
 func (f ciphertextFilter) plaintext(packet []byte) ([]byte, bool) {
 	if f.keyring == nil || len(packet) == 0 {
 		return packet, true

@@ -25,7 +25,7 @@ var siteEndpoints = map[string]endpoint{
 var errNoPath = &statusError{http.StatusInternalServerError, "No path to datacenter"}
 
 // selectSite applies ?dc. If that names another site, the query reads this agent's copy of that site's
-// services. Requests for anything else of that site are refused.
+// services. Requests about this agent or the list of sites ignore a known site. All others are refused.
 func (q *query) selectSite(path string) error {
 	name := q.values.Get("dc")
 	if name == "" || name == q.datacenter {

@@ -22,7 +22,7 @@ func (c *Comparison) Drift(f Facts, now time.Time) (list []api.Drift) {
 		}
 	}
 
-	// e.Others are the services of the project that the install has not replaced, such as a database.
+	// e.Others are the services whose failure is no failure of the release, such as an unchanged database.
 	// They get the usual comparison, but their differences count only as drift.
 	seen, _ := c.others.Compare(f, now)
 	for _, d := range seen.Differences {
