@@ -106,9 +106,9 @@ func isPublishedType(t uint16) bool {
 	return false
 }
 
-// readAll transfers the primary's zone, and returns what it has at and below the name base. For each
-// name that a cluster publishes, it also writes a TXT record that marks the name as its own. marker
-// is the text of that record for this cluster. Names without such a record are returned as unmarked.
+// readAll transfers the primary's zone, and returns what it has at and below the name base. A cluster
+// marks each name that it publishes with a TXT record. marker is the text of that record for this
+// cluster. Names without this cluster's marker are returned as unmarked.
 func (c *conn) readAll(zone, base, marker string) (content, error) {
 	all := map[string][]record.Record{}
 	marked := map[string]struct{}{}

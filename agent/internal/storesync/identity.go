@@ -97,8 +97,8 @@ func (d *Identity) open(saved []byte) entries.Start {
 		start.Shared = false
 	}
 
-	// The host may have moved if its cluster name, key or seeds have changed, or if it is set to adopt
-	// the store of its seeds.
+	// A host with seeds may have moved if its cluster name, key or seeds have changed, or if it is set
+	// to adopt the store of its seeds.
 	d.record = d.record.Start(d.settings)
 	d.moved = d.record.Moved(d.settings)
 	renamed := d.record.Renamed(d.settings)

@@ -36,7 +36,7 @@ func (p *Plan) decideAbsent(name string) Step {
 		return step(Stop, "the failed deploy has created it")
 	case slices.ContainsFunc(own, in.hasRelease):
 		// It runs an earlier release, and old code must not continue to take jobs. A deploy of files
-		// objects only if the container has data that the application does not mount, too.
+		// objects only if the container has data that it does not share with the application.
 		if in.WithFiles && in.Deploys() && slices.ContainsFunc(own, in.hasOwnData) {
 			objectToStop()
 		}

@@ -141,7 +141,7 @@ func (g *Gateway) apply(changes []*kv.Entry, all bool) {
 
 		// This agent does not follow the site, and cleans up in two cases. Either the store has a link
 		// of this agent, left from an earlier run. Or this agent has stopped following the site, and
-		// another gateway's link has changed: if that was the last gateway, the copy must be deleted.
+		// any gateway's link has changed: if that was the last gateway, the copy must be deleted.
 		isLink := k.Gateway != ""
 		ownLeftover := k.Gateway == g.cfg.Self && !e.Deleted
 		if isLink && (ownLeftover || g.removed[k.Site]) {

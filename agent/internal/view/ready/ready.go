@@ -199,8 +199,8 @@ func (s Search) awaitMajority(now time.Time, members []*view.Member, c *view.Con
 // Complete. The first case that applies decides.
 func (st Store) awaitEntries(now time.Time, s Search, c *view.Confidence) Stage {
 	// An agent that is joining others must wait for their entries. An agent that others join need
-	// not. A survivor, which was alone at the end of its last run, counts as joining until shortly
-	// after it has met a member.
+	// not. A survivor, whose last run was isolated or had outlived all others, counts as joining until
+	// shortly after it has met a member.
 	survivorSearching := !s.Resumed.IsZero() && (s.Met.IsZero() || now.Sub(s.Met) < RejoinGrace)
 	joining := s.Joins > 0 || survivorSearching
 

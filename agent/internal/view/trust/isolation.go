@@ -174,10 +174,12 @@ func (t *Tracker) silence(now time.Time) string {
 
 		// A member is known to be gone if it failed while this agent reached its cluster (settled), or
 		// if its host refuses connections. A refusal counts if agents have ended, or if the member is
-		// only known from before a restart. It also counts if others were heard long after it, because
-		// then no firewall rejects all of this agent's packets.
-		othersHeardLater := t.contact.Sub(p.firstRefused) >= t.cfg.Quiet
-		explained := p.explainedByRefusal(now) && (ended || p.unseen() || othersHeardLater)
+		// only known from before a restart. It also counts if others were heard long after the first
+		// refusal, because then no firewall rejects all of this agent's packets.
+		explained := false
+		if p.explainedByRefusal(now) {
+			explained = ended || p.unseen() || t.contact.Sub(p.firstRefused) >= t.cfg.Quiet
+		}
 		if p.present() && (p.settled || explained) {
 			silent--
 		}

@@ -249,9 +249,8 @@ func (o *Oracle) judgeSuccess(r Report) *Finding {
 
 	// The deploy selects the hosts with a handler that had booted before it began.
 	selected := o.webs(func(p program) bool { return p.hasHandler && p.deploysAtBoot < s.count })
-	for _, id := range d.Unselected {
-		selected = without(selected, id)
-	}
+	isUnselected := func(id string) bool { return slices.Contains(d.Unselected, id) }
+	selected = slices.DeleteFunc(selected, isUnselected)
 	return o.judgeClaim(slices.Concat(r.Updated, selected), "updated", d.Release)
 }
 
