@@ -5,7 +5,6 @@ package atomicfile
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -122,7 +121,7 @@ func (s *Staged) fill(f *os.File) error {
 	return errors.Join(f.Truncate(int64(len(s.data))), f.Sync())
 }
 
-// backup renames each backup to the next number, and keeps the current file as the first.
+// backup keeps the current file as the first backup.
 func (s *Staged) backup() error {
 	if s.opts.Backups == 0 {
 		return nil
@@ -131,41 +130,62 @@ func (s *Staged) backup() error {
 		return nil
 	}
 
-	name := func(i int) string { return fmt.Sprintf("%s.%d", s.file.Target(), i) }
+	if s.opts.InPlace {
+		// A hard link would get the new content, too. The copy can have the space of the staged
+		// file, because overwrite takes the new content from memory.
+		s.Discard()
+		return s.copyToBackup()
+	}
+
+	if err := s.rotateBackups(); err != nil {
+		return err
+	}
+	if err := os.Link(s.file.Target(), s.backupPath(1)); err == nil {
+		return nil
+	}
+	return s.copyToBackup() // the file system has no hard links
+}
+
+func (s *Staged) backupPath(number int) string {
+	return fmt.Sprintf("%s.%d", s.file.Target(), number)
+}
+
+// rotateBackups frees the name of the first backup, if that exists. Each backup gets the next
+// number, and the oldest is dropped.
+func (s *Staged) rotateBackups() error {
+	if _, err := os.Lstat(s.backupPath(1)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if s.opts.Backups == 1 {
+		return os.Remove(s.backupPath(1))
+	}
+
 	for i := s.opts.Backups; i > 1; i-- {
-		if err := safefile.Rename(name(i-1), name(i)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		err := safefile.Rename(s.backupPath(i-1), s.backupPath(i))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	if err := os.Remove(name(1)); err != nil && !errors.Is(err, fs.ErrNotExist) { // exists if Backups is 1
-		return err
-	}
-
-	if s.opts.InPlace {
-		return copyFile(s.file.Target(), name(1)) // a hard link would get the new content, too
-	}
-	if err := os.Link(s.file.Target(), name(1)); err == nil {
-		return nil
-	}
-	return copyFile(s.file.Target(), name(1)) // if hard links are not possible, for example for a mount point
+	return nil
 }
 
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
+// copyToBackup copies the current file, with its owner and mode, to the first backup. It rotates the
+// backups only when the copy is complete, so a full disk damages none of them.
+func (s *Staged) copyToBackup() error {
+	data, err := os.ReadFile(s.file.Target())
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }()
-	info, err := in.Stat()
+	copied, err := safefile.Stage(s.file.Target(), data, safefile.Options{})
 	if err != nil {
 		return err
 	}
-	out, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm())
-	if err != nil {
+	defer copied.Discard()
+
+	if err := s.rotateBackups(); err != nil {
 		return err
 	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close())
+	return safefile.Rename(copied.Path(), s.backupPath(1))
 }
 
 // Discard removes the temporary file unless it was committed.

@@ -202,3 +202,50 @@ func TestForeignOwner(t *testing.T) {
 		t.Errorf("it belongs to %d with mode %v", st.Uid, info.Mode())
 	}
 }
+
+func TestInPlaceBackupsOnFullDisk(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "f")
+	opts := atomicfile.Options{InPlace: true, Backups: 2}
+	twoPages := func(letter string) string { return strings.Repeat(letter, 2*os.Getpagesize()) }
+
+	apart(t, func() {
+		// There is space for the file and one copy.
+		mount(t, "none", dir, "tmpfs", 0, "nr_blocks=5")
+		write(t, path, twoPages("a"))
+		if err := atomicfile.Write(path, []byte(twoPages("b")), opts); err != nil {
+			t.Error(err)
+		}
+
+		// The new content fits, but the second backup does not.
+		if err := atomicfile.Write(path, []byte("c"), opts); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("got %v, want a full disk", err)
+		}
+		content(t, path, twoPages("b"))
+		content(t, path+".1", twoPages("a"))
+		if got := names(t, dir); got != "f f.1" {
+			t.Errorf("the folder holds %s", got)
+		}
+	})
+}
+
+func TestInPlaceBackupKeepsOwnerAndMode(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "f")
+	write(t, path, "old")
+	if err := errors.Join(os.Chmod(path, 0o660), os.Chown(path, 33, 34)); err != nil {
+		t.Skipf("this test requires root: %v", err)
+	}
+
+	if err := atomicfile.Write(path, []byte("new"), atomicfile.Options{InPlace: true, Backups: 1}); err != nil {
+		t.Fatal(err)
+	}
+	var info syscall.Stat_t
+	if err := syscall.Stat(path+".1", &info); err != nil {
+		t.Fatal(err)
+	}
+	if info.Uid != 33 || info.Gid != 34 || info.Mode&0o777 != 0o660 {
+		t.Errorf("the backup has the owner %d:%d and the mode %o", info.Uid, info.Gid, info.Mode)
+	}
+}
