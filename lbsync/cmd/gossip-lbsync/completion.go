@@ -39,11 +39,7 @@ func complete(ctx context.Context, words []string) []string {
 	var cmd verb
 	if i := flags.First(all, words[:len(words)-1]); i >= 0 {
 		cmd, _ = find(words[i])
-		fs = flag.NewFlagSet("", flag.ContinueOnError)
-		fs.SetOutput(io.Discard)
-		for _, name := range cmd.flags {
-			fs.Var(all.Lookup(name).Value, name, "")
-		}
+		fs = selectFlags(all, cmd.flags)
 	}
 
 	load := func() *config.Config {
@@ -83,6 +79,16 @@ func complete(ctx context.Context, words []string) []string {
 		return nil
 	}
 	return flags.Complete(fs, words, completeArgument, completeFlagValue)
+}
+
+// selectFlags returns a set with only the named flags. They set the same variables as those in all.
+func selectFlags(all *flag.FlagSet, names []string) *flag.FlagSet {
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	for _, name := range names {
+		fs.Var(all.Lookup(name).Value, name, "")
+	}
+	return fs
 }
 
 // choices returns the words of a placeholder such as text|json.

@@ -269,36 +269,14 @@ func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 
-	old := d.conns
-	if needsNewConnections(cfg, d.cfg) {
-		d.conns = connectAgent(ctx, cfg, d.log)
-		if cfg.Source == d.cfg.Source {
-			// If the agent has not restarted, its list of members need not settle again.
-			d.conns.watcher.Continue(ctx, old.watcher)
-		}
-
-		// If the address is unchanged and the old connection works, test the new token. With a
-		// token that the agent refuses, no service would be updated any more.
-		view, _ := old.watcher.Watch()
-		if view.Connected && cfg.Source.Address == d.cfg.Source.Address {
-			err = d.conns.watcher.Refusal(ctx)
-		}
-	}
-
-	// If the token or the new loop fails, return to the old connections. Otherwise close them.
 	var loop *reconcile.Loop
-	if err == nil {
+	if needsNewConnections(cfg, d.cfg) {
+		loop, err = d.reconnectAndBuildLoop(ctx, cfg, targets)
+	} else {
 		loop, err = d.buildLoop(cfg, targets)
 	}
 	if err != nil {
-		if d.conns != old {
-			d.conns.stop()
-			d.conns = old
-		}
 		return err
-	}
-	if d.conns != old {
-		old.stop()
 	}
 	d.forgetRemovedMetrics(cfg)
 
@@ -308,6 +286,39 @@ func (d *daemon) switchConfig(ctx context.Context, cfg *config.Config) error {
 	d.loop.Store(loop)
 	d.log.Info("configuration reloaded", "services", len(cfg.Services), "targets", len(cfg.Targets))
 	return nil
+}
+
+// reconnectAndBuildLoop replaces the connections to the agent, and returns a loop that uses the new
+// ones. After an error, the daemon keeps its old connections.
+func (d *daemon) reconnectAndBuildLoop(ctx context.Context, cfg *config.Config, targets []*apply.Updater) (*reconcile.Loop, error) {
+	old := d.conns
+	d.conns = connectAgent(ctx, cfg, d.log)
+	restoreOld := func() {
+		d.conns.stop()
+		d.conns = old
+	}
+	if cfg.Source == d.cfg.Source {
+		// If the agent has not restarted, its list of members need not settle again.
+		d.conns.watcher.Continue(ctx, old.watcher)
+	}
+
+	// If the address is unchanged and the old connection works, test the new token. With a token
+	// that the agent refuses, no service would be updated any more.
+	view, _ := old.watcher.Watch()
+	if view.Connected && cfg.Source.Address == d.cfg.Source.Address {
+		if err := d.conns.watcher.Refusal(ctx); err != nil {
+			restoreOld()
+			return nil, err
+		}
+	}
+
+	loop, err := d.buildLoop(cfg, targets)
+	if err != nil {
+		restoreOld()
+		return nil, err
+	}
+	old.stop()
+	return loop, nil
 }
 
 // needsNewConnections reports whether two configurations differ in how they reach the agent, or in

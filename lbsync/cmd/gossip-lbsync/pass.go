@@ -271,17 +271,22 @@ func check(ctx context.Context, in invocation) (int, error) {
 		}
 	}
 
-	checkErr := errors.Join(errs...)
+	return reportCheck(in, advice, errors.Join(errs...))
+}
+
+// reportCheck prints the result of check as JSON or as text, and returns the exit code. checkErr
+// has all errors that the check has found.
+func reportCheck(in invocation, advice []string, checkErr error) (int, error) {
 	if in.opt.format == "json" {
-		err = writeJSON(in.stdout, checkResult{
+		writeErr := writeJSON(in.stdout, checkResult{
 			Good:     checkErr == nil,
 			Services: len(in.cfg.Services),
-			Targets:  len(targets),
+			Targets:  len(in.cfg.Targets),
 			Advice:   advice,
 			Errors:   errorLines(checkErr),
 		})
-		if checkErr != nil || err != nil {
-			return exitError, err // the JSON already has the errors of the check
+		if checkErr != nil || writeErr != nil {
+			return exitError, writeErr // the JSON already has the errors of the check
 		}
 		return exitOK, nil
 	}

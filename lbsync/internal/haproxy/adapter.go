@@ -207,20 +207,9 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 		return nil
 	}
 
-	// HAProxy warns if the server-state-file is missing, so provide an empty one.
-	state := statePath(a.cfg.Files[0].Dest)
-	if _, err := os.Stat(state); errors.Is(err, fs.ErrNotExist) {
-		willBeInstalled := filepath.Dir(paths[0]) == filepath.Dir(a.cfg.Files[0].Dest)
-		if willBeInstalled {
-			err = a.saveState([]byte(noState))
-		} else {
-			err = useEmptyState(paths[0], text, state)
-		}
-		if err != nil {
-			return err
-		}
+	if err := a.provideStateFile(paths[0], text); err != nil {
+		return err
 	}
-
 	if err := a.Run(ctx, 0, DefaultCheck(a.cfg.HAProxy.Main), paths[0], cause); err != nil {
 		return err
 	}
@@ -228,6 +217,22 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 		a.checkedStructure = a.rendered.structure
 	}
 	return nil
+}
+
+// provideStateFile provides an empty server-state-file if there is none, because HAProxy would warn
+// of that. candidate is the path of the file to check, and text is its content.
+func (a *Adapter) provideStateFile(candidate string, text []byte) error {
+	dest := a.cfg.Files[0].Dest
+	state := statePath(dest)
+	if _, err := os.Stat(state); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	willBeInstalled := filepath.Dir(candidate) == filepath.Dir(dest)
+	if willBeInstalled {
+		return a.saveState([]byte(noState))
+	}
+	return useEmptyState(candidate, text, state)
 }
 
 // CheckInstalled saves the slots, and runs the configured check.

@@ -44,18 +44,23 @@ func (a *Adapter) resetManual(have plan.Actual) {
 
 	text, _ := os.ReadFile(a.cfg.Files[0].Dest) // package apply reports errors
 	installed := serversIn(conf.Parse(string(text)))
-	firstProcess := a.learned.instance == ""
+	lbsyncJustStarted := a.learned.instance == ""
 	for backend, servers := range have {
 		for name, got := range servers {
 			ref := cli.Ref{Backend: backend, Server: name}
-			if s, ok := installed[ref]; !ok || s.Disabled {
+			s, inFile := installed[ref]
+			if !inFile || s.Disabled {
 				// The file takes the server out, so its weight and state are not manual.
 				a.manual.Weights[ref] = got.Weight
 				a.manual.Parked[ref] = got.InMaint()
-			} else if firstProcess && got.Weight != got.Initial {
-				// gossip-lbsync has just started, and the weight was changed at runtime. Assume that
-				// its previous run has set the weight that is in the file. Do not assume that for an
-				// unchanged weight: that run may have ended between writing the file and the command.
+				continue
+			}
+
+			// The previous run of gossip-lbsync has written the file, but may have ended before it
+			// sent the weight to HAProxy. So the weight in the file counts as sent only if the
+			// weight in HAProxy has changed at runtime.
+			changedAtRuntime := got.Weight != got.Initial
+			if lbsyncJustStarted && changedAtRuntime {
 				a.manual.Weights[ref] = s.Weight
 			}
 		}

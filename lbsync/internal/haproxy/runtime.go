@@ -160,23 +160,31 @@ func (a *Adapter) Read(ctx context.Context) (adapter.Actual, error) {
 // readWorker identifies the current worker by the best available means: the Runtime API, the master
 // socket, or the pid file. Only the Runtime API also reports the servers.
 func (a *Adapter) readWorker(ctx context.Context) (adapter.Actual, error) {
-	if a.socket == nil && a.cfg.Reload.Master == "" {
-		return a.Adapter.Read(ctx)
+	switch {
+	case a.socket != nil:
+		return a.readFromRuntimeAPI(ctx)
+	case a.cfg.Reload.Master != "":
+		return a.readFromMaster(ctx)
 	}
+	return a.Adapter.Read(ctx)
+}
 
-	if a.socket == nil {
-		reply, err := cli.NewMaster(a.cfg.Reload.Master, queryTimeout).Do(ctx, cli.ShowWorkerInfo())
-		if err != nil {
-			return adapter.Actual{}, wrapNotRunning(err)
-		}
-		info, err := cli.ParseInfo(reply)
-		if errors.Is(err, cli.ErrFormat) { // the worker does not answer
-			info = cli.Info{}
-			err = nil
-		}
-		return adapter.Actual{Instance: info.Instance, Started: info.Started, Version: info.Version.Text}, err
+// readFromMaster identifies the current worker over the master socket.
+func (a *Adapter) readFromMaster(ctx context.Context) (adapter.Actual, error) {
+	reply, err := cli.NewMaster(a.cfg.Reload.Master, queryTimeout).Do(ctx, cli.ShowWorkerInfo())
+	if err != nil {
+		return adapter.Actual{}, wrapNotRunning(err)
 	}
+	info, err := cli.ParseInfo(reply)
+	if errors.Is(err, cli.ErrFormat) { // the worker does not answer
+		info = cli.Info{}
+		err = nil
+	}
+	return adapter.Actual{Instance: info.Instance, Started: info.Started, Version: info.Version.Text}, err
+}
 
+// readFromRuntimeAPI returns the current worker with its servers, and updates a.learned.
+func (a *Adapter) readFromRuntimeAPI(ctx context.Context) (adapter.Actual, error) {
 	info, servers, err := a.servers(ctx)
 	if err != nil {
 		return adapter.Actual{}, err
@@ -262,7 +270,7 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 		return info, nil, err
 	}
 
-	ids := map[string]int{}
+	backendIDs := map[string]int{}
 	var withServers []string
 	for _, name := range names {
 		backend, err := parseBackend(replies[name])
@@ -273,7 +281,7 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 			all[name] = backend
 		}
 		for _, s := range backend {
-			ids[name] = s.BackendID // the same for all its servers
+			backendIDs[name] = s.BackendID // the same for all its servers
 		}
 		if len(backend) > 0 {
 			withServers = append(withServers, name)
@@ -284,8 +292,8 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 	}
 
 	// Statistics are requested by the numbers of the backends, which only the first replies have.
-	statInfo, replies, err := a.ask(ctx, withServers, func(name string) []cli.Command {
-		return []cli.Command{cli.ShowStat(ids[name])}
+	statInfo, stats, err := a.ask(ctx, withServers, func(name string) []cli.Command {
+		return []cli.Command{cli.ShowStat(backendIDs[name])}
 	})
 	if err != nil {
 		return info, nil, err
@@ -294,7 +302,7 @@ func (a *Adapter) readServers(ctx context.Context) (cli.Info, plan.Actual, error
 		return info, nil, a.mixed()
 	}
 	for _, name := range withServers {
-		if err := addStat(all[name], replies[name][0]); err != nil {
+		if err := addStat(all[name], stats[name][0]); err != nil {
 			return info, nil, fmt.Errorf("haproxy at %s: backend %s: %w", a.cfg.HAProxy.Runtime.Socket, name, err)
 		}
 	}
@@ -309,11 +317,14 @@ func (a *Adapter) mixed() error {
 // backend. It sends several backends on a line, and at least one line. Each line begins with "show
 // info", to verify that the same process answers all of them.
 func (a *Adapter) ask(ctx context.Context, names []string, commands func(string) []cli.Command) (cli.Info, map[string][]string, error) {
+	batches := slices.Collect(slices.Chunk(names, backendsPerLine))
+	if len(batches) == 0 {
+		batches = [][]string{nil} // send only "show info"
+	}
+
 	var info cli.Info
 	all := make(map[string][]string, len(names))
-	for first := true; first || len(names) > 0; first = false {
-		batch := names[:min(backendsPerLine, len(names))]
-		names = names[len(batch):]
+	for n, batch := range batches {
 		line := []cli.Command{cli.ShowInfo()}
 		for _, name := range batch {
 			line = append(line, commands(name)...)
@@ -327,7 +338,7 @@ func (a *Adapter) ask(ctx context.Context, names []string, commands func(string)
 		if err != nil {
 			return info, nil, fmt.Errorf("haproxy at %s: %w", a.cfg.HAProxy.Runtime.Socket, err)
 		}
-		if !first && answering.Instance != info.Instance {
+		if n > 0 && answering.Instance != info.Instance {
 			return info, nil, a.mixed()
 		}
 		info = answering

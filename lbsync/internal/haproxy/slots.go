@@ -76,21 +76,29 @@ func (m *slotMap) assign(names []string, minSize int, busy func(slot int) bool) 
 			next++
 		}
 
-		slot := next
-		if next > m.Size {
-			i := slices.IndexFunc(m.Freed, func(f freedSlot) bool { return !busy(f.Slot) })
-			if i >= 0 {
-				slot = m.Freed[i].Slot
-				m.Freed = slices.Delete(m.Freed, i, i+1)
-			} else {
-				// Grow to a multiple of growBy. The member gets the first of the new slots.
-				doubled := (2*len(names) + growBy - 1) / growBy * growBy
-				m.Size = max(m.Size+1, doubled)
+		if next > m.Size { // each slot has had a member
+			if slot, ok := m.takeFreed(busy); ok {
+				m.Held[name] = slot
+				continue
 			}
+			// Grow to a multiple of growBy. Then next is the first of the new slots.
+			doubled := (2*len(names) + growBy - 1) / growBy * growBy
+			m.Size = max(m.Size+1, doubled)
 		}
-		everUsed[slot] = true
-		m.Held[name] = slot
+		everUsed[next] = true
+		m.Held[name] = next
 	}
+}
+
+// takeFreed removes the oldest slot that is not busy from m.Freed, and returns it.
+func (m *slotMap) takeFreed(busy func(slot int) bool) (slot int, ok bool) {
+	i := slices.IndexFunc(m.Freed, func(f freedSlot) bool { return !busy(f.Slot) })
+	if i < 0 {
+		return 0, false
+	}
+	slot = m.Freed[i].Slot
+	m.Freed = slices.Delete(m.Freed, i, i+1)
+	return slot, true
 }
 
 // holders returns the member of each slot, from slot 1; empty for an unused slot.

@@ -277,22 +277,27 @@ func (b *Balancer) awaitReady(t testing.TB) {
 		}
 
 		// A master that has not answered yet would miss a signal.
-		conn, err = net.Dial("unix", b.Socket)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close() }()
-		if err := conn.SetDeadline(time.Now().Add(time.Second)); err != nil {
-			return err
-		}
-		if _, err := io.WriteString(conn, "show proc;quit\n"); err != nil {
-			return err
-		}
-		if reply, err := io.ReadAll(conn); err != nil || len(reply) == 0 {
-			return errors.Join(errors.New("the master is silent"), err)
-		}
-		return nil
+		return pingMaster(b.Socket)
 	})
+}
+
+// pingMaster returns an error unless the master socket of HAProxy answers within a second.
+func pingMaster(socket string) error {
+	conn, err := net.Dial("unix", socket)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	if err := conn.SetDeadline(time.Now().Add(time.Second)); err != nil {
+		return err
+	}
+	if _, err := io.WriteString(conn, "show proc;quit\n"); err != nil {
+		return err
+	}
+	if reply, err := io.ReadAll(conn); err != nil || len(reply) == 0 {
+		return errors.Join(errors.New("the master is silent"), err)
+	}
+	return nil
 }
 
 // Get requests a page over a new connection and returns its text.

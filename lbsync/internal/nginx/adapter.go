@@ -49,12 +49,7 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 
 	auto := n.Precheck == config.PrecheckAuto
 	if n.Precheck == config.PrecheckMount || (auto && mountable()) {
-		err := CheckMounted(ctx, f.Timeout, n.Main, f.Dest, paths[0])
-		if err == nil && !a.included {
-			// The check proves nothing if nginx does not read the file.
-			err = checkIncluded(ctx, f.Timeout, n.Main, f.Dest)
-			a.included = err == nil
-		}
+		err := a.checkWholeConfig(ctx, paths[0])
 		fallBack := auto && errors.Is(err, errNoMount)
 		if !fallBack {
 			return err
@@ -66,6 +61,21 @@ func (a *Adapter) Check(ctx context.Context, paths []string, cause adapter.Cause
 		return nil
 	}
 	return CheckAlone(ctx, f.Timeout, n.Section, paths[0])
+}
+
+// checkWholeConfig lets nginx check its configuration with candidate mounted over the old file.
+// That proves nothing if nginx does not include the file, so this is verified once.
+func (a *Adapter) checkWholeConfig(ctx context.Context, candidate string) error {
+	f := a.cfg.Files[0]
+	if err := CheckMounted(ctx, f.Timeout, a.cfg.Nginx.Main, f.Dest, candidate); err != nil {
+		return err
+	}
+	if a.included {
+		return nil
+	}
+	err := checkIncluded(ctx, f.Timeout, a.cfg.Nginx.Main, f.Dest)
+	a.included = err == nil
+	return err
 }
 
 // CheckInstalled runs the configured check, or "nginx -t".

@@ -71,13 +71,18 @@ func (r *run) install(ctx context.Context) error {
 	if err := r.generate(ctx); err != nil {
 		return err
 	}
+	return r.installBalancerConfig(ctx)
+}
 
-	// Write the configuration of the load balancer, and load it. After a failure, the load balancer
-	// must return to the restored files, if it may have seen the new ones.
-	loaded := false
+// installBalancerConfig writes the configuration of the load balancer, checks it, and loads it.
+func (r *run) installBalancerConfig(ctx context.Context) error {
+	// After a failure, the old files are restored first. If the load balancer may have seen the new
+	// files, this function then returns it to its earlier state.
+	undoCtx := context.WithoutCancel(ctx)
+	loadAttempted := false
 	r.onFailure(func() error {
 		switch {
-		case !loaded:
+		case !loadAttempted:
 			return nil
 		case r.runningArgv == nil: // it did not run before
 			return r.systemctl(undoCtx, "stop", r.unit.name)
@@ -86,13 +91,14 @@ func (r *run) install(ctx context.Context) error {
 		}
 		return r.activate(undoCtx)
 	})
+
 	if err := r.write(slices.Concat(r.balancer, r.obsolete)...); err != nil {
 		return err
 	}
 	if err := r.check(ctx, nil); err != nil {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
-	loaded = true
+	loadAttempted = true
 	return r.activate(ctx)
 }
 

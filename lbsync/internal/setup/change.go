@@ -128,19 +128,29 @@ func (r *run) writeFile(c change) error {
 		return errors.Join(fmt.Errorf("another program has just changed %s; run the command again", c.path), err)
 	}
 
-	if c.old == nil { // a new file
-		if err := r.mkdir(filepath.Dir(c.path)); err != nil {
-			return err
-		}
-		r.onFailure(func() error {
-			if err := remove(c.path); err != nil {
-				return fmt.Errorf("%w %s: %w", errRestore, filepath.Dir(c.path), err)
-			}
-			return nil
-		})
-		return safefile.Write(c.path, c.next, safefile.Options{NewMode: cmp.Or(c.mode, 0o644)})
+	if c.old == nil {
+		return r.createFile(c)
 	}
+	return r.changeExistingFile(c)
+}
 
+// createFile writes a new file, and registers its removal for the case of a failure.
+func (r *run) createFile(c change) error {
+	if err := r.mkdir(filepath.Dir(c.path)); err != nil {
+		return err
+	}
+	r.onFailure(func() error {
+		if err := remove(c.path); err != nil {
+			return fmt.Errorf("%w %s: %w", errRestore, filepath.Dir(c.path), err)
+		}
+		return nil
+	})
+	return safefile.Write(c.path, c.next, safefile.Options{NewMode: cmp.Or(c.mode, 0o644)})
+}
+
+// changeExistingFile saves a backup of a file, registers how to restore the file, and then replaces
+// or deletes it.
+func (r *run) changeExistingFile(c change) error {
 	info, err := os.Stat(c.path)
 	if err != nil {
 		return err
@@ -153,7 +163,9 @@ func (r *run) writeFile(c change) error {
 
 	r.onFailure(func() error {
 		// If the write below has failed, the file may still have its old content.
-		if now, err := readForEdit(r.files, c.path); err != nil || !bytes.Equal(now.old, c.old) {
+		current, err := readForEdit(r.files, c.path)
+		intact := err == nil && bytes.Equal(current.old, c.old)
+		if !intact {
 			if err := safefile.Write(c.path, c.old, safefile.Options{NewMode: info.Mode().Perm()}); err != nil {
 				return fmt.Errorf("%w %s from %s: %w", errRestore, c.path, saved, err)
 			}

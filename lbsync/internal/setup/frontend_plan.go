@@ -35,12 +35,15 @@ func (h *haproxyPlanner) addFrontend() error {
 		return nil
 	}
 
-	// Work out the routes of the port with the request.
-	old, err := h.frontendOfPort(sections)
-	if err != nil {
-		return err
+	old, exists := h.sharableFrontend()
+	h.alreadyListens = exists
+	if !exists {
+		if old, err = h.newFrontend(sections); err != nil {
+			return err
+		}
 	}
-	isNew := !h.alreadyListens // frontendOfPort has set the field if it found an existing frontend
+
+	// Add the request to the routes of the port.
 	next := old
 	if next.front, err = old.with(h.Request, h.cert); err != nil {
 		return err
@@ -56,23 +59,16 @@ func (h *haproxyPlanner) addFrontend() error {
 		return nil
 	}
 
-	// An HTTP frontend hands the client's X-Forwarded-* headers on only while it has neither host
-	// names nor trusted proxies. Once a frontend replaces them, it always does. Warn the user if
-	// the service gets other headers than before, which includes a frontend of version 0.5.0
-	// (legacy).
-	next.passesHeaders = (old.passesHeaders || isNew) && next.onlyPort() && !next.tcp
-	stopsPassing := old.passesHeaders && !next.passesHeaders
-	if old.legacy || stopsPassing {
-		h.noteHeaders(old.fallback, next.front)
-	}
-	if old.legacy || isNew {
+	if exists {
+		h.adaptFrontend(old, &next)
+	} else {
+		next.passesHeaders = next.mayPassHeaders()
 		next.idleClose = h.knowsOption(idleClose)
 	}
-	next.legacy = false // a frontend of version 0.5.0 gets the current form
 	next.named = old.named || len(next.routes) > 0
 
 	// Write the frontend. With host names, it also needs the local backend, which leads to certbot.
-	if isNew {
+	if !exists {
 		h.main.add(next.text())
 	} else if err := h.main.merge(old.span, old.text(), next.text()); err != nil {
 		return err
@@ -81,6 +77,28 @@ func (h *haproxyPlanner) addFrontend() error {
 		h.main.add(next.localText(h.certbotPort, h.mainDefaults()))
 	}
 	return h.listCertificates(old, next)
+}
+
+// mayPassHeaders reports whether the frontend may hand the client's X-Forwarded-* headers on to the
+// service. Only an HTTP frontend without host names and trusted proxies may.
+func (fe frontend) mayPassHeaders() bool {
+	return fe.onlyPort() && !fe.tcp
+}
+
+// adaptFrontend adapts the settings of an existing frontend to its new routes in next. It warns the
+// user if the service will get other headers than before.
+func (h *haproxyPlanner) adaptFrontend(old frontend, next *frontend) {
+	// Once a frontend replaces the client's headers, it always does.
+	next.passesHeaders = old.passesHeaders && next.mayPassHeaders()
+	stopsPassing := old.passesHeaders && !next.passesHeaders
+	if old.legacy || stopsPassing {
+		h.noteHeaders(old.fallback, next.front)
+	}
+
+	if old.legacy { // a frontend of version 0.5.0 gets the current form
+		next.idleClose = h.knowsOption(idleClose)
+		next.legacy = false
+	}
 }
 
 func hasBackend(sections []conf.Section, name string) bool {
@@ -107,17 +125,20 @@ func (h *haproxyPlanner) mainDefaults() conf.Section {
 	return conf.Defaults(conf.Parse(string(h.main.old)))
 }
 
-// frontendOfPort returns the frontend that init has written for the address, and sets
-// alreadyListens. Only HTTP services can share one. Otherwise it returns a new frontend with a free
-// name and no routes, or an error if another section has the port.
-func (h *haproxyPlanner) frontendOfPort(sections []conf.Section) (frontend, error) {
+// sharableFrontend returns the frontend that init has written for the requested address, if the
+// service can share it. Only HTTP services can share a frontend.
+func (h *haproxyPlanner) sharableFrontend() (frontend, bool) {
 	for _, fe := range h.frontends(h.main) {
-		h.alreadyListens = slices.Contains(fe.plain, h.at) && !fe.tcp && !h.tcp
-		if h.alreadyListens {
-			return fe, nil
+		if slices.Contains(fe.plain, h.at) && !fe.tcp && !h.tcp {
+			return fe, true
 		}
 	}
+	return frontend{}, false
+}
 
+// newFrontend returns a frontend for the requested address, with a free name and no routes. It
+// fails if another section has the port.
+func (h *haproxyPlanner) newFrontend(sections []conf.Section) (frontend, error) {
 	fe := frontend{plain: h.addresses(), tcp: h.tcp, tcplog: h.mainDefaults().Has("option", "httplog")}
 	if s, ok := sectionBinding(sections, fe.plain); ok {
 		return fe, fmt.Errorf("%s %s of haproxy uses port %d already, and init cannot extend it; "+
@@ -160,16 +181,10 @@ func (h *haproxyPlanner) removeRoutes() error {
 			continue
 		}
 
-		// Drop the routes of the service, except those that the user has edited: the route's own
-		// rule has changed, or any line has in a frontend without host names (named is false).
-		lines := h.main.lines()[old.span.from:old.span.to]
 		edits := h.main.edits(old.span, old.text())
 		edited := len(edits) > 0
 		next := old
-		next.front = old.without(h.Request, func(host string) bool {
-			ruleIntact := slices.ContainsFunc(lines, func(line string) bool { return sameLine(line, old.rule(host)) })
-			return !ruleIntact || (edited && !old.named)
-		})
+		next.front = h.remainingRoutes(old, edited)
 		onlyForService := !old.named && old.fallback == h.Name
 		if edited && (next.empty() || onlyForService) { // without the edits, the frontend would go
 			h.noteEdits("frontend "+old.name+" in "+h.main.path, edits)
@@ -206,6 +221,19 @@ func (h *haproxyPlanner) removeRoutes() error {
 		h.dropHooks(h.facts, routes)
 	}
 	return nil
+}
+
+// remainingRoutes returns the routing of a frontend after the removal of the service. A route stays
+// if the user has changed its rule. edited says whether the user has changed any line of fe.
+func (h *haproxyPlanner) remainingRoutes(fe frontend, edited bool) front {
+	lines := h.main.lines()[fe.span.from:fe.span.to]
+	routeEdited := func(host string) bool {
+		if edited && !fe.named {
+			return true // without host names, each line belongs to the only route
+		}
+		return !slices.ContainsFunc(lines, func(line string) bool { return sameLine(line, fe.rule(host)) })
+	}
+	return fe.without(h.Request, routeEdited)
 }
 
 // cutSection removes a section, unless it was edited. Lines that were added at its end would become part

@@ -80,7 +80,9 @@ func (c *change) merge(s span, written, wanted string) error {
 
 	var result []string
 	var havePos, nextPos int // the first lines that are not handled yet
-	var conflict string      // a line that init drops here, and that the user has changed
+	// If init drops a line that the user has changed, pendingConflict holds it until the next line
+	// that init keeps. Only there does it show whether init has a replacement, which is an error.
+	var pendingConflict string
 	for i := range inHave {
 		userKeeps := inHave[i] >= 0
 		initKeeps := inNext[i] >= 0
@@ -92,7 +94,7 @@ func (c *change) merge(s span, written, wanted string) error {
 		}
 		if !initKeeps {
 			if !userKeeps {
-				conflict = strings.TrimSpace(old[i])
+				pendingConflict = strings.TrimSpace(old[i])
 			}
 			continue
 		}
@@ -100,13 +102,13 @@ func (c *change) merge(s span, written, wanted string) error {
 		// Copy the lines that init adds before this one. They replace those that it has just
 		// dropped.
 		added := next[nextPos:inNext[i]]
-		if conflict != "" && len(added) > 0 {
+		if pendingConflict != "" && len(added) > 0 {
 			return fmt.Errorf("init must replace `%s` in %s, but that line was edited; "+
-				"restore it, or make the change by hand", conflict, c.path)
+				"restore it, or make the change by hand", pendingConflict, c.path)
 		}
 		result = append(result, added...)
 		nextPos = inNext[i] + 1
-		conflict = ""
+		pendingConflict = ""
 
 		// Copy the line itself, with the spacing that it has in the file.
 		if userKeeps && i < len(old) {

@@ -53,17 +53,10 @@ func dumpNginx(ctx context.Context, limit time.Duration, main string) (string, e
 // new files: the upstreams, and sites. The files of the user stay as they are. dump is dumpNginx,
 // except in tests.
 func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Duration, string) (string, error)) (*plan, error) {
-	// Read the configuration that the command line names. A running nginx has one title in the
-	// place of its arguments, so split that into words.
-	argv := strings.Fields(strings.Join(f.runningArgv, " "))
-	if f.unit.found {
-		env, err := readEnvironment(f.files, f.unit)
-		if err != nil {
-			return nil, err
-		}
-		argv = env.argv()
+	mainFlag, err := f.nginxConfigFlag()
+	if err != nil {
+		return nil, err
 	}
-	mainFlag := option(argv, "-c")
 	text, err := dump(ctx, f.Timeout, mainFlag)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the present configuration: %w", err)
@@ -74,18 +67,14 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 	}
 
 	mainPath := files[0]
-	mainDir := filepath.Dir(mainPath)
 
 	// Describe the target that gossip-lbsync needs for this nginx.
 	pidFile := cmp.Or(f.PIDFile, f.unit.pidFile, strings.Join(arguments(all, "pid"), ""))
 	if !filepath.IsAbs(pidFile) {
 		return nil, fmt.Errorf("the PID file of nginx is unknown; set `pid` to an absolute path in %s", mainPath)
 	}
-	dir := cmp.Or(f.Dir, filepath.Join(mainDir, "conf.d"))
-	p := &plan{backendNames: func(text []byte) []string {
-		all, _ := parseNginx(string(text))
-		return arguments(all, "upstream")
-	}}
+	dir := cmp.Or(f.Dir, filepath.Join(filepath.Dir(mainPath), "conf.d"))
+	p := &plan{backendNames: upstreamNames}
 	target := targetSpec{
 		matches: func(t config.Target) bool {
 			forHTTP := t.Nginx != nil && t.Nginx.Section == config.SectionHTTP
@@ -116,30 +105,59 @@ func planNginx(ctx context.Context, f facts, dump func(context.Context, time.Dur
 		return p, p.removeUpstream(f, target, all)
 	}
 
-	// Add the upstream. A new one must not take a name that nginx already uses.
-	if err := p.addToConfig(f, target); err != nil {
+	if err := p.addUpstream(f, target, all); err != nil {
 		return nil, err
-	}
-	sameName := func(name string) bool { return strings.EqualFold(name, f.Name) }
-	isNew := !slices.Contains(p.backendNames(p.generated.old), f.Name)
-	if isNew {
-		nameInUse := slices.ContainsFunc(arguments(all, "upstream"), sameName) || proxiesTo(all, f.Name)
-		if nameInUse {
-			return nil, fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
-		}
 	}
 
 	// The sites of init must be read last. Debian reads sites-enabled after conf.d.
 	siteDir := dir
 	isSitesEnabled := func(pattern string) bool { return strings.HasSuffix(pattern, "sites-enabled/*") }
 	if f.Dir == "" && slices.ContainsFunc(arguments(all, "include"), isSitesEnabled) {
-		siteDir = filepath.Join(mainDir, "sites-enabled")
+		siteDir = filepath.Join(filepath.Dir(mainPath), "sites-enabled")
 	}
 	if err := p.sitesAt(f, all, siteDir).add(); err != nil {
 		return nil, err
 	}
 	p.allowLongNames(f, all, siteDir)
 	return p, p.checkIncluded(slices.Concat(files, arguments(all, "include")), mainPath)
+}
+
+// nginxConfigFlag returns the path after -c in the command line of nginx, or "" if there is none.
+// It uses the command line of the systemd unit, or else that of the running process.
+func (f facts) nginxConfigFlag() (string, error) {
+	if !f.unit.found {
+		// A running nginx has one title in the place of its arguments, so split that into words.
+		argv := strings.Fields(strings.Join(f.runningArgv, " "))
+		return option(argv, "-c"), nil
+	}
+	env, err := readEnvironment(f.files, f.unit)
+	if err != nil {
+		return "", err
+	}
+	return option(env.argv(), "-c"), nil
+}
+
+// upstreamNames returns the names of the upstreams in a file of nginx.
+func upstreamNames(text []byte) []string {
+	all, _ := parseNginx(string(text))
+	return arguments(all, "upstream")
+}
+
+// addUpstream adds the upstream to the configuration of gossip-lbsync. A new upstream must not take
+// a name that the directives of nginx already use.
+func (p *plan) addUpstream(f facts, target targetSpec, all []directive) error {
+	if err := p.addToConfig(f, target); err != nil {
+		return err
+	}
+	if slices.Contains(upstreamNames(p.generated.old), f.Name) {
+		return nil // the upstream is not new
+	}
+
+	sameName := func(name string) bool { return strings.EqualFold(name, f.Name) }
+	if slices.ContainsFunc(arguments(all, "upstream"), sameName) || proxiesTo(all, f.Name) {
+		return fmt.Errorf("nginx uses the name %s for other servers; choose another with -name", f.Name)
+	}
+	return nil
 }
 
 // checkIncluded returns an error if nginx would ignore a planned file. patterns are the paths and

@@ -121,45 +121,28 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 		})
 	}
 
-	// Find the targets for this load balancer. A configuration without any target cannot be parsed.
-	var targets []config.Target
+	// Look for the target of this load balancer. A configuration without targets cannot be parsed.
+	var target config.Target
+	hasTarget := false
 	if find("target") >= 0 {
 		cfg, err := config.Parse(f.Config, p.daemonConfig.old)
 		if err != nil {
 			return err
 		}
-		for _, target := range cfg.Targets {
-			if t.matches(target) {
-				targets = append(targets, target)
-			}
-		}
+		target, hasTarget = t.choose(cfg.Targets, f.Name)
 	}
 
-	// Add the backend to an existing target. Prefer the one that has it already, and else the
-	// first.
-	name := "edge" // of the target, unless one exists
-	if len(targets) > 0 {
-		target := targets[0]
-		hasBackend := func(o config.Target) bool { return serviceOf(o, f.Name) != "" }
-		if i := slices.IndexFunc(targets, hasBackend); i >= 0 {
-			target = targets[i]
+	// Add the backend to that target, unless it is there already.
+	if hasTarget {
+		if err := f.checkExtensible(target); err != nil {
+			return err
 		}
-		name = target.Name
-
-		switch service := serviceOf(target, f.Name); {
-		case service != "" && service != f.Service:
-			return fmt.Errorf("%s uses the name %s for service %s; choose another with -name", f.Config, f.Name, service)
-		case target.Files[0].Template != "":
-			return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand",
-				target.ID(), f.Config)
-		case target.Reload.Timeout == 0:
-			return fmt.Errorf("target %s in %s has no reload block; add one", target.ID(), f.Config)
-		case service == "": // the target lacks the backend
+		if serviceOf(target, f.Name) == "" {
 			block, err := t.memberBlock(target.Files[0].Dest)
 			if err != nil {
 				return err
 			}
-			p.daemonConfig.insert(blocks[find("target", f.Kind, name)].End, block)
+			p.daemonConfig.insert(blocks[find("target", f.Kind, target.Name)].End, block)
 		}
 	}
 
@@ -170,15 +153,47 @@ func (p *plan) addToConfig(f facts, t targetSpec) (err error) {
 	if find("service", f.Service) < 0 {
 		p.daemonConfig.add(serviceBlock(f.Service, f.Mode))
 	}
-	if len(targets) == 0 {
-		name = freeName(name, func(name string) bool { return find("target", f.Kind, name) >= 0 })
-		block, err := t.memberBlock("")
-		if err != nil {
-			return err
-		}
-		p.daemonConfig.add(t.block(f.Kind, name, block))
+	if hasTarget {
+		return p.parse(f, target.Name)
 	}
+
+	// Append a new target with the backend.
+	name := freeName("edge", func(name string) bool { return find("target", f.Kind, name) >= 0 })
+	block, err := t.memberBlock("")
+	if err != nil {
+		return err
+	}
+	p.daemonConfig.add(t.block(f.Kind, name, block))
 	return p.parse(f, name)
+}
+
+// choose returns the target of this load balancer. If there are several, it prefers the one that
+// has the backend already, and else the first.
+func (t targetSpec) choose(targets []config.Target, backend string) (config.Target, bool) {
+	for _, target := range targets {
+		if t.matches(target) && serviceOf(target, backend) != "" {
+			return target, true
+		}
+	}
+	if i := slices.IndexFunc(targets, t.matches); i >= 0 {
+		return targets[i], true
+	}
+	return config.Target{}, false
+}
+
+// checkExtensible returns an error if init cannot use an existing target for the service.
+func (f facts) checkExtensible(target config.Target) error {
+	service := serviceOf(target, f.Name)
+	switch {
+	case service != "" && service != f.Service:
+		return fmt.Errorf("%s uses the name %s for service %s; choose another with -name", f.Config, f.Name, service)
+	case target.Files[0].Template != "":
+		return fmt.Errorf("target %s in %s has a template, which init cannot extend; add the service by hand",
+			target.ID(), f.Config)
+	case target.Reload.Timeout == 0:
+		return fmt.Errorf("target %s in %s has no reload block; add one", target.ID(), f.Config)
+	}
+	return nil
 }
 
 // parse reads the planned configuration of gossip-lbsync, and the file of the target with that name.

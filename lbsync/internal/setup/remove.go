@@ -69,7 +69,16 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 	}
 	p.dropsTarget = last
 
-	// Cut the service block unless a remaining target uses it. With stopsDaemon, no target remains.
+	if err := p.cutServiceIfUnused(f); err != nil {
+		return err
+	}
+	p.cutFromGenerated(f.Name)
+	return nil
+}
+
+// cutServiceIfUnused cuts the service block, unless a remaining target uses the service. If the plan
+// stops gossip-lbsync, no target remains.
+func (p *plan) cutServiceIfUnused(f facts) error {
 	var remaining []config.Target
 	if !p.stopsDaemon() {
 		cfg, err := config.Parse(f.Config, p.daemonConfig.next)
@@ -82,17 +91,19 @@ func (p *plan) removeFromConfig(f facts, t targetSpec, forms, users []string) er
 	if !used {
 		p.cutServiceBlock(f)
 	}
+	return nil
+}
 
-	// The generated file has a paragraph for each backend or upstream. The file stays even without
-	// any, because the command line of HAProxy may name it.
+// cutFromGenerated cuts the paragraph of a backend or upstream from the generated file. The file
+// stays even if that was the last one, because the command line of HAProxy may name it.
+func (p *plan) cutFromGenerated(name string) {
 	paragraphs := bytes.Split(bytes.TrimSpace(p.generated.old), []byte("\n\n"))
 	paragraphs = slices.DeleteFunc(paragraphs, func(text []byte) bool {
-		return slices.Equal(p.backendNames(text), []string{f.Name})
+		return slices.Equal(p.backendNames(text), []string{name})
 	})
 	if len(p.generated.old) > 0 {
 		p.generated.next = append(bytes.Join(paragraphs, []byte("\n\n")), '\n')
 	}
-	return nil
 }
 
 // cutServiceBlock removes the block of the service, unless it was edited.
@@ -192,9 +203,9 @@ func (r *run) uninstall(ctx context.Context) error {
 		return err
 	}
 
-	loaded := false
+	reloadAttempted := false
 	r.onFailure(func() error { // runs after the files below are restored, and loads them again
-		if !loaded {
+		if !reloadAttempted {
 			return nil
 		}
 		return r.activate(undoCtx)
@@ -211,8 +222,8 @@ func (r *run) uninstall(ctx context.Context) error {
 		return fmt.Errorf("the new configuration is invalid: %w", err)
 	}
 
-	loaded = r.runningArgv != nil
-	if loaded {
+	if r.runningArgv != nil { // the load balancer runs
+		reloadAttempted = true
 		if err := r.activate(ctx); err != nil {
 			return err
 		}

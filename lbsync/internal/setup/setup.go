@@ -165,12 +165,12 @@ func (r *run) makePlan(ctx context.Context) (err error) {
 // service without instances. It also plans the generated file, and decides whether the load
 // balancer must load its files.
 func (r *run) prepare(ctx context.Context) error {
-	used, err := inUse(r.at)
+	portInUse, err := inUse(r.at)
 	if err != nil {
 		return err
 	}
 	balancerHasPort := r.alreadyListens && r.runningArgv != nil
-	if used && !balancerHasPort {
+	if portInUse && !balancerHasPort {
 		return fmt.Errorf("port %d is in use; `ss -ltnp` shows the program. Stop it, or choose another -listen", r.at.Port())
 	}
 	if r.addsIPv6 && inUseOnIPv6(r.at.Port()) {
@@ -202,7 +202,7 @@ func (r *run) prepare(ctx context.Context) error {
 	// does not listen on the port, or it still serves another certificate.
 	_, err = os.Stat(r.unloadedMarker())
 	interrupted := err == nil
-	r.mustLoad = len(r.changes()) > 0 || r.restart || interrupted || !used
+	r.mustLoad = len(r.changes()) > 0 || r.restart || interrupted || !portInUse
 	if !r.mustLoad {
 		certErr := r.checkServedCertificate(ctx)
 		r.mustLoad = certErr != nil

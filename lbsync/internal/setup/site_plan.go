@@ -109,15 +109,18 @@ func (n *sitePlanner) usableAddresses(list []netip.AddrPort) []netip.AddrPort {
 func (n *sitePlanner) add() (err error) {
 	// Without -host and -trusted-proxy, any site of the user that sends the port to the upstream is
 	// enough.
-	n.alreadyListens = n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
+	servedByUser := n.onlyPort() && slices.ContainsFunc(n.others, func(s directive) bool {
 		return slices.Contains(addresses(s), n.at) && proxiesTo(s.block, n.Name)
 	})
-	if n.alreadyListens {
+	if servedByUser {
+		n.alreadyListens = true
 		return nil
 	}
 
-	// Add the request to the routes of the port. n.address is set if init has a site there already.
-	n.alreadyListens = n.address != nil || len(n.otherSitesAt(n.at)) > 0
+	hasOwnSite := n.address != nil
+	n.alreadyListens = hasOwnSite || len(n.otherSitesAt(n.at)) > 0
+
+	// Add the request to the routes of the port.
 	if n.front, err = n.old.with(n.Request, n.cert); err != nil {
 		return err
 	}
@@ -128,9 +131,17 @@ func (n *sitePlanner) add() (err error) {
 		return nil
 	}
 
-	// Choose the addresses for the first site of the port, and for its first certificate. A second
-	// address is that for IPv6. addsIPv6 and newTLS record where nginx does not listen yet, so that
-	// init can check later that no other program does.
+	n.chooseAddresses()
+	if err := n.checkSharing(); err != nil {
+		return err
+	}
+	return n.planFiles(n.front)
+}
+
+// chooseAddresses chooses the HTTP addresses if the port gets its first site, and the HTTPS
+// addresses if it gets its first certificate. A second address is that for IPv6. addsIPv6 and newTLS
+// record where nginx does not listen yet, so that init can check later that no other program does.
+func (n *sitePlanner) chooseAddresses() {
 	if n.address == nil {
 		n.address = n.usableAddresses(n.addresses())
 		n.addsIPv6 = len(n.address) > 1 && len(n.otherSitesAt(n.address[1])) == 0
@@ -139,11 +150,6 @@ func (n *sitePlanner) add() (err error) {
 		n.tls = n.usableAddresses(withPort(n.address, n.tlsPort))
 		n.newTLS = slices.DeleteFunc(slices.Clone(n.tls), func(at netip.AddrPort) bool { return len(n.otherSitesAt(at)) > 0 })
 	}
-
-	if err := n.checkSharing(); err != nil {
-		return err
-	}
-	return n.planFiles(n.front)
 }
 
 // checkSharing returns an error if new sites would change what other sites get.
@@ -338,28 +344,19 @@ func (n *sitePlanner) create(s site) error {
 // update plans the change of the existing site old to the wanted site s, and keeps the edits of the
 // user. next has the new routes of the port.
 func (n *sitePlanner) update(old, s site, next front) error {
-	// An existing site keeps its file and addresses, and also its buffering unless it is from
-	// version 0.5.0 (legacy). If it hands the client's forwarding headers on, it stops when a host
-	// name or a trusted proxy is added to the port. A removal never changes that.
 	s.file = old.file
 	s.plain = old.plain
-	if !old.legacy {
+	if !old.legacy { // a legacy site is one of version 0.5.0
 		s.buffering = old.buffering
 	}
+
+	// A site stops handing the client's forwarding headers on when a host name or a trusted proxy
+	// is added to the port. A removal leaves the headers as they are.
 	s.passesHeaders = old.passesHeaders && (next.onlyPort() || n.Remove)
 
-	// The catch-all site, which has no host name, borrows the certificate of a named site. It keeps
-	// its present certificate if a named site still has it, or if none had it, so the user has set
-	// it.
-	usesOldCert := func(f front) bool {
-		return slices.ContainsFunc(f.routes, func(r route) bool { return r.cert == old.cert })
-	}
-	if s.host == "" && old.secure() {
-		stillBorrowed := usesOldCert(next)
-		fromUser := !usesOldCert(n.old)
-		if stillBorrowed || fromUser {
-			s.cert = old.cert
-		}
+	isCatchAll := s.host == ""
+	if isCatchAll && old.secure() && n.catchAllKeeps(old.cert, next) {
+		s.cert = old.cert
 	}
 
 	// Keep the HTTPS addresses, and the way in which HTTP/2 is turned on.
@@ -370,7 +367,21 @@ func (n *sitePlanner) update(old, s site, next front) error {
 	if !old.secure() && old.http2 == http2Directive { // without HTTPS, the user has added that line
 		s.http2 = old.http2
 	}
+	return n.rewriteSite(old, s, next)
+}
 
+// catchAllKeeps reports whether the site for all other host names keeps its certificate. init gives
+// that site the certificate of a named site, which stays as long as a named site has it. Any other
+// certificate was set by the user, and always stays.
+func (n *sitePlanner) catchAllKeeps(cert keyPair, next front) bool {
+	hasCert := func(r route) bool { return r.cert == cert }
+	fromUser := !slices.ContainsFunc(n.old.routes, hasCert)
+	return fromUser || slices.ContainsFunc(next.routes, hasCert)
+}
+
+// rewriteSite plans the change of a file from the site old to the site s, if they differ. It warns
+// the user if the service will get other headers than before.
+func (n *sitePlanner) rewriteSite(old, s site, next front) error {
 	if s.text() == old.text() {
 		return nil
 	}

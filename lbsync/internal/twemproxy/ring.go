@@ -33,13 +33,12 @@ func (r ringNames) of(pool, member string) string {
 // adopt assigns the names in an existing file to the members at the same addresses. lookup returns
 // the IP addresses of a host name.
 func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup func(host string) []string) {
-	known := r.Pools[p.Name]
 	taken := func(name string) bool {
 		return slices.ContainsFunc(members, func(m pool.Server) bool { return r.of(p.Name, m.Name) == name })
 	}
 
 	for _, m := range members {
-		if _, ok := known[m.Name]; ok {
+		if _, ok := r.Pools[p.Name][m.Name]; ok {
 			continue
 		}
 		for _, s := range old.Servers {
@@ -53,17 +52,21 @@ func (r *ringNames) adopt(p config.Pool, members []pool.Server, old Pool, lookup
 				continue
 			}
 
-			if known == nil {
-				known = map[string]string{}
-				if r.Pools == nil {
-					r.Pools = map[string]map[string]string{}
-				}
-				r.Pools[p.Name] = known
-			}
-			known[m.Name] = s.Name
+			r.set(p.Name, m.Name, s.Name)
 			break
 		}
 	}
+}
+
+// set records the name that a member has on the ring of a pool.
+func (r *ringNames) set(poolName, member, ringName string) {
+	if r.Pools == nil {
+		r.Pools = map[string]map[string]string{}
+	}
+	if r.Pools[poolName] == nil {
+		r.Pools[poolName] = map[string]string{}
+	}
+	r.Pools[poolName][member] = ringName
 }
 
 // hasAddressOf reports whether a server in a file has the IP address of a member, or a host name

@@ -348,24 +348,22 @@ func Structure(sections []Section, managed map[string]Managed) string {
 	for _, s := range sections {
 		_, _ = fmt.Fprintf(h, "%q %q %q\n", s.Kind, s.Name, s.From)
 
-		// how.Keep says how much of each server line goes into the hash. KeepAll means the whole line,
-		// and applies to each section whose servers do not change at runtime.
-		how := Managed{Keep: KeepAll}
-		if s.Kind == "backend" || s.Kind == "listen" {
-			how = managed[s.Name]
-		}
+		// If servers change at runtime, only a part of each server line counts: its form.
+		how := managed[s.Name]
+		isBackend := s.Kind == "backend" || s.Kind == "listen"
+		changesAtRuntime := isBackend && how.Keep != KeepAll
 		var serverForms []string
-		if how.Keep != KeepAll {
+		if changesAtRuntime {
 			// A dummy server makes the configured options count even if the backend is empty.
 			dummy := Line{Words: append([]string{"server", "", "127.0.0.1:1"}, how.Options...)}
 			serverForms = []string{serverStructure(dummy, KeepOptions)}
 		}
 		for _, l := range s.Lines {
-			if !l.Is("server") || how.Keep == KeepAll || len(l.Words) < 3 {
+			if changesAtRuntime && l.Is("server") && len(l.Words) >= 3 {
+				serverForms = append(serverForms, serverStructure(l, how.Keep))
+			} else {
 				_, _ = fmt.Fprintf(h, " %q\n", l.Words)
-				continue
 			}
-			serverForms = append(serverForms, serverStructure(l, how.Keep))
 		}
 
 		// Hash each distinct form of a server once, so that their number and order do not matter.

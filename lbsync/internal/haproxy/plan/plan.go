@@ -363,8 +363,8 @@ func (m *planner) cannotAdd(b Backend, want conf.Server, options []conf.Option) 
 	return ""
 }
 
-// update corrects the weight, address and state of a server that stays in its backend. The weight
-// is one step, and all the rest another.
+// update corrects a server that stays in its backend. It plans one step for the weight, and another
+// for the address and the state.
 //
 // "Agent" means HAProxy's agent-check here: while it runs, a program on the server decides about
 // weight and state.
@@ -387,42 +387,74 @@ func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	}
 
 	takenOut := got.Admin&(cli.AdminMaint|cli.AdminDrain) != 0
-	setReady := takenOut && !agentDecides && !b.KeepsState(want)
-	moves := got.Addr != want.Addr
-	probation := b.probation(ref, want)
-
-	// At a new address, a server is on probation: it gets no traffic until its check passes. That
-	// would be an outage if it is the last server with traffic. So such a server waits until another
-	// one is up, or moves without a probation if no other is expected.
-	if moves && len(probation) > 0 && serves(got) {
-		moveNow, withProbation := m.requestMove()
-		if !moveNow {
-			addClause(&m.Remains, "%s keeps its old address until another server is up", ref)
-			m.Soon = true
-			moves = false
-		}
-		if !withProbation {
-			probation = nil
-		}
+	fix := correction{
+		first:       commands,
+		setReady:    takenOut && !agentDecides && !b.KeepsState(want),
+		enableAgent: wantAgent && !got.AgentChecked(),
 	}
+	fix.move, fix.probation = m.decideMove(b, ref, want, got)
 
 	// After an outage of the backend, a server that was healthy before gets traffic at once.
 	if m.skipsProbation(b, want) {
-		probation = nil
-		enabled := !got.Draining() && !got.InMaint()
-		onProbation := enabled && !got.Up() && got.NotFailing()
-		if onProbation && !moves {
+		fix.probation = nil
+		if awaitsCheck(got) && !fix.move {
 			// "maint" and then "ready" mark it as up. Unlike "health up", this lets a single failed
 			// check take the server out again.
-			commands = append(commands, cli.On("set server", ref, "state", "maint"))
-			setReady = true
+			fix.first = append(fix.first, cli.On("set server", ref, "state", "maint"))
+			fix.setReady = true
 		}
 	}
+	m.addCorrection(b, ref, want, got, fix)
+}
 
-	// Collect the remaining commands. The step is a Move if it only changes the address, and a
-	// Return (to service) if it enables the server or one of its checks.
+// correction describes the step that corrects the address and the state of a server.
+type correction struct {
+	first       []cli.Command // the commands with which the step begins
+	move        bool          // set the address that is in the file
+	setReady    bool          // end the maintenance or the drain
+	enableAgent bool          // start the agent check
+	probation   []cli.Command // keeps traffic away until a check passes; nil for no probation
+}
+
+// awaitsCheck reports whether a server is on probation: it is enabled, and its check is not
+// failing, but HAProxy does not count it as up yet.
+func awaitsCheck(s Server) bool {
+	enabled := !s.Draining() && !s.InMaint()
+	return enabled && !s.Up() && s.NotFailing()
+}
+
+// decideMove reports whether a server gets another address in this plan. It also returns the
+// commands for its probation, if it may have one.
+//
+// A server on probation gets no traffic until its check passes. That would be an outage if it is
+// the last server with traffic. So such a server waits until another one is up, or moves without a
+// probation if no other is expected.
+func (m *planner) decideMove(b Backend, ref cli.Ref, want conf.Server, got Server) (move bool, probation []cli.Command) {
+	probation = b.probation(ref, want)
+	if got.Addr == want.Addr {
+		return false, probation
+	}
+	if len(probation) == 0 || !serves(got) {
+		return true, probation // the move interrupts no traffic
+	}
+
+	moveNow, withProbation := m.requestMove()
+	if !moveNow {
+		addClause(&m.Remains, "%s keeps its old address until another server is up", ref)
+		m.Soon = true
+	}
+	if !withProbation {
+		return moveNow, nil
+	}
+	return moveNow, probation
+}
+
+// addCorrection adds the step for fix, unless there is nothing to do. The step is a Move if it only
+// changes the address, and a Return (to service) if it enables the server or one of its checks.
+func (m *planner) addCorrection(b Backend, ref cli.Ref, want conf.Server, got Server, fix correction) {
+	commands := fix.first
 	kind := Return
-	if moves {
+	if fix.move {
 		commands = append(commands, cli.SetAddr(ref, want.Addr))
 		kind = Move
 	}
@@ -431,11 +463,11 @@ func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
 		commands = append(commands, cli.On("enable health", ref))
 		kind = Return
 	}
-	if setReady {
+	if fix.setReady {
 		commands = append(commands, cli.On("set server", ref, "state", "ready"))
 		kind = Return
 	}
-	if wantAgent && !got.AgentChecked() {
+	if fix.enableAgent {
 		commands = append(commands, cli.On("enable agent", ref), cli.On("set server", ref, "agent", "up"))
 		kind = Return
 	}
@@ -444,10 +476,10 @@ func (m *planner) update(b Backend, ref cli.Ref, want conf.Server, got Server) {
 	}
 
 	// In these two cases, HAProxy would count the server as up before it has passed a check.
-	leavesMaint := got.InMaint() && setReady
-	movesOutsideMaint := !got.InMaint() && moves
+	leavesMaint := got.InMaint() && fix.setReady
+	movesOutsideMaint := !got.InMaint() && fix.move
 	if leavesMaint || movesOutsideMaint {
-		commands = append(commands, probation...)
+		commands = append(commands, fix.probation...)
 	}
 	m.step(kind, ref, commands...)
 }
