@@ -69,19 +69,11 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 		c.had[e.Key] = e.Stamp()
 	}
 
-	// The catchUpFile has the state of the last run. If the host was behind, the file contains the
-	// oldest version that it had missed. Otherwise the file is empty, and its time shows when the host
-	// last took traffic. A run without catch-up leaves no file; then published alone decides.
-	restarted := published
+	restarted := published // without a file of the last run, nothing else is known
 	if s.cfg.Dir != "" {
 		c.path = filepath.Join(s.cfg.Dir, catchUpFile)
-		if info, err := os.Stat(c.path); err == nil {
-			content, _ := os.ReadFile(c.path)
-			oldest, _ := strconv.ParseUint(string(content), 10, 64) // if it is damaged, all entries count
-			c.behind = info.Size() > 0
-			c.oldest = kv.Version(oldest)
-			justTookTraffic := func() bool { return time.Since(info.ModTime()).Abs() <= restartTime }
-			restarted = !c.behind && !withdrawn && justTookTraffic()
+		if lastTraffic, found := c.loadLastRun(); found {
+			restarted = !c.behind && !withdrawn && time.Since(lastTraffic).Abs() <= restartTime
 		}
 	}
 
@@ -91,6 +83,22 @@ func (s *Store) NewCatchUp(traffic Traffic, published, withdrawn bool) *CatchUp 
 		c.hold(HoldReason)
 	}
 	return c
+}
+
+// loadLastRun sets c.behind and c.oldest from the catchUpFile. If the host was behind in the last
+// run, the file contains the oldest version that it had missed. Otherwise the file is empty, and its
+// time shows when the host last took traffic. A run without catch-up leaves no file.
+func (c *CatchUp) loadLastRun() (lastTraffic time.Time, found bool) {
+	info, err := os.Stat(c.path)
+	if err != nil {
+		return time.Time{}, false
+	}
+
+	content, _ := os.ReadFile(c.path)
+	oldest, _ := strconv.ParseUint(string(content), 10, 64) // if it is damaged, all entries count
+	c.behind = info.Size() > 0
+	c.oldest = kv.Version(oldest)
+	return info.ModTime(), true
 }
 
 // HeldAtStart reports whether the hold began with this run of the agent.

@@ -303,23 +303,26 @@ func (rep *Replicator) forwardCompared(gained []*kv.Entry) {
 		notRelayed := rep.relayBatched(gained)
 		rep.noteUsers(notRelayed)
 	}
-	if !rep.collector.recent() {
-		return
+	if rep.collector.recent() {
+		rep.noteUsers(gained)
+		rep.forwardInstances(gained)
 	}
+}
 
-	// Of the other entries, forward only those that travel in rounds, such as service instances.
+// forwardInstances forwards those of the gained entries that travel in rounds, such as service
+// instances, unless the other members probably have them already.
+func (rep *Replicator) forwardInstances(gained []*kv.Entry) {
 	var instances []*kv.Entry
 	for _, e := range gained {
 		if inRounds(e) {
 			instances = append(instances, e)
 		}
 	}
-	rep.noteUsers(gained)
 	if len(instances) > roundSize || rep.strained() {
-		return // this agent is far behind or overloaded, so the others probably have these entries
+		return // this agent is far behind or overloaded
 	}
 	if rep.Partial() && rep.inLargeCluster() {
-		return // this agent is new, so the others probably have these entries
+		return // this agent is new
 	}
 
 	// In a small cluster, leave out the newest entries: their writers are about to send them to

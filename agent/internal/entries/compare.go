@@ -98,7 +98,7 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	if !rep.acceptSlow.Load() {
 		ask = untilSlow(ask)
 	}
-	blank := rep.kv.Blank()
+	wasBlank := rep.kv.Blank()
 	synced := func() bool { return rep.cfg.View.Load().Confidence.Synced }
 
 	// While a new agent fetches many entries, the callers of Store.Follow get no changes. They get
@@ -121,21 +121,25 @@ func (rep *Replicator) compare(c *connection, scope kv.Scope, ask kv.Ask) (Compa
 	gained := rep.afterMerge(c.member, result.Merged)
 	rep.forwardCompared(gained)
 
-	// A store is blank until it has the ID of its cluster. Until then it drops the entries of operators
-	// that members push to it, and does not forward them. If this comparison has brought the ID to an
-	// agent that had already joined, make up for that.
-	if blank && !rep.kv.Blank() && synced() {
-		var ofOperators []*kv.Entry
-		for _, e := range gained {
-			if !kv.Public(e.Key) && !kv.IsID(e.Key) {
-				ofOperators = append(ofOperators, e)
-			}
-		}
-		rep.Spread(ofOperators...)
+	if wasBlank && !rep.kv.Blank() && synced() {
+		rep.spreadOperatorEntries(gained)
 	}
 
 	rep.followers.catchUp()
 	return Compared{result, c.noUDP}, err
+}
+
+// spreadOperatorEntries forwards those of the gained entries that operators have written. It is for
+// an agent that had already joined when it got the ID of its cluster. Without that ID, its store was
+// blank, so it has dropped such entries when members pushed them, instead of forwarding them.
+func (rep *Replicator) spreadOperatorEntries(gained []*kv.Entry) {
+	var ofOperators []*kv.Entry
+	for _, e := range gained {
+		if !kv.Public(e.Key) && !kv.IsID(e.Key) {
+			ofOperators = append(ofOperators, e)
+		}
+	}
+	rep.Spread(ofOperators...)
 }
 
 // Peek fetches the store of a member into memory. It changes neither store. Only a member of

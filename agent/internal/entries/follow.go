@@ -28,35 +28,38 @@ func (s *Store) Follow(prefix string, apply func(changes []*kv.Entry, all bool))
 	}
 	s.followers.add(catchUp)
 
-	// Only catchUp reads changes. The two other watchers merely wake the goroutine. This one begins
-	// before the first call of apply, so that no change in between is missed.
-	first := s.Watch(prefix)
-	first.Continue(s.Changes())
+	// Begin to watch before the first call of apply, so that no entry arrives unnoticed in between.
+	firstEntry := s.Watch(prefix)
+	firstEntry.Continue(s.Changes())
 	catchUp()
 
 	s.life.Go(func() {
 		// Sleep until the prefix has an entry, so that a feature that is not in use costs no
 		// wake-ups.
 		if !used.Load() {
-			if err := first.Wait(s.life); err != nil {
+			if err := firstEntry.Wait(s.life); err != nil {
 				return
 			}
 		}
-
-		// From then on, wake for a change of any key. The store's log of changes has a limited size,
-		// so watcher must keep reading it, or it would lose its position.
-		anyChange := s.Watch("")
-		for s.life.Err() == nil {
-			if err := anyChange.Wait(s.life); err != nil {
-				return
-			}
-			anyChange.Continue(s.Changes())
-			if !s.followers.loading.Load() { // a long first transfer calls catchUp at its end
-				catchUp()
-			}
-		}
+		s.catchUpAfterEachChange(catchUp)
 	})
 	return catchUp
+}
+
+// catchUpAfterEachChange calls catchUp whenever any key changes, until the store stops. Keys outside
+// the follower's prefix count, too: the store's log of changes has a limited size, so a follower that
+// stopped reading it would lose its position.
+func (s *Store) catchUpAfterEachChange(catchUp func()) {
+	anyChange := s.Watch("")
+	for s.life.Err() == nil {
+		if err := anyChange.Wait(s.life); err != nil {
+			return
+		}
+		anyChange.Continue(s.Changes())
+		if !s.followers.loading.Load() { // a long first transfer calls catchUp at its end
+			catchUp()
+		}
+	}
 }
 
 // followers are the callers of Follow. Safe for concurrent use.

@@ -348,20 +348,27 @@ func (s *Store) List(_ context.Context, req api.KVListRequest) (api.KVListRespon
 	unsyncedErr := s.Synced()
 	unsyncedOrIsolatedErr := s.checkReachable()
 	resp := s.list(req)
-	missing := len(resp.Entries) == 0
-
-	var err error
-	switch {
-	case req.Stale: // the client accepts what this agent has
-	case unsyncedOrIsolatedErr != nil && (missing || req.Export): // the cluster may have more
-		err = unsyncedOrIsolatedErr
-	case unsyncedErr != nil && req.Prefix: // a part of the list may not have arrived
-		err = unsyncedErr
-	case (req.Prefix || missing) && !kv.Reserved(req.Key): // entries of users may not have fit
-		err = s.replicator.Lack()
+	if req.Stale {
+		return resp, nil // the client accepts whatever this agent has
 	}
-	if err != nil {
-		return api.KVListResponse{}, err
+
+	// An empty result or an export claims that the cluster has nothing else.
+	foundNothing := len(resp.Entries) == 0
+	if unsyncedOrIsolatedErr != nil && (foundNothing || req.Export) {
+		return api.KVListResponse{}, unsyncedOrIsolatedErr
+	}
+
+	// Until the store is synced, some keys below a prefix may not have arrived.
+	if unsyncedErr != nil && req.Prefix {
+		return api.KVListResponse{}, unsyncedErr
+	}
+
+	// Keys of users may be absent only because they did not fit into this store.
+	foundSingleKey := !req.Prefix && !foundNothing
+	if !foundSingleKey && !kv.Reserved(req.Key) {
+		if err := s.replicator.Lack(); err != nil {
+			return api.KVListResponse{}, err
+		}
 	}
 	return resp, nil
 }

@@ -90,9 +90,13 @@ func (d *Identity) askEarlierClaim(ctx context.Context, member string) (origin.C
 		return c, err
 	}
 
-	// The member runs version 0.3.0. Convert its claim.
+	return withEarlierClaim(c, reply.Body)
+}
+
+// withEarlierClaim completes c from body, the claim that a member of version 0.3.0 has sent.
+func withEarlierClaim(c origin.Claim, body []byte) (origin.Claim, error) {
 	var old earlierClaim
-	if json.Unmarshal(reply.Body, &old) != nil || slices.ContainsFunc(old.IDs, invalidID) {
+	if json.Unmarshal(body, &old) != nil || slices.ContainsFunc(old.IDs, invalidID) {
 		return c, kv.ErrDamaged
 	}
 	c.IDs = old.IDs

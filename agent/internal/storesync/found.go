@@ -83,14 +83,14 @@ func (s *Sync) found(req api.ClusterFoundRequest) (bool, error) {
 		return false, s.admission.Conflict()
 	}
 
-	// If the store has been complete before, the cluster exists. -force then only ends the wait for
-	// the seeds: the last host of a cluster would wait forever for seeds that are gone.
-	if !s.unfounded() && req.Force && !req.Restoring {
+	// Only an invited agent whose store has never been complete waits for a founding.
+	clusterExists := func() bool { return !s.unfounded() }
+
+	// The last host of a cluster would wait forever for seeds that are gone. -force ends that wait.
+	if clusterExists() && req.Force && !req.Restoring {
 		s.cfg.Cluster.Found()
 	}
-
-	// There is nothing to found if this store has been complete, or if a member has a complete one.
-	if !s.unfounded() || s.hasCompletePeer() {
+	if clusterExists() || s.hasCompletePeer() {
 		return false, nil
 	}
 

@@ -96,15 +96,8 @@ func (r *readiness) lack() error {
 func (r *readiness) compared(
 	now time.Time, members []*view.Member, member string, c kv.Compared, overLimit, neverComplete bool, err error,
 ) {
-	// Note whether the store has the entries of the member.
-	switch {
-	case r.complete(): // sources are tracked only until then
-	case peer.Unsupported(err):
-		r.sources[member] = storeless
-	case err == nil, r.sources[member] >= fetched: // a later failure does not undo a fetch
-		r.sources[member] = fetched
-	default:
-		r.sources[member] = unfetched
+	if !r.complete() {
+		r.noteSource(member, err)
 	}
 
 	// Track the failures since the last success.
@@ -133,17 +126,39 @@ func (r *readiness) compared(
 		r.failed[member] = true
 	}
 
-	// Decide whether the failures are a stall: many members fail, and have for stallTime. If a slow
-	// comparison brings services of third members, this agent has missed changes of the whole
-	// cluster. It is then outdated, and stalls at once.
+	r.updateStall(now, members, member, c, err)
+}
+
+// noteSource records whether the store has the entries of a member, after a comparison with it has
+// ended with err.
+func (r *readiness) noteSource(member string, err error) {
+	fetchedBefore := r.sources[member] >= fetched
+	switch {
+	case peer.Unsupported(err):
+		r.sources[member] = storeless
+	case err == nil || fetchedBefore:
+		r.sources[member] = fetched
+	default:
+		r.sources[member] = unfetched
+	}
+}
+
+// updateStall decides after a comparison with a member whether the store is stalled. That is so if
+// comparisons with many members have been failing for stallTime. An outdated store does not get that
+// time.
+func (r *readiness) updateStall(now time.Time, members []*view.Member, member string, c kv.Compared, err error) {
 	reason := ready.Stalled
 	if errors.Is(err, entries.ErrSlow) {
 		reason = ready.Slow
+
+		// If a slow comparison brings services of third members, this agent has missed changes of the
+		// whole cluster.
 		ofThirdMember := func(e *kv.Entry) bool { return kv.Public(e.Key) && e.Writer != member }
 		if !r.outdated && r.complete() {
 			r.outdated = slices.ContainsFunc(c.New, ofThirdMember)
 		}
 	}
+
 	r.stall = ""
 	if r.manyFail(members) && (r.outdated || now.Sub(r.since) >= stallTime) {
 		r.stall = reason

@@ -69,6 +69,12 @@ func (d *Identity) choose(req api.ClusterRequest) (peerStore, error) {
 		}
 	}
 
+	return singleStore(others, req)
+}
+
+// singleStore returns the store that the members in others have in common. It is an error if they
+// have different stores, or if req.Store names another one.
+func singleStore(others []peerStore, req api.ClusterRequest) (peerStore, error) {
 	// Prefer settled members to those that are starting or in conflict themselves.
 	var settled []peerStore
 	for _, e := range others {
@@ -83,7 +89,6 @@ func (d *Identity) choose(req api.ClusterRequest) (peerStore, error) {
 		return peerStore{}, errOneStore
 	}
 
-	// All of them must have the same store, and it must be the one that the request names.
 	first := others[0]
 	for _, e := range others {
 		bothHaveIDs := len(e.theirs.IDs) > 0 && len(first.theirs.IDs) > 0

@@ -124,15 +124,7 @@ func (s *Store) fits(old, e *Entry) bool {
 	case need <= 0:
 		return true
 	case b == ofUsers:
-		// Accept up to twice the limit. While versions are far ahead of its clock, a writer gives
-		// tombstones aheadLimit bytes of extra room (see ahead.go). This agent's clock cannot show
-		// whether the writer did, so that many bytes of tombstones never count here.
-		tombs := s.used[ofUsers].tombsSize
-		if e.Deleted {
-			tombs += need
-		}
-		counted := s.used[ofUsers].size + need - min(tombs, aheadLimit)
-		return counted-s.cfg.Limit <= s.cfg.Limit
+		return s.fitsUsersBudget(e, need)
 	case b == ofCopies:
 		return s.used[ofCopies].size+need <= copiesLimit
 	case old == nil || old.Deleted: // a new reserved key
@@ -142,4 +134,20 @@ func (s *Store) fits(old, e *Entry) bool {
 	// A change of an existing reserved key has room that new keys cannot take, so that the status of
 	// a service still spreads in a full store.
 	return s.used[ofAgents].size+need <= 4*ReservedLimit
+}
+
+// fitsUsersBudget reports whether the entries of users stay within twice the limit if e adds need
+// bytes to them. The caller holds mu.
+func (s *Store) fitsUsersBudget(e *Entry, need int) bool {
+	total := s.used[ofUsers].size + need
+	tombstones := s.used[ofUsers].tombsSize
+	if e.Deleted {
+		tombstones += need
+	}
+
+	// A writer whose clock is far behind the versions has aheadLimit extra bytes for tombstones (see
+	// ahead.go). This agent cannot tell whether the writer has used them, so it always allows them.
+	exempt := min(tombstones, aheadLimit)
+	aboveLimit := total - exempt - s.cfg.Limit
+	return aboveLimit <= s.cfg.Limit
 }

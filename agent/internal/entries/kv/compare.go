@@ -208,22 +208,10 @@ func (s *Store) answerEntries(
 	now time.Time, scope Scope, op byte, d *decoder, limit int,
 ) (answer []byte, behind bool, err error) {
 	since := d.time() // the other agent's Presence.Since
-
-	// Read the hashes of the other agent's entries, by bucket.
 	theirs := make(map[uint8]map[uint64]bool)
-	var order []uint8
-	for len(d.rest) > 0 {
-		bucket := d.take(1)[0]
-		hashes := d.take(8 * min(d.number(), 1<<28))
-		if d.bad || theirs[bucket] != nil {
-			return nil, false, ErrDamaged
-		}
-		set := make(map[uint64]bool, len(hashes)/8)
-		for ; len(hashes) > 0; hashes = hashes[8:] {
-			set[binary.BigEndian.Uint64(hashes)] = true
-		}
-		theirs[bucket] = set
-		order = append(order, bucket)
+	order, err := d.hashesByBucket(theirs)
+	if err != nil {
+		return nil, false, err
 	}
 
 	// Send each entry whose hash the other agent has not listed. Delete the hashes that both stores
@@ -265,6 +253,26 @@ func (s *Store) answerEntries(
 	answer = binary.AppendUvarint(nil, uint64(done))
 	answer = appendBytes(answer, unknown)
 	return append(answer, entries...), len(unknown) > 0, nil
+}
+
+// hashesByBucket reads the end of a question askEntries or askChanges. It returns the buckets in the
+// order of the question, and fills sets with the hashes that the other agent has in each bucket.
+func (d *decoder) hashesByBucket(sets map[uint8]map[uint64]bool) (order []uint8, err error) {
+	for len(d.rest) > 0 {
+		bucket := d.take(1)[0]
+		hashes := d.take(8 * min(d.number(), 1<<28))
+		if d.bad || sets[bucket] != nil {
+			return nil, ErrDamaged
+		}
+
+		set := make(map[uint64]bool, len(hashes)/8)
+		for ; len(hashes) > 0; hashes = hashes[8:] {
+			set[binary.BigEndian.Uint64(hashes)] = true
+		}
+		sets[bucket] = set
+		order = append(order, bucket)
+	}
+	return order, nil
 }
 
 func (s *Store) inBucket(scope Scope, bucket uint8) (entries []*Entry) {

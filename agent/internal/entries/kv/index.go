@@ -29,31 +29,19 @@ func (s *Store) Index(i *Index, key string, prefix bool) Version {
 	return s.Watch(key).index(i, prefix)
 }
 
-// index brings the Index i up to date and returns its value. i covers all keys below w.prefix if
-// prefix is true, and otherwise only the key w.prefix. The watcher must be new: it only serves to
-// read the changes since the last update of i.
-func (w *Watcher) index(i *Index, prefix bool) Version {
+// index brings i up to date and returns its value. w must be a new watcher for the key of i. With
+// recursive, that key is a prefix, and i covers all keys below it.
+func (w *Watcher) index(i *Index, recursive bool) Version {
 	s := w.store
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 
-	// Reading all entries is costly. So first search the store's log of changes for a key that i
-	// covers, from the position of the last update.
-	w.next = i.next
-	w.behind = i.value == 0             // i has never been updated
-	mayHaveChanged := w.missedChanges() // at the first use, or if the log does not reach back far enough
-	if !mayHaveChanged {
-		w.read(func(e *Entry) bool {
-			mayHaveChanged = w.inIndex(e.Key, prefix)
-			return !mayHaveChanged
-		})
-	}
-	if mayHaveChanged {
-		w.recomputeIndex(i, prefix)
+	if w.mayHaveChanged(i, recursive) {
+		w.recomputeIndex(i, recursive) // costly, because it reads all entries that i covers
 	}
 
 	i.next = s.changes.next
-	if prefix {
+	if recursive {
 		// A deletion below the prefix must count even after its tombstone is forgotten. Expired and
 		// Forgot are the versions up to which that has happened.
 		i.value = max(i.value, s.presence.Expired, s.presence.Forgot)
@@ -61,23 +49,40 @@ func (w *Watcher) index(i *Index, prefix bool) Version {
 	return i.value
 }
 
+// mayHaveChanged reports whether a key that i covers may have changed since the last update of i.
+// It searches the store's log of changes. The caller holds the store's mu.
+func (w *Watcher) mayHaveChanged(i *Index, recursive bool) bool {
+	w.next = i.next
+	w.behind = i.value == 0
+	if w.missedChanges() {
+		return true // i has never been updated, or the log does not reach back far enough
+	}
+
+	found := false
+	w.read(func(e *Entry) bool {
+		found = w.inIndex(e.Key, recursive)
+		return !found
+	})
+	return found
+}
+
 // inIndex reports whether a key that begins with w.prefix counts for the index.
-func (w *Watcher) inIndex(key string, prefix bool) bool {
+func (w *Watcher) inIndex(key string, recursive bool) bool {
 	if key == w.prefix {
 		return true
 	}
-	return prefix && !Hidden(w.prefix, key)
+	return recursive && !Hidden(w.prefix, key)
 }
 
 // recomputeIndex reads all entries that i covers. It raises i.value if their versions have changed,
 // and i.short, the result of Content, if their keys, values or flags have. The caller holds the
 // store's mu.
-func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
+func (w *Watcher) recomputeIndex(i *Index, recursive bool) {
 	newest := Version(1)
 	var sum uint64     // a fingerprint of the versions
 	var content uint64 // a fingerprint of the keys, values and flags
 	count := func(e *Entry) bool {
-		if w.inIndex(e.Key, prefix) {
+		if w.inIndex(e.Key, recursive) {
 			newest = max(newest, e.Version)
 			if !e.Deleted {
 				sum += uint64(e.Version)
@@ -86,7 +91,7 @@ func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
 		}
 		return true
 	}
-	if prefix {
+	if recursive {
 		w.each(w.prefix, "", count)
 	} else if e := w.get(w.prefix); e != nil {
 		count(e)
@@ -101,7 +106,7 @@ func (w *Watcher) recomputeIndex(i *Index, prefix bool) {
 	i.sum = sum
 
 	// i.short follows the same rule for changes of the content. It is 0 before the first use.
-	if prefix { // a forgotten tombstone may have been below the prefix
+	if recursive { // a forgotten tombstone may have been below the prefix
 		newest = max(newest, w.store.presence.Expired, w.store.presence.Forgot)
 	}
 	if content != i.content || i.short == 0 {

@@ -192,9 +192,9 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 	}
 
 	entries = make([]*Entry, 0, len(writes))
-	last := s.last
-	own := s.lastWriter == s.cfg.Writer // this agent has written the version last
-	earlier := map[string]*Entry{}      // the entries of this call, which may write a key twice
+	version := s.last
+	lastWriterIsSelf := s.lastWriter == s.cfg.Writer
+	earlier := map[string]*Entry{} // the entries of this call, which may write a key twice
 	for _, w := range writes {
 		if len(w.Value) > MaxValue {
 			return nil, 0, fmt.Errorf("%q: %w", w.Key, ErrValueSize)
@@ -210,9 +210,9 @@ func (s *Store) prepare(now time.Time, writes []Write) (entries []*Entry, need i
 			continue
 		}
 
-		last = nextVersion(last, own, now, s.cfg.Writer)
-		own = true
-		e := &Entry{Key: w.Key, Version: last, Created: last, Writer: s.cfg.Writer, Deleted: w.Delete}
+		version = nextVersion(version, lastWriterIsSelf, now, s.cfg.Writer)
+		lastWriterIsSelf = true
+		e := &Entry{Key: w.Key, Version: version, Created: version, Writer: s.cfg.Writer, Deleted: w.Delete}
 		if !w.Delete {
 			e.Value = w.Value
 			e.Flags = w.Flags

@@ -123,24 +123,31 @@ func Open(cfg Config) (*File, error) {
 	// After damage, or if an earlier version wrote the file, all entries must be saved again.
 	saveAll := err != nil || !current
 	cfg.Store.ReturnUnsaved(cfg.Store.TakeUnsaved(), saveAll)
-	if err == nil {
-		f.hasAllChecksums.Store(current)
-		f.meta.Presence = cfg.Store.Presence()
+	if err != nil {
+		if err := f.recoverFromLoad(db, err); err != nil {
+			return nil, err
+		}
 		return f, nil
 	}
 
-	// The agent continues only if the file is damaged and can be renamed.
-	if db != nil {
-		_ = guard(db.Close) // the first error matters more
-	}
-	if !isDamage(err) {
-		return nil, err
-	}
-	err = f.setAside(nil, err)
-	if !errors.Is(err, errSetAside) {
-		return nil, err
-	}
+	f.hasAllChecksums.Store(current)
+	f.meta.Presence = cfg.Store.Presence()
 	return f, nil
+}
+
+// recoverFromLoad closes db, which may be nil, after the file has failed to load. If the file is
+// damaged and can be renamed, it returns nil: the agent can continue with a new file.
+func (f *File) recoverFromLoad(db *bbolt.DB, loadErr error) error {
+	if db != nil {
+		_ = guard(db.Close) // loadErr matters more
+	}
+	if !isDamage(loadErr) {
+		return loadErr
+	}
+	if err := f.setAside(nil, loadErr); !errors.Is(err, errSetAside) {
+		return err
+	}
+	return nil
 }
 
 // openAndLoad checks and opens an existing file, and loads it into the store. current is false if
@@ -477,18 +484,9 @@ func (f *File) write(final bool) (position uint64, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 
-	// If the file is found damaged and is set aside, write a new one at once.
-	for {
-		position, err = f.attempt(final)
-		if err == nil {
-			// Only damage to the file matters here. The handlers have logged other errors of marks.
-			if marksErr := f.retryMarks(); errors.Is(marksErr, errSetAside) {
-				err = marksErr
-			}
-		}
-		if !errors.Is(err, errSetAside) {
-			break
-		}
+	position, err = f.attemptWithMarks(final)
+	for errors.Is(err, errSetAside) { // the file was damaged, so write a new one at once
+		position, err = f.attemptWithMarks(final)
 	}
 
 	f.mu.Lock()
@@ -506,6 +504,20 @@ func (f *File) write(final bool) (position uint64, err error) {
 	close(f.written)
 	f.written = make(chan struct{})
 	return position, err
+}
+
+// attemptWithMarks tries once to save all changes, and then the unsaved marks. A failure of the marks
+// counts only if the file was set aside as damaged; the handlers have logged the other failures. The
+// caller holds writing.
+func (f *File) attemptWithMarks(final bool) (position uint64, err error) {
+	position, err = f.attempt(final)
+	if err != nil {
+		return position, err
+	}
+	if err := f.retryMarks(); errors.Is(err, errSetAside) {
+		return position, err
+	}
+	return position, nil
 }
 
 // Values for the parameter create of withDB.

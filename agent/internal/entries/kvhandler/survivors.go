@@ -139,14 +139,7 @@ func (w *worker) adopt() {
 		return
 	}
 
-	// Make the script the running task, so that Status shows it and Kill reaches it.
-	t := &task{key: file.Key, seen: true, Result: Result{Stamp: file.Stamp, State: Running}}
-	w.mu.Lock()
-	w.tasks[t.key] = t
-	w.running = t
-	w.kill = kill
-	w.begun++
-	w.mu.Unlock()
+	t := w.resumeTask(file, kill)
 	why := fmt.Sprintf("its script from before the restart of the agent still runs, as process %d", file.Tree.Leader.PID)
 	w.block(why, notStuck)
 
@@ -174,4 +167,18 @@ func (w *worker) adopt() {
 	// This result has the zero stamp, which matches no entry. So the key is handled again.
 	t.Result = Result{State: Done}
 	w.running = nil
+}
+
+// resumeTask makes the script of an earlier run the running task, so that Status shows it and Kill
+// reaches it.
+func (w *worker) resumeTask(file scriptFile, kill context.CancelCauseFunc) *task {
+	t := &task{key: file.Key, seen: true, Result: Result{Stamp: file.Stamp, State: Running}}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.tasks[t.key] = t
+	w.running = t
+	w.kill = kill
+	w.begun++
+	return t
 }

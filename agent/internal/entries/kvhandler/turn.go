@@ -77,14 +77,23 @@ func (u *turn) isOver() bool {
 		return false
 	}
 
-	// The key is not queued, so wait for the scripts that are ahead. u.begun and u.ended count the
-	// worker's scripts, and u.fresh is its queue. The worker fills that queue only between scripts. So
-	// the number of the last script ahead is known only when the script that ran at the start of the
-	// wait (number u.first) has ended.
-	if u.last == 0 && u.ended >= u.first {
-		u.last = u.begun + len(u.fresh)
+	// The key is not queued. If it has its new value already, other keys cannot delay it.
+	return u.changed || u.scriptsAheadEnded()
+}
+
+// scriptsAheadEnded reports whether the worker is done with the scripts that were running or queued
+// when the wait began. The caller holds mu.
+func (u *turn) scriptsAheadEnded() bool {
+	w := u.worker
+
+	// The worker fills its queue only between scripts. So the scripts ahead can be counted only after
+	// the end of the one that was running when the wait began.
+	firstEnded := w.ended >= u.first
+	if u.last == 0 && firstEnded {
+		u.last = w.begun + len(w.fresh)
 	}
-	idle := u.begun == u.ended && u.fresh.wait(time.Now()) > 0 // no script runs, and none is due
-	allAheadEnded := u.last > 0 && u.ended >= u.last
-	return u.changed || idle || allAheadEnded
+
+	idle := w.begun == w.ended && w.fresh.wait(time.Now()) > 0 // no script runs, and none is due
+	lastEnded := u.last > 0 && w.ended >= u.last
+	return idle || lastEnded
 }

@@ -92,14 +92,7 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 	g.Every(interval, func(time.Time) {
 		feed() // also during a slow pass, or the supervisor would end a busy agent
 
-		// Start a pass, or find out how far the running one is.
-		at := position{part: w.at.Load()}
-		if at.part == nil {
-			w.at.Store(&cfg.Parts[0]) // so that no second pass starts
-			g.Go(func() { w.pass(cfg.Parts) })
-		} else if progress := cfg.Progress[at.part.Name]; progress != nil {
-			at.progress = progress()
-		}
+		at := w.startOrLocatePass(g, &cfg)
 
 		// s.length is how long the pass has been stuck. counted means that this tick has added to it.
 		counted := s.observe(time.Now(), at)
@@ -120,6 +113,19 @@ func (w *Watchdog) Start(g *life.Group, cfg Config) {
 			cfg.Exit(hang)
 		}
 	})
+}
+
+// startOrLocatePass returns how far the running pass is. If none runs, it starts one and returns the
+// zero position.
+func (w *Watchdog) startOrLocatePass(g *life.Group, cfg *Config) position {
+	at := position{part: w.at.Load()}
+	if at.part == nil {
+		w.at.Store(&cfg.Parts[0]) // so that no second pass starts
+		g.Go(func() { w.pass(cfg.Parts) })
+	} else if progress := cfg.Progress[at.part.Name]; progress != nil {
+		at.progress = progress()
+	}
+	return at
 }
 
 // saveHang calls save, which may block, and waits for it up to saveWait.
