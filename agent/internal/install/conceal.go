@@ -57,9 +57,14 @@ func (in Installer) mayHaveSecrets(j job, s state) bool {
 // rollout is the ID of the deploy, or "" outside a deploy. key is the ID of the host key with which
 // sealedLog encrypts the saved text.
 func (in Installer) conceal(err error, rollout, key string) error {
-	// An error without a cause gets this general one. So failed is false only for a nil error.
-	known, failed := errors.AsType[causeError](because("the install has failed", err))
-	if !failed || known.cause == err.Error() {
+	if err == nil {
+		return nil
+	}
+	cause := "the install has failed"
+	if known, ok := errors.AsType[causeError](err); ok {
+		cause = known.cause
+	}
+	if cause == err.Error() {
 		return err // there is nothing to hide
 	}
 
@@ -76,9 +81,9 @@ func (in Installer) conceal(err error, rollout, key string) error {
 
 	// Only a deploy can fetch the text with sealedLog, so other installs name the file.
 	if saveErr == nil && rollout == "" {
-		return fmt.Errorf("%s; see %s", known.cause, in.path(failureFile))
+		return fmt.Errorf("%s; see %s", cause, in.path(failureFile))
 	}
-	return errors.New(known.cause)
+	return errors.New(cause)
 }
 
 // sealedLog returns the log of a deploy, followed by the errors that conceal has saved for it. The

@@ -17,26 +17,28 @@ func docker(args ...string) Command {
 // listContainers returns the containers with a label, sorted by service, without those of
 // "compose run". The inspection fails if a container was removed after it was listed, so a failed
 // inspection is repeated as long as the list changes.
-func (in Installer) listContainers(ctx context.Context, label, value string) (list compose.Containers, err error) {
-	var failedIDs string // the list whose inspection has failed with err
+func (in Installer) listContainers(ctx context.Context, label, value string) (compose.Containers, error) {
+	var list compose.Containers
+	var inspectedIDs string // the containers of the previous attempt
+	var inspectErr error    // why that attempt has failed
 	for {
 		ids, psErr := in.System.Output(ctx, docker("ps", "--all", "--quiet",
 			"--filter", "label=com.docker.compose.oneoff=False", "--filter", "label="+label+"="+value))
 		if psErr != nil || ids == "" {
 			return nil, psErr
 		}
-		if ids == failedIDs { // the cause is not a container that was removed meanwhile
-			return nil, err
+		if ids == inspectedIDs { // no container was removed, so the failure has another cause
+			return nil, inspectErr
 		}
 
-		err = in.inspect(ctx, &list, "container", strings.Fields(ids)...)
-		if err == nil {
+		inspectedIDs = ids
+		inspectErr = in.inspect(ctx, &list, "container", strings.Fields(ids)...)
+		if inspectErr == nil {
 			slices.SortStableFunc(list, func(a, b compose.Container) int {
 				return cmp.Compare(a.Service(), b.Service())
 			})
 			return list, nil
 		}
-		failedIDs = ids
 	}
 }
 

@@ -113,25 +113,29 @@ func (r *replacement) planDownload(ctx context.Context, in Installer) (wanted []
 	allProfilesActive := len(r.inFiles) == len(r.active)
 	d.AllActive = allProfilesActive && len(without(r.before.Services(), r.active.Names())) == 0
 	wanted = where(r.releaseImages(ctx), func(i releaseImage) bool { return i.needsPull })
-
-	// r.download.Added has the images that earlier downloads have added. Keep those of this release.
-	for _, i := range wanted {
-		if !i.missing && slices.Contains(r.download.Added, i.name) {
-			d.Added = append(d.Added, i.name)
-		}
-	}
-
-	// Remove the rest, unless an install has used them. If that fails, the next download tries
-	// again.
-	unused := without(r.download.Added, d.Added)
-	for _, known := range r.state.Images {
-		unused = without(unused, known.Pulled)
-	}
-	notRemoved := in.removeImages(ctx, unused)
-	d.Added = append(d.Added, notRemoved...)
+	d.Added = r.pruneDownloads(ctx, in, wanted)
 
 	r.download = d
 	return wanted, cmp.Or(ctx.Err(), writeState(in.path(downloadFile), d))
+}
+
+// pruneDownloads removes the images that earlier downloads have added to the host, unless this release
+// wants them or an install has used them. It returns the images that the next download must look at
+// again: the wanted ones, and those whose removal has failed.
+func (r *replacement) pruneDownloads(ctx context.Context, in Installer, wanted []releaseImage) []string {
+	var stillWanted []string
+	for _, i := range wanted {
+		if !i.missing && slices.Contains(r.download.Added, i.name) {
+			stillWanted = append(stillWanted, i.name)
+		}
+	}
+
+	unused := without(r.download.Added, stillWanted)
+	for _, release := range r.state.Images {
+		unused = without(unused, release.Pulled)
+	}
+	notRemoved := in.removeImages(ctx, unused)
+	return append(stillWanted, notRemoved...)
 }
 
 // downloadImages pulls the wanted images, and saves the result of each pull for the install. It

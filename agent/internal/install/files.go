@@ -164,10 +164,11 @@ func (in Installer) withdraw(ctx context.Context, j job, s *state) error {
 func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*installed) error, err error) {
 	args := []string{"systemctl", "restart", in.Unit}
 	cause := "the unit " + in.Unit + " does not start"
+	var programErr error
 	if in.Program != "" {
 		args = []string{in.Program, j.Release}
 		cause = in.Program + " has failed"
-		err = in.checkProgram()
+		programErr = in.checkProgram()
 	}
 
 	steps = func(*installed) error {
@@ -182,5 +183,9 @@ func (in Installer) prepareProgram(ctx context.Context, j job) (steps func(*inst
 		}
 		return because(cause, in.System.Run(ctx, Command{Args: args, Dir: "/", Release: j.Release}))
 	}
-	return steps, cmp.Or(public(err), j.refusal(j.findings))
+
+	if programErr != nil {
+		return steps, public(programErr)
+	}
+	return steps, j.refusal(j.findings)
 }

@@ -88,7 +88,6 @@ func (r *replacement) keepMountedFiles() error {
 
 	const remedy = "add it to the release, remove the mount"
 	removed := r.order.change.Removed()
-	last := r.state.Last.Checksums // of the files of the installed release, by name
 	findings := r.order.findings
 	for _, s := range r.active {
 		for _, target := range slices.Sorted(maps.Keys(s.Mounts)) {
@@ -105,10 +104,11 @@ func (r *replacement) keepMountedFiles() error {
 				continue
 			}
 
-			// The service mounts a file that the release would delete. This is only a warning if the
-			// installed release is known to lack the file, too.
-			isNew := last == nil || last[name] != ""
-			findings.Object(isNew, problem, remedy)
+			// The service mounts a file that the release would delete. If the installed release lacks the
+			// file too, the problem is not new, and causes only a warning.
+			installedFiles := r.state.Last.Checksums // nil if they are not known
+			lackedBefore := installedFiles != nil && installedFiles[name] == ""
+			findings.Object(!lackedBefore, problem, remedy)
 			findings.Drift = append(findings.Drift, api.Drift{
 				Part:   s.Name,
 				Text:   problem + ", so the host has kept the earlier file",

@@ -75,7 +75,6 @@ func (r *replacement) resolveMounts() {
 // The plan finds changed services by their definitions: digests of their settings and mounted files.
 // in.Wanted gets the definitions after the install, and in.History those of the present containers.
 func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
-	s := r.state
 	r.checkComposeName()
 	if err := r.keepMountedFiles(); err != nil {
 		return public(err)
@@ -87,27 +86,26 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 		r.addFiles(in.Wanted, r.order.change.After())
 	}
 
-	in.History = s.History.At(time.Now(), r.before)
+	in.History = r.state.History.At(time.Now(), r.before)
 	resources := r.compose.Resources()
+	r.correctHistory(ctx, in, resources)
+	return r.reconcileResources(ctx, in.History, resources)
+}
+
+// correctHistory makes in.History describe the containers that exist. The saved history does not if
+// the user has created them, or if the version of Compose has changed.
+func (r *replacement) correctHistory(ctx context.Context, in *plan.Input, resources []compose.Resource) {
+	s := r.state
 	var edited []string // the files that were changed on the host since the last install
 	if s.current() {
 		edited = r.edits(s.Last).Find()
 	}
 
-	// Where the history is missing or doubtful, rebase derives it from the files on the host.
 	switch {
 	case r.saved != nil:
 		// Saved settings apply, so the present files do not matter.
 	case !s.signed.Active:
-		// This is the first release with files. The containers have no history, so take the host's
-		// own files as their definition, and note their tag for a rollback.
-		in.History = s.History.OfResources().At(time.Now(), r.before)
-		present := r.rebase(ctx, in)
-		s.signed.Ran = r.runningTag(present)
-
-		// The previous services are those that have been started, or that the last install had.
-		started := r.before.Where(compose.Container.Started).Services()
-		in.Previous = present.Named(append(started, in.Previous.Names()...)...)
+		r.beginHistory(ctx, in)
 	case in.History.Disagrees(in.Wanted, resources):
 		// The definitions differ, but the only cause may be that another version of Compose resolves
 		// the same files differently. If the files are still those of the last install, let the present
@@ -120,14 +118,29 @@ func (r *replacement) surveyFiles(ctx context.Context, in *plan.Input) error {
 
 	// Containers that the user has created from edited files have other definitions than recorded.
 	r.noteEdits(ctx, in.History, edited)
+}
 
-	// Docker cannot change an existing network or volume, so one that differs is used as it is.
+// beginHistory is for the host's first release with files. No definitions are saved for the containers
+// yet, so it derives them from the host's own files. It also notes the running tag, for a rollback.
+func (r *replacement) beginHistory(ctx context.Context, in *plan.Input) {
+	in.History = r.state.History.OfResources().At(time.Now(), r.before)
+	present := r.rebase(ctx, in)
+	r.state.signed.Ran = r.runningTag(present)
+
+	// The previous services are those that have been started, or that the last install had.
+	started := r.before.Where(compose.Container.Started).Services()
+	in.Previous = present.Named(append(started, in.Previous.Names()...)...)
+}
+
+// reconcileResources compares the networks and volumes of the release with those on the host. Docker
+// cannot change an existing one, so each that differs is added to r.existing, to be used as it is.
+func (r *replacement) reconcileResources(ctx context.Context, history plan.History, resources []compose.Resource) error {
 	for _, resource := range resources {
-		identity, err := r.identify(ctx, resource, in.History)
+		identity, err := r.identify(ctx, resource, history)
 		if err != nil {
 			return because("Docker does not show the "+resource.String(), err)
 		}
-		differs := in.History.Reconcile(resource, identity, r.order.findings)
+		differs := history.Reconcile(resource, identity, r.order.findings)
 		if differs {
 			r.existing = append(r.existing, resource)
 		}

@@ -48,31 +48,27 @@ type account struct {
 // can add files, but not replace those of others. links is the number of links that may still be
 // followed.
 func (a account) checkCannotChange(path string, mayAdd bool, links int) error {
-	info, err := os.Lstat(path)
+	info, statErr := os.Lstat(path)
 
 	parent := filepath.Dir(path)
 	if parent != path {
 		// A sticky parent protects path only if that exists, and belongs to another user.
-		ownedByOther := err == nil && !a.owns(info)
+		ownedByOther := statErr == nil && !a.owns(info)
 		if err := a.checkCannotChange(parent, ownedByOther, links); err != nil {
 			return err
 		}
 	}
 
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	case errors.Is(statErr, fs.ErrNotExist):
 		return nil // the check of the parent has shown that the user cannot create it
-	case err != nil:
-		return err
+	case statErr != nil:
+		return statErr
 	case info.Mode()&fs.ModeSymlink != 0 && links == 0:
 		return fmt.Errorf("%s: too many links", path)
 	case info.Mode()&fs.ModeSymlink != 0:
 		// The mode of a link means nothing, so check its target.
-		target, err := os.Readlink(path)
-		if err == nil && !filepath.IsAbs(target) {
-			parent, err = filepath.EvalSymlinks(parent)
-			target = filepath.Join(parent, target)
-		}
+		target, err := linkTarget(path)
 		if err != nil {
 			return err
 		}
@@ -88,6 +84,17 @@ func (a account) checkCannotChange(path string, mayAdd bool, links int) error {
 			"use 'chown root' and 'chmod go-w' on it, or another folder", a.name, path)
 	}
 	return nil
+}
+
+// linkTarget returns the path to which a link points. A relative target starts at the real folder of
+// the link, which may itself be reached through links.
+func linkTarget(path string) (string, error) {
+	target, err := os.Readlink(path)
+	if err != nil || filepath.IsAbs(target) {
+		return target, err
+	}
+	parent, err := filepath.EvalSymlinks(filepath.Dir(path))
+	return filepath.Join(parent, target), err
 }
 
 func (a account) owns(info fs.FileInfo) bool {

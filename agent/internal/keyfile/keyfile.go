@@ -53,9 +53,9 @@ func Salvage(path string) (keys [][]byte, cut bool, err error) {
 		if !cut {
 			return nil, false, fmt.Errorf("keyring file %s: want a JSON array of base64 keys: %w", path, err)
 		}
-		if len(texts) == 0 {
-			return nil, false, fmt.Errorf("keyring file %s: %w", path, ErrDamaged)
-		}
+	}
+	if len(texts) == 0 && cut { // the file ends before its first key is complete
+		return nil, false, fmt.Errorf("keyring file %s: %w", path, ErrDamaged)
 	}
 	if len(texts) == 0 {
 		return nil, false, fmt.Errorf("keyring file %s contains no keys", path)

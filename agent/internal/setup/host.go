@@ -140,21 +140,31 @@ func inspect(ctx context.Context, opts Options) (h host, err error) {
 	return h, err
 }
 
-// findPaths sets h.paths. The data directory comes from the settings, or else from -data-dir. It
-// defaults to the directory of the installed package, or with NoStart to the user's own directory.
-func (h *host) findPaths(opts Options) error {
-	dataDir := opts.DataDir
+// chooseDataDir returns the data directory from the settings, or else from -data-dir. The default is
+// the directory of the installed package, or with NoStart the user's own directory.
+func (h *host) chooseDataDir(opts Options) (string, error) {
 	switch {
-	case h.cfg.DataDirSet && h.cfg.DataDir != "":
-		dataDir = h.cfg.DataDir
+	case h.cfg.DataDirSet && h.cfg.DataDir == "":
+		return "", fmt.Errorf("an invited agent needs a data directory, but data_dir is empty in %s", h.origins["data_dir"])
 	case h.cfg.DataDirSet:
-		return fmt.Errorf("an invited agent needs a data directory, but data_dir is empty in %s", h.origins["data_dir"])
+		return h.cfg.DataDir, nil
+	case opts.DataDir != "":
+		return opts.DataDir, nil
 	case !opts.NoStart:
-		dataDir = cmp.Or(dataDir, packageDataDir)
+		return packageDataDir, nil
 	}
-	dataDir = cmp.Or(dataDir, config.DefaultDataDir())
-	if dataDir == "" {
-		return errors.New("this user has no home directory; name the data directory with -data-dir")
+
+	if dir := config.DefaultDataDir(); dir != "" {
+		return dir, nil
+	}
+	return "", errors.New("this user has no home directory; name the data directory with -data-dir")
+}
+
+// findPaths sets h.paths, the places of the files that the command reads and writes.
+func (h *host) findPaths(opts Options) error {
+	dataDir, err := h.chooseDataDir(opts)
+	if err != nil {
+		return err
 	}
 	if abs, _ := filepath.Abs(dataDir); opts.DataDir != "" && abs != opts.DataDir {
 		return fmt.Errorf("-data-dir contradicts data_dir = %q in %s; remove one of them", dataDir, h.origins["data_dir"])

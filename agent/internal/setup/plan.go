@@ -60,35 +60,21 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 		return d, otherCluster(presentName, inv, sameStore, opts)
 	}
 
-	// The role stays joiner, unless the host is a member already, or founds the cluster.
 	keepsKeys := !d.move && h.keyring == keyringMatches
-	foundingPending := h.founderMark == inv.Store // the agent removes the mark when it has founded the cluster
-	switch {
-	case h.agentHasRun && keepsKeys && !foundingPending:
-		d.role = member
-	case opts.Found || foundingPending:
-		d.role = founder
-	}
+	d.role = h.roleIn(inv, keepsKeys, opts)
 
 	hasKey := slices.ContainsFunc(h.keys, func(key []byte) bool { return bytes.Equal(key, inv.Key) })
 	d.otherKey = h.keyring == keyringMatches && !hasKey
 
-	// The new invitation usually replaces the stored one, because it may have better seeds. A host
-	// that stays in its cluster keeps the stored invitation in two cases:
-	//   - The new invitation has a key that was rotated out (otherKey), so it is in fact older.
-	//   - The agent works, and is not worth a restart for seeds that may be dead. If it is ready but
-	//     alone, the command lets it contact the new seeds while it waits.
-	storedFits := h.stored != nil && opts.rebuild == nil && sameName && keepsKeys
-	needsNoRestart := h.status.connected() || (h.status.ready && !opts.NoWait)
-	if storedFits && (d.otherKey || needsNoRestart) {
+	staysInCluster := sameName && keepsKeys
+	if staysInCluster && h.prefersStoredInvitation(d, opts) {
 		d.invitation = *h.stored
 	}
 
 	// -seed replaces the seeds of the invitation, unless the stored one already has them all.
 	if len(opts.Seeds) > 0 {
 		d.invitation.Seeds = opts.Seeds
-		notStored := func(seed string) bool { return !slices.Contains(h.stored.Seeds, seed) }
-		if sameStore && !slices.ContainsFunc(opts.Seeds, notStored) {
+		if sameStore && hasAllSeeds(*h.stored, opts.Seeds) {
 			d.invitation.Seeds = h.stored.Seeds // a founder may have added itself
 		}
 	}
@@ -98,6 +84,46 @@ func decide(h host, inv invitation.Invitation, opts Options) (decision, error) {
 		d.seeds = d.invitation.Seeds
 	}
 	return d, nil
+}
+
+// roleIn returns the role of the host in the cluster of an invitation. keepsKeys means that its
+// keyring already belongs to that cluster, and stays.
+func (h host) roleIn(inv invitation.Invitation, keepsKeys bool, opts Options) role {
+	switch {
+	case h.founderMark == inv.Store:
+		// An earlier run has left the mark, which the agent removes once it has founded the cluster.
+		return founder
+	case h.agentHasRun && keepsKeys:
+		return member
+	case opts.Found:
+		return founder
+	}
+	return joiner
+}
+
+// prefersStoredInvitation reports whether a host that stays in its cluster keeps the invitation that it
+// has. Usually the new invitation replaces it, because that may have better seeds.
+func (h host) prefersStoredInvitation(d decision, opts Options) bool {
+	if h.stored == nil || opts.rebuild != nil {
+		return false
+	}
+	if d.otherKey {
+		return true // the key of the new invitation was rotated out, so the stored one is in fact newer
+	}
+
+	// An agent that works is not worth a restart for seeds that may be dead. If it is ready but alone,
+	// the command lets it contact the new seeds while it waits.
+	return h.status.connected() || (h.status.ready && !opts.NoWait)
+}
+
+// hasAllSeeds reports whether an invitation lists each of the seeds.
+func hasAllSeeds(inv invitation.Invitation, seeds []string) bool {
+	for _, seed := range seeds {
+		if !slices.Contains(inv.Seeds, seed) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkSettings returns an error if the operator's settings contradict the invitation or the

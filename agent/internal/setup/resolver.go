@@ -100,8 +100,8 @@ func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err e
 	// A unit without dnsUnitHead is from the operator, and stays.
 	old, err := os.ReadFile(dnsUnitPath)
 	outdated := strings.HasPrefix(string(old), dnsUnitHead) && string(old) != h.dnsUnit
-	write := errors.Is(err, fs.ErrNotExist) || outdated
-	if write {
+	needsWrite := errors.Is(err, fs.ErrNotExist) || outdated
+	if needsWrite {
 		if was.active {
 			onUndo("start", dnsUnit)
 			if err := systemctl(ctx, "stop", dnsUnit); err != nil { // the old unit removes its link
@@ -114,10 +114,11 @@ func (h host) installDNS(ctx context.Context, log *undoLog) (changed bool, err e
 		}
 	}
 
-	if !write && was.active && was.enabled {
+	stillRuns := was.active && !needsWrite
+	if stillRuns && was.enabled {
 		return false, nil
 	}
-	if write || !was.active {
+	if !stillRuns {
 		onUndo("stop", dnsUnit)
 	}
 	if !was.enabled {

@@ -82,11 +82,14 @@ func (h host) survey(ctx context.Context, d decision, opts Options) (survey, err
 			return found, nil
 		}
 
-		// Report the first failure at once, and the last one at the timeout.
-		if lastErr == nil && inTime(limited) {
+		// Tell the user at once why the command waits.
+		isFirstFailure := lastErr == nil
+		if isFirstFailure && inTime(limited) {
 			opts.Note(fmt.Sprintf("Waiting up to %v: %v.", opts.Timeout, err))
 		}
-		if lastErr == nil || inTime(limited) { // otherwise err is only about the time limit
+
+		// An attempt that the timeout has interrupted must not hide the real failure before it.
+		if isFirstFailure || inTime(limited) {
 			lastErr = err
 		}
 		if !pause(limited, seedPause) {

@@ -307,20 +307,26 @@ func (s *serviceRun) decideRelease(ctx context.Context, serves bool) error {
 		return err
 	}
 
-	// Install a release that the host lacks. But if no file changes and the instance is out of
-	// traffic, the agent's handler may be installing it at this moment.
-	mayInstall := changed || serves
-	if s.onlyKeys() {
-		// A command that only changes keys installs only if it brings the key of the release.
-		mayInstall = s.Key != nil && s.Key.ID() == s.result.ID().Key()
-	}
-	missing := hasRelease && mayInstall && !s.installer().Has(s.result.ID())
+	missing := hasRelease && s.mayInstallMissing(serves) && !s.installer().Has(s.result.ID())
 
 	// With NoWait, the agent installs a new instance later. A renamed Compose project always needs an install.
 	leftToAgent := s.NoWait && len(s.agent.instances) == 0
 	startsRenamedProject := s.result.Renames && hasRelease
 	s.result.Installs = s.Reinstall || startsRenamedProject || (missing && !leftToAgent)
 	return nil
+}
+
+// mayInstallMissing reports whether this command may install the release if the host lacks it. serves
+// means that an instance on this host gets traffic.
+func (s *serviceRun) mayInstallMissing(serves bool) bool {
+	if s.onlyKeys() {
+		// A command that only changes keys installs only if it brings the key of the release.
+		return s.Key != nil && s.Key.ID() == s.result.ID().Key()
+	}
+
+	// If no file changes and the instance is out of traffic, the agent's handler may be installing the
+	// release at this moment.
+	return len(s.result.Files) > 0 || serves
 }
 
 // carryOut makes the change, and waits for the first result of the check. If the change installs a

@@ -35,18 +35,18 @@ func observe(ctx context.Context, name string, settle bool) (failure error) {
 
 // verify waits until an installed release passes its check. At the timeout, it returns the last
 // failure of that check.
-func (s *serviceRun) verify(ctx context.Context) (err error) {
+func (s *serviceRun) verify(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, api.DefaultRolloutTimeout)
 	defer cancel()
 
-	// Ask the installer whether a worker or a systemd unit runs. A unit must also keep running for a
-	// while (settle), because the install has waited for early crashes only with containers.
+	// Ask the installer whether a worker or a systemd unit runs.
 	unit := s.plan.spec.Unit
-	settle := unit != ""
-	if settle {
+	if unit != "" {
 		s.Note("watching " + unit)
 	}
-	if settle || s.result.Worker {
+	if unit != "" || s.result.Worker {
+		// The install has watched only containers for early crashes, so a unit must run for a while.
+		settle := unit != ""
 		if err := observe(ctx, s.Name, settle); err != nil {
 			return err
 		}
@@ -54,9 +54,14 @@ func (s *serviceRun) verify(ctx context.Context) (err error) {
 	if s.result.Worker {
 		return nil // a worker has no other check
 	}
+	return s.awaitPassing(ctx)
+}
 
+// awaitPassing repeats the check of the service until it passes. If ctx ends first, it returns the
+// last failure.
+func (s *serviceRun) awaitPassing(ctx context.Context) error {
 	noted := time.Now()
-	err = s.agent.probe(ctx, s.plan.own)
+	err := s.agent.probe(ctx, s.plan.own)
 	for err != nil {
 		if !pause(ctx, 4*askPause) {
 			break

@@ -79,24 +79,12 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		return p, nil
 	}
 
-	// Find the definitions of the service in all configuration files.
-	var defined []definition.Service
-	for _, s := range h.cfg.Services {
-		if s.Name == o.Name || s.ID == o.Name {
-			defined = append(defined, s)
-		}
-	}
-	// own is the index of the definition that an earlier run of this command has written, or -1.
-	own := slices.IndexFunc(defined, func(s definition.Service) bool {
-		return s.ID == o.Name && strings.Contains(h.present.settings, "\nservice {")
-	})
+	before, elsewhere := h.definitionsOf(o.Name)
 
 	// If no option describes the service, as when only keys change, its existing files stay.
 	if !o.describesService() && h.present.settings != "" {
 		p.texts = h.present
-		if own >= 0 {
-			p.own = &defined[own]
-		}
+		p.own = before
 		if h.spec.Source() != "" {
 			p.spec = &h.spec
 		} else if h.present.server != "" {
@@ -106,41 +94,61 @@ func planService(h serviceHost, o ServiceOptions) (p servicePlan, err error) {
 		}
 		return p, nil
 	}
+	return planFromOptions(h, o, before, elsewhere)
+}
 
-	// The command replaces its own earlier definition. Leave only the other files' in defined.
-	var before *definition.Service
-	if own >= 0 {
-		before = new(defined[own])
-		defined = slices.Delete(defined, own, own+1)
+// definitionsOf finds a service in the configuration. own is the definition that an earlier run of this
+// command has written, or nil. elsewhere has the definitions in other files.
+func (h serviceHost) definitionsOf(name string) (own *definition.Service, elsewhere []definition.Service) {
+	wroteDefinition := strings.Contains(h.present.settings, "\nservice {")
+	for _, s := range h.cfg.Services {
+		switch {
+		case s.ID == name && wroteDefinition && own == nil:
+			own = &s
+		case s.ID == name || s.Name == name:
+			elsewhere = append(elsewhere, s)
+		}
 	}
+	return own, elsewhere
+}
 
-	// If another file defines the service, the options may only add an installer.
+// planFromOptions returns the files of the service that the options describe. They replace before, the
+// command's earlier definition, which may be nil. elsewhere has the definitions in other files.
+func planFromOptions(
+	h serviceHost, o ServiceOptions, before *definition.Service, elsewhere []definition.Service,
+) (p servicePlan, err error) {
 	p.texts.settings = install.Head
-	definedElsewhere := len(defined) > 0
-	switch {
-	case definedElsewhere && o.Worker && !defined[0].IsWorker():
-		return p, fmt.Errorf(`another file in %s defines %s; remove it there, `+
-			`or give it no port and meta { %s = "true" }`, o.ConfigDir, o.Name, definition.WorkerMeta)
-	case definedElsewhere && (o.Port != 0 || o.Check != "" || !o.describesService()):
-		return p, fmt.Errorf("another file in %s defines %s; remove it there, "+
-			"or use it with only -compose or -run", o.ConfigDir, o.Name)
-	case !definedElsewhere && o.Port == 0 && !o.Worker:
-		return p, errors.New("name the port of the service with -port")
-	case !definedElsewhere:
+
+	var service definition.Service
+	if len(elsewhere) > 0 {
+		// Another file defines the service, so the options may only add an installer.
+		service = elsewhere[0]
+		if o.Worker && !service.IsWorker() {
+			return p, fmt.Errorf(`another file in %s defines %s; remove it there, `+
+				`or give it no port and meta { %s = "true" }`, o.ConfigDir, o.Name, definition.WorkerMeta)
+		}
+		if o.Port != 0 || o.Check != "" || !o.describesService() {
+			return p, fmt.Errorf("another file in %s defines %s; remove it there, "+
+				"or use it with only -compose or -run", o.ConfigDir, o.Name)
+		}
+	} else {
+		if o.Port == 0 && !o.Worker {
+			return p, errors.New("name the port of the service with -port")
+		}
 		var text string
 		if p.own, text, err = defineService(o, before); err != nil {
 			return p, err
 		}
 		p.texts.settings += text
-		defined = append(defined, *p.own)
+		service = *p.own
 	}
 
-	if defined[0].IsWorker() && o.Compose == "" && o.Unit == "" {
+	if service.IsWorker() && o.Compose == "" && o.Unit == "" {
 		return p, errors.New("a worker needs -compose, or -run with -unit: " +
 			"its check is that these containers or this unit run")
 	}
 	if o.installsReleases() {
-		err = p.planInstaller(h, o, defined[0].Port)
+		err = p.planInstaller(h, o, service.Port)
 	}
 	return p, err
 }

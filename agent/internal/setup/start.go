@@ -30,30 +30,12 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 	}
 	fail := func(err error) (int, error) { return 0, unchanged(log.undo(err)) }
 
-	// The agent is stopped while its files change.
 	if len(p.files) > 0 {
 		if h.service.active {
 			onUndo("start")
 		}
-		if p.leave {
-			if err := h.leave(stepsCtx, opts); err != nil {
-				return fail(err)
-			}
-		}
-		if err := systemctl(stepsCtx, "stop", agentUnit); err != nil {
+		if err := h.stopAndWrite(stepsCtx, p, opts, &log); err != nil {
 			return fail(err)
-		}
-
-		written, err := h.write(p.files)
-		if err != nil {
-			return fail(err)
-		}
-		log = append(log, written...)
-
-		// An undo also removes what the agent creates in a fresh data directory. If an agent has run
-		// there, a folder that looks new may be its old data under a new name, and must stay.
-		if !h.agentHasRun {
-			log = append(log, removeNew(h.paths.dataDir))
 		}
 	}
 
@@ -93,6 +75,32 @@ func (h host) start(ctx context.Context, p plan, opts Options) (members int, err
 			"run 'gossip join' with a new invitation, or with -seed", err, h.bind.Port())
 	}
 	return members, nil
+}
+
+// stopAndWrite stops the agent, and writes the files of a plan. If the host moves, the agent first
+// leaves its old cluster. The steps that restore the files are added to log.
+func (h host) stopAndWrite(ctx context.Context, p plan, opts Options, log *undoLog) error {
+	if p.leave {
+		if err := h.leave(ctx, opts); err != nil {
+			return err
+		}
+	}
+	if err := systemctl(ctx, "stop", agentUnit); err != nil {
+		return err
+	}
+
+	written, err := h.write(p.files)
+	if err != nil {
+		return err
+	}
+	*log = append(*log, written...)
+
+	// An undo also removes what the agent creates in a fresh data directory. If an agent has run there,
+	// a folder that looks new may be its old data under a new name, and must stay.
+	if !h.agentHasRun {
+		*log = append(*log, removeNew(h.paths.dataDir))
+	}
+	return nil
 }
 
 // startError returns why the agent has not started, from its journal since a time.

@@ -122,18 +122,27 @@ func (c *Change) add(wanted bundle.File) error {
 		return fmt.Errorf("the release would replace more than %d MiB of files in %s; move them away", maxOriginals>>20, c.folder.Dir)
 	}
 
-	next := &file{Data: wanted.Data, Mode: c.folder.NewMode, UID: -1, GID: -1} // -1 sets no owner
-	e.Wanted[name] = next
+	e.Wanted[name] = c.folder.withPermissions(wanted, present, e.Originals[name])
 	c.Checksums[name] = checksum(wanted.Data)
+	return nil
+}
+
+// withPermissions returns a file of a release with the mode and the owner that it gets on the host.
+// present is the file that it replaces, and original is the host's own file. Each may be nil.
+func (f Folder) withPermissions(wanted bundle.File, present, original *file) *file {
+	next := &file{Data: wanted.Data, Mode: f.NewMode, UID: -1, GID: -1} // -1 sets no owner
 	switch {
-	case next.Mode == 0: // the folder gets 700, and containers without root can read mounted files
+	case f.NewMode == 0:
+		// No mode is configured. With 644, a container without root can read a file that it mounts.
+		// Other users of the host cannot, because the folder gets 700.
 		next.Mode = 0o644
-	case present != nil: // a file that is replaced keeps its owner and mode
+	case present != nil:
+		// A file that is replaced keeps its owner and mode.
 		next.Mode = present.Mode
 		next.UID = present.UID
 		next.GID = present.GID
-		if e.Originals[name] != nil {
-			return nil // a file that the host had before also keeps its executable bits
+		if original != nil {
+			return next // a file that the host had before also keeps its executable bits
 		}
 	}
 
@@ -142,7 +151,7 @@ func (c *Change) add(wanted bundle.File) error {
 	if wanted.Executable {
 		next.Mode |= (next.Mode & 0o444) >> 2
 	}
-	return nil
+	return next
 }
 
 // addFolders notes the parent folders of a file that must be created. It refuses a parent that is a
@@ -157,15 +166,19 @@ func (c *Change) addFolders(name string) error {
 	}
 
 	info, err := os.Lstat(c.folder.path(dir))
-	switch {
-	case err == nil && info.IsDir():
-		// The folder exists.
-	case err == nil && !(info.Mode().IsRegular() && c.hasNoHostFile(dir)):
-		// Only a file that an earlier release has added may become a folder.
-		return fmt.Errorf("%s is a folder in the release, but a file or link on the host; move it away", c.folder.path(dir))
-	case err != nil && !missing(err):
+	if err != nil && !missing(err) {
 		return err
-	case !slices.Contains(c.next.Created, dir):
+	}
+	exists := err == nil
+	isFolder := exists && info.IsDir()
+
+	if exists && !isFolder {
+		fileOfEarlierRelease := info.Mode().IsRegular() && c.hasNoHostFile(dir)
+		if !fileOfEarlierRelease {
+			return fmt.Errorf("%s is a folder in the release, but a file or link on the host; move it away", c.folder.path(dir))
+		}
+	}
+	if !isFolder && !slices.Contains(c.next.Created, dir) {
 		c.next.Created = append(c.next.Created, dir)
 	}
 	return c.addFolders(dir)

@@ -93,21 +93,21 @@ func (in *Installers) Follow(services []string) {
 // run stores the reports of one installer until ctx ends. When the connection fails, it stores a
 // report that says so, and connects again after a pause.
 func (in *Installers) run(ctx context.Context, name string, f *followed) {
-	var keys []string // the IDs of the host keys in the last report
+	var lastKeys []string // the IDs of the host keys in the last report
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		start := time.Now()
 		err := in.watch(ctx, name, func(r protocol.Report) bool {
 			const lost = false
 			in.set(f, r, lost)
 
-			before := keys
-			keys = nil
+			var keys []string
 			if r.Accepts != nil {
 				keys = r.Accepts.Keys
 			}
-			if in.OnKeys != nil && !slices.Equal(before, keys) {
+			if in.OnKeys != nil && !slices.Equal(lastKeys, keys) {
 				in.OnKeys(name)
 			}
+			lastKeys = keys
 			return true
 		})
 

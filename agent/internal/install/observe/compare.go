@@ -63,46 +63,18 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 	var otherRelease string // of the first running container with a wrong image
 
 	for _, s := range e.parts() {
-		instances := f.of(s)
-		// A finished one-shot stays finished after its container is removed.
-		finished[s.Name] = len(instances) == 0 && c.wasOneShot(s, m)
-
-		var found []finding
-		for _, i := range instances {
-			o.Parts = append(o.Parts, api.Part{Name: s.Name, Image: i.Image, State: i.State})
-			h := m.history(i)
-			if m.completed(s, i, h) {
-				finished[s.Name] = true
-				continue
-			}
-			d := m.worstDifference(s, i, h)
-			if d.code != "" {
-				found = append(found, d)
-			}
-
-			// Note which release the instance runs.
-			switch {
-			case i.down() || d.code == api.DifferenceStale:
-				// It runs none, or its process is older than the install.
-			case d.code == api.DifferenceImage:
-				otherRelease = cmp.Or(otherRelease, parseReference(i.Image).release())
-			case s.Image != "" || e.Unit != "":
-				// It is a container with the image of the release, or the unit that the install started.
-				o.Release = e.Release
-				if s.Worker && !s.OneShot && m.settling(i, h) {
-					settling = true
-				}
-			}
-		}
-
-		if len(instances) < s.Replicas && !s.OneShot && !finished[s.Name] {
-			o.Parts = append(o.Parts, api.Part{Name: s.Name, State: "missing"})
-			found = append(found, finding{api.DifferenceMissing, "is missing", f.Removed[s.Name]})
+		p := c.comparePart(s, m)
+		o.Parts = append(o.Parts, p.instances...)
+		finished[s.Name] = p.finished
+		otherRelease = cmp.Or(otherRelease, p.otherRelease)
+		settling = settling || p.settling
+		if p.runsRelease {
+			o.Release = e.Release
 		}
 
 		// Report only the worst difference of the part.
-		if len(found) > 0 {
-			d := slices.MinFunc(found, func(a, b finding) int { return compareCodes(a.code, b.code) })
+		if len(p.findings) > 0 {
+			d := slices.MinFunc(p.findings, func(a, b finding) int { return compareCodes(a.code, b.code) })
 			since[s.Name] = c.differsSince(s.Name, d, now)
 			o.Differences = append(o.Differences, api.Difference{
 				Code: d.code,
@@ -123,6 +95,56 @@ func (c *Comparison) Compare(f Facts, now time.Time) (o api.Observation, settlin
 	c.finished = finished
 	c.unknownSince = time.Time{}
 	return o, settling
+}
+
+// partResult is what the instances of one Compose service or unit show.
+type partResult struct {
+	instances    []api.Part
+	findings     []finding
+	finished     bool   // it is a one-shot that has succeeded
+	runsRelease  bool   // an instance runs the installed release
+	otherRelease string // the release of the first running container with a wrong image
+	settling     bool   // it is a worker that has not yet run for settleTime
+}
+
+// comparePart compares each instance of a Compose service or unit with what the install has started.
+func (c *Comparison) comparePart(s Service, m moment) (p partResult) {
+	instances := m.of(s)
+	// A finished one-shot stays finished after its container is removed.
+	p.finished = len(instances) == 0 && c.wasOneShot(s, m)
+
+	for _, i := range instances {
+		p.instances = append(p.instances, api.Part{Name: s.Name, Image: i.Image, State: i.State})
+		h := m.history(i)
+		if m.completed(s, i, h) {
+			p.finished = true
+			continue
+		}
+		d := m.worstDifference(s, i, h)
+		if d.code != "" {
+			p.findings = append(p.findings, d)
+		}
+
+		// Note which release the instance runs.
+		switch {
+		case i.down() || d.code == api.DifferenceStale:
+			// It runs none, or its process is older than the install.
+		case d.code == api.DifferenceImage:
+			p.otherRelease = cmp.Or(p.otherRelease, parseReference(i.Image).release())
+		case s.Image != "" || m.Unit != "":
+			// It is a container with the image of the release, or the unit that the install started.
+			p.runsRelease = true
+			if s.Worker && !s.OneShot && m.settling(i, h) {
+				p.settling = true
+			}
+		}
+	}
+
+	if len(instances) < s.Replicas && !s.OneShot && !p.finished {
+		p.instances = append(p.instances, api.Part{Name: s.Name, State: "missing"})
+		p.findings = append(p.findings, finding{api.DifferenceMissing, "is missing", m.Removed[s.Name]})
+	}
+	return p
 }
 
 // wasOneShot reports whether a service without containers counts as a finished one-shot, and not as

@@ -50,11 +50,11 @@ func (h *history) addCrash(start, end time.Time) {
 	h.resumed = time.Time{}
 }
 
-// historyOf summarizes the events and the state of an instance. A crash is an exit with an error when
-// no stop was requested; no other function decides that. Only crashes after since are returned.
-func historyOf(i Instance, since time.Time) (h history) {
-	var started, exited time.Time // the times of the latest start event and exit event
-	for _, e := range i.Events {
+// replayEvents returns the history that the events alone show, and the time of the last exit among
+// them. A crash is an exit with an error when no stop was requested.
+func replayEvents(events []Event) (h history, exited time.Time) {
+	var started time.Time // the time of the latest start event
+	for _, e := range events {
 		switch e.Kind {
 		case Start:
 			started = e.At
@@ -78,6 +78,13 @@ func historyOf(i Instance, since time.Time) (h history) {
 			h.unhealthyAt = e.At
 		}
 	}
+	return h, exited
+}
+
+// historyOf summarizes the events of an instance, and fills their gaps from its present state. All
+// other code relies on it to decide what is a crash. Only crashes after since are returned.
+func historyOf(i Instance, since time.Time) history {
+	h, exited := replayEvents(i.Events)
 
 	// Docker keeps only 256 events for all containers. In two cases, the state proves further crashes.
 	restarts := min(i.Restarts, 2) // two crashes are enough to count as crashing

@@ -21,16 +21,9 @@ type Outcome struct {
 // the others only warns.
 func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 	wanted := p.in.Wanted
-
-	// A one-shot is a service that is meant to exit, such as a migration. Either another service
-	// awaits its completion, or it has exited with 0 while the application runs.
-	applicationRuns := slices.ContainsFunc(o.Containers.Of(p.replaced.Names()...), compose.Container.Runs)
-	oneShot := func(s compose.Service) bool {
-		own := o.Containers.Of(s.Name)
-		allFinished := len(own) > 0 && len(own.Where(compose.Container.Finished)) == len(own)
-		return p.in.isAwaitedOneShot(s.Name) || (applicationRuns && allFinished)
-	}
-	longRunning := wanted.Released().Where(func(s compose.Service) bool { return s.Replicas > 0 && !oneShot(s) })
+	longRunning := wanted.Released().Where(func(s compose.Service) bool {
+		return s.Replicas > 0 && !p.isOneShot(s, o.Containers)
+	})
 
 	for _, s := range wanted {
 		step := p.Step(s.Name)
@@ -38,7 +31,7 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 		e := observe.Service{
 			Name:         s.Name,
 			Replicas:     s.Replicas,
-			OneShot:      oneShot(s),
+			OneShot:      p.isOneShot(s, o.Containers),
 			WasUnhealthy: tested && !passed,
 			Untested:     !tested,
 			Deviation:    step.Deviation,
@@ -75,6 +68,18 @@ func (p *Plan) Expected(o Outcome) (required, others []observe.Service) {
 		}
 	}
 	return required, others
+}
+
+// isOneShot reports whether a service is meant to exit, as a migration is. Either another service
+// awaits its completion, or all its containers have exited with 0 while the application runs.
+func (p *Plan) isOneShot(s compose.Service, containers compose.Containers) bool {
+	if p.in.isAwaitedOneShot(s.Name) {
+		return true
+	}
+	own := containers.Of(s.Name)
+	allFinished := len(own) > 0 && len(own.Where(compose.Container.Finished)) == len(own)
+	applicationRuns := slices.ContainsFunc(containers.Of(p.replaced.Names()...), compose.Container.Runs)
+	return allFinished && applicationRuns
 }
 
 // requires reports whether a failure of a service counts as a failure of the release.

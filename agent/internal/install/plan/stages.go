@@ -24,37 +24,38 @@ const (
 	turnReplace             // the application, and services that need an old container to stop
 )
 
-// Stages splits the services into groups that start one after the other. Each stage takes the
-// least disruptive turn that has services whose dependencies are met.
-//
-// If the release has files, a service that awaits a one-shot, such as a migration, gets a later
-// stage than the one-shot. Within one stage, Compose would stop the old containers first.
+// Stages splits the services into groups that start one after the other.
 func (p *Plan) Stages() (stages []Stage) {
 	turns := p.turns()
 	pending := p.in.Wanted.Where(func(s compose.Service) bool { return p.Step(s.Name).Action != Skip })
-	actions := map[turn]Action{turnKeep: Keep, turnStart: Start, turnPrepare: Replace, turnReplace: Replace}
-
-	next := turnKeep
 	for len(pending) > 0 {
+		stage := p.nextStage(pending, turns)
+		stages = append(stages, stage)
+		pending = pending.Except(stage.Services.Names()...)
+	}
+	return stages
+}
+
+// nextStage chooses which pending services start next. It tries the turns from the least disruptive to
+// the most, and takes the first in which any service can start.
+//
+// If the release has files, a service that awaits a one-shot, such as a migration, gets a later
+// stage than the one-shot. Within one stage, Compose would stop the old containers first.
+func (p *Plan) nextStage(pending compose.Services, turns map[string]turn) Stage {
+	actions := map[turn]Action{turnKeep: Keep, turnStart: Start, turnPrepare: Replace, turnReplace: Replace}
+	for t := turnKeep; t <= turnReplace; t++ {
 		// A service is blocked if it cannot start in this turn, or depends on a service that cannot.
 		blocked := pending.WithDependents(func(s compose.Service) bool {
 			awaitsOneShot := p.in.WithFiles && awaitsAny(s, pending)
-			return turns[s.Name] != next || awaitsOneShot
+			return turns[s.Name] != t || awaitsOneShot
 		})
-		ready := pending.Except(blocked.Names()...)
-
-		switch {
-		case len(ready) > 0:
-			stages = append(stages, Stage{ready, actions[next]})
-			pending = pending.Except(ready.Names()...)
-			next = turnKeep // this stage may have unblocked an earlier turn
-		case next == turnReplace: // no turn can start: the dependencies have a cycle, which Compose reports
-			return append(stages, Stage{pending, Start})
-		default:
-			next++
+		if ready := pending.Except(blocked.Names()...); len(ready) > 0 {
+			return Stage{ready, actions[t]}
 		}
 	}
-	return stages
+
+	// The dependencies have a cycle. Pass all services to Compose, which reports it.
+	return Stage{pending, Start}
 }
 
 // awaitsAny reports whether a service waits for the completion of one of the others.
